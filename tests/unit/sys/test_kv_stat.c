@@ -9,7 +9,8 @@
 #include "tessera/base/log.h"
 #include "tessera/sys/kv.h"
 
-static unsigned fail_in; /* the call that fails; 0: none */
+/* The call of this thread that fails; 0: none. The thread that syncs a store calls fstat, too. */
+static _Thread_local unsigned fail_in;
 
 int fstat(int fd, struct stat *out)
 {

@@ -86,17 +86,33 @@ static int check_properties(const json_t *image, const struct caller *caller, st
     return 0;
 }
 
-/* @image: as it would be. The operator's rules are asked about it. */
-static int check_rights(const json_t *body, const json_t *image, const struct caller *caller,
+/* The image as the store would make it (meta/apply/image.c). Otherwise a client could get around a
+ * rule by leaving a field out. NULL: out of memory. */
+static json_t *as_stored(json_t *given)
+{
+    json_t *image =
+        json_pack("{s:s,s:s,s:b,s:b,s:i,s:i}", "status", "queued", "visibility", "shared",
+                  "protected", false, "os_hidden", false, "min_disk", 0, "min_ram", 0);
+    if (image != NULL && json_object_update(image, given) != 0) {
+        json_decref(image);
+        return NULL;
+    }
+    return image;
+}
+
+static int check_rights(const json_t *body, json_t *given, const struct caller *caller,
                         struct err *err)
 {
     enum image_action right;
-    int rv = check_properties(image, caller, err);
+    bool has_rules = caller->rules != NULL || caller->properties != NULL;
+    json_t *image = has_rules ? as_stored(given) : json_incref(given);
+    int rv = image != NULL ? check_properties(image, caller, err) : TSR_ENOMEM;
     rv = rv != 0 ? rv : check_owner(json_object_get(body, "owner"), caller, err);
     rv = rv != 0 ? rv : policy_new_image(caller, ACT_CREATE, image, err);
     if (rv == 0 && visibility_right(json_str(image, "visibility"), &right)) {
         rv = policy_new_image(caller, right, image, err);
     }
+    json_decref(image);
     return rv;
 }
 

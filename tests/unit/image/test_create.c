@@ -206,6 +206,34 @@ static void rules_are_asked_about_the_new_image(void **state)
     policy_rules_free(rules);
 }
 
+static void rules_see_the_fields_that_a_client_leaves_out(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *check, *other;
+    } rows[] = {{"'shared':%(visibility)s", "{\"visibility\":\"private\"}"},
+                {"False:%(protected)s", "{\"protected\":true}"},
+                {"False:%(os_hidden)s", "{\"os_hidden\":true}"},
+                {"0:%(min_disk)s", "{\"min_disk\":1}"},
+                {"0:%(min_ram)s", "{\"min_ram\":1}"},
+                {"'queued':%(status)s and False:%(protected)s", "{\"protected\":true}"}};
+    for (size_t i = 0; i < array_len(rows); i++) {
+        struct policy_rules *rules = NULL;
+        struct err err = {0};
+        struct caller member = caller_of(MEMBER);
+        char file[200];
+        (void)snprintf(file, sizeof(file), "add_image: \"not (%s)\"\n", rows[i].check);
+        check_ok(policy_rules_parse(file, strlen(file), &rules, &err));
+        member.rules = rules;
+        json_t *empty = json_object(), *other = json_parse(rows[i].other, strlen(rows[i].other));
+        check_code(image_create_check(&limits, &member, empty, &err), TSR_EFORBIDDEN);
+        check_ok(image_create_check(&limits, &member, other, &err));
+        json_decref(empty);
+        json_decref(other);
+        policy_rules_free(rules);
+    }
+}
+
 static void forbidden_names_come_before_rights(void **state)
 {
     (void)state;
@@ -365,6 +393,7 @@ TEST_MAIN(cmocka_unit_test(a_member_is_shown_with_its_times),
           cmocka_unit_test(names_that_are_not_the_clients_are_forbidden),
           cmocka_unit_test(rights_decide_about_publishing_and_owners),
           cmocka_unit_test(rules_are_asked_about_the_new_image),
+          cmocka_unit_test(rules_see_the_fields_that_a_client_leaves_out),
           cmocka_unit_test(forbidden_names_come_before_rights),
           cmocka_unit_test(limits_are_counted_before_doubles_are_dropped),
           cmocka_unit_test(lengths_are_counted_in_characters),

@@ -240,6 +240,11 @@ static void warn_of_strange(const struct config *cfg, const struct rules *rules)
     }
 }
 
+static void warn_of_doubt(void *path, const char *sentence)
+{
+    log_warn("daemon", "%.120s: %s", (const char *)path, sentence);
+}
+
 int settings_rules(const struct config *cfg, struct rules *out, struct err *err)
 {
     char *text = NULL;
@@ -265,6 +270,9 @@ int settings_rules(const struct config *cfg, struct rules *out, struct err *err)
     }
     warn_of_unused(cfg->policy_file, out);
     warn_of_strange(cfg, out);
+    policy_rules_doubts(out->policy, warn_of_doubt, (void *)(uintptr_t)cfg->policy_file);
+    property_rules_doubts(out->properties, warn_of_doubt,
+                          (void *)(uintptr_t)cfg->property_protection_file);
     return rv;
 }
 

@@ -175,3 +175,34 @@ int expression_posix(const char *text, char *out, size_t size, struct err *err)
     out[w.used] = '\0';
     return 0;
 }
+
+static bool reaches_start(const char *at)
+{
+    return *at == '^' || str_starts(at, "\\A") || str_starts(at, ".*") || str_starts(at, ".+");
+}
+
+bool expression_floats(const char *text)
+{
+    struct writer nowhere = {0};
+    struct err err = {0};
+    unsigned depth = 0, leading = 0; /* open groups, and those of them with nothing in front */
+    bool first = true;               /* a match would begin here */
+    for (const char *at = text; at != NULL && *at != '\0';) {
+        if (*at == '(') {
+            depth++;
+            leading += first;
+        } else if (*at == '|') {
+            first = depth == leading;
+        } else if (*at == ')' && depth > 0) {
+            leading -= depth == leading;
+            depth--;
+        } else if (first && !reaches_start(at)) {
+            return true;
+        } else {
+            first = false;
+        }
+        at = read_part(at, &nowhere, &err);
+        at = at != NULL ? at + 1 : NULL;
+    }
+    return false;
+}

@@ -13,6 +13,7 @@ enum { SECTIONS_MAX = 128, LINE_SIZE = 2048 };
 struct section {
     regex_t expression;
     bool compiled;
+    char *text; /* of the expression, as it was written */
     char *who[PROPERTY_ACTS];
     struct rule_tree rule[PROPERTY_ACTS]; /* policies */
 };
@@ -27,25 +28,21 @@ static const char *const act_names[PROPERTY_ACTS] = {"create", "read", "update",
 
 /* --- asking --------------------------------------------------------------------------------- */
 
-static bool named(const void *arg, const char *name, const struct caller *caller,
-                  const json_t *image)
-{
-    return policy_rules_ask(arg, name, caller, image) == 1;
-}
-
 static bool roles_hold(const char *list, const struct caller *caller)
 {
     char role[256];
+    bool holds = false;
     while (*list != '\0') {
         list += strspn(list, ", \t");
         size_t size = strcspn(list, ", \t");
         (void)snprintf(role, sizeof(role), "%.*s", (int)(size < 255 ? size : 255), list);
-        if (strcmp(role, "@") == 0 || rule_role(caller, role)) {
-            return true;
+        if (strcmp(role, "!") == 0) {
+            return false; /* whatever else the list names, as in Glance */
         }
+        holds = holds || strcmp(role, "@") == 0 || rule_role(caller, role);
         list += size;
     }
-    return false;
+    return holds;
 }
 
 static bool list_strange(const char *list, char role_out[256])
@@ -87,8 +84,9 @@ bool property_allowed(const struct property_rules *rules, enum property_act act,
         if (regexec(&s->expression, name, 1, &match, 0) != 0 || match.rm_so != 0) {
             continue;
         }
-        return rules->policies ? rule_ask(&s->rule[act], named, rules->rules, caller, image)
-                               : roles_hold(s->who[act], caller);
+        return rules->policies
+                   ? rule_ask(&s->rule[act], policy_rules_named, rules->rules, caller, image)
+                   : roles_hold(s->who[act], caller);
     }
     return false;
 }
@@ -103,6 +101,42 @@ bool property_rules_refer(const struct property_rules *rules, const char *name)
         }
     }
     return false;
+}
+
+static void line_doubts(const struct property_rules *rules, const struct section *s, int act,
+                        rules_doubt_cb tell, void *arg)
+{
+    const struct rule_tree *tree = &s->rule[act];
+    char name[80], text[RULE_DOUBT_SIZE];
+    (void)snprintf(name, sizeof(name), "[%.60s] %s", s->text, act_names[act]);
+    rule_doubts(tree, name, tell, arg);
+    for (int i = 0; i < tree->count; i++) {
+        const struct rule_node *n = &tree->nodes[i];
+        if (n->kind == RULE_NAMED && !policy_rules_know(rules->rules, n->value)) {
+            (void)snprintf(text, sizeof(text),
+                           "%s: nobody passes rule:%.80s, because policy_file has no such rule",
+                           name, n->value);
+            tell(arg, text);
+        }
+    }
+}
+
+void property_rules_doubts(const struct property_rules *rules, rules_doubt_cb tell, void *arg)
+{
+    for (size_t i = 0; rules != NULL && i < rules->count; i++) {
+        const struct section *s = &rules->items[i];
+        char text[RULE_DOUBT_SIZE];
+        if (expression_floats(s->text)) {
+            (void)snprintf(text, sizeof(text),
+                           "[%.80s] applies to names that begin with it, while Glance finds it "
+                           "anywhere in a name: write [.*(%.80s)] for that, or else [^(%.80s)]",
+                           s->text, s->text, s->text);
+            tell(arg, text);
+        }
+        for (int act = 0; act < PROPERTY_ACTS; act++) {
+            line_doubts(rules, s, act, tell, arg);
+        }
+    }
 }
 
 /* --- reading -------------------------------------------------------------------------------- */
@@ -149,7 +183,8 @@ static int section_begin(struct property_rules *r, char *line, struct err *err)
         return err_set(err, TSR_EINVAL, "%.80s is not a regular expression", line + 1);
     }
     s->compiled = true;
-    return 0;
+    s->text = strdup(line + 1);
+    return s->text != NULL ? 0 : err_set(err, TSR_ENOMEM, "out of memory");
 }
 
 static int act_of(const char *name, size_t size)
@@ -271,6 +306,7 @@ void property_rules_free(struct property_rules *r)
         if (s->compiled) {
             regfree(&s->expression);
         }
+        free(s->text);
         for (int act = 0; act < PROPERTY_ACTS; act++) {
             free(s->who[act]);
             rule_free(&s->rule[act]);

@@ -261,7 +261,16 @@ static bool unquoted(const char *text, char *out, size_t size)
     return true;
 }
 
-/* The caller's field with that name; NULL: there is none. */
+/* Copies the constant that @key is into @out: a text in quotes, True, False or a number. False: it
+ * is none. */
+static bool constant(const char *key, char *out, size_t size)
+{
+    bool bare = strcmp(key, "True") == 0 || strcmp(key, "False") == 0 ||
+                key[strspn(key, "0123456789")] == '\0';
+    return bare ? str_copy(out, size, key) : unquoted(key, out, size);
+}
+
+/* The caller's field with that name, "" if this caller lacks it. NULL: no caller has it. */
 static const char *caller_text(const struct caller *c, const char *key)
 {
     const struct {
@@ -279,7 +288,7 @@ static const char *caller_text(const struct caller *c, const char *key)
     };
     for (size_t i = 0; i < sizeof(known) / sizeof(known[0]); i++) {
         if (strcmp(known[i].key, key) == 0) {
-            return known[i].value[0] != '\0' ? known[i].value : NULL;
+            return known[i].value;
         }
     }
     return NULL;
@@ -293,7 +302,9 @@ static const char *image_text(const json_t *image, const char *key, char number[
     }
     key = strcmp(key, "image_id") == 0 ? "id" : key;
     const json_t *value = json_object_get(image, key);
-    value = value != NULL ? value : json_object_get(json_obj(image, "props"), key);
+    if (value == NULL && strcmp(key, "member_id") != 0) { /* no property makes a member */
+        value = json_object_get(json_obj(image, "props"), key);
+    }
     if (json_is_integer(value)) {
         (void)snprintf(number, 32, "%lld", (long long)json_integer_value(value));
         return number;
@@ -317,14 +328,30 @@ static const char *wanted_text(const json_t *image, const char *value, char *mem
 static bool check_holds(const struct rule_node *n, const struct caller *caller, const json_t *image)
 {
     char literal[256], memory[256];
-    const char *have =
-        unquoted(n->key, literal, sizeof(literal)) ? literal : caller_text(caller, n->key);
+    bool fixed = constant(n->key, literal, sizeof(literal));
+    const char *have = fixed ? literal : caller_text(caller, n->key);
     const char *want = wanted_text(image, n->value, memory, sizeof(memory));
-    if (have == NULL || want == NULL) {
+    if (have == NULL || want == NULL || (!fixed && have[0] == '\0')) {
         return false;
     }
     return strcmp(n->key, "is_admin") == 0 ? str_ieq(have, strcmp(want, "1") == 0 ? "True" : want)
                                            : strcmp(have, want) == 0;
+}
+
+void rule_doubts(const struct rule_tree *tree, const char *name, rules_doubt_cb tell, void *arg)
+{
+    static const struct caller anybody;
+    for (int i = 0; i < tree->count; i++) {
+        const struct rule_node *n = &tree->nodes[i];
+        char text[RULE_DOUBT_SIZE];
+        if (n->kind == RULE_CHECK && !constant(n->key, text, 256) &&
+            caller_text(&anybody, n->key) == NULL) {
+            (void)snprintf(text, sizeof(text),
+                           "%.80s: nobody passes %.80s:%.80s, because callers have no field %.80s",
+                           name, n->key, n->value, n->key);
+            tell(arg, text);
+        }
+    }
 }
 
 static bool ask(const struct rule_tree *t, int at, rule_named_fn named, const void *arg,

@@ -14,7 +14,7 @@ enum rule_kind {
     RULE_AND,
     RULE_OR
 };
-enum { RULE_NODES_MAX = 256, RULE_DEPTH_MAX = 64, RULE_TEXT_MAX = 8192 };
+enum { RULE_NODES_MAX = 256, RULE_DEPTH_MAX = 64, RULE_TEXT_MAX = 8192, RULE_DOUBT_SIZE = 512 };
 
 struct rule_node {
     enum rule_kind kind;
@@ -38,9 +38,19 @@ bool rule_role_known(const char *role); /* by the cluster's own identity */
 bool rule_role(const struct caller *caller, const char *role);
 /* Whether the rule contains rule:@name. */
 bool rule_refers(const struct rule_tree *tree, const char *name);
+/* Tells of each check that never holds. @name: of the rule, for the sentence. */
+void rule_doubts(const struct rule_tree *tree, const char *name, rules_doubt_cb tell, void *arg);
+/* rules.c: a rule_named_fn for policy_rules, which may be NULL. The usual names for administrators
+ * need no rule. */
+bool policy_rules_named(const void *rules, const char *name, const struct caller *caller,
+                        const json_t *image);
+/* Whether rule:@name means something. */
+bool policy_rules_know(const struct policy_rules *rules, const char *name);
 bool property_rules_refer(const struct property_rules *rules, const char *name);
 /* expression.c: @text as regcomp reads it. TSR_EINVAL: regcomp has nothing like it. */
 int expression_posix(const char *text, char *out, size_t size, struct err *err);
+/* Whether a search, as Glance makes it, can find @text in names that do not begin with it. */
+bool expression_floats(const char *text);
 /* policy.c: whether the image service uses a rule with this name. */
 bool policy_asks(const char *name);
 

@@ -6,6 +6,7 @@
 
 #include "identity/rule.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/str.h"
 #include "tessera/base/text_file.h"
 
 enum { RULES_MAX = 512, LINE_MAX_SIZE = 16384 };
@@ -86,12 +87,17 @@ static bool is_usual(const char *name)
     return is_among(usual, array_len(usual), name);
 }
 
-static bool named(const void *arg, const char *name, const struct caller *caller,
-                  const json_t *image)
+bool policy_rules_know(const struct policy_rules *rules, const char *name)
 {
-    const struct policy_rules *r = arg;
+    return (rules != NULL && find(rules, name) != NULL) || is_usual(name);
+}
+
+bool policy_rules_named(const void *rules, const char *name, const struct caller *caller,
+                        const json_t *image)
+{
+    const struct policy_rules *r = rules;
     const struct named_rule *rule = r != NULL ? find(r, name) : NULL;
-    return rule != NULL ? rule_ask(&rule->tree, named, r, caller, image)
+    return rule != NULL ? rule_ask(&rule->tree, policy_rules_named, r, caller, image)
                         : is_usual(name) && (caller->local_admin || caller_is_admin(caller));
 }
 
@@ -113,7 +119,7 @@ int policy_rules_ask(const struct policy_rules *rules, const char *name,
                      const struct caller *caller, const json_t *image)
 {
     const struct named_rule *rule = rules != NULL ? find(rules, name) : NULL;
-    return rule == NULL ? -1 : rule_ask(&rule->tree, named, rules, caller, image);
+    return rule == NULL ? -1 : rule_ask(&rule->tree, policy_rules_named, rules, caller, image);
 }
 
 static bool is_used(const struct policy_rules *r, const struct property_rules *properties,
@@ -138,6 +144,24 @@ const char *policy_rules_unused(const struct policy_rules *rules,
         }
     }
     return NULL;
+}
+
+static bool is_role_admin(const struct rule_tree *tree)
+{
+    const struct rule_node *root = &tree->nodes[tree->root];
+    return root->kind == RULE_ROLE && str_ieq(root->value, "admin");
+}
+
+void policy_rules_doubts(const struct policy_rules *rules, rules_doubt_cb tell, void *arg)
+{
+    for (size_t i = 0; rules != NULL && i < rules->count; i++) {
+        const struct named_rule *rule = &rules->items[i];
+        rule_doubts(&rule->tree, rule->name, tell, arg);
+        if (strcmp(rule->name, "context_is_admin") == 0 && !is_role_admin(&rule->tree)) {
+            tell(arg, "context_is_admin only counts in your rules that refer to it: for all other "
+                      "actions, the role admin makes an administrator");
+        }
+    }
 }
 
 /* --- reading -------------------------------------------------------------------------------- */

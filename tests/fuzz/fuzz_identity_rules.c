@@ -3,6 +3,12 @@
 #include "fuzz.h"
 #include "tessera/identity/rules.h"
 
+static void doubt(void *arg, const char *sentence)
+{
+    (void)arg;
+    fuzz_check(sentence[0] != '\0');
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct fuzz_in in = {data, size};
@@ -29,6 +35,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     for (int act = 0; properties != NULL && act < PROPERTY_ACTS; act++) {
         (void)property_allowed(properties, (enum property_act)act, "name", &caller, image);
     }
+    policy_rules_doubts(rules, doubt, NULL);
+    property_rules_doubts(properties, doubt, NULL);
     policy_rules_free(rules);
     property_rules_free(properties);
     json_decref(image);

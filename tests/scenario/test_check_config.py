@@ -46,6 +46,12 @@ def main():
         code, said = check(folder, "data_dir = \u201c{dir}/data\n")
         results.check("a warning names one that is not closed", code == 0 and "data_dir: warning: \u201c" in said, said)
         results.check("good paths are not", "warning" not in check(folder, GOOD)[1])
+        for expression, warns in (("_secret$", True), (".*(_secret$)", False)):
+            with open(os.path.join(folder, "protected.conf"), "w", encoding="utf-8") as f:
+                f.write(f"[{expression}]\n" + "".join(f"{act} = admin\n" for act in ("create", "read", "update", "delete")))
+            code, said = check(folder, GOOD + "property_protection_file = {dir}/protected.conf\n")
+            results.check(f"[{expression}] is accepted {'with' if warns else 'without'} a warning that Glance reads it differently",
+                          code == 0 and ("write [.*(_secret$)]" in said) == warns and ("Glance" in said) == warns, said)
         results.check("nothing is made", not os.path.exists(os.path.join(folder, "data")))
     return results.close()
 

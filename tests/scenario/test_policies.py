@@ -15,6 +15,7 @@ POLICY = """# who may do what
 "fetch_image_location": "!"
 "cache_list": "role:member"
 "cache_image": "!"
+"add_member": "False:%(protected)s and project_id:%(owner)s"
 get_image: "project_id:%(owner)s or 'public':%(visibility)s or role:admin"
 """
 PROPERTIES = """[^x_secret.*]
@@ -69,6 +70,9 @@ def test_policies(cluster, results, folder):
     results.equal("fetch_image_location may be taken from all", admin.call("GET", f"/v2/images/{copied}/locations").status, 403)
     results.equal("cache_list may be given to members", demo.call("GET", "/v2/cache").status, 200)
     results.equal("cache_image may be taken from all", admin.call("PUT", f"/v2/cache/{copied}").status, 403)
+    for protected, status in ((True, 403), (False, 200)):
+        members = f"/v2/images/{demo.create('shared', protected=protected).json()['id']}/members"
+        results.equal(f"a rule asks whether the image is protected: {protected}", demo.call("POST", members, {"member": "p"}).status, status)
     other = admin.create("admin's", visibility="public").json()["id"]
     results.equal("get_image lets in whom it names", demo.show(other).status, 200)
 

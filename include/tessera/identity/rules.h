@@ -49,6 +49,14 @@ void property_rules_free(struct property_rules *rules);
 bool property_allowed(const struct property_rules *rules, enum property_act act, const char *name,
                       const struct caller *caller, const json_t *image);
 
+/* --- rules that do something else than in Glance */
+
+/* Calls @tell with a sentence for each of them. Such rules are accepted, as the first release did.
+ * @rules may be NULL. */
+typedef void (*rules_doubt_cb)(void *arg, const char *sentence);
+void policy_rules_doubts(const struct policy_rules *rules, rules_doubt_cb tell, void *arg);
+void property_rules_doubts(const struct property_rules *rules, rules_doubt_cb tell, void *arg);
+
 /* --- roles that nobody can have */
 
 /* Finds a role in the rules that the cluster's own identity does not have, so that it never

@@ -32,8 +32,9 @@ static int says(const char *rule)
     snprintf(text, sizeof(text), "{\"x\": \"%s\", \"yes\": \"@\", \"no\": \"!\"}", rule);
     struct policy_rules *r = rules(text);
     struct caller c = caller(ROLE_MEMBER, "p");
-    json_t *image = json_pack("{s:s,s:s,s:b,s:i,s:{s:s}}", "owner", "p", "visibility", "shared",
-                              "protected", 1, "min_disk", 7, "props", "team", "u");
+    json_t *image =
+        json_pack("{s:s,s:s,s:b,s:i,s:{s:s,s:s}}", "owner", "p", "visibility", "shared",
+                  "protected", 1, "min_disk", 7, "props", "team", "u", "member_id", "p");
     int out = policy_rules_ask(r, "x", &c, image);
     json_decref(image);
     policy_rules_free(r);
@@ -81,6 +82,16 @@ static void rules_say_what_they_say(void **state)
         {"'public':%(visibility)s", 0},
         {"'True':%(protected)s", 1},
         {"'7':%(min_disk)s", 1},
+        {"True:%(protected)s", 1},
+        {"False:%(protected)s", 0},
+        {"not True:%(protected)s", 0},
+        {"true:%(protected)s", 0},
+        {"7:%(min_disk)s", 1},
+        {"77:%(min_disk)s", 0},
+        {"7x:7x", 0},
+        {"'':''", 1},
+        {"domain_id:''", 0}, /* this caller has none */
+        {"project_id:%(member_id)s", 0},
         {"is_admin:True", 0},
         {"is_admin:False", 1},
         {"rule:context_is_admin", 0},

@@ -55,8 +55,9 @@ def without_majority(cluster, results):
     token, host = token_of(cluster, "host1"), Extra(cluster, 11).start()
     others = [n for n in cluster.names() if n != "host1"]
     try:
-        cluster.stop(*others)  # a leader that has not noticed yet would take the host, and commit that later
-        lib.wait_until(lambda: "NO_QUORUM" in {w["code"] for w in cluster.status("host1")["warnings"]}, 30)
+        cluster.stop(*others)
+        # As long as host1 leads, it would take the host, and commit that later. A new leader shows NO_QUORUM, too.
+        results.check("the host that is left knows no leader", lib.wait_until(lambda: not cluster.status("host1")["leader"], 30))
         code, text = host.tessera("cluster", "join", token)
         results.check("without a majority, the command says so, and not that it reaches no host", code == 4 and
                       "no majority of voters" in text and "none of the hosts" not in text, f"{code} {text}")

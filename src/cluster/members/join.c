@@ -273,6 +273,11 @@ static void admitted(struct cluster *c, void *arg, int status, json_t *result,
                      const struct err *err)
 {
     struct cluster_op *op = arg;
+    if (status == TSR_ENOQUORUM || status == TSR_ETIMEOUT) { /* the command may still be applied */
+        op_fail(op, status, "%s. Try again later; if the token counts as used then, make a new one",
+                err_text(status));
+        return;
+    }
     if (status != 0) {
         op_done(op, status, NULL, err);
         return;

@@ -188,6 +188,22 @@ static void without_a_leader_nobody_is_told_to_wait(void **state)
     service_close();
 }
 
+/* The general advice names an Idempotency-Key, which a host that joins does not have. */
+static void a_leader_that_loses_its_majority_says_how_to_go_on(void **state)
+{
+    (void)state;
+    struct join_token token;
+    open_cluster(3);
+    check_ok(join_token_parse(token_new("{}"), &token));
+    w.no_majority = true;
+    check_code(admit(token.secret, "new", 9294), TSR_ENOQUORUM);
+    check_str(last.why, "no majority of voters can be reached. Try again later; if the token "
+                        "counts as used then, make a new one");
+    w.no_majority = false;
+    check_ok(admit(token.secret, "new", 9294));
+    service_close();
+}
+
 /* Somebody emptied it, replaced its disk, and lets it join under its old name. */
 static void a_host_that_joins_again_is_not_emptied_any_more(void **state)
 {
@@ -345,6 +361,7 @@ static void tokens_are_read_with_whatever_is_between_their_letters(void **state)
 }
 
 TEST_MAIN(cmocka_unit_test(a_token_works_once), cmocka_unit_test(a_full_cluster_says_so),
+          cmocka_unit_test(a_leader_that_loses_its_majority_says_how_to_go_on),
           cmocka_unit_test(a_token_ends), cmocka_unit_test(what_a_request_lacks_is_named),
           cmocka_unit_test(names_and_addresses_are_taken_by_one_host),
           cmocka_unit_test(without_a_leader_nobody_is_told_to_wait),

@@ -33,8 +33,8 @@ struct endpoint {
     void (*changed)(void *arg);
     void *changed_arg;
     struct endpoint_record record;
-    atomic_bool a_on;
-    bool was_on, closing;
+    atomic_uint_fast64_t a_kept_ms; /* the address is on the interface until then; 0: it is not */
+    bool was_on, ran_out, closing;
     void (*close_cb)(void *arg);
     void *close_arg;
     /* the job; the pool's thread uses it while it runs */
@@ -108,11 +108,27 @@ static void job_run(struct work *work)
 
 static void endpoint_step(struct endpoint *e);
 
+/* Renewals that come late keep the lease alive, but not the address. */
+static void note_run_out(struct endpoint *e)
+{
+    bool ran_out = e->h.on && loop_now_ms(e->o.loop) >= e->h.kept_ms;
+    if (ran_out && !e->ran_out) {
+        log_warn("cluster",
+                 "the virtual IP has run out on this host, because renewals of its role take more "
+                 "than %d ms: look for an overloaded host or a slow network",
+                 HOLDING_FRESH_MS);
+    } else if (!ran_out && e->ran_out && e->h.on) {
+        log_info("cluster", "the virtual IP is set on this host again");
+    }
+    e->ran_out = ran_out;
+}
+
 static void note_change(struct endpoint *e)
 {
+    atomic_store(&e->a_kept_ms, e->h.on ? e->h.kept_ms : 0);
+    note_run_out(e);
     if (e->h.on != e->was_on) {
         e->was_on = e->h.on;
-        atomic_store(&e->a_on, e->h.on);
         log_info("cluster", "the virtual IP is %s this host epoch=%llu",
                  e->h.on ? "set on" : "gone from", (unsigned long long)e->h.epoch);
     }
@@ -282,7 +298,7 @@ const char *endpoint_url(const struct endpoint *e)
 
 bool endpoint_on(const struct endpoint *e)
 {
-    return e == NULL || e->o.ip_count == 0 || atomic_load(&e->a_on);
+    return e == NULL || e->o.ip_count == 0 || loop_now_ms(e->o.loop) < atomic_load(&e->a_kept_ms);
 }
 
 json_t *endpoint_trouble(const struct endpoint *e)

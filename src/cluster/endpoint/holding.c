@@ -94,6 +94,7 @@ static void set_done(struct holding *h, uint64_t now_ms, int status)
     if (status == 0) {
         h->on = true;
         h->announced++;
+        h->kept_ms = h->set_for_ms + HOLDING_LIFE_S * UINT64_C(1000);
         h->gone_ms = now_ms + GONE_MS;
     }
 }

@@ -37,11 +37,12 @@ struct holding {
     /* the address */
     enum holding_job job;                /* the job that runs now */
     bool set;                            /* the address may be on the interface */
-    bool on;                             /* the address is on the interface */
+    bool on;                             /* it was set, and not dropped since */
     bool probed;                         /* a moment ago no other machine had it */
     unsigned taken;                      /* how often in a row another machine had it */
     uint64_t set_for_ms;                 /* the renewal (its sent_ms) after which it was last set */
     uint64_t set_epoch;                  /* the epoch in which it was last set */
+    uint64_t kept_ms;                    /* until then the kernel certainly keeps it */
     uint64_t gone_ms;                    /* by then the kernel has certainly removed it */
     unsigned announced;                  /* how often the neighbours were told since it was set */
     int trouble;                         /* why this host cannot set it; 0: it can */

@@ -121,6 +121,36 @@ static void the_addresses_are_there_while_the_lease_is(void **state)
     end();
 }
 
+static void count_lines(void *arg, enum log_level level, const char *line)
+{
+    unsigned *counts = arg;
+    counts[0] += level == LOG_WARN && strstr(line, "the virtual IP has run out") != NULL;
+    counts[1] += strstr(line, "set on this host again") != NULL;
+}
+
+static void late_renewals_keep_the_role_and_not_the_address(void **state)
+{
+    (void)state;
+    unsigned counts[2] = {0};
+    begin("");
+    log_set_sink(count_lines, counts);
+    start();
+    holds(1, 3000);
+    check(endpoint_on(e) && counts[0] == 0);
+    for (unsigned i = 0; i < 10; i++) {
+        sim_run_for(sim, HOLDING_FRESH_MS);
+        endpoint_renewed(e, 1, loop_now_ms(loop) - HOLDING_FRESH_MS, false);
+    }
+    check_int(there(), 0);
+    check(!endpoint_on(e));
+    check(counts[0] == 1 && counts[1] == 0);
+    holds(1, 1000);
+    check_int(there(), IPS);
+    check(endpoint_on(e));
+    check(counts[0] == 1 && counts[1] == 1);
+    end();
+}
+
 /* Another host may get the role 3 s after the last renewal was answered. Threads may wait for any
  * time, and answers may come late. */
 static void no_address_outlives_its_lease(void **state)
@@ -144,6 +174,7 @@ static void no_address_outlives_its_lease(void **state)
             sim_run_for(sim, 10);
             seen += there() > 0;
             check(there() == 0 || loop_now_ms(loop) < last + HOLDING_FRESH_MS + 2000);
+            check(there() == IPS || !endpoint_on(e)); /* /health/admin says the truth */
         }
     }
     check(seen > 1000);
@@ -416,6 +447,7 @@ static void a_program_that_hangs_is_ended(void **state)
 }
 
 TEST_MAIN(cmocka_unit_test(the_addresses_are_there_while_the_lease_is),
+          cmocka_unit_test(late_renewals_keep_the_role_and_not_the_address),
           cmocka_unit_test(no_address_outlives_its_lease),
           cmocka_unit_test(a_process_that_stood_still_takes_the_address_off),
           cmocka_unit_test(who_gives_the_role_back_is_told_when_the_address_is_gone),

@@ -37,3 +37,9 @@ def allowed(limit):
     if not os.environ.get("TESSERA_BESIDE"):
         time.sleep(1)
     return busy.allowed(limit)
+
+
+def in_time(began, limit):
+    """(whether the time since @began keeps the limit, the figures), for a step that mostly needs processors."""
+    took, (seconds, why) = time.monotonic() - began, allowed(limit)
+    return took < seconds, f"{took:.1f} s{why}"

@@ -9,6 +9,7 @@ import os
 import subprocess
 import time
 
+import busy
 import lib
 from test_faults_disk import SmallDisks, empty
 
@@ -83,7 +84,7 @@ def nearly_full(cluster, results, disks):
         image_id = client.create("too large").json()["id"]
         began = time.monotonic()
         reply = client.upload(image_id, lib.Body(1, 25 * lib.MIB))
-        results.check("an upload without room is answered within 10 s", time.monotonic() - began < 10, f"{time.monotonic() - began:.1f} s")
+        results.check("an upload without room is answered within 10 s", *busy.in_time(began, 10))
         results.check("such an upload is refused, and told why", reply.status == 413 and b"2 others that should store it have no room for it"
                       in reply.data, repr(reply))
         results.equal("a small one is stored", client.upload(image_id, lib.Body(1, 2 * lib.MIB)).status, 204)

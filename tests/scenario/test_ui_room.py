@@ -8,6 +8,7 @@ import tempfile
 import time
 
 import browser
+import busy
 import lib
 from test_faults_disk import SmallDisks, empty
 from test_full_target import leave
@@ -29,8 +30,8 @@ def in_browser(cluster, results, b, disk, path, checksum):
     leave(cluster, "host1", disk, SPARE_MIB)
     began = time.monotonic()
     page.press("Go on")
-    me.check("the page says that there is no room", page.wait("/No host has room for more data/.test(document.querySelector('.up .note')?.innerText)", 20))
-    results.check("within 10 s", time.monotonic() - began < 10, f"{time.monotonic() - began:.1f} s")
+    me.check("the page says that there is no room", page.wait("/No host has room for more data/.test(document.querySelector('.up .note')?.innerText)", 30))
+    results.check("within 10 s", *busy.in_time(began, 10))
     me.sees("Waits for room; it goes on by itself")
     me.picture("upload-no-room", narrow=True)
     empty(disk)
@@ -51,8 +52,9 @@ def by_command(cluster, results, disk, path, checksum):
     leave(cluster, "host1", disk, SPARE_MIB)
     began = time.monotonic()
     refused = run(60)
-    results.check("the command says within 10 s that there is no room", refused.returncode != 0 and "room" in refused.stdout and
-                  time.monotonic() - began < 10, f"{time.monotonic() - began:.1f} s, {refused.returncode}: {refused.stdout}")
+    soon, took = busy.in_time(began, 10)
+    results.check("the command says within 10 s that there is no room", refused.returncode != 0 and "room" in refused.stdout and soon,
+                  f"{took}, {refused.returncode}: {refused.stdout}")
     empty(disk)
     results.check("when there is room, the same command uploads the file", lib.wait_until(lambda: run(200).returncode == 0, 60, 1))
     results.equal("with the same data", image_named(cluster, "crowded-too")["checksum"], checksum)

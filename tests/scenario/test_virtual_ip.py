@@ -151,6 +151,8 @@ class Recovery:
     def request(self, address, method, path, body, **headers):
         connection = http.client.HTTPSConnection(address, 9292, timeout=1, context=self.lab.tls())
         try:
+            connection.connect()  # a host that hangs gets no further; one that only waits for a processor may need longer to answer
+            connection.sock.settimeout(3 if os.environ.get("TESSERA_BESIDE") else 1)
             connection.request(method, path, body, {**self.headers, **headers})
             reply = connection.getresponse()
             return reply.status, reply.read()
@@ -370,7 +372,12 @@ def left_over(lab, results, watch, trials):
     member.process.terminate()
     lib.wait_until(lambda: watch.now and watch.now != (holder,), 10, 0.01)
     time.sleep(0.2)
-    results.check("a host that stops hands the address over", watch.gap(began) < 1, f"{watch.gap(began) * 1000:.0f} ms")
+    gap, (allowed, why) = watch.gap(began), busy.allowed(1)
+    with lib.Client(lab, watch.holder()) as client:
+        moves = client.call("GET", "/v1/events?kind=endpoint.moved").json()["events"]
+    last = max(moves, key=lambda event: event["id"])["text"]
+    results.check("a host that stops hands the address over", "moved by operator" in last and holder not in last and gap < allowed,
+                  f"{last} {gap * 1000:.0f} ms{why}")
     member.process.wait(60)
     member.start()
 

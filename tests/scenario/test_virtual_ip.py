@@ -374,7 +374,7 @@ def left_over(lab, results, watch, trials):
     time.sleep(0.2)
     gap, (allowed, why) = watch.gap(began), busy.allowed(1)
     with lib.Client(lab, watch.holder()) as client:
-        moves = client.call("GET", "/v1/events?kind=endpoint.moved").json()["events"]
+        moves = [event for event in client.call("GET", "/v1/events").json()["events"] if event["kind"] == "endpoint.moved"]
     last = max(moves, key=lambda event: event["id"])["text"]
     results.check("a host that stops hands the address over", "moved by operator" in last and holder not in last and gap < allowed,
                   f"{last} {gap * 1000:.0f} ms{why}")

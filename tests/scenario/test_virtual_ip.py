@@ -357,6 +357,14 @@ def upload(lab, results, watch):
     lab.member(second).start()
 
 
+def moved_from(lab, holder):
+    """The text of the last move, if it led to another host. Events are stored only once a second."""
+    with lib.Client(lab, next(name for name in lab.names() if name != holder)) as client:
+        events = client.call("GET", "/v1/events?about=cluster").json().get("events", [])
+    moves = sorted((event["id"], event["text"]) for event in events if event["kind"] == "endpoint.moved")
+    return moves and holder not in moves[-1][1] and moves[-1][1]
+
+
 def left_over(lab, results, watch, trials):
     """A host that is started again does not keep an address that it has lost; one that stops gives it up."""
     holder = trials.ready()
@@ -373,11 +381,8 @@ def left_over(lab, results, watch, trials):
     lib.wait_until(lambda: watch.now and watch.now != (holder,), 10, 0.01)
     time.sleep(0.2)
     gap, (allowed, why) = watch.gap(began), busy.allowed(1)
-    with lib.Client(lab, watch.holder()) as client:
-        moves = [event for event in client.call("GET", "/v1/events").json()["events"] if event["kind"] == "endpoint.moved"]
-    last = max(moves, key=lambda event: event["id"])["text"]
-    results.check("a host that stops hands the address over", "moved by operator" in last and holder not in last and gap < allowed,
-                  f"{last} {gap * 1000:.0f} ms{why}")
+    move = lib.wait_until(lambda: moved_from(lab, holder), 15, 0.2) or "no event"
+    results.check("a host that stops hands the address over", "moved by operator" in move and gap < allowed, f"{move} {gap * 1000:.0f} ms{why}")
     member.process.wait(60)
     member.start()
 

@@ -47,6 +47,8 @@ class Extra:
 
     def start(self):
         config = self.configure()
+        if os.path.exists(self.socket):  # that of a killed process would end the wait below too early
+            os.unlink(self.socket)
         self.process = subprocess.Popen(  # pylint: disable=consider-using-with
             [*self.wrapper, os.path.join(lib.BIN, "tesserad"), "--config", config], stdin=subprocess.DEVNULL,
             stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)

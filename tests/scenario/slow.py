@@ -84,6 +84,11 @@ class SlowUploads(threading.Thread):
             sock.close()
         return self.statuses
 
+    def leave(self):
+        """All hang up without sending the rest."""
+        self.end = 0
+        self.finish()
+
 
 class SlowReaders(threading.Thread):
     """`count` downloads of one image at `rate` bytes a second each, for at most `seconds`."""
@@ -117,3 +122,6 @@ class SlowReaders(threading.Thread):
         for connection in self.socks:
             connection.close()
         return self.cut
+
+    def leave(self):
+        self.finish()

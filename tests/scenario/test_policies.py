@@ -103,6 +103,13 @@ def test_policies(cluster, results, folder):
     results.check("the log tells of a name that is misspelt, and of none of Glance's", len(warned) == 1 and "upload_imagee" in warned[0],
                   str(warned))
 
+    stored = demo.create("as the store makes it").json()
+    same = " and ".join(f"{stored[f]!r}:%({f})s" for f in ("status", "visibility", "protected", "os_hidden", "min_disk", "min_ram"))
+    write("policy", f'add_image: "{same}"')
+    reload()
+    results.check("a rule for new images is taken over", lib.wait_until(lambda: demo.create("z", min_ram=1).status == 403, 10, 0.2))
+    results.equal("it sees the defaults that the store gives", demo.create("z").status, 201)
+
 
 def test_scope(cluster, results):
     """Public images with public_scope = domain."""

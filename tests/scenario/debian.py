@@ -111,6 +111,9 @@ class System:
             with open(self.path("/etc/machine-id"), "w", encoding="utf-8"):
                 pass  # without this file, systemd would take it for a first boot, and enable all services
         shutil.copy("/etc/resolv.conf", self.path("/etc/resolv.conf"))
+        if not os.path.exists(self.path("/etc/hosts")):  # Debian's installer and container engines write one, but debootstrap does not
+            with open(self.path("/etc/hosts"), "w", encoding="utf-8") as f:
+                f.write("127.0.0.1 localhost\n::1 localhost\n")
         return self
 
     def __exit__(self, *_):

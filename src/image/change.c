@@ -155,6 +155,11 @@ bool change_undecided(int status)
     }
 }
 
+bool change_still_due(int status)
+{
+    return (change_undecided(status) && status != TSR_ECANCELED) || status == TSR_EUNAVAILABLE;
+}
+
 int change_find(struct image_ctx *ctx, const struct caller *caller, const char *id,
                 enum image_action action, json_t **image_out, struct err *err)
 {

@@ -24,6 +24,10 @@ void change_answer(struct image_ctx *ctx, int status, json_t *result, const stru
 /* Whether it is unknown if the command was applied. If so, it may be sent again with the same
  * id. */
 bool change_undecided(int status);
+/* Whether to repeat a command that must get through. A host whose log has no room refuses it
+ * unsent, which also says nothing of earlier attempts. This is not for commands that the store
+ * itself may refuse with TSR_EUNAVAILABLE. */
+bool change_still_due(int status);
 /* Finds @id in a new view and checks @action. *image_out (may be NULL): a new reference. */
 int change_find(struct image_ctx *ctx, const struct caller *caller, const char *id,
                 enum image_action action, json_t **image_out, struct err *err);

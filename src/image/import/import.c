@@ -202,6 +202,12 @@ static bool again(const struct import_job *job, int status)
     return change_undecided(status) && status != TSR_ECANCELED && !job->importer->closing;
 }
 
+/* The same for a command without which the image would stay `importing`. */
+static bool still_due(const struct import_job *job, int status)
+{
+    return change_still_due(status) && !job->importer->closing;
+}
+
 /* --- failing -------------------------------------------------------------------------------- */
 
 static void fail_retry(struct timer *timer)
@@ -215,7 +221,7 @@ static void fail_cb(struct meta_submit *req, int status, json_t *result, const s
     (void)result;
     (void)err;
     job->submitting = false;
-    if (job->state == JOB_FAILING && again(job, status)) {
+    if (job->state == JOB_FAILING && still_due(job, status)) {
         retry_later(job, fail_retry);
         return;
     }
@@ -395,7 +401,8 @@ static void ask_cb(struct meta_submit *req, int status, json_t *result, const st
     if (status != 0) {
         import_job_answer(job, status, err);
     }
-    if (job->state == JOB_ASKING && again(job, status)) {
+    bool repeated = job->retry_ms > RETRY_MS; /* an earlier attempt may have been applied */
+    if (job->state == JOB_ASKING && (repeated ? still_due(job, status) : again(job, status))) {
         retry_later(job, ask_retry);
         return;
     }

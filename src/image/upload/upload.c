@@ -140,7 +140,7 @@ static void abort_cb(struct meta_submit *req, int status, json_t *result, const 
     struct image_upload *u = req->arg;
     (void)result;
     (void)err;
-    bool decided = !change_undecided(status) || status == TSR_ECANCELED || stopping(u);
+    bool decided = !change_still_due(status) || stopping(u);
     upload_tell(u);
     if (!decided) {
         log_warn("image", "upload of image=%s session=%s is not aborted yet: %s", u->id,
@@ -400,7 +400,8 @@ static void saving_cb(struct meta_submit *req, int status, json_t *result, const
 {
     struct image_upload *u = req->arg;
     (void)result;
-    if (change_undecided(status) && status != TSR_ECANCELED) {
+    bool repeated = u->status != 0; /* an earlier attempt may have been applied */
+    if (change_still_due(status) && (repeated || change_undecided(status))) {
         fail_set(u, status, err);
         upload_tell(u);
         upload_retry_later(u, saving_retry, UPLOAD_RETRY_MS_MAX);

@@ -176,6 +176,40 @@ static void an_import_of_unknown_outcome_still_runs(void **state)
     stage_close(&s);
 }
 
+static void a_full_log_does_not_settle_a_start_of_unknown_outcome(void **state)
+{
+    (void)state;
+    struct stage s;
+    stage_open(&s);
+    create_as(&s, "raw");
+    check_ok(put_stage(&s, 3, 4000));
+    fake.match = "import.start";
+    fake.full = 1; /* the first attempt is simply refused */
+    check_code(import_direct(&s), TSR_EUNAVAILABLE);
+    virtual_sleep(&s.w.c.v, 60000);
+    world_is(&s.w, s.id, "uploading");
+    fake.lose = 1;
+    fake.full = 2;
+    check_code(import_direct(&s), TSR_ETIMEOUT);
+    until_status(&s, "active");
+    stage_close(&s);
+}
+
+static void a_failure_waits_for_room_in_the_log(void **state)
+{
+    (void)state;
+    struct stage s;
+    stage_open(&s);
+    create_as(&s, "qcow2");
+    check_ok(put_stage(&s, 3, 4000));
+    fake.match = "import.fail";
+    fake.full = 2;
+    check_ok(import_direct(&s));
+    until_status(&s, "queued");
+    task_is(&s, "failure", "qcow2");
+    stage_close(&s);
+}
+
 static void data_of_another_format_goes_back_to_queued(void **state)
 {
     (void)state;
@@ -455,6 +489,8 @@ TEST_MAIN(with_fast_threads(staged_data_becomes_the_image),
           cmocka_unit_test(a_refused_end_is_tried_again_and_again_later),
           cmocka_unit_test(an_import_has_the_command_id_of_its_key),
           cmocka_unit_test(an_import_of_unknown_outcome_still_runs),
+          cmocka_unit_test(a_full_log_does_not_settle_a_start_of_unknown_outcome),
+          cmocka_unit_test(a_failure_waits_for_room_in_the_log),
           cmocka_unit_test(data_of_another_format_goes_back_to_queued),
           cmocka_unit_test(who_waits_is_told_how_it_ended),
           cmocka_unit_test(who_waits_is_told_when_the_process_ends),

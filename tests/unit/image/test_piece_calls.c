@@ -139,10 +139,24 @@ static void an_outcome_that_is_refused_is_told_again_after_a_pause(void **state)
     check_str(settled(&u, NULL), "complete");
 }
 
+static void an_outcome_waits_for_room_in_the_log(void **state)
+{
+    (void)state;
+    struct upload_ids u = {0};
+    start(&u, PIECE);
+    check_ok(put(1, &u, 0, 1));
+    fake.match = "\"complete\"";
+    fake.full = 3;
+    check_ok(seal(1, &u, NULL));
+    check_str(settled(&u, NULL), "complete");
+    check_int(fake.full, 0);
+}
+
 #define CASE(f) cmocka_unit_test_setup_teardown(f, site_open, site_close)
 
 TEST_MAIN(CASE(pieces_are_listed_for_who_wants_them),
           CASE(a_host_that_stores_no_data_has_no_pieces),
           CASE(who_asks_is_told_why_a_host_cannot_answer),
           CASE(an_outcome_that_is_refused_is_told_again_after_a_pause),
+          CASE(an_outcome_waits_for_room_in_the_log),
           CASE(half_of_the_places_are_for_uploads_that_still_come))

@@ -533,6 +533,48 @@ static void an_abort_is_sent_until_it_is_decided(void **state)
     world_close(&w);
 }
 
+static void an_abort_waits_for_room_in_the_log(void **state)
+{
+    (void)state;
+    struct world w;
+    struct put p;
+    char id[40];
+    world_open(&w);
+    world_create(&w, raw_body, id);
+    fake.match = "image.abort";
+    fake.full = 4;
+    check_ok(put_start(&p, &w, &w.owner, id, -1, 5));
+    put_bytes(&p, 1, 6);
+    virtual_until(&w.c.v, &p.failed.done);
+    world_is(&w, id, "saving");
+    virtual_sleep(&w.c.v, 60000);
+    world_is(&w, id, "queued");
+    world_close(&w);
+}
+
+static void a_full_log_does_not_settle_a_saving_of_unknown_outcome(void **state)
+{
+    (void)state;
+    struct world w;
+    struct put p;
+    char id[40];
+    world_open(&w);
+    world_create(&w, raw_body, id);
+    fake.match = "image.saving";
+    fake.full = 1; /* the first attempt is simply refused */
+    check_code(put_start(&p, &w, &w.owner, id, -1, -1), TSR_EUNAVAILABLE);
+    unsigned submits = fake.submits;
+    virtual_sleep(&w.c.v, 60000);
+    check_int(fake.submits, submits);
+    fake.lose = 1;
+    fake.full = 2;
+    check_code(put_start(&p, &w, &w.owner, id, -1, -1), TSR_ETIMEOUT);
+    world_is(&w, id, "saving");
+    virtual_sleep(&w.c.v, 60000);
+    world_is(&w, id, "queued");
+    world_close(&w);
+}
+
 static void what_is_left_of_a_body_is_refused(void **state)
 {
     (void)state;
@@ -840,6 +882,8 @@ TEST_MAIN(with_fast_threads(an_upload_turns_the_image_active_with_all_its_facts)
           cmocka_unit_test(a_refused_activation_is_tried_again_and_again_later),
           cmocka_unit_test(a_saving_of_unknown_outcome_is_refused_and_undone),
           cmocka_unit_test(an_abort_is_sent_until_it_is_decided),
+          cmocka_unit_test(an_abort_waits_for_room_in_the_log),
+          cmocka_unit_test(a_full_log_does_not_settle_a_saving_of_unknown_outcome),
           cmocka_unit_test(an_image_deleted_meanwhile_is_gone),
           cmocka_unit_test(an_upload_survives_a_host_that_goes_away),
           cmocka_unit_test(a_download_says_that_the_data_is_lost_before_it_begins))

@@ -20,6 +20,7 @@ struct consensus {
     uint64_t index;
     const char *match; /* commands with this text ... */
     int lose, refuse;  /* ... so many are done but answered TSR_ETIMEOUT; so many not even done */
+    int full;          /* so many more are refused afterwards, because the log has no room */
     unsigned submits;
     size_t bytes; /* of all commands */
 };
@@ -59,6 +60,8 @@ void consensus_submit(struct consensus *c, struct consensus_submit *req)
     memcpy(p->command.id, req->id, COMMAND_ID_SIZE);
     if (matches && counted(&c->refuse)) {
         p->status = TSR_ENOQUORUM;
+    } else if (matches && c->lose == 0 && counted(&c->full)) {
+        p->status = TSR_EUNAVAILABLE;
     } else {
         struct fsm *fsm = meta_fsm(c->meta);
         struct fsm_entry e = {.index = ++c->index,

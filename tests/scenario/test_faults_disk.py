@@ -37,7 +37,7 @@ class SmallDisks:
         self.cluster.verb("kill", *self.cluster.names())
         for folder in self.mounted.values():
             Hog.stop(folder)
-            run("umount", folder)
+            run("umount", "-l", folder)
 
     def move(self, name):
         data = self.cluster.host(name)["data_dir"]

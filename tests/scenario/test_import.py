@@ -4,7 +4,6 @@ import hashlib
 import http.server
 import json
 import os
-import shutil
 import socket
 import subprocess
 import threading
@@ -419,23 +418,21 @@ def check_clients(cluster, results, folder):
     with open(path, "wb") as f:
         f.write(bytes(body))
     name = cluster.names()[0]
-    if shutil.which("openstack"):
-        code, out, err = lib.openstack(cluster, name, "image", "create", "--import", "--disk-format", "raw", "--file", path,
-                                       "by-import", "-f", "json")
-        results.equal("openstack image create --import", code, 0)
-        with lib.Client(cluster, name) as client:
-            image_id = json.loads(out)["id"] if code == 0 else lib.new_id()
-            image = await_status(client, image_id, ("active",))
-            results.check("becomes active", image and image["os_hash_value"] == body.sha512, err[-300:])
-    if shutil.which("glance"):
-        with open(path, "rb") as source:  # the client refuses --file while its input is no terminal
-            done = subprocess.run(["glance", "image-create-via-import", "--disk-format", "raw", "--container-format", "bare",
-                                   "--name", "via"], env=cluster.environment(name), stdin=source, stdout=subprocess.PIPE,
-                                  stderr=subprocess.STDOUT, text=True, timeout=120, check=False)
-        results.check("glance image-create-via-import", done.returncode == 0, done.stdout[-300:] if done.returncode else "")
-        with lib.Client(cluster, name) as client:
-            found = client.list("name=via")
-            results.check("becomes active", found and await_status(client, found[0]["id"], ("active",)))
+    code, out, err = lib.openstack(cluster, name, "image", "create", "--import", "--disk-format", "raw", "--file", path,
+                                   "by-import", "-f", "json")
+    results.equal("openstack image create --import", code, 0)
+    with lib.Client(cluster, name) as client:
+        image_id = json.loads(out)["id"] if code == 0 else lib.new_id()
+        image = await_status(client, image_id, ("active",))
+        results.check("becomes active", image and image["os_hash_value"] == body.sha512, err[-300:])
+    with open(path, "rb") as source:  # the client refuses --file while its input is no terminal
+        done = subprocess.run(["glance", "image-create-via-import", "--disk-format", "raw", "--container-format", "bare",
+                               "--name", "via"], env=cluster.environment(name), stdin=source, stdout=subprocess.PIPE,
+                              stderr=subprocess.STDOUT, text=True, timeout=120, check=False)
+    results.check("glance image-create-via-import", done.returncode == 0, done.stdout[-300:] if done.returncode else "")
+    with lib.Client(cluster, name) as client:
+        found = client.list("name=via")
+        results.check("becomes active", found and await_status(client, found[0]["id"], ("active",)))
 
 
 def body(cluster, results):

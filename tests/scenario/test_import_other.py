@@ -5,7 +5,6 @@ import hashlib
 import http.server
 import lzma
 import os
-import shutil
 import subprocess
 import threading
 
@@ -265,7 +264,7 @@ def check_never(cluster, results, port):
 def check_packed(cluster, results, port):
     source = lib.Body("packed", 5 * lib.MIB + 3)  # two chunks; packing random data is slow
     data = bytes(source)
-    kinds = ["gz", "xz"] + (["zst"] if shutil.which("zstd") else [])
+    kinds = ["gz", "xz", "zst"]
     for kind in kinds:
         Files.named[kind] = packed(kind, data)
     whole, once = Files.named["gz"], packed("xz", data[:100_000])

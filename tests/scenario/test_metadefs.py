@@ -4,7 +4,6 @@ different hosts, a restart, and the stock command line clients."""
 import itertools
 import json
 import os
-import shutil
 import tempfile
 import threading
 import urllib.parse
@@ -408,9 +407,6 @@ def schemas(admin, results):
 
 
 def stock_glance(cluster, admin, results):
-    if not shutil.which("glance"):
-        results.note("no glance command: its part is left out")
-        return
     environment = cluster.environment(cluster.names()[0])
     with clients.Commands(cluster.dir) as commands:
         def glance(*words):

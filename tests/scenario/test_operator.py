@@ -4,7 +4,6 @@ a service that tries an old password for ever."""
 import http.client
 import json
 import os
-import shutil
 import signal
 import socket
 import ssl
@@ -169,7 +168,7 @@ def rc_file(cluster, results, name):
                               stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, start_new_session=True, check=False,
                               env={"PATH": os.environ["PATH"], "HOME": cluster.dir, **({"OS_PASSWORD": preset} if preset else {})})
         return done.stdout.rpartition("<")[2].rstrip(">")
-    for shell in filter(shutil.which, ("sh", "bash", "zsh")):
+    for shell in ("sh", "bash", "zsh"):
         results.equal(f"{shell}: the RC file asks, Enter keeps what is set", [password(shell, "-ic", *given) for given in (
             ("", "new one"), ("old", "new one"), ("old", ""))], ["new one", "new one", "old"])
         results.equal(f"{shell}: in a script it takes what is set", [password(shell, "-c", *given) for given in (

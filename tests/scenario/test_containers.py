@@ -17,6 +17,7 @@ import lib
 import netlab
 
 LONG_ONLY = True
+SLOW = True
 COMPOSE = ["podman-compose", "-f", "deploy/compose.yaml"]
 STORAGE = """[storage]
 driver = "vfs"

@@ -12,6 +12,7 @@ import lib
 from test_packages import RELEASES
 
 LONG_ONLY = True
+SLOW = True
 
 
 def clone(system):

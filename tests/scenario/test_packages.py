@@ -19,6 +19,7 @@ import lib
 import stored
 
 LONG_ONLY = True
+SLOW = True
 RELEASES = ("bookworm", "trixie")
 CONF = "/etc/tessera/tesserad.conf"
 DATA = "/var/lib/tessera"

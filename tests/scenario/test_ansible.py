@@ -77,9 +77,8 @@ class Hosts:
             with open(system.path(file), "w", encoding="utf-8") as f:
                 f.write(text)
         system.boot("--network-bridge=hosts", f"--hostname={name}")
-        # As an installed system does, it announces its hardware address, which is new for the others when a host was replaced.
-        system.run("sh", "-c", "echo 1 > /proc/sys/net/ipv4/conf/host0/arp_notify; ip link set host0 up && "
-                   f"ip address add 10.77.0.{number}/24 dev host0")
+        # A machine that replaces another one gets its hardware address too, because the others remember that for up to a minute.
+        system.run("sh", "-c", f"ip link set host0 address 02:00:00:00:00:{number} up && ip address add 10.77.0.{number}/24 dev host0")
         system.role, system.address = role, f"10.77.0.{number}"
         with open(os.path.join(self.folder, system.address + ".pid"), "w", encoding="utf-8") as f:
             f.write(str(system.init))
@@ -209,7 +208,7 @@ def main():
                 subprocess.run([os.path.join(lib.ROOT, "tools", "package"), "--programs", lib.BIN, packages], stdout=subprocess.DEVNULL, check=True)
             base = fresh(stack, folder, packages) if lib.LONG else stack.enter_context(debian.System(None))
             netlab.unshare_network()
-            for words in ("link set lo up", "link add hosts type bridge", "address add 10.77.0.1/24 dev hosts", "link set hosts up"):
+            for words in ("link set lo up", "link add hosts type bridge", "address add 10.77.0.1/24 dev hosts", "link set hosts address 02:00:00:00:00:01 up"):
                 netlab.run("ip", *words.split())
             story(results, Hosts(stack, base, folder), packages)
         except (lib.ClusterFailure, OSError, subprocess.SubprocessError) as error:

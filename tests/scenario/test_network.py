@@ -350,14 +350,6 @@ class Run:
                     return True
         return False
 
-    def serves(self, what, done):
-        """More than five operations are answered after the first @done, while the fault lasts. Chance decides how soon: a few lost
-        packets in a row make TCP wait for seconds, and an election may come on top."""
-        def answered():
-            return self.traffic.history.counts()[history.OK] - done
-
-        self.results.check(f"{what}: the service goes on", lib.wait_until(lambda: answered() > 5, 30), f"{answered()} operations answered")
-
     def lossy(self):
         what, began = "F29 a fifth of the packets lost", time.monotonic()
         for a in self.cluster.names():
@@ -366,8 +358,9 @@ class Run:
                     self.cluster.drop(a, b, 0.2)
         before, done = self.term(self.cluster.names()[0]), self.traffic.history.counts()[history.OK]
         time.sleep(2 * HOLD_S)
+        accepted = self.traffic.history.counts()[history.OK] - done
         changes = lib.wait_until(lambda: self.term(self.cluster.names()[0]), 5) - before
-        self.serves(what, done)
+        self.results.check(f"{what}: the service goes on", accepted > 5, f"{accepted} operations answered")
         self.results.check(f"{what}: leadership does not run away", changes <= 2 * HOLD_S, f"{changes} terms")
         # "Correct, only slower": every request has an end, and one of them gets through.
         self.results.check(f"{what}: a change is accepted", lib.wait_until(self.lossy_create, 60))
@@ -379,10 +372,11 @@ class Run:
         began, done = time.monotonic(), self.traffic.history.counts()[history.OK]
         self.cluster.relay(self.seed, delay_s, twice=0.05, lost=0.02)
         time.sleep(2 * HOLD_S)
+        accepted = self.traffic.history.counts()[history.OK] - done
         counts = self.cluster.relayed.counts
         self.results.check(f"{what}: it happened", min(counts.values()) > 0, str(counts))
         if serves:
-            self.serves(what, done)
+            self.results.check(f"{what}: the service goes on", accepted > 5, f"{accepted} operations answered")
             self.changes(what, self.cluster.names(), time.monotonic())
         self.healed(what)
         self.results.note(f"{what}: {time.monotonic() - began:.0f} s")

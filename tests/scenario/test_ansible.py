@@ -68,6 +68,7 @@ class Hosts:
         """The machine is gone, and a new one has its name and address."""
         old = self.systems[number]
         old.shut_down()
+        netlab.run("ip", "neighbour", "flush", "dev", "hosts")  # Ansible's SSH would otherwise send to the old hardware address
         self.systems[number] = self.make(11 + number, old.role)
 
     def make(self, number, role):
@@ -77,8 +78,7 @@ class Hosts:
             with open(system.path(file), "w", encoding="utf-8") as f:
                 f.write(text)
         system.boot("--network-bridge=hosts", f"--hostname={name}")
-        # A machine that replaces another one gets its hardware address too, because the others remember that for up to a minute.
-        system.run("sh", "-c", f"ip link set host0 address 02:00:00:00:00:{number} up && ip address add 10.77.0.{number}/24 dev host0")
+        system.run("sh", "-c", f"ip link set host0 up && ip address add 10.77.0.{number}/24 dev host0")
         system.role, system.address = role, f"10.77.0.{number}"
         with open(os.path.join(self.folder, system.address + ".pid"), "w", encoding="utf-8") as f:
             f.write(str(system.init))

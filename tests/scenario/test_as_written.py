@@ -85,7 +85,7 @@ def check_metadefs(cluster, results, client, folder):
     results.check("what is there stays", code == 0 and "1 was there already" in out, out)
     code, out = load(os.path.join(folder, "a.json"), "--replace")
     results.check("unless it is to be replaced", code == 0 and "1 namespace loaded" in out, out)
-    if lib.LONG:  # Glance is installed for the long tests only
+    if lib.LONG or os.path.isdir("/etc/glance/metadefs"):  # only the long tests install Glance
         code, out = load("/etc/glance/metadefs")
         results.check("Glance's own files are taken", code == 0 and " 0 failed" in out, out)
 

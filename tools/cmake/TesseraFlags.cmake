@@ -23,6 +23,8 @@ endif()
 if(TSR_SANITIZE)
     target_compile_options(tessera_flags INTERFACE -fsanitize=${TSR_SANITIZE} -fno-omit-frame-pointer
         -fno-sanitize-recover=all)
+    # Tests then need a quarter less time. Reports need lines only, and the linker copies all else into each test.
+    target_compile_options(tessera_flags INTERFACE -Og -g1)
     target_link_options(tessera_flags INTERFACE -fsanitize=${TSR_SANITIZE})
     target_link_options(tessera_flags INTERFACE ${TSR_TEST_LINKER})
 else()

@@ -1,7 +1,11 @@
 # Unit tests: tests/unit/<folder>/test_<file>.c is one cmocka program, linked to that folder's library
-# and those on its left. tests/lib holds helpers for all of them. Labels: `unit` is all of them, and
-# `threads` those that run in several threads (target threaded_tests builds just these, for tsan). Most tests of the upper
-# folders run everything in one thread, on a virtual clock.
+# and those on its left. tests/lib holds helpers for all of them. Most tests of the upper folders run everything in one
+# thread, on a virtual clock.
+#
+#   label        tests                                                  the target that builds just these
+#   unit         all of them
+#   threads      those that run in several threads                      threaded_tests
+#   unsanitized  those that check more in a build without a sanitizer   unsanitized_tests
 find_library(CMOCKA_LIBRARY cmocka REQUIRED)
 add_link_options(${TSR_TEST_LINKER})
 
@@ -21,6 +25,10 @@ endif()
 set(TSR_THREADED_LAYERS sys http)
 add_custom_target(threaded_tests)
 
+# A sanitizer has its own heap, which cannot be made to fail or be measured, and loops take longer strides under it.
+set(TSR_UNSANITIZED "heap_fail|heap_can_fail|mallinfo|test_stride|__SANITIZE_")
+add_custom_target(unsanitized_tests)
+
 foreach(layer IN LISTS TSR_LAYERS)
     file(GLOB tests CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/unit/${layer}/test_*.c)
     foreach(source IN LISTS tests)
@@ -32,6 +40,8 @@ foreach(layer IN LISTS TSR_LAYERS)
             target_link_libraries(${name} PRIVATE tsr_test)
         endif()
         target_link_libraries(${name} PRIVATE tessera_flags tsr_${layer} ${CMOCKA_LIBRARY})
+        # Optimizing a test takes longer than it saves, and without it all builds give the same warnings.
+        set_source_files_properties(${source} PROPERTIES COMPILE_OPTIONS "-O0;-U_FORTIFY_SOURCE")
         set(labels unit)
         file(STRINGS ${source} threads REGEX "(pthread_create|thread_pool_new|writer_start)\\(" LIMIT_COUNT 1)
         if(layer STREQUAL cluster) # plans for a million images take minutes there
@@ -40,6 +50,11 @@ foreach(layer IN LISTS TSR_LAYERS)
         if(threads OR layer IN_LIST TSR_THREADED_LAYERS)
             list(APPEND labels threads)
             add_dependencies(threaded_tests ${name})
+        endif()
+        file(STRINGS ${source} unsanitized REGEX ${TSR_UNSANITIZED} LIMIT_COUNT 1)
+        if(unsanitized)
+            list(APPEND labels unsanitized)
+            add_dependencies(unsanitized_tests ${name})
         endif()
         add_test(NAME ${layer}/${stem} COMMAND ${name})
         set_tests_properties(${layer}/${stem} PROPERTIES TIMEOUT ${TSR_TEST_SECONDS} LABELS "${labels}"

@@ -19,6 +19,7 @@ import lib
 import netlab
 import test_packages
 
+LONG_ONLY = True
 FOLDER = os.path.join(lib.ROOT, "deploy", "ansible")
 FORMED_SECONDS = 300
 INVENTORY = """tessera:

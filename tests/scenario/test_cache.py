@@ -10,6 +10,7 @@ import clients
 import lib
 import verbs_glance
 
+LONG_ONLY = True
 MIB = lib.MIB
 SIZE = 9 * MIB + 5
 

@@ -10,6 +10,7 @@ from test_cli_waits import Upload
 from test_faults_disk import SmallDisks, empty
 from test_full_target import leave
 
+LONG_ONLY = True
 SPARE_MIB = 50  # enough for the log, but no image may use the last 64
 SOME_MIB = 64 + 2 * PIECE // lib.MIB + 16
 

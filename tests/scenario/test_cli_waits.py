@@ -11,6 +11,7 @@ import lib
 import pki
 from test_cli_upload import PIECE, TESSERA, right, some_arrived, unfinished
 
+LONG_ONLY = True
 SOON = 10  # s, within which the user knows
 
 

@@ -11,6 +11,8 @@ import verbs_openstack
 from real_keystone import ADMIN_PASSWORD, RealKeystone
 from test_clients_verbs import drive_both
 
+LONG_ONLY = True
+
 
 def cloud_of(keystone, cluster, folder, prefix):
     """A Cloud whose accounts are Keystone's."""

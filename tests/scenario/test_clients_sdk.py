@@ -10,6 +10,7 @@ import clients
 import lib
 import test_import
 
+LONG_ONLY = True
 COUNT = 1100  # the largest page has 1,000
 
 

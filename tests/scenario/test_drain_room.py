@@ -7,6 +7,8 @@ from test_drain import holders, tessera, whole
 from test_faults_damage import files, flip, is_whole
 from test_faults_disk import SmallDisks
 
+LONG_ONLY = True
+
 
 def upload(client, seed, size):
     image, data = client.create(f"image {seed}").json()["id"], lib.Body(seed, size)

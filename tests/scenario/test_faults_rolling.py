@@ -8,6 +8,7 @@ import time
 
 import lib
 
+LONG_ONLY = True
 SLOW_SECONDS = 8  # no request may take longer while a host stops or is away
 
 

@@ -4,6 +4,7 @@ import concurrent.futures
 
 import lib
 
+LONG_ONLY = True
 BUFFERS = ("buffers_upload_bytes", "buffers_peer_bytes", "buffers_relay_bytes", "buffers_repair_bytes")
 CLIENTS, SIZE = 12, 21 * lib.MIB + 17
 

@@ -24,6 +24,7 @@ import manual
 from test_backup import keep_blobs
 from test_faults_members import Extra
 
+LONG_ONLY = True
 OPERATIONS = "operations.md"
 IMAGES, SIZE, PAUSE = (50, 2 * lib.MIB, 0.1) if lib.LONG else (12, lib.MIB, 1)
 BEGIN_BIN = os.environ.get("TESSERA_FIRST_BIN", lib.BIN)

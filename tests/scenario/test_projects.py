@@ -8,6 +8,7 @@ import tempfile
 
 import lib
 
+LONG_ONLY = True
 TRIES = 20
 LONG_IMAGES = 40
 LONG_SECONDS = 10

@@ -10,6 +10,7 @@ import time
 import blame
 import lib
 
+LONG_ONLY = True
 PEM_BEGIN = "-----BEGIN CERTIFICATE-----"
 
 

@@ -12,6 +12,7 @@ import tempfile
 import lib
 from real_keystone import PYTHON, RealKeystone
 
+LONG_ONLY = True
 HERE = os.path.dirname(os.path.abspath(__file__))
 
 SERVICE_USER = """[service_user]

@@ -8,6 +8,7 @@ import time
 
 import lib
 
+LONG_ONLY = True
 SIZE = 256 * lib.MIB
 CHUNK = 4 * lib.MIB
 # Islands of data: whole chunks, parts of a chunk, across a border, at both ends.

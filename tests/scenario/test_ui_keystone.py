@@ -8,6 +8,7 @@ import lib
 from real_keystone import RealKeystone
 from ui_person import Person
 
+LONG_ONLY = True
 TIMEOUT_S = 3
 
 

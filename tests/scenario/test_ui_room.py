@@ -15,6 +15,7 @@ from test_full_target import leave
 from test_ui_upload import SENT, upload, write_file
 from ui_person import Person, image_named
 
+LONG_ONLY = True
 SIZE = 4 * 32 * lib.MIB - 12345
 SPARE_MIB = 50  # enough for the log, but no image may use the last 64
 

@@ -12,6 +12,7 @@ import lib
 from line import Line
 from ui_person import PICTURES, Person, image_named
 
+LONG_ONLY = True
 SLOW = True
 PIECE = 32 * lib.MIB
 SIZE = 2048 * lib.MIB if lib.LONG else 12 * PIECE + 12345

@@ -12,6 +12,7 @@ import lib
 from test_cli_upload import PIECE, TESSERA, command, ended
 from test_wrong_format import partitioned
 
+LONG_ONLY = True
 NOBODY = ("setpriv", "--reuid", "65534", "--regid", "65534", "--clear-groups")
 
 

@@ -21,6 +21,7 @@ import time
 
 import lib
 
+LONG_ONLY = True
 PIECE = 32 * lib.MIB
 TESSERA = os.path.join(lib.BIN, "tessera")
 

@@ -12,6 +12,7 @@ from test_faults_disk import SmallDisks, empty
 from test_full_target import leave
 from test_pieces import Upload
 
+LONG_ONLY = True
 UPLOADS, FIT, MIB = 5, 2, 24
 PIECES_MIB = 80  # three pieces
 RESERVE = 64  # MiB that stay free of image data

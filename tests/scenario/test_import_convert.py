@@ -9,6 +9,8 @@ import threading
 
 import lib
 
+LONG_ONLY = True
+
 
 class Files(http.server.BaseHTTPRequestHandler):
     protocol_version = "HTTP/1.1"

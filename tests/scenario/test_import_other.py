@@ -10,6 +10,7 @@ import threading
 
 import lib
 
+LONG_ONLY = True
 REGION = "West"
 
 

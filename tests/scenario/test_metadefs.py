@@ -11,6 +11,7 @@ import urllib.parse
 import clients
 import lib
 
+LONG_ONLY = True
 BASE = "/v2/metadefs/namespaces"
 DEFAULT_TYPES = {"OS::Glance::Image", "OS::Cinder::Volume", "OS::Nova::Server", "OS::Nova::Aggregate",
                  "OS::Nova::Flavor", "OS::Trove::Instance"}

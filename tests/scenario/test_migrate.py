@@ -10,6 +10,7 @@ import lib
 from relay import Relay
 from test_faults_disk import SmallDisks
 
+LONG_ONLY = True
 FIELDS = ("name", "status", "visibility", "protected", "os_hidden", "min_disk", "min_ram", "tags", "disk_format", "container_format",
           "size", "checksum", "os_hash_value", "created_at", "updated_at", "os_distro", "a/b~c")
 

@@ -14,6 +14,7 @@ import time
 import lib
 from test_import import serve
 
+LONG_ONLY = True
 LONG_IMAGES, LONG_PROPERTIES, PROPERTY_BYTES = 80, 12, 60000
 NEIGHBOURS, LISTS = 4, 5
 LONG_CREATES = 160 if lib.LONG else 48

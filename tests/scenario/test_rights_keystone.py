@@ -12,6 +12,7 @@ import rights_tessera
 import rights_world
 import test_rights
 
+LONG_ONLY = True
 SERVICES = (rights_image, rights_metadefs, rights_tessera)
 DRAWN, DRAWN_ALONE = 4000, 600  # cells that are asked without LONG=1
 

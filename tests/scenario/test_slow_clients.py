@@ -4,6 +4,7 @@ of events, as a busy machine makes everybody slower: the ordinary client is done
 import lib
 from slow import SlowReaders, SlowUploads
 
+LONG_ONLY = True
 COUNT = 100
 ORDINARY = 24 * lib.MIB
 

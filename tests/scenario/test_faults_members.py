@@ -456,23 +456,6 @@ def twins(cluster, results):
         results.equal("F34 what it had forgotten is there", [client.show(i).status for i in made], [200] * len(made))
 
 
-def starts_without_election(cluster, results, extra, disk, settled):
-    """Whether the term stays when a host that is no member starts from a copy of @disk, for 3 s and until settled() holds. A busy
-    machine causes an election now and then, but a host that disturbs the others does so at each start. So it has three starts."""
-    for _ in range(3):
-        extra.kill()
-        shutil.rmtree(extra.data)
-        shutil.copytree(disk, extra.data)
-        term = cluster.status("host1")["term"]
-        extra.start()
-        time.sleep(3)
-        lib.wait_until(settled, 15)
-        if cluster.status("host1")["term"] == term:
-            return True
-        results.note(f"an election ended term {term} after {extra.name} had started")
-    return False
-
-
 def replaced(cluster, results):
     """Two join at once; a lost voter is replaced by the standby; the leader is removed; what comes back stays out."""
     refused(cluster, results)
@@ -527,18 +510,25 @@ def replaced(cluster, results):
         copy = extras[4].data + ".copy"
         extras[4].kill()
         shutil.copytree(extras[4].data, copy)
-        calm = starts_without_election(cluster, results, extras[4], copy, lambda: True)
-        results.check("started again it stays out and disturbs nobody", "host4" not in hosts_of(cluster) and calm)
+        term = cluster.status("host1")["term"]
+        extras[4].start()
+        time.sleep(3)
+        results.check("started again it stays out and disturbs nobody",
+                      "host4" not in hosts_of(cluster) and cluster.status("host1")["term"] == term)
         extras[4].kill()
         shutil.rmtree(extras[4].data)
         extras[4].start()
         results.check("emptied it joins again, under a new incarnation", joined(cluster, extras[4]) and lib.wait_until(
             lambda: hosts_of(cluster)["host4"]["incarnation"] == 2 and hosts_of(cluster)["host4"]["state"] == "up", 15))
-        calm = starts_without_election(cluster, results, extras[4], copy, lambda: hosts_of(cluster)["host4"]["state"] == "down")
+        extras[4].kill()
+        shutil.rmtree(extras[4].data)
+        shutil.copytree(copy, extras[4].data)
+        term = cluster.status("host1")["term"]
+        extras[4].start()
+        lib.wait_until(lambda: hosts_of(cluster)["host4"]["state"] == "down", 15)
         blame.only(extras[4], results, "F34 its own status", ["host4"], "HOST_REMOVED")
-        results.check("F34 the disk of its earlier incarnation is not let in", hosts_of(cluster)["host4"]["state"] == "down",
-                      hosts_of(cluster)["host4"]["state"])
-        results.check("F34 and disturbs nobody", calm)
+        results.check("F34 the disk of its earlier incarnation is not let in", hosts_of(cluster)["host4"]["state"] == "down"
+                      and cluster.status("host1")["term"] == term, hosts_of(cluster)["host4"]["state"])
         change_within(results, "F34", cluster, "host1")
     finally:
         for extra in extras.values():

@@ -33,8 +33,6 @@ CLI_CUT = re.compile(r"HTTP 50[0-9]|\b50[234]\b|[Cc]onnect|Remote end|reset|time
                      r"|transition from (saving|active) to saving|rest of a body")
 # It repeats a create whose answer a dying host kept, and names neither an id nor an Idempotency-Key: those are two images.
 CLI_TWICE = "More than one Image exists"
-# Debian 12's client does not compare a reply with its Content-Length. It fails over the half that a dying host has sent.
-CLI_HALF = re.compile(r": line \d+ column \d+ \(char \d+\)|Unable to download image: InvalidResponse")
 
 
 class Bodies:
@@ -68,10 +66,6 @@ class Soak:
     def bad(self, text):
         with self.lock:
             self.wrong.append(text)
-
-    def died_since(self, kills):
-        """Whether a host was dead at any time since `self.kills` had this value."""
-        return kills % 2 == 1 or self.kills != kills
 
     def ask(self, call, what, good):
         """The reply; None when it is lost or a 5xx other than 500, which leaves the outcome open. Others are wrong answers."""
@@ -287,7 +281,6 @@ class Soak:
                 name, kills, down = f"cli{number}-{count}", self.kills, bool(self.down)
                 for words in (("create", "--file", path, "--disk-format", "raw", name), ("show", name), ("set", "--tag", "t", name),
                               ("save", "--file", back, name), ("list",), ("delete", name)):
-                    before = self.kills
                     reply = shell.call("openstack", "image", *words, account="admin")
                     self.count("cli")
                     if reply["code"] != 0:
@@ -295,8 +288,6 @@ class Soak:
                         text = reply["err"] + reply["out"]
                         if CLI_TWICE in text and (down or self.kills != kills):
                             self.count("cli made two")
-                        elif CLI_HALF.search(text) and self.died_since(before):
-                            self.count("cli got half a reply")
                         elif not CLI_CUT.search(text):
                             self.bad(f"cli {words[0]}: {text[-300:]}")
                         break

@@ -25,7 +25,7 @@ endif()
 set(TSR_THREADED_LAYERS sys http)
 add_custom_target(threaded_tests)
 
-# A sanitizer has its own heap, which cannot be made to fail or be measured, and loops take longer strides under it.
+# A sanitizer has its own heap, which cannot be made to fail or be measured, and long loops skip cases under it.
 set(TSR_UNSANITIZED "heap_fail|heap_can_fail|mallinfo|test_stride|__SANITIZE_")
 add_custom_target(unsanitized_tests)
 

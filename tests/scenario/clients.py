@@ -1,6 +1,7 @@
 """What the tests of stock clients share: a relay that spreads connections over the hosts, accounts made through the
 identity API, and programs run by the system's Python, where Debian puts the clients."""
 import asyncio
+import collections
 import contextlib
 import json
 import os
@@ -27,6 +28,8 @@ class Relay:
         self.url = f"https://127.0.0.1:{self.port}"
         self.targets = []
         self.counts = {}
+        self.killed = collections.defaultdict(threading.Event)  # by name, for the present process of each host
+        self.ends = {}  # by the client's port: that event of the process at the other end
         self.turn = 0
         self.tasks = set()
         self.loop = self.stopping = None
@@ -45,6 +48,19 @@ class Relay:
     def spread_over(self, cluster, url="api_url"):
         self.targets = [(h["name"], int(h[url].rsplit(":", 1)[1])) for h in cluster.hosts()]
 
+    @contextlib.contextmanager
+    def killing(self, name):
+        """Kill the host inside this context, and start it afterwards."""
+        self.killed[name].set()
+        try:
+            yield
+        finally:
+            self.killed[name] = threading.Event()
+
+    def host_was_killed(self, port):
+        """Whether the last connection from this port of a client went to a process that has been killed."""
+        return port in self.ends and self.ends[port].is_set()
+
     def _run(self):
         asyncio.run(self._serve())
 
@@ -55,11 +71,12 @@ class Relay:
             self.ready.set()
             await self.stopping.wait()
 
-    async def _connect(self):
+    async def _connect(self, client_port):
         """The next host in turn; one that refuses is passed over, as a load balancer does."""
         for _ in range(len(self.targets)):
             name, port = self.targets[self.turn % len(self.targets)]
             self.turn += 1
+            self.ends[client_port] = self.killed[name]
             with contextlib.suppress(OSError):
                 pair = await asyncio.open_connection("127.0.0.1", port)
                 self.counts[name] = self.counts.get(name, 0) + 1
@@ -69,7 +86,7 @@ class Relay:
     async def _client(self, reader, writer):
         task = asyncio.current_task()
         self.tasks.add(task)  # the loop alone would not keep it
-        host = await self._connect()
+        host = await self._connect(writer.get_extra_info("peername")[1])
         with contextlib.suppress(asyncio.CancelledError):
             if host:
                 await asyncio.gather(self._pump(reader, host[1]), self._pump(host[0], writer))

@@ -3,15 +3,18 @@
 usage: /usr/bin/python3 clients_shell.py
 
 Each line of standard input is a command, {"words": ["openstack", ...], "env": {...}, "stdin": path or null, "anew": bool}; each line of
-standard output what became of it, {"code", "out", "err", "seconds"}. The clients' own main() is called with the words,
+standard output what became of it, {"code", "out", "err", "seconds", "short"}. The clients' own main() is called with the words,
 the environment and standard input of the command, so that what they send, print and exit with is what a user sees. An account logs
-in with its first command, with those that say "anew", and when its token is refused: a login costs the host as much as many requests."""
+in with its first command, with those that say "anew", and when its token is refused: a login costs the host as much as many requests.
+"short" is what short_replies.take() says."""
 import io
 import json
 import os
 import sys
 import time
 import traceback
+
+import short_replies
 
 # Standard input as a person has it: from anything else the clients read image data.
 TERMINAL = os.ttyname(os.openpty()[1])
@@ -99,13 +102,15 @@ def run(command):
             traceback.print_exc(file=err)
         finally:
             sys.stdin, sys.stdout, sys.stderr, sys.argv = kept
-    return {"code": code, "out": out.text(), "err": err.text(), "seconds": round(time.monotonic() - began, 2)}
+    return {"code": code, "out": out.text(), "err": err.text(), "seconds": round(time.monotonic() - began, 2),
+            "short": short_replies.take()}
 
 
 def main():
     replies = os.fdopen(os.dup(1), "w", encoding="utf-8")
     os.dup2(2, 1)  # what a client writes past sys.stdout is no reply
     remember_logins()
+    short_replies.watch()
     for line in sys.stdin:
         replies.write(json.dumps(run(json.loads(line))) + "\n")
         replies.flush()

@@ -45,9 +45,18 @@ class Bodies:
             body.data = bytes(body)
 
 
+def taken(path):
+    """The bytes of a file, which is then removed. One that is not there has none."""
+    if not os.path.exists(path):
+        return b""
+    with open(path, "rb") as f:
+        os.unlink(path)
+        return f.read()
+
+
 class Soak:
-    def __init__(self, cluster, seed, origin, demo_project):
-        self.cluster, self.seed, self.origin, self.demo_project = cluster, seed, origin, demo_project
+    def __init__(self, cluster, relay, seed, origin, demo_project):
+        self.cluster, self.relay, self.seed, self.origin, self.demo_project = cluster, relay, seed, origin, demo_project
         self.model, self.bodies = Model(), Bodies(seed)
         self.names = cluster.names()
         self.down = set()
@@ -260,6 +269,8 @@ class Soak:
         def take():
             for line in process.stdout:
                 found = json.loads(line)
+                if found["outcome"] == "wrong" and self.relay.host_was_killed(found["short"]):
+                    found["outcome"] = "got half a reply"
                 self.count("sdk " + found["outcome"])
                 if found["outcome"] == "wrong":
                     self.bad("sdk: " + found["detail"])
@@ -288,12 +299,15 @@ class Soak:
                         text = reply["err"] + reply["out"]
                         if CLI_TWICE in text and (down or self.kills != kills):
                             self.count("cli made two")
+                        elif self.relay.host_was_killed(reply["short"]):
+                            self.count("cli got half a reply")
+                            if words[0] == "save" and not body.data.startswith(taken(back)):
+                                self.bad(f"cli save of {name}: what came before its host died is not the start of the image")
                         elif not CLI_CUT.search(text):
                             self.bad(f"cli {words[0]}: {text[-300:]}")
                         break
                     if words[0] == "save":
-                        with open(back, "rb") as f:
-                            saved = f.read()
+                        saved = taken(back)
                         if saved != body.data:
                             self.bad(f"cli save of {name}: {len(saved)} other bytes, of {body.size}")
 
@@ -306,9 +320,10 @@ def kill_hosts(cluster, soak, results, seed, end):
         victim = source.choice(cluster.names())
         soak.down.add(victim)
         soak.kills += 1
-        cluster.kill(victim)
+        with soak.relay.killing(victim):
+            cluster.kill(victim)
+            time.sleep(source.uniform(1, 5))
         rounds += 1
-        time.sleep(source.uniform(1, 5))
         cluster.start(victim)
         ready = cluster.await_ready(60)
         soak.down.discard(victim)
@@ -376,7 +391,7 @@ def main():
             before = {n: cluster.chunk_bytes(n) for n in cluster.names()}
             cloud = clients.embedded_cloud(cluster, relay.url, os.path.join(cluster.dir, "cloud"))
             demo = cluster.authenticate(cluster.names()[0], "demo")[1]["project"]["id"]
-            soak = Soak(cluster, seed, f"http://127.0.0.1:{origin}", demo)
+            soak = Soak(cluster, relay, seed, f"http://127.0.0.1:{origin}", demo)
             run_clients(cluster, soak, results, seed, cloud)
             results.check("all hosts are ready", cluster.await_ready(60) is not None)
             for image_id in end_of_staging(cluster, results):

@@ -43,3 +43,14 @@ def in_time(began, limit):
     """(whether the time since @began keeps the limit, the figures), for a step that mostly needs processors."""
     took, (seconds, why) = time.monotonic() - began, allowed(limit)
     return took < seconds, f"{took:.1f} s{why}"
+
+
+def prefer_hosts(cluster):
+    """For a test that requires that no election happens: the control threads of the hosts that run now get a processor first.
+
+    Hosts rightly elect when such a thread waits for half a second. One that blocks or spins by itself still causes an election.
+    Without the right to raise a priority, nothing changes."""
+    for host in cluster.hosts():
+        if host["name"] not in cluster.expected_down:
+            with contextlib.suppress(PermissionError):
+                os.setpriority(os.PRIO_PROCESS, host["pid"], -20)  # Linux sets it for one thread, and the control thread is the first

@@ -12,6 +12,7 @@ import time
 import uuid
 
 import blame
+import busy
 import lib
 from test_faults_hosts import downloads, upload
 
@@ -330,6 +331,7 @@ def witness(cluster, results):
                       does(cluster, "host1", "leader", "transfer", "host3") and
                       lib.wait_until(lambda: cluster.status("host1")["term"] > term + 1 and
                                      cluster.leader(["host1"]) in ("host1", "host2"), 10))
+        busy.prefer_hosts(cluster)
         leader = cluster.leader(["host1"])
         results.check("health is as it was before", lib.wait_until(
             lambda: troubles(cluster, "host1") <= {"FEW_IMAGE_HOSTS"}, 10), str(codes(cluster, "host1")))
@@ -507,6 +509,7 @@ def replaced(cluster, results):
         with lib.Client(beside, "host4") as client, contextlib.suppress(*lib.NETWORK_ERRORS):
             results.check("the removed host, still running, changes nothing",
                           client.create("from outside", timeout=20).status == 503)
+        busy.prefer_hosts(cluster)
         copy = extras[4].data + ".copy"
         extras[4].kill()
         shutil.copytree(extras[4].data, copy)
@@ -521,14 +524,14 @@ def replaced(cluster, results):
         results.check("emptied it joins again, under a new incarnation", joined(cluster, extras[4]) and lib.wait_until(
             lambda: hosts_of(cluster)["host4"]["incarnation"] == 2 and hosts_of(cluster)["host4"]["state"] == "up", 15))
         extras[4].kill()
-        shutil.rmtree(extras[4].data)
-        shutil.copytree(copy, extras[4].data)
+        os.rename(extras[4].data, extras[4].data + ".newer")
+        os.rename(copy, extras[4].data)
         term = cluster.status("host1")["term"]
         extras[4].start()
         lib.wait_until(lambda: hosts_of(cluster)["host4"]["state"] == "down", 15)
         blame.only(extras[4], results, "F34 its own status", ["host4"], "HOST_REMOVED")
-        results.check("F34 the disk of its earlier incarnation is not let in", hosts_of(cluster)["host4"]["state"] == "down"
-                      and cluster.status("host1")["term"] == term, hosts_of(cluster)["host4"]["state"])
+        results.equal("F34 the disk of its earlier incarnation is not let in",
+                      (hosts_of(cluster)["host4"]["state"], cluster.status("host1")["term"]), ("down", term))
         change_within(results, "F34", cluster, "host1")
     finally:
         for extra in extras.values():

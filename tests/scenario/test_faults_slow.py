@@ -12,6 +12,7 @@ import tempfile
 import time
 
 import blame
+import busy
 import lib
 from test_faults_members import codes, does
 
@@ -216,7 +217,9 @@ def to_and_fro(cluster, results):
 
 def body(cluster, results):
     asleep(cluster, results)
+    busy.prefer_hosts(cluster)
     clocks(cluster, results)
+    busy.prefer_hosts(cluster)  # one was started again
     slow_leader(cluster, results)
     slow_follower(cluster, results)
     interrupted(cluster, results)

@@ -6,6 +6,7 @@ import os
 import struct
 import tempfile
 
+import busy
 import lib
 
 LONG_ONLY = True
@@ -94,6 +95,7 @@ def long_images(cluster, results):
         staged = [client.call("PUT", f"/v2/images/{i}/stage", b"x", {"Content-Type": "application/octet-stream"}).status
                   for i in made]
         results.equal("all are staged", set(staged), {204})
+    busy.prefer_hosts(cluster)
     leader = cluster.leader()
     cluster.stop(next(n for n in reversed(cluster.names()) if n != leader))  # whose uploads are looked for again and again
     lib.wait_until(lambda: "down" in [h["state"] for h in cluster.status(leader)["hosts"]], 20)

@@ -158,6 +158,12 @@ def holds(item):
     return Matcher(f"holds {item!r}", lambda v: item in v)
 
 
+def holds_one_with(**fields):
+    """For a list to which other rows add items at the same time."""
+    return Matcher(f"holds one item with {fields!r}",
+                   lambda v: sum(all(matches(wanted, item.get(key)) for key, wanted in fields.items()) for item in v) == 1)
+
+
 def without(item):
     return Matcher(f"without {item!r}", lambda v: item not in v)
 

@@ -1,5 +1,5 @@
 """Section 8.1 to 8.3: the identity service."""
-from contract import ANY, HEX32, NONE_GIVEN, TEXT, TIME_SIX, holds, length, like, one_of, row, section
+from contract import ANY, HEX32, NONE_GIVEN, TEXT, TIME_SIX, holds, holds_one_with, length, like, one_of, row, section
 
 V3 = "/identity/v3"
 VERSION = {"id": "v3.14", "status": "stable", "updated": "2020-04-07T00:00:00Z",
@@ -238,7 +238,7 @@ row("a role by name", "admin", f"GET {V3}/roles?name=member", 200,
     has={"roles": length(1), "roles/0/id": "<role:member>", "roles/0/domain_id": None, "roles/0/options": {}})
 row("a role by id", "admin", f"GET {V3}/roles/<role:admin>", 200, has={"role/name": "admin"})
 row("a role's name in the place of its id is 404", "admin", f"GET {V3}/roles/member", 404)
-row("domains", "admin", f"GET {V3}/domains", 200, has={"domains": ANY, "domains/0/enabled": True, **LIST})
+row("domains", "admin", f"GET {V3}/domains", 200, has={"domains": holds_one_with(id="default", name="Default", enabled=True), **LIST})
 row("domains by name", "admin", f"GET {V3}/domains?name=Default", 200, has={"domains": length(1)})
 row("a domain by id", "admin", f"GET {V3}/domains/default", 200, has={"domain/name": "Default"})
 row("a domain's name in the place of its id is 404", "admin", f"GET {V3}/domains/Default", 404)

@@ -34,6 +34,16 @@ class Stage:
     def status(self, token, **headers):
         return self.call(token, **headers).status
 
+    def connected(self):
+        """Like status(), for one request on a connection that is open already."""
+        client = lib.Client(self.cluster, self.name)
+        client.call("GET", "/health/live", token=False)
+
+        def status(token):
+            with client:
+                return client.call("GET", "/v2/images?limit=1", token=token, timeout=30).status
+        return status
+
 
 def test_economy(stage):
     """Keystone is asked once a token, over few connections, by one login."""
@@ -168,18 +178,21 @@ def test_slow(stage):
     fake.service_tokens.clear()
     fake.validate = fake.login = lambda request: time.sleep(TIMEOUT_S * 3)
     tokens = [stage.new() for _ in range(60)]
+    # 80 handshakes take a busy machine as long as the time-out, so only two requests connect while the clock runs.
+    slow, fast = [stage.connected() for _ in tokens], [stage.connected() for _ in range(18)] + [stage.status] * 2
     began = time.monotonic()
 
-    def one(token):
-        status = stage.status(token)
+    def one(ask, token):
+        status = ask(token)
         return status, time.monotonic() - began
 
     with concurrent.futures.ThreadPoolExecutor(60) as pool:
-        waiting = [pool.submit(one, token) for token in tokens]
-        quick = [(stage.status(known), time.monotonic()) for _ in range(20)]
+        waiting = [pool.submit(one, ask, token) for ask, token in zip(slow, tokens)]
+        results.check("Keystone is asked, and hangs", lib.wait_until(lambda: any(map(fake.asked, tokens)), TIMEOUT_S, 0.01))
+        quick = [ask(known) for ask in fast]
         done_at = time.monotonic() - began
         answers = [w.result() for w in waiting]
-    results.equal("known tokens work meanwhile", {s for s, _ in quick}, {200})
+    results.equal("known tokens work meanwhile", set(quick), {200})
     results.check("and need not wait", done_at < TIMEOUT_S, f"20 requests took {done_at:.1f} s")
     results.check("60 unknown ones get 503, all after one time-out", {s for s, _ in answers} == {503}
                   and max(t for _, t in answers) < TIMEOUT_S + 4, f"longest {max(t for _, t in answers):.1f} s")

@@ -2,9 +2,8 @@
 
 usage: /usr/bin/python3 soak_sdk.py THREADS
 
-The environment (OS_*) says where and who. Runs until its standard input ends. Each round prints a line {"outcome", "detail", "short"}:
-"done"; "cut", an error that a client may meet while a host dies (no connection, 5xx); or "wrong", anything else. "short" is what
-short_replies.take() says."""
+The environment (OS_*) says where and who. Runs until its standard input ends. Each round prints a line {"outcome", "detail"}:
+"done"; "cut", an error that a client may meet while a host dies (no connection, 5xx); or "wrong", anything else."""
 import hashlib
 import json
 import os
@@ -15,8 +14,6 @@ import threading
 import keystoneauth1.exceptions
 import openstack
 import requests
-
-import short_replies
 
 CUT = (keystoneauth1.exceptions.ConnectFailure, keystoneauth1.exceptions.ServiceUnavailable, requests.RequestException,
        keystoneauth1.exceptions.HttpServerError, keystoneauth1.exceptions.DiscoveryFailure, keystoneauth1.exceptions.SSLError,
@@ -69,7 +66,7 @@ def one_round(conn, source, name):
 
 def say(outcome, detail=""):
     with printing:
-        print(json.dumps({"outcome": outcome, "detail": detail[:500], "short": short_replies.take()}), flush=True)
+        print(json.dumps({"outcome": outcome, "detail": detail[:500]}), flush=True)
 
 
 def work(number):
@@ -96,7 +93,6 @@ def work(number):
 
 
 def main():
-    short_replies.watch()
     threads = [threading.Thread(target=work, args=(number,)) for number in range(int(sys.argv[1]))]
     for thread in threads:
         thread.start()

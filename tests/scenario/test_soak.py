@@ -269,8 +269,6 @@ class Soak:
         def take():
             for line in process.stdout:
                 found = json.loads(line)
-                if found["outcome"] == "wrong" and self.relay.host_was_killed(found["short"]):
-                    found["outcome"] = "got half a reply"
                 self.count("sdk " + found["outcome"])
                 if found["outcome"] == "wrong":
                     self.bad("sdk: " + found["detail"])

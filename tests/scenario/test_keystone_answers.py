@@ -178,18 +178,19 @@ def test_slow(stage):
     fake.service_tokens.clear()
     fake.validate = fake.login = lambda request: time.sleep(TIMEOUT_S * 3)
     tokens = [stage.new() for _ in range(60)]
-    # 80 handshakes take a busy machine as long as the time-out, so only two requests connect while the clock runs.
-    slow, fast = [stage.connected() for _ in tokens], [stage.connected() for _ in range(18)] + [stage.status] * 2
+    # The 60 connect first, because their handshakes would delay the known token. That time still counts against their own limit.
+    connecting = time.monotonic()
+    slow = [stage.connected() for _ in tokens]
     began = time.monotonic()
 
     def one(ask, token):
         status = ask(token)
-        return status, time.monotonic() - began
+        return status, time.monotonic() - connecting
 
     with concurrent.futures.ThreadPoolExecutor(60) as pool:
         waiting = [pool.submit(one, ask, token) for ask, token in zip(slow, tokens)]
         results.check("Keystone is asked, and hangs", lib.wait_until(lambda: any(map(fake.asked, tokens)), TIMEOUT_S, 0.01))
-        quick = [ask(known) for ask in fast]
+        quick = [stage.status(known) for _ in range(20)]
         done_at = time.monotonic() - began
         answers = [w.result() for w in waiting]
     results.equal("known tokens work meanwhile", set(quick), {200})

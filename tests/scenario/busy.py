@@ -46,7 +46,7 @@ def in_time(began, limit):
 
 
 def prefer_hosts(cluster):
-    """For a test that requires that no election happens: the control threads of the hosts that run now get a processor first.
+    """Raises the priority of the running hosts' control threads. A test calls this when it requires that no election happens.
 
     Hosts rightly elect when such a thread waits for half a second. One that blocks or spins by itself still causes an election.
     Without the right to raise a priority, nothing changes."""

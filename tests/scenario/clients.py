@@ -29,7 +29,7 @@ class Relay:
         self.targets = []
         self.counts = {}
         self.killed = collections.defaultdict(threading.Event)  # by name, for the present process of each host
-        self.ends = {}  # by the client's port: that event of the process at the other end
+        self.ends = {}  # maps a client's port to the event in `killed` of the process that serves it
         self.turn = 0
         self.tasks = set()
         self.loop = self.stopping = None

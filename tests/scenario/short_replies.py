@@ -1,7 +1,7 @@
 """Notices, inside the process of a stock client, that a connection ended before the Content-Length of its reply.
 
-Debian 12's clients do not notice that, and fail over half a reply with the same words as over a wrong one. This only watches: the
-client reads what it would read without it."""
+Debian 12's clients do not notice that, and print the same error for half a reply as for a wrong one. This module does not
+change what the client reads."""
 import http.client
 import threading
 
@@ -26,6 +26,6 @@ def watch():
 
 
 def take():
-    """The client's port of the connection, if the last reply to this thread was short; else None. Each reply is told once."""
+    """Returns the client's port if this thread's last reply was short, and otherwise None. The call then forgets that reply."""
     port, last.port = getattr(last, "port", None), None
     return port

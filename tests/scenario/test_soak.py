@@ -46,7 +46,7 @@ class Bodies:
 
 
 def taken(path):
-    """The bytes of a file, which is then removed. One that is not there has none."""
+    """Returns the bytes of a file and removes it. A missing file counts as empty."""
     if not os.path.exists(path):
         return b""
     with open(path, "rb") as f:

@@ -1,5 +1,6 @@
 # tessera_library(folder): static library tsr_<folder> of the sources below src/<folder>, linked to the folders on
-# its left. tessera_program(name folder layers...): program from the sources below src/<folder>.
+# its left. tessera_program(name folder layers...): program from the sources below src/<folder>. All of them
+# but main.c form the library tsr_<folder>, which unit tests link.
 function(tessera_library folder)
     file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/src/${folder}/*.c)
     if(NOT sources)
@@ -26,13 +27,17 @@ function(tessera_program name folder)
     if(NOT sources)
         return()
     endif()
-    add_executable(${name} ${sources})
-    target_include_directories(${name} PRIVATE ${CMAKE_SOURCE_DIR}/src)
+    set(main ${CMAKE_SOURCE_DIR}/src/${folder}/main.c)
+    list(REMOVE_ITEM sources ${main})
+    add_library(tsr_${folder} STATIC ${sources})
+    add_executable(${name} ${main})
+    target_include_directories(tsr_${folder} PUBLIC ${CMAKE_SOURCE_DIR}/src)
     set(libs)
     foreach(layer IN LISTS ARGN)
         if(TARGET tsr_${layer})
             list(PREPEND libs tsr_${layer})
         endif()
     endforeach()
-    target_link_libraries(${name} PRIVATE tessera_flags ${libs} ${TSR_DEPS_${folder}})
+    target_link_libraries(tsr_${folder} PUBLIC tessera_flags ${libs} ${TSR_DEPS_${folder}})
+    target_link_libraries(${name} PRIVATE tsr_${folder})
 endfunction()

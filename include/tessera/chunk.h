@@ -30,6 +30,9 @@ enum {
     CHUNK_BYTES_MAX = 4 * 1024 * 1024
 };
 enum { SESSION_ID_SIZE = 16 };
+/* When a start finds that a manifest is gone or damaged, nobody knows which chunks were its own.
+ * This session then reserves all chunks that nothing refers to, until the replicator ends it. */
+extern const uint8_t chunk_rescue_session[SESSION_ID_SIZE];
 
 /* --- manifest (pure) ------------------------------------------------------------------------ */
 /* "TSRMAN01", version u32, chunk_bytes u32, size u64, count u32, zeros u32, then count x 32 bytes,
@@ -158,6 +161,7 @@ struct chunk_req {
     const struct chunk_pin *pins;
     size_t pin_count;
     bool verify; /* get, and put of a chunk that is here: hash it even if it was verified before */
+    bool incomplete; /* seal: keep what is here, although chunks are missing */
     /* out */
     uint8_t *present;         /* have: caller's array of id_count bytes, set to 0/1 */
     size_t size_out;          /* get */
@@ -183,7 +187,9 @@ struct chunk_req {
  * from peers. In: session, id, data, size. 0: the chunk is complete here, and the seal makes it
  * durable. TSR_ENOSPC, TSR_EIO. */
 void chunk_put(struct chunks *c, struct chunk_req *req);
-/* Tells which of ids are here, and reserves these for @session in the same step. */
+/* Answers which of ids are here, and reserves these for @session in the same step. A chunk is here
+ * only if this host wrote or verified it, so this hashes the others. A bad one goes to the
+ * quarantine, and the put that follows heals it. */
 void chunk_have(struct chunks *c, struct chunk_req *req);
 /* Reads one chunk into buffer and verifies it. It is hashed unless its stamp says that it was
  * hashed after it was written. TSR_ENOENT; TSR_ECORRUPT: this copy was bad and is in the quarantine
@@ -195,9 +201,10 @@ void chunk_open(struct chunks *c, struct chunk_req *req);
 void chunk_release(struct chunks *c, struct chunk_place *place); /* any thread */
 
 /* Makes this host a holder of the manifest (data, size = the encoded manifest; id = its name). All
- * its chunks must be here. They are synced with their directories, the manifest is written and
- * synced, and the references are taken in one transaction. The session's reservations on these
- * chunks end. TSR_ENOENT + missing. It can be repeated. */
+ * its chunks must be here, by the rule of chunk_have. They are synced with their directories, the
+ * manifest is written and synced, and the references are taken in one transaction. The session's
+ * reservations on these chunks end. TSR_ENOENT + missing. It can be repeated. With `incomplete`
+ * it succeeds although `missing` lists chunks, and notes these as lost. */
 void chunk_seal(struct chunks *c, struct chunk_req *req);
 /* Ends the session's reservations, because its upload succeeded or was aborted. Later calls under
  * this session get TSR_ECANCELED. */

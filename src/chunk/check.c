@@ -34,8 +34,7 @@ static int check_data(struct chunk_req *req)
     struct chunks *c = req->chunks;
     size_t size = 0;
     if (!req->verify) {
-        int rv = c->store->ops->has(c->store, CHUNK_DATA, &req->id);
-        return rv == TSR_ENOENT && !chunk_is_needed(c, &req->id, true) ? 0 : rv;
+        return c->store->ops->has(c->store, CHUNK_DATA, &req->id);
     }
     bool warm = leave_memory(c, &req->id, &size);
     int rv = chunk_look(c, &req->id, true);
@@ -43,28 +42,32 @@ static int check_data(struct chunk_req *req)
     if (!warm) {
         (void)leave_memory(c, &req->id, &size);
     }
-    return rv == TSR_ENOENT && !chunk_is_needed(c, &req->id, true) ? 0 : rv;
+    return rv;
 }
 
 static int check_manifest(struct chunk_req *req)
 {
     struct chunks *c = req->chunks;
     struct manifest m = {0};
-    int rv = manifest_look(c, &req->id, &m);
+    int rv = manifest_note_loss(c, &req->id, manifest_look(c, &req->id, &m));
     req->size_out += (size_t)m.count * sizeof(struct chunk_id);
     manifest_free(&m);
     return rv == TSR_ENOENT && !chunk_manifest_here(c, &req->id) ? 0 : rv;
 }
 
-static void check_run(struct work *work)
+static void check_end(struct chunk_req *req, int rv)
 {
-    struct chunk_req *req = req_of(work);
-    int rv = check_data(req);
     if (rv != 0) {
         chunk_read_failed(req, rv);
         return;
     }
     req_finish(req, 0);
+}
+
+static void check_run(struct work *work)
+{
+    struct chunk_req *req = req_of(work);
+    check_end(req, check_data(req));
 }
 
 void chunk_check(struct chunks *c, struct chunk_req *req)
@@ -146,7 +149,9 @@ static void next_run(struct work *work)
         req_finish(req, rv);
         return;
     }
-    check_run(work);
+    rv = check_data(req);
+    bool collected = rv == TSR_ENOENT && !chunk_is_needed(req->chunks, &req->id, true);
+    check_end(req, collected ? 0 : rv);
 }
 
 void chunk_check_next(struct chunks *c, struct chunk_req *req)

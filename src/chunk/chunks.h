@@ -153,11 +153,20 @@ int manifest_load(struct chunks *c, const struct chunk_id *id, struct manifest *
 int manifest_read(struct chunks *c, const struct chunk_id *id, struct manifest *out);
 /* The same, and a manifest that cannot be read (a bad sector) goes there, too. TSR_ECORRUPT. */
 int manifest_look(struct chunks *c, const struct chunk_id *id, struct manifest *out);
+/* Counts a loss if a read of a manifest that the index knows has ended with @rv, so that the
+ * replicator looks for what is missing. Returns @rv. */
+int manifest_note_loss(struct chunks *c, const struct chunk_id *id, int rv);
 
 /* Disk pool: checks whether a good copy is here. TSR_ENOENT: there is none; TSR_ECORRUPT: it has
  * other bytes or cannot be read. It is hashed if that was not done lately, or always with
  * @verify. */
 int chunk_look(struct chunks *c, const struct chunk_id *id, bool verify);
+/* Disk pool: whether the chunk counts towards a new replica, because this host wrote or verified
+ * it. TSR_ENOENT: there is no good copy, and a bad one is in the quarantine now. Sets *lost_out if
+ * a replica here needs the chunk and the index does not know of the loss yet. */
+int chunk_count_copy(struct chunks *c, const struct chunk_id *id, bool *lost_out);
+/* Disk pool: whether the present file was written or hashed within the last 24 hours. */
+bool chunk_is_verified(struct chunks *c, const struct chunk_id *id);
 /* Disk pool: moves a bad copy to quarantine/ and counts it. */
 int chunk_set_aside(struct chunks *c, const struct chunk_id *id);
 /* Whether a replica here needs the chunk. With @known the answer includes chunks that are known to

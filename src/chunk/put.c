@@ -44,13 +44,27 @@ static int behind_put_step(struct chunk_req *req, void *txn)
     return rv == 0 ? index_session_end(&ix, req->session) : rv;
 }
 
+/* The bad file could not be replaced, so other replicas here lack the chunk now. */
+static int not_healed_step(struct chunk_req *req, void *txn)
+{
+    struct index ix = index_of(req->chunks, txn);
+    return index_chunk_lost(&ix, &req->id, true);
+}
+
+static void not_healed_then(struct chunk_req *req)
+{
+    atomic_fetch_add(&req->chunks->losses, 1);
+    req_finish(req, (int)(intptr_t)req->extra);
+}
+
 static void put_run(struct work *work)
 {
     struct chunk_req *req = req_of(work);
     struct chunks *c = req->chunks;
     const struct chunk_store_ops *ops = c->store->ops;
     int rv = chunk_look(c, &req->id, req->verify);
-    if (rv == TSR_ECORRUPT) { /* we have the good bytes */
+    bool was_bad = rv == TSR_ECORRUPT;
+    if (was_bad) { /* we have the good bytes */
         rv = chunk_set_aside(c, &req->id);
         rv = rv == 0 ? TSR_ENOENT : rv;
         req->extra = req; /* readers may have noted the chunk as lost meanwhile */
@@ -71,6 +85,11 @@ static void put_run(struct work *work)
     }
     if (rv == 0 && (req->extra != NULL || atomic_load(&c->ends) != req->ends_seen)) {
         index_step(req, behind_put_step, req_finish_then);
+        return;
+    }
+    if (rv != 0 && was_bad) {
+        req->extra = (void *)(intptr_t)rv;
+        index_step(req, not_healed_step, not_healed_then);
         return;
     }
     req_finish(req, rv);
@@ -120,17 +139,37 @@ static int have_step(struct chunk_req *req, void *txn)
     return rv;
 }
 
+static int have_lost_step(struct chunk_req *req, void *txn)
+{
+    struct index ix = index_of(req->chunks, txn);
+    int rv = 0;
+    for (size_t i = 0; rv == 0 && i < req->id_count; i++) {
+        rv = req->present[i] ? 0 : index_chunk_lost(&ix, &req->ids[i], true);
+    }
+    return rv;
+}
+
+static void have_lost_then(struct chunk_req *req)
+{
+    atomic_fetch_add(&req->chunks->losses, 1);
+    req_finish(req, req->status);
+}
+
 static void have_run(struct work *work)
 {
     struct chunk_req *req = req_of(work);
-    struct chunk_store *store = req->chunks->store;
+    bool lost = false;
     int status = 0;
     for (size_t i = 0; status == 0 && i < req->id_count; i++) {
         if (req->present[i]) {
-            int rv = store->ops->has(store, CHUNK_DATA, &req->ids[i]);
+            int rv = chunk_count_copy(req->chunks, &req->ids[i], &lost);
             req->present[i] = rv == 0;
             status = rv == TSR_ENOENT ? 0 : rv;
         }
+    }
+    if (status == 0 && lost) {
+        index_step(req, have_lost_step, have_lost_then);
+        return;
     }
     req_finish(req, status);
 }

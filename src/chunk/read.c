@@ -44,6 +44,30 @@ bool verified_is(struct chunks *c, const struct chunk_id *id, const struct chunk
            stamps_has(&c->verified, id, place->stamp, minutes(c), VERIFIED_MINUTES);
 }
 
+/* Notes how a read of the whole file ended, and returns @rv. Damage below the file system leaves
+ * the stamp as it was, so the stamp of a bad file must be forgotten. */
+static int verified_or_not(struct chunks *c, const struct chunk_id *id,
+                           const struct chunk_place *place, int rv)
+{
+    if (rv == 0) {
+        verified_note(c, id, place);
+    } else {
+        stamps_forget(&c->verified, id, place->stamp);
+    }
+    return rv;
+}
+
+bool chunk_is_verified(struct chunks *c, const struct chunk_id *id)
+{
+    struct chunk_place place;
+    if (c->store->ops->open(c->store, CHUNK_DATA, id, &place) != 0) {
+        return false;
+    }
+    bool verified = stamps_has(&c->verified, id, place.stamp, minutes(c), VERIFIED_MINUTES);
+    c->store->ops->close(c->store, &place);
+    return verified;
+}
+
 static void warm_note(struct chunks *c, const struct chunk_id *id, const struct chunk_place *place)
 {
     atomic_fetch_add(&c->read_bytes, place->size);
@@ -92,6 +116,9 @@ bool chunk_is_needed(struct chunks *c, const struct chunk_id *id, bool known)
 
 int chunk_set_aside(struct chunks *c, const struct chunk_id *id)
 {
+    if (chunk_is_verified(c, id)) {
+        return 0; /* a put has replaced the bad file while we were reading it */
+    }
     char hex[65];
     hex_encode(id->bytes, 32, hex);
     int rv = c->store->ops->quarantine(c->store, CHUNK_DATA, id);
@@ -144,11 +171,9 @@ static int get_chunk(struct chunks *c, struct chunk_req *req)
     if (rv == 0 && (req->verify || !verified_is(c, &req->id, &place))) {
         struct chunk_id is;
         digest_of(DIGEST_SHA256, req->buffer, place.size, is.bytes);
-        if (chunk_id_equal(&is, &req->id)) {
-            verified_note(c, &req->id, &place);
-        } else {
-            rv = TSR_ECORRUPT;
-        }
+        rv = verified_or_not(c, &req->id, &place, chunk_id_equal(&is, &req->id) ? 0 : TSR_ECORRUPT);
+    } else if (rv != 0) {
+        stamps_forget(&c->verified, &req->id, place.stamp);
     }
     if (rv == 0) {
         warm_note(c, &req->id, &place);
@@ -208,7 +233,7 @@ static int pass_over(struct chunks *c, const struct chunk_id *id, const struct c
         rv = chunk_id_equal(&is, id) ? 0 : TSR_ECORRUPT;
     }
     digest_free(d);
-    return rv;
+    return hash || rv != 0 ? verified_or_not(c, id, place, rv) : 0;
 }
 
 int chunk_look(struct chunks *c, const struct chunk_id *id, bool verify)
@@ -220,13 +245,28 @@ int chunk_look(struct chunks *c, const struct chunk_id *id, bool verify)
     }
     if (verify || !verified_is(c, id, &place)) {
         rv = pass_over(c, id, &place, true);
-        if (rv == 0) {
-            verified_note(c, id, &place);
-        }
         rv = rv == TSR_EIO ? TSR_ECORRUPT : rv; /* a bad sector */
     }
     c->store->ops->close(c->store, &place);
     return rv;
+}
+
+int chunk_count_copy(struct chunks *c, const struct chunk_id *id, bool *lost_out)
+{
+#ifdef TSR_BREAK_HAVE_VERIFY
+    (void)lost_out;
+    return c->store->ops->has(c->store, CHUNK_DATA, id);
+#else
+    int rv = chunk_look(c, id, false);
+    if (rv == TSR_ECORRUPT) {
+        rv = chunk_set_aside(c, id);
+        rv = rv == 0 ? TSR_ENOENT : rv;
+    }
+    if (rv == TSR_ENOENT && chunk_is_needed(c, id, false)) {
+        *lost_out = true;
+    }
+    return rv;
+#endif
 }
 
 static int open_chunk(struct chunks *c, struct chunk_req *req)
@@ -244,9 +284,6 @@ static int open_chunk(struct chunks *c, struct chunk_req *req)
     } else if (!verified || !warm_is(c, &req->id, &place)) {
         rv = pass_over(c, &req->id, &place, !verified);
         if (rv == 0) {
-            if (!verified) {
-                verified_note(c, &req->id, &place);
-            }
             warm_note(c, &req->id, &place);
         }
     }
@@ -323,6 +360,14 @@ int manifest_read(struct chunks *c, const struct chunk_id *id, struct manifest *
     return rv;
 }
 
+int manifest_note_loss(struct chunks *c, const struct chunk_id *id, int rv)
+{
+    if ((rv == TSR_ECORRUPT || rv == TSR_ENOENT) && chunk_manifest_here(c, id)) {
+        atomic_fetch_add(&c->losses, 1);
+    }
+    return rv;
+}
+
 int manifest_look(struct chunks *c, const struct chunk_id *id, struct manifest *out)
 {
     int rv = manifest_read(c, id, out);
@@ -336,7 +381,8 @@ int manifest_look(struct chunks *c, const struct chunk_id *id, struct manifest *
 static void manifest_run(struct work *work)
 {
     struct chunk_req *req = req_of(work);
-    req_finish(req, manifest_read(req->chunks, &req->id, &req->manifest));
+    int rv = manifest_read(req->chunks, &req->id, &req->manifest);
+    req_finish(req, manifest_note_loss(req->chunks, &req->id, rv));
 }
 
 void chunk_manifest_get(struct chunks *c, struct chunk_req *req)

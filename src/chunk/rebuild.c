@@ -7,8 +7,10 @@
  *
  * A file that nothing needs becomes loose and is collected. A chunk that a manifest needs and that
  * is not there is lost, and will be repaired. A manifest whose drop had begun is dropped. An
- * unreadable manifest is moved aside. If the index belongs to another store, because the wrong disk
- * or none is mounted, the result is an error and nothing changes. */
+ * unreadable manifest is moved aside. The chunks of a manifest that is unreadable or gone may be
+ * the last good copies, so chunk_rescue_session then reserves all loose ones. If the index belongs
+ * to another store, because the wrong disk or none is mounted, the result is an error and nothing
+ * changes. */
 #include "chunk/chunks.h"
 
 #include <stdlib.h>
@@ -17,6 +19,8 @@
 #include "tessera/base/buf.h"
 #include "tessera/base/log.h"
 #include "tessera/base/metric.h"
+
+const uint8_t chunk_rescue_session[SESSION_ID_SIZE] = "rescued chunks";
 
 /* --- is it needed? -------------------------------------------------------------------------- */
 
@@ -92,6 +96,7 @@ struct rebuild {
     struct ids lost;       /* of the present manifest */
     struct ids unreadable; /* manifests */
     uint64_t chunk_count, lost_count;
+    bool manifest_lost;
 };
 
 /* This many may be bad sectors. With more, the whole disk is in trouble, and its data may come
@@ -121,7 +126,14 @@ static int note_dropping(void *arg, struct kv_val key, struct kv_val val)
         return 0; /* the row is damaged, so the files decide */
     }
     memcpy(&row, val.data, sizeof row);
-    return row.state == ROW_NORMAL ? 0 : map_put(&r->dropping, key.data, key.size, r);
+    if (row.state != ROW_NORMAL) {
+        return map_put(&r->dropping, key.data, key.size, r);
+    }
+    struct chunk_id id;
+    memcpy(id.bytes, key.data, sizeof id.bytes);
+    r->manifest_lost =
+        r->manifest_lost || r->c->store->ops->has(r->c->store, CHUNK_MANIFEST, &id) != 0;
+    return 0;
 }
 
 static int add_file(void *arg, enum chunk_kind kind, const struct chunk_id *id, size_t size)
@@ -169,6 +181,7 @@ static int set_aside(struct rebuild *r, const struct chunk_id *id)
     hex_encode(id->bytes, 32, hex);
     log_error("chunk", "bad manifest moved aside manifest=%s", hex);
     chunks_note_bad(r->c);
+    r->manifest_lost = true;
     return r->c->store->ops->quarantine(r->c->store, CHUNK_MANIFEST, id);
 }
 
@@ -254,6 +267,24 @@ static int count_reservations(struct rebuild *r)
     return rv;
 }
 
+static int gather_loose(void *arg, struct kv_val key, struct kv_val val)
+{
+    (void)val;
+    return key.size == 32 ? ids_add(arg, key.data) : TSR_ECORRUPT;
+}
+
+static int rescue_loose(struct rebuild *r)
+{
+    struct ids loose = {0};
+    bool deleting;
+    int rv = index_walk(&r->ix, DB_LOOSE, gather_loose, &loose);
+    for (size_t i = 0; rv == 0 && i < loose.count; i++) {
+        rv = index_reserve_chunk(&r->ix, chunk_rescue_session, &loose.items[i], &deleting);
+    }
+    free(loose.items);
+    return rv;
+}
+
 static int make_rows(struct rebuild *r)
 {
     static const enum index_db anew[4] = {DB_CHUNK, DB_LOOSE, DB_LOST, DB_MANIFEST};
@@ -274,6 +305,7 @@ static int make_rows(struct rebuild *r)
         rv = set_aside(r, &r->unreadable.items[i]);
     }
     rv = rv == 0 ? count_reservations(r) : rv;
+    rv = rv == 0 && r->manifest_lost ? rescue_loose(r) : rv;
     return rv == 0 ? index_count_pieces(&r->ix) : rv;
 }
 

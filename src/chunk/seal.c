@@ -63,6 +63,22 @@ static int take_references(struct index *ix, const struct chunk_id *id, const st
     return rv != 0 ? rv : index_manifest_put(ix, id, &row);
 }
 
+static int note_missing_step(struct chunk_req *req, void *txn)
+{
+    struct index ix = index_of(req->chunks, txn);
+    int rv = 0;
+    for (size_t i = 0; rv == 0 && i < req->missing_count; i++) {
+        rv = index_chunk_lost(&ix, &req->missing[i], true);
+    }
+    return rv;
+}
+
+static void note_missing_then(struct chunk_req *req)
+{
+    atomic_fetch_add(&req->chunks->losses, 1);
+    seal_end(req, TSR_ENOENT);
+}
+
 /* Takes the references, unless another request has sealed the manifest meanwhile. If the session
  * ended during the seal, nothing is reserved. The file of the manifest is on the disk by then, so
  * it needs a row all the same: only what has one can be dropped. */
@@ -103,19 +119,19 @@ static int seal_commit_step(struct chunk_req *req, void *txn)
         rv = find_again(c, &ix, m);
     }
     c->sync_wanted = true;
-    return rv;
+    return rv == 0 ? note_missing_step(req, txn) : rv;
 }
 
-/* Fills `missing` with the chunks that are not on disk. */
-static int find_missing(struct chunk_req *req)
+/* Fills `missing` with the chunks of which there is no good copy. Most were written or verified a
+ * moment ago, and `verify_reads = always` does not ask for another pass over those. */
+static int find_missing(struct chunk_req *req, bool *lost_out)
 {
-    struct chunk_store *store = req->chunks->store;
     const struct manifest *m = &req->manifest;
     for (uint32_t i = 0; i < m->count; i++) {
-        if (chunk_id_is_zero(&m->chunks[i])) {
+        if (chunk_id_is_zero(&m->chunks[i]) || chunk_is_verified(req->chunks, &m->chunks[i])) {
             continue;
         }
-        int rv = store->ops->has(store, CHUNK_DATA, &m->chunks[i]);
+        int rv = chunk_count_copy(req->chunks, &m->chunks[i], lost_out);
         if (rv == 0) {
             continue;
         }
@@ -151,15 +167,21 @@ static int make_durable(struct chunk_req *req)
 static void seal_disk_run(struct work *work)
 {
     struct chunk_req *req = req_of(work);
-    int rv = find_missing(req);
-    if (rv == 0) {
-        rv = make_durable(req);
-    } else if (rv != TSR_ENOENT) {
+    bool lost = false;
+    int rv = find_missing(req, &lost);
+    if (rv == TSR_ENOENT && !req->incomplete) {
+        if (lost) {
+            index_step(req, note_missing_step, note_missing_then);
+        } else {
+            seal_end(req, rv);
+        }
+        return;
+    }
+    rv = rv == 0 || rv == TSR_ENOENT ? make_durable(req) : rv;
+    if (rv != 0) {
         free(req->missing);
         req->missing = NULL;
         req->missing_count = 0;
-    }
-    if (rv != 0) {
         seal_end(req, rv);
         return;
     }

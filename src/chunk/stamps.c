@@ -80,6 +80,17 @@ void stamps_put(struct stamps *s, const struct chunk_id *id, const uint64_t stam
     atomic_store_explicit(&set[victim], print | (now & time_mask), memory_order_relaxed);
 }
 
+void stamps_forget(struct stamps *s, const struct chunk_id *id, const uint64_t stamp[4])
+{
+    _Atomic uint64_t *set = set_of(s, id);
+    uint64_t print = print_of(s, id, stamp);
+    for (size_t i = 0; i < WAYS; i++) {
+        if ((atomic_load_explicit(&set[i], memory_order_relaxed) & ~time_mask) == print) {
+            atomic_store_explicit(&set[i], 0, memory_order_relaxed);
+        }
+    }
+}
+
 bool stamps_has(struct stamps *s, const struct chunk_id *id, const uint64_t stamp[4], uint64_t now,
                 uint64_t age_max)
 {

@@ -27,6 +27,7 @@ int stamps_init(struct stamps *s, size_t entries, uint64_t key);
 void stamps_free(struct stamps *s);
 /* @now is any counter that never decreases. Its low 24 bits are kept. */
 void stamps_put(struct stamps *s, const struct chunk_id *id, const uint64_t stamp[4], uint64_t now);
+void stamps_forget(struct stamps *s, const struct chunk_id *id, const uint64_t stamp[4]);
 /* Whether it was noted at most @age_max (< 2^23) ago. */
 bool stamps_has(struct stamps *s, const struct chunk_id *id, const uint64_t stamp[4], uint64_t now,
                 uint64_t age_max);

@@ -17,6 +17,12 @@ static void checked_cb(struct chunk_req *req, int status)
 {
     struct replica_check *k = req->arg;
     bool hurt = status == TSR_ECORRUPT || status == TSR_ENOENT;
+    if (status == TSR_ENOENT && !chunk_manifest_here(k->chunks, &k->manifest)) {
+        k->gone++; /* the whole replica was dropped meanwhile */
+        k->next = k->image.count;
+        check_end(k, 0);
+        return;
+    }
     k->bad += status == TSR_ECORRUPT;
     k->gone += status == TSR_ENOENT;
     k->bytes += req->size_out;
@@ -51,6 +57,10 @@ static void check_more(struct replica_check *k)
 static void manifest_cb(struct chunk_req *req, int status)
 {
     struct replica_check *k = req->arg;
+    if (status == 0 && !chunk_manifest_here(k->chunks, &k->manifest)) {
+        manifest_free(&req->manifest); /* its drop has begun, or its seal has not ended */
+        status = TSR_ENOENT;
+    }
     if (status == 0) {
         k->until_ms = loop_now_ms(k->loop) + SLICE_MS; /* at least one chunk, however slow */
         k->image = req->manifest;

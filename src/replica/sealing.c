@@ -13,7 +13,12 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 
-enum { SEAL_TIMEOUT_MS = 120 * 1000, ROUNDS_MAX = 3 };
+enum {
+    SEAL_TIMEOUT_MS = 120 * 1000,
+    ROUNDS_MAX = 3,
+    /* A peer that has restarted hashes its chunks before it seals, at least at this rate. */
+    VERIFY_BYTES_PER_MS = 50 * 1000,
+};
 
 struct sealing {
     struct sealing_options o;
@@ -54,7 +59,8 @@ static void call_host(struct sealing *s, enum peer_call_type type, const struct 
         .type = type,
         .head = {s->head, WIRE_SESSION_ID},
         .body = body,
-        .timeout_ms = SEAL_TIMEOUT_MS,
+        .timeout_ms =
+            SEAL_TIMEOUT_MS + (type == PEER_SEAL ? s->o.image->size / VERIFY_BYTES_PER_MS : 0),
         .cb = cb,
         .arg = s,
     };

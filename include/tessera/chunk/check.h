@@ -7,12 +7,12 @@
 #include "tessera/chunk.h"
 
 /* Checks chunk id; without `verify` only whether it is there. Out: size_out, the bytes that were
- * read. 0: it is good, or no replica here needs it; TSR_ECORRUPT: it was bad; TSR_ENOENT: it was
- * missing. Other codes say nothing about the chunk. */
+ * read. 0: it is good; TSR_ECORRUPT: it was bad; TSR_ENOENT: it was missing.
+ * Other codes say nothing about the chunk. */
 void chunk_check(struct chunks *c, struct chunk_req *req);
 /* Finds the next chunk or manifest after id that replicas here need, and checks it in the same way.
  * An all-zero id starts at the first one. Out: id, too. TSR_EEOF: there are no more. Chunks that
- * are known to be lost are skipped. */
+ * are known to be lost are skipped, and one that was collected meanwhile counts as good. */
 void chunk_check_next(struct chunks *c, struct chunk_req *req);
 
 /* The size of the image whose manifest is here, or -1 if it is not here. Any thread that may read
@@ -23,8 +23,8 @@ int64_t chunk_manifest_size(struct chunks *c, const struct chunk_id *id);
  * thread. */
 uint64_t chunks_traffic(struct chunks *c);
 
-/* How many chunks were found to be lost since this host started, also if they have come back. Any
- * thread. */
+/* How many chunks and manifests were found to be lost since this host started, also if they have
+ * come back. Any thread. */
 uint64_t chunks_losses(struct chunks *c);
 
 /* A few bytes that a service of this host keeps in the index under @name. They survive a restart.

@@ -62,7 +62,8 @@ static void each_kind_of_damage_is_told_and_noted(void **state)
 static void what_no_replica_needs_is_no_loss(void **state)
 {
     (void)state;
-    check_ok(check_one(1));
+    check_code(check_one(1), TSR_ENOENT);
+    check_code(check_how(1, false), TSR_ENOENT);
     check_int(lost(), 0);
 }
 

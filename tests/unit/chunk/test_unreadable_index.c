@@ -285,12 +285,16 @@ static void a_disk_that_does_not_answer_is_told(void **state)
     (void)state;
     static const struct {
         int (*call)(void);
-        unsigned files; /* that must be there */
-    } rows[] = {{seal_new, 2}, {seal_known, 2}, {has, 1}, {list_manifests, 2}};
+        unsigned files;        /* that must be there */
+        unsigned fails, times; /* a seal opens a file again that it could not open */
+    } rows[] = {{seal_new, 2, SIM_FS_OPEN, 2},
+                {seal_known, 2, SIM_FS_OPEN, 2},
+                {has, 1, SIM_FS_STAT, 1},
+                {list_manifests, 2, SIM_FS_STAT, 1}};
     for (size_t i = 0; i < array_len(rows); i++) {
         for (unsigned n = 0; n < rows[i].files; n++) {
             begin();
-            sim_fs_fail(e.fs, SIM_FS_STAT, n, TSR_EIO, 1);
+            sim_fs_fail(e.fs, rows[i].fails, n, TSR_EIO, rows[i].times);
             check_code(rows[i].call(), TSR_EIO);
             check_ok(rows[i].call());
             host_end(NULL);

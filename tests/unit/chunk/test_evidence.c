@@ -1,0 +1,161 @@
+/* A chunk counts towards a new replica only if this host wrote or verified it, whatever happened to
+ * its file and whichever call asks. */
+#include "chunk/chunks.h"
+#include "one_host.h"
+#include "tessera/chunk/check.h"
+
+static const unsigned old_image[] = {1, 2}, new_image[] = {1, 3};
+
+enum damage { FLIPPED, CUT_SHORT, EMPTIED, GROWN, REMOVED, BAD_SECTOR, DAMAGE_KINDS };
+
+static void resize(const char *path, int64_t size)
+{
+    struct fs_file *f;
+    check_ok(fs_open(e.fs, path, FS_WRITE, &f));
+    check_ok(fs_truncate(e.fs, f, size));
+    fs_close(e.fs, f);
+}
+
+static void restart(void)
+{
+    env_close(&e);
+    env_open(&e);
+}
+
+/* A replica needs chunk 1, which is then damaged. Damage below the file system leaves no trace in
+ * the file's times, so for that kind the last verification is forgotten by a restart. */
+static void begin_with(enum damage how)
+{
+    char path[128];
+    host_begin(NULL);
+    check_ok(env_put(&e, 1, 1));
+    check_ok(env_put(&e, 1, 2));
+    check_ok(env_seal(&e, 1, old_image, 2, NULL));
+    check_ok(env_session_end(&e, 1));
+    chunk_path(1, path);
+    if (how == FLIPPED || how == BAD_SECTOR) {
+        check(how == FLIPPED ? sim_fs_flip(e.fs, path, 9, 1) : sim_fs_bad_sector(e.fs, path));
+        restart();
+    } else if (how == REMOVED) {
+        check_ok(fs_unlink(e.fs, path));
+    } else {
+        resize(path, how == CUT_SHORT ? TEST_CHUNK / 2 : how == GROWN ? TEST_CHUNK + 1 : 0);
+    }
+}
+
+static bool has(unsigned session, unsigned n)
+{
+    uint8_t present = 2;
+    struct chunk_id id = content_id(n);
+    struct waiting w = waiting_for(&e, session);
+    w.req.ids = &id;
+    w.req.id_count = 1;
+    w.req.present = &present;
+    check_ok(wait_call(&e, chunk_have, &w));
+    return present == 1;
+}
+
+static void a_damaged_chunk_does_not_count_and_good_data_heals_it(void **state)
+{
+    (void)state;
+    for (unsigned n = 0; n < 2 * DAMAGE_KINDS; n++) {
+        begin_with((enum damage)(n / 2));
+        check_ok(env_put(&e, 2, 3));
+        if (n % 2 == 0) {
+            check(!has(2, 1) && has(2, 2));
+        } else { /* a host that is added to an upload is asked to seal at once */
+            check_code(env_seal(&e, 2, new_image, 2, NULL), TSR_ENOENT);
+        }
+        check_int(stats().lost_count, 1); /* the old image is repaired even if this upload dies */
+        check(chunks_losses(e.chunks) > 0);
+        check_ok(env_put(&e, 2, 1));
+        check_ok(env_seal(&e, 2, new_image, 2, NULL));
+        check_int(stats().lost_count, 0);
+        restart();
+        check_ok(env_get(&e, 1));
+        host_end(NULL);
+    }
+}
+
+static void a_chunk_that_could_not_be_healed_is_noted_as_lost(void **state)
+{
+    (void)state;
+    begin_with(CUT_SHORT);
+    sim_fs_fail(e.fs, SIM_FS_WRITE, 0, TSR_ENOSPC, 1);
+    check_code(env_put(&e, 2, 1), TSR_ENOSPC);
+    check_int(stats().lost_count, 1);
+    host_end(NULL);
+}
+
+/* The file's stamp has not changed, but the host knows better. */
+static void known_damage_does_not_count_when_the_quarantine_fails(void **state)
+{
+    char path[128];
+    (void)state;
+    check_ok(env_put(&e, 1, 1));
+    chunk_path(1, path);
+    check(sim_fs_flip(e.fs, path, 9, 1));
+    struct waiting w = waiting_for(&e, 0);
+    w.req.id = content_id(1);
+    w.req.verify = true;
+    sim_fs_fail(e.fs, SIM_FS_NAME, 0, TSR_EIO, 1);
+    check_code(wait_call(&e, chunk_check, &w), TSR_ECORRUPT);
+    check(env_has_file(&e, 1));
+    check(!has(2, 1));
+}
+
+static void known_and_verified_content_is_not_read_again(void **state)
+{
+    (void)state;
+    check_ok(env_put(&e, 1, 1));
+    check_ok(env_put(&e, 1, 3));
+    for (unsigned restarts = 0; restarts < 2; restarts++) {
+        uint64_t before = sim_fs_calls(e.fs, SIM_FS_READ);
+        check(has(2, 1) && has(2, 3) && has(3, 1) && has(3, 3));
+        check_int(sim_fs_calls(e.fs, SIM_FS_READ) - before, 2 * restarts);
+        restart();
+    }
+}
+
+/* A reader found the file bad, and a put replaced it before the reader came to move it. */
+static void a_good_file_never_goes_to_the_quarantine(void **state)
+{
+    (void)state;
+    struct chunk_id id = content_id(1);
+    check_ok(env_put(&e, 1, 1));
+    check_ok(chunk_set_aside(e.chunks, &id));
+    check(env_has_file(&e, 1));
+}
+
+static void the_chunks_of_a_lost_manifest_wait_for_the_replicator(void **state)
+{
+    (void)state;
+    for (unsigned removed = 0; removed < 2; removed++) {
+        char path[128], hex[65];
+        struct chunk_id id;
+        host_begin(NULL);
+        check_ok(env_put(&e, 1, 1));
+        check_ok(env_put(&e, 1, 2));
+        check_ok(env_seal(&e, 1, old_image, 2, &id));
+        check_ok(env_session_end(&e, 1));
+        hex_encode(id.bytes, 32, hex);
+        snprintf(path, sizeof(path), "/images/manifests/%.2s/%s", hex, hex);
+        check(removed ? fs_unlink(e.fs, path) == 0 : sim_fs_flip(e.fs, path, 40, 1));
+        atomic_store(&e.chunks->untidy, true); /* as after a crash */
+        restart();
+        restart();
+        check_int(env_collect(&e), 0);
+        struct waiting w = waiting_for(&e, 0);
+        memcpy(w.req.session, chunk_rescue_session, SESSION_ID_SIZE);
+        check_ok(wait_call(&e, chunk_session_end, &w));
+        check_int(env_collect(&e), 2);
+        host_end(NULL);
+    }
+}
+
+TEST_MAIN(cmocka_unit_test(a_damaged_chunk_does_not_count_and_good_data_heals_it),
+          cmocka_unit_test(a_chunk_that_could_not_be_healed_is_noted_as_lost),
+          CASE(known_damage_does_not_count_when_the_quarantine_fails),
+          CASE(known_and_verified_content_is_not_read_again),
+          CASE(a_good_file_never_goes_to_the_quarantine),
+          cmocka_unit_test(the_chunks_of_a_lost_manifest_wait_for_the_replicator))

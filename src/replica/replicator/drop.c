@@ -172,10 +172,7 @@ static void told_cb(struct meta_submit *req, int status, json_t *result, const s
 
 static void tell_missing(struct replicator *r)
 {
-    char hex[65];
-    hex_encode(r->id.bytes, 32, hex);
-    json_t *command = json_pack("{s:s, s:s, s:I, s:s}", "op", "image.replica", "manifest", hex,
-                                "host", (json_int_t)r->ctx->self, "state", "missing");
+    json_t *command = want_report(&r->id, r->ctx->self, false);
     if (command == NULL) {
         drop_over(r, true);
         return;
@@ -200,6 +197,7 @@ static void confirmed_cb(struct replicator *r, bool confirmed)
 static void barrier_cb(struct meta_barrier *req, int status)
 {
     struct replicator *r = req->arg;
+    replicator_keeper_expire(r, &r->id);
     if (status == 0 && judge_now(r) != VERDICT_KEEP) {
         replicator_confirm(r, confirmed_cb);
     } else {

@@ -1,18 +1,17 @@
-/* Before the last but one replica is dropped, the host that keeps the last one reads it.
+/* Before a replica is dropped, two hosts that keep the data read all of it from their disks. If
+ * only one host keeps it, that one does.
  *
- * A replica may have been damaged since somebody last read it. While other hosts have the data, the
- * next reader or the scrubber notices that, and it is repaired. If those hosts drop their replicas
- * first, it is lost. With two or more replicas left, the same chunk would have to be bad on all of
- * them, so they are not read.
+ * A replica may have been damaged since somebody last read it, and its host may even know that and
+ * wait for the repair. The replica here may then be the only source. So only a reading counts that
+ * began after this host found its replica to be surplus.
  *
- * The keeper reads in slices of a second (tessera/replica/check.h), for one manifest at a time. So
- * each host that gives replicas up makes it read one chunk at a time, and no faster than repairs
- * may copy. If chunks are bad, the keeper fetches them again, from this host if need be. It first
- * reads to the end, so that it repairs all of them together. Then it reads again from the first bad
- * one, and waits at each that is still bad. If a chunk is bad here, too, then the replica here is
- * no reason to wait. A host of an older version does not know the question, and is trusted as that
- * version trusted it.
- */
+ * A keeper reads in slices of a second (tessera/replica/check.h), one keeper and one manifest at a
+ * time. So each host that gives replicas up makes the others read one chunk at a time, and no
+ * faster than repairs may copy. If chunks are bad, the keeper fetches them again, from this host if
+ * need be. It first reads to the end, so that it repairs all of them together. Then it reads again
+ * from the first bad one, and waits at each that is still bad. If a chunk is bad here, too, then
+ * the replica here is no reason to wait. A host of the first release cannot answer the question, so
+ * the replica stays until that host is upgraded. */
 #include "replica/replicator/private.h"
 
 #include <stdlib.h>
@@ -25,21 +24,23 @@
 
 enum {
     READ_TIMEOUT_MS = 60 * 1000,
-    /* A replica that is busy here, for example because of a download, cannot be dropped at once. */
-    READ_COUNTS_MS = 60 * 60 * 1000,
+    KEEPERS_READ = 2,
+    READ_COUNTS_MS = 60 * 1000, /* after that, a drop that was delayed needs another reading */
 };
 
-/* The only host that keeps the data of one manifest. */
+/* The reading of one manifest by the hosts that keep it. */
 struct keeper {
-    uint64_t host;
+    uint64_t done[KEEPERS_READ]; /* hosts that have read everything, the last one at read_ms */
+    size_t done_count;
+    uint64_t read_ms;
+
+    uint64_t host; /* the one that reads now; 0: none */
     uint32_t next; /* the chunk at which it continues */
-    bool asked;    /* the present call or request is about this keeper */
-    bool whole;    /* it has read everything, at read_ms */
+    bool asked;    /* the present call or request is about this host */
     uint32_t hurt; /* the first chunk that it lacks and this host has, if any_hurt */
     bool any_hurt;
-    bool seen; /* it has reached the end once, so it now waits at each chunk that it lacks */
-    bool told; /* the log knows that it lacks something */
-    uint64_t read_ms;
+    bool seen;   /* it has reached the end once, so it now waits at each chunk that it lacks */
+    bool logged; /* that it lacks something */
 };
 
 static void read_next(struct replicator *r);
@@ -89,7 +90,8 @@ static void read_to_end(struct replicator *r, struct keeper *keeper)
         read_later(r);
         return;
     }
-    keeper->whole = true;
+    keeper->done[keeper->done_count++] = keeper->host;
+    keeper->host = 0;
     keeper->read_ms = replicator_now(r);
     replicator_check(r, &r->keepers.id, 1);
     replicator_step_soon(r);
@@ -130,13 +132,13 @@ static void here_cb(struct chunk_req *req, int status)
 static void look_here(struct replicator *r, struct keeper *keeper, const struct chunk_id *chunk)
 {
     struct keepers *k = &r->keepers;
-    if (!keeper->told) {
+    if (!keeper->logged) {
         char hex[65];
         hex_encode(k->id.bytes, sizeof(k->id.bytes), hex);
         log_warn("replica",
                  "replica stays until another host has repaired its own host=%llu manifest=%s",
                  (unsigned long long)keeper->host, hex);
-        keeper->told = true;
+        keeper->logged = true;
     }
     keeper->asked = k->busy = true;
     r->busy++;
@@ -153,10 +155,6 @@ static void read_cb(struct peer_call *call, int status, struct peer_bytes head,
     struct keeper *keeper = answer_begin(r);
     (void)body;
     if (keeper == NULL) {
-        return;
-    }
-    if (status == TSR_ENOTSUP) {
-        read_to_end(r, keeper);
         return;
     }
     if (status != 0 || head.size != WIRE_CHECKED) {
@@ -206,7 +204,7 @@ static void read_next(struct replicator *r)
     struct keepers *k = &r->keepers;
     while (!k->busy && !k->resting && check_set_next(&k->order, replicator_now(r), &k->id)) {
         struct keeper *keeper = keeper_get(r, &k->id);
-        if (keeper != NULL && !keeper->whole) {
+        if (keeper != NULL && keeper->host != 0) {
             ask(r, keeper);
         }
     }
@@ -217,7 +215,7 @@ static void rested(struct timer *timer)
     struct replicator *r = container_of(timer, struct replicator, keepers.timer);
     struct keeper *keeper = keeper_get(r, &r->keepers.id);
     r->keepers.resting = false;
-    if (keeper != NULL && !keeper->whole) {
+    if (keeper != NULL && keeper->host != 0) {
         ask(r, keeper);
     } else {
         read_next(r);
@@ -236,16 +234,65 @@ static struct keeper *keeper_add(struct replicator *r, const struct chunk_id *id
     return keeper;
 }
 
+static bool is_among(const uint64_t *hosts, size_t count, uint64_t host)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (hosts[i] == host) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* What a host has read counts only while it is to keep the data. */
+static void forget_others(struct keeper *keeper, const uint64_t *hosts, size_t count)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < keeper->done_count; i++) {
+        if (is_among(hosts, count, keeper->done[i])) {
+            keeper->done[kept++] = keeper->done[i];
+        }
+    }
+    keeper->done_count = kept;
+    if (!is_among(hosts, count, keeper->host)) {
+        keeper->host = 0;
+        keeper->asked = false;
+    }
+}
+
+/* The search begins at a host that the manifest chooses, so that all hosts share the work. */
+static void begin_reading(struct replicator *r, struct keeper *keeper, const struct chunk_id *id,
+                          const uint64_t *hosts, size_t count)
+{
+    size_t at = id->bytes[0];
+    while (is_among(keeper->done, keeper->done_count, hosts[at % count])) {
+        at++;
+    }
+    keeper->host = hosts[at % count];
+    keeper->next = 0;
+    keeper->any_hurt = keeper->seen = keeper->logged = false;
+    if (check_set_add(&r->keepers.order, id) != 0) {
+        keeper->host = 0;
+        r->dirty = true;
+    }
+    read_next(r);
+}
+
 bool replicator_keeper_reads(struct replicator *r, struct meta_view *view,
                              const struct chunk_id *id)
 {
-    uint64_t host = 0;
+    uint64_t hosts[CONFIRM_HOSTS_MAX];
     size_t count = 0;
 #ifdef TSR_BREAK_LAST_REPLICA
     return false;
 #endif
-    int rv = want_holders(view, id, r->ctx->self, &host, 1, &count);
-    if (rv == TSR_ETOOBIG || (rv == 0 && count == 0) || !chunk_manifest_here(r->ctx->chunks, id)) {
+    int rv = want_holders(view, id, r->ctx->self, hosts, CONFIRM_HOSTS_MAX, &count);
+#ifdef TSR_BREAK_CONFIRM_READ
+    count = count > 1 ? 0 : count;
+#endif
+    /* An index that cannot be read also says "not here". The drop's mark then finds out. */
+    bool marked = r->dropping && chunk_id_equal(&r->id, id);
+    if ((rv == 0 && count == 0) || (!marked && !chunk_manifest_here(r->ctx->chunks, id))) {
         replicator_keeper_forget(r, id);
         return false;
     }
@@ -257,15 +304,23 @@ bool replicator_keeper_reads(struct replicator *r, struct meta_view *view,
         r->dirty = true;
         return true;
     }
-    bool late = keeper->whole && replicator_now(r) - keeper->read_ms > READ_COUNTS_MS;
-    if (keeper->host != host || late) {
-        *keeper = (struct keeper){.host = host};
-        if (check_set_add(&r->keepers.order, id) != 0) {
-            r->dirty = true;
-        }
-        read_next(r);
+    forget_others(keeper, hosts, count);
+    if (keeper->done_count == (count < KEEPERS_READ ? count : KEEPERS_READ)) {
+        return false;
     }
-    return !keeper->whole;
+    if (keeper->host == 0) {
+        begin_reading(r, keeper, id, hosts, count);
+    }
+    return true;
+}
+
+void replicator_keeper_expire(struct replicator *r, const struct chunk_id *id)
+{
+    const struct keeper *keeper = keeper_get(r, id);
+    if (keeper != NULL && keeper->host == 0 &&
+        replicator_now(r) - keeper->read_ms > READ_COUNTS_MS) {
+        replicator_keeper_forget(r, id);
+    }
 }
 
 void replicator_keeper_forget(struct replicator *r, const struct chunk_id *id)

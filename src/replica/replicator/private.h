@@ -81,8 +81,7 @@ struct replicator_confirm {
     void (*cb)(struct replicator *r, bool confirmed);
 };
 
-/* Replicas here that are surplus, while only one other host keeps the data (replicator/keeper.c).
- */
+/* Surplus replicas here, while the hosts that keep the data read it (replicator/keeper.c). */
 struct keepers {
     struct map by_id;       /* manifest -> keeper */
     struct check_set order; /* those whose replicas still have to be read */
@@ -93,6 +92,15 @@ struct keepers {
     uint8_t head[WIRE_CHECK];
     struct chunk_req req;
     uint64_t began_ms;
+};
+
+/* Recorded replicas that may not be here (replicator/audit.c). */
+struct audit {
+    struct check_set suspects;
+    struct chunk_id id; /* the one that is being looked up or reported */
+    bool busy;
+    struct chunk_req req;
+    struct meta_submit submit;
 };
 
 struct replicator {
@@ -107,6 +115,7 @@ struct replicator {
     struct chunk_id id; /* of that drop */
     struct replicator_confirm confirm;
     struct keepers keepers;
+    struct audit audit;
     struct check_set checks;
     struct crowd crowds[CROWDS]; /* the last ones, in a ring */
     unsigned crowd_at;
@@ -120,6 +129,9 @@ struct replicator {
     size_t local_count, drop_at;
     struct map local_set;
     char after[64];
+    /* While the walk rests, the audit continues behind it, from this image on. */
+    enum { AHEAD_NOT_YET, AHEAD_RUNS, AHEAD_DONE } ahead;
+    char ahead_after[64];
     bool resting;         /* the walk waits until the queue is shorter */
     bool doubted;         /* something was kept only because of the present state of the hosts */
     bool orphans_kept;    /* something was kept only because the operator may want it back */
@@ -202,11 +214,18 @@ bool replicator_orphans_released(struct replicator *r);
  * @cb once, perhaps within this call. */
 void replicator_confirm(struct replicator *r, void (*cb)(struct replicator *r, bool confirmed));
 
-/* replicator/keeper.c. Whether the replica here must stay because it is surplus, but the only host
- * that keeps the data has not read all of it yet. That host is then asked to, and @id is checked
- * again afterwards. */
+/* replicator/audit.c. The log may record a replica of @id that this host lacks: @seen if the caller
+ * has seen such a record. Once a tick: continues with those that had to wait. */
+void replicator_audit(struct replicator *r, const struct chunk_id *id, bool seen);
+void replicator_audit_next(struct replicator *r);
+
+/* replicator/keeper.c. Whether the replica here must stay although it is surplus, because the hosts
+ * that keep the data have not read all of it yet. They are then asked to, and @id is checked again
+ * afterwards. */
 bool replicator_keeper_reads(struct replicator *r, struct meta_view *view,
                              const struct chunk_id *id);
+/* The drop is about to happen: forgets a reading that ended too long ago. */
+void replicator_keeper_expire(struct replicator *r, const struct chunk_id *id);
 /* The replica here is gone, or it is wanted again. */
 void replicator_keeper_forget(struct replicator *r, const struct chunk_id *id);
 void replicator_keepers_init(struct replicator *r);

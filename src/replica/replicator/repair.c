@@ -1,25 +1,35 @@
-/* One repair. Its steps: check whether the replica is here; if not, report it missing; get the
- * manifest; check which chunks are here; fetch the others, a few at a time; seal; report the
- * replica present; end the session.
+/* One repair. Its steps: check whether the replica is here; get the manifest; verify the chunks
+ * that are here; fetch the others, a few at a time; seal; report the replica present; end the
+ * session.
  *
  * The session reserves the chunks that are here or get stored, and after the seal the manifest,
  * until the report is in the log. So neither collection nor the replicator's own drop can delete
  * them meanwhile. If a replica is recorded and here, only lost chunks are repaired.
  *
- * Any step that fails ends the repair with its code. The replicator tries again later under the
- * same session, which keeps what was fetched so far. Nothing is fetched unless there is room for
- * all of it. Otherwise the data would fill the disk, be collected, and be fetched again. After a
- * cancel the present step ends, and no new one begins. */
+ * A chunk that no host has does not stop the others from being fetched. What is left of such an
+ * image is sealed, so that it outlasts a restart and a drain of its source, but the repair fails
+ * and the replica is not reported.
+ *
+ * Any other step that fails ends the repair with its code. The replicator tries again later under
+ * the same session, which keeps what was fetched so far. Nothing is fetched unless there is room
+ * for all of it. Otherwise the data would fill the disk, be collected, and be fetched again. After
+ * a cancel the present step ends, and no new one begins. */
 #include "replica/replicator/repair.h"
 
 #include <stdlib.h>
 #include <string.h>
 
+#include "replica/replicator/wanted.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/map.h"
 
-enum { LANES = 4, HAVE_SLICE = 1024, SEAL_ROUNDS = 3 };
+enum {
+    LANES = 4,
+    HAVE_SLICE = 128, /* they may have to be hashed, and a cancel waits for that */
+    SEAL_ROUNDS = 3,
+    UNREACHABLE_MAX = 2 * LANES, /* so many chunks in a row mean that no source answers */
+};
 
 struct lane {
     struct repair *r;
@@ -55,7 +65,9 @@ struct repair {
     struct lane lanes[LANES];
     uint64_t claim;   /* this repair's part of *o.claimed */
     uint64_t partial; /* this repair's part of stats->partial_bytes */
-    bool fetches;
+    bool fetches, fetched_any;
+    int gap;              /* why the first chunk failed that the repair has skipped */
+    unsigned unreachable; /* how many chunks in a row waited for a host that does not answer */
 };
 
 static void ask_slice(struct repair *r);
@@ -161,25 +173,7 @@ static struct chunk_req *request(struct repair *r, chunk_cb cb)
     return &r->req;
 }
 
-/* --- reports -------------------------------------------------------------------------------- */
-
-static void report(struct repair *r, const char *state, meta_submit_cb cb)
-{
-    char hex[65];
-    json_t *command = json_object();
-    hex_encode(r->o.manifest.bytes, 32, hex);
-    if (command == NULL || json_set_str(command, "op", "image.replica") != 0 ||
-        json_set_str(command, "manifest", hex) != 0 ||
-        json_set_int(command, "host", (int64_t)r->o.ctx->self) != 0 ||
-        json_set_str(command, "state", state) != 0) {
-        json_decref(command);
-        end(r, TSR_ENOMEM);
-        return;
-    }
-    r->submit =
-        (struct meta_submit){.loop = r->o.ctx->loop, .command = command, .cb = cb, .arg = r};
-    meta_submit(r->o.meta, &r->submit);
-}
+/* --- the report ----------------------------------------------------------------------------- */
 
 static void reported_cb(struct meta_submit *req, int status, json_t *result, const struct err *err)
 {
@@ -190,6 +184,18 @@ static void reported_cb(struct meta_submit *req, int status, json_t *result, con
                  err->msg);
     }
     end(r, status);
+}
+
+static void report(struct repair *r)
+{
+    json_t *command = want_report(&r->o.manifest, r->o.ctx->self, true);
+    if (command == NULL) {
+        end(r, TSR_ENOMEM);
+        return;
+    }
+    r->submit = (struct meta_submit){
+        .loop = r->o.ctx->loop, .command = command, .cb = reported_cb, .arg = r};
+    meta_submit(r->o.meta, &r->submit);
 }
 
 /* --- seal ----------------------------------------------------------------------------------- */
@@ -204,14 +210,14 @@ static void sealed_cb(struct chunk_req *req, int status)
         ask_slice(r);
         return;
     }
-    if (stops(r, status)) {
+    if (stops(r, status == 0 ? r->gap : status)) {
         return;
     }
     if ((r->o.recorded && r->here) || r->o.pinned) {
         end(r, 0); /* only chunks were repaired, or there is nothing to report */
         return;
     }
-    report(r, "present", reported_cb);
+    report(r);
 }
 
 static void seal(struct repair *r)
@@ -227,6 +233,7 @@ static void seal(struct repair *r)
     struct chunk_req *req = request(r, sealed_cb);
     req->data = r->encoded;
     req->size = size;
+    req->incomplete = r->gap != 0;
     chunk_seal(r->o.ctx->chunks, req);
 }
 
@@ -258,7 +265,8 @@ static void lane_idle(struct lane *lane, int status)
     if (--r->lanes_busy > 0) {
         return;
     }
-    if (!stops(r, r->status)) {
+    bool keeps_rest = r->sources.nowhere && !r->o.pinned && (r->fetched_any || !r->here);
+    if (!stops(r, r->status != 0 || keeps_rest ? r->status : r->gap)) {
         seal(r);
     }
 }
@@ -267,6 +275,7 @@ static void put_cb(struct chunk_req *req, int status)
 {
     struct lane *lane = req->arg;
     if (status == 0) {
+        lane->r->fetched_any = true;
         lane->r->o.stats->fetched_bytes += req->size;
         note_partial(lane->r, lane->r->partial + req->size);
         claim(lane->r, lane->r->claim - lane->r->o.ctx->chunk_bytes);
@@ -278,15 +287,36 @@ static void put_cb(struct chunk_req *req, int status)
     lane_next(lane);
 }
 
+/* The share of the bandwidth limit that the lane's chunk takes. */
+static uint64_t pace_ns(const struct lane *lane)
+{
+    const struct repair *r = lane->r;
+    uint64_t rate = r->o.bytes_per_second;
+    return rate > 0 ? manifest_chunk_size(&r->manifest, lane->n) * 1000000000ull / rate : 0;
+}
+
+static void skip_chunk(struct lane *lane, int status)
+{
+    struct repair *r = lane->r;
+    r->gap = r->gap != 0 ? r->gap : status;
+    *r->o.next_ns -= pace_ns(lane);
+    if (status == TSR_EUNAVAILABLE && ++r->unreachable >= UNREACHABLE_MAX) {
+        lane_idle(lane, status);
+    } else {
+        lane_next(lane);
+    }
+}
+
 static void fetched_cb(void *arg, int status, size_t size)
 {
     struct lane *lane = arg;
     struct repair *r = lane->r;
     lane->fetch = NULL;
     if (status != 0) {
-        lane_idle(lane, status);
+        skip_chunk(lane, status);
         return;
     }
+    r->unreachable = 0;
     lane->put = (struct chunk_req){.loop = r->o.ctx->loop, .cb = put_cb, .arg = lane};
     memcpy(lane->put.session, r->session, SESSION_ID_SIZE);
     lane->put.id = r->manifest.chunks[lane->n];
@@ -331,8 +361,7 @@ static void lane_next(struct lane *lane)
     uint64_t now = loop_now_ns(r->o.ctx->loop), wait_ms = 0;
     if (r->o.bytes_per_second > 0) {
         uint64_t start = *r->o.next_ns > now ? *r->o.next_ns : now;
-        *r->o.next_ns = start + manifest_chunk_size(&r->manifest, lane->n) * 1000000000ull /
-                                    r->o.bytes_per_second;
+        *r->o.next_ns = start + pace_ns(lane);
         wait_ms = (start - now) / 1000000;
     }
     if (wait_ms > 0) {
@@ -493,30 +522,13 @@ static void find_manifest(struct repair *r)
     }
 }
 
-static void reported_missing_cb(struct meta_submit *req, int status, json_t *result,
-                                const struct err *err)
-{
-    struct repair *r = req->arg;
-    (void)result;
-    (void)err;
-    if (!stops(r, status)) {
-        find_manifest(r);
-    }
-}
-
 static void has_cb(struct chunk_req *req, int status)
 {
     struct repair *r = req->arg;
     r->here = status == 0;
-    if (stops(r, status == TSR_ENOENT ? 0 : status)) {
-        return;
+    if (!stops(r, status == TSR_ENOENT ? 0 : status)) {
+        find_manifest(r);
     }
-    if (!r->here && r->o.recorded) {
-        log_warn("replica", "recorded replica is not here: fetching it again");
-        report(r, "missing", reported_missing_cb);
-        return;
-    }
-    find_manifest(r);
 }
 
 int repair_start(const struct repair_options *options, struct repair **out)

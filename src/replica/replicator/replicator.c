@@ -13,6 +13,7 @@
  * next one waits at least nineteen times as long as the pass worked, so that a large library takes
  * at most a twentieth of a loop's time. The single checks continue between the slices.
  *
+ * A replica that is recorded and not here is reported at once, wanted or not (replicator/audit.c).
  * Pinned images (replicator/pins.c) are wanted by this host only. Data of which no host has all
  * chunks is treated separately from data that only has to wait (replicator/lost.c).
  *
@@ -25,8 +26,8 @@
  * - Now either no image wants the replica here, or all images that have this data can do without
  *   it: they are recorded as present on every host of their placement, all these hosts are
  *   recorded as up, each of them has just confirmed that it has the manifest, and the log was
- *   told that this host gives its replica up. If there is only one such host, it has read and
- *   hashed all of the data before.
+ *   told that this host gives its replica up. Before that, two of these hosts (or the only one)
+ *   have read and hashed all of the data.
  * - The drop fails if the manifest was sealed or reserved again after it was marked.
  *
  * Without a quorum the read fails, and nothing is dropped.
@@ -78,6 +79,7 @@ void replicator_maybe_free(struct replicator *r)
     map_free(&r->local_set);
     map_free(&r->jobs);
     check_set_free(&r->checks);
+    check_set_free(&r->audit.suspects);
     free_backoffs(r);
     replicator_keepers_free(r);
     free(r->local);
@@ -92,6 +94,7 @@ static void pass_end(struct replicator *r)
 {
     uint64_t now = replicator_now(r);
     r->pass = PASS_NONE;
+    r->ahead = AHEAD_NOT_YET;
     free(r->local);
     r->local = NULL;
     map_free(&r->local_set);
@@ -352,18 +355,55 @@ void replicator_add_pinned_job(struct replicator *r, const struct chunk_id *id, 
 
 /* --- the walk ------------------------------------------------------------------------------- */
 
+/* Returns whether the image has data, and *here_out whether the pass found it on the disk. */
+static bool audit_record(struct replicator *r, const struct meta_text *record, struct want *want,
+                         bool *here_out)
+{
+    if (!want_of_text(record, r->ctx->self, want)) {
+        r->dirty = true; /* impossible, because the store checks its records */
+        return false;
+    }
+    *here_out = want->has_data && map_get(&r->local_set, want->manifest.bytes, 32) != NULL;
+    if (want->has_data && want->recorded && !*here_out) {
+        replicator_audit(r, &want->manifest, true);
+    }
+    return want->has_data;
+}
+
+static bool consider_ahead(void *arg, const struct meta_text *record)
+{
+    struct want want;
+    bool here;
+    (void)audit_record(arg, record, &want, &here);
+    return true;
+}
+
+/* A host that has lost its disk needs hours to fetch everything. The records must not claim for all
+ * that time that it has the images which the walk has not reached. */
+static void ahead_slice(struct replicator *r)
+{
+    struct meta_view *view;
+    size_t count = 0;
+    int rv = meta_view_open(r->meta, &view);
+    if (rv == 0) {
+        rv = meta_image_scan(view, r->ahead_after, WALK_SLICE, consider_ahead, r, &count);
+        meta_view_close(view);
+    }
+    if (rv != 0 || count < WALK_SLICE) {
+        r->ahead = rv != 0 ? AHEAD_NOT_YET : AHEAD_DONE;
+    }
+    replicator_audit_next(r);
+    replicator_step_soon(r);
+}
+
 static bool consider(void *arg, const struct meta_text *record)
 {
     struct replicator *r = arg;
     struct want want;
-    if (!want_of_text(record, r->ctx->self, &want)) {
-        r->dirty = true; /* impossible, because the store checks its records */
+    bool here;
+    if (!audit_record(r, record, &want, &here) || !want.placed) {
         return true;
     }
-    if (!want.has_data || !want.placed) {
-        return true;
-    }
-    bool here = map_get(&r->local_set, want.manifest.bytes, 32) != NULL;
     struct chunks_stats stats;
     chunks_stats(r->ctx->chunks, &stats);
     if (!want.recorded || !here || stats.lost_count > 0) {
@@ -392,10 +432,12 @@ static void walk_slice(struct replicator *r)
     if (count < WALK_SLICE && r->queued < QUEUE_MAX) {
         r->pass = PASS_DROP;
     }
+    replicator_audit_next(r);
     replicator_start_jobs(r);
-    if (r->pass == PASS_WALK && r->queued >= QUEUE_MAX) {
-        r->resting = true;
-        return;
+    r->resting = r->pass == PASS_WALK && r->queued >= QUEUE_MAX;
+    if (r->resting && r->ahead == AHEAD_NOT_YET) {
+        r->ahead = AHEAD_RUNS;
+        memcpy(r->ahead_after, r->after, sizeof r->after);
     }
     replicator_step_soon(r);
 }
@@ -458,6 +500,8 @@ static void step_task(struct task *task)
         replicator_collect(r);
     } else if ((r->pass == PASS_WALK && !r->resting) || r->pass == PASS_DROP) {
         pass_slice(r);
+    } else if (r->ahead == AHEAD_RUNS) {
+        ahead_slice(r);
     }
 }
 
@@ -563,6 +607,7 @@ static void tick(struct timer *timer)
     }
     replicator_sessions_tick(r);
     replicator_keepers_tick(r);
+    replicator_audit_next(r);
     if (check_set_has_due(&r->checks, replicator_now(r))) {
         replicator_step_soon(r);
     }
@@ -580,6 +625,7 @@ static void changed_cb(struct meta_watch *watch, unsigned kinds)
         struct chunk_id id;
         memcpy(id.bytes, watch->manifests[i], sizeof id.bytes);
         replicator_check(r, &id, 1);
+        replicator_audit(r, &id, false);
     }
     if ((kinds & META_HOSTS) != 0 && r->doubted) {
         r->doubted = false;
@@ -614,6 +660,7 @@ int replicator_new(struct replica_ctx *ctx, struct meta *meta, struct replicator
     map_init(&r->jobs);
     map_init(&r->backoffs);
     check_set_init(&r->checks);
+    check_set_init(&r->audit.suspects);
     replicator_keepers_init(r);
     list_init(&r->queue);
     list_init(&r->running);

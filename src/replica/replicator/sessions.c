@@ -9,7 +9,8 @@
  *
  * No image names the sessions of repairs. These belong to this process, which ends its own sessions
  * itself. Nor does an image name those of pieces. Their host does not let them be idle
- * (writer_hosts.c). */
+ * (writer_hosts.c). The session that rescues the chunks of a lost manifest (chunk.h) ends when this
+ * host has every replica that it should have. */
 #include "replica/replicator/private.h"
 
 #include <stdlib.h>
@@ -95,13 +96,20 @@ static int named_sessions(struct replicator *r, struct map *out)
     return rv;
 }
 
+static bool lacks_nothing(const struct replicator *r)
+{
+    return r->jobs.count == 0 && r->backoffs.count == 0 && r->pass == PASS_NONE && !r->dirty &&
+           !check_set_has_due(&r->checks, replicator_now(r));
+}
+
 static void keep_over(struct sessions_look *look, const struct map *named)
 {
     size_t kept = 0;
     for (size_t i = 0; i < look->count; i++) {
         char hex[2 * SESSION_ID_SIZE + 1];
         hex_encode(look->ids[i], SESSION_ID_SIZE, hex);
-        if (map_get(named, hex, strlen(hex)) == NULL) {
+        bool rescue = memcmp(look->ids[i], chunk_rescue_session, SESSION_ID_SIZE) == 0;
+        if (rescue ? lacks_nothing(look->r) : map_get(named, hex, strlen(hex)) == NULL) {
             memmove(look->ids[kept++], look->ids[i], SESSION_ID_SIZE);
         }
     }

@@ -57,6 +57,14 @@ size_t want_sources(const json_t *image, uint64_t *out, size_t max)
     return count;
 }
 
+json_t *want_report(const struct chunk_id *id, uint64_t host, bool present)
+{
+    char hex[65];
+    hex_encode(id->bytes, sizeof id->bytes, hex);
+    return json_pack("{s:s, s:s, s:I, s:s}", "op", "image.replica", "manifest", hex, "host",
+                     (json_int_t)host, "state", present ? "present" : "missing");
+}
+
 enum verdict want_verdict(const json_t *image, uint64_t host)
 {
     const json_t *placement = json_arr(image, "placement");

@@ -14,7 +14,10 @@ bool want_recorded(const json_t *image, uint64_t host);
  * placement, which may have it without having reported it. */
 size_t want_sources(const json_t *image, uint64_t *out, size_t max);
 
-/* The same from a record's text, without parsing it. */
+/* The command that records whether @host has the replica of @id. NULL: out of memory. */
+json_t *want_report(const struct chunk_id *id, uint64_t host, bool present);
+
+/* What a record says about one host, from its text and without parsing it. */
 struct want {
     bool has_data, placed, recorded;
     struct chunk_id manifest;

@@ -1,10 +1,9 @@
-/* Host 3 has a replica too many and host 1 the only one that stays: host 3 drops its own when host
- * 1 has read everything. */
+/* Host 3 has a replica too many. It drops it when two hosts that stay, or the only one, have read
+ * everything. */
+#include "damage.h"
 #include "replica/wire.h"
-#include "replicas.h"
 #include "tessera/base/buf.h"
 
-enum { CHUNKS = 10, MINUTE = 60 * 1000 };
 static const uint64_t both[] = {1, 3}, all[] = {1, 2, 3};
 static struct chunk_id id;
 
@@ -61,33 +60,6 @@ static void answers(struct buf *out, uint32_t next, uint64_t bytes)
     check_ok(buf_put_u32(out, next));
     check_ok(buf_put_u64(out, bytes));
     check_ok(buf_append(out, whole, sizeof(whole)));
-}
-
-static struct chunk_id chunk_of(unsigned n)
-{
-    uint8_t data[TEST_CHUNK];
-    struct chunk_id chunk;
-    size_t size = n + 1 < CHUNKS ? sizeof(data) : IMAGE_SIZE % TEST_CHUNK;
-    for (size_t i = 0; i < size; i++) {
-        data[i] = image_byte(1, (uint64_t)n * TEST_CHUNK + i);
-    }
-    digest_of(DIGEST_SHA256, data, size, chunk.bytes);
-    return chunk;
-}
-
-static void path_of_chunk(unsigned n, char path[128])
-{
-    char hex[65];
-    struct chunk_id chunk = chunk_of(n);
-    hex_encode(chunk.bytes, 32, hex);
-    snprintf(path, 128, "/images/chunks/%.2s/%s", hex, hex);
-}
-
-static void damages(unsigned host, unsigned chunk)
-{
-    char path[128];
-    path_of_chunk(chunk, path);
-    check(sim_fs_flip(w.c.envs[host].fs, path, 7, 1));
 }
 
 static bool is_dropped(unsigned host)
@@ -153,16 +125,6 @@ static void many_bad_chunks_are_repaired_together(void **state)
     check(is_whole(1, &id, 1));
 }
 
-static int reads_chunk(unsigned host, unsigned n)
-{
-    uint8_t got[TEST_CHUNK];
-    struct waiting wait = waiting_for(&w.c.envs[host], 0);
-    wait.req.id = chunk_of(n);
-    wait.req.buffer = got;
-    wait.req.verify = true;
-    return wait_call(&w.c.envs[host], chunk_get, &wait);
-}
-
 /* Each of the two lacks something. What both lack is lost in any case. */
 static void a_replica_goes_that_cannot_help(void **state)
 {
@@ -181,15 +143,87 @@ static void a_replica_goes_that_cannot_help(void **state)
     }
 }
 
-static void two_that_stay_need_not_read(void **state)
+static void two_that_stay_both_read_and_a_third_need_not(void **state)
+{
+    static const uint64_t four[] = {1, 2, 3, 4};
+    unsigned readers = 0;
+    (void)state;
+    for (unsigned host = 1; host <= 4; host += host == 2 ? 2 : 1) {
+        id = stored(1, four, 4, "[1,2,4]");
+        spies_on(host);
+        starts(3);
+        virtual_sleep(&w.c.v, MINUTE);
+        check(is_dropped(3));
+        readers += spy.calls > 0;
+        teardown(NULL);
+        setup(NULL);
+    }
+    check_int(readers, 2);
+}
+
+/* Host 3 has the last good copy. Whether or not the others know of their damage, and whichever of
+ * them is repaired first, it stays until both are whole. */
+static void the_last_good_copy_stays_until_both_others_are_whole(void **state)
+{
+    (void)state;
+    for (unsigned n = 0; n < 4; n++) {
+        unsigned first = 1 + n % 2, second = 3 - first;
+        id = stored(1, all, 3, "[1,2]");
+        for (unsigned host = 1; host <= 2; host++) {
+            damages(host, 5);
+            if (n >= 2) {
+                check_code(reads_chunk(host, 5), TSR_ECORRUPT);
+            }
+        }
+        starts(3);
+        virtual_sleep(&w.c.v, 30 * MINUTE);
+        check(is_whole(3, &id, 1));
+        starts(first);
+        virtual_sleep(&w.c.v, 30 * MINUTE);
+        check(is_present(1, 3) && is_whole(3, &id, 1));
+        starts(second);
+        virtual_sleep(&w.c.v, MINUTE);
+        check(is_dropped(3) && is_whole(1, &id, 1) && is_whole(2, &id, 1));
+        teardown(NULL);
+        setup(NULL);
+    }
+}
+
+static void a_host_that_is_silent_but_recorded_as_up_is_no_evidence(void **state)
 {
     (void)state;
     id = stored(1, all, 3, "[1,2]");
+    spies_on(2);
+    spy.holds = true;
+    starts(3);
+    virtual_sleep(&w.c.v, 50 * 1000);
+    check(spy.calls == 1 && !is_dropped(3));
+    spy.holds = false;
+    virtual_sleep(&w.c.v, 12 * 1000); /* its answer comes too late */
+    struct buf out;
+    buf_init(&out);
+    answers(&out, CHUNKS, 0);
+    damages(2, 5);
+    peer_reply(spy.held, 0, (struct peer_bytes){out.data, out.size}, (struct peer_bytes){0});
+    buf_free(&out);
+    virtual_sleep(&w.c.v, 10 * MINUTE);
+    check(is_present(1, 3) && is_whole(3, &id, 1));
+}
+
+static void a_drop_that_a_download_delayed_needs_another_reading(void **state)
+{
+    (void)state;
+    id = stored(1, all, 3, "[1,2]");
+    chunk_manifest_hold(w.c.envs[3].chunks, &id);
     spies_on(1);
     starts(3);
-    virtual_sleep(&w.c.v, MINUTE);
-    check(is_dropped(3));
-    check_int(spy.calls, 0);
+    virtual_sleep(&w.c.v, 30 * MINUTE);
+    check_int(spy.calls, 1); /* it does not read again and again meanwhile */
+    damages(1, 5);
+    damages(2, 5);
+    chunk_manifest_release(w.c.envs[3].chunks, &id);
+    virtual_sleep(&w.c.v, 10 * MINUTE);
+    check(is_present(1, 3) && is_whole(3, &id, 1));
 }
 
 static void a_replica_that_no_image_has_goes_at_once(void **state)
@@ -204,15 +238,18 @@ static void a_replica_that_no_image_has_goes_at_once(void **state)
     check_int(spy.calls, 0);
 }
 
-static void a_host_of_an_older_version_is_trusted(void **state)
+static void a_host_of_the_first_release_is_no_evidence(void **state)
 {
     (void)state;
     id = stored(1, both, 2, "[1]");
+    spies_on(1);
     w.c.services[1].handlers[PEER_CHECK].fn = NULL;
     starts(3);
+    virtual_sleep(&w.c.v, 10 * MINUTE);
+    check(is_present(1, 3) && is_whole(3, &id, 1));
+    w.c.services[1].handlers[PEER_CHECK].fn = spy.real; /* it is upgraded */
     virtual_sleep(&w.c.v, MINUTE);
     check(is_dropped(3));
-    check(is_whole(1, &id, 1));
 }
 
 /* The drain waits until the record says that the replica is gone. */
@@ -443,9 +480,12 @@ static void a_host_tells_what_it_read(void **state)
 TEST_MAIN(with(what_is_bad_on_the_last_host_is_repaired_before_the_drop),
           with(many_bad_chunks_are_repaired_together),
           with(a_replica_stays_until_the_last_host_has_repaired_its_own),
-          with(a_replica_goes_that_cannot_help), with(two_that_stay_need_not_read),
+          with(a_replica_goes_that_cannot_help), with(two_that_stay_both_read_and_a_third_need_not),
+          with(the_last_good_copy_stays_until_both_others_are_whole),
+          with(a_host_that_is_silent_but_recorded_as_up_is_no_evidence),
+          with(a_drop_that_a_download_delayed_needs_another_reading),
           with(a_replica_that_no_image_has_goes_at_once),
-          with(a_host_of_an_older_version_is_trusted), with(a_drained_host_keeps_only_its_pin),
+          with(a_host_of_the_first_release_is_no_evidence), with(a_drained_host_keeps_only_its_pin),
           with(it_reads_in_slices_at_the_pace_of_repairs),
           with(an_answer_that_says_nothing_is_asked_for_again),
           with(what_was_read_before_it_was_wanted_again_does_not_count),

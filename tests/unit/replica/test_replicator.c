@@ -236,10 +236,12 @@ static void a_chunk_that_is_lost_for_good_costs_the_others_nothing(void **state)
     }
     virtual_sleep(&c.v, 60000);
     uint64_t before = sim_fs_calls(c.envs[3].fs, SIM_FS_OPEN);
+    uint64_t failed_before = stats(3).failed;
     virtual_sleep(&c.v, 8 * 60 * 1000);
     check(stats(3).failed > 8);
-    /* 240 of them are looks at the disk */
-    check(sim_fs_calls(c.envs[3].fs, SIM_FS_OPEN) - before < 300);
+    /* 240 of them are looks at the disk, and each attempt opens the 14 chunks of that one image */
+    uint64_t verified = 14 * (stats(3).failed - failed_before);
+    check(sim_fs_calls(c.envs[3].fs, SIM_FS_OPEN) - before - verified < 300);
 }
 
 static void a_recorded_replica_that_is_gone_is_fetched_again(void **state)

@@ -7,6 +7,10 @@
   killed    the same host later, after further changes, killed
   three     three hosts, one stopped before the others, the last one killed
 
+Since 2cc6dcd5 there is a fourth:
+
+  files     one host with an unfinished upload in pieces; beside it a backup with and one without secrets, and an export
+
 Each has `answers.json`: what every account got for every path, and the digest of every image's data. test_stored.py opens
 all archives with the present programs and asks again. To add the archive of a version, give its programs:
 
@@ -24,6 +28,7 @@ import subprocess
 import sys
 import tarfile
 import tempfile
+import time
 
 import lib
 import netlab
@@ -263,13 +268,13 @@ def pack(archive, cluster, situation, answers):
         json.dump(answers, f, sort_keys=True)
 
 
-def live_in_the_past(folder):
+def live_in_the_past(folder, seconds=PAST_SECONDS):
     """From here on lib.BIN is a folder whose tesserad runs with an old clock."""
     library, host = os.path.join(folder, "bent.so"), os.path.join(folder, "tesserad")
     subprocess.run(["cc", "-O1", "-shared", "-fPIC", "-D_GNU_SOURCE", "-o", library,
                     os.path.join(os.path.dirname(os.path.abspath(__file__)), "bent.c"), "-ldl"], check=True)
     with open(host, "w", encoding="utf-8") as f:
-        f.write(f"#!/bin/sh\necho -{PAST_SECONDS} >bent-clock\nLD_PRELOAD={library} exec {lib.BIN}/tesserad \"$@\"\n")
+        f.write(f"#!/bin/sh\necho -{seconds} >bent-clock\nLD_PRELOAD={library} exec {lib.BIN}/tesserad \"$@\"\n")
     os.chmod(host, 0o755)
     shutil.copy(os.path.join(lib.BIN, "tessera"), folder)
     os.environ["TESSERA_BIN"] = lib.BIN = folder
@@ -282,6 +287,35 @@ def fill(cluster):
     maker.definitions()
     maker.directory()
     return maker.credential()
+
+
+def command(cluster, *words):
+    """(exit code, output) of the operator's command on the first host."""
+    done = subprocess.run([os.path.join(lib.BIN, "tessera"), "--socket", cluster.hosts()[0]["admin_socket"], *words], text=True,
+                          stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=120, check=False)
+    return done.returncode, done.stdout
+
+
+def send_piece(client, upload, number):
+    data = pattern(upload["size"])[number * upload["piece_bytes"]:][:upload["piece_bytes"]]
+    return client.call("PUT", f"/v1/uploads/{upload['id']}/pieces", data, {"X-Tessera-Piece": str(number)}, timeout=120).status
+
+
+def files(cluster):
+    """Leaves backups and an export in the cluster's folder, and an upload of which the first piece is missing."""
+    name, credential = cluster.names()[0], fill(cluster)
+    maker = Maker(cluster, name)
+    shared = maker.call("GET", "/v2/images?name=shared")["images"][0]["id"]
+    answers = {"accounts": read_all(cluster, name), "credential": credential, "exported": shared}
+    for words in (("backup", "create", f"{cluster.dir}/plain.backup"), ("backup", "create", f"{cluster.dir}/secrets.backup", "--with-secrets"),
+                  ("image", "export", shared, f"{cluster.dir}/export")):
+        code, said = command(cluster, *words)
+        if code != 0:
+            raise lib.ClusterFailure(said)
+    upload = maker.call("POST", "/v1/uploads", {"image": maker.image("in pieces"), "size": 33 * lib.MIB + 1}, account="demo")
+    if send_piece(maker.clients["demo"], upload, 1) != 200:
+        raise lib.ClusterFailure("the piece was refused")
+    return {**answers, "upload": upload, "clock": int(time.time()) - PAST_SECONDS}
 
 
 def make(version):
@@ -309,6 +343,10 @@ def make(version):
             cluster.kill(names[0])
             cluster.stop(names[1])
             pack(archive, cluster, "three", answers)
+        with lib.Cluster(hosts=1, settings=settings) as cluster:
+            answers = files(cluster)
+            cluster.stop(*cluster.names())
+            pack(archive, cluster, "files", answers)
         os.makedirs(FOLDER, exist_ok=True)
         target = os.path.join(FOLDER, version + ".tar.xz")
         subprocess.run(["tar", "--sparse", "--sort=name", "--owner=0", "--group=0", "--numeric-owner", "--mtime=@0", "-C", archive,

@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
-"""Hosts and workstations are not upgraded in one moment. So the `tessera` command of the first release works with the newest hosts, and the
-newest command with hosts of the first release: every command that existed then does the same, with the same exit code. Its JSON has all
+"""Hosts and workstations are not upgraded in one moment. So the `tessera` command of each earlier release works with the newest hosts, and the
+newest command with hosts of that release: every command that existed then does the same, with the same exit code. Its JSON has all
 fields that it had, and its tables have all columns. The clusters are formed by these commands, too. A command that came later says that
 the host is too old for it.
 
-test_upgrade.py says where the programs of the first release come from."""
+test_upgrade.py says where the programs of earlier releases come from."""
 import contextlib
 import json
 import os
@@ -13,7 +13,7 @@ import subprocess
 import tempfile
 
 import lib
-from test_upgrade import first_release
+from test_upgrade import RELEASES, release
 
 LONG_ONLY = True
 NEW = lib.BIN
@@ -74,8 +74,21 @@ class Operator:
         return answer or {}
 
 
-def every_command(cluster, programs):
-    """All of the first release."""
+def second_release(o, image, folder):
+    """The commands that came with 0.2.0."""
+    for words in ("event list", "ok-to-stop host2", "rebalance --dry-run", "job list --all", "replica list", "replica list --missing", "cert list",
+                  "config list", "config set repair_mib_per_second 500", "config get replicas", "status --check", "scrub start", "scrub status",
+                  "orphans", "orphans --remove --yes", "host maintenance host2 on", "host maintenance host2 off", "image list --wrong-format",
+                  "image locate IMAGE", "image verify IMAGE", "image verify --all --quick", "image set-replicas IMAGE default"):
+        o.does(words, *words.replace("IMAGE", image).split())
+    os.mkdir(f"{folder}/backups")
+    o.does("backup create", "backup", "create", f"{folder}/backups", "--keep", "1")
+    o.does("image export", "image", "export", image, f"{folder}/export", text=False)
+    o.does("image import", "image", "import", f"{folder}/export", "--new-id")
+
+
+def every_command(cluster, programs, version):
+    """All commands of that version."""
     o, path = Operator(cluster, programs), os.path.join(cluster.dir, "disk.raw")
     with open(path, "wb") as f:
         f.write(os.urandom(40 * lib.MIB))
@@ -95,6 +108,8 @@ def every_command(cluster, programs):
     o.does("image inspect FILE", "image", "inspect", path, "--disk-format", "raw")
     o.does("image show of none", "image", "show", lib.new_id())
     o.does("host list", "host", "list")
+    if version != "0.1.0":
+        second_release(o, image, cluster.dir)
     o.does("host role", "host", "role", "host2", "image")
     o.does("host role, refused", "host", "role", "host2", "witness")
     o.does("host remove, refused", "host", "remove", "host2")
@@ -129,25 +144,31 @@ def later_commands(cluster, programs):
     return {command: o.run(command.replace("FILE", os.path.join(cluster.dir, "backup")).split()) for command in LATER}
 
 
-def main():
-    old, results = first_release(), lib.Results(os.path.basename(__file__))
+def compare(results, version):
+    old = release(version)
     found = {}
     with tempfile.TemporaryDirectory() as folder:
-        for what, command, host in (("the first release", old, old), ("the old command, new hosts", old, NEW), ("the new command, old hosts", NEW, old)):
+        for what, command, host in ((version, old, old), (f"the command of {version}, new hosts", old, NEW), (f"the new command, hosts of {version}", NEW, old)):
             os.environ["TESSERA_BIN"] = programs = mixed(folder, command, host)
             with contextlib.ExitStack() as stack:
                 cluster = formed(stack)
-                found[what] = every_command(cluster, programs)
-                for name, (code, _, error) in (later_commands(cluster, programs) if (command, host) == (NEW, old) else {}).items():
+                found[what] = every_command(cluster, programs, version)
+                for name, (code, _, error) in (later_commands(cluster, programs) if (command, host, version) == (NEW, old, "0.1.0") else {}).items():
                     results.check(f"{what}: {name} says why not", code == 3 and error.count("\n") == 1 and "older version" in error, f"{code}: {error.strip()}")
-    expected = found.pop("the first release")
+    expected = found.pop(version)
     failed = {name.replace(" (text)", ""): code for name, (code, _, _) in expected.items() if code is not True and code != 0}
-    results.equal("the first release does what this test asks for", failed, FAIL)
+    results.equal(f"{version} does what this test asks for", failed, FAIL)
     for what, seen in found.items():
         for name, (code, fields, _) in expected.items():
             gone = sorted(fields - seen[name][1])
             results.check(f"{what}: {name}", code == seen[name][0] and not gone,
                           "" if code == seen[name][0] and not gone else f"exit code {seen[name][0]}, was {code}; fields gone: {gone}; {seen[name][2]}")
+
+
+def main():
+    results = lib.Results(os.path.basename(__file__))
+    for version in RELEASES:
+        compare(results, version)
     return results.close()
 
 

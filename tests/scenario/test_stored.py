@@ -2,9 +2,13 @@
 """What earlier versions stored opens whole: their data directories, with their own settings files, in the present programs.
 
 See stored.py, which also makes the archives. Everything that any account could see then is there, image data included;
-users log in, and the host takes changes and starts again."""
+users log in, and the host takes changes and starts again. Backups restore, exports import, and uploads in pieces continue."""
+import hashlib
 import os
+import shutil
 import sys
+import tempfile
+import time
 
 import lib
 import stored
@@ -51,6 +55,70 @@ def definitions(cluster, results, what):
             results.equal("and leaves what was there", client.call("GET", path).json(), before)
 
 
+def finds_all(cluster, results, what, expected):
+    for host in cluster.names():
+        now = stored.read_all(cluster, host)
+        for account, before in expected["accounts"].items():
+            lost = stored.lost(before, now[account])
+            results.check(f"{what}: {account} finds all of it on {host}, {len(before)} answers", before and not lost,
+                          "\n".join(lost[:9]))
+    results.equal(f"{what}: an application credential works", log_in(cluster, expected["credential"]), 201)
+
+
+def upload_continues(cluster, results, upload):
+    path = f"/v1/uploads/{upload['id']}"
+    with lib.Client(cluster, "host1", "demo") as client:
+        results.equal("an unfinished upload lacks what it lacked", client.call("GET", path).json().get("missing"), [[0, 0]])
+        results.equal("it takes that piece", stored.send_piece(client, upload, 0), 200)
+        results.equal("and the seal", client.call("POST", path + "/seal", {}).status, 202)
+        lib.wait_until(lambda: client.call("GET", path).json()["state"] != "checking", 60)
+        results.equal("and the image has the data", client.download(upload["image"])[:2],
+                      (200, hashlib.sha256(stored.pattern(upload["size"])).hexdigest()))
+
+
+def export_imports(cluster, results, expected):
+    code, said = stored.command(cluster, "image", "import", f"{cluster.dir}/export", "--new-id", "--quiet")
+    if not results.check("an export imports", code == 0, "" if code == 0 else said):
+        return
+    copy = {"id": said.split()[-1]}
+    before = expected["accounts"]["admin"][f"/v2/images/{expected['exported']}/file"]
+    with lib.Client(cluster, "host1") as client:
+        results.equal("with its data", client.download(copy["id"])[:2], (200, before["sha256"]))
+        results.equal("with its member", len(client.call("GET", f"/v2/images/{copy['id']}/members").json().get("members", [])), 1)
+
+
+def restore(cluster, results, name):
+    cluster.started[-1].terminate()
+    cluster.started[-1].wait()
+    folder = cluster.host("host1")["data_dir"]
+    for entry in set(os.listdir(folder)) - {"blobs"}:
+        (shutil.rmtree if os.path.isdir(f"{folder}/{entry}") else os.unlink)(f"{folder}/{entry}")
+    cluster.launch()
+    lib.wait_until(lambda: os.path.exists(cluster.host("host1")["admin_socket"]), 30)
+    code, said = stored.command(cluster, "restore", f"{cluster.dir}/{name}")
+    return results.check(f"{name} is restored", code == 0, "" if code == 0 else said)
+
+
+def files(results, archive):
+    """An upload expires after a day, so the host's clock continues where it was."""
+    with stored.Stored(archive, "files") as cluster, tempfile.TemporaryDirectory() as programs:
+        expected, present = cluster.answers(), lib.BIN
+        stored.live_in_the_past(programs, int(time.time()) - expected["clock"] - 60)
+        cluster.launch()
+        if results.check("the host with an unfinished upload starts", ready(cluster)):
+            upload_continues(cluster, results, expected["upload"])
+            export_imports(cluster, results, expected)
+        os.environ["TESSERA_BIN"] = lib.BIN = present
+        if restore(cluster, results, "plain.backup"):
+            listed = {image["id"] for image in cluster.tessera("host1", "image", "list") or []}
+            results.check("and has the images", expected["exported"] in listed)
+        if restore(cluster, results, "secrets.backup") and ready(cluster):
+            cluster.tokens.clear()
+            finds_all(cluster, results, "after the restore", expected)
+        if results.failed:
+            cluster.keep_logs()
+
+
 def situation(results, archive, name):
     what = f"{os.path.basename(archive).removesuffix('.tar.xz')}, {name}"
     with stored.Stored(archive, name) as cluster:
@@ -59,13 +127,7 @@ def situation(results, archive, name):
         if not results.check(f"{what}: every host starts", ready(cluster)):
             cluster.keep_logs()
             return
-        for host in cluster.names():
-            now = stored.read_all(cluster, host)
-            for account, before in expected["accounts"].items():
-                lost = stored.lost(before, now[account])
-                results.check(f"{what}: {account} finds all of it on {host}, {len(before)} answers", before and not lost,
-                              "\n".join(lost[:9]))
-        results.equal(f"{what}: an application credential works", log_in(cluster, expected["credential"]), 201)
+        finds_all(cluster, results, what, expected)
         changes(cluster, results, what)
         definitions(cluster, results, what)
         if results.failed:
@@ -79,6 +141,8 @@ def main():
     for archive in archives:
         for name in stored.SITUATIONS:
             situation(results, os.path.join(stored.FOLDER, archive), name)
+        if not archive.startswith("b0d2e58"):  # that release had none of these
+            files(results, os.path.join(stored.FOLDER, archive))
     return results.close()
 
 

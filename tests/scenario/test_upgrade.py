@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
-"""A cluster of the first release is upgraded host by host under load, then one host goes back and forward again: no request through
+"""A cluster of each earlier release is upgraded host by host under load, then one host goes back and forward again: no request through
 the other hosts fails, all hosts apply the log to the same result, and all data is whole.
 
-The first release is built from the project's history into build/first-release; TESSERA_FIRST_BIN names a folder that has its
-programs already."""
+Each release is built from the project's history into build/releases/COMMIT."""
+import functools
 import os
 import subprocess
 import time
@@ -13,18 +13,15 @@ from test_faults_rolling import Load
 
 LONG_ONLY = True
 ALONE = True
-FIRST = "b0d2e58"
+RELEASES = {"0.1.0": "b0d2e58", "0.2.0": "2cc6dcd5"}
 DEFINITIONS = "/v2/metadefs/namespaces"
 
 
-def first_release():
-    """The folder with the programs of the first release."""
-    ready = os.environ.get("TESSERA_FIRST_BIN")
-    if ready:
-        return ready
-    tree = os.path.join(lib.ROOT, "build", "first-release")
+def release(version):
+    """The folder with the programs of an earlier release."""
+    tree = os.path.join(lib.ROOT, "build", "releases", RELEASES[version])
     os.makedirs(tree, exist_ok=True)
-    with subprocess.Popen(["git", "-C", lib.ROOT, "archive", FIRST], stdout=subprocess.PIPE) as source:
+    with subprocess.Popen(["git", "-C", lib.ROOT, "archive", RELEASES[version]], stdout=subprocess.PIPE) as source:
         subprocess.run(["tar", "-x", "-C", tree], stdin=source.stdout, check=True)
     subprocess.run([os.path.join(tree, "tools", "build"), "release", "tesserad", "tessera"], stdout=subprocess.DEVNULL, check=True)
     return os.path.join(tree, "build", "release", "bin")
@@ -65,7 +62,7 @@ def whole(cluster, results, when, uploads):
 
 
 def definitions(cluster, results, when):
-    """Each host adds a tag to the namespace that the first release made, and all show the same. Its form changes once all hosts know the
+    """Each host adds a tag to the namespace that the old release made, and all show the same. Its form changes once all hosts know the
     commands for that."""
     path, found = f"{DEFINITIONS}/Upgraded", []
     for name in cluster.names():
@@ -80,13 +77,13 @@ def definitions(cluster, results, when):
     return found[0]
 
 
-def body(cluster, results):
+def body(version, old, cluster, results):
     with lib.Client(cluster, "host1") as client:
         image = (client.create("before").json()["id"], lib.Body(5, 9 * lib.MIB))
-        results.equal("an upload to the first release", client.upload(image[0], image[1]).status, 204)
+        results.equal("an upload to the old release", client.upload(image[0], image[1]).status, 204)
         space = {"namespace": "Upgraded", "objects": [{"name": "kept"}]}
     with lib.Client(cluster, "host1", "admin") as client:
-        results.equal("metadata definitions of the first release", client.call("POST", DEFINITIONS, space).status, 201)
+        results.equal("metadata definitions of the old release", client.call("POST", DEFINITIONS, space).status, 201)
     load = Load(cluster, image)
     for name in cluster.names():
         results.check(f"{name} is upgraded", replace_program(cluster, load, name, lib.BIN))
@@ -95,10 +92,10 @@ def body(cluster, results):
     time.sleep(2)  # every host hears of it
     shown = definitions(cluster, results, "with new hosts")
     results.equal("nothing of them is lost", (len(shown["tags"]), [o["name"] for o in shown["objects"]]), (12, ["kept"]))
-    results.check("host2 goes back to the first release", replace_program(cluster, load, "host2", OLD))
+    results.check("host2 goes back to the old release", replace_program(cluster, load, "host2", old))
     results.equal("and all hosts agree again", versions_apart(cluster), [])
     config = cluster.host("host1")["config_file"]
-    results.check("an operator learns that it is older", lib.wait_until(lambda: "host host2 runs version 0.1.0" in subprocess.run(
+    results.check("an operator learns that it is older", lib.wait_until(lambda: f"host host2 runs version {version}" in subprocess.run(
         [os.path.join(lib.BIN, "tessera"), "doctor", "--config", config], stdout=subprocess.PIPE, text=True, check=False).stdout, 20))
     results.check("and forward again", replace_program(cluster, load, "host2", lib.BIN))
     load.close()
@@ -107,7 +104,10 @@ def body(cluster, results):
     whole(cluster, results, "after the upgrade", [image, *load.done[-50:]])
 
 
+def upgrade_from(version):
+    os.environ["TESSERA_BIN"] = old = release(version)
+    return lib.run_test(f"upgrade from {version}", functools.partial(body, version, old))
+
+
 if __name__ == "__main__":
-    OLD = first_release()
-    os.environ["TESSERA_BIN"] = OLD
-    raise SystemExit(lib.run_test(os.path.basename(__file__), body))
+    raise SystemExit(max([upgrade_from(version) for version in RELEASES]))

@@ -38,6 +38,11 @@ const unsigned meta_database_count = DB_COUNT;
 
 _Static_assert(array_len(meta_databases) == DB_COUNT, "each database has a name");
 _Static_assert((int)DB_COUNT <= (int)KV_DBS_MAX, "sys/kv has room for all databases");
+_Static_assert((int)DB_IMAGE == (int)STREAM_DB_IMAGE && (int)DB_HOST == (int)STREAM_DB_HOST &&
+                   (int)DB_DIR == (int)STREAM_DB_DIRECTORY &&
+                   (int)DB_PRIMARY_COUNT == (int)STREAM_DB_COUNT,
+               "streams number the databases as the store does");
+_Static_assert(2 * IMAGE_METADATA_MAX <= STREAM_VALUE_MAX, "every record fits into a stream");
 
 /* --- keys ------------------------------------------------------------------------------------- */
 
@@ -192,45 +197,20 @@ bool dir_kind_ok(const char *kind)
 
 /* --- records -------------------------------------------------------------------------------- */
 
-enum { CRC_SIZE = 4 };
-
-uint32_t record_crc(struct kv_val key, const void *text, size_t size)
-{
-    return crc32c(crc32c(0, key.data, key.size), text, size);
-}
-
 void record_encode(struct kv_val key, const void *text, size_t size, uint8_t *out)
 {
     if (size != 0) {
-        memcpy(out + CRC_SIZE, text, size);
+        memcpy(out + RECORD_CRC_SIZE, text, size);
     }
     record_seal(key, out, size);
 }
 
 void record_seal(struct kv_val key, uint8_t *record, size_t size)
 {
-    uint32_t crc = record_crc(key, record + CRC_SIZE, size);
-    for (int i = 0; i < CRC_SIZE; i++) {
+    uint32_t crc = record_crc(key, record + RECORD_CRC_SIZE, size);
+    for (int i = 0; i < RECORD_CRC_SIZE; i++) {
         record[i] = (uint8_t)(crc >> 8 * i);
     }
-}
-
-int record_decode(struct kv_val key, struct kv_val value, const char **text_out, size_t *size_out)
-{
-    const uint8_t *p = value.data;
-    if (value.size < CRC_SIZE) {
-        return TSR_ECORRUPT;
-    }
-    uint32_t crc = 0;
-    for (int i = 0; i < CRC_SIZE; i++) {
-        crc |= (uint32_t)p[i] << 8 * i;
-    }
-    if (crc != record_crc(key, p + CRC_SIZE, value.size - CRC_SIZE)) {
-        return TSR_ECORRUPT;
-    }
-    *text_out = (const char *)p + CRC_SIZE;
-    *size_out = value.size - CRC_SIZE;
-    return 0;
 }
 
 int record_parse(struct kv_val key, struct kv_val value, json_t **out)
@@ -247,15 +227,23 @@ int record_parse(struct kv_val key, struct kv_val value, json_t **out)
 
 /* --- the point ------------------------------------------------------------------------------ */
 
+struct fsm_point point_of_stream(const struct stream_point *at)
+{
+    struct fsm_point point = {.index = at->index, .term = at->term};
+    _Static_assert(sizeof(point.digest) == sizeof(at->digest), "it is the same digest");
+    memcpy(point.digest, at->digest, sizeof(point.digest));
+    return point;
+}
+
 enum { POINT_SIZE = 1 + 8 + 8 + FSM_DIGEST_SIZE, RING_SIZE = 8 + FSM_DIGEST_SIZE };
 
 static int put_record(struct kv *kv, struct kv_txn *txn, unsigned db, const struct key *key,
                       const void *data, size_t size)
 {
-    uint8_t value[CRC_SIZE + 128];
-    tsr_assert(size + CRC_SIZE <= sizeof(value));
+    uint8_t value[RECORD_CRC_SIZE + 128];
+    tsr_assert(size + RECORD_CRC_SIZE <= sizeof(value));
     record_encode(key_val(key), data, size, value);
-    return kv_put(kv, txn, db, key_val(key), kv_val_of(value, size + CRC_SIZE));
+    return kv_put(kv, txn, db, key_val(key), kv_val_of(value, size + RECORD_CRC_SIZE));
 }
 
 static int get_record(struct kv *kv, struct kv_txn *txn, unsigned db, const struct key *key,

@@ -11,6 +11,7 @@
 
 #include "tessera/meta.h"
 #include "tessera/sys/kv.h"
+#include "tessera/sys/stream.h"
 
 enum {
     /* format of the store; older ones are upgraded at open, and newer ones refused */
@@ -95,13 +96,10 @@ enum { DIR_ID_MAX = 400, SETTING_NAME_MAX = 128, IMAGE_REPLICAS_MAX = 16 };
 
 /* --- records -------------------------------------------------------------------------------- */
 
-uint32_t record_crc(struct kv_val key, const void *text, size_t size);
 /* Writes @size + 4 bytes. */
 void record_encode(struct kv_val key, const void *text, size_t size, uint8_t *out);
 /* Writes the first 4 bytes for the @size bytes that follow them. */
 void record_seal(struct kv_val key, uint8_t *record, size_t size);
-/* Checks and removes the CRC. TSR_ECORRUPT. */
-int record_decode(struct kv_val key, struct kv_val value, const char **text_out, size_t *size_out);
 /* record_decode and parse. TSR_ECORRUPT. */
 int record_parse(struct kv_val key, struct kv_val value, json_t **out);
 
@@ -111,6 +109,7 @@ struct store_point {
     struct fsm_point at;
     bool importing; /* an import began and has not ended, so the store has nothing useful */
 };
+struct fsm_point point_of_stream(const struct stream_point *at);
 int store_point_read(struct kv *kv, struct kv_txn *txn, struct store_point *out);
 int store_point_write(struct kv *kv, struct kv_txn *txn, const struct store_point *point);
 int store_ring_write(struct kv *kv, struct kv_txn *txn, const struct fsm_point *at);

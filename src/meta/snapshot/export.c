@@ -1,10 +1,9 @@
-/* Writes the store as a stream (stream.h), with one read transaction, and a cursor over one primary
- * database after the other. */
+/* Writes the store as a stream (sys/stream.h), with one read transaction, and a cursor over one
+ * primary database after the other. */
 #include <stdlib.h>
 #include <string.h>
 
 #include "meta/internal.h"
-#include "meta/snapshot/stream.h"
 #include "tessera/base/buf.h"
 #include "tessera/base/digest.h"
 

@@ -13,7 +13,6 @@
 #include "meta/snapshot/sorter.h"
 #include "meta/task_order.h"
 #include "meta/uploads.h"
-#include "meta/snapshot/stream.h"
 #include "meta/usage.h"
 #include "tessera/base/log.h"
 
@@ -105,7 +104,9 @@ static int import_records(struct import *im, struct stream_reader *s, struct fsm
     struct stream_record record = {0};
     const char *text;
     size_t size;
-    int rv = stream_begin(s, at);
+    struct stream_point point = {0};
+    int rv = stream_begin(s, &point);
+    *at = point_of_stream(&point);
     while (rv == 0 && (rv = stream_next(s, &record)) == 1) {
         rv = record_decode(record.key, record.value, &text, &size);
         if (rv == 0 && record.db == DB_RESULT) {

@@ -3,7 +3,7 @@
 #include "fixture.h"
 
 #include "meta/internal.h"
-#include "meta/snapshot/stream.h"
+#include "meta/schema.h"
 #include "sim_fs.h"
 #include "tessera/base/buf.h"
 #include "tessera/base/digest.h"

@@ -1,17 +1,18 @@
-#include "meta/snapshot/stream.h"
+#include "tessera/sys/stream.h"
 
 #include <stdlib.h>
 #include <string.h>
 
 #include "tessera/base/buf.h"
 #include "tessera/base/digest.h"
+#include "tessera/base/err.h"
 
 enum {
-    HEADER_SIZE = STREAM_MAGIC_SIZE + 4 + 8 + 8 + FSM_DIGEST_SIZE,
-    RECORD_HEAD = 1 + 4 + 4,                 /* after the kind */
-    VALUE_MAX_SIZE = 2 * IMAGE_METADATA_MAX, /* of any record */
+    DIGEST_SIZE = 32,
+    HEADER_SIZE = STREAM_MAGIC_SIZE + 4 + 8 + 8 + DIGEST_SIZE,
+    RECORD_HEAD = 1 + 4 + 4, /* after the kind */
     PIECE = 1024 * 1024,
-    ROOM = PIECE + VALUE_MAX_SIZE + KV_KEY_MAX,
+    ROOM = PIECE + STREAM_VALUE_MAX + KV_KEY_MAX,
 };
 
 struct stream_reader {
@@ -113,7 +114,7 @@ static void sum(struct stream_reader *r, const uint8_t *p, size_t n)
 
 /* --- header, records, end --------------------------------------------------------------------- */
 
-static int read_header(struct stream_reader *s, struct fsm_point *out)
+static int read_header(struct stream_reader *s, struct stream_point *out)
 {
     int rv = 0;
     const uint8_t *p = take(s, HEADER_SIZE, &rv);
@@ -126,7 +127,7 @@ static int read_header(struct stream_reader *s, struct fsm_point *out)
     uint32_t version = read_u32(&r);
     out->index = read_u64(&r);
     out->term = read_u64(&r);
-    const void *digest = read_bytes(&r, FSM_DIGEST_SIZE);
+    const void *digest = read_bytes(&r, DIGEST_SIZE);
     bool ours = memcmp(magic, STREAM_MAGIC, STREAM_MAGIC_SIZE) == 0;
     if (ours && version > STREAM_VERSION) {
         return TSR_ENOTSUP; /* its digest was right, so the leader has a newer version */
@@ -134,7 +135,7 @@ static int read_header(struct stream_reader *s, struct fsm_point *out)
     if (!ours || version != STREAM_VERSION) {
         return TSR_ECORRUPT;
     }
-    memcpy(out->digest, digest, FSM_DIGEST_SIZE);
+    memcpy(out->digest, digest, DIGEST_SIZE);
     return 0;
 }
 
@@ -174,8 +175,8 @@ int stream_next(struct stream_reader *s, struct stream_record *out)
     struct reader r = reader_of(head, RECORD_HEAD);
     out->db = read_u8(&r);
     size_t key_size = read_u32(&r), value_size = read_u32(&r);
-    if (out->db >= DB_PRIMARY_COUNT || key_size == 0 || key_size > KV_KEY_MAX ||
-        value_size > VALUE_MAX_SIZE) {
+    if (out->db >= STREAM_DB_COUNT || key_size == 0 || key_size > KV_KEY_MAX ||
+        value_size > STREAM_VALUE_MAX) {
         return TSR_ECORRUPT;
     }
     const uint8_t *p = take(s, key_size + value_size, &rv);
@@ -189,7 +190,7 @@ int stream_next(struct stream_reader *s, struct stream_record *out)
     return 1;
 }
 
-int stream_begin(struct stream_reader *s, struct fsm_point *at)
+int stream_begin(struct stream_reader *s, struct stream_point *at)
 {
     go_to_start(s);
     return read_header(s, at);
@@ -198,23 +199,49 @@ int stream_begin(struct stream_reader *s, struct fsm_point *at)
 int stream_verify(struct stream_reader *s)
 {
     struct stream_record record = {0};
-    struct fsm_point at;
-    struct key last;
+    struct stream_point at;
+    uint8_t last[KV_KEY_MAX] = {0};
+    size_t last_size = 0;
     unsigned last_db = 0;
     const char *text;
     size_t size;
     go_to_start(s);
     s->digest = digest_new(DIGEST_SHA256);
     int rv = s->digest == NULL ? TSR_ENOMEM : read_header(s, &at);
-    key_init(&last);
     while (rv == 0 && (rv = stream_next(s, &record)) == 1) {
-        bool sorted = record.db > last_db ||
-                      (record.db == last_db &&
-                       bytes_compare(record.key.data, record.key.size, last.data, last.size) > 0);
+        bool longer = record.key.size > last_size;
+        int order = memcmp(record.key.data, last, longer ? last_size : record.key.size);
+        bool sorted =
+            record.db > last_db || (record.db == last_db && (order > 0 || (order == 0 && longer)));
         rv = sorted ? record_decode(record.key, record.value, &text, &size) : TSR_ECORRUPT;
         last_db = record.db;
-        key_init(&last);
-        key_bytes(&last, record.key.data, record.key.size);
+        last_size = record.key.size;
+        memcpy(last, record.key.data, last_size);
     }
     return rv;
+}
+
+/* --- one record ----------------------------------------------------------------------------- */
+
+uint32_t record_crc(struct kv_val key, const void *text, size_t size)
+{
+    return crc32c(crc32c(0, key.data, key.size), text, size);
+}
+
+int record_decode(struct kv_val key, struct kv_val value, const char **text_out, size_t *size_out)
+{
+    const uint8_t *p = value.data;
+    if (value.size < RECORD_CRC_SIZE) {
+        return TSR_ECORRUPT;
+    }
+    uint32_t crc = 0;
+    for (int i = 0; i < RECORD_CRC_SIZE; i++) {
+        crc |= (uint32_t)p[i] << 8 * i;
+    }
+    if (crc != record_crc(key, p + RECORD_CRC_SIZE, value.size - RECORD_CRC_SIZE)) {
+        return TSR_ECORRUPT;
+    }
+    *text_out = (const char *)p + RECORD_CRC_SIZE;
+    *size_out = value.size - RECORD_CRC_SIZE;
+    return 0;
 }

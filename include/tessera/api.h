@@ -49,6 +49,8 @@ struct api_options {
     void (*admit)(void *arg, const json_t *args, struct loop *loop,
                   void (*cb)(void *cb_arg, int status, json_t *result, const struct err *err),
                   void *cb_arg);
+    /* Says whether a reset of this host is needed, and with @start begins it. May be NULL. */
+    int (*reset)(bool start, json_t **out, struct err *err);
     void *arg;
     const char *data_dir;        /* used with `form`: where an uploaded backup is stored */
     const atomic_bool *draining; /* /health/ready fails while set */

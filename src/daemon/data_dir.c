@@ -5,7 +5,7 @@
  * above) keeps a small file next to the mount point: `.tessera-XXXXXXXX`, with data_dir, mount
  * point, host and cluster. That file is on another disk than data_dir. So when data_dir contains no
  * host, the file tells whether a disk should be mounted. If so, this host makes no new cluster, and
- * looks for the disk every two seconds. A data_dir that was emptied, and a new disk at the same
+ * looks for the disk every two seconds. A host that was reset, and a new disk at the same
  * place, can be used as usual. */
 #include "daemon/data_dir.h"
 
@@ -13,10 +13,12 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "daemon/reset.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/digest.h"
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
+#include "tessera/chunk/owner.h"
 #include "tessera/sys/mounts.h"
 #include "tessera/sys/usable.h"
 
@@ -67,7 +69,11 @@ int data_dir_hold(struct daemon *d)
     bool held = rv == 0 && (rv = fs_hold(path)) == TSR_EEXIST;
     bool opened = rv == 0;
     if (opened && (rv = links_lead_nowhere(dir, why)) == 0) {
-        return 0;
+        struct err err = {0};
+        if ((rv = reset_resume(d, &err)) == 0) {
+            return 0;
+        }
+        (void)snprintf(why, sizeof(why), "its reset cannot be finished: %s", err.msg);
     }
     if (held) {
         (void)str_copy(why, sizeof(why), "another process runs on it");
@@ -258,7 +264,14 @@ static void tell_new(const char *dir, char *why, size_t why_size)
     if (mounts_find(dir, &m) != 0) {
         (void)str_copy(m.path, sizeof(m.path), "?");
     }
-    if (find_neighbour(dir, neighbour)) {
+    struct chunk_owner owner;
+    path_join(neighbour, dir, "blobs");
+    if (chunk_owner_read(fs_real(), neighbour, &owner) == 0) {
+        (void)snprintf(why, why_size,
+                       "This host is not part of a cluster yet, and has images of cluster %.40s. "
+                       "Run `tessera cluster join TOKEN` or `tessera restore FILE`.",
+                       owner.cluster_id);
+    } else if (find_neighbour(dir, neighbour)) {
         (void)snprintf(
             why, why_size,
             "This host is not part of a cluster yet. Its data_dir %s holds no data, but %s "

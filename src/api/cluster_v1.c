@@ -205,8 +205,7 @@ void api_form(struct api_req *r, const char *verb, json_t *args)
 /* Tells which cluster this host belongs to, and how to join another one. */
 static void refuse_formed(struct api_req *r)
 {
-    static const char way[] = "To form or join another cluster, stop tesserad, empty its data_dir, "
-                              "and start it again";
+    static const char way[] = "To form or join another cluster, run `tessera host reset` first";
     struct meta_view *view = NULL;
     json_t *cluster = NULL, *hosts = NULL, *h;
     size_t i, count = 0;
@@ -228,8 +227,8 @@ static void refuse_formed(struct api_req *r)
     } else {
         api_errorf(
             r, TSR_EEXIST,
-            "This host is part of a cluster already: %.40s, with %zu host%s. %s; images that "
-            "only this host holds are lost then.",
+            "This host is part of a cluster already: %.40s, with %zu host%s. %s. That keeps this "
+            "host's image data.",
             json_str_or(cluster, "name", "?"), count, count == 1 ? "" : "s", way);
     }
     json_decref(cluster);

@@ -177,7 +177,7 @@ void api_error(struct api_req *r, int code, const struct err *err)
     int status = err_http_status(code);
     if (code == TSR_ENOQUORUM && is_removed(r)) {
         message = "This host was removed from the cluster: use another one. To use this one again, "
-                  "empty its data_dir and join it again.";
+                  "run `tessera host reset` on it and join it again.";
     }
     if (status == 401) {
         message = "The request you have made requires authentication.";

@@ -193,8 +193,8 @@ int certificate_mend(struct daemon *d, struct err *err)
     if (!certificate_renew(d, &d->cfg)) {
         return err_set(err, TSR_ECORRUPT,
                        "certs/ in data_dir is damaged, and its files cannot be made anew: put them "
-                       "back from a copy or, if the cluster has other hosts, empty data_dir and "
-                       "join again");
+                       "back from a copy or, if the cluster has other hosts, run `tessera host "
+                       "reset` and join again");
     }
     d->files.certificate_lost = false;
     log_warn("daemon", "files in certs/ were missing or damaged: they were made anew");

@@ -121,7 +121,7 @@ def old_answers(results):
     """The host has no majority, or was removed."""
     stale, removed = ("X-Tessera-Stale", "1000"), ("X-Tessera-Removed", "true")
     for headers, says in (((), ""), ((("X-Tessera-Stale", "3"),), ""), ((stale,), "tessera: this host reaches no majority of the hosts. What it says is 17 min old\n"),
-                          ((stale, removed), "tessera: this host was removed from the cluster: use another one, or empty its data_dir and join it again. What it says is 17 min old\n")):
+                          ((stale, removed), "tessera: this host was removed from the cluster: use another one, or run `tessera host reset` on it and join it again. What it says is 17 min old\n")):
         code, _, err = run({"/v2/images": [(200, {"images": []}, *headers)]}, "image", "list")
         results.equal(f"a list with {[name for name, _ in headers]}", (code, err), (0, says))
 

@@ -106,7 +106,7 @@ def wrong_address(cluster, results):
         blame.only(host, results, "a host that nobody reaches where it says that it is", [host.name], "JOIN_UNHEARD")
         code, text = host.tessera("cluster", "join", token_of(cluster, "host1"))
         results.check("joining again is refused, and the way out told", code == 3 and "advertise_address" in text and
-                      "correct it and restart" in text and "empty its data_dir" in text, f"{code} {text}")
+                      "correct it and restart" in text and "`tessera host reset`" in text, f"{code} {text}")
         host.kill()
         del host.more["advertise_address"]
         host.start()
@@ -191,7 +191,7 @@ def mistaken_init(cluster, results):
         results.equal("a host is formed that was to join", host.tessera("cluster", "init")[0], 0)
         code, text = host.tessera("cluster", "join", token_of(cluster, "host1"))
         results.check("joining is refused, and the way out told", code == 3 and "with 1 host." in text and
-                      "stop tesserad, empty its data_dir" in text, f"{code} {text}")
+                      "`tessera host reset`" in text, f"{code} {text}")
     finally:
         host.kill()
 

@@ -123,7 +123,7 @@ void watch_answered(struct cluster *c, int status)
     if (status == TSR_EFORBIDDEN && !c->watch.removed) {
         log_error("cluster",
                   "this host was removed from the cluster, or came back with the disk of "
-                  "an earlier incarnation: empty its data_dir and join again");
+                  "an earlier incarnation: run `tessera host reset` and join again");
     }
     if (status == 0 || status == TSR_EFORBIDDEN) {
         c->watch.removed = status == TSR_EFORBIDDEN;
@@ -296,6 +296,6 @@ void watch_warnings(struct cluster *c, json_t *list, const json_t *hosts)
     if (c->watch.removed) {
         status_warn(list, "HOST_REMOVED",
                     "this host was removed, or has the disk of an earlier "
-                    "incarnation: empty its data_dir and join again");
+                    "incarnation: run `tessera host reset` and join again");
     }
 }

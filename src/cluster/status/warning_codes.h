@@ -86,9 +86,9 @@
     X(CERT_REFUSED, ERROR,                                                                     \
       "A host and all others that it reaches refuse each other's certificates. The authority " \
       "was replaced, and the host came back with an older disk.",                              \
-      "Stop the host with the older disk, empty its `data_dir`, and start it. Make a token "   \
-      "on another host with `tessera cluster token create`, and join it again under its old "  \
-      "name with `tessera cluster join TOKEN`.")                                               \
+      "On the host with the older disk, run `tessera host reset`, which keeps its images. "    \
+      "Make a token on another host with `tessera cluster token create`, and join the host "   \
+      "again under its old name with `tessera cluster join TOKEN`.")                           \
     X(CLOCK_WRONG, WARNING,                                                                    \
       "A host's clock shows a time before its version was built, or before the host last "     \
       "ran. The host renews no certificate until the clock is right.",                         \
@@ -115,7 +115,9 @@
       "Otherwise find the copy of its `data_dir`, and stop the host that runs on it.")         \
     X(HOST_REMOVED, ERROR,                                                                     \
       "This host was removed, or its disk belongs to an earlier installation of the host.",    \
-      "Stop this host, empty its `data_dir`, start it, and join it again with a new token.")   \
+      "On this host, run `tessera host reset`, which keeps its images. Make a token on "       \
+      "another host with `tessera cluster token create`, and join this one again with "        \
+      "`tessera cluster join TOKEN`.")                                                         \
     X(MAINTENANCE_LONG, WARNING,                                                               \
       "A host has been in maintenance for four times `repair_after_ms` (an hour) or longer. "  \
       "During that time no other host replaces its replicas.",                                 \
@@ -148,7 +150,8 @@
     X(STATE_DIVERGED, WARNING,                                                                 \
       "A host's metadata differs from the leader's at the same index. If the host is in the "  \
       "minority, it rebuilds its store.",                                                      \
-      "Check that host's memory. With two hosts, decide which of them to empty.")              \
+      "Check that host's memory. With two hosts, decide which of them is right, and see "      \
+      "docs/recovery.md.")                                                                     \
     X(DISK_NEARFULL, WARNING,                                                                  \
       "Less than a tenth of a host's disk is free. The last 64 MiB take no image data.",       \
       "Delete images or other files, or add disk.")                                            \

@@ -500,7 +500,7 @@ static void a_host_that_was_removed_says_only_that(void **state)
     w.report_code = TSR_EFORBIDDEN;
     passes(1000);
     check_str(warned(), "HOST_REMOVED: this host was removed, or has the disk of an earlier "
-                        "incarnation: empty its data_dir and join again");
+                        "incarnation: run `tessera host reset` and join again");
     w.report_code = 0;
     passes(1000);
     check_str(warned(), "HOST_TWICE: host host2: a copy");

@@ -2,7 +2,10 @@
  *
  * A thread writes the backup into an unnamed file, which is then sent piece by piece. So a slow
  * client keeps no transaction open, the client learns about a full disk before the first byte, and
- * nothing is ever left behind. When the client disconnects, the thread first ends its step. */
+ * nothing is ever left behind. When the client disconnects, the thread first ends its step.
+ *
+ * A backup is current only if a majority confirmed this host's state after the request arrived.
+ * Otherwise its head says that it may be stale, and a host that was removed writes none. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -18,11 +21,13 @@ struct backup {
     struct api_req *r;
     struct identity *identity;
     const char *dir;
-    bool secrets, busy; /* busy: a thread is working */
+    bool secrets, stale, busy; /* busy: a thread or another part is working */
     int64_t made_at, size, at;
     long got; /* the result of the step: a code, or the size of a piece */
     struct fs_file *file;
     struct work work;
+    struct meta_barrier barrier;
+    struct cluster_call belongs;
     struct meta_submit note;
     uint64_t told_ms; /* when the list of jobs last heard of it */
     char piece[SEND_PIECE];
@@ -131,7 +136,7 @@ static void write_piece(struct backup *b)
 static void noted(struct meta_submit *note, int status, json_t *result, const struct err *err)
 {
     struct backup *b = note->arg;
-    (void)status; /* without a majority, the backup is of use all the same */
+    (void)status; /* the backup is of use all the same */
     (void)result;
     (void)err;
     if (backup_stepped(b)) {
@@ -139,8 +144,8 @@ static void noted(struct meta_submit *note, int status, json_t *result, const st
     }
 }
 
-/* The cluster remembers its last backup, which makes an event of it. That comes before the last
- * piece is sent, so a client that has everything finds the event, and one that gives up early
+/* The cluster remembers its last current backup, which makes an event of it. That comes before the
+ * last piece is sent, so a client that has everything finds the event, and one that gives up early
  * leaves none. Whether the client could store the backup, only the client knows. */
 static void note_backup(struct backup *b)
 {
@@ -166,7 +171,7 @@ static void piece_done(struct work *work)
         struct api_req *r = backup_end(b);
         http_cut(r->http);
         api_replied(r);
-    } else if (b->at + b->got < b->size) {
+    } else if (b->at + b->got < b->size || b->stale) {
         write_piece(b);
     } else {
         note_backup(b);
@@ -200,7 +205,8 @@ static void write_run(struct work *work)
         rv = fs_unlink(fs_real(), path);
     }
     if (rv == 0) {
-        rv = identity_backup(b->identity, b->secrets, b->made_at, fs_real(), b->file, &b->size);
+        rv = identity_backup(b->identity, b->secrets, b->stale, b->made_at, fs_real(), b->file,
+                             &b->size);
     }
     b->got = rv;
 }
@@ -222,6 +228,62 @@ static void write_done(struct work *work)
     api_set_stale(b->r);
     http_begin(b->r->http, 200, "application/octet-stream", b->size);
     send_next(b);
+}
+
+static void belongs_done(struct cluster_call *call, int status, json_t *result,
+                         const struct err *err)
+{
+    struct backup *b = container_of(call, struct backup, belongs);
+    if (!backup_stepped(b)) {
+        return;
+    }
+    if (status != 0) {
+        api_error(backup_end(b), status, err);
+    } else if (json_bool(result, "removed", false)) {
+        api_errorf(backup_end(b), TSR_EUNAVAILABLE,
+                   "This host was removed from the cluster, so what it knows is out of date: make "
+                   "the backup on another host.");
+    } else {
+        backup_step(b, write_run, write_done);
+    }
+}
+
+static void write_if_member(struct backup *b)
+{
+    if (!b->stale) {
+        backup_step(b, write_run, write_done);
+        return;
+    }
+    b->r->stale = b->busy = true;
+    b->belongs =
+        (struct cluster_call){.loop = b->r->o->loop, .method = "host.belongs", .cb = belongs_done};
+    api_hold(b->r);
+    cluster_call(b->r->o->cluster, &b->belongs);
+}
+
+static void barrier_done(struct meta_barrier *barrier, int status)
+{
+    struct backup *b = barrier->arg;
+    b->stale = status != 0;
+    if (backup_stepped(b)) {
+        write_if_member(b);
+    }
+}
+
+/* With read_consistency = local no barrier has run, and an election may outlast the first one. */
+static void confirm_state(struct backup *b)
+{
+    enum { CONFIRM_MS = 2000 };
+    if (b->r->confirmed) {
+        write_if_member(b);
+        return;
+    }
+    b->r->stale = false;
+    b->busy = true;
+    b->barrier = (struct meta_barrier){
+        .loop = b->r->o->loop, .timeout_ms = CONFIRM_MS, .cb = barrier_done, .arg = b};
+    api_hold(b->r);
+    meta_barrier(b->r->o->meta, &b->barrier);
 }
 
 static void backup_get(struct api_req *r)
@@ -246,7 +308,7 @@ static void backup_get(struct api_req *r)
     r->state = b;
     r->on_dead = backup_dead;
     tell_jobs(b, false);
-    backup_step(b, write_run, write_done);
+    confirm_state(b);
 }
 
 /* --- back again ----------------------------------------------------------------------------- */
@@ -306,8 +368,8 @@ static void restore_post(struct api_req *r)
         api_errorf(
             r, TSR_EEXIST,
             "This host is part of a cluster already. A backup is restored on a host that is in "
-            "none: stop tesserad on all hosts, move everything but blobs/ out of their "
-            "data_dir, start them, and restore it on one.");
+            "none: run `tessera host reset` on all hosts, which keeps their images, and then "
+            "`tessera restore FILE` on one of them.");
         return;
     }
     struct restore *t = calloc(1, sizeof(*t));

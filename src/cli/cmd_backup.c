@@ -1,37 +1,144 @@
-/* tessera backup create | restore. A backup becomes visible whole or not at all, and only its owner
- * can read it. */
+/* tessera backup create | show. A backup gets its name only after it was synced and read back
+ * whole, and only its owner can read it. */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <time.h>
 #include <unistd.h>
 
+#include "cli/backup_facts.h"
+#include "cli/backup_folder.h"
 #include "cli/interrupt.h"
 #include "cli/transfer.h"
-#include "cli/user_file.h"
+#include "tessera/base/assert.h"
+#include "tessera/base/quote.h"
 #include "tessera/base/str.h"
-#include "tessera/sys/fs.h"
 
-enum { PATH_ROOM = 4096, KEEP_MAX = 10000 };
-static const char prefix[] = "tessera-", suffix[] = ".backup", part[] = ".backup.part";
+enum { KEEP_MAX = 10000 };
 
 /* --- create --------------------------------------------------------------------------------- */
 
-static int write_backup(struct cli *cli, const char *path, bool secrets, int64_t *size_out)
-{
-    char url[700];
+struct creation {
+    struct cli *cli;
     struct output to;
-    (void)snprintf(url, sizeof(url), "%s/v1/backup%s", cli->base, secrets ? "?secrets=true" : "");
-    int fd = output_find(&to, path) ? output_open(&to, 0600) : -1;
+    bool in_folder, secrets, stale;
+    bool diverted; /* the named file has a current backup, so the stale one is beside it */
+    int64_t bytes;
+};
+
+/* An older host says only in its reply that a backup may be stale. */
+static int mark_stale(struct creation *c)
+{
+    char copy[USER_FILE_ROOM + 16];
+    (void)snprintf(copy, sizeof(copy), "%s.head", c->to.part);
+    int rv = backup_copy_as_stale(fs_real(), c->to.part, copy, &c->bytes);
+    rv = rv == 0 ? fs_rename(fs_real(), copy, c->to.part) : rv;
+    if (rv != 0) {
+        (void)unlink(copy);
+    }
+    return rv;
+}
+
+/* Reads the part from the disk, not from the page cache. One of a newer format cannot be checked,
+ * and `--keep` then deletes nothing. */
+static bool read_back(struct creation *c, int fd)
+{
+    struct err err = {0};
+    json_t *facts = NULL;
+    if (fdatasync(fd) != 0 && errno != EINVAL && errno != ENOTSUP) {
+        (void)fprintf(stderr, "tessera: %s: %s\n", c->to.path, strerror(errno));
+        return false;
+    }
+    (void)posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
+    int rv = backup_facts(fs_real(), c->to.part, &facts, &err);
+    bool marked = json_bool(facts, "stale", false);
+    json_decref(facts);
+    if (rv == 0 && c->stale && !marked && (rv = mark_stale(c)) != 0) {
+        (void)err_set(&err, rv, "its head cannot be written: %s", err_text(rv));
+    }
+    c->stale = c->stale || marked;
+    if (rv != 0 && rv != TSR_ENOTSUP) {
+        (void)fprintf(stderr, "tessera: %s was not written: %s\n", c->to.path, err.msg);
+    }
+    return rv == 0 || rv == TSR_ENOTSUP;
+}
+
+/* A file that cannot be read, or is of a newer format, may be a current backup, too. */
+static bool may_be_current(const char *path)
+{
+    struct err err = {0};
+    json_t *facts = NULL;
+    int rv = backup_facts(fs_real(), path, &facts, &err);
+    bool stale = json_bool(facts, "stale", false);
+    json_decref(facts);
+    return rv == 0 ? !stale : rv != TSR_ENOENT && rv != TSR_EINVAL && rv != TSR_ECORRUPT;
+}
+
+static void rename_stale(struct creation *c)
+{
+    if (c->in_folder) {
+        backup_folder_stale_name(c->to.path);
+    } else if (may_be_current(c->to.path)) {
+        size_t size = strlen(c->to.path); /* the kernel took it with ".part" */
+        (void)str_copy(c->to.path + size, sizeof(c->to.path) - size, ".stale");
+        c->diverted = true;
+    }
+}
+
+static int write_backup(struct creation *c, const char *path)
+{
+    struct cli *cli = c->cli;
+    char url[700];
+    (void)snprintf(url, sizeof(url), "%s/v1/backup%s", cli->base,
+                   c->secrets ? "?secrets=true" : "");
+    int fd = output_find(&c->to, path) ? output_open(&c->to, 0600) : -1;
     if (fd < 0) {
         return CLI_FAILED;
     }
     interrupt_catch();
-    int rv = cli_receive(cli, url, fd, to.path, NULL, size_out);
-    return output_close(&to, fd, rv == CLI_OK) || rv != CLI_OK ? rv : CLI_FAILED;
+    cli->told_age = true; /* the warning about a stale backup says more */
+    int rv = cli_receive(cli, url, fd, c->to.path, NULL, &c->bytes);
+    c->stale = cli->stale;
+    if (rv == CLI_OK && cli->removed) { /* an older host sends a backup all the same */
+        (void)fputs("tessera: this host was removed from the cluster, so what it knows is out of "
+                    "date: make the backup on another host\n",
+                    stderr);
+        rv = CLI_UNAVAILABLE;
+    }
+    if (rv == CLI_OK && !c->to.direct && !read_back(c, fd)) {
+        rv = CLI_FAILED;
+    }
+    if (rv == CLI_OK && !c->to.direct && c->stale) {
+        rename_stale(c);
+    }
+    return output_close(&c->to, fd, rv == CLI_OK) || rv != CLI_OK ? rv : CLI_FAILED;
+}
+
+static void print_created(const struct creation *c, const char *path)
+{
+    char size[32];
+    if (c->stale) {
+        (void)fprintf(stderr,
+                      "tessera: warning: the backup in %s may be stale, because this host reaches "
+                      "no majority of the voters. %s\n",
+                      c->to.path,
+                      c->diverted ? "The named file keeps its earlier backup"
+                                  : "No current backup was deleted for it");
+    }
+    if (c->to.standard) {
+        return; /* nothing but the backup goes there */
+    }
+    if (c->cli->json) {
+        json_t *out = json_pack("{s:s,s:I,s:b,s:b}", "file", path, "bytes", (json_int_t)c->bytes,
+                                "secrets", c->secrets, "stale", c->stale);
+        print_json(out);
+        json_decref(out);
+    } else if (!c->cli->quiet) {
+        format_bytes(c->bytes, size);
+        (void)printf("%s: %s\n", path, size);
+    }
 }
 
 static bool is_directory(const char *path)
@@ -40,138 +147,112 @@ static bool is_directory(const char *path)
     return stat(path, &st) == 0 && S_ISDIR(st.st_mode);
 }
 
-/* Makes the part of a backup that nobody else has made or makes. Other errors than the name's are
- * told when it is opened. */
-static bool reserve(const char *path)
-{
-    char name[PATH_ROOM + 8];
-    (void)snprintf(name, sizeof(name), "%s.part", path);
-    int fd = open(name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-    if (fd < 0) {
-        return errno != EEXIST;
-    }
-    (void)close(fd);
-    if (access(path, F_OK) == 0) {
-        (void)unlink(name);
-        return false;
-    }
-    return true;
-}
-
-/* In a directory each has the time in its name, so that the oldest come first. Hosts with the same
- * crontab may begin in the same second: then the others wait for the next one. */
-static void name_by_time(const char *dir, char out[PATH_ROOM])
-{
-    for (;;) {
-        char when[32];
-        struct tm tm;
-        time_t now = time(NULL);
-        (void)gmtime_r(&now, &tm);
-        (void)strftime(when, sizeof(when), "%Y%m%dT%H%M%SZ", &tm);
-        (void)snprintf(out, PATH_ROOM, "%.*s/%s%s%s", PATH_ROOM - 64, dir, prefix, when, suffix);
-        if (reserve(out)) {
-            return;
-        }
-        (void)usleep(50000);
-    }
-}
-
-struct names {
-    const char *suffix, *made;
-    char *items[KEEP_MAX];
-    size_t count;
-};
-
-static int note_name(void *arg, const char *name, bool is_dir)
-{
-    struct names *n = arg;
-    size_t size = strlen(name), end = strlen(n->suffix);
-    if (!is_dir && n->count < KEEP_MAX && strcmp(name, n->made) != 0 && str_starts(name, prefix) &&
-        size > end && strcmp(name + size - end, n->suffix) == 0) {
-        n->items[n->count++] = strdup(name);
-    }
-    return 0;
-}
-
-static int by_name(const void *a, const void *b)
-{
-    return strcmp(*(char *const *)a, *(char *const *)b);
-}
-
-/* Calls @remove for all backups of a directory but the newest, or for other files with @end. The
- * one that was just @made stays and does not count: clocks that were wrong may have put any time
- * into the names. */
-static void remove_old(const char *dir, const char *made, const char *end, size_t keep,
-                       void (*remove)(const char *))
-{
-    struct names *n = calloc(1, sizeof(*n));
-    char path[PATH_ROOM];
-    if (n == NULL) {
-        return;
-    }
-    n->suffix = end;
-    n->made = strrchr(made, '/') + 1;
-    (void)fs_list(fs_real(), dir, note_name, n);
-    qsort(n->items, n->count, sizeof(n->items[0]), by_name);
-    for (size_t i = 0; i < n->count; i++) {
-        (void)snprintf(path, sizeof(path), "%.*s/%.255s", PATH_ROOM - 300, dir, n->items[i]);
-        if (i + keep < n->count) {
-            remove(path);
-        }
-        free(n->items[i]);
-    }
-    free(n);
-}
-
-static void remove_backup(const char *path)
-{
-    (void)unlink(path);
-}
-
 int cmd_backup_create(struct cli *cli)
 {
     const char *keep = cli_option(cli, "--keep");
-    bool secrets = cli_flag(cli, "--with-secrets");
-    char path[PATH_ROOM], size[32];
-    int64_t count = 0, bytes = 0;
+    struct creation c = {.cli = cli, .secrets = cli_flag(cli, "--with-secrets")};
+    char path[USER_FILE_ROOM];
+    int64_t count = 0;
     if (cli->argc != 1 || (keep != NULL && str_to_i64(keep, 1, KEEP_MAX, &count) != 0)) {
         return CLI_USAGE;
     }
     const char *target = cli->argv[0];
-    bool standard = user_file_is_standard(target), dir = !standard && is_directory(target);
-    if (keep != NULL && !dir) {
+    c.in_folder = !user_file_is_standard(target) && is_directory(target);
+    if (keep != NULL && !c.in_folder) {
         (void)fprintf(stderr, "tessera: --keep needs a directory, and %s is none\n", target);
         return CLI_FAILED;
     }
-    if (!dir && !str_copy(path, sizeof(path), target)) {
+    if (!c.in_folder && !str_copy(path, sizeof(path), target)) {
         return CLI_USAGE;
     }
     int rv = cli_connect(cli);
-    if (rv == CLI_OK && dir) {
-        name_by_time(target, path);
+    if (rv == CLI_OK && c.in_folder) {
+        backup_folder_reserve(target, path);
     }
-    if (rv != CLI_OK || (rv = write_backup(cli, path, secrets, &bytes)) != CLI_OK) {
+    if (rv != CLI_OK || (rv = write_backup(&c, path)) != CLI_OK) {
         return rv;
     }
-    if (dir) {
-        remove_old(target, path, part, 0, part_remove_dead);
+    if (c.in_folder) {
+        backup_folder_tidy(target);
     }
-    if (keep != NULL) {
-        remove_old(target, path, suffix, (size_t)count - 1, remove_backup);
+    bool pruned = keep == NULL || backup_folder_prune(target, c.to.path, (size_t)count);
+    print_created(&c, c.in_folder || c.diverted ? c.to.path : path);
+    return c.diverted ? CLI_UNAVAILABLE : pruned ? CLI_OK : CLI_FAILED;
+}
+
+/* --- show ----------------------------------------------------------------------------------- */
+
+/* The file may come from anywhere, so its texts must not steer the terminal. */
+static void print_fact(const char *label, const json_t *value)
+{
+    char quoted[1024];
+    char *text = json_is_string(value) || value == NULL ? NULL : json_text(value, NULL);
+    const char *plain = json_is_boolean(value)  ? (json_is_true(value) ? "yes" : "no")
+                        : json_is_null(value)   ? "not recorded"
+                        : json_is_string(value) ? json_string_value(value)
+                                                : text;
+    if (plain != NULL) {
+        (void)printf("%-12s", quote_log(label, quoted, sizeof(quoted)));
+        (void)printf(" %s\n", quote_log(plain, quoted, sizeof(quoted)));
     }
-    format_bytes(bytes, size);
-    if (standard) {
-        return CLI_OK; /* nothing but the backup goes there */
+    free(text);
+}
+
+static void print_facts(json_t *facts)
+{
+    static const char *const rows[][2] = {
+        {"cluster", "name"},      {"cluster id", "cluster_id"}, {"made at", "made_at"},
+        {"index", "index"},       {"version", "version"},       {"secrets", "secrets"},
+        {"stale", "stale"},       {"hosts", "hosts"},           {"users", "users"},
+        {"projects", "projects"}, {"images", "images"}};
+    char size[32];
+    const char *key;
+    json_t *value;
+    for (size_t i = 0; i < array_len(rows); i++) {
+        print_fact(rows[i][0], json_object_get(facts, rows[i][1]));
     }
-    if (cli->json) {
-        json_t *out = json_pack("{s:s,s:I,s:b}", "file", path, "bytes", (json_int_t)bytes,
-                                "secrets", secrets);
-        print_json(out);
-        json_decref(out);
-    } else if (!cli->quiet) {
-        (void)printf("%s: %s\n", path, size);
+    if (json_bool(facts, "whole", false)) {
+        format_bytes(json_int(facts, "image_bytes", 0), size);
+        (void)printf("%-12s %s (not in the backup)\n", "image data", size);
     }
-    return CLI_OK;
+    json_object_foreach(facts, key, value)
+    {
+        if (str_starts(key, "generation")) {
+            print_fact(key, value);
+        }
+    }
+    print_fact("whole", json_object_get(facts, "whole"));
+}
+
+int cmd_backup_show(struct cli *cli)
+{
+    char path[40];
+    struct err err = {0};
+    json_t *facts = NULL;
+    int64_t size = 0;
+    if (cli->argc != 1) {
+        return CLI_USAGE;
+    }
+    int fd = user_file_read(cli->argv[0], &size);
+    if (fd < 0) {
+        return CLI_FAILED;
+    }
+    (void)snprintf(path, sizeof(path), "/proc/self/fd/%d", fd);
+    int rv = size < 0 ? err_set(&err, TSR_EINVAL, "this is no regular file: save it in one first")
+                      : backup_facts(fs_real(), path, &facts, &err);
+    (void)close(fd);
+    if (rv != 0) {
+        (void)fprintf(stderr, "tessera: %s: %s\n", cli->argv[0], err.msg);
+    }
+    if (facts != NULL && cli->json) {
+        (void)json_set_int(facts, "bytes", size);
+        (void)json_set_str(facts, "error", rv != 0 ? err.msg : NULL);
+        print_json(facts);
+    } else if (facts != NULL && !cli->quiet && rv != TSR_EINVAL) {
+        print_facts(facts);
+    }
+    json_decref(facts);
+    return rv == 0 ? CLI_OK : CLI_FAILED;
 }
 
 /* --- restore -------------------------------------------------------------------------------- */

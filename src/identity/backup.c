@@ -24,12 +24,12 @@ static bool without_secrets(void *arg, const char *kind, json_t *entry)
     return true;
 }
 
-int identity_backup(struct identity *id, bool secrets, int64_t made_at_us, struct fs *fs,
-                    struct fs_file *file, int64_t *size_out)
+int identity_backup(struct identity *id, bool secrets, bool stale, int64_t made_at_us,
+                    struct fs *fs, struct fs_file *file, int64_t *size_out)
 {
     char key[65];
-    json_t *header = json_pack("{s:I,s:s,s:b}", "made_at", (json_int_t)made_at_us, "version",
-                               tsr_version, "secrets", secrets);
+    json_t *header = json_pack("{s:I,s:s,s:b,s:b}", "made_at", (json_int_t)made_at_us, "version",
+                               tsr_version, "secrets", secrets, "stale", stale);
     if (header == NULL) {
         return TSR_ENOMEM;
     }

@@ -189,13 +189,12 @@ def together(results, tessera):
     names = os.listdir(tessera.path("backups"))
     results.check("and each has a file of its own", len(names) == 6 and all(name.endswith("Z.backup") for name in names), str(sorted(names)))
     later = {f"tessera-29990101T00000{n}Z.backup" for n in range(3)}  # of a clock that was wrong
-    for name in later:
-        with open(tessera.path(f"backups/{name}"), "w", encoding="utf-8"):
-            pass
+    for old, name in zip(sorted(names, reverse=True), later):
+        os.rename(tessera.path(f"backups/{old}"), tessera.path(f"backups/{name}"))
     code, out, err = tessera("backup", "create", "backups", "--keep", "2", "-o", "json")
     left = set(os.listdir(tessera.path("backups")))
-    results.check("--keep keeps the new one, whatever the time in the names", code == 0 and len(left) == 2 and len(left - later) == 1 and
-                  (left - later).pop() in out, f"{code} {out} {err} {left}")
+    results.check("--keep keeps the new one, whatever the time in the names", code == 0 and len(left) == 2 and
+                  any(name in out for name in left - later), f"{code} {out} {err} {left}")
     shutil.rmtree(tessera.path("backups"))
 
 

@@ -52,6 +52,8 @@ void inspect_skip(struct inspect *i, uint64_t to);
 /* The format that was found so far: "raw", "qcow2", "vmdk", "vhd", "vhdx", "vdi", "iso", "gpt" (a
  * partition table of either kind), "luks", "qed", "ploop". */
 const char *inspect_found_name(const struct inspect *i);
+/* The disk_format to declare for that: "raw" unless the Image API has a name for it. */
+const char *inspect_disk_format(const struct inspect *i);
 /* What the data is if it is in none of these formats: "packed with gzip", "an HTML page". NULL:
  * unknown. */
 const char *inspect_found_other(const struct inspect *i);

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "api/face.h"
+#include "tessera/image/recover.h"
 
 /* POST /v1/scrub: makes all hosts read and hash everything that they store, beginning now. */
 static void scrub_start(struct api_req *r)
@@ -66,7 +67,8 @@ static void replica_verify(struct api_req *r)
     json_decref(image);
 }
 
-/* GET /v1/hosts/{name}/orphans: how much orphaned data the host has. */
+/* GET /v1/hosts/{name}/orphans: how much orphaned data the host has. With ?after=MANIFEST,
+ * which may be empty, the answer also names the next orphans. */
 static void orphans_show(struct api_req *r)
 {
     struct meta_view *view = api_view(r);
@@ -79,7 +81,57 @@ static void orphans_show(struct api_req *r)
         api_errorf(r, TSR_ENOENT, "No host is named %.200s.", r->args[0]);
         return;
     }
-    api_cluster_call(r, "orphans.list", json_pack("{s:I}", "host", id), 200);
+    const char *after = api_param(r, "after");
+    if (after != NULL && after[strspn(after, "0123456789abcdef")] != '\0') {
+        api_errorf(r, TSR_EINVAL, "The parameter after must be a manifest's id, or empty.");
+        return;
+    }
+    api_cluster_call(r, "orphans.list", json_pack("{s:I,s:s*}", "host", id, "after", after), 200);
+}
+
+static void recover_dead(struct api_req *r)
+{
+    image_recover_stop(r->state);
+}
+
+static void recovered(void *arg, int status, json_t *result, const struct err *err)
+{
+    struct api_req *r = arg;
+    r->state = NULL;
+    r->on_dead = NULL;
+    if (api_release(r)) {
+        return;
+    }
+    if (status != 0) {
+        api_error(r, status, err);
+    } else {
+        api_json(r, 200, json_incref(result));
+    }
+}
+
+/* POST /v1/orphans/{manifest}/recover {"hosts": [names]}: makes an image of an orphan. The named
+ * hosts are asked for its data first. The answer comes when the image is active. */
+static void orphan_recover(struct api_req *r)
+{
+    struct image_recovery_options o = {.caller = &r->caller, .cb = recovered, .arg = r};
+    const json_t *names = json_arr(r->body, "hosts");
+    if (hex_decode(r->args[0], strlen(r->args[0]), o.manifest.bytes, sizeof(o.manifest)) != 0) {
+        api_errorf(r, TSR_EINVAL, "That is not the id of a manifest.");
+        return;
+    }
+    struct meta_view *view = api_view(r);
+    if (view == NULL) {
+        return;
+    }
+    for (size_t i = 0; i < json_array_size(names) && o.host_count < REPLICA_HOSTS_MAX; i++) {
+        const char *name = json_string_value(json_array_get(names, i));
+        o.hosts[o.host_count] = name != NULL ? (uint64_t)host_named(view, name) : 0;
+        o.host_count += o.hosts[o.host_count] != 0;
+    }
+    meta_view_close(view);
+    api_hold(r);
+    r->state = image_recover(r->o->image, &o);
+    r->on_dead = recover_dead;
 }
 
 /* DELETE /v1/orphans: deletes it on all hosts. */
@@ -91,6 +143,7 @@ static void orphans_remove(struct api_req *r)
 const struct api_route api_scrub_routes[] = {
     {HTTP_METHOD_GET, "/v1/hosts/{}/orphans", orphans_show, API_ADMIN | API_READ | API_NO_BODY},
     {HTTP_METHOD_DELETE, "/v1/orphans", orphans_remove, API_ADMIN | API_NO_BODY},
+    {HTTP_METHOD_POST, "/v1/orphans/{}/recover", orphan_recover, API_ADMIN | API_JSON_OPTIONAL},
     {HTTP_METHOD_POST, "/v1/scrub", scrub_start, API_ADMIN | API_NO_BODY},
     {HTTP_METHOD_POST, "/v1/images/{}/verify", replica_verify, API_ADMIN | API_READ | API_JSON},
     {0},

@@ -1,10 +1,10 @@
 /* tessera scrub start | status: makes the hosts verify everything that they store, and shows how
- * far they are. tessera orphans: what they store of images that do not exist. */
+ * far they are. */
 #include <stdio.h>
 #include <string.h>
 
 #include "cli/cli.h"
-#include "cli/confirm.h"
+#include "cli/orphans.h"
 #include "tessera/base/assert.h"
 
 /* Why an image host does not begin now, or NULL. */
@@ -19,7 +19,7 @@ static const char *why_not_now(const json_t *host)
                : NULL;
 }
 
-static bool stores_images(const json_t *host)
+bool host_stores_images(const json_t *host)
 {
     const char *role = json_string_value(json_array_get(json_arr(host, "roles"), 0));
     return role != NULL && strcmp(role, "image") == 0;
@@ -34,7 +34,7 @@ static void tell_who_scrubs(struct cli *cli)
     int status = cli_try(cli, "GET", "/v1/hosts", NULL, &answer);
     json_array_foreach(json_arr(status == 200 ? answer : NULL, "hosts"), i, host)
     {
-        const char *why = stores_images(host) ? why_not_now(host) : NULL;
+        const char *why = host_stores_images(host) ? why_not_now(host) : NULL;
         if (why != NULL) {
             (void)printf("host %s %s\n", json_str_or(host, "name", "?"), why);
             who = "the other hosts";
@@ -128,61 +128,4 @@ int cmd_scrub_status(struct cli *cli)
     }
     json_decref(answer);
     return CLI_OK;
-}
-
-/* --- orphans -------------------------------------------------------------------------------- */
-
-static void orphan_row(struct cli *cli, struct table *t, const char *host, json_t *list)
-{
-    char path[600], count[24] = "?", bytes[32] = "-";
-    json_t *answer = NULL;
-    char *name = cli_encode(host);
-    (void)snprintf(path, sizeof(path), "/v1/hosts/%.255s/orphans", name);
-    free(name);
-    int status = cli_try(cli, "GET", path, NULL, &answer);
-    if (status == 200) {
-        (void)snprintf(count, sizeof(count), "%lld", (long long)json_int(answer, "count", 0));
-        format_bytes(json_int(answer, "bytes", 0), bytes);
-    }
-    const char *cells[] = {host, count, bytes};
-    if (t != NULL) {
-        table_row(t, cells);
-    }
-    (void)json_array_append_new(list, json_pack("{s:s,s:I,s:I}", "host", host, "count",
-                                                (json_int_t)json_int(answer, "count", -1), "bytes",
-                                                (json_int_t)json_int(answer, "bytes", -1)));
-    json_decref(answer);
-}
-
-int cmd_orphans(struct cli *cli)
-{
-    static const char *const titles[] = {"HOST", "DATA OF IMAGES", "SIZE"};
-    json_t *answer = NULL, *list = json_array(), *host;
-    size_t i;
-    bool removes = cli_flag(cli, "--remove"), yes = cli_flag(cli, "--yes");
-    int rv = cli->argc != 0 ? CLI_USAGE : cli_connect(cli);
-    if (rv == CLI_OK && removes) {
-        rv = cli_confirm_loss(yes, "All hosts delete the image data to which no image refers. "
-                                   "`tessera orphans` shows how much that is.");
-    }
-    if (rv == CLI_OK && removes) {
-        rv = cli_call(cli, "DELETE", "/v1/orphans", NULL, NULL);
-    } else if (rv == CLI_OK && (rv = cli_call(cli, "GET", "/v1/hosts", NULL, &answer)) == CLI_OK) {
-        struct table *t = cli->json ? NULL : table_new(titles, array_len(titles));
-        json_array_foreach(json_arr(answer, "hosts"), i, host)
-        {
-            if (strcmp(json_string_value(json_array_get(json_arr(host, "roles"), 0)), "image") ==
-                0) {
-                orphan_row(cli, t, json_str_or(host, "name", "?"), list);
-            }
-        }
-        if (cli->json) {
-            print_json(list);
-        } else {
-            table_print(t);
-        }
-    }
-    json_decref(list);
-    json_decref(answer);
-    return rv;
 }

@@ -69,17 +69,6 @@ static void warn_raw(int fd, uint64_t size, const char *path, const char *other)
     }
 }
 
-static const char *declared(const char *found)
-{
-    static const char *const known[] = {"qcow2", "vmdk", "vhd", "vhdx", "vdi", "iso", "ploop"};
-    for (size_t n = 0; n < array_len(known); n++) {
-        if (strcmp(known[n], found) == 0) {
-            return known[n];
-        }
-    }
-    return "raw";
-}
-
 const char *head_format(const void *data, size_t size)
 {
     struct err err = {0};
@@ -88,7 +77,7 @@ const char *head_format(const void *data, size_t size)
         return "raw";
     }
     (void)inspect_write(i, data, size, &err); /* the service explains why it refuses the data */
-    const char *format = declared(inspect_found_name(i));
+    const char *format = inspect_disk_format(i);
     inspect_free(i);
     return format;
 }
@@ -108,7 +97,7 @@ const char *file_format(int fd, uint64_t size, const char *path)
         rv = inspect_finish(i, size, &virtual_size, &err);
     }
     const char *found = inspect_found_name(i), *other = inspect_found_other(i);
-    const char *format = declared(found);
+    const char *format = inspect_disk_format(i);
     if (rv == 0 && strcmp(format, "raw") == 0) {
         warn_raw(fd, size, path, other);
     }

@@ -1,7 +1,7 @@
 /* Image data that belongs to no image and to no upload. After a restore, this is the data of images
  * that are newer than the backup. Replicators keep it while the directory has the entry
  * "orphans"/"keep", which daemon/forming/restore.c makes. An operator who does not need the data
- * removes that entry. */
+ * removes that entry, and image/recover.c makes images of it. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -11,8 +11,12 @@
 #include "tessera/chunk/check.h"
 #include "tessera/chunk/pieces.h"
 
+enum { PAGE_MAX = 1000, CATCH_UP_MS = 3000 };
+
 struct orphan_look {
     struct cluster_op *op;
+    struct meta_barrier barrier;
+    bool stale;
     struct chunk_req req;
 };
 
@@ -34,34 +38,76 @@ static int find_user(struct cluster *c, struct meta_view *view, const struct chu
     return rv != 0 || *any_out ? rv : chunk_manifest_in_piece(c->o.chunks, id, any_out);
 }
 
+static int by_id(const void *a, const void *b)
+{
+    return memcmp(a, b, sizeof(struct chunk_id));
+}
+
+/* Counts the orphans among @ids, and names a page of them. */
+static int describe(struct cluster_op *op, struct meta_view *view, const struct chunk_id *ids,
+                    size_t id_count, json_t *out)
+{
+    const char *after = json_str(op->args, "after");
+    json_t *page = json_array();
+    int64_t count = 0, bytes = 0;
+    int rv = 0;
+    for (size_t i = 0; i < id_count; i++) {
+        char hex[65];
+        bool any;
+        if ((rv = find_user(op->c, view, &ids[i], &any)) != 0) {
+            break;
+        }
+        int64_t size = any ? -1 : chunk_manifest_size(op->c->o.chunks, &ids[i]);
+        count += !any;
+        bytes += size > 0 ? size : 0;
+        hex_encode(ids[i].bytes, sizeof(ids[i].bytes), hex);
+        if (!any && after != NULL && strcmp(hex, after) > 0 && json_array_size(page) < PAGE_MAX) {
+            (void)json_array_append_new(
+                page, json_pack("{s:s,s:I}", "manifest", hex, "size", (json_int_t)size));
+        }
+    }
+    (void)json_set_int(out, "count", count);
+    (void)json_set_int(out, "bytes", bytes);
+    if (after != NULL) {
+        (void)json_object_set(out, "manifests", page);
+    }
+    json_decref(page);
+    return rv;
+}
+
 static void listed(struct chunk_req *req, int status)
 {
     struct orphan_look *look = req->arg;
     struct cluster_op *op = look->op;
     struct meta_view *view = NULL;
-    int64_t count = 0, bytes = 0;
+    json_t *out = look->stale ? json_pack("{s:b}", "stale", true) : json_object();
     status = status == 0 ? meta_view_open(op->c->o.meta, &view) : status;
-    for (size_t i = 0; i < req->missing_count && status == 0; i++) {
-        bool any;
-        status = find_user(op->c, view, &req->missing[i], &any);
-        if (status == 0 && !any) {
-            int64_t size = chunk_manifest_size(op->c->o.chunks, &req->missing[i]);
-            count++;
-            bytes += size > 0 ? size : 0;
-        }
+    if (status == 0 && req->missing_count > 0) {
+        qsort(req->missing, req->missing_count, sizeof(*req->missing), by_id);
     }
+    status = status == 0 ? describe(op, view, req->missing, req->missing_count, out) : status;
     meta_view_close(view);
     free(req->missing);
     free(look);
     if (status != 0) {
+        json_decref(out);
         op_fail(op, status, "what is stored cannot be listed: %s", err_text(status));
         return;
     }
-    op_done(op, 0, json_pack("{s:I,s:I}", "count", (json_int_t)count, "bytes", (json_int_t)bytes),
-            NULL);
+    op_done(op, 0, out, NULL);
 }
 
-/* Args: host (id). */
+/* A host that is behind would take the data of images that it does not know yet for orphans. */
+static void caught_up(struct meta_barrier *barrier, int status)
+{
+    struct orphan_look *look = barrier->arg;
+    struct cluster *c = look->op->c;
+    look->stale = status != 0;
+    look->req = (struct chunk_req){.loop = c->o.loop, .cb = listed, .arg = look};
+    chunk_manifest_list(c->o.chunks, &look->req);
+}
+
+/* Args: host (id); after (optional): also name the orphans whose manifest comes after this text. */
 void orphans_op_list(struct cluster_op *op)
 {
     if (scrub_ask_host(op, "orphans.list")) {
@@ -70,8 +116,9 @@ void orphans_op_list(struct cluster_op *op)
     struct orphan_look *look = calloc(1, sizeof(*look));
     tsr_assert(look != NULL);
     look->op = op;
-    look->req = (struct chunk_req){.loop = op->c->o.loop, .cb = listed, .arg = look};
-    chunk_manifest_list(op->c->o.chunks, &look->req);
+    look->barrier = (struct meta_barrier){
+        .loop = op->c->o.loop, .timeout_ms = CATCH_UP_MS, .cb = caught_up, .arg = look};
+    meta_barrier(op->c->o.meta, &look->barrier);
 }
 
 static void removed(struct cluster *c, void *arg, int status, json_t *result, const struct err *err)

@@ -109,6 +109,17 @@ const char *inspect_found_name(const struct inspect *i)
     return format_names[found_format(i)];
 }
 
+const char *inspect_disk_format(const struct inspect *i)
+{
+    static const char *const known[] = {"qcow2", "vmdk", "vhd", "vhdx", "vdi", "iso", "ploop"};
+    for (size_t n = 0; n < array_len(known); n++) {
+        if (strcmp(known[n], inspect_found_name(i)) == 0) {
+            return known[n];
+        }
+    }
+    return "raw";
+}
+
 const char *inspect_found_other(const struct inspect *i)
 {
     return i->on && found_format(i) == INSPECT_RAW ? inspect_other_name(i->head, i->head_size)

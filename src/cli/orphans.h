@@ -1,0 +1,10 @@
+/* What the hosts report of their orphans, for `tessera orphans`. */
+#ifndef CLI_ORPHANS_H
+#define CLI_ORPHANS_H
+
+#include "tessera/base/json.h"
+
+/* Whether this entry of GET /v1/hosts is an image host. */
+bool host_stores_images(const json_t *host);
+
+#endif

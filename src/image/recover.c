@@ -1,0 +1,366 @@
+/* A recovery reads the orphan twice.
+ *
+ *   CONFIRMING -> INSPECTING -> CREATING -> UPLOADING -> FINISHING
+ *
+ * The first pass proves that all chunks can be read, and finds the format, so that no image is made
+ * of data that cannot become one. The second pass is the body of an ordinary upload, which hashes
+ * the data, places its replicas, and activates the image.
+ *
+ * The image's id is derived from the manifest. So a recovery that was killed leaves at most one
+ * `queued` image, which the next one uses. */
+#include "tessera/image/recover.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "image/upload/hosts.h"
+#include "tessera/base/assert.h"
+
+enum { CONFIRM_MS = 5000 };
+
+enum step { CONFIRMING, INSPECTING, CREATING, UPLOADING, FINISHING };
+
+struct image_recovery {
+    struct image_ctx *ctx;
+    struct image_recovery_options o;
+    enum step step;
+    bool stopped;
+    bool paused, reading; /* the upload takes no data; a piece was asked for */
+    char manifest[65], id[UUID_TEXT + 1];
+    bool exists; /* the image */
+    uint64_t size;
+    struct meta_barrier barrier;
+    struct task task;
+    struct inspect *inspect;
+    struct replica_reader *reader;
+    struct image_upload *upload;
+};
+
+static void read_open(struct image_recovery *r);
+
+/* --- the end -------------------------------------------------------------------------------- */
+
+static void stop_moving(struct image_recovery *r)
+{
+    if (r->reader != NULL) {
+        replica_reader_close(r->reader);
+        r->reader = NULL;
+    }
+    if (r->upload != NULL) {
+        image_upload_abort(r->upload);
+        r->upload = NULL;
+    }
+}
+
+/* Takes the reference to @result. */
+static void finish(struct image_recovery *r, int status, json_t *result, const struct err *err)
+{
+    struct err why = err != NULL ? *err : (struct err){.code = status};
+    stop_moving(r);
+    r->o.cb(r->o.arg, status, result, &why);
+    json_decref(result);
+    inspect_free(r->inspect);
+    free(r);
+}
+
+static void succeed(struct image_recovery *r, const char *outcome, const json_t *image)
+{
+    finish(r, 0,
+           json_pack("{s:s,s:s,s:s?,s:O?,s:s?}", "outcome", outcome, "image_id",
+                     json_str_or(image, "id", r->id), "name", json_str(image, "name"), "size",
+                     json_object_get(image, "size"), "disk_format", json_str(image, "disk_format")),
+           NULL);
+}
+
+static void fail(struct image_recovery *r, int status, const char *text)
+{
+    struct err err = {0};
+    finish(r, err_set(&err, status, "%s", text), NULL, &err);
+}
+
+static void unreadable(struct image_recovery *r, int status)
+{
+    if (status == TSR_ENOENT || status == TSR_EIO || status == TSR_ECORRUPT) {
+        fail(r, TSR_EGONE, "A part of the data is missing or damaged on every host.");
+    } else {
+        fail(r, TSR_EUNAVAILABLE,
+             "A part of the data is on no host that answers. Start the hosts that are down.");
+    }
+}
+
+static void stopped_run(struct task *task)
+{
+    finish(container_of(task, struct image_recovery, task), TSR_ECANCELED, NULL, NULL);
+}
+
+void image_recover_stop(struct image_recovery *r)
+{
+    r->stopped = true;
+    if (r->step != CONFIRMING && r->step != CREATING) { /* these wait for the log's answer */
+        stop_moving(r);
+        r->task.run = stopped_run;
+        loop_post(r->ctx->loop, &r->task);
+    }
+}
+
+/* --- the upload ----------------------------------------------------------------------------- */
+
+static void upload_failed(void *arg, int status, const struct err *err)
+{
+    struct image_recovery *r = arg;
+    r->upload = NULL;
+    finish(r, status == TSR_ECONFLICT ? TSR_EBUSY : status, NULL, err);
+}
+
+static void uploaded(void *arg, int status, json_t *result, const struct err *err)
+{
+    struct image_recovery *r = arg;
+    struct meta_view *view = NULL;
+    json_t *image = NULL;
+    (void)result;
+    if (status != 0) {
+        upload_failed(r, status, err);
+        return;
+    }
+    r->upload = NULL;
+    if (meta_view_open(r->ctx->meta, &view) == 0) {
+        (void)meta_image_get(view, r->id, &image);
+        meta_view_close(view);
+    }
+    succeed(r, "recovered", image);
+    json_decref(image);
+}
+
+static void piece_cb(void *arg, int status, const struct replica_piece *piece);
+
+static void read_more(struct image_recovery *r)
+{
+    if (r->reader != NULL && !r->paused && !r->reading) {
+        r->reading = true;
+        replica_reader_next(r->reader, piece_cb, r);
+    }
+}
+
+static void upload_drained(void *arg)
+{
+    struct image_recovery *r = arg;
+    r->paused = false;
+    read_more(r);
+}
+
+static void upload_ready(void *arg, int status, json_t *result, const struct err *err)
+{
+    (void)result;
+    if (status != 0) {
+        upload_failed(arg, status, err);
+    } else {
+        read_open(arg);
+    }
+}
+
+static void upload_begin(struct image_recovery *r)
+{
+    struct caller caller = *r->o.caller;
+    caller.keyed = false;
+    struct image_upload_options o = {.caller = &caller,
+                                     .id = r->id,
+                                     .content_length = (int64_t)r->size,
+                                     .size_header = (int64_t)r->size,
+                                     .on_ready = upload_ready,
+                                     .on_drain = upload_drained,
+                                     .on_fail = upload_failed,
+                                     .arg = r};
+    r->step = UPLOADING;
+    image_upload_start(r->ctx, &o, &r->upload);
+}
+
+static void created(void *arg, int status, json_t *result, const struct err *err)
+{
+    struct image_recovery *r = arg;
+    (void)result;
+    if (r->stopped) {
+        finish(r, TSR_ECANCELED, NULL, NULL);
+    } else if (status != 0) {
+        finish(r, status == TSR_EEXIST ? TSR_EBUSY : status, NULL, err);
+    } else {
+        upload_begin(r);
+    }
+}
+
+static void inspected(struct image_recovery *r)
+{
+    struct err err = {0};
+    char name[32];
+    int64_t virtual_size;
+    int rv = inspect_finish(r->inspect, r->size, &virtual_size, &err);
+    if (rv != 0) {
+        finish(r, rv, NULL, &err);
+        return;
+    }
+    if (r->exists) {
+        upload_begin(r);
+        return;
+    }
+    struct caller caller = *r->o.caller;
+    caller.keyed = false;
+    (void)snprintf(name, sizeof(name), "recovered-%.12s", r->manifest);
+    json_t *body =
+        json_pack("{s:s,s:s,s:s,s:s,s:s}", "id", r->id, "name", name, "visibility", "private",
+                  "disk_format", inspect_disk_format(r->inspect), "container_format", "bare");
+    tsr_assert(body != NULL); /* this is a small object of valid texts */
+    r->step = CREATING;
+    image_create(r->ctx, &caller, body, NULL, created, r);
+    json_decref(body);
+}
+
+/* --- reading, in both passes ---------------------------------------------------------------- */
+
+static void read_ended(struct image_recovery *r)
+{
+    replica_reader_close(r->reader);
+    r->reader = NULL;
+    if (r->step == INSPECTING) {
+        inspected(r);
+    } else {
+        r->step = FINISHING;
+        image_upload_finish(r->upload, uploaded, r);
+    }
+}
+
+static void piece_cb(void *arg, int status, const struct replica_piece *piece)
+{
+    struct image_recovery *r = arg;
+    struct err err = {0};
+    r->reading = false;
+    if (status != 0) {
+        unreadable(r, status);
+        return;
+    }
+    if (piece->size == 0) {
+        read_ended(r);
+        return;
+    }
+    if (r->step == UPLOADING) {
+        if (piece->chunk != NULL) {
+            image_upload_next_is(r->upload, piece->chunk);
+        }
+        r->paused = !image_upload_write(r->upload, piece->data, piece->size);
+    } else if ((status = inspect_write(r->inspect, piece->data, piece->size, &err)) != 0) {
+        finish(r, status, NULL, &err);
+        return;
+    }
+    read_more(r);
+}
+
+static void opened(void *arg, int status, uint64_t size)
+{
+    struct image_recovery *r = arg;
+    r->reading = false;
+    if (status != 0) {
+        unreadable(r, status);
+        return;
+    }
+    r->size = size;
+    read_more(r);
+}
+
+static void read_open(struct image_recovery *r)
+{
+    int rv = replica_reader_open(r->ctx->replica, &r->o.manifest, 0, UINT64_MAX, r->o.hosts,
+                                 r->o.host_count, false, opened, r, &r->reader);
+    if (rv != 0) {
+        unreadable(r, rv);
+        return;
+    }
+    r->reading = true;
+    replica_reader_in_memory(r->reader);
+}
+
+/* --- what the cluster knows ----------------------------------------------------------------- */
+
+static bool take_image(void *arg, const struct meta_text *record)
+{
+    *(json_t **)arg = json_parse(record->text, record->size);
+    return false;
+}
+
+/* A host may have chunks of the orphan without its manifest, because other images share them. */
+static int add_other_hosts(struct image_recovery *r, struct meta_view *view)
+{
+    json_t *hosts = NULL;
+    int rv = meta_host_list(view, &hosts);
+    for (size_t i = 0; i < json_array_size(hosts) && r->o.host_count < REPLICA_HOSTS_MAX; i++) {
+        const json_t *host = json_array_get(hosts, i);
+        const char *role = json_string_value(json_array_get(json_arr(host, "roles"), 0));
+        uint64_t id = (uint64_t)json_int(host, "id", 0);
+        bool skip = strcmp(json_str_or(host, "state", ""), "left") == 0 || role == NULL ||
+                    strcmp(role, "image") != 0;
+        for (size_t k = 0; k < r->o.host_count; k++) {
+            skip = skip || r->o.hosts[k] == id;
+        }
+        if (!skip) {
+            r->o.hosts[r->o.host_count++] = id;
+        }
+    }
+    json_decref(hosts);
+    return rv;
+}
+
+static void decide(struct image_recovery *r, const json_t *user, const json_t *own, bool deleted)
+{
+    const char *status = json_str_or(own, "status", "queued");
+    if (user != NULL) {
+        succeed(r, "in_use", user);
+    } else if (deleted) {
+        succeed(r, "deleted", NULL);
+    } else if (strcmp(status, "saving") == 0) {
+        fail(r, TSR_EBUSY, "Another recovery of this data is running.");
+    } else if (strcmp(status, "queued") != 0) {
+        fail(r, TSR_ECONFLICT, "The image that was made for this data has other data now.");
+    } else if ((r->inspect = upload_inspect_new(r->ctx, NULL, "bare")) == NULL) {
+        finish(r, TSR_ENOMEM, NULL, NULL);
+    } else {
+        r->exists = own != NULL;
+        r->step = INSPECTING;
+        read_open(r);
+    }
+}
+
+static void confirmed(struct meta_barrier *barrier, int status)
+{
+    struct image_recovery *r = barrier->arg;
+    struct meta_view *view = NULL;
+    json_t *user = NULL, *own = NULL;
+    int rv = r->stopped ? TSR_ECANCELED : status;
+    rv = rv == 0 ? meta_view_open(r->ctx->meta, &view) : rv;
+    rv = rv == 0 ? meta_manifest_scan(view, r->manifest, take_image, (void *)&user) : rv;
+    rv = rv == 0 ? add_other_hosts(r, view) : rv;
+    if (rv == 0 && (rv = meta_image_get(view, r->id, &own)) == TSR_ENOENT) {
+        rv = 0;
+    }
+    bool deleted = rv == 0 && meta_image_deleted(view, r->id);
+    meta_view_close(view);
+    if (rv != 0) {
+        finish(r, rv, NULL, NULL);
+    } else {
+        decide(r, user, own, deleted);
+    }
+    json_decref(user);
+    json_decref(own);
+}
+
+struct image_recovery *image_recover(struct image_ctx *ctx,
+                                     const struct image_recovery_options *options)
+{
+    struct image_recovery *r = calloc(1, sizeof(*r));
+    tsr_assert(r != NULL);
+    r->ctx = ctx;
+    r->o = *options;
+    hex_encode(r->o.manifest.bytes, sizeof(r->o.manifest.bytes), r->manifest);
+    uuid_format(r->o.manifest.bytes, r->id);
+    r->barrier = (struct meta_barrier){
+        .loop = ctx->loop, .timeout_ms = CONFIRM_MS, .cb = confirmed, .arg = r};
+    meta_barrier(ctx->meta, &r->barrier);
+    return r;
+}

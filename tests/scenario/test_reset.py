@@ -5,6 +5,7 @@ import glob
 import json
 import os
 import pathlib
+import re
 import shutil
 import subprocess
 
@@ -39,6 +40,11 @@ def reset_stopped(cluster, name, *more):
     return remedy.tessera("host", "reset", "--config", cluster.host(name)["config_file"], *more)
 
 
+def start_in_vain(cluster, name):
+    return subprocess.run([os.path.join(lib.BIN, "tesserad"), "--config", cluster.host(name)["config_file"]], capture_output=True, text=True,
+                          timeout=60, check=False)
+
+
 def removed(cluster, results):
     """Two hosts: the one that is removed has the only good copy."""
     image = upload(cluster, "host1", 1)
@@ -52,6 +58,20 @@ def removed(cluster, results):
     results.check("the image that only it had is there", serves(cluster, "host2", image))
     kept = glob.glob(f"{data(cluster, 'host2')}/before-reset-*/*")
     results.check("its old state was moved", {"host.json", "raft", "meta", "certs"} <= set(map(os.path.basename, kept)), str(kept))
+
+
+def damaged_identity(cluster, results):
+    """The remedy for an image directory of unknown origin keeps that directory."""
+    image, home = upload(cluster, "host1", 3), data(cluster, "host1")
+    cluster.stop("host1")
+    (home / "blobs" / "identity").write_bytes(b"")
+    started = start_in_vain(cluster, "host1")
+    named = re.search(r"rename (\w+)/ and (\w+)/ in data_dir", started.stderr)
+    results.check("a damaged blobs/identity is named, with a remedy that deletes nothing", started.returncode == 65 and named, started.stderr)
+    for name in named.groups():
+        (home / name).rename(home / f"{name}.old")
+    cluster.start("host1")
+    results.check("the host then fetches its images", serves(cluster, "host1", image) and lib.wait_until(lambda: chunks(cluster, "host1"), 30))
 
 
 def without_majority(cluster, results):
@@ -83,6 +103,7 @@ def without_majority(cluster, results):
 def two_hosts(cluster, results):
     removed(cluster, results)
     lib.wait_until(lambda: [h["raft_role"] for h in cluster.status("host1")["hosts"]] == ["voter"] * 2, 30)
+    damaged_identity(cluster, results)
     results.equal("a backup is made", remedy.on(cluster, "host1", "backup", "create", f"{cluster.dir}/backup").returncode, 0)
     without_majority(cluster, results)
 
@@ -105,9 +126,7 @@ def cannot_start(cluster, results, image, backup):
     cluster.stop("host1")
     home = data(cluster, "host1")
     (home / "host.json").write_text("{", encoding="utf-8")
-    started = subprocess.run([os.path.join(lib.BIN, "tesserad"), "--config", cluster.host("host1")["config_file"]], capture_output=True,
-                             timeout=60, check=False)
-    results.equal("the host cannot start", started.returncode, 65)
+    results.equal("the host cannot start", start_in_vain(cluster, "host1").returncode, 65)
     done = reset_stopped(cluster, "host1", "--socket", f"{cluster.dir}/another.sock")
     results.check("the settings of one host and the socket of another are refused", done.returncode == 3 and (home / "meta").exists(), done.stderr)
     if lib.LONG:  # it waits ten seconds for a host that may be starting

@@ -30,8 +30,8 @@
 #include "tessera/base/str.h"
 #include "tessera/chunk/owner.h"
 
-#define WAY_OUT                                                                                    \
-    "put that file back from a copy. Or empty blobs/ and delete index/ in data_dir, and the host " \
+#define WAY_OUT                                                                              \
+    "put that file back from a copy. Or rename blobs/ and index/ in data_dir, and the host " \
     "fetches its images from the others"
 
 enum { DIRS = 256, PATH_MAX_BYTES = 1024, IDENTITY_MAX = 512, OBJECT_MAX = 16 * 1024 * 1024 + 64 };

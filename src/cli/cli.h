@@ -30,11 +30,12 @@ struct cli {
     /* Called about once a second while a call waits; true ends the call. May be NULL. */
     bool (*look)(void *arg);
     void *look_arg;
-    char base[512];   /* "https://host:9292", or "http://localhost" over the socket */
-    json_t *cloud;    /* who logs in, and where (clouds.h); NULL over the socket */
-    char *token;      /* after login; NULL over the socket */
-    bool knows_users; /* the cluster does: there is no external Keystone */
-    bool told_age;    /* that an answer was old */
+    char base[512];      /* "https://host:9292", or "http://localhost" over the socket */
+    json_t *cloud;       /* who logs in, and where (clouds.h); NULL over the socket */
+    char *token;         /* after login; NULL over the socket */
+    bool knows_users;    /* the cluster does: there is no external Keystone */
+    bool told_age;       /* that an answer was old */
+    bool stale, removed; /* what the host said of itself in its last answer */
     char image_url[512];
     char image_id[CLI_IMAGE_ID];     /* of cli_take_image */
     char found_socket[LOCAL_SOCKET]; /* memory for @socket */
@@ -135,6 +136,7 @@ int cmd_cert_rotate(struct cli *cli);
 int cmd_host_rename(struct cli *cli);
 int cmd_host_list(struct cli *cli);
 int cmd_host_remove(struct cli *cli);
+int cmd_host_reset(struct cli *cli);
 int cmd_host_role(struct cli *cli);
 int cmd_cluster_init(struct cli *cli);
 int cmd_cluster_join(struct cli *cli);
@@ -160,6 +162,7 @@ int cmd_image_import(struct cli *cli);
 int cmd_migrate_glance(struct cli *cli);
 int cmd_image_verify(struct cli *cli);
 int cmd_backup_create(struct cli *cli);
+int cmd_backup_show(struct cli *cli);
 int cmd_doctor(struct cli *cli);
 int cmd_restore(struct cli *cli);
 int cmd_orphans(struct cli *cli);

@@ -78,6 +78,8 @@ void cli_tell_age(struct cli *cli, const struct http_client_reply *reply)
     char text[32], removed[8];
     int64_t seconds = 0;
     bool is_removed = http_client_header(reply, "X-Tessera-Removed", removed, sizeof(removed));
+    cli->stale = http_client_header(reply, "X-Tessera-Stale", text, sizeof(text));
+    cli->removed = is_removed;
     if (cli->told_age || reply->status >= 300 ||
         !http_client_header(reply, "X-Tessera-Stale", text, sizeof(text)) ||
         str_to_i64(text, 0, INT64_MAX, &seconds) != 0 || (seconds < OLD_S && !is_removed)) {
@@ -86,8 +88,8 @@ void cli_tell_age(struct cli *cli, const struct http_client_reply *reply)
     cli->told_age = true;
     format_duration((uint64_t)seconds, text);
     (void)fprintf(stderr, "tessera: %s. What it says is %s old\n",
-                  is_removed ? "this host was removed from the cluster: use another one, or empty "
-                               "its data_dir and join it again"
+                  is_removed ? "this host was removed from the cluster: use another one, or run "
+                               "`tessera host reset` on it and join it again"
                              : "this host reaches no majority of the hosts",
                   text);
 }

@@ -12,6 +12,7 @@
 #include "cluster/origins.h"
 #include "cluster/placement/orders.h"
 #include "cluster/scrub.h"
+#include "cluster/status/belongs.h"
 #include "tessera/base/assert.h"
 
 /* HEARD: the call depends on which hosts answer. A new leader knows that when they have reported.
@@ -59,6 +60,7 @@ static const struct method {
     {"setting.put", setting_op_put, ON_LEADER},
     {"scrub.start", scrub_op_start, 0},
     {"replica.check", scrub_op_check, 0},
+    {"host.belongs", belongs_op, 0},
     {"orphans.list", orphans_op_list, 0},
     {"orphans.remove", orphans_op_remove, 0},
     {"image.format", formats_op_set, ON_LEADER},

@@ -9,6 +9,7 @@
 #include "tessera/sys/cert.h"
 #include "tessera/sys/cert_about.h"
 #include "tessera/sys/fs.h"
+#include "tessera/sys/reset.h"
 
 enum { FILE_MAX = 64 * 1024 };
 
@@ -51,7 +52,7 @@ static bool was_member(const char *data_dir)
 {
     char path[PATH_BYTES];
     struct fs_stat st;
-    path_join(path, data_dir, "meta");
+    path_join(path, data_dir, "meta/data.mdb");
     return fs_stat(fs_real(), path, &st) == 0;
 }
 
@@ -258,6 +259,9 @@ void host_files_free(struct host_files *f)
 static int remove_entry(void *arg, const char *name, bool is_dir)
 {
     char path[PATH_BYTES];
+    if (reset_keeps_entry(name)) {
+        return 0;
+    }
     path_join(path, arg, name);
     return is_dir ? remove_tree(path) : fs_unlink(fs_real(), path);
 }
@@ -270,5 +274,5 @@ int remove_tree(const char *path)
     if (rv == TSR_ENOENT) {
         return 0;
     }
-    return rv != 0 ? rv : fs_unlink(fs_real(), path);
+    return rv != 0 || reset_keeps_directory(path) ? rv : fs_unlink(fs_real(), path);
 }

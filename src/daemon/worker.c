@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "daemon/daemon.h"
+#include "daemon/reset.h"
 #include "daemon/memory.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
@@ -160,6 +161,7 @@ static int open_api(struct worker *w)
         .host_name = d->files.me.name,
         .self = d->files.me.host_id,
         .admit = admit,
+        .reset = reset_requested,
         .arg = d,
         .draining = &d->draining,
         .virtual_url = d->addresses.virtual_url,

@@ -50,6 +50,7 @@ GET    /v1/hosts/none/drain          | cluster        | 404
 GET    /v1/hosts/host1/ok-to-stop    | cluster        | 200
 GET    /v1/hosts/host1/orphans       | cluster        | 200
 DELETE /v1/orphans                   | cluster        | -
+POST   /v1/orphans/none/recover <empty> | cluster     | 400
 GET    /v1/rebalance                 | cluster        | 200
 POST   /v1/rebalance <empty>         | cluster        | -
 DELETE /v1/rebalance                 | cluster        | -
@@ -75,6 +76,8 @@ POST   /v1/images/check <empty>      | cluster        | 400
 
 # one host without a cluster, over the local socket only; and a join token instead of a login
 POST   /v1/init                      | anybody        | 404
+GET    /v1/reset                     | anybody        | 404
+POST   /v1/reset                     | anybody        | 404
 POST   /v1/join-cluster <empty>      | anybody        | 404
 POST   /v1/restore                   | anybody        | 404
 POST   /v1/join <empty>              | anybody        | 400

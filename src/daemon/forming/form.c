@@ -22,6 +22,7 @@
 #include "daemon/daemon.h"
 #include "daemon/data_dir.h"
 #include "daemon/forming/form.h"
+#include "daemon/reset.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
@@ -182,6 +183,14 @@ static int do_init(struct form *form, const json_t *args, json_t **result_out, s
     const char *password = json_str(args, "admin_password");
     if (password != NULL && (password[0] == '\0' || strlen(password) > 255)) {
         return err_set(err, TSR_EINVAL, "admin_password must have 1 to 255 bytes");
+    }
+    struct chunk_owner owner;
+    path_join(path, d->cfg.data_dir, "blobs");
+    if (chunk_owner_read(fs_real(), path, &owner) == 0) {
+        return err_set(err, TSR_ECONFLICT,
+                       "blobs/ in data_dir has images of cluster %.64s: join or restore that "
+                       "cluster, or rename blobs/ to make a new one",
+                       owner.cluster_id);
     }
     form_password(d->control, given);
     loop_random(d->control, random, sizeof(random));
@@ -486,6 +495,7 @@ int form_run(struct daemon *d)
                               .internal_endpoint = "",
                               .json_body_max = 1024 * 1024,
                               .form = on_form,
+                              .reset = reset_requested,
                               .data_dir = d->cfg.data_dir,
                               .unformed = form.why,
                               .arg = &form,

@@ -4,6 +4,7 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "daemon/daemon.h"
@@ -13,16 +14,32 @@
 /* the value of virtual_ip_interface on a host that never takes the address */
 static const char never[] = "none";
 
+/* An older version did not mark the address, so nothing proves that it is ours. It expires by
+ * itself, and until then this host could take it for one of its own. */
+static void await_unmarked(struct virtual_ip_net *net, const struct network *ip)
+{
+    enum { LOOKS = 70, LOOK_NS = 50000000 }; /* two seconds, and the kernel may be one late */
+    struct virtual_ip_place place;
+    struct err err = {0};
+    for (int i = 0; i < LOOKS && net->ops->find(net, ip, "", &place, &err) == TSR_EBUSY; i++) {
+        (void)nanosleep(&(struct timespec){.tv_nsec = LOOK_NS}, NULL);
+    }
+}
+
 void virtual_ip_clear(const struct config *cfg)
 {
     struct virtual_ip_net *net = virtual_ip_system();
     for (size_t i = 0; i < cfg->virtual_ip.count; i++) {
         struct network ip;
         struct err err = {0};
-        if (network_parse(cfg->virtual_ip.items[i], &ip) && net->ops->drop(net, &ip, &err) != 0) {
+        if (!network_parse(cfg->virtual_ip.items[i], &ip)) {
+            continue;
+        }
+        if (net->ops->drop(net, &ip, &err) != 0) {
             log_warn("daemon", "a virtual IP that an earlier process left ends within seconds: %s",
                      err.msg);
         }
+        await_unmarked(net, &ip);
     }
 }
 
@@ -128,7 +145,7 @@ void virtual_ip_check(const struct config *cfg, void (*tell)(const char *setting
             continue;
         }
         int rv = net->ops->find(net, &ip, cfg->virtual_ip_interface, &place, &err);
-        if (rv == TSR_EFORBIDDEN || rv == TSR_EUNAVAILABLE) {
+        if (rv == TSR_EFORBIDDEN || rv == TSR_EUNAVAILABLE || rv == TSR_EBUSY) {
             /* This concerns only this process at this moment, and not the settings. */
             (void)fprintf(stderr, "tesserad: note: virtual_ip %s: %s\n", cfg->virtual_ip.items[i],
                           err.msg);

@@ -29,6 +29,7 @@ SLOW = True
 TRIALS = int(os.environ.get("TRIALS", "10" if lib.LONG else "3"))
 TRIALS_SLOW = int(os.environ.get("TRIALS", "10" if lib.LONG else "1"))
 IP4, IP6 = "10.77.2.100", "fd77::100"
+MARK = 0x54535241  # the metric by which tesserad knows its own addresses
 URL = f"https://{IP4}:9292"
 HOOK = """#!/bin/sh
 [ ! -e "$0.refuses" ] || { echo "the cloud refuses"; exit 3; }
@@ -369,7 +370,7 @@ def left_over(lab, results, watch, trials):
     """A host that is started again does not keep an address that it has lost; one that stops gives it up."""
     holder = trials.ready()
     member = lab.member(holder)
-    member.inside("ip", "addr", "add", "10.77.2.100/24", "dev", "peers", "valid_lft", "60", "preferred_lft", "60")
+    member.inside("ip", "addr", "add", "10.77.2.100/32", "dev", "peers", "metric", str(MARK), "valid_lft", "30", "preferred_lft", "30")
     killed(lab, holder)
     member.start()
     results.check("what an earlier process left on an interface is removed", lib.wait_until(

@@ -2,6 +2,10 @@
  * it on a network interface for two seconds at a time. So the kernel removes it by itself when the
  * process dies or is stopped.
  *
+ * The address carries a mark, and these calls change no address without that mark. It is a network
+ * of its own, so that no other address depends on it, and the machine does not choose it as the
+ * source of its own connections.
+ *
  * The calls block until the kernel has answered, and virtual_ip_probe also waits for neighbours.
  * Thread: a pool's. The simulator implements the same operations differently. */
 #ifndef TESSERA_SYS_VIRTUAL_IP_H
@@ -14,38 +18,64 @@
 #include "tessera/base/err.h"
 #include "tessera/base/network.h"
 
-enum { VIRTUAL_IP_TEXT = 46, MAC_BYTES = 6 };
+enum {
+    VIRTUAL_IP_TEXT = 46,
+    VIRTUAL_IP_SOCKET_TEXT = 64,
+    VIRTUAL_IPS_MAX = 4,        /* different addresses that one process sets */
+    VIRTUAL_IP_LIFE_MAX_S = 30, /* an address that lasts longer was not set by these calls */
+    MAC_BYTES = 6,
+};
 
 /* Where an address belongs on this machine. */
 struct virtual_ip_place {
     int index; /* the interface */
     char interface[16];
-    unsigned bits; /* the prefix that the address is set with, as in struct network */
-    bool ethernet; /* neighbours there remember addresses for a while */
+    /* The index of the interface that gets the address. That is the loopback interface if the
+     * address would otherwise take routes with it when it goes. */
+    int carrier;
+    bool alone;      /* no other address gives the interface a route to the network */
+    bool link_scope; /* ARP on the interface ignores addresses with the scope "host" */
+    bool ethernet;   /* neighbours there remember addresses for a while */
     uint8_t mac[MAC_BYTES];
+};
+
+/* Both ends of a TCP connection, like "10.0.0.10:9292". */
+struct virtual_ip_client {
+    char local[VIRTUAL_IP_SOCKET_TEXT], peer[VIRTUAL_IP_SOCKET_TEXT];
 };
 
 struct virtual_ip_net;
 struct virtual_ip_ops {
     /* Finds the interface for @ip. That is the one named @interface, or with "" the one that has
      * another address of the same network. Returns TSR_ENOENT if there is none, TSR_ECONFLICT if
-     * the machine has the address permanently, TSR_EFORBIDDEN if this process may not set
-     * addresses, and TSR_EUNAVAILABLE if the interface has no connection at present. */
+     * somebody else has set the address on this machine, TSR_EFORBIDDEN if this process may not set
+     * addresses, and TSR_EUNAVAILABLE if the interface has no connection at present. TSR_EBUSY: the
+     * address is there without the mark and expires within seconds, as older versions set it. */
     int (*find)(struct virtual_ip_net *net, const struct network *ip, const char *interface,
                 struct virtual_ip_place *out, struct err *err);
     /* Asks the neighbours @times whether one of them has @ip, and waits 25 ms for an answer each
      * time. TSR_EEXIST: @err names it. */
     int (*probe)(struct virtual_ip_net *net, const struct network *ip,
                  const struct virtual_ip_place *place, unsigned times, struct err *err);
-    /* Sets @ip for @seconds from now, even if it is already set. */
+    /* Sets @ip for @seconds from now, even if these calls have set it before. TSR_ECONFLICT and
+     * TSR_EBUSY are as in find. */
     int (*set)(struct virtual_ip_net *net, const struct network *ip,
                const struct virtual_ip_place *place, unsigned seconds, struct err *err);
     /* Tells the neighbours that @ip is here now. */
     void (*announce)(struct virtual_ip_net *net, const struct network *ip,
                      const struct virtual_ip_place *place);
-    /* Removes @ip from every interface where it was set for some seconds. Returns 0 even if it is
-     * set nowhere. */
+    /* Resets this process's connections at @ip, and removes it wherever it has the mark. Returns 0
+     * even if it is set nowhere. */
     int (*drop)(struct virtual_ip_net *net, const struct network *ip, struct err *err);
+
+    /* The following two are NULL in a network without connections. */
+    /* Lists the connections that this process has accepted at its virtual IPs, and returns their
+     * number. If there are more than @room, it prefers those whose client is receiving data. */
+    size_t (*clients)(struct virtual_ip_net *net, struct virtual_ip_client *out, size_t room);
+    /* Makes these clients of an earlier holder send a packet to @ip, which this machine has now.
+     * The kernel answers with a reset. Clients of other addresses are skipped. */
+    void (*remind)(struct virtual_ip_net *net, const struct network *ip,
+                   const struct virtual_ip_client *clients, size_t count);
 };
 struct virtual_ip_net {
     const struct virtual_ip_ops *ops;

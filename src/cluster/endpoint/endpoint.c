@@ -9,12 +9,15 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cluster/endpoint/clients.h"
 #include "cluster/endpoint/holding.h"
 #include "cluster/endpoint/hook.h"
 #include "cluster/internal.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
+
+_Static_assert((int)ENDPOINT_IPS <= (int)VIRTUAL_IPS_MAX, "the network follows each address");
 
 enum { TAKEN_TOLD = 3 /* after so many times in a row, it is certainly not the previous holder */ };
 
@@ -29,6 +32,7 @@ struct endpoint {
     struct holding h;
     struct timer timer;
     struct hook hook;
+    struct clients clients;
     struct waiter *waiters; /* callers that wait until the address is gone */
     void (*changed)(void *arg);
     void *changed_arg;
@@ -88,6 +92,9 @@ static void job_run(struct work *work)
     struct endpoint *e = container_of(work, struct endpoint, work);
     struct virtual_ip_place places[ENDPOINT_IPS];
     e->status = 0;
+    if (e->job == HOLDING_DROP) { /* before they are reset, which they may not hear */
+        clients_read(&e->clients, e->o.net);
+    }
     for (size_t i = 0; i < e->o.ip_count; i++) {
         struct err err = {0};
         int rv = ip_job(e, &e->o.ips[i], &places[i], &err);
@@ -101,6 +108,10 @@ static void job_run(struct work *work)
     /* After all are set, because this takes the kernel some time. */
     for (size_t i = 0; i < e->o.ip_count && e->announce && e->status == 0; i++) {
         e->o.net->ops->announce(e->o.net, &e->o.ips[i], &places[i]);
+    }
+    if (e->job == HOLDING_SET && e->status == 0) {
+        clients_remind(&e->clients, &e->o);
+        clients_read(&e->clients, e->o.net);
     }
 }
 
@@ -141,6 +152,7 @@ static void job_done(struct work *work)
     int trouble = e->h.trouble;
     unsigned taken = e->h.taken;
     holding_done(&e->h, loop_now_ms(e->o.loop), e->status);
+    clients_job_done(&e->clients, e->job == HOLDING_DROP, loop_now_ms(e->o.loop));
     if (e->status != 0 && e->status != TSR_ETIMEOUT) {
         (void)str_copy(e->trouble, sizeof(e->trouble), e->err.msg);
     }
@@ -157,6 +169,9 @@ static void job_start(struct endpoint *e, enum holding_job job)
     e->until_ms = e->h.sent_ms + HOLDING_FRESH_MS;
     e->end_ms = e->h.sent_ms + LEASE_VALID_MS;
     e->announce = job == HOLDING_SET && e->h.announced < HOLDING_ANNOUNCES;
+    if (job == HOLDING_SET) {
+        clients_job_start(&e->clients, e->record.c, e->h.announced);
+    }
     e->work = (struct work){.loop = e->o.loop, .run = job_run, .done = job_done};
     pool_submit(e->o.pool, &e->work);
 }
@@ -176,6 +191,7 @@ static void close_finish(struct endpoint *e)
     void (*cb)(void *) = e->close_cb;
     void *arg = e->close_arg;
     timer_stop(&e->timer);
+    clients_close(&e->clients);
     free(e);
     cb(arg);
 }
@@ -316,5 +332,6 @@ json_t *endpoint_trouble(const struct endpoint *e)
     if (e->hook.status != 0) {
         json_set_str(out, "hook", e->hook.err.msg);
     }
+    clients_report(&e->clients, loop_now_ms(e->o.loop), out);
     return out;
 }

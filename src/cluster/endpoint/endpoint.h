@@ -32,8 +32,8 @@ void endpoint_lost(struct endpoint *e); /* the lease; it may return */
  * this call. */
 void endpoint_release(struct endpoint *e, uint64_t epoch, void (*cb)(void *arg), void *arg);
 
-/* report.c: {unfit, text, hook}, for the host's report to the leader. The texts say what is
- * wrong. */
+/* report.c: {unfit, text, hook, clients}, for the host's report to the leader. The texts say what
+ * is wrong. */
 json_t *endpoint_trouble(const struct endpoint *e); /* NULL without a virtual IP */
 void endpoint_report(struct cluster *c, json_t *report);
 /* For the leader: clients would not find @host at the virtual IP. */

@@ -11,6 +11,7 @@
 #include <sys/un.h>
 #include <uv.h>
 
+#include "sys/net/moving.h"
 #include "sys/net/tls.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/list.h"
@@ -33,6 +34,7 @@ struct conn_poll {
     uv_poll_t uv;
     struct conn *conn;
     int fd;
+    struct moving_socket moving;
 };
 
 struct conn_queue {

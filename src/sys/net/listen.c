@@ -155,6 +155,7 @@ static void accepted(struct listener *l, int fd)
         conn_close(c, NULL, NULL);
         return;
     }
+    moving_accepted(&c->poll->moving, fd);
     if (l->places != NULL) {
         c->places = l->places;
         c->places->taken++;

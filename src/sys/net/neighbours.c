@@ -29,6 +29,7 @@ enum {
     SOLICITATION = 135,
     ADVERTISEMENT = 136,
     ND_BYTES = 24, /* including the address that the message is about */
+    ND_CHECKSUM = 2,
     ND_ABOUT = 8,
     ND_OVERRIDE = 0x20,
     ND_OPTION = 8,
@@ -61,16 +62,18 @@ static uint32_t sum_add(uint32_t sum, const uint8_t *data, size_t size)
     return sum;
 }
 
-/* RFC 4443, 2.3: it covers the addresses, the length, the protocol and the message. */
-static void checksum_set(uint8_t *packet, size_t size)
+/* RFC 4443, 2.3: it covers the addresses, the length, the protocol and the message. The 0xffff
+ * before an IPv4 address does not change such a sum. */
+void neighbours_checksum(const uint8_t from[NETWORK_ADDRESS], const uint8_t to[NETWORK_ADDRESS],
+                         uint8_t protocol, uint8_t *message, size_t size, size_t at)
 {
-    uint32_t sum =
-        sum_add((uint32_t)(size - V6_HEAD) + ICMP6, packet + V6_SOURCE, size - V6_SOURCE);
+    uint32_t sum = sum_add((uint32_t)size + protocol, message, size);
+    sum = sum_add(sum_add(sum, from, NETWORK_ADDRESS), to, NETWORK_ADDRESS);
     while (sum >> 16 != 0) {
         sum = (sum & 0xffff) + (sum >> 16);
     }
-    packet[V6_HEAD + 2] = (uint8_t)(~sum >> 8);
-    packet[V6_HEAD + 3] = (uint8_t)~sum;
+    message[at] = (uint8_t)(~sum >> 8);
+    message[at + 1] = (uint8_t)~sum;
 }
 
 /* @mac NULL: without that option. */
@@ -94,7 +97,7 @@ static void nd_write(struct neighbours_packet *out, uint8_t type, const uint8_t 
         message[ND_BYTES + 1] = 1;
         memcpy(message + ND_BYTES + 2, mac, MAC_BYTES);
     }
-    checksum_set(p, out->size);
+    neighbours_checksum(source, to, ICMP6, message, out->size - V6_HEAD, ND_CHECKSUM);
     out->to[0] = out->to[1] = 0x33; /* RFC 2464, 7 */
     memcpy(out->to + 2, to + V4_AT, V4_BYTES);
 }

@@ -22,6 +22,11 @@ void neighbours_write_question(struct neighbours_packet *out, const struct netwo
 /* Does the sender of @packet say that it has @ip? Pure. */
 bool neighbours_read_claim(const uint8_t *packet, size_t size, const struct network *ip);
 
+/* Puts the checksum of ICMPv6 or TCP into @message, whose two bytes at @at are 0 before. It covers
+ * both addresses, which may be of IPv4. @size is even. Pure. */
+void neighbours_checksum(const uint8_t from[NETWORK_ADDRESS], const uint8_t to[NETWORK_ADDRESS],
+                         uint8_t protocol, uint8_t *message, size_t size, size_t at);
+
 int neighbours_announce(const struct network *ip, const struct virtual_ip_place *place);
 /* Returns TSR_EEXIST if another machine has @ip; @err names that machine. This takes 75 ms. */
 int neighbours_probe(const struct network *ip, const struct virtual_ip_place *place, unsigned times,

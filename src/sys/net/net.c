@@ -81,6 +81,7 @@ static void poll_closed_cb(uv_handle_t *handle)
 {
     struct conn_poll *p = handle->data;
     struct conn *c = p->conn;
+    moving_closes(&p->moving);
     close(p->fd);
     free(p);
     conn_handle_gone(c);

@@ -5,17 +5,25 @@
 #include <linux/capability.h>
 #include <net/if.h>
 #include <net/if_arp.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "sys/net/moving.h"
 #include "sys/net/neighbours.h"
 #include "sys/net/rtnetlink.h"
 #include "tessera/base/str.h"
 
-enum { V4_AT = 12, ALL_BITS = 128, TRIES = 5 };
+enum {
+    V4_AT = 12,
+    ALL_BITS = 128,
+    TRIES = 5,
+    LOOPBACK = 1,        /* its index in every network namespace */
+    UNMARKED_LIFE_S = 2, /* version 0.2.0 set the address for so long, and without the mark */
+};
 
 bool virtual_ip_v4(const struct network *ip)
 {
@@ -36,24 +44,29 @@ void virtual_ip_text(const struct network *ip, char out[VIRTUAL_IP_TEXT])
 
 struct scan {
     const struct network *ip;
-    int only; /* the interface to use; 0: any */
-    /* interfaces that have the address permanently, or another one of the same network */
-    int own, neighbour;
-    struct rtnl_address lent; /* where it was set for some seconds; index 0: nowhere */
+    int only;      /* the interface to use; 0: any */
+    int neighbour; /* an interface that has another address of the same network */
+    bool has_v4;   /* the interface to use has another IPv4 address */
+    /* the address itself, as we and as somebody else set it; index 0: it is not there */
+    struct rtnl_address ours, foreign;
 };
+
+/* IPv6 keeps the mark when somebody replaces our address, but then it has another lifetime. */
+static bool is_ours(const struct rtnl_address *a)
+{
+    return a->marked && a->ip.bits == ALL_BITS && a->life_s <= VIRTUAL_IP_LIFE_MAX_S;
+}
 
 static void scan_address(void *arg, const struct rtnl_address *a)
 {
     struct scan *s = arg;
     if (memcmp(a->ip.bytes, s->ip->bytes, NETWORK_ADDRESS) == 0) {
-        if (a->lent) {
-            s->lent = *a;
-        } else {
-            s->own = a->index;
+        *(is_ours(a) ? &s->ours : &s->foreign) = *a;
+    } else if (!is_ours(a) && (s->only == 0 || s->only == a->index)) {
+        s->has_v4 = s->has_v4 || virtual_ip_v4(&a->ip);
+        if (s->neighbour == 0 && network_has(s->ip, a->ip.bytes)) {
+            s->neighbour = a->index;
         }
-    } else if (s->neighbour == 0 && (s->only == 0 || s->only == a->index) &&
-               network_has(s->ip, a->ip.bytes)) {
-        s->neighbour = a->index;
     }
 }
 
@@ -65,6 +78,27 @@ static int scan_all(const struct network *ip, int only, struct scan *out, struct
         rv = rtnl_list(scan_address, out, err);
     }
     return rv;
+}
+
+/* The same, but it fails if somebody else has set the address. */
+static int scan_free(const struct network *ip, int only, struct scan *out, struct err *err)
+{
+    char name[IF_NAMESIZE] = "?";
+    int rv = scan_all(ip, only, out, err);
+    if (rv != 0 || out->foreign.index == 0) {
+        return rv;
+    }
+    moving_stays(ip);
+    (void)if_indextoname((unsigned)out->foreign.index, name);
+    if (out->foreign.life_s <= UNMARKED_LIFE_S) {
+        return err_set(
+            err, TSR_EBUSY,
+            "interface %s has it for a few more seconds, probably from an older tesserad", name);
+    }
+    return err_set(err, TSR_ECONFLICT,
+                   "it is this host's own address, on interface %s: Tessera did not set it, and "
+                   "leaves it alone",
+                   name);
 }
 
 /* --- finding -------------------------------------------------------------------------------- */
@@ -116,6 +150,45 @@ static int no_interface(const struct network *ip, struct err *err)
                    text, ip->bits - (virtual_ip_v4(ip) ? ALL_BITS - 32u : 0));
 }
 
+/* For which addresses ARP answers on an interface. These are values of the setting arp_ignore. */
+enum { ARP_ANY = 0, ARP_SAME_NETWORK = 2, ARP_NOT_HOST_SCOPE = 3 };
+
+static int arp_ignore_of(const char *interface)
+{
+    char path[96];
+    (void)snprintf(path, sizeof(path), "/proc/sys/net/ipv4/conf/%s/arp_ignore", interface);
+    FILE *f = fopen(path, "re");
+    if (f == NULL) {
+        return ARP_ANY;
+    }
+    int digit = fgetc(f);
+    (void)fclose(f);
+    return digit >= '0' && digit <= '9' ? digit - '0' : ARP_ANY;
+}
+
+/* When the last IPv4 address of an interface goes, the kernel deletes all routes through it. If
+ * ours would be that address and there are such routes, the loopback interface gets it instead. */
+static int place_v4(const struct scan *s, struct virtual_ip_place *place, struct err *err)
+{
+    int all = arp_ignore_of("all"), own = arp_ignore_of(place->interface);
+    int arp = !place->ethernet ? ARP_ANY : all > own ? all : own;
+    bool routes = s->ours.index == LOOPBACK; /* it stays there until it goes */
+    int rv = routes || s->has_v4 || s->ours.index == place->index
+                 ? 0
+                 : rtnl_has_routes(place->index, &routes, err);
+    place->carrier = routes ? LOOPBACK : place->index;
+    place->link_scope = arp == ARP_NOT_HOST_SCOPE;
+    bool heard = arp == ARP_ANY || arp == ARP_NOT_HOST_SCOPE ||
+                 (!routes && (arp != ARP_SAME_NETWORK || !place->alone));
+    if (rv == 0 && !heard) {
+        return err_set(err, TSR_EUNAVAILABLE,
+                       "interface %s would not answer ARP for it: give the interface an address of "
+                       "its own in that network, or set arp_ignore to 0",
+                       place->interface);
+    }
+    return rv;
+}
+
 static int system_find(struct virtual_ip_net *net, const struct network *ip, const char *interface,
                        struct virtual_ip_place *out, struct err *err)
 {
@@ -126,25 +199,20 @@ static int system_find(struct virtual_ip_net *net, const struct network *ip, con
     if (interface[0] != '\0' && only == 0) {
         return err_set(err, TSR_ENOENT, "there is no network interface named %.40s", interface);
     }
-    int rv = scan_all(ip, only, &s, err);
+    int rv = scan_free(ip, only, &s, err);
     if (rv != 0) {
         return rv;
     }
-    if (s.own != 0) {
-        char name[IF_NAMESIZE] = "?";
-        (void)if_indextoname((unsigned)s.own, name);
-        return err_set(err, TSR_ECONFLICT, "it is this host's own address, on interface %s", name);
-    }
-    place.index = only != 0 ? only : s.neighbour;
+    /* The address stays on its interface while the host's own one is away, as DHCP may cause. */
+    place.index = only != 0 ? only : s.neighbour != 0 ? s.neighbour : s.ours.index;
+    place.alone = s.neighbour == 0;
     if (place.index == 0 || if_indextoname((unsigned)place.index, place.interface) == NULL) {
         return no_interface(ip, err);
     }
-    /* If the interface has another address of the network, this one gets a prefix of its own.
-     * Otherwise the kernel might take it for the primary address, and would remove all others with
-     * it. */
-    place.bits = s.neighbour != 0 ? ALL_BITS : ip->bits;
     rv = check_right(err);
     rv = rv != 0 ? rv : read_interface(&place, err);
+    place.carrier = place.index;
+    rv = rv == 0 && virtual_ip_v4(ip) ? place_v4(&s, &place, err) : rv;
     *out = place;
     return rv;
 }
@@ -158,13 +226,24 @@ static int system_probe(struct virtual_ip_net *net, const struct network *ip,
     return place->ethernet ? neighbours_probe(ip, place, times, err) : 0;
 }
 
+/* With the network's prefix, the address could become the primary one of that network, and the
+ * kernel would delete the host's own address together with it. */
 static int system_set(struct virtual_ip_net *net, const struct network *ip,
                       const struct virtual_ip_place *place, unsigned seconds, struct err *err)
 {
-    struct rtnl_address a = {.index = place->index, .ip = *ip};
+    struct rtnl_address a = {.index = place->carrier, .ip = *ip, .life_s = seconds};
+    struct scan s;
     (void)net;
-    a.ip.bits = place->bits;
-    return rtnl_change(&a, seconds, err);
+    int rv = scan_free(ip, 0, &s, err);
+    rv = rv == 0 && place->alone ? rtnl_route_replies(ip, place->index, err) : rv;
+    if (rv != 0) {
+        return rv;
+    }
+    a.ip.bits = ALL_BITS;
+    a.link_scope = place->link_scope;
+    a.marked = s.ours.index == a.index;
+    moving_arrives(ip);
+    return rtnl_change(&a, a.index == LOOPBACK ? "lo" : place->interface, err);
 }
 
 static void system_announce(struct virtual_ip_net *net, const struct network *ip,
@@ -180,17 +259,34 @@ static int system_drop(struct virtual_ip_net *net, const struct network *ip, str
 {
     struct scan s;
     (void)net;
-    for (int i = 0; i < TRIES; i++) {
-        int rv = scan_all(ip, 0, &s, err);
-        if (rv != 0 || s.lent.index == 0) {
-            return rv;
-        }
-        rv = rtnl_change(&s.lent, 0, err);
-        if (rv != 0 && rv != TSR_ENOENT) { /* it may have expired just now */
-            return rv;
+    int rv = scan_all(ip, 0, &s, err);
+    if (rv == 0 && s.foreign.index != 0) {
+        moving_stays(ip);
+    } else {
+        moving_leaves(ip);
+    }
+    for (int i = 0; i < TRIES && rv == 0 && s.ours.index != 0; i++) {
+        s.ours.life_s = 0;
+        rv = rtnl_change(&s.ours, NULL, err);
+        if (rv == 0 || rv == TSR_ENOENT) { /* it may have expired just now */
+            rv = scan_all(ip, 0, &s, err);
         }
     }
-    return 0;
+    (void)rtnl_route_replies(ip, 0, NULL); /* without the address, no packet takes that route */
+    return rv;
+}
+
+static size_t system_clients(struct virtual_ip_net *net, struct virtual_ip_client *out, size_t room)
+{
+    (void)net;
+    return moving_clients(out, room);
+}
+
+static void system_remind(struct virtual_ip_net *net, const struct network *ip,
+                          const struct virtual_ip_client *clients, size_t count)
+{
+    (void)net;
+    moving_remind(ip, clients, count);
 }
 
 struct virtual_ip_net *virtual_ip_system(void)
@@ -199,7 +295,9 @@ struct virtual_ip_net *virtual_ip_system(void)
                                               .probe = system_probe,
                                               .set = system_set,
                                               .announce = system_announce,
-                                              .drop = system_drop};
+                                              .drop = system_drop,
+                                              .clients = system_clients,
+                                              .remind = system_remind};
     static struct virtual_ip_net net = {.ops = &ops};
     return &net;
 }

@@ -2,6 +2,7 @@
  * how often, and never when another host may have the role. */
 #include "virtual_ip.h"
 
+#include "cluster/endpoint/clients.h"
 #include "cluster/endpoint/holding.h"
 #include "cluster/internal.h"
 #include "tessera/base/log.h"
@@ -118,6 +119,64 @@ static void the_addresses_are_there_while_the_lease_is(void **state)
     sim_run_for(sim, 3000); /* nobody renews it */
     check_int(there(), 0);
     check(!endpoint_on(e));
+    end();
+}
+
+static size_t connected, reminded;
+
+static size_t kernel_clients(struct virtual_ip_net *net, struct virtual_ip_client *out, size_t room)
+{
+    (void)net;
+    size_t count = there() == 0 ? 0 : connected < room ? connected : room;
+    for (size_t i = 0; i < count; i++) {
+        snprintf(out[i].local, sizeof(out[i].local), "10.0.0.10:9292");
+        snprintf(out[i].peer, sizeof(out[i].peer), "10.0.0.5:%zu", 1000 + i);
+    }
+    return count;
+}
+
+static void kernel_remind(struct virtual_ip_net *net, const struct network *ip,
+                          const struct virtual_ip_client *clients, size_t count)
+{
+    (void)net;
+    check_int(there(), IPS);
+    check_str(clients[0].peer, "10.0.0.5:1000");
+    reminded += ip_of(ip) == 0 ? count : 0;
+}
+
+static size_t reported(void)
+{
+    json_t *report = endpoint_trouble(e);
+    size_t count = json_array_size(json_arr(report, "clients"));
+    json_decref(report);
+    return count;
+}
+
+/* Its link was lost, so the resets were lost too, and no other host took the address. */
+static void a_host_that_gets_the_address_back_reminds_its_own_clients(void **state)
+{
+    (void)state;
+    static struct virtual_ip_ops ops;
+    begin("");
+    ops = *kernel.net.ops;
+    ops.clients = kernel_clients;
+    ops.remind = kernel_remind;
+    kernel.net.ops = &ops;
+    start();
+    connected = 10 * CLIENTS_MAX;
+    holds(1, 1000);
+    check_int(reported(), CLIENTS_MAX);
+    connected = 3;
+    endpoint_lost(e);
+    sim_run_for(sim, CLIENTS_REPORTED_MS - 1000);
+    check_int(reported(), 3);
+    sim_run_for(sim, 2000);
+    check_int(reported(), 0);
+    check_int(reminded, 0);
+    connected = 1;
+    holds(2, 20000);
+    check_int(reminded, 3 * CLIENTS_REMINDERS);
+    check_int(reported(), 1);
     end();
 }
 
@@ -447,6 +506,7 @@ static void a_program_that_hangs_is_ended(void **state)
 }
 
 TEST_MAIN(cmocka_unit_test(the_addresses_are_there_while_the_lease_is),
+          cmocka_unit_test(a_host_that_gets_the_address_back_reminds_its_own_clients),
           cmocka_unit_test(late_renewals_keep_the_role_and_not_the_address),
           cmocka_unit_test(no_address_outlives_its_lease),
           cmocka_unit_test(a_process_that_stood_still_takes_the_address_off),

@@ -104,11 +104,11 @@ static void an_address_is_lent_and_given_back(void **state)
         check_str(place.interface, "a");
         check_mem(place.mac, "\2\0\0\0\0\x0a", MAC_BYTES);
         check(place.ethernet);
-        check_int(place.bits, 128); /* the other address of the network stays when this one goes */
+        check(!place.alone);
         check(!is_listed(lent[i]));
-        check_ok(net->ops->set(net, &address, &place, 1000, &err));
-        check_ok(net->ops->set(net, &address, &place, 1000, &err));
-        check_str(listed(lent[i]).name, "a");
+        check_ok(net->ops->set(net, &address, &place, VIRTUAL_IP_LIFE_MAX_S, &err));
+        check_ok(net->ops->set(net, &address, &place, VIRTUAL_IP_LIFE_MAX_S, &err));
+        check_str(listed(lent[i]).name, i == 0 ? "a:vip" : "a");
         check_ok(net->ops->find(net, &address, "", &place, &err)); /* it is not our own */
         check_str(place.interface, "a");
         check_ok(net->ops->drop(net, &address, &err));
@@ -126,8 +126,200 @@ static void an_address_is_lent_and_given_back(void **state)
     check_code(net->ops->find(net, &other, "", &place, &err), TSR_ENOENT);
     check_ok(net->ops->find(net, &other, "b", &place, &err)); /* as its operator says */
     check_str(place.interface, "b");
-    check_int(place.bits, other.bits);
+    check(place.alone);
     check_code(net->ops->find(net, &(struct network){0}, "no-such", &place, &err), TSR_ENOENT);
+}
+
+/* Whether the output of ip(8) contains @text. */
+static bool ip_says(const char *words, const char *text)
+{
+    char command[200], output[4096];
+    (void)snprintf(command, sizeof(command), "ip %s 2>&1", words);
+    FILE *f = popen(command, "r");
+    check(f != NULL);
+    output[fread(output, 1, sizeof(output) - 1, f)] = '\0';
+    (void)pclose(f);
+    return strstr(output, text) != NULL;
+}
+
+static void take(const char *network, const char *interface)
+{
+    struct virtual_ip_net *net = virtual_ip_system();
+    struct network address = network_of(network);
+    struct virtual_ip_place place;
+    struct err err = {0};
+    check_ok(net->ops->find(net, &address, interface, &place, &err));
+    check_ok(net->ops->set(net, &address, &place, VIRTUAL_IP_LIFE_MAX_S, &err));
+}
+
+static void give_up(const char *network)
+{
+    struct virtual_ip_net *net = virtual_ip_system();
+    struct network address = network_of(network);
+    check_ok(net->ops->drop(net, &address, NULL));
+}
+
+static void write_setting(const char *path, const char *value)
+{
+    FILE *f = fopen(path, "w");
+    check(f != NULL && fputs(value, f) >= 0 && fclose(f) == 0);
+}
+
+#define LONG_NAME "enx0123456789ab"
+
+/* A further cable, whose near end has no address yet. */
+static void plug_in(void)
+{
+    struct virtual_ip_net *net = virtual_ip_system();
+    struct network address = network_of("10.6.0.50/24");
+    struct virtual_ip_place place;
+    ip("link add name " LONG_NAME " type veth peer name far");
+    ip("link set dev far up");
+    ip("link set dev " LONG_NAME " up");
+    time_t end = time(NULL) + PATIENCE_S;
+    while (net->ops->find(net, &address, LONG_NAME, &place, NULL) != 0 && time(NULL) < end) {
+        (void)usleep(20000);
+    }
+}
+
+static void the_own_address_may_go_and_come_back(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *network, *own, *gateway, *source, *get;
+    } families[] = {
+        {"10.6.0.50/24", "10.6.0.1/24", "10.6.0.254", "src 10.6.0.50", "route get 10.6.0.9"},
+        {"fd06::50/64", "fd06::1/64", "fd06::fe", "src fd06::50", "route get fd06::9"},
+    };
+    char words[120];
+    if (!ready) {
+        skip();
+    }
+    for (unsigned n = 0; n < 8; n++) {
+        const char *interface = n & 2 ? LONG_NAME : "", *network = families[n & 1].network;
+        const char *own = families[n & 1].own, *get = families[n & 1].get;
+        char add[80], route[80];
+        plug_in();
+        write_setting("/proc/sys/net/ipv4/conf/all/promote_secondaries", "0");
+        write_setting("/proc/sys/net/ipv4/conf/" LONG_NAME "/promote_secondaries",
+                      n & 4 ? "1" : "0");
+        (void)snprintf(add, sizeof(add), "addr add %s dev " LONG_NAME " %s", own,
+                       n & 1 ? "nodad" : "");
+        (void)snprintf(route, sizeof(route), "route replace default via %s",
+                       families[n & 1].gateway);
+        ip(add);
+        ip(route);
+        take(network, interface);
+        (void)snprintf(words, sizeof(words), "addr del %s dev " LONG_NAME, own);
+        ip(words);
+        take(network, interface);
+        check(!ip_says(get, families[n & 1].source));
+        (void)snprintf(words, sizeof(words), "%s from %s", get, families[n & 1].source + 4);
+        check(ip_says(words, "dev " LONG_NAME)); /* clients are still answered */
+        ip(add);
+        ip(route);
+        take(network, interface);
+        check(!ip_says(get, families[n & 1].source));
+        give_up(network);
+        check(ip_says("addr show dev " LONG_NAME, own));
+        check(ip_says(n & 1 ? "-6 route" : "route", "default via"));
+        check(!ip_says("addr", families[n & 1].source + 4));
+        check(!ip_says(n & 1 ? "-6 rule" : "rule", families[n & 1].source + 4));
+        ip("link del dev " LONG_NAME);
+    }
+}
+
+static void an_interface_without_an_address_keeps_its_routes(void **state)
+{
+    (void)state;
+    struct virtual_ip_net *net = virtual_ip_system();
+    struct network address = network_of("10.6.0.50/24");
+    struct virtual_ip_place place;
+    struct err err = {0};
+    if (!ready) {
+        skip();
+    }
+    plug_in();
+    take("10.6.0.50/24", LONG_NAME);
+    check(ip_says("addr show dev " LONG_NAME, "10.6.0.50/32"));
+    give_up("10.6.0.50/24");
+    ip("route add 192.0.2.0/24 dev " LONG_NAME);
+    for (int i = 0; i < 2; i++) {
+        take("10.6.0.50/24", LONG_NAME);
+        check(ip_says("addr show dev lo", "10.6.0.50/32"));
+        check(!ip_says("route get 192.0.2.9", "10.6.0.50"));
+        check(ip_says("route get 10.6.0.9 from 10.6.0.50", "dev " LONG_NAME));
+    }
+    give_up("10.6.0.50/24");
+    check(ip_says("route", "192.0.2.0/24") && !ip_says("route show table all", "10.6.0."));
+    write_setting("/proc/sys/net/ipv4/conf/" LONG_NAME "/arp_ignore", "1");
+    check_code(net->ops->find(net, &address, LONG_NAME, &place, &err), TSR_EUNAVAILABLE);
+    check(strstr(err.msg, "arp_ignore") != NULL);
+    ip("route flush dev " LONG_NAME);
+    check_ok(net->ops->find(net, &address, LONG_NAME, &place, &err));
+    write_setting("/proc/sys/net/ipv4/conf/" LONG_NAME "/arp_ignore", "2");
+    check_code(net->ops->find(net, &address, LONG_NAME, &place, &err), TSR_EUNAVAILABLE);
+    ip("addr add 10.6.0.1/24 dev " LONG_NAME);
+    for (int level = 0; level <= 3; level++) { /* the other end of the cable asks */
+        struct virtual_ip_place far = {
+            .index = (int)if_nametoindex("far"), .ethernet = true, .mac = {2}};
+        write_setting("/proc/sys/net/ipv4/conf/far/arp_ignore", "8");
+        write_setting("/proc/sys/net/ipv4/conf/" LONG_NAME "/arp_ignore",
+                      (char[]){(char)('0' + level), 0});
+        take("10.6.0.50/24", LONG_NAME);
+        check_code(net->ops->probe(net, &address, &far, 100, &err), TSR_EEXIST);
+        give_up("10.6.0.50/24");
+    }
+    ip("link del dev " LONG_NAME);
+}
+
+/* Each of them differs from our own in as little as possible. */
+static void an_address_of_somebody_else_is_left_alone(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *network, *set, *stays;
+        int code;
+    } cases[] = {
+        {"10.9.0.50/24", "10.9.0.50/24 valid_lft 3599 preferred_lft 3599", "valid_lft 35",
+         TSR_ECONFLICT},
+        {"10.9.0.50/24", "10.9.0.50/32 valid_lft 29 preferred_lft 29", "10.9.0.50/32",
+         TSR_ECONFLICT},
+        {"10.9.0.50/24", "10.9.0.50/32", "10.9.0.50/32", TSR_ECONFLICT},
+        {"fd09::50/64", "fd09::50/128 nodad valid_lft 3599 preferred_lft 0", "valid_lft 35",
+         TSR_ECONFLICT},
+        {"fd09::50/64", "fd09::50/128 nodad", "fd09::50/128", TSR_ECONFLICT},
+        {"10.9.0.50/24", "10.9.0.50/32 valid_lft 2 preferred_lft 2", "10.9.0.50/32", TSR_EBUSY},
+    };
+    struct virtual_ip_net *net = virtual_ip_system();
+    char words[120];
+    if (!ready) {
+        skip();
+    }
+    for (size_t n = 0; n < 2 * array_len(cases); n++) {
+        struct network address = network_of(cases[n / 2].network);
+        struct virtual_ip_place place, none;
+        struct err err = {0};
+        check_ok(net->ops->find(net, &address, "", &place, &err));
+        if (n % 2 == 1) { /* it comes while we have the address */
+            take(cases[n / 2].network, "");
+        }
+        (void)snprintf(words, sizeof(words), "addr replace dev a %s", cases[n / 2].set);
+        ip(words);
+        time_t began = time(NULL);
+        int found = net->ops->find(net, &address, "", &none, &err);
+        int set = net->ops->set(net, &address, &place, 2, &err);
+        check_ok(net->ops->drop(net, &address, &err));
+        bool stays = ip_says("addr show dev a", cases[n / 2].stays);
+        if (cases[n / 2].code != TSR_EBUSY || time(NULL) == began) { /* else it may have expired */
+            check_code(found, cases[n / 2].code);
+            check_code(set, cases[n / 2].code);
+            check(stays);
+        }
+        (void)snprintf(words, sizeof(words), "addr flush dev a to %s",
+                       lent[!virtual_ip_v4(&address)]);
+        ip(words);
+    }
 }
 
 /* The kernel tells the addresses in several messages. */
@@ -149,7 +341,7 @@ static void the_last_of_many_addresses_is_found(void **state)
     }
     check_int(pclose(batch), 0);
     check_code(net->ops->find(net, &last, "", &place, &err), TSR_ECONFLICT);
-    check_str(err.msg, "it is this host's own address, on interface b");
+    check(strstr(err.msg, "it is this host's own address, on interface b") != NULL);
     ip("addr flush dev b to 10.7.0.0/16");
     check_code(net->ops->find(net, &last, "", &place, &err), TSR_ENOENT);
 }
@@ -174,7 +366,7 @@ static void an_address_of_a_neighbour_is_not_taken(void **state)
         check_str(err.msg,
                   "another machine has that address: 02:00:00:00:00:0b, on the network of a");
         check_code(net->ops->find(net, &address, "", &place, &err), TSR_ECONFLICT);
-        check_str(err.msg, "it is this host's own address, on interface b");
+        check(strstr(err.msg, "it is this host's own address, on interface b") != NULL);
     }
 }
 
@@ -263,6 +455,9 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_address_is_lent_and_given_back),
+        cmocka_unit_test(the_own_address_may_go_and_come_back),
+        cmocka_unit_test(an_interface_without_an_address_keeps_its_routes),
+        cmocka_unit_test(an_address_of_somebody_else_is_left_alone),
         cmocka_unit_test(the_last_of_many_addresses_is_found),
         cmocka_unit_test(an_address_of_a_neighbour_is_not_taken),
         cmocka_unit_test(neighbours_hear_where_an_address_is_now),

@@ -22,17 +22,23 @@ static void an_ipv4_address_is_set_for_two_seconds(void **state)
     static const uint8_t wanted[] = {
         8,  0, IFA_LOCAL,     0, 10, 0, 0, 10, 8, 0, IFA_ADDRESS, 0, 10, 0, 0, 10,
         20, 0, IFA_CACHEINFO, 0, 2,  0, 0, 0,  2, 0, 0,           0};
-    struct rtnl_address a = {.index = 7, .ip = ip_of("10.0.0.10/24")};
+    struct rtnl_address a = {.index = 7, .ip = ip_of("10.0.0.10/32"), .life_s = 2};
     struct rtnl_message m;
-    rtnl_write(&m, &a, 2);
+    rtnl_write(&m, &a, "enx0123456789ab");
     check_int(m.head.nlmsg_type, RTM_NEWADDR);
-    check_int(m.head.nlmsg_flags, NLM_F_REQUEST | NLM_F_ACK | NLM_F_CREATE | NLM_F_REPLACE);
-    check_int(m.head.nlmsg_len, 24 + 8 + 8 + 20);
+    check_int(m.head.nlmsg_flags, NLM_F_REQUEST | NLM_F_ACK | NLM_F_CREATE | NLM_F_EXCL);
+    check_int(m.head.nlmsg_len, 24 + 8 + 8 + 20 + 8 + 20);
     check_int(m.body.ifa_family, AF_INET);
-    check_int(m.body.ifa_prefixlen, 24);
+    check_int(m.body.ifa_prefixlen, 32);
+    check_int(m.body.ifa_scope, RT_SCOPE_HOST);
     check_int(m.body.ifa_index, 7);
     check_mem(m.attributes, wanted, sizeof(wanted));
-    rtnl_write(&m, &a, 0);
+    check_str((const char *)m.attributes + 48, "enx01234567:vip");
+    a.marked = true;
+    rtnl_write(&m, &a, "a");
+    check_int(m.head.nlmsg_flags, NLM_F_REQUEST | NLM_F_ACK | NLM_F_CREATE | NLM_F_REPLACE);
+    a.life_s = 0;
+    rtnl_write(&m, &a, NULL);
     check_int(m.head.nlmsg_type, RTM_DELADDR);
     check_int(m.head.nlmsg_len, 24 + 8 + 8);
 }
@@ -40,13 +46,15 @@ static void an_ipv4_address_is_set_for_two_seconds(void **state)
 static void an_ipv6_address_is_never_preferred(void **state)
 {
     (void)state;
-    struct rtnl_address a = {.index = 1, .ip = ip_of("2001:db8::10/64")};
+    struct rtnl_address a = {.index = 1, .ip = ip_of("2001:db8::10/64"), .life_s = 2};
     struct rtnl_message m;
     struct ifa_cacheinfo life;
-    rtnl_write(&m, &a, 2);
+    uint32_t flags;
+    rtnl_write(&m, &a, "a");
     check_int(m.body.ifa_family, AF_INET6);
     check_int(m.body.ifa_prefixlen, 64);
-    check_int(m.body.ifa_flags, IFA_F_NODAD);
+    memcpy(&flags, m.attributes + 3 * 20 + 8 + 4, sizeof(flags));
+    check_int(flags, IFA_F_NODAD | IFA_F_NOPREFIXROUTE);
     memcpy(&life, m.attributes + 2 * 20 + 4, sizeof(life));
     check_int(life.ifa_valid, 2);
     check_int(life.ifa_prefered, 0);
@@ -57,11 +65,11 @@ static void what_was_written_can_be_read(void **state)
     (void)state;
     static const char *const texts[] = {"10.0.0.10/24", "192.0.2.1/32", "2001:db8::10/64"};
     for (size_t i = 0; i < array_len(texts); i++) {
-        struct rtnl_address a = {.index = 3, .ip = ip_of(texts[i])}, b;
+        struct rtnl_address a = {.index = 3, .ip = ip_of(texts[i]), .life_s = 2}, b;
         struct rtnl_message m;
-        rtnl_write(&m, &a, 2);
+        rtnl_write(&m, &a, "a");
         check(rtnl_read(&m, m.head.nlmsg_len, &b));
-        check(b.lent);
+        check(b.marked && b.life_s == 2);
         check_int(b.index, 3);
         check_int(b.ip.bits, a.ip.bits);
         check_mem(b.ip.bytes, a.ip.bytes, NETWORK_ADDRESS);
@@ -142,12 +150,12 @@ static void this_machine_says_what_it_cannot_do(void **state)
     struct network loopback = ip_of("127.0.0.1/8"), unknown = ip_of("203.0.113.77/24");
     struct err err = {0};
     check_code(net->ops->find(net, &loopback, "", &place, &err), TSR_ECONFLICT);
-    check_str(err.msg, "it is this host's own address, on interface lo");
+    check_str(err.msg, "it is this host's own address, on interface lo: Tessera did not set it, "
+                       "and leaves it alone");
     check_code(net->ops->find(net, &unknown, "no-such", &place, &err), TSR_ENOENT);
     check_str(err.msg, "there is no network interface named no-such");
     check_code(net->ops->find(net, &unknown, "", &place, &err), TSR_ENOENT);
     check(strstr(err.msg, "203.0.113.77/24") != NULL);
-    check_ok(net->ops->drop(net, &unknown, &err)); /* it is not there */
 }
 
 TEST_MAIN(cmocka_unit_test(an_ipv4_address_is_set_for_two_seconds),

@@ -1,0 +1,43 @@
+/* The clients that are connected to the virtual IP. A holder that has lost its link or its power
+ * cannot reset their connections, and a client that only receives would wait for ever. So the
+ * holder names its clients in its reports, and the next holder makes each of them send a packet,
+ * which its kernel answers with a reset. Thread: the control loop, except where a job is named. */
+#ifndef CLUSTER_ENDPOINT_CLIENTS_H
+#define CLUSTER_ENDPOINT_CLIENTS_H
+
+#include "tessera/base/json.h"
+#include "tessera/cluster/endpoint.h"
+
+struct cluster;
+
+enum {
+    CLIENTS_MAX = 256, /* in a report, which every host gets twice a second */
+    /* A new holder reminds clients the first so many times that it sets the address. Packets get
+     * lost, and the last report of the previous holder may come a second late. */
+    CLIENTS_REMINDERS = 8,
+    CLIENTS_REPORTED_MS = 30000, /* after this host had the address */
+};
+
+/* It starts as zeros. The lists in JSON are [[local, peer], ...], or NULL. */
+struct clients {
+    json_t *present; /* the clients at read_ms */
+    json_t *former;  /* those that this host had when it dropped the address, which may return */
+    uint64_t read_ms;
+    /* the pool's thread uses these while a job runs */
+    struct virtual_ip_client to_remind[2 * CLIENTS_MAX], read[CLIENTS_MAX];
+    size_t remind_count, read_count;
+    bool was_read;
+};
+
+/* A job is about to set the address, after @sets others since this host took it. @c may be NULL. */
+void clients_job_start(struct clients *k, struct cluster *c, unsigned sets);
+/* A job calls these two. */
+void clients_remind(struct clients *k, const struct endpoint_options *o);
+void clients_read(struct clients *k, struct virtual_ip_net *net);
+void clients_job_done(struct clients *k, bool dropped, uint64_t now_ms);
+
+/* Adds "clients" to the endpoint's part of this host's report, if there are any. */
+void clients_report(const struct clients *k, uint64_t now_ms, json_t *report);
+void clients_close(struct clients *k);
+
+#endif

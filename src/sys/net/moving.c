@@ -1,0 +1,259 @@
+#include "sys/net/moving.h"
+
+#include <linux/sockios.h>
+#include <netinet/tcp.h>
+#include <pthread.h>
+#include <stdatomic.h>
+#include <string.h>
+#include <sys/ioctl.h>
+#include <unistd.h>
+
+#include "sys/net/conn.h"
+#include "sys/net/neighbours.h"
+
+_Static_assert((int)VIRTUAL_IP_SOCKET_TEXT == (int)NET_ADDRESS_TEXT, "net_address_text fills it");
+
+enum {
+    V4_AT = 12,
+    /* Keepalive probes come often, and give up after the same minute as on other connections. */
+    PROBE_S = 2,
+    PROBES = 30,
+    TCP_HEAD = 20,
+    TCP_CHECKSUM = 16,
+};
+
+enum presence { ADDRESS_FOREIGN, ADDRESS_HERE, ADDRESS_GONE };
+
+struct moving_address {
+    uint8_t bytes[NETWORK_ADDRESS];
+    enum presence presence;
+};
+
+/* A socket leaves the list before it is closed, so its descriptor is valid under the lock. */
+static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+static struct list sockets = {&sockets, &sockets};
+static struct moving_address addresses[VIRTUAL_IPS_MAX];
+static atomic_size_t address_count;
+
+static struct moving_address *address_find(const uint8_t bytes[NETWORK_ADDRESS])
+{
+    for (size_t i = 0; i < address_count; i++) {
+        if (memcmp(addresses[i].bytes, bytes, NETWORK_ADDRESS) == 0) {
+            return &addresses[i];
+        }
+    }
+    return NULL;
+}
+
+static bool bytes_of(const union conn_address *a, uint8_t out[NETWORK_ADDRESS])
+{
+    static const uint8_t mapped[V4_AT] = {[10] = 0xff, [11] = 0xff};
+    if (a->any.sa_family == AF_INET) {
+        memcpy(out, mapped, V4_AT);
+        memcpy(out + V4_AT, &a->in4.sin_addr, NETWORK_ADDRESS - V4_AT);
+    } else if (a->any.sa_family == AF_INET6) {
+        memcpy(out, &a->in6.sin6_addr, NETWORK_ADDRESS);
+    }
+    return a->any.sa_family == AF_INET || a->any.sa_family == AF_INET6;
+}
+
+/* --- sockets -------------------------------------------------------------------------------- */
+
+static void reset_on_close(int fd, bool on)
+{
+    struct linger linger = {.l_onoff = on};
+    (void)setsockopt(fd, SOL_SOCKET, SO_LINGER, &linger, sizeof(linger));
+}
+
+/* connect(2): AF_UNSPEC dissolves the connection. The kernel sends the reset at once, even into a
+ * full window. The descriptor stays open, and its loop gets an error. */
+static void reset(int fd)
+{
+    struct sockaddr none = {.sa_family = AF_UNSPEC};
+    (void)connect(fd, &none, sizeof(none));
+}
+
+static void prepare(int fd)
+{
+    int on = 1, seconds = PROBE_S, count = PROBES;
+    reset_on_close(fd, true);
+    /* IPv4 needs this to send from an address that has expired. IPv6 does so anyway. */
+    (void)setsockopt(fd, IPPROTO_IP, IP_TRANSPARENT, &on, sizeof(on));
+    (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPIDLE, &seconds, sizeof(seconds));
+    (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &seconds, sizeof(seconds));
+    (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPCNT, &count, sizeof(count));
+}
+
+void moving_accepted(struct moving_socket *s, int fd)
+{
+    union conn_address local = {0};
+    socklen_t size = sizeof(local);
+    uint8_t bytes[NETWORK_ADDRESS];
+    if (address_count == 0 || getsockname(fd, &local.any, &size) != 0 || !bytes_of(&local, bytes)) {
+        return;
+    }
+    pthread_mutex_lock(&lock);
+    struct moving_address *a = address_find(bytes);
+    if (a != NULL && a->presence == ADDRESS_HERE) {
+        prepare(fd);
+        s->address = a;
+        s->fd = fd;
+        list_push(&sockets, &s->link);
+    } else if (a != NULL && a->presence == ADDRESS_GONE) { /* it waited in the listener's queue */
+        prepare(fd);
+        reset(fd);
+    }
+    pthread_mutex_unlock(&lock);
+}
+
+void moving_closes(struct moving_socket *s)
+{
+    if (s->address != NULL) {
+        pthread_mutex_lock(&lock);
+        list_remove(&s->link);
+        pthread_mutex_unlock(&lock);
+        reset_on_close(s->fd, false);
+    }
+}
+
+/* --- addresses ------------------------------------------------------------------------------ */
+
+/* Returns NULL if this process has never set the address. */
+static const struct moving_address *presence_set(const struct network *ip, enum presence presence)
+{
+    pthread_mutex_lock(&lock);
+    struct moving_address *a = address_find(ip->bytes);
+    if (a == NULL && presence == ADDRESS_HERE) {
+        tsr_assert(address_count < VIRTUAL_IPS_MAX);
+        a = &addresses[address_count++];
+        memcpy(a->bytes, ip->bytes, NETWORK_ADDRESS);
+    }
+    if (a != NULL) {
+        a->presence = presence;
+    }
+    pthread_mutex_unlock(&lock);
+    return a;
+}
+
+void moving_arrives(const struct network *ip)
+{
+    (void)presence_set(ip, ADDRESS_HERE);
+}
+
+void moving_leaves(const struct network *ip)
+{
+    const struct moving_address *a = presence_set(ip, ADDRESS_GONE);
+    pthread_mutex_lock(&lock);
+    list_each(node, &sockets)
+    {
+        const struct moving_socket *s = container_of(node, struct moving_socket, link);
+        if (s->address == a) {
+            reset(s->fd);
+        }
+    }
+    pthread_mutex_unlock(&lock);
+}
+
+void moving_stays(const struct network *ip)
+{
+    (void)presence_set(ip, ADDRESS_FOREIGN);
+}
+
+/* --- clients -------------------------------------------------------------------------------- */
+
+static bool is_sending(int fd)
+{
+    int bytes = 0;
+    return ioctl(fd, SIOCOUTQ, &bytes) == 0 && bytes > 0;
+}
+
+static bool client_of(int fd, struct virtual_ip_client *out)
+{
+    union conn_address local = {0}, peer = {0};
+    socklen_t local_size = sizeof(local), peer_size = sizeof(peer);
+    if (getsockname(fd, &local.any, &local_size) != 0 ||
+        getpeername(fd, &peer.any, &peer_size) != 0) {
+        return false;
+    }
+    net_address_text(&local, out->local);
+    net_address_text(&peer, out->peer);
+    return true;
+}
+
+/* Those that receive data fill @out from its start, and replace idle ones, which fill it from its
+ * end. */
+size_t moving_clients(struct virtual_ip_client *out, size_t room)
+{
+    size_t busy = 0, idle_at = room;
+    pthread_mutex_lock(&lock);
+    list_each(node, &sockets)
+    {
+        const struct moving_socket *s = container_of(node, struct moving_socket, link);
+        if (busy == room) {
+            break;
+        }
+        if (is_sending(s->fd)) {
+            busy += client_of(s->fd, &out[busy]);
+            idle_at = idle_at < busy ? busy : idle_at;
+        } else if (idle_at > busy) {
+            idle_at -= client_of(s->fd, &out[idle_at - 1]);
+        }
+    }
+    pthread_mutex_unlock(&lock);
+    memmove(out + busy, out + idle_at, (room - idle_at) * sizeof(*out));
+    return busy + room - idle_at;
+}
+
+struct socket_end {
+    union conn_address address; /* without the port, as raw sockets want it */
+    socklen_t size;
+    uint8_t bytes[NETWORK_ADDRESS];
+    uint16_t port; /* in the network's byte order */
+};
+
+static bool end_parse(const char *text, struct socket_end *out)
+{
+    char host[NET_ADDRESS_TEXT], port[8];
+    if (net_address_split(text, host, sizeof(host), port, sizeof(port)) != 0 ||
+        !net_address_literal(host, port, &out->address, &out->size)) {
+        return false;
+    }
+    out->port = out->address.in4.sin_port; /* at the same place in IPv4 and IPv6 */
+    out->address.in4.sin_port = 0;
+    return bytes_of(&out->address, out->bytes);
+}
+
+/* RFC 9293, 3.5.1: a client answers a SYN on an open connection with an ACK, and a machine that
+ * does not know the connection answers that with a reset. Firewalls that track connections let this
+ * exchange pass, while they drop an ACK with a guessed sequence number. */
+static void syn_send(int fd, const struct socket_end *from, const struct socket_end *to)
+{
+    uint8_t segment[TCP_HEAD] = {[12] = TCP_HEAD / 4 << 4, [13] = TH_SYN, [14] = 0xff};
+    memcpy(segment, &from->port, 2);
+    memcpy(segment + 2, &to->port, 2);
+    neighbours_checksum(from->bytes, to->bytes, IPPROTO_TCP, segment, sizeof(segment),
+                        TCP_CHECKSUM);
+    (void)sendto(fd, segment, sizeof(segment), MSG_DONTWAIT, &to->address.any, to->size);
+}
+
+void moving_remind(const struct network *ip, const struct virtual_ip_client *clients, size_t count)
+{
+    int fd = -1;
+    for (size_t i = 0; i < count; i++) {
+        struct socket_end local, peer;
+        if (!end_parse(clients[i].local, &local) || !end_parse(clients[i].peer, &peer) ||
+            memcmp(local.bytes, ip->bytes, NETWORK_ADDRESS) != 0 || local.size != peer.size) {
+            continue;
+        }
+        if (fd < 0) {
+            fd = socket(local.address.any.sa_family, SOCK_RAW | SOCK_CLOEXEC, IPPROTO_TCP);
+            if (fd < 0 || bind(fd, &local.address.any, local.size) != 0) {
+                break;
+            }
+        }
+        syn_send(fd, &local, &peer);
+    }
+    if (fd >= 0) {
+        (void)close(fd);
+    }
+}

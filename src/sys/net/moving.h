@@ -1,0 +1,39 @@
+/* TCP connections that were accepted at a virtual IP. They cannot outlive the address on this
+ * machine, and a client that only receives would never notice that. So they are reset before the
+ * address goes, and the kernel resets them when the process is killed.
+ *
+ * A stopped process can do neither. Its kernel keeps sending from the expired address, and the
+ * client's answer reaches the next holder, whose kernel resets a connection that it does not know.
+ * If the previous holder can send nothing at all, the next one provokes that answer itself.
+ *
+ * Thread: any. */
+#ifndef SYS_NET_MOVING_H
+#define SYS_NET_MOVING_H
+
+#include "tessera/base/list.h"
+#include "tessera/sys/virtual_ip.h"
+
+/* A part of each connection, which starts as zeros. */
+struct moving_socket {
+    struct moving_address *address; /* NULL: its address does not move */
+    struct list link;
+    int fd;
+};
+
+/* The listener has accepted @fd. */
+void moving_accepted(struct moving_socket *s, int fd);
+/* The socket is about to be closed. The kernel still sends what was written to it. */
+void moving_closes(struct moving_socket *s);
+
+/* This process is about to set @ip. */
+void moving_arrives(const struct network *ip);
+/* Resets the connections at @ip, and those that are accepted there until it arrives again. */
+void moving_leaves(const struct network *ip);
+/* Somebody else has set @ip on this machine, so new connections there are ordinary ones. */
+void moving_stays(const struct network *ip);
+
+/* See clients and remind in struct virtual_ip_ops. */
+size_t moving_clients(struct virtual_ip_client *out, size_t room);
+void moving_remind(const struct network *ip, const struct virtual_ip_client *clients, size_t count);
+
+#endif

@@ -10,6 +10,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
 #include "tessera/base/str.h"
+#include "tessera/image/seen.h"
 #include "tessera/meta/events.h"
 
 enum { LIMIT_DEFAULT = 100, LIMIT_MAX = 1000, WAIT_MAX_S = 25, STEP_EVENTS = 20 };
@@ -23,6 +24,11 @@ struct following {
 };
 
 /* --- what is shown ---------------------------------------------------------------------------- */
+
+static int is_seen(void *caller, struct meta_view *view, json_t *event)
+{
+    return image_event_seen(view, caller, event);
+}
 
 /* A project sees the events of its own images. It sees who did it only if that is one of its own
  * users, and it sees no hosts. */
@@ -275,6 +281,8 @@ void api_events(struct api_req *r)
         return;
     }
     q.project = admin ? NULL : r->caller.project_id;
+    q.also = is_seen;
+    q.also_arg = &r->caller;
     if (!query_read(r, &q, &wait_s)) {
         return;
     }

@@ -1,6 +1,7 @@
 /* /v1/jobs: everything that takes long in the cluster. The leader lists drains, the rebalance,
  * repairs and scrubs (cluster/jobs/). Imports are added here from the store, as any host can read
- * them. A project sees only its own imports. */
+ * them. A project sees only its own imports, and nobody those of an image that is hidden from
+ * them. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -10,6 +11,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/str.h"
 #include "tessera/image/import.h"
+#include "tessera/image/seen.h"
 #include "tessera/meta/tasks.h"
 
 enum { ENDED_MAX = 1000, SLICE = 32, SAME_MAX = 100 };
@@ -82,17 +84,6 @@ static int host_name(struct meta_view *view, const json_t *session, json_t **out
     return rv == TSR_ENOENT ? 0 : rv;
 }
 
-/* Whether the caller sees the image, in *out. It may belong to another project by now. */
-static int image_seen(const struct api_req *r, struct meta_view *view, const char *id, bool *out)
-{
-    struct err err = {0};
-    json_t *image = NULL;
-    int rv = image_find(view, &r->caller, id, ACT_SHOW, &image, &err);
-    *out = rv == 0;
-    json_decref(image);
-    return rv == TSR_ENOENT || rv == TSR_EFORBIDDEN ? 0 : rv;
-}
-
 /* An import as a job, in *job_out. The host that runs it is only told to administrators. */
 static int import_job(const struct api_req *r, struct meta_view *view, const json_t *task,
                       json_t **job_out)
@@ -111,15 +102,13 @@ static int import_job(const struct api_req *r, struct meta_view *view, const jso
     session = ours ? session : NULL;
     rv = name_of(view, task, &by);
     rv = rv == 0 && is_admin(r) ? host_name(view, session, &host) : rv;
-    bool seen = false;
-    rv = rv == 0 ? image_seen(r, view, image_id, &seen) : rv;
     if (rv != 0) {
         json_decref(by);
         json_decref(host);
         json_decref(image);
         return rv;
     }
-    const char *name = seen ? json_str(image, "name") : NULL;
+    const char *name = json_str(image, "name");
     const char *state = state_of(task, session);
     bool runs = strcmp(state, "running") == 0 || strcmp(state, "waiting") == 0;
     json_t *out = json_pack("{s:s?,s:s,s:s,s:s,s:s,s:o?,s:o?}", "id", json_str(task, "id"), "kind",
@@ -172,8 +161,8 @@ static void list_dead(struct api_req *r)
 static int take(struct job_list *l, const json_t *task)
 {
     json_t *job = NULL;
-    int rv = import_job(l->r, l->view, task, &job);
-    if (rv == 0) {
+    int rv = image_task_seen(l->view, &l->r->caller, task);
+    if (rv == 1 && (rv = import_job(l->r, l->view, task, &job)) == 0) {
         (void)json_array_append_new(l->jobs, job);
     }
     return rv;
@@ -184,7 +173,7 @@ static int take_running(struct job_list *l, const json_t *image)
     const char *id = json_str(json_obj(image, "session"), "task");
     json_t *task = NULL;
     int rv = id != NULL ? meta_dir_get(l->view, "task", id, &task) : TSR_ENOENT;
-    if (rv == 0 && image_task_visible(&l->r->caller, task)) {
+    if (rv == 0) {
         rv = take(l, task);
     }
     json_decref(task);
@@ -195,10 +184,10 @@ static bool take_ended(void *arg, const struct meta_text *record)
 {
     struct job_list *l = arg;
     json_t *task = json_parse(record->text, record->size);
-    if (task != NULL && strcmp(json_str_or(task, "status", ""), "processing") != 0 &&
-        image_task_visible(&l->r->caller, task)) {
+    if (task != NULL && strcmp(json_str_or(task, "status", ""), "processing") != 0) {
+        size_t before = json_array_size(l->jobs);
         l->status = take(l, task);
-        l->ended++;
+        l->ended += json_array_size(l->jobs) - before;
     }
     json_decref(task);
     return l->status == 0 && l->ended < ENDED_MAX;
@@ -347,12 +336,14 @@ static bool find_import(struct api_req *r, struct meta_view *view, json_t **task
     int rv = meta_dir_list(view, "task", r->args[0], "", SAME_MAX, &list);
     json_array_foreach(list, i, task)
     {
-        if (image_task_visible(&r->caller, task)) {
+        int seen = rv == 0 ? image_task_seen(view, &r->caller, task) : rv;
+        rv = seen < 0 ? seen : 0;
+        if (seen == 1) {
             found = task;
             count++;
         }
     }
-    *task_out = count == 1 ? json_incref(found) : NULL;
+    *task_out = rv == 0 && count == 1 ? json_incref(found) : NULL;
     json_decref(list);
     if (*task_out == NULL) {
         api_errorf(r,

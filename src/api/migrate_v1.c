@@ -5,6 +5,7 @@
 #include "api/cluster_v1.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/str.h"
+#include "tessera/image/seen.h"
 #include "tessera/image.h"
 
 /* --- would it be refused? ------------------------------------------------------------------- */
@@ -121,13 +122,14 @@ static void origins_list(struct api_req *r)
     struct origins o = {.from = from != NULL ? from : "", .images = json_array()};
     (void)str_copy(after, sizeof(after), marker != NULL ? marker : "");
     int rv = meta_image_scan(view, after, LOOKED_AT, note_origin, &o, &looked);
+    bool more = looked == LOOKED_AT || json_array_size(o.images) == PAGE;
+    rv = rv == 0 ? image_seen_filter(view, &r->caller, o.images) : rv;
     meta_view_close(view);
     if (rv != 0) {
         json_decref(o.images);
         api_errorf(r, rv, "The images could not be read.");
         return;
     }
-    bool more = looked == LOOKED_AT || json_array_size(o.images) == PAGE;
     api_json(r, 200, json_pack("{s:o,s:s?}", "images", o.images, "next", more ? after : NULL));
 }
 

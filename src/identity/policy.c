@@ -261,3 +261,11 @@ int policy_image(const struct caller *caller, enum image_action action, const js
     }
     return check_deactivated(caller, action, image, err);
 }
+
+bool policy_image_certain(const struct caller *caller, enum image_action action,
+                          const json_t *known)
+{
+    return policy_image(caller, action, known, false, NULL) == 0 &&
+           (asked_rules(caller, action, known, false) < 0 ||
+            policy_rules_certain(caller->rules, actions[action].policy, true, caller, known));
+}

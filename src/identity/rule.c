@@ -386,3 +386,32 @@ bool rule_ask(const struct rule_tree *tree, rule_named_fn named, const void *arg
 {
     return ask(tree, tree->root, named, arg, caller, image);
 }
+
+static bool certain(const struct rule_tree *t, int at, bool result,
+                    const struct policy_rules *rules, const struct caller *caller,
+                    const json_t *known)
+{
+    const struct rule_node *n = &t->nodes[at];
+    char memory[256];
+    if (n->kind == RULE_NAMED) {
+        return policy_rules_certain(rules, n->value, result, caller, known);
+    }
+    if (n->kind == RULE_NOT) {
+        return certain(t, n->left, !result, rules, caller, known);
+    }
+    if (n->kind == RULE_AND || n->kind == RULE_OR) {
+        bool one_decides = (n->kind == RULE_OR) == result;
+        bool left = certain(t, n->left, result, rules, caller, known);
+        return left == one_decides ? left : certain(t, n->right, result, rules, caller, known);
+    }
+    if (n->kind == RULE_CHECK && wanted_text(known, n->value, memory, sizeof(memory)) == NULL) {
+        return false;
+    }
+    return ask(t, at, policy_rules_named, rules, caller, known) == result;
+}
+
+bool rule_certain(const struct rule_tree *tree, bool result, const struct policy_rules *rules,
+                  const struct caller *caller, const json_t *known)
+{
+    return certain(tree, tree->root, result, rules, caller, known);
+}

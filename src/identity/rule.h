@@ -34,6 +34,9 @@ typedef bool (*rule_named_fn)(const void *arg, const char *name, const struct ca
                               const json_t *image);
 bool rule_ask(const struct rule_tree *tree, rule_named_fn named, const void *arg,
               const struct caller *caller, const json_t *image);
+/* Whether the rule has that @result whatever the fields are that @known lacks. */
+bool rule_certain(const struct rule_tree *tree, bool result, const struct policy_rules *rules,
+                  const struct caller *caller, const json_t *known);
 bool rule_role_known(const char *role); /* by the cluster's own identity */
 bool rule_role(const struct caller *caller, const char *role);
 /* Whether the rule contains rule:@name. */
@@ -44,6 +47,9 @@ void rule_doubts(const struct rule_tree *tree, const char *name, rules_doubt_cb 
  * need no rule. */
 bool policy_rules_named(const void *rules, const char *name, const struct caller *caller,
                         const json_t *image);
+/* rule_certain for rule:@name. */
+bool policy_rules_certain(const struct policy_rules *rules, const char *name, bool result,
+                          const struct caller *caller, const json_t *known);
 /* Whether rule:@name means something. */
 bool policy_rules_know(const struct policy_rules *rules, const char *name);
 bool property_rules_refer(const struct property_rules *rules, const char *name);

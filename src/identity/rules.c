@@ -101,6 +101,14 @@ bool policy_rules_named(const void *rules, const char *name, const struct caller
                         : is_usual(name) && (caller->local_admin || caller_is_admin(caller));
 }
 
+bool policy_rules_certain(const struct policy_rules *rules, const char *name, bool result,
+                          const struct caller *caller, const json_t *known)
+{
+    const struct named_rule *rule = rules != NULL ? find(rules, name) : NULL;
+    return rule != NULL ? rule_certain(&rule->tree, result, rules, caller, known)
+                        : policy_rules_named(rules, name, caller, known) == result;
+}
+
 bool policy_rules_strange(const struct policy_rules *rules, char role_out[256])
 {
     for (size_t i = 0; rules != NULL && i < rules->count; i++) {

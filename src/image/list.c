@@ -6,6 +6,7 @@
 #include "tessera/base/buf.h"
 #include "tessera/base/str.h"
 #include "tessera/identity/rules.h"
+#include "tessera/image/seen.h"
 
 enum {
     STEP_CANDIDATES = 128,  /* a step takes less than a millisecond, ... */
@@ -67,20 +68,16 @@ static bool has_rules(const struct image_listing *l)
     for (size_t i = 0; l->caller.properties != NULL && i < l->q.meta.filter_count; i++) {
         properties = properties || str_starts(l->q.meta.filters[i].field, "prop:");
     }
-    return properties || policy_rules_ask(l->caller.rules, "get_image", &l->caller, NULL) >= 0;
+    return properties || !image_seen_by_visibility(&l->caller);
 }
 
 /* Whether the marker is an image that a rule hides. */
 static bool marker_hidden(const struct image_listing *l, struct meta_view *view)
 {
-    struct err err = {0};
     struct meta_text text;
-    json_t *image = NULL;
     const char *id = l->meta.marker;
-    bool hidden = id != NULL && meta_image_text(view, id, &text) == 0 &&
-                  image_find(view, &l->caller, id, ACT_SHOW, &image, &err) == TSR_ENOENT;
-    json_decref(image);
-    return hidden;
+    return id != NULL && meta_image_text(view, id, &text) == 0 &&
+           image_seen(view, &l->caller, id) == 0;
 }
 
 /* --- opening ---------------------------------------------------------------------------------- */

@@ -73,6 +73,20 @@ static int list_render(const struct caller *caller, const json_t *image, const j
     return 0;
 }
 
+/* The records of the members, or NULL if a rule refuses the caller each single one. */
+static int list_records(struct meta_view *view, const struct caller *caller, const char *id,
+                        json_t **out)
+{
+    struct err err = {0};
+    json_t *image = NULL;
+    int rv = image_find(view, caller, id, ACT_MEMBER_GET, &image, &err);
+    json_decref(image);
+    if (rv == TSR_EFORBIDDEN || rv == TSR_ENOENT) {
+        return 0;
+    }
+    return rv == 0 ? meta_member_list(view, id, out) : rv;
+}
+
 int image_member_list(struct meta_view *view, const struct caller *caller, const char *id,
                       json_t **out, struct err *err)
 {
@@ -85,7 +99,7 @@ int image_member_list(struct meta_view *view, const struct caller *caller, const
         rv = err_set(err, TSR_EFORBIDDEN, "Only shared images have members.");
     }
     if (rv == 0) {
-        rv = meta_member_list(view, id, &records);
+        rv = list_records(view, caller, id, &records);
     }
     if (rv == 0) {
         rv = list_render(caller, image, records, members);

@@ -210,4 +210,7 @@ class World:
         with concurrent.futures.ThreadPoolExecutor(8) as pool:
             self.images = list(pool.map(lambda kind: self.make_image(*kind), kinds))
         self.words["taken"] = self.images[0].id
-        self.words["task"] = self.ask("admin", "GET", "/v2/tasks")["tasks"][0]["id"]
+        if not any(image.tasks and image.owner for image in self.images):  # a task is hidden together with its image
+            self.images.append(self.make_image("private", "active"))
+        imported = next(image for image in self.images if image.tasks and image.owner)
+        self.words["task"] = self.ask("admin", "GET", f"/v2/images/{imported.id}/tasks")["tasks"][0]["id"]

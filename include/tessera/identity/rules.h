@@ -25,6 +25,10 @@ void policy_rules_free(struct policy_rules *rules);
  * NULL. */
 int policy_rules_ask(const struct policy_rules *rules, const char *name,
                      const struct caller *caller, const json_t *image);
+/* Whether policy_image allows @action for an image of which only the fields in @known are left,
+ * whatever its other fields were. */
+bool policy_image_certain(const struct caller *caller, enum image_action action,
+                          const json_t *known);
 
 /* --- protected properties */
 

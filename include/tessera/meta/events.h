@@ -32,9 +32,15 @@ struct meta_event_query {
     uint64_t before, after;
     bool forward;
     size_t limit;
+    /* Decides about each event that the rest of the query lets through, and may change it. It
+     * returns 1 to keep it, 0 to leave it out, or an error. NULL keeps all. */
+    int (*also)(void *arg, struct meta_view *view, json_t *event);
+    void *also_arg;
 };
 /* Returns the events in order, as they are stored: {event, at, kind, text, object{type, id, name}}
- * and, if they are known, owner, user, user_id, project, project_id, request_id and host.
+ * and, if they are known, owner, user, user_id, project, project_id, request_id and host. Events of
+ * images may have what the rights to them depend on: the image's fields at that time, the names of
+ * the changed properties, and task{owner} of an import.
  * *next_out: where the next page begins (as @before or @after); 0: there is none. A page may be
  * short or empty without being the last one. */
 int meta_events_read(struct meta_view *v, const struct meta_event_query *query, json_t **array_out,

@@ -302,9 +302,9 @@ static bool is_flag(const struct api_req *r, const char *name)
 }
 
 /* Callers with rights in one domain see the roles on the domain and on its projects. */
-static bool scope_seen(const struct api_req *r, struct meta_view *view, const json_t *grant)
+static bool ends_seen(const struct api_req *r, struct meta_view *view, const json_t *grant)
 {
-    json_t *project = NULL;
+    json_t *project = NULL, *user = NULL;
     const char *domain = json_str(grant, "domain_id"), *id = json_str(grant, "project_id");
     if (ident_may(r, IDENT_READ, NULL)) {
         return true;
@@ -312,7 +312,10 @@ static bool scope_seen(const struct api_req *r, struct meta_view *view, const js
     if (id != NULL && meta_dir_get(view, "project", id, &project) == 0) {
         domain = json_str_or(project, "domain_id", "default");
     }
-    bool seen = ident_may(r, IDENT_READ, domain);
+    bool seen = ident_may(r, IDENT_READ, domain) &&
+                meta_dir_get(view, "user", json_str_or(grant, "user_id", ""), &user) == 0 &&
+                ident_may(r, IDENT_READ, json_str_or(user, "domain_id", "default"));
+    json_decref(user);
     json_decref(project);
     return seen;
 }
@@ -393,7 +396,7 @@ static int assignment_listed(struct api_req *r, struct meta_view *view, const js
                              json_t *items)
 {
     const struct identity_role *role = identity_role_find(json_str(grant, "role_id"));
-    if ((!asks_for_own(r) && !scope_seen(r, view, grant)) || role == NULL ||
+    if ((!asks_for_own(r) && !ends_seen(r, view, grant)) || role == NULL ||
         !scope_wanted(r, grant)) {
         return 0;
     }

@@ -194,14 +194,15 @@ static json_t *cached_json(const struct chunk_pin *pin, const json_t *image)
                      seconds(pin->here_us), "size", (json_int_t)json_int(image, "size", 0));
 }
 
-/* Leaves out pins of deleted images. */
+/* Leaves out pins of deleted images, and of those that the caller does not see. */
 static json_t *list_json(struct api_req *r, struct meta_view *view, const struct chunk_pin *pins,
                          size_t count)
 {
     json_t *cached = json_array(), *queued = json_array();
     for (size_t i = 0; i < count; i++) {
+        struct err err = {0};
         json_t *image = NULL;
-        if (meta_image_get(view, pins[i].name, &image) == 0) {
+        if (image_find(view, &r->caller, pins[i].name, ACT_SHOW, &image, &err) == 0) {
             bool here = is_cached(r, &pins[i]);
             (void)json_array_append_new(here ? cached : queued, here ? cached_json(&pins[i], image)
                                                                      : json_string(pins[i].name));

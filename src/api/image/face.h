@@ -29,6 +29,8 @@ int image_upload_status(const struct api_req *r, int status);
 /* Handles a PUT of image data under an Idempotency-Key. If it was done before, compares the body,
  * answers the request, and returns true. In image/file.c. */
 bool image_upload_again(struct api_req *r);
+/* Reads a task's record. TSR_ENOENT: the caller sees no such task. In image/import.c. */
+int image_task_find(const struct api_req *r, struct meta_view *view, const char *id, json_t **out);
 /* Replies 201 with the task. In image/import.c. */
 void image_task_made(struct api_req *r, const char *id);
 /* Sets Location to the absolute URL of @path. In image/v2.c. */

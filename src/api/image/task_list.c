@@ -1,4 +1,4 @@
-/* GET /v2/tasks, for administrators.
+/* GET /v2/tasks, for administrators, and for those whom the policy file admits.
  *
  * An index sorts tasks by age, so such a page only costs the tasks on it. For other orders, the job
  * looks at every task, takes turns with the worker's other requests, and never holds more than a
@@ -11,6 +11,7 @@
 #include "tessera/base/buf.h"
 #include "tessera/base/str.h"
 #include "tessera/image/import.h"
+#include "tessera/image/seen.h"
 #include "tessera/meta/tasks.h"
 
 enum { SCAN_TASKS = 64, STEP_TASKS = 16 };
@@ -29,6 +30,7 @@ struct task_job {
     /* the fields of the tasks that orders and filters need; up to limit + 1 tasks */
     json_t **items;
     size_t count;
+    int status;   /* the rights to a task could not be read */
     bool found;   /* all of them are known, and the page is being written */
     size_t shown; /* how many of them are written */
     struct buf text;
@@ -123,7 +125,7 @@ static void offer(struct task_job *job, json_t *task)
     job->count++;
 }
 
-static const char *const kept[] = {"created_at", "expires_at", "id",         "owner",
+static const char *const kept[] = {"created_at", "expires_at", "id",         "image_id", "owner",
                                    "status",     "type",       "updated_at", NULL};
 
 /* False: the page is full. */
@@ -136,6 +138,12 @@ static bool look(void *arg, const struct meta_text *record)
         (q->status != NULL && strcmp(json_str_or(task, "status", ""), q->status) != 0)) {
         json_decref(task);
         return true;
+    }
+    int seen = image_task_seen(job->steps.view, &job->steps.r->caller, task);
+    if (seen != 1) {
+        json_decref(task);
+        job->status = seen;
+        return seen == 0;
     }
     offer(job, task);
     return !q->by_age || job->count <= q->limit;
@@ -233,6 +241,7 @@ static int job_step(struct api_steps *steps)
         return write_tasks(job);
     }
     int rv = meta_task_scan(steps->view, &scan, &job->place, SCAN_TASKS, look, job, &n);
+    rv = rv == 0 ? job->status : rv;
     job->found = n < SCAN_TASKS || (job->q.by_age && job->count > job->q.limit);
     return rv == 0 ? TSR_EAGAIN : rv;
 }
@@ -261,13 +270,13 @@ static void job_end(struct api_steps *steps, struct api_req *r, int status)
     buf_free(&page);
 }
 
-/* Finds where the page begins. TSR_ENOENT: there is no such task. */
+/* Finds where the page begins. TSR_ENOENT: the caller sees no such task. */
 static int find_marker(struct task_job *job)
 {
     if (job->q.marker == NULL) {
         return 0;
     }
-    int rv = meta_dir_get(job->steps.view, "task", job->q.marker, &job->marker);
+    int rv = image_task_find(job->steps.r, job->steps.view, job->q.marker, &job->marker);
     if (rv == 0 && job->q.by_age) {
         job->place.created_at = json_int(job->marker, "created_at", 0);
         (void)str_copy(job->place.id, sizeof(job->place.id), json_str_or(job->marker, "id", ""));

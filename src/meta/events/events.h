@@ -55,6 +55,7 @@ struct event_change {
 struct event_object {
     enum event_ring ring;
     const char *type, *id, *name, *owner; /* owner: the project that may see it, or NULL */
+    const json_t *image;                  /* its record, if the object is one */
 };
 void event_tell(const struct event_change *c, const char *kind, const struct event_object *object,
                 const char *fmt, ...) __attribute__((format(printf, 4, 5)));
@@ -65,6 +66,8 @@ json_t *event_record(struct apply *a, unsigned db, const struct key *key);
 /* The same for the directory. @id comes from a command, so it may be anything, or NULL. */
 json_t *event_entry(struct apply *a, const char *kind, const char *id);
 
+/* Adds to the note of @image what the rights to read the note depend on. */
+void event_put_rights(const struct event_change *c, const json_t *image, json_t *note);
 void event_of_image(const struct event_change *c);
 void event_of_member(const struct event_change *c);
 void event_of_host(const struct event_change *c);

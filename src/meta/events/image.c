@@ -1,5 +1,6 @@
 /* Events of images: what projects do with them. */
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "meta/events/events.h"
@@ -38,6 +39,69 @@ static void changed_fields(const struct event_change *c, char out[256])
     }
 }
 
+/* --- what decides who sees an event ---------------------------------------------------------- */
+
+/* Takes @value. Without it, readers show the event to fewer callers. */
+static void put_if_short(json_t *note, const char *key, json_t *value, size_t bytes_max)
+{
+    size_t size = 0;
+    char *text = value != NULL ? json_text(value, &size) : NULL;
+    if (text != NULL && size <= bytes_max) {
+        (void)json_object_set(note, key, value);
+    }
+    free(text);
+    json_decref(value);
+}
+
+/* Everything that a rule of the policy can ask about. NULL: there is no memory. */
+static json_t *rule_fields(const json_t *image)
+{
+    json_t *fields = json_object(), *value;
+    const char *key;
+    json_object_foreach((json_t *)(uintptr_t)image, key, value)
+    {
+        bool plain = json_is_string(value) || json_is_integer(value) || json_is_boolean(value);
+        if ((plain || strcmp(key, "props") == 0) &&
+            json_object_set_new(fields, key, json_deep_copy(value)) != 0) {
+            json_decref(fields);
+            return NULL;
+        }
+    }
+    return fields;
+}
+
+static json_t *changed_properties(json_t *old, json_t *next)
+{
+    json_t *names = json_array(), *value;
+    const char *key;
+    json_object_foreach(next, key, value)
+    {
+        if (!json_equal(value, json_object_get(old, key))) {
+            (void)json_array_append_new(names, json_string(key));
+        }
+    }
+    json_object_foreach(old, key, value)
+    {
+        if (json_object_get(next, key) == NULL) {
+            (void)json_array_append_new(names, json_string(key));
+        }
+    }
+    return names;
+}
+
+void event_put_rights(const struct event_change *c, const json_t *image, json_t *note)
+{
+    enum { FIELDS_BYTES = 2048, NAMES_BYTES = 512 };
+    put_if_short(note, "fields", rule_fields(image), FIELDS_BYTES);
+    if (strcmp(json_str_or(note, "kind", ""), "image.updated") == 0) {
+        put_if_short(note, "properties",
+                     changed_properties(json_obj(c->old, "props"), json_obj(c->next, "props")),
+                     NAMES_BYTES);
+    }
+}
+
+/* --- the events ------------------------------------------------------------------------------ */
+
 /* The state of the image's data has changed. */
 static void tell_status(const struct event_change *c, const struct event_object *o,
                         const char *name)
@@ -63,7 +127,8 @@ void event_of_image(const struct event_change *c)
                              .type = "image",
                              .id = json_str(image, "id"),
                              .name = json_str(image, "name"),
-                             .owner = json_str(image, "owner")};
+                             .owner = json_str(image, "owner"),
+                             .image = image};
     event_name(o.name != NULL && o.name[0] != '\0' ? o.name : o.id, name);
     if (c->old == NULL) {
         event_tell(c, "image.created", &o, "Image \"%s\" was created.", name);
@@ -94,7 +159,8 @@ void event_of_member(const struct event_change *c)
                              .type = "image",
                              .id = json_str(member, "image_id"),
                              .name = json_str(image, "name"),
-                             .owner = json_str(image, "owner")};
+                             .owner = json_str(image, "owner"),
+                             .image = image};
     event_name(o.name != NULL && o.name[0] != '\0' ? o.name : o.id, name);
     json_t *with = event_entry(c->a, "project", json_str(member, "member_id"));
     event_name(json_str_or(with, "name", json_str(member, "member_id")), project);

@@ -100,6 +100,10 @@ static void put_who(const struct event_change *c, json_t *note)
     if (who == NULL) {
         who = record = event_entry(c->a, "task", task);
     }
+    if (record != NULL) {
+        (void)json_object_set_new(note, "task",
+                                  json_pack("{s:s?}", "owner", json_str(record, "owner")));
+    }
     for (size_t i = 0; i < array_len(texts); i++) {
         const char *text = json_str(who, texts[i]);
         if (text != NULL && strlen(text) <= 4 * 255) {
@@ -159,6 +163,9 @@ void event_tell(const struct event_change *c, const char *kind, const struct eve
     }
     if (object->owner != NULL) {
         (void)json_set_str(note, "owner", object->owner);
+    }
+    if (object->image != NULL) {
+        event_put_rights(c, object->image, note);
     }
     put_who(c, note);
     log_note(note);

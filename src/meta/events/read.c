@@ -11,7 +11,10 @@
 #include "meta/view.h"
 #include "tessera/base/assert.h"
 
-enum { LOOKED_AT = 4000 /* rows read for a page, which takes a few milliseconds */ };
+enum {
+    LOOKED_AT = 4000,  /* rows read for a page, which takes a few milliseconds */
+    REFUSED_ROWS = 32, /* an event that the query's function leaves out costs as much as so many */
+};
 
 const char *const event_counts[EVENT_RINGS] = {"images", "cluster"};
 
@@ -56,6 +59,7 @@ struct page {
     struct cursor rings[EVENT_RINGS];
     json_t *list;
     size_t looked;
+    int status;
 };
 
 /* Returns the id of the event at @place. 0: there is none, as after the restore of a damaged
@@ -144,7 +148,13 @@ static bool row_add(struct page *p, const struct meta_text *row)
     json_t *event = json_parse(row->text, row->size);
     bool old = json_int(event, "at", 0) < q->since_us;
     bool seen = q->project == NULL || strcmp(json_str_or(event, "owner", ""), q->project) == 0;
-    if (event != NULL && !old && seen) {
+    int kept = event != NULL && !old && seen;
+    if (kept == 1 && q->also != NULL) {
+        kept = q->also(q->also_arg, p->v, event);
+        p->looked += kept == 0 ? REFUSED_ROWS : 0;
+        p->status = kept < 0 ? kept : 0;
+    }
+    if (kept == 1) {
         (void)json_object_del(event, "id"); /* of the row */
         (void)json_array_append(p->list, event);
     }
@@ -170,9 +180,9 @@ int meta_events_read(struct meta_view *v, const struct meta_event_query *q, json
         cursor_start(&p, i, head);
     }
     json_decref(head);
-    while (more && (ring = next_ring(&p)) != EVENT_RINGS) {
+    while (more && p.status == 0 && (ring = next_ring(&p)) != EVENT_RINGS) {
         struct cursor *c = &p.rings[ring];
-        if (json_array_size(p.list) == q->limit || p.looked == LOOKED_AT) {
+        if (json_array_size(p.list) == q->limit || p.looked >= LOOKED_AT) {
             *next_out = last;
             break;
         }
@@ -182,6 +192,10 @@ int meta_events_read(struct meta_view *v, const struct meta_event_query *q, json
         c->first += q->forward;
         c->end -= !q->forward;
         p.looked++;
+    }
+    if (p.status != 0) {
+        json_decref(p.list);
+        return p.status;
     }
     *array_out = p.list;
     return 0;

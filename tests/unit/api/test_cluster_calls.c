@@ -272,7 +272,7 @@ static void operators_see_all_jobs_and_where_they_run(void **state)
 }
 
 /* An image may belong to another project by now, which has named it anew. */
-static void an_import_names_only_an_image_that_its_project_sees(void **state)
+static void an_import_is_hidden_together_with_its_image(void **state)
 {
     (void)state;
     static const char task[] = "00000000-0000-4000-8000-000000000008";
@@ -288,7 +288,7 @@ static void an_import_names_only_an_image_that_its_project_sees(void **state)
              id, task, member.project, member.user);
     store_now(text);
     snprintf(text, sizeof(text), "/v1/jobs/%s", task);
-    check_str(json_str(get(member.token, 200, "%s", text)->body, "subject"), id);
+    (void)get(member.token, 404, "%s", text);
     check_str(json_str(get(admin(), 200, "%s", text)->body, "subject"), "secret");
 }
 
@@ -381,7 +381,7 @@ int main(void)
         cmocka_unit_test(the_answer_of_the_service_is_passed_on),
         cmocka_unit_test(a_repeated_request_names_its_key),
         cmocka_unit_test(operators_see_all_jobs_and_where_they_run),
-        cmocka_unit_test(an_import_names_only_an_image_that_its_project_sees),
+        cmocka_unit_test(an_import_is_hidden_together_with_its_image),
         cmocka_unit_test(a_host_joins_with_its_secret_alone),
         cmocka_unit_test(health_checks_tell_the_truth),
         cmocka_unit_test(a_lonely_host_relies_on_no_rights),

@@ -295,7 +295,7 @@ static void replicas(struct api_req *r)
     if (view == NULL) {
         return;
     }
-    int rv = meta_image_get(view, r->args[0], &image);
+    int rv = image_find(view, &r->caller, r->args[0], ACT_SHOW, &image, NULL);
     json_t *names = rv == 0 ? host_names(view) : NULL;
     meta_view_close(view);
     if (rv != 0) {
@@ -338,7 +338,7 @@ static void replicas_put(struct api_req *r)
     if (view == NULL) {
         return;
     }
-    int rv = meta_image_get(view, r->args[0], &image);
+    int rv = image_find(view, &r->caller, r->args[0], ACT_SHOW, &image, NULL);
     meta_view_close(view);
     json_decref(image);
     if (rv != 0) {
@@ -379,7 +379,7 @@ static void inspect(struct api_req *r)
     if (view == NULL) {
         return;
     }
-    int rv = meta_image_get(view, r->args[0], &image);
+    int rv = image_find(view, &r->caller, r->args[0], ACT_SHOW, &image, NULL);
     meta_view_close(view);
     if (rv != 0) {
         api_errorf(r, rv, "No image found with ID %s", r->args[0]);

@@ -5,6 +5,7 @@
 
 #include "api/cluster_v1.h"
 #include "tessera/base/assert.h"
+#include "tessera/image/seen.h"
 
 static json_t *host_args(const struct api_req *r)
 {
@@ -162,8 +163,9 @@ void api_replicas(struct api_req *r)
     bool known = read_hosts(view, api_param(r, "host"), &l);
     l.images = json_array();
     int rv = known ? meta_image_scan(view, after, LOOKED_AT, list_image, &l, &looked) : 0;
-    meta_view_close(view);
     bool more = looked == LOOKED_AT || json_array_size(l.images) == PAGE;
+    rv = rv == 0 ? image_seen_filter(view, &r->caller, l.images) : rv;
+    meta_view_close(view);
     json_decref(l.hosts);
     if (rv != 0 || !known) {
         json_decref(l.images);

@@ -12,7 +12,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
 #include "tessera/base/str.h"
-#include "tessera/identity/rules.h"
+#include "tessera/image/seen.h"
 
 struct word {
     const char *text;
@@ -198,24 +198,6 @@ json_t *member_render(const json_t *member)
     return out;
 }
 
-/* Removes the properties that @caller may not see. */
-static void protect(const struct caller *caller, json_t *rendered)
-{
-    const char *name;
-    json_t *value;
-    void *next;
-    if (caller->properties == NULL) {
-        return;
-    }
-    json_object_foreach_safe(rendered, next, name, value)
-    {
-        if (field_class(name) == FIELD_CUSTOM && strncmp(name, "os_glance", 9) != 0 &&
-            !property_allowed(caller->properties, PROPERTY_READ, name, caller, rendered)) {
-            (void)json_object_del(rendered, name);
-        }
-    }
-}
-
 /* A caller who may not see the locations of an image gets an empty list. */
 static void show_locations(const struct image_shown *shown, const struct caller *caller,
                            json_t *rendered)
@@ -247,7 +229,7 @@ void image_show(const struct image_shown *shown, const struct caller *caller, js
     if (!shown->locations) {
         (void)json_object_del(rendered, "locations");
     }
-    protect(caller, rendered);
+    image_protect(caller, rendered, rendered);
 }
 
 int image_render_seen(const struct image_shown *shown, const struct caller *caller,

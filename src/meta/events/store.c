@@ -6,6 +6,10 @@
 #include "meta/internal.h"
 #include "tessera/base/assert.h"
 
+/* More notes than these wait only if none could be stored for a while. They lose their longest
+ * parts, so that the command stays within its limit. */
+enum { NOTES_WHOLE = 150 };
+
 struct storing {
     json_t *head, *commands;
     int64_t now;
@@ -74,6 +78,10 @@ static void add_notes(struct storing *s, const json_t *notes)
         unsigned ring = json_int(note, "ring", 0) == EVENTS_IMAGES ? EVENTS_IMAGES : EVENTS_CLUSTER;
         json_int_t more = (json_int_t)json_int(note, "more", 0);
         s->more[ring] += more;
+        if (json_array_size(notes) > NOTES_WHOLE) {
+            (void)json_object_del(note, "fields");
+            (void)json_object_del(note, "properties");
+        }
         if (more == 0) {
             add_row(s, ring, note);
         }

@@ -26,6 +26,10 @@ enum {
     CLIENT_STALL_MS = 120000,
     CLIENT_REPLY_MAX = 16 << 20,
     CLIENT_HEADERS_MAX = 256 << 10,
+    /* A silent connection is probed, so that a machine that has taken over its address resets it.
+     * Probes without an answer end it only after the usual stall time. */
+    KEEPALIVE_S = 3,
+    KEEPALIVE_PROBES = CLIENT_STALL_MS / 1000 / KEEPALIVE_S,
     CURL_TOO_LARGE = 100, /* CURLE_TOO_LARGE, which libcurl has since 8.6 */
 };
 
@@ -38,6 +42,7 @@ struct call {
     size_t reply_max;
     int status;                /* why a callback ended the call */
     bool head_over, body_over; /* that was too large */
+    bool head_ended;           /* the final head has arrived completely */
     bool refused;              /* an address was refused */
     bool tried;                /* another one was not */
 };
@@ -55,7 +60,8 @@ static void tell_head(struct call *call)
     long status = 0;
     curl_easy_getinfo(call->curl, CURLINFO_RESPONSE_CODE, &status);
     call->reply->status = (int)status;
-    if (status >= 200) {
+    call->head_ended = status >= 200;
+    if (call->head_ended && call->request->head != NULL) {
         call->request->head(call->request->arg, call->reply);
     }
 }
@@ -73,7 +79,7 @@ static size_t header_cb(char *data, size_t size, size_t count, void *arg)
         call->status = call->head_over ? TSR_ETOOBIG : TSR_ENOMEM;
         return 0;
     }
-    if (call->request->head != NULL && (data[0] == '\r' || data[0] == '\n')) {
+    if (!call->head_ended && (data[0] == '\r' || data[0] == '\n')) {
         tell_head(call);
     }
     return bytes;
@@ -167,11 +173,16 @@ static curl_socket_t socket_cb(void *arg, curlsocktype purpose, struct curl_sock
 }
 
 /* Has no effect on a local socket, whose host cannot be lost. */
-static int sent_within_cb(void *arg, curl_socket_t fd, curlsocktype purpose)
+static int socket_options_cb(void *arg, curl_socket_t fd, curlsocktype purpose)
 {
     const struct call *call = arg;
+    const int on = 1, seconds = KEEPALIVE_S, probes = KEEPALIVE_PROBES;
     unsigned ms = (unsigned)call->request->send_timeout_ms;
     (void)purpose;
+    (void)setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof on);
+    (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPIDLE, &seconds, sizeof seconds);
+    (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &seconds, sizeof seconds);
+    (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPCNT, &probes, sizeof probes);
     (void)setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &ms, sizeof ms);
     return CURL_SOCKOPT_OK;
 }
@@ -314,15 +325,13 @@ static bool set_all(struct call *call, char error[CURL_ERROR_SIZE])
               SET(CURLOPT_LOW_SPEED_TIME, stall_seconds(r)) &&
               SET(CURLOPT_HEADERFUNCTION, header_cb) && SET(CURLOPT_HEADERDATA, call) &&
               SET(CURLOPT_WRITEFUNCTION, reply_cb) && SET(CURLOPT_WRITEDATA, call) &&
-              SET(CURLOPT_BUFFERSIZE, 256L << 10);
+              SET(CURLOPT_BUFFERSIZE, 256L << 10) &&
+              SET(CURLOPT_SOCKOPTFUNCTION, socket_options_cb) && SET(CURLOPT_SOCKOPTDATA, call);
     if (ok && r->unix_socket != NULL) {
         ok = SET(CURLOPT_UNIX_SOCKET_PATH, r->unix_socket);
     }
     if (ok && r->address_allowed != NULL) {
         ok = SET(CURLOPT_OPENSOCKETFUNCTION, socket_cb) && SET(CURLOPT_OPENSOCKETDATA, call);
-    }
-    if (ok && r->send_timeout_ms != 0) {
-        ok = SET(CURLOPT_SOCKOPTFUNCTION, sent_within_cb) && SET(CURLOPT_SOCKOPTDATA, call);
     }
     if (ok && (r->progress != NULL || r->stop != NULL)) {
         ok = SET(CURLOPT_NOPROGRESS, 0L) && SET(CURLOPT_XFERINFOFUNCTION, progress_cb) &&
@@ -469,6 +478,10 @@ int http_client_call(const struct http_client_request *request, struct http_clie
             status = TSR_ETOOBIG;
         }
         explain(&call, result, error);
+        if (status == 0 && !call.head_ended) { /* libcurl takes that for an empty body */
+            status = TSR_EEOF;
+            (void)snprintf(error, sizeof error, "the connection ended in the head of the reply");
+        }
         if (result == CURLE_COULDNT_CONNECT && call.refused && !call.tried) {
             status = TSR_EFORBIDDEN;
             (void)snprintf(error, sizeof error, "the address is not allowed");

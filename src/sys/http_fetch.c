@@ -17,9 +17,10 @@
 
 #include "tessera/base/assert.h"
 #include "tessera/base/str.h"
+#include "tessera/sys/http_resume.h"
 
-enum { QUEUE_MAX = 4 << 20, SAME_MAX = 300 };
-/* the first attempt to go on comes at once, and the others in the next four minutes */
+enum { QUEUE_MAX = 4 << 20 };
+/* Attempts in a row that bring nothing: the first comes at once, the others within four minutes. */
 enum { TRIES = 20, PAUSE_MAX_S = 16 };
 
 struct piece {
@@ -45,9 +46,8 @@ struct http_fetch {
     /* loop */
     bool paused, ended;
     /* pool thread */
-    char same[SAME_MAX]; /* "If-Range: ...", if the server can continue a body; "" = it cannot */
-    int64_t from;        /* where the present call began */
-    bool wrong;          /* it brings something else than the rest */
+    struct http_resume body;
+    struct err wrong; /* why a reply does not belong to the body; code 0: all did */
     /* pool thread, then loop after `done` */
     int status;
     struct err err;
@@ -62,29 +62,31 @@ static bool stop_cb(void *arg)
     return atomic_load(&f->canceled);
 }
 
-static void progress_cb(void *arg, int64_t sent, int64_t sent_total, int64_t received,
-                        int64_t received_total)
+static void head_cb(void *arg, const struct http_client_reply *reply)
 {
     struct http_fetch *f = arg;
-    (void)sent;
-    (void)sent_total;
-    (void)received;
-    atomic_store(&f->size, received_total > 0 ? f->from + received_total : 0);
+    (void)http_resume_head(&f->body, reply, &f->wrong);
+    atomic_store(&f->size, f->body.total);
 }
 
 static int write_cb(void *arg, const void *data, size_t size)
 {
     struct http_fetch *f = arg;
-    struct piece *p = f->wrong ? NULL : malloc(sizeof(*p) + size);
-    if (f->wrong) {
-        return TSR_ECONFLICT;
+    size_t skip = 0;
+    if (f->wrong.code != 0 || http_resume_body(&f->body, data, size, &skip, &f->wrong) != 0) {
+        return f->wrong.code;
     }
+    size -= skip;
+    if (size == 0) {
+        return 0;
+    }
+    struct piece *p = malloc(sizeof(*p) + size);
     if (p == NULL) {
         return TSR_ENOMEM;
     }
     p->next = NULL;
     p->size = size;
-    memcpy(p->data, data, size);
+    memcpy(p->data, (const char *)data + skip, size);
     pthread_mutex_lock(&f->lock);
     while (f->queued >= QUEUE_MAX && !atomic_load(&f->canceled)) {
         pthread_cond_wait(&f->room, &f->lock);
@@ -116,41 +118,7 @@ static bool proxy_may(struct http_fetch *f)
            http_client_resolve(url.host, f->o.address_allowed, f->o.address_arg) != TSR_EFORBIDDEN;
 }
 
-/* --- going on after a break ----------------------------------------------------------------- */
-
-/* Only a strong validator tells that the rest belongs to what came (RFC 9110, 13.1.5). A date is
- * strong if the file had not changed for a while. */
-static void note_same(struct http_fetch *f, const struct http_client_reply *reply)
-{
-    char ranges[16], tag[SAME_MAX - 16], now[64];
-    f->same[0] = '\0';
-    if (!http_client_header(reply, "Accept-Ranges", ranges, sizeof(ranges)) ||
-        strcmp(ranges, "bytes") != 0) {
-        return;
-    }
-    bool good = http_client_header(reply, "ETag", tag, sizeof(tag)) && tag[0] == '"';
-    good = good || (http_client_header(reply, "Last-Modified", tag, sizeof(tag)) &&
-                    http_client_header(reply, "Date", now, sizeof(now)) &&
-                    http_client_minute_after(now, tag));
-    if (good) {
-        (void)snprintf(f->same, sizeof(f->same), "If-Range: %s", tag);
-    }
-}
-
-static void head_cb(void *arg, const struct http_client_reply *reply)
-{
-    struct http_fetch *f = arg;
-    char range[80], wanted[40];
-    if (f->from == 0) {
-        note_same(f, reply);
-        return;
-    }
-    (void)snprintf(wanted, sizeof(wanted), "bytes %lld-", (long long)f->from);
-    f->wrong = reply->status == 200 ||
-               (reply->status == 206 &&
-                (!http_client_header(reply, "Content-Range", range, sizeof(range)) ||
-                 strncmp(range, wanted, strlen(wanted)) != 0));
-}
+/* --- continuing after a break --------------------------------------------------------------- */
 
 static uint64_t now_ms(void)
 {
@@ -174,25 +142,74 @@ static void rest(struct http_fetch *f, unsigned tries)
     pthread_mutex_unlock(&f->lock);
 }
 
-/* Whether the call broke off, and asking for the rest may help. */
-static bool broke_off(const struct http_fetch *f, const struct http_client_reply *reply)
+static bool is_broken(int status)
 {
-    bool line = f->status == TSR_EEOF || f->status == TSR_EIO || f->status == TSR_ETIMEOUT ||
-                f->status == TSR_ECONNECT;
-    return f->result.size > 0 && f->same[0] != '\0' && !f->wrong &&
-           (line || (f->status == 0 && f->from > 0 && reply->status >= 500));
+    return status == TSR_EEOF || status == TSR_EIO || status == TSR_ETIMEOUT ||
+           status == TSR_ECONNECT;
 }
 
-/* Calls until all has come. */
+/* Whether the first reply ended with its connection, without a length. If the server has ranges, it
+ * can be asked whether more follows. Otherwise that end is all there is to know. */
+static bool ended_without_length(const struct http_fetch *f, const struct http_client_reply *reply)
+{
+    return f->status == 0 && reply->status == 200 && f->body.total < 0;
+}
+
+/* Whether asking for the rest may help. */
+static bool rest_may_come(const struct http_fetch *f, const struct http_client_reply *reply)
+{
+    int code = reply->status;
+    bool later = code == 200 || code == 206 || code == 408 || code == 429 || code >= 500;
+    return f->body.got > 0 && !f->body.whole && f->wrong.code == 0 &&
+           http_resume_possible(&f->body) && (is_broken(f->status) || (f->status == 0 && later));
+}
+
+static void call_once(struct http_fetch *f, struct http_client_request request,
+                      struct http_client_reply *reply)
+{
+    const char *headers[1 + HTTP_RESUME_HEADERS] = {f->header};
+    size_t own = f->header != NULL ? 1 : 0;
+    request.headers = headers;
+    request.header_count = own + http_resume_ask(&f->body, headers + own);
+    f->status = http_client_call(&request, reply, &f->err);
+    http_resume_end(&f->body, f->status);
+}
+
+/* Sets the outcome after the last call. @reply is empty after an error. */
+static void conclude(struct http_fetch *f, struct http_client_reply *reply, bool ends_here)
+{
+    if (f->wrong.code != 0) {
+        f->err = f->wrong;
+        f->status = f->wrong.code;
+    } else if (ends_here || (f->body.whole && (f->status == 0 || is_broken(f->status)))) {
+        f->status = 0;
+        reply->status = 200;
+    } else if (f->status == 0 &&
+               (reply->status == 200 || (reply->status == 206 && f->body.got > 0))) {
+        f->status = err_set(&f->err, TSR_EEOF, "the server sent only the first %lld bytes",
+                            (long long)f->body.got);
+    } else if (f->status == 0 && f->body.got > 0) {
+        f->status = err_set(&f->err, TSR_EEOF,
+                            "the connection ended in the middle, and then the server answered with "
+                            "status %d",
+                            reply->status);
+    }
+    if (f->status != 0) {
+        http_client_reply_free(reply);
+    }
+}
+
+/* Calls until the whole body has arrived, or cannot arrive. */
 static void call_on(struct http_fetch *f, struct http_client_request *request,
                     struct http_client_reply *reply)
 {
     uint64_t end_ms = now_ms() + f->o.timeout_ms;
-    char range[48];
-    const char *headers[3] = {request->header_count > 0 ? request->headers[0] : range};
-    size_t count = request->header_count;
-    f->status = http_client_call(request, reply, &f->err);
-    for (unsigned tries = 1; tries < TRIES && broke_off(f, reply); tries++) {
+    http_resume_init(&f->body, -1, false);
+    call_once(f, *request, reply);
+    bool ask = ended_without_length(f, reply) && f->body.ranges && f->body.got > 0;
+    bool ends_here = ended_without_length(f, reply) && !ask;
+    for (unsigned tries = 1; !ends_here && tries < TRIES && (ask || rest_may_come(f, reply));) {
+        int64_t before = f->body.got;
         http_client_reply_free(reply);
         rest(f, tries);
         uint64_t now = now_ms();
@@ -200,41 +217,25 @@ static void call_on(struct http_fetch *f, struct http_client_request *request,
             f->status = err_set(&f->err, TSR_ETIMEOUT, "%s", err_text(TSR_ETIMEOUT));
             return;
         }
-        f->from = f->result.size;
-        (void)snprintf(range, sizeof(range), "Range: bytes=%lld-", (long long)f->from);
-        headers[count] = range;
-        headers[count + 1] = f->same;
-        request->headers = headers;
-        request->header_count = count + 2;
         request->timeout_ms = f->o.timeout_ms != 0 ? end_ms - now : 0;
-        f->status = http_client_call(request, reply, &f->err);
+        call_once(f, *request, reply);
+        /* A server that only claims to have ranges has sent the same bytes twice. */
+        ends_here = ask && ended_without_length(f, reply) && f->body.at == before;
+        ask = false;
+        tries = f->body.got > before ? 1 : tries + 1;
     }
-    if (f->wrong) {
-        f->status = err_set(&f->err, TSR_ECONFLICT, "the file changed while it was downloaded");
-    } else if (f->status == 0 && f->from > 0 && reply->status != 206) {
-        f->status = err_set(&f->err, TSR_EEOF,
-                            "the connection ended in the middle, and then the server answered with "
-                            "status %d",
-                            reply->status);
-        http_client_reply_free(reply);
-    } else if (f->status == 0 && f->from > 0) {
-        reply->status = 200; /* the caller got the whole body */
-    }
+    conclude(f, reply, ends_here);
 }
 
 static void run_cb(struct work *work)
 {
     struct http_fetch *f = container_of(work, struct http_fetch, work);
-    const char *headers[] = {f->header};
     bool proxy = f->o.proxy != NULL;
     struct http_client_request request = {
         .url = f->url,
         .ca_file = f->ca_file,
-        .headers = headers,
-        .header_count = f->header != NULL ? 1 : 0,
         .write_body = write_cb,
         .stop = stop_cb,
-        .progress = progress_cb,
         .head = head_cb,
         .arg = f,
         .proxy = f->o.proxy,

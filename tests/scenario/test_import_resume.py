@@ -1,5 +1,7 @@
 #!/usr/bin/env python3
-"""The source of an import ends the connection again and again. The import continues where it was, if the file is still the same."""
+"""The source of an import ends the connection again and again. The import continues where it was if the file is still the same, and it
+never becomes active with parts of two files, or with a part of one."""
+import collections
 import contextlib
 import http.server
 import os
@@ -7,52 +9,70 @@ import os
 import lib
 from test_import import await_task, serve, start, web
 
-BODY = lib.Body("resumed", 12 * lib.MIB + 5)
+BODY = lib.Body("resumed", 6 * lib.MIB + 5)
+DATA = bytes(BODY)
+NEARLY = DATA[:-1] + bytes([DATA[-1] ^ 1])
+CHANGED = "the file changed while it was downloaded"
+SOURCES = {  # what the source does after its first reply broke off, and why the import fails (None: it succeeds)
+    "same": ("breaks off again", None),
+    "short": ("sends less than the rest", None),
+    "star": ("sends less than the rest, and does not say the total", None),
+    "closes": ("never says a length, and closes the connection", None),
+    "all": ("ignores the range", None),
+    "other": ("has another file, and sends all of it", CHANGED),
+    "replaced": ("has another file, and ignores If-Range", CHANGED),
+    "dated": ("has another file, and only a date to show it", CHANGED),
+    "longer": ("has a longer file with the same ETag", CHANGED),
+    "nameless": ("sends the rest without a validator", "does not show that the rest belongs"),
+    "moved": ("redirects to another file", "status 302"),
+}
 
 
 class Flaky(http.server.BaseHTTPRequestHandler):
-    """/same, /other: a third of what is left comes, until little is left; /other is a new file each time."""
-
     protocol_version = "HTTP/1.1"
-    asked = []
+    asked = collections.defaultdict(list)
 
     def log_message(self, *_):
         pass
 
     def do_GET(self):
-        data, tag = bytes(BODY), f'"{len(Flaky.asked) if self.path == "/other" else 1}"'
-        wanted, same = self.headers.get("Range"), self.headers.get("If-Range") == tag
-        begin = int(wanted.split("=")[1].rstrip("-")) if wanted and same else 0
-        Flaky.asked.append((self.path, begin))
-        self.send_response(206 if begin else 200)
-        self.send_header("Accept-Ranges", "bytes")
-        self.send_header("ETag", tag)
-        self.send_header("Content-Length", str(len(data) - begin))
-        if begin:
-            self.send_header("Content-Range", f"bytes {begin}-{len(data) - 1}/{len(data)}")
+        kind = self.path[1:]
+        begin = int(self.headers.get("Range", "=0").split("=")[1].rstrip("-"))
+        Flaky.asked[kind].append(begin)
+        again = begin > 0
+        other = again and kind in ("other", "replaced", "dated", "nameless")
+        data = NEARLY if other else DATA + b"x" if again and kind == "longer" else DATA
+        begin = 0 if kind in ("all", "other") else begin
+        end = min(len(data), begin + lib.MIB // 8) if again and kind in ("short", "star") else len(data)
+        self.send_response(302 if again and kind == "moved" else 206 if begin else 200)
+        headers = {"Accept-Ranges": "bytes", "Location": "/same", "Connection": "close", "Content-Length": None if kind == "closes" else end - begin,
+                   "ETag": None if kind == "dated" or again and kind == "nameless" else f'"{other}"',
+                   "Last-Modified": f"Wed, 01 Jan 2020 00:00:0{int(other)} GMT" if kind == "dated" else None,
+                   "Content-Range": f"bytes {begin}-{end - 1}/{'*' if kind == 'star' else len(data)}" if begin else None}
+        if again and kind == "moved":
+            headers["Content-Length"], end = 0, begin
+        for name, value in headers.items():
+            if value is not None:
+                self.send_header(name, str(value))
         self.end_headers()
-        rest = data[begin:]
+        breaks = not again or kind in ("same", "closes")
         with contextlib.suppress(*lib.NETWORK_ERRORS):  # the host gives a changed file up
-            self.wfile.write(rest if len(rest) < 4 * lib.MIB else rest[:len(rest) // 3])
-        self.close_connection = True
+            self.wfile.write(data[begin:min(end, begin + 2 * lib.MIB) if breaks else end])
 
 
 def body(cluster, results):
     port = cluster.settings["import_ports"]
     with lib.Client(cluster, "host1") as client:
-        image = client.create("resumed").json()["id"]
-        start(client, image, web(f"http://127.0.0.1:{port}/same"))
-        task = await_task(client, image)
-        results.check("an import continues after its source broke off", task and task["status"] == "success", str(task))
-        places = [begin for _, begin in Flaky.asked]
-        results.check("each time where it was", len(places) > 2 and places == sorted(set(places)), str(places))
-        results.equal("and every byte is there once", client.download(image)[1], BODY.sha256)
-        image = client.create("changed").json()["id"]
-        start(client, image, web(f"http://127.0.0.1:{port}/other"))
-        task = await_task(client, image)
-        results.check("a file that changed meanwhile is refused", task and task["status"] == "failure" and
-                      "the file changed while it was downloaded" in task["message"], str(task))
-        results.equal("and the image waits for data", client.show(image).json()["status"], "queued")
+        for kind, (what, why) in SOURCES.items():
+            image = client.create(kind).json()["id"]
+            start(client, image, web(f"http://127.0.0.1:{port}/{kind}"))
+            task, shown = await_task(client, image), client.show(image).json()
+            if why is None:
+                results.equal(f"a source that {what}: every byte is there once", (task["message"], shown["os_hash_value"]), ("", BODY.sha512))
+            else:
+                results.check(f"a source that {what}: the image waits for data", shown["status"] == "queued" and why in task["message"],
+                              f"{shown['status']} {task['message']}")
+        results.equal("the import continues where it was", Flaky.asked["same"], [n * lib.MIB for n in (0, 2, 4, 6)])
 
 
 if __name__ == "__main__":

@@ -3,7 +3,7 @@
  * between the two, so a paused loop also pauses the server.
  *
  * If the connection ends in the middle, the fetch continues at that place, provided that the server
- * serves ranges and says that the body is still the same.
+ * serves ranges and each reply shows that the body is still the same (sys/http_resume.h).
  *
  * Redirects are not followed: they are a result, and the caller decides what to do. Life:
  * http_fetch_start -> on_data* -> on_done, once; the fetch is gone afterwards. Thread: the loop. */
@@ -34,7 +34,8 @@ struct http_fetch_options {
     http_client_address_fn address_allowed; /* pool thread */
     void *address_arg;                      /* must not change while the fetch runs */
     uint64_t connect_timeout_ms, stall_timeout_ms, timeout_ms;
-    /* A piece of a 2xx body, valid during the call; false: no more until http_fetch_resume. */
+    /* A piece of the body of a 200 reply, valid during the call; false: no more until
+     * http_fetch_resume. */
     bool (*on_data)(void *arg, const void *data, size_t size);
     /* @status is that of http_client_call, or TSR_ECANCELED after http_fetch_cancel. */
     void (*on_done)(void *arg, int status, const struct http_fetch_result *result,

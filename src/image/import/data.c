@@ -291,6 +291,9 @@ void import_data_judge(struct import_job *job)
         json_obj(json_obj(job->image, "session"), "location") != NULL) {
         rv = err_set(&err, TSR_EINVAL, "There is no data at the location.");
     }
+    if (rv == 0 && job->came == 0 && job->kind == IMPORT_REMOTE && job->remote_size != 0) {
+        rv = err_set(&err, TSR_EEOF, "The other region sent no data.");
+    }
     if (rv == 0 && job->remote_size != UINT64_MAX && job->remote_size != job->came) {
         rv = err_set(&err, TSR_EEOF, "The data is not as long as the other region says it is.");
     }

@@ -90,13 +90,15 @@ static json_t *props_of(const json_t *image)
 static void expect(struct import_job *job, const json_t *image)
 {
     const char *algo = json_str(image, "os_hash_algo"), *hex = json_str(image, "os_hash_value");
-    if (algo == NULL || hex == NULL) {
+    if (algo == NULL || algo[0] == 0 || hex == NULL || hex[0] == 0) {
         algo = "md5";
         hex = json_str(image, "checksum");
     }
-    if (hex != NULL && strlen(hex) < sizeof(job->expect_hex)) {
+    if (hex != NULL && hex[0] != 0) { /* data_check_new refuses one that is malformed */
         (void)str_copy(job->expect_algo, sizeof(job->expect_algo), algo);
-        (void)str_copy(job->expect_hex, sizeof(job->expect_hex), hex);
+        if (!str_copy(job->expect_hex, sizeof(job->expect_hex), hex)) {
+            job->expect_hex[0] = 0;
+        }
     }
     job->remote_size = (uint64_t)json_int(image, "size", -1);
 }

@@ -9,7 +9,10 @@
 #include "tessera/base/buf.h"
 #include "tessera/base/err.h"
 #include "tessera/base/network.h"
+#include "tessera/base/redact.h"
 #include "tessera/base/str.h"
+
+enum { SHOWN_SIZE = 81 }; /* of a value in a message */
 
 static const struct config_setting table[] = {
 #define X(name, type, fallback, min, max, unit, scope, reload, help) \
@@ -207,7 +210,9 @@ static int refuse(const struct config_setting *s, const char *value, struct err 
         [CONFIG_ADDRESS] = "an address such as 0.0.0.0:9293",
         [CONFIG_LIST] = "addresses such as [::]:9292, with commas",
     };
+    char shown[SHOWN_SIZE];
     bool choice = s->type == CONFIG_CHOICE;
+    value = redact_url(value, shown, sizeof(shown));
     if (s->type == CONFIG_LIST && strcmp(s->unit, "addresses") != 0) {
         return err_set(err, TSR_EINVAL, "%s: \"%.80s\" is not a list of %s, with commas", s->name,
                        value, s->unit);
@@ -244,6 +249,20 @@ static int set_number(struct config *cfg, const struct config_setting *s, const 
     return 0;
 }
 
+/* These URLs are only given to clients, even to those without a token. */
+static void drop_login(const struct config_setting *s, char *url)
+{
+    bool published = strcmp(s->name, "public_endpoint") == 0 ||
+                     strcmp(s->name, "internal_endpoint") == 0 ||
+                     strcmp(s->name, "keystone_public_url") == 0;
+    if (published && strchr(url, '@') != NULL && redact_text(url)) {
+        char *host = strstr(url, "://") + 3, *at = host + strspn(host, "*");
+        if (*at == '@') {
+            memmove(host, at + 1, strlen(at));
+        }
+    }
+}
+
 static int set_text(struct config *cfg, const struct config_setting *s, const char *value,
                     struct err *err)
 {
@@ -257,6 +276,7 @@ static int set_text(struct config *cfg, const struct config_setting *s, const ch
     if (copy == NULL) {
         return err_set(err, TSR_ENOMEM, "%s: out of memory", s->name);
     }
+    drop_login(s, copy);
     char **place = field(cfg, s);
     free(*place);
     *place = copy;
@@ -273,8 +293,9 @@ static int check_list(const struct config_setting *s, const struct config_list *
     for (size_t i = 0; i < list->count; i++) {
         const char *wanted = config_item_wanted(s->unit, list->items[i]);
         if (wanted != NULL) {
-            return err_set(err, TSR_EINVAL, "%s: \"%.80s\" is not %s", s->name, list->items[i],
-                           wanted);
+            char shown[SHOWN_SIZE];
+            return err_set(err, TSR_EINVAL, "%s: \"%s\" is not %s", s->name,
+                           redact_url(list->items[i], shown, sizeof(shown)), wanted);
         }
     }
     return 0;
@@ -542,6 +563,7 @@ static int check_keystone(const struct config *cfg, struct err *err)
 /* Paths are appended to it, and clients are given the result as it is. */
 static int check_endpoint(const char *name, const char *url, struct err *err)
 {
+    char shown[SHOWN_SIZE];
     const char *host = strstr(url, "://");
     host = host != NULL ? host + 3 : url;
     bool good = (str_starts(url, "https://") || str_starts(url, "http://")) &&
@@ -550,7 +572,7 @@ static int check_endpoint(const char *name, const char *url, struct err *err)
                ? 0
                : err_set(err, TSR_EINVAL,
                          "%s: \"%.80s\" is not a URL such as https://images.example.org:9292", name,
-                         url);
+                         redact_url(url, shown, sizeof(shown)));
 }
 
 /* Others than HTTP proxies are not what anybody has in front of a cloud. */

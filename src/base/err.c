@@ -5,6 +5,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "tessera/base/redact.h"
+
 struct err_row {
     int code;
     int http_status;
@@ -129,6 +131,7 @@ int err_set(struct err *err, int code, const char *fmt, ...)
         err->msg[0] = 0;
     }
     va_end(args);
+    (void)redact_text(err->msg);
     return code;
 }
 

@@ -14,6 +14,7 @@
 
 #include "base/log_journal.h"
 #include "tessera/base/err.h"
+#include "tessera/base/redact.h"
 #include "tessera/base/str.h"
 
 /* This needs no lock, because the descriptor's number never changes once a file is open. Opening a
@@ -259,6 +260,9 @@ void log_write(enum log_level level, const char *module, const char *fmt, ...)
         message[0] = 0;
     } else if ((size_t)need >= sizeof(message)) {
         memcpy(message + sizeof(message) - 4, "...", 4);
+    }
+    if (redact_text(message)) {
+        record.fmt = ""; /* the journal's fields are no longer where the format puts them */
     }
     write_record(&record);
     va_end(record.args);

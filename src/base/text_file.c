@@ -4,6 +4,7 @@
 
 #include "tessera/base/assert.h"
 #include "tessera/base/err.h"
+#include "tessera/base/redact.h"
 #include "tessera/base/str.h"
 
 static const char spaces[] = " \t\v\f";
@@ -208,7 +209,9 @@ static int cut_comment(char *value, const char *marks, struct err *err)
         if (fresh && (*p == '"' || *p == '\'')) {
             char *end = closing(p);
             if (end == NULL && p == value) {
-                return err_set(err, TSR_EINVAL, "the quote before %.40s is not closed", p + 1);
+                char shown[41];
+                return err_set(err, TSR_EINVAL, "the quote before %s is not closed",
+                               redact_url(p + 1, shown, sizeof(shown)));
             }
             p = end != NULL ? end : p;
         }
@@ -251,7 +254,9 @@ int text_list(char *value, const char *marks, struct err *err)
         trim_end(item);
         unquote(item);
         if (*item == '"' || *item == '\'') {
-            return err_set(err, TSR_EINVAL, "%.40s: a quote encloses one item of a list", item);
+            char shown[41];
+            return err_set(err, TSR_EINVAL, "%s: a quote encloses one item of a list",
+                           redact_url(item, shown, sizeof(shown)));
         }
         size_t size = strlen(item);
         memmove(to, item, size);

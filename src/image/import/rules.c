@@ -13,6 +13,7 @@
 
 #include "tessera/base/assert.h"
 #include "tessera/base/network.h"
+#include "tessera/base/redact.h"
 #include "tessera/base/str.h"
 #include "tessera/image/import.h"
 
@@ -260,11 +261,10 @@ static const char *url_trouble(const struct import_rules *rules, const struct ht
 /* The part of it that a message may show. */
 static void shown(const char *url, char out[128])
 {
-    size_t n = 0;
-    for (; url[n] != 0 && n < 127; n++) {
-        out[n] = url[n] > ' ' && url[n] < 0x7f ? url[n] : '?';
+    (void)redact_url(url, out, 128);
+    for (char *p = out; *p != 0; p++) {
+        *p = *p > ' ' && *p < 0x7f ? *p : '?';
     }
-    out[n] = 0;
 }
 
 int import_rules_url(const struct import_rules *rules, const char *url, struct http_client_url *out,

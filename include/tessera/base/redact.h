@@ -1,0 +1,23 @@
+/* Replaces the user name and password of URLs with stars. The name is hidden too, because some
+ * servers take a token in its place. Thread: any. */
+#ifndef TESSERA_BASE_REDACT_H
+#define TESSERA_BASE_REDACT_H
+
+#include <stdbool.h>
+#include <stddef.h>
+
+#include "tessera/base/json.h"
+
+/* For a value that was given as a URL, however malformed it is. In doubt it hides too much, so the
+ * result is only for messages. It is cut to fit @size bytes, and returned. */
+const char *redact_url(const char *url, char *out, size_t size);
+
+/* For all URLs in a text, in place. The text never grows, and valid URLs without a login stay as
+ * they are. Returns whether it changed. */
+bool redact_text(char *text);
+
+/* The same for all strings in @value, whose reference it takes. Values that others share stay as
+ * they are. NULL: @value was NULL, or there is no memory. */
+json_t *redact_json(json_t *value);
+
+#endif

@@ -1,0 +1,127 @@
+#include "tessera/base/redact.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define BLANKS " \t\r\n"
+#define DIGITS "0123456789"
+#define LETTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
+
+/* Texts name URLs like "https://HOST:PORT," too. A longer "port" is a password that was cut off
+ * before its "@". */
+enum { PLACEHOLDER_MAX = 12, STARS = 3 };
+
+/* Returns where the port of "host:port" begins, if it is not a number. Otherwise NULL. */
+static const char *bad_port(const char *authority, size_t size)
+{
+    const char *bracket = authority[0] == '[' ? memchr(authority, ']', size) : NULL;
+    const char *from = bracket != NULL ? bracket : authority, *end = authority + size;
+    const char *colon = memchr(from, ':', (size_t)(end - from));
+    return colon != NULL && colon + 1 + strspn(colon + 1, DIGITS) < end ? colon + 1 : NULL;
+}
+
+const char *redact_url(const char *url, char *out, size_t size)
+{
+    size_t scheme = strspn(url, LETTERS DIGITS "+.-");
+    const char *rest = strncmp(url + scheme, "://", 3) == 0 ? url + scheme + 3 : url;
+    const char *at = strrchr(rest, '@'), *path = rest + strcspn(rest, "/?#");
+    const char *from = at != NULL    ? rest
+                       : rest != url ? bad_port(rest, (size_t)(path - rest))
+                                     : NULL;
+    if (from == NULL) {
+        (void)snprintf(out, size, "%s", url);
+    } else {
+        (void)snprintf(out, size, "%.*s***%s", (int)(from - url), url, at != NULL ? at : path);
+    }
+    return out;
+}
+
+/* Finds the secret part of what follows a "://". @at: the last "@" of that word, or NULL. Returns
+ * the length of the part, which may be 0. */
+static size_t find_secret(const char *rest, const char *at, size_t *from_out)
+{
+    size_t authority = strcspn(rest, "/?#" BLANKS);
+    const char *port = bad_port(rest, authority);
+    *from_out = 0;
+    /* A password with "/", "?" or "#" in it ends the authority early, and leaves a bad port. */
+    if (at != NULL && (port != NULL || memchr(rest, '@', authority) != NULL)) {
+        return (size_t)(at - rest);
+    }
+    if (port == NULL || rest + authority - port <= PLACEHOLDER_MAX) {
+        return 0;
+    }
+    *from_out = (size_t)(port - rest);
+    return authority - *from_out;
+}
+
+bool redact_text(char *text)
+{
+    const char *in = text, *word_end = text, *at = NULL, *rest;
+    char *out = text;
+    bool changed = false;
+    while ((rest = strstr(in, "://")) != NULL) {
+        size_t from;
+        rest += 3;
+        if (rest >= word_end) { /* once for each word, so that the time stays linear */
+            word_end = rest + strcspn(rest, BLANKS);
+            at = memrchr(rest, '@', (size_t)(word_end - rest));
+        }
+        size_t size = find_secret(rest, at != NULL && at >= rest ? at : NULL, &from);
+        size_t stars = size < STARS ? size : STARS, kept = (size_t)(rest + from - in);
+        changed = changed || size > stars || strspn(rest + from, "*") < stars;
+        memmove(out, in, kept);
+        memset(out + kept, '*', stars);
+        out += kept + stars;
+        in = rest + from + size;
+    }
+    memmove(out, in, strlen(in) + 1);
+    return changed;
+}
+
+/* Calls @fn for each string with a URL, until it returns true. */
+static bool any_url(json_t *value, bool (*fn)(json_t *string))
+{
+    const char *key;
+    json_t *member;
+    size_t i;
+    bool found =
+        json_is_string(value) && strstr(json_string_value(value), "://") != NULL && fn(value);
+    json_array_foreach(value, i, member)
+    {
+        found = found || any_url(member, fn);
+    }
+    json_object_foreach(value, key, member)
+    {
+        found = found || any_url(member, fn);
+    }
+    return found;
+}
+
+static bool is_url(json_t *string)
+{
+    (void)string;
+    return true;
+}
+
+static bool redaction_fails(json_t *string)
+{
+    char *text = strdup(json_string_value(string));
+    bool failed = text == NULL || (redact_text(text) && json_string_set(string, text) != 0);
+    free(text);
+    return failed;
+}
+
+json_t *redact_json(json_t *value)
+{
+    if (!any_url(value, is_url)) {
+        return value;
+    }
+    json_t *copy = json_deep_copy(value);
+    json_decref(value);
+    if (any_url(copy, redaction_fails)) {
+        json_decref(copy);
+        return NULL;
+    }
+    return copy;
+}

@@ -95,20 +95,23 @@ static int64_t measure(struct migration *m)
 /* Handles images that came from this Glance and have been deleted there since. */
 static void remove_deleted(struct migration *m)
 {
-    struct site_link link = site_link_new(&m->tessera);
+    struct worker w = {
+        .m = m, .glance = site_link_new(&m->glance.site), .tessera = site_link_new(&m->tessera)};
     json_t *left = json_array(), *image;
     size_t i;
     json_array_foreach(m->deleted, i, image)
     {
         struct err err = {0};
-        if (migration_remove(&link, json_str_or(image, "id", ""), &err) != 0) {
-            (void)fprintf(stderr, "tessera: %s: %s\n", json_str_or(image, "id", ""), err.msg);
+        if (migration_remove(&w, json_str_or(image, "id", ""), &err) != 0) {
+            (void)fprintf(stderr, "tessera: %s was not deleted: %s\n", json_str_or(image, "id", ""),
+                          err.msg);
             (void)json_array_append(left, image);
         }
     }
     json_decref(m->deleted);
     m->deleted = left;
-    site_link_free(&link);
+    site_link_free(&w.glance);
+    site_link_free(&w.tessera);
 }
 
 static int compare_item(struct worker *w, struct item *i, struct err *err)
@@ -171,7 +174,8 @@ static int move(struct migration *m, const struct options *o)
         remove_deleted(m);
     }
     report_end(m, false);
-    return rv != 0 ? say(&err) : report_left_out(m) > 0 ? CLI_FAILED : CLI_OK;
+    bool undone = report_left_out(m) > 0 || (o->remove && json_array_size(m->deleted) > 0);
+    return rv != 0 ? say(&err) : undone ? CLI_FAILED : CLI_OK;
 }
 
 static int run(struct migration *m, const struct options *o)

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "cli/checksum.h"
 #include "cli/migrate/data.h"
 #include "cli/migrate/migration.h"
 #include "cli/progress.h"
@@ -26,15 +27,17 @@ static int code_of(int status)
     return status < 0 ? status : status < 300 ? 0 : TSR_EINVAL;
 }
 
-/* *image_out NULL: there is no such image. */
-static int read_image(struct site_link *link, const char *id, json_t **image_out, struct err *err)
+int migration_read(struct site_link *link, const char *id, json_t **image_out, struct err *err)
 {
     char path[128];
     struct err why = {0};
     *image_out = NULL;
     (void)snprintf(path, sizeof(path), "/v2/images/%.64s", id);
     int status = site_call(link, "GET", path, NULL, image_out, &why);
-    if (status != 200) {
+    if (status >= 0 && status < 300 && !str_ieq(json_str_or(*image_out, "id", ""), id)) {
+        status = err_set(&why, TSR_EPROTO, "%s does not answer with the image", link->site->name);
+    }
+    if (status < 0 || status >= 300) {
         json_decref(*image_out);
         *image_out = NULL;
         if (status != 404 && err != NULL) {
@@ -51,7 +54,7 @@ static int await_end(struct worker *w, const char *id, struct err *err)
 {
     for (unsigned ms = 0; ms < SENDING_MS; ms += LOOK_MS) {
         json_t *image = NULL;
-        int rv = read_image(&w->tessera, id, &image, err);
+        int rv = migration_read(&w->tessera, id, &image, err);
         bool waits = rv == 0 && strcmp(json_str_or(image, "status", ""), "queued") != 0;
         json_decref(image);
         if (!waits) {
@@ -112,8 +115,8 @@ int migration_tell_changes(struct worker *w, struct item *i, struct err *err)
 {
     char names[160];
     json_t *glance = NULL, *tessera = NULL;
-    int rv = read_image(&w->glance, i->id, &glance, err);
-    rv = rv == 0 ? read_image(&w->tessera, i->id, &tessera, err) : rv;
+    int rv = migration_read(&w->glance, i->id, &glance, err);
+    rv = rv == 0 ? migration_read(&w->tessera, i->id, &tessera, err) : rv;
     if (rv == 0 && glance != NULL && tessera != NULL) {
         json_t *from = said_of(tessera, NULL), *to = said_of(glance, w->m->projects);
         json_t *patch = said_patch(from, to);
@@ -180,7 +183,7 @@ static int bring(struct worker *w, struct item *i, const json_t *glance, json_t 
     bool created = i->step == STEP_NEW && rv == 0;
     if (rv == TSR_EEXIST) { /* an earlier attempt of this call has made it, or it was deleted */
         struct err why = *err;
-        rv = read_image(&w->tessera, i->id, tessera, err);
+        rv = migration_read(&w->tessera, i->id, tessera, err);
         if (rv == 0 && *tessera == NULL) {
             *err = why;
             return TSR_EEXIST;
@@ -192,10 +195,12 @@ static int bring(struct worker *w, struct item *i, const json_t *glance, json_t 
     rv = rv == 0 && data ? bring_data(w, glance, created, err) : rv;
     if (rv == 0 && data) {
         json_decref(*tessera);
-        rv = read_image(&w->tessera, i->id, tessera, err);
+        rv = migration_read(&w->tessera, i->id, tessera, err);
     }
     if (rv == 0 && *tessera == NULL) {
         rv = err_set(err, TSR_ENOENT, "somebody deleted it in Tessera meanwhile");
+    } else if (rv == 0 && data && !(said_has_data(*tessera) && checksum_same(glance, *tessera))) {
+        rv = err_set(err, TSR_ECONFLICT, "Tessera does not show the data that was sent");
     }
     return rv;
 }
@@ -208,7 +213,7 @@ static int read_glance(struct worker *w, struct item *i, json_t **out, struct er
         *out = json_parse(i->listed, strlen(i->listed));
         return 0;
     }
-    return read_image(&w->glance, i->id, out, err);
+    return migration_read(&w->glance, i->id, out, err);
 }
 
 static int copy_once(struct worker *w, struct item *i, struct err *err)
@@ -218,7 +223,7 @@ static int copy_once(struct worker *w, struct item *i, struct err *err)
     if (rv == 0 && glance == NULL) {
         return err_set(err, TSR_ENOENT, "it was deleted in Glance meanwhile");
     }
-    rv = rv == 0 && i->step != STEP_NEW ? read_image(&w->tessera, i->id, &tessera, err) : rv;
+    rv = rv == 0 && i->step != STEP_NEW ? migration_read(&w->tessera, i->id, &tessera, err) : rv;
     if (rv == 0) {
         i->step = said_step(glance, tessera, w->m->projects);
         rv = said_refuse(i->step, err);
@@ -228,10 +233,7 @@ static int copy_once(struct worker *w, struct item *i, struct err *err)
         rv = rv == 0 ? complete(w, glance, tessera, err) : rv;
     }
     if (rv != 0 && tessera != NULL && !said_has_data(tessera)) {
-        json_decref(glance);
-        glance = NULL;
-        if (i->step == STEP_NEW && read_image(&w->glance, i->id, &glance, NULL) == 0 &&
-            glance == NULL && migration_remove(&w->tessera, i->id, NULL) == 0) {
+        if (i->step == STEP_NEW && migration_remove(w, i->id, NULL) == 0) {
             rv = err_set(err, TSR_ENOENT, "it was deleted in Glance meanwhile");
         } else {
             /* When Glance deletes it, a later run knows that it came from there. */
@@ -245,15 +247,38 @@ static int copy_once(struct worker *w, struct item *i, struct err *err)
 
 /* --- trouble -------------------------------------------------------------------------------- */
 
-int migration_remove(struct site_link *tessera, const char *id, struct err *err)
+/* A proxy whose Glance is away may answer 404 to everything, so the list must work, too. */
+static int check_deleted(struct site_link *glance, const char *id, struct err *err)
+{
+    json_t *image = NULL, *page = NULL;
+    int rv = migration_read(glance, id, &image, err);
+    if (rv == 0 && image != NULL) {
+        rv = err_set(err, TSR_ECONFLICT, "Glance still has it");
+    }
+    if (rv == 0) {
+        rv = code_of(site_call(glance, "GET", "/v2/images?limit=1", NULL, &page, err));
+    }
+    if (rv == 0 && json_arr(page, "images") == NULL) {
+        rv = err_set(err, TSR_EPROTO, "Glance does not answer as an image service");
+    }
+    json_decref(page);
+    json_decref(image);
+    return rv;
+}
+
+int migration_remove(struct worker *w, const char *id, struct err *err)
 {
     static const char patch[] = "[{\"op\":\"replace\",\"path\":\"/protected\",\"value\":false}]";
     char path[128];
+    int rv = check_deleted(&w->glance, id, err);
+    if (rv != 0) {
+        return rv;
+    }
     json_t *unprotect = json_parse(patch, sizeof(patch) - 1);
     (void)snprintf(path, sizeof(path), "/v2/images/%.64s", id);
-    (void)site_call(tessera, "PATCH", path, unprotect, NULL, NULL);
+    (void)site_call(&w->tessera, "PATCH", path, unprotect, NULL, NULL);
     json_decref(unprotect);
-    int status = site_call(tessera, "DELETE", path, NULL, NULL, err);
+    int status = site_call(&w->tessera, "DELETE", path, NULL, NULL, err);
     return status == 404 ? 0 : code_of(status);
 }
 

@@ -8,10 +8,10 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
-#include "cli/migrate/said.h"
+#include "cli/checksum.h"
 #include "cli/progress.h"
 #include "tessera/base/assert.h"
-#include "tessera/base/id.h"
+#include "tessera/sys/http_resume.h"
 
 enum {
     PIPE_BYTES = 1 << 20,
@@ -20,15 +20,16 @@ enum {
 };
 
 /* The transfer of one image, with two threads. One receives data and writes it into a pipe. The
- * other reads the pipe and sends. The last byte enters the pipe only when the digest of all data is
- * known to be right. */
+ * other reads the pipe and sends. The last byte enters the pipe only when all data is known to be
+ * right, and the sender ends its request only then. */
 struct flow {
     struct site_link *from;
     char path[128];
-    int in, out; /* the pipe: the sender reads @in, and the receiver writes @out */
-    int64_t size, got, taken;
-    struct digest *digest;
-    const char *want; /* the digest in hexadecimal; NULL: Glance has none */
+    int in, out;         /* the pipe: the sender reads @in, and the receiver writes @out */
+    int64_t size, taken; /* size -1: Glance does not know it */
+    struct checksum sum;
+    struct http_resume body;
+    atomic_bool checked; /* all data has arrived, and is right */
     char last;
     int status; /* of the receiver: 0, or a code with @err */
     bool again; /* another attempt may succeed */
@@ -61,53 +62,62 @@ static int write_all(int fd, struct iovec *parts, int count)
     return 0;
 }
 
+static void take_head(void *arg, const struct http_client_reply *reply)
+{
+    struct flow *f = arg;
+    (void)http_resume_head(&f->body, reply, NULL); /* check_whole compares the lengths */
+}
+
 /* Writes the byte that was held back before, then all but the last byte. */
 static int take_piece(void *arg, const void *data, size_t size)
 {
     struct flow *f = arg;
     char before = f->last;
-    if (size == 0) {
-        return 0;
+    size_t skip = 0;
+    int rv = http_resume_body(&f->body, data, size, &skip, NULL);
+    if (rv != 0 || size == 0) {
+        return rv;
     }
-    if (f->got + (int64_t)size > f->size) {
+    if (f->size >= 0 && f->body.got > f->size) {
         return TSR_ETOOBIG;
     }
-    if (f->digest != NULL) {
-        digest_update(f->digest, data, size);
-    }
-    struct iovec parts[2] = {{.iov_base = &before, .iov_len = f->got > 0},
+    struct iovec parts[2] = {{.iov_base = &before, .iov_len = f->sum.got > 0},
                              {.iov_base = (void *)(uintptr_t)data, .iov_len = size - 1}};
     f->last = ((const char *)data)[size - 1];
-    f->got += (int64_t)size;
+    checksum_add(&f->sum, data, size);
     return write_all(f->out, parts, 2);
 }
 
 static int check_whole(struct flow *f)
 {
-    uint8_t sum[DIGEST_MAX];
-    char hex[2 * DIGEST_MAX + 1];
-    if (f->got != f->size) {
-        return err_set(&f->err, TSR_EEOF, "Glance has %lld bytes of data, and says %lld",
-                       (long long)f->got, (long long)f->size);
+    int rv = checksum_finish(&f->sum);
+    if (rv == TSR_EEOF) {
+        return err_set(&f->err, rv, "Glance has %lld bytes of data, and says %lld",
+                       (long long)f->sum.got, (long long)f->size);
     }
-    if (f->want == NULL) {
-        return 0;
+    if (rv != 0) {
+        return err_set(&f->err, rv,
+                       "the data in Glance is damaged: it does not have the digest that Glance "
+                       "reports");
     }
-    digest_final(f->digest, sum);
-    hex_encode(sum, strlen(f->want) / 2, hex);
-    return strcmp(hex, f->want) == 0 ? 0
-                                     : err_set(&f->err, TSR_ECORRUPT,
-                                               "the data in Glance is damaged: it does not have "
-                                               "the digest that Glance reports");
+    if (f->size < 0 && f->sum.digest == NULL && (!f->body.whole || f->sum.got == 0)) {
+        return err_set(&f->err, TSR_EEOF,
+                       "Glance knows neither its size nor its checksum, and sends %s",
+                       f->sum.got == 0 ? "no data" : "the data without a length");
+    }
+    return 0;
 }
 
 static int receive(struct flow *f)
 {
-    struct http_client_request request = {.write_body = take_piece, .arg = f, .read_size = -1};
+    struct http_client_request request = {
+        .head = take_head, .write_body = take_piece, .arg = f, .read_size = -1};
     struct http_client_reply reply = {0};
     struct err why = {0};
+    http_resume_init(&f->body, -1, false);
     int status = site_transfer(f->from, f->path, &request, &reply, &why);
-    if (status == TSR_ETOOBIG) {
+    http_resume_end(&f->body, status < 0 ? status : 0);
+    if (status == TSR_ETOOBIG && f->size >= 0 && f->body.got > f->size) {
         return err_set(&f->err, TSR_EINVAL, "Glance has more data than the %lld bytes that it says",
                        (long long)f->size);
     }
@@ -127,7 +137,8 @@ static void *receiver(void *arg)
 {
     struct flow *f = arg;
     f->status = receive(f);
-    if (f->status == 0 && f->got > 0) {
+    atomic_store(&f->checked, f->status == 0);
+    if (f->status == 0 && f->sum.got > 0) {
         (void)write_all(f->out, &(struct iovec){.iov_base = &f->last, .iov_len = 1}, 1);
     }
     (void)close(f->out);
@@ -143,12 +154,19 @@ static long give_piece(void *arg, void *out, size_t size)
     do {
         n = read(f->in, out, size);
     } while (n < 0 && errno == EINTR);
-    if (n == 0 && f->taken < f->size) {
+    if (n == 0 && !atomic_load(&f->checked)) {
         return TSR_ECANCELED; /* the receiver has failed, and this data must not become an image */
     }
     f->taken += n > 0 ? n : 0;
     (void)atomic_fetch_add(f->bytes, n > 0 ? n : 0);
     return n < 0 ? TSR_EIO : n;
+}
+
+/* An empty request is complete as soon as it begins, so it must wait for the receiver's check. */
+static bool may_begin(struct flow *f)
+{
+    char none;
+    return f->size != 0 || give_piece(f, &none, 1) == 0;
 }
 
 static int send_data(struct flow *f, struct site_link *to, bool *again_out, struct err *err)
@@ -161,6 +179,9 @@ static int send_data(struct flow *f, struct site_link *to, bool *again_out, stru
                                           .arg = f};
     struct http_client_reply reply = {0};
     struct err why = {0};
+    if (!may_begin(f)) {
+        return err_set(err, TSR_ECANCELED, "Glance does not send its data");
+    }
     int status = site_transfer(to, f->path, &request, &reply, &why);
     if (status < 0) {
         *again_out = true;
@@ -178,23 +199,19 @@ static int send_data(struct flow *f, struct site_link *to, bool *again_out, stru
 
 static int flow_open(struct flow *f, const json_t *image, struct err *err)
 {
-    enum digest_kind kind;
     int ends[2];
     (void)snprintf(f->path, sizeof(f->path), "/v2/images/%.64s/file", json_str_or(image, "id", ""));
-    f->size = json_int(image, "size", 0);
+    int rv = checksum_init(&f->sum, image, err);
+    if (rv != 0) {
+        return err_wrap(err, rv, "its data cannot be checked");
+    }
+    f->size = f->sum.size;
     if (pipe2(ends, O_CLOEXEC) != 0) {
         return err_set(err, err_from_errno(errno), "no pipe: %s", strerror(errno));
     }
     (void)fcntl(ends[1], F_SETPIPE_SZ, PIPE_BYTES); /* if this fails, the pipe is smaller */
     f->in = ends[0];
     f->out = ends[1];
-    if (said_digest(image, &kind, &f->want)) {
-        f->digest = digest_new(kind);
-        tsr_assert(f->digest != NULL);
-        if (strlen(f->want) != 2 * digest_size(kind)) {
-            f->want = NULL;
-        }
-    }
     return 0;
 }
 
@@ -206,6 +223,7 @@ int data_copy(struct site_link *glance, struct site_link *tessera, const json_t 
     *again_out = false;
     int rv = flow_open(&f, image, err);
     if (rv != 0) {
+        checksum_free(&f.sum);
         return rv;
     }
     if (pthread_create(&thread, NULL, receiver, &f) != 0) {
@@ -228,7 +246,7 @@ int data_copy(struct site_link *glance, struct site_link *tessera, const json_t 
     if (rv != 0) { /* the data will be sent again */
         (void)atomic_fetch_sub(bytes, f.taken);
     }
-    digest_free(f.digest);
+    checksum_free(&f.sum);
     return rv;
 }
 

@@ -9,9 +9,9 @@
 #include "tessera/inspect.h"
 
 /* Sends the data of @image (as Glance shows it) to the image with the same id in Tessera, which
- * then becomes active. If the data does not have the digest that Glance reports, Tessera never gets
- * all of it, and the image stays without data. @bytes counts what was sent. Returns 0, or a code
- * with @err. *again_out: another attempt may succeed. */
+ * then becomes active. If the data does not have the size and digest that Glance reports, Tessera
+ * never gets all of it, and the image stays without data. @bytes counts what was sent. Returns 0,
+ * or a code with @err. *again_out: another attempt may succeed. */
 int data_copy(struct site_link *glance, struct site_link *tessera, const json_t *image,
               atomic_llong *bytes, bool *again_out, struct err *err);
 

@@ -14,6 +14,9 @@ static int read_members(struct site_link *link, const char *id, const json_t *pr
     size_t i;
     (void)snprintf(path, sizeof(path), "/v2/images/%.64s/members", id);
     int status = site_call(link, "GET", path, NULL, &answer, err);
+    if (status == 200 && json_arr(answer, "members") == NULL) { /* that is not "no members" */
+        status = err_set(err, TSR_EPROTO, "%s does not list its members", link->site->name);
+    }
     *out = json_object();
     json_array_foreach(status == 200 ? json_arr(answer, "members") : NULL, i, member)
     {

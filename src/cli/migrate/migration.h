@@ -14,7 +14,7 @@ struct item {
     char *name;
     enum step step;
     bool shared;  /* it may have members, which the list does not contain */
-    int64_t size; /* the size of its data; 0: it has none */
+    int64_t size; /* the size of its data; 0: it has none, or Glance does not know it */
     char *why;    /* why it was left out or failed; NULL: neither happened */
     char *listed; /* as Glance listed it, while it is to be copied; else NULL */
 };
@@ -67,8 +67,11 @@ int migration_quotas(struct migration *m, struct err *err);
 int migration_copy(struct worker *w, struct item *i, struct err *err);
 /* Says how an image that is left as it is differs from that in Glance. */
 int migration_tell_changes(struct worker *w, struct item *i, struct err *err);
-/* Deletes an image in Tessera, even if it is protected. */
-int migration_remove(struct site_link *tessera, const char *id, struct err *err);
+/* Reads an image of either service. *image_out is NULL if the service answers that it has none. */
+int migration_read(struct site_link *link, const char *id, json_t **image_out, struct err *err);
+/* Deletes an image in Tessera, even a protected one, if Glance says now that it does not have it.
+ */
+int migration_remove(struct worker *w, const char *id, struct err *err);
 /* How much image data the cluster can still take, counting each image once; -1: unknown. */
 int64_t migration_room(struct migration *m, struct site_link *tessera);
 /* members.c: gives an image the members that it has in Glance. @look: only compares, and returns

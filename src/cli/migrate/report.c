@@ -6,6 +6,7 @@
 
 #include "cli/meter.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/redact.h"
 #include "tessera/base/str.h"
 
 static const char *const step_names[] = {
@@ -84,6 +85,7 @@ static json_t *item_json(const struct item *i)
 
 static void print_all(const struct migration *m, int64_t rate, int64_t room)
 {
+    char url[SITE_URL];
     json_t *images = json_array(), *definitions = json_array(), *d;
     size_t n;
     for (n = 0; n < m->count; n++) {
@@ -100,10 +102,10 @@ static void print_all(const struct migration *m, int64_t rate, int64_t room)
                                        report_reason(json_str(d, "why"))));
         }
     }
-    json_t *out = json_pack("{s:s,s:I,s:I,s:o,s:o,s:O,s:O}", "from", m->glance.site.base, "total",
-                            (json_int_t)m->count, "bytes", (json_int_t)report_bytes_to_copy(m),
-                            "images", images, "metadefs", definitions, "deleted", m->deleted,
-                            "unknown_projects", m->unknown);
+    json_t *out = json_pack(
+        "{s:s,s:I,s:I,s:o,s:o,s:O,s:O}", "from", redact_url(m->glance.site.base, url, sizeof(url)),
+        "total", (json_int_t)m->count, "bytes", (json_int_t)report_bytes_to_copy(m), "images",
+        images, "metadefs", definitions, "deleted", m->deleted, "unknown_projects", m->unknown);
     if (rate > 0) {
         (void)json_set_int(out, "bytes_per_second", rate);
     }
@@ -204,9 +206,9 @@ static void print_unknown(const struct migration *m)
 void report_begin(const struct migration *m)
 {
     if (!m->cli->json && !m->cli->quiet) {
-        char images[COUNT_TEXT];
+        char images[COUNT_TEXT], url[SITE_URL];
         (void)printf("%s in Glance at %s\n", str_count(images, (int64_t)m->count, "image"),
-                     m->glance.site.base);
+                     redact_url(m->glance.site.base, url, sizeof(url)));
         (void)fflush(stdout); /* what is in them takes a while to find out */
     }
 }

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cli/checksum.h"
 #include "cli/cli.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
@@ -138,39 +139,6 @@ bool said_has_data(const json_t *image)
     return strcmp(status, "active") == 0 || strcmp(status, "deactivated") == 0;
 }
 
-bool said_digest(const json_t *image, enum digest_kind *kind_out, const char **hex_out)
-{
-    static const struct {
-        const char *name;
-        enum digest_kind kind;
-    } kinds[] = {{"sha512", DIGEST_SHA512}, {"sha384", DIGEST_SHA384}, {"sha256", DIGEST_SHA256},
-                 {"sha224", DIGEST_SHA224}, {"sha1", DIGEST_SHA1},     {"md5", DIGEST_MD5}};
-    const char *algo = json_str_or(image, "os_hash_algo", "");
-    *hex_out = json_str(image, "os_hash_value");
-    for (size_t i = 0; i < array_len(kinds) && *hex_out != NULL; i++) {
-        if (strcmp(kinds[i].name, algo) == 0) {
-            *kind_out = kinds[i].kind;
-            return true;
-        }
-    }
-    *kind_out = DIGEST_MD5;
-    *hex_out = json_str(image, "checksum");
-    return *hex_out != NULL;
-}
-
-/* Compares the digests that both have. */
-static bool same_data(const json_t *a, const json_t *b)
-{
-    if (json_int(a, "size", -1) != json_int(b, "size", -1)) {
-        return false;
-    }
-    if (json_str(a, "os_hash_value") != NULL && same_text(a, b, "os_hash_algo")) {
-        return same_text(a, b, "os_hash_value");
-    }
-    return json_str(a, "checksum") == NULL || json_str(b, "checksum") == NULL ||
-           same_text(a, b, "checksum");
-}
-
 static enum step step_of_data(const json_t *glance, const json_t *tessera)
 {
     static const char *const coming[] = {"saving", "uploading", "importing"};
@@ -188,7 +156,7 @@ static enum step step_of_data(const json_t *glance, const json_t *tessera)
         return STEP_NEW;
     }
     if (there) {
-        return has && same_data(glance, tessera) ? STEP_SAME : STEP_CLASH;
+        return has && checksum_same(glance, tessera) ? STEP_SAME : STEP_CLASH;
     }
     return has ? STEP_DATA : STEP_SAME;
 }

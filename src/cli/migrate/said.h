@@ -40,8 +40,4 @@ int said_refuse(enum step step, struct err *err);
  * comparison. */
 void said_mark(const json_t *image, const json_t *projects, uint8_t out[32]);
 
-/* Gets the digest that Glance reports for the data: its kind, and its value in hexadecimal. Returns
- * false if there is none of a known kind. */
-bool said_digest(const json_t *image, enum digest_kind *kind_out, const char **hex_out);
-
 #endif

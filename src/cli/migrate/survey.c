@@ -148,12 +148,37 @@ static int judge(struct worker *w, struct item *i, struct err *err)
 
 /* --- gone ----------------------------------------------------------------------------------- */
 
+/* A list misses an image that is hidden or shown again while it is read, and a policy may filter
+ * it. So only the answer about the image itself shows that it was deleted. */
+static int ask_for_unlisted(struct survey *s, json_t *unlisted)
+{
+    const char *id = json_str_or(unlisted, "id", "");
+    json_t *image = NULL;
+    struct err why = {0};
+    int rv = 0;
+    if (migration_read(&s->glance, id, &image, &why) != 0) {
+        struct item *i = item_new(s->m);
+        (void)str_copy(i->id, sizeof(i->id), id);
+        (void)err_wrap(&why, TSR_EINVAL, "it is not listed, but may still exist");
+        i->step = STEP_BUSY;
+        i->name = strdup(json_str_or(unlisted, "name", ""));
+        i->why = strdup(why.msg);
+        tsr_assert(i->name != NULL && i->why != NULL);
+    } else if (image != NULL) {
+        rv = note_here(s, image);
+    } else {
+        (void)json_array_append(s->m->deleted, unlisted);
+    }
+    json_decref(image);
+    return rv;
+}
+
 static int find_deleted(struct survey *s)
 {
     struct migration *m = s->m;
     char marker[64] = "";
     char *from = cli_encode(m->glance.origin);
-    int status;
+    int status, rv = 0;
     do {
         char path[1024];
         json_t *page = NULL, *image;
@@ -163,15 +188,15 @@ static int find_deleted(struct survey *s)
         json_array_foreach(status == 200 ? json_arr(page, "images") : NULL, i, image)
         {
             const char *id = json_str_or(image, "id", "");
-            if (map_get(&m->here, id, strlen(id)) == NULL) {
-                (void)json_array_append(m->deleted, image);
+            if (rv == 0 && map_get(&m->here, id, strlen(id)) == NULL) {
+                rv = ask_for_unlisted(s, image);
             }
         }
         (void)str_copy(marker, sizeof(marker), json_str_or(page, "next", ""));
         json_decref(page);
-    } while (status == 200 && marker[0] != '\0');
+    } while (rv == 0 && status == 200 && marker[0] != '\0');
     free(from);
-    return status == 200 ? 0 : status < 0 ? status : TSR_EFORBIDDEN;
+    return status == 200 ? rv : status < 0 ? status : TSR_EFORBIDDEN;
 }
 
 static void free_marks(struct map *marks)
@@ -197,6 +222,7 @@ int migration_survey(struct migration *m, struct err *err)
     rv = rv == 0 ? site_each_image(&s.glance, note_here, &s, &s.err) : rv;
     rv = rv == 0 ? ask(&s) : rv;
     rv = rv == 0 ? find_deleted(&s) : rv;
+    rv = rv == 0 && json_array_size(s.asked) > 0 ? ask(&s) : rv;
     if (rv == 0) {
         report_begin(m);
         migration_each(m, judge, false);

@@ -11,6 +11,7 @@
 #include "cli/login.h"
 #include "cli/meter.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/redact.h"
 #include "tessera/base/str.h"
 
 enum { CALL_TIMEOUT_MS = 60000, CONNECT_MS = 8000 };
@@ -172,7 +173,9 @@ int cli_call(struct cli *cli, const char *method, const char *path, const json_t
         status = cli_try(cli, method, path, body, &answer);
     }
     if (status < 0) {
-        (void)fprintf(stderr, "tessera: %s: %s\n", cli->socket != NULL ? cli->socket : cli->base,
+        char url[sizeof(cli->base)];
+        (void)fprintf(stderr, "tessera: %s: %s\n",
+                      cli->socket != NULL ? cli->socket : redact_url(cli->base, url, sizeof(url)),
                       cli_trouble(cli, status, answer));
         rv = CLI_UNAVAILABLE;
     } else if (status >= 300) {
@@ -287,8 +290,9 @@ static int login(struct cli *cli, const char *auth_url)
     int status = try_login(cli, auth_url, &why), rv = CLI_OK;
     if (status < 0) {
         const char *message = json_str_or(json_obj(why, "error"), "message", "");
-        (void)fprintf(stderr, "tessera: %s: %s. %s\n", auth_url, message,
-                      login_advice(status, message));
+        char url[sizeof(cli->base)];
+        (void)fprintf(stderr, "tessera: %s: %s. %s\n", redact_url(auth_url, url, sizeof(url)),
+                      message, login_advice(status, message));
         rv = CLI_UNAVAILABLE;
     } else if (status != 201) {
         rv = cli_fail(status, why);
@@ -388,15 +392,20 @@ int cli_connect(struct cli *cli)
     return rv;
 }
 
+void cli_image_base(const struct cli *cli, char *out)
+{
+    (void)str_copy(out, sizeof(cli->base), cli->image_url);
+    size_t n = strlen(out);
+    while (n > 0 && out[n - 1] == '/') {
+        out[--n] = '\0';
+    }
+}
+
 int cli_connect_image(struct cli *cli)
 {
     int rv = cli_connect(cli);
     if (rv == CLI_OK) {
-        (void)str_copy(cli->base, sizeof(cli->base), cli->image_url);
-        size_t n = strlen(cli->base);
-        while (n > 0 && cli->base[n - 1] == '/') {
-            cli->base[--n] = '\0';
-        }
+        cli_image_base(cli, cli->base);
     }
     return rv;
 }

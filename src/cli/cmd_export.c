@@ -3,33 +3,33 @@
  * members) and data. */
 #include <dirent.h>
 #include <errno.h>
-#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "cli/connect.h"
+#include "cli/download.h"
+#include "cli/exported.h"
 #include "cli/interrupt.h"
+#include "cli/migrate/said.h"
 #include "cli/pieces.h"
 #include "cli/transfer.h"
-#include "cli/user_file.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/str.h"
 #include "tessera/sys/fs.h"
 
 #define GOES_ON "tessera: interrupted. Run the same command again to go on\n"
 
-enum { PATH_ROOM = 4096, RECORD_MAX = 4 * 1024 * 1024 };
+enum { PATH_ROOM = 4096 };
 
 /* Where the images are: the catalog says it, where there is a login. */
 static void image_url(const struct cli *cli, const char *id, const char *rest, char out[1400])
 {
-    size_t n = strlen(cli->image_url);
-    while (n > 0 && cli->image_url[n - 1] == '/') {
-        n--;
-    }
-    (void)snprintf(out, 1400, "%.*s/v2/images/%.255s%s", (int)n, cli->image_url, id, rest);
+    char base[sizeof(cli->base)];
+    cli_image_base(cli, base);
+    (void)snprintf(out, 1400, "%s/v2/images/%.255s%s", base, id, rest);
 }
 
 /* --- export --------------------------------------------------------------------------------- */
@@ -63,14 +63,12 @@ static void read_replicas(struct cli *cli, const char *id, json_t *image)
     json_decref(answer);
 }
 
-static int write_data(struct cli *cli, const char *id, const char *dir, const json_t *image)
+static int write_data(struct cli *cli, const char *dir, const json_t *image)
 {
-    char part[PATH_ROOM], path[PATH_ROOM], url[1400];
+    char part[PATH_ROOM], path[PATH_ROOM];
     (void)snprintf(path, sizeof(path), "%.4000s/data", dir);
     (void)snprintf(part, sizeof(part), "%.4000s/data.part", dir);
-    image_url(cli, id, "/file", url);
-    int rv = cli_receive_part(cli, url, part, json_str(image, "os_hash_value"),
-                              json_int(image, "size", 0));
+    int rv = cli_download_part(cli, image, part);
     if (rv == CLI_OK && rename(part, path) != 0) {
         (void)fprintf(stderr, "tessera: %s: %s\n", path, strerror(errno));
         (void)unlink(part);
@@ -135,7 +133,7 @@ int cmd_image_export(struct cli *cli)
         (rv = read_members(cli, id, image)) == CLI_OK) {
         bool has_data = json_is_integer(json_object_get(image, "size"));
         read_replicas(cli, id, image);
-        rv = has_data ? write_data(cli, id, dir, image) : CLI_OK;
+        rv = has_data ? write_data(cli, dir, image) : CLI_OK;
         rv = rv == CLI_OK ? write_record(dir, image) : rv;
     }
     json_decref(image);
@@ -183,11 +181,10 @@ static int add_members(struct cli *cli, const char *id, const json_t *members)
 }
 
 struct import_source {
+    struct exported *files;
     const json_t *record;
     const char *owner; /* NULL: as exported over the local socket, else the caller's project */
     bool new_id;
-    int fd; /* of the data; -1: the image has none */
-    int64_t size;
 };
 
 /* An earlier attempt with other data, such as an older export, may have left its pieces. The
@@ -210,20 +207,30 @@ static void give_up_other_data(struct cli *cli, const char *id)
     json_decref(answer);
 }
 
+/* Pieces are sent with the digests that the file has now, so it must still be the file that was
+ * checked. Programs can put the time of modification back, but not that of the last change. */
+static bool is_still_checked(struct cli *cli, struct exported *files)
+{
+    struct stat now;
+    return (fstat(files->fd, &now) == 0 && now.st_ctim.tv_sec == files->was.st_ctim.tv_sec &&
+            now.st_ctim.tv_nsec == files->was.st_ctim.tv_nsec) ||
+           exported_check(files, cli->quiet);
+}
+
 /* In pieces, without the zeros. The next attempt continues that, unless it makes another image.
  * False: in one request, as the data is small, or the service takes no pieces. */
 static bool send_in_pieces(struct cli *cli, const char *id, const struct import_source *from,
                            int *rv_out)
 {
     struct pieces p = {.cli = cli,
-                       .fd = from->fd,
-                       .path = "data",
-                       .size = from->size,
+                       .fd = from->files->fd,
+                       .path = from->files->path,
+                       .size = from->files->sum.size,
+                       .was = from->files->was,
                        .keeps = !from->new_id,
                        .undone = from->new_id};
     bool useless = false;
-    if (from->size <= PIECES_FROM || fstat(from->fd, &p.was) != 0 ||
-        !patience_begin(&p.patience, NULL, cli->quiet)) {
+    if (p.size <= PIECES_FROM || !patience_begin(&p.patience, NULL, cli->quiet)) {
         return false;
     }
     p.patience.undone = from->new_id;
@@ -237,6 +244,9 @@ static bool send_in_pieces(struct cli *cli, const char *id, const struct import_
         (void)str_copy(p.image, sizeof(p.image), id);
         rv = pieces_begin(&p);
     }
+    if (rv == CLI_OK && !is_still_checked(cli, from->files)) {
+        rv = CLI_FAILED;
+    }
     if (!from->new_id) {
         interrupt_say("\n" GOES_ON);
     }
@@ -248,6 +258,12 @@ static bool send_in_pieces(struct cli *cli, const char *id, const struct import_
     return true;
 }
 
+static bool has_data_of(const json_t *image, const json_t *record)
+{
+    return said_has_data(image) && json_int(record, "size", -1) >= 0 &&
+           checksum_same(image, record);
+}
+
 static int send_data(struct cli *cli, const char *id, const struct import_source *from)
 {
     char path[600], url[1400];
@@ -256,19 +272,14 @@ static int send_data(struct cli *cli, const char *id, const struct import_source
     int rv = CLI_OK;
     if (!send_in_pieces(cli, id, from, &rv)) {
         give_up_other_data(cli, id);
-        rv = cli_send(cli, "PUT", url, from->fd, "data", from->size,
-                      from->new_id ? CLI_INTERRUPTED : "tessera: interrupted\n", &answer);
+        rv = cli_send_checked(cli, url, from->files->fd, from->files->path, &from->files->sum,
+                              from->new_id ? CLI_INTERRUPTED : "tessera: interrupted\n");
     }
-    json_decref(answer);
-    answer = NULL;
     (void)snprintf(path, sizeof(path), "/v2/images/%.255s", id);
-    if (rv == CLI_OK && (rv = cli_call(cli, "GET", path, NULL, &answer)) == CLI_OK) {
-        const char *is = json_str_or(answer, "os_hash_value", "");
-        if (strcmp(is, json_str_or(from->record, "os_hash_value", is)) != 0) {
-            (void)fprintf(stderr,
-                          "tessera: the data is not that of the image: its digest differs\n");
-            rv = CLI_FAILED;
-        }
+    rv = rv == CLI_OK ? cli_call(cli, "GET", path, NULL, &answer) : rv;
+    if (rv == CLI_OK && !has_data_of(answer, from->record)) {
+        (void)fprintf(stderr, "tessera: image %s does not have the exported data\n", id);
+        rv = CLI_FAILED;
     }
     json_decref(answer);
     return rv;
@@ -284,20 +295,9 @@ static int deactivate(struct cli *cli, const char *id, const json_t *record)
                : CLI_OK;
 }
 
-/* What a new image cannot have: a property without a name, which the Image API only takes from a
- * patch, and protection, which comes last of all, as what fails before can still be deleted. From
- * here on the image is whole, and stays. */
-static int complete(struct cli *cli, const char *id, const json_t *record)
+/* Takes @changes. @failure: what the user reads before the reason. */
+static int patch_image(struct cli *cli, const char *id, json_t *changes, const char *failure)
 {
-    json_t *changes = json_array(), *nameless = json_object_get(record, "");
-    if (nameless != NULL) {
-        (void)json_array_append_new(
-            changes, json_pack("{s:s,s:s,s:O}", "op", "add", "path", "/", "value", nameless));
-    }
-    if (json_bool(record, "protected", false)) {
-        (void)json_array_append_new(
-            changes, json_pack("{s:s,s:s,s:b}", "op", "replace", "path", "/protected", "value", 1));
-    }
     size_t size = 0;
     char *patch = json_array_size(changes) > 0 ? json_text(changes, &size) : NULL;
     json_decref(changes);
@@ -318,13 +318,76 @@ static int complete(struct cli *cli, const char *id, const json_t *record)
     req.content_type = "application/openstack-images-v2.1-json-patch";
     int rv = http_client_call(&req, &reply, &err);
     if (rv != 0 || reply.status != 200) {
-        (void)fprintf(stderr,
-                      "tessera: the image could not be protected, or lacks a property: %s\n",
-                      err.msg);
+        json_t *answer = json_parse(reply.body.data, reply.body.size);
+        (void)fprintf(stderr, "tessera: %s: %s\n", failure,
+                      json_str_or(json_obj(answer, "error"), "message", err.msg));
+        json_decref(answer);
         rv = CLI_FAILED;
     }
     http_client_reply_free(&reply);
     free(patch);
+    return rv;
+}
+
+/* What a new image cannot have: a property without a name, which the Image API only takes from a
+ * patch, and protection, which comes last of all, as what fails before can still be deleted. From
+ * here on the image is whole, and stays. */
+static int complete(struct cli *cli, const char *id, const json_t *record)
+{
+    json_t *changes = json_array(), *nameless = json_object_get(record, "");
+    if (nameless != NULL) {
+        (void)json_array_append_new(
+            changes, json_pack("{s:s,s:s,s:O}", "op", "add", "path", "/", "value", nameless));
+    }
+    if (json_bool(record, "protected", false)) {
+        (void)json_array_append_new(
+            changes, json_pack("{s:s,s:s,s:b}", "op", "replace", "path", "/protected", "value", 1));
+    }
+    return patch_image(cli, id, changes, "the image could not be protected, or lacks a property");
+}
+
+/* Whether an import ended after it had sent the data of @image, and before its last steps. */
+static bool is_unfinished(const json_t *image, const json_t *record)
+{
+    bool off = strcmp(json_str_or(record, "status", ""), "deactivated") == 0;
+    return has_data_of(image, record) &&
+           ((off && strcmp(json_str_or(image, "status", ""), "active") == 0) ||
+            (json_bool(record, "protected", false) && !json_bool(image, "protected", false)) ||
+            (json_str(record, "") != NULL && json_str(image, "") == NULL));
+}
+
+/* An earlier attempt made @image, maybe from a damaged record. It becomes as @body says, and loses
+ * its members, which are added again. */
+static int renew(struct cli *cli, const json_t *image, const json_t *body)
+{
+    static const char *const defaults[] = {"visibility", "min_disk", "min_ram", "os_hidden",
+                                           "owner"};
+    const char *id = json_str_or(image, "id", "");
+    json_t *have = said_of(image, NULL), *want = said_of(body, NULL), *old = NULL, *member;
+    char path[700];
+    size_t i;
+    for (i = 0; i < array_len(defaults); i++) {
+        if (json_object_get(body, defaults[i]) == NULL) {
+            (void)json_object_del(have, defaults[i]);
+            (void)json_object_del(want, defaults[i]);
+        }
+    }
+    int rv = patch_image(cli, id, said_patch(have, want),
+                         "the image of an earlier attempt cannot be changed");
+    (void)snprintf(path, sizeof(path), "/v2/images/%.255s/members", id);
+    if (rv == CLI_OK && strcmp(json_str_or(body, "visibility", ""), "shared") == 0) {
+        rv = cli_call(cli, "GET", path, NULL, &old);
+    }
+    json_array_foreach(json_arr(old, "members"), i, member)
+    {
+        char *project = cli_encode(json_str_or(member, "member_id", ""));
+        (void)snprintf(path, sizeof(path), "/v2/images/%.64s/members/%.600s", id, project);
+        rv = rv == CLI_OK ? cli_call(cli, "DELETE", path, NULL, NULL) : rv;
+        free(project);
+    }
+    json_decref(old);
+    json_decref(have);
+    json_decref(want);
     return rv;
 }
 
@@ -360,24 +423,24 @@ static void read_status(struct cli *cli, const char *id, char out[32], json_t **
     (void)str_copy(out, 32, status == 200 ? json_str_or(*image_out, "status", "") : "");
 }
 
-/* An import that ended early leaves an image without data. The next one uses it, as soon as the
- * hosts have noticed that the first one has ended. */
-static bool take_queued(struct cli *cli, const char *id, json_t **image_out)
+/* Returns the image that has the id already, or NULL. After an import that ended early it is
+ * `saving`, until the hosts have noticed that. */
+static json_t *find_existing(struct cli *cli, const char *id)
 {
     enum { PAUSE_MS = 250, NOTICED_MS = 20000 };
     char is[32] = "saving";
+    json_t *image = NULL;
     for (unsigned ms = 0; ms < NOTICED_MS && strcmp(is, "saving") == 0; ms += PAUSE_MS) {
-        json_decref(*image_out);
-        *image_out = NULL;
+        json_decref(image);
+        image = NULL;
         (void)usleep(ms > 0 ? PAUSE_MS * 1000 : 0);
-        read_status(cli, id, is, image_out);
+        read_status(cli, id, is, &image);
     }
-    if (strcmp(is, "queued") == 0) {
-        return true;
+    if (is[0] == '\0') {
+        json_decref(image);
+        return NULL;
     }
-    json_decref(*image_out);
-    *image_out = NULL;
-    return false;
+    return image;
 }
 
 /* After a failure nothing is left behind, with one exception: an id is never used again once its
@@ -386,16 +449,22 @@ static void leave(struct cli *cli, const char *id, const struct import_source *f
 {
     char is[32];
     json_t *image = NULL;
-    read_status(cli, id, is, &image);
-    json_decref(image);
-    if (from->new_id || strcmp(is, "active") == 0) {
+    if (from->new_id) {
         cli_discard_image(cli, id);
-    } else {
+        return;
+    }
+    read_status(cli, id, is, &image);
+    if (!said_has_data(image)) {
         (void)fprintf(stderr,
                       "tessera: image %s has no data yet. Run the same command again to go on, or "
                       "delete the image\n",
                       id);
+    } else if (is_unfinished(image, from->record)) {
+        (void)fprintf(stderr,
+                      "tessera: image %s has its data. Run the same command again to finish it\n",
+                      id);
     }
+    json_decref(image);
 }
 
 static void tell_deleted(struct cli *cli, int status, const char *id)
@@ -408,24 +477,38 @@ static void tell_deleted(struct cli *cli, int status, const char *id)
     }
 }
 
-static int create(struct cli *cli, const json_t *body, json_t **image_out)
+/* Makes the image, or takes the one that an earlier attempt left. */
+static int create(struct cli *cli, const json_t *record, const json_t *body, json_t **image_out)
 {
     const char *id = json_str(body, "id");
-    int status = cli_try(cli, "POST", "/v2/images", body, image_out);
+    json_t *answer = NULL;
+    int status = cli_try(cli, "POST", "/v2/images", body, &answer), rv = CLI_OK;
+    json_t *image = status == 409 && id != NULL ? find_existing(cli, id) : NULL;
     if (status == 201) {
-        return CLI_OK;
-    }
-    json_t *answer = *image_out;
-    *image_out = NULL;
-    int rv;
-    if (status == 409 && id != NULL && take_queued(cli, id, image_out)) {
-        rv = CLI_OK;
-    } else {
+        image = json_incref(answer);
+    } else if (strcmp(json_str_or(image, "status", ""), "queued") == 0) {
+        rv = renew(cli, image, body);
+    } else if (said_has_data(image) && !has_data_of(image, record)) {
+        (void)fprintf(stderr,
+                      "tessera: image %s already exists, and has other data than the export: "
+                      "import it with --new-id\n",
+                      id);
+        rv = CLI_REFUSED;
+    } else if (!is_unfinished(image, record)) {
         rv = refused(cli, status, answer);
         tell_deleted(cli, status, id);
     }
     json_decref(answer);
+    *image_out = image;
     return rv;
+}
+
+/* Gives the image all that it needs before it can be used. */
+static int fill(struct cli *cli, const char *id, const struct import_source *from)
+{
+    set_replicas(cli, id, from->record);
+    int rv = add_members(cli, id, json_arr(from->record, "members"));
+    return rv == CLI_OK && from->files->fd >= 0 ? send_data(cli, id, from) : rv;
 }
 
 static int import_image(struct cli *cli, const struct import_source *from)
@@ -441,15 +524,14 @@ static int import_image(struct cli *cli, const struct import_source *from)
         (void)json_object_del(body, "owner");
     }
     interrupt_catch(); /* before there is an image to delete */
-    int rv = create(cli, body, &image);
+    int rv = create(cli, from->record, body, &image);
     json_decref(body);
     if (rv != CLI_OK) {
+        json_decref(image);
         return rv;
     }
     const char *id = json_str_or(image, "id", "");
-    set_replicas(cli, id, from->record);
-    rv = add_members(cli, id, json_arr(from->record, "members"));
-    rv = rv == CLI_OK && from->fd >= 0 ? send_data(cli, id, from) : rv;
+    rv = said_has_data(image) ? CLI_OK : fill(cli, id, from);
     rv = rv == CLI_OK ? deactivate(cli, id, from->record) : rv;
     if (rv == CLI_OK) {
         (void)printf("%s\n", id);
@@ -461,51 +543,19 @@ static int import_image(struct cli *cli, const struct import_source *from)
     return rv;
 }
 
-static json_t *read_record(const char *dir)
-{
-    char path[PATH_ROOM];
-    struct err err = {0};
-    (void)snprintf(path, sizeof(path), "%.4000s/image.json", dir);
-    json_t *record = user_file_json(path, RECORD_MAX, &err);
-    if (json_str(record, "id") == NULL) {
-        (void)fprintf(stderr, "tessera: %s: %s\n", path,
-                      record == NULL ? err.msg : "this was not written by `tessera image export`");
-        json_decref(record);
-        return NULL;
-    }
-    return record;
-}
-
 int cmd_image_import(struct cli *cli)
 {
-    char path[PATH_ROOM];
-    struct stat st = {0};
+    struct exported files;
     struct import_source from = {
-        .owner = cli_option(cli, "--owner"), .new_id = cli_flag(cli, "--new-id"), .fd = -1};
+        .files = &files, .owner = cli_option(cli, "--owner"), .new_id = cli_flag(cli, "--new-id")};
     if (cli->argc != 1) {
         return CLI_USAGE;
     }
-    json_t *record = read_record(cli->argv[0]);
-    if (record == NULL) {
-        return CLI_FAILED;
-    }
-    int rv = CLI_OK;
-    from.record = record;
-    if (json_is_integer(json_object_get(record, "size"))) {
-        (void)snprintf(path, sizeof(path), "%.4000s/data", cli->argv[0]);
-        from.fd = open(path, O_RDONLY | O_CLOEXEC);
-        if (from.fd < 0 || fstat(from.fd, &st) != 0 || st.st_size != json_int(record, "size", 0)) {
-            (void)fprintf(stderr, "tessera: %s: %s\n", path,
-                          from.fd < 0 ? strerror(errno) : "it is not as long as the image is");
-            rv = CLI_FAILED;
-        }
-        from.size = (int64_t)st.st_size;
-    }
-    rv = rv == CLI_OK ? cli_connect(cli) : rv;
+    /* The check may take longer than a login lasts, so it comes first. */
+    bool whole = exported_open(&files, cli->argv[0]) && exported_check(&files, cli->quiet);
+    from.record = files.record;
+    int rv = whole ? cli_connect(cli) : CLI_FAILED;
     rv = rv == CLI_OK ? import_image(cli, &from) : rv;
-    if (from.fd >= 0) {
-        (void)close(from.fd);
-    }
-    json_decref(record);
+    exported_close(&files);
     return rv;
 }

@@ -5,7 +5,7 @@
 #include <unistd.h>
 
 #include "cli/connect.h"
-#include "cli/transfer.h"
+#include "cli/download.h"
 #include "cli/user_file.h"
 #include "cli/wrong_format.h"
 #include "tessera/base/assert.h"
@@ -205,41 +205,37 @@ int cmd_image_show(struct cli *cli)
 
 /* --- download: verified against the image's own digest -------------------------------------- */
 
-static int download(struct cli *cli, const json_t *image, const char *url, const char *file)
+static int download(struct cli *cli, const json_t *image, const char *file)
 {
     struct output to;
-    const char *sha512 = json_str(image, "os_hash_value");
-    int64_t size;
     if (file == NULL) {
-        return cli_receive(cli, url, STDOUT_FILENO, "standard output", sha512, &size);
+        return cli_download(cli, image, STDOUT_FILENO, "standard output");
     }
     if (!output_find(&to, file)) {
         return CLI_FAILED;
     }
     if (!to.direct) {
-        int rv = cli_receive_part(cli, url, to.part, sha512, json_int(image, "size", 0));
+        int rv = cli_download_part(cli, image, to.part);
         return rv != CLI_OK || output_name(&to) ? rv : CLI_FAILED;
     }
     int fd = output_open(&to, 0);
-    int rv = fd >= 0 ? cli_receive(cli, url, fd, to.path, sha512, &size) : CLI_FAILED;
+    int rv = fd >= 0 ? cli_download(cli, image, fd, to.path) : CLI_FAILED;
     return fd < 0 || output_close(&to, fd, rv == CLI_OK) || rv != CLI_OK ? rv : CLI_FAILED;
 }
 
 int cmd_image_download(struct cli *cli)
 {
     const char *file = cli_option(cli, "--file");
-    char url[1200];
     json_t *image = NULL;
     if (cli->argc != 1) {
         return CLI_USAGE;
     }
     int rv = read_image(cli, &image);
-    (void)snprintf(url, sizeof(url), "%s/v2/images/%.255s/file", cli->base, cli->argv[0]);
     if (rv == CLI_OK && json_int(image, "size", -1) < 0) {
         (void)fprintf(stderr, "tessera: the image has no data\n");
         rv = CLI_REFUSED;
     }
-    rv = rv == CLI_OK ? download(cli, image, url, file) : rv;
+    rv = rv == CLI_OK ? download(cli, image, file) : rv;
     json_decref(image);
     return rv;
 }

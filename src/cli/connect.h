@@ -6,6 +6,8 @@
 
 /* cli_connect; calls go to the catalog's image endpoint from then on. */
 int cli_connect_image(struct cli *cli);
+/* Writes that endpoint, without a final slash, to @out, which is as large as cli->base. */
+void cli_image_base(const struct cli *cli, char *out);
 /* Says once that the host answers from what it knew some time ago, if the reply is good. */
 void cli_tell_age(struct cli *cli, const struct http_client_reply *reply);
 /* The token has expired: another one, from the host that is in use if it serves identity. */

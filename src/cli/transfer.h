@@ -11,14 +11,17 @@
  * hexadecimal. */
 int cli_receive(struct cli *cli, const char *url, int fd, const char *name, const char *sha512,
                 int64_t *size_out);
-/* The same for the @size bytes of an image, into the file @path. What an interrupted call left
- * there is kept, and the next call continues behind it. The digest decides whether it belongs to
- * the image. */
-int cli_receive_part(struct cli *cli, const char *url, const char *path, const char *sha512,
-                     int64_t size);
 /* @size bytes of @fd, which is of the file @name, are the body of a request. @interrupted: what the
  * user reads if a signal ends it. *answer_out: a new reference, or NULL. */
 int cli_send(struct cli *cli, const char *method, const char *url, int fd, const char *name,
              int64_t size, const char *interrupted, json_t **answer_out);
+/* The same as a PUT of an image's data. If the data does not match @sum, the request stays
+ * incomplete. */
+struct checksum;
+int cli_send_checked(struct cli *cli, const char *url, int fd, const char *name,
+                     struct checksum *sum, const char *interrupted);
+
+/* Returns 0, or the errno. */
+int cli_write_all(int fd, const void *data, size_t size);
 
 #endif

@@ -39,13 +39,15 @@ const char *redact_url(const char *url, char *out, size_t size)
 
 /* Finds the secret part of what follows a "://". @at: the last "@" of that word, or NULL. Returns
  * the length of the part, which may be 0. */
-static size_t find_secret(const char *rest, const char *at, size_t *from_out)
+static size_t find_secret(const char *rest, const char *at, bool in_sentence, size_t *from_out)
 {
     size_t authority = strcspn(rest, "/?#" BLANKS);
     const char *port = bad_port(rest, authority);
     *from_out = 0;
-    /* A password with "/", "?" or "#" in it ends the authority early, and leaves a bad port. */
-    if (at != NULL && (port != NULL || memchr(rest, '@', authority) != NULL)) {
+    /* A password with "/", "?" or "#" in it ends the authority early, and leaves a bad port. If it
+     * begins with digits, the URL is even valid, and only a sentence can afford to hide it. */
+    bool doubtful = in_sentence && memchr(rest, ':', authority) != NULL;
+    if (at != NULL && (port != NULL || doubtful || memchr(rest, '@', authority) != NULL)) {
         return (size_t)(at - rest);
     }
     if (port == NULL || rest + authority - port <= PLACEHOLDER_MAX) {
@@ -59,7 +61,7 @@ bool redact_text(char *text)
 {
     const char *in = text, *word_end = text, *at = NULL, *rest;
     char *out = text;
-    bool changed = false;
+    bool changed = false, in_sentence = strpbrk(text, BLANKS) != NULL;
     while ((rest = strstr(in, "://")) != NULL) {
         size_t from;
         rest += 3;
@@ -67,7 +69,7 @@ bool redact_text(char *text)
             word_end = rest + strcspn(rest, BLANKS);
             at = memrchr(rest, '@', (size_t)(word_end - rest));
         }
-        size_t size = find_secret(rest, at != NULL && at >= rest ? at : NULL, &from);
+        size_t size = find_secret(rest, at != NULL && at >= rest ? at : NULL, in_sentence, &from);
         size_t stars = size < STARS ? size : STARS, kept = (size_t)(rest + from - in);
         changed = changed || size > stars || strspn(rest + from, "*") < stars;
         memmove(out, in, kept);

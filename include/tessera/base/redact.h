@@ -12,8 +12,8 @@
  * result is only for messages. It is cut to fit @size bytes, and returned. */
 const char *redact_url(const char *url, char *out, size_t size);
 
-/* For all URLs in a text, in place. The text never grows, and valid URLs without a login stay as
- * they are. Returns whether it changed. */
+/* For all URLs in a text, in place. The text never grows. A text that is only a valid URL without a
+ * login stays as it is, because programs may use it. Returns whether it changed. */
 bool redact_text(char *text);
 
 /* The same for all strings in @value, whose reference it takes. Values that others share stay as

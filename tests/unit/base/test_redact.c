@@ -35,6 +35,7 @@ static void a_text_loses_only_logins(void **state)
         {"from http://ci:sesame@a/x to 'https://u:p/w#d@b' (c@d)",
          "from http://***@a/x to 'https://***@b' (c@d)"},
         {"http://a/?from=http://ci:sesame@b", "http://a/?from=http://***@b"},
+        {"refused: http://ci:12/sesame@host/x", "refused: http://***@host/x"},
         {"http://u@h", "http://*@h"},
         {"http://ci:a-token-that-was-cut-of (why)", "http://ci:*** (why)"},
         {"http://host:8080/pkg@1.2/x", NULL},

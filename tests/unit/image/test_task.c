@@ -36,6 +36,20 @@ static void a_list_has_tasks_without_their_input(void **state)
           "\"updated_at\":\"1970-01-01T00:00:02Z\",\"user_id\":null}");
 }
 
+/* Older versions stored the target of a redirect that they refused. */
+static void a_stored_password_is_not_shown(void **state)
+{
+    (void)state;
+    json_t *task =
+        json_pack("{s:s, s:{s:s}}", "message", "redirected: http://ci:12/sesame@host (why)",
+                  "input", "uri", "http://host:8080/disk@1.raw");
+    json_t *shown = image_task_render(task, true);
+    check_str(json_str(shown, "message"), "redirected: http://***@host (why)");
+    check(json_equal(json_obj(shown, "input"), json_obj(task, "input")));
+    json_decref(shown);
+    json_decref(task);
+}
+
 /* What is done is rounded down, and what is to be done up. */
 static void progress_is_told_in_mebibytes(void **state)
 {
@@ -117,6 +131,7 @@ static void tasks_of_an_image_are_listed_from_the_oldest(void **state)
 }
 
 TEST_MAIN(cmocka_unit_test(a_list_has_tasks_without_their_input),
+          cmocka_unit_test(a_stored_password_is_not_shown),
           cmocka_unit_test(progress_is_told_in_mebibytes),
           cmocka_unit_test(tasks_are_seen_by_their_project_and_administrators),
           cmocka_unit_test(tasks_of_an_image_are_listed_from_the_oldest))

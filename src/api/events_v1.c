@@ -9,6 +9,7 @@
 #include "api/cluster_v1.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
+#include "tessera/base/redact.h"
 #include "tessera/base/str.h"
 #include "tessera/meta/events.h"
 
@@ -41,7 +42,7 @@ static json_t *event_shown(const json_t *event, const char *project)
         bool hidden = !own || (project != NULL && strcmp(texts[i], "host") == 0);
         (void)json_set_str(out, texts[i], hidden ? NULL : json_str(event, texts[i]));
     }
-    return out;
+    return redact_json(out); /* older versions stored passwords in texts */
 }
 
 /* --- the page --------------------------------------------------------------------------------- */

@@ -8,6 +8,7 @@
 #include "api/face.h"
 #include "api/cluster_v1.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/redact.h"
 #include "tessera/base/str.h"
 #include "tessera/image/import.h"
 #include "tessera/meta/tasks.h"
@@ -135,6 +136,7 @@ static int import_job(const struct api_req *r, struct meta_view *view, const jso
                                                          : json_str_or(task, "message", ""));
     }
     json_decref(image);
+    out = redact_json(out); /* older versions stored passwords in messages */
     *job_out = out;
     return out != NULL ? 0 : TSR_ENOMEM;
 }

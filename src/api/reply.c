@@ -11,6 +11,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/quote.h"
+#include "tessera/base/redact.h"
 
 /* All replies of the identity service depend on the token, even those for unknown paths. */
 static void set_vary(struct api_req *r)
@@ -201,5 +202,6 @@ void api_errorf(struct api_req *r, int code, const char *fmt, ...)
     va_start(args, fmt);
     (void)vsnprintf(err.msg, sizeof(err.msg), fmt, args);
     va_end(args);
+    (void)redact_text(err.msg);
     api_error(r, code, &err);
 }

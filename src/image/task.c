@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "tessera/base/assert.h"
+#include "tessera/base/redact.h"
 #include "tessera/base/str.h"
 #include "tessera/image/import.h"
 #include "tessera/meta/tasks.h"
@@ -70,7 +71,7 @@ json_t *image_task_render(const json_t *task, bool full)
         json_decref(out);
         return NULL;
     }
-    return out;
+    return redact_json(out); /* older versions stored passwords in messages */
 }
 
 bool image_task_visible(const struct caller *caller, const json_t *task)

@@ -63,7 +63,8 @@ static void start(struct api_req *r)
     }
     api_hold(r);
     image_pieces_start(r->o->image, &r->caller, image, json_integer_value(size),
-                       keep == NULL || strcmp(keep, "true") == 0, started_cb, r);
+                       keep == NULL || strcmp(keep, "true") == 0, api_param(r, "fingerprint"),
+                       started_cb, r);
 }
 
 static void list(struct api_req *r)
@@ -96,8 +97,11 @@ static void digests(struct api_req *r)
 
 static void seal(struct api_req *r)
 {
+    const json_t *digest = json_object_get(r->body, "digest");
+    /* A digest of another type is refused as a malformed one. */
+    const char *text = digest != NULL ? json_str_or(r->body, "digest", "") : NULL;
     api_hold(r);
-    image_pieces_seal(r->o->image, &r->caller, r->args[0], sealed_cb, r);
+    image_pieces_seal(r->o->image, &r->caller, r->args[0], text, sealed_cb, r);
 }
 
 static void give_up(struct api_req *r)

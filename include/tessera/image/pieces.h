@@ -2,7 +2,7 @@
  * host, and the upload survives interruptions.
  *
  * image_pieces_start writes one directory entry (kind "upload"), which reserves the image for this
- * upload. Before a host answers a piece, two hosts have stored it, if two are up. Each host knows
+ * upload. Before a host answers a piece, two hosts have stored it, if two answer. Each host knows
  * which pieces it has (chunk.h). One host checks the upload: it reads the pieces in order, while
  * they arrive, as the body of an ordinary upload (image.h), which hashes, inspects and replicates
  * the data, and activates it after image_pieces_seal. If the host dies, another one begins the
@@ -37,19 +37,23 @@ struct meta_usage;
 /* Begins an upload of @size bytes into image @image_id. Result: the upload, as image_pieces_show
  * returns it. It is refused for the same reasons as an ordinary upload (rights, state, formats,
  * size, quota, room), and with TSR_ECONFLICT while another upload in pieces uses the image.
- * @keep_image false: if the upload expires, the image is deleted as well. */
+ * @keep_image false: if the upload expires, the image is deleted as well. @fingerprint: 64
+ * hexadecimal digits by which the client recognizes the upload later, or NULL. */
 void image_pieces_start(struct image_ctx *ctx, const struct caller *caller, const char *image_id,
-                        int64_t size, bool keep_image, image_cb cb, void *arg);
+                        int64_t size, bool keep_image, const char *fingerprint, image_cb cb,
+                        void *arg);
 /* The upload with its pieces by host, as far as the hosts answer. With @digests: {"pieces":
- * [{"piece", "sha256"}]}. */
+ * [{"piece", "sha256"}]}. TSR_ENOENT also if the caller may not read its image, or upload to it. */
 void image_pieces_show(struct image_ctx *ctx, const struct caller *caller, const char *id,
                        bool digests, image_cb cb, void *arg);
-/* {"uploads": [...]}: the unfinished uploads of the caller's project, without their pieces. */
+/* {"uploads": [...]}: the unfinished uploads of the caller's project that image_pieces_show would
+ * show, without their pieces. */
 int image_pieces_list(struct meta_view *view, const struct caller *caller, json_t **out);
-/* All pieces have been sent, so the check begins. Result: the upload. TSR_ECONFLICT names missing
- * pieces. */
+/* All pieces have been sent, so the check begins. @digest: the SHA-256 over the SHA-256 of each
+ * piece, in hexadecimal, or NULL. The image only becomes active with pieces that have this digest.
+ * Result: the upload. TSR_ECONFLICT: pieces are missing, or they have another digest. */
 void image_pieces_seal(struct image_ctx *ctx, const struct caller *caller, const char *id,
-                       image_cb cb, void *arg);
+                       const char *digest, image_cb cb, void *arg);
 /* Cancels the upload, even during the check. */
 void image_pieces_end(struct image_ctx *ctx, const struct caller *caller, const char *id,
                       image_cb cb, void *arg);

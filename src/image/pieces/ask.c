@@ -1,7 +1,7 @@
 /* Finds out which hosts have which pieces. All hosts that are up are asked at once, and their
  * answers are combined. If a piece was sent twice with different bytes, the newest one is valid,
  * and hosts with an older one count as not having it. A host that does not answer counts as having
- * nothing. */
+ * nothing, and so does a piece that a check could not read. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -9,6 +9,7 @@
 #include "image/pieces/pieces.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
+#include "tessera/base/str.h"
 
 enum { ASK_MS = 3000 };
 
@@ -22,7 +23,7 @@ struct ask {
     struct image_ctx *ctx;
     struct piece_set set;
     uint8_t head[PIECE_LIST_HEAD];
-    uint32_t piece_bytes;
+    json_t *unreadable;
     piece_ask_cb cb;
     void *arg;
     int status;
@@ -37,12 +38,29 @@ void piece_set_free(struct piece_set *set)
     set->found = NULL;
 }
 
+static void forget_unreadable(struct piece_set *set, json_t *unreadable)
+{
+    const char *key;
+    json_t *at_us;
+    json_object_foreach(unreadable, key, at_us)
+    {
+        int64_t n;
+        if (str_to_i64(key, 0, (int64_t)set->count - 1, &n) == 0 &&
+            set->found[n].piece.at_us == json_integer_value(at_us)) {
+            set->found[n] = (struct piece_found){0};
+        }
+    }
+}
+
 static void ask_done(struct task *task)
 {
     struct ask *a = container_of(task, struct ask, task);
     if (a->status != 0) {
         piece_set_free(&a->set);
+    } else {
+        forget_unreadable(&a->set, a->unreadable);
     }
+    json_decref(a->unreadable);
     a->cb(a->arg, a->status, &a->set);
     free(a);
 }
@@ -157,6 +175,7 @@ void piece_ask(struct image_ctx *ctx, const struct pieces_upload *u, piece_ask_c
     a->cb = cb;
     a->arg = arg;
     a->pending = 1;
+    a->unreadable = json_incref((json_t *)(uintptr_t)u->unreadable);
     a->set.count = u->count;
     a->set.found = calloc(u->count, sizeof(*a->set.found));
     memcpy(a->head, u->key, SESSION_ID_SIZE);

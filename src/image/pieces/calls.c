@@ -19,7 +19,9 @@ struct call {
     struct caller caller; /* for the call that starts an upload */
     json_t *entry;
     struct pieces_upload upload;
-    bool digests, seal;
+    bool digests;
+    bool hidden;                     /* the caller may upload to the image, but not read it */
+    char digest[PIECES_DIGEST_TEXT]; /* of the seal; "": none */
     unsigned tries;
     image_cb cb;
     void *arg;
@@ -55,6 +57,34 @@ static struct call *call_new(struct image_ctx *ctx, json_t *entry, image_cb cb, 
     return c;
 }
 
+/* Copies a digest from a client in lower case. NULL becomes "". */
+static int take_digest(const char *name, const char *text, char out[PIECES_DIGEST_TEXT],
+                       struct err *err)
+{
+    uint8_t bytes[PIECES_DIGEST_TEXT / 2];
+    out[0] = '\0';
+    if (text == NULL) {
+        return 0;
+    }
+    if (hex_decode(text, strlen(text), bytes, sizeof(bytes)) != 0) {
+        return err_set(err, TSR_EINVAL, "'%s' must have 64 hexadecimal digits.", name);
+    }
+    hex_encode(bytes, sizeof(bytes), out);
+    return 0;
+}
+
+/* As pieces_visible. */
+static int visible(struct image_ctx *ctx, const struct caller *caller, const json_t *entry)
+{
+    struct meta_view *view = NULL;
+    int rv = meta_view_open(ctx->meta, &view);
+    if (rv == 0) {
+        rv = pieces_visible(view, caller, entry);
+        meta_view_close(view);
+    }
+    return rv;
+}
+
 /* --- what it looks like --------------------------------------------------------------------- */
 
 /* Adds the name and API address of the hosts that answered. */
@@ -80,6 +110,10 @@ static void add_hosts(struct image_ctx *ctx, const struct piece_set *set, json_t
 static json_t *shown(const struct call *c, const struct piece_set *set)
 {
     bool complete = c->upload.state == PIECES_COMPLETE;
+    if (c->hidden) {
+        return json_pack("{s:s, s:s}", "id", c->upload.id, "state",
+                         pieces_state_name(c->upload.state));
+    }
     json_t *out = pieces_render(c->entry);
     if (out == NULL) {
         return NULL;
@@ -134,7 +168,11 @@ void image_pieces_show(struct image_ctx *ctx, const struct caller *caller, const
     struct err err = {0};
     json_t *entry = NULL;
     int rv = pieces_find(ctx, caller, id, &entry, &err);
+    if (rv == 0 && (rv = visible(ctx, caller, entry)) == TSR_ENOENT) {
+        (void)err_set(&err, rv, "No upload found with ID %s", id);
+    }
     if (rv != 0) {
+        json_decref(entry);
         change_answer(ctx, rv, NULL, &err, cb, arg);
         return;
     }
@@ -145,19 +183,18 @@ void image_pieces_show(struct image_ctx *ctx, const struct caller *caller, const
 
 struct listing {
     struct meta_view *view;
+    const struct caller *caller;
     json_t *list;
     int rv;
 };
 
-/* Adds an upload, unless it is complete or its image was deleted. Then it ends in a moment. */
+/* Adds an upload, unless it is complete or hidden from the caller. */
 static bool list_one(void *arg, const struct meta_text *record)
 {
     struct listing *l = arg;
-    struct meta_text image;
     json_t *entry = json_parse(record->text, record->size);
     if (strcmp(json_str_or(entry, "state", ""), pieces_state_name(PIECES_COMPLETE)) != 0) {
-        l->rv = entry != NULL ? meta_image_text(l->view, json_str_or(entry, "name", ""), &image)
-                              : TSR_ENOMEM;
+        l->rv = entry != NULL ? pieces_visible(l->view, l->caller, entry) : TSR_ENOMEM;
         if (l->rv == 0) {
             (void)json_array_append_new(l->list, pieces_render(entry));
         }
@@ -169,7 +206,7 @@ static bool list_one(void *arg, const struct meta_text *record)
 
 int image_pieces_list(struct meta_view *view, const struct caller *caller, json_t **out)
 {
-    struct listing l = {.view = view, .list = json_array()};
+    struct listing l = {.view = view, .caller = caller, .list = json_array()};
     int rv = meta_upload_scan(view, caller->project_id, list_one, &l);
     rv = rv == 0 ? l.rv : rv;
     if (rv != 0) {
@@ -295,11 +332,13 @@ static void start_asked(void *arg, int status, struct piece_set *set)
 }
 
 void image_pieces_start(struct image_ctx *ctx, const struct caller *caller, const char *image_id,
-                        int64_t size, bool keep_image, image_cb cb, void *arg)
+                        int64_t size, bool keep_image, const char *fingerprint, image_cb cb,
+                        void *arg)
 {
     struct err err = {0};
-    char owner[IDENTITY_ID_MAX + 1];
-    int rv = start_checks(ctx, caller, image_id, size, owner, &err);
+    char owner[IDENTITY_ID_MAX + 1], known_by[PIECES_DIGEST_TEXT];
+    int rv = take_digest("fingerprint", fingerprint, known_by, &err);
+    rv = rv == 0 ? start_checks(ctx, caller, image_id, size, owner, &err) : rv;
     json_t *entry = rv == 0 ? entry_new(ctx, image_id, owner, size) : NULL;
     if (entry == NULL) {
         change_answer(ctx, rv != 0 ? rv : TSR_ENOMEM, NULL, &err, cb, arg);
@@ -307,6 +346,9 @@ void image_pieces_start(struct image_ctx *ctx, const struct caller *caller, cons
     }
     if (!keep_image) {
         (void)json_object_set_new(entry, "keep_image", json_false());
+    }
+    if (fingerprint != NULL) {
+        (void)json_set_str(entry, "fingerprint", known_by);
     }
     asker_sign(caller, entry);
     struct call *c = call_new(ctx, entry, cb, arg);
@@ -353,18 +395,54 @@ static void sealed(struct meta_submit *req, int status, json_t *result, const st
     show(c);
 }
 
+/* TSR_ECONFLICT if the seal has a digest, and it is not @actual. NULL: that is unknown. */
+static int compare_digest(const struct call *c, const char *actual, struct err *err)
+{
+    if (c->digest[0] == '\0' || actual == NULL || strcmp(c->digest, actual) == 0) {
+        return 0;
+    }
+    return err_set(err, TSR_ECONFLICT,
+                   "The pieces do not have this digest: at least one has other data. "
+                   "GET /v1/uploads/%s/pieces lists the SHA-256 of each.",
+                   c->upload.id);
+}
+
+static int compare_pieces(const struct call *c, const struct piece_set *set, struct err *err)
+{
+    char missing[160], actual[PIECES_DIGEST_TEXT];
+    if (piece_set_missing(set, missing, sizeof(missing)) > 0) {
+        return err_set(err, TSR_ECONFLICT, "Pieces are missing: %s.", missing);
+    }
+    piece_set_digest(set->found, set->count, actual);
+    return compare_digest(c, actual, err);
+}
+
+/* NULL: out of memory. */
+static json_t *seal_command(const struct call *c, const struct piece_set *set)
+{
+    json_t *command = pieces_change(c->ctx, c->entry, PIECES_CHECKING,
+                                    pieces_checker(c->ctx, &c->upload, set), NULL);
+    json_t *value = json_object_get(command, "value");
+    (void)json_object_del(value, "seal_digest"); /* an older version may have left it */
+    if (value != NULL && c->digest[0] != '\0' &&
+        json_set_str(value, "seal_digest", c->digest) != 0) {
+        json_decref(command);
+        return NULL;
+    }
+    return command;
+}
+
 static void seal_asked(void *arg, int status, struct piece_set *set)
 {
     struct call *c = arg;
     struct err err = {0};
-    char missing[160];
-    if (status == 0 && piece_set_missing(set, missing, sizeof(missing)) > 0) {
-        status = err_set(&err, TSR_ECONFLICT, "Pieces are missing: %s.", missing);
+    status = status == 0 ? compare_pieces(c, set, &err) : status;
+    if (status == 0 && c->upload.state == PIECES_CHECKING) {
+        show_asked(c, 0, set);
+        return;
     }
     json_decref(c->command);
-    c->command = status == 0 ? pieces_change(c->ctx, c->entry, PIECES_CHECKING,
-                                             pieces_checker(c->ctx, &c->upload, set), NULL)
-                             : NULL;
+    c->command = status == 0 ? seal_command(c, set) : NULL;
     piece_set_free(set);
     if (c->command == NULL) {
         call_answer(c, status != 0 ? status : TSR_ENOMEM, NULL, &err);
@@ -375,13 +453,22 @@ static void seal_asked(void *arg, int status, struct piece_set *set)
     meta_submit(c->ctx->meta, &c->submit);
 }
 
+/* A seal that comes second changes nothing, but its digest is compared all the same. */
 static void seal(struct call *c)
 {
     struct err err = {0};
     int rv = pieces_read_or_say(c->entry, &c->upload, &err);
+    bool checking = c->upload.state == PIECES_CHECKING;
+    bool complete = c->upload.state == PIECES_COMPLETE;
+    const char *known = checking   ? json_str(c->entry, "seal_digest")
+                        : complete ? json_str(c->entry, "digest")
+                                   : NULL;
+    rv = rv == 0 && c->upload.expired ? TSR_ENOENT : rv;
+    rv = rv == 0 ? compare_digest(c, known, &err) : rv;
     if (rv != 0) {
-        call_answer(c, rv, NULL, &err);
-    } else if (c->upload.state == PIECES_CHECKING || c->upload.state == PIECES_COMPLETE) {
+        change_answer(c->ctx, rv, NULL, &err, c->cb, c->arg);
+        call_free(c);
+    } else if (complete || (checking && (known != NULL || c->digest[0] == '\0'))) {
         show(c);
     } else {
         piece_ask(c->ctx, &c->upload, seal_asked, c);
@@ -389,16 +476,19 @@ static void seal(struct call *c)
 }
 
 void image_pieces_seal(struct image_ctx *ctx, const struct caller *caller, const char *id,
-                       image_cb cb, void *arg)
+                       const char *digest, image_cb cb, void *arg)
 {
     struct err err = {0};
-    json_t *entry = NULL;
-    int rv = pieces_find(ctx, caller, id, &entry, &err);
+    struct call *c = call_new(ctx, NULL, cb, arg);
+    int rv = pieces_find(ctx, caller, id, &c->entry, &err);
+    rv = rv == 0 ? take_digest("digest", digest, c->digest, &err) : rv;
     if (rv != 0) {
         change_answer(ctx, rv, NULL, &err, cb, arg);
+        call_free(c);
         return;
     }
-    seal(call_new(ctx, entry, cb, arg));
+    c->hidden = visible(ctx, caller, c->entry) != 0;
+    seal(c);
 }
 
 /* --- giving up ------------------------------------------------------------------------------ */

@@ -15,7 +15,8 @@
  * begins again, it finds out whether the image was already activated. If the reason for a failure
  * is the data or the project, the check ends. The entry then says why, and the pieces stay, so that
  * the client can remove the cause and seal the upload again. Pieces that no host has any more are
- * reported in the same way, and the client sends them again. */
+ * reported in the same way, and the client sends them again. So are pieces that cannot be read, and
+ * pieces without the digest of the seal. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -55,10 +56,13 @@ struct piece_check {
     int slot;        /* its place among the checks that read; -1: none */
     unsigned asking; /* questions under way */
     bool submitting;
-    bool ahead;            /* the upload is not sealed yet */
-    bool followed;         /* pieces were read before the seal */
-    uint64_t came_ms;      /* when the check was made, or the last awaited piece came */
-    struct chunk_id *used; /* the manifests of the pieces that were read */
+    bool ahead;       /* the upload is not sealed yet */
+    bool asked_ahead; /* the last look for pieces began before the seal */
+    bool followed;    /* pieces were read before the seal */
+    uint64_t came_ms; /* when the check was made, or the last awaited piece came */
+    struct piece_history history;
+    char digest[PIECES_DIGEST_TEXT]; /* of the data that this check activated; "": none */
+    bool unreadable;                 /* history.failed must be sent again */
     struct piece_set set;
     struct image_upload *data;
     struct replica_reader *reader;
@@ -91,11 +95,10 @@ static bool place_take(struct piece_check *c)
     if (c->slot >= 0 || (c->ahead && k->ahead_count >= AHEAD_MAX)) {
         return c->slot >= 0;
     }
-    c->used = calloc(c->upload.count, sizeof(*c->used));
-    c->slot = c->used != NULL ? checks_begin(c->ctx->pieces, c->upload.key) : -1;
+    bool open = history_open(&c->history, c->upload.count);
+    c->slot = open ? checks_begin(c->ctx->pieces, c->upload.key) : -1;
     if (c->slot < 0) {
-        free(c->used);
-        c->used = NULL;
+        history_close(&c->history);
         return false;
     }
     k->ahead_count += c->ahead;
@@ -109,8 +112,7 @@ static void place_leave(struct piece_check *c)
         c->keeper->ahead_count -= c->ahead;
         c->slot = -1;
     }
-    free(c->used);
-    c->used = NULL;
+    history_close(&c->history);
 }
 
 /* --- life ----------------------------------------------------------------------------------- */
@@ -201,6 +203,12 @@ static void tell_send(struct piece_check *c)
     json_t *command =
         pieces_change(c->ctx, c->entry, c->outcome, 0, c->why.code != 0 ? &c->why : NULL);
     tsr_assert(command != NULL); /* this is a small object of valid texts */
+    /* Without memory for these, the client compares the image, or seals once more. */
+    if (c->digest[0] != '\0') {
+        (void)json_set_str(json_object_get(command, "value"), "digest", c->digest);
+    } else if (c->unreadable) {
+        (void)pieces_note_unreadable(command, &c->history.failed);
+    }
     c->submitting = true;
     c->submit =
         (struct meta_submit){.loop = c->ctx->loop, .command = command, .cb = told, .arg = c};
@@ -295,17 +303,33 @@ static void finished(void *arg, int status, json_t *result, const struct err *er
     (void)result;
     c->data = NULL;
     if (status == 0) {
+        piece_set_digest(c->history.read, c->upload.count, c->digest);
         tell(c, PIECES_COMPLETE, NULL);
     } else {
         failed(c, status, err);
     }
 }
 
+/* Hosts list the next piece, and none of them delivers it. */
+static void read_failed(struct piece_check *c, int status)
+{
+    struct err why = {0};
+    bool passing = c->ahead || status == TSR_ENOMEM || status == TSR_EBUSY;
+    if (passing || !history_read_failed(&c->history, &c->set.found[c->next].piece)) {
+        failed(c, err_may_retry(status) ? status : TSR_EUNAVAILABLE, NULL);
+        return;
+    }
+    c->unreadable = true;
+    (void)err_set(&why, TSR_EUNAVAILABLE,
+                  "No host can read piece %u. Send it again, and then seal the upload.", c->next);
+    tell(c, PIECES_COMING, &why);
+}
+
 static void read_cb(void *arg, int status, const struct replica_piece *piece)
 {
     struct piece_check *c = arg;
     if (status != 0) {
-        failed(c, err_may_retry(status) ? status : TSR_EUNAVAILABLE, NULL);
+        read_failed(c, status);
         return;
     }
     if (piece->size == 0) {
@@ -328,7 +352,7 @@ static void opened(void *arg, int status, uint64_t size)
 {
     struct piece_check *c = arg;
     if (status != 0 || size != c->set.found[c->next].piece.size) {
-        failed(c, TSR_EUNAVAILABLE, NULL);
+        read_failed(c, status != 0 ? status : TSR_ECORRUPT);
         return;
     }
     c->piece_waits = false;
@@ -347,7 +371,7 @@ static void open_next(struct piece_check *c)
     }
     cluster_read_order(c->ctx->load, c->ctx->self, c->ctx->zone, hosts, count);
     c->piece_waits = true;
-    c->used[c->next] = f->piece.manifest;
+    c->history.read[c->next] = *f;
     c->came_ms = loop_now_ms(c->ctx->loop);
     int rv = replica_reader_open(c->ctx->replica, &f->piece.manifest, 0, UINT64_MAX, hosts, count,
                                  false, opened, c, &c->reader);
@@ -360,21 +384,18 @@ static void open_next(struct piece_check *c)
 
 /* --- following the client ------------------------------------------------------------------- */
 
-/* Whether a piece was replaced after it was read. One that no host has any more was read in
- * time. */
-static bool was_replaced(const struct piece_check *c, const struct piece_set *set)
-{
-    for (uint32_t i = 0; i < c->next; i++) {
-        if (set->found[i].hosts != 0 &&
-            !chunk_id_equal(&c->used[i], &set->found[i].piece.manifest)) {
-            return true;
-        }
-    }
-    return false;
-}
-
+/* All pieces were read. One of them may have been replaced after the seal had compared them. */
 static void finish(struct piece_check *c)
 {
+    char digest[PIECES_DIGEST_TEXT];
+    piece_set_digest(c->history.read, c->upload.count, digest);
+    if (strcmp(digest, json_str_or(c->entry, "seal_digest", digest)) != 0) {
+        struct err why = {0};
+        (void)err_set(&why, TSR_ECONFLICT,
+                      "A piece was replaced, so the pieces do not have the digest of the seal.");
+        tell(c, PIECES_COMING, &why);
+        return;
+    }
     c->state = CHECK_FINISHING;
     image_upload_finish(c->data, finished, c);
 }
@@ -403,7 +424,7 @@ static void followed_cb(void *arg, int status, struct piece_set *set)
         }
         return;
     }
-    bool replaced = was_replaced(c, set);
+    bool replaced = history_outdated(&c->history, c->next, set);
     piece_set_free(&c->set);
     c->set = *set;
     bool arrived = c->next < c->set.count && c->set.found[c->next].hosts != 0;
@@ -414,6 +435,8 @@ static void followed_cb(void *arg, int status, struct piece_set *set)
     } else if (arrived) {
         c->piece_waits = false;
         read_more(c);
+    } else if (c->asked_ahead && !c->ahead) { /* a piece may have come or changed since */
+        follow(c);
     } else if (c->next == c->set.count && !c->ahead) {
         finish(c);
     } else if (!c->ahead) { /* a piece was lost with its hosts */
@@ -428,6 +451,7 @@ static void followed_cb(void *arg, int status, struct piece_set *set)
 static void on_follow(struct timer *timer)
 {
     struct piece_check *c = container_of(timer, struct piece_check, timer);
+    c->asked_ahead = c->ahead;
     c->asking++;
     piece_ask(c->ctx, &c->upload, followed_cb, c);
 }
@@ -650,7 +674,7 @@ static bool still_ours(struct piece_check *c, const json_t *entries)
 {
     json_t *entry = pieces_entry(entries, c->upload.id);
     struct pieces_upload u;
-    if (entry == NULL || pieces_read(entry, &u) != 0) {
+    if (entry == NULL || pieces_read(entry, &u) != 0 || u.expired) {
         return false;
     }
     bool sealed = u.state == PIECES_CHECKING && u.host == c->ctx->self;

@@ -1,7 +1,8 @@
 /* Chooses the hosts for a piece: this one if it can store pieces, and the best others for the
  * image. Each host is first asked whether it keeps pieces, because hosts of the first release do
  * not, and a host may have died a moment ago. Hosts that do not say yes are replaced until all
- * do. */
+ * do. If too few remain, those that are recorded as down are asked too, because that record may be
+ * wrong. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -12,6 +13,7 @@
 #include "tessera/base/str.h"
 
 enum { COPIES = 2, ASK_MS = 3000 };
+enum { ASK_DOWN_MS = 1000 }; /* each piece waits so long for a host that is switched off */
 
 struct choosing;
 struct candidate {
@@ -26,6 +28,7 @@ struct choosing {
     int64_t size;
     struct piece_hosts hosts;
     struct candidate candidates[REPLICA_HOSTS_MAX]; /* the same */
+    size_t up_count; /* the hosts behind these are recorded as down */
     uint64_t refused[CLUSTER_HOSTS_MAX];
     size_t refused_count;
     unsigned pending;
@@ -154,7 +157,7 @@ static void ask(struct choosing *c, size_t i)
     candidate->call = (struct peer_call){.host_id = c->hosts.ids[i],
                                          .type = PEER_PIECE_LIST,
                                          .head = {c->head, sizeof(c->head)},
-                                         .timeout_ms = ASK_MS,
+                                         .timeout_ms = i < c->up_count ? ASK_MS : ASK_DOWN_MS,
                                          .cb = asked_cb,
                                          .arg = candidate};
     c->pending++;
@@ -171,21 +174,31 @@ static bool was_refused(const struct choosing *c, uint64_t id)
     return false;
 }
 
-/* Chooses as many as must have a replica of an image, but at least two if two are up. */
+/* Chooses as many as must have a replica of an image, but at least two if two answer. */
 static void pick(struct choosing *c)
 {
     struct placement_host hosts[CLUSTER_HOSTS_MAX];
+    bool down[CLUSTER_HOSTS_MAX];
     size_t count = cluster_load_get(c->ctx->load, hosts), up = 0;
     int replicas = c->ctx->limits->write_replicas;
     size_t want = replicas > COPIES ? (size_t)replicas : COPIES;
     want = want < REPLICA_HOSTS_MAX ? want : REPLICA_HOSTS_MAX;
     for (size_t i = 0; i < count; i++) {
+        down[i] = !hosts[i].up && !was_refused(c, hosts[i].id);
         hosts[i].up = hosts[i].up && !was_refused(c, hosts[i].id);
         up += hosts[i].up && hosts[i].image_role && hosts[i].weight > 0;
     }
-    c->hosts.needed = up < want ? up : want;
-    c->hosts.count =
+    c->hosts.count = c->up_count =
         placement_choose(hosts, count, c->image, c->size, c->ctx->self, want, c->hosts.ids);
+    if (c->up_count < want) {
+        for (size_t i = 0; i < count; i++) {
+            hosts[i].up = down[i];
+        }
+        c->hosts.count += placement_choose(hosts, count, c->image, c->size, c->ctx->self,
+                                           want - c->up_count, c->hosts.ids + c->up_count);
+    }
+    up += c->hosts.count - c->up_count;
+    c->hosts.needed = up < want ? up : want;
 }
 
 static void picked(struct task *task)

@@ -4,7 +4,10 @@
  *
  * The lowest host that is up acts for all. It ends uploads that have expired or whose image is
  * gone, and takes over checks whose host is down. A host drops pieces without an upload only after
- * a read barrier, so that it knows of every upload that began before. */
+ * a read barrier, so that it knows of every upload that began before.
+ *
+ * The command that deletes an image has no version. So an upload whose image goes with it is first
+ * marked as expired. From then on nobody can continue it, and its image gets no data. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -14,6 +17,8 @@
 
 enum {
     LOOK_MS = 250,
+    PAUSE_US = 5 * 1000 * 1000,       /* between two rounds: the host was paused */
+    GRACE_US = 15 * 60 * 1000 * 1000, /* the most that clients get to come back after that */
     ROUND =
         500, /* how many uploads a round looks at, so that other work on the loop need not wait */
 };
@@ -113,14 +118,46 @@ static void look_for_orphans(struct pieces_keeper *k)
     }
 }
 
+/* --- expiry --------------------------------------------------------------------------------- */
+
+/* Clients could not send pieces for @away_us, as far as this host knows. That time does not count
+ * against them. */
+static void came_back(struct pieces_keeper *k, int64_t away_us)
+{
+    int64_t life_us = k->ctx->pieces->life_ms * 1000;
+    int64_t most = life_us < GRACE_US ? life_us : GRACE_US;
+    k->back_us = loop_wall_us(k->ctx->loop);
+    int64_t until = k->back_us + (away_us < most ? away_us : most);
+    k->grace_us = until > k->grace_us ? until : k->grace_us;
+}
+
+/* A clock that jumps ahead looks like a pause, too. */
+static void begin_round(struct pieces_keeper *k)
+{
+    int64_t now = loop_wall_us(k->ctx->loop);
+    if (now - k->looked_us > PAUSE_US) {
+        came_back(k, now - k->looked_us);
+    }
+    k->looked_us = now;
+}
+
+static bool is_overdue(const struct pieces_keeper *k, const struct pieces_upload *u)
+{
+    bool spared =
+        u->state != PIECES_COMPLETE && u->created_at < k->back_us && k->looked_us < k->grace_us;
+    return u->expired || (u->expires_at != 0 && k->looked_us >= u->expires_at && !spared);
+}
+
 /* --- entries -------------------------------------------------------------------------------- */
 
 static void submitted(struct meta_submit *req, int status, json_t *result, const struct err *err)
 {
     struct pieces_keeper *k = req->arg;
-    (void)status; /* refused: the entry has changed, and we will look at it again */
-    (void)result;
+    (void)result; /* after a refusal, the next round looks at the entry again */
     (void)err;
+    if (status == TSR_ENOQUORUM) {
+        came_back(k, GRACE_US);
+    }
     k->submitting = false;
     pieces_keeper_maybe_closed(k);
 }
@@ -190,9 +227,12 @@ static void care_for(struct pieces_keeper *k, struct meta_view *view, const json
 {
     struct meta_text image;
     bool damaged = rv != 0 && rv != TSR_ENOTSUP;
-    bool old = !damaged && u->expires_at != 0 && loop_wall_us(k->ctx->loop) >= u->expires_at;
+    bool old = !damaged && is_overdue(k, u);
     int found = damaged ? 0 : meta_image_text(view, u->image, &image);
-    if (old && rv == 0 && u->state != PIECES_COMPLETE && image_unwanted(view, entry)) {
+    bool with_image = old && rv == 0 && u->state != PIECES_COMPLETE && image_unwanted(view, entry);
+    if (with_image && !u->expired) {
+        submit(k, pieces_expire(entry));
+    } else if (with_image) {
         log_info("image",
                  "upload in pieces id=%s ends with its image id=%s: nothing came for too "
                  "long",
@@ -220,7 +260,7 @@ static void look_at(struct pieces_keeper *k, struct meta_view *view, const json_
     int rv = pieces_read(entry, &u);
     bool mine = rv == 0 && u.state == PIECES_CHECKING && u.host == k->ctx->self;
     bool ahead = rv == 0 && u.state == PIECES_COMING && u.count > 1;
-    if ((mine || ahead) && piece_check_find(k, u.key) == NULL &&
+    if ((mine || ahead) && !u.expired && piece_check_find(k, u.key) == NULL &&
         (mine || pieces_checker(k->ctx, &u, NULL) == k->ctx->self)) {
         piece_check_start(k, entry);
     }
@@ -259,6 +299,7 @@ static void on_timer(struct timer *timer)
 {
     struct pieces_keeper *k = container_of(timer, struct pieces_keeper, timer);
     struct meta_view *view = NULL;
+    begin_round(k);
     if (meta_view_open(k->ctx->meta, &view) == 0) {
         if (entries_read(k, view)) {
             piece_checks_review(k, k->entries);
@@ -279,6 +320,8 @@ int pieces_keeper_new(struct image_ctx *ctx, struct pieces_keeper **out)
         return TSR_ENOMEM;
     }
     k->ctx = ctx;
+    k->looked_us = loop_wall_us(ctx->loop);
+    came_back(k, GRACE_US);
     list_init(&k->checks);
     map_init(&k->by_key);
     timer_init(&k->timer, ctx->loop, on_timer);

@@ -11,7 +11,16 @@
 /* --- record.c: the directory entry ---------------------------------------------------------- */
 /* {id name project_id size piece_bytes state host error error_status error_reason created_at
  * expires_at version}; `name` is the id of the image, and names are unique, so an image has only
- * one entry. `dropped_at` is set while the upload has given its room to others (room.c). */
+ * one entry. `dropped_at` is set while the upload has given its room to others (room.c).
+ *
+ * Older versions do not know the following members, and copy them when they change an entry:
+ *   fingerprint  what the client recognizes the upload by
+ *   seal_digest  the digest that the pieces must have, from the last seal
+ *   digest       the digest of the pieces that became the image, from the check that read them
+ *   unreadable   {number: at_us} of pieces that hosts list and cannot deliver
+ *   expired      the version of the entry with which the upload expired (keeper.c) */
+
+enum { PIECES_DIGEST_TEXT = 65 };
 
 enum pieces_state { PIECES_COMING, PIECES_CHECKING, PIECES_COMPLETE, PIECES_FAILED };
 
@@ -23,7 +32,9 @@ struct pieces_upload {
     int64_t size, created_at, expires_at; /* expires_at 0: never */
     int64_t dropped_at;                   /* when its pieces were given up for others; 0: no */
     uint32_t piece_bytes, count;
-    uint64_t host; /* the host that checks */
+    uint64_t host;            /* the host that checks */
+    bool expired;             /* it only waits until its image is deleted */
+    const json_t *unreadable; /* may be NULL */
 };
 /* TSR_ECORRUPT: the entry is not valid. TSR_ENOTSUP: a newer version has given it a state that is
  * unknown here; everything else in *out is set. */
@@ -40,6 +51,13 @@ int pieces_find(struct image_ctx *ctx, const struct caller *caller, const char *
 /* The same for an upload in any state. */
 int pieces_find_entry(struct image_ctx *ctx, const struct caller *caller, const char *id,
                       json_t **entry_out, struct err *err);
+/* 0 if the caller may see the upload of @entry, which takes the rights to read its image and to
+ * upload to it. TSR_ENOENT: the caller may not, or the upload is over. */
+int pieces_visible(struct meta_view *view, const struct caller *caller, const json_t *entry);
+/* TSR_ECONFLICT if an upload in @state accepts no pieces. */
+int pieces_accepted(enum pieces_state state, struct err *err);
+/* The same for the upload @id, as the store knows it now. */
+int pieces_still_accepted(struct image_ctx *ctx, const char *id, struct err *err);
 /* All entries, in the order of their ids. A new reference. @before: what an earlier call returned,
  * or NULL. Entries that are the same since are taken from there, because parsing is most of the
  * work. */
@@ -53,6 +71,11 @@ enum { PIECES_PROJECT_MAX = 1000 };
  * entry. NULL: out of memory. */
 json_t *pieces_change(struct image_ctx *ctx, const json_t *entry, enum pieces_state state,
                       uint64_t host, const struct err *why);
+/* Adds to a @command of pieces_change that the hosts cannot deliver @piece, so that it counts as
+ * missing until it is sent again. */
+int pieces_note_unreadable(json_t *command, const struct chunk_piece *piece);
+/* The same entry, marked as expired. */
+json_t *pieces_expire(const json_t *entry);
 /* The same entry for another project, "" for none. */
 json_t *pieces_give(const json_t *entry, const char *project);
 /* The same entry with its life restarted: the whole, or 1/@part of it. */
@@ -152,6 +175,27 @@ uint32_t piece_set_missing(const struct piece_set *set, char *text, size_t size)
  * has. */
 json_t *piece_set_ranges(const struct piece_set *set, int host);
 
+/* --- history.c: what a check has read ------------------------------------------------------- */
+
+/* A zeroed one is valid. */
+struct piece_history {
+    struct piece_found *read;  /* by number; NULL while it is closed */
+    struct chunk_piece failed; /* the last piece that could not be read */
+    unsigned failures;         /* how often in a row */
+};
+/* The digest over the first @count pieces (docs/uploads.md), in hexadecimal. */
+void piece_set_digest(const struct piece_found *found, uint32_t count,
+                      char out[PIECES_DIGEST_TEXT]);
+/* False: there is no memory. */
+bool history_open(struct piece_history *h, uint32_t count);
+/* Forgets what was read, and keeps the failures. */
+void history_close(struct piece_history *h);
+/* Whether @set has another version of one of the first @count pieces. One that no host has any more
+ * was read in time. */
+bool history_outdated(const struct piece_history *h, uint32_t count, const struct piece_set *set);
+/* Notes a failure. Returns whether the piece has failed so often that it must be sent again. */
+bool history_read_failed(struct piece_history *h, const struct chunk_piece *piece);
+
 /* --- progress.c ----------------------------------------------------------------------------- */
 /* A slot for a check, or -1. */
 int checks_begin(struct pieces_host *host, const uint8_t *key);
@@ -167,6 +211,9 @@ struct pieces_keeper {
     json_t *entries;    /* of all uploads, as long as `directory` is the state of the store's */
     uint64_t directory; /* meta_view_directory */
     size_t next;        /* in entries: where the next round begins */
+    int64_t looked_us;  /* wall clock of the last round */
+    int64_t back_us;    /* when this host started, or came back from a pause or a lost quorum */
+    int64_t grace_us;   /* until then, no upload from before back_us expires */
     struct list checks;
     struct map by_key; /* the same, by the id of the upload */
     unsigned check_count;

@@ -5,7 +5,7 @@
  *
  * The bytes travel under a session of this request, which ends with it. So a piece that fails or
  * replaces an older one leaves nothing behind. If fewer than two hosts have the piece (or all, if
- * fewer are up), it is refused, and the client sends it again. If the client leaves before the end
+ * fewer answer), it is refused, and the client sends it again. If the client leaves before the end
  * of the body, nothing is kept. If it leaves later, the piece is kept, and nobody gets an
  * answer.
  *
@@ -239,12 +239,15 @@ static void sealed_cb(void *arg, int status, const struct replica_result *result
     p->sealed = *result;
     p->piece.manifest = result->manifest;
     if (p->wanted && memcmp(p->want, p->piece.sha256, sizeof(p->want)) != 0) {
+        status = err_set(&p->err, TSR_EINVAL,
+                         "Piece %u does not have the digest of X-Tessera-SHA256. Send it again.",
+                         p->piece.number);
+    } else { /* the upload may have been sealed or canceled while the body came */
+        status = pieces_still_accepted(p->ctx, p->upload.id, &p->err);
+    }
+    if (status != 0) {
         sessions_end(p);
-        put_end(p,
-                err_set(&p->err, TSR_EINVAL,
-                        "Piece %u does not have the digest of X-Tessera-SHA256. Send it again.",
-                        p->piece.number),
-                NULL);
+        put_end(p, status, NULL);
         return;
     }
     memcpy(p->head, p->upload.key, SESSION_ID_SIZE);
@@ -557,9 +560,8 @@ static int begin_again(struct image_piece *p, struct err *err)
 static int check_number(struct image_piece *p, struct err *err)
 {
     const struct pieces_upload *u = &p->upload;
-    if (u->state == PIECES_CHECKING || u->state == PIECES_COMPLETE) {
-        return err_set(err, TSR_ECONFLICT, "The upload is %s: it takes no more pieces.",
-                       u->state == PIECES_CHECKING ? "being checked" : "complete");
+    if (pieces_accepted(u->state, err) != 0) {
+        return err->code;
     }
     if (u->dropped_at != 0) {
         return begin_again(p, err);

@@ -1,3 +1,4 @@
+#include <stdio.h>
 #include <string.h>
 
 #include "image/change.h"
@@ -31,6 +32,12 @@ static int key_of(const char *id, uint8_t out[SESSION_ID_SIZE])
     return hex_decode(hex, n, out, SESSION_ID_SIZE);
 }
 
+/* The mark ends with any later change, which only an older version makes. */
+static bool is_expired(const json_t *entry)
+{
+    return json_int(entry, "expired", -1) == json_int(entry, "version", 0);
+}
+
 int pieces_read(const json_t *entry, struct pieces_upload *out)
 {
     const char *state = json_str_or(entry, "state", "");
@@ -40,7 +47,9 @@ int pieces_read(const json_t *entry, struct pieces_upload *out)
                                   .created_at = json_int(entry, "created_at", 0),
                                   .expires_at = json_int(entry, "expires_at", 0),
                                   .dropped_at = json_int(entry, "dropped_at", 0),
-                                  .host = (uint64_t)json_int(entry, "host", 0)};
+                                  .host = (uint64_t)json_int(entry, "host", 0),
+                                  .expired = is_expired(entry),
+                                  .unreadable = json_obj(entry, "unreadable")};
     int64_t bytes = json_int(entry, "piece_bytes", 0);
     if (out->size <= 0 || bytes <= 0 || bytes > UINT32_MAX ||
         (out->size - 1) / bytes >= UINT32_MAX || key_of(out->id, out->key) != 0) {
@@ -74,28 +83,71 @@ uint32_t pieces_size(const struct pieces_upload *u, uint32_t number)
     return left < u->piece_bytes ? (uint32_t)left : u->piece_bytes;
 }
 
+int pieces_accepted(enum pieces_state state, struct err *err)
+{
+    if (state != PIECES_CHECKING && state != PIECES_COMPLETE) {
+        return 0;
+    }
+    return err_set(err, TSR_ECONFLICT, "The upload is %s: it takes no more pieces.",
+                   state == PIECES_CHECKING ? "being checked" : "complete");
+}
+
+int pieces_still_accepted(struct image_ctx *ctx, const char *id, struct err *err)
+{
+    struct meta_view *view = NULL;
+    struct pieces_upload u;
+    json_t *entry = NULL;
+    int rv = meta_view_open(ctx->meta, &view);
+    if (rv == 0) {
+        rv = meta_dir_get(view, "upload", id, &entry);
+        meta_view_close(view);
+    }
+    if (rv == TSR_ENOENT || (rv == 0 && is_expired(entry))) {
+        rv = err_set(err, TSR_ENOENT, "No upload found with ID %s", id);
+    }
+    rv = rv == 0 ? pieces_read_or_say(entry, &u, err) : rv;
+    rv = rv == 0 ? pieces_accepted(u.state, err) : rv;
+    json_decref(entry);
+    return rv;
+}
+
+/* TSR_ENOENT: the upload is over, or the caller may not do that to its image. */
+static int may(struct meta_view *view, const struct caller *caller, const json_t *entry,
+               enum image_action action)
+{
+    json_t *image = NULL;
+    struct err why = {0};
+    if (is_expired(entry)) {
+        return TSR_ENOENT;
+    }
+    int rv = image_find(view, caller, json_str_or(entry, "name", ""), action, &image, &why);
+    json_decref(image);
+    return rv == TSR_EFORBIDDEN ? TSR_ENOENT : rv;
+}
+
+int pieces_visible(struct meta_view *view, const struct caller *caller, const json_t *entry)
+{
+    int rv = may(view, caller, entry, ACT_UPLOAD);
+    return rv == 0 ? may(view, caller, entry, ACT_SHOW) : rv;
+}
+
 /* A user who may not upload to the image gets the same answer as one who guesses an id. */
 int pieces_find_entry(struct image_ctx *ctx, const struct caller *caller, const char *id,
                       json_t **entry_out, struct err *err)
 {
     struct meta_view *view = NULL;
-    json_t *entry = NULL, *image = NULL;
-    struct err why = {0};
+    json_t *entry = NULL;
     int rv = meta_view_open(ctx->meta, &view);
     if (rv == 0) {
         rv = uuid_valid(id) ? meta_dir_get(view, "upload", id, &entry) : TSR_ENOENT;
-        if (rv == 0) {
-            rv = image_find(view, caller, json_str_or(entry, "name", ""), ACT_UPLOAD, &image, &why);
-        }
+        rv = rv == 0 ? may(view, caller, entry, ACT_UPLOAD) : rv;
         meta_view_close(view);
     }
-    json_decref(image);
     if (rv != 0) {
         json_decref(entry);
-        return rv == TSR_ENOENT || rv == TSR_EFORBIDDEN
-                   ? err_set(err, TSR_ENOENT, "No upload found with ID %s",
-                             uuid_valid(id) ? id : "")
-                   : err_set(err, rv, "%s", err_text(rv));
+        return rv == TSR_ENOENT ? err_set(err, TSR_ENOENT, "No upload found with ID %s",
+                                          uuid_valid(id) ? id : "")
+                                : err_set(err, rv, "%s", err_text(rv));
     }
     *entry_out = entry;
     return 0;
@@ -221,6 +273,16 @@ static json_t *put(struct image_ctx *ctx, const json_t *entry, json_t *value, un
     return put_value(entry, value);
 }
 
+json_t *pieces_expire(const json_t *entry)
+{
+    json_t *value = json_copy((json_t *)(uintptr_t)entry);
+    if (value != NULL && json_set_int(value, "expired", json_int(entry, "version", 0) + 1) != 0) {
+        json_decref(value);
+        return NULL;
+    }
+    return put_value(entry, value);
+}
+
 json_t *pieces_give(const json_t *entry, const char *project)
 {
     json_t *value = json_copy((json_t *)(uintptr_t)entry);
@@ -247,7 +309,22 @@ json_t *pieces_change(struct image_ctx *ctx, const json_t *entry, enum pieces_st
         json_decref(value);
         return NULL;
     }
+    if (state != PIECES_CHECKING) {
+        (void)json_object_del(value, "seal_digest");
+    }
     return put(ctx, entry, value, state == PIECES_COMPLETE ? COMPLETE_PART : 1);
+}
+
+int pieces_note_unreadable(json_t *command, const struct chunk_piece *piece)
+{
+    char number[16];
+    json_t *value = json_object_get(command, "value"), *before = json_obj(value, "unreadable");
+    json_t *all = before != NULL ? json_copy(before) : json_object(); /* the entry shares it */
+    (void)snprintf(number, sizeof(number), "%u", piece->number);
+    int rv = all != NULL ? json_set_int(all, number, piece->at_us) : TSR_ENOMEM;
+    rv = rv == 0 && json_object_set(value, "unreadable", all) != 0 ? TSR_ENOMEM : rv;
+    json_decref(all);
+    return rv;
 }
 
 json_t *pieces_renew(struct image_ctx *ctx, const json_t *entry, unsigned part)
@@ -295,11 +372,12 @@ json_t *pieces_render(const json_t *entry)
     if (pieces_read(entry, &u) != 0) {
         return NULL;
     }
-    return json_pack("{s:s, s:s, s:I, s:I, s:I, s:s, s:O?, s:O?, s:O?, s:o, s:o}", "id", u.id,
-                     "image", u.image, "size", (json_int_t)u.size, "piece_bytes",
+    return json_pack("{s:s, s:s, s:I, s:I, s:I, s:s, s:O?, s:O?, s:O?, s:o, s:o, s:s?, s:s?}", "id",
+                     u.id, "image", u.image, "size", (json_int_t)u.size, "piece_bytes",
                      (json_int_t)u.piece_bytes, "piece_count", (json_int_t)u.count, "state",
                      names[u.state], "error", json_object_get(entry, "error"), "error_status",
                      json_object_get(entry, "error_status"), "error_reason",
                      json_object_get(entry, "error_reason"), "created_at", time_json(u.created_at),
-                     "expires_at", time_json(u.expires_at));
+                     "expires_at", time_json(u.expires_at), "fingerprint",
+                     json_str(entry, "fingerprint"), "digest", json_str(entry, "digest"));
 }

@@ -84,7 +84,7 @@ struct upload_ids {
 static inline int start_as(const struct caller *caller, struct upload_ids *u, struct err *err)
 {
     struct answer a = {0};
-    image_pieces_start(&s.ctx[1], caller, u->image, u->size, !u->image_too, answer_cb, &a);
+    image_pieces_start(&s.ctx[1], caller, u->image, u->size, !u->image_too, NULL, answer_cb, &a);
     int rv = world_wait(&s.w, &a);
     (void)snprintf(u->id, sizeof(u->id), "%s", json_str_or(a.result, "id", ""));
     json_decref(a.result);
@@ -230,7 +230,7 @@ static inline json_t *show(unsigned host, const struct upload_ids *u)
 static inline int seal(unsigned host, const struct upload_ids *u, struct err *err)
 {
     struct answer a = {0};
-    image_pieces_seal(&s.ctx[host], &s.w.owner, u->id, answer_cb, &a);
+    image_pieces_seal(&s.ctx[host], &s.w.owner, u->id, NULL, answer_cb, &a);
     int rv = world_wait(&s.w, &a);
     json_decref(a.result);
     if (err != NULL) {

@@ -255,7 +255,7 @@ static void a_state_that_is_not_known_here_is_left_alone(void **state)
     check_ok(json_set_int(entry, "version", json_int(entry, "version", 0) + 1));
     char *command = text_of(json_pack("{s:s, s:s, s:s, s:s, s:o}", "op", "dir.put", "kind",
                                       "upload", "id", u.id, "if", "present", "value", entry));
-    image_pieces_seal(&s.ctx[1], &s.w.owner, u.id, answer_cb, &a);
+    image_pieces_seal(&s.ctx[1], &s.w.owner, u.id, NULL, answer_cb, &a);
     check(!a.done);
     world_submit(&s.w, command);
     free(command);
@@ -270,22 +270,21 @@ static void a_state_that_is_not_known_here_is_left_alone(void **state)
     check_int(kept(), 0);
 }
 
-static void a_piece_is_on_two_hosts_if_two_are_up(void **state)
+static void a_piece_is_on_two_hosts_if_two_answer(void **state)
 {
     (void)state;
     struct upload_ids u = {0};
-    struct err err;
+    s.w.disturbed = true;
     start(&u, 3 * PIECE);
-    world_hosts(&s.w, 0);
-    check_code(put_bytes(1, &u, 0, 1, PIECE, &err), TSR_EUNAVAILABLE);
-    check_str(err.msg, "No host can take pieces at present.");
-    static const size_t copies[] = {1, 2, 2};
-    size_t all = 0;
-    for (uint32_t n = 0; n < 3; n++) {
-        world_hosts(&s.w, n + 1);
-        check_ok(put(1, &u, n, 1));
-        all += copies[n];
-        check_int(kept(), all);
+    for (unsigned answer = 1; answer <= 2; answer++) {
+        for (unsigned id = 2; id <= HOSTS; id++) {
+            sim_peers_down(s.w.c.peers, id, id > answer);
+        }
+        for (unsigned recorded = 0; recorded < 3; recorded++) { /* as up */
+            world_hosts(&s.w, recorded);
+            check_ok(put(1, &u, recorded, 1));
+        }
+        check_int(kept(), 3 * answer);
     }
 }
 
@@ -377,5 +376,5 @@ TEST_MAIN(CASE(a_piece_is_what_its_headers_say), CASE(the_digests_of_all_pieces_
           CASE(a_seal_without_a_majority_is_told_and_can_be_repeated),
           CASE(an_upload_that_gave_up_its_room_can_be_sent_again),
           CASE(a_state_that_is_not_known_here_is_left_alone),
-          CASE(a_call_of_the_wrong_size_is_answered), CASE(a_piece_is_on_two_hosts_if_two_are_up),
+          CASE(a_call_of_the_wrong_size_is_answered), CASE(a_piece_is_on_two_hosts_if_two_answer),
           CASE(a_piece_whose_host_fills_up_goes_to_others))

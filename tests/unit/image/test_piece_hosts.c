@@ -14,14 +14,15 @@ static void chosen_cb(void *arg, int status, const struct piece_hosts *hosts, co
 }
 
 /* A letter for each host: u is up, d down, f full, w a witness, 0 has no weight, o is of the first
- * release, which does not know pieces, and n is thought to be up, but nobody reaches it. */
+ * release, which does not know pieces, n is thought to be up, but nobody reaches it, and r is
+ * recorded as down, but runs. */
 static void hosts_are(const char *letters)
 {
     struct placement_host hosts[HOSTS];
     for (unsigned i = 0; i < HOSTS; i++) {
         char c = letters[i];
         hosts[i] = (struct placement_host){.id = i + 1,
-                                           .up = c != 'd',
+                                           .up = c != 'd' && c != 'r',
                                            .image_role = c != 'w',
                                            .available_bytes = c == 'f' ? 0 : 1 << 30,
                                            .total_bytes = 1 << 30,
@@ -30,7 +31,7 @@ static void hosts_are(const char *letters)
         if (c != 'o') {
             image_pieces_serve(&s.w.c.services[i + 1], s.w.c.envs[i + 1].chunks, &s.hosts[i + 1]);
         }
-        sim_peers_down(s.w.c.peers, i + 1, c == 'n');
+        sim_peers_down(s.w.c.peers, i + 1, c == 'n' || (c == 'd' && i > 0));
     }
     cluster_load_set(s.w.load, hosts, HOSTS);
 }
@@ -52,13 +53,18 @@ static void a_piece_goes_to_hosts_that_can_take_it(void **state)
         {"uuuu", 9, 0, 4, ""},
         {"uddd", 2, 0, 1, ""},
         {"uddu", 2, 0, 2, ""},
-        {"dddd", 2, TSR_EUNAVAILABLE, 0, none},
+        {"wddd", 2, TSR_EUNAVAILABLE, 0, none},
+        {"uddr", 2, 0, 2, ""},
+        {"unrd", 2, 0, 2, ""},
+        {"rrrr", 3, 0, 3, ""},
+        {"ufrd", 2, 0, 2, ""},
+        {"urru", 2, 0, 2, ""},
         {"wwww", 2, TSR_EUNAVAILABLE, 0, none},
         {"wwoo", 2, TSR_EUNAVAILABLE, 0, none},
         {"uooo", 2, 0, 1, ""},
         {"unnn", 2, 0, 1, ""},
         {"uonu", 2, 0, 2, ""},
-        {"dnou", 3, 0, 1, ""},
+        {"wnou", 3, 0, 1, ""},
         {"ufuo", 2, 0, 2, ""},
         {"uwww", 2, 0, 1, ""},
         {"u000", 2, 0, 1, ""},
@@ -84,7 +90,8 @@ static void a_piece_goes_to_hosts_that_can_take_it(void **state)
             check_int(c.hosts.needed, rows[i].needed);
             check(rows[i].want != 0 || c.hosts.count == rows[i].needed);
             for (size_t k = 0; k < c.hosts.count; k++) {
-                check_int(rows[i].hosts[c.hosts.ids[k] - 1], 'u');
+                char letter = rows[i].hosts[c.hosts.ids[k] - 1];
+                check(letter == 'u' || (letter == 'r' && strcmp(rows[i].hosts, "urru") != 0));
                 check(k == 0 || c.hosts.ids[k] != c.hosts.ids[k - 1]);
             }
         }

@@ -177,7 +177,7 @@ static void an_upload_that_ends_leaves_the_image_that_has_its_data(void **state)
     fake.refuse = 0;
     change_entry(&u, "{\"expires_at\":1}");
     host_begin(1);
-    virtual_sleep(&s.w.c.v, 20000);
+    virtual_sleep(&s.w.c.v, 16 * 60000); /* clients get a quarter of an hour after a start */
     check(!entry_exists(&u));
     world_is(&s.w, u.image, "active");
 }
@@ -189,7 +189,7 @@ static void of_two_uploads_that_begin_at_once_one_gets_the_image(void **state)
     char image[40];
     world_create(&s.w, raw_body, image);
     for (int i = 0; i < 2; i++) {
-        image_pieces_start(&s.ctx[1 + i], &s.w.owner, image, PIECE, true, answer_cb, &a[i]);
+        image_pieces_start(&s.ctx[1 + i], &s.w.owner, image, PIECE, true, NULL, answer_cb, &a[i]);
     }
     int first = world_wait(&s.w, &a[0]);
     virtual_until(&s.w.c.v, &a[1].done);

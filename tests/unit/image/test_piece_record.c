@@ -195,10 +195,12 @@ static void clients_see_the_entry_without_hosts(void **state)
     (void)state;
     json_t *entry = entry_of(101, 50, ID, "uploading");
     char *text = text_of(pieces_render(entry));
-    check_str(text, "{\"created_at\":\"1970-01-01T00:00:01Z\",\"error\":null,\"error_reason\":null,"
-                    "\"error_status\":null,\"expires_at\":\"1970-01-01T00:00:02Z\",\"id\":\"" ID
-                    "\",\"image\":\"i\",\"piece_bytes\":50,\"piece_count\":3,\"size\":101,"
-                    "\"state\":\"uploading\"}");
+    check_str(text,
+              "{\"created_at\":\"1970-01-01T00:00:01Z\",\"digest\":null,\"error\":null,\"error_"
+              "reason\":null,"
+              "\"error_status\":null,\"expires_at\":\"1970-01-01T00:00:02Z\",\"fingerprint\":null,"
+              "\"id\":\"" ID "\",\"image\":\"i\",\"piece_bytes\":50,\"piece_count\":3,\"size\":101,"
+              "\"state\":\"uploading\"}");
     free(text);
     check_ok(json_set_int(entry, "expires_at", 0)); /* never */
     json_t *shown = pieces_render(entry);
@@ -222,7 +224,7 @@ static void an_upload_belongs_to_the_project_of_its_image(void **state)
     w.owner = world_caller(longest, ROLE_MEMBER | ROLE_READER);
     world_create(&w, "{\"disk_format\":\"raw\",\"container_format\":\"bare\"}", image);
     host.piece_bytes = TEST_CHUNK;
-    image_pieces_start(&w.ctx, &w.owner, image, 100, true, answer_cb, &a);
+    image_pieces_start(&w.ctx, &w.owner, image, 100, true, NULL, answer_cb, &a);
     check_ok(world_wait(&w, &a));
     check_ok(meta_view_open(w.meta, &view));
     check_ok(image_pieces_list(view, &w.owner, &list));
@@ -300,7 +302,7 @@ static int start_in(const char *project, struct err *err)
     w.owner = world_caller(project, ROLE_MEMBER | ROLE_READER);
     world_create(&w, "{\"disk_format\":\"raw\",\"container_format\":\"bare\"}", image);
     host.piece_bytes = TEST_CHUNK;
-    image_pieces_start(&w.ctx, &w.owner, image, 100, true, answer_cb, &a);
+    image_pieces_start(&w.ctx, &w.owner, image, 100, true, NULL, answer_cb, &a);
     int rv = world_wait(&w, &a);
     w.owner = usual;
     json_decref(a.result);

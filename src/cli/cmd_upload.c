@@ -17,9 +17,13 @@
 #include "cli/transfer.h"
 #include "cli/user_file.h"
 #include "cli/wrong_format.h"
+#include "tessera/base/assert.h"
+#include "tessera/base/id.h"
 #include "tessera/base/str.h"
 
 #define GOES_ON "\ntessera: interrupted. Run the same command again within a day to continue\n"
+
+enum { IMAGES_MAX = 3 }; /* how many a run begins, if other clients write to them */
 
 struct source {
     int fd;
@@ -28,6 +32,9 @@ struct source {
     bool looked_at;         /* its format was found, and what is odd about it told */
     char head[FORMAT_HEAD]; /* of a pipe: what was read to find the format, and is sent first */
     size_t head_size, head_sent;
+    off_t begin;           /* where the data begins in its file; -1: it cannot be read twice */
+    struct digest *sha512; /* of what one request has sent */
+    int64_t sent;
     struct patience patience;
     struct meter meter;
 };
@@ -38,14 +45,19 @@ static long read_source(void *arg, void *data, size_t size)
 {
     struct source *s = arg;
     size_t left = s->head_size - s->head_sent;
+    ssize_t n = (ssize_t)(left < size ? left : size);
     if (left > 0) {
-        size = left < size ? left : size;
-        memcpy(data, s->head + s->head_sent, size);
-        s->head_sent += size;
-        return interrupt_came() ? TSR_ECANCELED : (long)size;
+        memcpy(data, s->head + s->head_sent, (size_t)n);
+        s->head_sent += (size_t)n;
+    } else {
+        n = read(s->fd, data, size);
     }
-    ssize_t n = read(s->fd, data, size);
-    return interrupt_came() ? TSR_ECANCELED : n;
+    if (interrupt_came() || n < 0) {
+        return interrupt_came() ? TSR_ECANCELED : err_from_errno(errno);
+    }
+    digest_update(s->sha512, data, (size_t)n);
+    s->sent += n;
+    return n;
 }
 
 static void progress(void *arg, int64_t sent, int64_t send_total, int64_t received,
@@ -105,30 +117,77 @@ static int create(struct cli *cli, const json_t *body, char *id, size_t id_size)
     return rv;
 }
 
+/* Whether the file still is what was sent, which had the SHA-512 @sent. */
+static int compare_source(struct pieces *p, const struct source *s, const char *sent)
+{
+    char now[DIGEST_TEXT];
+    if (s->begin < 0) {
+        return CLI_OK;
+    }
+    int64_t end = s->begin + s->sent;
+    int rv = range_digest(s->fd, s->begin, end, DIGEST_SHA512, NULL, now);
+    if (rv != 0) {
+        return pieces_unreadable(p, rv);
+    }
+    bool same = strcmp(now, sent) == 0 && pread(s->fd, now, 1, (off_t)end) == 0 &&
+                (s->size < 0 || !pieces_file_changed(p));
+    (void)lseek(s->fd, (off_t)end, SEEK_SET); /* a shell shares the position of standard input */
+    return same ? CLI_OK : pieces_changed(p);
+}
+
+/* The host has confirmed the request. If it shows a SHA-512, that must be the one that was sent. */
+static int compare_stored(struct cli *cli, const char *id, const char *sent)
+{
+    char path[128];
+    json_t *image = NULL;
+    (void)snprintf(path, sizeof(path), "/v2/images/%.64s", id);
+    int rv = cli_call(cli, "GET", path, NULL, &image);
+    if (rv == CLI_OK && image_sha512(image) != NULL && strcmp(image_sha512(image), sent) != 0) {
+        (void)fprintf(stderr,
+                      "tessera: the data was damaged on its way to the host: start again\n");
+        cli_discard_image(cli, id);
+        rv = CLI_FAILED;
+    }
+    json_decref(image);
+    return rv;
+}
+
 /* @p: the file as it was. */
-static int upload_whole(const struct pieces *p, const json_t *body, struct source *s, char *id,
+static int upload_whole(struct pieces *p, const json_t *body, struct source *s, char *id,
                         size_t id_size)
 {
+    uint8_t sum[DIGEST_MAX];
+    char sent[DIGEST_TEXT];
     interrupt_catch(); /* before there is an image to delete */
     int rv = create(p->cli, body, id, id_size);
     if (rv != CLI_OK) {
         return rv;
     }
+    s->sha512 = digest_new(DIGEST_SHA512);
+    tsr_assert(s->sha512 != NULL);
     rv = send_whole(p->cli, id, s);
-    if (rv == CLI_OK && s->size >= 0 && pieces_file_changed(p)) {
-        rv = pieces_changed(p);
+    digest_final(s->sha512, sum);
+    digest_free(s->sha512);
+    hex_encode(sum, digest_size(DIGEST_SHA512), sent);
+    if (rv == CLI_OK && (rv = compare_source(p, s, sent)) != CLI_OK && interrupt_came()) {
+        (void)fputs(CLI_INTERRUPTED, stderr);
     }
     if (rv != CLI_OK) {
         cli_discard_image(p->cli, id); /* nothing is left behind */
+        return rv;
     }
-    return rv;
+    return compare_stored(p->cli, id, sent);
 }
 
 /* A new image and its upload: both, or neither. */
 static int begin_pieces(struct pieces *p, const json_t *body)
 {
+    int rv = pieces_hash(p, PIECES_USUAL); /* this takes long, so there is no image yet */
+    if (rv != CLI_OK) {
+        return rv;
+    }
     interrupt_catch();
-    int rv = create(p->cli, body, p->image, sizeof(p->image));
+    rv = create(p->cli, body, p->image, sizeof(p->image));
     if (rv != CLI_OK) {
         return rv;
     }
@@ -176,6 +235,11 @@ static int upload(struct cli *cli, const json_t *body, struct source *s, char *i
         return upload_whole(&p, body, s, id, id_size);
     }
     int rv = upload_pieces(&p, body, found == PIECES_FOUND);
+    for (unsigned n = 1; rv != CLI_OK && p.foreign && n < IMAGES_MAX; n++) {
+        (void)fprintf(stderr, "tessera: starting again with a new image\n");
+        p.foreign = false;
+        rv = upload_pieces(&p, body, false);
+    }
     (void)str_copy(id, id_size, p.image);
     pieces_free(&p);
     return rv;
@@ -248,6 +312,10 @@ static bool source_open(struct source *s, const char *path)
     s->path = standard ? "standard input" : path;
     s->size = -1; /* A part of standard input may have been read already. */
     s->fd = standard ? dup(0) : user_file_read(path, &s->size);
+    struct stat st;
+    bool is_file =
+        s->fd >= 0 && fstat(s->fd, &st) == 0 && (S_ISREG(st.st_mode) || S_ISBLK(st.st_mode));
+    s->begin = is_file ? lseek(s->fd, 0, SEEK_CUR) : -1;
     return s->fd >= 0;
 }
 

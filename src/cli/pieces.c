@@ -1,7 +1,7 @@
 /* The client's side of an upload in pieces. It asks what is missing, sends that in one round
- * (pieces_send.c), and asks again. When nothing is missing, it seals the upload and waits for the
- * check. While nothing gets through, it tells the user and tries again (patience.h). When it gives
- * up, its next run continues. */
+ * (pieces_send.c), and asks again. When nothing is missing, it seals the upload, waits for the
+ * check, and compares the result with the file (pieces_compare.c). While nothing gets through, it
+ * tells the user and tries again (patience.h). When it gives up, its next run continues. */
 #include "cli/pieces.h"
 
 #include <stdio.h>
@@ -14,6 +14,7 @@
 #include "cli/progress.h"
 #include "cli/refusal.h"
 #include "cli/transfer.h"
+#include "tessera/base/assert.h"
 #include "tessera/base/str.h"
 
 enum { ASK_MS = 20000, LOOK_MS = 200, SOON = 50, PAUSE_MS = 1000 };
@@ -39,13 +40,12 @@ static int log_in_again(struct pieces *p, json_t **why_out)
     return status;
 }
 
-int pieces_ask(struct pieces *p, const char *method, const char *more, json_t **out)
+static int ask_hosts(struct pieces *p, const char *method, const char *path, const json_t *body,
+                     json_t **out)
 {
-    char path[200];
     json_t *answer = NULL, *url;
     size_t i;
-    (void)snprintf(path, sizeof(path), "/v1/uploads/%s%s", p->id, more);
-    int status = cli_try(p->cli, method, path, NULL, &answer);
+    int status = cli_try(p->cli, method, path, body, &answer);
     json_array_foreach(p->cli->socket == NULL ? json_arr(p->upload, "hosts") : NULL, i, url)
     {
         if ((status >= 0 && status < 500) || !json_is_string(url)) {
@@ -56,7 +56,7 @@ int pieces_ask(struct pieces *p, const char *method, const char *more, json_t **
         (void)str_copy(p->cli->base, sizeof(p->cli->base), json_string_value(url));
         json_decref(answer);
         answer = NULL;
-        status = cli_try(p->cli, method, path, NULL, &answer);
+        status = cli_try(p->cli, method, path, body, &answer);
         if (status < 0 || status >= 500) {
             (void)str_copy(p->cli->base, sizeof(p->cli->base), before);
         }
@@ -65,18 +65,18 @@ int pieces_ask(struct pieces *p, const char *method, const char *more, json_t **
         json_decref(answer);
         answer = NULL;
         status = log_in_again(p, &answer);
-        status = status == 201 ? cli_try(p->cli, method, path, NULL, &answer) : status;
+        status = status == 201 ? cli_try(p->cli, method, path, body, &answer) : status;
     }
     *out = answer;
     return status;
 }
 
-bool pieces_file_changed(const struct pieces *p)
+int pieces_ask(struct pieces *p, const char *method, const char *more, const json_t *body,
+               json_t **out)
 {
-    struct stat now;
-    return fstat(p->fd, &now) != 0 || now.st_size != p->was.st_size ||
-           now.st_mtim.tv_sec != p->was.st_mtim.tv_sec ||
-           now.st_mtim.tv_nsec != p->was.st_mtim.tv_nsec;
+    char path[200];
+    (void)snprintf(path, sizeof(path), "/v1/uploads/%s%s", p->id, more);
+    return ask_hosts(p, method, path, body, out);
 }
 
 static bool look(void *arg)
@@ -165,22 +165,21 @@ static bool is(const struct pieces *p, const char *state)
     return strcmp(json_str_or(p->upload, "state", ""), state) == 0;
 }
 
-/* Does the next step, depending on the service's answer. CLI_OK: ask again. */
-static int step(struct pieces *p, struct meter *checking, bool *moved_out, bool *useless_out)
+static int seal(struct pieces *p, bool *moved_out)
 {
     json_t *sealed = NULL;
-    if (is(p, "checking")) {
-        *moved_out = true;
-        is_sealed(p);
-        return wait_checked(p, checking);
+    int rv = pieces_compare_file(p);
+    rv = rv == CLI_OK ? pieces_compare_sent(p) : rv;
+    if (rv != CLI_OK) {
+        return rv;
     }
-    meter_end(checking);
-    if (json_array_size(json_arr(p->upload, "missing")) > 0) {
-        return pieces_round(p, moved_out, useless_out);
-    }
-    int status = pieces_ask(p, "POST", "/seal", &sealed);
-    bool again = is_trouble(status) || status == 409; /* 409: a host was lost just now */
-    int rv = status == 202 || again ? CLI_OK : pieces_refused(p, status, sealed);
+    json_t *body = json_pack("{s:s}", "digest", p->sums.digest);
+    tsr_assert(body != NULL);
+    int status = pieces_ask(p, "POST", "/seal", body, &sealed);
+    json_decref(body);
+    /* 409: a piece was lost or replaced just now, which the next step finds out */
+    bool again = is_trouble(status) || status == 409;
+    rv = status == 202 || again ? CLI_OK : pieces_refused(p, status, sealed);
     *moved_out = status == 202;
     if (is_trouble(status)) {
         note_trouble(p, status, sealed);
@@ -192,14 +191,40 @@ static int step(struct pieces *p, struct meter *checking, bool *moved_out, bool 
     return rv;
 }
 
+/* Does the next step, depending on the service's answer. CLI_OK: ask again. */
+static int step(struct pieces *p, struct meter *checking, bool *moved_out, bool *useless_out)
+{
+    if (is(p, "checking")) {
+        *moved_out = true;
+        is_sealed(p);
+        return wait_checked(p, checking);
+    }
+    meter_end(checking);
+    return json_array_size(json_arr(p->upload, "missing")) > 0
+               ? pieces_round(p, moved_out, useless_out)
+               : seal(p, moved_out);
+}
+
+/* Keeps the service's answer about the upload, which says how large its pieces are. */
+static int take_upload(struct pieces *p, json_t *upload)
+{
+    int64_t bytes = json_int(upload, "piece_bytes", 0);
+    json_decref(p->upload);
+    p->upload = json_incref(upload);
+    if (bytes <= 0 || json_int(upload, "piece_count", 0) != (p->size - 1) / bytes + 1) {
+        (void)fprintf(stderr, "tessera: the service's answer cannot be used\n");
+        return CLI_FAILED;
+    }
+    return pieces_hash(p, bytes);
+}
+
 /* What the service has by now. CLI_OK: go on. *moved_out becomes false if no host can tell. */
 static int refresh(struct pieces *p, bool *moved_out)
 {
     json_t *now = NULL;
-    int status = pieces_ask(p, "GET", "", &now), rv = CLI_OK;
+    int status = pieces_ask(p, "GET", "", NULL, &now), rv = CLI_OK;
     if (status == 200) {
-        json_decref(p->upload);
-        p->upload = json_incref(now);
+        rv = take_upload(p, now);
     } else if (is_trouble(status)) {
         note_trouble(p, status, now);
         *moved_out = false;
@@ -218,6 +243,53 @@ static bool nothing_arrived(const struct pieces *p)
            last + 1 == json_int(p->upload, "piece_count", 0);
 }
 
+/* The upload is complete. A host that lags behind may show its image as it was before. */
+static int compare_result(struct pieces *p)
+{
+    char path[128];
+    if (json_str(p->upload, "digest") != NULL) {
+        return pieces_compare_digest(p, json_str(p->upload, "digest"));
+    }
+    (void)snprintf(path, sizeof(path), "/v2/images/%s", p->image);
+    for (;;) {
+        json_t *image = NULL;
+        int status = ask_hosts(p, "GET", path, NULL, &image);
+        const char *state = json_str_or(image, "status", "");
+        bool early =
+            status == 200 && (strcmp(state, "queued") == 0 || strcmp(state, "saving") == 0);
+        bool again = early || is_trouble(status);
+        if (again) {
+            note_trouble(p, early ? 503 : status, image);
+        }
+        int rv = again           ? wait_for_hosts(p)
+                 : status == 200 ? pieces_compare_image(p, image)
+                                 : pieces_refused(p, status, image);
+        json_decref(image);
+        if (!again || rv != CLI_OK) {
+            return rv;
+        }
+    }
+}
+
+/* Another run may share the upload. It has the same data if the fingerprints are the same, so what
+ * is wrong with that data is wrong for both. A file that has changed concerns only this run. */
+static bool is_useless(struct pieces *p, bool data_refused)
+{
+    bool moved = true;
+    if (!p->changed) {
+        return data_refused && !p->anonymous;
+    }
+    if (p->resumed || (!is(p, "complete") && refresh(p, &moved) != CLI_OK)) {
+        return false;
+    }
+    if (is(p, "checking") || is(p, "complete")) {
+        (void)fprintf(stderr, "tessera: image %s stays, with the data from before the change\n",
+                      p->image);
+        return false;
+    }
+    return true;
+}
+
 int pieces_send(struct pieces *p, bool *useless_out)
 {
     struct meter checking;
@@ -231,7 +303,6 @@ int pieces_send(struct pieces *p, bool *useless_out)
         if (interrupt_came()) {
             rv = CLI_FAILED;
         } else if (!p->sealed && pieces_file_changed(p)) {
-            *useless_out = true;
             rv = pieces_changed(p);
         } else if (is(p, "failed") && p->sealed) {
             rv = tell_failed(p, useless_out);
@@ -247,9 +318,11 @@ int pieces_send(struct pieces *p, bool *useless_out)
         }
     }
     meter_end(&checking);
+    rv = rv == CLI_OK ? compare_result(p) : rv;
     if (rv == CLI_REFUSED && p->patience.kind == PATIENCE_FULL && nothing_arrived(p)) {
         *useless_out = true; /* there is nothing to continue */
     }
+    *useless_out = is_useless(p, *useless_out);
     p->cli->look = NULL;
     return rv;
 }
@@ -258,16 +331,22 @@ int pieces_begin(struct pieces *p)
 {
     json_t *body = json_pack("{s:s, s:I}", "image", p->image, "size", (json_int_t)p->size);
     json_t *answer = NULL;
-    int rv = CLI_OK, status = 0;
+    char path[160];
+    int rv = pieces_hash(p, PIECES_USUAL), status = 0;
+    (void)snprintf(path, sizeof(path), "/v1/uploads?%sfingerprint=%s",
+                   p->keeps ? "" : "keep_image=false&", p->sums.digest);
+    p->resumed = p->anonymous = p->foreign = p->sealed = false;
+    p->confirmed = 0;
+    json_decref(p->upload);
+    p->upload = NULL;
     p->cli->look = look;
     p->cli->look_arg = p;
     for (unsigned left = LEADER_TRIES; rv == CLI_OK && p->upload == NULL; left--) {
         json_decref(answer);
         answer = NULL;
-        status = cli_try(p->cli, "POST", p->keeps ? "/v1/uploads" : "/v1/uploads?keep_image=false",
-                         body, &answer);
+        status = cli_try(p->cli, "POST", path, body, &answer);
         if (status == 201) {
-            p->upload = json_incref(answer);
+            rv = take_upload(p, answer);
         } else if (upload_lacks_room(status, answer)) {
             patience_fails(&p->patience, PATIENCE_FULL,
                            json_str(json_obj(answer, "error"), "message"));
@@ -289,4 +368,5 @@ void pieces_free(struct pieces *p)
 {
     json_decref(p->upload);
     p->upload = NULL;
+    piece_sums_free(&p->sums);
 }

@@ -11,8 +11,7 @@
 
 enum { FIRST = 4096, BLOCK_MIN = 64 * 1024 };
 
-/* False also if the file system cannot tell. */
-static bool is_hole(int fd, int64_t from, int64_t to)
+bool piece_data_is_hole(int fd, int64_t from, int64_t to)
 {
     off_t data = lseek(fd, (off_t)from, SEEK_DATA);
     return data >= (off_t)to || (data < 0 && errno == ENXIO);
@@ -52,12 +51,12 @@ void piece_data_find(int fd, int64_t from, int64_t to, struct piece_data *out)
     int64_t block = (to - from + 2 * PIECE_DATA_PARTS - 1) / (2 * PIECE_DATA_PARTS);
     block = block < BLOCK_MIN ? BLOCK_MIN : block;
     *out = (struct piece_data){0};
-    if (is_hole(fd, from, to)) {
+    if (piece_data_is_hole(fd, from, to)) {
         return;
     }
     for (int64_t at = from; at < to; at += block) {
         int64_t end = at + block < to ? at + block : to;
-        if (!is_hole(fd, at, end) && !reads_zero(fd, at, end)) {
+        if (!piece_data_is_hole(fd, at, end) && !reads_zero(fd, at, end)) {
             add(out, at, end);
         }
     }

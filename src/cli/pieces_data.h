@@ -3,6 +3,7 @@
 #ifndef CLI_PIECES_DATA_H
 #define CLI_PIECES_DATA_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -16,6 +17,8 @@ struct piece_data {
     size_t count;
     int64_t bytes; /* in all of them */
 };
+/* False also if the file system cannot tell. */
+bool piece_data_is_hole(int fd, int64_t from, int64_t to);
 /* Of the bytes from @from to before @to of a file. */
 void piece_data_find(int fd, int64_t from, int64_t to, struct piece_data *out);
 /* As if there were no zeros. */

@@ -1,16 +1,12 @@
 /* Finds the unfinished upload of a file. The client keeps no notes. The service lists the project's
- * uploads, and digests of some pieces show whether they have the same data. */
+ * uploads, each with the fingerprint of the file for which it was begun. Nothing shows whether
+ * another job still works on an upload, so one that was begun for other data is never continued,
+ * even if the pieces that have arrived so far are the same. */
 #include <stdio.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "cli/pieces.h"
-#include "tessera/base/assert.h"
-#include "tessera/base/digest.h"
-#include "tessera/base/id.h"
 #include "tessera/base/str.h"
-
-enum { PROBES = 8 };
 
 static bool same_text(const json_t *a, const json_t *b, const char *key)
 {
@@ -30,45 +26,27 @@ static bool image_fits(struct pieces *p, const char *id, const json_t *image)
     return fits;
 }
 
-static bool piece_fits(const struct pieces *p, const json_t *piece, int64_t bytes)
+/* Compares every piece that has arrived. Older versions give an upload no fingerprint, and then
+ * only its pieces say whose it is. */
+static bool upload_fits(struct pieces *p, const json_t *upload)
 {
-    static uint8_t data[1 << 16];
-    uint8_t sum[DIGEST_MAX];
-    char hex[65];
-    int64_t at = json_int(piece, "piece", 0) * bytes;
-    int64_t end = at + bytes < p->size ? at + bytes : p->size;
-    struct digest *d = digest_new(DIGEST_SHA256);
-    tsr_assert(d != NULL);
-    while (at < end) {
-        size_t want = end - at < (int64_t)sizeof(data) ? (size_t)(end - at) : sizeof(data);
-        ssize_t n = pread(p->fd, data, want, (off_t)at);
-        if (n <= 0) {
-            break;
-        }
-        digest_update(d, data, (size_t)n);
-        at += n;
-    }
-    digest_final(d, sum);
-    digest_free(d);
-    hex_encode(sum, 32, hex);
-    return at == end && strcmp(hex, json_str_or(piece, "sha256", "")) == 0;
-}
-
-/* Compares some of the pieces that have arrived, including the first and the last. */
-static bool pieces_fit(struct pieces *p, const char *id, int64_t bytes)
-{
+    const char *fingerprint = json_str(upload, "fingerprint");
     char path[128];
     json_t *answer = NULL;
-    (void)snprintf(path, sizeof(path), "/v1/uploads/%.64s/pieces", id);
-    bool fit = cli_try(p->cli, "GET", path, NULL, &answer) == 200;
-    const json_t *list = json_arr(answer, "pieces");
-    size_t count = json_array_size(list), probes = count < PROBES ? count : PROBES;
-    for (size_t i = 0; fit && i < probes; i++) {
-        size_t at = probes > 1 ? i * (count - 1) / (probes - 1) : 0;
-        fit = piece_fits(p, json_array_get(list, at), bytes);
+    if (fingerprint != NULL &&
+        (pieces_hash(p, PIECES_USUAL) != CLI_OK || strcmp(fingerprint, p->sums.digest) != 0)) {
+        return false;
     }
+    (void)snprintf(path, sizeof(path), "/v1/uploads/%.64s/pieces", json_str_or(upload, "id", ""));
+    int status = cli_try(p->cli, "GET", path, NULL, &answer);
+    const json_t *pieces = json_arr(answer, "pieces");
+    int64_t bytes = json_int(upload, "piece_bytes", 0);
+    bool fits =
+        json_array_size(pieces) == 0 /* they are compared again before the seal */
+            ? fingerprint != NULL && status != 404
+            : bytes > 0 && pieces_hash(p, bytes) == CLI_OK && piece_sums_match(&p->sums, pieces);
     json_decref(answer);
-    return fit;
+    return fits;
 }
 
 /* The user may wonder about two images of one name. */
@@ -94,15 +72,16 @@ static bool find_among(struct pieces *p, const json_t *uploads, const json_t *im
         if (!image_fits(p, into, image)) {
             continue;
         }
-        if (json_int(upload, "size", -1) == p->size &&
-            pieces_fit(p, id, json_int(upload, "piece_bytes", 0))) {
+        if (json_int(upload, "size", -1) == p->size && upload_fits(p, upload)) {
+            p->resumed = true;
+            p->anonymous = json_str(upload, "fingerprint") == NULL;
             (void)str_copy(p->id, sizeof(p->id), id);
             (void)str_copy(p->image, sizeof(p->image), into);
             return true;
         }
         (void)str_copy(other, sizeof(other), into);
     }
-    if (other[0] != '\0') {
+    if (other[0] != '\0' && !p->hash_failed) {
         tell_other(p, other);
     }
     return false;

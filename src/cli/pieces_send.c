@@ -2,6 +2,7 @@
  * thread never repairs anything. A host that does not answer is left out for the rest of the round,
  * a piece that did not arrive is missing in the next round, and an expired token ends the round for
  * a new login. So the threads only share a few atomic numbers. */
+#include <errno.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -15,8 +16,6 @@
 #include "cli/pieces_data.h"
 #include "cli/progress.h"
 #include "tessera/base/assert.h"
-#include "tessera/base/digest.h"
-#include "tessera/base/id.h"
 #include "tessera/sys/loop.h"
 
 enum { SENDERS = 3, HOSTS_MAX = 16, CONNECT_MS = 5000, LOOK_MS = 200 };
@@ -40,6 +39,7 @@ struct round {
     atomic_int refused;      /* HTTP status that ends the upload, or 401; 0: none */
     json_t *_Atomic answer;  /* with it */
     atomic_bool changed;     /* the file */
+    atomic_int unreadable;   /* why the file is, as range_digest says it; 0: it is not */
     atomic_int trouble;      /* HTTP status or code with which the last host failed; 0: none */
     json_t *_Atomic why;     /* with it */
 };
@@ -47,15 +47,12 @@ struct round {
 struct sender {
     struct work work;
     struct round *round;
-    atomic_llong sending; /* of the piece under way */
-    struct digest *digest;
+    atomic_llong sending;  /* of the piece under way */
+    char sha256[SUM_TEXT]; /* which that piece must have */
     int64_t from, at, end;
     struct piece_data data; /* what of the piece is sent; the next part of it: */
     size_t part;
-    uint8_t zeros_sum[32]; /* of zeros_size zeros, as many pieces have nothing else */
-    int64_t zeros_size;
     uint64_t moved_ms; /* when it last sent something */
-    bool read_failed;
 };
 
 void pieces_sleep(unsigned ms)
@@ -66,17 +63,6 @@ void pieces_sleep(unsigned ms)
 
 /* --- one piece ------------------------------------------------------------------------------ */
 
-/* Adds the zeros before @to, which are not sent, to the digest. */
-static void skip_zeros(struct sender *s, int64_t to)
-{
-    static const uint8_t zeros[1 << 16];
-    while (s->at < to) {
-        size_t n = to - s->at < (int64_t)sizeof(zeros) ? (size_t)(to - s->at) : sizeof(zeros);
-        digest_update(s->digest, zeros, n);
-        s->at += (int64_t)n;
-    }
-}
-
 static long read_piece(void *arg, void *out, size_t size)
 {
     struct sender *s = arg;
@@ -84,33 +70,16 @@ static long read_piece(void *arg, void *out, size_t size)
         return 0;
     }
     const struct piece_data_part *part = &s->data.parts[s->part];
-    skip_zeros(s, part->from);
+    s->at = s->at < part->from ? part->from : s->at;
     size_t left = (size_t)(part->to - s->at);
     ssize_t n = pread(s->round->p->fd, out, size < left ? size : left, (off_t)s->at);
-    if (n <= 0) { /* shorter than it was */
-        s->read_failed = true;
+    if (n <= 0) { /* 0: the file is shorter than it was */
+        atomic_store(&s->round->unreadable, n == 0 ? TSR_EEOF : err_from_errno(errno));
         return TSR_EIO;
     }
-    digest_update(s->digest, out, (size_t)n);
     s->at += n;
     s->part += s->at == part->to;
     return n;
-}
-
-/* The digest of the whole piece, once it was sent. */
-static void sum_up(struct sender *s, uint8_t sum[DIGEST_MAX])
-{
-    bool zeros = s->data.count == 0;
-    if (zeros && s->zeros_size == s->end - s->from) {
-        memcpy(sum, s->zeros_sum, sizeof(s->zeros_sum));
-        return;
-    }
-    skip_zeros(s, s->end);
-    digest_final(s->digest, sum);
-    if (zeros) {
-        memcpy(s->zeros_sum, sum, sizeof(s->zeros_sum));
-        s->zeros_size = s->end - s->from;
-    }
 }
 
 static void sent_so_far(void *arg, int64_t sent, int64_t total, int64_t received,
@@ -158,23 +127,41 @@ static bool is_full(const struct http_client_reply *reply)
            http_client_header(reply, "X-Openstack-Request-Id", id, sizeof(id));
 }
 
-static bool arrived_whole(struct sender *s, const json_t *answer)
+/* Whether the host got other bytes than the file had when it was hashed. */
+static bool arrived_changed(const struct sender *s, int status, const json_t *answer)
 {
-    uint8_t sum[DIGEST_MAX];
-    char hex[65];
-    sum_up(s, sum);
-    hex_encode(sum, 32, hex);
-    return strcmp(json_str_or(answer, "sha256", ""), hex) == 0;
+    const char *message = json_str_or(json_obj(answer, "error"), "message", "");
+    return status == 200 ? strcmp(json_str_or(answer, "sha256", ""), s->sha256) != 0
+                         : status == 400 && strstr(message, "X-Tessera-SHA256") != NULL;
 }
 
-static void judge(struct sender *s, const struct http_client_reply *reply, unsigned host)
+/* The file has changed, or the piece was damaged on the way and is sent again, elsewhere. */
+static void find_change(struct sender *s, unsigned host, json_t *answer)
+{
+    struct round *r = s->round;
+    char now[DIGEST_TEXT];
+    int rv = range_digest(r->p->fd, s->from, s->end, DIGEST_SHA256, NULL, now);
+    if (rv != 0) {
+        atomic_store(&r->unreadable, rv);
+    } else if (strcmp(now, s->sha256) != 0) {
+        atomic_store(&r->changed, true);
+    } else {
+        leave_out(r, host, 500, answer);
+    }
+}
+
+/* False: the host is too old for a piece without its zeros. */
+static bool take_reply(struct sender *s, const struct http_client_reply *reply, unsigned host)
 {
     struct round *r = s->round;
     json_t *answer = json_parse(reply->body.data, reply->body.size);
-    if (reply->status == 200 && arrived_whole(s, answer)) {
-        atomic_fetch_add(&r->sent, s->end - s->from);
+    bool understood = true;
+    if (arrived_changed(s, reply->status, answer)) {
+        find_change(s, host, answer);
     } else if (reply->status == 200) {
-        leave_out(r, host, 500, NULL); /* damaged on the way: sent again, elsewhere */
+        atomic_fetch_add(&r->sent, s->end - s->from);
+    } else if (reply->status == 400 && s->data.bytes < s->end - s->from) {
+        understood = false;
     } else if (reply->status >= 500 || reply->status == 429 || reply->status == 404 ||
                is_full(reply)) {
         leave_out(r, host, reply->status, answer); /* 404: a host of an older version */
@@ -182,6 +169,7 @@ static void judge(struct sender *s, const struct http_client_reply *reply, unsig
         refuse(r, reply->status, answer);
     }
     json_decref(answer);
+    return understood;
 }
 
 /* Sends s->data. False: the host is too old for a piece without its zeros. */
@@ -190,18 +178,19 @@ static bool send_data(struct sender *s, struct http_client_session *session, uin
 {
     struct round *r = s->round;
     bool whole = s->data.bytes == s->end - s->from, understood = true;
-    char url[800], token[8300], piece[48], data[PIECE_DATA_HEADER];
-    const char *headers[3];
+    char url[800], token[8300], piece[48], sum[96], data[PIECE_DATA_HEADER];
+    const char *headers[4];
     struct http_client_request req;
     struct http_client_reply reply = {0};
     struct err err = {0};
     s->at = s->from;
     s->part = 0;
-    digest_reset(s->digest);
     cli_request(r->p->cli, &req, headers, token, sizeof(token));
     (void)snprintf(url, sizeof(url), "%s/v1/uploads/%s/pieces", r->hosts[host], r->p->id);
     (void)snprintf(piece, sizeof(piece), "X-Tessera-Piece: %u", number);
+    (void)snprintf(sum, sizeof(sum), "X-Tessera-SHA256: %s", s->sha256);
     headers[req.header_count++] = piece;
+    headers[req.header_count++] = sum;
     if (!whole) {
         piece_data_header(&s->data, s->from, data);
         headers[req.header_count++] = data;
@@ -221,14 +210,9 @@ static bool send_data(struct sender *s, struct http_client_session *session, uin
     req.send_timeout_ms = SENT_MS;
     int rv = http_client_call(&req, &reply, &err);
     if (rv == 0) {
-        understood = whole || reply.status != 400;
-        if (understood) {
-            judge(s, &reply, host);
-        }
+        understood = take_reply(s, &reply, host);
         http_client_reply_free(&reply);
-    } else if (s->read_failed) {
-        atomic_store(&r->changed, true);
-    } else {
+    } else if (atomic_load(&r->unreadable) == 0) {
         json_t *why = json_pack("{s:{s:s}}", "error", "message",
                                 rv == TSR_ECANCELED ? "it takes no more data" : err.msg);
         leave_out(r, host, rv, why);
@@ -244,6 +228,7 @@ static void send_piece(struct sender *s, struct http_client_session *session, ui
     struct round *r = s->round;
     s->from = (int64_t)number * r->piece_bytes;
     s->end = s->from + r->piece_bytes < r->p->size ? s->from + r->piece_bytes : r->p->size;
+    piece_sums_text(&r->p->sums, number, s->sha256);
     if (!atomic_load(&r->wants_zeros[host])) {
         piece_data_find(r->p->fd, s->from, s->end, &s->data);
         if (send_data(s, session, number, host)) {
@@ -273,7 +258,8 @@ static void sender_run(struct work *work)
     struct round *r = s->round;
     struct http_client_session *session = http_client_session_new();
     while (atomic_load(&r->refused) == 0 && !atomic_load(&r->changed) &&
-           atomic_load(&r->trouble) != 413 && !interrupt_came()) {
+           atomic_load(&r->unreadable) == 0 && atomic_load(&r->trouble) != 413 &&
+           !interrupt_came()) {
         size_t n = atomic_fetch_add(&r->next, 1);
         int host = n < r->missing_count ? pick_host(r) : -1;
         if (host < 0) {
@@ -363,8 +349,6 @@ static int round_run(struct round *r, struct meter *meter)
     int rv = thread_pool_new("send", SENDERS, &pool);
     for (unsigned i = 0; rv == 0 && i < SENDERS; i++) {
         senders[i].round = r;
-        senders[i].digest = digest_new(DIGEST_SHA256);
-        tsr_assert(senders[i].digest != NULL);
         senders[i].work.run = sender_run;
         pool_submit(pool, &senders[i].work);
     }
@@ -372,28 +356,18 @@ static int round_run(struct round *r, struct meter *meter)
         watch(r, senders, meter);
         thread_pool_free(pool);
     }
-    for (unsigned i = 0; i < SENDERS; i++) {
-        digest_free(senders[i].digest);
-    }
     return rv;
-}
-
-int pieces_changed(const struct pieces *p)
-{
-    (void)fprintf(stderr, "tessera: %s changed while it was sent: start again\n", p->path);
-    return CLI_FAILED;
 }
 
 /* One round of sending. CLI_OK: ask again. *moved_out: some pieces arrived. */
 int pieces_round(struct pieces *p, bool *moved_out, bool *useless_out)
 {
-    struct round r = {.p = p, .piece_bytes = json_int(p->upload, "piece_bytes", 0)};
+    struct round r = {.p = p, .piece_bytes = p->sums.piece_bytes};
     struct meter meter;
     int rv = CLI_OK;
     hosts_of(&r, p->upload);
-    if (missing_of(&r, p->upload) != 0 || r.piece_bytes <= 0) {
-        (void)fprintf(stderr, "tessera: the service's answer cannot be used\n");
-        free(r.missing);
+    if (missing_of(&r, p->upload) != 0) {
+        (void)fprintf(stderr, "tessera: %s\n", err_text(TSR_ENOMEM));
         return CLI_FAILED;
     }
     meter_start(&meter, "sent", bytes_there(&r), p->cli->quiet);
@@ -402,6 +376,7 @@ int pieces_round(struct pieces *p, bool *moved_out, bool *useless_out)
     int refused = atomic_load(&r.refused);
     int trouble = atomic_load(&r.trouble);
     *moved_out = atomic_load(&r.sent) > 0;
+    p->confirmed += atomic_load(&r.sent);
     if (trouble != 0 && !*moved_out) {
         patience_fails(&p->patience,
                        trouble < 0      ? PATIENCE_SILENT
@@ -413,8 +388,9 @@ int pieces_round(struct pieces *p, bool *moved_out, bool *useless_out)
         (void)fprintf(stderr, "tessera: %s\n", err_text(run));
         rv = CLI_FAILED;
     } else if (atomic_load(&r.changed)) {
-        *useless_out = true;
         rv = pieces_changed(p);
+    } else if (atomic_load(&r.unreadable) != 0) {
+        rv = pieces_unreadable(p, atomic_load(&r.unreadable));
     } else if (refused != 0 && refused != 401 && refused != 409) { /* 409: sealed, by another run */
         *useless_out = refused == 415 || refused == 400;
         rv = pieces_refused(p, refused, atomic_load(&r.answer));

@@ -218,6 +218,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
             self.answer(201 if self.command == "POST" else 200, image)
         elif not s.pieces:
             self.answer(404, {"error": {"message": "no such path"}})
+        elif self.path.endswith("/pieces") and self.command == "GET":
+            self.answer(200, {"pieces": [{"piece": n, "sha256": hashlib.sha256(data).hexdigest()} for n, data in s.data.items()]})
         elif self.path.endswith("/pieces"):
             self.piece(int(self.headers["X-Tessera-Piece"]), content)
         elif self.path.endswith("/seal"):

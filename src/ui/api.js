@@ -100,7 +100,7 @@ function newKey() {
 async function askHost(base, path, init, ms) {
   const reply = await fetch(base + path, { ...init, signal: AbortSignal.timeout(ms), credentials: 'omit', cache: 'no-store' });
   // The body too: a host may die in the middle of it.
-  return { status: reply.status, headers: reply.headers, text: await reply.text() };
+  return { status: reply.status, headers: reply.headers, ...(reply.status === 206 ? { data: await reply.arrayBuffer() } : { text: await reply.text() }) };
 }
 
 /**

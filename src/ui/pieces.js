@@ -9,7 +9,6 @@ const FULL = 8000; // before a piece is sent again for which there was no room
 const STILL = 5000; // after which a host that takes nothing is asked whether it is there
 const ANSWER = 10000; // for that answer, which a busy line holds up
 const GONE = 300000; // a host, too, gives up a connection on which nothing comes for so long
-const SAMPLES = 8; // pieces that must match when the file is chosen again
 
 const sizeOf = (job, n) => Math.min(job.piece, job.file.size - n * job.piece);
 
@@ -92,13 +91,10 @@ function put(job, n, host) {
   });
 }
 
-async function readable(job) {
-  try {
-    await job.file.slice(0, 1).arrayBuffer();
-  } catch {
-    throw Object.assign(new Failure('The file changed while it was sent, or it cannot be read any more.', { help: 'Choose it again to start over.' }), { changed: true });
-  }
-}
+/** A failure after which only a new upload helps. */
+const spoilt = (text = 'The file changed while it was sent, or it cannot be read any more.') => Object.assign(new Failure(text, { help: 'Choose the file again to start over.' }), { changed: true });
+
+const read = (blob) => blob.arrayBuffer().catch(() => Promise.reject(spoilt()));
 
 /** Sends that piece until some host has it. */
 async function deliver(job, n, first) {
@@ -124,6 +120,7 @@ async function deliver(job, n, first) {
     }
     if (reply.status === 200) {
       job.at[n] = host;
+      job.sums[n] = JSON.parse(reply.text).sha256;
       job.full = null;
       count(job);
       return;
@@ -131,7 +128,7 @@ async function deliver(job, n, first) {
     if (reply.status === 401) {
       await waitForLogin(token);
     } else if (reply.status === 0 || reply.status >= 500 || reply.status === 429 || (reply.status === 404 && !reply.text.includes(job.upload))) {
-      await readable(job);
+      await read(job.file.slice(0, 1));
       job.resting[host] = Date.now() + REST;
     } else if (reply.status === 413 && reply.headers.get('x-openstack-request-id')) {
       job.full = Object.assign(failure(reply), { until: Date.now() + FULL }); // a proxy's 413 has no such id, and stays
@@ -160,51 +157,16 @@ async function sendMissing(job) {
 }
 
 /** Calls that wait for hosts to come back, as long as it takes. */
-async function patiently(job, method, path) {
+async function patiently(job, method, path, options) {
   for (;;) {
     try {
-      return await call(method, path);
+      return await call(method, path, options);
     } catch (error) {
       if ((error.status && error.status !== 503) || job.over) {
         throw error;
       }
       await pause(2000);
     }
-  }
-}
-
-/** Sends what the library lacks of job.file, and waits until it has checked all of it. */
-export async function send(job) {
-  const path = () => `/v1/uploads/${job.upload}`;
-  take(job, job.upload ? await patiently(job, 'GET', path()) : await call('POST', '/v1/uploads?keep_image=false', { body: { image: job.image, size: job.file.size } }));
-  job.started();
-  for (let sealed = false; !sealed && !job.over; ) {
-    await sendMissing(job);
-    if (job.over) {
-      return;
-    }
-    try {
-      await patiently(job, 'POST', `${path()}/seal`);
-      sealed = true;
-    } catch (error) {
-      if (error.status !== 409) {
-        throw error;
-      }
-      take(job, await patiently(job, 'GET', path())); // a host was lost with the only copy of a piece
-    }
-  }
-  job.state = 'checking';
-  while (!job.over) {
-    const now = await patiently(job, 'GET', path());
-    job.checked = now.bytes_checked;
-    update();
-    if (now.state === 'failed') {
-      throw failure({ status: now.error_status ?? 500, text: JSON.stringify({ message: now.error ?? 'The library refused the data.' }), headers: new Headers() });
-    }
-    if (now.state === 'complete') {
-      return;
-    }
-    await pause(700);
   }
 }
 
@@ -215,15 +177,98 @@ function free(data) {
   port2.close();
 }
 
-/** After a reload: is this the file that the pieces are of? */
+const hex = (data) => [...new Uint8Array(data)].map((b) => b.toString(16).padStart(2, '0')).join('');
+
+async function sha256(data) {
+  const sum = await crypto.subtle.digest('SHA-256', data);
+  free(data);
+  return hex(sum);
+}
+
+const sumOf = async (job, file, n) => sha256(await read(file.slice(n * job.piece, (n + 1) * job.piece)));
+
+/** Reads the whole file after it was sent, as a browser only notices a change by the file's time. Returns the digest for the seal. */
+async function compare(job) {
+  const all = new Uint8Array(32 * job.at.length);
+  job.state = 'comparing';
+  for (let n = 0; n < job.at.length && !job.over; n++) {
+    job.checked = n * job.piece;
+    update();
+    const sum = await sumOf(job, job.file, n);
+    if (sum !== (job.sums[n] ??= sum)) {
+      throw spoilt();
+    }
+    all.set(sum.match(/../g).map((b) => parseInt(b, 16)), 32 * n);
+  }
+  return sha256(all.buffer);
+}
+
+/** Hosts of older versions show no digest. Then the image is read back, as a browser cannot hash a whole file. */
+async function readBack(job) {
+  job.state = 'comparing';
+  for (let n = 0; n < job.at.length && !job.over; n++) {
+    const from = (job.checked = n * job.piece);
+    update();
+    const { data } = await patiently(job, 'GET', `/v2/images/${job.image}/file`, { headers: { Range: `bytes=${from}-${from + sizeOf(job, n) - 1}` }, raw: true, ms: GONE });
+    if (!data || (await sha256(data)) !== job.sums[n]) {
+      return false;
+    }
+  }
+  return true;
+}
+
+/** Sends what the library lacks of job.file, and waits until the image has exactly that file. */
+export async function send(job) {
+  const path = () => `/v1/uploads/${job.upload}`;
+  const foreign = () => Object.assign(spoilt('Another client wrote other data to this upload.'), { foreign: true });
+  const begin = `/v1/uploads?keep_image=false&fingerprint=${hex(crypto.getRandomValues(new Uint8Array(32)))}`; // no command takes it for its own
+  let digest;
+  job.sums = (job.upload && job.sums) || []; // the SHA-256 of each piece, as far as it is known
+  let now = job.upload ? await patiently(job, 'GET', path()) : await call('POST', begin, { body: { image: job.image, size: job.file.size } });
+  take(job, now);
+  job.started();
+  for (let sealed = false; !job.over; now = await patiently(job, 'GET', path())) {
+    if (now.state === 'failed' && sealed) {
+      throw failure({ status: now.error_status ?? 500, text: JSON.stringify({ message: now.error ?? 'The library refused the data.' }), headers: new Headers() });
+    }
+    const open = now.state === 'uploading' || now.state === 'failed'; // also after the seal, if a piece was lost
+    if (open) {
+      job.state = 'sending';
+      take(job, now);
+      await sendMissing(job);
+    }
+    if (!job.over) {
+      digest ??= await compare(job);
+    }
+    if (job.over) {
+      return;
+    }
+    Object.assign(job, { state: 'checking', checked: now.bytes_checked });
+    update();
+    if (now.state === 'complete') {
+      if (now.digest ? now.digest !== digest : !(await readBack(job))) {
+        throw foreign();
+      }
+      return;
+    }
+    if (open) {
+      const { pieces } = await patiently(job, 'GET', `${path()}/pieces`);
+      if (pieces.some((p) => p.sha256 !== job.sums[p.piece])) {
+        throw foreign();
+      }
+      // 409: a piece was lost or replaced just now
+      sealed = await patiently(job, 'POST', `${path()}/seal`, { body: { digest } }).catch((error) => error.status !== 409 && Promise.reject(error));
+    }
+    await pause(open && sealed ? 0 : 700);
+  }
+}
+
+/** After a reload: does this file have every piece that has arrived? */
 export async function same(job, file) {
   const { pieces } = await call('GET', `/v1/uploads/${job.upload}/pieces`);
-  const step = Math.max(1, Math.floor(pieces.length / SAMPLES));
-  for (const p of pieces.filter((_, n) => n % step === 0).slice(0, SAMPLES)) {
-    const data = await file.slice(p.piece * job.piece, (p.piece + 1) * job.piece).arrayBuffer();
-    const digest = new Uint8Array(await crypto.subtle.digest('SHA-256', data));
-    free(data);
-    if ([...digest].map((b) => b.toString(16).padStart(2, '0')).join('') !== p.sha256) {
+  job.sums = [];
+  for (const p of pieces) {
+    if ((job.sums[p.piece] = await sumOf(job, file, p.piece)) !== p.sha256) {
       return false;
     }
   }

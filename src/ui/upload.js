@@ -5,7 +5,7 @@ import { ask, bytes, html, nothing, of, problem, say, span, trust, update } from
 const TILES = 120;
 const KEPT = 'tessera.uploads'; // what this browser began and did not end: {upload id: {name, user}}
 
-/** {file, size, fields, image, state, sent, error, ...}; state: broken (no file), waiting, sending, paused, checking, failed. */
+/** {file, size, fields, image, state, sent, error, ...}; state: broken (no file), waiting, sending, paused, comparing, checking, failed. */
 export const jobs = [];
 const done = new Set();
 /** Calls f after each upload; the answer takes that back. */
@@ -131,7 +131,7 @@ async function untilActive(job) {
 }
 
 function next() {
-  if (!jobs.some((j) => j.state === 'sending' || j.state === 'checking')) {
+  if (!jobs.some((j) => ['sending', 'comparing', 'checking'].includes(j.state))) {
     const job = jobs.find((j) => j.state === 'waiting');
     if (job) {
       job.state = 'sending';
@@ -159,10 +159,14 @@ async function again(job) {
   update();
 }
 
-/** Takes the job off the page; what was sent is deleted. */
+/** Takes the job off the page; what was sent is deleted, unless another client uses the upload. */
 async function drop(job) {
   jobs.splice(jobs.indexOf(job), 1);
   stopJob(job);
+  if (job.error?.foreign) {
+    remember(job.upload, undefined);
+    job.upload = job.image = null;
+  }
   if (job.upload) {
     await call('DELETE', `/v1/uploads/${job.upload}`).catch(() => {});
     remember(job.upload, undefined);
@@ -215,6 +219,9 @@ onChange(() => {
 function rateOf(job) {
   if (job.state === 'waiting' || job.state === 'paused') {
     return job.state === 'waiting' ? 'Waits for the one before' : 'Paused; what was sent is kept for a day';
+  }
+  if (job.state === 'comparing') {
+    return `Comparing with the file: ${of(job.checked, job.size)}`;
   }
   if (job.state === 'checking') {
     return `Checking${job.checked ? `: ${of(job.checked, job.size)}` : ' and copying to other hosts'}`;

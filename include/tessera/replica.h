@@ -144,8 +144,9 @@ typedef void (*replica_piece_cb)(void *arg, int status, const struct replica_pie
 int replica_reader_open(struct replica_ctx *ctx, const struct chunk_id *manifest, uint64_t offset,
                         uint64_t length, const uint64_t *hosts, size_t host_count, bool want_files,
                         replica_open_cb cb, void *arg, struct replica_reader **out);
-/* The caller only takes data in memory, and waits for a buffer if there is none. Call it right
- * after opening. */
+/* The caller only takes data in memory, and waits for a buffer if there is none. Such callers make
+ * new images and checksums of the data, so every chunk is hashed, even one that was verified
+ * before. Call it right after opening. */
 void replica_reader_in_memory(struct replica_reader *r);
 /* Says for which image and request the data is read, for the logs of the hosts from which it comes.
  * Call it right after opening. */

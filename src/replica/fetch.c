@@ -251,6 +251,7 @@ struct fetch *fetch_start(const struct fetch_options *options)
         f->req = (struct chunk_req){.loop = f->o.ctx->loop, .cb = here_cb, .arg = f};
         f->req.id = f->o.id;
         f->req.buffer = f->o.buffer;
+        f->req.verify = (f->o.flags & FETCH_VERIFY) != 0;
         chunk_get(f->o.ctx->chunks, &f->req);
     } else {
         f->heal = (f->o.flags & FETCH_HEAL) != 0;

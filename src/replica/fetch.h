@@ -34,6 +34,7 @@ enum fetch_flags {
     FETCH_LOCAL = 1, /* try this host first */
     /* this host should have the chunk: store it again if its copy was bad or missing */
     FETCH_HEAL = 2,
+    FETCH_VERIFY = 4, /* hash the copy here even if it was verified before */
 };
 
 struct fetch;

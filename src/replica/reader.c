@@ -171,7 +171,8 @@ static void fetch_slot(struct read_slot *slot, void *buffer)
         .sources = &r->sources,
         .id = r->manifest.chunks[slot->n],
         .size = manifest_chunk_size(&r->manifest, slot->n),
-        .flags = (local ? FETCH_LOCAL : 0u) | (r->here ? FETCH_HEAL : 0u),
+        .flags = (local ? FETCH_LOCAL : 0u) | (r->here ? FETCH_HEAL : 0u) |
+                 (r->no_files ? FETCH_VERIFY : 0u),
         .buffer = buffer,
         .cb = fetched_cb,
         .arg = slot,

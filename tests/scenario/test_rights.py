@@ -66,7 +66,7 @@ def check_lists(results, world, hosts):
 
 # All images, jobs and uploads are project alpha's.
 BELONGINGS = {"/v1/jobs?all=true": "project == 'alpha' or admin", "/v1/events?limit=1000": "project == 'alpha' or admin",
-              "/v1/uploads": "project == 'alpha'"}
+              "/v1/uploads": "project == 'alpha' and (writer or admin)"}
 
 
 def check_belongings(results, world):

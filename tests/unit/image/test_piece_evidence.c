@@ -240,6 +240,25 @@ static void a_piece_that_is_listed_but_gone_is_asked_for_again(void **state)
     completes(&u);
 }
 
+/* The file's times do not show it, so the chunk still counts as verified. */
+static void a_bit_that_flips_on_the_disks_gets_into_no_image(void **state)
+{
+    (void)state;
+    struct upload_ids u = {0};
+    unsigned flipped = 0;
+    s.w.disturbed = true;
+    start(&u, 2 * PIECE);
+    check_ok(put(1, &u, 1, 1));
+    for (unsigned host = 1; host <= HOSTS; host++) {
+        flipped += sim_fs_flip(s.w.c.envs[host].fs, file_of_piece(), 100, 1);
+    }
+    check_int(flipped, 2);
+    check_ok(put(1, &u, 0, 1));
+    check_ok(seal_with(&u, digest_for(&u, 1)));
+    check_str(settled(&u, NULL), "uploading");
+    world_is(&s.w, u.image, "queued");
+}
+
 static bool exists(const struct upload_ids *u)
 {
     json_t *entry = entry_of(u);
@@ -294,5 +313,6 @@ TEST_MAIN(CASE(a_seal_is_refused_whichever_piece_differs),
           CASE(a_look_from_before_the_seal_decides_nothing),
           CASE(a_piece_that_ends_after_the_seal_is_refused),
           CASE(a_piece_that_is_listed_but_gone_is_asked_for_again),
+          CASE(a_bit_that_flips_on_the_disks_gets_into_no_image),
           CASE(time_without_hosts_does_not_end_an_upload),
           CASE(an_upload_cannot_be_continued_once_its_image_may_be_deleted))

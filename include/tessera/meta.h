@@ -70,6 +70,7 @@ struct meta_submit {
     json_t *command;             /* {"op": ..., ...}; reference taken over by meta_submit */
     uint8_t id[COMMAND_ID_SIZE]; /* all zero: make a new one */
     uint64_t timeout_ms;         /* 0 = 10 s */
+    uint64_t term;               /* as in consensus_submit */
     meta_submit_cb cb;
     void *arg;
     /* private */

@@ -9,6 +9,7 @@
 #include "cluster/certificates/certificates.h"
 #include "cluster/members/hosts.h"
 #include "cluster/internal.h"
+#include "cluster/leading.h"
 #include "cluster/placement/orders.h"
 #include "cluster/placement/survey.h"
 #include "tessera/base/assert.h"
@@ -66,10 +67,14 @@ static void on_duty_timer(struct timer *t)
     if (!c->leader) {
         return;
     }
+    uint64_t since_ms = cluster_now(c) - c->judged_ms;
+    bool round = since_ms >= JUDGE_EVERY_MS;
+    if (round) {
+        leading_round(c);
+    }
     report_pull(c);
     health_duty(c);
-    if (cluster_now(c) - c->judged_ms >= JUDGE_EVERY_MS) {
-        c->judged_ms = cluster_now(c);
+    if (round) {
         clock_duty(c);
         watch_duty(c);
         reach_duty(c);
@@ -87,7 +92,7 @@ static void on_duty_timer(struct timer *t)
         c->minute_ms = now;
         c->o.leader_minute(c->o.arg);
     }
-    timer_start(&c->duty_timer, c->plan_running ? 20 : 250);
+    timer_start(&c->duty_timer, c->plan_running ? 20 : LEADING_ROUND_MS - (round ? 0 : since_ms));
 }
 
 /* When the records of hosts change, this host uses them at once for uploads, and not only after the
@@ -178,7 +183,7 @@ void cluster_on_leader(struct cluster *c, uint64_t term)
     c->leader = true;
     c->leader_term = term;
     c->granting = false; /* grants contain their term, so one from an earlier term is void */
-    c->leader_since_ms = cluster_now(c);
+    c->leader_since_ms = c->judged_ms = cluster_now(c);
     c->lease_answered_ms =
         c->leader_since_ms; /* the last answer of the previous leader is unknown */
     c->minute_ms = 0;

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "cluster/internal.h"
+#include "cluster/leading.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/meta/events.h"
@@ -89,7 +90,7 @@ static const char *host_in(const char *text, const json_t *hosts)
 static void look(struct cluster *c, const json_t *told)
 {
     json_t *hosts = NULL, *list = status_warnings(c, &hosts), *warning, *seen;
-    int64_t now = (int64_t)cluster_now(c);
+    int64_t now = (int64_t)leading_ms(c);
     size_t i;
     const char *key;
     void *next;
@@ -143,8 +144,7 @@ static void tell_ended(struct cluster *c, json_t *told, json_t *own)
     {
         char code[64];
         const json_t *seen = json_obj(c->warned, key);
-        int64_t last = json_int(seen, "last", (int64_t)c->leader_since_ms);
-        if ((int64_t)cluster_now(c) - last < WARNING_ENDS_MS) {
+        if ((int64_t)leading_ms(c) - json_int(seen, "last", 0) < WARNING_ENDS_MS) {
             continue;
         }
         (void)snprintf(code, sizeof(code), "%.*s", (int)strcspn(key, " "), key);

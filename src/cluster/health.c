@@ -4,6 +4,7 @@
 
 #include "cluster/members/hosts.h"
 #include "cluster/internal.h"
+#include "cluster/leading.h"
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
 
@@ -37,11 +38,11 @@ bool health_stops(struct cluster *c, uint64_t id)
     return id == c->o.self ? c->stopping : s != NULL && json_bool(s->report, "draining", false);
 }
 
-/* A new leader has no reports yet: until they must have come, the record counts. Else an upload in
- * these moments would see no host to store on but this one. */
+/* A leader that is new, or was paused, has no recent reports. Until they must have come, the record
+ * counts. Otherwise an upload in these moments would see no host to store on but this one. */
 static bool not_heard_yet(struct cluster *c, const struct host_seen *s)
 {
-    return s != NULL && s->report_ms == 0 && cluster_now(c) - s->first_ms < c->o.suspect_ms;
+    return s != NULL && !health_fresh(c, s->id) && leading_silence_ms(c, s) < c->o.suspect_ms;
 }
 
 bool health_awaited(struct cluster *c, uint64_t id)
@@ -80,9 +81,8 @@ size_t health_hosts(struct cluster *c, struct placement_host out[CLUSTER_HOSTS_M
         p->up = strcmp(state, "up") == 0;
         if (c->leader) { /* reports are with the leader */
             struct host_seen *s = health_seen(c, p->id);
-            uint64_t since = s == NULL ? 0 : s->report_ms != 0 ? s->report_ms : s->first_ms;
             p->lost = s != NULL && !p->up && p->id != c->o.self &&
-                      cluster_now(c) - since > c->o.repair_after_ms;
+                      leading_silence_ms(c, s) > c->o.repair_after_ms;
             p->up = p->up && (health_fresh(c, p->id) || not_heard_yet(c, s));
             if (s != NULL && s->report != NULL) {
                 p->available_bytes = json_int(s->report, "available_bytes", -1);
@@ -109,7 +109,7 @@ static void set_state(struct cluster *c, struct host_seen *s, json_t *host, cons
     }
     s->up_again_ms = now;
     log_info("cluster", "host %s is %s", json_str_or(host, "name", "?"), state);
-    cluster_submit(
+    cluster_submit_verdict(
         c, json_pack("{s:s,s:I,s:s}", "op", "host.state", "id", (json_int_t)s->id, "state", state),
         NULL, NULL);
     planner_want(c);
@@ -126,8 +126,7 @@ static bool judge(struct cluster *c, json_t *host)
     if (s == NULL) {
         return false;
     }
-    uint64_t since = s->report_ms != 0 ? s->report_ms : s->first_ms;
-    bool silent = id != c->o.self && cluster_now(c) - since > c->o.down_ms;
+    bool silent = id != c->o.self && leading_silence_ms(c, s) > c->o.down_ms;
     bool up = strcmp(json_str_or(host, "state", "down"), "up") == 0;
     if (up && silent) {
         set_state(c, s, host, "down");

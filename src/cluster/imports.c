@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "cluster/internal.h"
+#include "cluster/leading.h"
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
 
@@ -32,7 +33,7 @@ static void send(struct cluster *c, json_t *command)
 {
     if (command != NULL) {
         c->import_pending++;
-        cluster_submit(c, command, done, NULL);
+        cluster_submit_verdict(c, command, done, NULL);
     }
 }
 
@@ -124,7 +125,7 @@ static void old_staged(struct cluster *c, struct meta_view *view)
     {
         int64_t at = json_int(json_obj(image, "staged"), "at", -1);
         const char *id = json_str_or(image, "id", "");
-        if (at >= 0 && staged_ages_due(&c->staged, id, at, cluster_now(c), c->o.stage_life_ms) &&
+        if (at >= 0 && staged_ages_due(&c->staged, id, at, leading_ms(c), c->o.stage_life_ms) &&
             c->import_pending < IMPORT_INFLIGHT_MAX) {
             log_info("cluster", "staged data of image=%s was not imported in time", id);
             send(c,

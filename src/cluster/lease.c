@@ -22,6 +22,7 @@
 #include "cluster/endpoint/endpoint.h"
 #include "cluster/members/hosts.h"
 #include "cluster/internal.h"
+#include "cluster/leading.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
@@ -349,11 +350,11 @@ void lease_duty(struct cluster *c)
         return;
     }
 #ifndef TSR_BREAK_LEASE_WAIT
-    if (cluster_now(c) - c->lease_answered_ms < LEASE_EXPIRY_MS) {
+    if (leading_unrenewed_ms(c) < LEASE_EXPIRY_MS) {
         return;
     }
 #else
-    if (cluster_now(c) - c->lease_answered_ms < LEASE_EXPIRY_MS / 4) {
+    if (leading_unrenewed_ms(c) < LEASE_EXPIRY_MS / 4) {
         return;
     }
 #endif

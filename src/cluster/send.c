@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "cluster/internal.h"
+#include "cluster/leading.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 
@@ -30,13 +31,8 @@ static void submit_cb(struct meta_submit *req, int status, json_t *result, const
     cluster_unpend(c);
 }
 
-void cluster_submit(struct cluster *c, json_t *command, cluster_submit_cb cb, void *arg)
-{
-    cluster_submit_as(c, NULL, command, cb, arg);
-}
-
-void cluster_submit_as(struct cluster *c, const uint8_t *id, json_t *command, cluster_submit_cb cb,
-                       void *arg)
+static void submit(struct cluster *c, const uint8_t *id, uint64_t term, json_t *command,
+                   cluster_submit_cb cb, void *arg)
 {
     struct submit *s = calloc(1, sizeof(*s));
     tsr_assert(s != NULL && command != NULL);
@@ -48,10 +44,31 @@ void cluster_submit_as(struct cluster *c, const uint8_t *id, json_t *command, cl
     s->arg = arg;
     s->req.loop = c->o.loop;
     s->req.command = command;
+    s->req.term = term;
     s->req.cb = submit_cb;
     s->req.arg = s;
     c->pending++;
     meta_submit(c->o.meta, &s->req);
+}
+
+void cluster_submit(struct cluster *c, json_t *command, cluster_submit_cb cb, void *arg)
+{
+    submit(c, NULL, 0, command, cb, arg);
+}
+
+void cluster_submit_as(struct cluster *c, const uint8_t *id, json_t *command, cluster_submit_cb cb,
+                       void *arg)
+{
+    submit(c, id, 0, command, cb, arg);
+}
+
+void cluster_submit_verdict(struct cluster *c, json_t *command, cluster_submit_cb cb, void *arg)
+{
+#ifndef TSR_BREAK_PAUSED_JUDGE
+    submit(c, NULL, c->leader_term, command, cb, arg);
+#else
+    submit(c, NULL, 0, command, cb, arg);
+#endif
 }
 
 bool op_keyed(const struct cluster_op *op)

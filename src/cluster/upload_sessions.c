@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "cluster/internal.h"
+#include "cluster/leading.h"
 #include "tessera/base/id.h"
 #include "tessera/base/log.h"
 
@@ -36,11 +37,11 @@ static void end_session(struct cluster *c, json_t *image, const char *why)
 {
     json_t *session = json_obj(image, "session");
     log_info("cluster", "upload of image %s ended: %s", json_str_or(image, "id", ""), why);
-    cluster_submit(c,
-                   json_pack("{s:s,s:s,s:s,s:b}", "op", "image.abort", "id",
-                             json_str_or(image, "id", ""), "session",
-                             json_str_or(session, "id", ""), "cut", 1),
-                   NULL, NULL);
+    cluster_submit_verdict(c,
+                           json_pack("{s:s,s:s,s:s,s:b}", "op", "image.abort", "id",
+                                     json_str_or(image, "id", ""), "session",
+                                     json_str_or(session, "id", ""), "cut", 1),
+                           NULL, NULL);
 }
 
 /* Handles all hosts with one look at the images, because image records are long, and many hosts may

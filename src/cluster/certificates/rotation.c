@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "cluster/certificates/certificates.h"
+#include "cluster/leading.h"
 #include "cluster/members/hosts.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
@@ -159,7 +160,7 @@ void rotation_duty(struct cluster *c)
         if (next != NULL) {
             log_info("cluster", "the old authority is no longer trusted, hosts away: %zu",
                      json_object_size(json_obj(next, "away")));
-            cluster_submit(c, command(record, next), NULL, NULL);
+            cluster_submit_verdict(c, command(record, next), NULL, NULL);
         }
         json_decref(hosts);
     }

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cluster/leading.h"
 #include "cluster/placement/planner.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
@@ -60,10 +61,10 @@ static bool place(void *arg, const struct plan_record *record, const struct plan
     }
     c->planner->changes++;
     c->plan_pending++;
-    cluster_submit(c,
-                   json_pack("{s:s,s:s,s:I,s:o}", "op", "image.place", "id", record->id, "version",
-                             (json_int_t)record->version, "placement", ids),
-                   placed, NULL);
+    cluster_submit_verdict(c,
+                           json_pack("{s:s,s:s,s:I,s:o}", "op", "image.place", "id", record->id,
+                                     "version", (json_int_t)record->version, "placement", ids),
+                           placed, NULL);
     return c->plan_pending < INFLIGHT_MAX;
 }
 
@@ -98,11 +99,11 @@ static void end_order(struct cluster *c)
     if (planner_is_running(order) && json_array_size(outdated) == 0) {
         log_info("cluster", "all hosts are equally full now");
         json_set_str(order, "state", "done");
-        cluster_submit(c,
-                       json_pack("{s:s,s:s,s:s,s:O,s:s,s:I}", "op", "dir.put", "kind", "job", "id",
-                                 "rebalance", "value", order, "if", "present", "version",
-                                 (json_int_t)json_int(order, "version", 0)),
-                       NULL, NULL);
+        cluster_submit_verdict(c,
+                               json_pack("{s:s,s:s,s:s,s:O,s:s,s:I}", "op", "dir.put", "kind",
+                                         "job", "id", "rebalance", "value", order, "if", "present",
+                                         "version", (json_int_t)json_int(order, "version", 0)),
+                               NULL, NULL);
     }
     json_decref(outdated);
     json_decref(order);

@@ -11,6 +11,7 @@
 #include <stdlib.h>
 
 #include "cluster/internal.h"
+#include "cluster/leading.h"
 #include "tessera/base/log.h"
 
 enum {
@@ -84,14 +85,15 @@ void clock_duty(struct cluster *c)
 {
     int64_t ahead_us[CLUSTER_HOSTS_MAX + 1] = {0};
     size_t count = 1;
+    bool awaits = leading_ms(c) <= c->o.suspect_ms;
     for (size_t i = 0; i < c->seen_count; i++) {
         const struct host_seen *s = &c->seen[i];
         if (s->id != c->o.self && s->clock_known && health_fresh(c, s->id)) {
             ahead_us[count++] = s->clock_us - own_base_us(c);
         }
+        awaits = awaits || (s->id != c->o.self && leading_silence_ms(c, s) < c->o.suspect_ms);
     }
-    bool heard = count > 1 || cluster_now(c) - c->leader_since_ms > c->o.suspect_ms;
-    if (heard) { /* a new leader waits for the reports */
+    if (count > 1 || !awaits) { /* a leader that is new or was paused waits for the reports */
         go_by(c, clock_median(ahead_us, count, c->clock_us));
     }
 }

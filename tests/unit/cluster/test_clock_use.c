@@ -1,5 +1,5 @@
 /* When a host goes by the others' clock, and when by its own again. */
-#include "cluster/internal.h"
+#include "cluster/leading.h"
 #include "tessera/base/log.h"
 #include "test.h"
 
@@ -30,6 +30,17 @@ uint64_t cluster_now(struct cluster *cluster)
 {
     (void)cluster;
     return now_ms;
+}
+
+uint64_t leading_ms(struct cluster *cluster)
+{
+    return now_ms - cluster->leader_since_ms;
+}
+
+uint64_t leading_silence_ms(struct cluster *cluster, const struct host_seen *s)
+{
+    (void)cluster;
+    return now_ms - s->report_ms;
 }
 
 bool health_fresh(struct cluster *cluster, uint64_t id)
@@ -140,7 +151,7 @@ static void reports(uint64_t id, int64_t us)
         json_set_int(report, "wall_us", own_us + us);
     }
     c.seen_count = c.seen_count < id ? id : c.seen_count;
-    *s = (struct host_seen){.id = id, .report = report};
+    *s = (struct host_seen){.id = id, .report = report, .report_ms = now_ms};
     clock_heard(&c, s);
     s->report = NULL;
     json_decref(report);
@@ -169,6 +180,20 @@ static void a_leader_goes_by_the_clocks_of_most_hosts_that_it_hears(void **state
     reports(3, INT64_MIN);
     clock_duty(&c);
     check_int(ahead_us, 0);
+}
+
+static void a_leader_that_has_hardly_listened_keeps_its_correction(void **state)
+{
+    (void)state;
+    begin(true);
+    passes(10 * c.o.suspect_ms);
+    reports(2, 9 * (int64_t)FAR_US);
+    reports(3, 9 * (int64_t)FAR_US);
+    clock_duty(&c);
+    silent[2] = silent[3] =
+        true; /* after a pause their reports are old, but they were not silent */
+    clock_duty(&c);
+    check_int(ahead_us, 9 * (int64_t)FAR_US);
 }
 
 static void a_new_leader_waits_for_the_others(void **state)
@@ -200,4 +225,5 @@ TEST_MAIN(cmocka_unit_test(a_clock_is_corrected_from_two_seconds_until_it_is_wit
           cmocka_unit_test(small_differences_do_not_move_the_time),
           cmocka_unit_test(an_answer_without_a_time_changes_nothing),
           cmocka_unit_test(a_leader_goes_by_the_clocks_of_most_hosts_that_it_hears),
+          cmocka_unit_test(a_leader_that_has_hardly_listened_keeps_its_correction),
           cmocka_unit_test(a_new_leader_waits_for_the_others))

@@ -2,7 +2,7 @@
  * other parts of the cluster service are played here. */
 #include "../meta/fixture.h"
 #include "cluster/endpoint/endpoint.h"
-#include "cluster/internal.h"
+#include "cluster/leading.h"
 
 enum { SELF = 1, OTHER = 2, TERM = 1 };
 
@@ -23,6 +23,11 @@ uint64_t cluster_now(struct cluster *cluster)
 {
     (void)cluster;
     return now_ms;
+}
+
+uint64_t leading_unrenewed_ms(struct cluster *cluster)
+{
+    return now_ms - cluster->lease_answered_ms;
 }
 
 uint64_t cluster_leader_host(struct cluster *cluster)

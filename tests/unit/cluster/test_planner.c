@@ -1,5 +1,6 @@
 /* The planner's walk, over a real store; the hosts, the log and the clock are played here. */
 #include "../meta/fixture.h"
+#include "cluster/leading.h"
 #include "cluster/placement/planner.h"
 
 enum { IMAGES = 40, INFLIGHT = 32, MINUTE = 60 * 1000 };
@@ -54,7 +55,7 @@ unsigned planner_least(struct cluster *c)
     return 1;
 }
 
-void cluster_submit(struct cluster *c, json_t *command, cluster_submit_cb cb, void *arg)
+void cluster_submit_verdict(struct cluster *c, json_t *command, cluster_submit_cb cb, void *arg)
 {
     (void)c;
     check_str(json_str(command, "op"), "image.place");

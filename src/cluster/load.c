@@ -5,12 +5,18 @@
 #include <string.h>
 
 #include "tessera/cluster.h"
+#include "tessera/cluster/unanswered.h"
+
+/* An entry of `unanswered` is a time, followed by the id of its host in this many bits. */
+enum { HOST_BITS = 16 };
 
 struct cluster_load {
     atomic_uint sequence; /* odd while being written */
     atomic_size_t count;
     atomic_int divides; /* enum hosts_know */
     atomic_llong promised;
+    _Atomic uint64_t
+        unanswered[CLUSTER_HOSTS_MAX]; /* hosts may share an entry: the last one wins */
     /* Words, so that a copy that runs into a write only makes atomic loads. */
     _Atomic uint64_t words[CLUSTER_HOSTS_MAX * sizeof(struct placement_host) / 8 + 1];
 };
@@ -80,6 +86,17 @@ int64_t cluster_load_promised(struct cluster_load *load)
 bool cluster_load_promise_if(struct cluster_load *load, int64_t seen, int64_t more)
 {
     return atomic_compare_exchange_strong(&load->promised, &seen, seen + more);
+}
+
+void cluster_unanswered_set(struct cluster_load *load, uint64_t host, uint64_t ms)
+{
+    atomic_store(&load->unanswered[host % CLUSTER_HOSTS_MAX], ms << HOST_BITS | (uint16_t)host);
+}
+
+uint64_t cluster_unanswered_ms(struct cluster_load *load, uint64_t host)
+{
+    uint64_t entry = atomic_load(&load->unanswered[host % CLUSTER_HOSTS_MAX]);
+    return (uint16_t)entry == host ? entry >> HOST_BITS : 0;
 }
 
 enum hosts_know cluster_load_divides(struct cluster_load *load)

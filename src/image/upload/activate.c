@@ -34,7 +34,7 @@ static void activated(struct image_upload *u)
     upload_free(u);
 }
 
-/* One more host has the data, so the next attempt need not wait. */
+/* One more host has the data, or all were tried, so the next attempt need not wait. */
 static void activate_soon(void *arg)
 {
     struct image_upload *u = arg;
@@ -109,6 +109,13 @@ static void activate_new(struct image_upload *u)
 
 static void activate_send(struct image_upload *u)
 {
+    if (enough_trying(&u->enough)) {
+        upload_retry_later(u, activate_retry, UPLOAD_RETRY_MS_MAX);
+        return;
+    }
+    if (u->state != UP_ACTIVATING) {
+        u->asked_ms = loop_now_ms(u->ctx->loop);
+    }
     json_t *command =
         upload_seal_command(u->ctx, u->o.stage ? "image.stage" : "image.activate", u->id,
                             u->session_hex, &u->hosts, &u->sealed, u->virtual_size);
@@ -134,7 +141,6 @@ void upload_sealed(void *arg, int status, const struct replica_result *result,
         return;
     }
     u->sealed = *result;
-    u->asked_ms = loop_now_ms(u->ctx->loop);
     enough_init(&u->enough, u->ctx, u->id, u->session, &u->hosts, &u->sealed, activate_soon, u);
     u->retry_ms = UPLOAD_RETRY_MS;
     activate_new(u);

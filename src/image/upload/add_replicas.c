@@ -1,5 +1,8 @@
-/* `apply` decides whether there are enough replicas, because it knows which hosts are recorded as
- * up. If there are too few, a host was lost during the upload. There are two ways out, and this
+/* If fewer than write_replicas hosts have sealed the data, every other host that answers is tried
+ * once before the activation, because a host that is recorded as down may well be running.
+ *
+ * Then `apply` decides whether there are enough replicas, because it knows which hosts are recorded
+ * as up. If there are too few, a host was lost during the upload. There are two ways out, and this
  * code waits for both at once. If the host stays away, it is soon recorded as down, and then fewer
  * replicas are enough. If it is back, or if other hosts are up, one of them gets the missing data;
  * at least one host has all of it. Only one host gets data at a time. If it fails or hangs, the
@@ -56,37 +59,99 @@ static bool add_host(struct upload_hosts *hosts, uint64_t id)
     return true;
 }
 
+static void try_next(void *arg);
+
 static void spread_cb(void *arg, int status)
 {
     struct enough *e = arg;
     e->spread = NULL;
+    if (status == 0) {
+        e->moved_ms = loop_now_ms(e->ctx->loop);
+        e->sealed->sealed[e->sealed->sealed_count++] = e->host;
+    }
+    if (enough_trying(e)) {
+        try_next(e);
+        return;
+    }
     if (status != 0) {
         timer_start(&e->timer, AGAIN_MS);
         return;
     }
     timer_stop(&e->timer);
-    e->moved_ms = loop_now_ms(e->ctx->loop);
     e->grown = true;
-    e->sealed->sealed[e->sealed->sealed_count++] = e->host;
     e->on_more(e->arg);
+}
+
+/* @host 0: there is none at present. */
+static void spread_to(struct enough *e, uint64_t host)
+{
+    e->began_ms = loop_now_ms(e->ctx->loop);
+    timer_start(&e->timer, AGAIN_MS);
+    e->host = host;
+    if (host != 0 && add_host(e->hosts, e->host) &&
+        replica_spread_start(e->ctx->replica, e->session, e->sealed, e->host, spread_cb, e,
+                             &e->spread) != 0) {
+        e->spread = NULL;
+    }
 }
 
 static void next_host(struct enough *e)
 {
     uint64_t ids[REPLICA_HOSTS_MAX];
     size_t count = candidates(e, ids);
-    e->began_ms = loop_now_ms(e->ctx->loop);
-    timer_start(&e->timer, AGAIN_MS);
-    if (count == 0) {
+    spread_to(e, count > 0 ? ids[e->turn++ % count] : 0);
+}
+
+/* --- the first attempt at each host --------------------------------------------------------- */
+
+static bool is_short(const struct enough *e)
+{
+    size_t count = e->sealed->sealed_count;
+    return (int)count < e->ctx->limits->write_replicas && count < REPLICA_HOSTS_MAX;
+}
+
+static void try_next(void *arg)
+{
+    struct enough *e = arg;
+    uint64_t host;
+    while (e->spread == NULL && is_short(e) && (host = roll_call_next(e->roll_call)) != 0) {
+        spread_to(e, host);
+    }
+    if (e->spread != NULL || (is_short(e) && roll_call_waits(e->roll_call))) {
         return;
     }
-    e->host = ids[e->turn++ % count];
-    if (add_host(e->hosts, e->host) &&
-        replica_spread_start(e->ctx->replica, e->session, e->sealed, e->host, spread_cb, e,
-                             &e->spread) != 0) {
-        e->spread = NULL;
+    roll_call_end(e->roll_call);
+    e->roll_call = NULL;
+    timer_stop(&e->timer);
+    e->on_more(e->arg);
+}
+
+static void try_others(struct enough *e)
+{
+    struct placement_host hosts[CLUSTER_HOSTS_MAX];
+    size_t known = is_short(e) ? cluster_load_get(e->ctx->load, hosts) : 0, count = 0;
+    for (size_t i = 0; i < known; i++) {
+        const struct placement_host *h = &hosts[i];
+        if (h->image_role && h->weight > 0 && h->id != e->ctx->self &&
+            placement_has_room(h, (int64_t)e->sealed->stored) &&
+            !listed(e->sealed->sealed, e->sealed->sealed_count, h->id)) {
+            hosts[count++] = *h;
+        }
+    }
+#ifdef TSR_BREAK_PAUSED_JUDGE
+    count = 0;
+#endif
+    if (count > 0) {
+        e->roll_call = roll_call_start(e->ctx, hosts, count, try_next, e);
     }
 }
+
+bool enough_trying(const struct enough *e)
+{
+    return e->roll_call != NULL;
+}
+
+/* --- waiting -------------------------------------------------------------------------------- */
 
 /* Returns when the host that gets the data now last made progress. 0: it has received nothing
  * yet. */
@@ -102,7 +167,7 @@ static bool hangs(const struct enough *e)
     if (sent != 0) {
         return now - sent >= HANGS_MS;
     }
-    return now - e->began_ms >= (candidates(e, ids) > 1 ? BEGINS_MS : HANGS_MS);
+    return now - e->began_ms >= (enough_trying(e) || candidates(e, ids) > 1 ? BEGINS_MS : HANGS_MS);
 }
 
 static void tick(struct timer *timer)
@@ -116,7 +181,11 @@ static void tick(struct timer *timer)
         replica_spread_cancel(e->spread);
         e->spread = NULL;
     }
-    next_host(e);
+    if (enough_trying(e)) {
+        try_next(e);
+    } else {
+        next_host(e);
+    }
 }
 
 int enough_chosen(const struct image_ctx *ctx, const struct upload_hosts *chosen, struct err *err)
@@ -153,6 +222,7 @@ void enough_init(struct enough *e, struct image_ctx *ctx, const char *image_id,
                          .arg = arg,
                          .moved_ms = loop_now_ms(ctx->loop)};
     timer_init(&e->timer, ctx->loop, tick);
+    try_others(e);
 }
 
 /* Whether this image lacks nothing but room: all hosts without it are up, and full. */
@@ -184,7 +254,7 @@ bool enough_wanted(struct enough *e)
     if (now - e->moved_ms >= DEADLINE_MS && (sent == 0 || now - sent >= HANGS_MS)) {
         return false;
     }
-    if (!e->grown && !timer_running(&e->timer)) {
+    if (!e->grown && !enough_trying(e) && !timer_running(&e->timer)) {
         next_host(e);
     }
     e->grown = false; /* that answer may refer to fewer replicas */
@@ -216,6 +286,8 @@ void enough_end(struct enough *e)
     if (e->ctx == NULL) {
         return; /* it has not begun */
     }
+    roll_call_end(e->roll_call);
+    e->roll_call = NULL;
     timer_stop(&e->timer);
     if (e->spread != NULL) {
         replica_spread_cancel(e->spread);

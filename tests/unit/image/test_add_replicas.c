@@ -75,6 +75,11 @@ static void upload_sealed(struct sealed_upload *u)
     u->sealed = (struct replica_result){.size = 100, .sealed = {1}, .sealed_count = 1};
     u->hosts = (struct upload_hosts){.ids = {1}, .count = 1};
     enough_init(&u->e, &u->w.ctx, "i", session, &u->hosts, &u->sealed, one_more, u);
+    while (enough_trying(&u->e)) { /* no host answers the roll call here (test_roll_call.c) */
+        check(virtual_step(&u->w.c.v, UINT64_MAX));
+    }
+    check_int(u->more, 1);
+    u->more = 0;
 }
 
 static void upload_close(struct sealed_upload *u)

@@ -63,6 +63,78 @@ static void tell_no_room(struct cli *cli, const struct progress *progress, const
     *told = count;
 }
 
+/* What keeps the drain from ending, as it was told last. */
+struct told {
+    json_t *awaited, *outdated, *incomplete, *unconfirmed, *unanswered;
+    int64_t roomless;
+    bool checking;
+};
+
+static void tell_obstacles(struct cli *cli, const struct progress *progress, const json_t *now,
+                           struct told *told)
+{
+    progress_awaits(cli, progress,
+                    "The drain waits until these hosts are up and not in maintenance: ",
+                    json_arr(now, "waits_for"), &told->awaited);
+    progress_awaits(cli, progress, "The drain cannot end until these hosts are upgraded: ",
+                    json_arr(now, "waits_for_upgrade"), &told->outdated);
+    progress_awaits(cli, progress,
+                    "No host has all the data of these images, so the drain copies what is left: ",
+                    json_arr(now, "incomplete_images"), &told->incomplete);
+    if (!json_bool(now, "checking", false)) {
+        progress_awaits(cli, progress,
+                        "The drain waits until other hosts confirm their data of these images: ",
+                        json_arr(now, "unconfirmed_images"), &told->unconfirmed);
+        progress_awaits(cli, progress, "These hosts are down, leaving or too old to confirm it: ",
+                        json_arr(now, "unanswered_hosts"), &told->unanswered);
+    } else if (!told->checking && !cli->quiet && !cli->json) {
+        progress_end(cli, progress);
+        (void)puts("The other hosts are reading their replicas to confirm them.");
+        (void)fflush(stdout);
+        told->checking = true;
+    }
+    tell_no_room(cli, progress, now, &told->roomless);
+}
+
+static void told_free(struct told *told)
+{
+    json_decref(told->awaited);
+    json_decref(told->outdated);
+    json_decref(told->incomplete);
+    json_decref(told->unconfirmed);
+    json_decref(told->unanswered);
+}
+
+/* Prints each name of a list on a line of its own, and how many of @count it leaves out. */
+static void print_names(const json_t *names, int64_t count)
+{
+    int64_t named = (int64_t)json_array_size(names);
+    for (size_t i = 0; i < json_array_size(names); i++) {
+        const char *name = json_string_value(json_array_get(names, i));
+        (void)printf("    %s\n", name != NULL ? name : "?");
+    }
+    if (named > 0 && count > named) {
+        (void)printf("    and %lld more\n", (long long)(count - named));
+    }
+}
+
+static void print_end(const json_t *last, const char *host)
+{
+    char images[COUNT_TEXT];
+    const char *name = json_str_or(last, "host", host); /* it may have been renamed */
+    int64_t incomplete = json_int(last, "images_incomplete", 0);
+    if (incomplete > 0) {
+        (void)printf("No host has all the data of %s. The other hosts have what was left of it:\n",
+                     str_count(images, incomplete, "image"));
+        print_names(json_arr(last, "incomplete_images"), incomplete);
+        (void)puts(
+            "Upload the same data again to complete such an image. Until then, removing the\n"
+            "host may need --lose-images.");
+    }
+    (void)printf("Host %s may be switched off. If it stays away: tessera host remove %s\n", name,
+                 name);
+}
+
 /* The record of the host with that name, or with that number if @name is NULL. NULL: there is none,
  * or nobody can say. */
 static json_t *find_host(struct cli *cli, const char *name, int64_t id)
@@ -105,8 +177,7 @@ static int follow(struct cli *cli, const char *host, json_t **last)
 {
     struct progress progress = {0};
     bool was_paused = false;
-    json_t *awaited = NULL, *outdated = NULL; /* as told last */
-    int64_t roomless = 0;
+    struct told told = {0};
     char *path = path_of(host, "/drain");
     json_t *record = find_host(cli, host, 0);
     int64_t id = json_int(record, "id", 0);
@@ -137,19 +208,13 @@ static int follow(struct cli *cli, const char *host, json_t **last)
             progress_paused(cli, &progress);
         }
         was_paused = paused;
-        progress_awaits(cli, &progress,
-                        "The drain waits until these hosts are up and not in maintenance: ",
-                        json_arr(*last, "waits_for"), &awaited);
-        progress_awaits(cli, &progress, "The drain cannot end until these hosts are upgraded: ",
-                        json_arr(*last, "waits_for_upgrade"), &outdated);
-        tell_no_room(cli, &progress, *last, &roomless);
+        tell_obstacles(cli, &progress, *last, &told);
         progress_show(cli, &progress, json_int(*last, "images_left", 0),
                       progress_bytes_left(cli, "drain", host, json_int(*last, "bytes_left", 0)));
         progress_wait(progress_now() - began);
     }
     progress_end(cli, &progress);
-    json_decref(awaited);
-    json_decref(outdated);
+    told_free(&told);
     free(path);
     return rv;
 }
@@ -187,9 +252,7 @@ int cmd_drain(struct cli *cli)
     if (rv == CLI_OK && cli->json) {
         print_json(last);
     } else if (rv == CLI_OK && json_bool(last, "may_stop", false)) {
-        const char *name = json_str_or(last, "host", host); /* it may have been renamed */
-        (void)printf("Host %s may be switched off. If it stays away: tessera host remove %s\n",
-                     name, name);
+        print_end(last, host);
     }
     if (rv == CLI_OK && !json_bool(last, "may_stop", false)) {
         (void)fprintf(stderr, "tessera: the drain of host %s was called off\n", host);
@@ -227,6 +290,13 @@ static void print_stop(const json_t *answer)
     if (gone > 0) {
         (void)printf("  %s could not be downloaded, say %s.\n", str_count(images, gone, "image"),
                      first != NULL ? first : "?");
+    }
+    if (gone > 1) {
+        print_names(json_arr(answer, "unavailable_images"), gone);
+    }
+    if (json_array_size(json_arr(answer, "unanswered_hosts")) > 0) {
+        (void)puts("  These hosts are down, in maintenance or too old to confirm their replicas:");
+        print_names(json_arr(answer, "unanswered_hosts"), 0);
     }
     if (risk > 0) {
         (void)printf("  %s would be on one host only.\n", str_count(images, risk, "image"));

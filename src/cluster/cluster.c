@@ -10,6 +10,7 @@
 #include "cluster/members/hosts.h"
 #include "cluster/internal.h"
 #include "cluster/leading.h"
+#include "cluster/placement/guard.h"
 #include "cluster/placement/orders.h"
 #include "cluster/placement/survey.h"
 #include "tessera/base/assert.h"
@@ -67,14 +68,11 @@ static void on_duty_timer(struct timer *t)
     if (!c->leader) {
         return;
     }
-    uint64_t since_ms = cluster_now(c) - c->judged_ms;
-    bool round = since_ms >= JUDGE_EVERY_MS;
-    if (round) {
-        leading_round(c);
-    }
+    bool compares = cluster_now(c) / JUDGE_EVERY_MS != c->judged_ms / JUDGE_EVERY_MS;
+    leading_round(c);
     report_pull(c);
     health_duty(c);
-    if (round) {
+    if (compares) {
         clock_duty(c);
         watch_duty(c);
         reach_duty(c);
@@ -92,7 +90,7 @@ static void on_duty_timer(struct timer *t)
         c->minute_ms = now;
         c->o.leader_minute(c->o.arg);
     }
-    timer_start(&c->duty_timer, c->plan_running ? 20 : LEADING_ROUND_MS - (round ? 0 : since_ms));
+    timer_start(&c->duty_timer, c->plan_running ? 20 : LEADING_ROUND_MS);
 }
 
 /* When the records of hosts change, this host uses them at once for uploads, and not only after the
@@ -130,6 +128,7 @@ int cluster_new(const struct cluster_options *options, struct cluster **out)
     timer_init(&c->lease_timer, c->o.loop, on_lease_timer);
     timer_init(&c->duty_timer, c->o.loop, on_duty_timer);
     surveys_init(c);
+    list_init(&c->guards);
     calls_serve(c);
     /* handover.c decides, because it knows which disks have room */
     consensus_keep_lead(c->o.consensus);
@@ -203,6 +202,7 @@ void cluster_on_lost(struct cluster *c)
     c->leader = false;
     staged_ages_free(&c->staged);
     planner_end(c);
+    guards_end(c);
     events_forget(c);
     timer_stop(&c->duty_timer);
     state_publish(c);
@@ -220,6 +220,7 @@ void cluster_close(struct cluster *c, void (*cb)(void *arg), void *arg)
     c->leader = false;
     staged_ages_free(&c->staged);
     planner_end(c);
+    guards_end(c);
     c->close_cb = cb;
     c->close_arg = arg;
     c->pending++;

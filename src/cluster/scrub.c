@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cluster/holdings.h"
 #include "cluster/jobs/jobs.h"
 #include "cluster/members/hosts.h"
 #include "cluster/scrub.h"
@@ -140,7 +141,7 @@ bool scrub_ask_host(struct cluster_op *op, const char *method)
 }
 
 /* Args: manifest (hex), host (id), from (the chunk at which to continue), quick (only check whether
- * the data is there). */
+ * the data is there). holdings.h has further forms. */
 void scrub_op_check(struct cluster_op *op)
 {
     struct cluster *c = op->c;
@@ -156,7 +157,7 @@ void scrub_op_check(struct cluster_op *op)
         op_fail(op, TSR_ECONFLICT, "the verification was canceled");
         return;
     }
-    if (scrub_ask_host(op, "replica.check")) {
+    if (scrub_ask_host(op, "replica.check") || holdings_serve(op, &id, (uint32_t)from)) {
         return;
     }
     struct check_call *call = calloc(1, sizeof(*call));

@@ -4,6 +4,7 @@
 
 #include "cluster/jobs/jobs.h"
 #include "cluster/members/hosts.h"
+#include "cluster/placement/guard.h"
 #include "cluster/placement/survey.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
@@ -163,6 +164,34 @@ static void why_drain_waits(const struct listing *l, int at, struct buf *out)
     }
 }
 
+/* Nothing more can be moved. Returns how many images need the host all the same, or -1
+ * while the other hosts are being asked. */
+static int64_t still_needed(const struct listing *l, int at, struct buf *why)
+{
+    char images[COUNT_TEXT];
+    if (l->ask.left[at].listed == 0) {
+        return 0;
+    }
+    const struct guard_result *result =
+        guard_peek(l->op->c, GUARD_DRAIN, l->ask.walk.plan.hosts[at].id);
+    if (result != NULL && result->needed.count > 0) {
+        (void)buf_printf(why, "The other hosts have not confirmed their data of %s (%s is one).",
+                         str_count(images, (int64_t)result->needed.count, "image"),
+                         result->needed.ids[0]);
+    }
+    return result != NULL ? (int64_t)guard_drain_left(result, l->ask.walk.plan.loads[at].held) : -1;
+}
+
+static void name_incomplete(const struct ask_left *left, struct buf *out)
+{
+    char images[COUNT_TEXT];
+    if (left->incomplete > 0) {
+        (void)buf_printf(out, "%sNo host has all the data of %s (%s is one).",
+                         out->size > 0 ? " " : "",
+                         str_count(images, (int64_t)left->incomplete, "image"), left->first);
+    }
+}
+
 static void add_drain(struct listing *l, const json_t *host, int at)
 {
     struct buf why = {0};
@@ -173,15 +202,22 @@ static void add_drain(struct listing *l, const json_t *host, int at)
                     .begun_us = json_int(host, "drain_since", 0),
                     .images_left = -1};
     const struct plan_load *load = at >= 0 ? &l->ask.walk.plan.loads[at] : NULL;
-    bool empty = load != NULL && l->known && load->held == 0;
+    bool known = load != NULL && l->known, empty = false;
+    j.images_left = known ? (int64_t)load->held : -1;
     (void)snprintf(j.id, sizeof(j.id), "drain-%lld", (long long)json_int(host, "id", 0));
-    if (load != NULL && l->known && !hosts_paused(host)) {
+    if (known && !hosts_paused(host) && !guard_drain_due(l->op->c, load)) {
         why_drain_waits(l, at, &why);
+    } else if (known && !hosts_paused(host)) {
+        int64_t needed = still_needed(l, at, &why);
+        empty = needed == 0;
+        j.images_left = needed >= 0 ? needed : j.images_left;
+    }
+    j.state = hosts_paused(host) ? "paused" : empty ? "done" : why.size > 0 ? "waiting" : "running";
+    if (known) {
+        name_incomplete(&l->ask.left[at], &why);
     }
     j.message = why.data;
-    j.state = hosts_paused(host) ? "paused" : empty ? "done" : why.size > 0 ? "waiting" : "running";
     put_moves(l, &j, load != NULL ? load->held_bytes : 0, json_int(host, "drain_bytes", 0));
-    j.images_left = load != NULL && l->known ? (int64_t)load->held : -1;
     add_job(l, &j);
     buf_free(&why);
 }

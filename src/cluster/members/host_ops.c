@@ -2,14 +2,16 @@
  *
  * The leader runs removals and changes of role in steps. A host that is the admin endpoint gives
  * that up first. A leader that must leave hands over leadership, and the new leader gets the same
- * request. Before all that, the leader looks for images that would be lost. Each step that cannot
- * be done yet is tried again until the deadline. */
+ * request. Before all that, the leader looks for images that would be lost, first in the records
+ * and then by asking the hosts that stay. Each step that cannot be done yet is tried again until
+ * the deadline. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "cluster/members/hosts.h"
 #include "cluster/internal.h"
+#include "cluster/placement/guard.h"
 #include "cluster/placement/last_replica.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
@@ -19,6 +21,7 @@
 enum {
     DOUBT_MS = 100,
     ROLE_DEADLINE_MS = 7500, /* shorter than the time that a host waits for the leader's answer */
+    GUARD_WAIT_MS = 3500,    /* leaves time for the steps after it */
     RETRY_MS = 100,
     HOP_MS = 7000,
 };
@@ -95,6 +98,7 @@ struct departure {
     const char *method; /* the method to pass on to the next leader */
     const char *role;   /* the new role; NULL: removal */
     bool looking;       /* for images that would be lost: `sole` */
+    bool passed;        /* nothing would be lost, and cluster.departing is its host */
     struct sole sole;
 };
 
@@ -104,6 +108,9 @@ static void depart_end(struct departure *d, int status, json_t *result, const st
 {
     struct cluster *c = d->op->c;
     timer_stop(&d->timer);
+    if (d->passed) {
+        c->departing = 0;
+    }
     op_done(d->op, status, result, err);
     free(d);
     planner_want(c);
@@ -152,11 +159,23 @@ static json_t *removal(struct cluster *c, uint64_t host)
                        : json_pack("{s:s,s:[o,o]}", "op", "batch", "commands", end, remove);
 }
 
+/* A drain has done its work when its host becomes a witness. */
+static json_t *role_change(struct cluster *c, uint64_t host, const char *role)
+{
+    json_t *hosts = hosts_read(c), *set = json_pack("{s:[s]}", "roles", role);
+    const json_t *record = hosts_by_id(hosts, host);
+    if (hosts_leaving(record) || hosts_paused(record)) {
+        json_set_bool(set, "drain", false);
+        json_set_bool(set, "drain_paused", false);
+    }
+    json_decref(hosts);
+    return json_pack("{s:s,s:I,s:o}", "op", "host.update", "id", (json_int_t)host, "set", set);
+}
+
 static void record(struct departure *d)
 {
-    json_t *command = d->role == NULL ? removal(d->op->c, d->host)
-                                      : json_pack("{s:s,s:I,s:{s:[s]}}", "op", "host.update", "id",
-                                                  (json_int_t)d->host, "set", "roles", d->role);
+    struct cluster *c = d->op->c;
+    json_t *command = d->role == NULL ? removal(c, d->host) : role_change(c, d->host, d->role);
     cluster_submit_for(d->op, command, recorded, d);
 }
 
@@ -238,6 +257,44 @@ static uint64_t endpoint_holder(struct cluster *c)
     return host;
 }
 
+static void refuse_needed(struct departure *d, const struct guard_result *result)
+{
+    char text[ERR_MSG_SIZE], images[COUNT_TEXT], silent[72] = "";
+    json_t *names = guard_silent_names(d->op->c, result);
+    if (json_array_size(names) > 0) {
+        (void)snprintf(silent, sizeof(silent), "; %.32s is down, leaving or too old",
+                       json_string_value(json_array_get(names, 0)));
+    }
+    json_decref(names);
+    (void)snprintf(text, sizeof(text),
+                   "no host that stays has a whole replica of %.30s (%s is one%s): drain the host "
+                   "while it runs%s",
+                   str_count(images, (int64_t)result->needed.count, "image"), result->needed.ids[0],
+                   silent, d->role == NULL ? ", or remove it with --lose-images" : "");
+    depart_fail(d, TSR_ECONFLICT, text);
+}
+
+/* One host leaves at a time, because each of two could rely on the other's replicas. */
+static void guarded(void *arg, int status, const struct guard_result *result, const struct err *err)
+{
+    struct departure *d = arg;
+    struct cluster *c = d->op->c;
+    if (status == TSR_ENOTLEADER) {
+        again(d, status, err->msg);
+    } else if (status != 0) {
+        depart_end(d, status, NULL, err);
+    } else if (result->needed.count > 0) {
+        refuse_needed(d, result);
+    } else if (c->departing != 0) {
+        again(d, TSR_EBUSY, "another host is leaving at the moment: try again");
+    } else {
+        c->departing = d->host;
+        d->passed = true;
+        d->looking = false;
+        step(d);
+    }
+}
+
 /* The host gives nothing up if the removal is refused in the end. */
 static void look_further(struct departure *d)
 {
@@ -255,12 +312,12 @@ static void look_further(struct departure *d)
     } else if (d->sole.count > 0) {
         (void)snprintf(text, sizeof(text),
                        "the host has the only replica of %s (%s is one): start it and "
-                       "wait until they are copied, or remove it with --lose-images",
-                       str_count(images, (int64_t)d->sole.count, "image"), d->sole.first);
+                       "wait until they are copied%s",
+                       str_count(images, (int64_t)d->sole.count, "image"), d->sole.first,
+                       d->role == NULL ? ", or remove it with --lose-images" : "");
         depart_fail(d, TSR_ECONFLICT, text);
     } else {
-        d->looking = false;
-        step(d);
+        guard_ask(c, GUARD_LEAVE, d->host, GUARD_WAIT_MS, guarded, d);
     }
 }
 
@@ -295,7 +352,8 @@ static void depart(struct cluster_op *op, uint64_t host, const char *method, con
     d->method = method;
     d->role = role;
     d->deadline_ms = cluster_now(op->c) + ROLE_DEADLINE_MS;
-    d->looking = role == NULL && !json_bool(op->args, "lose_images", false);
+    d->looking =
+        role == NULL ? !json_bool(op->args, "lose_images", false) : strcmp(role, "witness") == 0;
     sole_begin(&d->sole, host);
     timer_init(&d->timer, op->c->o.loop, on_depart_timer);
     op->c->pending++;
@@ -432,7 +490,8 @@ void host_op_role(struct cluster_op *op)
         op_fail(op, TSR_EUNAVAILABLE, "host %s does not say what it stores", name);
     } else if (strcmp(role, "witness") == 0 && replicas > 0) {
         op_fail(op, TSR_ECONFLICT,
-                "host %s holds %s: remove it, empty its data_dir, and join it again as a witness",
+                "host %s holds %s: drain it first, or remove it, run `tessera host reset` on it, "
+                "and join it again as a witness",
                 name, str_count(count, replicas, "replica"));
     } else {
         depart(op, id, "host.role", role);

@@ -7,12 +7,16 @@
 #include <string.h>
 
 #include "cluster/jobs/jobs.h"
+#include "cluster/placement/guard.h"
 #include "cluster/placement/orders.h"
 #include "cluster/placement/survey.h"
 #include "cluster/members/hosts.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
+
+/* How long a request waits for the other hosts. The host that passed it on waits for 8 s. */
+enum { DRAIN_WAIT_MS = 2000, STOP_WAIT_MS = 6500 };
 
 /* --- the host that is meant ------------------------------------------------------------------- */
 
@@ -59,6 +63,7 @@ static void flag_set(struct cluster *c, void *arg, int status, json_t *result,
 /* Takes the reference to @set. */
 static void set_fields(struct cluster_op *op, uint64_t host, json_t *set)
 {
+    guards_forget(op->c, host);
     cluster_submit_for(
         op, json_pack("{s:s,s:I,s:o}", "op", "host.update", "id", (json_int_t)host, "set", set),
         flag_set, op);
@@ -77,9 +82,10 @@ struct question {
     struct ask ask;
     struct cluster_op *op;
     struct subject subject;
+    json_t *shown; /* the answer so far, while the other hosts are asked */
 };
 
-static void question_start(struct cluster_op *op, const struct subject *s, enum ask_kind kind,
+static void question_start(struct cluster_op *op, const struct subject *s,
                            void (*done)(struct ask *ask, int status))
 {
     struct question *q = calloc(1, sizeof(*q));
@@ -87,7 +93,7 @@ static void question_start(struct cluster_op *op, const struct subject *s, enum 
     q->op = op;
     q->subject = *s;
     q->ask.c = op->c;
-    q->ask.kind = kind;
+    q->ask.kind = ASK_DRAIN;
     q->ask.host = s->id;
     q->ask.done = done;
     ask_start(&q->ask);
@@ -190,7 +196,7 @@ void drain_op_start(struct cluster_op *op)
         json_set_bool(set, "drain_paused", false);
         set_fields(op, s.id, set);
     } else if (may_drain(op, &s)) {
-        question_start(op, &s, ASK_DRAIN, drain_asked);
+        question_start(op, &s, drain_asked);
     }
 }
 
@@ -223,6 +229,36 @@ static json_t *awaited_hosts(struct cluster *c, const struct plan *plan)
     return names;
 }
 
+static void show_incomplete(json_t *out, const struct image_list *images)
+{
+    json_set_int(out, "images_incomplete", (int64_t)images->count);
+    json_object_set_new(out, "incomplete_images", image_list_json(images));
+}
+
+/* Nothing more can be moved, and the other hosts have been asked. */
+static void drain_guarded(void *arg, int status, const struct guard_result *result,
+                          const struct err *err)
+{
+    struct question *q = arg;
+    if (status != 0 && status != TSR_EAGAIN) {
+        json_decref(q->shown);
+        op_done(q->op, status, NULL, err);
+        free(q);
+        return;
+    }
+    uint64_t left = guard_drain_left(result, (uint64_t)json_int(q->shown, "images_left", 0));
+    if (result->incomplete.count > q->ask.incomplete.count) {
+        show_incomplete(q->shown, &result->incomplete);
+    }
+    json_set_bool(q->shown, "checking", status == TSR_EAGAIN);
+    json_set_bool(q->shown, "may_stop", status == 0 && left == 0);
+    json_set_int(q->shown, "images_left", (int64_t)left);
+    json_object_set_new(q->shown, "unconfirmed_images", image_list_json(&result->needed));
+    json_object_set_new(q->shown, "unanswered_hosts", guard_silent_names(q->op->c, result));
+    op_done(q->op, 0, q->shown, NULL);
+    free(q);
+}
+
 static void drain_shown(struct ask *ask, int status)
 {
     struct question *q = container_of(ask, struct question, ask);
@@ -251,7 +287,16 @@ static void drain_shown(struct ask *ask, int status)
     json_set_int(out, "replicas_then", plan->replicas);
     json_object_set_new(out, "waits_for", awaited_hosts(ask->c, plan));
     json_object_set_new(out, "waits_for_upgrade", planner_outdated(ask->c));
-    json_set_bool(out, "may_stop", q->subject.leaving && load != NULL && load->held == 0);
+    show_incomplete(out, &ask->incomplete);
+    json_object_set_new(out, "unconfirmed_images", json_array());
+    json_object_set_new(out, "unanswered_hosts", json_array());
+    json_set_bool(out, "checking", false);
+    json_set_bool(out, "may_stop", false);
+    if (q->subject.leaving && load != NULL && guard_drain_due(ask->c, load)) {
+        q->shown = out;
+        guard_ask(ask->c, GUARD_DRAIN, ask->host, DRAIN_WAIT_MS, drain_guarded, q);
+        return;
+    }
     op_done(q->op, 0, out, NULL);
     free(q);
 }
@@ -261,7 +306,7 @@ void drain_op_show(struct cluster_op *op)
 {
     struct subject s;
     if (find_subject(op, &s) && (s.leaving || may_drain(op, &s))) {
-        question_start(op, &s, ASK_DRAIN, drain_shown);
+        question_start(op, &s, drain_shown);
     }
 }
 
@@ -285,27 +330,31 @@ void drain_op_maintenance(struct cluster_op *op)
 
 /* --- may it stop? --------------------------------------------------------------------------- */
 
-static void stop_asked(struct ask *ask, int status)
+static void stop_guarded(void *arg, int status, const struct guard_result *result,
+                         const struct err *err)
 {
-    struct question *q = container_of(ask, struct question, ask);
-    struct cluster *c = ask->c;
-    if (question_failed(q, status)) {
+    struct cluster_op *op = arg;
+    if (status != 0) {
+        op_done(op, status, NULL, err);
         return;
     }
-    json_t *hosts = hosts_read(c);
+    const char *name = json_str_or(op->args, "host", "");
+    const struct image_list *needed = &result->needed;
+    json_t *hosts = hosts_read(op->c);
     bool majority = host_majority_without(
-        c, hosts, (uint64_t)json_int(hosts_by_id(hosts, ask->host), "raft_id", 0), VOTERS_STOPPED);
+        op->c, hosts, (uint64_t)json_int(hosts_by_name(hosts, name), "raft_id", 0), VOTERS_STOPPED);
     json_decref(hosts);
     json_t *out = json_object();
-    json_set_str(out, "host", q->subject.name);
-    json_set_bool(out, "ok", majority && ask->unavailable == 0);
+    json_set_str(out, "host", name);
+    json_set_bool(out, "ok", majority && needed->count == 0);
     json_set_bool(out, "majority", majority);
-    json_set_int(out, "images", (int64_t)ask->images);
-    json_set_int(out, "images_unavailable", (int64_t)ask->unavailable);
-    json_set_int(out, "images_at_risk", (int64_t)ask->at_risk);
-    json_set_str(out, "unavailable_image", ask->unavailable > 0 ? ask->first : NULL);
-    op_done(q->op, 0, out, NULL);
-    free(q);
+    json_set_int(out, "images", (int64_t)result->images);
+    json_set_int(out, "images_unavailable", (int64_t)needed->count);
+    json_set_int(out, "images_at_risk", (int64_t)result->at_risk);
+    json_set_str(out, "unavailable_image", needed->count > 0 ? needed->ids[0] : NULL);
+    json_object_set_new(out, "unavailable_images", image_list_json(needed));
+    json_object_set_new(out, "unanswered_hosts", guard_silent_names(op->c, result));
+    op_done(op, 0, out, NULL);
 }
 
 /* Args: host. */
@@ -313,6 +362,6 @@ void drain_op_stop_check(struct cluster_op *op)
 {
     struct subject s;
     if (find_subject(op, &s)) {
-        question_start(op, &s, ASK_STOP, stop_asked);
+        guard_ask(op->c, GUARD_STOP, s.id, STOP_WAIT_MS, stop_guarded, op);
     }
 }

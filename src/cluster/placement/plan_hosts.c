@@ -8,6 +8,10 @@
 /* Room that a host keeps free. */
 static const int64_t reserve_bytes = 64 * 1024 * 1024;
 
+const char planner_unheard[] =
+    "the leader has not heard from all hosts yet, so it cannot tell: try "
+    "again, and see `tessera status` if that lasts";
+
 static void read_host(struct cluster *c, const struct placement_host *known, const json_t *record,
                       struct plan_host *out)
 {

@@ -280,13 +280,26 @@ static void move_replicas(struct look *l, struct plan_change *out)
 
 /* --- the placement that comes of it ---------------------------------------------------------- */
 
+/* Whether the host may have chunks that exist nowhere else, although its replica is missing. It
+ * stays in the placement, so that it keeps them and the others fetch them from there. */
+static bool may_have_remains(const struct look *l, const struct spot *s)
+{
+    for (unsigned i = 0; i < l->count; i++) {
+        if (l->spots[i].present && l->p->hosts[l->spots[i].host].up) {
+            return false;
+        }
+    }
+    return s->placed && !s->present && !l->p->hosts[s->host].lost;
+}
+
 /* @solid: replicas that are not needed may be deleted. If replicas are missing, every existing one
  * counts. */
 static bool is_placed(const struct look *l, const struct spot *s, bool solid)
 {
     const struct plan_host *h = &l->p->hosts[s->host];
     bool needed = solid ? h->lost && !h->leaving : true;
-    return s->stays || s->kept || (s->present && needed && (s->placed || l->stay < l->want));
+    return s->stays || s->kept || (s->present && needed && (s->placed || l->stay < l->want)) ||
+           (!solid && may_have_remains(l, s));
 }
 
 static void write_placement(const struct look *l, bool solid, struct plan_change *out)

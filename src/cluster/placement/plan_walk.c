@@ -71,7 +71,7 @@ bool plan_record_read(const struct meta_text *text, struct plan_record *out)
     struct json_member m, replicas = {.value = NULL};
     size_t at = 0;
     bool has_data = false;
-    out->id[0] = '\0';
+    out->id[0] = out->manifest[0] = '\0';
     out->version = 0;
     out->image.size = -1;
     out->image.replicas = 0;
@@ -79,6 +79,7 @@ bool plan_record_read(const struct meta_text *text, struct plan_record *out)
     while (json_member_next(text->text, text->size, &at, &m)) {
         if (json_member_is(&m, "manifest", 8)) {
             has_data = m.value[0] == '"';
+            (void)json_member_plain(&m, out->manifest, sizeof(out->manifest));
         } else if (json_member_is(&m, "placement", 9)) {
             read_placement(&m, &out->image);
         } else if (json_member_is(&m, "replicas", 8)) {

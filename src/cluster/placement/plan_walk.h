@@ -10,7 +10,7 @@
 
 /* An image that has data. */
 struct plan_record {
-    char id[64];
+    char id[64], manifest[2 * sizeof(struct chunk_id) + 1];
     int64_t version;
     struct plan_image image;
 };

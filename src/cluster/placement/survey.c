@@ -4,21 +4,13 @@
 
 #include "cluster/members/hosts.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/str.h"
 
 enum {
     SLICE = 4096, /* a few milliseconds */
     WAIT_MS = 100,
     DEADLINE_MS = 7000, /* the asking host waits for 8 s */
 };
-
-/* Whether the replica can be read now. Another host must also be there to stay: one that is in
- * maintenance may be off soon. */
-static bool is_good(const struct ask *ask, const struct plan_copy *copy)
-{
-    int at = plan_find(&ask->walk.plan, copy->host);
-    const struct plan_host *h = at >= 0 ? &ask->walk.plan.hosts[at] : NULL;
-    return copy->present && h != NULL && (copy->host == ask->host ? h->readable : h->steady);
-}
 
 static bool has_host(const struct ask *ask, const struct plan_image *image)
 {
@@ -30,20 +22,52 @@ static bool has_host(const struct ask *ask, const struct plan_image *image)
     return false;
 }
 
-static void look_without(struct ask *ask, const struct plan_record *record)
+/* The manifests that hosts have reported as lost, as the keys of an object. */
+static json_t *lost_manifests(struct cluster *c)
+{
+    json_t *lost = json_object(), *name;
+    size_t k;
+    for (size_t i = 0; i < c->seen_count; i++) {
+        json_array_foreach(json_arr(c->seen[i].report, "data_lost_names"), k, name)
+        {
+            (void)json_object_set(lost, json_string_value(name), name);
+        }
+    }
+    return lost;
+}
+
+static bool is_incomplete(const struct ask *ask, const struct plan_record *record)
 {
     const struct plan_image *image = &record->image;
-    unsigned others = 0;
-    bool here = false;
-    for (size_t i = 0; i < image->count; i++) {
-        bool good = is_good(ask, &image->copies[i]);
-        here = here || (good && image->copies[i].host == ask->host);
-        others += good && image->copies[i].host != ask->host;
+    if (json_object_get(ask->lost, record->manifest) != NULL) {
+        return true;
     }
-    ask->images += here;
-    ask->at_risk += here && others == 1;
-    if (here && others == 0 && ask->unavailable++ == 0) {
-        memcpy(ask->first, record->id, sizeof(ask->first));
+    for (size_t i = 0; i < image->count; i++) {
+        if (image->copies[i].present && plan_find(&ask->walk.plan, image->copies[i].host) >= 0) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static void look_at_leaving(struct ask *ask, const struct plan_record *record)
+{
+    const struct plan_image *image = &record->image;
+    for (size_t i = 0; i < image->count; i++) {
+        int at = plan_find(&ask->walk.plan, image->copies[i].host);
+        if (at < 0 || !ask->walk.plan.hosts[at].leaving) {
+            continue;
+        }
+        ask->left[at].listed++;
+        if (!is_incomplete(ask, record)) {
+            continue;
+        }
+        if (ask->left[at].incomplete++ == 0) {
+            (void)str_copy(ask->left[at].first, sizeof(ask->left[at].first), record->id);
+        }
+        if (image->copies[i].host == ask->host) {
+            image_list_add(&ask->incomplete, record->id);
+        }
     }
 }
 
@@ -94,10 +118,7 @@ static bool each(void *arg, const struct plan_record *record, const struct plan_
 {
     struct ask *ask = arg;
     int64_t size = record->image.size > 0 ? record->image.size : 0;
-    if (ask->kind == ASK_STOP) {
-        look_without(ask, record);
-        return true;
-    }
+    look_at_leaving(ask, record);
     if (ask->kind == ASK_JOBS) {
         look_at_copies(ask, &record->image);
         if (change->short_of) {
@@ -119,6 +140,7 @@ static bool each(void *arg, const struct plan_record *record, const struct plan_
 static void end(struct ask *ask, int status)
 {
     struct cluster *c = ask->c;
+    json_decref(ask->lost);
     ask->done(ask, status);
     cluster_unpend(c);
 }
@@ -178,9 +200,8 @@ static void copy_answer(struct ask *to, const struct ask *from)
     to->bytes = from->bytes;
     to->stuck = from->stuck;
     to->stuck_bytes = from->stuck_bytes;
-    to->unavailable = from->unavailable;
-    to->at_risk = from->at_risk;
-    memcpy(to->first, from->first, sizeof(to->first));
+    to->incomplete = from->incomplete;
+    memcpy(to->left, from->left, sizeof(to->left));
     memcpy(to->lacking, from->lacking, sizeof(to->lacking));
     memcpy(to->moving, from->moving, sizeof(to->moving));
     memcpy(to->roomless, from->roomless, sizeof(to->roomless));
@@ -196,6 +217,7 @@ static int look_on(struct ask *ask)
     }
     if (!ask->begun && begin(ask)) {
         ask->begun = true;
+        ask->lost = lost_manifests(ask->c);
         invite(ask);
     }
     int rv = ask->begun ? plan_walk_step(&ask->walk, ask->c->o.meta, SLICE, each, ask) : TSR_EAGAIN;
@@ -254,8 +276,7 @@ void ask_start(struct ask *ask)
 const char *ask_trouble(const struct ask *ask, int status)
 {
     if (status == TSR_ETIMEOUT && !ask->begun) {
-        return "the leader has not heard from all hosts yet, so it cannot tell: try again, and see "
-               "`tessera status` if that lasts";
+        return planner_unheard;
     }
     return status == TSR_ETIMEOUT ? "there are too many images to look at in time: try again"
                                   : "the images could not be read";

@@ -1,16 +1,16 @@
 /* Questions about all images, which the leader answers without changing anything: what would a
- * drain or a rebalance move, and what depends on one host? Private to cluster/; control loop.
+ * drain or a rebalance move, by the records? Private to cluster/; control loop.
  *
  * Call ask_start. @done runs once, from a later event, and can read the answer. */
 #ifndef CLUSTER_PLACEMENT_SURVEY_H
 #define CLUSTER_PLACEMENT_SURVEY_H
 
+#include "cluster/placement/image_list.h"
 #include "cluster/placement/planner.h"
 
 enum ask_kind {
     ASK_DRAIN, /* what would move if `host` left, or what is still to move since it is leaving */
     ASK_REBALANCE,
-    ASK_STOP, /* what would be missing if `host` were off */
     ASK_JOBS, /* what all drains, the rebalance and repairs still have to copy */
 };
 
@@ -26,9 +26,7 @@ struct ask {
     int64_t bytes;  /* to be copied */
     uint64_t stuck; /* images of the host for which no other host has room */
     int64_t stuck_bytes;
-    /* ASK_STOP: images without another replica, and with only one other */
-    uint64_t unavailable, at_risk;
-    char first[64]; /* one of the unavailable images */
+    struct image_list incomplete; /* ASK_DRAIN: images of the host that are whole nowhere */
     /* ASK_JOBS, by the index of the host that fetches: replicas that are lacking, and those that
      * only move */
     struct ask_part {
@@ -37,10 +35,16 @@ struct ask {
     } lacking[PLAN_HOSTS_MAX], moving[PLAN_HOSTS_MAX];
     /* ASK_JOBS, by the index of a host that is being drained: images that no other host can take */
     uint64_t roomless[PLAN_HOSTS_MAX];
+    /* ASK_JOBS, in the same way: all images that still name it, and those that are whole nowhere */
+    struct ask_left {
+        uint64_t listed, incomplete;
+        char first[UUID_TEXT + 1]; /* one of the incomplete ones */
+    } left[PLAN_HOSTS_MAX];
     struct plan_walk walk;
     /* private */
     struct list link;
     uint64_t deadline_ms;
+    json_t *lost;
     bool begun;   /* the hosts are known */
     bool invited; /* gets the answer to the question that is looked into */
 };

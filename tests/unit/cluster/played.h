@@ -22,6 +22,7 @@ enum {
     ELECTION_MS = 500,
     TOKEN_LIFE_S = 3600,
     GIB = 1 << 30,
+    PLAYED_CHUNKS = 40, /* of each image */
 };
 
 static const uint8_t service_key[32] = {7, 7, 7};
@@ -36,6 +37,15 @@ struct played_host {
     json_t *answer;    /* and the answer itself */
     int64_t clock_us;  /* how far its clock is ahead */
     uint64_t stays_at; /* it applies nothing after that index; 0: it does */
+    /* what its disk has of any image: of host 1 only `wiped` counts */
+    bool wiped;               /* no manifest */
+    uint64_t gone;            /* chunks without a file, a bit for each */
+    uint64_t rotten;          /* chunks that turn out to be bad when they are read */
+    bool plain;               /* it knows only the plain form of replica.check */
+    int check_code;           /* it fails that call with this code */
+    const char *check_answer; /* or gives this answer */
+    uint64_t check_ms;        /* how long the call takes */
+    unsigned checks;          /* how often it was called */
 };
 
 static struct service {
@@ -313,21 +323,37 @@ void scrubber_stats(const struct scrubber *s, struct scrub_stats *out)
     *out = (struct scrub_stats){0};
 }
 
+static inline void chunk_return(void *arg)
+{
+    struct chunk_req *req = arg;
+    req->size_out = w.hosts[SELF].wiped ? 0 : 1;
+    req->cb(req, w.hosts[SELF].wiped ? TSR_ENOENT : 0);
+}
+
 void chunk_check(struct chunks *chunks, struct chunk_req *req)
 {
     (void)chunks;
-    (void)req;
-    fail();
+    sim_after(w.sim, SELF, 10, chunk_return, NULL, req);
+}
+
+static inline void manifest_return(void *arg)
+{
+    struct chunk_req *req = arg;
+    req->manifest = (struct manifest){0};
+    req->cb(req, w.hosts[SELF].wiped ? TSR_ENOENT : 0);
 }
 
 void chunk_manifest_get(struct chunks *chunks, struct chunk_req *req)
 {
-    chunk_check(chunks, req);
+    (void)chunks;
+    sim_after(w.sim, SELF, 10, manifest_return, NULL, req);
 }
 
 void chunk_manifest_list(struct chunks *chunks, struct chunk_req *req)
 {
-    chunk_check(chunks, req);
+    (void)chunks;
+    (void)req;
+    fail();
 }
 
 int64_t chunk_manifest_size(struct chunks *chunks, const struct chunk_id *id)
@@ -373,6 +399,65 @@ __attribute__((format(printf, 1, 2))) static inline char *quoted(const char *fmt
     return text;
 }
 
+static inline json_t *played_chunks(const struct played_host *h, const json_t *args)
+{
+    const json_t *ids = json_arr(args, "ids");
+    char states[PLAYED_CHUNKS + 1] = "";
+    for (size_t i = 0; i < json_array_size(ids); i++) {
+        uint64_t n = strtoull(json_string_value(json_array_get(ids, i)), NULL, 10);
+        states[i] = h->wiped || ((h->gone | h->rotten) >> n & 1) != 0 ? 'a' : 'w';
+    }
+    if (ids != NULL) {
+        return json_pack("{s:s,s:i}", "states", states, "next", 0);
+    }
+    json_t *list = json_array();
+    int at = (int)json_int(args, "from", 0);
+    while (at < PLAYED_CHUNKS && json_array_size(list) < 16) {
+        json_array_append_new(list, json_sprintf("%064d", at++));
+    }
+    json_t *out =
+        json_pack("{s:O?,s:i}", "ids", h->wiped ? NULL : list, "next", at % PLAYED_CHUNKS);
+    json_decref(list);
+    return out;
+}
+
+/* The answer to a guard (cluster/holdings.h). */
+static inline json_t *played_holdings(const struct played_host *h, const json_t *args)
+{
+    bool hurt = h->gone != 0 || (h->rotten != 0 && !json_bool(args, "quick", false));
+    char states[1024] = "";
+    if (h->plain) { /* in two slices */
+        return json_pack("{s:i,s:i,s:i,s:i}", "chunks", 2, "next",
+                         (int)json_int(args, "from", 0) + 1, "bad", 0, "gone", h->wiped || hurt);
+    }
+    if (json_arr(args, "more") == NULL) {
+        return played_chunks(h, args);
+    }
+    memset(states, h->wiped ? 'a' : hurt ? 'd' : 'w', 1 + json_array_size(json_arr(args, "more")));
+    return json_pack("{s:s,s:i}", "states", states, "next", 0);
+}
+
+static inline bool played_check(struct answer *a)
+{
+    struct played_host *h = &w.hosts[a->call->host_id];
+    json_t *head = json_parse(a->call->head.data, a->call->head.size);
+    const json_t *args = json_obj(head, "args");
+    bool is = json_object_get(args, "more") != NULL || json_object_get(args, "list") != NULL;
+    if (is) {
+        json_t *out = played_holdings(h, args);
+        size_t size;
+        bool late = h->check_ms >= a->call->timeout_ms;
+        h->checks++;
+        a->code = late ? TSR_ETIMEOUT : h->check_code;
+        a->text = h->check_answer != NULL ? quoted("%s", h->check_answer) : json_text(out, &size);
+        json_decref(out);
+        sim_after(w.sim, SELF, (late ? a->call->timeout_ms : h->check_ms) * 1000 + 500, call_return,
+                  NULL, a);
+    }
+    json_decref(head);
+    return is;
+}
+
 static inline void played_call(struct peer_net *net, struct peer_call *call)
 {
     (void)net;
@@ -382,6 +467,9 @@ static inline void played_call(struct peer_net *net, struct peer_call *call)
     if (w.hosts[call->host_id].silent) {
         a->code = TSR_ETIMEOUT;
     } else if (call->type == PEER_CONTROL) {
+        if (played_check(a)) {
+            return;
+        }
         json_decref(w.called);
         w.called = json_parse(call->head.data, call->head.size);
         w.called_host = call->host_id;

@@ -258,8 +258,9 @@ static void roles_change_only_where_no_replica_is_lost(void **state)
             json_pack("{s:i}", kind == 0 ? "replicas_present" : "replicas_missing", 1);
         passes(500);
         ask("host.role", "{'host':'host3','role':'witness'}");
-        check_refused(TSR_ECONFLICT, "host host3 holds 1 replica: remove it, empty its data_dir, "
-                                     "and join it again as a witness");
+        check_refused(TSR_ECONFLICT,
+                      "host host3 holds 1 replica: drain it first, or remove it, run "
+                      "`tessera host reset` on it, and join it again as a witness");
         json_decref(w.hosts[3].told);
         w.hosts[3].told = NULL;
     }

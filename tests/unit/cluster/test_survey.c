@@ -17,7 +17,7 @@ static void ask_as(size_t i, const char *method, const char *host)
 static void ask_all(void)
 {
     for (size_t i = 0; i < QUESTIONS; i++) {
-        ask_as(i, "host.stop_check", all_hosts[i % array_len(all_hosts)]);
+        ask_as(i, "host.drain.show", all_hosts[i % array_len(all_hosts)]);
     }
 }
 
@@ -57,7 +57,7 @@ static void one_question_is_looked_into_in_a_round_of_the_loop(void **state)
     for (size_t i = 0; i < QUESTIONS; i++) {
         const char *host = all_hosts[i % array_len(all_hosts)];
         check_str(json_str(asked[i].result, "host"), host);
-        check_int(json_int(asked[i].result, "images_unavailable", -1), strcmp(host, "host2") == 0);
+        check_int(json_int(asked[i].result, "images_left", -1), strcmp(host, "host2") == 0);
     }
     forget_all();
     service_close();

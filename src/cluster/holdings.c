@@ -1,0 +1,231 @@
+#include "cluster/holdings.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "tessera/base/assert.h"
+#include "tessera/base/id.h"
+#include "tessera/chunk/check.h"
+#include "tessera/replica/check.h"
+
+enum { BATCH_MS = 500 }; /* no further replica is begun after this time */
+
+struct batch {
+    struct replica_check check;
+    struct chunk_req req;
+    struct cluster_op *op;
+    uint64_t until_ms;
+    uint32_t from;
+    size_t count, done;
+    struct chunk_id ids[HOLDINGS_MAX];
+    char states[HOLDINGS_MAX + 1];
+};
+
+/* Takes the reference to @result, which is NULL after a failure. */
+static void finish(struct batch *b, int status, json_t *result)
+{
+    struct cluster_op *op = b->op;
+    free(b);
+    if (status == 0) {
+        op_done(op, 0, result, NULL);
+    } else {
+        op_fail(op, status, "the image data cannot be read: %s", err_text(status));
+    }
+}
+
+static void answer(struct batch *b, uint32_t next)
+{
+    finish(b, 0, json_pack("{s:s,s:I}", "states", b->states, "next", (json_int_t)next));
+}
+
+/* --- replicas ------------------------------------------------------------------------------- */
+
+static void replica_checked(struct replica_check *check, int status)
+{
+    struct batch *b = check->arg;
+    bool hurt = check->bad + check->gone > 0;
+    if (status != 0) {
+        finish(b, status, NULL);
+        return;
+    }
+    if (!hurt && check->next < check->count) {
+        answer(b, check->next);
+        return;
+    }
+    b->states[b->done++] = (char)(!hurt              ? HOLDING_WHOLE
+                                  : check->count > 0 ? HOLDING_DAMAGED
+                                                     : HOLDING_ABSENT);
+    if (b->done == b->count || cluster_now(b->op->c) >= b->until_ms) {
+        answer(b, 0);
+        return;
+    }
+    check->manifest = b->ids[b->done];
+    check->next = 0;
+    replica_check_start(check);
+}
+
+static void check_replicas(struct batch *b)
+{
+    struct cluster *c = b->op->c;
+    b->until_ms = cluster_now(c) + BATCH_MS;
+    b->check = (struct replica_check){.chunks = c->o.chunks,
+                                      .loop = c->o.loop,
+                                      .manifest = b->ids[0],
+                                      .next = b->from,
+                                      .quick = json_bool(b->op->args, "quick", false),
+                                      .strict = true,
+                                      .cb = replica_checked,
+                                      .arg = b};
+    replica_check_start(&b->check);
+}
+
+/* --- single chunks -------------------------------------------------------------------------- */
+
+static void manifest_listed(struct chunk_req *req, int status)
+{
+    struct batch *b = req->arg;
+    const struct manifest *m = &req->manifest;
+    if (status == TSR_ENOENT || status == TSR_ECORRUPT) {
+        finish(b, 0, json_pack("{s:n}", "ids"));
+        return;
+    }
+    if (status != 0) {
+        finish(b, status, NULL);
+        return;
+    }
+    json_t *ids = json_array();
+    uint32_t at = b->from;
+    for (size_t named = 0; at < m->count && named < HOLDINGS_CHUNKS_MAX; at++) {
+        char hex[2 * sizeof(struct chunk_id) + 1];
+        if (!chunk_id_is_zero(&m->chunks[at])) {
+            hex_encode(m->chunks[at].bytes, sizeof(m->chunks[at].bytes), hex);
+            tsr_assert(json_array_append_new(ids, json_string(hex)) == 0);
+            named++;
+        }
+    }
+    json_int_t next = at < m->count ? at : 0;
+    manifest_free(&req->manifest);
+    finish(b, 0, json_pack("{s:o,s:I}", "ids", ids, "next", next));
+}
+
+static void check_chunks(struct batch *b);
+
+/* A chunk that is not there and that nothing needs is no error, but nothing was read. */
+static void chunk_checked(struct chunk_req *req, int status)
+{
+    struct batch *b = req->arg;
+    if (status != 0 && status != TSR_ENOENT && status != TSR_ECORRUPT) {
+        finish(b, status, NULL);
+        return;
+    }
+    b->states[b->done++] =
+        (char)(status == 0 && req->size_out > 0 ? HOLDING_WHOLE : HOLDING_ABSENT);
+    check_chunks(b);
+}
+
+static void check_chunks(struct batch *b)
+{
+    struct cluster *c = b->op->c;
+    if (b->done == b->count) {
+        answer(b, 0);
+        return;
+    }
+    b->req = (struct chunk_req){
+        .loop = c->o.loop, .cb = chunk_checked, .arg = b, .id = b->ids[b->done], .verify = true};
+    chunk_check(c->o.chunks, &b->req);
+}
+
+/* --- requests ------------------------------------------------------------------------------- */
+
+static bool add_ids(struct batch *b, const json_t *list, size_t max)
+{
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        const char *hex = json_string_value(json_array_get(list, i));
+        if (b->count == max || hex == NULL ||
+            hex_decode(hex, strlen(hex), b->ids[b->count++].bytes, sizeof(b->ids[0])) != 0) {
+            return false;
+        }
+    }
+    return true;
+}
+
+bool holdings_serve(struct cluster_op *op, const struct chunk_id *manifest, uint32_t from)
+{
+    const json_t *more = json_arr(op->args, "more"), *ids = json_arr(op->args, "ids");
+    if (more == NULL && ids == NULL && !json_bool(op->args, "list", false)) {
+        return false;
+    }
+    struct batch *b = calloc(1, sizeof(*b));
+    tsr_assert(b != NULL);
+    b->op = op;
+    b->from = from;
+    b->ids[0] = *manifest;
+    b->count = more != NULL ? 1 : 0;
+    if (more != NULL ? !add_ids(b, more, HOLDINGS_MAX) : !add_ids(b, ids, HOLDINGS_CHUNKS_MAX)) {
+        free(b);
+        op_fail(op, TSR_EINVAL, "the list of replicas or chunks is invalid or too long");
+    } else if (more != NULL) {
+        check_replicas(b);
+    } else if (ids != NULL) {
+        check_chunks(b);
+    } else {
+        b->req = (struct chunk_req){
+            .loop = op->c->o.loop, .cb = manifest_listed, .arg = b, .id = *manifest};
+        chunk_manifest_get(op->c->o.chunks, &b->req);
+    }
+    return true;
+}
+
+/* --- asking --------------------------------------------------------------------------------- */
+
+/* A question to this host. Its disk may hang, so it has a time limit as any other. */
+struct own_call {
+    struct cluster_call call;
+    struct cluster *c;
+    struct timer timer;
+    cluster_peer_cb cb; /* NULL: the time is over */
+    void *arg;
+};
+
+static void own_late(struct timer *timer)
+{
+    struct own_call *own = container_of(timer, struct own_call, timer);
+    cluster_peer_cb cb = own->cb;
+    own->cb = NULL;
+    cb(own->c, own->arg, TSR_ETIMEOUT, NULL);
+}
+
+static void own_answered(struct cluster_call *call, int status, json_t *result,
+                         const struct err *err)
+{
+    struct own_call *own = call->arg;
+    struct cluster *c = own->c;
+    (void)err;
+    timer_stop(&own->timer);
+    if (own->cb != NULL) {
+        own->cb(c, own->arg, status, result);
+    }
+    free(own);
+    cluster_unpend(c);
+}
+
+void holdings_ask(struct cluster *c, uint64_t host, json_t *args, uint64_t timeout_ms,
+                  cluster_peer_cb cb, void *arg)
+{
+    static const char method[] = "replica.check";
+    tsr_assert(json_set_int(args, "host", (int64_t)host) == 0);
+    if (host != c->o.self) {
+        cluster_peer(c, host, PEER_CONTROL, json_pack("{s:s,s:o}", "method", method, "args", args),
+                     timeout_ms, cb, arg);
+        return;
+    }
+    struct own_call *own = calloc(1, sizeof(*own));
+    tsr_assert(own != NULL);
+    *own = (struct own_call){.c = c, .cb = cb, .arg = arg};
+    own->call = (struct cluster_call){
+        .loop = c->o.loop, .method = method, .args = args, .cb = own_answered, .arg = own};
+    timer_init(&own->timer, c->o.loop, own_late);
+    timer_start(&own->timer, timeout_ms);
+    c->pending++;
+    cluster_call(c, &own->call);
+}

@@ -1,0 +1,26 @@
+/* What a host really has on its disk, for the leader's guards (placement/guard.h). Private to
+ * cluster/; control loop.
+ *
+ * These are further forms of the method replica.check, so an older host answers the plain form:
+ *
+ *   more: [manifest, ...]  checks `manifest` from chunk `from`, and then these, for about a second
+ *       -> states: a letter for each one that is finished; next: the chunk at which to continue
+ *   list: true             names some chunks of `manifest`, beginning at `from`
+ *       -> ids, or null without the manifest; next, or 0 after the last one
+ *   ids: [chunk, ...]      reads and hashes these chunks, whether or not a replica uses them
+ *       -> states: a letter for each one */
+#ifndef CLUSTER_HOLDINGS_H
+#define CLUSTER_HOLDINGS_H
+
+#include "cluster/internal.h"
+
+enum { HOLDING_WHOLE = 'w', HOLDING_DAMAGED = 'd', HOLDING_ABSENT = 'a' };
+enum { HOLDINGS_MAX = 256, HOLDINGS_CHUNKS_MAX = 16 }; /* in one call */
+
+/* Asks @host, which may be this one, and takes the reference to @args. @cb runs later. */
+void holdings_ask(struct cluster *c, uint64_t host, json_t *args, uint64_t timeout_ms,
+                  cluster_peer_cb cb, void *arg);
+/* Answers a request for @manifest that has one of these forms. Returns false for the plain form. */
+bool holdings_serve(struct cluster_op *op, const struct chunk_id *manifest, uint32_t from);
+
+#endif

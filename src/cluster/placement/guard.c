@@ -1,0 +1,276 @@
+/* Keeps one check for each question, and answers the requests that wait for it.
+ *
+ * A result normally serves only the requests that waited for it. If a request had to leave without
+ * it, later ones get it too, for about as long as the check took. A check begins again if a host
+ * that it relies on has stopped or will leave. */
+#include "cluster/placement/guard.h"
+
+#include <stdlib.h>
+
+#include "cluster/members/hosts.h"
+#include "cluster/placement/guard_check.h"
+#include "tessera/base/assert.h"
+#include "tessera/base/str.h"
+
+enum {
+    HOSTS_WAIT_MS = 100,
+    REUSE_MIN_MS = 10 * 1000,
+    KEEP_MS = 10 * 60 * 1000, /* a result that is this old, or a check that nobody asks for, ends */
+};
+
+struct guard {
+    struct list link, waiters;
+    struct timer timer;
+    uint64_t began_ms, asked_ms, ended_ms; /* ended_ms 0: it runs */
+    bool overdue;                          /* a request had to leave without the result */
+    struct guard_check check;
+};
+
+struct waiter {
+    struct list link;
+    struct timer timer;
+    struct cluster *c;
+    struct guard *guard; /* NULL: this host does not lead any more */
+    guard_cb cb;
+    void *arg;
+};
+
+/* --- requests ------------------------------------------------------------------------------- */
+
+static void answer(struct waiter *w, int status)
+{
+    static const struct guard_result none;
+    const struct guard_result *result = w->guard != NULL ? &w->guard->check.result : &none;
+    struct cluster *c = w->c;
+    struct err err = {0};
+    char images[COUNT_TEXT];
+    if (status == TSR_EAGAIN) {
+        (void)err_set(&err, status,
+                      "the other hosts are still checking their replicas (%s so far): ask again",
+                      str_count(images, (int64_t)result->images, "image"));
+    } else if (status != 0) {
+        (void)err_set(&err, status, "%s",
+                      status == TSR_ETIMEOUT ? planner_unheard
+                      : w->guard == NULL     ? "leadership changed meanwhile"
+                                             : "the images could not be read");
+    }
+    list_remove(&w->link);
+    timer_stop(&w->timer);
+    w->cb(w->arg, status, result, &err);
+    free(w);
+    cluster_unpend(c);
+}
+
+static void on_waiter_timer(struct timer *timer)
+{
+    struct waiter *w = container_of(timer, struct waiter, timer);
+    if (w->guard == NULL) {
+        answer(w, w->c->closing ? TSR_ECANCELED : TSR_ENOTLEADER);
+        return;
+    }
+    w->guard->overdue = w->guard->check.host_count > 0;
+    answer(w, w->guard->overdue ? TSR_EAGAIN : TSR_ETIMEOUT);
+}
+
+/* --- checks --------------------------------------------------------------------------------- */
+
+static void guard_free(struct guard *g)
+{
+    json_decref(g->check.remains.ids);
+    free(g);
+}
+
+static void discard(struct guard *g)
+{
+    struct list *link;
+    while ((link = list_pop(&g->waiters)) != NULL) {
+        struct waiter *w = container_of(link, struct waiter, link);
+        w->guard = NULL;
+        timer_start(&w->timer, 1);
+    }
+    list_remove(&g->link);
+    timer_stop(&g->timer);
+    g->check.canceled = true;
+    if (g->check.open == 0) {
+        guard_free(g);
+    }
+}
+
+static void on_answered(struct guard_check *k)
+{
+    struct guard *g = container_of(k, struct guard, check);
+    if (k->canceled) {
+        guard_free(g);
+    } else {
+        timer_start(&g->timer, 0);
+    }
+}
+
+static void restart(struct guard *g)
+{
+    struct guard_check *k = &g->check;
+    struct cluster *c = k->c;
+    enum guard_kind kind = k->kind;
+    uint64_t host = k->host;
+    *k = (struct guard_check){.c = c, .kind = kind, .host = host, .on_answered = on_answered};
+    g->began_ms = cluster_now(c);
+    g->ended_ms = 0;
+    g->overdue = false;
+    timer_start(&g->timer, 1);
+}
+
+/* Answers one request in each turn of the loop, because its callback may change what holds. */
+static void deliver(struct guard *g)
+{
+    if (list_empty(&g->waiters)) {
+        discard(g); /* KEEP_MS are over */
+    } else if (!guard_check_holds(&g->check)) {
+        restart(g);
+    } else {
+        struct list *first = g->waiters.next;
+        timer_start(&g->timer, first->next == &g->waiters ? KEEP_MS : 0);
+        answer(container_of(first, struct waiter, link), 0);
+    }
+}
+
+static void fail(struct guard *g, int status)
+{
+    struct list *link;
+    list_remove(&g->link); /* so that the callbacks do not find it */
+    while ((link = list_pop(&g->waiters)) != NULL) {
+        answer(container_of(link, struct waiter, link), status);
+    }
+    guard_free(g);
+}
+
+static void on_guard_timer(struct timer *timer)
+{
+    struct guard *g = container_of(timer, struct guard, timer);
+    uint64_t now = cluster_now(g->check.c);
+    if (g->ended_ms != 0 || (list_empty(&g->waiters) && now - g->asked_ms >= KEEP_MS)) {
+        deliver(g);
+        return;
+    }
+    int rv = guard_check_step(&g->check);
+    if (rv == 0) {
+        g->ended_ms = now;
+        timer_start(timer, list_empty(&g->waiters) ? KEEP_MS : 0);
+    } else if (rv != TSR_EAGAIN) {
+        fail(g, rv);
+    } else if (g->check.open == 0) {
+        timer_start(timer, g->check.host_count > 0 ? 1 : HOSTS_WAIT_MS);
+    }
+}
+
+static struct guard *guard_for(struct cluster *c, enum guard_kind kind, uint64_t host)
+{
+    list_each(link, &c->guards)
+    {
+        struct guard *g = container_of(link, struct guard, link);
+        if (g->check.kind == kind && g->check.host == host) {
+            g->asked_ms = cluster_now(c);
+            return g;
+        }
+    }
+    struct guard *g = calloc(1, sizeof(*g));
+    tsr_assert(g != NULL);
+    g->check.c = c;
+    g->check.kind = kind;
+    g->check.host = host;
+    g->asked_ms = cluster_now(c);
+    list_init(&g->waiters);
+    list_push(&c->guards, &g->link);
+    timer_init(&g->timer, c->o.loop, on_guard_timer);
+    restart(g);
+    return g;
+}
+
+static bool is_recent(const struct guard *g)
+{
+    uint64_t age_ms = cluster_now(g->check.c) - g->ended_ms;
+    return age_ms < REUSE_MIN_MS || age_ms < g->ended_ms - g->began_ms;
+}
+
+void guard_ask(struct cluster *c, enum guard_kind kind, uint64_t host, uint64_t wait_ms,
+               guard_cb cb, void *arg)
+{
+    struct waiter *w = calloc(1, sizeof(*w));
+    tsr_assert(w != NULL);
+    *w = (struct waiter){.c = c, .cb = cb, .arg = arg};
+    c->pending++;
+    list_init(&w->link);
+    timer_init(&w->timer, c->o.loop, on_waiter_timer);
+    timer_start(&w->timer, c->leader ? wait_ms : 1);
+    if (!c->leader) {
+        return;
+    }
+    struct guard *g = w->guard = guard_for(c, kind, host);
+    list_push(&g->waiters, &w->link);
+    if (g->ended_ms != 0 && g->overdue && is_recent(g)) {
+        timer_start(&g->timer, 0);
+    } else if (g->ended_ms != 0) {
+        restart(g);
+    }
+}
+
+const struct guard_result *guard_peek(struct cluster *c, enum guard_kind kind, uint64_t host)
+{
+    struct guard *g = c->leader ? guard_for(c, kind, host) : NULL;
+    if (g == NULL || g->ended_ms == 0) {
+        return NULL;
+    }
+    if (guard_check_holds(&g->check) && (g->check.result.needed.count == 0 || is_recent(g))) {
+        return &g->check.result;
+    }
+    restart(g);
+    return NULL;
+}
+
+json_t *guard_silent_names(struct cluster *c, const struct guard_result *result)
+{
+    json_t *names = json_array(), *hosts = hosts_read(c);
+    for (size_t i = 0; i < result->silent_count; i++) {
+        const char *name = json_str_or(hosts_by_id(hosts, result->silent[i]), "name", "?");
+        (void)json_array_append_new(names, json_string(name));
+    }
+    json_decref(hosts);
+    return names;
+}
+
+/* A damaged replica stays `present` in the record, so the plan waits for ever for a copy of an
+ * image that is whole nowhere. Hosts report such images as lost, and not as missing. */
+bool guard_drain_due(struct cluster *c, const struct plan_load *load)
+{
+    bool lost = false, copying = false;
+    for (size_t i = 0; i < c->seen_count; i++) {
+        const json_t *report = health_fresh(c, c->seen[i].id) ? c->seen[i].report : NULL;
+        lost = lost || json_int(report, "data_lost", 0) > 0;
+        copying = copying || json_int(report, "replicas_missing", 0) > 0;
+    }
+    return load->held == 0 || (lost && !copying && load->waiting == 0);
+}
+
+uint64_t guard_drain_left(const struct guard_result *result, uint64_t held)
+{
+    uint64_t left = held > result->held_in_vain ? held - result->held_in_vain : 0;
+    return left > result->needed.count ? left : result->needed.count;
+}
+
+void guards_forget(struct cluster *c, uint64_t host)
+{
+    list_each(link, &c->guards)
+    {
+        struct guard *g = container_of(link, struct guard, link);
+        if (g->check.host == host && list_empty(&g->waiters)) {
+            discard(g);
+        }
+    }
+}
+
+void guards_end(struct cluster *c)
+{
+    list_each(link, &c->guards)
+    {
+        discard(container_of(link, struct guard, link));
+    }
+}

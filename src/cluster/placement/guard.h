@@ -1,0 +1,55 @@
+/* Before the leader says that the cluster can do without a host, it asks the hosts that stay
+ * whether they really hold that host's images. A host that is silent, slow or too old confirms
+ * nothing.
+ *
+ * That can take longer than a request may wait. Then the check goes on, and a repeated request gets
+ * its result. Private to cluster/; control loop. */
+#ifndef CLUSTER_PLACEMENT_GUARD_H
+#define CLUSTER_PLACEMENT_GUARD_H
+
+#include "cluster/placement/image_list.h"
+#include "cluster/placement/plan.h"
+#include "cluster/internal.h"
+
+enum guard_kind {
+    GUARD_STOP,  /* the host keeps its data: another one must have every chunk's file */
+    GUARD_LEAVE, /* its data is given up: another host must read and hash each image */
+    GUARD_DRAIN, /* the same, by two hosts if the records name as many */
+};
+
+struct guard_result {
+    uint64_t images;  /* how many of the host's replicas were looked at so far */
+    uint64_t at_risk; /* GUARD_STOP: only one other host has confirmed them */
+    /* Images that need the host: too few others have confirmed them, or they are whole nowhere and
+     * it has chunks that the others lack. */
+    struct image_list needed;
+    /* Images that are whole nowhere, of which the others have all that the host has; and how many
+     * of them the plan keeps on the host, because it waits for a replica that cannot be made. */
+    struct image_list incomplete;
+    uint64_t held_in_vain;
+    uint64_t silent[CLUSTER_HOSTS_MAX]; /* hosts with such images that gave no usable answer */
+    size_t silent_count;
+};
+
+/* @status 0: @result is final. TSR_EAGAIN: the check goes on. After any failure @err says why. */
+typedef void (*guard_cb)(void *arg, int status, const struct guard_result *result,
+                         const struct err *err);
+/* @cb runs once, later, and within @wait_ms. */
+void guard_ask(struct cluster *c, enum guard_kind kind, uint64_t host, uint64_t wait_ms,
+               guard_cb cb, void *arg);
+/* For displays: returns the result of a recent check, or begins one and returns NULL. */
+const struct guard_result *guard_peek(struct cluster *c, enum guard_kind kind, uint64_t host);
+/* Returns the names of the silent hosts, as a new reference. */
+json_t *guard_silent_names(struct cluster *c, const struct guard_result *result);
+
+/* Whether a drain has done all that it can, so that it is time to ask the hosts. */
+bool guard_drain_due(struct cluster *c, const struct plan_load *load);
+/* How many images still keep the drain from ending, if the plan holds @held on the host. */
+uint64_t guard_drain_left(const struct guard_result *result, uint64_t held);
+
+/* Forgets the results about a host whose orders have changed. */
+void guards_forget(struct cluster *c, uint64_t host);
+/* This host does not lead any more. */
+void guards_end(struct cluster *c);
+
+#endif

@@ -1,0 +1,342 @@
+/* For each image of a page, as many holders are asked as must confirm it, in one batch or a few for
+ * each holder. If some do not confirm it, the next round asks the next ones. */
+#include "cluster/placement/guard_check.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "cluster/holdings.h"
+#include "cluster/leading.h"
+#include "tessera/base/assert.h"
+#include "tessera/base/log.h"
+#include "tessera/base/str.h"
+
+enum {
+    SLICE = 4096,          /* records in one step: a few milliseconds */
+    CORRECTIONS_MAX = 256, /* the host itself reports the rest */
+};
+
+static unsigned size_of(uint64_t set)
+{
+    unsigned count = 0;
+    for (; set != 0; set &= set - 1) {
+        count++;
+    }
+    return count;
+}
+
+/* --- the hosts ------------------------------------------------------------------------------ */
+
+static bool counts(const struct guard_check *k, const struct plan_host *h)
+{
+    return h->id != k->host && h->id != k->c->departing &&
+           (k->kind == GUARD_STOP ? h->steady : h->readable && !h->leaving);
+}
+
+static int64_t life_of(struct cluster *c, uint64_t host)
+{
+    const struct host_seen *seen = health_seen(c, host);
+    return seen != NULL ? json_int(seen->report, "life", 0) : 0;
+}
+
+static int index_of(const struct plan_host *hosts, size_t count, uint64_t id)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (hosts[i].id == id) {
+            return (int)i;
+        }
+    }
+    return -1;
+}
+
+static void begin(struct guard_check *k)
+{
+    k->host_count = planner_hosts(k->c, k->hosts);
+    k->own = index_of(k->hosts, k->host_count, k->host);
+    k->own = k->own >= 0 && k->hosts[k->own].readable ? k->own : -1;
+    for (size_t i = 0; i < k->host_count; i++) {
+        k->usable |= counts(k, &k->hosts[i]) ? guard_bit(i) : 0;
+        k->lives[i] = life_of(k->c, k->hosts[i].id);
+    }
+    /* A host that serves nothing at present can stop without any further loss. */
+    k->last_page = k->host_count > 0 && k->kind == GUARD_STOP && k->own < 0;
+}
+
+bool guard_check_holds(struct guard_check *k)
+{
+    struct plan_host now[CLUSTER_HOSTS_MAX];
+    size_t count = k->relied_on != 0 ? planner_hosts(k->c, now) : 0;
+    for (size_t i = 0; i < k->host_count; i++) {
+        int at = index_of(now, count, k->hosts[i].id);
+        if ((k->relied_on & guard_bit(i)) != 0 &&
+            (at < 0 || !counts(k, &now[at]) || life_of(k->c, now[at].id) != k->lives[i])) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* --- a page of images ----------------------------------------------------------------------- */
+
+/* While the host runs, another one may delete its surplus replica at any moment, because this host
+ * has one. Such a replica is no reason to give up this host's data. */
+static bool add_image(void *arg, const struct meta_text *text)
+{
+    struct guard_check *k = arg;
+    struct plan_record record;
+    struct guard_image image = {.present = false};
+    bool listed = false;
+    size_t count = plan_record_read(text, &record) ? record.image.count : 0;
+    for (size_t i = 0; i < count; i++) {
+        const struct plan_copy *copy = &record.image.copies[i];
+        int at = index_of(k->hosts, k->host_count, copy->host);
+        bool stays = i < record.image.placed || k->kind == GUARD_STOP || k->own < 0;
+        if (copy->host == k->host) {
+            listed = true;
+            image.present = copy->present;
+        } else if (at >= 0 && stays) {
+            image.listed |= guard_bit((size_t)at);
+            image.awaited = image.awaited || !copy->present;
+            image.believed |= copy->present ? guard_bit((size_t)at) : 0;
+        }
+    }
+    if (listed) {
+        (void)str_copy(image.id, sizeof(image.id), record.id);
+        (void)str_copy(image.manifest, sizeof(image.manifest), record.manifest);
+        image.unasked = image.believed;
+        k->images[k->image_count++] = image;
+    }
+    return k->image_count < GUARD_PAGE;
+}
+
+static int read_page(struct guard_check *k)
+{
+    struct meta_view *view = NULL;
+    size_t count = 0;
+    k->image_count = k->settled = 0;
+    int rv = meta_view_open(k->c->o.meta, &view);
+    if (rv == 0) {
+        rv = meta_image_scan(view, k->after, SLICE, add_image, k, &count);
+        meta_view_close(view);
+    }
+    k->last_page = count < SLICE && k->image_count < GUARD_PAGE;
+    return rv;
+}
+
+/* --- asking the holders --------------------------------------------------------------------- */
+
+struct batch {
+    struct guard_check *k;
+    size_t host, count, done;
+    int64_t from;
+    bool singly; /* the host runs an older version, which checks one replica in each call */
+    struct guard_image *images[HOLDINGS_MAX];
+};
+
+static void batch_answered(struct cluster *c, void *arg, int status, json_t *result);
+
+static void batch_send(struct batch *b)
+{
+    struct guard_check *k = b->k;
+    bool quick = k->kind == GUARD_STOP;
+    json_t *more = json_array();
+    for (size_t i = b->done + 1; i < b->count && !b->singly; i++) {
+        tsr_assert(json_array_append_new(more, json_string(b->images[i]->manifest)) == 0);
+    }
+    holdings_ask(k->c, k->hosts[b->host].id,
+                 json_pack("{s:s,s:I,s:b,s:o}", "manifest", b->images[b->done]->manifest, "from",
+                           (json_int_t)b->from, "quick", quick, "more", more),
+                 quick ? GUARD_QUICK_MS : GUARD_READ_MS, batch_answered, b);
+}
+
+/* A host that has found a bad chunk repairs or reports it by itself. */
+static void take_state(struct batch *b, char state)
+{
+    struct guard_check *k = b->k;
+    struct guard_image *image = b->images[b->done++];
+    uint64_t bit = guard_bit(b->host), host = k->hosts[b->host].id;
+    if (state == HOLDING_WHOLE) {
+        image->whole |= bit;
+        k->relied_on |= bit;
+        return;
+    }
+    image->believed &= ~bit;
+    if (state == HOLDING_ABSENT && k->corrections++ < CORRECTIONS_MAX) {
+        log_warn("cluster", "host=%llu does not have its recorded replica of image=%s",
+                 (unsigned long long)host, image->id);
+        cluster_submit_verdict(k->c,
+                               json_pack("{s:s,s:s,s:I,s:s}", "op", "image.replica", "manifest",
+                                         image->manifest, "host", (json_int_t)host, "state",
+                                         "missing"),
+                               NULL, NULL);
+    }
+}
+
+/* Translates the plain answer of an older host. Returns NULL if it is none. */
+static const char *plain_states(const json_t *result)
+{
+    static const char whole[] = {HOLDING_WHOLE, 0}, damaged[] = {HOLDING_DAMAGED, 0};
+    int64_t bad = json_int(result, "bad", -1), gone = json_int(result, "gone", -1);
+    int64_t chunks = json_int(result, "chunks", -1);
+    if (bad < 0 || gone < 0 || chunks < 0) {
+        return NULL;
+    }
+    return bad > 0 || gone > 0 ? damaged : json_int(result, "next", -1) == chunks ? whole : "";
+}
+
+/* Returns false unless the answer makes sense and brings the batch further. */
+static bool take_answer(struct batch *b, const json_t *result)
+{
+    const char *states = json_str(result, "states");
+    int64_t next = json_int(result, "next", -1);
+    b->singly = states == NULL;
+    states = b->singly ? plain_states(result) : states;
+    if (states == NULL || strlen(states) > b->count - b->done || next < 0 ||
+        (states[0] == '\0' && next <= b->from)) {
+        return false;
+    }
+    b->from = b->singly && states[0] != '\0' ? 0 : next;
+    for (; *states != '\0'; states++) {
+        take_state(b, *states);
+    }
+    return true;
+}
+
+static void batch_answered(struct cluster *c, void *arg, int status, json_t *result)
+{
+    struct batch *b = arg;
+    struct guard_check *k = b->k;
+    (void)c;
+    if (k->canceled || status != 0 || !take_answer(b, result)) {
+        k->usable &= ~guard_bit(b->host);
+    } else if (b->done < b->count) {
+        batch_send(b);
+        return;
+    }
+    free(b);
+    guard_check_answered(k);
+}
+
+void guard_check_answered(struct guard_check *k)
+{
+    if (--k->open == 0) {
+        k->on_answered(k);
+    }
+}
+
+static void batch_add(struct guard_check *k, struct batch **filling, size_t host,
+                      struct guard_image *image)
+{
+    if (filling[host] == NULL) {
+        filling[host] = calloc(1, sizeof(struct batch));
+        tsr_assert(filling[host] != NULL);
+        filling[host]->k = k;
+        filling[host]->host = host;
+        k->open++;
+    }
+    struct batch *b = filling[host];
+    b->images[b->count++] = image;
+    if (b->count == HOLDINGS_MAX) {
+        filling[host] = NULL;
+        batch_send(b);
+    }
+}
+
+/* Each image begins with another host, so that all share the work. */
+static void ask_round(struct guard_check *k)
+{
+    struct batch *filling[CLUSTER_HOSTS_MAX] = {NULL};
+    unsigned wanted = k->kind == GUARD_LEAVE ? 1 : 2;
+    for (size_t i = k->settled; i < k->image_count; i++) {
+        struct guard_image *image = &k->images[i];
+        unsigned count = size_of(image->whole);
+        for (size_t turn = 0; turn < k->host_count && count < wanted; turn++) {
+            size_t host = (i + turn) % k->host_count;
+            if ((image->unasked & k->usable & guard_bit(host)) != 0) {
+                image->unasked &= ~guard_bit(host);
+                batch_add(k, filling, host, image);
+                count++;
+            }
+        }
+    }
+    for (size_t host = 0; host < k->host_count; host++) {
+        if (filling[host] != NULL) {
+            batch_send(filling[host]);
+        }
+    }
+}
+
+/* --- the result ----------------------------------------------------------------------------- */
+
+static bool is_confirmed(const struct guard_check *k, const struct guard_image *image)
+{
+    unsigned staying = 0;
+    for (size_t i = 0; i < k->host_count && k->kind == GUARD_DRAIN; i++) {
+        const struct plan_host *h = &k->hosts[i];
+        staying += (image->listed & guard_bit(i)) != 0 && !h->leaving && !h->lost;
+    }
+    return size_of(image->whole) >= (staying > 1 ? 2u : 1u);
+}
+
+/* Whether to look at the single chunks. If the image may be whole on a host that cannot be asked,
+ * only a drain does that. It takes long, so it ends when enough images are known to be needed. */
+static bool compares(const struct guard_check *k, const struct guard_image *image)
+{
+    return image->whole == 0 && (image->believed == 0 || k->kind == GUARD_DRAIN) &&
+           k->result.needed.count < IMAGE_LIST_NAMED;
+}
+
+static int settle(struct guard_check *k, const struct guard_image *image)
+{
+    bool needed = image->present && !is_confirmed(k, image);
+    if (compares(k, image)) {
+        enum guard_finding finding = guard_remains_step(k, image);
+        if (finding == FINDING_OPEN) {
+            return TSR_EAGAIN;
+        }
+        needed = finding == FINDING_NEEDED || (finding == FINDING_SCATTERED && needed);
+        if (finding == FINDING_INCOMPLETE) {
+            image_list_add(&k->result.incomplete, image->id);
+            k->result.held_in_vain += image->present && image->awaited;
+        }
+    }
+    k->result.images += image->present;
+    k->result.at_risk += image->present && size_of(image->whole) == 1;
+    if (needed) {
+        image_list_add(&k->result.needed, image->id);
+        k->missed |= (image->present ? image->believed : image->listed) & ~k->usable;
+    }
+    return 0;
+}
+
+static void name_missed(struct guard_check *k)
+{
+    for (size_t i = 0; i < k->host_count; i++) {
+        if ((k->missed & guard_bit(i)) != 0) {
+            k->result.silent[k->result.silent_count++] = k->hosts[i].id;
+        }
+    }
+}
+
+int guard_check_step(struct guard_check *k)
+{
+    if (k->host_count == 0) {
+        begin(k);
+    }
+    if (k->host_count == 0) {
+        return TSR_EAGAIN;
+    }
+    int rv = k->settled == k->image_count && !k->last_page ? read_page(k) : 0;
+    if (rv != 0) {
+        return rv;
+    }
+    ask_round(k);
+    while (k->open == 0 && k->settled < k->image_count && settle(k, &k->images[k->settled]) == 0) {
+        k->settled++;
+    }
+    if (k->settled < k->image_count || !k->last_page) {
+        return TSR_EAGAIN;
+    }
+    name_missed(k);
+    return 0;
+}

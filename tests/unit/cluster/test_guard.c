@@ -1,0 +1,301 @@
+/* No host may stop or leave on the word of the records: the hosts that stay must confirm it. */
+#include "service.h"
+
+static int waited(void)
+{
+    for (unsigned i = 0; !last.done && i < 80; i++) {
+        passes(100);
+    }
+    check(last.done); /* before the host that passed it on gives up */
+    return last.status;
+}
+
+/* Image 1 is on hosts 2 and 3, and stays there. */
+static void begin(void)
+{
+    service_open(5, 5);
+    w.c->o.replicas = 2;
+    image_on(1, 1, "[2,3]");
+}
+
+static void mark(unsigned image, unsigned host, const char *state)
+{
+    check_ok(run(&w.s, "{'op':'image.replica','manifest':'%s%08x','host':%u,'state':'%s'}",
+                 "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa", image, host, state));
+}
+
+static const char *first_of(const char *list)
+{
+    const char *name = json_string_value(json_array_get(json_arr(last.result, list), 0));
+    return name != NULL ? name : "";
+}
+
+static bool may_stop(void)
+{
+    ask("host.stop_check", "{'host':'host2'}");
+    check_ok(waited());
+    return json_bool(last.result, "ok", false);
+}
+
+static int removed(void)
+{
+    do {
+        ask("host.remove", "{'host':'host2','force':true}");
+    } while (waited() == TSR_EAGAIN);
+    return last.status;
+}
+
+static bool drained(void)
+{
+    do {
+        ask("host.drain.show", "{'host':'host2'}");
+        check_ok(waited());
+    } while (json_bool(last.result, "checking", false));
+    return json_bool(last.result, "may_stop", false);
+}
+
+static const json_t *drain_job(void)
+{
+    for (unsigned i = 0; i < 2; i++) { /* the first look may only begin a check */
+        ask("job.list", "{'all':true}");
+        check_ok(waited());
+    }
+    return json_array_get(json_arr(last.result, "jobs"), 0);
+}
+
+static const struct played_host failures[] = {
+    {.wiped = true},
+    {.gone = 1 << 7},
+    {.gone = 1, .plain = true},
+    {.silent = true},
+    {.check_ms = 60000},
+    {.check_code = TSR_EIO},
+    {.check_code = TSR_ENOENT}, /* the first release */
+    {.check_answer = "{}"},
+    {.check_answer = "{'states':'ww','next':0}"},
+    {.check_answer = "{'states':'','next':5}"},
+    {.check_answer = "{'states':'x','next':0}"},
+};
+
+static void no_kind_of_failure_lets_a_host_stop_or_leave(void **state)
+{
+    (void)state;
+    for (size_t i = 0; i < 2 * array_len(failures); i++) {
+        begin();
+        check(may_stop());
+        json_decref(w.hosts[3].answer);
+        w.hosts[3] = failures[i / 2];
+        if (i % 2 == 0) {
+            check(!may_stop());
+            check_str(first_of("unavailable_images"), uuid(1));
+        } else {
+            check_code(removed(), TSR_ECONFLICT);
+            check(strstr(last.why, uuid(1)) != NULL && strstr(last.why, "--lose-images") != NULL);
+        }
+        service_close();
+    }
+}
+
+static void a_replica_that_is_not_there_is_struck_from_the_record(void **state)
+{
+    (void)state;
+    begin();
+    w.hosts[3].wiped = true;
+    check(!may_stop());
+    check_int(json_int(command("image.replica"), "host", 0), 3);
+    check_str(json_str(command("image.replica"), "state"), "missing");
+    service_close();
+}
+
+static void the_leader_checks_its_own_disk_too(void **state)
+{
+    (void)state;
+    begin();
+    image_on(2, 1, "[1,2]");
+    check(may_stop());
+    w.hosts[SELF].wiped = true;
+    check(!may_stop());
+    check_str(first_of("unavailable_images"), uuid(2));
+    service_close();
+}
+
+static void data_is_read_before_a_host_is_given_up(void **state)
+{
+    (void)state;
+    begin();
+    w.hosts[3].rotten = 1;
+    check(may_stop());
+    check_code(removed(), TSR_ECONFLICT);
+    ask("host.role", "{'host':'host2','role':'witness'}"); /* its report counts no replicas */
+    check_code(waited(), TSR_ECONFLICT);
+    w.hosts[3] = (struct played_host){.plain = true, .answer = w.hosts[3].answer};
+    check_ok(removed());
+    service_close();
+}
+
+static void the_next_holder_is_asked_when_one_fails(void **state)
+{
+    (void)state;
+    for (unsigned bad = 3; bad <= 4; bad++) {
+        service_open(5, 5);
+        for (unsigned n = 1; n <= 10; n++) {
+            image_on(n, 1, "[2,3,4]");
+        }
+        w.hosts[bad].check_code = TSR_EIO;
+        check(may_stop());
+        check_int(json_int(last.result, "images_at_risk", 0), 10);
+        check_ok(removed());
+        service_close();
+    }
+}
+
+static void many_images_take_few_calls(void **state)
+{
+    (void)state;
+    begin();
+    for (unsigned n = 2; n <= 1100; n++) {
+        image_on(n, 1, "[2,3]");
+    }
+    check(may_stop());
+    check_int(json_int(last.result, "images", 0), 1100);
+    check_int(w.hosts[3].checks, 5);
+    w.hosts[3].gone = 1;
+    check(!may_stop());
+    check_int(json_int(last.result, "images_unavailable", 0), 1100);
+    check_int(json_array_size(json_arr(last.result, "unavailable_images")), 20);
+    service_close();
+}
+
+static void a_long_check_goes_on_between_requests(void **state)
+{
+    (void)state;
+    for (unsigned restarts = 0; restarts < 2; restarts++) {
+        begin();
+        w.hosts[3].check_ms = 12000;
+        ask("host.remove", "{'host':'host2','force':true}");
+        check_code(waited(), TSR_EAGAIN);
+        passes(10000);
+        check_int(applied("host.remove"), 0);
+        w.hosts[3].told = json_pack("{s:i}", "life", restarts); /* perhaps with another disk */
+        passes(500);
+        check_ok(removed());
+        check_int(w.hosts[3].checks, 1 + restarts);
+        service_close();
+    }
+}
+
+static void a_check_ends_with_leadership(void **state)
+{
+    (void)state;
+    begin();
+    w.hosts[3].check_ms = 3000;
+    ask("host.stop_check", "{'host':'host2'}");
+    passes(500);
+    leads(false);
+    check_code(waited(), TSR_ENOTLEADER);
+    service_close();
+}
+
+static void two_hosts_cannot_leave_on_each_other_s_word(void **state)
+{
+    (void)state;
+    struct asked other = {.call = {.method = "host.remove", .cb = asked_cb, .arg = &other}};
+    begin();
+    other.call.loop = w.loop;
+    other.call.args = json_pack("{s:s,s:b}", "host", "host3", "force", 1);
+    cluster_call(w.c, &other.call);
+    int status = removed();
+    passes(1000);
+    check(other.done && (status == 0) != (other.status == 0));
+    json_decref(other.result);
+    service_close();
+}
+
+static void drain_begins(void)
+{
+    ask("host.drain", "{'host':'host2'}");
+    check_ok(waited());
+    passes(1000);
+}
+
+static void a_drain_ends_when_two_hosts_have_read_the_image(void **state)
+{
+    (void)state;
+    begin();
+    check_ok(run(&w.s, "{'op':'image.place','id':'%s','placement':[3,4,2]}", uuid(1)));
+    mark(1, 4, "present");
+    w.hosts[4].rotten = 1;
+    drain_begins();
+    check(!drained());
+    check_str(first_of("unconfirmed_images"), uuid(1));
+    check_str(json_str(drain_job(), "state"), "waiting");
+    check(strstr(json_str_or(drain_job(), "message", ""), uuid(1)) != NULL);
+    w.hosts[4].rotten = 0;
+    check(drained());
+    check_str(json_str(drain_job(), "state"), "done");
+    service_close();
+}
+
+/* Every chunk in turn is the one that only the drained host has. */
+static void a_drain_waits_for_what_is_left_of_an_incomplete_image(void **state)
+{
+    (void)state;
+    begin();
+    check_ok(run(&w.s, "{'op':'image.place','id':'%s','placement':[2,3,4]}", uuid(1)));
+    mark(1, 2, "missing");
+    mark(1, 3, "missing");
+    drain_begins();
+    for (unsigned n = 0; n < PLAYED_CHUNKS; n++) {
+        uint64_t lost = UINT64_C(1) << (n + 7) % PLAYED_CHUNKS, rare = UINT64_C(1) << n;
+        w.hosts[2].gone = w.hosts[3].gone = w.hosts[4].gone = lost;
+        w.hosts[3].gone |= rare;
+        w.hosts[4].rotten = rare;
+        check(!drained() && !may_stop());
+        check_code(removed(), TSR_ECONFLICT);
+        w.hosts[4].rotten = 0;
+        check(drained());
+        check_str(first_of("incomplete_images"), uuid(1));
+    }
+    check(strstr(json_str_or(drain_job(), "message", ""), uuid(1)) != NULL);
+    w.hosts[2].check_code = TSR_EIO; /* it may have the lost chunk after all */
+    check(!drained());
+    service_close();
+}
+
+/* A replica that lacks a chunk stays `present` in the record. */
+static void a_drain_ends_although_a_damaged_image_cannot_be_copied(void **state)
+{
+    (void)state;
+    begin();
+    check_ok(run(&w.s, "{'op':'image.place','id':'%s','placement':[2,3,4]}", uuid(1)));
+    w.hosts[2].gone = 1;
+    w.hosts[3].gone = w.hosts[4].gone = 3;
+    drain_begins();
+    check(!drained() && w.hosts[3].checks == 0); /* the copy is believed to be on its way */
+    w.hosts[4].told =
+        json_pack("{s:i,s:[s+]}", "data_lost", 1, "data_lost_names",
+                  "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa", "00000001");
+    passes(500);
+    check(!drained() && !may_stop());
+    check(strstr(json_str_or(drain_job(), "message", ""), "No host has all the data") != NULL);
+    w.hosts[4].gone = 1;
+    check(may_stop() && drained());
+    check_str(first_of("incomplete_images"), uuid(1));
+    check_str(json_str(drain_job(), "state"), "done");
+    image_on(2, 1, "[2,3]"); /* that excuses no other image */
+    check(!drained());
+    service_close();
+}
+
+TEST_MAIN(cmocka_unit_test(a_drain_ends_although_a_damaged_image_cannot_be_copied),
+          cmocka_unit_test(no_kind_of_failure_lets_a_host_stop_or_leave),
+          cmocka_unit_test(a_replica_that_is_not_there_is_struck_from_the_record),
+          cmocka_unit_test(the_leader_checks_its_own_disk_too),
+          cmocka_unit_test(data_is_read_before_a_host_is_given_up),
+          cmocka_unit_test(the_next_holder_is_asked_when_one_fails),
+          cmocka_unit_test(many_images_take_few_calls),
+          cmocka_unit_test(a_long_check_goes_on_between_requests),
+          cmocka_unit_test(a_check_ends_with_leadership),
+          cmocka_unit_test(two_hosts_cannot_leave_on_each_other_s_word),
+          cmocka_unit_test(a_drain_ends_when_two_hosts_have_read_the_image),
+          cmocka_unit_test(a_drain_waits_for_what_is_left_of_an_incomplete_image))

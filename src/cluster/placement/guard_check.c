@@ -228,7 +228,7 @@ static void batch_add(struct guard_check *k, struct batch **filling, size_t host
                       struct guard_image *image)
 {
     if (filling[host] == NULL) {
-        filling[host] = calloc(1, sizeof(struct batch));
+        filling[host] = calloc(1, sizeof(*filling[host]));
         tsr_assert(filling[host] != NULL);
         filling[host]->k = k;
         filling[host]->host = host;

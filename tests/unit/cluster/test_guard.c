@@ -287,7 +287,29 @@ static void a_drain_ends_although_a_damaged_image_cannot_be_copied(void **state)
     service_close();
 }
 
-TEST_MAIN(cmocka_unit_test(a_drain_ends_although_a_damaged_image_cannot_be_copied),
+static void a_host_refuses_lists_that_it_cannot_use(void **state)
+{
+    (void)state;
+    static const char *const lists[] = {"'more':[1]", "'more':['ab']", "'ids':[null]",
+                                        "'ids':['']"};
+    begin();
+    for (size_t i = 0; i < array_len(lists); i++) {
+        ask("replica.check", "{'host':1,'manifest':'%064d',%s}", 1, lists[i]);
+        check_code(waited(), TSR_EINVAL);
+    }
+    for (unsigned count = 255; count <= 256; count++) {
+        ask("replica.check", "{'host':1,'manifest':'%064d','more':[]}", 1);
+        for (unsigned n = 0; n < count; n++) {
+            json_array_append_new(json_arr(last.call.args, "more"), json_sprintf("%064u", n));
+        }
+        check_code(waited(), count < 256 ? 0 : TSR_EINVAL);
+        check(count == 256 || strspn(json_str_or(last.result, "states", ""), "w") == 256);
+    }
+    service_close();
+}
+
+TEST_MAIN(cmocka_unit_test(a_host_refuses_lists_that_it_cannot_use),
+          cmocka_unit_test(a_drain_ends_although_a_damaged_image_cannot_be_copied),
           cmocka_unit_test(no_kind_of_failure_lets_a_host_stop_or_leave),
           cmocka_unit_test(a_replica_that_is_not_there_is_struck_from_the_record),
           cmocka_unit_test(the_leader_checks_its_own_disk_too),

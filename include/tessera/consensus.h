@@ -191,6 +191,9 @@ struct consensus_submit {
     const char *data; /* the caller's until the callback */
     size_t size;
     uint64_t timeout_ms; /* 0 = 10 s */
+    /* Unless it is 0, the command enters the log only while this host leads in that term. Otherwise
+     * the request ends with TSR_ENOTLEADER; an entry that was made before may still be applied. */
+    uint64_t term;
     consensus_submit_cb cb;
     void *arg;
     /* private */

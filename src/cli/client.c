@@ -158,6 +158,19 @@ static bool awaits_leader(int status, const json_t *answer)
     return status == 503 && strncmp(message, refusal, sizeof(refusal) - 1) == 0;
 }
 
+/* The hosts check their replicas before one of them may stop or leave. The request has waited for a
+ * few seconds and changed nothing, and the check goes on. */
+static bool awaits_check(const struct cli *cli, int status, const json_t *answer, unsigned round)
+{
+    static const char refusal[] = "the other hosts are still checking";
+    const char *message = json_str_or(json_obj(answer, "error"), "message", "");
+    bool awaits = status == 503 && strncmp(message, refusal, sizeof(refusal) - 1) == 0;
+    if (awaits && !cli->quiet && round % 10 == 0) {
+        (void)fprintf(stderr, "tessera: %.*s\n", (int)strcspn(message, ":"), message);
+    }
+    return awaits;
+}
+
 int cli_call(struct cli *cli, const char *method, const char *path, const json_t *body,
              json_t **out)
 {
@@ -167,6 +180,11 @@ int cli_call(struct cli *cli, const char *method, const char *path, const json_t
     int rv = CLI_OK;
     for (unsigned ms = 0; ms < ELECTION_MS && awaits_leader(status, answer); ms += PAUSE_MS) {
         (void)usleep(PAUSE_MS * 1000);
+        json_decref(answer);
+        answer = NULL;
+        status = cli_try(cli, method, path, body, &answer);
+    }
+    for (unsigned round = 0; awaits_check(cli, status, answer, round); round++) {
         json_decref(answer);
         answer = NULL;
         status = cli_try(cli, method, path, body, &answer);

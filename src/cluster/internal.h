@@ -29,8 +29,9 @@ struct host_seen {
     uint64_t id;
     /* monotonic time of the last report; 0 = there was none since this host leads */
     uint64_t report_ms;
-    uint64_t first_ms; /* when this leader first looked at the host */
-    uint64_t back_ms;  /* when its reports came again after a silence; 0: there was none */
+    uint64_t
+        first_ms;     /* silence counts from here or from report_ms, if that is later (leading.c) */
+    uint64_t back_ms; /* when its reports came again after a silence; 0: there was none */
     /* when the last up or down command was sent, so that it is not sent twice */
     uint64_t up_again_ms;
     uint64_t pulled_ms; /* when this leader last asked for a report */
@@ -131,6 +132,8 @@ struct cluster {
     struct planner *planner; /* while it walks */
     struct list surveys;     /* placement/survey.c: questions, the first of which is looked into */
     struct timer survey_timer;
+    struct list guards; /* placement/guard.c: checks of what the hosts really hold */
+    uint64_t departing; /* host_ops.c: this host has passed its guard and is leaving now; 0: none */
     bool plan_wanted, plan_running;
     bool plan_soon; /* replicas were moved or are on their way, so check again soon */
     size_t plan_pending;

@@ -423,8 +423,23 @@ static void submit_refuse(struct consensus *c, int status)
     forwards_count(c);
 }
 
+/* Ends the waiting proposals that only the leader of an earlier term could make. */
+static void refuse_deposed(struct consensus *c)
+{
+    bool leads = core_state(c->core) == CONSENSUS_LEADER;
+    list_each(link, &c->submits.queue)
+    {
+        struct proposal *p = container_of(link, struct proposal, link);
+        uint64_t term = proposal_request(p)->term;
+        if (term != 0 && (!leads || term != core_term(c->core))) {
+            proposal_fail(c, p, TSR_ENOTLEADER);
+        }
+    }
+}
+
 void submit_pump(struct consensus *c)
 {
+    refuse_deposed(c);
     uint64_t leader = core_leader(c->core);
     if (space_full(c)) {
         /* a follower would not learn how it ended, so the client should ask another host */

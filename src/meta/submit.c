@@ -125,6 +125,7 @@ static void submit_propose(struct task *task)
     req->submit = (struct consensus_submit){.data = req->text,
                                             .size = strlen(req->text),
                                             .timeout_ms = req->timeout_ms,
+                                            .term = req->term,
                                             .cb = submit_done,
                                             .arg = req};
     memcpy(req->submit.id, req->id, COMMAND_ID_SIZE);

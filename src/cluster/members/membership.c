@@ -7,6 +7,7 @@
 
 #include "cluster/members/hosts.h"
 #include "cluster/internal.h"
+#include "cluster/leading.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 
@@ -59,11 +60,9 @@ size_t members_view(struct cluster *c, const struct consensus_status *st, json_t
         uint64_t id = st->members[i].id;
         json_t *host = hosts_by_raft_id(hosts, id);
         struct host_seen *seen = health_seen(c, id >> 16);
-        uint64_t since = seen == NULL ? 0 : seen->report_ms != 0 ? seen->report_ms : seen->first_ms;
         bool self = id == st->self, fresh = host != NULL && health_fresh(c, id >> 16);
         bool down = host != NULL && strcmp(json_str_or(host, "state", ""), "down") == 0;
-        bool early = host != NULL && seen != NULL && seen->report_ms == 0 &&
-                     cluster_now(c) - seen->first_ms < c->o.suspect_ms &&
+        bool early = host != NULL && health_awaited(c, id >> 16) &&
                      strcmp(json_str_or(host, "state", ""), "up") == 0;
         out[i] = (struct voters_member){
             .id = id,
@@ -73,7 +72,8 @@ size_t members_view(struct cluster *c, const struct consensus_status *st, json_t
             .image = host != NULL && hosts_have_role(host, "image"),
             .fresh = fresh,
             .likely = (fresh || early) && !health_stops(c, id >> 16),
-            .lost = !self && down && seen != NULL && cluster_now(c) - since > c->o.repair_after_ms,
+            .lost =
+                !self && down && seen != NULL && leading_silence_ms(c, seen) > c->o.repair_after_ms,
         };
     }
     return st->member_count;

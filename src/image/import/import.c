@@ -354,6 +354,10 @@ static json_t *finish_command(struct import_job *job)
 
 static void finish_send(struct import_job *job)
 {
+    if (enough_trying(&job->enough)) {
+        retry_later(job, finish_retry);
+        return;
+    }
     json_t *command = finish_command(job);
     if (command != NULL) {
         (void)json_set_str(command, "disk_format", job->disk_format);

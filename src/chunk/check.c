@@ -29,12 +29,25 @@ static bool leave_memory(struct chunks *c, const struct chunk_id *id, size_t *si
     return warm;
 }
 
+static int check_size(struct chunk_req *req)
+{
+    struct chunk_store *store = req->chunks->store;
+    struct chunk_place place;
+    int rv = store->ops->open(store, CHUNK_DATA, &req->id, &place);
+    if (rv != 0) {
+        return rv;
+    }
+    bool other = req->size != 0 && place.size != req->size;
+    store->ops->close(store, &place);
+    return other ? chunk_look(req->chunks, &req->id, true) : 0;
+}
+
 static int check_data(struct chunk_req *req)
 {
     struct chunks *c = req->chunks;
     size_t size = 0;
     if (!req->verify) {
-        return c->store->ops->has(c->store, CHUNK_DATA, &req->id);
+        return check_size(req);
     }
     bool warm = leave_memory(c, &req->id, &size);
     int rv = chunk_look(c, &req->id, true);

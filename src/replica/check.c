@@ -51,6 +51,7 @@ static void check_more(struct replica_check *k)
     }
     k->req = (struct chunk_req){
         .loop = k->loop, .cb = checked_cb, .arg = k, .id = m->chunks[k->next], .verify = !k->quick};
+    k->req.size = manifest_chunk_size(m, k->next);
     chunk_check(k->chunks, &k->req);
 }
 

@@ -6,9 +6,9 @@
 
 #include "tessera/chunk.h"
 
-/* Checks chunk id; without `verify` only whether it is there. Out: size_out, the bytes that were
- * read. 0: it is good; TSR_ECORRUPT: it was bad; TSR_ENOENT: it was missing.
- * Other codes say nothing about the chunk. */
+/* Checks chunk id; without `verify` only whether it is there, with `size` bytes unless that is 0.
+ * Out: size_out, the bytes that were read. 0: it is good; TSR_ECORRUPT: it was bad; TSR_ENOENT: it
+ * was missing. Other codes say nothing about the chunk. */
 void chunk_check(struct chunks *c, struct chunk_req *req);
 /* Finds the next chunk or manifest after id that replicas here need, and checks it in the same way.
  * An all-zero id starts at the first one. Out: id, too. TSR_EEOF: there are no more. Chunks that

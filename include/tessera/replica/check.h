@@ -17,7 +17,7 @@ struct replica_check {
     struct loop *loop;
     struct chunk_id manifest;
     uint32_t next; /* the first chunk to check; afterwards the one that follows the last */
-    bool quick;    /* only check whether the data is there */
+    bool quick;    /* only check whether the chunks are there, and have their sizes */
     bool strict;   /* end at the first chunk that is bad or missing: `next` is that chunk */
     replica_check_cb cb;
     void *arg;

@@ -77,6 +77,20 @@ static void a_damaged_chunk_does_not_count_and_good_data_heals_it(void **state)
     }
 }
 
+static void a_quick_check_notices_all_but_rot(void **state)
+{
+    (void)state;
+    for (enum damage how = CUT_SHORT; how <= REMOVED; how++) {
+        begin_with(how);
+        struct waiting w = waiting_for(&e, 0);
+        w.req.id = content_id(1);
+        w.req.size = TEST_CHUNK;
+        check_code(wait_call(&e, chunk_check, &w), how == REMOVED ? TSR_ENOENT : TSR_ECORRUPT);
+        check_int(stats().lost_count, 1);
+        host_end(NULL);
+    }
+}
+
 static void a_chunk_that_could_not_be_healed_is_noted_as_lost(void **state)
 {
     (void)state;
@@ -153,7 +167,8 @@ static void the_chunks_of_a_lost_manifest_wait_for_the_replicator(void **state)
     }
 }
 
-TEST_MAIN(cmocka_unit_test(a_damaged_chunk_does_not_count_and_good_data_heals_it),
+TEST_MAIN(cmocka_unit_test(a_quick_check_notices_all_but_rot),
+          cmocka_unit_test(a_damaged_chunk_does_not_count_and_good_data_heals_it),
           cmocka_unit_test(a_chunk_that_could_not_be_healed_is_noted_as_lost),
           CASE(known_damage_does_not_count_when_the_quarantine_fails),
           CASE(known_and_verified_content_is_not_read_again),

@@ -44,9 +44,10 @@ static json_t *make_report(struct cluster *c)
     json_set_int(r, "damaged_records", (int64_t)meta_damaged(c->o.meta));
     json_set_str(r, "version", c->o.version);
     json_set_bool(r, "draining", c->stopping);
-    json_set_bool(r, "confirms", true); /* drops: plan_hosts.c */
-    json_set_bool(r, "formats", true);  /* of active images: formats.c */
-    json_set_bool(r, "origins", true);  /* of images: origins.c */
+    json_set_bool(r, "confirms", true);       /* for leaders of version 0.2 */
+    json_set_bool(r, "verified_drops", true); /* plan_hosts.c */
+    json_set_bool(r, "formats", true);        /* of active images: formats.c */
+    json_set_bool(r, "origins", true);        /* of images: origins.c */
     /* it says which it uses, and takes up a new authority: certificates/ */
     json_set_bool(r, "certificates", true);
     json_set_bool(r, "image_replicas", true);

@@ -95,6 +95,9 @@ static void have_cb(struct chunk_req *req, int status)
         answer_code(s, status);
         return;
     }
+    for (size_t i = 0; i < req->id_count; i++) {
+        s->present[i] = s->present[i] ? WIRE_HAVE_VERIFIED : WIRE_HAVE_NOT;
+    }
     answer(s, 0, (struct peer_bytes){s->present, req->id_count}, (struct peer_bytes){0});
 }
 

@@ -1,7 +1,7 @@
 /* Heads of the chunk calls between hosts. They are little-endian and have a fixed layout
  * (docs/formats.md):
  *
- *   CHUNK_HAVE    session 16, count u32, ids         -> head: one byte for each id, 1 = here
+ *   CHUNK_HAVE    session 16, count u32, ids         -> head: one byte for each id (enum wire_have)
  *   CHUNK_PUT     session 16, id 32; body: data      -> head: existed u8
  *   CHUNK_GET     id 32                              -> body: data
  *   MANIFEST_GET  id 32                              -> body: encoded manifest
@@ -22,6 +22,12 @@ enum {
     WIRE_HAVE_MAX = 16 * 1024, /* ids in one question */
     WIRE_CHECK = 32 + 4,
     WIRE_CHECKED = 4 + 4 + 8 + 32,
+};
+
+enum wire_have {
+    WIRE_HAVE_NOT,
+    WIRE_HAVE_FILE, /* hosts before version 0.3 know only that a file has the name */
+    WIRE_HAVE_VERIFIED,
 };
 
 static inline void wire_session_id(uint8_t *out, const uint8_t *session, const struct chunk_id *id)

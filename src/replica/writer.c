@@ -133,7 +133,8 @@ static void asked_cb(struct peer_call *call, int status, struct peer_bytes head,
     if (status != 0) {
         push_host_fail(send->host, status);
     } else {
-        bool has = *(const uint8_t *)head.data != 0;
+        /* An older host verifies its file, and heals it, only when it gets the chunk. */
+        bool has = *(const uint8_t *)head.data == WIRE_HAVE_VERIFIED;
         send->host->ask = has;
         if (!has && send->host->failed == 0 && w->status == 0 && !w->aborted) {
             push_send_put(send);

@@ -42,13 +42,13 @@ static bool is_heard(struct cluster *c, uint64_t id)
     return id == c->o.self ? seen != NULL && seen->report != NULL : !health_awaited(c, id);
 }
 
-/* Hosts of the first release drop a surplus replica without asking the others whether they still
- * have theirs. So while there is such a host, no host counts as sure, and surplus replicas stay. */
+/* Hosts before version 0.3 drop a surplus replica although nobody has read those that stay. So
+ * while there is such a host, no host counts as sure, and surplus replicas stay. */
 static bool is_careful(struct cluster *c, const struct placement_host *known)
 {
     const struct host_seen *seen = health_seen(c, known->id);
     return !known->up || seen == NULL || seen->report == NULL ||
-           json_bool(seen->report, "confirms", false);
+           json_bool(seen->report, "verified_drops", false);
 }
 
 json_t *planner_outdated(struct cluster *c)

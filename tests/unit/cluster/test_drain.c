@@ -261,7 +261,7 @@ static void a_plan_is_run_once_and_only_for_the_hosts_that_it_was_made_for(void 
 static void first_release(uint64_t id, bool is)
 {
     json_decref(w.hosts[id].told);
-    w.hosts[id].told = is ? json_pack("{s:b}", "confirms", 0) : NULL;
+    w.hosts[id].told = is ? json_pack("{s:b}", "verified_drops", 0) : NULL;
     passes(1000);
 }
 
@@ -348,7 +348,7 @@ static void one_image_has_another_number_of_replicas(void **state)
     check_str(last.why, "Host host2 runs an older version, which cannot give an image its own "
                         "number of replicas: upgrade it first.");
     for (unsigned id = 2; id <= 4; id++) {
-        w.hosts[id].told = json_pack("{s:b,s:b}", "image_replicas", 1, "confirms", 1);
+        w.hosts[id].told = json_pack("{s:b,s:b}", "image_replicas", 1, "verified_drops", 1);
     }
     passes(2000);
     ask("image.replicas", "{'id':'%s','replicas':3}", uuid(1));
@@ -383,7 +383,7 @@ static void a_host_that_was_removed_needs_no_upgrade(void **state)
     (void)state;
     service_open(3, 3);
     image_on(1, 10, "[1,2]");
-    w.hosts[2].told = json_pack("{s:b,s:b}", "image_replicas", 1, "confirms", 1);
+    w.hosts[2].told = json_pack("{s:b,s:b}", "image_replicas", 1, "verified_drops", 1);
     check_ok(run(&w.s, "{'op':'host.remove','id':3}"));
     w.hosts[3].silent = true;
     passes(2000);
@@ -397,7 +397,7 @@ static void surplus_replicas_stay_while_a_host_is_of_the_first_release(void **st
 {
     (void)state;
     service_open(3, 3);
-    w.hosts[2].told = json_pack("{s:b}", "confirms", 0);
+    w.hosts[2].told = json_pack("{s:b}", "verified_drops", 0);
     w.o.replicas = 2;
     cluster_reconfigure(w.c, &w.o);
     image_on(1, 10, "[1,2,3]");

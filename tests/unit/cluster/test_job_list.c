@@ -115,7 +115,7 @@ static void a_drain_that_waits_says_for_what(void **state)
             w.hosts[id].told = json_pack("{s:i,s:i}", "available_bytes", 0, "replicas_no_room", 1);
         }
         if (rows[i].old != 0) {
-            w.hosts[rows[i].old].told = json_pack("{s:b}", "confirms", 0);
+            w.hosts[rows[i].old].told = json_pack("{s:b}", "verified_drops", 0);
         }
         w.hosts[rows[i].down].silent = true;
         passes(DOWN_MS + 1000);

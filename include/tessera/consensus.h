@@ -152,6 +152,9 @@ int consensus_bootstrap(struct fs *fs, const char *dir, uint64_t self, const cha
  * vote record. If the record is missing later (consensus_prepared is false), the host must not run
  * under that id again, because what it acknowledged is lost. */
 int consensus_prepare(struct fs *fs, const char *dir);
+/* Blocking; no open consensus may write to @dir afterwards. Marks @dir for good as that of a
+ * restored or recovered cluster, so that releases without generations refuse it. */
+int consensus_mark_forked(struct fs *fs, const char *dir);
 /* Blocking, once in each start of the process. Returns a number that is higher than at every
  * earlier start on this disk. TSR_ECORRUPT and TSR_ENOTSUP are about the vote, and consensus_open
  * explains them better. */
@@ -161,10 +164,13 @@ bool consensus_prepared(struct fs *fs, const char *dir);
 bool consensus_exists(struct fs *fs, const char *dir);
 int consensus_start(struct consensus *c);
 /* Blocking; call it instead of consensus_start when a majority is lost for good. From the next
- * start on, this host is the only voter, and its whole log counts as committed. Its log must be the
- * one that goes furthest, and no other host may start with its old log again. */
+ * start on, this host is the only voter. Its whole log counts as committed, and is applied now. The
+ * caller must keep the other hosts' old logs away from this one (tessera/cluster/generation.h). */
 int consensus_recover(struct consensus *c);
-/* The term of the last entry in the log when it was opened. */
+/* Blocking, after consensus_recover. Appends a command and applies it durably. *code_out: its
+ * outcome. */
+int consensus_recover_submit(struct consensus *c, const char *data, size_t size, int *code_out);
+/* The term of the last entry in the log. */
 uint64_t consensus_last_term(const struct consensus *c);
 /* Stops. Waiting requests get TSR_ECANCELED. @cb runs after the last write has ended and the memory
  * is free. */

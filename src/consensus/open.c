@@ -240,39 +240,9 @@ int host_open_disk(struct consensus *c, struct err *err)
     return rv ? rv : open_vote(c, err);
 }
 
-/* Makes the membership the last entry of the log, in a term of its own that no other host can know.
- * The vote is written first, because the term of an entry is never above the vote's. */
-int consensus_recover(struct consensus *c)
-{
-    struct conf none = {0}, conf;
-    struct buf bytes;
-    uint64_t last = core_last_index(c->core);
-    buf_init(&bytes);
-    int rv = conf_add(&none, c->options.self, c->address, &conf);
-    if (rv == 0) {
-        conf.members[0].role = CONSENSUS_VOTER;
-        rv = conf_encode(&conf, &bytes);
-    }
-    if (rv == 0) {
-        c->vote.term++;
-        c->vote.voted_for = c->options.self;
-        rv = vote_store(c->options.fs, c->dir, &c->vote);
-    }
-    if (rv == 0) {
-        struct disklog_entry entry = {.index = last + 1,
-                                      .term = c->vote.term,
-                                      .type = ENTRY_CHANGE,
-                                      .data = bytes.data,
-                                      .size = bytes.size};
-        rv = disklog_append(c->log, &entry, 1);
-    }
-    buf_free(&bytes);
-    return rv;
-}
-
 uint64_t consensus_last_term(const struct consensus *c)
 {
-    uint64_t term = disklog_last_term(c->log);
+    uint64_t term = core_term_of(c->core, core_last_index(c->core));
     return term > c->marker.term ? term : c->marker.term;
 }
 
@@ -289,6 +259,17 @@ int consensus_prepare(struct fs *fs, const char *dir)
         rv = vote_load(fs, dir, &vote, NULL);
     }
     return rv != 0 || vote.generation > 0 ? rv : vote_store(fs, dir, &vote);
+}
+
+int consensus_mark_forked(struct fs *fs, const char *dir)
+{
+    struct vote vote = {0};
+    int rv = fs_mkdirs(fs, dir);
+    if (rv == 0) {
+        rv = vote_load(fs, dir, &vote, NULL);
+    }
+    vote.features |= VOTE_FORKED;
+    return rv == 0 ? vote_store(fs, dir, &vote) : rv;
 }
 
 int consensus_begin(struct fs *fs, const char *dir, uint64_t *starts_out)

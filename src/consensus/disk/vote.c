@@ -36,7 +36,7 @@ static void encode(const struct vote *v, uint8_t out[COPY_SIZE])
 {
     memset(out, 0, COPY_SIZE);
     memcpy(out, vote_magic, 4);
-    le_put32(out + 8, VOTE_VERSION);
+    le_put32(out + 8, VOTE_VERSION | (uint32_t)v->features);
     le_put64(out + 16, v->generation);
     le_put64(out + 24, v->term);
     le_put64(out + 32, v->voted_for);
@@ -48,9 +48,11 @@ static enum copy_state decode(const uint8_t *p, struct vote *v)
     if (memcmp(p, vote_magic, 4) != 0 || le_get32(p + 4) != crc32c(0, p + 8, COPY_SIZE - 8)) {
         return COPY_BAD;
     }
-    if (le_get32(p + 8) != VOTE_VERSION) {
-        return le_get32(p + 8) > VOTE_VERSION ? COPY_NEWER : COPY_BAD;
+    uint32_t version = le_get32(p + 8) & ~(uint32_t)VOTE_FORKED;
+    if (version != VOTE_VERSION) {
+        return version > VOTE_VERSION ? COPY_NEWER : COPY_BAD;
     }
+    v->features = le_get32(p + 8) & VOTE_FORKED;
     v->generation = le_get64(p + 16);
     v->term = le_get64(p + 24);
     v->voted_for = le_get64(p + 32);

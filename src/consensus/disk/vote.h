@@ -16,8 +16,12 @@
 #include "tessera/base/err.h"
 #include "tessera/sys/fs.h"
 
+/* Features are bits beside the version, so a release that does not know one refuses the record. */
+enum { VOTE_FORKED = 1 << 16 /* the log is not of the cluster's first generation */ };
+
 struct vote {
-    uint64_t generation, term, voted_for;
+    uint64_t generation; /* counts the stores of this record */
+    uint64_t term, voted_for, features;
 };
 /* In a new directory: 0 with all zero. Before this returns, it makes a damaged or older copy equal
  * to the newest one, so that the vote survives one more fault. */

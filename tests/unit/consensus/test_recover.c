@@ -48,6 +48,7 @@ static void the_last_host_goes_on_alone(void **state)
               consensus_last_term(w->hosts[n].c) <= term);
         uint64_t before = core_last_index(w->hosts[n].c->core);
         check_ok(consensus_recover(w->hosts[n].c));
+        check_int(w->hosts[n].c->applied, before + 1);
         host_crash(w, n, SIM_FS_DROP); /* it is durable */
         host_start(w, n);
         check(cluster_wait(w, has_leader, 5000));
@@ -131,6 +132,33 @@ static void each_start_has_a_higher_number(void **state)
     sim_fs_free(fs);
 }
 
-TEST_MAIN(cmocka_unit_test(the_last_host_goes_on_alone),
+/* Releases without generations refuse every version but 1. */
+static void the_mark_of_a_fork_outlasts_later_votes(void **state)
+{
+    (void)state;
+    struct fs *fs = sim_fs_new(4);
+    struct vote vote;
+    uint64_t starts;
+    check_ok(consensus_prepare(fs, "raft"));
+    for (unsigned marked = 0; marked <= 1; marked++) {
+        check_ok(marked ? consensus_mark_forked(fs, "raft") : 0);
+        check_ok(consensus_begin(fs, "raft", &starts));
+        check_ok(vote_load(fs, "raft", &vote, NULL));
+        vote.term++;
+        check_ok(vote_store(fs, "raft", &vote));
+        for (unsigned copy = 0; copy < 2; copy++) {
+            char *page = NULL;
+            size_t size = 0;
+            check_ok(fs_read_file(fs, copy ? "raft/vote2" : "raft/vote1", 4096, &page, &size));
+            check(memcmp(page + 8, marked ? "\1\0\1\0" : "\1\0\0\0", 4) == 0);
+            free(page);
+        }
+    }
+    check_int(vote.term, 2);
+    sim_fs_free(fs);
+}
+
+TEST_MAIN(cmocka_unit_test(the_mark_of_a_fork_outlasts_later_votes),
+          cmocka_unit_test(the_last_host_goes_on_alone),
           cmocka_unit_test(a_recovery_that_fails_at_any_call_can_be_repeated),
           cmocka_unit_test(each_start_has_a_higher_number))

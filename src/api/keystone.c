@@ -176,6 +176,16 @@ static void start(struct registration *g)
     keystone_register(r->o->keystone, &g->job);
 }
 
+/* A drill must not send the clients of the real cluster to itself. */
+static bool is_drill(struct meta_view *view)
+{
+    json_t *lineage = NULL;
+    bool drill = meta_dir_get(view, "generation", "current", &lineage) == 0 &&
+                 json_bool(lineage, "drill", false);
+    json_decref(lineage);
+    return drill;
+}
+
 /* {region?, public_url?, internal_url?, admin_url?}. Acts in Keystone as the caller, or as the
  * service user over the local socket, where there is no caller. */
 static void register_service(struct api_req *r)
@@ -196,7 +206,13 @@ static void register_service(struct api_req *r)
     }
     g->r = r;
     int rv = read_urls(g, view);
+    bool drill = is_drill(view);
     meta_view_close(view);
+    if (drill) {
+        free(g);
+        api_errorf(r, TSR_ECONFLICT, "This cluster is a drill, which changes nothing in Keystone.");
+        return;
+    }
     const char *token = api_request_token(r), *region = json_str(r->body, "region");
     if (rv != 0 ||
         !str_copy(g->region, sizeof(g->region), region != NULL ? region : r->o->region) ||

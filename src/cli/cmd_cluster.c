@@ -42,6 +42,15 @@ int cli_wait_ready(struct cli *cli)
     return CLI_UNAVAILABLE;
 }
 
+void cli_print_notes(const json_t *answer)
+{
+    const json_t *notes = json_arr(answer, "notes");
+    for (size_t i = 0; i < json_array_size(notes); i++) {
+        const char *note = json_string_value(json_array_get(notes, i));
+        (void)printf("%s\n", note != NULL ? note : "");
+    }
+}
+
 static int form(struct cli *cli, const char *path, json_t *body)
 {
     json_t *answer = NULL;
@@ -61,6 +70,7 @@ static int form(struct cli *cli, const char *path, json_t *body)
             if (json_str(answer, "admin_password") != NULL) {
                 (void)printf("password of user admin: %s\n", json_str(answer, "admin_password"));
             }
+            cli_print_notes(answer);
         }
     }
     json_decref(answer);

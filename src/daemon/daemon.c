@@ -15,6 +15,8 @@
 #include "daemon/daemon.h"
 #include "daemon/data_dir.h"
 #include "daemon/disk_wait.h"
+#include "daemon/forming/fork.h"
+#include "daemon/forming/meet.h"
 #include "daemon/scrub.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
@@ -206,6 +208,9 @@ static int open_cluster(struct daemon *d, struct err *err)
         .election_ms = (uint64_t)d->cfg.election_ms,
         .probe = probe_api,
         .on_address = on_address,
+        .lineage = &d->files.lineage,
+        .on_unreached = meet_ask,
+        .meet = meet_answer,
         .leader_minute = leader_minute,
         .on_rebuild = on_rebuild,
         .renew = certificate_order,
@@ -315,6 +320,7 @@ static int open_all(struct daemon *d, struct err *err)
         (rv = init_load(d, err)) != 0 || (rv = open_workers(d, err)) != 0) {
         return rv;
     }
+    fork_note_images(d);
     arrive_prepare(d);
     return 0;
 }
@@ -390,6 +396,7 @@ static void free_all(struct daemon *d)
     free(d->hosts_text);
     json_decref(d->noticed);
     arrive_free(d);
+    meet_free(d);
     reload_free(d);
     settings_rules_free(&d->rules);
 }
@@ -474,9 +481,12 @@ static int noted_damage(struct daemon *d)
         log_error(
             "daemon",
             "cannot start: %s: %s. And certs/ in data_dir is damaged: put its files back from "
-            "a copy or, if the cluster has other hosts, empty data_dir and join again",
+            "a copy or, if the cluster has other hosts, run `tessera host reset` and join again",
             d->damage.code, d->damage.reason);
         return EXIT_DAMAGED;
+    }
+    if (d->damage.lineage.count > 0) {
+        d->files.lineage = d->damage.lineage; /* host.json follows when the leader has agreed */
     }
     int rv = rejoin_possible(d) ? host_tls_open(d, &err) : TSR_ECORRUPT;
     if (rv != 0) {
@@ -488,6 +498,19 @@ static int noted_damage(struct daemon *d)
     return form_run(d);
 }
 
+/* Returns only after a failure, with the exit code. */
+static int begin_generation(struct daemon *d)
+{
+    struct err err = {0};
+    int rv = fork_finish(d, &err);
+    if (rv != 0) {
+        return start_failed(d, rv, &err);
+    }
+    exec_self(d->argv);
+    log_error("daemon", "cannot start anew; start the service again");
+    return EXIT_RESOURCES;
+}
+
 int daemon_run(struct daemon *d)
 {
     struct err err = {0};
@@ -496,8 +519,15 @@ int daemon_run(struct daemon *d)
     (void)sigaction(SIGBUS, &bus, NULL);
     kv_on_damage(page_damaged);
     stop_init(d);
+    if (d->files.forking) {
+        _exit(begin_generation(d));
+    }
+    int rv = drill_settings(&d->files.lineage, &d->cfg, &err);
+    virtual_ip_url(&d->cfg, d->addresses.virtual_url, sizeof(d->addresses.virtual_url));
     virtual_ip_clear(&d->cfg); /* before this host looks which addresses are its own */
-    int rv = d->files.discard ? damage_resume(d) : 0;
+    if (rv == 0 && d->files.discard) {
+        rv = damage_resume(d);
+    }
     if (rv == 0 && damage_load(d->cfg.data_dir, &d->damage) == 0) {
         _exit(noted_damage(d));
     }

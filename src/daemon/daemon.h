@@ -9,6 +9,7 @@
 #include "tessera/base/config.h"
 #include "tessera/cluster.h"
 #include "tessera/cluster/endpoint.h"
+#include "tessera/cluster/generation.h"
 #include "tessera/consensus.h"
 #include "tessera/http.h"
 #include "tessera/identity.h"
@@ -29,6 +30,8 @@ enum { WORKERS_MAX = 64, PATH_BYTES = 1200 };
 /* files.c: what a host of a cluster stores about itself below data_dir. */
 struct host_files {
     struct host_identity me;
+    struct lineage lineage;
+    bool forking; /* the newest generation is not in log and store yet (forming/fork.c) */
     char *ca_pem, *cert_pem, *key_pem;
     uint8_t cluster_key[32];
     bool certificate_lost;       /* what is missing is "" above; the store has what it takes */
@@ -52,6 +55,7 @@ struct damage {
     char code[24], reason[ERR_MSG_SIZE]; /* code "" = none; LOG_DAMAGED, STATE_DAMAGED, ... */
     char nonce[33];                      /* of the request to rejoin; "" = not sent yet */
     bool index;                          /* the chunk index may be damaged too */
+    struct lineage lineage; /* of the recovered cluster that it rejoins; count 0: its own */
 };
 void damage_set(struct damage *damage, const char *code, const char *reason);
 int damage_load(const char *data_dir, struct damage *out); /* TSR_ENOENT: none is noted */
@@ -226,6 +230,8 @@ struct daemon {
     struct arrive *arrive;           /* NULL: this host has a store, or is the first host */
     json_t *noticed;                 /* warnings about this host that were logged */
     struct damage damage;            /* why this host cannot start normally */
+    struct rejoin *rejoin;           /* NULL unless this host waits to rejoin */
+    struct meet *meet;               /* NULL until another host refuses this one */
     struct timer hosts_timer;
     char *hosts_text;       /* hosts.json as written */
     int64_t clock_ahead_us; /* how far the cluster's time is ahead of this host's clock */
@@ -307,6 +313,9 @@ void init_start(struct daemon *d);
  * Any thread. */
 void damage_rebuild(struct daemon *d, const char *code, const char *reason, bool index)
     __attribute__((noreturn));
+/* The same for a host that is not damaged, and rejoins the recovered cluster of @lineage. Returns
+ * only if that cannot be noted. */
+void damage_follow(struct daemon *d, const struct lineage *lineage, const char *reason);
 /* From now on this host has incarnation @raft_id, with a new log and store. It keeps its blobs. */
 int damage_finish(struct daemon *d, uint64_t raft_id);
 int damage_resume(struct daemon *d); /* host.json says discard: a crash came in between */
@@ -320,6 +329,9 @@ int64_t rejoin_contact(const struct daemon *d); /* the time in hosts.json, for d
  * fresh start. */
 int rejoin_start(struct daemon *d, char *why, size_t why_size, void (*done)(void *arg), void *arg,
                  struct rejoin **out);
+/* A host of another generation was heard, which @text explains. @follow: NULL, or the generation
+ * that this host asks from now on. */
+void rejoin_heard_of(struct rejoin *r, const struct lineage *follow, const char *text);
 void rejoin_stop(struct rejoin *r); /* NULL is fine */
 
 /* form.c: a host that is in no cluster yet, or (d->damage) must rejoin. Serves the local socket for

@@ -6,7 +6,7 @@
  * whether the damage is real (second_look.c), and deletes a note that is wrong. If the note is
  * right, or if log or store cannot be opened, the start continues in rejoin.c. Damage that a start
  * finds leaves no note, so an operator who restores the right files only has to start the host
- * again.
+ * again. A host that rejoins a recovered cluster takes the same way, and notes that generation.
  *
  * damage_finish writes the new incarnation and "discard" into host.json in one step, moves raft/
  * and meta/ to damaged/<time>-<old incarnation>/, and removes "discard" from host.json. After a
@@ -20,6 +20,7 @@
 #include <unistd.h>
 
 #include "daemon/daemon.h"
+#include "daemon/forming/fork.h"
 #include "daemon/second_look.h"
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
@@ -48,6 +49,7 @@ int damage_load(const char *data_dir, struct damage *out)
                    json_str_or(note, "reason", "damage.json cannot be read"));
     (void)str_copy(out->nonce, sizeof(out->nonce), json_str_or(note, "nonce", ""));
     out->index = json_bool(note, "index", false);
+    (void)lineage_parse(json_obj(note, "lineage"), &out->lineage); /* or it is found again */
     json_decref(note);
     if (out->nonce[0] != '\0' || look_confirms(data_dir, out)) {
         return 0;
@@ -63,6 +65,9 @@ int damage_store(const char *data_dir, const struct damage *damage)
     size_t size = 0;
     json_t *note = json_pack("{s:s,s:s,s:s,s:b}", "code", damage->code, "reason", damage->reason,
                              "nonce", damage->nonce, "index", damage->index);
+    if (damage->lineage.count > 0) {
+        json_object_set_new(note, "lineage", lineage_json(&damage->lineage));
+    }
     char *text = note != NULL ? json_text(note, &size) : NULL;
     json_decref(note);
     if (text == NULL) {
@@ -99,6 +104,22 @@ void damage_rebuild(struct daemon *d, const char *code, const char *reason, bool
         exec_self(d->argv);
     }
     _exit(EXIT_DAMAGED);
+}
+
+void damage_follow(struct daemon *d, const struct lineage *lineage, const char *reason)
+{
+    struct damage note;
+    damage_set(&note, "NEW_GENERATION", reason);
+    note.lineage = *lineage;
+    int rv = damage_store(d->cfg.data_dir, &note);
+    if (rv != 0) {
+        log_warn("daemon", "this host cannot rejoin yet: damage.json cannot be written: %s",
+                 err_text(rv));
+        return;
+    }
+    log_warn("daemon", "%s", reason);
+    exec_self(d->argv);
+    _exit(EXIT_RESOURCES);
 }
 
 /* Uses the program's path, so that the process keeps its name, or the kernel's link if the file was
@@ -199,8 +220,10 @@ int damage_finish(struct daemon *d, uint64_t raft_id)
 {
     d->files.me.raft_id = raft_id;
     d->files.discard = true;
-    (void)str_copy(d->files.rebuilt_code, sizeof(d->files.rebuilt_code), d->damage.code);
-    (void)str_copy(d->files.rebuilt_reason, sizeof(d->files.rebuilt_reason), d->damage.reason);
+    if (strcmp(d->damage.code, "NEW_GENERATION") != 0) { /* otherwise no disk needs a check */
+        (void)str_copy(d->files.rebuilt_code, sizeof(d->files.rebuilt_code), d->damage.code);
+        (void)str_copy(d->files.rebuilt_reason, sizeof(d->files.rebuilt_reason), d->damage.reason);
+    }
     d->files.discard_index = d->damage.index;
     int rv = host_files_store(d->cfg.data_dir, &d->files);
     return rv == 0 ? damage_resume(d) : rv;
@@ -211,6 +234,9 @@ int damage_resume(struct daemon *d)
     int rv = damage_forget(d->cfg.data_dir);
     if (rv == 0) {
         rv = discard(d, d->files.discard_index);
+    }
+    if (rv == 0) {
+        rv = fork_guard(d->cfg.data_dir, &d->files);
     }
     if (rv == 0) {
         d->files.discard = d->files.discard_index = false;

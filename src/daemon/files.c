@@ -27,7 +27,7 @@ static int lost(struct err *err, const char *name, const char *what)
 {
     return err_set(err, TSR_ECORRUPT,
                    "%s in data_dir %s: put this host's own file back from a copy or, if the "
-                   "cluster has other hosts, empty data_dir and join again",
+                   "cluster has other hosts, run `tessera host reset` and join again",
                    name, what);
 }
 
@@ -164,8 +164,11 @@ int host_files_load(const char *data_dir, struct host_files *out, struct err *er
     (void)str_copy(out->rebuilt_code, sizeof(out->rebuilt_code), json_str_or(rebuilt, "code", ""));
     (void)str_copy(out->rebuilt_reason, sizeof(out->rebuilt_reason),
                    json_str_or(rebuilt, "reason", ""));
+    out->forking = json_bool(j, "forking", false);
+    rv = lineage_parse(json_object_get(j, "lineage"), &out->lineage);
     json_decref(j);
-    if (out->me.host_id == 0 || out->me.raft_id == 0 || out->me.chunk_bytes == 0) {
+    if (rv != 0 || (out->forking && out->lineage.count == 0) || out->me.host_id == 0 ||
+        out->me.raft_id == 0 || out->me.chunk_bytes == 0) {
         return lost(err, "host.json", "is damaged");
     }
     rv = load_certificates(data_dir, out, err);
@@ -200,6 +203,10 @@ int host_files_store(const char *data_dir, const struct host_files *f)
     json_t *j = json_pack("{s:s,s:s,s:I,s:I,s:I}", "cluster_id", f->me.cluster_id, "name",
                           f->me.name, "host_id", (json_int_t)f->me.host_id, "raft_id",
                           (json_int_t)f->me.raft_id, "chunk_bytes", (json_int_t)f->me.chunk_bytes);
+    if (f->lineage.count > 0) {
+        json_object_set_new(j, "lineage", lineage_json(&f->lineage));
+        json_set_bool(j, "forking", f->forking);
+    }
     if (f->fresh) {
         json_set_bool(j, "fresh", true);
     }

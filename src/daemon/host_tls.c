@@ -1,6 +1,11 @@
 /* The TLS contexts of this host: what it shows to clients and to other hosts, and whom it accepts.
  * They are opened at the start, and again whenever the host's certificate or the authorities
- * change. New connections then use the new ones, and those that are open go on. */
+ * change. New connections then use the new ones, and those that are open go on.
+ *
+ * After a restore or a recovery, the names of the protocols between hosts end with the generation's
+ * id. A server refuses every other name in the handshake, and so do the releases that know no
+ * generations. This alone keeps generations apart, even if they share their authority. */
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -21,9 +26,13 @@ static char *shown_to_hosts(const struct daemon *d)
     return out;
 }
 
-static int open_one(struct daemon *d, const char *cert, enum tls_role role, const char *alpn,
+static int open_one(struct daemon *d, const char *cert, enum tls_role role, const char *protocol,
                     struct tls **out, struct err *err)
 {
+    char alpn[64];
+    const char *generation = lineage_id(&d->files.lineage);
+    (void)snprintf(alpn, sizeof(alpn), "%s%s%s", protocol, generation[0] != '\0' ? "/" : "",
+                   generation);
     struct tls_options options = {
         .role = role,
         .cert_pem = cert,

@@ -4,6 +4,8 @@
 
 #include "daemon/daemon.h"
 #include "daemon/disk_wait.h"
+#include "daemon/forming/fork.h"
+#include "daemon/forming/meet.h"
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
 #include "tessera/peer/distrust.h"
@@ -113,6 +115,8 @@ void notices_warn(void *daemon, json_t *warnings)
     json_t *own = json_array(), *notice;
     size_t i;
     keystone_warn(d, own);
+    fork_warn(d, own);
+    meet_warn(d, own);
     warn_clock(d, own);
     cert_uses_warn(d, own);
     warn_arrival(d, own);

@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "daemon/daemon.h"
+#include "daemon/forming/fork.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 
@@ -92,6 +93,7 @@ static int read_new(struct daemon *d, struct config_use *use, struct cert_uses *
     if (rv == 0 && use->cfg.admin_socket[0] == '\0') { /* as main.c filled it in */
         rv = config_set(&use->cfg, "admin_socket", d->cfg.admin_socket, err);
     }
+    rv = rv == 0 ? drill_settings(&d->files.lineage, &use->cfg, err) : rv;
     const char *name = rv == 0 ? config_restart_needed(reload_current(d), &use->cfg) : NULL;
     if (name != NULL) {
         rv = err_set(err, TSR_EINVAL, "%s can only change with a restart", name);

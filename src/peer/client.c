@@ -117,6 +117,14 @@ void peer_client_set_tls(struct peer_client *client, struct tls *tls)
     client->tls = tls;
 }
 
+void peer_client_disconnect(struct peer_client *client)
+{
+    list_each(node, &client->channels)
+    {
+        channel_break(container_of(node, struct channel, node));
+    }
+}
+
 void peer_client_shrink(struct peer_client *client)
 {
     payload_shrink(&client->memory);

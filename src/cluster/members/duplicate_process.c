@@ -101,6 +101,19 @@ int cluster_admit(struct cluster *c, uint64_t raft_id, const struct peer_life *l
     return l != NULL ? judge(c, l, raft_id, life, live) : 0;
 }
 
+static void pinged(struct cluster *c, void *arg, int status, json_t *result)
+{
+    (void)result;
+    if (status != TSR_ECONNECT || c->closing || c->o.on_unreached == NULL) {
+        return;
+    }
+    json_t *hosts = hosts_read(c), *host = hosts_by_id(hosts, (uint64_t)(uintptr_t)arg);
+    if (host != NULL) {
+        c->o.on_unreached(c->o.arg, host);
+    }
+    json_decref(hosts);
+}
+
 /* Followers usually have nothing to say to each other. So this host keeps a connection to each
  * other host, whose end shows at once that the other process has ended. */
 void life_watch(struct cluster *c)
@@ -111,7 +124,7 @@ void life_watch(struct cluster *c)
     {
         uint64_t id = (uint64_t)json_int(h, "id", 0);
         if (id != c->o.self && !hosts_left(h)) {
-            cluster_peer(c, id, PEER_PING, json_object(), PING_MS, NULL, NULL);
+            cluster_peer(c, id, PEER_PING, json_object(), PING_MS, pinged, (void *)(uintptr_t)id);
         }
     }
     json_decref(hosts);

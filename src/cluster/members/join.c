@@ -6,8 +6,8 @@
  *
  * The new host connects to the first address that answers. It trusts only a chain that ends in that
  * authority, and sends the secret with a certificate request. host.admit sends one batch that uses
- * the token up and records the host. If a host with that name is known and down, the new one gets
- * its record with a new incarnation, so that the old log and vote can never count. Then the leader
+ * the token up and records the host. If the host is known (returning.c) and down, it gets its
+ * record with a new incarnation, so that the old log and vote can never count. Then the leader
  * signs the certificate. Later its members_duty adds the host to the consensus group. */
 #include <stdlib.h>
 #include <string.h>
@@ -20,7 +20,9 @@
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
 #include "tessera/cluster/authority.h"
+#include "tessera/cluster/generation.h"
 #include "tessera/cluster/orders.h"
+#include "tessera/cluster/returning.h"
 #include "tessera/cluster/token.h"
 #include "tessera/sys/cert.h"
 
@@ -197,7 +199,8 @@ static json_t *other_addresses(struct cluster *c)
     return out;
 }
 
-/* Args: role (image) of the host that will join with it. */
+/* Args: role of the host that will join with it. Without one, a new host gets `image`, and a known
+ * host keeps its own. */
 void token_op_create(struct cluster_op *op)
 {
     struct cluster *c = op->c;
@@ -213,11 +216,12 @@ void token_op_create(struct cluster_op *op)
     tsr_assert(op->state != NULL);
     json_int_t expires = loop_wall_us(c->o.loop) + c->o.join_token_life_us;
     cluster_submit_for(op,
-                       json_pack("{s:s,s:s,s:s,s:{s:I,s:s},s:s,s:{s:s,s:o,s:s,s:I}}", "op",
+                       json_pack("{s:s,s:s,s:s,s:{s:I,s:s,s:b},s:s,s:{s:s,s:o,s:s,s:I}}", "op",
                                  "dir.put", "kind", "join_token", "id", id, "value", "expires_at",
-                                 expires, "role", role, "if", "absent", "answer", "address",
-                                 c->o.api_url, "others", other_addresses(c), "role", role,
-                                 "expires_at", expires),
+                                 expires, "role", role, "role_chosen",
+                                 json_str(op->args, "role") != NULL, "if", "absent", "answer",
+                                 "address", c->o.api_url, "others", other_addresses(c), "role",
+                                 role, "expires_at", expires),
                        token_stored, op);
 }
 
@@ -250,7 +254,7 @@ static int sign(struct cluster *c, json_t *args, uint64_t host_id, char **cert_o
     return rv;
 }
 
-/* Whom the new host can ask before it has a store: {id, name, peer_address}. */
+/* Whom the new host can ask before it has a store: host_contact of each other host. */
 static json_t *members_told(struct cluster *c, uint64_t without)
 {
     json_t *out = json_array(), *hosts = hosts_read(c), *h;
@@ -259,10 +263,7 @@ static json_t *members_told(struct cluster *c, uint64_t without)
     json_array_foreach(hosts, i, h)
     {
         if (!hosts_left(h) && (uint64_t)json_int(h, "id", 0) != without) {
-            (void)json_array_append_new(out, json_pack("{s:I,s:s,s:s}", "id", json_int(h, "id", 0),
-                                                       "name", json_str_or(h, "name", ""),
-                                                       "peer_address",
-                                                       json_str_or(h, "peer_address", "")));
+            (void)json_array_append_new(out, host_contact(h));
         }
     }
     json_decref(hosts);
@@ -307,30 +308,14 @@ static void admitted(struct cluster *c, void *arg, int status, json_t *result,
                   (json_int_t)id, "raft_id", (json_int_t)raft_id, "chunk_bytes",
                   (json_int_t)json_int(cluster, "chunk_bytes", CHUNK_BYTES_DEFAULT), "ca", ca,
                   "cert", cert, "cluster_key", key, "hosts", members_told(c, id));
+    json_set_str(reply, "name", json_str(op->args, "name"));
+    json_object_set(reply, "notes", json_object_get(op->args, "notes"));
+    json_object_set_new(reply, "lineage", lineage_json(cluster_lineage(c)));
     json_decref(cluster);
     free(cert);
     free(ca);
     cluster_kick(c);
     op_done(op, 0, reply, NULL);
-}
-
-/* 0 = the name is new; *rejoin_out: the id of a known host that is down. TSR_EEXIST: it is up. */
-static int check_name(struct meta_view *view, const char *name, uint64_t *rejoin_out)
-{
-    json_t *hosts = NULL, *h;
-    size_t i;
-    int rv = meta_host_list(view, &hosts);
-    json_array_foreach(hosts, i, h)
-    {
-        const char *state = json_str_or(h, "state", "");
-        if (strcmp(json_str_or(h, "name", ""), name) != 0) {
-            continue;
-        }
-        *rejoin_out = (uint64_t)json_int(h, "id", 0);
-        rv = strcmp(state, "up") == 0 ? TSR_EEXIST : 0;
-    }
-    json_decref(hosts);
-    return rv;
 }
 
 /* The leader has room for so many hosts in its tables. It would never hear of another one, and so
@@ -390,32 +375,102 @@ static bool has_place(struct cluster_op *op, uint64_t rejoin)
     return true;
 }
 
-/* The command that uses up the token @id and records the host, in the record @rejoin unless that is
- * 0. A host that joins is there to take images, so an earlier order to empty it ends. */
-static json_t *admission(struct cluster *c, const json_t *args, const char *id, const char *role,
-                         uint64_t rejoin)
+/* The command that uses up the token @id and records the host, in the record @known unless that is
+ * NULL. A host that joins is there to take images, so an earlier order to empty it ends. */
+static json_t *admission(const json_t *args, const char *id, const char *role, const json_t *known)
 {
     json_t *add = json_pack(
         "{s:s,s:s,s:s,s:[s],s:s,s:s,s:s,s:s}", "op", "host.add", "name", json_str(args, "name"),
         "zone", json_str_or(args, "zone", ""), "roles", role, "api_url", json_str(args, "api_url"),
         "peer_address", json_str(args, "peer_address"), "raft_address",
         json_str(args, "raft_address"), "version", json_str_or(args, "version", ""));
-    if (rejoin != 0) {
-        json_set_int(add, "rejoin", (int64_t)rejoin);
+    if (known != NULL) {
+        json_set_int(add, "rejoin", json_int(known, "id", 0));
     }
     json_t *commands =
         json_pack("[{s:s,s:s,s:s},o]", "op", "dir.delete", "kind", "join_token", "id", id, add);
-    json_t *hosts = hosts_read(c), *host, *end;
-    size_t i;
-    json_array_foreach(hosts, i, host)
-    {
-        end = (uint64_t)json_int(host, "id", 0) == rejoin ? host_orders_end(host, false) : NULL;
-        if (end != NULL) {
-            (void)json_array_append_new(commands, end);
-        }
+    json_t *end = known != NULL ? host_orders_end(known, false) : NULL;
+    if (end != NULL) {
+        (void)json_array_append_new(commands, end);
     }
-    json_decref(hosts);
     return json_pack("{s:s,s:o}", "op", "batch", "commands", commands);
+}
+
+/* False: the refusal was answered. */
+static bool token_good(struct cluster_op *op, const json_t *token)
+{
+    int64_t expires_us = json_int(token, "expires_at", 0);
+    if (token == NULL || hosts_role_known(json_str_or(token, "role", "image")) == NULL) {
+        op_fail(op, TSR_EFORBIDDEN,
+                "the join token was used already, or is not of this cluster: a token works once, "
+                "make a new one with `tessera cluster token create`");
+        return false;
+    }
+    if (expires_us < loop_wall_us(op->c->o.loop)) {
+        char when[TIME_TEXT];
+        time_format_seconds(expires_us, when);
+        op_fail(op, TSR_EFORBIDDEN,
+                "the join token expired at %s: make a new one with `tessera cluster token create`",
+                when);
+        return false;
+    }
+    return true;
+}
+
+/* False: the refusal was answered. */
+static bool may_join(struct cluster_op *op, const json_t *known)
+{
+    bool up = strcmp(json_str_or(known, "state", ""), "up") == 0;
+    const char *images_of =
+        json_str_or(json_obj(op->args, "images_of"), "cluster_id", op->c->o.cluster_id);
+    if (cluster_lineage(op->c)->count > 0 && !json_bool(op->args, "generations", false)) {
+        op_fail(op, TSR_ECONFLICT,
+                "this cluster was restored or recovered, and the joining host runs a version that "
+                "cannot take part in such a cluster: upgrade it first");
+    } else if (strcmp(images_of, op->c->o.cluster_id) != 0) {
+        op_fail(op, TSR_ECONFLICT,
+                "the images in blobs/ of the joining host belong to another cluster, %.40s: give "
+                "it another data_dir for this one",
+                images_of);
+    } else if (up && cluster_leader_host(op->c) == 0) { /* so nobody records that it is down */
+        op_fail(op, TSR_ENOQUORUM,
+                "no majority of voters can be reached, so no host can join: `tessera status` on a "
+                "host of the cluster says what to do");
+    } else if (up) {
+        op_fail(op, TSR_EEXIST,
+                "a host named %s is up in this cluster: give the new one another host_name. If it "
+                "is the same host, try again in some seconds, when it is recorded as down",
+                json_str_or(known, "name", "?"));
+    } else {
+        return has_place(op, (uint64_t)json_int(known, "id", 0));
+    }
+    return false;
+}
+
+/* A known host keeps its name, and its role unless the token names one. */
+static void admit(struct cluster_op *op, const char *id, const json_t *token, const json_t *known)
+{
+    const char *role = hosts_role_known(json_str_or(token, "role", "image"));
+    json_t *notes = json_array();
+    if (known != NULL && !hosts_left(known)) {
+        if (!json_bool(token, "role_chosen", false) && hosts_have_role(known, "witness")) {
+            role = "witness";
+        }
+        json_set_str(op->args, "name", json_str(known, "name"));
+        host_note_return(known, role, json_str_or(op->args, "zone", ""), notes);
+        host_note_orders(known, false, notes);
+    }
+    json_t *batch = admission(op->args, id, role, known);
+    const char *used_in = json_str(json_obj(op->args, "images_of"), "generation");
+    if (used_in != NULL && strcmp(used_in, lineage_id(cluster_lineage(op->c))) != 0) {
+        (void)json_array_append_new(json_arr(batch, "commands"),
+                                    generation_keep_data(loop_wall_us(op->c->o.loop)));
+        (void)json_array_append_new(
+            notes, json_string("This host may have data of images that the cluster does not know. "
+                               "The hosts keep such data until `tessera orphans --remove`."));
+    }
+    json_object_set_new(op->args, "notes", notes);
+    cluster_submit(op->c, batch, admitted, op);
 }
 
 void host_op_admit(struct cluster_op *op)
@@ -431,50 +486,23 @@ void host_op_admit(struct cluster_op *op)
         }
     }
     char id[65];
-    uint64_t rejoin = 0;
     secret_id(json_str(op->args, "secret"), id);
     struct meta_view *view = NULL;
-    json_t *token = NULL;
+    json_t *token = NULL, *hosts = NULL;
     int rv = meta_view_open(c->o.meta, &view);
+    if (rv == 0) {
+        (void)meta_dir_get(view, "join_token", id, &token); /* otherwise it stays NULL */
+        rv = meta_host_list(view, &hosts);
+        meta_view_close(view);
+    }
+    const json_t *images = json_obj(op->args, "images_of");
+    const json_t *known =
+        host_returning(hosts, json_str(op->args, "name"), (uint64_t)json_int(images, "host_id", 0));
     if (rv != 0) {
         op_fail(op, rv, "the store cannot be read");
-        return;
+    } else if (token_good(op, token) && may_join(op, known)) {
+        admit(op, id, token, known);
     }
-    rv = meta_dir_get(view, "join_token", id, &token);
-    int name_rv = check_name(view, json_str(op->args, "name"), &rejoin);
-    meta_view_close(view);
-    int64_t expires_us = json_int(token, "expires_at", 0);
-    const char *role = hosts_role_known(json_str_or(token, "role", "image"));
     json_decref(token);
-    if (rv != 0 || role == NULL) {
-        op_fail(op, TSR_EFORBIDDEN,
-                "the join token was used already, or is not of this cluster: a token works once, "
-                "make a new one with `tessera cluster token create`");
-        return;
-    }
-    if (expires_us < loop_wall_us(c->o.loop)) {
-        char when[TIME_TEXT];
-        time_format_seconds(expires_us, when);
-        op_fail(op, TSR_EFORBIDDEN,
-                "the join token expired at %s: make a new one with `tessera cluster token create`",
-                when);
-        return;
-    }
-    if (name_rv != 0 && cluster_leader_host(c) == 0) { /* so nobody records that it is down */
-        op_fail(op, TSR_ENOQUORUM,
-                "no majority of voters can be reached, so no host can join: `tessera status` on a "
-                "host of the cluster says what to do");
-        return;
-    }
-    if (name_rv != 0) {
-        op_fail(op, name_rv,
-                "a host named %s is up in this cluster: give the new one another host_name. If it "
-                "is the same host, emptied, try again in some seconds, when it is recorded as down",
-                json_str(op->args, "name"));
-        return;
-    }
-    if (!has_place(op, rejoin)) {
-        return;
-    }
-    cluster_submit(c, admission(c, op->args, id, role, rejoin), admitted, op);
+    json_decref(hosts);
 }

@@ -25,6 +25,7 @@
 #include "tessera/base/digest.h"
 #include "tessera/base/id.h"
 #include "tessera/base/log.h"
+#include "tessera/cluster/generation.h"
 
 enum {
     CHECK_EVERY_MS = 5000,
@@ -84,7 +85,8 @@ static void show_damage(struct cluster *c, uint64_t host, const json_t *args)
     }
     const char *code = json_str_or(args, "code", "LOG_DAMAGED");
     bool known = strcmp(code, "LOG_DAMAGED") == 0 || strcmp(code, "STATE_DAMAGED") == 0 ||
-                 strcmp(code, "STATE_DIVERGED") == 0 || strcmp(code, "HOST_TWICE") == 0;
+                 strcmp(code, "STATE_DIVERGED") == 0 || strcmp(code, "HOST_TWICE") == 0 ||
+                 strcmp(code, "NEW_GENERATION") == 0;
     json_t *report = json_object();
     json_set_str(report, "damage", known ? code : "LOG_DAMAGED");
     json_set_str(report, "damage_reason", json_str_or(args, "reason", ""));
@@ -103,20 +105,28 @@ static void command_id(uint64_t host, const char *nonce, uint8_t out[COMMAND_ID_
     memcpy(out, hash, COMMAND_ID_SIZE);
 }
 
+/* The result of host.add, alone or as the first command of a batch. A new reference. */
+static json_t *added(json_t *result)
+{
+    json_t *first = json_array_get(json_arr(result, "results"), 0);
+    return json_incref(first != NULL ? first : result);
+}
+
 static void rejoined(struct cluster *c, void *arg, int status, json_t *result,
                      const struct err *err)
 {
     struct cluster_op *op = arg;
+    result = added(result);
     if (status == 0) {
         log_warn("cluster", "host=%llu rejoins as incarnation %lld after %s: %s",
                  (unsigned long long)op->from, (long long)json_int(result, "incarnation", 0),
                  json_str_or(op->args, "code", "?"), json_str_or(op->args, "reason", "?"));
         cluster_kick(c);
     }
-    op_done(op, status, json_incref(result), err);
+    op_done(op, status, result, err);
 }
 
-static json_t *add_command(const json_t *record)
+static json_t *add_command(struct cluster *c, const json_t *record)
 {
     static const char *const kept[] = {"name",         "zone",         "roles",  "api_url",
                                        "peer_address", "raft_address", "version"};
@@ -125,7 +135,11 @@ static json_t *add_command(const json_t *record)
         json_object_set(add, kept[i], json_object_get(record, kept[i]));
     }
     json_set_int(add, "rejoin", json_int(record, "id", 0));
-    return add;
+    if (!generation_left_behind(record)) {
+        return add;
+    }
+    return json_pack("{s:s,s:[o,o]}", "op", "batch", "commands", add,
+                     generation_keep_data(loop_wall_us(c->o.loop)));
 }
 
 /* Limits how often something can go wrong again and again. */
@@ -148,7 +162,8 @@ static void rejoin_decide(struct cluster_op *op, struct meta_view *view, const j
     if (nonce != NULL) {
         command_id(op->from, nonce, id);
         if (meta_outcome(view, id, &code, &again) == 0 && code == 0) {
-            op_done(op, 0, again, NULL);
+            op_done(op, 0, added(again), NULL);
+            json_decref(again);
             return;
         }
         json_decref(again);
@@ -173,7 +188,7 @@ static void rejoin_decide(struct cluster_op *op, struct meta_view *view, const j
     } else if (nonce == NULL) {
         op_done(op, 0, json_object(), NULL);
     } else {
-        cluster_submit_as(c, id, add_command(record), rejoined, op);
+        cluster_submit_as(c, id, add_command(c, record), rejoined, op);
     }
 }
 
@@ -195,8 +210,10 @@ void rejoin_op(struct cluster_op *op)
     if (rv != 0 && rv != TSR_ENOENT) { /* it may well be in the cluster */
         op_fail(op, TSR_EUNAVAILABLE, "the leader cannot read its store: %s", err_text(rv));
     } else if (rv != 0 || strcmp(json_str_or(record, "state", ""), "left") == 0) {
-        op_fail(op, TSR_EFORBIDDEN,
-                "this host was removed from the cluster: empty its data_dir and join it again");
+        op_fail(
+            op, TSR_EFORBIDDEN,
+            "this host was removed from the cluster: run `tessera host reset` on it, which keeps "
+            "its images, and join it again");
     } else {
         rejoin_decide(op, view, record);
     }

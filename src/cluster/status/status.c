@@ -9,6 +9,7 @@
 #include "cluster/internal.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/str.h"
+#include "tessera/cluster/generation.h"
 
 static const char *role_name(enum consensus_role role)
 {
@@ -35,6 +36,7 @@ static json_t *render_host(struct cluster *c, const struct consensus_status *st,
     json_t *h = json_deep_copy(record);
     char text[TIME_TEXT];
     (void)json_object_del(h, "certificates"); /* cert.list shows them */
+    (void)json_object_del(h, "left_behind");  /* NEW_GENERATION names these hosts */
     uint64_t id = (uint64_t)json_int(record, "id", 0),
              raft_id = (uint64_t)json_int(record, "raft_id", 0);
     const char *role = "none";
@@ -159,6 +161,20 @@ json_t *status_warnings(struct cluster *c, json_t **hosts_out)
     return list;
 }
 
+/* Null in a cluster that was never restored or recovered. */
+static json_t *render_generation(const struct lineage *l)
+{
+    char at[TIME_TEXT];
+    if (l->count == 0) {
+        return json_null();
+    }
+    const struct generation *g = &l->list[0];
+    time_format_seconds(g->at_us, at);
+    return json_pack("{s:s,s:s?,s:I,s:s,s:s,s:b}", "id", g->id, "parent",
+                     g->parent[0] != '\0' ? g->parent : NULL, "index", (json_int_t)g->index,
+                     "cause", g->restored ? "restore" : "recovery", "at", at, "drill", l->drill);
+}
+
 void status_op(struct cluster_op *op)
 {
     struct cluster *c = op->c;
@@ -193,6 +209,7 @@ void status_op(struct cluster_op *op)
     json_set_int(out, "stale_seconds",
                  health.stale_ms == UINT64_MAX ? -1 : (int64_t)(health.stale_ms / 1000));
     json_object_set_new(out, "authority_change", certificates_change(c));
+    json_object_set_new(out, "generation", render_generation(cluster_lineage(c)));
     warnings_add(c, st, out, hosts);
     json_object_set_new(out, "hosts", hosts);
     free(st);

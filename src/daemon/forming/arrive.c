@@ -8,17 +8,15 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "daemon/daemon.h"
+#include "daemon/forming/form.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
-#include "tessera/sys/fs.h"
 
 enum {
     TELL_EVERY_MS = 1000,
     TELL_TIMEOUT_MS = 3000,
     UNHEARD_MS = 10000, /* after this time the status says that nobody has connected */
-    HOSTS_FILE_MAX = 256 * 1024,
 };
 
 struct arrive {
@@ -92,15 +90,9 @@ static void on_timer(struct timer *timer)
 /* The hosts of hosts.json, or NULL. */
 static json_t *read_hosts(const struct daemon *d)
 {
-    char path[PATH_BYTES], *text = NULL;
-    size_t size = 0;
-    path_join(path, d->cfg.data_dir, "hosts.json");
-    if (fs_read_file(fs_real(), path, HOSTS_FILE_MAX, &text, &size) != 0) {
-        return NULL;
-    }
-    json_t *file = json_parse(text, size), *hosts = json_incref(json_arr(file, "hosts"));
+    json_t *file = form_read_json(d->cfg.data_dir, "hosts.json");
+    json_t *hosts = json_incref(json_arr(file, "hosts"));
     json_decref(file);
-    free(text);
     return hosts;
 }
 

@@ -21,6 +21,7 @@
 
 #include "daemon/daemon.h"
 #include "daemon/data_dir.h"
+#include "daemon/forming/fork.h"
 #include "daemon/forming/form.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
@@ -35,6 +36,7 @@
 #include "tessera/sys/signal.h"
 
 enum { JOIN_TIMEOUT_MS = 30000, CONNECT_TIMEOUT_MS = 5000, RESTART_DELAY_MS = 50 };
+enum { JSON_FILE_MAX = 1024 * 1024 };
 
 typedef void (*form_cb)(void *arg, int status, json_t *result, const struct err *err);
 
@@ -46,7 +48,6 @@ struct form {
     bool formed;
     /* the disk of data_dir is not mounted, so no new cluster may be made here */
     bool away;
-    struct rejoin *rejoin;           /* NULL unless this host must rejoin */
     char why[2 * ERR_MSG_SIZE + 64]; /* what requests to this host are told */
 };
 
@@ -152,10 +153,31 @@ int form_write_json(const char *dir, const char *name, const json_t *value)
     return rv;
 }
 
+json_t *form_read_json(const char *dir, const char *name)
+{
+    char path[PATH_BYTES], *text = NULL;
+    size_t size = 0;
+    path_join(path, dir, name);
+    if (fs_read_file(fs_real(), path, JSON_FILE_MAX, &text, &size) != 0) {
+        return NULL;
+    }
+    json_t *file = json_parse(text, size);
+    free(text);
+    return file;
+}
+
 int form_remove_leftovers(struct daemon *d)
 {
     static const char *const names[] = {"raft", "meta", "certs"};
+    static const char *const commands[] = {"init.json", "restore.json"};
     char path[PATH_BYTES];
+    for (size_t i = 0; i < array_len(commands); i++) { /* they are not for the next cluster */
+        path_join(path, d->cfg.data_dir, commands[i]);
+        int rv = fs_unlink(fs_real(), path);
+        if (rv != 0 && rv != TSR_ENOENT) {
+            return rv;
+        }
+    }
     if (d->damage.code[0] != '\0') {
         static const char *const aside[] = {"raft", "meta", "certs", "index"};
         int rv =
@@ -229,11 +251,12 @@ static int take_answer(struct daemon *d, const json_t *answer, struct host_files
     f->me.raft_id = (uint64_t)json_int(answer, "raft_id", 0);
     f->me.chunk_bytes = (uint32_t)json_int(answer, "chunk_bytes", 0);
     if (ca == NULL || cert == NULL || key == NULL || cluster == NULL || f->me.host_id == 0 ||
-        f->me.raft_id == 0 || base64url_decode(key, strlen(key), f->cluster_key, 32) != 32) {
+        f->me.raft_id == 0 || base64url_decode(key, strlen(key), f->cluster_key, 32) != 32 ||
+        lineage_parse(json_object_get(answer, "lineage"), &f->lineage) != 0) {
         return err_set(err, TSR_EPROTO, "the cluster's answer is incomplete");
     }
     (void)str_copy(f->me.cluster_id, sizeof(f->me.cluster_id), cluster);
-    (void)str_copy(f->me.name, sizeof(f->me.name), d->addresses.name);
+    (void)str_copy(f->me.name, sizeof(f->me.name), json_str_or(answer, "name", d->addresses.name));
     f->fresh = true;
     f->ca_pem = strdup(ca);
     f->cert_pem = strdup(cert);
@@ -249,6 +272,7 @@ static int take_answer(struct daemon *d, const json_t *answer, struct host_files
         rv = form_write_json(d->cfg.data_dir, "hosts.json", hosts);
         json_decref(hosts);
     }
+    rv = rv == 0 ? fork_guard(d->cfg.data_dir, f) : rv;
     return rv != 0 ? rv : host_files_store(d->cfg.data_dir, f);
 }
 
@@ -352,6 +376,20 @@ static int ask_all(struct loop *loop, const struct join_token *token, const char
     return rv == TSR_EUNAUTHORIZED ? TSR_EFORBIDDEN : rv; /* 401 would ask for a login */
 }
 
+/* Whose images this host has, so that the cluster recognizes it under another name. Or NULL. */
+static json_t *images_of(const struct daemon *d)
+{
+    struct chunk_owner owner;
+    char path[PATH_BYTES], generation[GENERATION_ID_TEXT];
+    path_join(path, d->cfg.data_dir, "blobs");
+    if (chunk_owner_read(fs_real(), path, &owner) != 0) {
+        return NULL;
+    }
+    fork_images_generation(d, generation);
+    return json_pack("{s:s,s:I,s:s}", "cluster_id", owner.cluster_id, "host_id",
+                     (json_int_t)owner.host_id, "generation", generation);
+}
+
 static int do_join(struct form *form, const json_t *args, json_t **result_out, struct err *err)
 {
     struct daemon *d = form->d;
@@ -375,6 +413,8 @@ static int do_join(struct form *form, const json_t *args, json_t **result_out, s
                       d->addresses.api_url, "peer_address", d->addresses.peer_address,
                       "raft_address", d->addresses.raft_address, "version", tsr_version,
                       "alt_names", host_alt_names(&d->cfg, &d->addresses));
+        json_set_bool(request, "generations", true);
+        json_object_set_new(request, "images_of", images_of(d));
         rv = ask_all(d->control, &token, text, request, &answer, err);
         json_decref(request);
     }
@@ -384,6 +424,7 @@ static int do_join(struct form *form, const json_t *args, json_t **result_out, s
     if (rv == 0) {
         *result_out = json_pack("{s:s,s:s,s:I}", "cluster_id", files.me.cluster_id, "host",
                                 files.me.name, "host_id", (json_int_t)files.me.host_id);
+        json_object_set(*result_out, "notes", json_arr(answer, "notes"));
     }
     json_decref(answer);
     free(csr);
@@ -406,8 +447,9 @@ static void closed(void *arg)
 static void on_restart(struct timer *timer)
 {
     struct form *form = container_of(timer, struct form, restart_timer);
-    rejoin_stop(form->rejoin);
-    form->rejoin = NULL;
+    atomic_store(&form->d->stopping, true);
+    rejoin_stop(form->d->rejoin);
+    form->d->rejoin = NULL;
     http_server_close(form->http, 1000, closed, form);
 }
 
@@ -435,16 +477,18 @@ static void on_form(void *arg, const char *verb, const json_t *args, struct loop
     a->task.run = answer_run;
     if (form->formed) {
         a->status = err_set(&a->err, TSR_EEXIST, "this host is part of a cluster already");
-    } else if (strcmp(verb, "join") != 0 && form->rejoin != NULL) {
-        a->status = err_set(&a->err, TSR_EEXIST,
-                            "this host belongs to a cluster: it can join, not"
-                            " make one");
+    } else if (strcmp(verb, "join") != 0 && form->d->rejoin != NULL) {
+        a->status =
+            err_set(&a->err, TSR_EEXIST,
+                    "this host waits to rejoin its cluster: to make or restore one here, run "
+                    "`tessera host reset` first");
     } else if (strcmp(verb, "join") != 0 && form->away) {
         a->status = err_set(&a->err, TSR_ECONFLICT, "%s", form->why);
     } else if (strcmp(verb, "init") == 0) {
         a->status = do_init(form, args, &a->result, &a->err);
     } else if (strcmp(verb, "restore") == 0) {
-        a->status = restore_run(form->d, json_str_or(args, "path", ""), &a->result, &a->err);
+        a->status = restore_run(form->d, json_str_or(args, "path", ""),
+                                json_bool(args, "drill", false), &a->result, &a->err);
     } else {
         a->status = do_join(form, args, &a->result, &a->err);
     }
@@ -466,8 +510,9 @@ static void on_rejoined(void *arg)
 static void on_stop(void *arg)
 {
     struct form *form = arg;
-    rejoin_stop(form->rejoin);
-    form->rejoin = NULL;
+    atomic_store(&form->d->stopping, true);
+    rejoin_stop(form->d->rejoin);
+    form->d->rejoin = NULL;
     http_server_close(form->http, 1000, closed, form);
 }
 
@@ -511,7 +556,7 @@ int form_run(struct daemon *d)
     }
     admin_socket_group(&d->cfg);
     if (d->damage.code[0] != '\0') {
-        rv = rejoin_start(d, form.why, sizeof(form.why), on_rejoined, &form, &form.rejoin);
+        rv = rejoin_start(d, form.why, sizeof(form.why), on_rejoined, &form, &d->rejoin);
         if (rv != 0) {
             log_error("daemon", "cannot ask to rejoin: %s", err_text(rv));
             return EXIT_DAMAGED;

@@ -8,11 +8,14 @@
  * *ca_key. */
 int form_certificates(struct daemon *d, struct host_files *f, char **ca_key, struct err *err);
 int form_write_json(const char *dir, const char *name, const json_t *value);
+/* NULL if the file is missing or damaged. */
+json_t *form_read_json(const char *dir, const char *name);
 /* Removes what an unfinished attempt may have left. Damaged files are moved away. */
 int form_remove_leftovers(struct daemon *d);
 void form_password(struct loop *loop, char out[25]);
 
 /* restore.c: makes this host the first one of the cluster whose backup is @path. */
-int restore_run(struct daemon *d, const char *path, json_t **result_out, struct err *err);
+int restore_run(struct daemon *d, const char *path, bool drill, json_t **result_out,
+                struct err *err);
 
 #endif

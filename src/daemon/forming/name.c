@@ -10,6 +10,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
+#include "tessera/cluster/returning.h"
 
 struct renaming {
     struct cluster_call call;
@@ -30,20 +31,6 @@ static json_t *own_record(const struct daemon *d)
     return record;
 }
 
-/* Whether `tessera host rename` has replaced the name that the settings have. An operator's later
- * order counts, until host_name gets a value that the host never had. */
-static bool is_former(const json_t *record, const char *name)
-{
-    const json_t *former = json_arr(record, "former");
-    for (size_t i = 0; i < json_array_size(former); i++) {
-        const json_t *one = json_array_get(former, i);
-        if (json_is_string(one) && strcmp(json_string_value(one), name) == 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* From now on this host uses the name that the cluster knows. Returns whether it is another one, so
  * that the certificate may lack it. */
 static bool take_name(struct daemon *d, const json_t *record)
@@ -54,7 +41,7 @@ static bool take_name(struct daemon *d, const json_t *record)
         return false;
     }
     (void)str_copy(d->files.me.name, sizeof(d->files.me.name), name);
-    if (d->cfg.host_name[0] != '\0' && is_former(record, d->cfg.host_name)) {
+    if (d->cfg.host_name[0] != '\0' && host_had_name(record, d->cfg.host_name)) {
         log_info("daemon",
                  "host_name = %s has no effect, because `tessera host rename` renamed this host to "
                  "%s. Correct that line of the settings file when convenient",
@@ -114,7 +101,7 @@ void name_look(struct daemon *d)
         reload_certificate(d);
     }
     if (d->cfg.host_name[0] != '\0' && !d->renaming && name != NULL) {
-        if (strcmp(name, d->cfg.host_name) == 0 || is_former(record, d->cfg.host_name)) {
+        if (strcmp(name, d->cfg.host_name) == 0 || host_had_name(record, d->cfg.host_name)) {
             d->name_refused[0] = '\0';
         } else {
             ask(d);

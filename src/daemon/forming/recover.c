@@ -2,17 +2,18 @@
  * will never be a majority again.
  *
  * Without an index it prints how far this host's log goes and who voted, and changes nothing that
- * matters. With the index that it printed, it makes this host the only voter. From then on the
- * cluster knows what this log contains, and changes that only the lost hosts had are gone. The
- * other hosts stay recorded. A host whose log is damaged rejoins by itself; others must be removed
- * or emptied. The host must not run meanwhile. */
+ * matters. With the index that it printed, it begins a new generation in which this host is the
+ * only voter (fork.c). From then on the cluster knows what this log contains. Changes that only the
+ * lost hosts had are gone, but the data of their images stays on the disks. The other hosts stay
+ * recorded, and rejoin by themselves unless they have such changes (meet.c). The host must not run
+ * meanwhile. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
-#include "daemon/daemon.h"
+#include "daemon/forming/fork.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/str.h"
 
@@ -51,12 +52,16 @@ static int decide(struct daemon *d, const struct consensus_status *st, const cha
         return refuse(EXIT_CONFIG,
                       "that is not the index at which the log ends: nothing was changed");
     }
-    int rv = consensus_recover(d->consensus);
+    struct generation next = {.index = st->last_index, .term = consensus_last_term(d->consensus)};
+    int rv = fork_begin(d, &d->files, next);
     if (rv != 0) {
         (void)fprintf(stderr, "tesserad: not recovered: %s\n", err_text(rv));
         return exit_code_of(rv);
     }
-    (void)printf("host %s is the only voter now; start it\n", d->files.me.name);
+    (void)printf("host %s is the only voter now; start it\n"
+                 "The hosts keep data of images that this log lacks, and of images that you delete "
+                 "from now on,\nuntil you run `tessera orphans --remove`.\n",
+                 d->files.me.name);
     return 0;
 }
 
@@ -74,8 +79,15 @@ int recover_run(struct daemon *d, const char *index)
     if (rv == TSR_ENOENT) {
         return refuse(EXIT_CONFIG, "this host is in no cluster");
     }
+    if (rv == 0 && d->files.forking) {
+        (void)printf("host %s is the only voter already; start it\n", d->files.me.name);
+        return 0;
+    }
     if (rv == 0 && (d->files.discard || damage_load(d->cfg.data_dir, &d->damage) == 0)) {
-        rv = err_set(&err, TSR_ECORRUPT, "damage was noted here: take another host");
+        rv = err_set(&err, TSR_ECORRUPT, "%s",
+                     d->damage.lineage.count > 0
+                         ? "this host is rejoining a recovered cluster: take a host of that one"
+                         : "damage was noted here: take another host");
     }
     if (rv == 0) {
         rv = facts_open(d, &err);

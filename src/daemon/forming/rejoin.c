@@ -6,7 +6,7 @@
  * peer port. The leader shows the damage in `status` on every host, and says whether the others can
  * do without this host. If they can, this host makes a nonce durable and asks the leader to really
  * let it rejoin. The answer is this host's next incarnation, and damage_finish and a fresh start
- * follow.
+ * follow. If the others were recovered meanwhile, the host learns their generation first (meet.c).
  *
  * While there is no leader, or while this host is needed for a majority, nothing is discarded. The
  * host asks again and again, and an operator may join it with a token or restore the right files.
@@ -15,21 +15,23 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
-#include "daemon/daemon.h"
+#include "daemon/forming/form.h"
+#include "daemon/forming/meet.h"
 #include "daemon/second_look.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/id.h"
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
 #include "tessera/base/version.h"
+#include "tessera/cluster/returning.h"
 #include "tessera/sys/fs.h"
 
 enum {
     ASK_TIMEOUT_MS = 12000, /* a command may take 10 s */
     NEXT_MS = 200,          /* to the next host */
     ROUND_MS = 2000,        /* after all hosts were asked without success */
-    HOSTS_MAX_BYTES = 256 * 1024,
     KEEP_EVERY_MS = 1000,
     CONTACT_EVERY_S = 30, /* the noted time may be too early by this much */
     STORE_BEHIND_S = 5,   /* the store of a killed process lacks less than this */
@@ -115,9 +117,7 @@ static char *others(struct daemon *d, size_t *size_out)
     {
         if ((uint64_t)json_int(h, "id", 0) != d->files.me.host_id &&
             strcmp(json_str_or(h, "state", ""), "left") != 0) {
-            json_array_append_new(out, json_pack("{s:I,s:s,s:s}", "id", json_int(h, "id", 0),
-                                                 "name", json_str_or(h, "name", ""), "peer_address",
-                                                 json_str_or(h, "peer_address", "")));
+            json_array_append_new(out, host_contact(h));
         }
     }
     json_t *file = json_pack("{s:o, s:I}", "hosts", out, "contact_s", (json_int_t)contact_at(d));
@@ -159,15 +159,7 @@ void rejoin_keep_hosts(struct daemon *d)
 /* hosts.json, or NULL. */
 static json_t *read_hosts(const struct daemon *d)
 {
-    char path[PATH_BYTES], *text = NULL;
-    size_t size = 0;
-    path_join(path, d->cfg.data_dir, "hosts.json");
-    if (fs_read_file(fs_real(), path, HOSTS_MAX_BYTES, &text, &size) != 0) {
-        return NULL;
-    }
-    json_t *file = json_parse(text, size);
-    free(text);
-    return file;
+    return form_read_json(d->cfg.data_dir, "hosts.json");
 }
 
 int64_t rejoin_contact(const struct daemon *d)
@@ -271,6 +263,47 @@ static void check_twice(struct rejoin *r, int status)
     }
 }
 
+/* The hosts.json of an older release has no `api_url`, but the store may be readable. */
+static void ask_generation(struct rejoin *r)
+{
+    const json_t *host = json_array_get(r->hosts, r->at);
+    struct meta_view *view = NULL;
+    json_t *record = NULL;
+    if (json_str(host, "api_url") == NULL && r->d->meta != NULL &&
+        meta_view_open(r->d->meta, &view) == 0) {
+        (void)meta_host_get(view, (uint64_t)json_int(host, "id", 0), &record);
+        meta_view_close(view);
+    }
+    meet_ask(r->d, record != NULL ? record : host);
+    json_decref(record);
+}
+
+void rejoin_heard_of(struct rejoin *r, const struct lineage *follow, const char *text)
+{
+    struct daemon *d = r->d;
+    struct err err = {0};
+    if (r->stopped) {
+        return;
+    }
+    (void)snprintf(
+        r->why, r->why_size, "%s: %.200s. %s: %s%s", d->damage.code, d->damage.reason,
+        follow != NULL ? "NEW_GENERATION" : "GENERATION_SPLIT", text,
+        follow != NULL ? "" : ". To join the other cluster, run `tessera cluster join TOKEN`");
+    if (follow == NULL) {
+        return;
+    }
+    log_warn("rejoin", "%s", text);
+    d->files.lineage = d->damage.lineage = *follow;
+    d->damage.nonce[0] = '\0'; /* it named a request to the other generation */
+    host_tls_close(d);
+    if (host_tls_open(d, &err) != 0) {
+        log_error("rejoin", "this host stops: %s", err.msg);
+        _exit(EXIT_RESOURCES);
+    }
+    peer_client_set_tls(r->peers, d->link_tls.peer_client);
+    peer_client_disconnect(r->peers); /* from hosts of the earlier generation */
+}
+
 static void answered(struct peer_call *call, int status, struct peer_bytes head,
                      struct peer_bytes body)
 {
@@ -284,6 +317,9 @@ static void answered(struct peer_call *call, int status, struct peer_bytes head,
     }
     json_t *answer = head.size > 0 ? json_parse(head.data, head.size) : NULL;
     check_twice(r, status);
+    if (status == TSR_ECONNECT) {
+        ask_generation(r);
+    }
     if (status == 0 && r->d->damage.nonce[0] != '\0') {
         finish(r, (uint64_t)json_int(answer, "raft_id", 0));
     } else if (status == 0 && make_nonce(r) == 0) {

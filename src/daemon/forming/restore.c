@@ -2,15 +2,16 @@
  *
  * The host takes the place of the host whose image directory it has, or else of the one whose name
  * it has, under a new incarnation. Otherwise it is a new host. Its log directory gets the backup's
- * stream, as if a leader had sent it, with this host as the only voter. init.json has the commands
- * that adapt the state. They are one batch, and its first command is refused when it is repeated.
- * host.json comes last, so a crash before leaves a host that is in no cluster. The other hosts join
- * like hosts that come back empty, and keep the data in their blobs/. */
+ * stream, as if a leader had sent it, with this host as the only voter. restore.json has the
+ * commands that adapt the state, which the next start applies before anything else runs (fork.c).
+ * host.json comes last and begins a new generation, so a crash before leaves a host that is in no
+ * cluster. The other hosts join with a token, and keep the data in their blobs/. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "daemon/daemon.h"
+#include "daemon/forming/fork.h"
 #include "daemon/forming/form.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
@@ -19,6 +20,7 @@
 #include "tessera/chunk/owner.h"
 #include "tessera/cluster/authority.h"
 #include "tessera/cluster/orders.h"
+#include "tessera/cluster/returning.h"
 #include "tessera/consensus/restore.h"
 #include "tessera/meta/backup.h"
 #include "tessera/sys/cert.h"
@@ -28,7 +30,9 @@ struct restore {
     const char *path;
     struct meta_backup backup;
     json_t *hosts; /* their records */
-    json_t *endpoint, *counters, *authority, *admin;
+    json_t *endpoint, *counters, *authority, *admin, *lineage;
+    json_t *notes; /* for the operator: what is not as in the backup */
+    bool drill;
     const json_t *host; /* the host whose place this one takes; NULL: this is a new host */
     int64_t images, with_data;
     struct host_files files;
@@ -62,12 +66,14 @@ static bool note_record(void *arg, const char *database, const char *kind,
     }
     bool wanted = strcmp(database, "host") == 0 || strcmp(database, "endpoint") == 0 ||
                   strcmp(database, "cluster") == 0 || strcmp(kind, "secret") == 0 ||
-                  strcmp(kind, "user") == 0;
+                  strcmp(kind, "user") == 0 || strcmp(kind, "generation") == 0;
     json_t *value = wanted ? json_parse(record->text, record->size) : NULL;
     if (strcmp(database, "host") == 0) {
         (void)json_array_append(r->hosts, value);
     } else if (strcmp(database, "endpoint") == 0) {
         keep(&r->endpoint, value);
+    } else if (strcmp(kind, "generation") == 0) {
+        keep(&r->lineage, value);
     } else if (json_object_get(value, "next_host") != NULL) {
         keep(&r->counters, value);
     } else if (strcmp(kind, "secret") == 0 && strcmp(json_str_or(value, "id", ""), "ca") == 0) {
@@ -105,7 +111,7 @@ static int choose_host(struct restore *r, struct err *err)
     path_join(path, d->cfg.data_dir, "blobs");
     int rv = chunk_owner_read(fs_real(), path, &owner);
     if (rv == TSR_ENOENT) {
-        r->host = named;
+        r->host = named != NULL ? named : host_formerly(r->hosts, name);
         return 0;
     }
     if (rv != 0) {
@@ -113,8 +119,8 @@ static int choose_host(struct restore *r, struct err *err)
     }
     if (strcmp(owner.cluster_id, cluster) != 0) {
         return err_set(err, TSR_ECONFLICT,
-                       "the backup is of cluster %s, and the images in %s are of cluster %s: move "
-                       "them away to restore that cluster here",
+                       "the backup is of cluster %s, and the images in %s are of cluster %s: use "
+                       "a backup of that cluster, or another host",
                        cluster, path, owner.cluster_id);
     }
     r->host = host_where(r, NULL, (int64_t)owner.host_id);
@@ -148,7 +154,11 @@ static int identify(struct restore *r, struct err *err)
         me->chunk_bytes > CHUNK_BYTES_MAX || id <= 0 || incarnation > UINT16_MAX) {
         return err_set(err, TSR_ECORRUPT, "the backup does not tell which cluster it is of");
     }
-    (void)str_copy(me->name, sizeof(me->name), r->d->addresses.name);
+    if (lineage_parse(r->lineage, &r->files.lineage) != 0) {
+        return err_set(err, TSR_EINVAL, "the backup's record of its generation cannot be read");
+    }
+    r->files.lineage.drill = r->drill;
+    (void)str_copy(me->name, sizeof(me->name), json_str_or(r->host, "name", r->d->addresses.name));
     if (key == NULL) {
         loop_random(r->d->control, r->files.cluster_key, sizeof(r->files.cluster_key));
         return 0;
@@ -166,17 +176,14 @@ static int identify(struct restore *r, struct err *err)
 
 /* --- the commands that make the state fit --------------------------------------------------- */
 
-/* Also gives it a new incarnation, so that a process that still runs on the old log is refused. */
+/* The old host may still run, in a cluster that must not notice this one. Without its addresses
+ * nobody can call it, and it brings them along when it joins. */
 static void add_other(const json_t *host, json_t *commands)
 {
-    static const char *const kept[] = {"name",         "zone",         "roles",  "api_url",
-                                       "peer_address", "raft_address", "version"};
     json_int_t id = (json_int_t)json_int(host, "id", 0);
-    json_t *add = json_pack("{s:s,s:I}", "op", "host.add", "rejoin", id);
-    for (size_t i = 0; i < array_len(kept); i++) {
-        (void)json_object_set(add, kept[i], json_object_get(host, kept[i]));
-    }
-    (void)json_array_append_new(commands, add);
+    (void)json_array_append_new(commands,
+                                json_pack("{s:s,s:I,s:{s:n,s:n,s:n}}", "op", "host.update", "id",
+                                          id, "set", "api_url", "peer_address", "raft_address"));
     (void)json_array_append_new(
         commands, json_pack("{s:s,s:I,s:s}", "op", "host.state", "id", id, "state", "down"));
 }
@@ -184,12 +191,14 @@ static void add_other(const json_t *host, json_t *commands)
 static void add_host(struct restore *r, json_t *commands)
 {
     const struct host_addresses *a = &r->d->addresses;
+    const char *role = host_role(r->host);
     json_t *add =
-        json_pack("{s:s,s:s,s:s,s:[s],s:s,s:s,s:s,s:s}", "op", "host.add", "name", a->name, "zone",
-                  r->d->cfg.zone, "roles", "image", "api_url", a->api_url, "peer_address",
+        json_pack("{s:s,s:s,s:s,s:[s],s:s,s:s,s:s,s:s}", "op", "host.add", "name", r->files.me.name,
+                  "zone", r->d->cfg.zone, "roles", role, "api_url", a->api_url, "peer_address",
                   a->peer_address, "raft_address", a->raft_address, "version", tsr_version);
     if (r->host != NULL) {
         json_set_int(add, "rejoin", json_int(r->host, "id", 0));
+        host_note_return(r->host, role, r->d->cfg.zone, r->notes);
     }
     (void)json_array_append_new(commands, add);
     for (size_t i = 0; i < json_array_size(r->hosts); i++) {
@@ -209,6 +218,7 @@ static void end_orders(const struct restore *r, json_t *commands)
         json_t *end = there ? host_orders_end(h, true) : NULL;
         if (end != NULL) {
             (void)json_array_append_new(commands, end);
+            host_note_orders(h, true, r->notes);
         }
     }
 }
@@ -255,9 +265,6 @@ static int make_batch(struct restore *r, const char *password, json_t **out)
     (void)json_array_append_new(commands, json_pack("{s:s,s:s,s:s,s:{s:I},s:s}", "op", "dir.put",
                                                     "kind", "restored", "id", id, "value", "at",
                                                     (json_int_t)now, "if", "absent"));
-    (void)json_array_append_new(commands,
-                                json_pack("{s:s,s:s,s:s,s:{s:I}}", "op", "dir.put", "kind",
-                                          "orphans", "id", "keep", "value", "at", (json_int_t)now));
     add_host(r, commands);
     end_orders(r, commands);
     (void)json_array_append_new(
@@ -267,7 +274,7 @@ static int make_batch(struct restore *r, const char *password, json_t **out)
                             r->d->addresses.api_url, "reason", "restored from a backup"));
     int rv =
         json_str(r->backup.header, "cluster_key") == NULL ? add_secrets(r, password, commands) : 0;
-    *out = json_pack("{s:s,s:o}", "op", "batch", "commands", commands);
+    *out = json_pack("{s:o}", "commands", commands);
     return rv != 0 ? rv : *out != NULL ? 0 : TSR_ENOMEM;
 }
 
@@ -285,8 +292,10 @@ static int write_files(struct restore *r, const json_t *batch)
     path_join(path, d->cfg.data_dir, "raft");
     int rv =
         consensus_restore(fs_real(), path, r->files.me.raft_id, d->addresses.raft_address, &source);
-    rv = rv == 0 ? form_write_json(d->cfg.data_dir, "init.json", batch) : rv;
-    return rv == 0 ? host_files_store(d->cfg.data_dir, &r->files) : rv;
+    rv = rv == 0 ? form_write_json(d->cfg.data_dir, "restore.json", batch) : rv;
+    struct generation next = {
+        .index = source.point.index, .term = source.point.term, .restored = true};
+    return rv == 0 ? fork_begin(d, &r->files, next) : rv;
 }
 
 static int restore(struct restore *r, json_t **result_out, struct err *err)
@@ -316,6 +325,8 @@ static int restore(struct restore *r, json_t **result_out, struct err *err)
                                 "host", r->files.me.name, "made_at_us",
                                 (json_int_t)json_int(r->backup.header, "made_at", 0), "images",
                                 (json_int_t)r->images, "with_data", (json_int_t)r->with_data);
+        json_set_bool(*result_out, "drill", r->drill);
+        json_object_set(*result_out, "notes", r->notes);
         if (json_str(r->backup.header, "cluster_key") == NULL && r->admin != NULL) {
             json_set_str(*result_out, "admin_password", password);
         }
@@ -323,9 +334,11 @@ static int restore(struct restore *r, json_t **result_out, struct err *err)
     return rv;
 }
 
-int restore_run(struct daemon *d, const char *path, json_t **result_out, struct err *err)
+int restore_run(struct daemon *d, const char *path, bool drill, json_t **result_out,
+                struct err *err)
 {
-    struct restore r = {.d = d, .path = path, .hosts = json_array()};
+    struct restore r = {
+        .d = d, .path = path, .hosts = json_array(), .notes = json_array(), .drill = drill};
     int rv = restore(&r, result_out, err);
     if (rv != 0 && (err->code != rv || err->msg[0] == '\0')) {
         (void)err_set(err, rv, "the backup could not be restored: %s", err_text(rv));
@@ -336,6 +349,8 @@ int restore_run(struct daemon *d, const char *path, json_t **result_out, struct 
     json_decref(r.counters);
     json_decref(r.authority);
     json_decref(r.admin);
+    json_decref(r.lineage);
+    json_decref(r.notes);
     free(r.ca_key);
     host_files_free(&r.files);
     return rv;

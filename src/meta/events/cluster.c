@@ -71,7 +71,8 @@ static void tell_host_fields(const struct event_change *c, const struct event_ob
                    json_str_or(c->next, "version", "?"), json_str_or(c->old, "version", "?"));
     }
     bool moved = text_differs(c, "peer_address");
-    if (moved || text_differs(c, "api_url")) {
+    bool known = json_str(c->next, "peer_address") != NULL; /* a restore removes the addresses */
+    if (known && (moved || text_differs(c, "api_url"))) {
         event_tell(c, "host.address_changed", o, "Host %s now has the address %.200s.", name,
                    json_str_or(c->next, moved ? "peer_address" : "api_url", "?"));
     }

@@ -65,7 +65,8 @@ static void only_a_leader_lets_a_host_back_and_only_one_that_belongs(void **stat
     check_ok(run(&w.s, "{'op':'host.remove','id':3}"));
     check_code(rejoins(3, 1, "n"), TSR_EFORBIDDEN);
     check_str(why(3),
-              "this host was removed from the cluster: empty its data_dir and join it again");
+              "this host was removed from the cluster: run `tessera host reset` on it, which "
+              "keeps its images, and join it again");
     leads(false);
     check_code(rejoins(3, 1, "n"), TSR_ENOTLEADER);
     check_str(why(3), "this host does not lead");

@@ -1,0 +1,88 @@
+/* Generations of a cluster (docs/adr/0011-generations.md).
+ *
+ * A restore or a forced recovery forks the cluster's history and begins a new generation. Hosts of
+ * different generations cannot connect to each other. They exchange statements over the API
+ * instead, to find out what has happened. A cluster that was never restored or recovered is in its
+ * first generation, whose id is "". Thread: any; no state. */
+#ifndef TESSERA_CLUSTER_GENERATION_H
+#define TESSERA_CLUSTER_GENERATION_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "tessera/base/json.h"
+
+enum { GENERATION_ID_TEXT = 33, LINEAGE_MAX = 16 };
+
+struct generation {
+    char id[GENERATION_ID_TEXT], parent[GENERATION_ID_TEXT];
+    uint64_t index, term; /* the fork: the last log entry that it shares with its parent */
+    uint64_t host;        /* the host on which it began */
+    int64_t at_us;
+    bool restored; /* it began with a restore, and not with a recovery */
+};
+
+/* A host's generation and its ancestors, newest first. All zeros: the first generation. */
+struct lineage {
+    size_t count;
+    struct generation list[LINEAGE_MAX];
+    bool drill; /* the cluster only tries a backup, and must not act on the outside */
+};
+
+const char *lineage_id(const struct lineage *l);
+/* Makes @next the newest generation, with an id from @random and the present one as its parent. The
+ * oldest ancestor is forgotten if there is no room. */
+void lineage_fork(struct lineage *l, struct generation next, const uint8_t random[16]);
+bool lineage_has_restore(const struct lineage *l);
+/* {generations, drill}, as in host.json. A new reference. */
+json_t *lineage_json(const struct lineage *l);
+/* NULL is the first generation. TSR_EINVAL: @json is no lineage, and @out is unchanged. */
+int lineage_parse(const json_t *json, struct lineage *out);
+
+/* How far a host's own history goes. What a damaged host cannot read is 0. */
+struct log_position {
+    uint64_t committed;             /* the highest index that it knows to be committed */
+    uint64_t last_index, last_term; /* the end of its log */
+    uint64_t partner;               /* the other voter's host id if there are only two, or else 0 */
+};
+
+/* How another host's generation relates to this host's. */
+enum generation_relation {
+    GENERATION_SAME,
+    GENERATION_REJOIN,   /* it was recovered from ours, and has everything that we committed */
+    GENERATION_AHEAD,    /* it was recovered from ours, and we may have committed more since */
+    GENERATION_RESTORED, /* it descends from ours through a restore */
+    GENERATION_EARLIER,  /* ours descends from it */
+    GENERATION_SEPARATE, /* neither descends from the other */
+};
+/* *fork_out: the generation, in @own or @other, whose beginning explains the relation; NULL for
+ * GENERATION_SAME and GENERATION_SEPARATE. */
+enum generation_relation lineage_compare(const struct lineage *own, const struct log_position *at,
+                                         const struct lineage *other,
+                                         const struct generation **fork_out);
+
+/* What a host says about itself in POST /v1/generation, and in the reply. */
+struct generation_statement {
+    char cluster_id[40], name[64];
+    struct lineage lineage;
+    bool authentic; /* set by the parser: it was signed with the reader's own cluster key */
+};
+json_t *generation_statement_sign(const struct generation_statement *s, const uint8_t key[32]);
+/* TSR_EINVAL: @json is no statement. A wrong signature is no error. */
+int generation_statement_parse(const json_t *json, const uint8_t key[32],
+                               struct generation_statement *out);
+
+/* Whether @host, a record, was in the cluster at the last fork and has not joined since. */
+bool generation_left_behind(const json_t *host);
+/* The command that marks @host so. The mark ends with the host's incarnation. */
+json_t *generation_leave_behind(const json_t *host);
+/* The command after which hosts keep data that the records do not explain, until an operator runs
+ * `tessera orphans --remove`. It comes with every disk that was used in another generation. */
+json_t *generation_keep_data(int64_t now_us);
+
+struct cluster;
+/* The lineage of a running host, which never changes while it runs. */
+const struct lineage *cluster_lineage(const struct cluster *c);
+
+#endif

@@ -1,0 +1,240 @@
+#include "tessera/cluster/generation.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "cluster/internal.h"
+#include "cluster/members/hosts.h"
+#include "tessera/base/assert.h"
+#include "tessera/base/digest.h"
+#include "tessera/base/id.h"
+#include "tessera/base/str.h"
+
+/* The year 9999. A later time cannot be printed. */
+static const int64_t at_max_us = INT64_C(253402300799000000);
+
+/* --- lineages ------------------------------------------------------------------------------- */
+
+const char *lineage_id(const struct lineage *l)
+{
+    return l->count > 0 ? l->list[0].id : "";
+}
+
+void lineage_fork(struct lineage *l, struct generation next, const uint8_t random[16])
+{
+    hex_encode(random, 16, next.id);
+    (void)str_copy(next.parent, sizeof(next.parent), lineage_id(l));
+    l->count += l->count < LINEAGE_MAX;
+    memmove(l->list + 1, l->list, (l->count - 1) * sizeof(l->list[0]));
+    l->list[0] = next;
+}
+
+/* The newest of the first @count generations that began with a restore, or NULL. */
+static const struct generation *find_restore(const struct lineage *l, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (l->list[i].restored) {
+            return &l->list[i];
+        }
+    }
+    return NULL;
+}
+
+bool lineage_has_restore(const struct lineage *l)
+{
+    return find_restore(l, l->count) != NULL;
+}
+
+json_t *lineage_json(const struct lineage *l)
+{
+    json_t *list = json_array();
+    for (size_t i = 0; i < l->count; i++) {
+        const struct generation *g = &l->list[i];
+        json_t *one = json_pack("{s:s,s:s,s:I,s:I,s:I,s:I,s:s}", "id", g->id, "parent", g->parent,
+                                "index", (json_int_t)g->index, "term", (json_int_t)g->term, "host",
+                                (json_int_t)g->host, "at", (json_int_t)g->at_us, "cause",
+                                g->restored ? "restore" : "recovery");
+        int rv = json_array_append_new(list, one);
+        tsr_assert(rv == 0);
+    }
+    json_t *out = json_pack("{s:o,s:b}", "generations", list, "drill", l->drill);
+    tsr_assert(out != NULL);
+    return out;
+}
+
+static bool parse_id(const char *text, char out[GENERATION_ID_TEXT])
+{
+    uint8_t bytes[16];
+    return text != NULL && (text[0] == '\0' || hex_decode(text, strlen(text), bytes, 16) == 0) &&
+           str_copy(out, GENERATION_ID_TEXT, text);
+}
+
+static bool parse_generation(const json_t *json, struct generation *out)
+{
+    const char *cause = json_str_or(json, "cause", "");
+    int64_t index = json_int(json, "index", -1), term = json_int(json, "term", -1);
+    int64_t host = json_int(json, "host", 0);
+    *out = (struct generation){.index = (uint64_t)index,
+                               .term = (uint64_t)term,
+                               .host = (uint64_t)host,
+                               .at_us = json_int(json, "at", -1),
+                               .restored = strcmp(cause, "restore") == 0};
+    return parse_id(json_str(json, "id"), out->id) && out->id[0] != '\0' &&
+           parse_id(json_str(json, "parent"), out->parent) && index >= 0 && term >= 0 && host > 0 &&
+           out->at_us >= 0 && out->at_us <= at_max_us &&
+           (out->restored || strcmp(cause, "recovery") == 0);
+}
+
+int lineage_parse(const json_t *json, struct lineage *out)
+{
+    const json_t *list = json_arr(json, "generations");
+    struct lineage l = {.count = json_array_size(list), .drill = json_bool(json, "drill", false)};
+    if ((json != NULL && list == NULL) || l.count > LINEAGE_MAX) {
+        return TSR_EINVAL;
+    }
+    for (size_t i = 0; i < l.count; i++) {
+        if (!parse_generation(json_array_get(list, i), &l.list[i]) ||
+            (i > 0 && strcmp(l.list[i - 1].parent, l.list[i].id) != 0)) {
+            return TSR_EINVAL;
+        }
+    }
+    *out = l;
+    return 0;
+}
+
+/* --- comparing ------------------------------------------------------------------------------ */
+
+/* How many forks lead from generation @id to the newest one of @l; 0: it is no ancestor. */
+static size_t forks_since(const struct lineage *l, const char *id)
+{
+    for (size_t i = 0; i < l->count; i++) {
+        if (strcmp(l->list[i].parent, id) == 0) {
+            return i + 1;
+        }
+    }
+    return 0;
+}
+
+/* Whether the log that @fork took over has every entry that was committed with this host's help.
+ * A host may not know that its last entries were committed. So its log must not be more up to date
+ * than the other one (Raft, section 5.4.1), unless no entry could be committed without that host.
+ */
+static bool fork_has_all(const struct generation *fork, const struct log_position *at)
+{
+    bool ahead =
+        at->last_term > fork->term || (at->last_term == fork->term && at->last_index > fork->index);
+    return at->committed <= fork->index && (!ahead || at->partner == fork->host);
+}
+
+enum generation_relation lineage_compare(const struct lineage *own, const struct log_position *at,
+                                         const struct lineage *other,
+                                         const struct generation **fork_out)
+{
+    *fork_out = NULL;
+    if (strcmp(lineage_id(own), lineage_id(other)) == 0) {
+        return GENERATION_SAME;
+    }
+    size_t forks = forks_since(own, lineage_id(other));
+    if (forks > 0) {
+        const struct generation *restore = find_restore(own, forks);
+        *fork_out = restore != NULL ? restore : &own->list[forks - 1];
+        return GENERATION_EARLIER;
+    }
+    forks = forks_since(other, lineage_id(own));
+    if (forks == 0) {
+        return GENERATION_SEPARATE;
+    }
+    *fork_out = find_restore(other, forks);
+    if (*fork_out != NULL) {
+        return GENERATION_RESTORED;
+    }
+    *fork_out = &other->list[forks - 1];
+    return fork_has_all(*fork_out, at) ? GENERATION_REJOIN : GENERATION_AHEAD;
+}
+
+/* --- statements ----------------------------------------------------------------------------- */
+
+json_t *generation_statement_sign(const struct generation_statement *s, const uint8_t key[32])
+{
+    uint8_t mac[32];
+    char hex[2 * sizeof(mac) + 1];
+    size_t size = 0;
+    json_t *inner = json_pack("{s:s,s:s,s:o}", "cluster_id", s->cluster_id, "name", s->name,
+                              "lineage", lineage_json(&s->lineage));
+    char *text = inner != NULL ? json_text(inner, &size) : NULL;
+    tsr_assert(text != NULL);
+    hmac_sha256(key, 32, text, size, mac);
+    hex_encode(mac, sizeof(mac), hex);
+    json_t *out = json_pack("{s:s,s:s}", "statement", text, "mac", hex);
+    json_decref(inner);
+    free(text);
+    return out;
+}
+
+/* The name goes into logs and terminals, and anybody may have sent it. */
+static void make_printable(char *name)
+{
+    for (unsigned char *p = (unsigned char *)name; *p != '\0'; p++) {
+        *p = *p > ' ' && *p < 0x7f ? *p : '?';
+    }
+}
+
+int generation_statement_parse(const json_t *json, const uint8_t key[32],
+                               struct generation_statement *out)
+{
+    const char *text = json_str_or(json, "statement", ""), *hex = json_str_or(json, "mac", "");
+    uint8_t given[32], mac[32];
+    json_t *inner = json_parse(text, strlen(text));
+    const json_t *lineage = json_obj(inner, "lineage");
+    bool good =
+        lineage != NULL && lineage_parse(lineage, &out->lineage) == 0 &&
+        str_copy(out->cluster_id, sizeof(out->cluster_id), json_str_or(inner, "cluster_id", "")) &&
+        str_copy(out->name, sizeof(out->name), json_str_or(inner, "name", "")) &&
+        out->name[0] != '\0';
+    json_decref(inner);
+    if (!good) {
+        return TSR_EINVAL;
+    }
+    make_printable(out->name);
+    hmac_sha256(key, 32, text, strlen(text), mac);
+    out->authentic = hex_decode(hex, strlen(hex), given, sizeof(given)) == 0 &&
+                     digest_compare(given, mac, sizeof(mac)) == 0;
+    return 0;
+}
+
+/* --- the cluster service -------------------------------------------------------------------- */
+
+bool generation_left_behind(const json_t *host)
+{
+    return !hosts_left(host) && json_int(host, "left_behind", -1) == json_int(host, "raft_id", 0);
+}
+
+json_t *generation_leave_behind(const json_t *host)
+{
+    return json_pack("{s:s,s:I,s:{s:I}}", "op", "host.update", "id",
+                     (json_int_t)json_int(host, "id", 0), "set", "left_behind",
+                     (json_int_t)json_int(host, "raft_id", 0));
+}
+
+json_t *generation_keep_data(int64_t now_us)
+{
+    return json_pack("{s:s,s:s,s:s,s:{s:I}}", "op", "dir.put", "kind", "orphans", "id", "keep",
+                     "value", "at", (json_int_t)now_us);
+}
+
+const struct lineage *cluster_lineage(const struct cluster *c)
+{
+    static const struct lineage first;
+    return c->o.lineage != NULL ? c->o.lineage : &first;
+}
+
+void generation_op_meet(struct cluster_op *op)
+{
+    struct cluster *c = op->c;
+    json_t *answer = c->o.meet != NULL ? c->o.meet(c->o.arg, op->args) : NULL;
+    if (answer == NULL) {
+        op_fail(op, TSR_EFORBIDDEN, "This is no statement of a host of this cluster.");
+        return;
+    }
+    op_done(op, 0, answer, NULL);
+}

@@ -1,0 +1,246 @@
+/* A restore and a forced recovery begin a new generation in two steps.
+ *
+ * fork_begin writes host.json with the generation and `forking`. That one write decides it.
+ *
+ * The next start runs fork_finish, before any thread, port or image directory is open. It makes
+ * this host the only voter, applies one batch to the store, and removes `forking`. The batch
+ * records the generation, tells all hosts to keep data that the records do not explain, and marks
+ * the other hosts as left behind. A restore adds the commands of restore.json. So no part of a host
+ * ever runs on the state of the backup itself. After a crash the next start repeats what is
+ * missing. */
+#include "daemon/forming/fork.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "daemon/forming/form.h"
+#include "tessera/base/assert.h"
+#include "tessera/base/log.h"
+#include "tessera/base/str.h"
+
+static const char images_note[] = "blobs/generation.json";
+
+/* --- beginning ------------------------------------------------------------------------------ */
+
+int fork_guard(const char *data_dir, const struct host_files *f)
+{
+    char path[PATH_BYTES];
+    path_join(path, data_dir, "raft");
+    return f->lineage.count > 0 ? consensus_mark_forked(fs_real(), path) : 0;
+}
+
+int fork_begin(struct daemon *d, struct host_files *f, struct generation next)
+{
+    uint8_t random[16];
+    loop_random(d->control, random, sizeof(random));
+    next.host = f->me.host_id;
+    next.at_us = loop_wall_us(d->control);
+    lineage_fork(&f->lineage, next, random);
+    f->forking = true;
+    int rv = fork_guard(d->cfg.data_dir, f);
+    return rv == 0 ? host_files_store(d->cfg.data_dir, f) : rv;
+}
+
+/* --- the batch ------------------------------------------------------------------------------ */
+
+static int leave_hosts(const struct daemon *d, struct meta_view *view, json_t *commands)
+{
+    json_t *hosts = NULL, *host;
+    size_t i;
+    int rv = meta_host_list(view, &hosts);
+    json_array_foreach(hosts, i, host)
+    {
+        if ((uint64_t)json_int(host, "id", 0) != d->files.me.host_id) {
+            (void)json_array_append_new(commands, generation_leave_behind(host));
+        }
+    }
+    json_decref(hosts);
+    return rv;
+}
+
+/* They would fetch their data from other servers again. */
+static int end_imports(struct meta_view *view, json_t *commands)
+{
+    json_t *images = json_array(), *image;
+    size_t i;
+    int rv = meta_images_by_status(view, "importing", images);
+    json_array_foreach(images, i, image)
+    {
+        const json_t *session = json_obj(image, "session");
+        (void)json_array_append_new(
+            commands,
+            json_pack("{s:s,s:s,s:s,s:I,s:s}", "op", "import.fail", "id",
+                      json_str_or(image, "id", ""), "task", json_str_or(session, "task", ""),
+                      "epoch", (json_int_t)json_int(session, "epoch", 0), "message",
+                      "A drill does not resume the imports of its backup."));
+    }
+    json_decref(images);
+    return rv;
+}
+
+static int add_restore(const struct daemon *d, struct meta_view *view, json_t *commands)
+{
+    json_t *file = form_read_json(d->cfg.data_dir, "restore.json");
+    int rv = json_array_extend(commands, json_arr(file, "commands")) == 0 ? 0 : TSR_ECORRUPT;
+    json_decref(file);
+    return rv == 0 && d->files.lineage.drill ? end_imports(view, commands) : rv;
+}
+
+/* Leaves @commands empty if an earlier start has applied them. */
+static int make_commands(const struct daemon *d, struct meta_view *view, json_t *commands)
+{
+    const struct lineage *own = &d->files.lineage;
+    struct lineage recorded = {0};
+    json_t *entry = NULL;
+    int rv = meta_dir_get(view, "generation", "current", &entry);
+    (void)lineage_parse(entry, &recorded); /* otherwise it is replaced */
+    json_decref(entry);
+    if ((rv != 0 && rv != TSR_ENOENT) || strcmp(lineage_id(&recorded), lineage_id(own)) == 0) {
+        return rv;
+    }
+    (void)json_array_append_new(commands, json_pack("{s:s,s:s,s:s,s:o}", "op", "dir.put", "kind",
+                                                    "generation", "id", "current", "value",
+                                                    lineage_json(own)));
+    (void)json_array_append_new(commands, generation_keep_data(own->list[0].at_us));
+    rv = leave_hosts(d, view, commands);
+    return rv == 0 && own->list[0].restored ? add_restore(d, view, commands) : rv;
+}
+
+static int apply_batch(struct daemon *d)
+{
+    struct meta_view *view = NULL;
+    json_t *commands = json_array();
+    json_t *batch = json_pack("{s:s,s:o}", "op", "batch", "commands", commands);
+    int code = 0, rv = batch != NULL ? meta_view_open(d->meta, &view) : TSR_ENOMEM;
+    if (rv == 0) {
+        rv = make_commands(d, view, commands);
+        meta_view_close(view);
+    }
+    if (rv == 0 && json_array_size(commands) > 0) {
+        size_t size = 0;
+        json_set_int(batch, "born", (int64_t)d->files.lineage.list[0].index); /* as meta_submit */
+        char *text = json_text(batch, &size);
+        rv = text != NULL ? consensus_recover_submit(d->consensus, text, size, &code) : TSR_ENOMEM;
+        free(text);
+    }
+    json_decref(batch);
+    return rv != 0 ? rv : code != 0 ? TSR_ECORRUPT : 0;
+}
+
+static const char *cause_of(const struct generation *g)
+{
+    return g->restored ? "restore" : "recovery";
+}
+
+int fork_finish(struct daemon *d, struct err *err)
+{
+    const struct generation *g = &d->files.lineage.list[0];
+    char path[PATH_BYTES];
+    int rv = facts_open(d, err);
+    damage_set(&d->damage, "", ""); /* this generation has no other host that could help */
+    if (rv != 0) {
+        return rv;
+    }
+    if ((rv = consensus_recover(d->consensus)) == 0 && (rv = apply_batch(d)) == 0) {
+        d->files.forking = false;
+        rv = host_files_store(d->cfg.data_dir, &d->files);
+    }
+    if (rv != 0) {
+        return err_set(err, rv, "the %s cannot be completed: %s", cause_of(g), err_text(rv));
+    }
+    path_join(path, d->cfg.data_dir, "restore.json");
+    (void)fs_unlink(fs_real(), path); /* nothing reads it any more */
+    log_info("daemon", "generation %s begins with a %s at index %llu", g->id, cause_of(g),
+             (unsigned long long)g->index);
+    return 0;
+}
+
+/* --- afterwards ----------------------------------------------------------------------------- */
+
+void fork_images_generation(const struct daemon *d, char out[GENERATION_ID_TEXT])
+{
+    json_t *file = form_read_json(d->cfg.data_dir, images_note);
+    if (!str_copy(out, GENERATION_ID_TEXT, json_str_or(file, "id", ""))) {
+        out[0] = '\0';
+    }
+    json_decref(file);
+}
+
+void fork_note_images(const struct daemon *d)
+{
+    char noted[GENERATION_ID_TEXT];
+    const char *id = lineage_id(&d->files.lineage);
+    fork_images_generation(d, noted);
+    if (strcmp(noted, id) == 0) {
+        return;
+    }
+    json_t *file = json_pack("{s:s}", "id", id);
+    int rv = form_write_json(d->cfg.data_dir, images_note, file);
+    json_decref(file);
+    if (rv != 0) { /* the next start tries again */
+        log_warn("daemon", "%s cannot be written: %s", images_note, err_text(rv));
+    }
+}
+
+int drill_settings(const struct lineage *lineage, struct config *cfg, struct err *err)
+{
+    static const char *const off[][2] = {
+        {"virtual_ip", ""},      {"endpoint_hook", ""},     {"webhook_url", ""},
+        {"public_endpoint", ""}, {"internal_endpoint", ""}, {"keystone_keep_admin_url", "no"},
+    };
+    int rv = 0;
+    for (size_t i = 0; rv == 0 && lineage->drill && i < array_len(off); i++) {
+        rv = config_set(cfg, off[i][0], off[i][1], err);
+    }
+    return rv;
+}
+
+static void warn(json_t *warnings, const char *code, const char *text)
+{
+    (void)json_array_append_new(warnings, json_pack("{s:s,s:s}", "code", code, "text", text));
+}
+
+/* Returns how many hosts are left behind, and names the first ones. */
+static size_t name_left_behind(const struct daemon *d, char *names, size_t size)
+{
+    struct meta_view *view = NULL;
+    json_t *hosts = NULL, *host;
+    size_t i, count = 0;
+    if (meta_view_open(d->meta, &view) == 0) {
+        (void)meta_host_list(view, &hosts);
+        meta_view_close(view);
+    }
+    json_array_foreach(hosts, i, host)
+    {
+        size_t used = strlen(names);
+        if (generation_left_behind(host)) {
+            (void)snprintf(names + used, size - used, "%s%s", count++ > 0 ? ", " : "",
+                           json_str_or(host, "name", "?"));
+        }
+    }
+    json_decref(hosts);
+    return count;
+}
+
+void fork_warn(const struct daemon *d, json_t *warnings)
+{
+    const struct lineage *l = &d->files.lineage;
+    char when[TIME_TEXT], hosts[COUNT_TEXT], names[120] = "", text[2 * ERR_MSG_SIZE];
+    if (l->drill) {
+        warn(warnings, "DRILL",
+             "this cluster was restored from a backup as a drill: it leaves Keystone's catalog, "
+             "webhooks, the endpoint hook and the virtual IP alone");
+        return;
+    }
+    size_t count = l->count > 0 ? name_left_behind(d, names, sizeof(names)) : 0;
+    if (count == 0) {
+        return;
+    }
+    names[utf8_valid(names, strlen(names)) ? strlen(names) : 0] = '\0';
+    time_format_seconds(l->list[0].at_us, when);
+    (void)snprintf(text, sizeof(text), "the cluster was %s at %s, and still waits for %s: %s",
+                   l->list[0].restored ? "restored from a backup" : "recovered", when,
+                   str_count(hosts, (int64_t)count, "host"), names);
+    warn(warnings, "NEW_GENERATION", text);
+}

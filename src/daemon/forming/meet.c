@@ -1,0 +1,272 @@
+/* Hosts of different generations cannot connect to each other (host_tls.c), so a host that is
+ * refused asks the other one's API why. Both send a statement of their lineage, and each of them
+ * either rejoins the other's generation or warns.
+ *
+ * After a restore without secrets the two have no key or authority in common. So the call accepts
+ * any certificate, and a statement counts for what it can prove. Only one that is signed with the
+ * cluster key makes a host rejoin. Any other one leads to a warning at most, and only if this host
+ * asked for it or was restored itself. */
+#include "daemon/forming/meet.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "tessera/base/assert.h"
+#include "tessera/base/str.h"
+#include "tessera/sys/http_client.h"
+
+enum {
+    ASK_EVERY_MS = 1000,
+    CONNECT_TIMEOUT_MS = 1000,
+    ASK_TIMEOUT_MS = 2000,
+    ASK_THREADS = 2,
+    REPLY_MAX = 16 * 1024,
+    /* A host that is about to rejoin is heard only for a moment, and needs no warning. */
+    WARN_AFTER_MS = 1000,
+    FORGET_MS = 6000,
+};
+
+struct question {
+    struct work work;
+    struct daemon *d;
+    uint64_t host, asked_ms;
+    char url[400];
+    char *text; /* NULL: no call is under way */
+    json_t *answer;
+};
+
+/* A host of another generation that was heard. */
+struct stranger {
+    char name[64];
+    uint64_t first_ms, last_ms;
+    char text[2 * ERR_MSG_SIZE];
+};
+
+struct meet {
+    struct pool *pool; /* NULL until the first question, which most hosts never ask */
+    struct question questions[CLUSTER_HOSTS_MAX];
+    struct stranger strangers[CLUSTER_HOSTS_MAX];
+};
+
+static struct meet *meet_of(struct daemon *d)
+{
+    d->meet = d->meet != NULL ? d->meet : calloc(1, sizeof(*d->meet));
+    tsr_assert(d->meet != NULL);
+    return d->meet;
+}
+
+/* --- what a statement means ----------------------------------------------------------------- */
+
+/* A host that waits to rejoin runs no consensus, but its store may be readable. */
+static struct log_position own_position(struct daemon *d)
+{
+    struct log_position at = {0};
+    struct fsm_point point;
+    if (d->rejoin != NULL) {
+        struct fsm *fsm =
+            d->meta != NULL && d->damage.lineage.count == 0 ? meta_fsm(d->meta) : NULL;
+        at.committed = fsm != NULL && fsm->ops->point(fsm, &point) == 0 ? point.index : 0;
+        return at;
+    }
+    struct consensus_status *st = malloc(sizeof(*st));
+    tsr_assert(st != NULL);
+    consensus_status(d->consensus, st);
+    at.committed = st->commit_index > st->applied_index ? st->commit_index : st->applied_index;
+    at.last_index = st->last_index;
+    at.last_term = consensus_last_term(d->consensus);
+    unsigned voters = 0;
+    for (unsigned i = 0; i < st->member_count; i++) {
+        if (st->members[i].role == CONSENSUS_VOTER) {
+            voters++;
+            at.partner = st->members[i].id != st->self ? st->members[i].id >> 16 : at.partner;
+        }
+    }
+    at.partner = voters == 2 && st->role == CONSENSUS_VOTER ? at.partner : 0;
+    free(st);
+    return at;
+}
+
+static void explain(const char *own, const char *other, enum generation_relation relation,
+                    const struct generation *fork, char *out, size_t size)
+{
+    char when[TIME_TEXT];
+    time_format_seconds(fork != NULL ? fork->at_us : 0, when);
+    if (fork == NULL) {
+        (void)snprintf(out, size,
+                       "host %s and host %s were restored or recovered independently, so they "
+                       "belong to two separate clusters",
+                       own, other);
+    } else if (relation == GENERATION_EARLIER) {
+        (void)snprintf(out, size,
+                       "host %s still runs with the state from before the %s of %s, as a "
+                       "separate cluster",
+                       other, fork->restored ? "restore" : "recovery", when);
+    } else if (relation == GENERATION_RESTORED) {
+        (void)snprintf(out, size,
+                       "host %s was restored from a backup at %s, and host %s still has the state "
+                       "from before, so they belong to two separate clusters",
+                       other, when, own);
+    } else if (relation == GENERATION_AHEAD) {
+        (void)snprintf(
+            out, size,
+            "host %s was recovered at %s with the log up to index %llu, and host %s may have "
+            "changes that it lacks, so it does not rejoin and keeps its data",
+            other, when, (unsigned long long)fork->index, own);
+    } else {
+        (void)snprintf(out, size, "the cluster was recovered at %s, and host %s rejoins it", when,
+                       own);
+    }
+}
+
+/* Its place in the table, or else the one that was heard least recently. */
+static struct stranger *stranger_of(struct meet *m, const char *name)
+{
+    struct stranger *oldest = m->strangers;
+    for (struct stranger *s = m->strangers; s < m->strangers + CLUSTER_HOSTS_MAX; s++) {
+        if (strcmp(s->name, name) == 0) {
+            return s;
+        }
+        oldest = s->last_ms < oldest->last_ms ? s : oldest;
+    }
+    *oldest = (struct stranger){0};
+    (void)str_copy(oldest->name, sizeof(oldest->name), name);
+    return oldest;
+}
+
+/* @asked: it is the answer of the address at which this host expects another one. Returns whether
+ * the statement counts. */
+static bool hear(struct daemon *d, const json_t *json, bool asked)
+{
+    struct generation_statement said;
+    const struct generation *fork = NULL;
+    if (atomic_load(&d->stopping) ||
+        generation_statement_parse(json, d->files.cluster_key, &said) != 0 ||
+        strcmp(said.cluster_id, d->files.me.cluster_id) != 0 ||
+        !(said.authentic || asked || lineage_has_restore(&d->files.lineage))) {
+        return false;
+    }
+    struct log_position at = own_position(d);
+    enum generation_relation relation =
+        lineage_compare(&d->files.lineage, &at, &said.lineage, &fork);
+    if (!said.authentic && (relation == GENERATION_REJOIN || relation == GENERATION_AHEAD)) {
+        return false; /* a recovery keeps the cluster key */
+    }
+    if (relation == GENERATION_SAME) {
+        return said.authentic;
+    }
+    struct stranger *s = stranger_of(meet_of(d), said.name);
+    uint64_t now = loop_now_ms(d->control);
+    s->first_ms = s->last_ms != 0 && now - s->last_ms < FORGET_MS ? s->first_ms : now;
+    s->last_ms = now;
+    explain(d->files.me.name, said.name, relation, fork, s->text, sizeof(s->text));
+    if (d->rejoin != NULL) {
+        rejoin_heard_of(d->rejoin, relation == GENERATION_REJOIN ? &said.lineage : NULL, s->text);
+    } else if (relation == GENERATION_REJOIN) {
+        damage_follow(d, &said.lineage, s->text);
+    }
+    return true;
+}
+
+static json_t *own_statement(const struct daemon *d)
+{
+    struct generation_statement own = {.lineage = d->files.lineage};
+    (void)str_copy(own.cluster_id, sizeof(own.cluster_id), d->files.me.cluster_id);
+    (void)str_copy(own.name, sizeof(own.name), d->files.me.name);
+    return generation_statement_sign(&own, d->files.cluster_key);
+}
+
+json_t *meet_answer(void *daemon, const json_t *statement)
+{
+    return hear(daemon, statement, false) ? own_statement(daemon) : NULL;
+}
+
+void meet_warn(const struct daemon *d, json_t *warnings)
+{
+    uint64_t now = loop_now_ms(d->control);
+    for (size_t i = 0; d->meet != NULL && i < CLUSTER_HOSTS_MAX; i++) {
+        const struct stranger *s = &d->meet->strangers[i];
+        if (s->last_ms - s->first_ms >= WARN_AFTER_MS && now - s->last_ms < FORGET_MS) {
+            (void)json_array_append_new(
+                warnings, json_pack("{s:s,s:s}", "code", "GENERATION_SPLIT", "text", s->text));
+        }
+    }
+}
+
+/* --- asking --------------------------------------------------------------------------------- */
+
+static void ask_run(struct work *work)
+{
+    struct question *q = container_of(work, struct question, work);
+    struct http_client_request req = {.method = "POST",
+                                      .url = q->url,
+                                      .body = q->text,
+                                      .body_size = strlen(q->text),
+                                      .content_type = "application/json",
+                                      .any_certificate = true,
+                                      .connect_timeout_ms = CONNECT_TIMEOUT_MS,
+                                      .timeout_ms = ASK_TIMEOUT_MS,
+                                      .reply_max = REPLY_MAX};
+    struct http_client_reply reply = {0};
+    if (!atomic_load(&q->d->stopping) && http_client_call(&req, &reply, NULL) == 0) {
+        q->answer = reply.status == 200 ? json_parse(reply.body.data, reply.body.size) : NULL;
+        http_client_reply_free(&reply);
+    }
+}
+
+static void ask_done(struct work *work)
+{
+    struct question *q = container_of(work, struct question, work);
+    (void)hear(q->d, q->answer, true);
+    json_decref(q->answer);
+    free(q->text);
+    q->answer = NULL;
+    q->text = NULL;
+}
+
+/* A free place, or NULL if @host is being asked or has just been. */
+static struct question *question_for(struct meet *m, uint64_t host, uint64_t now)
+{
+    struct question *free_one = NULL;
+    for (struct question *q = m->questions; q < m->questions + CLUSTER_HOSTS_MAX; q++) {
+        bool taken = q->text != NULL || (q->host != 0 && now - q->asked_ms < ASK_EVERY_MS);
+        if (taken && q->host == host) {
+            return NULL;
+        }
+        free_one = free_one == NULL && !taken ? q : free_one;
+    }
+    return free_one;
+}
+
+void meet_ask(void *daemon, const json_t *host)
+{
+    struct daemon *d = daemon;
+    const char *url = json_str_or(host, "api_url", "");
+    if (url[0] == '\0' || atomic_load(&d->stopping)) {
+        return;
+    }
+    struct meet *m = meet_of(d);
+    uint64_t id = (uint64_t)json_int(host, "id", 0), now = loop_now_ms(d->control);
+    struct question *q = question_for(m, id, now);
+    if (q == NULL || (m->pool == NULL && thread_pool_new("meet", ASK_THREADS, &m->pool) != 0)) {
+        return; /* the next refusal leads here again */
+    }
+    json_t *statement = own_statement(d);
+    *q = (struct question){.work = {.loop = d->control, .run = ask_run, .done = ask_done},
+                           .d = d,
+                           .host = id,
+                           .asked_ms = now,
+                           .text = json_text(statement, NULL)};
+    json_decref(statement);
+    tsr_assert(q->text != NULL);
+    (void)snprintf(q->url, sizeof(q->url), "%.380s/v1/generation", url);
+    pool_submit(m->pool, &q->work);
+}
+
+void meet_free(struct daemon *d)
+{
+    if (d->meet != NULL) {
+        thread_pool_free(d->meet->pool);
+        free(d->meet);
+    }
+}

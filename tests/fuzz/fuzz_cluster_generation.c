@@ -1,0 +1,27 @@
+/* Statements of generations, which anybody can send. Input: the text of the statement. */
+#include "fuzz.h"
+#include "tessera/base/str.h"
+#include "tessera/cluster/generation.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    static const uint8_t key[32] = {1};
+    struct generation_statement said, again;
+    char *text = fuzz_text((struct fuzz_in){data, size}), when[TIME_TEXT];
+    json_t *json = json_pack("{s:s,s:s}", "statement", text, "mac", "00");
+    if (generation_statement_parse(json, key, &said) == 0) {
+        const struct generation *fork = NULL;
+        struct lineage first = {0};
+        struct log_position at = {0};
+        fuzz_check(!said.authentic && said.lineage.count <= LINEAGE_MAX);
+        (void)lineage_compare(&first, &at, &said.lineage, &fork);
+        time_format_seconds(fork != NULL ? fork->at_us : 0, when);
+        json_t *own = generation_statement_sign(&said, key);
+        fuzz_check(generation_statement_parse(own, key, &again) == 0 && again.authentic);
+        fuzz_check(lineage_compare(&said.lineage, &at, &again.lineage, &fork) == GENERATION_SAME);
+        json_decref(own);
+    }
+    json_decref(json);
+    free(text);
+    return 0;
+}

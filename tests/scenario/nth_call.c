@@ -1,10 +1,12 @@
 /* Loaded into a real tesserad (LD_PRELOAD): the call number FAIL_NTH (from 0) of the kind FAIL_CALL
  * (open, socket, thread) fails as if there were no descriptors or threads left, and the file
- * FAIL_MARK is made then. */
+ * FAIL_MARK is made then. With the kind `kill`, the process is killed at that sync. FAIL_MARK then
+ * gets a byte for each sync, so that the count goes on when the program executes itself. */
 #include <dlfcn.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <pthread.h>
+#include <signal.h>
 #include <stdarg.h>
 #include <stdatomic.h>
 #include <stdbool.h>
@@ -91,4 +93,29 @@ int pthread_create(pthread_t *thread, const pthread_attr_t *attributes, void *(*
     int (*call)(pthread_t *, const pthread_attr_t *, void *(*)(void *), void *);
     *(void **)&call = next_of("pthread_create");
     return fails("thread") ? EAGAIN : call(thread, attributes, run, arg);
+}
+
+static int sync_or_die(const char *name, int fd)
+{
+    const char *want = getenv("FAIL_CALL"), *nth = getenv("FAIL_NTH"), *mark = getenv("FAIL_MARK");
+    int (*call)(int);
+    *(void **)&call = next_of(name);
+    if (want != NULL && nth != NULL && mark != NULL && strcmp(want, "kill") == 0) {
+        int count = open_next("open", mark, O_CREAT | O_WRONLY | O_APPEND | O_CLOEXEC, 0600);
+        if (write(count, ".", 1) == 1 && lseek(count, 0, SEEK_CUR) == atol(nth) + 1) {
+            (void)kill(getpid(), SIGKILL);
+        }
+        (void)close(count);
+    }
+    return call(fd);
+}
+
+int fsync(int fd)
+{
+    return sync_or_die("fsync", fd);
+}
+
+int fdatasync(int fd)
+{
+    return sync_or_die("fdatasync", fd);
 }

@@ -99,6 +99,7 @@ void cluster_read_order(struct cluster_load *load, uint64_t self, const char *zo
 
 /* --- the service ---------------------------------------------------------------------------- */
 struct cluster;
+struct lineage;
 struct cluster_options {
     struct loop *loop; /* control */
     struct meta *meta;
@@ -144,6 +145,12 @@ struct cluster_options {
     void (*probe)(void *arg, struct cluster *c, uint64_t host, const char *api_url);
     /* A host has told this leader the address of its consensus port. May be NULL. */
     void (*on_address)(void *arg, uint64_t raft_id, const char *address);
+    const struct lineage *lineage; /* tessera/cluster/generation.h; NULL: the first generation */
+    /* No connection can be made to the host with this record. May be NULL. */
+    void (*on_unreached)(void *arg, const json_t *host);
+    /* Takes another host's statement of its generation, and returns this host's, or NULL to refuse
+     * it. May be NULL. */
+    json_t *(*meet)(void *arg, const json_t *statement);
     void (*leader_minute)(void *arg); /* called once a minute while this host leads */
     /* With a majority of the other voters behind it, the leader found that this host's store is
      * damaged or differs from theirs. The host must stop serving and rebuild it. May not return.

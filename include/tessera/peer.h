@@ -141,6 +141,8 @@ struct peer_net *peer_client_net(struct peer_client *client);
  * process ended. Thread: the loop's. */
 void peer_client_on_ended(struct peer_client *client, void (*cb)(void *arg));
 void peer_client_set_tls(struct peer_client *client, struct tls *tls);
+/* Closes all connections. Calls that were sent get TSR_ECONNECT, and later ones connect again. */
+void peer_client_disconnect(struct peer_client *client);
 /* Frees memory that was not needed since the last call (bufpool_shrink). Thread: the loop's. */
 void peer_client_shrink(struct peer_client *client);
 /* Pending calls get TSR_ECANCELED, and then @cb runs. */

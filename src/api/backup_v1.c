@@ -256,6 +256,7 @@ struct restore {
     struct fs_file *file;
     int64_t size;
     int status;
+    bool drill;
 };
 
 static void restore_free(struct api_req *r)
@@ -287,7 +288,7 @@ static void restore_body_cb(struct http_req *http, int status, const char *data,
         return;
     }
     (void)snprintf(path, sizeof(path), "/proc/self/fd/%d", fs_fd(fs_real(), t->file));
-    api_form(r, "restore", json_pack("{s:s}", "path", path));
+    api_form(r, "restore", json_pack("{s:s,s:b}", "path", path, "drill", t->drill));
     restore_free(r);
 }
 
@@ -299,7 +300,7 @@ static int restore_open(const char *dir, struct fs_file **out)
     return rv == 0 ? fs_unlink(fs_real(), path) : rv; /* nothing of it stays */
 }
 
-static void restore_post(struct api_req *r)
+static void restore_begin(struct api_req *r, bool drill)
 {
     http_body_hear_out(r->http);
     if (r->o->meta != NULL || r->o->form == NULL) {
@@ -317,13 +318,26 @@ static void restore_post(struct api_req *r)
         api_errorf(r, rv, "The backup could not be stored on this host: %s", err_text(rv));
         return;
     }
+    t->drill = drill;
     r->state = t;
     r->on_dead = restore_free;
     http_body_stream(r->http, restore_body_cb);
 }
 
+static void restore_post(struct api_req *r)
+{
+    restore_begin(r, false);
+}
+
+/* A drill has its own route, because an older host would ignore a parameter and really restore. */
+static void drill_post(struct api_req *r)
+{
+    restore_begin(r, true);
+}
+
 const struct api_route api_backup_routes[] = {
     {HTTP_METHOD_GET, "/v1/backup", backup_get, API_ADMIN | API_READ | API_NO_BODY},
     {HTTP_METHOD_POST, "/v1/restore", restore_post, API_LOCAL | API_UNFORMED},
+    {HTTP_METHOD_POST, "/v1/restore/drill", drill_post, API_LOCAL | API_UNFORMED},
     {0},
 };

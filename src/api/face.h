@@ -55,6 +55,7 @@ extern const struct api_route api_ticket_routes[];
 extern const struct api_route api_relay_routes[];
 extern const struct api_route api_scrub_routes[];
 extern const struct api_route api_backup_routes[];
+extern const struct api_route api_generation_routes[];
 extern const struct api_route api_format_routes[];
 extern const struct api_route api_migrate_routes[];
 extern const struct api_route api_certs_routes[];

@@ -102,6 +102,8 @@ json_t *cli_image_said(const json_t *record);
 
 /* cmd_cluster.c: wait until the host that was formed, and starts anew, is ready. */
 int cli_wait_ready(struct cli *cli);
+/* Prints what the answer to a join or a restore says about hosts' roles, zones and orders. */
+void cli_print_notes(const json_t *answer);
 
 /* options.c: takes the first "--" out of the words. What follows it is never an option. */
 void cli_end_options(struct cli *cli);

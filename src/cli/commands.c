@@ -87,7 +87,8 @@ const struct cli_command cli_commands[] = {
      "write what the cluster knows (no image data) into a file; --keep: of a directory, only the "
      "newest",
      cmd_backup_create},
-    {"restore", "FILE", "bring a cluster back from a backup, on a host that is in none",
+    {"restore", "FILE [--drill]",
+     "bring a cluster back from a backup, on a host that is in none; --drill: only try the backup",
      cmd_restore},
     {"doctor", "[--config FILE]",
      "what is wrong with this host and its cluster, and what mends it; also when it does not run",

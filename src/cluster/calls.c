@@ -36,6 +36,7 @@ static const struct method {
     {"leader.transfer", host_op_transfer, ON_LEADER | HEARD},
     {"host.admit", host_op_admit, 0},
     {"host.rejoin", rejoin_op, REMOVED},
+    {"generation.meet", generation_op_meet, 0},
     {"host.moved", addresses_op_moved, ON_LEADER},
     {"host.rename", addresses_op_rename, ON_LEADER},
     {"host.name", addresses_op_name, ON_LEADER},

@@ -367,6 +367,7 @@ void room_answer(struct cluster *c, json_t *answer); /* leader, to a report */
 void room_answered(struct cluster *c, const json_t *answer);
 
 /* rejoin.c */
+void generation_op_meet(struct cluster_op *op);
 void rejoin_op(struct cluster_op *op); /* a host that cannot trust its log asks to come back */
 void rejoin_report(struct cluster *c, json_t *report);     /* this host's digest and damage */
 void rejoin_heard(struct cluster *c, struct host_seen *s); /* leader: compares a report's digest */

@@ -208,6 +208,10 @@ static bool set_trust(struct call *call)
     const struct http_client_request *r = call->request;
     CURL *curl = call->curl;
     bool ok = true;
+    if (r->any_certificate) {
+        return SET(CURLOPT_CAINFO, NULL) && SET(CURLOPT_CAPATH, NULL) &&
+               SET(CURLOPT_SSL_VERIFYHOST, 0L) && SET(CURLOPT_SSL_VERIFYPEER, 0L);
+    }
     if (r->pin_root_sha256 != NULL) {
         /* The system's authorities are not used, and may not even exist. */
         return SET(CURLOPT_CAINFO, NULL) && SET(CURLOPT_CAPATH, NULL) &&

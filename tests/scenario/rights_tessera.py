@@ -77,7 +77,9 @@ POST   /v1/images/check <empty>      | cluster        | 400
 POST   /v1/init                      | anybody        | 404
 POST   /v1/join-cluster <empty>      | anybody        | 404
 POST   /v1/restore                   | anybody        | 404
+POST   /v1/restore/drill             | anybody        | 404
 POST   /v1/join <empty>              | anybody        | 400
+POST   /v1/generation <empty>        | anybody        | 403
 
 # an image
 GET    /v1/images/{{id}}/replicas          | cluster!       | 200

@@ -63,6 +63,7 @@ struct http_client_request {
     const char *proxy; /* "http://[USER:PASSWORD@]HOST:PORT"; NULL: connect to the URL's host */
     const char *ca_file, *ca_pem;
     const uint8_t *pin_root_sha256; /* 32 bytes: fingerprint of the authority's certificate (DER) */
+    bool any_certificate; /* for a call that sends no secret and does not trust the reply */
 
     uint64_t connect_timeout_ms; /* 0 = 15 s */
     uint64_t timeout_ms;         /* whole call; 0 = none */

@@ -116,6 +116,19 @@
     X(HOST_REMOVED, ERROR,                                                                     \
       "This host was removed, or its disk belongs to an earlier installation of the host.",    \
       "Stop this host, empty its `data_dir`, start it, and join it again with a new token.")   \
+    X(NEW_GENERATION, WARNING,                                                                 \
+      "The cluster was restored from a backup or recovered with `tesserad --recover`, and "    \
+      "the hosts that the text names have not joined it since.",                               \
+      "After a restore, run `tessera host reset` on each of them, which keeps its images, "    \
+      "and then `tessera cluster join TOKEN`. After a recovery, start them, and they rejoin "  \
+      "by themselves. Remove hosts that are gone for good.")                                   \
+    X(GENERATION_SPLIT, ERROR,                                                                 \
+      "After a restore or a recovery, hosts run as two separate clusters. Neither follows "    \
+      "the other, and clients get different answers from them.",                               \
+      "Decide which cluster to keep: see docs/restore.md. On each host of the other one, run " \
+      "`tessera host reset`, which keeps its images, and then `tessera cluster join TOKEN`.")  \
+    X(DRILL, WARNING, "The cluster was restored with `tessera restore FILE --drill`.",         \
+      "When the drill is over, stop its hosts, or run `tessera host reset` on them.")          \
     X(MAINTENANCE_LONG, WARNING,                                                               \
       "A host has been in maintenance for four times `repair_after_ms` (an hour) or longer. "  \
       "During that time no other host replaces its replicas.",                                 \

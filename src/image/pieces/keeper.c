@@ -53,13 +53,24 @@ static void dropped_cb(struct chunk_req *req, int status)
     drop_over(k);
 }
 
+/* After a restore or a recovery, an upload without an entry may be newer than the records. */
+static bool unknown_are_kept(struct meta_view *view)
+{
+    json_t *keep = NULL;
+    int rv = meta_dir_get(view, "orphans", "keep", &keep);
+    json_decref(keep);
+    return rv != TSR_ENOENT;
+}
+
 /* Whether the pieces of the upload are no longer needed, because it is over (@entry NULL) or
  * complete, or has given its room to others. */
-static bool is_orphan(const json_t *entry)
+static bool is_orphan(struct meta_view *view, const json_t *entry)
 {
     struct pieces_upload u;
-    return entry == NULL ||
-           (pieces_read(entry, &u) == 0 && (u.state == PIECES_COMPLETE || u.dropped_at != 0));
+    if (entry == NULL) {
+        return !unknown_are_kept(view);
+    }
+    return pieces_read(entry, &u) == 0 && (u.state == PIECES_COMPLETE || u.dropped_at != 0);
 }
 
 /* The same, as the store knows it now. */
@@ -69,7 +80,7 @@ static bool is_orphan_now(struct meta_view *view, const uint8_t *key)
     json_t *entry = NULL;
     uuid_format(key, id); /* from which it was made */
     int rv = meta_dir_get(view, "upload", id, &entry);
-    bool orphan = (rv == 0 || rv == TSR_ENOENT) && is_orphan(entry);
+    bool orphan = (rv == 0 || rv == TSR_ENOENT) && is_orphan(view, entry);
     json_decref(entry);
     return orphan;
 }
@@ -92,7 +103,7 @@ static void barrier_cb(struct meta_barrier *barrier, int status)
     chunk_pieces_drop(k->ctx->replica->chunks, &k->drop);
 }
 
-static void look_for_orphans(struct pieces_keeper *k)
+static void look_for_orphans(struct pieces_keeper *k, struct meta_view *view)
 {
     uint8_t key[SESSION_ID_SIZE] = {0};
     char id[UUID_TEXT + 1];
@@ -102,7 +113,7 @@ static void look_for_orphans(struct pieces_keeper *k)
     }
     while (chunk_piece_next(chunks, key) == 0) {
         uuid_format(key, id);
-        if (is_orphan(pieces_entry(k->entries, id))) {
+        if (is_orphan(view, pieces_entry(k->entries, id))) {
             memcpy(k->orphan, key, SESSION_ID_SIZE);
             k->dropping = true;
             k->barrier = (struct meta_barrier){
@@ -263,7 +274,7 @@ static void on_timer(struct timer *timer)
         if (entries_read(k, view)) {
             piece_checks_review(k, k->entries);
             look_at_some(k, view);
-            look_for_orphans(k);
+            look_for_orphans(k, view);
         }
         meta_view_close(view);
     }

@@ -6,15 +6,9 @@
 #include "tessera/base/log.h"
 #include "tessera/chunk/pieces.h"
 
-static bool note_any(void *arg, const struct meta_text *record)
-{
-    (void)record;
-    *(bool *)arg = true;
-    return false;
-}
-
-/* After a restore there may be data of images that are newer than the backup. It stays until an
- * operator decides otherwise (cluster/orphans.c). */
+/* After a restore or a recovery the records may be older than the disks. Data of images that they
+ * lack, and replicas that they do not place here, stay until an operator decides otherwise
+ * (cluster/orphans.c). Only a replica that this host has just given up in the log is dropped. */
 static bool orphans_are_kept(struct replicator *r, struct meta_view *view)
 {
     json_t *keep = NULL;
@@ -22,19 +16,6 @@ static bool orphans_are_kept(struct replicator *r, struct meta_view *view)
     json_decref(keep);
     r->dirty = r->dirty || (rv != 0 && rv != TSR_ENOENT);
     return rv != TSR_ENOENT;
-}
-
-static bool kept_orphan(struct replicator *r, struct meta_view *view, const struct chunk_id *id)
-{
-    char hex[65];
-    bool any = false;
-    if (!orphans_are_kept(r, view)) {
-        return false;
-    }
-    hex_encode(id->bytes, sizeof(id->bytes), hex);
-    int rv = meta_manifest_scan(view, hex, note_any, &any);
-    r->dirty = r->dirty || rv != 0;
-    return rv != 0 || !any;
 }
 
 bool replicator_orphans_released(struct replicator *r)
@@ -77,7 +58,7 @@ enum verdict replicator_judge(struct replicator *r, struct meta_view *view,
         r->dirty = true; /* only a pass will ask again */
         return VERDICT_KEEP;
     }
-    if (verdict == VERDICT_DROP && kept_orphan(r, view, id)) {
+    if (verdict == VERDICT_DROP && !r->given_up && orphans_are_kept(r, view)) {
         r->orphans_kept = true;
         verdict = VERDICT_KEEP;
     }
@@ -163,7 +144,10 @@ static void told_cb(struct meta_submit *req, int status, json_t *result, const s
     (void)result;
     (void)err;
     /* The answer came after this host had applied it, so check what is true now. */
-    if (status != 0 || judge_now(r) != VERDICT_DROP) {
+    r->given_up = true;
+    bool drops = status == 0 && judge_now(r) == VERDICT_DROP;
+    r->given_up = false;
+    if (!drops) {
         drop_over(r, status != 0);
         return;
     }

@@ -122,6 +122,7 @@ struct replicator {
     char after[64];
     bool resting;         /* the walk waits until the queue is shorter */
     bool doubted;         /* something was kept only because of the present state of the hosts */
+    bool given_up;        /* the log has just recorded that the replica being judged is gone */
     bool orphans_kept;    /* something was kept only because the operator may want it back */
     bool disk_bad;        /* at the last check */
     uint64_t losses_seen; /* chunks_losses when a pass last checked all images for lost chunks */

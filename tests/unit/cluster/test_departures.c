@@ -224,7 +224,8 @@ static void a_host_that_was_removed_has_no_say(void **state)
     check_code(says(4, "status"), TSR_EFORBIDDEN);
     check_code(says(4, "host.rejoin"), TSR_EFORBIDDEN);
     check_str(json_str(w.hosts[4].answer, "error"),
-              "this host was removed from the cluster: empty its data_dir and join it again");
+              "this host was removed from the cluster: run `tessera host reset` on it, which "
+              "keeps its images, and join it again");
     service_close();
 }
 

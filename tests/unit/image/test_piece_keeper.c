@@ -103,6 +103,23 @@ static void entries_that_nobody_can_go_on_with_end(void **state)
 }
 
 /* It counts there, and its users can go on with it or give it up. */
+/* After a restore or a recovery, the upload may be newer than the records. */
+static void pieces_without_an_entry_stay_while_orphans_are_kept(void **state)
+{
+    (void)state;
+    struct upload_ids u = {0};
+    start(&u, PIECE);
+    check_ok(put(1, &u, 0, 1));
+    world_submit(&s.w, "{\"op\":\"dir.put\",\"kind\":\"orphans\",\"id\":\"keep\",\"value\":{}}");
+    change_entry(&u, "{\"expires_at\":1}");
+    virtual_sleep(&s.w.c.v, 5000);
+    check(!entry_exists(&u));
+    check_int(kept(), 2);
+    world_submit(&s.w, "{\"op\":\"dir.delete\",\"kind\":\"orphans\",\"id\":\"keep\"}");
+    virtual_sleep(&s.w.c.v, 5000);
+    check_int(kept(), 0);
+}
+
 static void an_upload_follows_its_image_to_another_project(void **state)
 {
     (void)state;
@@ -424,6 +441,7 @@ static void a_host_that_has_stopped_deletes_nothing(void **state)
 
 TEST_MAIN(CASE(pieces_that_no_host_has_any_more_are_asked_for_again),
           CASE(entries_that_nobody_can_go_on_with_end),
+          CASE(pieces_without_an_entry_stay_while_orphans_are_kept),
           CASE(pieces_that_are_away_for_a_moment_twice_are_not_lost),
           CASE(a_host_that_has_stopped_deletes_nothing),
           CASE(an_upload_follows_its_image_to_another_project),

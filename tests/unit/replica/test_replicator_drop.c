@@ -188,7 +188,6 @@ static bool drops_it_when_a_read_fails(unsigned after, bool has_image)
     open_library();
     hex_encode(id.bytes, 32, hex);
     if (has_image) {
-        check_ok(enters("{'op':'dir.put','kind':'orphans','id':'keep','value':{'at':1}}"));
         check_ok(enters("{'op':'image.replica','manifest':'%s','host':3,'state':'missing'}", hex));
     } else {
         check_ok(enters("{'op':'image.delete','id':'%s'}", image_id(1)));
@@ -228,9 +227,13 @@ static void what_no_image_has_stays_until_the_operator_lets_it_go(void **state)
     check_ok(enters("{'op':'dir.put','kind':'orphans','id':'keep','value':{'at':1}}"));
     check_ok(enters("{'op':'image.delete','id':'%s'}", image_id(1)));
     struct chunk_id other = stored(2, three, 3, "[1,2]"); /* has an image, but not here */
+    struct chunk_id unrecorded = stored(3, three, 3, "[1,2]");
+    char hex[65];
+    hex_encode(unrecorded.bytes, 32, hex);
+    check_ok(enters("{'op':'image.replica','manifest':'%s','host':3,'state':'missing'}", hex));
     starts(3);
     virtual_sleep(&w.c.v, 20 * 60 * 1000);
-    check(is_whole(3, &id, 1));
+    check(is_whole(3, &id, 1) && is_whole(3, &unrecorded, 3));
     check_code(env_manifest(&w.c.envs[3], chunk_manifest_has, &other), TSR_ENOENT);
     check_ok(enters("{'op':'dir.put','kind':'project','id':'p9','value':{'name':'p9'}}"));
     virtual_sleep(&w.c.v, 60 * 1000);

@@ -1,4 +1,5 @@
-/* The calls, the requests to fail them, and crashes. sim_fs_tree.c has the stored data. */
+/* The calls and crashes. sim_fs_tree.c has the stored data, and sim_fs_control.c has what a test
+ * does to the disk from outside. */
 #include "sim_fs.h"
 
 #include <errno.h>
@@ -8,11 +9,6 @@
 #include "sim_fs_tree.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/err.h"
-
-static struct sim_fs *sim_of(const struct fs *fs)
-{
-    return (struct sim_fs *)(uintptr_t)fs; /* base is the first member */
-}
 
 /* --- orders ----------------------------------------------------------------------------------- */
 
@@ -51,13 +47,19 @@ static int call(struct sim_fs *s, unsigned kind, bool *effect)
     return 0;
 }
 
+static void notify(struct sim_fs *s, enum sim_fs_event event, const char *path)
+{
+    if (s->watch)
+        s->watch(s->watch_arg, event, path);
+}
+
 static int plain_call(struct sim_fs *s, unsigned kind)
 {
     bool effect;
     return call(s, kind, &effect);
 }
 
-static uint64_t used(const struct sim_fs *s)
+uint64_t sim_used(const struct sim_fs *s)
 {
     uint64_t sum = 0;
     for (const struct sim_node *n = s->nodes; n; n = n->next)
@@ -70,14 +72,14 @@ static int room_for(struct sim_fs *s, const struct sim_node *n, size_t size)
 {
     if (s->limit == 0 || size <= n->live.size)
         return 0;
-    return used(s) + (size - n->live.size) > (uint64_t)s->limit ? TSR_ENOSPC : 0;
+    return sim_used(s) + (size - n->live.size) > (uint64_t)s->limit ? TSR_ENOSPC : 0;
 }
 
 /* --- paths ------------------------------------------------------------------------------------ */
 
 /* Finds the directory that contains the last component, which goes to @last ("" for the root). */
-static int walk(struct sim_fs *s, const char *path, struct sim_node **dir_out,
-                char last[SIM_NAME_SIZE])
+int sim_walk(struct sim_fs *s, const char *path, struct sim_node **dir_out,
+             char last[SIM_NAME_SIZE])
 {
     struct sim_node *dir = s->root;
     last[0] = 0;
@@ -111,11 +113,11 @@ static int walk(struct sim_fs *s, const char *path, struct sim_node **dir_out,
     return 0;
 }
 
-static int find(struct sim_fs *s, const char *path, struct sim_node **out)
+int sim_find(struct sim_fs *s, const char *path, struct sim_node **out)
 {
     struct sim_node *dir;
     char last[SIM_NAME_SIZE];
-    int rv = walk(s, path, &dir, last);
+    int rv = sim_walk(s, path, &dir, last);
     if (rv != 0)
         return rv;
     struct sim_name *n = last[0] ? *sim_list_find(&dir->live_list, last) : NULL;
@@ -138,7 +140,7 @@ static int open_node(struct sim_fs *s, const char *path, int flags, struct sim_n
 {
     struct sim_node *dir;
     char last[SIM_NAME_SIZE];
-    int rv = walk(s, path, &dir, last);
+    int rv = sim_walk(s, path, &dir, last);
     if (rv != 0)
         return rv;
     struct sim_name *n = last[0] ? *sim_list_find(&dir->live_list, last) : NULL;
@@ -208,6 +210,7 @@ static long op_pread(struct fs *fs, struct fs_file *f, void *data, size_t size, 
         return TSR_EIO;
     if ((uint64_t)offset >= b->size)
         return 0;
+    notify(s, SIM_FS_WAS_READ, f->path);
     size_t n = b->size - (size_t)offset < size ? b->size - (size_t)offset : size;
     if (n > 0)
         memcpy(data, b->data + offset, n);
@@ -257,7 +260,7 @@ static int op_pwrite(struct fs *fs, struct fs_file *f, const void *data, size_t 
         return rv;
     }
     rv = room_for(s, f->node, (size_t)offset + size);
-    if (rv == 0 && s->copy_on_write && s->limit > 0 && used(s) + size > (uint64_t)s->limit)
+    if (rv == 0 && s->copy_on_write && s->limit > 0 && sim_used(s) + size > (uint64_t)s->limit)
         rv = TSR_ENOSPC;
     if (rv == 0)
         write_data(s, f, data, size, (size_t)offset);
@@ -346,7 +349,7 @@ static int op_stat(struct fs *fs, const char *path, struct fs_stat *out)
     struct sim_node *n;
     int rv = plain_call(s, SIM_FS_STAT);
     if (rv == 0)
-        rv = find(s, path, &n);
+        rv = sim_find(s, path, &n);
     if (rv == 0)
         fill_stat(n, out);
     return rv;
@@ -356,9 +359,9 @@ static int rename_checked(struct sim_fs *s, const char *from, const char *to)
 {
     struct sim_node *from_dir, *to_dir;
     char from_name[SIM_NAME_SIZE], to_name[SIM_NAME_SIZE];
-    int rv = walk(s, from, &from_dir, from_name);
+    int rv = sim_walk(s, from, &from_dir, from_name);
     if (rv == 0)
-        rv = walk(s, to, &to_dir, to_name);
+        rv = sim_walk(s, to, &to_dir, to_name);
     if (rv != 0)
         return rv;
     struct sim_name *n = from_name[0] ? *sim_list_find(&from_dir->live_list, from_name) : NULL;
@@ -371,8 +374,11 @@ static int rename_checked(struct sim_fs *s, const char *from, const char *to)
         return err_from_errno(n->node->is_dir ? ENOTDIR : EISDIR);
     if (old && old->node->live_list)
         return err_from_errno(ENOTEMPTY);
-    if (old != n)
-        sim_name_op_add(s, from_dir, from_name, to_dir, to_name, n->node);
+    if (old == n)
+        return 0;
+    notify(s, SIM_FS_WILL_MOVE, from);
+    sim_name_op_add(s, from_dir, from_name, to_dir, to_name, n->node);
+    notify(s, SIM_FS_WAS_MOVED, to);
     return 0;
 }
 
@@ -390,7 +396,7 @@ static int op_unlink(struct fs *fs, const char *path)
     char last[SIM_NAME_SIZE];
     int rv = plain_call(s, SIM_FS_NAME);
     if (rv == 0)
-        rv = walk(s, path, &dir, last);
+        rv = sim_walk(s, path, &dir, last);
     if (rv != 0)
         return rv;
     struct sim_name *n = last[0] ? *sim_list_find(&dir->live_list, last) : NULL;
@@ -398,6 +404,7 @@ static int op_unlink(struct fs *fs, const char *path)
         return TSR_ENOENT;
     if (n->node->live_list)
         return err_from_errno(ENOTEMPTY);
+    notify(s, SIM_FS_WILL_UNLINK, path);
     sim_name_op_add(s, dir, last, NULL, NULL, n->node);
     return 0;
 }
@@ -409,7 +416,7 @@ static int op_mkdir(struct fs *fs, const char *path)
     char last[SIM_NAME_SIZE];
     int rv = plain_call(s, SIM_FS_NAME);
     if (rv == 0)
-        rv = walk(s, path, &dir, last);
+        rv = sim_walk(s, path, &dir, last);
     if (rv != 0)
         return rv;
     struct sim_name *n = last[0] ? *sim_list_find(&dir->live_list, last) : NULL;
@@ -425,7 +432,7 @@ static int op_sync_dir(struct fs *fs, const char *path)
     struct sim_node *n;
     int rv = plain_call(s, SIM_FS_SYNC_DIR);
     if (rv == 0)
-        rv = find(s, path, &n);
+        rv = sim_find(s, path, &n);
     if (rv == 0 && !n->is_dir)
         rv = err_from_errno(ENOTDIR);
     if (rv == 0)
@@ -441,7 +448,7 @@ static int op_list(struct fs *fs, const char *path, fs_list_cb cb, void *arg)
     struct sim_node *dir;
     int rv = plain_call(s, SIM_FS_STAT);
     if (rv == 0)
-        rv = find(s, path, &dir);
+        rv = sim_find(s, path, &dir);
     if (rv == 0 && !dir->is_dir)
         rv = err_from_errno(ENOTDIR);
     if (rv != 0)
@@ -470,10 +477,10 @@ static int op_space(struct fs *fs, const char *path, struct fs_space *out)
     struct sim_node *n;
     int rv = plain_call(s, SIM_FS_STAT);
     if (rv == 0)
-        rv = find(s, path, &n);
+        rv = sim_find(s, path, &n);
     if (rv != 0)
         return rv;
-    int64_t total = s->limit > 0 ? s->limit : INT64_C(1) << 40, now = (int64_t)used(s);
+    int64_t total = s->limit > 0 ? s->limit : INT64_C(1) << 40, now = (int64_t)sim_used(s);
     *out = (struct fs_space){.total = total, .available = now < total ? total - now : 0};
     return 0;
 }
@@ -549,132 +556,4 @@ void sim_fs_drop_caches(struct fs *fs)
     for (struct sim_node *n = sim_of(fs)->nodes; n; n = n->next)
         if (!n->is_dir && !n->ops)
             sim_bytes_copy(&n->live, &n->disk);
-}
-
-/* --- orders and queries ----------------------------------------------------------------------- */
-
-void sim_fs_fail(struct fs *fs, unsigned kinds, uint64_t after, int code, uint64_t times)
-{
-    struct sim_fs *s = sim_of(fs);
-    s->fail_kinds = kinds;
-    s->fail_after = after;
-    s->fail_code = code;
-    s->fail_times = times;
-    s->fail_set = times > 0;
-    s->hit = false;
-}
-
-void sim_fs_stop(struct fs *fs, uint64_t after)
-{
-    struct sim_fs *s = sim_of(fs);
-    s->stop_after = after;
-    s->stop_set = true;
-    s->hit = false;
-}
-
-bool sim_fs_failed(const struct fs *fs)
-{
-    return sim_of(fs)->hit;
-}
-
-uint64_t sim_fs_calls(const struct fs *fs, unsigned kinds)
-{
-    uint64_t sum = 0;
-    for (int i = 0; i < SIM_KINDS; i++)
-        sum += kinds >> i & 1 ? sim_of(fs)->calls[i] : 0;
-    return sum;
-}
-
-void sim_fs_away(struct fs *fs, bool away)
-{
-    sim_of(fs)->away = away;
-}
-
-void sim_fs_copy_on_write(struct fs *fs, bool on)
-{
-    sim_of(fs)->copy_on_write = on;
-}
-
-void sim_fs_limit(struct fs *fs, int64_t bytes)
-{
-    sim_of(fs)->limit = bytes;
-}
-
-void sim_fs_latency(struct fs *fs, unsigned kinds, uint64_t us)
-{
-    for (int i = 0; i < SIM_KINDS; i++)
-        if (kinds >> i & 1)
-            sim_of(fs)->latency[i] = us;
-}
-
-uint64_t sim_fs_take_time(struct fs *fs)
-{
-    struct sim_fs *s = sim_of(fs);
-    uint64_t us = s->time_us;
-    s->time_us = 0;
-    return us;
-}
-
-bool sim_fs_flip(struct fs *fs, const char *path, int64_t offset, uint8_t mask)
-{
-    struct sim_node *n;
-    if (find(sim_of(fs), path, &n) != 0 || n->is_dir || offset < 0 ||
-        (uint64_t)offset >= n->live.size)
-        return false;
-    n->live.data[offset] ^= mask;
-    if ((uint64_t)offset < n->disk.size)
-        n->disk.data[offset] ^= mask;
-    return true;
-}
-
-bool sim_fs_bad_sector(struct fs *fs, const char *path)
-{
-    struct sim_node *n;
-    if (find(sim_of(fs), path, &n) != 0 || n->is_dir)
-        return false;
-    n->bad_sector = true;
-    return true;
-}
-
-void sim_fs_bad_write(struct fs *fs, const char *part, enum sim_fs_bad_write kind, int64_t shift)
-{
-    struct sim_fs *s = sim_of(fs);
-    size_t size = strlen(part);
-    tsr_assert(size < SIM_PART_SIZE);
-    memcpy(s->bad_part, part, size + 1);
-    s->bad_kind = kind;
-    s->bad_shift = shift;
-    s->bad_set = true;
-    s->bad_made = false;
-}
-
-bool sim_fs_bad_write_made(const struct fs *fs)
-{
-    return sim_of(fs)->bad_made;
-}
-
-void sim_fs_bad_write_cancel(struct fs *fs)
-{
-    sim_of(fs)->bad_set = false;
-}
-
-bool sim_fs_has(struct fs *fs, const char *path)
-{
-    struct sim_fs *s = sim_of(fs);
-    struct sim_node *n;
-    bool away = s->away;
-    s->away = false; /* show what is on the disk, even if it is unmounted */
-    bool has = find(s, path, &n) == 0 && !n->is_dir;
-    s->away = away;
-    return has;
-}
-
-uint64_t sim_fs_used(const struct fs *fs)
-{
-    return used(sim_of(fs));
-}
-
-unsigned sim_fs_open_files(const struct fs *fs)
-{
-    return sim_of(fs)->open_files;
 }

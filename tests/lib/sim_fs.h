@@ -85,6 +85,10 @@ uint64_t sim_fs_take_time(struct fs *fs); /* sum in us since the last call */
 /* Changes bits of one byte, both in the visible file and on the disk. False: there is no such file
  * or byte. */
 bool sim_fs_flip(struct fs *fs, const char *path, int64_t offset, uint8_t mask);
+/* Damages a file durably, as another program would, so that its times change or it is gone. @at is
+ * the byte that changes, or the new size. False: there is no such file or byte. */
+enum sim_fs_tamper { SIM_FS_OVERWRITE, SIM_FS_CUT, SIM_FS_REMOVE };
+bool sim_fs_tamper(struct fs *fs, const char *path, enum sim_fs_tamper how, size_t at);
 /* From now on the file cannot be read (TSR_EIO), even after a rename. False: there is no such
  * file. */
 bool sim_fs_bad_sector(struct fs *fs, const char *path);
@@ -101,9 +105,16 @@ void sim_fs_drop_caches(struct fs *fs);
 
 /* --- looking ---------------------------------------------------------------------------------- */
 
-bool sim_fs_has(struct fs *fs,
-                /* whether the file exists; this call never fails on request */
-                const char *path);
+/* Whether the file exists. This never fails on request, and also sees an unmounted disk. */
+bool sim_fs_has(struct fs *fs, const char *path);
+/* The same, and the file can be read and has exactly these bytes; @durably: after a power cut, too.
+ */
+bool sim_fs_holds(struct fs *fs, const char *path, const void *data, size_t size, bool durably);
+/* Calls @cb within each successful read, unlink and rename. A rename is reported with the old path
+ * before it happens, and with the new one afterwards. @cb must not change the disk. */
+enum sim_fs_event { SIM_FS_WAS_READ, SIM_FS_WILL_UNLINK, SIM_FS_WILL_MOVE, SIM_FS_WAS_MOVED };
+typedef void (*sim_fs_watch_cb)(void *arg, enum sim_fs_event event, const char *path);
+void sim_fs_watch(struct fs *fs, sim_fs_watch_cb cb, void *arg);
 uint64_t sim_fs_used(const struct fs *fs); /* bytes in files */
 unsigned sim_fs_open_files(const struct fs *fs);
 

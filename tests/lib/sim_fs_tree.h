@@ -1,5 +1,5 @@
 /* Private parts of the simulated file system: what is stored, and what waits to be stored. Only
- * sim_fs.c uses this.
+ * sim_fs*.c use this.
  *
  * There are two views of everything. `live` is what calls see, and `disk` is what a power cut
  * leaves if nothing more happens. Changes in `live` that are not on disk wait in two kinds of
@@ -82,7 +82,20 @@ struct sim_fs {
     enum sim_fs_bad_write bad_kind;
     int64_t bad_shift;
     bool bad_set, bad_made;
+    sim_fs_watch_cb watch;
+    void *watch_arg;
 };
+
+static inline struct sim_fs *sim_of(const struct fs *fs)
+{
+    return (struct sim_fs *)(uintptr_t)fs; /* base is the first member */
+}
+
+/* sim_fs.c */
+int sim_walk(struct sim_fs *s, const char *path, struct sim_node **dir_out,
+             char last[SIM_NAME_SIZE]);
+int sim_find(struct sim_fs *s, const char *path, struct sim_node **out);
+uint64_t sim_used(const struct sim_fs *s);
 
 uint64_t sim_draw(struct sim_fs *s);
 void *sim_xalloc(size_t size); /* zeroed; never NULL */

@@ -1,20 +1,18 @@
-/* Invariants: while it runs, and after everything has healed. */
+/* Invariants of the hosts while a run goes on, and the state at which the cluster must come to
+ * rest. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "tessera/base/id.h"
 #include "tessera/meta/usage.h"
+#include "copies.h"
 #include "fault.h"
 
 enum {
-    COLLECT_MS = 320000,
-    NUDGE_MS = 10000,
-    COLLECT_LOOK_MS = 2000,
-    DOWNLOAD_MS = 20000,
     STATUS_EVERY_MS = 20,
     DURABLE_EVERY_MS = 2000,
-    LONG_UP_US = 8000000,
+    VERDICTS_EVERY_MS = 100,
     TIMES_APART_MS = 3000, /* two of them are not corrected */
 };
 
@@ -74,24 +72,6 @@ static void check_states(struct world *w)
     }
 }
 
-/* What clients may rely on is whole on some disk, at any time. Looked at when somebody is up who
- * knows of every delete that was decided: after a power cut at first nobody may. */
-static void check_durable(struct world *w)
-{
-    unsigned live = 0;
-    const struct sim_host *ahead = host_ahead(w);
-    for (unsigned n = 1; n <= w->host_count; n++) {
-        live += w->hosts[n].up;
-    }
-    if (ahead == NULL || ahead->failing ||
-        consensus_applied(ahead->consensus) < check_log_committed(w)) {
-        return;
-    }
-    if (live == hosts_live(w) && w->damaged == 0 && !check_images_elsewhere(w, 0)) {
-        world_fail(w, "an image is on no disk any more");
-    }
-}
-
 void check_step(struct world *w)
 {
     uint64_t now = world_ms(w);
@@ -100,9 +80,14 @@ void check_step(struct world *w)
     }
     check_holder(w);
     check_address(w);
+    reach_note(w);
+    check_deletions(w);
     if (now / STATUS_EVERY_MS != w->last_check_ms / STATUS_EVERY_MS) {
         check_states(w);
         check_logs(w);
+    }
+    if (now / VERDICTS_EVERY_MS != w->last_check_ms / VERDICTS_EVERY_MS) {
+        check_verdicts(w);
     }
     if (now / DURABLE_EVERY_MS != w->last_check_ms / DURABLE_EVERY_MS) {
         check_durable(w);
@@ -183,173 +168,48 @@ bool check_formed(struct world *w)
     return members_settled(w, why, sizeof(why));
 }
 
-/* --- what is on the disks ------------------------------------------------------------------- */
+/* --- at rest -------------------------------------------------------------------------------- */
 
-static bool on_disk(struct sim_host *h, const char *kind, const char *hex)
+/* A record that calls a replica present is true, whether or not the replica is wanted there.
+ * Silent damage counts only after the scrub that ends a run. */
+static bool replica_settled(struct sim_host *h, const json_t *image, char *why, size_t size)
 {
-    char path[128];
-    (void)snprintf(path, sizeof(path), "blobs/%s/%.2s/%s", kind, hex, hex);
-    return sim_fs_has(h->blob_fs, path);
-}
-
-/* Calls @fn for each chunk that the content needs stored. */
-static bool each_chunk(uint32_t content, bool (*fn)(void *arg, const char *hex), void *arg)
-{
-    for (unsigned i = 0; i < content_chunk_count(content); i++) {
-        const char *hex = content_chunk(content, i);
-        if (hex[0] != '\0' && !fn(arg, hex)) {
-            return false;
-        }
+    uint32_t content = record_content(image);
+    bool placed = record_placed(image, h->n), present = record_present(image, h->n);
+    const struct blob *manifest = content_blobs(content)[0];
+    const struct blob *lacking = placed ? copies_lacking(h, content, h->w->calm) : NULL;
+    if (!placed && present && !h->gone && !copy_exists(h, manifest)) {
+        (void)snprintf(why, size,
+                       "phantom replica: image %s is recorded on host %u, which lacks it",
+                       record_id(image), h->n);
+        return false;
+    }
+    if (placed && (!present || lacking != NULL)) {
+        (void)snprintf(why, size, "image %s on host %u is recorded %s, on disk: %s%s",
+                       record_id(image), h->n, present ? "present" : "missing",
+                       lacking == NULL ? "whole" : "without ",
+                       lacking == NULL ? "" : lacking->path);
+        return false;
     }
     return true;
 }
 
-struct looking {
-    struct sim_host *h;
-    char missing[80]; /* "": nothing */
-};
-
-static bool there(struct looking *l, const char *kind, const char *hex)
-{
-    bool found = on_disk(l->h, kind, hex);
-    (void)snprintf(l->missing, sizeof(l->missing), "%.5s %.64s", found ? "" : kind,
-                   found ? "" : hex);
-    return found;
-}
-
-static bool chunk_there(void *arg, const char *hex)
-{
-    return there(arg, "chunks", hex);
-}
-
-static const json_t *staged(const json_t *image)
-{
-    return json_obj(image, "staged");
-}
-
-/* Of active, deactivated and staged data. */
-static uint32_t content_of(const json_t *image)
-{
-    return content_of_md5(json_str(staged(image) != NULL ? staged(image) : image, "checksum"));
-}
-
-static bool look_whole(struct looking *l, const json_t *image)
-{
-    return there(l, "manifests", json_str_or(image, "manifest", "")) &&
-           each_chunk(content_of(image), chunk_there, l);
-}
-
-static bool whole_on(struct sim_host *h, const json_t *image)
-{
-    struct looking l = {.h = h};
-    return look_whole(&l, image);
-}
-
-/* Every image as @h knows it. A call that is to fail is the host's, not this one. */
-static json_t *all_images(struct sim_host *h)
-{
-    struct meta_view *view = NULL;
-    json_t *images = NULL;
-    char after[64] = "";
-    unsigned failing = kv_mem_fail_after(h->meta_kv, 0);
-    if (meta_view_open(h->meta, &view) == 0) {
-        if (meta_image_walk(view, after, 100000, &images) != 0) {
-            images = NULL;
-        }
-        meta_view_close(view);
-    }
-    (void)kv_mem_fail_after(h->meta_kv, failing);
-    return images;
-}
-
-static bool is_active(const json_t *image)
-{
-    return strcmp(json_str_or(image, "status", ""), "active") == 0;
-}
-
-/* Clients may rely on its data. */
-static bool has_data(const json_t *image)
-{
-    return is_active(image) || strcmp(json_str_or(image, "status", ""), "deactivated") == 0 ||
-           staged(image) != NULL;
-}
-
-static bool placed_on(const json_t *image, unsigned n)
-{
-    size_t i;
-    json_t *v;
-    json_array_foreach(json_arr(image, "placement"), i, v)
-    {
-        if (json_integer_value(v) == (json_int_t)n) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* Staged data is on no placement. */
-static bool stays_on(const json_t *image, unsigned n)
-{
-    return json_array_size(json_arr(image, "placement")) == 0 || placed_on(image, n);
-}
-
-static bool images_elsewhere(struct world *w, unsigned but, bool stay)
-{
-    struct sim_host *ahead = host_ahead(w);
-    json_t *images = ahead != NULL ? all_images(ahead) : NULL, *image;
-    size_t i;
-    bool all = images != NULL;
-    json_array_foreach(images, i, image)
-    {
-        bool found = !has_data(image);
-        for (unsigned n = 1; n <= w->host_count && !found; n++) {
-            found = n != but && w->hosts[n].up && (!stay || stays_on(image, n)) &&
-                    whole_on(&w->hosts[n], image);
-        }
-        all = all && found;
-    }
-    json_decref(images);
-    return all;
-}
-
-bool check_images_elsewhere(struct world *w, unsigned but)
-{
-    return images_elsewhere(w, but, false);
-}
-
-bool check_images_stay_elsewhere(struct world *w, unsigned but)
-{
-    return images_elsewhere(w, but, true);
-}
-
-bool check_uploads_over(struct world *w)
-{
-    struct sim_host *ahead = host_ahead(w);
-    json_t *images = ahead != NULL ? all_images(ahead) : NULL, *image;
-    size_t i;
-    bool over = images != NULL;
-    json_array_foreach(images, i, image)
-    {
-        over = over && json_obj(image, "session") == NULL &&
-               strcmp(json_str_or(image, "status", ""), "importing") != 0;
-    }
-    json_decref(images);
-    return over;
-}
-
 static bool image_settled(struct world *w, const json_t *image, char *why, size_t size)
 {
-    const char *id = json_str_or(image, "id", "?"), *status = json_str_or(image, "status", "?");
+    const char *id = record_id(image), *status = json_str_or(image, "status", "?");
     if (strcmp(status, "queued") == 0) {
         return true;
     }
-    if (!has_data(image) || strcmp(status, "importing") == 0) {
+    if (!record_has_data(image) || strcmp(status, "importing") == 0) {
         json_t *session = json_obj(image, "session");
         (void)snprintf(why, size, "image %s is %s, session %s of host %lld", id, status,
                        json_str_or(session, "id", "none"), (long long)json_int(session, "host", 0));
         return false;
     }
-    unsigned want = (unsigned)w->limits.replicas;
+    if (copies_written_off(w, record_content(image))) {
+        return true;
+    }
+    unsigned want = (unsigned)json_int(image, "replicas_wanted", w->limits.replicas);
     want = want < hosts_live(w) ? want : hosts_live(w);
     if (json_array_size(json_arr(image, "placement")) < want) {
         (void)snprintf(why, size, "image %s is placed on %zu hosts", id,
@@ -357,14 +217,7 @@ static bool image_settled(struct world *w, const json_t *image, char *why, size_
         return false;
     }
     for (unsigned n = 1; n <= w->host_count; n++) {
-        char key[8];
-        (void)snprintf(key, sizeof(key), "%u", n);
-        const char *state = json_str_or(json_obj(image, "replicas"), key, "none");
-        struct looking l = {.h = &w->hosts[n]};
-        bool placed = placed_on(image, n), whole = !placed || look_whole(&l, image);
-        if (placed && (strcmp(state, "present") != 0 || !whole)) {
-            (void)snprintf(why, size, "image %s on host %u is recorded %s, on disk: %s%s", id, n,
-                           state, whole ? "whole" : "without ", l.missing);
+        if (!replica_settled(&w->hosts[n], image, why, size)) {
             return false;
         }
     }
@@ -425,11 +278,15 @@ static bool settled(struct world *w, char *why, size_t size)
     if (!members_settled(w, why, size) || !times_agree(w, why, size)) {
         return false;
     }
+    if (w->retiring) {
+        (void)snprintf(why, size, "the removal of a host is not decided");
+        return false;
+    }
     if (!fault_place_healed(w)) {
         (void)snprintf(why, size, "an operator's order on placements still stands");
         return false;
     }
-    json_t *images = all_images(host_leader(w)), *image;
+    json_t *images = records_images(host_leader(w)), *image;
     size_t i;
     bool all = images != NULL;
     json_array_foreach(images, i, image)
@@ -454,348 +311,4 @@ void check_settled_why(struct world *w, char *out, size_t size)
     if (settled(w, out, size)) {
         (void)snprintf(out, size, "it is settled now");
     }
-}
-
-/* --- an upload was acknowledged ------------------------------------------------------------- */
-
-/* Hosts that were recorded up for longer than an upload takes. Clocks must not have jumped. */
-static unsigned hosts_long_up(struct sim_host *h)
-{
-    struct meta_view *view = NULL;
-    json_t *hosts = NULL, *host;
-    size_t i;
-    unsigned up = 0;
-    int64_t now = loop_wall_us(h->control);
-    if (meta_view_open(h->meta, &view) != 0) {
-        return 0;
-    }
-    (void)meta_host_list(view, &hosts);
-    meta_view_close(view);
-    json_array_foreach(hosts, i, host)
-    {
-        up += strcmp(json_str_or(host, "state", ""), "up") == 0 &&
-              now - json_int(host, "state_since", now) > LONG_UP_US;
-    }
-    json_decref(hosts);
-    return up;
-}
-
-/* The host that answered a client may be behind: another one has deleted or moved the image since.
- */
-static struct sim_host *most_applied(struct sim_host *h)
-{
-    struct world *w = h->w;
-    for (unsigned n = 1; n <= w->host_count; n++) {
-        struct sim_host *other = &w->hosts[n];
-        if (host_runs(other) &&
-            consensus_applied(other->consensus) > consensus_applied(h->consensus)) {
-            h = other;
-        }
-    }
-    return h;
-}
-
-void check_acknowledged(struct sim_host *h, const char *id, bool now)
-{
-    struct world *w = h->w;
-    struct meta_view *view = NULL;
-    json_t *image = NULL;
-    unsigned present = 0;
-    if (meta_view_open(most_applied(h)->meta, &view) != 0) {
-        return;
-    }
-    int rv = meta_image_get(view, id, &image);
-    meta_view_close(view);
-    if (rv != 0 || !has_data(image)) {
-        json_decref(image); /* deleted meanwhile */
-        return;
-    }
-    for (unsigned n = 1; n <= w->host_count; n++) {
-        char key[8];
-        (void)snprintf(key, sizeof(key), "%u", n);
-        if (strcmp(json_str_or(json_obj(image, "replicas"), key, ""), "present") != 0) {
-            continue;
-        }
-        present++;
-        if (w->damaged != n && !w->hosts[n].gone && !whole_on(&w->hosts[n], image)) {
-            world_fail(w, "image %s was acknowledged, but is not whole on host %u", id, n);
-        }
-    }
-    if (now && present < (unsigned)w->limits.write_replicas && w->faults[FAULT_clock] == 0 &&
-        hosts_long_up(h) >= (unsigned)w->limits.write_replicas) {
-        world_fail(w, "image %s was acknowledged with %u replicas", id, present);
-    }
-    json_decref(image);
-}
-
-/* --- the end: nothing left over ------------------------------------------------------------- */
-
-struct wanted {
-    json_t *names; /* object used as a set: chunk and manifest names */
-    const char *dir;
-    char found[112];
-};
-
-static bool want_chunk(void *arg, const char *hex)
-{
-    json_object_set_new(((struct wanted *)arg)->names, hex, json_true());
-    return true;
-}
-
-static int look_at_file(void *arg, const char *name, bool is_dir)
-{
-    struct wanted *wanted = arg;
-    if (!is_dir && json_object_get(wanted->names, name) == NULL) {
-        (void)snprintf(wanted->found, sizeof(wanted->found), "%.20s/%.70s", wanted->dir, name);
-    }
-    return 0;
-}
-
-struct walk {
-    struct sim_host *h;
-    const char *dir;
-    struct wanted *wanted;
-};
-
-static int look_at_dir(void *arg, const char *name, bool is_dir)
-{
-    struct walk *walk = arg;
-    char path[64];
-    if (!is_dir) {
-        return 0;
-    }
-    (void)snprintf(path, sizeof(path), "%s/%.8s", walk->dir, name);
-    return fs_list(walk->h->blob_fs, path, look_at_file, walk->wanted);
-}
-
-/* A file on @h that no image placed there needs; "" if there is none. */
-static void leftover(struct sim_host *h, json_t *images, struct wanted *wanted)
-{
-    json_t *image;
-    size_t i;
-    *wanted = (struct wanted){.names = json_object()};
-    json_array_foreach(images, i, image)
-    {
-        if (has_data(image) && placed_on(image, h->n)) {
-            (void)want_chunk(wanted, json_str_or(image, "manifest", ""));
-            (void)each_chunk(content_of(image), want_chunk, wanted);
-        }
-    }
-    static const char *const dirs[] = {"blobs/chunks", "blobs/manifests"};
-    for (size_t d = 0; d < 2; d++) {
-        wanted->dir = dirs[d];
-        struct walk walk = {h, dirs[d], wanted};
-        (void)fs_list(h->blob_fs, dirs[d], look_at_dir, &walk);
-    }
-    json_decref(wanted->names);
-}
-
-static bool collected(struct world *w)
-{
-    struct sim_host *leader = host_leader(w);
-    json_t *images = leader != NULL ? all_images(leader) : NULL;
-    bool all = images != NULL;
-    for (unsigned n = 1; all && n <= w->host_count; n++) {
-        struct wanted wanted;
-        if (w->hosts[n].gone) {
-            continue;
-        }
-        leftover(&w->hosts[n], images, &wanted);
-        all = wanted.found[0] == '\0';
-    }
-    json_decref(images);
-    return all;
-}
-
-static void nudged(void *arg, int status, json_t *result, const struct err *err)
-{
-    (void)arg;
-    (void)status;
-    (void)result;
-    (void)err;
-}
-
-/* Some change: the replicators look at the images after one, or every ten minutes. */
-static void nudge(struct world *w)
-{
-    json_t *body = json_pack("{s:s}", "name", "nudge");
-    image_create(&host_any(w)->image, sim_caller(), body, NULL, nudged, NULL);
-    json_decref(body);
-}
-
-static void check_collected(struct world *w)
-{
-    for (unsigned i = 0; i < COLLECT_MS / NUDGE_MS; i++) {
-        if (world_wait(w, collected, COLLECT_LOOK_MS, NUDGE_MS)) {
-            return;
-        }
-        nudge(w);
-    }
-    json_t *images = all_images(host_leader(w));
-    for (unsigned n = 1; n <= w->host_count; n++) {
-        struct wanted wanted;
-        if (w->hosts[n].gone) {
-            continue;
-        }
-        leftover(&w->hosts[n], images, &wanted);
-        if (wanted.found[0] != '\0') {
-            world_fail(w, "host %u still keeps %s, which nothing needs", n, wanted.found);
-        }
-    }
-    json_decref(images);
-}
-
-/* --- the end: every host gives the same bytes ----------------------------------------------- */
-
-struct fetch {
-    struct world *w;
-    struct sim_host *h;
-    char id[UUID_TEXT + 1];
-    uint32_t content;
-    struct image_download *download;
-    size_t at;
-    bool done;
-};
-
-static void fetch_piece(void *arg, int status, const struct replica_piece *piece)
-{
-    struct fetch *f = arg;
-    if (status != 0) {
-        world_fail(f->w, "image %s cannot be read on host %u after healing: %s", f->id, f->h->n,
-                   err_name(status));
-    }
-    if (piece->size == 0) {
-        if (f->at != content_size(f->content)) {
-            world_fail(f->w, "image %s on host %u has %zu bytes", f->id, f->h->n, f->at);
-        }
-        image_download_close(f->download);
-        f->done = true;
-        return;
-    }
-    if (f->at + piece->size > content_size(f->content) ||
-        memcmp(piece->data, content_data(f->content) + f->at, piece->size) != 0) {
-        world_fail(f->w, "image %s on host %u has wrong bytes at %zu", f->id, f->h->n, f->at);
-    }
-    f->at += piece->size;
-    image_download_next(f->download, fetch_piece, f);
-}
-
-static void fetch_open(void *arg, int status, const struct image_download_info *info,
-                       const struct err *err)
-{
-    struct fetch *f = arg;
-    (void)info;
-    if (status != 0) {
-        world_fail(f->w, "image %s cannot be read on host %u after healing: %s (%s)", f->id,
-                   f->h->n, err->msg, err_name(status));
-    }
-    image_download_next(f->download, fetch_piece, f);
-}
-
-static void fetch_one(struct world *w, struct sim_host *h, const json_t *image)
-{
-    struct fetch f = {.w = w, .h = h, .content = content_of_md5(json_str(image, "checksum"))};
-    (void)snprintf(f.id, sizeof(f.id), "%s", json_str_or(image, "id", ""));
-    int rv = image_download_open(&h->image, sim_caller(), image, NULL, false, fetch_open, &f,
-                                 &f.download);
-    if (rv != 0) {
-        world_fail(w, "image %s cannot be opened on host %u: %s", f.id, h->n, err_name(rv));
-    }
-    uint64_t end = world_ms(w) + DOWNLOAD_MS;
-    while (!f.done) {
-        world_step(w);
-        if (world_ms(w) > end) {
-            world_fail(w, "image %s on host %u: the download does not end", f.id, h->n);
-        }
-    }
-}
-
-static void check_bytes(struct world *w)
-{
-    json_t *images = all_images(host_leader(w)), *image;
-    size_t i;
-    json_array_foreach(images, i, image)
-    {
-        for (unsigned n = 1; is_active(image) && n <= w->host_count; n++) {
-            if (!w->hosts[n].gone) {
-                fetch_one(w, &w->hosts[n], image);
-            }
-        }
-    }
-    json_decref(images);
-}
-
-static bool digests_equal(struct world *w)
-{
-    struct fsm_point first = {0}, p;
-    if (!check_formed(w)) {
-        return false;
-    }
-    for (unsigned n = 1; n <= w->host_count; n++) {
-        if (w->hosts[n].gone) {
-            continue;
-        }
-        if (meta_point(w->hosts[n].meta, &p) != 0 || (first.index != 0 && p.index != first.index)) {
-            return false;
-        }
-        if (first.index != 0 && memcmp(p.digest, first.digest, sizeof(p.digest)) != 0) {
-            world_fail(w, "host %u differs at index %llu", n, (unsigned long long)p.index);
-        }
-        first = p;
-    }
-    return true;
-}
-
-static bool held(struct world *w)
-{
-    for (unsigned n = 1; n <= w->host_count; n++) {
-        struct cluster_health health;
-        if (!host_runs(&w->hosts[n])) {
-            continue;
-        }
-        cluster_health(w->hosts[n].cluster, &health);
-        if (health.endpoint) {
-            return true;
-        }
-    }
-    return false;
-}
-
-static bool addressed(struct world *w)
-{
-    for (unsigned n = 1; n <= w->host_count; n++) {
-        if (address_here(&w->hosts[n])) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* No store met a record that it could not read. */
-static void check_damage(struct world *w)
-{
-    for (unsigned n = 1; n <= w->host_count; n++) {
-        struct sim_host *h = &w->hosts[n];
-        if (!h->gone && meta_damaged(h->meta) != 0) {
-            world_fail(w, "host %u met damaged records", n);
-        }
-    }
-}
-
-void check_end(struct world *w)
-{
-    if (!world_wait(w, digests_equal, 50, 20000)) {
-        world_fail(w, "the hosts' stores do not meet at one index");
-    }
-    if (!world_wait(w, held, 50, 20000)) {
-        world_fail(w, "nobody holds the admin endpoint 20 s after healing");
-    }
-    if (w->hosts[1].ip_pool != NULL && !world_wait(w, addressed, 50, 20000)) {
-        world_fail(w, "nobody has the virtual IP 20 s after healing");
-    }
-    if (w->seed % 4 == 0) { /* takes as long as reservations last */
-        check_collected(w);
-    }
-    check_bytes(w);
-    check_damage(w);
 }

@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "client.h"
+#include "copies.h"
 #include "tessera/base/id.h"
 
 enum {
@@ -272,7 +273,11 @@ static void try_now(void *arg)
 {
     struct client *c = arg;
     struct sim_host *h = &c->w->hosts[1 + world_below(c->w, c->w->host_count)];
-    if (!h->up || h->fatal) { /* a paused one takes the request and answers when it goes on */
+    if (c->through != NULL) { /* the host is paused while the image is created */
+        h = c->op == OP_upload ? c->through : host_any(c->w);
+    }
+    if (h == NULL || !h->up ||
+        h->fatal) { /* a paused one takes the request and answers when it goes on */
         h = host_any(c->w);
     }
     c->tries++;
@@ -356,14 +361,51 @@ static uint64_t new_value(struct client *c)
     }
 }
 
-/* Often what was deleted a moment ago, whole or in part, while hosts still remove its chunks. */
+/* Often what was deleted a moment ago, whole or in part, while hosts still remove its chunks. And
+ * sometimes what another image has, so that both share their replicas. */
 static uint32_t new_content(struct world *w)
 {
-    uint32_t old = w->deleted_content;
+    uint32_t old = w->deleted_content, twin = w->images[world_below(w, w->image_count)].content;
+    if (twin != 0 && world_below(w, 6) == 0) {
+        return world_below(w, 2) == 0 ? twin : content_like(w, twin);
+    }
     if (old == 0 || world_ms(w) - w->deleted_ms > DELETED_MS || world_below(w, 2) == 0) {
         return content_new(w);
     }
     return world_below(w, 2) == 0 ? old : content_like(w, old);
+}
+
+static void choose_any(struct client *c)
+{
+    if (c->unsure && world_below(c->w, 2) == 0) {
+        c->op = OP_show; /* of the same image */
+        return;
+    }
+    c->op = pick_op(c->w);
+    if (c->op == OP_create || !pick_image(c)) {
+        new_image(c);
+    }
+}
+
+/* The next step of a client that uploads one image. False: it has nothing to do now. */
+static bool choose_through(struct client *c)
+{
+    struct world *w = c->w;
+    if (c->op == OP_COUNT) {
+        new_image(c);
+        w->images[c->image].retired = true; /* so that it is still empty then */
+        return true;
+    }
+    if (c->op == OP_upload) {
+        w->images[c->image].retired = false;
+        return false;
+    }
+    if (world_ms(w) < c->through_ms) {
+        sim_after(w->sim, 0, (c->through_ms - world_ms(w)) * 1000, begin, NULL, c);
+        return false;
+    }
+    c->op = OP_upload;
+    return true;
 }
 
 static void begin(void *arg)
@@ -373,13 +415,10 @@ static void begin(void *arg)
     if (w->closing) {
         return;
     }
-    if (c->unsure && world_below(w, 2) == 0) {
-        c->op = OP_show; /* of the same image */
-    } else {
-        c->op = pick_op(w);
-        if (c->op == OP_create || !pick_image(c)) {
-            new_image(c);
-        }
+    if (c->through == NULL) {
+        choose_any(c);
+    } else if (!choose_through(c)) {
+        return;
     }
     c->unsure = false;
     c->value = new_value(c);
@@ -410,6 +449,21 @@ void clients_tell(struct world *w)
     }
 }
 
+/* NULL: there are enough clients. */
+static struct client *client_new(struct world *w)
+{
+    if (w->client_count == SIM_CLIENTS_MAX) {
+        return NULL;
+    }
+    struct client *c = calloc(1, sizeof(*c));
+    tsr_assert(c != NULL);
+    c->w = w;
+    w->clients[w->client_count++] = c;
+    c->n = w->client_count;
+    think(c);
+    return c;
+}
+
 /* In every other run the clients have a taste, too. */
 void clients_start(struct world *w, unsigned count)
 {
@@ -418,12 +472,29 @@ void clients_start(struct world *w, unsigned count)
     for (unsigned i = 0; i < OP_COUNT; i++) {
         w->op_weights[i] = weights[i] * (even ? 1 : taste[world_below(w, array_len(taste))]);
     }
-    for (unsigned i = 0; i < count && w->client_count < SIM_CLIENTS_MAX; i++) {
-        struct client *c = calloc(1, sizeof(*c));
-        tsr_assert(c != NULL);
-        c->w = w;
-        c->n = i + 1;
-        w->clients[w->client_count++] = c;
-        think(c);
+    for (unsigned i = 0; i < count; i++) {
+        (void)client_new(w);
     }
+}
+
+void clients_upload_through(struct sim_host *h, uint64_t at_ms)
+{
+    struct client *c = client_new(h->w);
+    if (c != NULL) {
+        c->op = OP_COUNT; /* none yet */
+        c->through = h;
+        c->through_ms = at_ms;
+    }
+}
+
+bool clients_sending(struct world *w, const struct blob *b)
+{
+    for (unsigned i = 0; i < w->client_count; i++) {
+        const struct client *c = w->clients[i];
+        if (c->busy && (c->op == OP_upload || c->op == OP_stage) &&
+            content_find(c->content, b) >= 0) {
+            return true;
+        }
+    }
+    return false;
 }

@@ -9,6 +9,7 @@ struct run {
     struct client *c;
     struct sim_host *h;
     unsigned life;
+    uint64_t began_ms; /* of an upload */
     struct meta_barrier barrier;
     struct meta_submit submit;
     struct image_upload *upload;
@@ -33,6 +34,8 @@ struct client {
     uint8_t id[COMMAND_ID_SIZE];
     uint64_t invoked, began_ms;
     unsigned tries;
+    struct sim_host *through; /* not NULL: it only uploads one image, through this host */
+    uint64_t through_ms;
     bool unsure; /* the last operation had no answer: it looks at the image first of all */
 };
 

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "client.h"
+#include "copies.h"
 
 /* --- uploads -------------------------------------------------------------------------------- */
 
@@ -18,7 +19,7 @@ static void upload_finished(void *arg, int status, json_t *result, const struct 
         return;
     }
     if (status == 0) {
-        check_acknowledged(r->h, client_image(r->c), true);
+        check_upload(r->h, client_image(r->c), r->began_ms);
         client_decided(r->c, OUTCOME_OK);
     } else if (status == TSR_EGONE || status == TSR_ENOENT || status == TSR_ENOSPC) {
         client_end(r->c, err_name(status));
@@ -97,6 +98,7 @@ static void upload_ready(void *arg, int status, json_t *result, const struct err
         return;
     }
     if (status == 0) {
+        r->c->w->images[r->c->image].saving = r->c->content;
         upload_more(r);
         return;
     }
@@ -125,6 +127,8 @@ void client_upload(struct run *r)
         .on_fail = upload_failed,
         .arg = r,
     };
+    r->began_ms = world_ms(r->c->w);
+    copies_offered(r->c->w, r->c->content);
     image_upload_start(&r->h->image, &options, &r->upload);
 }
 
@@ -153,9 +157,8 @@ static void download_end(struct run *r, int status)
  * until then that host itself gives wrong bytes; whoever has them from it must not. */
 static bool rot_is_unseen(const struct run *r, size_t from)
 {
-    return r->h->blind_life == r->h->life &&
-           strcmp(content_chunk(r->c->content, (unsigned)(from / SIM_CHUNK_BYTES)),
-                  r->h->blind_chunk) == 0;
+    const struct blob *b = content_chunk_at(r->c->content, from);
+    return b != NULL && b->copies[r->h->n].blind_life == r->h->life;
 }
 
 static void download_piece(void *arg, int status, const struct replica_piece *piece)

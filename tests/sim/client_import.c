@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "client.h"
+#include "copies.h"
 #include "tessera/image/import.h"
 
 enum { LOOK_US = 150000 };
@@ -78,7 +79,7 @@ void client_import_look(struct run *r, struct meta_view *view)
     }
     status_of(view, c, status);
     if (strcmp(status, "success") == 0) {
-        check_acknowledged(r->h, client_image(c), false);
+        check_import(r->h, client_image(c));
         client_decided(c, OUTCOME_OK);
     } else if (strcmp(status, "failure") == 0) {
         client_decided(c, OUTCOME_DROPPED);

@@ -1,25 +1,26 @@
 /* What clients upload: short images of blocks that repeat within and across images, zero chunks
  * among them, of sizes that do not fit the chunks. */
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "tessera/base/digest.h"
 #include "tessera/base/id.h"
-#include "world.h"
-
-enum { CONTENT_NAME = 65 };
+#include "tessera/base/map.h"
+#include "copies.h"
 
 struct content {
     size_t size;
     uint8_t *data;
     char md5[33];
-    uint32_t md5_head;            /* its first characters: most comparisons end there */
-    char (*chunks)[CONTENT_NAME]; /* "": a chunk of zeros, which nobody stores */
-    unsigned chunk_count;
+    uint32_t md5_head;                      /* its first characters: most comparisons end there */
+    struct blob *chunks[SIM_CHUNKS_MAX];    /* NULL: a chunk of zeros, which nobody stores */
+    struct blob *blobs[SIM_CHUNKS_MAX + 2]; /* the manifest, each stored chunk once, and NULL */
 };
 
 static struct content contents[SIM_CONTENTS_MAX];
 static uint32_t content_count = 1;
+static struct map blobs_by_path;
 
 static void fill_block(struct world *w, uint8_t *at, size_t size)
 {
@@ -38,21 +39,54 @@ static void fill_block(struct world *w, uint8_t *at, size_t size)
     }
 }
 
-/* Once per content: the checkers ask for the names again and again. */
-static void name_chunks(struct content *c)
+struct blob *blob_at(const char *path)
 {
-    c->chunk_count = (unsigned)((c->size + SIM_CHUNK_BYTES - 1) / SIM_CHUNK_BYTES);
-    c->chunks = calloc(c->chunk_count, sizeof(*c->chunks));
-    tsr_assert(c->chunks != NULL);
-    for (unsigned i = 0; i < c->chunk_count; i++) {
-        size_t at = (size_t)i * SIM_CHUNK_BYTES, left = c->size - at;
-        size_t n = left < SIM_CHUNK_BYTES ? left : SIM_CHUNK_BYTES;
-        uint8_t hash[DIGEST_MAX];
-        if (!chunk_data_is_zero(c->data + at, n)) {
-            digest_of(DIGEST_SHA256, c->data + at, n, hash);
-            hex_encode(hash, 32, c->chunks[i]);
+    return map_get(&blobs_by_path, path, strlen(path));
+}
+
+/* @data must stay for the whole run. */
+static struct blob *blob_of(const char *folder, const struct chunk_id *id, const void *data,
+                            size_t size)
+{
+    char hex[65], path[BLOB_PATH];
+    hex_encode(id->bytes, sizeof(id->bytes), hex);
+    (void)snprintf(path, sizeof(path), "blobs/%s/%.2s/%s", folder, hex, hex);
+    struct blob *b = blob_at(path);
+    if (b == NULL) {
+        b = calloc(1, sizeof(*b));
+        tsr_assert(b != NULL && map_put(&blobs_by_path, path, strlen(path), b) == 0);
+        memcpy(b->path, path, sizeof(path));
+        b->data = data;
+        b->size = size;
+    }
+    return b;
+}
+
+static void list_blobs(struct content *c, uint32_t number)
+{
+    struct chunk_id ids[SIM_CHUNKS_MAX] = {0}, id;
+    struct manifest m = {.chunk_bytes = SIM_CHUNK_BYTES, .size = c->size, .chunks = ids};
+    unsigned stored = 1;
+    char *text = NULL;
+    size_t size = 0;
+    m.count = (uint32_t)((c->size + SIM_CHUNK_BYTES - 1) / SIM_CHUNK_BYTES);
+    for (uint32_t i = 0; i < m.count; i++) {
+        const uint8_t *data = c->data + (size_t)i * SIM_CHUNK_BYTES;
+        size_t n = manifest_chunk_size(&m, i);
+        if (chunk_data_is_zero(data, n)) {
+            continue;
+        }
+        digest_of(DIGEST_SHA256, data, n, ids[i].bytes);
+        struct blob *b = c->chunks[i] = blob_of("chunks", &ids[i], data, n);
+        if (b->content != number) {
+            b->shared = b->content != 0;
+            b->content = number;
+            c->blobs[stored++] = b;
         }
     }
+    tsr_assert(manifest_encode(&m, &text, &size, &id) == 0);
+    c->blobs[0] = blob_of("manifests", &id, text, size);
+    c->blobs[0]->content = number;
 }
 
 static struct content *content_make(size_t size)
@@ -76,13 +110,13 @@ static uint32_t content_keep(struct content *c)
         free(c->data);
         return same;
     }
-    name_chunks(c);
+    list_blobs(c, content_count);
     return content_count++;
 }
 
 uint32_t content_new(struct world *w)
 {
-    size_t chunks = (size_t)world_below(w, 12);
+    size_t chunks = (size_t)world_below(w, SIM_CHUNKS_MAX);
     struct content *c =
         content_make(chunks * SIM_CHUNK_BYTES + (size_t)world_below(w, SIM_CHUNK_BYTES) + 1);
     for (size_t at = 0; at < c->size; at += SIM_CHUNK_BYTES) {
@@ -118,14 +152,24 @@ const char *content_md5(uint32_t content)
     return contents[content].md5;
 }
 
-unsigned content_chunk_count(uint32_t content)
+struct blob *content_chunk_at(uint32_t content, size_t offset)
 {
-    return contents[content].chunk_count;
+    return contents[content].chunks[offset / SIM_CHUNK_BYTES];
 }
 
-const char *content_chunk(uint32_t content, unsigned i)
+struct blob *const *content_blobs(uint32_t content)
 {
-    return contents[content].chunks[i];
+    return contents[content].blobs;
+}
+
+int content_find(uint32_t content, const struct blob *b)
+{
+    for (int i = 0; contents[content].blobs[i] != NULL; i++) {
+        if (contents[content].blobs[i] == b) {
+            return i;
+        }
+    }
+    return -1;
 }
 
 uint32_t content_of_md5(const char *md5)

@@ -2,14 +2,15 @@
  *
  * What was promised bounds what is done: processes and power may fail on all hosts at once, but a
  * disk is hurt (new, or its bits flipped) on one host at a time, and on the next one only when the
- * first is whole again; and no image's last good replica is touched. */
+ * first is whole again. Single chunks are damaged on many hosts, but never the last good copy among
+ * the hosts that have the image. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "fault.h"
 
-enum { EVERY_MIN_MS = 100, EVERY_MAX_MS = 1300 };
+enum { EVERY_MIN_MS = 100, EVERY_MAX_MS = 1300, TRIES_MAX = 8, TRY_MS = 40 };
 
 const char *const sim_fault_names[FAULT_COUNT] = {
 #define X(name, weight) #name,
@@ -114,6 +115,20 @@ static bool stop_and_go(struct sim_host *h)
     uint64_t ms = fault_between(h->w, 50, world_below(h->w, 3) == 0 ? 8000 : 1500);
     world_note(h->w, "host %u paused for %llu ms", h->n, (unsigned long long)ms);
     host_pause(h, ms);
+    return true;
+}
+
+/* The leader wakes up when the others have long replaced it, and a client is waiting for it. */
+static bool pause_leader(struct world *w)
+{
+    struct sim_host *h = host_leader(w);
+    if (h == NULL) {
+        return false;
+    }
+    uint64_t ms = fault_between(w, SIM_DOWN_MS, SIM_DOWN_MS + 1000);
+    world_note(w, "host %u leads and is paused for %llu ms", h->n, (unsigned long long)ms);
+    host_pause(h, ms);
+    clients_upload_through(h, h->paused_until_ms + world_below(w, 200));
     return true;
 }
 
@@ -466,6 +481,8 @@ static bool inflict(struct world *w, enum sim_fault fault)
         return pause_all(w);
     case FAULT_pause:
         return stop_and_go(h);
+    case FAULT_pause_leader:
+        return pause_leader(w);
     case FAULT_isolate:
         return isolate(w, h->n);
     case FAULT_split:
@@ -515,6 +532,24 @@ static bool inflict(struct world *w, enum sim_fault fault)
         return fault_log_gone(h);
     case FAULT_blob_rot:
         return fault_blob_rot(h);
+    case FAULT_shared_rot:
+        return fault_shared_rot(w);
+    case FAULT_rot_trim:
+        return fault_rot_trim(w);
+    case FAULT_wipe_surplus:
+        return fault_wipe_surplus(w);
+    case FAULT_slow_repair:
+        return fault_slow_repair(w);
+    case FAULT_comeback:
+        return fault_comeback(h);
+    case FAULT_scrub:
+        return fault_scrub(w);
+    case FAULT_own_replicas:
+        return fault_own_replicas(w);
+    case FAULT_may_stop:
+        return fault_may_stop(h);
+    case FAULT_retire:
+        return fault_retire(h);
     case FAULT_transfer:
         return fault_order(h, "leader.transfer", json_object());
     case FAULT_handover_cut:
@@ -551,25 +586,36 @@ static enum sim_fault pick(struct world *w)
     return FAULT_kill;
 }
 
+#define KIND(name) (UINT64_C(1) << FAULT_##name)
+
+/* These need a moment in which all hosts are level or no upload is in the way. They wait for it. */
+static const uint64_t patient =
+    KIND(replace) | KIND(retire) | KIND(wipe_surplus) | KIND(rot_trim) | KIND(comeback);
+
 static void next_fault(void *arg)
 {
     struct world *w = arg;
     if (w->calm) {
         return;
     }
-    enum sim_fault fault = pick(w);
-    if (inflict(w, fault)) {
-        fault_happened(w, fault);
+    if (w->fault_tries == 0) {
+        w->fault = pick(w);
     }
+    if (inflict(w, w->fault)) {
+        fault_happened(w, w->fault);
+    } else if ((patient >> w->fault & 1) != 0 && ++w->fault_tries < TRIES_MAX) {
+        fault_later(w, 1, TRY_MS, next_fault, w);
+        return;
+    }
+    w->fault_tries = 0;
     fault_later(w, EVERY_MIN_MS, EVERY_MAX_MS, next_fault, w);
 }
-
-#define KIND(name) (UINT64_C(1) << FAULT_##name)
 
 /* Kinds that are worst together. */
 static const uint64_t themes[] = {
     KIND(topple) | KIND(handover_cut) | KIND(transfer) | KIND(endpoint_move) | KIND(isolate) |
-        KIND(pause) | KIND(slow_disk) | KIND(slow_links) | KIND(one_way) | KIND(kill),
+        KIND(pause) | KIND(pause_leader) | KIND(slow_disk) | KIND(slow_links) | KIND(one_way) |
+        KIND(kill),
     KIND(log_rot) | KIND(log_lost) | KIND(log_astray) | KIND(log_gone) | KIND(log_error) |
         KIND(log_full) | KIND(kill) | KIND(power_random) | KIND(transfer),
     KIND(blob_rot) | KIND(blob_lost) | KIND(blob_error) | KIND(blob_full) | KIND(blob_away) |
@@ -577,6 +623,9 @@ static const uint64_t themes[] = {
     KIND(wipe) | KIND(replace) | KIND(demote) | KIND(transfer) | KIND(kill) | KIND(pause),
     KIND(drain) | KIND(rest) | KIND(fewer) | KIND(transfer) | KIND(kill) | KIND(pause) |
         KIND(wipe) | KIND(isolate) | KIND(blob_away),
+    KIND(shared_rot) | KIND(rot_trim) | KIND(wipe_surplus) | KIND(slow_repair) | KIND(comeback) |
+        KIND(scrub) | KIND(own_replicas) | KIND(may_stop) | KIND(retire) | KIND(drain) |
+        KIND(fewer),
     KIND(isolate) | KIND(split) | KIND(one_way) | KIND(loss) | KIND(slow_links) | KIND(flap) |
         KIND(kill),
 };
@@ -605,6 +654,7 @@ void faults_heal(struct world *w)
 {
     w->calm = true;
     fault_place_heal(w);
+    fault_copies_heal(w);
     net_heal(w);
     net_loss(w, 0);
     net_speed(w, 100, 2000);

@@ -16,6 +16,20 @@ bool fault_all_run(struct world *w);
  * the reference. */
 bool fault_order(struct sim_host *h, const char *method, json_t *args);
 
+/* fault_copies.c */
+bool fault_shared_rot(struct world *w);
+bool fault_rot_trim(struct world *w);
+bool fault_wipe_surplus(struct world *w);
+bool fault_slow_repair(struct world *w);
+bool fault_comeback(struct sim_host *h);
+bool fault_scrub(struct world *w);
+bool fault_own_replicas(struct world *w);
+void fault_copies_heal(struct world *w);
+
+/* fault_guards.c */
+bool fault_may_stop(struct sim_host *h);
+bool fault_retire(struct sim_host *h);
+
 /* fault_place.c */
 bool fault_drain(struct sim_host *h);
 bool fault_rest(struct sim_host *h);
@@ -25,6 +39,10 @@ void fault_place_heal(void *arg);
 bool fault_place_healed(struct world *w);
 
 /* fault_disk.c */
+/* Whether the cluster promises to survive the loss of this host's disks now. */
+bool fault_may_hurt(struct sim_host *h);
+/* No other host is hurt until the cluster has come to rest again. */
+void fault_hurt(struct sim_host *h);
 bool fault_slow_disk(struct sim_host *h);
 bool fault_log_error(struct sim_host *h);
 bool fault_log_full(struct sim_host *h);

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "copies.h"
 #include "fault.h"
 
 enum { SETTLE_LOOK_MS = 500, HIT_LOOK_MS = 2500 };
@@ -141,6 +142,7 @@ static void room_again(void *arg)
 {
     struct sim_host *h = arg;
     sim_fs_limit(h->blob_fs, 0);
+    h->blob_full = false;
 }
 
 bool fault_blob_full(struct sim_host *h)
@@ -149,6 +151,7 @@ bool fault_blob_full(struct sim_host *h)
         return false; /* a disk that was never used has to take its identity first */
     }
     world_note(h->w, "host %u has no room for blobs", h->n);
+    h->blob_full = true;
     sim_fs_limit(h->blob_fs,
                  (int64_t)sim_fs_used(h->blob_fs) + (int64_t)world_below(h->w, 20000) + 1);
     fault_later(h->w, 500, 5000, room_again, h);
@@ -175,11 +178,11 @@ bool fault_blob_away(struct sim_host *h)
 
 /* --- disks that are hurt: one host at a time ------------------------------------------------ */
 
-static bool may_hurt(struct sim_host *h)
+bool fault_may_hurt(struct sim_host *h)
 {
     struct world *w = h->w;
-    return w->damaged == 0 && fault_all_run(w) && check_formed(w) &&
-           check_images_elsewhere(w, h->n);
+    return w->damaged == 0 && !w->retiring && fault_all_run(w) && check_formed(w) &&
+           copies_survive(w, h->n, false);
 }
 
 /* Is the host that was hurt whole again? Looked at from time to time. */
@@ -197,7 +200,7 @@ static void look_at_damage(void *arg)
     }
 }
 
-static void hurt(struct sim_host *h)
+void fault_hurt(struct sim_host *h)
 {
     h->w->damaged = h->n;
     sim_after(h->w->sim, 0, SETTLE_LOOK_MS * 1000, look_at_damage, NULL, h->w);
@@ -205,11 +208,12 @@ static void hurt(struct sim_host *h)
 
 bool fault_wipe(struct sim_host *h)
 {
-    if (!may_hurt(h)) {
+    if (!fault_may_hurt(h)) {
         return false;
     }
     world_note(h->w, "host %u gets new disks", h->n);
-    hurt(h);
+    fault_hurt(h);
+    copies_spoiled(h);
     host_join_anew(h, true);
     return true;
 }
@@ -217,12 +221,12 @@ bool fault_wipe(struct sim_host *h)
 bool fault_replace(struct sim_host *h)
 {
     struct world *w = h->w;
-    if (w->host_count == SIM_HOSTS_MAX || hosts_live(w) < 3 || !may_hurt(h)) {
+    if (w->host_count == SIM_HOSTS_MAX || hosts_live(w) < 3 || !fault_may_hurt(h) ||
+        !copies_survive(w, h->n, true)) {
         return false;
     }
     world_note(w, "host %u is gone for good", h->n);
     host_replace(h);
-    hurt(&w->hosts[w->host_count]);
     return true;
 }
 
@@ -257,12 +261,15 @@ static void bad_write_shows(void *arg)
         sim_fs_bad_write_cancel(fs);
         return;
     }
-    if (!h->up || (blob && !check_images_stay_elsewhere(w, h->n))) {
+    if (!h->up || (blob && !copies_survive(w, h->n, true))) {
         fault_later(w, 100, 400, bad_write_shows, h);
         return;
     }
     h->fragile = false;
     fault_happened(w, h->rotten_fault);
+    if (blob) {
+        copies_spoiled(h);
+    }
     (void)fault_crash(h, SIM_FS_KEEP);
 }
 
@@ -282,10 +289,10 @@ static void bad_write(struct sim_host *h, struct fs *fs, enum sim_fault fault,
 
 bool fault_log_bad(struct sim_host *h, enum sim_fault fault)
 {
-    if (!may_hurt(h)) {
+    if (!fault_may_hurt(h)) {
         return false;
     }
-    hurt(h);
+    fault_hurt(h);
     h->rotten = true;
     bad_write(h, h->raft_fs, fault, fault == FAULT_log_lost ? SIM_FS_LOST : SIM_FS_MISDIRECTED);
     return false;
@@ -296,10 +303,11 @@ bool fault_blob_lost(struct sim_host *h)
 {
     struct world *w = h->w;
     if ((w->damaged != 0 && w->damaged != h->n) || h->fragile || !h->up || !fault_all_run(w) ||
-        !check_images_stay_elsewhere(w, h->n)) {
+        !copies_survive(w, h->n, true)) {
         return false;
     }
     w->damaged = h->n;
+    w->unscrubbed = true;
     bad_write(h, h->blob_fs, FAULT_blob_lost,
               world_below(w, 2) == 0 ? SIM_FS_LOST : SIM_FS_MISDIRECTED);
     return false;
@@ -342,7 +350,7 @@ static bool flip_some(struct world *w, struct fs *fs, const char *path)
 bool fault_log_rot(struct sim_host *h)
 {
     struct names names = {.w = h->w, .dir = "raft", .fs = h->raft_fs};
-    if (!may_hurt(h)) {
+    if (!fault_may_hurt(h)) {
         return false;
     }
     (void)fault_crash(h, (enum sim_fs_crash_mode)fault_between(h->w, SIM_FS_KILL, SIM_FS_RANDOM));
@@ -351,7 +359,7 @@ bool fault_log_rot(struct sim_host *h)
         return false;
     }
     h->rotten = true;
-    hurt(h);
+    fault_hurt(h);
     return true;
 }
 
@@ -373,7 +381,7 @@ bool fault_log_gone(struct sim_host *h)
 {
     struct world *w = h->w;
     struct names names = {.w = w, .dir = "raft", .fs = h->raft_fs};
-    if (!may_hurt(h)) {
+    if (!fault_may_hurt(h)) {
         return false;
     }
     (void)fault_crash(h, world_below(w, 2) == 0 ? SIM_FS_KILL : SIM_FS_KEEP);
@@ -388,7 +396,7 @@ bool fault_log_gone(struct sim_host *h)
     (void)fs_sync_dir(h->raft_fs, "raft");
     world_note(w, "host %u: %s vanished", h->n, kind < 2 ? names.path : "the log");
     h->rotten = true;
-    hurt(h);
+    fault_hurt(h);
     return true;
 }
 
@@ -416,12 +424,11 @@ static bool pick_trusted(struct sim_host *h, char path[160])
         if (content == 0) {
             continue;
         }
-        unsigned at = (unsigned)world_below(w, content_chunk_count(content));
-        const char *hex = content_chunk(content, at);
-        (void)snprintf(path, 160, "blobs/chunks/%.2s/%s", hex, hex);
-        if (hex[0] == '\0' || !sim_fs_has(h->blob_fs, path)) {
+        const struct blob *b = content_chunk_at(content, world_below(w, content_size(content)));
+        if (b == NULL || !copy_exists(h, b)) {
             continue;
         }
+        memcpy(path, b->path, sizeof(b->path));
         for (unsigned n = 1; n <= w->host_count; n++) {
             if (host_runs(&w->hosts[n]) && !sim_fs_has(w->hosts[n].blob_fs, path)) {
                 return true;
@@ -433,7 +440,7 @@ static bool pick_trusted(struct sim_host *h, char path[160])
 
 /* Stays hurt until somebody reads it, so that no other host may be hurt until the end. A process
  * may trust what it hashed since the chunk was written, unless told otherwise: it ends, too, or
- * (one chunk at a time) it gives wrong bytes until it does. */
+ * it gives wrong bytes until it does. */
 bool fault_blob_rot(struct sim_host *h)
 {
     struct world *w = h->w;
@@ -441,28 +448,25 @@ bool fault_blob_rot(struct sim_host *h)
     if (w->damaged != 0 && w->damaged != h->n) {
         return false;
     }
-    if (!h->up || !fault_all_run(w) || !check_images_stay_elsewhere(w, h->n) ||
-        !check_uploads_over(w)) {
+    if (!h->up || !fault_all_run(w) || !copies_survive(w, h->n, true)) {
         return false;
     }
-    bool trusted = !w->verify_always && h->blind_life != h->life && world_below(w, 4) > 0 &&
-                   pick_trusted(h, names.path);
+    bool trusted = !w->verify_always && world_below(w, 4) > 0 && pick_trusted(h, names.path);
     if (!trusted) {
         (void)fs_list(h->blob_fs, "blobs/chunks", pick_dir, &names);
     }
+    struct blob *b = blob_at(names.path);
+    if (b == NULL || !copies_may_damage(h, b)) {
+        return false;
+    }
+    copies_damaged(h, b, trusted);
     if (!trusted && world_below(w, 3) == 0 && sim_fs_bad_sector(h->blob_fs, names.path)) {
         world_note(w, "%s cannot be read any more", names.path);
     } else if (!flip_some(w, h->blob_fs, names.path)) {
         return false;
     }
     w->damaged = h->n;
-    if (trusted) {
-        h->blind_life = h->life;
-        (void)snprintf(h->blind_chunk, sizeof(h->blind_chunk), "%.64s",
-                       strrchr(names.path, '/') + 1);
-        return true;
-    }
-    return w->verify_always || fault_crash(h, SIM_FS_KILL);
+    return trusted || w->verify_always || fault_crash(h, SIM_FS_KILL);
 }
 
 /* Power fails once more where a write is missing on the disk: not later, when all must be well. */
@@ -471,8 +475,11 @@ static void show_bad_write(struct sim_host *h)
     if (h->fragile) {
         bad_write_shows(h);
     }
-    if (h->fragile && !h->up) {
-        sim_fs_crash(h->rotten_fault == FAULT_blob_lost ? h->blob_fs : h->raft_fs, 0, SIM_FS_KEEP);
+    if (h->fragile && !h->up && h->rotten_fault != FAULT_blob_lost) {
+        sim_fs_crash(h->raft_fs, 0, SIM_FS_KEEP);
+    } else if (h->fragile && !h->up && copies_survive(h->w, h->n, true)) {
+        copies_spoiled(h);
+        sim_fs_crash(h->blob_fs, 0, SIM_FS_KEEP);
     }
     h->fragile = false;
 }

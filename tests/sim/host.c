@@ -7,13 +7,12 @@
 
 #include "consensus/host.h"
 #include "tessera/image/import.h"
-#include "world.h"
+#include "tessera/replica/scrubber.h"
+#include "copies.h"
 
 enum {
     ELECTION_MS = 500,
     HEARTBEAT_MS = 50,
-    SUSPECT_MS = 2000,
-    DOWN_MS = 5000,
     RESERVATION_MS = 200000, /* longer than a seal may take */
     BUFFERS = 12,
     JOIN_RETRY_MS = 700,
@@ -301,15 +300,16 @@ static int open_services(struct sim_host *h)
         .service = &h->service,
         .chunks = h->chunks,
         .replicator = &h->replicator,
+        .scrubber = &h->scrubber,
         .load = h->load,
         .self = h->n,
         .version = "sim",
         .cluster_id = cluster_id,
         .api_url = h->name,
         .cluster_key = cluster_key,
-        .suspect_ms = SUSPECT_MS,
-        .down_ms = DOWN_MS,
-        .repair_after_ms = 15 * 60 * 1000,
+        .suspect_ms = SIM_SUSPECT_MS,
+        .down_ms = SIM_DOWN_MS,
+        .repair_after_ms = h->w->repair_after_ms,
         .replicas = (unsigned)h->w->limits.replicas,
         .on_clock = on_clock,
         .arg = h,
@@ -320,6 +320,10 @@ static int open_services(struct sim_host *h)
     if (rv == 0) {
         rv = replicator_new(&h->replica, h->meta, &h->replicator);
     }
+    if (rv == 0) { /* it only reads when an operator asks for that */
+        rv = scrubber_new(h->control, h->chunks, h->meta, h->n, 0, &h->scrubber);
+    }
+    copies_watch_checks(h);
     return rv != 0 ? rv : image_importer_new(&h->image, &h->importer);
 }
 
@@ -331,6 +335,7 @@ static void process_gone(struct sim_host *h)
     h->cluster = NULL;
     h->load = NULL;
     h->replicator = NULL;
+    h->scrubber = NULL;
     h->importer = NULL;
     h->led_term = 0;
     h->stopping = false;
@@ -376,6 +381,7 @@ void host_start(struct sim_host *h)
     struct err err = {0};
     tsr_assert(!h->up && h->formed);
     h->life++;
+    h->started_ms = world_ms(h->w);
     h->paused_until_ms = 0;
     sim_group_pause(h->w->sim, h->n, 0);
     int rv;
@@ -568,6 +574,7 @@ static void new_stores(struct sim_host *h, bool blobs)
     tsr_assert(kv_mem_open(meta_database_count, &h->meta_kv) == 0);
     if (blobs) {
         h->blob_fs = sim_fs_new(world_below(h->w, UINT64_MAX));
+        copies_watch_disk(h);
         tsr_assert(kv_mem_open(chunk_index_database_count, &h->index_kv) == 0);
     }
 }
@@ -600,81 +607,6 @@ void host_make(struct world *w, unsigned n)
 void host_join_first(struct sim_host *h)
 {
     join_start(h, false);
-}
-
-/* --- replacing a host ----------------------------------------------------------------------- */
-
-enum { REMOVE_RETRY_MS = 1000 };
-
-struct removing {
-    struct cluster_call call;
-    struct sim_host *h;
-};
-
-static bool is_removed(const struct sim_host *h)
-{
-    struct sim_host *ahead = host_ahead(h->w);
-    struct meta_view *view = NULL;
-    json_t *hosts = NULL, *host;
-    size_t i;
-    bool left = false;
-    if (ahead == NULL || meta_view_open(ahead->meta, &view) != 0) {
-        return false;
-    }
-    (void)meta_host_list(view, &hosts);
-    meta_view_close(view);
-    json_array_foreach(hosts, i, host)
-    {
-        left = left || (json_int(host, "id", 0) == (int64_t)h->n &&
-                        strcmp(json_str_or(host, "state", ""), "left") == 0);
-    }
-    json_decref(hosts);
-    return left;
-}
-
-static void remove_answered(struct cluster_call *call, int status, json_t *result,
-                            const struct err *err)
-{
-    struct removing *r = call->arg;
-    (void)result;
-    world_note(r->h->w, "removal of host %u: %s", r->h->n, status == 0 ? "done" : err->msg);
-}
-
-/* Asked again, of any host, until the records say so. What was asked of a host that died is left
- * behind. */
-static void remove_try(void *arg)
-{
-    struct sim_host *h = arg, *via = host_any(h->w);
-    if (is_removed(h)) {
-        world_note(h->w, "host %u is removed", h->n);
-        host_join_first(&h->w->hosts[h->replaced_by]);
-        return;
-    }
-    if (via != NULL) {
-        struct removing *r = calloc(1, sizeof(*r));
-        tsr_assert(r != NULL);
-        r->h = h;
-        r->call = (struct cluster_call){.loop = via->worker,
-                                        .method = "host.remove",
-                                        .args = json_pack("{s:s,s:b}", "host", h->name, "force", 1),
-                                        .cb = remove_answered,
-                                        .arg = r};
-        cluster_call(via->cluster, &r->call);
-    }
-    sim_after(h->w->sim, 0, REMOVE_RETRY_MS * 1000, remove_try, NULL, h);
-}
-
-void host_replace(struct sim_host *h)
-{
-    struct world *w = h->w;
-    tsr_assert(w->host_count < SIM_HOSTS_MAX);
-    host_crash(h, SIM_FS_KILL);
-    h->gone = true;
-    h->formed = false;
-    h->raft_id = 0;
-    h->replaced_by = ++w->host_count;
-    host_make(w, h->replaced_by);
-    sim_after(w->sim, 0, REMOVE_RETRY_MS * 1000, remove_try, NULL, h);
 }
 
 static void formed_cb(struct meta_submit *req, int status, json_t *result, const struct err *err)

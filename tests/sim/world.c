@@ -199,6 +199,9 @@ struct world *world_new(uint64_t seed, bool trace)
     w->segment_bytes = UINT64_C(8192) << world_below(w, 4);
     w->window_bytes = wide ? w->segment_bytes / 2 : 1 + world_below(w, 1000);
     w->slow_blobs = world_below(w, 4) == 0;
+    w->repair_after_ms = world_below(w, 3) == 0 ? 15 * 60 * 1000 : SIM_DOWN_MS;
+    list_init(&w->readings);
+    list_init(&w->deletions);
     w->calm = true;
     net_speed(w, 100, 200 + world_below(w, 5000));
     return w;
@@ -224,6 +227,7 @@ static void form(struct world *w)
     if (!world_wait(w, check_formed, LOOK_MS, FORM_MS)) {
         world_fail(w, "the cluster was not formed within %d s", FORM_MS / 1000);
     }
+    w->formed = true;
     world_note(w, "formed");
 }
 
@@ -241,6 +245,7 @@ static void heal(struct world *w)
         check_settled_why(w, why, sizeof(why));
         world_fail(w, "not settled within %d s of healing: %s", HEAL_MS / 1000, why);
     }
+    w->unscrubbed = false;
     world_note(w, "settled");
 }
 

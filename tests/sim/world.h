@@ -4,12 +4,18 @@
  * world.c   the run: time, the ring of events, the end of a failed run
  * net.c     consensus messages between hosts
  * host.c    one host: built as the daemon builds it, crashed, started again, joined anew
+ * host_remove.c hosts that leave for good
+ * reach.c   when hosts ran and could be reached
  * content.c what clients upload
+ * records.c what the store says about images and hosts
+ * copies.c  what the disks really hold
  * client*.c clients: operations, retries, what they saw
  * history.c what they saw must have an order (linearizability per image)
  * fault*.c  what goes wrong, and never more at once than was promised
  * check_log.c what must hold of the logs of all hosts
- * check.c   invariants while it runs and after healing
+ * check_copies.c what must hold of image data, judged by the disks
+ * check.c   other invariants while it runs, and the state of rest
+ * check_end.c what must hold at the end
  * main.c    the command line
  *
  * A crashed host's memory is left behind: nothing of it runs any more, and a run is one process. */
@@ -25,12 +31,16 @@
 #include "sim_loop.h"
 #include "sim_peer.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/list.h"
 #include "tessera/cluster/endpoint.h"
 #include "tessera/image.h"
 
 enum {
     SIM_HOSTS_MAX = 8, /* with those that replace others */
     SIM_CHUNK_BYTES = 4096,
+    SIM_CHUNKS_MAX = 12, /* of one image */
+    SIM_SUSPECT_MS = 2000,
+    SIM_DOWN_MS = 5000,
     SIM_INDEX_MAX = 60000,
     SIM_TERM_MAX = 4000,
     SIM_IMAGES_MAX = 400,
@@ -43,46 +53,56 @@ enum {
 struct world;
 
 /* --- what goes wrong (X: name, weight) ------------------------------------------------------ */
-#define SIM_FAULTS(X)                                                               \
-    X(kill, 12)         /* the process ends; the disk stays */                      \
-    X(power_drop, 6)    /* nothing unsynced survives */                             \
-    X(power_keep, 4)    /* everything unsynced survives */                          \
-    X(power_random, 8)  /* some of it does, torn */                                 \
-    X(power_all, 4)     /* every host at once */                                    \
-    X(crash_start, 6)   /* it crashes, and again while it starts */                 \
-    X(pause, 8)         /* SIGSTOP and later SIGCONT */                             \
-    X(pause_all, 4)     /* of every host */                                         \
-    X(isolate, 8)       /* one host from all others */                              \
-    X(split, 5)         /* two halves */                                            \
-    X(one_way, 6)       /* a hears b, b does not hear a */                          \
-    X(loss, 5)          /* messages and connections are lost */                     \
-    X(slow_links, 5)    /* every message takes long */                              \
-    X(flap, 5)          /* connections break and come back, again and again */      \
-    X(slow_disk, 5)     /* syncs of the log take long */                            \
-    X(log_error, 5)     /* a call on the log's files fails */                       \
-    X(log_full, 5)      /* no space for the log */                                  \
-    X(blob_error, 5)    /* a call on the blobs' files fails */                      \
-    X(blob_full, 5)     /* no space for blobs */                                    \
-    X(blob_away, 5)     /* the disk of the blobs is unmounted for a while */        \
-    X(store_error, 5)   /* a call of the metadata store fails */                    \
-    X(index_error, 5)   /* a call of the chunk index fails */                       \
-    X(clock, 5)         /* the wall clock jumps */                                  \
-    X(drift, 4)         /* the wall clock runs too fast or too slow */              \
-    X(wipe, 14)         /* the disks are new; the host joins again */               \
-    X(replace, 14)      /* a host is gone for good; another joins */                \
-    X(log_rot, 18)      /* bits of the log or the vote flip */                      \
-    X(log_gone, 18)     /* files of the log vanish */                               \
-    X(log_lost, 22)     /* a write to the log or the vote never reaches the disk */ \
-    X(log_astray, 22)   /* it reaches the wrong place */                            \
-    X(blob_rot, 30)     /* bits of a chunk flip */                                  \
-    X(blob_lost, 30)    /* a write of a chunk never reaches the disk */             \
-    X(demote, 30)       /* a voter becomes standby; the planner undoes it */        \
-    X(transfer, 9)      /* leadership is handed over */                             \
-    X(handover_cut, 6)  /* and who had it is cut off in that moment */              \
-    X(topple, 6)        /* who leads is cut off or dies soon, again and again */    \
-    X(endpoint_move, 9) /* the admin endpoint is moved by hand */                   \
-    X(drain, 8)         /* a host is emptied, or that is called off */              \
-    X(rest, 6)          /* a host is in maintenance for a while */                  \
+#define SIM_FAULTS(X)                                                                   \
+    X(kill, 12)         /* the process ends; the disk stays */                          \
+    X(power_drop, 6)    /* nothing unsynced survives */                                 \
+    X(power_keep, 4)    /* everything unsynced survives */                              \
+    X(power_random, 8)  /* some of it does, torn */                                     \
+    X(power_all, 4)     /* every host at once */                                        \
+    X(crash_start, 6)   /* it crashes, and again while it starts */                     \
+    X(pause, 8)         /* SIGSTOP and later SIGCONT */                                 \
+    X(pause_all, 4)     /* of every host */                                             \
+    X(pause_leader, 5)  /* until it is replaced; then it takes an upload */             \
+    X(isolate, 8)       /* one host from all others */                                  \
+    X(split, 5)         /* two halves */                                                \
+    X(one_way, 6)       /* a hears b, b does not hear a */                              \
+    X(loss, 5)          /* messages and connections are lost */                         \
+    X(slow_links, 5)    /* every message takes long */                                  \
+    X(flap, 5)          /* connections break and come back, again and again */          \
+    X(slow_disk, 5)     /* syncs of the log take long */                                \
+    X(log_error, 5)     /* a call on the log's files fails */                           \
+    X(log_full, 5)      /* no space for the log */                                      \
+    X(blob_error, 5)    /* a call on the blobs' files fails */                          \
+    X(blob_full, 5)     /* no space for blobs */                                        \
+    X(blob_away, 5)     /* the disk of the blobs is unmounted for a while */            \
+    X(store_error, 5)   /* a call of the metadata store fails */                        \
+    X(index_error, 5)   /* a call of the chunk index fails */                           \
+    X(clock, 5)         /* the wall clock jumps */                                      \
+    X(drift, 4)         /* the wall clock runs too fast or too slow */                  \
+    X(wipe, 14)         /* the disks are new; the host joins again */                   \
+    X(replace, 14)      /* a host is gone for good; another joins */                    \
+    X(log_rot, 18)      /* bits of the log or the vote flip */                          \
+    X(log_gone, 18)     /* files of the log vanish */                                   \
+    X(log_lost, 22)     /* a write to the log or the vote never reaches the disk */     \
+    X(log_astray, 22)   /* it reaches the wrong place */                                \
+    X(blob_rot, 30)     /* bits of a chunk flip */                                      \
+    X(blob_lost, 30)    /* a write of a chunk never reaches the disk */                 \
+    X(shared_rot, 14)   /* a chunk is damaged on several hosts */                       \
+    X(rot_trim, 10)     /* the same, and then its image shall have fewer replicas */    \
+    X(wipe_surplus, 12) /* a host gets new disks while it has a surplus replica */      \
+    X(slow_repair, 4)   /* repairs copy a few chunks a second */                        \
+    X(comeback, 10)     /* a lost host returns with the only good copies */             \
+    X(scrub, 4)         /* all hosts read what they store */                            \
+    X(own_replicas, 5)  /* an image gets its own number of replicas */                  \
+    X(may_stop, 5)      /* an operator asks whether a host may be switched off */       \
+    X(retire, 8)        /* a host is stopped and removed, unless the cluster refuses */ \
+    X(demote, 30)       /* a voter becomes standby; the planner undoes it */            \
+    X(transfer, 9)      /* leadership is handed over */                                 \
+    X(handover_cut, 6)  /* and who had it is cut off in that moment */                  \
+    X(topple, 6)        /* who leads is cut off or dies soon, again and again */        \
+    X(endpoint_move, 9) /* the admin endpoint is moved by hand */                       \
+    X(drain, 8)         /* a host is emptied, or that is called off */                  \
+    X(rest, 6)          /* a host is in maintenance for a while */                      \
     X(fewer, 6)         /* the cluster wants another number of replicas for a while */
 
 enum sim_fault {
@@ -123,10 +143,17 @@ struct sim_host {
     enum sim_fs_crash_mode last_crash;
     bool prepared; /* it has been up under this id */
     unsigned life;
+    uint64_t started_ms; /* of this life */
     unsigned blind_life; /* in that life it trusts a chunk that has rotted since it was hashed */
-    char blind_chunk[65];
     uint64_t paused_until_ms;
     uint64_t led_term;
+    bool blob_full;
+    uint64_t spoiled_ms; /* when any of its copies may last have been destroyed */
+
+    /* reach.c */
+    uint64_t absent_ms;  /* when it last did not run, or could not store data */
+    uint64_t silence_ms; /* for how long in all a leader may not have heard it */
+    bool recorded_up;
 
     /* the process */
     struct consensus_net net;
@@ -137,8 +164,10 @@ struct sim_host {
     struct endpoint *endpoint; /* NULL: no virtual IP in this run */
     struct cluster_load *load;
     struct replicator *replicator;
+    struct scrubber *scrubber;
     struct image_importer *importer;
     struct peer_service service;
+    struct peer_service served; /* as the host filled it, before copies.c listened in */
     struct replica_ctx replica;
     struct image_ctx image;
     struct buf_budget budget[3];
@@ -212,6 +241,7 @@ struct sim_image {
     unsigned count, capacity, open; /* open: never answered */
     bool retired;                   /* clients leave it alone from now on */
     uint32_t content;               /* the last that was stored for it */
+    uint32_t saving;                /* the last whose upload began */
 };
 
 struct client;
@@ -235,6 +265,7 @@ struct world {
     struct image_limits limits;
     bool verify_always;
     uint64_t snapshot_entries, snapshot_trailing, window_bytes, segment_bytes;
+    uint64_t repair_after_ms;
     bool slow_blobs; /* some calls on the blobs' disks take long */
 
     /* network */
@@ -245,6 +276,7 @@ struct world {
     unsigned heard[SIM_HOSTS_MAX + 1][SIM_HOSTS_MAX + 1];
     unsigned lost[SIM_HOSTS_MAX + 1][SIM_HOSTS_MAX + 1];
     uint64_t arrives_us[SIM_HOSTS_MAX + 1][SIM_HOSTS_MAX + 1];
+    uint64_t cut_ms[SIM_HOSTS_MAX + 1][SIM_HOSTS_MAX + 1]; /* when messages could last get lost */
     unsigned loss_per_mille;
     uint64_t delay_min_us, delay_max_us;
 
@@ -264,7 +296,10 @@ struct world {
     uint8_t (*digests)[FSM_DIGEST_SIZE];
     bool *digest_known;
     uint64_t leader_of[SIM_TERM_MAX];
-    struct logs *logs; /* check_log.c */
+    struct logs *logs;               /* check_log.c */
+    struct list readings, deletions; /* copies.c */
+    bool formed;
+    bool written_off; /* some data was lost, and the faults explain it */
     uint64_t last_check_ms;
     unsigned holder;
     uint64_t holder_changes, leaders;
@@ -272,9 +307,14 @@ struct world {
     /* faults */
     uint64_t faults[FAULT_COUNT];
     unsigned weights[FAULT_COUNT];
-    uint64_t only;    /* kinds of fault that may happen; 0 = all */
-    unsigned damaged; /* the host whose disk was hurt and is not whole again; 0 = none */
+    uint64_t only;        /* kinds of fault that may happen; 0 = all */
+    unsigned damaged;     /* the host whose disk was hurt and is not whole again; 0 = none */
+    enum sim_fault fault; /* the present one, and how often it could not happen */
+    unsigned fault_tries;
     bool toppling;
+    bool retiring;   /* a host is stopped, and its removal is not decided */
+    bool unscrubbed; /* some copy may be damaged without anybody knowing */
+    uint64_t slow_repair_until_ms;
     bool calm; /* no new faults */
 };
 
@@ -314,9 +354,6 @@ void host_restart_after(struct sim_host *h, uint64_t ms);
 void host_pause(struct sim_host *h, uint64_t ms);
 bool host_runs(const struct sim_host *h);   /* up and not paused */
 unsigned hosts_live(const struct world *w); /* not gone for good */
-/* The host is gone for good; the others are asked to remove it until they have, then a new one
- * joins. */
-void host_replace(struct sim_host *h);
 /* The host lost its log (and with @blobs everything): crash it, ask the others for a new
  * incarnation until they give one, start it. */
 void host_join_anew(struct sim_host *h, bool blobs);
@@ -324,20 +361,43 @@ struct sim_host *host_leader(struct world *w); /* NULL: none that has applied it
 struct sim_host *host_any(struct world *w);    /* one that runs; NULL: none */
 struct sim_host *host_ahead(struct world *w);  /* that has applied most */
 
+/* host_remove.c */
+/* The host is gone for good; the others are asked to remove it until they have, then a new one
+ * joins. */
+void host_replace(struct sim_host *h);
+/* Stops the host and asks once for its removal. If that is refused, the host starts again. */
+void host_retire(struct sim_host *h);
+
+/* reach.c */
+void reach_note(struct world *w); /* whenever the clock has moved */
+/* Whether @to has run since then with a working disk, and @from could talk to it all the time. */
+bool reach_since(const struct sim_host *from, const struct sim_host *to, uint64_t since_ms);
+void check_verdicts(struct world *w); /* no host is recorded as down without a cause */
+
+/* records.c */
+json_t *records_images(struct sim_host *h); /* all that @h knows; NULL: unknown, or @h is NULL */
+json_t *records_image(struct sim_host *h, const char *id);
+json_t *records_hosts(struct sim_host *h);
+const char *record_id(const json_t *image);
+bool record_has_data(const json_t *image);    /* on which clients may rely */
+uint32_t record_content(const json_t *image); /* of an image that has data */
+bool record_placed(const json_t *image, unsigned host);
+bool record_present(const json_t *image, unsigned host);
+
 /* content.c */
 uint32_t content_new(struct world *w);                /* returns its number, 1 .. */
 uint32_t content_like(struct world *w, uint32_t old); /* shares most of its chunks */
 size_t content_size(uint32_t content);
 const uint8_t *content_data(uint32_t content);
 const char *content_md5(uint32_t content);
-unsigned content_chunk_count(uint32_t content);
-const char *content_chunk(uint32_t content, unsigned i); /* its name; "": zeros, never stored */
-uint32_t content_of_md5(const char *md5);                /* 0: none; UINT32_MAX: unknown */
+uint32_t content_of_md5(const char *md5); /* 0: none; UINT32_MAX: unknown */
 
 /* client.c */
 void clients_start(struct world *w, unsigned count);
 void clients_tell(struct world *w); /* notes the operations that are open */
 void clients_host_crashed(struct world *w, struct sim_host *h);
+/* One more client creates an image now, and uploads new data through @h at @at_ms. */
+void clients_upload_through(struct sim_host *h, uint64_t at_ms);
 const struct caller *sim_caller(void);
 
 /* history.c */
@@ -367,17 +427,10 @@ void check_applied(struct sim_host *h, uint64_t index);
 void check_leader(struct sim_host *h, uint64_t term);
 bool check_formed(struct world *w);
 bool check_all_applied(struct world *w);
-/* The image was said to be stored: its replicas are on the disks. @now: just now, so there are as
- * many as were promised. */
-void check_acknowledged(struct sim_host *h, const char *id, bool now);
-void check_end(struct world *w);
-/* Every image that clients may rely on is whole on some host other than @but. */
-bool check_images_elsewhere(struct world *w, unsigned but);
-/* The same, without replicas that are surplus: their hosts may drop them at any moment. */
-bool check_images_stay_elsewhere(struct world *w, unsigned but);
-/* Nothing is being stored: of that, one replica may be all there is. */
-bool check_uploads_over(struct world *w);
 bool check_settled(struct world *w); /* replicas and members are as the records say */
 void check_settled_why(struct world *w, char *out, size_t size);
+
+/* check_end.c */
+void check_end(struct world *w);
 
 #endif

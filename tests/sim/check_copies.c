@@ -1,0 +1,191 @@
+/* Invariants of image data. The records only say which images exist; the disks say where their data
+ * is (copies.c). */
+#include <stdlib.h>
+#include <string.h>
+
+#include "copies.h"
+
+/* --- the last good copy --------------------------------------------------------------------- */
+
+/* All images, from a host that knows of every deletion that was decided. After a power cut there
+ * may be no such host for a while; the result is then NULL. */
+static json_t *current_images(struct world *w)
+{
+    struct sim_host *ahead = host_ahead(w);
+    bool current = ahead != NULL && !ahead->failing &&
+                   consensus_applied(ahead->consensus) >= check_log_committed(w);
+    return current ? records_images(ahead) : NULL;
+}
+
+/* Whether the image needs @b, no good copy is left, and the faults do not explain that. */
+static bool is_lost(struct world *w, const json_t *image, struct blob *b)
+{
+    uint32_t content = record_has_data(image) ? record_content(image) : 0;
+    if (content_find(content, b) < 0 || copies_anywhere(w, b, 0)) {
+        return false;
+    }
+    b->excused = b->excused || copies_spoiled_after_reading(w, content, b);
+    return !copies_written_off(w, content);
+}
+
+void check_deletions(struct world *w)
+{
+    json_t *images = list_empty(&w->deletions) ? NULL : current_images(w), *image;
+    size_t i;
+    while (images != NULL && !list_empty(&w->deletions)) {
+        struct deletion *d = container_of(list_pop(&w->deletions), struct deletion, node);
+        json_array_foreach(images, i, image)
+        {
+            if (is_lost(w, image, d->blob)) {
+                world_fail(w, "host %u deleted the last good copy of %s, which image %s needs",
+                           d->host, d->blob->path, record_id(image));
+            }
+        }
+        free(d);
+    }
+    json_decref(images);
+}
+
+void check_durable(struct world *w)
+{
+    json_t *images = current_images(w), *image;
+    size_t i;
+    json_array_foreach(images, i, image)
+    {
+        uint32_t content = record_has_data(image) ? record_content(image) : 0;
+        for (struct blob *const *b = content_blobs(content); *b != NULL; b++) {
+            if (is_lost(w, image, *b)) {
+                world_fail(w, "no disk has a good copy of %s, which image %s needs", (*b)->path,
+                           record_id(image));
+            }
+        }
+    }
+    json_decref(images);
+}
+
+/* --- acknowledgements ----------------------------------------------------------------------- */
+
+/* Whether the host has a good copy, or may have had one at some time since @began_ms. A host may
+ * also rely on a chunk that it has verified, as long as its size and times stay the same. */
+static bool copy_counts(struct sim_host *h, const struct blob *b, uint64_t began_ms)
+{
+    const struct copy *copy = &b->copies[h->n];
+    bool trusted = copy->blind && (copy->blind_life == h->life || h->started_ms >= began_ms);
+    return copy_is_good(h, b) || h->spoiled_ms >= began_ms || copy->damaged_ms >= began_ms ||
+           copy->deleted_ms >= began_ms || trusted;
+}
+
+static const struct blob *first_bad(struct sim_host *h, uint32_t content, uint64_t began_ms)
+{
+    struct blob *const *b = content_blobs(content);
+    while (*b != NULL && copy_counts(h, *b, began_ms)) {
+        b++;
+    }
+    return *b;
+}
+
+/* The host that answered may be behind. NULL: the image or its data was deleted meanwhile. */
+static json_t *acknowledged(struct sim_host *h, const char *id)
+{
+    json_t *image = records_image(host_ahead(h->w), id);
+    if (image != NULL && !record_has_data(image)) {
+        json_decref(image);
+        return NULL;
+    }
+    return image;
+}
+
+/* Returns how many hosts have a good copy. All hosts that the record names must be among them. */
+static unsigned count_replicas(struct world *w, const json_t *image, uint64_t began_ms)
+{
+    unsigned good = 0;
+    for (unsigned n = 1; n <= w->host_count; n++) {
+        const struct blob *bad = first_bad(&w->hosts[n], record_content(image), began_ms);
+        if (bad != NULL && record_present(image, n) && !w->hosts[n].gone) {
+            world_fail(w,
+                       "a %s file counts as a copy: image %s was acknowledged on host %u with %s",
+                       copy_exists(&w->hosts[n], bad) ? "damaged" : "missing", record_id(image), n,
+                       bad->path);
+        }
+        good += bad == NULL;
+    }
+    return good;
+}
+
+void check_upload(struct sim_host *h, const char *id, uint64_t began_ms)
+{
+    struct world *w = h->w;
+    json_t *image = acknowledged(h, id);
+    if (image == NULL) {
+        return;
+    }
+    unsigned good = count_replicas(w, image, began_ms), reached = 0;
+    for (unsigned n = 1; n <= w->host_count; n++) {
+        reached += reach_since(h, &w->hosts[n], began_ms);
+    }
+    if (good < (unsigned)w->limits.write_replicas && good < reached) {
+        world_fail(w,
+                   "too few copies: image %s was acknowledged with %u, and %u hosts could store it",
+                   id, good, reached);
+    }
+    json_decref(image);
+}
+
+/* An import copies nothing, so any damage since the data was staged is excused. */
+void check_import(struct sim_host *h, const char *id)
+{
+    json_t *image = acknowledged(h, id);
+    if (image != NULL) {
+        (void)count_replicas(h->w, image, 1);
+    }
+    json_decref(image);
+}
+
+/* --- the operator's guards ------------------------------------------------------------------ */
+
+/* A guard asks the hosts what they have, but does not make them read it. So only files count. */
+static bool is_sole(struct sim_host *h, const json_t *image)
+{
+    struct world *w = h->w;
+    if (image == NULL || !record_has_data(image) || copies_written_off(w, record_content(image))) {
+        return false;
+    }
+    const struct blob *manifest = content_blobs(record_content(image))[0];
+    for (unsigned n = 1; n <= w->host_count; n++) {
+        if (n != h->n && copy_exists(&w->hosts[n], manifest)) {
+            return false;
+        }
+    }
+    return copy_exists(h, manifest);
+}
+
+json_t *check_sole_images(struct sim_host *h)
+{
+    json_t *images = current_images(h->w), *image, *sole = json_array();
+    size_t i;
+    json_array_foreach(images, i, image)
+    {
+        if (is_sole(h, image)) {
+            json_array_append_new(sole, json_string(record_id(image)));
+        }
+    }
+    json_decref(images);
+    return sole;
+}
+
+/* The answer was found at some moment since the question, so the image must be alone at both. */
+void check_dispensable(struct sim_host *h, json_t *sole, const char *what)
+{
+    json_t *id;
+    size_t i;
+    json_array_foreach(sole, i, id)
+    {
+        json_t *image = records_image(host_ahead(h->w), json_string_value(id));
+        if (is_sole(h, image)) {
+            world_fail(h->w, "%s gives away host %u, which has the only real replica of image %s",
+                       what, h->n, record_id(image));
+        }
+        json_decref(image);
+    }
+    json_decref(sole);
+}

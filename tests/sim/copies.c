@@ -1,0 +1,343 @@
+/* Follows every chunk and manifest on every disk. A copy is good if it has exactly the bytes that
+ * the client sent. The hosts' records and indexes play no part in that.
+ *
+ * This file also knows why a loss may be nobody's fault. Before a host drops a surplus replica, it
+ * has others read theirs. If these are destroyed after that reading, the drop was right all the
+ * same. So the hosts' questions to each other are noted, and so are the reads that follow. */
+#include "copies.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "replica/wire.h"
+#include "tessera/base/id.h"
+
+/* One host has asked another to read its replica. Each bit is a place in content_blobs. */
+struct reading {
+    struct list node;
+    uint32_t content;
+    unsigned asker, holder;
+    unsigned read;    /* were read from disk since then, and were good */
+    unsigned spoiled; /* of those, the ones that were destroyed later */
+};
+
+/* --- looking -------------------------------------------------------------------------------- */
+
+bool copy_exists(struct sim_host *h, const struct blob *b)
+{
+    return !h->gone && sim_fs_has(h->blob_fs, b->path);
+}
+
+bool copy_is_good(struct sim_host *h, const struct blob *b)
+{
+    return !h->gone && sim_fs_holds(h->blob_fs, b->path, b->data, b->size, false);
+}
+
+bool copies_anywhere(struct world *w, const struct blob *b, unsigned but)
+{
+    for (unsigned n = 1; n <= w->host_count; n++) {
+        if (n != but && copy_is_good(&w->hosts[n], b)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+const struct blob *copies_lacking(struct sim_host *h, uint32_t content, bool good)
+{
+    struct blob *const *b = content_blobs(content);
+    while (*b != NULL && (good ? copy_is_good(h, *b) : copy_exists(h, *b))) {
+        b++;
+    }
+    return *b;
+}
+
+bool copies_spoiled_after_reading(struct world *w, uint32_t content, const struct blob *b)
+{
+    list_each(node, &w->readings)
+    {
+        const struct reading *r = container_of(node, struct reading, node);
+        if (r->content == content && (r->spoiled >> content_find(content, b) & 1) != 0 &&
+            !copy_exists(&w->hosts[r->asker], content_blobs(content)[0])) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool copies_written_off(struct world *w, uint32_t content)
+{
+    bool any = false;
+    for (struct blob *const *at = content_blobs(content); *at != NULL; at++) {
+        struct blob *b = *at;
+        if (b->excused && !b->written_off && !copies_anywhere(w, b, 0)) {
+            world_note(w, "%s is lost, and the faults explain it", b->path);
+            w->written_off = b->written_off = true;
+        }
+        any = any || b->written_off;
+    }
+    return any;
+}
+
+/* --- what faults may do --------------------------------------------------------------------- */
+
+static bool is_durable(struct sim_host *h, const struct blob *b)
+{
+    return !h->gone && sim_fs_holds(h->blob_fs, b->path, b->data, b->size, true);
+}
+
+/* The hosts that have sealed the image's data, as bits. Staged data may have no placement. */
+static unsigned holders(struct world *w, const json_t *image, unsigned but, bool staying)
+{
+    const struct blob *manifest = content_blobs(record_content(image))[0];
+    bool anywhere = !staying || json_array_size(json_arr(image, "placement")) == 0;
+    unsigned hosts = 0;
+    for (unsigned n = 1; n <= w->host_count; n++) {
+        if (n != but && (anywhere || record_placed(image, n)) &&
+            is_durable(&w->hosts[n], manifest)) {
+            hosts |= 1u << n;
+        }
+    }
+    return hosts;
+}
+
+static bool survives_on(struct world *w, unsigned hosts, const struct blob *b)
+{
+    for (unsigned n = 1; n <= w->host_count; n++) {
+        if ((hosts >> n & 1) != 0 && is_durable(&w->hosts[n], b)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool copies_survive(struct world *w, unsigned but, bool staying)
+{
+    json_t *images = records_images(host_ahead(w)), *image;
+    size_t i;
+    bool all = images != NULL && !w->retiring;
+    json_array_foreach(images, i, image)
+    {
+        if (!all || !record_has_data(image)) {
+            continue;
+        }
+        unsigned hosts = holders(w, image, but, staying);
+        for (struct blob *const *b = content_blobs(record_content(image)); all && *b != NULL; b++) {
+            all = survives_on(w, hosts, *b);
+        }
+    }
+    json_decref(images);
+    return all;
+}
+
+/* An upload may still succeed when its client has given up. */
+static bool is_arriving(struct world *w, const json_t *image, const struct blob *b)
+{
+    for (unsigned i = 0; json_obj(image, "session") != NULL && i < w->image_count; i++) {
+        if (strcmp(w->images[i].id, record_id(image)) == 0) {
+            return content_find(w->images[i].saving, b) >= 0;
+        }
+    }
+    return false;
+}
+
+bool copies_may_damage(struct sim_host *h, const struct blob *b)
+{
+    struct world *w = h->w;
+    if (w->retiring || host_leader(w) == NULL || !copy_is_good(h, b) || clients_sending(w, b)) {
+        return false;
+    }
+    json_t *images = records_images(host_ahead(w)), *image;
+    size_t i;
+    bool may = images != NULL;
+    json_array_foreach(images, i, image)
+    {
+        if (!record_has_data(image)) {
+            may = may && !is_arriving(w, image, b);
+        } else if (may && content_find(record_content(image), b) >= 0) {
+            may = survives_on(w, holders(w, image, h->n, false), b);
+        }
+    }
+    json_decref(images);
+    return may;
+}
+
+/* --- what faults did ------------------------------------------------------------------------ */
+
+/* The bit of @b in a reading by @h, or 0. */
+static unsigned bit_in(const struct reading *r, const struct sim_host *h, const struct blob *b)
+{
+    int at = r->holder == h->n ? content_find(r->content, b) : -1;
+    return at < 0 ? 0 : 1u << at;
+}
+
+void copies_damaged(struct sim_host *h, struct blob *b, bool below)
+{
+    struct world *w = h->w;
+    struct copy *copy = &b->copies[h->n];
+    copy->damaged_ms = world_ms(w);
+    copy->blind = below && !w->verify_always && copy->verified_life == h->life;
+    if (copy->blind) {
+        copy->blind_life = h->blind_life = h->life;
+    }
+    w->unscrubbed = true;
+    list_each(node, &w->readings)
+    {
+        struct reading *r = container_of(node, struct reading, node);
+        r->spoiled |= r->read & bit_in(r, h, b);
+    }
+}
+
+void copies_spoiled(struct sim_host *h)
+{
+    h->spoiled_ms = world_ms(h->w);
+    list_each(node, &h->w->readings)
+    {
+        struct reading *r = container_of(node, struct reading, node);
+        r->spoiled |= r->holder == h->n ? r->read : 0;
+    }
+}
+
+void copies_excuse_without(struct sim_host *h)
+{
+    json_t *images = records_images(host_ahead(h->w)), *image;
+    size_t i;
+    json_array_foreach(images, i, image)
+    {
+        if (!record_has_data(image)) {
+            continue;
+        }
+        unsigned hosts = holders(h->w, image, h->n, false);
+        struct blob *const *chunks = content_blobs(record_content(image)) + 1;
+        for (struct blob *const *b = chunks; *b != NULL; b++) {
+            (*b)->excused = (*b)->excused || !survives_on(h->w, hosts, *b);
+        }
+    }
+    json_decref(images);
+}
+
+/* A host may take a chunk that has rotted since it was verified for a copy of the new image. */
+void copies_offered(struct world *w, uint32_t content)
+{
+    for (struct blob *const *b = content_blobs(content); *b != NULL; b++) {
+        for (unsigned n = 1; n <= w->host_count; n++) {
+            const struct copy *copy = &(*b)->copies[n];
+            if (copy->blind && copy->blind_life == w->hosts[n].life) {
+                (*b)->excused = true;
+            }
+        }
+    }
+}
+
+/* --- what hosts do -------------------------------------------------------------------------- */
+
+static void was_read(struct sim_host *h, struct blob *b)
+{
+    b->copies[h->n].verified_life = h->life;
+    list_each(node, &h->w->readings)
+    {
+        struct reading *r = container_of(node, struct reading, node);
+        r->read |= bit_in(r, h, b);
+    }
+}
+
+/* Readings that allowed a host to drop an earlier replica say nothing about a new one. */
+static void was_written(struct sim_host *h, struct blob *b)
+{
+    b->copies[h->n].verified_life = h->life;
+    b->copies[h->n].blind = false;
+    list_each(node, &h->w->readings)
+    {
+        struct reading *r = container_of(node, struct reading, node);
+        if (r->asker == h->n && content_blobs(r->content)[0] == b) {
+            r->content = 0;
+        }
+    }
+}
+
+static void will_delete(struct sim_host *h, struct blob *b)
+{
+    b->copies[h->n].deleted_ms = world_ms(h->w);
+    if (!copies_anywhere(h->w, b, h->n)) {
+        struct deletion *d = malloc(sizeof(*d));
+        tsr_assert(d != NULL);
+        *d = (struct deletion){.blob = b, .host = h->n};
+        list_push(&h->w->deletions, &d->node);
+    }
+}
+
+/* A host cannot tell a read that fails once from a bad sector. It moves the file to the
+ * quarantine, so the failure counts as damage, which may have hit the last copy. */
+static void will_quarantine(struct sim_host *h, struct blob *b)
+{
+    if (!h->io_error && !h->failing) {
+        will_delete(h, b);
+        return;
+    }
+    copies_damaged(h, b, false);
+    b->excused = true;
+}
+
+static void on_disk_event(void *arg, enum sim_fs_event event, const char *path)
+{
+    struct sim_host *h = arg;
+    struct blob *b = blob_at(path);
+    if (b == NULL || !copy_is_good(h, b)) {
+        return;
+    }
+    switch (event) {
+    case SIM_FS_WAS_READ:
+        was_read(h, b);
+        break;
+    case SIM_FS_WAS_MOVED:
+        was_written(h, b);
+        break;
+    case SIM_FS_WILL_UNLINK:
+        will_delete(h, b);
+        break;
+    case SIM_FS_WILL_MOVE:
+        will_quarantine(h, b);
+        break;
+    }
+}
+
+void copies_watch_disk(struct sim_host *h)
+{
+    sim_fs_watch(h->blob_fs, on_disk_event, h);
+}
+
+static void note_reading(struct sim_host *h, uint32_t content, unsigned asker)
+{
+    list_each(node, &h->w->readings)
+    {
+        const struct reading *r = container_of(node, struct reading, node);
+        if (r->content == content && r->asker == asker && r->holder == h->n) {
+            return;
+        }
+    }
+    struct reading *r = malloc(sizeof(*r));
+    tsr_assert(r != NULL);
+    *r = (struct reading){.content = content, .asker = asker, .holder = h->n};
+    list_push(&h->w->readings, &r->node);
+}
+
+static void on_check(void *arg, struct peer_request *req)
+{
+    struct sim_host *h = arg;
+    char hex[65], path[BLOB_PATH];
+    tsr_assert(req->head.size >= WIRE_CHECK);
+    hex_encode(req->head.data, sizeof(struct chunk_id), hex);
+    (void)snprintf(path, sizeof(path), "blobs/manifests/%.2s/%s", hex, hex);
+    const struct blob *manifest = blob_at(path);
+    tsr_assert(manifest != NULL);
+    note_reading(h, manifest->content, (unsigned)req->from_host);
+    h->served.handlers[PEER_CHECK].fn(h->served.handlers[PEER_CHECK].arg, req);
+}
+
+void copies_watch_checks(struct sim_host *h)
+{
+    h->served = h->service;
+    h->service.handlers[PEER_CHECK].fn = on_check;
+    h->service.handlers[PEER_CHECK].arg = h;
+}

@@ -1,0 +1,88 @@
+/* What the disks really hold, whatever the records say, and the invariants that rest on it. */
+#ifndef TESSERA_TESTS_SIM_COPIES_H
+#define TESSERA_TESTS_SIM_COPIES_H
+
+#include "world.h"
+
+enum { BLOB_PATH = 96 };
+
+/* The history of one file on one host. Times and lives are 0 if it never happened. */
+struct copy {
+    unsigned verified_life; /* the last process that wrote it, or read it and found it good */
+    unsigned blind_life;    /* that process may trust it, although it has rotted */
+    bool blind;             /* its last damage was such rot */
+    uint64_t damaged_ms, deleted_ms;
+};
+
+/* A chunk or a manifest of something that a client has offered. */
+struct blob {
+    char path[BLOB_PATH];
+    const uint8_t *data;
+    size_t size;
+    uint32_t content; /* the newest one that has it */
+    bool shared;      /* an older one has it, too */
+    struct copy copies[SIM_HOSTS_MAX + 1];
+    bool excused;     /* the faults went beyond what the cluster promises to survive */
+    bool written_off; /* and then no good copy was left */
+};
+
+/* A host deleted the last good copy of something. That is right if no image needs it. */
+struct deletion {
+    struct list node; /* in world.deletions */
+    struct blob *blob;
+    unsigned host;
+};
+
+/* content.c */
+struct blob *blob_at(const char *path);                         /* NULL: no chunk or manifest */
+struct blob *content_chunk_at(uint32_t content, size_t offset); /* NULL: zeros, never stored */
+struct blob *const *content_blobs(uint32_t content);            /* the manifest, chunks, NULL */
+int content_find(uint32_t content, const struct blob *b);       /* its place there, or -1 */
+
+/* client.c */
+bool clients_sending(struct world *w, const struct blob *b);
+
+/* --- copies.c: looking ---------------------------------------------------------------------- */
+
+bool copy_exists(struct sim_host *h, const struct blob *b);
+bool copy_is_good(struct sim_host *h, const struct blob *b);
+/* Whether a host other than @but has a good copy. Hosts that do not run count, too. */
+bool copies_anywhere(struct world *w, const struct blob *b, unsigned but);
+/* The first file of the content that @h lacks, or with @good has no good copy of. NULL: none. */
+const struct blob *copies_lacking(struct sim_host *h, uint32_t content, bool good);
+/* Whether some of the content was lost, and the faults explain that. */
+bool copies_written_off(struct world *w, uint32_t content);
+/* Whether a host dropped its replica after another one had read @b for it, and that other copy was
+ * destroyed after the reading. */
+bool copies_spoiled_after_reading(struct world *w, uint32_t content, const struct blob *b);
+
+/* --- copies.c: what faults may do, and what they did ---------------------------------------- */
+
+/* Whether all images survive the loss of host @but: each file has a good and durable copy on
+ * another host that has the image. @staying: surplus replicas do not count. */
+bool copies_survive(struct world *w, unsigned but, bool staying);
+/* Whether all images survive the loss of this one copy, and no upload depends on it. */
+bool copies_may_damage(struct sim_host *h, const struct blob *b);
+/* The copy is about to be damaged. @below: below the file system, so that its times stay. */
+void copies_damaged(struct sim_host *h, struct blob *b, bool below);
+void copies_spoiled(struct sim_host *h); /* any of its copies may be destroyed now */
+/* The host was removed, and nobody could know that it had the only good copy of some chunks. */
+void copies_excuse_without(struct sim_host *h);
+void copies_offered(struct world *w, uint32_t content); /* an upload begins */
+
+void copies_watch_disk(struct sim_host *h);   /* with each new disk */
+void copies_watch_checks(struct sim_host *h); /* with each new process */
+
+/* --- check_copies.c ------------------------------------------------------------------------- */
+
+void check_deletions(struct world *w); /* no image needs what was deleted for good */
+void check_durable(struct world *w);   /* all that images need is on some disk */
+/* @h has just acknowledged an upload or reported an import as done. */
+void check_upload(struct sim_host *h, const char *id, uint64_t began_ms);
+void check_import(struct sim_host *h, const char *id);
+/* The ids of the images whose data only @h has, as an operator's question about it begins. */
+json_t *check_sole_images(struct sim_host *h);
+/* The cluster has said that it can do without @h, by the answer @what. Takes @sole. */
+void check_dispensable(struct sim_host *h, json_t *sole, const char *what);
+
+#endif

@@ -1,0 +1,83 @@
+/* What a host's store says about images and hosts. The simulator reads it from outside, so a call
+ * of the store that was ordered to fail is left for the host itself. */
+#include <stdio.h>
+#include <string.h>
+
+#include "world.h"
+
+enum records { RECORDS_IMAGES, RECORDS_IMAGE, RECORDS_HOSTS };
+
+static json_t *records_read(struct sim_host *h, enum records which, const char *id)
+{
+    struct meta_view *view = NULL;
+    json_t *out = NULL;
+    char after[64] = "";
+    if (h == NULL) {
+        return NULL;
+    }
+    unsigned failing = kv_mem_fail_after(h->meta_kv, 0);
+    int rv = meta_view_open(h->meta, &view);
+    if (rv == 0) {
+        rv = which == RECORDS_IMAGES  ? meta_image_walk(view, after, 100000, &out)
+             : which == RECORDS_IMAGE ? meta_image_get(view, id, &out)
+                                      : meta_host_list(view, &out);
+        meta_view_close(view);
+    }
+    (void)kv_mem_fail_after(h->meta_kv, failing);
+    return rv == 0 ? out : NULL;
+}
+
+json_t *records_images(struct sim_host *h)
+{
+    return records_read(h, RECORDS_IMAGES, NULL);
+}
+
+json_t *records_image(struct sim_host *h, const char *id)
+{
+    return records_read(h, RECORDS_IMAGE, id);
+}
+
+json_t *records_hosts(struct sim_host *h)
+{
+    return records_read(h, RECORDS_HOSTS, NULL);
+}
+
+const char *record_id(const json_t *image)
+{
+    return json_str_or(image, "id", "?");
+}
+
+bool record_has_data(const json_t *image)
+{
+    const char *status = json_str_or(image, "status", "");
+    return strcmp(status, "active") == 0 || strcmp(status, "deactivated") == 0 ||
+           json_obj(image, "staged") != NULL;
+}
+
+uint32_t record_content(const json_t *image)
+{
+    const json_t *staged = json_obj(image, "staged");
+    uint32_t content = content_of_md5(json_str(staged != NULL ? staged : image, "checksum"));
+    tsr_assert(content != 0 && content != UINT32_MAX);
+    return content;
+}
+
+bool record_placed(const json_t *image, unsigned host)
+{
+    size_t i;
+    json_t *v;
+    json_array_foreach(json_arr(image, "placement"), i, v)
+    {
+        if (json_integer_value(v) == (json_int_t)host) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool record_present(const json_t *image, unsigned host)
+{
+    char key[12];
+    (void)snprintf(key, sizeof(key), "%u", host);
+    return strcmp(json_str_or(json_obj(image, "replicas"), key, ""), "present") == 0;
+}

@@ -143,29 +143,35 @@ void check_import(struct sim_host *h, const char *id)
 
 /* --- the operator's guards ------------------------------------------------------------------ */
 
-/* A guard asks the hosts what they have, but does not make them read it. So only files count. */
-static bool is_sole(struct sim_host *h, const json_t *image)
+/* Whether the image needs a good copy that only @h has. For a host that merely stops, the others do
+ * not read their replicas, so any file of theirs counts. */
+static bool is_sole(struct sim_host *h, const json_t *image, bool for_good)
 {
     struct world *w = h->w;
-    if (image == NULL || !record_has_data(image) || copies_written_off(w, record_content(image))) {
+    uint32_t content = image != NULL && record_has_data(image) ? record_content(image) : 0;
+    if (content == 0 || copies_written_off(w, content)) {
         return false;
     }
-    const struct blob *manifest = content_blobs(record_content(image))[0];
-    for (unsigned n = 1; n <= w->host_count; n++) {
-        if (n != h->n && copy_exists(&w->hosts[n], manifest)) {
-            return false;
+    for (struct blob *const *b = content_blobs(content); *b != NULL; b++) {
+        bool elsewhere = false;
+        for (unsigned n = 1; n <= w->host_count && !elsewhere; n++) {
+            struct sim_host *other = &w->hosts[n];
+            elsewhere = other != h && (for_good ? copy_is_good(other, *b) : copy_exists(other, *b));
+        }
+        if (!elsewhere && copy_is_good(h, *b) && copy_exists(h, content_blobs(content)[0])) {
+            return true;
         }
     }
-    return copy_exists(h, manifest);
+    return false;
 }
 
-json_t *check_sole_images(struct sim_host *h)
+json_t *check_sole_images(struct sim_host *h, bool for_good)
 {
     json_t *images = current_images(h->w), *image, *sole = json_array();
     size_t i;
     json_array_foreach(images, i, image)
     {
-        if (is_sole(h, image)) {
+        if (is_sole(h, image, for_good)) {
             json_array_append_new(sole, json_string(record_id(image)));
         }
     }
@@ -173,17 +179,18 @@ json_t *check_sole_images(struct sim_host *h)
     return sole;
 }
 
-/* The answer was found at some moment since the question, so the image must be alone at both. */
-void check_dispensable(struct sim_host *h, json_t *sole, const char *what)
+/* The answer was found at some moment since the question, so the image must depend on the host at
+ * both ends. */
+void check_dispensable(struct sim_host *h, json_t *sole, bool for_good, const char *what)
 {
     json_t *id;
     size_t i;
     json_array_foreach(sole, i, id)
     {
         json_t *image = records_image(host_ahead(h->w), json_string_value(id));
-        if (is_sole(h, image)) {
-            world_fail(h->w, "%s gives away host %u, which has the only real replica of image %s",
-                       what, h->n, record_id(image));
+        if (is_sole(h, image, for_good)) {
+            world_fail(h->w, "%s gives away the only real copy: host %u has data of image %s", what,
+                       h->n, record_id(image));
         }
         json_decref(image);
     }

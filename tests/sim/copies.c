@@ -199,24 +199,6 @@ void copies_spoiled(struct sim_host *h)
     }
 }
 
-void copies_excuse_without(struct sim_host *h)
-{
-    json_t *images = records_images(host_ahead(h->w)), *image;
-    size_t i;
-    json_array_foreach(images, i, image)
-    {
-        if (!record_has_data(image)) {
-            continue;
-        }
-        unsigned hosts = holders(h->w, image, h->n, false);
-        struct blob *const *chunks = content_blobs(record_content(image)) + 1;
-        for (struct blob *const *b = chunks; *b != NULL; b++) {
-            (*b)->excused = (*b)->excused || !survives_on(h->w, hosts, *b);
-        }
-    }
-    json_decref(images);
-}
-
 /* A host may take a chunk that has rotted since it was verified for a copy of the new image. */
 void copies_offered(struct world *w, uint32_t content)
 {

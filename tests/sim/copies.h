@@ -65,9 +65,7 @@ bool copies_survive(struct world *w, unsigned but, bool staying);
 bool copies_may_damage(struct sim_host *h, const struct blob *b);
 /* The copy is about to be damaged. @below: below the file system, so that its times stay. */
 void copies_damaged(struct sim_host *h, struct blob *b, bool below);
-void copies_spoiled(struct sim_host *h); /* any of its copies may be destroyed now */
-/* The host was removed, and nobody could know that it had the only good copy of some chunks. */
-void copies_excuse_without(struct sim_host *h);
+void copies_spoiled(struct sim_host *h);                /* any of its copies may be destroyed now */
 void copies_offered(struct world *w, uint32_t content); /* an upload begins */
 
 void copies_watch_disk(struct sim_host *h);   /* with each new disk */
@@ -80,9 +78,10 @@ void check_durable(struct world *w);   /* all that images need is on some disk *
 /* @h has just acknowledged an upload or reported an import as done. */
 void check_upload(struct sim_host *h, const char *id, uint64_t began_ms);
 void check_import(struct sim_host *h, const char *id);
-/* The ids of the images whose data only @h has, as an operator's question about it begins. */
-json_t *check_sole_images(struct sim_host *h);
+/* The ids of the images with data that only @h has, as an operator's question about it begins.
+ * @for_good: its data is to be given up; otherwise it is only to stop. */
+json_t *check_sole_images(struct sim_host *h, bool for_good);
 /* The cluster has said that it can do without @h, by the answer @what. Takes @sole. */
-void check_dispensable(struct sim_host *h, json_t *sole, const char *what);
+void check_dispensable(struct sim_host *h, json_t *sole, bool for_good, const char *what);
 
 #endif

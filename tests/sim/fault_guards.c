@@ -9,6 +9,7 @@ struct question {
     struct cluster_call call;
     struct sim_host *h;
     const char *field; /* of the answer; true if the host may be switched off */
+    bool for_good;
     json_t *sole;
 };
 
@@ -21,18 +22,20 @@ static void answered(struct cluster_call *call, int status, json_t *result, cons
                : yes       ? "it may stop"
                            : "it is needed");
     if (yes) {
-        check_dispensable(q->h, q->sole, call->method);
+        check_dispensable(q->h, q->sole, q->for_good, call->method);
     } else {
         json_decref(q->sole);
     }
     free(q);
 }
 
-static void ask(struct sim_host *via, struct sim_host *h, const char *method, const char *field)
+static void ask(struct sim_host *via, struct sim_host *h, const char *method, const char *field,
+                bool for_good)
 {
     struct question *q = malloc(sizeof(*q)); /* left behind if the host dies */
     tsr_assert(q != NULL);
-    *q = (struct question){.h = h, .field = field, .sole = check_sole_images(h)};
+    *q = (struct question){
+        .h = h, .field = field, .for_good = for_good, .sole = check_sole_images(h, for_good)};
     q->call = (struct cluster_call){.loop = via->worker,
                                     .method = method,
                                     .args = json_pack("{s:s}", "host", h->name),
@@ -47,12 +50,12 @@ bool fault_may_stop(struct sim_host *h)
     if (via == NULL || h->gone) {
         return false;
     }
-    ask(via, h, "host.stop_check", "ok");
-    ask(via, h, "host.drain.show", "may_stop");
+    ask(via, h, "host.stop_check", "ok", false);
+    ask(via, h, "host.drain.show", "may_stop", true);
     return true;
 }
 
-/* Either the cluster can do without the host, or it is able to know that it cannot. */
+/* Only the guard protects the image data here. The logs of the others must be good. */
 bool fault_retire(struct sim_host *h)
 {
     struct world *w = h->w;
@@ -60,16 +63,10 @@ bool fault_retire(struct sim_host *h)
         !check_formed(w)) {
         return false;
     }
-    json_t *sole = check_sole_images(h);
-    bool needed = json_array_size(sole) > 0;
-    json_decref(sole);
     for (unsigned n = 1; n <= w->host_count; n++) {
         if (w->hosts[n].rotten || w->hosts[n].fragile) {
             return false;
         }
-    }
-    if (!needed && !(fault_may_hurt(h) && copies_survive(w, h->n, true))) {
-        return false;
     }
     world_note(w, "host %u is stopped in order to be removed", h->n);
     host_retire(h);

@@ -74,8 +74,7 @@ static void retire_look(void *arg)
     struct sim_host *h = r->h;
     struct world *w = h->w;
     if (is_removed(h)) {
-        check_dispensable(h, r->sole, "host remove");
-        copies_excuse_without(h);
+        check_dispensable(h, r->sole, true, "host.remove");
         w->retiring = false;
         host_replace(h);
     } else if (world_ms(w) >= r->until_ms) {
@@ -93,7 +92,7 @@ static void retire_answered(struct cluster_call *call, int status, json_t *resul
     struct retiring *r = call->arg;
     (void)result;
     world_note(r->h->w, "removal of host %u: %s", r->h->n, status == 0 ? "done" : err->msg);
-    if (status == TSR_ECONFLICT) {
+    if (status == TSR_ECONFLICT || status == TSR_EAGAIN) {
         r->until_ms = 0;
     } else if (status != 0) {
         host_restart_after(r->h, 0);
@@ -106,7 +105,7 @@ static void retire_ask(void *arg)
     struct sim_host *h = r->h, *via = host_leader(h->w);
     if (via != NULL) {
         r->until_ms = world_ms(h->w) + UNDECIDED_MS;
-        r->sole = check_sole_images(h);
+        r->sole = check_sole_images(h, true);
         r->call = (struct cluster_call){.loop = via->worker,
                                         .method = "host.remove",
                                         .args = json_pack("{s:s,s:b}", "host", h->name, "force", 1),

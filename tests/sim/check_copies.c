@@ -72,7 +72,7 @@ static bool copy_counts(struct sim_host *h, const struct blob *b, uint64_t began
     const struct copy *copy = &b->copies[h->n];
     bool trusted = copy->blind && (copy->blind_life == h->life || h->started_ms >= began_ms);
     return copy_is_good(h, b) || h->spoiled_ms >= began_ms || copy->damaged_ms >= began_ms ||
-           copy->deleted_ms >= began_ms || trusted;
+           trusted;
 }
 
 static const struct blob *first_bad(struct sim_host *h, uint32_t content, uint64_t began_ms)
@@ -95,9 +95,11 @@ static json_t *acknowledged(struct sim_host *h, const char *id)
     return image;
 }
 
-/* Returns how many hosts have a good copy. All hosts that the record names must be among them. */
+/* Returns how many hosts have a good copy, or have dropped it as surplus before the answer left.
+ * All hosts that the record names must still have one. */
 static unsigned count_replicas(struct world *w, const json_t *image, uint64_t began_ms)
 {
+    const struct blob *manifest = content_blobs(record_content(image))[0];
     unsigned good = 0;
     for (unsigned n = 1; n <= w->host_count; n++) {
         const struct blob *bad = first_bad(&w->hosts[n], record_content(image), began_ms);
@@ -107,7 +109,7 @@ static unsigned count_replicas(struct world *w, const json_t *image, uint64_t be
                        copy_exists(&w->hosts[n], bad) ? "damaged" : "missing", record_id(image), n,
                        bad->path);
         }
-        good += bad == NULL;
+        good += bad == NULL || manifest->copies[n].deleted_ms >= began_ms;
     }
     return good;
 }

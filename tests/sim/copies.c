@@ -257,6 +257,7 @@ static void will_quarantine(struct sim_host *h, struct blob *b)
         will_delete(h, b);
         return;
     }
+    world_note(h->w, "host %u takes the good file %s for damaged", h->n, b->path);
     copies_damaged(h, b, false);
     b->excused = true;
 }

@@ -664,9 +664,6 @@ void faults_heal(struct world *w)
             continue;
         }
         fault_disks_heal(h);
-        if (h->paused_until_ms > world_ms(w) && !h->fatal) {
-            host_pause(h, 0);
-        }
         if (h->stopping) { /* its disk does nothing more until the machine starts anew */
             if (h->up) {
                 host_crash(h, SIM_FS_RANDOM);

@@ -452,8 +452,12 @@ void host_restart_after(struct sim_host *h, uint64_t ms)
     sim_after(h->w->sim, 0, ms * 1000, restart_now, NULL, h);
 }
 
+/* A pause never ends early, because what has arrived meanwhile already waits for its end. */
 void host_pause(struct sim_host *h, uint64_t ms)
 {
+    if (h->paused_until_ms > world_ms(h->w) + ms) {
+        return;
+    }
     h->paused_until_ms = world_ms(h->w) + ms;
     sim_group_pause(h->w->sim, h->n, h->paused_until_ms);
 }

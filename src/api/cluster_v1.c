@@ -205,8 +205,7 @@ void api_form(struct api_req *r, const char *verb, json_t *args)
 /* Tells which cluster this host belongs to, and how to join another one. */
 static void refuse_formed(struct api_req *r)
 {
-    static const char way[] = "To form or join another cluster, stop tesserad, empty its data_dir, "
-                              "and start it again";
+    static const char way[] = "To form or join another cluster, run `tessera host reset` first";
     struct meta_view *view = NULL;
     json_t *cluster = NULL, *hosts = NULL, *h;
     size_t i, count = 0;
@@ -228,8 +227,8 @@ static void refuse_formed(struct api_req *r)
     } else {
         api_errorf(
             r, TSR_EEXIST,
-            "This host is part of a cluster already: %.40s, with %zu host%s. %s; images that "
-            "only this host holds are lost then.",
+            "This host is part of a cluster already: %.40s, with %zu host%s. %s. That keeps this "
+            "host's image data.",
             json_str_or(cluster, "name", "?"), count, count == 1 ? "" : "s", way);
     }
     json_decref(cluster);
@@ -295,7 +294,7 @@ static void replicas(struct api_req *r)
     if (view == NULL) {
         return;
     }
-    int rv = meta_image_get(view, r->args[0], &image);
+    int rv = image_find(view, &r->caller, r->args[0], ACT_SHOW, &image, NULL);
     json_t *names = rv == 0 ? host_names(view) : NULL;
     meta_view_close(view);
     if (rv != 0) {
@@ -338,7 +337,7 @@ static void replicas_put(struct api_req *r)
     if (view == NULL) {
         return;
     }
-    int rv = meta_image_get(view, r->args[0], &image);
+    int rv = image_find(view, &r->caller, r->args[0], ACT_SHOW, &image, NULL);
     meta_view_close(view);
     json_decref(image);
     if (rv != 0) {
@@ -379,7 +378,7 @@ static void inspect(struct api_req *r)
     if (view == NULL) {
         return;
     }
-    int rv = meta_image_get(view, r->args[0], &image);
+    int rv = image_find(view, &r->caller, r->args[0], ACT_SHOW, &image, NULL);
     meta_view_close(view);
     if (rv != 0) {
         api_errorf(r, rv, "No image found with ID %s", r->args[0]);

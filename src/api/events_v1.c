@@ -9,7 +9,9 @@
 #include "api/cluster_v1.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
+#include "tessera/base/redact.h"
 #include "tessera/base/str.h"
+#include "tessera/image/seen.h"
 #include "tessera/meta/events.h"
 
 enum { LIMIT_DEFAULT = 100, LIMIT_MAX = 1000, WAIT_MAX_S = 25, STEP_EVENTS = 20 };
@@ -23,6 +25,11 @@ struct following {
 };
 
 /* --- what is shown ---------------------------------------------------------------------------- */
+
+static int is_seen(void *caller, struct meta_view *view, json_t *event)
+{
+    return image_event_seen(view, caller, event);
+}
 
 /* A project sees the events of its own images. It sees who did it only if that is one of its own
  * users, and it sees no hosts. */
@@ -41,7 +48,7 @@ static json_t *event_shown(const json_t *event, const char *project)
         bool hidden = !own || (project != NULL && strcmp(texts[i], "host") == 0);
         (void)json_set_str(out, texts[i], hidden ? NULL : json_str(event, texts[i]));
     }
-    return out;
+    return redact_json(out); /* older versions stored passwords in texts */
 }
 
 /* --- the page --------------------------------------------------------------------------------- */
@@ -275,6 +282,8 @@ void api_events(struct api_req *r)
         return;
     }
     q.project = admin ? NULL : r->caller.project_id;
+    q.also = is_seen;
+    q.also_arg = &r->caller;
     if (!query_read(r, &q, &wait_s)) {
         return;
     }

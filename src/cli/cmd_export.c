@@ -1,38 +1,18 @@
-/* tessera image export | import: an image with all that is known of it, as a directory of two
- * files, to be carried to another cluster: image.json (the image as the API tells it, and its
- * members) and data. */
+/* tessera image export: an image with all that is known of it, as a directory of two files, to be
+ * carried to another cluster: image.json (the image as the API shows it, and its members) and
+ * data. */
 #include <dirent.h>
 #include <errno.h>
-#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "cli/interrupt.h"
-#include "cli/pieces.h"
-#include "cli/transfer.h"
-#include "cli/user_file.h"
-#include "tessera/base/assert.h"
-#include "tessera/base/str.h"
+#include "cli/download.h"
 #include "tessera/sys/fs.h"
 
-#define GOES_ON "tessera: interrupted. Run the same command again to go on\n"
-
-enum { PATH_ROOM = 4096, RECORD_MAX = 4 * 1024 * 1024 };
-
-/* Where the images are: the catalog says it, where there is a login. */
-static void image_url(const struct cli *cli, const char *id, const char *rest, char out[1400])
-{
-    size_t n = strlen(cli->image_url);
-    while (n > 0 && cli->image_url[n - 1] == '/') {
-        n--;
-    }
-    (void)snprintf(out, 1400, "%.*s/v2/images/%.255s%s", (int)n, cli->image_url, id, rest);
-}
-
-/* --- export --------------------------------------------------------------------------------- */
+enum { PATH_ROOM = 4096 };
 
 static int read_members(struct cli *cli, const char *id, json_t *image)
 {
@@ -63,14 +43,12 @@ static void read_replicas(struct cli *cli, const char *id, json_t *image)
     json_decref(answer);
 }
 
-static int write_data(struct cli *cli, const char *id, const char *dir, const json_t *image)
+static int write_data(struct cli *cli, const char *dir, const json_t *image)
 {
-    char part[PATH_ROOM], path[PATH_ROOM], url[1400];
+    char part[PATH_ROOM], path[PATH_ROOM];
     (void)snprintf(path, sizeof(path), "%.4000s/data", dir);
     (void)snprintf(part, sizeof(part), "%.4000s/data.part", dir);
-    image_url(cli, id, "/file", url);
-    int rv = cli_receive_part(cli, url, part, json_str(image, "os_hash_value"),
-                              json_int(image, "size", 0));
+    int rv = cli_download_part(cli, image, part);
     if (rv == CLI_OK && rename(part, path) != 0) {
         (void)fprintf(stderr, "tessera: %s: %s\n", path, strerror(errno));
         (void)unlink(part);
@@ -135,377 +113,12 @@ int cmd_image_export(struct cli *cli)
         (rv = read_members(cli, id, image)) == CLI_OK) {
         bool has_data = json_is_integer(json_object_get(image, "size"));
         read_replicas(cli, id, image);
-        rv = has_data ? write_data(cli, id, dir, image) : CLI_OK;
+        rv = has_data ? write_data(cli, dir, image) : CLI_OK;
         rv = rv == CLI_OK ? write_record(dir, image) : rv;
     }
     json_decref(image);
     if (rv != CLI_OK) {
         (void)rmdir(dir); /* if nothing is in it */
     }
-    return rv;
-}
-
-/* --- import --------------------------------------------------------------------------------- */
-
-static int refused(const struct cli *cli, int status, const json_t *answer)
-{
-    if (status >= 0) {
-        return cli_fail(status, answer);
-    }
-    (void)fprintf(stderr, "tessera: %s\n", cli_trouble(cli, status, answer));
-    return CLI_UNAVAILABLE;
-}
-
-/* Members that are there already are of an import that ended early. */
-static int add_members(struct cli *cli, const char *id, const json_t *members)
-{
-    char path[700];
-    int rv = CLI_OK;
-    for (size_t i = 0; i < json_array_size(members) && rv == CLI_OK; i++) {
-        const json_t *m = json_array_get(members, i);
-        const char *member = json_str_or(m, "member_id", ""),
-                   *status = json_str_or(m, "status", "");
-        (void)snprintf(path, sizeof(path), "/v2/images/%.255s/members", id);
-        json_t *body = json_pack("{s:s}", "member", member);
-        json_t *answer = NULL;
-        int got = cli_try(cli, "POST", path, body, &answer);
-        rv = got == 200 || got == 409 ? CLI_OK : refused(cli, got, answer);
-        json_decref(answer);
-        json_decref(body);
-        if (rv == CLI_OK && strcmp(status, "pending") != 0) {
-            (void)snprintf(path, sizeof(path), "/v2/images/%.255s/members/%.255s", id, member);
-            body = json_pack("{s:s}", "status", status);
-            rv = cli_call(cli, "PUT", path, body, NULL);
-            json_decref(body);
-        }
-    }
-    return rv;
-}
-
-struct import_source {
-    const json_t *record;
-    const char *owner; /* NULL: as exported over the local socket, else the caller's project */
-    bool new_id;
-    int fd; /* of the data; -1: the image has none */
-    int64_t size;
-};
-
-/* An earlier attempt with other data, such as an older export, may have left its pieces. The
- * service takes no other data while it keeps them. */
-static void give_up_other_data(struct cli *cli, const char *id)
-{
-    char path[128];
-    json_t *answer = NULL, *upload;
-    size_t i;
-    (void)cli_try(cli, "GET", "/v1/uploads", NULL, &answer);
-    json_array_foreach(json_arr(answer, "uploads"), i, upload)
-    {
-        if (strcmp(json_str_or(upload, "image", ""), id) == 0) {
-            (void)fprintf(stderr, "tessera: an earlier import of this image had other data: "
-                                  "beginning anew\n");
-            (void)snprintf(path, sizeof(path), "/v1/uploads/%.64s", json_str_or(upload, "id", ""));
-            (void)cli_try(cli, "DELETE", path, NULL, NULL);
-        }
-    }
-    json_decref(answer);
-}
-
-/* In pieces, without the zeros. The next attempt continues that, unless it makes another image.
- * False: in one request, as the data is small, or the service takes no pieces. */
-static bool send_in_pieces(struct cli *cli, const char *id, const struct import_source *from,
-                           int *rv_out)
-{
-    struct pieces p = {.cli = cli,
-                       .fd = from->fd,
-                       .path = "data",
-                       .size = from->size,
-                       .keeps = !from->new_id,
-                       .undone = from->new_id};
-    bool useless = false;
-    if (from->size <= PIECES_FROM || fstat(from->fd, &p.was) != 0 ||
-        !patience_begin(&p.patience, NULL, cli->quiet)) {
-        return false;
-    }
-    p.patience.undone = from->new_id;
-    enum pieces_found found = pieces_find(&p, from->record);
-    if (found == PIECES_NOT_TAKEN) {
-        return false;
-    }
-    int rv = found == PIECES_NO_ANSWER ? CLI_UNAVAILABLE : CLI_OK;
-    if (rv == CLI_OK && (found == PIECES_NONE || strcmp(p.image, id) != 0)) {
-        give_up_other_data(cli, id);
-        (void)str_copy(p.image, sizeof(p.image), id);
-        rv = pieces_begin(&p);
-    }
-    if (!from->new_id) {
-        interrupt_say("\n" GOES_ON);
-    }
-    *rv_out = rv == CLI_OK ? pieces_send(&p, &useless) : rv;
-    if (*rv_out != CLI_OK && interrupt_came()) {
-        (void)fputs(from->new_id ? CLI_INTERRUPTED : GOES_ON, stderr);
-    }
-    pieces_free(&p);
-    return true;
-}
-
-static int send_data(struct cli *cli, const char *id, const struct import_source *from)
-{
-    char path[600], url[1400];
-    json_t *answer = NULL;
-    image_url(cli, id, "/file", url);
-    int rv = CLI_OK;
-    if (!send_in_pieces(cli, id, from, &rv)) {
-        give_up_other_data(cli, id);
-        rv = cli_send(cli, "PUT", url, from->fd, "data", from->size,
-                      from->new_id ? CLI_INTERRUPTED : "tessera: interrupted\n", &answer);
-    }
-    json_decref(answer);
-    answer = NULL;
-    (void)snprintf(path, sizeof(path), "/v2/images/%.255s", id);
-    if (rv == CLI_OK && (rv = cli_call(cli, "GET", path, NULL, &answer)) == CLI_OK) {
-        const char *is = json_str_or(answer, "os_hash_value", "");
-        if (strcmp(is, json_str_or(from->record, "os_hash_value", is)) != 0) {
-            (void)fprintf(stderr,
-                          "tessera: the data is not that of the image: its digest differs\n");
-            rv = CLI_FAILED;
-        }
-    }
-    json_decref(answer);
-    return rv;
-}
-
-/* An image that may not be used is not usable after it was moved, either. */
-static int deactivate(struct cli *cli, const char *id, const json_t *record)
-{
-    char path[600];
-    (void)snprintf(path, sizeof(path), "/v2/images/%.255s/actions/deactivate", id);
-    return strcmp(json_str_or(record, "status", ""), "deactivated") == 0
-               ? cli_call(cli, "POST", path, NULL, NULL)
-               : CLI_OK;
-}
-
-/* What a new image cannot have: a property without a name, which the Image API only takes from a
- * patch, and protection, which comes last of all, as what fails before can still be deleted. From
- * here on the image is whole, and stays. */
-static int complete(struct cli *cli, const char *id, const json_t *record)
-{
-    json_t *changes = json_array(), *nameless = json_object_get(record, "");
-    if (nameless != NULL) {
-        (void)json_array_append_new(
-            changes, json_pack("{s:s,s:s,s:O}", "op", "add", "path", "/", "value", nameless));
-    }
-    if (json_bool(record, "protected", false)) {
-        (void)json_array_append_new(
-            changes, json_pack("{s:s,s:s,s:b}", "op", "replace", "path", "/protected", "value", 1));
-    }
-    size_t size = 0;
-    char *patch = json_array_size(changes) > 0 ? json_text(changes, &size) : NULL;
-    json_decref(changes);
-    if (patch == NULL) {
-        return CLI_OK;
-    }
-    char url[1400], header[8300];
-    const char *headers[1];
-    struct http_client_request req;
-    struct http_client_reply reply = {0};
-    struct err err = {0};
-    image_url(cli, id, "", url);
-    cli_request(cli, &req, headers, header, sizeof(header));
-    req.method = "PATCH";
-    req.url = url;
-    req.body = patch;
-    req.body_size = size;
-    req.content_type = "application/openstack-images-v2.1-json-patch";
-    int rv = http_client_call(&req, &reply, &err);
-    if (rv != 0 || reply.status != 200) {
-        (void)fprintf(stderr,
-                      "tessera: the image could not be protected, or lacks a property: %s\n",
-                      err.msg);
-        rv = CLI_FAILED;
-    }
-    http_client_reply_free(&reply);
-    free(patch);
-    return rv;
-}
-
-/* A smaller cluster, or one that the caller does not administer, keeps as many as it does of other
- * images. */
-static void set_replicas(struct cli *cli, const char *id, const json_t *record)
-{
-    char path[600];
-    json_t *number = json_object_get(record, "replicas_wanted"), *answer = NULL;
-    if (!json_is_integer(number)) {
-        return;
-    }
-    (void)snprintf(path, sizeof(path), "/v1/images/%.255s/replicas", id);
-    json_t *body = json_pack("{s:O}", "replicas", number);
-    int status = cli_try(cli, "PUT", path, body, &answer);
-    if (status != 204) {
-        (void)fprintf(stderr,
-                      "tessera: warning: image %s has as many replicas as others, not %lld: %s\n",
-                      id, (long long)json_integer_value(number),
-                      status < 0 ? cli_trouble(cli, status, answer)
-                                 : json_str_or(json_obj(answer, "error"), "message", "refused"));
-    }
-    json_decref(body);
-    json_decref(answer);
-}
-
-/* The image's status, or "" if there is no such image, or no answer. */
-static void read_status(struct cli *cli, const char *id, char out[32], json_t **image_out)
-{
-    char path[600];
-    (void)snprintf(path, sizeof(path), "/v2/images/%.255s", id);
-    int status = cli_try(cli, "GET", path, NULL, image_out);
-    (void)str_copy(out, 32, status == 200 ? json_str_or(*image_out, "status", "") : "");
-}
-
-/* An import that ended early leaves an image without data. The next one uses it, as soon as the
- * hosts have noticed that the first one has ended. */
-static bool take_queued(struct cli *cli, const char *id, json_t **image_out)
-{
-    enum { PAUSE_MS = 250, NOTICED_MS = 20000 };
-    char is[32] = "saving";
-    for (unsigned ms = 0; ms < NOTICED_MS && strcmp(is, "saving") == 0; ms += PAUSE_MS) {
-        json_decref(*image_out);
-        *image_out = NULL;
-        (void)usleep(ms > 0 ? PAUSE_MS * 1000 : 0);
-        read_status(cli, id, is, image_out);
-    }
-    if (strcmp(is, "queued") == 0) {
-        return true;
-    }
-    json_decref(*image_out);
-    *image_out = NULL;
-    return false;
-}
-
-/* After a failure nothing is left behind, with one exception: an id is never used again once its
- * image is deleted. So an image that has its old id stays for the next attempt. */
-static void leave(struct cli *cli, const char *id, const struct import_source *from)
-{
-    char is[32];
-    json_t *image = NULL;
-    read_status(cli, id, is, &image);
-    json_decref(image);
-    if (from->new_id || strcmp(is, "active") == 0) {
-        cli_discard_image(cli, id);
-    } else {
-        (void)fprintf(stderr,
-                      "tessera: image %s has no data yet. Run the same command again to go on, or "
-                      "delete the image\n",
-                      id);
-    }
-}
-
-static void tell_deleted(struct cli *cli, int status, const char *id)
-{
-    char path[600];
-    (void)snprintf(path, sizeof(path), "/v2/images/%.255s", id != NULL ? id : "");
-    if (status == 409 && id != NULL && cli_try(cli, "GET", path, NULL, NULL) == 404) {
-        (void)fputs("tessera: the image with this id was deleted: import it with --new-id\n",
-                    stderr);
-    }
-}
-
-static int create(struct cli *cli, const json_t *body, json_t **image_out)
-{
-    const char *id = json_str(body, "id");
-    int status = cli_try(cli, "POST", "/v2/images", body, image_out);
-    if (status == 201) {
-        return CLI_OK;
-    }
-    json_t *answer = *image_out;
-    *image_out = NULL;
-    int rv;
-    if (status == 409 && id != NULL && take_queued(cli, id, image_out)) {
-        rv = CLI_OK;
-    } else {
-        rv = refused(cli, status, answer);
-        tell_deleted(cli, status, id);
-    }
-    json_decref(answer);
-    return rv;
-}
-
-static int import_image(struct cli *cli, const struct import_source *from)
-{
-    json_t *body = cli_image_said(from->record), *image = NULL;
-    (void)json_object_del(body, ""); /* complete */
-    if (from->new_id) {
-        (void)json_object_del(body, "id");
-    }
-    if (from->owner != NULL) {
-        (void)json_set_str(body, "owner", from->owner);
-    } else if (cli->socket == NULL) {
-        (void)json_object_del(body, "owner");
-    }
-    interrupt_catch(); /* before there is an image to delete */
-    int rv = create(cli, body, &image);
-    json_decref(body);
-    if (rv != CLI_OK) {
-        return rv;
-    }
-    const char *id = json_str_or(image, "id", "");
-    set_replicas(cli, id, from->record);
-    rv = add_members(cli, id, json_arr(from->record, "members"));
-    rv = rv == CLI_OK && from->fd >= 0 ? send_data(cli, id, from) : rv;
-    rv = rv == CLI_OK ? deactivate(cli, id, from->record) : rv;
-    if (rv == CLI_OK) {
-        (void)printf("%s\n", id);
-        rv = complete(cli, id, from->record);
-    } else {
-        leave(cli, id, from);
-    }
-    json_decref(image);
-    return rv;
-}
-
-static json_t *read_record(const char *dir)
-{
-    char path[PATH_ROOM];
-    struct err err = {0};
-    (void)snprintf(path, sizeof(path), "%.4000s/image.json", dir);
-    json_t *record = user_file_json(path, RECORD_MAX, &err);
-    if (json_str(record, "id") == NULL) {
-        (void)fprintf(stderr, "tessera: %s: %s\n", path,
-                      record == NULL ? err.msg : "this was not written by `tessera image export`");
-        json_decref(record);
-        return NULL;
-    }
-    return record;
-}
-
-int cmd_image_import(struct cli *cli)
-{
-    char path[PATH_ROOM];
-    struct stat st = {0};
-    struct import_source from = {
-        .owner = cli_option(cli, "--owner"), .new_id = cli_flag(cli, "--new-id"), .fd = -1};
-    if (cli->argc != 1) {
-        return CLI_USAGE;
-    }
-    json_t *record = read_record(cli->argv[0]);
-    if (record == NULL) {
-        return CLI_FAILED;
-    }
-    int rv = CLI_OK;
-    from.record = record;
-    if (json_is_integer(json_object_get(record, "size"))) {
-        (void)snprintf(path, sizeof(path), "%.4000s/data", cli->argv[0]);
-        from.fd = open(path, O_RDONLY | O_CLOEXEC);
-        if (from.fd < 0 || fstat(from.fd, &st) != 0 || st.st_size != json_int(record, "size", 0)) {
-            (void)fprintf(stderr, "tessera: %s: %s\n", path,
-                          from.fd < 0 ? strerror(errno) : "it is not as long as the image is");
-            rv = CLI_FAILED;
-        }
-        from.size = (int64_t)st.st_size;
-    }
-    rv = rv == CLI_OK ? cli_connect(cli) : rv;
-    rv = rv == CLI_OK ? import_image(cli, &from) : rv;
-    if (from.fd >= 0) {
-        (void)close(from.fd);
-    }
-    json_decref(record);
     return rv;
 }

@@ -10,6 +10,7 @@ struct question {
     struct sim_host *h;
     const char *field; /* of the answer; true if the host may be switched off */
     bool for_good;
+    uint64_t asked_ms;
     json_t *sole;
 };
 
@@ -21,7 +22,9 @@ static void answered(struct cluster_call *call, int status, json_t *result, cons
                status != 0 ? err->msg
                : yes       ? "it may stop"
                            : "it is needed");
-    if (yes) {
+    check_verdicts(q->h->w); /* notes who is recorded as down */
+    /* A host that is known to serve nothing may always stop. One that is only silent may not. */
+    if (yes && (q->for_good || q->h->out_ms < q->asked_ms)) {
         check_dispensable(q->h, q->sole, q->for_good, call->method);
     } else {
         json_decref(q->sole);
@@ -36,6 +39,7 @@ static void ask(struct sim_host *via, struct sim_host *h, const char *method, co
     tsr_assert(q != NULL);
     *q = (struct question){
         .h = h, .field = field, .for_good = for_good, .sole = check_sole_images(h, for_good)};
+    q->asked_ms = world_ms(h->w);
     q->call = (struct cluster_call){.loop = via->worker,
                                     .method = method,
                                     .args = json_pack("{s:s}", "host", h->name),

@@ -23,7 +23,7 @@ void reach_note(struct world *w)
             }
         }
         if (h->io_error || h->blob_full || h->stopping) {
-            h->absent_ms = now + DISK_KNOWN_MS;
+            h->absent_ms = h->out_ms = now + DISK_KNOWN_MS;
         } else if (!runs && h->absent_ms < now) {
             h->absent_ms = now;
         }
@@ -50,6 +50,9 @@ void check_verdicts(struct world *w)
         if (down && h->recorded_up && h->silence_ms < SIM_SUSPECT_MS) {
             world_fail(w, "host %u is recorded as down, although it ran and could be reached",
                        h->n);
+        }
+        if (down || !h->recorded_up) {
+            h->out_ms = h->out_ms > world_ms(w) ? h->out_ms : world_ms(w);
         }
         h->recorded_up = !down;
     }

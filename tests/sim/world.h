@@ -70,7 +70,7 @@ struct world;
     X(slow_links, 5)    /* every message takes long */                                  \
     X(flap, 5)          /* connections break and come back, again and again */          \
     X(slow_disk, 5)     /* syncs of the log take long */                                \
-    X(log_error, 5)     /* a call on the log's files fails */                           \
+    X(log_error, 6)     /* a call on the log's files fails */                           \
     X(log_full, 5)      /* no space for the log */                                      \
     X(blob_error, 5)    /* a call on the blobs' files fails */                          \
     X(blob_full, 5)     /* no space for blobs */                                        \
@@ -81,10 +81,10 @@ struct world;
     X(drift, 4)         /* the wall clock runs too fast or too slow */                  \
     X(wipe, 14)         /* the disks are new; the host joins again */                   \
     X(replace, 14)      /* a host is gone for good; another joins */                    \
-    X(log_rot, 18)      /* bits of the log or the vote flip */                          \
-    X(log_gone, 18)     /* files of the log vanish */                                   \
-    X(log_lost, 22)     /* a write to the log or the vote never reaches the disk */     \
-    X(log_astray, 22)   /* it reaches the wrong place */                                \
+    X(log_rot, 26)      /* bits of the log or the vote flip */                          \
+    X(log_gone, 22)     /* files of the log vanish */                                   \
+    X(log_lost, 26)     /* a write to the log or the vote never reaches the disk */     \
+    X(log_astray, 26)   /* it reaches the wrong place */                                \
     X(blob_rot, 30)     /* bits of a chunk flip */                                      \
     X(blob_lost, 30)    /* a write of a chunk never reaches the disk */                 \
     X(shared_rot, 14)   /* a chunk is damaged on several hosts */                       \
@@ -95,7 +95,7 @@ struct world;
     X(scrub, 4)         /* all hosts read what they store */                            \
     X(own_replicas, 5)  /* an image gets its own number of replicas */                  \
     X(may_stop, 5)      /* an operator asks whether a host may be switched off */       \
-    X(retire, 8)        /* a host is stopped and removed, unless the cluster refuses */ \
+    X(retire, 11)       /* a host is stopped and removed, unless the cluster refuses */ \
     X(demote, 30)       /* a voter becomes standby; the planner undoes it */            \
     X(transfer, 9)      /* leadership is handed over */                                 \
     X(handover_cut, 6)  /* and who had it is cut off in that moment */                  \
@@ -153,6 +153,7 @@ struct sim_host {
     /* reach.c */
     uint64_t absent_ms;  /* when it last did not run, or could not store data */
     uint64_t silence_ms; /* for how long in all a leader may not have heard it */
+    uint64_t out_ms;     /* when it last was recorded as down, or may have reported a bad disk */
     bool recorded_up;
 
     /* the process */

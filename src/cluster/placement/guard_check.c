@@ -7,6 +7,7 @@
 
 #include "cluster/holdings.h"
 #include "cluster/leading.h"
+#include "cluster/members/hosts.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
@@ -49,6 +50,15 @@ static int index_of(const struct plan_host *hosts, size_t count, uint64_t id)
     return -1;
 }
 
+/* A host that is silent, but not yet recorded as down, may still serve its images. */
+static bool serves_nothing(struct guard_check *k)
+{
+    json_t *hosts = hosts_read(k->c);
+    bool up = strcmp(json_str_or(hosts_by_id(hosts, k->host), "state", "up"), "up") == 0;
+    json_decref(hosts);
+    return k->own < 0 && (!up || health_fresh(k->c, k->host));
+}
+
 static void begin(struct guard_check *k)
 {
     k->host_count = planner_hosts(k->c, k->hosts);
@@ -59,7 +69,7 @@ static void begin(struct guard_check *k)
         k->lives[i] = life_of(k->c, k->hosts[i].id);
     }
     /* A host that serves nothing at present can stop without any further loss. */
-    k->last_page = k->host_count > 0 && k->kind == GUARD_STOP && k->own < 0;
+    k->last_page = k->host_count > 0 && k->kind == GUARD_STOP && serves_nothing(k);
 }
 
 bool guard_check_holds(struct guard_check *k)

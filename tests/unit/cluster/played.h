@@ -349,6 +349,13 @@ void chunk_manifest_get(struct chunks *chunks, struct chunk_req *req)
     sim_after(w.sim, SELF, 10, manifest_return, NULL, req);
 }
 
+bool chunk_manifest_here(struct chunks *chunks, const struct chunk_id *id)
+{
+    (void)chunks;
+    (void)id;
+    return !w.hosts[SELF].wiped;
+}
+
 void chunk_manifest_list(struct chunks *chunks, struct chunk_req *req)
 {
     (void)chunks;

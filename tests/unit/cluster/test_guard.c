@@ -107,6 +107,19 @@ static void a_replica_that_is_not_there_is_struck_from_the_record(void **state)
     service_close();
 }
 
+static void a_silent_host_is_needed_until_it_is_recorded_as_down(void **state)
+{
+    (void)state;
+    begin();
+    w.hosts[3].wiped = true;
+    w.hosts[2].silent = true;
+    passes(3000);
+    check(!may_stop());
+    passes(4000);
+    check(may_stop());
+    service_close();
+}
+
 static void the_leader_checks_its_own_disk_too(void **state)
 {
     (void)state;
@@ -312,6 +325,7 @@ TEST_MAIN(cmocka_unit_test(a_host_refuses_lists_that_it_cannot_use),
           cmocka_unit_test(a_drain_ends_although_a_damaged_image_cannot_be_copied),
           cmocka_unit_test(no_kind_of_failure_lets_a_host_stop_or_leave),
           cmocka_unit_test(a_replica_that_is_not_there_is_struck_from_the_record),
+          cmocka_unit_test(a_silent_host_is_needed_until_it_is_recorded_as_down),
           cmocka_unit_test(the_leader_checks_its_own_disk_too),
           cmocka_unit_test(data_is_read_before_a_host_is_given_up),
           cmocka_unit_test(the_next_holder_is_asked_when_one_fails),

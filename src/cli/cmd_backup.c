@@ -99,7 +99,7 @@ static int write_backup(struct creation *c, const char *path)
     }
     interrupt_catch();
     cli->told_age = true; /* the warning about a stale backup says more */
-    int rv = cli_receive(cli, url, fd, c->to.path, NULL, &c->bytes);
+    int rv = cli_receive(cli, url, fd, c->to.path, &c->bytes);
     c->stale = cli->stale;
     if (rv == CLI_OK && cli->removed) { /* an older host sends a backup all the same */
         (void)fputs("tessera: this host was removed from the cluster, so what it knows is out of "

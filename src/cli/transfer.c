@@ -17,8 +17,9 @@ struct file_transfer {
     int fd, error; /* error: errno of the file */
     const char *name;
     const char *interrupted; /* what a signal that ends the transfer leaves, for the user */
-    struct checksum *sum;    /* of the data; may be NULL when sending */
-    bool changed;            /* the file does not have that checksum */
+    struct checksum *sum;    /* of the data that is sent; may be NULL */
+    int64_t received;
+    bool changed; /* the file does not have that checksum */
     struct meter meter;
 };
 
@@ -41,7 +42,7 @@ int cli_write_all(int fd, const void *data, size_t size)
 static int put_piece(void *arg, const void *data, size_t size)
 {
     struct file_transfer *t = arg;
-    checksum_add(t->sum, data, size);
+    t->received += (int64_t)size;
     t->error = cli_write_all(t->fd, data, size);
     return t->error != 0 ? TSR_EIO : 0;
 }
@@ -103,20 +104,14 @@ static int run_transfer(struct cli *cli, struct http_client_request *req, const 
     return CLI_OK;
 }
 
-int cli_receive(struct cli *cli, const char *url, int fd, const char *name, const char *sha512,
-                int64_t *size_out)
+int cli_receive(struct cli *cli, const char *url, int fd, const char *name, int64_t *size_out)
 {
     char header[8300];
     const char *headers[1];
     struct http_client_request req;
     struct http_client_reply reply = {0};
-    struct checksum sum;
-    struct file_transfer t = {.fd = fd,
-                              .name = name,
-                              .interrupted = "tessera: interrupted, and nothing was kept\n",
-                              .sum = &sum};
-    json_t *expected = json_pack("{s:s?}", "os_hash_value", sha512);
-    bool checkable = checksum_init(&sum, expected, NULL) == 0 && expected != NULL;
+    struct file_transfer t = {
+        .fd = fd, .name = name, .interrupted = "tessera: interrupted, and nothing was kept\n"};
     cli_request(cli, &req, headers, header, sizeof(header));
     req.write_body = put_piece;
     int rv = run_transfer(cli, &req, url, &t, &reply);
@@ -124,13 +119,8 @@ int cli_receive(struct cli *cli, const char *url, int fd, const char *name, cons
         json_t *answer = json_parse(reply.body.data, reply.body.size);
         rv = cli_fail(reply.status, answer);
         json_decref(answer);
-    } else if (rv == CLI_OK && (!checkable || checksum_finish(&sum) != 0)) {
-        (void)fprintf(stderr, "tessera: the digest of the received data is wrong\n");
-        rv = CLI_FAILED;
     }
-    *size_out = sum.got;
-    checksum_free(&sum);
-    json_decref(expected);
+    *size_out = t.received;
     http_client_reply_free(&reply);
     return rv;
 }

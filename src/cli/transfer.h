@@ -7,10 +7,8 @@
 #define CLI_INTERRUPTED "tessera: interrupted, and the new image is deleted\n"
 
 /* Writes the reply to GET @url to @fd, which is of the file @name. Prints the reason for a failure,
- * and returns an exit code. @sha512 (may be NULL): the digest that the data must have, in
- * hexadecimal. */
-int cli_receive(struct cli *cli, const char *url, int fd, const char *name, const char *sha512,
-                int64_t *size_out);
+ * and returns an exit code. */
+int cli_receive(struct cli *cli, const char *url, int fd, const char *name, int64_t *size_out);
 /* @size bytes of @fd, which is of the file @name, are the body of a request. @interrupted: what the
  * user reads if a signal ends it. *answer_out: a new reference, or NULL. */
 int cli_send(struct cli *cli, const char *method, const char *url, int fd, const char *name,

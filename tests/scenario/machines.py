@@ -53,9 +53,8 @@ class Machine:
     def reset(self):
         """Afterwards the host is stopped and in no cluster, and has its images."""
         self.kill()
-        for path in self.data.iterdir():
-            if path.name != "blobs":
-                shutil.rmtree(path) if path.is_dir() else path.unlink()
+        subprocess.run([os.path.join(lib.BIN, "tessera"), "host", "reset", "--config", self.config, "--yes"], stdin=subprocess.DEVNULL,
+                       stdout=subprocess.DEVNULL, timeout=60, check=True)
         return self
 
     def call(self, method, path, body=None, headers=None):

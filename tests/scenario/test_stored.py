@@ -5,7 +5,6 @@ See stored.py, which also makes the archives. Everything that any account could 
 users log in, and the host takes changes and starts again. Backups restore, exports import, and uploads in pieces continue."""
 import hashlib
 import os
-import shutil
 import sys
 import tempfile
 import time
@@ -90,9 +89,7 @@ def export_imports(cluster, results, expected):
 def restore(cluster, results, name):
     cluster.started[-1].terminate()
     cluster.started[-1].wait()
-    folder = cluster.host("host1")["data_dir"]
-    for entry in set(os.listdir(folder)) - {"blobs"}:
-        (shutil.rmtree if os.path.isdir(f"{folder}/{entry}") else os.unlink)(f"{folder}/{entry}")
+    results.equal("the host is reset", stored.command(cluster, "host", "reset", "--config", cluster.host("host1")["config_file"], "--yes")[0], 0)
     cluster.launch()
     lib.wait_until(lambda: os.path.exists(cluster.host("host1")["admin_socket"]), 30)
     code, said = stored.command(cluster, "restore", f"{cluster.dir}/{name}")

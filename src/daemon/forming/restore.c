@@ -313,6 +313,11 @@ static int restore(struct restore *r, json_t **result_out, struct err *err)
     if (rv != 0 || (rv = choose_host(r, err)) != 0 || (rv = identify(r, err)) != 0) {
         return rv;
     }
+    if (json_bool(r->backup.header, "stale", false)) {
+        (void)json_array_append_new(
+            r->notes, json_string("This backup may be stale: the host that wrote it had no "
+                                  "majority, so it can lack changes from before that time."));
+    }
     form_password(d->control, password);
     if ((rv = form_remove_leftovers(d)) == 0 &&
         (rv = form_certificates(d, &r->files, &r->ca_key, err)) == 0 &&

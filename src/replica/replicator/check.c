@@ -26,6 +26,25 @@ static bool check_pinned(struct replicator *r, struct meta_view *view, const str
     return true;
 }
 
+/* After a restore this host may have a replica of which the records know nothing, perhaps the only
+ * one. While the image is short of replicas, a repair verifies it and reports it, so that downloads
+ * and the guards count it. */
+static bool check_unrecorded(struct replicator *r, struct meta_view *view,
+                             const struct chunk_id *id)
+{
+    json_t *image = NULL;
+    if (!replicator_keeps_orphans(r, view)) {
+        return false;
+    }
+    r->dirty = want_unrecorded(view, id, r->ctx->self, &image) != 0 || r->dirty;
+    if (image == NULL) {
+        return false;
+    }
+    replicator_add_job(r, id, image, false);
+    json_decref(image);
+    return true;
+}
+
 struct image_scan {
     struct replicator *r;
     const struct chunk_id *id;
@@ -78,7 +97,8 @@ static int check_images(struct replicator *r, struct meta_view *view, const stru
                               .failed = map_get(&r->backoffs, id->bytes, 32) != NULL};
     hex_encode(id->bytes, 32, hex);
     int rv = meta_manifest_scan(view, hex, check_image, &scan);
-    if (rv == 0 && !scan.wanted && !check_pinned(r, view, id, scan.failed)) {
+    if (rv == 0 && !scan.wanted && !check_pinned(r, view, id, scan.failed) &&
+        !(scan.here && check_unrecorded(r, view, id))) {
         replicator_forget_job(r, id);
         if (scan.failed) {
             replicator_forget_failure(r, id);

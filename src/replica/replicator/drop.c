@@ -9,7 +9,7 @@
 /* After a restore or a recovery the records may be older than the disks. Data of images that they
  * lack, and replicas that they do not place here, stay until an operator decides otherwise
  * (cluster/orphans.c). Only a replica that this host has just given up in the log is dropped. */
-static bool orphans_are_kept(struct replicator *r, struct meta_view *view)
+bool replicator_keeps_orphans(struct replicator *r, struct meta_view *view)
 {
     json_t *keep = NULL;
     int rv = meta_dir_get(view, "orphans", "keep", &keep);
@@ -24,7 +24,7 @@ bool replicator_orphans_released(struct replicator *r)
     if (!r->orphans_kept || meta_view_open(r->meta, &view) != 0) {
         return false;
     }
-    r->orphans_kept = orphans_are_kept(r, view);
+    r->orphans_kept = replicator_keeps_orphans(r, view);
     meta_view_close(view);
     return !r->orphans_kept;
 }
@@ -58,8 +58,8 @@ enum verdict replicator_judge(struct replicator *r, struct meta_view *view,
         r->dirty = true; /* only a pass will ask again */
         return VERDICT_KEEP;
     }
-    if (verdict == VERDICT_DROP && !r->given_up && orphans_are_kept(r, view)) {
-        r->orphans_kept = true;
+    if (verdict == VERDICT_DROP && !r->given_up && replicator_keeps_orphans(r, view)) {
+        r->orphans_kept = r->doubted = true; /* it may be needed when another host goes down */
         verdict = VERDICT_KEEP;
     }
     if (verdict != VERDICT_KEEP && replicator_pinned(r, view, id, &pinned) &&

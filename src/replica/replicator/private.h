@@ -208,6 +208,7 @@ enum verdict replicator_judge(struct replicator *r, struct meta_view *view,
                               const struct chunk_id *id);
 void replicator_drop(struct replicator *r, const struct chunk_id *id);
 void replicator_collect(struct replicator *r);
+bool replicator_keeps_orphans(struct replicator *r, struct meta_view *view);
 /* True once, after an operator has released the data that was kept after a restore. */
 bool replicator_orphans_released(struct replicator *r);
 

@@ -454,8 +454,12 @@ static void drop_slice(struct replicator *r)
         return;
     }
     const struct chunk_id *found = NULL;
+    bool restored = r->drop_at < r->local_count && replicator_keeps_orphans(r, view);
     for (unsigned n = 0; n < DROP_SLICE && r->drop_at < r->local_count && found == NULL; n++) {
         const struct chunk_id *id = &r->local[r->drop_at++];
+        if (restored) {
+            replicator_check(r, id, 1); /* the records may not know this replica */
+        }
         found = replicator_judge(r, view, id) != VERDICT_KEEP ? id : NULL;
     }
     meta_view_close(view);

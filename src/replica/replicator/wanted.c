@@ -153,6 +153,45 @@ int want_in_doubt(struct meta_view *view, const struct chunk_id *id, bool *out)
     return rv;
 }
 
+struct unrecorded_scan {
+    json_t *hosts, *image;
+    uint64_t self;
+    bool failed;
+};
+
+static bool find_unrecorded(void *arg, const struct meta_text *record)
+{
+    static const char *const members[] = {"placement", "replicas", NULL};
+    struct unrecorded_scan *scan = arg;
+    json_t *image = json_parse_members(record->text, record->size, members), *value;
+    size_t i;
+    bool is_short = false;
+    json_array_foreach(json_arr(image, "placement"), i, value)
+    {
+        uint64_t id = (uint64_t)json_integer_value(value);
+        is_short = is_short || !want_recorded(image, id) || !is_up(scan->hosts, id);
+    }
+    scan->failed = image == NULL;
+    if (is_short && !want_recorded(image, scan->self)) {
+        scan->image = json_incref(image);
+    }
+    json_decref(image);
+    return scan->image == NULL && !scan->failed;
+}
+
+int want_unrecorded(struct meta_view *view, const struct chunk_id *id, uint64_t self,
+                    json_t **image_out)
+{
+    char hex[65];
+    struct unrecorded_scan scan = {.self = self};
+    hex_encode(id->bytes, 32, hex);
+    int rv = meta_host_list(view, &scan.hosts);
+    rv = rv == 0 ? meta_manifest_scan(view, hex, find_unrecorded, &scan) : rv;
+    json_decref(scan.hosts);
+    *image_out = scan.image;
+    return rv == 0 && scan.failed ? TSR_ENOMEM : rv;
+}
+
 struct holder_scan {
     uint64_t self, *out;
     size_t max, count;

@@ -34,6 +34,10 @@ int want_verdict_all(struct meta_view *view, const struct chunk_id *id, uint64_t
 /* Whether a host that should have the data of @id is not recorded as up. It may then lack what the
  * record says. TSR_*. */
 int want_in_doubt(struct meta_view *view, const struct chunk_id *id, bool *out);
+/* Finds an image with the data of @id that has no recorded replica on @self, although a host of its
+ * placement is down or lacks the replica. *image_out: a new reference, or NULL. TSR_*. */
+int want_unrecorded(struct meta_view *view, const struct chunk_id *id, uint64_t self,
+                    json_t **image_out);
 /* The hosts except @self that should have the data of @id, for any image. TSR_ETOOBIG: more than
  * @max; TSR_*. */
 int want_holders(struct meta_view *view, const struct chunk_id *id, uint64_t self, uint64_t *out,

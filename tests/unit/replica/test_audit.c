@@ -150,7 +150,38 @@ static void the_chunks_of_a_lost_manifest_stay_until_it_is_back(void **state)
     check_int(stats.reserved_count, 0);
 }
 
-TEST_MAIN(with(a_surplus_replica_that_is_gone_is_reported),
+/* The restored records name host 1, and only the disks know that host 3 has the image, too. */
+static void after_a_restore_a_replica_is_reported_once_the_image_needs_it(void **state)
+{
+    static const uint64_t both[] = {1, 3};
+    (void)state;
+    for (unsigned how = 0; how < 3; how++) {
+        char hex[65];
+        struct chunk_id id = stored(1, both, 2, "[1]");
+        hex_encode(id.bytes, 32, hex);
+        check_ok(enters("{'op':'dir.put','kind':'orphans','id':'keep','value':{}}"));
+        check_ok(enters("{'op':'image.replica','manifest':'%s','host':3,'state':'missing'}", hex));
+        if (how > 0) {
+            starts(3);
+            virtual_sleep(&w.c.v, MINUTE);
+            check(!is_present(1, 3));
+        }
+        check_ok(how == 2 ? enters("{'op':'image.replica','manifest':'%s','host':1,"
+                                   "'state':'missing'}",
+                                   hex)
+                          : enters("{'op':'host.state','id':1,'state':'down'}"));
+        if (how == 0) {
+            starts(3);
+        }
+        virtual_sleep(&w.c.v, 5000);
+        check(is_present(1, 3) && is_whole(3, &id, 1));
+        teardown(NULL);
+        setup(NULL);
+    }
+}
+
+TEST_MAIN(with(after_a_restore_a_replica_is_reported_once_the_image_needs_it),
+          with(a_surplus_replica_that_is_gone_is_reported),
           with(a_record_that_arrives_later_is_reported_too), with(reports_do_not_wait_for_repairs),
           with(nothing_is_reported_while_the_disk_is_away),
           with(a_new_host_keeps_what_is_left_of_an_incomplete_image),

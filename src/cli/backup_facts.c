@@ -10,6 +10,7 @@
 struct counts {
     int64_t images, image_bytes, hosts, users, projects;
     uint32_t history;
+    char generation[33]; /* "": the first one */
 };
 
 static bool count_record(void *arg, const struct backup_record *record)
@@ -32,6 +33,12 @@ static bool count_record(void *arg, const struct backup_record *record)
     if (strcmp(record->kind, "restored") == 0) { /* each restore leaves such an entry */
         n->history = crc32c(n->history, record->text, record->size);
     }
+    if (strcmp(record->kind, "generation") == 0) {
+        json_t *lineage = json_parse(record->text, record->size);
+        const json_t *newest = json_array_get(json_arr(lineage, "generations"), 0);
+        (void)str_copy(n->generation, sizeof(n->generation), json_str_or(newest, "id", ""));
+        json_decref(lineage);
+    }
     return true;
 }
 
@@ -40,8 +47,7 @@ static void add_head(json_t *facts, json_t *head)
     static const int64_t year_10000_us = INT64_C(253402300800000000);
     static const char *const texts[] = {"cluster_id", "name", "version"};
     char when[TIME_TEXT];
-    const char *key;
-    json_t *value, *stale = json_object_get(head, "stale");
+    json_t *stale = json_object_get(head, "stale");
     int64_t made_at = json_int(head, "made_at", -1);
     for (size_t i = 0; i < array_len(texts); i++) {
         (void)json_set_str(facts, texts[i], json_str(head, texts[i]));
@@ -54,12 +60,6 @@ static void add_head(json_t *facts, json_t *head)
     (void)json_set_int(facts, "index", json_int(head, "index", 0));
     (void)json_set_bool(facts, "secrets", json_bool(head, "secrets", false));
     (void)json_object_set(facts, "stale", json_is_boolean(stale) ? stale : json_null());
-    json_object_foreach(head, key, value)
-    {
-        if (str_starts(key, "generation")) {
-            (void)json_object_set(facts, key, value);
-        }
-    }
 }
 
 int backup_facts(struct fs *fs, const char *path, json_t **out, struct err *err)
@@ -83,6 +83,7 @@ int backup_facts(struct fs *fs, const char *path, json_t **out, struct err *err)
         (void)json_set_int(facts, "users", n.users);
         (void)json_set_int(facts, "projects", n.projects);
         (void)json_set_int(facts, "history", n.history);
+        (void)json_set_str(facts, "generation", n.generation[0] != '\0' ? n.generation : NULL);
     }
     json_decref(file.header);
     *out = facts;

@@ -129,8 +129,8 @@ static bool agree(const json_t *a, const json_t *b, const char *key)
     return x == y || json_equal(x, y);
 }
 
-/* After a restore the log continues from an earlier index, so indexes of two histories say nothing
- * about each other. */
+/* After a restore or a recovery the log continues from an earlier index, so indexes of two
+ * histories say nothing about each other. */
 static bool same_history(const json_t *a, const json_t *b)
 {
     return agree(a, b, "cluster_id") && agree(a, b, "history") && agree(a, b, "generation");

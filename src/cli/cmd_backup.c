@@ -206,8 +206,6 @@ static void print_facts(json_t *facts)
         {"stale", "stale"},       {"hosts", "hosts"},           {"users", "users"},
         {"projects", "projects"}, {"images", "images"}};
     char size[32];
-    const char *key;
-    json_t *value;
     for (size_t i = 0; i < array_len(rows); i++) {
         print_fact(rows[i][0], json_object_get(facts, rows[i][1]));
     }
@@ -215,11 +213,8 @@ static void print_facts(json_t *facts)
         format_bytes(json_int(facts, "image_bytes", 0), size);
         (void)printf("%-12s %s (not in the backup)\n", "image data", size);
     }
-    json_object_foreach(facts, key, value)
-    {
-        if (str_starts(key, "generation")) {
-            print_fact(key, value);
-        }
+    if (json_str(facts, "generation") != NULL) {
+        print_fact("generation", json_object_get(facts, "generation"));
     }
     print_fact("whole", json_object_get(facts, "whole"));
 }

@@ -46,16 +46,18 @@ static void write_backup(const char *path, enum kind kind, int index)
     put_record(&s, STREAM_DB_IMAGE, kv_val_of("b", 1), "{\"size\":null}");
     put_record(&s, STREAM_DB_HOST, kv_val_of("1", 1), "{\"state\":\"left\"}");
     put_record(&s, STREAM_DB_HOST, kv_val_of("2", 1), "{\"state\":\"down\"}");
+    put_record(&s, STREAM_DB_DIRECTORY, kv_val_of("generation\0current", 18),
+               kind == OTHER_GENERATION ? "{\"generations\":[{\"id\":\"g2\"},{\"id\":\"g1\"}]}"
+                                        : "{\"generations\":[{\"id\":\"g1\"}]}");
     put_record(&s, STREAM_DB_DIRECTORY, kv_val_of("restored\0x", 10),
                kind == BEFORE_RESTORE ? "{\"at\":1}" : "{\"at\":2}");
     put_record(&s, STREAM_DB_DIRECTORY, kv_val_of("user\0u", 6), "{}");
     buf_put_u8(&s, STREAM_END);
-    buf_put_u64(&s, 6);
+    buf_put_u64(&s, 7);
     digest_of(DIGEST_SHA256, s.data, s.size, sum);
     buf_append(&s, sum, 32);
-    json_t *head = json_pack("{s:s,s:s,s:i,s:i,s:b,s:s}", "cluster_id",
-                             kind == OTHER_CLUSTER ? "other" : "ours", "generation",
-                             kind == OTHER_GENERATION ? "g2" : "g1", "index", index, "made_at",
+    json_t *head = json_pack("{s:s,s:i,s:i,s:b,s:s}", "cluster_id",
+                             kind == OTHER_CLUSTER ? "other" : "ours", "index", index, "made_at",
                              1000 - index, "stale", kind == STALE, "cluster_key", "secret");
     check_ok(fs_open(fs_real(), path, FS_WRITE | FS_CREATE | FS_TRUNC, &file));
     check_ok(backup_file_write(fs_real(), file, head, give_all, &s, &size));

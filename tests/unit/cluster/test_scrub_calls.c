@@ -58,18 +58,6 @@ void chunk_manifest_get(struct chunks *chunks, struct chunk_req *req)
     later(req, disk.manifest_status, 1);
 }
 
-void manifest_free(struct manifest *m)
-{
-    free(m->chunks);
-    *m = (struct manifest){0};
-}
-
-bool chunk_id_is_zero(const struct chunk_id *id)
-{
-    static const struct chunk_id zero;
-    return memcmp(id, &zero, sizeof(zero)) == 0;
-}
-
 void chunk_check(struct chunks *chunks, struct chunk_req *req)
 {
     unsigned n = req->id.bytes[0] - 1u;
@@ -78,6 +66,13 @@ void chunk_check(struct chunks *chunks, struct chunk_req *req)
     disk.checks++;
     req->size_out = disk.status[n] == 0 && req->verify ? 4096 : 0;
     later(req, disk.status[n], disk.check_ms);
+}
+
+bool chunk_manifest_here(struct chunks *chunks, const struct chunk_id *id)
+{
+    (void)chunks;
+    (void)id;
+    return true;
 }
 
 void chunk_manifest_list(struct chunks *chunks, struct chunk_req *req)

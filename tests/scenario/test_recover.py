@@ -8,7 +8,7 @@ import time
 
 import lib
 import machines
-from test_upgrade import first_release
+from test_upgrade import release
 
 VERSION = 76
 
@@ -82,7 +82,7 @@ def both_sides(site, results):
 
 
 def older_release(site, results):
-    programs = first_release()
+    programs = release("0.2.0")
     one, two, three = site.cluster(3, programs)
     three.stop().start()
     results.check("a cluster that was never restored mixes releases", machines.settle(one, two, three))
@@ -94,6 +94,12 @@ def older_release(site, results):
     code, said = joiner.command("cluster", "join", spare.must("cluster", "token", "create"))
     results.check("the older release cannot join the spare", code != 0 and "upgrade it first" in said, said)
     joiner.kill().start().join(spare)
+    one.must("leader", "transfer", two.name)
+    drilled = site.machine().start()
+    drilled.must("restore", backup, "--drill")
+    drilled.upload(1)
+    code, said = drilled.reset().start().command("cluster", "join", one.must("cluster", "token", "create"))
+    results.check("an older leader does not admit images that it would delete", code != 0 and "upgrade the cluster first" in said, said)
     three.stop().start(programs)
     results.check("a host of the first generation can go back", machines.settle(one, two, three))
     for host in (one, two, three):

@@ -478,6 +478,9 @@ void host_op_admit(struct cluster_op *op)
     struct cluster *c = op->c;
     static const char *const needed[] = {"secret",  "csr",          "name",
                                          "api_url", "peer_address", "raft_address"};
+    if (json_str(op->args, "forked_secret") != NULL) { /* daemon/forming/form.c says why */
+        (void)json_object_set(op->args, "secret", json_object_get(op->args, "forked_secret"));
+    }
     for (size_t i = 0; i < array_len(needed); i++) {
         const char *v = json_str(op->args, needed[i]);
         if (v == NULL || v[0] == '\0' || strlen(v) > 4096) {

@@ -399,6 +399,25 @@ static json_t *images_of(const struct daemon *d)
                      (json_int_t)owner.host_id, "generation", generation);
 }
 
+/* A leader before version 0.3 would admit images of a later generation without keeping them. So
+ * their host sends the secret under a name that such a leader does not know. */
+static int ask_to_join(struct daemon *d, const struct join_token *token, const char *text,
+                       json_t *request, json_t **answer_out, struct err *err)
+{
+    bool forked = json_str_or(json_obj(request, "images_of"), "generation", "")[0] != '\0';
+    if (forked) {
+        json_set_str(request, "forked_secret", token->secret);
+        (void)json_object_del(request, "secret");
+    }
+    int rv = ask_all(d->control, token, text, request, answer_out, err);
+    if (rv != 0 && forked && strstr(err->msg, "lacks secret") != NULL) {
+        return err_set(err, TSR_ECONFLICT,
+                       "this host has images from a restored or recovered cluster, which an older "
+                       "leader would delete: upgrade the cluster first. The token is still valid");
+    }
+    return rv;
+}
+
 static int do_join(struct form *form, const json_t *args, json_t **result_out, struct err *err)
 {
     struct daemon *d = form->d;
@@ -424,7 +443,7 @@ static int do_join(struct form *form, const json_t *args, json_t **result_out, s
                       "alt_names", host_alt_names(&d->cfg, &d->addresses));
         json_set_bool(request, "generations", true);
         json_object_set_new(request, "images_of", images_of(d));
-        rv = ask_all(d->control, &token, text, request, &answer, err);
+        rv = ask_to_join(d, &token, text, request, &answer, err);
         json_decref(request);
     }
     if (rv == 0) {

@@ -12,7 +12,6 @@ from dataclasses import dataclass
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent
-EQUIVALENT = ROOT / "tests" / "mutants"
 
 COMPARISONS = {" < ": " <= ", " <= ": " < ", " > ": " >= ", " >= ": " > ", " == ": " != ", " != ": " == "}
 CONDITIONS = {" && ": " || ", " || ": " && "}
@@ -47,7 +46,7 @@ class Defect:
     new: tuple[str, ...]
 
     def key(self) -> str:
-        """What tests/mutants calls it: it stays the same when lines above change."""
+        """A name that stays the same when lines above change."""
         return f"{self.path}: {squeeze(self.old)} => {squeeze(self.new)}"
 
     def text(self) -> str:
@@ -222,12 +221,6 @@ def wrong_examples() -> list[str]:
         if found != wanted:
             problems.append(f"{' '.join(lines)} has the defects {found}, not {wanted}")
     return problems
-
-
-def read_equivalent() -> set[str]:
-    """The keys in tests/mutants, a file for each folder of src; the reason stands above them, behind a #."""
-    lines = [line for path in sorted(EQUIVALENT.glob("*.txt")) for line in path.read_text(encoding="utf-8").splitlines()]
-    return {line.strip() for line in lines if line.strip() and not line.startswith("#")}
 
 
 def choose(folders: list[str], seed: int) -> list[Defect]:

@@ -1,6 +1,6 @@
 /* Replicas: complete copies of images on several hosts. An upload is written to several hosts at
- * once. A download is read from any host that has the data. The replicator makes sure that this
- * host holds what the placement says.
+ * once. A download is read from any host that has the data. Nothing here reads the metadata; the
+ * replicator (repair.h) is a layer above.
  *
  * The caller provides the lists of hosts, which cluster/placement decides. Peers are called through
  * struct peer_net. Thread: the loop of the given context. Every loop has its own `replica_ctx`. */
@@ -13,7 +13,6 @@
 
 #include "tessera/base/bufpool.h"
 #include "tessera/chunk.h"
-#include "tessera/meta.h"
 #include "tessera/peer.h"
 
 enum { REPLICA_HOSTS_MAX = 16 };
@@ -165,37 +164,5 @@ typedef bool (*replica_give_up_fn)(void *arg, size_t *again_out);
 void replica_reader_on_wanted(struct replica_reader *r, replica_give_up_fn give_up, void *arg);
 /* May be called at any time. A pending callback does not run any more. */
 void replica_reader_close(struct replica_reader *r);
-
-/* --- the replicator: want -> have ----------------------------------------------------------- */
-
-struct replicator;
-struct replicator_stats {
-    uint64_t wanted, present, missing, fetching, fetched_bytes, failed;
-    uint64_t partial_bytes; /* of the images that are being fetched, how much is here */
-    uint64_t no_room;       /* how many of the missing ones do not fit on the disk */
-};
-/* Runs on ctx->loop and watches the store. It fetches every image whose placement names this host
- * and that is not `present` here. It fetches only missing chunks, from several hosts, within
- * limits. Then it seals the image and reports it with image.replica. If a replica is recorded as
- * `present` but is not on the disk, the replicator reports it as `missing` and fetches it. It drops
- * manifests that no image wants here any more, and their chunks are collected.
- *
- * The replicator checks everything after a start, and then reacts to changes. It retries after
- * growing pauses. It also fetches and keeps pinned images (chunk.h), within ctx->pin_limits and
- * without recording them. */
-int replicator_new(struct replica_ctx *ctx, struct meta *meta, struct replicator **out);
-/* How many bytes a second repairs may use on this host; 0 = no limit, which is the default. Applies
- * to repairs that begin later. Any thread. */
-void replicator_set_rate(struct replicator *r, uint64_t bytes_per_second);
-/* The state at most a second ago. Any thread, until the replicator is closed. */
-void replicator_stats(const struct replicator *r, struct replicator_stats *out);
-void replicator_close(struct replicator *r, void (*cb)(void *arg), void *arg);
-
-/* Lists pins to remove: those whose images are gone, and the least used ones, until the data that
- * is here only for pins is within the limits. *out is malloc'ed, also when *count_out is 0. */
-int replica_pins_void(struct chunks *chunks, struct meta_view *view, struct chunk_pin **out,
-                      size_t *count_out);
-int replica_pins_excess(struct replica_ctx *ctx, struct meta_view *view, struct chunk_pin **out,
-                        size_t *count_out, int64_t *bytes_out);
 
 #endif

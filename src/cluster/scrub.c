@@ -14,7 +14,7 @@
 #include "tessera/base/id.h"
 #include "tessera/base/str.h"
 #include "tessera/replica/check.h"
-#include "tessera/replica/scrubber.h"
+#include "tessera/repair/scrubber.h"
 
 /* --- reports -------------------------------------------------------------------------------- */
 

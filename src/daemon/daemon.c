@@ -25,6 +25,7 @@
 #include "tessera/sys/cert.h"
 #include "tessera/sys/clock.h"
 #include "tessera/sys/signal.h"
+#include "tessera/repair.h"
 
 enum {
     BUFFERS_MIN = 4,

@@ -1,6 +1,6 @@
 #include "daemon/scrub.h"
 
-#include "tessera/replica/scrubber.h"
+#include "tessera/repair/scrubber.h"
 
 #define SCRUB_MS (SCRUB_DAYS * 24ull * 3600 * 1000)
 

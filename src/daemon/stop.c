@@ -8,6 +8,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/sys/signal.h"
+#include "tessera/repair.h"
 
 enum { CLOSE_GRACE_MS = 15000 /* closing the parts takes less than this */ };
 

@@ -10,7 +10,7 @@
  * them. At least one host must have been there all the time.
  *
  * A client on a slow line needs more than half a minute for a chunk. Hosts end sessions that are
- * idle for 15 s (replicator/sessions.c), so they hear of this one every 5 s. */
+ * idle for 15 s (repair/sessions.c), so they hear of this one every 5 s. */
 #include "replica/writer.h"
 
 #include "tessera/base/assert.h"

@@ -3,6 +3,7 @@
  * two stores: they must agree in every outcome and digest. A command that is well-formed and known
  * is never fatal, however senseless; the digest changes with each entry; a command that comes again
  * under its id has the outcome it had. */
+#include "kv_mem.h"
 #include "fuzz.h"
 #include "meta/apply/apply.h"
 #include "tessera/base/log.h"

@@ -2,6 +2,7 @@
  * from which a stream with right checksums is made, which no mutation would find. An import is all
  * or nothing: what was refused while checked leaves the store; what was accepted can be exported
  * again, and commands can be applied. */
+#include "kv_mem.h"
 #include "fuzz.h"
 #include "meta/internal.h"
 #include "sim_fs.h"

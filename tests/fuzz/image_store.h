@@ -3,6 +3,7 @@
 #ifndef TSR_TESTS_FUZZ_IMAGE_STORE_H
 #define TSR_TESTS_FUZZ_IMAGE_STORE_H
 
+#include "kv_mem.h"
 #include "fuzz.h"
 #include "tessera/image.h"
 

@@ -13,6 +13,7 @@
 
 #include <cmocka.h>
 
+#include "kv_mem.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/err.h"
 

@@ -7,7 +7,8 @@
 
 #include "consensus/host.h"
 #include "tessera/image/import.h"
-#include "tessera/replica/scrubber.h"
+#include "tessera/repair/scrubber.h"
+#include "tessera/repair.h"
 #include "copies.h"
 
 enum {

@@ -27,6 +27,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "kv_mem.h"
 #include "sim_fs.h"
 #include "sim_loop.h"
 #include "sim_peer.h"

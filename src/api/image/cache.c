@@ -7,6 +7,7 @@
 #include "api/image/face.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/str.h"
+#include "tessera/repair.h"
 
 /* Whether the caller may do this, and this host stores images. False: the reply was made. */
 static bool may(struct api_req *r, enum image_action action)

@@ -325,7 +325,7 @@ static bool is_changed(const struct plan_image *image, const struct plan_change 
 }
 
 /* Whether a leaving host must keep its replica for now. If only one other host has the data, that
- * host reads all of it before this one gives its replica up (replica/replicator/keeper.c). */
+ * host reads all of it before this one gives its replica up (repair/keeper.c). */
 static bool is_held(const struct look *l, const struct spot *s, bool solid)
 {
     const struct plan_host *h = &l->p->hosts[s->host];

@@ -7,7 +7,8 @@
 #include "cluster/placement/planner.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
-#include "tessera/replica/scrubber.h"
+#include "tessera/repair/scrubber.h"
+#include "tessera/repair.h"
 
 /* The settings that can be set. All are whole numbers. */
 static const struct cluster_setting {

@@ -1,13 +1,14 @@
 /* Data that no host has. Each host reports some names of manifests that its replicator found lost
- * (replica/replicator/lost.c). The host that answers a status finds the images to which they
+ * (repair/lost.c). The host that answers a status finds the images to which they
  * belong. However many images are lost, reports and status stay short. */
 #include <stdio.h>
 #include <string.h>
 
 #include "cluster/internal.h"
 #include "cluster/placement/orders.h"
-#include "replica/replicator/lost.h"
+#include "repair/lost.h"
 #include "tessera/base/str.h"
+#include "tessera/repair.h"
 
 enum { IMAGES_TOLD = 5, NAME_TOLD = 60 };
 

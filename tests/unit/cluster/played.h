@@ -6,11 +6,12 @@
 
 #include "../meta/fixture.h"
 #include "cluster/internal.h"
-#include "replica/replicator/lost.h"
+#include "repair/lost.h"
 #include "sim_loop.h"
 #include "tessera/chunk/check.h"
 #include "tessera/chunk/pieces.h"
-#include "tessera/replica/scrubber.h"
+#include "tessera/repair/scrubber.h"
+#include "tessera/repair.h"
 
 enum {
     SELF = 1,

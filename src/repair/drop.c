@@ -1,0 +1,238 @@
+/* Drops a replica that no image wants here. replicator.c explains why this never deletes data that
+ * is needed. */
+#include "repair/private.h"
+
+#include "tessera/base/id.h"
+#include "tessera/base/log.h"
+#include "tessera/chunk/pieces.h"
+
+/* After a restore or a recovery the records may be older than the disks. Data of images that they
+ * lack, and replicas that they do not place here, stay until an operator decides otherwise
+ * (cluster/orphans.c). Only a replica that this host has just given up in the log is dropped. */
+bool replicator_keeps_orphans(struct replicator *r, struct meta_view *view)
+{
+    json_t *keep = NULL;
+    int rv = meta_dir_get(view, "orphans", "keep", &keep);
+    json_decref(keep);
+    r->dirty = r->dirty || (rv != 0 && rv != TSR_ENOENT);
+    return rv != TSR_ENOENT;
+}
+
+bool replicator_orphans_released(struct replicator *r)
+{
+    struct meta_view *view;
+    if (!r->orphans_kept || meta_view_open(r->meta, &view) != 0) {
+        return false;
+    }
+    r->orphans_kept = replicator_keeps_orphans(r, view);
+    meta_view_close(view);
+    return !r->orphans_kept;
+}
+
+/* This host is being drained. Its pinned data stays, too, but the record must not call it a replica
+ * any more, because the drain waits for that. */
+static bool is_leaving(struct replicator *r, struct meta_view *view)
+{
+    json_t *host = NULL;
+    r->dirty = meta_host_get(view, r->ctx->self, &host) != 0 || r->dirty;
+    bool leaving = json_bool(host, "drain", false);
+    json_decref(host);
+    r->doubted = r->doubted || !leaving; /* a drain may begin */
+    return leaving;
+}
+
+enum verdict replicator_judge(struct replicator *r, struct meta_view *view,
+                              const struct chunk_id *id)
+{
+    json_t *pinned = NULL;
+    enum verdict verdict;
+    if (map_get(&r->jobs, id->bytes, 32) != NULL) {
+        return VERDICT_KEEP; /* its end will be checked */
+    }
+    bool in_piece = false;
+    int rv = chunk_manifest_in_piece(r->ctx->chunks, id, &in_piece);
+    if (in_piece) {
+        return VERDICT_KEEP; /* and so will the end of its upload */
+    }
+    if (rv != 0 || want_verdict_all(view, id, r->ctx->self, &verdict) != 0) {
+        r->dirty = true; /* only a pass will ask again */
+        return VERDICT_KEEP;
+    }
+    if (verdict == VERDICT_DROP && !r->given_up && replicator_keeps_orphans(r, view)) {
+        r->orphans_kept = r->doubted = true; /* it may be needed when another host goes down */
+        verdict = VERDICT_KEEP;
+    }
+    if (verdict != VERDICT_KEEP && replicator_pinned(r, view, id, &pinned) &&
+        (verdict == VERDICT_DROP || !is_leaving(r, view))) {
+        verdict = VERDICT_KEEP;
+    }
+    json_decref(pinned);
+    bool doubt = false;
+    if (verdict != VERDICT_KEEP && want_in_doubt(view, id, &doubt) != 0) {
+        r->dirty = true;
+    }
+    if (doubt) {
+        r->doubted = true;
+        verdict = VERDICT_KEEP;
+    }
+    if (verdict == VERDICT_KEEP) {
+        replicator_keeper_forget(r, id);
+        return verdict;
+    }
+    return replicator_keeper_reads(r, view, id) ? VERDICT_KEEP : verdict;
+}
+
+static void drop_over(struct replicator *r, bool again)
+{
+    r->busy--;
+    r->dropping = false;
+    if (r->closing) {
+        replicator_maybe_free(r);
+        return;
+    }
+    if (again) {
+        replicator_check_later(r, &r->id);
+    }
+    replicator_step_soon(r);
+}
+
+static struct chunk_req *drop_request(struct replicator *r, chunk_cb cb)
+{
+    r->req = (struct chunk_req){.loop = r->ctx->loop, .cb = cb, .arg = r};
+    r->req.id = r->id;
+    return &r->req;
+}
+
+static void dropped_cb(struct chunk_req *req, int status)
+{
+    struct replicator *r = req->arg;
+    if (status == 0) {
+        char hex[65];
+        hex_encode(req->id.bytes, 32, hex);
+        log_info("replica", "replica dropped manifest=%s", hex);
+        replicator_keeper_forget(r, &req->id);
+        r->checks_dropped = true;
+    }
+    drop_over(r, status != 0 && status != TSR_ENOENT);
+}
+
+static enum verdict judge_now(struct replicator *r)
+{
+    struct meta_view *view;
+    if (r->closing) {
+        return VERDICT_KEEP;
+    }
+    if (meta_view_open(r->meta, &view) != 0) {
+        r->dirty = true;
+        return VERDICT_KEEP;
+    }
+    enum verdict verdict = replicator_judge(r, view, &r->id);
+    meta_view_close(view);
+    return verdict;
+}
+
+static void drop_marked(struct replicator *r)
+{
+    struct chunk_req *drop = drop_request(r, dropped_cb);
+    drop->verify = true;
+    chunk_manifest_drop(r->ctx->chunks, drop);
+}
+
+static void told_cb(struct meta_submit *req, int status, json_t *result, const struct err *err)
+{
+    struct replicator *r = req->arg;
+    (void)result;
+    (void)err;
+    /* The answer came after this host had applied it, so check what is true now. */
+    r->given_up = true;
+    bool drops = status == 0 && judge_now(r) == VERDICT_DROP;
+    r->given_up = false;
+    if (!drops) {
+        drop_over(r, status != 0);
+        return;
+    }
+    drop_marked(r);
+}
+
+static void tell_missing(struct replicator *r)
+{
+    json_t *command = want_report(&r->id, r->ctx->self, false);
+    if (command == NULL) {
+        drop_over(r, true);
+        return;
+    }
+    r->submit =
+        (struct meta_submit){.loop = r->ctx->loop, .command = command, .cb = told_cb, .arg = r};
+    meta_submit(r->meta, &r->submit);
+}
+
+static void confirmed_cb(struct replicator *r, bool confirmed)
+{
+    enum verdict verdict = confirmed ? judge_now(r) : VERDICT_KEEP;
+    if (verdict == VERDICT_DROP) {
+        drop_marked(r);
+    } else if (verdict == VERDICT_TELL_THEN_DROP) {
+        tell_missing(r);
+    } else {
+        drop_over(r, !confirmed);
+    }
+}
+
+static void barrier_cb(struct meta_barrier *req, int status)
+{
+    struct replicator *r = req->arg;
+    replicator_keeper_expire(r, &r->id);
+    if (status == 0 && judge_now(r) != VERDICT_KEEP) {
+        replicator_confirm(r, confirmed_cb);
+    } else {
+        drop_over(r, status != 0);
+    }
+}
+
+static void marked_cb(struct chunk_req *req, int status)
+{
+    struct replicator *r = req->arg;
+    if (status != 0 || r->closing) {
+        drop_over(r, status != 0 && status != TSR_ENOENT);
+        return;
+    }
+#ifdef TSR_BREAK_DROP_BARRIER
+    r->barrier.arg = r;
+    barrier_cb(&r->barrier, 0);
+    return;
+#endif
+    r->barrier =
+        (struct meta_barrier){.loop = r->ctx->loop, .timeout_ms = 5000, .cb = barrier_cb, .arg = r};
+    meta_barrier(r->meta, &r->barrier);
+}
+
+/* The replica looks unwanted. The remaining steps are asynchronous. */
+void replicator_drop(struct replicator *r, const struct chunk_id *id)
+{
+    r->busy++;
+    r->dropping = true;
+    r->id = *id;
+    chunk_manifest_mark(r->ctx->chunks, drop_request(r, marked_cb));
+}
+
+static void collected_cb(struct chunk_req *req, int status)
+{
+    struct replicator *r = req->arg;
+    (void)status;
+    r->busy--;
+    r->dropping = false;
+    if (r->closing) {
+        replicator_maybe_free(r);
+    } else {
+        replicator_step_soon(r);
+    }
+}
+
+void replicator_collect(struct replicator *r)
+{
+    r->checks_dropped = false;
+    r->busy++;
+    r->dropping = true;
+    r->req = (struct chunk_req){.loop = r->ctx->loop, .cb = collected_cb, .arg = r};
+    chunk_collect(r->ctx->chunks, &r->req);
+}

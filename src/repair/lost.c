@@ -1,0 +1,133 @@
+/* Distinguishes data that is lost from data that only has to wait for a host.
+ *
+ * A failed repair says whether all hosts that should have the data answered that they lack some of
+ * it. The first time, the placement may just have changed. So the next attempt reads it again and
+ * also asks hosts that the placement does not name. If that fails in the same way, the data is
+ * lost. It stays lost until an attempt succeeds, because somebody uploaded the same data or a host
+ * came back with it, or until no image wants it. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "repair/private.h"
+#include "tessera/base/assert.h"
+#include "tessera/base/log.h"
+
+void replicator_note_lost(struct backoff *b, const struct job *job)
+{
+    if (!job->lost || b->lost || b->count < 2) {
+        return; /* a host that went away since then does not change that */
+    }
+    char hex[65];
+    hex_encode(job->manifest.bytes, 32, hex);
+    log_error("replica", "DATA_LOST: no host has all of the data manifest=%s", hex);
+    b->lost = true;
+}
+
+/* Looks for chunks that the hosts that should have them lack. An image with another placement may
+ * share some of them. */
+void replicator_other_hosts(struct replicator *r, struct job *job)
+{
+    struct meta_view *view = NULL;
+    json_t *hosts = NULL, *host;
+    size_t i;
+    if (meta_view_open(r->meta, &view) != 0) {
+        return;
+    }
+    (void)meta_host_list(view, &hosts); /* without it, only the known hosts are asked */
+    meta_view_close(view);
+    json_array_foreach(hosts, i, host)
+    {
+        uint64_t id = (uint64_t)json_int(host, "id", 0);
+        bool known = id == r->ctx->self || strcmp(json_str_or(host, "state", ""), "up") != 0;
+        for (size_t k = 0; k < job->host_count; k++) {
+            known = known || job->hosts[k] == id;
+        }
+        if (!known && job->host_count < REPLICA_HOSTS_MAX) {
+            job->hosts[job->host_count++] = id;
+            job->others++;
+        }
+    }
+    json_decref(hosts);
+}
+
+/* A lost chunk has come back, for example by an upload of the same data. So manifests that lacked
+ * it may be complete. */
+static void look_for_found(struct replicator *r)
+{
+    struct chunks_stats stats;
+    chunks_stats(r->ctx->chunks, &stats);
+    if (stats.lost_count < r->lost_last) {
+        replicator_check_failed(r, true);
+    }
+    r->lost_last = stats.lost_count;
+}
+
+/* --- for other threads ---------------------------------------------------------------------- */
+
+static void tell_lost(struct replicator *r, uint64_t n, const void *manifest)
+{
+    uint64_t words[4];
+    memcpy(words, manifest, sizeof words);
+    for (unsigned i = 0; i < array_len(words); i++) {
+        atomic_store(&r->told.lost_names[n][i], words[i]);
+    }
+}
+
+static void tell_stats(struct replicator *r)
+{
+    size_t at = 0, size;
+    const void *key;
+    void *value;
+    uint64_t missing = r->jobs.count, lost = 0, no_room = 0;
+    while (map_next(&r->backoffs, &at, &key, &size, &value)) {
+        const struct backoff *b = value;
+        bool tried = map_get(&r->jobs, key, size) != NULL; /* check it again */
+        missing += !tried && !b->lost;
+        missing -= tried && b->lost;
+        if (b->lost && lost < REPLICATOR_LOST_MAX) {
+            tell_lost(r, lost, key);
+        }
+        lost += b->lost;
+        no_room += b->lacking > (uint64_t)chunks_room(r->ctx->chunks);
+    }
+    atomic_store(&r->told.no_room, no_room);
+    atomic_store(&r->told.missing, missing);
+    atomic_store(&r->told.lost, lost);
+    atomic_store(&r->told.fetching, r->running_count);
+    atomic_store(&r->told.fetched_bytes, r->stats.fetched_bytes);
+    atomic_store(&r->told.partial_bytes, r->stats.partial_bytes);
+    atomic_store(&r->told.failed, r->stats.failed);
+}
+
+void replicator_tell(struct replicator *r)
+{
+    look_for_found(r);
+    tell_stats(r);
+}
+
+void replicator_stats(const struct replicator *r, struct replicator_stats *out)
+{
+    struct chunks_stats chunks;
+    chunks_stats(r->ctx->chunks, &chunks);
+    *out = (struct replicator_stats){.missing = atomic_load(&r->told.missing),
+                                     .fetching = atomic_load(&r->told.fetching),
+                                     .fetched_bytes = atomic_load(&r->told.fetched_bytes),
+                                     .partial_bytes = atomic_load(&r->told.partial_bytes),
+                                     .failed = atomic_load(&r->told.failed),
+                                     .no_room = atomic_load(&r->told.no_room),
+                                     .present = chunks.manifest_count};
+    out->wanted = out->present + out->missing;
+}
+
+uint64_t replicator_lost(const struct replicator *r, struct chunk_id names[REPLICATOR_LOST_MAX])
+{
+    uint64_t count = atomic_load(&r->told.lost);
+    for (unsigned n = 0; n < REPLICATOR_LOST_MAX && n < count; n++) {
+        uint64_t words[4];
+        for (unsigned i = 0; i < array_len(words); i++) {
+            words[i] = atomic_load(&r->told.lost_names[n][i]);
+        }
+        memcpy(names[n].bytes, words, sizeof words);
+    }
+    return count;
+}

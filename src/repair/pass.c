@@ -1,0 +1,247 @@
+/* A pass checks everything: at the start, after a snapshot, every ten minutes, and after a chunk
+ * was found to be lost. First it walks all images, in slices with one view each, and rests while
+ * many jobs wait. Then it looks at each manifest on disk for replicas to drop. After a pass, the
+ * next one waits at least nineteen times as long as the pass worked, so that a large library takes
+ * at most a twentieth of a loop's time. The single checks continue between the slices. */
+#include "repair/private.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "tessera/base/log.h"
+#include "tessera/chunk/check.h"
+
+static void pass_end(struct replicator *r)
+{
+    uint64_t now = replicator_now(r);
+    r->pass = PASS_NONE;
+    r->ahead = AHEAD_NOT_YET;
+    free(r->local);
+    r->local = NULL;
+    map_free(&r->local_set);
+    r->earliest_ms = now + PASS_GAP_MS; /* pass_slice adds a rest for the work */
+}
+
+/* Some part of the pass failed. The rest waits for the next pass. */
+static void pass_break(struct replicator *r, int status)
+{
+    log_warn("replica", "check of replicas ended early error=%s", err_name(status));
+    pass_end(r);
+    r->earliest_ms += TICK_MS;
+    r->dirty = true;
+}
+
+/* --- the walk ------------------------------------------------------------------------------- */
+
+/* Returns whether the image has data, and *here_out whether the pass found it on the disk. */
+static bool audit_record(struct replicator *r, const struct meta_text *record, struct want *want,
+                         bool *here_out)
+{
+    if (!want_of_text(record, r->ctx->self, want)) {
+        r->dirty = true; /* impossible, because the store checks its records */
+        return false;
+    }
+    *here_out = want->has_data && map_get(&r->local_set, want->manifest.bytes, 32) != NULL;
+    if (want->has_data && want->recorded && !*here_out) {
+        replicator_audit(r, &want->manifest, true);
+    }
+    return want->has_data;
+}
+
+static bool consider_ahead(void *arg, const struct meta_text *record)
+{
+    struct want want;
+    bool here;
+    (void)audit_record(arg, record, &want, &here);
+    return true;
+}
+
+/* A host that has lost its disk needs hours to fetch everything. The records must not claim for all
+ * that time that it has the images which the walk has not reached. */
+static void ahead_slice(struct replicator *r)
+{
+    struct meta_view *view;
+    size_t count = 0;
+    int rv = meta_view_open(r->meta, &view);
+    if (rv == 0) {
+        rv = meta_image_scan(view, r->ahead_after, WALK_SLICE, consider_ahead, r, &count);
+        meta_view_close(view);
+    }
+    if (rv != 0 || count < WALK_SLICE) {
+        r->ahead = rv != 0 ? AHEAD_NOT_YET : AHEAD_DONE;
+    }
+    replicator_audit_next(r);
+    replicator_step_soon(r);
+}
+
+static bool consider(void *arg, const struct meta_text *record)
+{
+    struct replicator *r = arg;
+    struct want want;
+    bool here;
+    if (!audit_record(r, record, &want, &here) || !want.placed) {
+        return true;
+    }
+    struct chunks_stats stats;
+    chunks_stats(r->ctx->chunks, &stats);
+    if (!want.recorded || !here || stats.lost_count > 0) {
+        json_t *image = json_parse(record->text, record->size);
+        if (image != NULL) {
+            replicator_add_job(r, &want.manifest, image, want.recorded);
+            json_decref(image);
+        }
+    }
+    return r->queued < QUEUE_MAX;
+}
+
+static void walk_slice(struct replicator *r)
+{
+    struct meta_view *view;
+    size_t count = 0;
+    int rv = meta_view_open(r->meta, &view);
+    if (rv == 0) {
+        rv = meta_image_scan(view, r->after, WALK_SLICE, consider, r, &count);
+        meta_view_close(view);
+    }
+    if (rv != 0) {
+        pass_break(r, rv);
+        return;
+    }
+    if (count < WALK_SLICE && r->queued < QUEUE_MAX) {
+        r->pass = PASS_DROP;
+    }
+    replicator_audit_next(r);
+    replicator_start_jobs(r);
+    r->resting = r->pass == PASS_WALK && r->queued >= QUEUE_MAX;
+    if (r->resting && r->ahead == AHEAD_NOT_YET) {
+        r->ahead = AHEAD_RUNS;
+        memcpy(r->ahead_after, r->after, sizeof r->after);
+    }
+    replicator_step_soon(r);
+}
+
+/* --- the drops of a pass --------------------------------------------------------------------- */
+
+/* The second half of a pass: continues until one manifest looks unwanted. */
+static void drop_slice(struct replicator *r)
+{
+    struct meta_view *view;
+    int rv = meta_view_open(r->meta, &view);
+    if (rv != 0) {
+        pass_break(r, rv);
+        return;
+    }
+    const struct chunk_id *found = NULL;
+    bool restored = r->drop_at < r->local_count && replicator_keeps_orphans(r, view);
+    for (unsigned n = 0; n < DROP_SLICE && r->drop_at < r->local_count && found == NULL; n++) {
+        const struct chunk_id *id = &r->local[r->drop_at++];
+        if (restored) {
+            replicator_check(r, id, 1); /* the records may not know this replica */
+        }
+        found = replicator_judge(r, view, id) != VERDICT_KEEP ? id : NULL;
+    }
+    meta_view_close(view);
+    if (found != NULL) {
+        replicator_drop(r, found);
+    } else if (r->drop_at < r->local_count) {
+        replicator_step_soon(r);
+    } else {
+        pass_end(r);
+        replicator_step_soon(r);
+    }
+}
+
+/* --- steps ---------------------------------------------------------------------------------- */
+
+/* Waiting for a disk or a majority does not count as work. */
+static void pass_slice(struct replicator *r)
+{
+    uint64_t began = loop_now_ns(r->ctx->loop);
+    if (r->pass == PASS_WALK) {
+        walk_slice(r);
+    } else {
+        drop_slice(r);
+    }
+    r->pass_work_ns += loop_now_ns(r->ctx->loop) - began;
+    if (r->pass == PASS_NONE) {
+        r->earliest_ms += (PASS_SHARE - 1) * (r->pass_work_ns / 1000000);
+    }
+}
+
+void replicator_pass_step(struct replicator *r)
+{
+    if ((r->pass == PASS_WALK && !r->resting) || r->pass == PASS_DROP) {
+        pass_slice(r);
+    } else if (r->ahead == AHEAD_RUNS) {
+        ahead_slice(r);
+    }
+}
+
+/* --- starts --------------------------------------------------------------------------------- */
+
+static void listed_cb(struct chunk_req *req, int status)
+{
+    struct replicator *r = req->arg;
+    r->busy--;
+    r->local = req->missing;
+    r->local_count = req->missing_count;
+    if (r->closing) {
+        replicator_maybe_free(r);
+        return;
+    }
+    for (size_t i = 0; i < r->local_count && status == 0; i++) {
+        status = map_put(&r->local_set, r->local[i].bytes, 32, r);
+    }
+    if (status != 0) {
+        pass_break(r, status);
+        return;
+    }
+    r->pass = PASS_WALK;
+    replicator_step_soon(r);
+}
+
+static void start_pass(struct replicator *r)
+{
+    uint64_t now = replicator_now(r);
+    r->dirty = r->doubted = false;
+    r->pass = PASS_LIST;
+    r->pass_work_ns = 0;
+    r->next_full_ms = now + FULL_EVERY_MS;
+    r->after[0] = '\0';
+    r->drop_at = 0;
+    r->busy++;
+    r->list_req = (struct chunk_req){.loop = r->ctx->loop, .cb = listed_cb, .arg = r};
+    chunk_manifest_list(r->ctx->chunks, &r->list_req);
+}
+
+/* Each look for lost chunks costs a small job for every image here. So the waits double while more
+ * and more chunks get lost, and are short again after a quiet while. */
+static void lost_wait(struct replicator *r, uint64_t now)
+{
+    bool quiet = now >= r->next_lost_ms + LOST_EVERY_MS;
+    uint64_t wait = quiet || r->lost_wait_ms == 0 ? LOST_FIRST_MS : 2 * r->lost_wait_ms;
+    r->lost_wait_ms = wait < LOST_EVERY_MS ? wait : LOST_EVERY_MS;
+    r->next_lost_ms = now + r->lost_wait_ms;
+}
+
+void replicator_pass_if_due(struct replicator *r)
+{
+    uint64_t now = replicator_now(r);
+    struct chunks_stats stats;
+    chunks_stats(r->ctx->chunks, &stats);
+    if (r->closing || r->pass != PASS_NONE || now < r->earliest_ms) {
+        return;
+    }
+    if (stats.disk != CHUNK_DISK_FINE) {
+        return; /* all replicas would look missing */
+    }
+    uint64_t losses = chunks_losses(r->ctx->chunks);
+    bool lost = losses > r->losses_seen;
+    if (r->dirty || now >= r->next_full_ms || (lost && now >= r->next_lost_ms)) {
+        if (lost) {
+            lost_wait(r, now);
+        }
+        r->losses_seen = losses;
+        start_pass(r);
+    }
+}

@@ -1,0 +1,262 @@
+/* Private state of the replicator, shared by its files. replicator.c explains how it works. */
+#ifndef REPAIR_PRIVATE_H
+#define REPAIR_PRIVATE_H
+
+#include <stdatomic.h>
+
+#include "repair/check_set.h"
+#include "repair/lost.h"
+#include "repair/repair.h"
+#include "repair/wanted.h"
+#include "replica/wire.h"
+#include "tessera/base/list.h"
+#include "tessera/base/map.h"
+#include "tessera/repair.h"
+
+enum {
+    WALK_SLICE = 256,
+    DROP_SLICE = 64,
+    CHECK_SLICE = 16,
+    /* for a manifest that was busy, and for a seal, whose image is activated soon */
+    AGAIN_AFTER_MS = 5000,
+    QUEUE_MAX = 512,
+    RUNNING_MAX = 2,
+    TICK_MS = 1000,
+    FULL_EVERY_MS = 10 * 60 * 1000,
+    /* between looks at all images for lost chunks: at first, and while more chunks get lost */
+    LOST_FIRST_MS = 1000,
+    LOST_EVERY_MS = 30 * 1000,
+    PASS_GAP_MS = 500,
+    PASS_SHARE = 20, /* a pass may take a twentieth of the loop's time */
+    BACKOFF_MAX_MS = 60 * 1000,
+    CROWD_MIN = 256, /* if this many images share the same data, it is checked at most every 5 s */
+    CROWDS = 8,
+    ROOM_AGAIN_MS = 10 * 60 * 1000, /* what we know about the free space may be wrong */
+};
+
+enum pass { PASS_NONE, PASS_LIST, PASS_WALK, PASS_DROP };
+
+/* A part of the rate, which the jobs that run use one after the other. */
+struct pace {
+    uint64_t next_ns;
+    bool used;
+};
+
+struct job {
+    bool useless, canceled; /* no image wants the replica here any more; so the repair was ended */
+    struct list node;
+    struct pace *pace; /* while it runs */
+    struct replicator *r;
+    struct chunk_id manifest;
+    uint64_t hosts[REPLICA_HOSTS_MAX];
+    size_t host_count, others; /* others: how many of the last hosts the placement does not name */
+    bool recorded, pinned, lost;
+    uint64_t lacking; /* how much room was missing */
+    struct repair_kept kept;
+    struct repair *repair;
+};
+
+/* Not before due_ms. If there was no room, also not before room_ms, unless there is room now. */
+struct backoff {
+    unsigned count;
+    uint64_t due_ms;
+    uint64_t lacking, room_ms;
+    struct repair_kept kept;
+    bool lost; /* no host has all of it, until it is repaired or nobody wants it */
+};
+
+/* Data that so many images share that checking them all at each change would take long. */
+struct crowd {
+    struct chunk_id id;
+    uint64_t next_ms;
+};
+
+/* The hosts that keep the data of a replica that will be dropped here (confirm.c). */
+enum { CONFIRM_HOSTS_MAX = 64 };
+struct replicator_confirm {
+    uint64_t hosts[CONFIRM_HOSTS_MAX];
+    size_t count, at;
+    bool asking; /* call is under way */
+    struct peer_call call;
+    void (*cb)(struct replicator *r, bool confirmed);
+};
+
+/* Surplus replicas here, while the hosts that keep the data read it (keeper.c). */
+struct keepers {
+    struct map by_id;       /* manifest -> keeper */
+    struct check_set order; /* those whose replicas still have to be read */
+    struct chunk_id id;     /* the one that is being read */
+    bool busy, resting;     /* a call or a request is under way; the timer runs */
+    struct timer timer;
+    struct peer_call call;
+    uint8_t head[WIRE_CHECK];
+    struct chunk_req req;
+    uint64_t began_ms;
+};
+
+/* Recorded replicas that may not be here (audit.c). */
+struct audit {
+    struct check_set suspects;
+    struct chunk_id id; /* the one that is being looked up or reported */
+    bool busy;
+    struct chunk_req req;
+    struct meta_submit submit;
+};
+
+struct replicator {
+    struct replica_ctx *ctx;
+    struct meta *meta;
+    struct meta_watch watch;
+    struct timer timer;
+    struct task task; /* starts the next slice */
+    bool task_posted, closing, dirty;
+    unsigned busy;      /* callbacks that are still to come, without those of repairs */
+    bool dropping;      /* one of them belongs to a drop, so req, barrier and submit are in use */
+    struct chunk_id id; /* of that drop */
+    struct replicator_confirm confirm;
+    struct keepers keepers;
+    struct audit audit;
+    struct check_set checks;
+    struct crowd crowds[CROWDS]; /* the last ones, in a ring */
+    unsigned crowd_at;
+    bool checks_dropped; /* something was dropped, so collect when the checks are done */
+    _Atomic uint64_t rate;
+
+    enum pass pass;
+    uint64_t pass_work_ns, earliest_ms, next_full_ms, retry_ms;
+    uint64_t next_lost_ms, lost_wait_ms; /* the next look for lost chunks; the wait before it */
+    struct chunk_id *local;              /* manifests on disk when the pass began */
+    size_t local_count, drop_at;
+    struct map local_set;
+    char after[64];
+    /* While the walk rests, the audit continues behind it, from this image on. */
+    enum { AHEAD_NOT_YET, AHEAD_RUNS, AHEAD_DONE } ahead;
+    char ahead_after[64];
+    bool resting;         /* the walk waits until the queue is shorter */
+    bool doubted;         /* something was kept only because of the present state of the hosts */
+    bool given_up;        /* the log has just recorded that the replica being judged is gone */
+    bool orphans_kept;    /* something was kept only because the operator may want it back */
+    bool disk_bad;        /* at the last check */
+    uint64_t losses_seen; /* chunks_losses when a pass last checked all images for lost chunks */
+    uint64_t lost_last;   /* the same at the last tick */
+
+    struct chunk_pin *pins; /* sorted by name, as last read */
+    size_t pin_count;
+    unsigned pins_seen;
+    bool pins_known, pins_asking, pins_changed;
+    struct chunk_pin *pins_going; /* being removed, and pin_req is in use */
+    uint64_t pins_next_ms, pins_relieve_ms;
+    struct chunk_req pin_req;
+    struct meta_barrier pin_barrier;
+
+    struct sessions_look *sessions_look; /* the present check (sessions.c) */
+    uint64_t sessions_next_ms;
+
+    struct list queue, running;
+    unsigned queued, running_count;
+    struct pace paces[RUNNING_MAX];
+    struct map jobs;     /* manifest -> job */
+    struct map backoffs; /* manifest -> backoff */
+    struct replicator_stats stats;
+    uint64_t claimed; /* by repairs */
+    struct {
+        _Atomic uint64_t missing, fetching, fetched_bytes, partial_bytes, failed, lost, no_room;
+        /* Names as words. A name that is read while it changes is wrong, until the next look. */
+        _Atomic uint64_t lost_names[REPLICATOR_LOST_MAX][4];
+    } told; /* as of the last tick; any thread */
+
+    struct chunk_req list_req, req;
+    struct meta_barrier barrier;
+    struct meta_submit submit;
+
+    void (*close_cb)(void *arg);
+    void *close_arg;
+};
+
+static inline uint64_t replicator_now(const struct replicator *r)
+{
+    return loop_now_ms(r->ctx->loop);
+}
+
+/* replicator.c: starts the next slice of work; starts repairs, two at a time; starts one more,
+ * unless it is under way or has just failed; whether it is too early to repeat one that failed. */
+void replicator_step_soon(struct replicator *r);
+void replicator_start_jobs(struct replicator *r);
+void replicator_add_job(struct replicator *r, const struct chunk_id *id, const json_t *image,
+                        bool recorded);
+void replicator_add_pinned_job(struct replicator *r, const struct chunk_id *id,
+                               const json_t *image);
+bool replicator_waits(struct replicator *r, const struct backoff *b);
+/* No image wants the replica here any more. One that is being made ends with the next call of
+ * replicator_end_useless, which must not be within a view of the store. */
+void replicator_forget_job(struct replicator *r, const struct chunk_id *id);
+void replicator_end_useless(struct replicator *r);
+/* Nobody wants it any more, so the data that was fetched for it can be deleted. */
+void replicator_forget_failure(struct replicator *r, const struct chunk_id *id);
+void replicator_maybe_free(struct replicator *r);
+
+/* pass.c: begins a pass if one is due; does its next slice, if there is one. */
+void replicator_pass_if_due(struct replicator *r);
+void replicator_pass_step(struct replicator *r);
+
+/* lost.c. After a failure: notes whether the data may be lost. Before another attempt:
+ * adds hosts to ask. Once a tick: checks whether something was found, and updates
+ * replicator_stats. */
+void replicator_note_lost(struct backoff *b, const struct job *job);
+void replicator_other_hosts(struct replicator *r, struct job *job);
+void replicator_tell(struct replicator *r);
+
+/* drop.c. One at a time: r->dropping. Whether a replica looks unwanted; begins a drop;
+ * what follows after drops. */
+enum verdict replicator_judge(struct replicator *r, struct meta_view *view,
+                              const struct chunk_id *id);
+void replicator_drop(struct replicator *r, const struct chunk_id *id);
+void replicator_collect(struct replicator *r);
+bool replicator_keeps_orphans(struct replicator *r, struct meta_view *view);
+/* True once, after an operator has released the data that was kept after a restore. */
+bool replicator_orphans_released(struct replicator *r);
+
+/* confirm.c. Asks whether the hosts that should have the data of r->id have it. Calls
+ * @cb once, perhaps within this call. */
+void replicator_confirm(struct replicator *r, void (*cb)(struct replicator *r, bool confirmed));
+
+/* audit.c. The log may record a replica of @id that this host lacks: @seen if the caller
+ * has seen such a record. Once a tick: continues with those that had to wait. */
+void replicator_audit(struct replicator *r, const struct chunk_id *id, bool seen);
+void replicator_audit_next(struct replicator *r);
+
+/* keeper.c. Whether the replica here must stay although it is surplus, because the hosts
+ * that keep the data have not read all of it yet. They are then asked to, and @id is checked again
+ * afterwards. */
+bool replicator_keeper_reads(struct replicator *r, struct meta_view *view,
+                             const struct chunk_id *id);
+/* The drop is about to happen: forgets a reading that ended too long ago. */
+void replicator_keeper_expire(struct replicator *r, const struct chunk_id *id);
+/* The replica here is gone, or it is wanted again. */
+void replicator_keeper_forget(struct replicator *r, const struct chunk_id *id);
+void replicator_keepers_init(struct replicator *r);
+void replicator_keepers_tick(struct replicator *r);
+void replicator_keepers_close(struct replicator *r);
+void replicator_keepers_free(struct replicator *r);
+
+/* pins.c. Reads the pins again if they changed; checks them all from time to time;
+ * whether there is one for this manifest (*image_out is then a new reference, or NULL if unknown);
+ * notes that its replica is complete. */
+void replicator_pins_load(struct replicator *r);
+void replicator_pins_tick(struct replicator *r);
+bool replicator_pinned(struct replicator *r, struct meta_view *view, const struct chunk_id *id,
+                       json_t **image_out);
+void replicator_pin_here(struct replicator *r, const struct chunk_id *id);
+
+/* sessions.c: ends sessions that nobody else can end. */
+void replicator_sessions_tick(struct replicator *r);
+
+/* check.c: checks some manifests now; those that failed and are due; those that were
+ * sealed; and a slice of everything that is due. */
+void replicator_check(struct replicator *r, const struct chunk_id *ids, size_t count);
+void replicator_check_later(struct replicator *r, const struct chunk_id *id);
+void replicator_check_failed(struct replicator *r, bool all);
+void replicator_check_sealed(struct replicator *r);
+void replicator_check_slice(struct replicator *r);
+
+#endif

@@ -1,0 +1,44 @@
+/* Makes one replica here what the log says it should be. Private to the replicator. */
+#ifndef REPAIR_REPAIR_H
+#define REPAIR_REPAIR_H
+
+#include "replica/manifest_fetch.h"
+#include "tessera/meta.h"
+#include "tessera/repair.h"
+
+struct repair;
+/* Status 0: the replica is complete, sealed and recorded, or there was nothing to do. Called
+ * once. */
+typedef void (*repair_cb)(void *arg, int status);
+
+/* A session that was not ended, so that the data fetched under it stays. */
+struct repair_kept {
+    uint8_t session[SESSION_ID_SIZE];
+    bool is;
+};
+
+struct repair_options {
+    struct replica_ctx *ctx;
+    struct meta *meta;
+    struct chunk_id manifest;
+    const uint64_t *hosts; /* hosts that should have the data, in order of preference */
+    size_t host_count;
+    size_t others;             /* how many of the last hosts may only have some of it by chance */
+    bool recorded;             /* the log says that the replica is present here */
+    bool pinned;               /* kept on request, so the log is not told that it is present */
+    uint64_t bytes_per_second; /* 0 = no limit */
+    uint64_t *next_ns; /* when the limit allows the next chunk, also after the repair before */
+    struct replicator_stats *stats;
+    uint64_t *claimed; /* how much all running repairs will still store */
+    uint64_t *lacking; /* with TSR_ENOSPC: how much room is needed, if known */
+    /* set after a failure if no host has all of it, and all hosts that should have it said so */
+    bool *lost;
+    struct repair_kept *kept; /* from the previous attempt, and for the next one */
+    repair_cb cb;
+    void *arg;
+};
+int repair_start(const struct repair_options *options, struct repair **out);
+/* The callback still runs, perhaps inside this call. */
+void repair_cancel(struct repair *r);
+
+#endif

@@ -1,0 +1,474 @@
+/* The replicator makes sure that this host has the replicas that the placement asks for.
+ *
+ * It checks manifests one by one: those whose images' data changed, which the store tells; those
+ * that were sealed here a while ago, because an upload that failed leaves no other trace; and,
+ * again, those that failed before. If the placement names this host and the replica is not recorded
+ * here, it becomes a job (repair.c), and two jobs run at a time. If a manifest is on disk and no
+ * image wants it here, it is dropped. So the cost of a change depends on what it changed, however
+ * large the library is.
+ *
+ * From time to time a pass checks everything (pass.c).
+ * A replica that is recorded and not here is reported at once, wanted or not (audit.c).
+ * Pinned images (pins.c) are wanted by this host only. Data of which no host has all
+ * chunks is treated separately from data that only has to wait (lost.c).
+ *
+ * A drop never deletes data that is needed, for these reasons:
+ *
+ * - The manifest is marked. This fails while a session reserves it, which is an upload whose
+ *   activation is not decided, or a repair that is not yet reported.
+ * - Then a linearizable read follows. So everything that was decided before the session ended is
+ *   in our store.
+ * - Now either no image wants the replica here, or all images that have this data can do without
+ *   it: they are recorded as present on every host of their placement, all these hosts are
+ *   recorded as up, each of them has just confirmed that it has the manifest, and the log was
+ *   told that this host gives its replica up. Before that, two of these hosts (or the only one)
+ *   have read and hashed all of the data.
+ * - The drop fails if the manifest was sealed or reserved again after it was marked.
+ *
+ * Without a quorum the read fails, and nothing is dropped.
+ *
+ * Closing cancels the repairs and waits until everything under way has called back. */
+#include "tessera/repair.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "repair/private.h"
+#include "tessera/base/assert.h"
+#include "tessera/base/list.h"
+#include "tessera/base/log.h"
+#include "tessera/base/map.h"
+#include "tessera/base/str.h"
+#include "tessera/chunk/check.h"
+
+/* --- the end -------------------------------------------------------------------------------- */
+
+static void forget_job(struct job *job)
+{
+    map_del(&job->r->jobs, job->manifest.bytes, 32);
+    list_remove(&job->node);
+    free(job);
+}
+
+static void free_backoffs(struct replicator *r)
+{
+    size_t at = 0, size;
+    const void *key;
+    void *value;
+    while (map_next(&r->backoffs, &at, &key, &size, &value)) {
+        free(value);
+    }
+    map_free(&r->backoffs);
+}
+
+void replicator_maybe_free(struct replicator *r)
+{
+    if (!r->closing || r->busy > 0 || r->task_posted || r->running_count > 0) {
+        return;
+    }
+    void (*cb)(void *) = r->close_cb;
+    void *arg = r->close_arg;
+    map_free(&r->local_set);
+    map_free(&r->jobs);
+    check_set_free(&r->checks);
+    check_set_free(&r->audit.suspects);
+    free_backoffs(r);
+    replicator_keepers_free(r);
+    free(r->local);
+    free(r->pins);
+    free(r);
+    if (cb != NULL) {
+        cb(arg);
+    }
+}
+
+/* --- jobs ----------------------------------------------------------------------------------- */
+
+static void note_failure(struct replicator *r, const struct job *job, uint64_t lacking)
+{
+    const struct chunk_id *id = &job->manifest;
+    struct backoff *b = map_get(&r->backoffs, id->bytes, 32);
+    if (b == NULL) {
+        b = calloc(1, sizeof *b);
+        if (b == NULL || map_put(&r->backoffs, id->bytes, 32, b) != 0) {
+            free(b);
+            return;
+        }
+    }
+    uint64_t wait = 1000ull << (b->count < 6 ? b->count : 6);
+    b->count++;
+    b->due_ms = replicator_now(r) + (wait < BACKOFF_MAX_MS ? wait : BACKOFF_MAX_MS);
+    b->lacking = lacking;
+    b->kept = job->kept;
+    replicator_note_lost(b, job);
+    b->room_ms = replicator_now(r) + ROOM_AGAIN_MS;
+    if (r->retry_ms == 0 || b->due_ms < r->retry_ms) {
+        r->retry_ms = b->due_ms;
+    }
+}
+
+static void forgotten_cb(struct chunk_req *req, int status)
+{
+    struct replicator *r = req->arg;
+    (void)status; /* otherwise it expires */
+    free(req);
+    r->busy--;
+    r->checks_dropped = true; /* collect */
+    if (r->closing) {
+        replicator_maybe_free(r);
+    } else {
+        replicator_step_soon(r);
+    }
+}
+
+void replicator_forget_failure(struct replicator *r, const struct chunk_id *id)
+{
+    struct backoff *b = map_del(&r->backoffs, id->bytes, 32);
+    struct chunk_req *req = b != NULL && b->kept.is ? calloc(1, sizeof *req) : NULL;
+    if (req != NULL) {
+        *req = (struct chunk_req){.loop = r->ctx->loop, .cb = forgotten_cb, .arg = r};
+        memcpy(req->session, b->kept.session, sizeof req->session);
+        r->busy++;
+        chunk_session_end(r->ctx->chunks, req);
+    }
+    free(b);
+}
+
+static void repaired_cb(void *arg, int status)
+{
+    struct job *job = arg;
+    struct replicator *r = job->r;
+    char hex[65];
+    hex_encode(job->manifest.bytes, 32, hex);
+    r->running_count--;
+    job->pace->used = false;
+    if (status == 0) {
+        free(map_del(&r->backoffs, job->manifest.bytes, 32));
+        if (job->pinned) {
+            log_info("replica", "image is kept here manifest=%s", hex);
+        } else if (!job->recorded) {
+            log_info("replica", "replica is present manifest=%s", hex);
+        }
+        replicator_pin_here(r, &job->manifest);
+    } else if (job->canceled) {
+        log_info("replica", "replica is not needed here any more manifest=%s", hex);
+        note_failure(r, job, 0);
+        replicator_forget_failure(r, &job->manifest); /* with the data that came */
+    } else if (!r->closing) {
+        r->stats.failed++;
+        note_failure(r, job, status == TSR_ENOSPC ? job->lacking : 0);
+        log_warn("replica", "could not create a replica manifest=%s error=%s", hex,
+                 err_name(status));
+    }
+    struct chunk_id id = job->manifest;
+    forget_job(job);
+    if (r->closing) {
+        replicator_maybe_free(r);
+        return;
+    }
+    /* Changes that came meanwhile were left to this job. */
+    replicator_check_later(r, &id);
+    replicator_start_jobs(r);
+}
+
+void replicator_forget_job(struct replicator *r, const struct chunk_id *id)
+{
+    struct job *job = map_get(&r->jobs, id->bytes, 32);
+    if (job == NULL || job->pinned) {
+        return; /* whoever unpins it sees to the rest */
+    }
+    if (job->repair != NULL) {
+        job->useless = true;
+    } else {
+        r->queued--;
+        forget_job(job);
+    }
+}
+
+static struct job *next_useless(struct replicator *r)
+{
+    list_each(node, &r->running)
+    {
+        struct job *job = container_of(node, struct job, node);
+        if (job->useless && !job->canceled) {
+            return job;
+        }
+    }
+    return NULL;
+}
+
+void replicator_end_useless(struct replicator *r)
+{
+    struct job *job;
+    while ((job = next_useless(r)) != NULL) {
+        job->canceled = true;
+        repair_cancel(job->repair); /* this may free the job */
+    }
+}
+
+static bool disk_is_fine(const struct replicator *r)
+{
+    struct chunks_stats stats;
+    chunks_stats(r->ctx->chunks, &stats);
+    return stats.disk == CHUNK_DISK_FINE;
+}
+
+static struct pace *pace_take(struct replicator *r)
+{
+    struct pace *p = r->paces;
+    while (p->used) { /* there are as many as jobs that run */
+        p++;
+        tsr_assert(p < r->paces + RUNNING_MAX);
+    }
+    p->used = true;
+    return p;
+}
+
+void replicator_start_jobs(struct replicator *r)
+{
+    while (r->running_count < RUNNING_MAX && !list_empty(&r->queue) && disk_is_fine(r)) {
+        struct job *job = container_of(list_pop(&r->queue), struct job, node);
+        job->pace = pace_take(r);
+        struct repair_options o = {
+            .ctx = r->ctx,
+            .meta = r->meta,
+            .manifest = job->manifest,
+            .hosts = job->hosts,
+            .host_count = job->host_count,
+            .others = job->others,
+            .recorded = job->recorded,
+            .pinned = job->pinned,
+            .bytes_per_second = r->rate / RUNNING_MAX,
+            .next_ns = &job->pace->next_ns,
+            .stats = &r->stats,
+            .claimed = &r->claimed,
+            .lacking = &job->lacking,
+            .lost = &job->lost,
+            .kept = &job->kept,
+            .cb = repaired_cb,
+            .arg = job,
+        };
+        r->queued--;
+        list_push(&r->running, &job->node);
+        if (repair_start(&o, &job->repair) != 0) {
+            job->pace->used = false;
+            note_failure(r, job, 0);
+            forget_job(job);
+            break;
+        }
+        r->running_count++;
+    }
+    if (r->queued < QUEUE_MAX / 2 &&
+        (r->resting || check_set_has_due(&r->checks, replicator_now(r)))) {
+        r->resting = false;
+        replicator_step_soon(r);
+    }
+}
+
+/* --- an image ------------------------------------------------------------------------------- */
+
+bool replicator_waits(struct replicator *r, const struct backoff *b)
+{
+    uint64_t now = replicator_now(r);
+    return now < b->due_ms ||
+           (now < b->room_ms && b->lacking > (uint64_t)chunks_room(r->ctx->chunks));
+}
+
+static bool in_backoff(struct replicator *r, const struct chunk_id *id)
+{
+    const struct backoff *b = map_get(&r->backoffs, id->bytes, 32);
+    if (b == NULL || !replicator_waits(r, b)) {
+        return false;
+    }
+    if (r->retry_ms == 0 || b->due_ms < r->retry_ms) {
+        r->retry_ms = b->due_ms;
+    }
+    return true;
+}
+
+static void add_job(struct replicator *r, const struct chunk_id *id, const json_t *image,
+                    bool recorded, bool pinned)
+{
+    if (map_get(&r->jobs, id->bytes, 32) != NULL || in_backoff(r, id)) {
+        return;
+    }
+    struct job *job = calloc(1, sizeof *job);
+    if (job == NULL || map_put(&r->jobs, id->bytes, 32, job) != 0) {
+        free(job);
+        r->dirty = true;
+        return;
+    }
+    const struct backoff *before = map_get(&r->backoffs, id->bytes, 32);
+    if (before != NULL) {
+        job->kept = before->kept;
+    }
+    job->r = r;
+    job->manifest = *id;
+    job->recorded = recorded;
+    job->pinned = pinned;
+    job->host_count = want_sources(image, job->hosts, REPLICA_HOSTS_MAX);
+    if (before != NULL) {
+        replicator_other_hosts(r, job);
+    }
+    list_push(&r->queue, &job->node);
+    r->queued++;
+}
+
+void replicator_add_job(struct replicator *r, const struct chunk_id *id, const json_t *image,
+                        bool recorded)
+{
+    add_job(r, id, image, recorded, false);
+}
+
+void replicator_add_pinned_job(struct replicator *r, const struct chunk_id *id, const json_t *image)
+{
+    add_job(r, id, image, want_recorded(image, r->ctx->self), true);
+}
+
+/* --- steps ---------------------------------------------------------------------------------- */
+
+static void step_task(struct task *task)
+{
+    struct replicator *r = container_of(task, struct replicator, task);
+    r->task_posted = false;
+    if (r->closing) {
+        replicator_maybe_free(r);
+    } else if (r->dropping) {
+        return; /* its end starts the next step */
+    } else if (check_set_has_due(&r->checks, replicator_now(r)) && r->queued < QUEUE_MAX) {
+        replicator_check_slice(r);
+    } else if (r->checks_dropped && r->pass != PASS_DROP && r->pass != PASS_LIST) {
+        replicator_collect(r);
+    } else {
+        replicator_pass_step(r);
+    }
+}
+
+void replicator_step_soon(struct replicator *r)
+{
+    if (!r->task_posted) {
+        r->task_posted = true;
+        r->task.run = step_task;
+        loop_post(r->ctx->loop, &r->task);
+    }
+}
+
+/* Nothing is repaired while the disk is away. When it is back, everything on it is checked. */
+static void look_at_disk(struct replicator *r)
+{
+    bool fine = disk_is_fine(r);
+    if (fine && r->disk_bad) {
+        r->dirty = true;
+        replicator_start_jobs(r);
+    }
+    r->disk_bad = !fine;
+}
+
+static void tick(struct timer *timer)
+{
+    struct replicator *r = container_of(timer, struct replicator, timer);
+    timer_start(&r->timer, TICK_MS);
+    look_at_disk(r);
+    replicator_tell(r);
+    replicator_check_sealed(r);
+    replicator_check_failed(r, false);
+    if (!r->disk_bad) { /* in that case missing room is no reason to remove pins */
+        replicator_pins_tick(r);
+    }
+    replicator_sessions_tick(r);
+    replicator_keepers_tick(r);
+    replicator_audit_next(r);
+    if (check_set_has_due(&r->checks, replicator_now(r))) {
+        replicator_step_soon(r);
+    }
+    replicator_pass_if_due(r);
+}
+
+static void changed_cb(struct meta_watch *watch, unsigned kinds)
+{
+    struct replicator *r = watch->arg;
+    if (watch->manifests_all) {
+        r->dirty = true;
+        replicator_pass_if_due(r);
+    }
+    for (size_t i = 0; i < watch->manifest_count; i++) {
+        struct chunk_id id;
+        memcpy(id.bytes, watch->manifests[i], sizeof id.bytes);
+        replicator_check(r, &id, 1);
+        replicator_audit(r, &id, false);
+    }
+    if ((kinds & META_HOSTS) != 0 && r->doubted) {
+        r->doubted = false;
+        r->dirty = true; /* the host may be up again */
+    }
+    if ((kinds & META_DIRECTORY) != 0 && replicator_orphans_released(r)) {
+        r->dirty = true;
+    }
+    if ((kinds & META_HOSTS) != 0 && r->backoffs.count > 0) {
+        replicator_check_failed(r, true);
+    }
+    if (check_set_has_due(&r->checks, replicator_now(r))) {
+        replicator_step_soon(r);
+    }
+}
+
+/* --- life ----------------------------------------------------------------------------------- */
+
+int replicator_new(struct replica_ctx *ctx, struct meta *meta, struct replicator **out)
+{
+    if (ctx->chunks == NULL) {
+        return TSR_EINVAL; /* a witness has nothing to replicate */
+    }
+    struct replicator *r = calloc(1, sizeof *r);
+    if (r == NULL) {
+        return TSR_ENOMEM;
+    }
+    r->ctx = ctx;
+    r->meta = meta;
+    r->dirty = true;
+    map_init(&r->local_set);
+    map_init(&r->jobs);
+    map_init(&r->backoffs);
+    check_set_init(&r->checks);
+    check_set_init(&r->audit.suspects);
+    replicator_keepers_init(r);
+    list_init(&r->queue);
+    list_init(&r->running);
+    timer_init(&r->timer, ctx->loop, tick);
+    timer_start(&r->timer, 0);
+    r->watch = (struct meta_watch){.loop = ctx->loop, .cb = changed_cb, .arg = r, .data = true};
+    meta_watch_add(meta, &r->watch);
+    replicator_pins_load(r);
+    *out = r;
+    return 0;
+}
+
+void replicator_set_rate(struct replicator *r, uint64_t bytes_per_second)
+{
+    r->rate = bytes_per_second;
+}
+
+void replicator_close(struct replicator *r, void (*cb)(void *arg), void *arg)
+{
+    tsr_assert(!r->closing);
+    r->closing = true;
+    r->close_cb = cb;
+    r->close_arg = arg;
+    timer_stop(&r->timer);
+    meta_watch_remove(r->meta, &r->watch);
+    while (!list_empty(&r->queue)) {
+        forget_job(container_of(r->queue.next, struct job, node));
+    }
+    r->busy++; /* keep it until all are canceled, and at least until this call ends */
+    list_each(node, &r->running)
+    {
+        repair_cancel(container_of(node, struct job, node)->repair);
+    }
+    r->busy--;
+    if (r->confirm.asking) {
+        peer_call_cancel(r->ctx->peers, &r->confirm.call);
+    }
+    replicator_keepers_close(r);
+    replicator_step_soon(r);
+}

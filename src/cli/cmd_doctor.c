@@ -162,7 +162,8 @@ static int examine(struct doctor *d)
     } else if (http > 0) {
         doctor_find(d, "NO_CLUSTER",
                     "Form a cluster with `tessera cluster init`, or join one with `tessera cluster "
-                    "join TOKEN`.",
+                    "join TOKEN`. A host that has images can only join their cluster, or restore "
+                    "it with `tessera restore FILE`.",
                     "%s", json_str_or(json_obj(status, "error"), "message", "the host refuses"));
     } else if (d->cli->url != NULL) {
         doctor_find(d, "NOT_RUNNING", "Run `tessera doctor` on that host.",

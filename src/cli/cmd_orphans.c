@@ -175,9 +175,6 @@ static void print_outcome(const struct cli *cli, const json_t *orphan)
                       json_str_or(orphan, "reason", "the host names no image"));
     } else if (cli->json || cli->quiet) {
         return;
-    } else if (strcmp(outcome, "deleted") == 0) {
-        (void)printf("orphan %.12s was recovered before, and its image %s was deleted\n", manifest,
-                     id);
     } else if (strcmp(outcome, "recovered") == 0) {
         (void)printf("%s  %s  %s  %s\n", id, json_str_or(orphan, "name", "-"),
                      json_str_or(orphan, "disk_format", "-"), size);

@@ -7,7 +7,8 @@
  * the data, places its replicas, and activates the image.
  *
  * The image's id is derived from the manifest. So a recovery that was killed leaves at most one
- * `queued` image, which the next one uses. */
+ * `queued` image, which the next one uses. If that image was deleted, nobody knows whether it ever
+ * had the data, so the next recovery derives another id. */
 #include "tessera/image/recover.h"
 
 #include <stdio.h>
@@ -307,13 +308,11 @@ static int add_other_hosts(struct image_recovery *r, struct meta_view *view)
     return rv;
 }
 
-static void decide(struct image_recovery *r, const json_t *user, const json_t *own, bool deleted)
+static void decide(struct image_recovery *r, const json_t *user, const json_t *own)
 {
     const char *status = json_str_or(own, "status", "queued");
     if (user != NULL) {
         succeed(r, "in_use", user);
-    } else if (deleted) {
-        succeed(r, "deleted", NULL);
     } else if (strcmp(status, "saving") == 0) {
         fail(r, TSR_EBUSY, "Another recovery of this data is running.");
     } else if (strcmp(status, "queued") != 0) {
@@ -327,6 +326,17 @@ static void decide(struct image_recovery *r, const json_t *user, const json_t *o
     }
 }
 
+static void derive_id(struct image_recovery *r, struct meta_view *view)
+{
+    struct chunk_id seed = r->o.manifest;
+    uuid_format(seed.bytes, r->id);
+    while (meta_image_deleted(view, r->id)) {
+        struct chunk_id before = seed;
+        digest_of(DIGEST_SHA256, before.bytes, sizeof(before.bytes), seed.bytes);
+        uuid_format(seed.bytes, r->id);
+    }
+}
+
 static void confirmed(struct meta_barrier *barrier, int status)
 {
     struct image_recovery *r = barrier->arg;
@@ -336,15 +346,16 @@ static void confirmed(struct meta_barrier *barrier, int status)
     rv = rv == 0 ? meta_view_open(r->ctx->meta, &view) : rv;
     rv = rv == 0 ? meta_manifest_scan(view, r->manifest, take_image, (void *)&user) : rv;
     rv = rv == 0 ? add_other_hosts(r, view) : rv;
-    if (rv == 0 && (rv = meta_image_get(view, r->id, &own)) == TSR_ENOENT) {
-        rv = 0;
+    if (rv == 0) {
+        derive_id(r, view);
+        rv = meta_image_get(view, r->id, &own);
+        rv = rv == TSR_ENOENT ? 0 : rv;
     }
-    bool deleted = rv == 0 && meta_image_deleted(view, r->id);
     meta_view_close(view);
     if (rv != 0) {
         finish(r, rv, NULL, NULL);
     } else {
-        decide(r, user, own, deleted);
+        decide(r, user, own);
     }
     json_decref(user);
     json_decref(own);
@@ -358,7 +369,6 @@ struct image_recovery *image_recover(struct image_ctx *ctx,
     r->ctx = ctx;
     r->o = *options;
     hex_encode(r->o.manifest.bytes, sizeof(r->o.manifest.bytes), r->manifest);
-    uuid_format(r->o.manifest.bytes, r->id);
     r->barrier = (struct meta_barrier){
         .loop = ctx->loop, .timeout_ms = CONFIRM_MS, .cb = confirmed, .arg = r};
     meta_barrier(ctx->meta, &r->barrier);

@@ -72,7 +72,7 @@ def stale_placement(site, results):
     files = two.files()
     two.reset().start()
     one.reset().start().must("restore", backup)
-    one.must("orphans", "--remove", "--yes")  # of what host1 has: nobody has seen the disk of host2 yet
+    one.must("orphans", "--remove", "--yes", "--force")  # of what host1 has: nobody has seen the disk of host2 yet
     two.join(one)
     two.stop().start()
     deletes_in_time(two)

@@ -11,8 +11,8 @@ struct image_recovery_options {
     uint64_t hosts[REPLICA_HOSTS_MAX]; /* these are asked first, and then all other image hosts */
     size_t host_count;
     /* Runs once. 0 with {"outcome", "image_id", "name", "size", "disk_format"}, where the outcome
-     * is "recovered", "in_use" (an image has the data already), or "deleted" (the image that was
-     * made of it was deleted). TSR_EBUSY: another recovery of it runs, or is being aborted.
+     * is "recovered", or "in_use" (an image has the data already).
+     * TSR_EBUSY: another recovery of it runs, or is being aborted.
      * TSR_EGONE: a part of the data is on no host. TSR_EMEDIA: the inspection refuses it. */
     image_cb cb;
     void *arg;

@@ -399,8 +399,8 @@ static json_t *images_of(const struct daemon *d)
                      (json_int_t)owner.host_id, "generation", generation);
 }
 
-/* A leader before version 0.3 would admit images of a later generation without keeping them. So
- * their host sends the secret under a name that such a leader does not know. */
+/* A host before version 0.3 would admit images of a later generation without keeping them. So
+ * their host sends the secret under a name that such a host does not know. */
 static int ask_to_join(struct daemon *d, const struct join_token *token, const char *text,
                        json_t *request, json_t **answer_out, struct err *err)
 {
@@ -413,7 +413,7 @@ static int ask_to_join(struct daemon *d, const struct join_token *token, const c
     if (rv != 0 && forked && strstr(err->msg, "lacks secret") != NULL) {
         return err_set(err, TSR_ECONFLICT,
                        "this host has images from a restored or recovered cluster, which an older "
-                       "leader would delete: upgrade the cluster first. The token is still valid");
+                       "version would delete: upgrade the cluster first. The token is still valid");
     }
     return rv;
 }

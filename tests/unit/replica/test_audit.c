@@ -113,7 +113,7 @@ static void a_new_host_keeps_what_is_left_of_an_incomplete_image(void **state)
     w.c.ctx[3].boot[0]++;
     sim_peers_down(w.c.peers, 3, true);
     starts(3);
-    virtual_sleep(&w.c.v, 48 * 60 * MINUTE);
+    virtual_sleep(&w.c.v, 25 * 60 * MINUTE);
     check(!is_present(1, 3));
     for (unsigned n = 0; n < CHUNKS; n++) {
         check_code(reads_chunk(3, n), n % 4 == 3 || n == 0 ? TSR_ENOENT : 0);

@@ -29,6 +29,11 @@ uint64_t fault_between(struct world *w, uint64_t min, uint64_t max)
     return min + world_below(w, max - min + 1);
 }
 
+void fault_later(struct world *w, uint64_t min_ms, uint64_t max_ms, sim_fn fn, void *arg)
+{
+    sim_after(w->sim, 0, fault_between(w, min_ms, max_ms) * 1000, fn, NULL, arg);
+}
+
 void fault_happened(struct world *w, enum sim_fault fault)
 {
     w->faults[fault]++;
@@ -129,119 +134,6 @@ static bool pause_leader(struct world *w)
     world_note(w, "host %u leads and is paused for %llu ms", h->n, (unsigned long long)ms);
     host_pause(h, ms);
     clients_upload_through(h, h->paused_until_ms + world_below(w, 200));
-    return true;
-}
-
-/* --- the network ---------------------------------------------------------------------------- */
-
-static void net_good(void *arg)
-{
-    struct world *w = arg;
-    world_note(w, "network whole");
-    net_heal(w);
-}
-
-static void loss_ends(void *arg)
-{
-    net_loss(arg, 0);
-}
-
-static void speed_back(void *arg)
-{
-    net_speed(arg, 100, 2000);
-}
-
-void fault_later(struct world *w, uint64_t min_ms, uint64_t max_ms, sim_fn fn, void *arg)
-{
-    sim_after(w->sim, 0, fault_between(w, min_ms, max_ms) * 1000, fn, NULL, arg);
-}
-
-static bool isolate(struct world *w, unsigned n)
-{
-    world_note(w, "host %u cut off", n);
-    for (unsigned i = 1; i <= w->host_count; i++) {
-        net_cut(w, n, i, true);
-        net_cut(w, i, n, true);
-    }
-    fault_later(w, 300, 8000, net_good, w);
-    return true;
-}
-
-static bool split(struct world *w)
-{
-    unsigned side = (unsigned)fault_between(w, 1, (UINT64_C(1) << w->host_count) - 2);
-    world_note(w, "network split, side %x", side);
-    for (unsigned a = 1; a <= w->host_count; a++) {
-        for (unsigned b = 1; b <= w->host_count; b++) {
-            if ((side >> (a - 1) & 1) != (side >> (b - 1) & 1)) {
-                net_cut(w, a, b, true);
-            }
-        }
-    }
-    fault_later(w, 300, 8000, net_good, w);
-    return true;
-}
-
-static bool one_way(struct world *w, unsigned a)
-{
-    unsigned b = 1 + (unsigned)world_below(w, w->host_count);
-    if (a == b) {
-        return false;
-    }
-    world_note(w, "host %u is no longer heard by host %u", a, b);
-    net_cut(w, a, b, true);
-    fault_later(w, 300, 8000, net_good, w);
-    return true;
-}
-
-static bool lose(struct world *w)
-{
-    unsigned per_mille = (unsigned)fault_between(w, 10, 250);
-    world_note(w, "loss of %u in 1000", per_mille);
-    net_loss(w, per_mille);
-    fault_later(w, 500, 6000, loss_ends, w);
-    return true;
-}
-
-static bool slow_links(struct world *w)
-{
-    uint64_t ms = fault_between(w, 20, 400);
-    world_note(w, "messages take up to %llu ms", (unsigned long long)ms);
-    net_speed(w, 1000, ms * 1000);
-    fault_later(w, 500, 5000, speed_back, w);
-    return true;
-}
-
-struct flapping {
-    struct world *w;
-    unsigned left;
-};
-
-static void flap_some(void *arg)
-{
-    struct flapping *f = arg;
-    struct world *w = f->w;
-    unsigned a = 1 + (unsigned)world_below(w, w->host_count);
-    for (unsigned b = 1; b <= w->host_count; b++) {
-        if (world_below(w, 2) == 0) {
-            net_break(w, a, b);
-            net_break(w, b, a);
-        }
-    }
-    if (f->left-- > 0 && !w->calm) {
-        fault_later(w, 5, 400, flap_some, f);
-    } else {
-        free(f);
-    }
-}
-
-static bool flap(struct world *w)
-{
-    struct flapping *f = malloc(sizeof(*f));
-    tsr_assert(f != NULL);
-    *f = (struct flapping){w, 5 + (unsigned)world_below(w, 30)};
-    world_note(w, "connections break %u times", f->left);
-    flap_some(f);
     return true;
 }
 
@@ -352,7 +244,7 @@ static void cut_off_now(void *arg)
 {
     struct sim_host *h = arg;
     if (!h->w->calm) {
-        (void)isolate(h->w, h->n);
+        (void)fault_isolate(h->w, h->n);
     }
 }
 
@@ -382,7 +274,7 @@ static void topple_end(struct toppling *t)
 {
     t->w->toppling = false;
     net_heal(t->w);
-    speed_back(t->w);
+    fault_speed_back(t->w);
     free(t);
 }
 
@@ -484,17 +376,17 @@ static bool inflict(struct world *w, enum sim_fault fault)
     case FAULT_pause_leader:
         return pause_leader(w);
     case FAULT_isolate:
-        return isolate(w, h->n);
+        return fault_isolate(w, h->n);
     case FAULT_split:
-        return split(w);
+        return fault_split(w);
     case FAULT_one_way:
-        return one_way(w, h->n);
+        return fault_one_way(w, h->n);
     case FAULT_loss:
-        return lose(w);
+        return fault_lose(w);
     case FAULT_slow_links:
-        return slow_links(w);
+        return fault_slow_links(w);
     case FAULT_flap:
-        return flap(w);
+        return fault_flap(w);
     case FAULT_slow_disk:
         return fault_slow_disk(h);
     case FAULT_log_error:

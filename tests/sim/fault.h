@@ -1,4 +1,4 @@
-/* Inside of the faults. Only tests/sim/fault*.c use this. Each kind of fault is a function that
+/* Inside of the faults. Only the files in tests/sim use this. Each kind of fault is a function that
  * returns whether it happened; what hits later only counts by itself (fault_happened). */
 #ifndef TESSERA_TESTS_SIM_FAULT_H
 #define TESSERA_TESTS_SIM_FAULT_H
@@ -15,6 +15,15 @@ bool fault_all_run(struct world *w);
 /* Ask a host's cluster service for something, as an operator does; false: it does not run. Takes
  * the reference. */
 bool fault_order(struct sim_host *h, const char *method, json_t *args);
+
+/* fault_net.c */
+bool fault_isolate(struct world *w, unsigned n);
+bool fault_split(struct world *w);
+bool fault_one_way(struct world *w, unsigned a);
+bool fault_lose(struct world *w);
+bool fault_slow_links(struct world *w);
+bool fault_flap(struct world *w);
+void fault_speed_back(void *arg); /* @arg: the world */
 
 /* fault_copies.c */
 bool fault_shared_rot(struct world *w);

@@ -1,22 +1,22 @@
 /* The simulator: whole hosts (everything under the HTTP edge) in one thread, on one virtual clock,
  * from one seed. docs/simulation.md says how to read a run.
  *
- * world.c   the run: time, the ring of events, the end of a failed run
- * net.c     consensus messages between hosts
- * host.c    one host: built as the daemon builds it, crashed, started again, joined anew
- * host_remove.c hosts that leave for good
- * reach.c   when hosts ran and could be reached
- * content.c what clients upload
- * records.c what the store says about images and hosts
- * copies.c  what the disks really hold
- * client*.c clients: operations, retries, what they saw
- * history.c what they saw must have an order (linearizability per image)
- * fault*.c  what goes wrong, and never more at once than was promised
- * check_log.c what must hold of the logs of all hosts
+ * world.c        the run: time, the ring of events, the end of a failed run
+ * net.c          consensus messages between hosts
+ * host.c         one host: built as the daemon builds it, crashed, started again, joined anew
+ * host_remove.c  hosts that leave for good
+ * reach.c        when hosts ran and could be reached
+ * content.c      what clients upload
+ * records.c      what the store says about images and hosts
+ * copies.c       what the disks really hold
+ * client*.c      clients: operations, retries, what they saw
+ * history.c      what they saw must have an order (linearizability per image)
+ * fault*.c       what goes wrong, and never more at once than was promised
+ * check_log.c    what must hold of the logs of all hosts
  * check_copies.c what must hold of image data, judged by the disks
- * check.c   other invariants while it runs, and the state of rest
- * check_end.c what must hold at the end
- * main.c    the command line
+ * check.c        other invariants while it runs, and the state of rest
+ * check_end.c    what must hold at the end
+ * main.c         the command line
  *
  * A crashed host's memory is left behind: nothing of it runs any more, and a run is one process. */
 #ifndef TESSERA_TESTS_SIM_WORLD_H

@@ -1,0 +1,110 @@
+/* What goes wrong with the network. */
+#include <stdlib.h>
+
+#include "fault.h"
+
+static void net_good(void *arg)
+{
+    struct world *w = arg;
+    world_note(w, "network whole");
+    net_heal(w);
+}
+
+static void loss_ends(void *arg)
+{
+    net_loss(arg, 0);
+}
+
+void fault_speed_back(void *arg)
+{
+    net_speed(arg, 100, 2000);
+}
+
+bool fault_isolate(struct world *w, unsigned n)
+{
+    world_note(w, "host %u cut off", n);
+    for (unsigned i = 1; i <= w->host_count; i++) {
+        net_cut(w, n, i, true);
+        net_cut(w, i, n, true);
+    }
+    fault_later(w, 300, 8000, net_good, w);
+    return true;
+}
+
+bool fault_split(struct world *w)
+{
+    unsigned side = (unsigned)fault_between(w, 1, (UINT64_C(1) << w->host_count) - 2);
+    world_note(w, "network split, side %x", side);
+    for (unsigned a = 1; a <= w->host_count; a++) {
+        for (unsigned b = 1; b <= w->host_count; b++) {
+            if ((side >> (a - 1) & 1) != (side >> (b - 1) & 1)) {
+                net_cut(w, a, b, true);
+            }
+        }
+    }
+    fault_later(w, 300, 8000, net_good, w);
+    return true;
+}
+
+bool fault_one_way(struct world *w, unsigned a)
+{
+    unsigned b = 1 + (unsigned)world_below(w, w->host_count);
+    if (a == b) {
+        return false;
+    }
+    world_note(w, "host %u is no longer heard by host %u", a, b);
+    net_cut(w, a, b, true);
+    fault_later(w, 300, 8000, net_good, w);
+    return true;
+}
+
+bool fault_lose(struct world *w)
+{
+    unsigned per_mille = (unsigned)fault_between(w, 10, 250);
+    world_note(w, "loss of %u in 1000", per_mille);
+    net_loss(w, per_mille);
+    fault_later(w, 500, 6000, loss_ends, w);
+    return true;
+}
+
+bool fault_slow_links(struct world *w)
+{
+    uint64_t ms = fault_between(w, 20, 400);
+    world_note(w, "messages take up to %llu ms", (unsigned long long)ms);
+    net_speed(w, 1000, ms * 1000);
+    fault_later(w, 500, 5000, fault_speed_back, w);
+    return true;
+}
+
+struct flapping {
+    struct world *w;
+    unsigned left;
+};
+
+static void flap_some(void *arg)
+{
+    struct flapping *f = arg;
+    struct world *w = f->w;
+    unsigned a = 1 + (unsigned)world_below(w, w->host_count);
+    for (unsigned b = 1; b <= w->host_count; b++) {
+        if (world_below(w, 2) == 0) {
+            net_break(w, a, b);
+            net_break(w, b, a);
+        }
+    }
+    if (f->left-- > 0 && !w->calm) {
+        fault_later(w, 5, 400, flap_some, f);
+    } else {
+        free(f);
+    }
+}
+
+bool fault_flap(struct world *w)
+{
+    struct flapping *f = malloc(sizeof(*f));
+    tsr_assert(f != NULL);
+    *f = (struct flapping){w, 5 + (unsigned)world_below(w, 30)};
+    world_note(w, "connections break %u times", f->left);
+    flap_some(f);
+    return true;
+}

@@ -258,6 +258,24 @@ static void who_is_back_is_asked_for_the_last_chunk(void **state)
     check_ok(upload_finish(&u));
 }
 
+/* A host of version 0.2 says yes for any file of that name, even one that is cut short. */
+static void a_host_that_has_only_a_file_gets_the_chunk(void **state)
+{
+    (void)state;
+    struct upload u;
+    struct peer_service before = c.services[2];
+    c.services[2].handlers[PEER_CHUNK_HAVE].fn = asked;
+    upload_open(&u, &c, 1, 1, 1, 3 * TEST_CHUNK, two, 2, 2);
+    while (upload_step(&u, 1)) {
+    }
+    cluster_settle(&c);
+    struct chunks_stats stats;
+    chunks_stats(c.envs[2].chunks, &stats);
+    check_int(stats.chunk_count, 3);
+    c.services[2] = before;
+    check_ok(upload_finish(&u));
+}
+
 /* As long as nobody else waits, and then half a minute. */
 static void a_silent_upload_has_its_time(void **state)
 {
@@ -323,5 +341,6 @@ TEST_MAIN(CASE(a_peer_is_asked_while_it_is_likely_to_have_the_data), CASE(an_upl
           CASE(a_host_that_hangs_has_its_time), CASE(a_failure_does_not_wait_for_a_host_that_hangs),
           CASE(what_comes_after_a_failure_is_thrown_away), CASE(who_is_away_is_looked_for),
           CASE(a_slow_upload_is_never_idle_elsewhere),
-          CASE(who_is_back_is_asked_for_the_last_chunk), CASE(a_silent_upload_has_its_time),
+          CASE(who_is_back_is_asked_for_the_last_chunk),
+          CASE(a_host_that_has_only_a_file_gets_the_chunk), CASE(a_silent_upload_has_its_time),
           CASE(a_part_of_an_image_has_one_digest))

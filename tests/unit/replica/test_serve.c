@@ -147,7 +147,7 @@ static void a_question_names_as_many_chunks_as_it_says(void **state)
         check_code(ask(PEER_CHUNK_HAVE, head, size, NULL, 0), rows[i].good ? 0 : TSR_EPROTO);
         check_int(one.head_size, rows[i].good ? rows[i].sent : 0);
         for (uint32_t n = 0; rows[i].good && n < rows[i].sent; n++) {
-            check_int(one.head[n], n == rows[i].sent - 1);
+            check_int(one.head[n], n == rows[i].sent - 1 ? WIRE_HAVE_VERIFIED : WIRE_HAVE_NOT);
         }
     }
     check_code(ask(PEER_CHUNK_HAVE, head, SESSION_ID_SIZE + 3, NULL, 0), TSR_EPROTO);

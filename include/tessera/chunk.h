@@ -65,6 +65,7 @@ struct chunk_place { /* where a stored object's bytes are, for sendfile; fd < 0 
     size_t size;
     struct fs_file *file;
     uint64_t stamp[4]; /* inode, size, mtime, ctime: changes when somebody changes the file */
+    bool uncached;     /* set by the caller: `read` should bypass the page cache */
 };
 enum chunk_disk {
     CHUNK_DISK_FINE,

@@ -5,11 +5,12 @@
  *   <dir>/tmp/<n>                       being written; emptied at open
  *   <dir>/quarantine/abcdef....<n>      bad copies, for a person to look at
  *
- * A put writes tmp/<n> without the zeros, syncs it, and renames it. It syncs the data at once and
- * leaves nothing to the seal, because puts run on several disk threads while the network delivers
- * the next chunk. A seal of 4 GiB then syncs at most 256 directories instead of 1,000 files. `sync`
- * makes the names durable: each directory counts its changes, and a sync covers all changes that
- * were counted before it.
+ * A put writes tmp/<n> without the zeros, syncs it, and renames it. It bypasses the page cache, so
+ * that an upload neither pays for new pages nor evicts the images that are in use. It syncs the
+ * data at once and leaves nothing to the seal, because puts run on several disk threads while the
+ * network delivers the next chunk. A seal of 4 GiB then syncs at most 256 directories instead of
+ * 1,000 files. `sync` makes the names durable: each directory counts its changes, and a sync covers
+ * all changes that were counted before it.
  *
  * A put that fails leaves at most a file in tmp/. We never repeat a failed sync of a directory,
  * because nobody knows which of its names are on disk. Instead each later sync writes the objects
@@ -103,17 +104,18 @@ static int absent(struct file_store *fs)
 
 /* --- put ------------------------------------------------------------------------------------ */
 
-/* Zeros are not written. They stay holes, which take no room and read as zeros. */
+/* Zeros are not written. They stay holes, which take no room and read as zeros. The file gets its
+ * size first, because XFS allocates ahead of a file that grows and so fills the holes. */
 static int write_sparse(struct file_store *fs, struct fs_file *f, const void *data, size_t size)
 {
-    size_t at = 0, length, end = 0;
-    int rv = 0;
+    size_t at = 0, length;
+    int rv = fs_truncate(fs->fs, f, (int64_t)size);
+    fs_bypass_cache(fs->fs, f);
     while (rv == 0 && sparse_next(data, size, &at, &length)) {
         rv = fs_pwrite(fs->fs, f, (const uint8_t *)data + at, length, (int64_t)at);
         at += length;
-        end = at;
     }
-    return rv == 0 && end < size ? fs_truncate(fs->fs, f, (int64_t)size) : rv;
+    return rv;
 }
 
 static int write_synced(struct file_store *fs, const char *path, const void *data, size_t size)
@@ -205,6 +207,9 @@ static void store_close(struct chunk_store *s, struct chunk_place *place)
 static long store_read(struct chunk_store *s, const struct chunk_place *place, void *data,
                        size_t size, size_t offset)
 {
+    if (place->uncached) {
+        fs_bypass_cache(of(s)->fs, place->file);
+    }
     return fs_pread(of(s)->fs, place->file, data, size, (int64_t)offset);
 }
 

@@ -16,11 +16,12 @@
 
 #include "tessera/base/log.h"
 #include "tessera/base/metric.h"
+#include "tessera/sys/file_cache.h"
 
 enum {
     VERIFIED_MINUTES = 24 * 60,
-    WARM_MIB = 512,      /* after others have read this much, the pages may have left the memory */
-    SCRATCH = 64 * 1024, /* on the stack of the disk thread */
+    WARM_MIB = 32 * 1024, /* a chunk counts as in use until this much else has been read */
+    SCRATCH = 64 * 1024,  /* on the stack of the disk thread */
 };
 
 static uint64_t minutes(struct chunks *c)
@@ -160,6 +161,11 @@ static int read_whole(struct chunks *c, const struct chunk_place *place, void *d
     return (size_t)n == place->size ? 0 : TSR_ECORRUPT;
 }
 
+static bool is_cached(const struct chunk_place *place)
+{
+    return place->fd >= 0 && file_cache_has(place->fd, place->offset, place->size);
+}
+
 static int get_chunk(struct chunks *c, struct chunk_req *req)
 {
     struct chunk_place place;
@@ -167,6 +173,8 @@ static int get_chunk(struct chunks *c, struct chunk_req *req)
     if (rv != 0) {
         return rv;
     }
+    /* Repairs and checks of uploads read a chunk once, so only a second read caches it. */
+    place.uncached = !warm_is(c, &req->id, &place) && !is_cached(&place);
     rv = read_whole(c, &place, req->buffer, c->options.chunk_bytes);
     if (rv == 0 && (req->verify || !verified_is(c, &req->id, &place))) {
         struct chunk_id is;
@@ -281,16 +289,14 @@ static int open_chunk(struct chunks *c, struct chunk_req *req)
         rv = TSR_ENOTSUP;
     } else if (place.size > c->options.chunk_bytes) {
         rv = TSR_ECORRUPT;
-    } else if (!verified || !warm_is(c, &req->id, &place)) {
+    } else if (!verified || !is_cached(&place)) {
         rv = pass_over(c, &req->id, &place, !verified);
-        if (rv == 0) {
-            warm_note(c, &req->id, &place);
-        }
     }
     if (rv != 0) {
         c->store->ops->close(c->store, &place);
         return rv;
     }
+    warm_note(c, &req->id, &place);
     req->place = place;
     req->size_out = place.size;
     return 0;

@@ -1,6 +1,6 @@
 /* A memory of what happened lately, for many threads without a lock. It is a fixed table of 64-bit
  * words. Each word is a fingerprint of {chunk, file stamp} with a time. We use it for "was
- * verified" (time in minutes) and for "its pages were read" (time in MiB that were read since).
+ * verified" (time in minutes) and for "was read" (time in MiB that were read since).
  *
  * A word is read and written as a whole, so no reader sees half of it. The table consists of sets
  * of four words, and the oldest word of a set is replaced. Forgetting a word only costs another

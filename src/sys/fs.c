@@ -96,6 +96,13 @@ void fs_keep_in_place(struct fs *fs, const char *path)
     }
 }
 
+void fs_bypass_cache(struct fs *fs, struct fs_file *f)
+{
+    if (fs->ops->bypass_cache != NULL) {
+        fs->ops->bypass_cache(fs, f);
+    }
+}
+
 /* The directory that holds @path, or @path without the slashes at its end, as new memory; NULL when
  * out of memory. */
 static char *parent_of(const char *path)

@@ -13,12 +13,14 @@
 #include <unistd.h>
 
 #include "tessera/base/err.h"
+#include "tessera/sys/file_cache.h"
 #include "tessera/sys/fs.h"
 
 enum { INODES_MIN = 256 /* with fewer inodes there is no room, however many blocks are free */ };
 
 struct fs_file {
     int fd;
+    bool direct;
 };
 
 static int last_error(void)
@@ -33,7 +35,7 @@ static int op_open(struct fs *fs, const char *path, int flags, struct fs_file **
     how |= (flags & FS_CREATE) != 0 ? O_CREAT : 0;
     how |= (flags & FS_EXCL) != 0 ? O_EXCL : 0;
     how |= (flags & FS_TRUNC) != 0 ? O_TRUNC : 0;
-    struct fs_file *f = malloc(sizeof(*f));
+    struct fs_file *f = calloc(1, sizeof(*f));
     if (f == NULL) {
         return TSR_ENOMEM;
     }
@@ -61,7 +63,10 @@ static long op_pread(struct fs *fs, struct fs_file *f, void *data, size_t size, 
     (void)fs;
     size_t done = 0;
     while (done < size) {
-        ssize_t n = pread(f->fd, (char *)data + done, size - done, offset + (int64_t)done);
+        char *to = (char *)data + done;
+        int64_t at = offset + (int64_t)done;
+        ssize_t n = f->direct ? file_direct_read(f->fd, to, size - done, at)
+                              : pread(f->fd, to, size - done, at);
         if (n < 0 && errno == EINTR) {
             continue;
         }
@@ -82,7 +87,10 @@ static int op_pwrite(struct fs *fs, struct fs_file *f, const void *data, size_t 
     (void)fs;
     size_t done = 0;
     while (done < size) {
-        ssize_t n = pwrite(f->fd, (const char *)data + done, size - done, offset + (int64_t)done);
+        const char *from = (const char *)data + done;
+        int64_t at = offset + (int64_t)done;
+        ssize_t n = f->direct ? file_direct_write(f->fd, from, size - done, at)
+                              : pwrite(f->fd, from, size - done, at);
         if (n < 0 && errno == EINTR) {
             continue;
         }
@@ -286,6 +294,12 @@ static void op_keep_in_place(struct fs *fs, const char *path)
     (void)close(fd);
 }
 
+static void op_bypass_cache(struct fs *fs, struct fs_file *f)
+{
+    (void)fs;
+    f->direct = true;
+}
+
 struct fs *fs_real(void)
 {
     static const struct fs_ops ops = {
@@ -306,6 +320,7 @@ struct fs *fs_real(void)
         .list = op_list,
         .space = op_space,
         .keep_in_place = op_keep_in_place,
+        .bypass_cache = op_bypass_cache,
     };
     static struct fs real = {&ops};
     return &real;

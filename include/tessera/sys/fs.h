@@ -59,6 +59,7 @@ struct fs_ops {
     int (*list)(struct fs *fs, const char *path, fs_list_cb cb, void *arg);
     int (*space)(struct fs *fs, const char *path, struct fs_space *out);
     void (*keep_in_place)(struct fs *fs, const char *path); /* may be NULL */
+    void (*bypass_cache)(struct fs *fs, struct fs_file *f); /* may be NULL */
 };
 struct fs {
     const struct fs_ops *ops;
@@ -86,6 +87,9 @@ int fs_space(struct fs *fs, const char *path, struct fs_space *out);
 /* Files that are created in the directory @path from now on are overwritten in place, if the file
  * system can do that. Preallocated space then needs no more room. */
 void fs_keep_in_place(struct fs *fs, const char *path);
+/* From now on, reads and writes of @f use direct I/O where they can (file_cache.h). Only one thread
+ * may use @f then. */
+void fs_bypass_cache(struct fs *fs, struct fs_file *f);
 
 /* Replaces a file so that it is visible either complete or not at all: writes a temporary file,
  * syncs and renames it, and syncs the parent directory. */

@@ -5,7 +5,7 @@
 #include "tessera/base/bufpool.h"
 #include "tessera/peer.h"
 
-enum { POOLED_FROM = 1024 * 1024, CACHED_MAX = 4, COUNT_MAX = 1 << 16 };
+enum { POOLED_FROM = 1024 * 1024, CACHED_MAX = 8, COUNT_MAX = 1 << 16 };
 
 int payload_memory_init(struct payload_memory *m)
 {

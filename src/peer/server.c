@@ -284,17 +284,27 @@ static uint8_t *copy_of(struct peer_bytes in, bool *failed)
     return copy;
 }
 
+static void *served_reply_memory(struct peer_request *req, size_t size)
+{
+    struct served *s = container_of(req, struct served, req);
+    payload_put(&s->server->memory, s->body_copy, s->body_copy_size);
+    s->body_copy = payload_get(&s->server->memory, size);
+    s->body_copy_size = size;
+    return s->body_copy;
+}
+
 static void served_reply(struct peer_request *req, int code, struct peer_bytes head,
                          struct peer_bytes body)
 {
     struct served *s = container_of(req, struct served, req);
     bool failed = false;
     s->head_copy = copy_of(head, &failed);
-    s->body_copy = payload_get(&s->server->memory, body.size);
-    s->body_copy_size = body.size;
-    failed = failed || !s->body_copy;
-    if (s->body_copy && body.size > 0) {
-        memcpy(s->body_copy, body.data, body.size);
+    if (body.size > 0 && body.data != s->body_copy) {
+        if (served_reply_memory(req, body.size) != NULL) {
+            memcpy(s->body_copy, body.data, body.size);
+        } else {
+            failed = true;
+        }
     }
     drop_request_memory(s);
     if (failed) {
@@ -365,6 +375,7 @@ static bool request_begin(struct link *l)
         .loop = l->server->loop,
         .reply = served_reply,
         .reply_owned = served_reply_owned,
+        .reply_memory = served_reply_memory,
     };
     list_push(&l->requests, &s->node);
     l->inflight++;

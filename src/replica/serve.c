@@ -183,7 +183,7 @@ static void get_cb(struct chunk_req *req, int status)
         status = TSR_ENOENT; /* the copy was moved aside, so the caller should ask another host */
     }
     answer(s, status, (struct peer_bytes){0},
-           (struct peer_bytes){s->buffer, status == 0 ? req->size_out : 0});
+           (struct peer_bytes){req->buffer, status == 0 ? req->size_out : 0});
 }
 
 static void get_start(struct served *s)
@@ -194,12 +194,16 @@ static void get_start(struct served *s)
         return;
     }
     s->counted = true;
-    s->buffer = malloc(chunks_chunk_bytes(s->serve->chunks));
-    if (s->buffer == NULL) {
+    size_t size = chunks_chunk_bytes(s->serve->chunks);
+    if (s->req->reply_memory != NULL) {
+        s->chunk.buffer = s->req->reply_memory(s->req, size);
+    } else {
+        s->chunk.buffer = s->buffer = malloc(size);
+    }
+    if (s->chunk.buffer == NULL) {
         answer_code(s, TSR_ENOMEM);
         return;
     }
-    s->chunk.buffer = s->buffer;
     s->chunk.cb = get_cb;
     chunk_get(s->serve->chunks, &s->chunk);
 }

@@ -20,10 +20,11 @@
 enum conn_state { CONN_CONNECTING, CONN_HANDSHAKE, CONN_OPEN, CONN_FAILED, CONN_CLOSING };
 
 enum {
-    NET_READ_BYTES = 64 << 10,         /* one read callback at most */
-    NET_READ_TURN_BYTES = 256 << 10,   /* read from one connection in one turn of the loop */
-    NET_WRITE_TURN_BYTES = 1024 << 10, /* written to one connection in one turn of the loop */
-    NET_ADDRESSES_MAX = 8,             /* tried for one name */
+    NET_READ_BYTES = 64 << 10,        /* one read callback at most */
+    NET_READ_TURN_BYTES = 256 << 10,  /* read from one connection in one turn of the loop */
+    NET_WRITE_TURN_BYTES = 512 << 10, /* written to one connection in one turn of the loop */
+    NET_CORK_BYTES = 64 << 10,
+    NET_ADDRESSES_MAX = 8, /* tried for one name */
     NET_ADDRESS_TEXT = 64,
     NET_HANDSHAKE_MS = 10000,
     NET_USER_TIMEOUT_MS = 15000,

@@ -114,7 +114,9 @@ static long plain_write(struct conn *c, const struct conn_write *req)
             n = sendmsg(c->poll->fd, &msg, MSG_NOSIGNAL);
         } else {
             off_t offset = (off_t)(req->offset + (int64_t)req->done);
-            n = sendfile(c->poll->fd, req->fd, &offset, req->size - req->done);
+            size_t left = req->size - req->done;
+            n = sendfile(c->poll->fd, req->fd, &offset,
+                         left < NET_WRITE_TURN_BYTES ? left : NET_WRITE_TURN_BYTES);
             if (n == 0) {
                 return TSR_EIO; /* the file is shorter than promised */
             }

@@ -16,6 +16,7 @@
 #include "sys/net/conn.h"
 
 #include <errno.h>
+#include <netinet/tcp.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -276,7 +277,7 @@ static void shutdown_some(struct conn *c)
     }
 }
 
-static void write_some(struct conn *c)
+static void write_queue(struct conn *c)
 {
     size_t turn = 0;
     struct conn_write *req;
@@ -298,6 +299,24 @@ static void write_some(struct conn *c)
         if (req->done == size) {
             queue_push(&c->done, queue_pop(&c->queue));
         }
+    }
+}
+
+static void set_cork(struct conn *c, int on)
+{
+    (void)setsockopt(c->poll->fd, IPPROTO_TCP, TCP_CORK, &on, sizeof on);
+}
+
+/* OpenSSL writes each record by itself. The cork lets TCP send several in one segment. */
+static void write_some(struct conn *c)
+{
+    bool cork = c->ssl != NULL && !c->is_unix && c->pending >= NET_CORK_BYTES;
+    if (cork) {
+        set_cork(c, 1);
+    }
+    write_queue(c);
+    if (cork) {
+        set_cork(c, 0);
     }
     shutdown_some(c);
 }

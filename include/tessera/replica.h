@@ -27,7 +27,7 @@ struct replica_pin_limits {
 
 /* Where the data of slow uploads waits until a chunk is complete, so that it does not occupy
  * buffers. These are unnamed files in @dir. */
-struct replica_aside {
+struct replica_spill {
     struct fs *fs; /* NULL: slow uploads keep their buffers */
     char dir[1200];
     struct pool *pool;
@@ -45,8 +45,13 @@ struct replica_ctx {
     struct bufpool *repair_buffers; /* replicator */
     uint32_t chunk_bytes;
     struct replica_pin_limits pin_limits;
-    struct replica_aside aside;
+    struct replica_spill spill;
     uint8_t boot[4]; /* random for each process: the ids of its sessions begin with these bytes */
+    const int *write_replicas; /* the setting, which may change; NULL: its default */
+    struct {                   /* the writer's: the last piece that was nothing but zeros */
+        uint64_t size;
+        uint8_t sha256[32];
+    } zero_piece;
 };
 
 /* Serves the peer calls CHUNK_HAVE, CHUNK_PUT, CHUNK_GET, MANIFEST_GET, SEAL, SESSION_END, TRACE
@@ -92,7 +97,8 @@ struct replica_writer_options {
 int replica_writer_open(struct replica_ctx *ctx, const struct replica_writer_options *options,
                         struct replica_writer **out);
 /* Takes bytes in order and copies them. False: pause the source until on_drain. The writer uses the
- * memory of a few chunks at most. The slowest host sets the pace, and a dead host is left out. */
+ * memory of a few chunks at most. A dead host is left out, and so is a slow one while
+ * write_replicas others keep up. */
 bool replica_writer_write(struct replica_writer *w, const void *data, size_t size);
 /* The next write brings exactly one chunk, with this digest, which the caller has verified. If it
  * also is one chunk of the data that is written, the digest is not computed again, and each peer is

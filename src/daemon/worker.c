@@ -195,14 +195,14 @@ static int listen_all(struct worker *w, struct err *err)
 
 /* The store's folder for unfinished files. Hosts without a store use the folder for conversions,
  * because they convert no images. Both are emptied at the start. */
-static int open_aside(struct worker *w)
+static int open_spill(struct worker *w)
 {
     struct daemon *d = w->d;
-    struct replica_aside *aside = &w->replica.aside;
-    aside->fs = fs_real();
-    aside->pool = d->disk_pool;
-    path_join(aside->dir, d->cfg.data_dir, d->chunks != NULL ? "blobs/tmp" : "convert");
-    return d->chunks != NULL ? 0 : fs_mkdirs(aside->fs, aside->dir);
+    struct replica_spill *spill = &w->replica.spill;
+    spill->fs = fs_real();
+    spill->pool = d->disk_pool;
+    path_join(spill->dir, d->cfg.data_dir, d->chunks != NULL ? "blobs/tmp" : "convert");
+    return d->chunks != NULL ? 0 : fs_mkdirs(spill->fs, spill->dir);
 }
 
 /* Fills in what replicas and images of this worker need. */
@@ -211,6 +211,7 @@ static void describe_replica(const struct daemon *d, struct worker *w)
     w->replica = (struct replica_ctx){
         .loop = w->loop,
         .chunks = d->chunks,
+        .write_replicas = &d->limits.write_replicas,
         .peers = peer_client_net(w->peers),
         .cpu_pool = d->cpu_pool,
         .self = d->files.me.host_id,
@@ -258,9 +259,9 @@ int worker_open(struct daemon *d, unsigned number, struct worker *w, struct err 
     }
     describe_replica(d, w);
     settings_pins(&d->cfg, &w->replica.pin_limits);
-    rv = open_aside(w);
+    rv = open_spill(w);
     if (rv != 0) {
-        return err_set(err, rv, "cannot make %s", w->replica.aside.dir);
+        return err_set(err, rv, "cannot make %s", w->replica.spill.dir);
     }
     describe_image(d, w);
     struct http_options http = {

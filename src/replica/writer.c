@@ -5,8 +5,8 @@
  * parallel, and the running MD5 and SHA-512, which each need the chunks in order and so use cores
  * of their own. A zero chunk is only counted. Any other chunk is stored here and sent to each peer,
  * and the buffer is free when all have finished. A writer uses at most 8 buffers, and pauses the
- * source when the pool is empty (writer_feed.c). There is no other flow control: the slowest disk,
- * digest or peer sets the pace.
+ * source when the pool is empty (writer_feed.c). There is no other flow control: the digests and
+ * the hosts set the pace, except for a slow host that the upload does not need (writer_pace.c).
  *
  * Before it sends a chunk, the writer asks a peer whether it has the chunk, but only while that is
  * likely. It asks for the first chunk, and continues as long as the answer is yes. If a peer
@@ -24,7 +24,6 @@
 #include "replica/trace.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/sparse.h"
-#include "tessera/replica/one_digest.h"
 
 enum {
     TICK_MS = 1000,
@@ -85,6 +84,13 @@ void push_slot_done(struct push_slot *slot)
 
 /* --- sending -------------------------------------------------------------------------------- */
 
+static void send_failed(struct push_send *send, int status)
+{
+    if (!send->withdrawn || status != TSR_ECANCELED) {
+        push_host_fail(send->host, status);
+    }
+}
+
 static void put_sent_cb(struct peer_call *call, int status, struct peer_bytes head,
                         struct peer_bytes body)
 {
@@ -96,7 +102,7 @@ static void put_sent_cb(struct peer_call *call, int status, struct peer_bytes he
         return;
     }
     if (status != 0) {
-        push_host_fail(send->host, status);
+        send_failed(send, status);
     } else if (head.size == 1 && *(const uint8_t *)head.data != 0) {
         send->host->ask = true;
     }
@@ -131,12 +137,12 @@ static void asked_cb(struct peer_call *call, int status, struct peer_bytes head,
         status = TSR_EPROTO;
     }
     if (status != 0) {
-        push_host_fail(send->host, status);
+        send_failed(send, status);
     } else {
         /* An older host verifies its file, and heals it, only when it gets the chunk. */
         bool has = *(const uint8_t *)head.data == WIRE_HAVE_VERIFIED;
         send->host->ask = has;
-        if (!has && send->host->failed == 0 && w->status == 0 && !w->aborted) {
+        if (!has && push_host_takes(send->host) && w->status == 0 && !w->aborted) {
             push_send_put(send);
             return;
         }
@@ -164,6 +170,7 @@ static void put_here_cb(struct chunk_req *req, int status)
 {
     struct push_slot *slot = req->arg;
     struct replica_writer *w = slot->w;
+    slot->putting = false;
     for (size_t i = 0; status != 0 && i < w->host_count; i++) {
         struct push_host *host = &w->hosts[i];
         if (host->self && push_waits(host, status)) {
@@ -187,6 +194,7 @@ void push_put_here(struct push_slot *slot)
     slot->put.id = slot->id;
     slot->put.data = slot->data;
     slot->put.size = slot->size;
+    slot->putting = true;
     chunk_put(w->ctx->chunks, &slot->put);
 }
 
@@ -198,7 +206,7 @@ static void store_everywhere(struct push_slot *slot)
         struct push_host *host = &w->hosts[i];
         struct push_send *send = &slot->sends[i];
         *send = (struct push_send){.slot = slot, .host = host};
-        if (host->failed != 0) {
+        if (!push_host_takes(host)) {
             continue;
         }
         slot->uses++;
@@ -218,7 +226,7 @@ static void store_everywhere(struct push_slot *slot)
 static void name_run(struct work *work)
 {
     struct push_slot *slot = container_of(work, struct push_slot, work);
-    slot->stored = sparse_bytes(slot->data, slot->size);
+    slot->stored = slot->zero ? 0 : sparse_bytes(slot->data, slot->size);
     if (slot->stored == 0) {
         slot->id = (struct chunk_id){0};
     } else if (!slot->known) {
@@ -236,43 +244,6 @@ static void name_done(struct work *work)
         store_everywhere(slot);
     }
     push_slot_done(slot);
-}
-
-static void chain_kick(struct push_chain *chain);
-
-static void chain_run(struct work *work)
-{
-    struct push_chain *chain = container_of(work, struct push_chain, work);
-    digest_update(chain->digest, chain->slot->data, chain->slot->size);
-}
-
-static void chain_done(struct work *work)
-{
-    struct push_chain *chain = container_of(work, struct push_chain, work);
-    struct push_slot *slot = chain->slot;
-    chain->slot = NULL;
-    chain->next++;
-    chain_kick(chain);
-    push_slot_done(slot);
-}
-
-/* Adds the next chunk in order, if it is there and no other is being added. */
-static void chain_kick(struct push_chain *chain)
-{
-    struct replica_writer *w = chain->w;
-    if (chain->slot != NULL) {
-        return;
-    }
-    list_each(node, &w->slots)
-    {
-        struct push_slot *slot = container_of(node, struct push_slot, node);
-        if (slot->n == chain->next) {
-            chain->slot = slot;
-            chain->work = (struct work){.loop = w->ctx->loop, .run = chain_run, .done = chain_done};
-            pool_submit(w->ctx->cpu_pool, &chain->work);
-            return;
-        }
-    }
 }
 
 /* --- cutting -------------------------------------------------------------------------------- */
@@ -299,7 +270,7 @@ void push_dispatch(struct replica_writer *w)
     struct push_slot *slot = calloc(1, sizeof *slot + w->host_count * sizeof slot->sends[0]);
     if (slot == NULL || add_id(w) != 0) {
         free(slot);
-        w->cutter.fill = 0;
+        w->cutter.fill = w->zeros = 0;
         push_fail(w, TSR_ENOMEM, "out of memory");
         return;
     }
@@ -307,6 +278,7 @@ void push_dispatch(struct replica_writer *w)
     slot->n = w->manifest.count - 1;
     slot->data = w->cutter.buffer;
     slot->size = w->cutter.fill;
+    slot->zero = w->zeros == slot->size;
     slot->uses = 1 + w->chain_count;
     slot->known = w->known && slot->size == w->cutter.chunk_bytes;
     if (slot->known) {
@@ -314,14 +286,12 @@ void push_dispatch(struct replica_writer *w)
     }
     w->known = false;
     w->cutter.buffer = NULL;
-    w->cutter.fill = 0;
+    w->cutter.fill = w->zeros = 0;
     w->busy += slot->uses;
     list_push(&w->slots, &slot->node);
     slot->work = (struct work){.loop = w->ctx->loop, .run = name_run, .done = name_done};
     pool_submit(w->ctx->cpu_pool, &slot->work);
-    for (unsigned i = 0; i < w->chain_count; i++) {
-        chain_kick(&w->chains[i]);
-    }
+    push_digests_more(w);
 }
 
 /* --- time passes ---------------------------------------------------------------------------- */
@@ -347,6 +317,7 @@ void push_advance(struct replica_writer *w)
     if (w->phase == PUSH_OPEN || w->phase == PUSH_FLUSHING) {
         w->busy++;
         push_feed_more(w);
+        push_pace(w);
         w->busy--;
     }
     if (w->phase == PUSH_FLUSHING && w->status == 0 && push_feed_empty(w) && !w->aborted) {
@@ -360,49 +331,10 @@ void push_advance(struct replica_writer *w)
     }
     if (w->aborted || (w->status != 0 && w->phase != PUSH_OPEN)) {
         push_end(w);
-    } else if (w->phase == PUSH_FLUSHING && push_feed_empty(w) && list_empty(&w->slots)) {
+    } else if (w->phase == PUSH_FLUSHING && push_feed_empty(w) && list_empty(&w->slots) &&
+               !push_digests_end(w)) {
         push_seal_start(w);
     }
-}
-
-static int init_digests(struct replica_writer *w)
-{
-    static const enum digest_kind kinds[] = {DIGEST_MD5, DIGEST_SHA512};
-    w->chain_count = 2;
-    for (unsigned i = 0; i < 2; i++) {
-        w->chains[i] = (struct push_chain){.w = w, .digest = digest_new(kinds[i])};
-    }
-    if (w->chains[0].digest == NULL || w->chains[1].digest == NULL) {
-        push_digests_free(w);
-        return TSR_ENOMEM;
-    }
-    return 0;
-}
-
-void push_digests_free(struct replica_writer *w)
-{
-    for (unsigned i = 0; i < w->chain_count; i++) {
-        digest_free(w->chains[i].digest);
-    }
-}
-
-int replica_writer_one_digest(struct replica_writer *w)
-{
-    struct digest *one = digest_new(DIGEST_SHA256);
-    tsr_assert(w->received == 0);
-    if (one == NULL) {
-        return TSR_ENOMEM;
-    }
-    push_digests_free(w);
-    w->chain_count = 1;
-    w->chains[0].digest = one;
-    return 0;
-}
-
-void replica_writer_digest(struct replica_writer *w, uint8_t out[32])
-{
-    tsr_assert(w->chain_count == 1);
-    digest_final(w->chains[0].digest, out);
 }
 
 static void tell_hosts(struct replica_writer *w, const struct replica_writer_options *options)
@@ -440,7 +372,7 @@ int replica_writer_open(struct replica_ctx *ctx, const struct replica_writer_opt
             return TSR_EINVAL;
         }
     }
-    if (init_digests(w) != 0) {
+    if (push_digests_init(w) != 0) {
         free(w);
         return TSR_ENOMEM;
     }

@@ -1,9 +1,10 @@
-/* Private parts of the writer. writer_feed.c takes the data, writer.c hashes and sends it,
- * writer_hosts.c manages the set of hosts, and writer_seal.c turns their copies into replicas. */
+/* Private parts of the writer. writer_feed.c takes the data, writer.c names and sends the chunks,
+ * writer_digests.c hashes all data, writer_hosts.c manages the set of hosts, writer_pace.c finds
+ * slow ones, and writer_seal.c turns their copies into replicas. */
 #ifndef REPLICA_WRITER_H
 #define REPLICA_WRITER_H
 
-#include "replica/aside.h"
+#include "replica/spill.h"
 #include "replica/sealing.h"
 #include "replica/wire.h"
 #include "tessera/base/buf.h"
@@ -12,6 +13,7 @@
 
 enum {
     PUSH_STALL_MS = 15 * 1000,  /* how long the others wait for a host that makes no progress */
+    PUSH_LAG_MS = 2000,         /* how long they wait for one that write_replicas does not need */
     PUSH_SILENT_MS = 30 * 1000, /* how long other uploads wait for the buffers of a silent source */
 };
 
@@ -21,7 +23,12 @@ struct push_host {
     bool self;
     bool ask;   /* it had the last chunk, so ask before sending */
     int failed; /* why it was dropped; 0 = it is still in the set */
-    bool gaps;  /* it was dropped and has come back, so it lacks chunks */
+    bool gaps;  /* it lacks chunks, because it was dropped and has come back, or because it lags */
+
+    /* writer_pace.c */
+    bool lags;       /* it gets no chunks while it is not needed */
+    bool awaited;    /* the upload is waiting for nothing but such hosts */
+    uint64_t lag_ms; /* how long that has been so lately */
 
     /* dropped: is it back? */
     struct peer_call probe;
@@ -40,7 +47,8 @@ struct push_send {
     struct push_host *host;
     struct peer_call call;
     bool active;
-    bool waits; /* for room: writer_full.c */
+    bool withdrawn; /* because the host lags */
+    bool waits;     /* for room: writer_full.c */
     uint8_t head[WIRE_HAVE_ONE > WIRE_SESSION_ID ? WIRE_HAVE_ONE : WIRE_SESSION_ID];
 };
 
@@ -53,6 +61,8 @@ struct push_slot {
     size_t size;
     struct chunk_id id;
     bool known;    /* the id was given */
+    bool zero;     /* the chunk is all zeros, which were not copied into `data` */
+    bool putting;  /* `put` is under way */
     size_t stored; /* size without the zeros; 0: a zero chunk */
     unsigned uses; /* how many operations use the buffer: digests, local put, sends */
     uint64_t sent_ms;
@@ -68,6 +78,8 @@ struct push_chain {
     struct digest *digest;
     struct push_slot *slot; /* being added */
     uint32_t next;
+    uint64_t zeros; /* leading zeros that the digest has not got yet */
+    bool has_data;  /* a chunk other than zeros was added */
     struct work work;
 };
 
@@ -85,12 +97,14 @@ struct replica_writer {
 
     /* writer_feed.c */
     struct cutter cutter;
+    size_t
+        zeros; /* if the cutter has nothing but zeros, their number; they are not in its buffer */
     struct buf rest;    /* data that arrived while there was no buffer */
-    struct aside aside; /* the beginning of a slow source's present chunk */
+    struct spill spill; /* the beginning of a slow source's present chunk */
     struct buf leaving; /* data that is being added to it */
-    bool aside_busy;    /* it is working with `leaving` or the cutter's buffer */
-    bool aside_failed;  /* continue without it */
-    bool slow;          /* this chunk is gathered in `aside` */
+    bool spill_busy;    /* it is working with `leaving` or the cutter's buffer */
+    bool spill_failed;  /* continue without it */
+    bool slow;          /* this chunk is gathered in `spill` */
     uint64_t received;  /* total number of bytes */
     uint64_t chunk_ms;  /* when the present chunk began to arrive, or its buffer was taken */
     bool paused;        /* the source waits for on_drain */
@@ -104,9 +118,12 @@ struct replica_writer {
     struct list slots;
     struct push_chain chains[2]; /* MD5 and SHA-512, or SHA-256 alone (one_digest.h) */
     unsigned chain_count;
+    uint8_t one_digest[32]; /* the result of SHA-256 alone */
+    bool digests_ended;
     struct manifest manifest; /* grows with each chunk */
     uint64_t stored;          /* of all chunks whose id is known */
     uint64_t sent_ms;         /* when the hosts last heard of this upload */
+    uint64_t paced_ms;        /* when the lag of the hosts was last updated */
     size_t id_capacity;
     unsigned busy; /* operations that will still call back */
     struct timer timer;
@@ -145,6 +162,12 @@ void push_cancel_probes(struct replica_writer *w);
 /* Called once a second while data arrives. Drops hosts that make no progress, and checks who is
  * back. */
 void push_hosts_tick(struct replica_writer *w);
+/* How many hosts must have the data before the others may be left behind. */
+size_t push_quorum(const struct replica_writer *w);
+/* Called after every completion. Stops waiting for hosts that slow the upload down. */
+void push_pace(struct replica_writer *w);
+/* Whether the next chunk goes to this host. */
+bool push_host_takes(const struct push_host *host);
 void push_feed_init(struct replica_writer *w);
 /* Takes as much data as there is memory for, and then lets the source continue. */
 void push_feed_more(struct replica_writer *w);
@@ -163,6 +186,11 @@ void push_drop_buffer(struct replica_writer *w);
 void push_seal_start(struct replica_writer *w);
 void push_seal_drop_stalled(struct replica_writer *w);
 void push_end(struct replica_writer *w);
+int push_digests_init(struct replica_writer *w);
+/* A slot was added. Each chain holds one of its uses. */
+void push_digests_more(struct replica_writer *w);
+/* All chunks were added. True if something is left to compute; push_advance follows. */
+bool push_digests_end(struct replica_writer *w);
 void push_digests_free(struct replica_writer *w);
 
 #endif

@@ -6,7 +6,7 @@
  *
  * A chunk that arrives slowly would occupy its buffer for minutes, and some dozens of them would
  * occupy all buffers of the host. So while a quarter of the class is in use, the chunk of a slow
- * source waits in a file (aside.c), and gets a buffer only when it is complete. The first bytes of
+ * source waits in a file (spill.c), and gets a buffer only when it is complete. The first bytes of
  * each chunk show whether a source is slow, and we check again once a second.
  *
  * Data that cannot be put into the file stays in memory. If a source has no room for its data and
@@ -14,6 +14,7 @@
 #include "replica/writer.h"
 
 #include "tessera/base/assert.h"
+#include "tessera/base/sparse.h"
 
 enum {
     BUFFERS_MIN = 2,
@@ -21,8 +22,8 @@ enum {
     GATHER_PART = 64,     /* how much of a chunk must arrive before it gets a buffer */
     REST_PARTS = 4,       /* how many of these may wait while something else must end first */
     GATHER_SLOW_MS = 250, /* time for these: 256 KiB/s with chunks of 4 MiB */
-    CHUNK_SLOW_MS = 2000, /* expected time for a chunk, estimated after JUDGE_MS */
-    JUDGE_MS = 1000,
+    CHUNK_SLOW_MS = 2000, /* expected time for a chunk, estimated after ESTIMATE_MS */
+    ESTIMATE_MS = 1000,
     CROWDED_PART = 4,
 };
 
@@ -38,9 +39,9 @@ static bool has_room(const struct replica_writer *w)
     return chunks == NULL || chunks_room(chunks) >= w->cutter.chunk_bytes;
 }
 
-static bool can_go_aside(const struct replica_writer *w)
+static bool can_spill(const struct replica_writer *w)
 {
-    return w->ctx->aside.fs != NULL && !w->aside_failed && w->phase == PUSH_OPEN &&
+    return w->ctx->spill.fs != NULL && !w->spill_failed && w->phase == PUSH_OPEN &&
            bufpool_crowded(w->ctx->upload_buffers, CROWDED_PART) && has_room(w);
 }
 
@@ -84,7 +85,7 @@ void push_drop_buffer(struct replica_writer *w)
         w->waiting = false;
         bufpool_unwait(pool, &w->waiter);
     }
-    if (w->cutter.buffer != NULL && !w->aside_busy) {
+    if (w->cutter.buffer != NULL && !w->spill_busy) {
         void *buffer = w->cutter.buffer;
         w->cutter.buffer = NULL;
         w->held--;
@@ -92,18 +93,18 @@ void push_drop_buffer(struct replica_writer *w)
     }
 }
 
-/* --- aside ---------------------------------------------------------------------------------- */
+/* --- spill ---------------------------------------------------------------------------------- */
 
-static void aside_done(struct replica_writer *w)
+static void spill_done(struct replica_writer *w)
 {
-    w->aside_busy = false;
+    w->spill_busy = false;
     w->busy--;
     push_advance(w);
 }
 
-static void aside_begin(struct replica_writer *w)
+static void spill_begin(struct replica_writer *w)
 {
-    w->aside_busy = true;
+    w->spill_busy = true;
     w->busy++;
 }
 
@@ -111,21 +112,21 @@ static void aside_begin(struct replica_writer *w)
 static void moved_cb(void *arg, int status)
 {
     struct replica_writer *w = arg;
-    w->aside_busy = false;
-    w->aside_failed = status != 0;
+    w->spill_busy = false;
+    w->spill_failed = status != 0;
     w->slow = status == 0;
     if (status == 0) {
         w->cutter.fill = 0;
         push_drop_buffer(w);
     }
-    aside_done(w);
+    spill_done(w);
 }
 
 static void added_cb(void *arg, int status)
 {
     struct replica_writer *w = arg;
     if (status != 0) { /* put it back in front of newer data */
-        w->aside_failed = true;
+        w->spill_failed = true;
         if (buf_append(&w->leaving, w->rest.data, w->rest.size) != 0) {
             push_fail(w, TSR_ENOMEM, "out of memory");
         }
@@ -134,15 +135,15 @@ static void added_cb(void *arg, int status)
         w->leaving = rest;
     }
     buf_free(&w->leaving);
-    aside_done(w);
+    spill_done(w);
 }
 
-static void put_aside(struct replica_writer *w)
+static void spill_rest(struct replica_writer *w)
 {
     w->leaving = w->rest;
     buf_init(&w->rest);
-    aside_begin(w);
-    aside_add(&w->aside, w->ctx, w->leaving.data, w->leaving.size, added_cb, w);
+    spill_begin(w);
+    spill_add(&w->spill, w->ctx, w->leaving.data, w->leaving.size, added_cb, w);
 }
 
 static void loaded_cb(void *arg, int status)
@@ -154,47 +155,71 @@ static void loaded_cb(void *arg, int status)
                   "The upload was aborted: this host cannot read the part that it had stored.");
     }
     w->slow = false;
-    aside_done(w);
+    spill_done(w);
 }
 
 static void load(struct replica_writer *w)
 {
-    w->cutter.fill = w->aside.size;
-    aside_begin(w);
-    aside_take(&w->aside, w->ctx, w->cutter.buffer, loaded_cb, w);
+    w->cutter.fill = w->spill.size;
+    spill_begin(w);
+    spill_take(&w->spill, w->ctx, w->cutter.buffer, loaded_cb, w);
 }
 
 static void closed_cb(void *arg, int status)
 {
     (void)status;
-    aside_done(arg);
+    spill_done(arg);
 }
 
 bool push_feed_close(struct replica_writer *w)
 {
-    if (w->aside.file == NULL || (w->status == 0 && !w->aborted)) {
+    if (w->spill.file == NULL || (w->status == 0 && !w->aborted)) {
         return false;
     }
-    aside_begin(w);
-    aside_take(&w->aside, w->ctx, NULL, closed_cb, w);
+    spill_begin(w);
+    spill_take(&w->spill, w->ctx, NULL, closed_cb, w);
     return true;
 }
 
 /* --- what comes ----------------------------------------------------------------------------- */
 
-/* Whether enough of the next chunk has arrived to take a buffer. */
+/* Whether so much of the next chunk has arrived that it gets a buffer. */
 static bool wants_buffer(const struct replica_writer *w)
 {
-    size_t have = w->aside.size + w->rest.size;
-    if (w->phase != PUSH_OPEN || w->aside_failed) {
+    size_t have = w->spill.size + w->rest.size;
+    if (w->phase != PUSH_OPEN || w->spill_failed) {
         return have > 0;
     }
     return have >= (w->slow ? w->cutter.chunk_bytes : gather_bytes(w));
 }
 
+static void copy_zeros(struct replica_writer *w)
+{
+    memset(w->cutter.buffer, 0, w->zeros);
+    w->zeros = 0;
+}
+
+/* Only counts the zeros at the beginning of a chunk, so that a zero chunk never touches its buffer.
+ * False: the data must be copied. */
+static bool skip_zeros(struct replica_writer *w, const uint8_t **data, size_t *size)
+{
+    size_t room = w->cutter.chunk_bytes - w->cutter.fill, n = *size < room ? *size : room;
+    if (w->zeros != w->cutter.fill || !sparse_is_zero(*data, n)) {
+        return false;
+    }
+    w->cutter.fill = w->zeros += n;
+    *data += n;
+    *size -= n;
+    return true;
+}
+
 static void fill(struct replica_writer *w, const uint8_t **data, size_t *size)
 {
-    if (cutter_feed(&w->cutter, data, size)) {
+    if (*size > 0 && !skip_zeros(w, data, size)) {
+        copy_zeros(w);
+        (void)cutter_feed(&w->cutter, data, size);
+    }
+    if (w->cutter.fill == w->cutter.chunk_bytes) {
         push_dispatch(w);
         w->chunk_ms = loop_now_ms(w->ctx->loop);
     }
@@ -203,17 +228,17 @@ static void fill(struct replica_writer *w, const uint8_t **data, size_t *size)
 /* Processes waiting data as far as possible without waiting. */
 static void take_rest(struct replica_writer *w)
 {
-    while (w->status == 0 && !w->aside_busy && (w->rest.size > 0 || w->aside.size > 0)) {
+    while (w->status == 0 && !w->spill_busy && (w->rest.size > 0 || w->spill.size > 0)) {
         if (w->cutter.buffer == NULL && !wants_buffer(w)) {
             if (w->slow && w->rest.size >= gather_bytes(w)) {
-                put_aside(w);
+                spill_rest(w);
             }
             return;
         }
         if (!take_buffer(w)) {
             return;
         }
-        if (w->aside.size > 0) {
+        if (w->spill.size > 0) {
             load(w);
             return;
         }
@@ -227,7 +252,7 @@ static void take_rest(struct replica_writer *w)
 /* Whether more data from the source would only fill memory. */
 static bool is_full(const struct replica_writer *w)
 {
-    return w->rest.size >= gather_bytes(w) * (w->aside_busy ? REST_PARTS : 1);
+    return w->rest.size >= gather_bytes(w) * (w->spill_busy ? REST_PARTS : 1);
 }
 
 void push_feed_more(struct replica_writer *w)
@@ -247,18 +272,18 @@ void push_feed_more(struct replica_writer *w)
 
 /* The first bytes of a chunk have arrived. Decides by the time that they took whether the source is
  * slow. */
-static void judge(struct replica_writer *w, size_t before)
+static void note_pace(struct replica_writer *w, size_t before)
 {
     size_t gather = gather_bytes(w);
-    if (w->cutter.buffer == NULL && w->aside.size == 0 && before < gather &&
+    if (w->cutter.buffer == NULL && w->spill.size == 0 && before < gather &&
         w->rest.size >= gather && loop_now_ms(w->ctx->loop) - w->chunk_ms >= GATHER_SLOW_MS) {
-        w->slow = can_go_aside(w);
+        w->slow = can_spill(w);
     }
 }
 
 bool push_feed_empty(const struct replica_writer *w)
 {
-    return w->rest.size == 0 && w->aside.size == 0 && !w->aside_busy;
+    return w->rest.size == 0 && w->spill.size == 0 && !w->spill_busy;
 }
 
 void replica_writer_next_is(struct replica_writer *w, const struct chunk_id *chunk)
@@ -285,7 +310,7 @@ bool replica_writer_write(struct replica_writer *w, const void *data, size_t siz
     }
     w->fed_ms = loop_now_ms(w->ctx->loop);
     w->received += size;
-    if (w->rest.size == 0 && w->cutter.buffer != NULL && !w->aside_busy) {
+    if (w->rest.size == 0 && w->cutter.buffer != NULL && !w->spill_busy) {
         fill(w, &p, &size);
     }
     take_chunks(w, &p, &size);
@@ -293,7 +318,7 @@ bool replica_writer_write(struct replica_writer *w, const void *data, size_t siz
     if (size > 0 && w->status == 0 && buf_append(&w->rest, p, size) != 0) {
         push_fail(w, TSR_ENOMEM, "out of memory");
     }
-    judge(w, before);
+    note_pace(w, before);
     take_rest(w);
     w->paused = w->status == 0 && is_full(w);
     return !w->paused;
@@ -305,18 +330,19 @@ bool replica_writer_write(struct replica_writer *w, const void *data, size_t siz
 static bool chunk_is_slow(const struct replica_writer *w, uint64_t now)
 {
     uint64_t took = now - w->chunk_ms;
-    return took >= JUDGE_MS && w->cutter.fill * CHUNK_SLOW_MS < w->cutter.chunk_bytes * took;
+    return took >= ESTIMATE_MS && w->cutter.fill * CHUNK_SLOW_MS < w->cutter.chunk_bytes * took;
 }
 
 void push_feed_tick(struct replica_writer *w)
 {
     uint64_t now = loop_now_ms(w->ctx->loop);
-    if (w->phase != PUSH_OPEN || w->paused || w->cutter.buffer == NULL || w->aside_busy) {
+    if (w->phase != PUSH_OPEN || w->paused || w->cutter.buffer == NULL || w->spill_busy) {
         return;
     }
-    if (chunk_is_slow(w, now) && can_go_aside(w)) {
-        aside_begin(w);
-        aside_add(&w->aside, w->ctx, w->cutter.buffer, w->cutter.fill, moved_cb, w);
+    if (chunk_is_slow(w, now) && can_spill(w)) {
+        copy_zeros(w);
+        spill_begin(w);
+        spill_add(&w->spill, w->ctx, w->cutter.buffer, w->cutter.fill, moved_cb, w);
     } else if (now - w->fed_ms >= PUSH_SILENT_MS && bufpool_wanted(w->ctx->upload_buffers)) {
         push_fail(w, TSR_EUNAVAILABLE,
                   "The upload was aborted: it sent no data for 30 seconds while other uploads "

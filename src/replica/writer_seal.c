@@ -4,8 +4,9 @@
  * The manifest is encoded and sealed here and on the peers (sealing.c). When all have answered, the
  * caller gets the list of hosts that have a durable replica. A host that fails is left out. So is a
  * peer that makes no progress for 15 s after the others were done, if the others are enough,
- * because its machine may hang with its connections open. With fewer than seals_min replicas the
- * result is TSR_EUNAVAILABLE, and the session ends on all hosts, so that nothing is left behind. */
+ * because its machine may hang with its connections open. If write_replicas hosts have sealed, it
+ * gets 2 s. With fewer than seals_min replicas the result is TSR_EUNAVAILABLE, and the session ends
+ * on all hosts, so that nothing is left behind. */
 #include "replica/writer.h"
 
 #include <stdlib.h>
@@ -138,13 +139,14 @@ void push_seal_drop_stalled(struct replica_writer *w)
 {
     uint64_t now = loop_now_ms(w->ctx->loop);
     size_t have = sealed_count(w);
-    if (have == 0 || have < w->options.seals_min || now - w->over_ms < PUSH_STALL_MS) {
+    uint64_t limit_ms = have >= push_quorum(w) ? PUSH_LAG_MS : PUSH_STALL_MS;
+    if (have == 0 || have < w->options.seals_min || now - w->over_ms < limit_ms) {
         return;
     }
     for (size_t i = 0; i < w->host_count; i++) {
         struct push_host *host = &w->hosts[i];
         if (host->sealing != NULL && host->failed == 0 &&
-            now - sealing_moved_ms(host->sealing) >= PUSH_STALL_MS) {
+            now - sealing_moved_ms(host->sealing) >= limit_ms) {
             push_host_fail(host, TSR_ETIMEOUT);
             sealing_cancel(host->sealing);
         }

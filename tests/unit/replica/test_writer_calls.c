@@ -89,11 +89,14 @@ static uint64_t upload_ms(struct upload *u)
     return loop_now_ms(&c.v.loop) - start;
 }
 
-/* Fifteen seconds, if the others are enough; else as long as a call takes. */
+/* Fifteen seconds, if write_replicas wants it but the upload can succeed without it; else as long
+ * as a call takes. */
 static void a_host_that_hangs_has_its_time(void **state)
 {
     (void)state;
+    static const int write_replicas = 3;
     struct upload u;
+    c.ctx[1].write_replicas = &write_replicas;
     sim_peers_cut(c.peers, 3, 1, true);
     upload_open(&u, &c, 1, 1, 1, 40 * TEST_CHUNK, three, 3, 2);
     uint64_t took = upload_ms(&u), now_ms = loop_now_ms(&c.v.loop);

@@ -16,7 +16,7 @@ static int setup(void **state)
     cluster_init(&c, 12);
     bufpool_free(c.ctx[1].upload_buffers);
     check_ok(bufpool_new(&o, &c.ctx[1].upload_buffers));
-    c.ctx[1].aside = (struct replica_aside){
+    c.ctx[1].spill = (struct replica_spill){
         .fs = c.envs[1].fs, .dir = "/images/tmp", .pool = &c.v.pools[0].base};
     sim_peers_delay(c.peers, 1, 5);
     return 0;
@@ -150,17 +150,17 @@ static void a_bad_disk_costs_no_byte(void **state)
     } faults[] = {{SIM_FS_OPEN, TSR_ENOSPC}, {SIM_FS_WRITE, TSR_ENOSPC}, {SIM_FS_NAME, TSR_EIO}};
     for (size_t f = 0; f < array_len(faults); f++) {
         for (uint64_t after = 0; after < 40; after += 20) {
-            struct replica_aside *aside = &c.ctx[1].aside;
+            struct replica_spill *spill = &c.ctx[1].spill;
             struct fs *own = sim_fs_new(f + 1); /* the store has another disk */
-            aside->fs = own;
-            (void)strcpy(aside->dir, "/");
+            spill->fs = own;
+            (void)strcpy(spill->dir, "/");
             slow_open(50, TEST_CHUNK + 1000);
             sim_fs_fail(own, faults[f].calls, after, faults[f].code, 10);
             slow_finish();
             check(sim_fs_failed(own));
             check_int(sim_fs_open_files(own), 0);
             check_int(sim_fs_used(own), 0);
-            aside->fs = c.envs[1].fs;
+            spill->fs = c.envs[1].fs;
             sim_fs_free(own);
         }
     }
@@ -324,7 +324,7 @@ static void a_source_that_hurries_after_a_rest_is_not_slow(void **state)
 static void a_source_that_had_to_pause_was_not_silent(void **state)
 {
     (void)state;
-    c.ctx[1].aside.fs = NULL;
+    c.ctx[1].spill.fs = NULL;
     others_take(POOL);
     slow_open(2, TEST_CHUNK);
     for (unsigned i = 0; i < count; i++) {
@@ -345,8 +345,8 @@ static void a_file_that_cannot_be_read_ends_its_upload(void **state)
 {
     (void)state;
     struct fs *own = sim_fs_new(9);
-    c.ctx[1].aside.fs = own;
-    (void)strcpy(c.ctx[1].aside.dir, "/");
+    c.ctx[1].spill.fs = own;
+    (void)strcpy(c.ctx[1].spill.dir, "/");
     slow_open(1, 3 * TEST_CHUNK);
     others_take(POOL);
     virtual_sleep(&c.v, 250);
@@ -360,7 +360,7 @@ static void a_file_that_cannot_be_read_ends_its_upload(void **state)
     check(strstr(slow[0].err.msg, "cannot read the part that it had stored") != NULL);
     check_int(sim_fs_open_files(own), 0);
     check_int(sim_fs_used(own), 0);
-    c.ctx[1].aside.fs = c.envs[1].fs;
+    c.ctx[1].spill.fs = c.envs[1].fs;
     sim_fs_free(own);
 }
 

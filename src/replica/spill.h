@@ -1,16 +1,16 @@
 /* Keeps the beginning of a chunk on disk instead of in memory, for sources that take long to send
  * the rest. The file has no name, so nothing is left of it, whatever happens. */
-#ifndef REPLICA_ASIDE_H
-#define REPLICA_ASIDE_H
+#ifndef REPLICA_SPILL_H
+#define REPLICA_SPILL_H
 
 #include "tessera/replica.h"
 
 /* One call at a time. Each calls @cb once, later, on the loop. A zero-initialised one is empty. */
-struct aside {
+struct spill {
     struct fs_file *file;
     size_t size; /* bytes kept */
     /* private */
-    const struct replica_aside *place;
+    const struct replica_spill *place;
     char name[64];
     struct work work;
     void *data;
@@ -20,11 +20,11 @@ struct aside {
     void *arg;
 };
 /* Appends @data, which belongs to the caller again in @cb. After a failure nothing has changed. */
-void aside_add(struct aside *a, struct replica_ctx *ctx, const void *data, size_t size,
+void spill_add(struct spill *s, struct replica_ctx *ctx, const void *data, size_t size,
                void (*cb)(void *arg, int status), void *arg);
 /* Copies everything into @buffer, unless that is NULL. Afterwards it is empty, even after a
  * failure. */
-void aside_take(struct aside *a, struct replica_ctx *ctx, void *buffer,
+void spill_take(struct spill *s, struct replica_ctx *ctx, void *buffer,
                 void (*cb)(void *arg, int status), void *arg);
 
 #endif

@@ -1,0 +1,98 @@
+#include "replica/spill.h"
+
+#include <stdio.h>
+
+#include "tessera/base/assert.h"
+#include "tessera/sys/fs.h"
+
+/* Only the loop changes what the loop reads. */
+static void added(struct work *work)
+{
+    struct spill *s = container_of(work, struct spill, work);
+    s->size += s->status == 0 ? s->data_size : 0;
+    s->cb(s->arg, s->status);
+}
+
+static void taken(struct work *work)
+{
+    struct spill *s = container_of(work, struct spill, work);
+    s->size = 0;
+    s->cb(s->arg, s->status);
+}
+
+static void start(struct spill *s, struct replica_ctx *ctx, void (*run)(struct work *work),
+                  void (*done)(struct work *work))
+{
+    s->place = &ctx->spill;
+    s->work = (struct work){.loop = ctx->loop, .run = run, .done = done};
+    pool_submit(ctx->spill.pool, &s->work);
+}
+
+static int make_file(struct spill *s)
+{
+    char path[1400];
+    struct fs *fs = s->place->fs;
+    int n = snprintf(path, sizeof(path), "%s/%s", s->place->dir, s->name);
+    if (n < 0 || (size_t)n >= sizeof(path)) {
+        return TSR_EINVAL;
+    }
+    int rv = fs_open(fs, path, FS_WRITE | FS_CREATE | FS_EXCL, &s->file);
+    if (rv == 0 && (rv = fs_unlink(fs, path)) != 0) {
+        fs_close(fs, s->file);
+        s->file = NULL;
+    }
+    return rv;
+}
+
+static void add_run(struct work *work)
+{
+    struct spill *s = container_of(work, struct spill, work);
+    s->status = s->file == NULL ? make_file(s) : 0;
+    if (s->status == 0) {
+        s->status = fs_pwrite(s->place->fs, s->file, s->data, s->data_size, (int64_t)s->size);
+        if (s->status != 0 && s->size == 0) {
+            fs_close(s->place->fs, s->file);
+            s->file = NULL;
+        }
+    }
+}
+
+void spill_add(struct spill *s, struct replica_ctx *ctx, const void *data, size_t size,
+               void (*cb)(void *arg, int status), void *arg)
+{
+    union {
+        const void *in;
+        void *out; /* it is only read */
+    } u = {.in = data};
+    s->data = u.out;
+    s->data_size = size;
+    s->cb = cb;
+    s->arg = arg;
+    if (s->file == NULL) {
+        (void)snprintf(s->name, sizeof(s->name), "spill-%016llx",
+                       (unsigned long long)loop_random_u64(ctx->loop));
+    }
+    start(s, ctx, add_run, added);
+}
+
+static void take_run(struct work *work)
+{
+    struct spill *s = container_of(work, struct spill, work);
+    s->status = 0;
+    if (s->data != NULL) {
+        long n = fs_pread(s->place->fs, s->file, s->data, s->size, 0);
+        s->status = n < 0 ? (int)n : (size_t)n == s->size ? 0 : TSR_EIO;
+    }
+    fs_close(s->place->fs, s->file);
+    s->file = NULL;
+}
+
+void spill_take(struct spill *s, struct replica_ctx *ctx, void *buffer,
+                void (*cb)(void *arg, int status), void *arg)
+{
+    tsr_assert(s->file != NULL);
+    s->data = buffer;
+    s->cb = cb;
+    s->arg = arg;
+    start(s, ctx, take_run, taken);
+}

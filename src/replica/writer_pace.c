@@ -1,0 +1,97 @@
+/* Keeps a slow host from setting the pace of an upload.
+ *
+ * A host is awaited while the source is paused, all other work on the chunks in memory is done, and
+ * write_replicas other hosts have stored them. That time adds to the host's lag, and a quarter of
+ * all other time is taken off again. So a host that is just the last of equals gathers none. A host
+ * that slows the upload down by more than a fifth reaches PUSH_LAG_MS sooner or later.
+ *
+ * Such a host gets no more chunks, and its replicator fetches them after the upload. It stays in
+ * the set, like a host that has come back (writer_hosts.c): if another one fails, it is used again.
+ */
+#include "replica/writer.h"
+
+#include "tessera/base/assert.h"
+#include "tessera/base/log.h"
+
+enum { WRITE_REPLICAS_DEFAULT = 2, RECOVERY_PART = 4 };
+
+size_t push_quorum(const struct replica_writer *w)
+{
+    const int *setting = w->ctx->write_replicas;
+    size_t wanted = setting != NULL && *setting > 0 ? (size_t)*setting : WRITE_REPLICAS_DEFAULT;
+    return wanted > w->options.seals_min ? wanted : w->options.seals_min;
+}
+
+/* Whether the hosts that have everything are a quorum without those in the set of bits @without. */
+static bool has_quorum(const struct replica_writer *w, uint32_t without)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < w->host_count; i++) {
+        count += (without >> i & 1) == 0 && push_host_whole(&w->hosts[i]);
+    }
+    return count >= push_quorum(w);
+}
+
+bool push_host_takes(const struct push_host *host)
+{
+    return host->failed == 0 && (!host->lags || !has_quorum(host->w, 0));
+}
+
+/* The hosts that are awaited now, as a set of bits. */
+static uint32_t awaited_hosts(struct replica_writer *w)
+{
+    uint32_t hosts = 0;
+    if (w->status != 0 || w->aborted || (w->phase == PUSH_OPEN && !w->paused)) {
+        return 0;
+    }
+    list_each(node, &w->slots)
+    {
+        const struct push_slot *slot = container_of(node, struct push_slot, node);
+        unsigned storing = 0;
+        for (size_t i = 0; i < w->host_count; i++) {
+            if (w->hosts[i].self ? slot->putting : slot->sends[i].active) {
+                hosts |= 1u << i;
+                storing++;
+            }
+        }
+        if (storing < slot->uses) {
+            return 0;
+        }
+    }
+    return has_quorum(w, hosts) ? hosts : 0;
+}
+
+/* Puts on this host's own disk cannot be withdrawn, and end by themselves. */
+static void leave_behind(struct replica_writer *w, size_t i)
+{
+    struct push_host *host = &w->hosts[i];
+    log_warn("replica", "upload continues without a slow host host=%llu",
+             (unsigned long long)host->id);
+    host->lags = host->gaps = true;
+    list_each(node, &w->slots)
+    {
+        struct push_send *send = &container_of(node, struct push_slot, node)->sends[i];
+        send->withdrawn = send->active;
+    }
+    push_cancel_sends(w, host);
+}
+
+void push_pace(struct replica_writer *w)
+{
+    uint64_t now = loop_now_ms(w->ctx->loop), passed = now - w->paced_ms;
+    uint64_t recovered = now / RECOVERY_PART - w->paced_ms / RECOVERY_PART;
+    uint32_t awaited = awaited_hosts(w);
+    w->paced_ms = now;
+    for (size_t i = 0; i < w->host_count; i++) {
+        struct push_host *host = &w->hosts[i];
+        if (host->awaited) {
+            host->lag_ms += passed;
+        } else {
+            host->lag_ms -= recovered < host->lag_ms ? recovered : host->lag_ms;
+        }
+        host->awaited = (awaited >> i & 1) != 0;
+        if (host->awaited && host->lag_ms >= PUSH_LAG_MS && !host->lags) {
+            leave_behind(w, i);
+        }
+    }
+}

@@ -10,10 +10,9 @@
 #include "cli/interrupt.h"
 #include "cli/meter.h"
 #include "cli/progress.h"
+#include "cli/sink.h"
 #include "cli/sources.h"
-#include "cli/transfer.h"
 #include "cli/user_file.h"
-#include "tessera/base/sparse.h"
 #include "tessera/base/str.h"
 #include "tessera/sys/http_resume.h"
 
@@ -27,6 +26,7 @@ struct download {
     int fd;
     bool leaves_holes; /* in a file that ends here, instead of writing zeros */
     struct checksum sum;
+    struct sink *sink; /* during an attempt */
     struct http_resume body;
     struct sources sources;
     struct meter meter;
@@ -57,10 +57,7 @@ static int take_data(void *arg, const void *data, size_t size)
     const char *news = (const char *)data + skip;
     size -= skip;
     sources_heard(&d->sources, size > 0, progress_now());
-    checksum_add(&d->sum, news, size);
-    bool hole =
-        d->leaves_holes && sparse_is_zero(news, size) && lseek(d->fd, (off_t)size, SEEK_CUR) >= 0;
-    d->error = hole ? 0 : cli_write_all(d->fd, news, size);
+    d->error = sink_add(d->sink, news, size);
     d->renewed = false;
     meter_set(&d->meter, d->body.got, d->sum.size);
     return d->error != 0 ? TSR_EIO : 0;
@@ -70,6 +67,7 @@ static int take_data(void *arg, const void *data, size_t size)
 static bool is_silent(void *arg)
 {
     struct download *d = arg;
+    sink_flush_old(d->sink);
     return http_resume_possible(&d->body) && sources_silent(&d->sources, progress_now());
 }
 
@@ -80,6 +78,11 @@ static void attempt(struct download *d)
     struct http_client_request req;
     struct http_client_reply reply = {0};
     struct err err = {0};
+    d->sink = sink_open(d->fd, d->leaves_holes ? d->body.got : SINK_STREAM, &d->sum);
+    if (d->sink == NULL) {
+        d->error = ENOMEM;
+        return;
+    }
     (void)snprintf(url, sizeof(url), "%s/v2/images/%.255s/file",
                    sources_begin(&d->sources, progress_now()), d->id);
     cli_request(d->cli, &req, headers, token, sizeof(token));
@@ -91,6 +94,7 @@ static void attempt(struct download *d)
     req.stop = is_silent;
     req.arg = d;
     int rv = http_client_call(&req, &reply, &err);
+    d->error = sink_close(d->sink);
     http_resume_end(&d->body, rv);
     if (rv == TSR_ECANCELED) {
         rv = err_set(&err, TSR_ETIMEOUT, "nothing came for %llu seconds",

@@ -1,4 +1,4 @@
-# Programs that measure; `ninja bench` builds them, tests/bench/run drives them (docs/performance.md).
+# Programs that measure; `ninja bench` builds them, the scripts beside them drive them (docs/performance.md).
 add_custom_target(bench)
 
 function(bench_program name)
@@ -7,6 +7,7 @@ function(bench_program name)
     add_dependencies(bench ${name})
 endfunction()
 
+bench_program(bench_bare bare.c)
 bench_program(bench_limits limits.c)
 bench_program(bench_load load.c client.c requests.c transfer.c)
 

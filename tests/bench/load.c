@@ -32,7 +32,9 @@ static const char usage[] =
     "  --first N         create and put begin with number N of the seed (0)\n"
     "  --no-ids          create leaves the id to the service, as the stock clients do\n"
     "  --query Q         of list (limit=25)\n"
+    "  --image ID        show asks for this image       --pause MS     after each answer (0)\n"
     "upload, download:\n"
+    "  --zeros           the data is all zeros\n"
     "  --image ID --size BYTES (1GiB)   --chunked     transfer coding instead of a length\n"
     "  --check           compare a download with the seed's bytes   --sha512  hash them\n";
 
@@ -162,8 +164,41 @@ static const struct option longs[] = {
     {"ids", 1, NULL, 'i'},     {"first", 1, NULL, 'f'},    {"query", 1, NULL, 'q'},
     {"image", 1, NULL, 'I'},   {"size", 1, NULL, 'S'},     {"chunked", 0, NULL, 'C'},
     {"no-ids", 0, NULL, 'N'},  {"check", 0, NULL, 'k'},    {"sha512", 0, NULL, 'h'},
-    {"help", 0, NULL, 'H'},    {NULL, 0, NULL, 0},
+    {"zeros", 0, NULL, 'z'},   {"pause", 1, NULL, 'p'},    {"help", 0, NULL, 'H'},
+    {NULL, 0, NULL, 0},
 };
+
+static void take_transfer_option(int name, const char *value)
+{
+    switch (name) {
+    case 'I':
+        options.image = value;
+        break;
+    case 'S':
+        if (str_to_size(value, &options.size) != 0 || options.size < 1) {
+            refuse("--size is bytes, or like 64MiB");
+        }
+        break;
+    case 'C':
+        options.chunked = true;
+        break;
+    case 'k':
+        options.check = true;
+        break;
+    case 'h':
+        options.sha512 = true;
+        break;
+    case 'z':
+        options.zeros = true;
+        break;
+    case 'H':
+        fputs(usage, stdout);
+        exit(0);
+    default:
+        fputs(usage, stderr);
+        exit(2);
+    }
+}
 
 static void take_option(int name, char *value)
 {
@@ -207,29 +242,11 @@ static void take_option(int name, char *value)
     case 'q':
         options.query = value;
         break;
-    case 'I':
-        options.image = value;
+    case 'p':
+        options.pause_ms = number(value, 0, 10000);
         break;
-    case 'S':
-        if (str_to_size(value, &options.size) != 0 || options.size < 1) {
-            refuse("--size is bytes, or like 64MiB");
-        }
-        break;
-    case 'C':
-        options.chunked = true;
-        break;
-    case 'k':
-        options.check = true;
-        break;
-    case 'h':
-        options.sha512 = true;
-        break;
-    case 'H':
-        fputs(usage, stdout);
-        exit(0);
     default:
-        fputs(usage, stderr);
-        exit(2);
+        take_transfer_option(name, value);
     }
 }
 

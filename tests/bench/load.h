@@ -30,9 +30,10 @@ struct load_options {
     uint64_t seed;     /* of ids and of data */
     int64_t ids;       /* images that show may ask for */
     int64_t first;     /* number of the first image to create, or record to put */
-    const char *image; /* id, for upload and download */
+    const char *image; /* id, for upload and download, and for show if it is given */
     int64_t size;
-    bool chunked, check, sha512;
+    bool chunked, check, sha512, zeros;
+    int64_t pause_ms;  /* between the requests of one connection */
     bool no_ids;       /* create leaves the id to the service */
     const char *query; /* of list */
 };

@@ -9,6 +9,7 @@ import statistics
 import subprocess
 import sys
 import threading
+import time
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(HERE, "..", "scenario"))
@@ -105,6 +106,35 @@ class MemorySampler(threading.Thread):
         self.ending.set()
         self.join()
         return self.peaks
+
+
+class Profile:
+    """Samples processes with perf while an operation runs, and writes reports into `folder`. None: does nothing."""
+
+    def __init__(self, folder, name, pids):
+        self.folder, self.name, self.pids, self.process, self.data = folder, name, pids, None, None
+
+    def __enter__(self):
+        if self.folder:
+            os.makedirs(self.folder, exist_ok=True)
+            self.data = os.path.join(self.folder, self.name + ".data")
+            self.process = subprocess.Popen(  # pylint: disable=consider-using-with
+                ["perf", "record", "-q", "-F", "499", "-e", "cpu-clock", "-o", self.data, "-p",
+                 ",".join(str(p) for p in self.pids)], stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL,
+                stderr=subprocess.DEVNULL)
+            time.sleep(0.3)
+        return self
+
+    def __exit__(self, *_):
+        if not self.process:
+            return
+        self.process.send_signal(signal.SIGINT)
+        self.process.wait(60)
+        for kind, order in (("threads", "comm,dso"), ("symbols", "comm,dso,symbol")):
+            done = subprocess.run(["perf", "report", "-i", self.data, "--stdio", "--sort", order], stdin=subprocess.DEVNULL,
+                                  stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True, timeout=180, check=False)
+            with open(os.path.join(self.folder, f"{self.name}.{kind}.txt"), "w", encoding="utf-8") as f:
+                f.write("\n".join(done.stdout.splitlines()[:1500]) + "\n")
 
 
 def tree_pids(pid):

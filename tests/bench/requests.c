@@ -25,6 +25,7 @@ struct lane {
     bool idle; /* has nothing more to send */
     enum load_kind kind;
     uint64_t sent_ns;
+    struct timer pause;
 };
 
 struct run {
@@ -68,7 +69,7 @@ static bool prepare(struct lane *l)
     switch (l->kind) {
     case LOAD_SHOW:
         stream_id(o->seed, stream_word(1, (uint64_t)r->sent) % (uint64_t)o->ids, id);
-        snprintf(path, sizeof path, "/v2/images/%s", id);
+        snprintf(path, sizeof path, "/v2/images/%s", o->image != NULL ? o->image : id);
         break;
     case LOAD_LIST:
         snprintf(path, sizeof path, "/v2/images?%s", o->query);
@@ -241,11 +242,18 @@ static void note(struct lane *l, int status)
     }
 }
 
+static void pause_cb(struct timer *timer)
+{
+    send_next(container_of(timer, struct lane, pause));
+}
+
 static void on_reply(struct client *c, int status)
 {
     struct lane *l = container_of(c, struct lane, client);
     note(l, status);
-    if (!c->last) {
+    if (!c->last && l->run->options->pause_ms > 0) {
+        timer_start(&l->pause, (uint64_t)l->run->options->pause_ms);
+    } else if (!c->last) {
         send_next(l);
     } else if (may_send(l->run)) {
         l->run->reconnects++;
@@ -284,6 +292,7 @@ int requests_start(const struct load_options *options, struct loop *loop)
     for (unsigned i = 0; i < options->connections; i++) {
         r->lanes[i].run = r;
         r->lanes[i].number = i;
+        timer_init(&r->lanes[i].pause, loop, pause_cb);
         open_lane(&r->lanes[i]);
     }
     return 0;

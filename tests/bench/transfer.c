@@ -110,7 +110,9 @@ static void send_piece(struct transfer *t, struct piece *p)
 {
     int64_t left = t->options->size - t->done;
     size_t size = left < PIECE_BYTES ? (size_t)left : PIECE_BYTES;
-    stream_fill(t->options->seed, (uint64_t)t->done, p->data, size);
+    if (!t->options->zeros) {
+        stream_fill(t->options->seed, (uint64_t)t->done, p->data, size);
+    }
     if (t->digest != NULL) {
         digest_update(t->digest, p->data, size);
     }

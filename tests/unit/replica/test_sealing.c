@@ -243,17 +243,23 @@ static void seal_later(void *arg, struct peer_request *req)
     timer_start(&l->timer, l->ms);
 }
 
-/* Each has fifteen seconds after the one before it was done. */
+/* Each has fifteen seconds after the one before it was done, while write_replicas needs it. */
 static void a_slow_host_is_waited_for_after_the_others(void **state)
 {
     (void)state;
     static const struct {
         uint64_t second_ms, third_ms;
+        int write_replicas;
         size_t sealed;
-    } rows[] = {{14000, 25000, 3}, {1000, 12000, 3}, {1000, 25000, 2}};
+    } rows[] = {{14000, 25000, 3, 3},
+                {1000, 12000, 3, 3},
+                {1000, 25000, 3, 2},
+                {14000, 25000, 2, 2},
+                {14000, 15000, 2, 3}};
     static const uint64_t three[] = {1, 2, 3};
     for (unsigned i = 0; i < array_len(rows); i++) {
         struct upload u;
+        c.ctx[1].write_replicas = &rows[i].write_replicas;
         late[2].ms = rows[i].second_ms;
         late[3].ms = rows[i].third_ms;
         for (unsigned host = 2; host <= 3; host++) {

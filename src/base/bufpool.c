@@ -197,6 +197,8 @@ static void *take(struct bufpool *p, bool *no_memory)
             *no_memory = true;
             return NULL;
         }
+        /* A fork during direct I/O can leave the data in the child's pages: see open(2). */
+        (void)madvise(buffer, p->options.buffer_bytes, MADV_DONTFORK);
     }
     p->in_use++;
     return buffer;

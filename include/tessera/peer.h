@@ -99,6 +99,9 @@ struct peer_request {
     /* May be NULL: then `reply` copies the body, which is released at once. */
     void (*reply_owned)(struct peer_request *req, int code, struct peer_bytes head,
                         struct peer_bytes body, void (*release)(void *arg), void *arg);
+    /* May be NULL. Returns memory for a body of up to @size bytes that `reply` need not copy, or
+     * NULL. It belongs to the request, and is aligned to pages if it is large. Call it once. */
+    void *(*reply_memory)(struct peer_request *req, size_t size);
 };
 /* Sends the reply, and copies head and body. @req is gone afterwards. @code: 0 or a TSR_ code. */
 void peer_reply(struct peer_request *req, int code, struct peer_bytes head, struct peer_bytes body);

@@ -2,7 +2,7 @@
  * pure. It trusts no length in the data.
  *
  * Call inspect_new, inspect_write for each piece, inspect_finish, and inspect_free. The bytes come
- * in order, in pieces of any size, and a few windows of them are kept (2 MiB at most). A reader
+ * in order, in pieces of any size, and a few windows of them are kept (3 MiB at most). A reader
  * that can seek asks inspect_wants which bytes matter next, and skips the others with inspect_skip.
  * Thread: one owner. */
 #ifndef TESSERA_INSPECT_H
@@ -29,6 +29,8 @@ void inspect_raw_strict(struct inspect *i);
 bool inspect_raw_refuses(const char *format);
 /* Data that Nova refuses to boot is refused here, too (inspect_nova). */
 void inspect_nova_strict(struct inspect *i);
+/* Refuses a disk that certainly lacks its end. Otherwise only inspect_verdict reports that. */
+void inspect_refuse_cut_off(struct inspect *i);
 /* The image may have no data at all. */
 void inspect_may_be_empty(struct inspect *i);
 
@@ -62,5 +64,25 @@ const char *inspect_found_other(const struct inspect *i);
 const char *inspect_wrong_raw(const struct inspect *i);
 /* After inspect_finish: why Nova will not boot a disk in the declared format; NULL: it will. */
 const char *inspect_nova(const struct inspect *i);
+
+/* What is wrong with data that may be stored nevertheless. */
+struct inspect_verdict {
+    /* What data that was declared `raw` is instead: "qcow2", "packed with xz", "a text", "empty".
+     * "": it may be a raw disk. */
+    char data_is[40];
+    /* By how much the data is shorter than its own tables say, at least; 0: it is not. */
+    uint64_t missing_bytes;
+    /* It certainly lacks its end. Of a raw disk that is never certain. */
+    bool cut_off;
+};
+/* After inspect_finish, also if that refused the data for its missing end. */
+const struct inspect_verdict *inspect_verdict(const struct inspect *i);
+
+/* The values for hw_firmware_type and hw_disk_bus: static texts, or NULL if unknown. */
+struct inspect_hardware {
+    const char *firmware, *disk_bus;
+};
+/* What the descriptor of an OVA says of the machine. */
+struct inspect_hardware inspect_ovf(const char *text, size_t size);
 
 #endif

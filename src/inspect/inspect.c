@@ -1,13 +1,15 @@
 /* Inspects an upload while it streams by: does the data match the declared format, and is it safe?
  *
  * The first sector identifies the formats that have their magic number there, and the first 34 KiB
- * identify ISO images. For vmdk and vhdx, one more part of the data at a time is captured. After
+ * identify ISO images. For vmdk and vhdx, one more part of the data at a time is captured, and
+ * cut_off.c reads the tables that say where the data ends. After
  * that, each further piece of data costs only an addition. Data is refused as soon as that is
  * certain. Partition tables are only distinguished from other formats: the further checks that
  * other programs make of them (boot flags, protective entries) would refuse real disks and protect
  * nothing. */
 #include "inspect/private.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -38,6 +40,7 @@ void inspect_free(struct inspect *i)
 {
     if (i != NULL) {
         free(i->capture.data);
+        free(i->extent.tables);
         free(i->head);
         free(i);
     }
@@ -51,6 +54,16 @@ void inspect_raw_strict(struct inspect *i)
 void inspect_nova_strict(struct inspect *i)
 {
     i->nova_strict = true;
+}
+
+void inspect_refuse_cut_off(struct inspect *i)
+{
+    i->refuse_cut_off = true;
+}
+
+const struct inspect_verdict *inspect_verdict(const struct inspect *i)
+{
+    return &i->verdict;
 }
 
 void inspect_may_be_empty(struct inspect *i)
@@ -320,6 +333,9 @@ static int step_sector(struct inspect *i, struct err *err)
     if (rv == 0 && inspect_found(i, INSPECT_VHDX)) {
         inspect_vhdx_start(i);
     }
+    if (rv == 0) {
+        inspect_extent_begin(i);
+    }
     return rv;
 }
 
@@ -331,6 +347,9 @@ static int step_head(struct inspect *i, struct err *err)
         found_add(i, INSPECT_ISO,
                   inspect_iso_found(volume) ||
                       (declared_is(i, "iso") && inspect_udf_found(volume)));
+    }
+    if (inspect_found(i, INSPECT_ISO)) {
+        inspect_extent_iso(i);
     }
     return check_declared(i, true, err);
 }
@@ -415,6 +434,7 @@ static void take(struct inspect *i, const uint8_t *data, size_t size)
     if (i->want_tail) {
         keep_tail(i, data, size);
     }
+    inspect_extent_write(i, data, size);
     i->at += size;
 }
 
@@ -430,8 +450,9 @@ static int look(struct inspect *i, struct err *err)
     while (rv == 0 && capturing(i) && i->capture.have == i->capture.size) {
         rv = step_capture(i, err);
     }
-    i->ended = i->head_seen && !capturing(i) && !i->want_tail;
-    return rv;
+    i->ended =
+        i->head_seen && !capturing(i) && !i->want_tail && inspect_extent_wants(i) == UINT64_MAX;
+    return rv == 0 && i->extent.no_memory ? err_set(err, TSR_ENOMEM, "out of memory") : rv;
 }
 
 int inspect_write(struct inspect *i, const void *data, size_t size, struct err *err)
@@ -468,12 +489,35 @@ static int finish_vhd(struct inspect *i, uint64_t size, struct err *err)
     return good || !declared_is(i, "vhd") ? 0 : mismatch(i, inspect_found_name(i), err);
 }
 
+static int finish_verdict(struct inspect *i, uint64_t size, struct err *err)
+{
+    enum { TEXT_MAX = 1 << 20 }; /* more may be a disk that is filled with a pattern */
+    struct inspect_verdict *v = &i->verdict;
+    const char *is = inspect_wrong_raw(i);
+    if (is == NULL && declared_is(i, "raw") && i->found == 0 && size <= TEXT_MAX) {
+        is = size == 0                                ? (i->may_be_empty ? NULL : "empty")
+             : inspect_is_text(i->head, i->head_size) ? "a text"
+                                                      : NULL;
+    }
+    if (is != NULL) { /* without the advice that may follow a colon */
+        (void)snprintf(v->data_is, sizeof(v->data_is), "%.*s", (int)strcspn(is, ":"), is);
+    }
+    inspect_extent_finish(i, size);
+    if (!v->cut_off || !i->refuse_cut_off) {
+        return 0;
+    }
+    return err_set(err, TSR_EMEDIA,
+                   "The %s image is cut off: at least %llu bytes are missing at its end, as after "
+                   "an interrupted download",
+                   inspect_found_name(i), (unsigned long long)v->missing_bytes);
+}
+
 int inspect_finish(struct inspect *i, uint64_t size, int64_t *virtual_size_out, struct err *err)
 {
     int rv = 0;
     *virtual_size_out = -1;
     if (!i->on || size == 0) {
-        return i->on ? inspect_nova_empty(i, err) : 0;
+        return i->on && (rv = inspect_nova_empty(i, err)) == 0 ? finish_verdict(i, 0, err) : rv;
     }
     if (!i->sector_seen) {
         rv = step_sector(i, err);
@@ -499,8 +543,9 @@ int inspect_finish(struct inspect *i, uint64_t size, int64_t *virtual_size_out, 
     } else if (declared_is(i, "vhdx") && i->virtual_size < 0) {
         return mismatch(i, "whose metadata is missing or damaged", err);
     }
-    *virtual_size_out = i->virtual_size;
-    return 0;
+    rv = finish_verdict(i, size, err);
+    *virtual_size_out = rv == 0 ? i->virtual_size : -1;
+    return rv;
 }
 
 /* --- readers that jump ---------------------------------------------------------------------- */
@@ -513,12 +558,10 @@ uint64_t inspect_wants(const struct inspect *i, uint64_t size)
     if (!i->head_seen) {
         return i->at;
     }
-    if (capturing(i)) {
-        uint64_t at = i->at > i->capture.offset ? i->at : i->capture.offset;
-        return at < size ? at : size;
-    }
-    uint64_t tail = size > INSPECT_TAIL ? size - INSPECT_TAIL : 0;
-    return tail > i->at ? tail : i->at;
+    uint64_t at = inspect_extent_wants(i), tail = size > INSPECT_TAIL ? size - INSPECT_TAIL : 0;
+    at = capturing(i) && i->capture.offset < at ? i->capture.offset : at;
+    at = i->want_tail && tail < at ? tail : at;
+    return at < i->at ? i->at : at < size ? at : size;
 }
 
 void inspect_skip(struct inspect *i, uint64_t to)

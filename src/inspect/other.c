@@ -5,6 +5,7 @@
 #include <strings.h>
 
 #include "inspect/private.h"
+#include "tessera/base/str.h"
 
 enum { TAR_AT_MAGIC = 257, TAR_NAME = 100, TAR_AT_SUM = 148, TAR_SUM = 8 };
 
@@ -20,6 +21,7 @@ static const struct start starts[] = {
      "7zXZ",
      5, "packed with xz"},
     {"\x28\xb5\x2f\xfd", 4, "packed with zstd"},
+    {"\x50\x2a\x4d\x18", 4, "packed with zstd"}, /* by pzstd */
     {"BZh", 3, "packed with bzip2"},
     {"\x04\x22\x4d\x18", 4, "packed with lz4"},
     {"\x5d\x00\x00\x80\x00", 5, "packed with lzma"},
@@ -85,6 +87,18 @@ static bool is_page(const uint8_t *head, size_t size)
         }
     }
     return false;
+}
+
+bool inspect_is_text(const uint8_t *head, size_t size)
+{
+    size_t beyond_ascii = 0;
+    for (size_t n = 0; n < size; n++) {
+        if (head[n] == 0x7f || (head[n] < ' ' && (head[n] < '\t' || head[n] > '\r'))) {
+            return false;
+        }
+        beyond_ascii += head[n] >= 0x80;
+    }
+    return beyond_ascii <= size / 4 || utf8_valid((const char *)head, size);
 }
 
 const char *inspect_other_name(const uint8_t *head, size_t size)

@@ -16,6 +16,7 @@ enum {
     INSPECT_VOLUME = 32 * 1024, /* the descriptors of ISO 9660 and UDF volumes begin here */
     INSPECT_HEAD = INSPECT_VOLUME + 2 * 2048,
     INSPECT_TAIL = 3 * INSPECT_SECTOR,
+    INSPECT_ENTRY_MAX = 128, /* the longest entry of a table, which is that of a GPT */
     INSPECT_CAPTURE_MAX = 1024 * 1024,
 };
 
@@ -43,10 +44,34 @@ struct inspect_capture {
     uint8_t *data;
 };
 
+typedef void (*inspect_entry_fn)(struct inspect *i, const uint8_t *entry);
+
+/* A table in the data. @take gets each entry as it arrives. */
+struct inspect_table {
+    uint64_t offset;
+    uint32_t count, width;
+    inspect_entry_fn take;
+};
+
+/* How far the data must reach according to its tables (cut_off.c). */
+struct inspect_extent {
+    uint64_t least;               /* a shorter image is certainly cut off */
+    uint64_t usual;               /* where the last thing that the tables name ends */
+    uint64_t unit;                /* the size of a cluster, grain or block */
+    uint64_t last_block;          /* vhdx: the offset of the farthest block */
+    uint64_t at;                  /* the bytes before this have gone by */
+    struct inspect_table *tables; /* those that are still to come */
+    size_t count, room;
+    struct inspect_table table; /* what is left of the one that is arriving */
+    uint8_t entry[INSPECT_ENTRY_MAX];
+    size_t have;
+    bool no_memory;
+};
+
 struct inspect {
     bool on;    /* false: the container format is not `bare`, and nothing is inspected */
     bool ended; /* nothing more is needed from the middle of the stream */
-    bool raw_strict, nova_strict, may_be_empty;
+    bool raw_strict, nova_strict, may_be_empty, refuse_cut_off;
     const char *nova; /* why Nova refuses the image; NULL: no reason is known */
     char declared[16];
     uint64_t at; /* how many bytes have been seen */
@@ -65,6 +90,8 @@ struct inspect {
     bool fixed_vhd; /* the tail has the footer of a fixed VHD, and the disk before it is plain */
     uint8_t tail[INSPECT_TAIL]; /* the newest INSPECT_TAIL bytes, oldest first */
     size_t tail_size;
+    struct inspect_extent extent;
+    struct inspect_verdict verdict;
 };
 
 static inline bool inspect_found(const struct inspect *i, enum inspect_format format)
@@ -119,6 +146,8 @@ const char *inspect_mbr_trouble(const uint8_t *sector);
 /* Returns a name for data that has none of the formats, for messages: "packed with gzip", "an HTML
  * page". NULL: it is unknown. @size of @head: up to INSPECT_HEAD. */
 const char *inspect_other_name(const uint8_t *head, size_t size);
+/* Is this the beginning of a text, such as the error message of a server? */
+bool inspect_is_text(const uint8_t *head, size_t size);
 /* Does the data begin with a text that QEMU takes for a vmdk descriptor? @size: at most a
  * sector. */
 bool inspect_vmdk_text_found(const uint8_t *data, size_t size);
@@ -137,5 +166,15 @@ int inspect_vmdk_footer(const struct inspect *i, struct err *err);
 /* vhdx: starts the first capture. Each complete capture leads to the next one. */
 void inspect_vhdx_start(struct inspect *i);
 int inspect_vhdx_step(struct inspect *i, struct err *err);
+
+/* cut_off.c. Call _begin after the first sector, _iso when a volume was found, _write for each
+ * piece before i->at moves, and _finish at the end. _wants: the offset of the next table. */
+void inspect_extent_begin(struct inspect *i);
+void inspect_extent_iso(struct inspect *i);
+void inspect_extent_vhdx_blocks(struct inspect *i, uint64_t offset, uint64_t size);
+void inspect_extent_vhdx_parameters(struct inspect *i, uint64_t offset);
+void inspect_extent_write(struct inspect *i, const uint8_t *data, size_t size);
+uint64_t inspect_extent_wants(const struct inspect *i);
+void inspect_extent_finish(struct inspect *i, uint64_t size);
 
 #endif

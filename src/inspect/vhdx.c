@@ -30,6 +30,12 @@ static const uint8_t virtual_size_item[16] = {0x24, 0x42, 0xa5, 0x2f, 0x1b, 0xcd
 static const uint8_t parent_locator_item[16] = {0x2d, 0x5f, 0xd3, 0xa8, 0x0b, 0xb3, 0x4d, 0x45,
                                                 0xab, 0xf7, 0xd3, 0xd8, 0x48, 0x34, 0xab, 0x0c};
 
+/* 2DC27766-F623-4200-9D64-115E9BFD4A08 and CAA16737-FA36-4D43-B3B6-33F0AA44E76B */
+static const uint8_t blocks_region[16] = {0x66, 0x77, 0xc2, 0x2d, 0x23, 0xf6, 0x00, 0x42,
+                                          0x9d, 0x64, 0x11, 0x5e, 0x9b, 0xfd, 0x4a, 0x08};
+static const uint8_t parameters_item[16] = {0x37, 0x67, 0xa1, 0xca, 0x36, 0xfa, 0x43, 0x4d,
+                                            0xb3, 0xb6, 0x33, 0xf0, 0xaa, 0x44, 0xe7, 0x6b};
+
 static void give_up(struct inspect *i)
 {
     free(i->capture.data);
@@ -85,6 +91,10 @@ static void step_region(struct inspect *i)
         return;
     }
     i->base = inspect_le(entry + 16, 8);
+    entry = entry_find(table, inspect_le(table + 8, 4), REGION_ENTRIES_AT, blocks_region);
+    if (entry != NULL) {
+        inspect_extent_vhdx_blocks(i, inspect_le(entry + 16, 8), inspect_le(entry + 24, 4));
+    }
     follow(i, STAGE_METADATA, i->base, TABLE_BYTES);
 }
 
@@ -95,6 +105,10 @@ static int step_metadata(struct inspect *i, struct err *err)
         uint64_t count = inspect_le(table + 10, 2);
         if (entry_find(table, count, METADATA_ENTRIES_AT, parent_locator_item) != NULL) {
             return inspect_unsafe(err, "the vhdx has a parent file");
+        }
+        entry = entry_find(table, count, METADATA_ENTRIES_AT, parameters_item);
+        if (entry != NULL) {
+            inspect_extent_vhdx_parameters(i, i->base + inspect_le(entry + 16, 4));
         }
         entry = entry_find(table, count, METADATA_ENTRIES_AT, virtual_size_item);
     }

@@ -17,6 +17,7 @@
 
 #include "tessera/base/assert.h"
 #include "tessera/base/str.h"
+#include "tessera/base/version.h"
 #include "tessera/sys/http_resume.h"
 
 enum { QUEUE_MAX = 4 << 20 };
@@ -167,8 +168,10 @@ static bool rest_may_come(const struct http_fetch *f, const struct http_client_r
 static void call_once(struct http_fetch *f, struct http_client_request request,
                       struct http_client_reply *reply)
 {
-    const char *headers[1 + HTTP_RESUME_HEADERS] = {f->header};
-    size_t own = f->header != NULL ? 1 : 0;
+    char agent[80]; /* some servers refuse requests without one */
+    (void)snprintf(agent, sizeof(agent), "User-Agent: Tessera/%s", tsr_version);
+    const char *headers[2 + HTTP_RESUME_HEADERS] = {agent, f->header};
+    size_t own = f->header != NULL ? 2 : 1;
     request.headers = headers;
     request.header_count = own + http_resume_ask(&f->body, headers + own);
     f->status = http_client_call(&request, reply, &f->err);

@@ -1,74 +1,73 @@
+/* A chain of up to three layers: decompression, archive, decompression. Each layer looks at the
+ * first bytes that it produces, and passes its output through the next layer if they call for one.
+ */
 #include "tessera/sys/unpack.h"
 
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include <lzma.h>
-#include <zlib.h>
-#include <zstd.h>
+#include "sys/decompress.h"
+#include "sys/extract.h"
+#include "tessera/base/assert.h"
 
-#include "tessera/base/err.h"
-
-/* `zstd --long` packs with windows of 2^27 bytes, `xz -9` with 64 MiB. */
-enum { MEMORY_MAX = 128 << 20, ZSTD_WINDOW_LOG = 27, GZIP_WINDOW = 15 + 16 };
+enum { BETWEEN_BYTES = 1 << 18 };
 
 struct unpack {
+    struct decompress *decompress; /* one of these two */
+    struct extract *extract;
+    bool decided; /* whether there is an inner layer */
+    bool drained; /* this layer has produced everything */
+    struct unpack *inner;
+    size_t at, size; /* what `between` has for the inner layer, or for the caller */
+    uint8_t between[BETWEEN_BYTES];
+};
+
+static const struct {
     enum unpack_kind kind;
-    bool ended;   /* at the end of a member, stream or frame */
-    bool padding; /* zeros follow the last one, and nothing else may follow them */
-    z_stream gzip;
-    lzma_stream xz;
-    ZSTD_DStream *zstd;
+    size_t at, size;
+    const char *bytes;
+} magic[] = {
+    {UNPACK_GZIP, 0, 3, "\x1f\x8b\x08"},
+    {UNPACK_XZ, 0, 6, "\3757zXZ\0"},
+    {UNPACK_ZSTD, 0, 4, "\x28\xb5\x2f\xfd"},
+    {UNPACK_ZSTD, 0, 4, "\x50\x2a\x4d\x18"}, /* pzstd begins with a frame that readers skip */
+    {UNPACK_BZIP2, 0, 3, "BZh"},
+    {UNPACK_ZIP, 0, 4, "PK\3\4"},
+    {UNPACK_TAR, 257, 5, "ustar"},
 };
 
 enum unpack_kind unpack_detect(const void *head, size_t size)
 {
-    if (size >= 3 && memcmp(head, "\x1f\x8b\x08", 3) == 0) {
-        return UNPACK_GZIP;
+    for (size_t n = 0; n < array_len(magic); n++) {
+        if (size >= magic[n].at + magic[n].size &&
+            memcmp((const char *)head + magic[n].at, magic[n].bytes, magic[n].size) == 0) {
+            return magic[n].kind;
+        }
     }
-    if (size >= 6 && memcmp(head,
-                            "\xfd"
-                            "7zXZ\0",
-                            6) == 0) {
-        return UNPACK_XZ;
-    }
-    return size >= 4 && memcmp(head, "\x28\xb5\x2f\xfd", 4) == 0 ? UNPACK_ZSTD : UNPACK_NONE;
+    return UNPACK_NONE;
 }
 
 const char *unpack_name(enum unpack_kind kind)
 {
-    static const char *const names[] = {"none", "gzip", "xz", "zstd"};
+    static const char *const names[] = {"none", "gzip", "xz", "zstd", "bzip2", "tar", "zip"};
     return names[kind];
+}
+
+static bool is_archive(enum unpack_kind kind)
+{
+    return kind == UNPACK_TAR || kind == UNPACK_ZIP;
 }
 
 int unpack_new(enum unpack_kind kind, struct unpack **out)
 {
     struct unpack *u = calloc(1, sizeof(*u));
-    bool ok = false;
-    if (u == NULL) {
-        return TSR_ENOMEM;
-    }
-    u->kind = kind;
-    switch (kind) {
-    case UNPACK_GZIP:
-        ok = inflateInit2(&u->gzip, GZIP_WINDOW) == Z_OK;
-        break;
-    case UNPACK_XZ:
-        u->xz = (lzma_stream)LZMA_STREAM_INIT;
-        ok = lzma_stream_decoder(&u->xz, MEMORY_MAX, 0) == LZMA_OK;
-        break;
-    case UNPACK_ZSTD:
-        u->zstd = ZSTD_createDStream();
-        ok = u->zstd != NULL && !ZSTD_isError(ZSTD_initDStream(u->zstd)) &&
-             !ZSTD_isError(ZSTD_DCtx_setParameter(u->zstd, ZSTD_d_windowLogMax, ZSTD_WINDOW_LOG));
-        break;
-    case UNPACK_NONE:
-        break;
-    }
-    if (!ok) {
-        unpack_free(u);
-        return TSR_ENOMEM;
+    int rv = u == NULL          ? TSR_ENOMEM
+             : is_archive(kind) ? extract_new(kind, &u->extract)
+                                : decompress_new(kind, &u->decompress);
+    if (rv != 0) {
+        free(u);
+        return rv;
     }
     *out = u;
     return 0;
@@ -76,117 +75,111 @@ int unpack_new(enum unpack_kind kind, struct unpack **out)
 
 void unpack_free(struct unpack *u)
 {
-    if (u == NULL) {
-        return;
-    }
-    if (u->kind == UNPACK_GZIP) {
-        (void)inflateEnd(&u->gzip);
-    } else if (u->kind == UNPACK_XZ) {
-        lzma_end(&u->xz);
-    } else {
-        (void)ZSTD_freeDStream(u->zstd);
-    }
-    free(u);
-}
-
-static int step_gzip(struct unpack *u, const uint8_t *in, size_t *used, uint8_t *out, size_t *made)
-{
-    enum { STEP_MAX = 1 << 30 };
-    z_stream *z = &u->gzip;
-    if (u->ended && inflateReset(z) != Z_OK) { /* another member */
-        return TSR_ECORRUPT;
-    }
-    uInt in_size = (uInt)(*used < STEP_MAX ? *used : STEP_MAX);
-    uInt out_size = (uInt)(*made < STEP_MAX ? *made : STEP_MAX);
-    z->next_in = (Bytef *)(uintptr_t)in;
-    z->avail_in = in_size;
-    z->next_out = out;
-    z->avail_out = out_size;
-    int rv = inflate(z, Z_NO_FLUSH);
-    *used = in_size - z->avail_in;
-    *made = out_size - z->avail_out;
-    u->ended = rv == Z_STREAM_END;
-    return rv == Z_OK || rv == Z_STREAM_END || rv == Z_BUF_ERROR ? 0
-           : rv == Z_MEM_ERROR                                   ? TSR_ENOMEM
-                                                                 : TSR_ECORRUPT;
-}
-
-static int step_xz(struct unpack *u, const uint8_t *in, size_t *used, uint8_t *out, size_t *made)
-{
-    lzma_stream *x = &u->xz;
-    if (u->ended && lzma_stream_decoder(x, MEMORY_MAX, 0) != LZMA_OK) { /* another stream */
-        return TSR_ENOMEM;
-    }
-    x->next_in = in;
-    x->avail_in = *used;
-    x->next_out = out;
-    x->avail_out = *made;
-    lzma_ret rv = lzma_code(x, LZMA_RUN);
-    *used -= x->avail_in;
-    *made -= x->avail_out;
-    u->ended = rv == LZMA_STREAM_END;
-    switch (rv) {
-    case LZMA_OK:
-    case LZMA_STREAM_END:
-    case LZMA_BUF_ERROR:
-        return 0;
-    case LZMA_MEMLIMIT_ERROR:
-        return TSR_ETOOBIG;
-    case LZMA_MEM_ERROR:
-        return TSR_ENOMEM;
-    default:
-        return TSR_ECORRUPT;
+    while (u != NULL) {
+        struct unpack *inner = u->inner;
+        decompress_free(u->decompress);
+        extract_free(u->extract);
+        free(u);
+        u = inner;
     }
 }
 
-static int step_zstd(struct unpack *u, const uint8_t *in, size_t *used, uint8_t *out, size_t *made)
+struct inspect_hardware unpack_hardware(const struct unpack *u)
 {
-    ZSTD_inBuffer from = {in, *used, 0};
-    ZSTD_outBuffer to = {out, *made, 0};
-    size_t rv = ZSTD_decompressStream(u->zstd, &to, &from);
-    *used = from.pos;
-    *made = to.pos;
-    if (ZSTD_isError(rv)) {
-        return strstr(ZSTD_getErrorName(rv), "memory") != NULL ? TSR_ETOOBIG : TSR_ECORRUPT;
+    while (u != NULL && u->extract == NULL) {
+        u = u->inner;
     }
-    u->ended = rv == 0;
-    return 0;
+    return u != NULL ? extract_hardware(u->extract) : (struct inspect_hardware){0};
 }
 
-/* Tapes and some tools fill the last block with zeros, which `gzip -t` and `xz -t` accept. */
-static size_t skip_zeros(struct unpack *u, const uint8_t *in, size_t size)
+/* A step of this layer alone. */
+static int own_step(struct unpack *u, const void **in, size_t *in_size, bool last, void *out,
+                    size_t *out_size, struct err *err)
 {
-    size_t n = 0;
-    while (u->ended && u->kind != UNPACK_ZSTD && n < size && in[n] == 0) {
-        n++;
+    size_t given = *in_size;
+    int rv = u->extract != NULL ? extract_step(u->extract, in, in_size, last, out, out_size, err)
+                                : decompress_step(u->decompress, in, in_size, out, out_size);
+    if (rv == 0 && *out_size == 0 && *in_size == given && given > 0) {
+        rv = TSR_ECORRUPT;
     }
-    u->padding = u->padding || n > 0;
-    return n;
-}
-
-int unpack_step(struct unpack *u, const void **in, size_t *in_size, void *out, size_t *out_size)
-{
-    size_t zeros = skip_zeros(u, *in, *in_size);
-    *in = (const uint8_t *)*in + zeros;
-    *in_size -= zeros;
-    size_t used = *in_size, made = *out_size;
-    *out_size = 0;
-    if (used == 0 && u->ended) {
-        return 0;
+    if (rv == TSR_ECORRUPT || rv == TSR_ETOOBIG) {
+        return err_set(err, TSR_EMEDIA, "The packed data cannot be unpacked: %s.",
+                       rv == TSR_ECORRUPT ? "it is damaged" : "it needs too much memory");
     }
-    if (u->padding && u->kind == UNPACK_GZIP) {
-        return TSR_ECORRUPT; /* after zeros, gzip accepts no further member, but xz does */
+    u->drained = rv == 0 && last && given == 0 && *out_size == 0;
+    if (u->drained &&
+        !(u->extract != NULL ? extract_ended(u->extract) : decompress_ended(u->decompress))) {
+        return err_set(err, TSR_EMEDIA, "The packed data ends in the middle.");
     }
-    int rv = u->kind == UNPACK_GZIP ? step_gzip(u, *in, &used, out, &made)
-             : u->kind == UNPACK_XZ ? step_xz(u, *in, &used, out, &made)
-                                    : step_zstd(u, *in, &used, out, &made);
-    *in = (const uint8_t *)*in + used;
-    *in_size -= used;
-    *out_size = made;
     return rv;
 }
 
-bool unpack_ended(const struct unpack *u)
+/* The layers alternate, and the one inside an archive is the last. */
+static int decide(struct unpack *u)
 {
-    return u->ended;
+    enum unpack_kind kind = unpack_detect(u->between, u->size);
+    u->decided = true;
+    if (kind == UNPACK_NONE || is_archive(kind) == (u->extract != NULL)) {
+        return 0;
+    }
+    int rv = unpack_new(kind, &u->inner);
+    if (rv == 0) {
+        u->inner->decided = u->extract != NULL;
+    }
+    return rv;
+}
+
+/* Passes on what `between` has. */
+static int pass_on(struct unpack *u, void *out, size_t *out_size, struct err *err)
+{
+    const void *from = u->between + u->at;
+    size_t left = u->size - u->at;
+    int rv = 0;
+    if (u->inner != NULL) {
+        rv = unpack_step(u->inner, &from, &left, u->drained, out, out_size, err);
+    } else {
+        *out_size = left < *out_size ? left : *out_size;
+        memcpy(out, from, *out_size);
+        left -= *out_size;
+    }
+    u->at = u->size - left;
+    if (left == 0) {
+        u->at = u->size = 0;
+    }
+    return rv;
+}
+
+int unpack_step(struct unpack *u, const void **in, size_t *in_size, bool last, void *out,
+                size_t *out_size, struct err *err)
+{
+    size_t room = *out_size, given = *in_size;
+    for (;;) {
+        *out_size = room;
+        if (u->decided && u->inner == NULL && u->size == 0) {
+            return own_step(u, in, in_size, last, out, out_size, err);
+        }
+        if (u->decided) {
+            size_t had = u->size;
+            int rv = pass_on(u, out, out_size, err);
+            if (rv != 0 || *out_size > 0 || (had == 0 && u->drained)) {
+                return rv;
+            }
+            if (had > 0) {
+                continue;
+            }
+        }
+        *out_size = 0;
+        if (*in_size != given) {
+            return 0; /* so that a step stays short while other files of an archive are skipped */
+        }
+        size_t made = sizeof(u->between) - u->size;
+        int rv = own_step(u, in, in_size, last, u->between + u->size, &made, err);
+        u->size += made;
+        if (rv == 0 && !u->decided && (u->size >= UNPACK_HEAD || u->drained)) {
+            rv = decide(u);
+        }
+        if (rv != 0 || (made == 0 && !u->drained)) {
+            return rv;
+        }
+    }
 }

@@ -30,9 +30,11 @@ static struct result run(struct fuzz_in in, enum unpack_kind kind, uint32_t seed
         size_t given = left;
         const void *at = in.data + r.used;
         size_t made = room;
-        r.rv = unpack_step(u, &at, &left, out, &made);
+        struct err err = {0};
+        r.rv = unpack_step(u, &at, &left, r.used + left == in.size, out, &made, &err);
         fuzz_check(left <= given && made <= room);
         if (r.rv != 0 || (left == given && made == 0)) {
+            r.ended = r.rv == 0;
             break;
         }
         r.used += given - left;
@@ -41,7 +43,6 @@ static struct result run(struct fuzz_in in, enum unpack_kind kind, uint32_t seed
             r.hash = (r.hash ^ out[i]) * 1099511628211u;
         }
     }
-    r.ended = unpack_ended(u);
     unpack_free(u);
     free(out);
     return r;
@@ -50,7 +51,7 @@ static struct result run(struct fuzz_in in, enum unpack_kind kind, uint32_t seed
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct fuzz_in in = {data, size};
-    enum unpack_kind kind = (enum unpack_kind)(1 + fuzz_u8(&in) % 3);
+    enum unpack_kind kind = (enum unpack_kind)(1 + fuzz_u8(&in) % UNPACK_ZIP);
     struct result whole = run(in, kind, 0), cut = run(in, kind, (uint32_t)size * 31 + 1);
     if (whole.rv == 0 && whole.made < ALL_MAX && whole.ended && whole.used == in.size) {
         fuzz_check(cut.rv == 0 && cut.ended && cut.hash == whole.hash && cut.made == whole.made);

@@ -33,6 +33,7 @@ static inline struct verdict inspect_run(const uint8_t *data, size_t size,
     fuzz_check(i != NULL);
     if (c->strict) {
         inspect_raw_strict(i);
+        inspect_refuse_cut_off(i);
     }
     size_t at = 0;
     while (at < size && v.rv == 0) {
@@ -117,6 +118,7 @@ static inline int inspect_run_jumping(const uint8_t *data, size_t size,
     fuzz_check(i != NULL);
     if (c->strict) {
         inspect_raw_strict(i);
+        inspect_refuse_cut_off(i);
     }
     int rv = 0;
     uint64_t at;

@@ -7,9 +7,9 @@
 #include <zlib.h>
 #include <zstd.h>
 
-#include "tessera/sys/unpack.h"
+#include "sys/decompress.h"
 
-enum { SIZE = 300000, ROOM = SIZE * 2 };
+enum { SIZE = 300000, ROOM = SIZE * 2, MAGIC = 6 };
 
 struct bytes {
     uint8_t data[ROOM];
@@ -58,9 +58,9 @@ static void pack(enum unpack_kind kind, const uint8_t *data, size_t size, struct
 static int unpack_all(enum unpack_kind kind, const struct bytes *packed, size_t in_max,
                       size_t out_max, struct bytes *out, bool *ended)
 {
-    struct unpack *u = NULL;
+    struct decompress *u = NULL;
     uint8_t *step = malloc(out_max);
-    check_ok(unpack_new(kind, &u));
+    check_ok(decompress_new(kind, &u));
     int rv = 0;
     size_t at = 0;
     out->size = 0;
@@ -68,7 +68,7 @@ static int unpack_all(enum unpack_kind kind, const struct bytes *packed, size_t 
         size_t left = packed->size - at < in_max ? packed->size - at : in_max, given = left;
         const void *in = packed->data + at;
         size_t made = out_max;
-        rv = unpack_step(u, &in, &left, step, &made);
+        rv = decompress_step(u, &in, &left, step, &made);
         check(made <= out_max && left <= given);
         at += given - left;
         if (rv == 0 && made == 0 && left == given) {
@@ -78,8 +78,8 @@ static int unpack_all(enum unpack_kind kind, const struct bytes *packed, size_t 
         memcpy(out->data + out->size, step, made);
         out->size += made;
     }
-    *ended = unpack_ended(u) && at == packed->size;
-    unpack_free(u);
+    *ended = decompress_ended(u) && at == packed->size;
+    decompress_free(u);
     free(step);
     return rv;
 }
@@ -96,7 +96,7 @@ static void what_was_packed_comes_out_in_steps_of_any_size(void **state)
     for (size_t k = 0; k < array_len(kinds); k++) {
         packed.size = 0;
         pack(kinds[k], plain, SIZE, &packed);
-        check_int(unpack_detect(packed.data, UNPACK_HEAD), kinds[k]);
+        check_int(unpack_detect(packed.data, MAGIC), kinds[k]);
         for (size_t s = 0; s < array_len(steps); s++) {
             check_ok(unpack_all(kinds[k], &packed, steps[s][0], steps[s][1], &out, &ended));
             check(ended);
@@ -135,7 +135,7 @@ static void zeros_may_fill_up_the_last_block(void **state)
         check(ended && out.size == 50000 && memcmp(out.data, plain, out.size) == 0);
         packed.data[packed.size++] = 'x';
         int rv = unpack_all(kinds[k], &packed, 777, 5000, &out, &ended);
-        check(rv != 0 || !ended);
+        check((rv == 0 && ended) == (kinds[k] == UNPACK_GZIP)); /* it may be a signature */
     }
 }
 
@@ -174,17 +174,17 @@ static void short_and_damaged_streams_never_look_whole(void **state)
         }
         packed.size = whole;
         for (size_t n = 0; n < 60; n++) {
-            size_t at = UNPACK_HEAD + n * (whole - UNPACK_HEAD) / 61;
+            size_t at = MAGIC + n * (whole - MAGIC) / 61;
             packed.data[at] ^= 0x20;
             int rv = unpack_all(kinds[k], &packed, 4096, 70000, &out, &ended);
             bool same = out.size == 50000 && memcmp(out.data, plain, out.size) == 0;
             check(rv != 0 || !ended || same);
             packed.data[at] ^= 0x20;
         }
-        packed.data[packed.size] = 'x'; /* something else behind it */
+        packed.data[packed.size] = 'x';
         packed.size++;
         int rv = unpack_all(kinds[k], &packed, 4096, 70000, &out, &ended);
-        check(rv != 0 || !ended);
+        check((rv == 0 && ended) == (kinds[k] == UNPACK_GZIP)); /* it may be a signature */
     }
 }
 

@@ -36,8 +36,8 @@ static int check_item(struct api_req *r, struct meta_view *view, const json_t *i
     return rv;
 }
 
-/* POST /v1/images/check {"images": [...]}: {"refusals": [null or why], "raw_strict", "replicas"}.
- */
+/* POST /v1/images/check {"images": [...]}: {"refusals": [null or why], "allow_cut_off",
+ * "raw_strict", "replicas"}. */
 static void images_check(struct api_req *r)
 {
     const json_t *items = json_arr(r->body, "images");
@@ -62,8 +62,8 @@ static void images_check(struct api_req *r)
     meta_view_close(view);
     const struct image_limits *limits = r->o->image->limits;
     api_json(r, 200,
-             json_pack("{s:o,s:b,s:I}", "refusals", refusals, "raw_strict", limits->raw_strict,
-                       "replicas",
+             json_pack("{s:o,s:b,s:b,s:I}", "refusals", refusals, "allow_cut_off",
+                       limits->allow_cut_off, "raw_strict", limits->raw_strict, "replicas",
                        (json_int_t)cluster_replicas(r->o->meta, (unsigned)limits->replicas)));
 }
 

@@ -23,6 +23,7 @@ void settings_limits(const struct daemon *d, const struct config *cfg, struct im
         .strict_write_replicas = cfg->strict_write_replicas,
         .raw_strict = cfg->raw_strict,
         .nova_strict = cfg->nova_strict,
+        .allow_cut_off = cfg->allow_cut_off,
         .gpt_allowed = cfg->disk_format_gpt,
         .signature_dir = cfg->signature_certificates_dir,
         .locations_by_owners = cfg->locations_by_owners,

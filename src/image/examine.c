@@ -51,16 +51,16 @@ static void answer(struct image_examination *e, int status, json_t *result, cons
 static void report(struct image_examination *e, int64_t virtual_size, const char *finding)
 {
     struct err err = {0};
-    const char *wrong = finding == NULL ? inspect_wrong_raw(e->inspect) : NULL;
-    size_t wrong_size = wrong != NULL ? strcspn(wrong, ":") : 0; /* "an OVA: what helps" */
+    const struct inspect_verdict *v = inspect_verdict(e->inspect);
     json_t *result = json_pack(
-        "{s:s?, s:s?, s:s?, s:I, s:o, s:s, s:o, s:b, s:s?}", "image_id", json_str(e->record, "id"),
-        "disk_format", json_str(e->record, "disk_format"), "container_format",
-        json_str(e->record, "container_format"), "size", (json_int_t)e->size, "virtual_size",
-        virtual_size >= 0 ? json_integer((json_int_t)virtual_size) : json_null(), "format",
-        inspect_found_name(e->inspect), "data_is",
-        wrong != NULL ? json_stringn(wrong, wrong_size) : json_null(), "ok", finding == NULL,
-        "finding", finding);
+        "{s:s?, s:s?, s:s?, s:I, s:o, s:s, s:o, s:b, s:s?, s:b, s:I}", "image_id",
+        json_str(e->record, "id"), "disk_format", json_str(e->record, "disk_format"),
+        "container_format", json_str(e->record, "container_format"), "size", (json_int_t)e->size,
+        "virtual_size", virtual_size >= 0 ? json_integer((json_int_t)virtual_size) : json_null(),
+        "format", inspect_found_name(e->inspect), "data_is",
+        v->data_is[0] != 0 ? json_string(v->data_is) : json_null(), "ok", finding == NULL,
+        "finding", finding, "cut_off", v->missing_bytes > 0, "missing_bytes",
+        (json_int_t)v->missing_bytes);
     int rv = result != NULL ? 0 : err_set(&err, TSR_ENOMEM, "%s", err_text(TSR_ENOMEM));
     answer(e, rv, result, &err);
 }

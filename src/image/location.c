@@ -60,6 +60,13 @@ static bool is_hex(const char *text, size_t size)
     return strlen(text) == 2 * size && hex_decode(text, 2 * size, bytes, size) == 0;
 }
 
+/* The validation_data of @entry, or NULL. Clients send {} for none. */
+static const json_t *validation_of(const json_t *entry)
+{
+    const json_t *data = json_object_get(entry, "validation_data");
+    return json_is_object(data) && json_object_size(data) == 0 ? NULL : data;
+}
+
 /* The schema of validation_data: two keys, and maybe a third. */
 static bool validation_formed(const json_t *data)
 {
@@ -73,7 +80,7 @@ static bool validation_formed(const json_t *data)
 static int check_validation(const json_t *image, const json_t *entry, struct err *err)
 {
     static const char *const names[] = {"os_hash_algo", "os_hash_value", "checksum"};
-    const json_t *data = json_object_get(entry, "validation_data");
+    const json_t *data = validation_of(entry);
     if (data == NULL) {
         return 0;
     }
@@ -166,7 +173,7 @@ static int check_further(const struct image_limits *limits, const json_t *image,
         (!is(parts.scheme, "http") && !is(parts.scheme, "https"))) {
         return invalid(err, "its URL is not one of http or https.");
     }
-    return json_object_get(value, "validation_data") != NULL
+    return validation_of(value) != NULL
                ? 0
                : invalid(err, "the image has data; a further one needs validation_data with the "
                               "hashes of that.");

@@ -269,8 +269,8 @@ def check_packed(cluster, results, port):
     for kind in kinds:
         Files.named[kind] = packed(kind, data)
     whole, once = Files.named["gz"], packed("xz", data[:100_000])
-    Files.named.update({"cut": whole[:-100], "damaged": whole[:5000] + b"?" + whole[5001:], "behind": whole + b"something else",
-                        "bomb": packed("gz", bytes(120 * lib.MIB)), "twice": packed("xz", once),
+    Files.named.update({"cut": whole[:-100], "damaged": whole[:5000] + b"?" + whole[5001:], "behind": whole + b"something else" * 9999,
+                        "bomb": packed("gz", b"\1" * (120 * lib.MIB)), "twice": packed("xz", once),
                         "wrong": packed("gz", b"no qcow2 at all" * 1000)})
     with lib.Client(cluster, cluster.names()[0]) as client:
         def download(name, disk="raw", container="bare", **more):

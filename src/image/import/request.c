@@ -97,6 +97,39 @@ static int remote_parse(const struct import_rules *rules, const json_t *method,
     return 0;
 }
 
+/* Our own members of "method": checksum, checksum_url and unpack. */
+static int options_parse(const json_t *method, struct import_request *out, struct err *err)
+{
+    const json_t *value = json_object_get(method, "checksum");
+    const json_t *url = json_object_get(method, "checksum_url");
+    out->checksum_url = json_string_value(url);
+    if (url != NULL && (out->checksum_url == NULL || out->kind != IMPORT_WEB || value != NULL)) {
+        return err_set(err, TSR_EINVAL,
+                       "'checksum_url' must be a URL, and is for web-download without 'checksum'.");
+    }
+    if (value != NULL && out->kind != IMPORT_WEB && out->kind != IMPORT_DIRECT) {
+        return err_set(err, TSR_EINVAL, "'checksum' is for web-download and glance-direct.");
+    }
+    if (value != NULL && !checksum_parse(json_str_or(method, "checksum", ""), &out->checksum)) {
+        return err_set(err, TSR_EINVAL,
+                       "'checksum' must be an md5, sha1, sha256 or sha512 in hexadecimal digits, "
+                       "as in 'sha256:9f86...'.");
+    }
+    return flag_check(method, "unpack", err);
+}
+
+/* A checksum that was overlooked would seem to have been verified. */
+static int misplaced_check(const json_t *body, struct err *err)
+{
+    static const char *const names[] = {"checksum", "checksum_url", "unpack"};
+    for (size_t n = 0; n < array_len(names); n++) {
+        if (json_object_get(body, names[n]) != NULL) {
+            return err_set(err, TSR_EINVAL, "'%s' belongs inside 'method'.", names[n]);
+        }
+    }
+    return 0;
+}
+
 int import_request_parse(const struct import_rules *rules, const json_t *body,
                          const char *header_store, const char *store_id, struct import_request *out,
                          struct err *err)
@@ -115,6 +148,8 @@ int import_request_parse(const struct import_rules *rules, const json_t *body,
     if (rv == 0 && out->kind == IMPORT_REMOTE) {
         rv = remote_parse(rules, method, out, err);
     }
+    rv = rv != 0 ? rv : options_parse(method, out, err);
+    rv = rv != 0 ? rv : misplaced_check(body, err);
     rv = rv != 0 ? rv : flag_check(body, "all_stores", err);
     rv = rv != 0 ? rv : flag_check(body, "all_stores_must_succeed", err);
     return rv != 0 ? rv : stores_check(body, header_store, store_id, &out->unknown_store, err);

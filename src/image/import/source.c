@@ -1,7 +1,8 @@
 /* Provides an import's data: staged data, read from the hosts that have it, or a download into the
  * loop. Both pause when import_data asks for it. After a failed read, reading begins anew after a
  * while. A busy server is asked again. A download that breaks off continues where it was, if the
- * server can do that (sys/http_fetch.h). */
+ * server can do that (sys/http_fetch.h). A list of checksums is downloaded before the data, in the
+ * same way and under the same rules. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -12,6 +13,7 @@
 
 enum { REDIRECTS_MAX = 5, READ_ATTEMPTS = 5, READ_AGAIN_MS = 3000 };
 enum { BUSY_ATTEMPTS = 4, BUSY_MS = 2000, BUSY_MAX_S = 60 };
+enum { LIST_MAX = 1 << 20 };
 
 static void read_begin(struct import_job *job);
 
@@ -111,11 +113,65 @@ static bool staged_hosts(struct import_job *job, const json_t *image)
 
 /* --- download ------------------------------------------------------------------------------- */
 
+static void download_fail(struct import_job *job, int status, struct err *err)
+{
+    if (job->fetching_list) {
+        (void)err_wrap(err, status, "checksum_url");
+    }
+    import_job_fail(job, status, err);
+}
+
+static void list_data(struct import_job *job, const void *data, size_t size)
+{
+    struct err err = {0};
+    int rv = job->remote.size + size > LIST_MAX
+                 ? err_set(&err, TSR_EINVAL, "The file at checksum_url is larger than 1 MiB.")
+                 : buf_append(&job->remote, data, size);
+    if (rv != 0) {
+        import_job_fail_later(job, rv, &err);
+    }
+}
+
+/* The next download is that of the method's member @name. */
+static int url_take(struct import_job *job, const char *name, struct err *err)
+{
+    struct http_client_url parts;
+    free(job->url);
+    job->url = strdup(json_str_or(job->method, name, ""));
+    job->redirects = job->attempts = 0;
+    return job->url != NULL ? import_rules_url(job->ctx->import, job->url, &parts, err)
+                            : TSR_ENOMEM;
+}
+
+static void list_end(struct import_job *job)
+{
+    struct err err = {0};
+    struct checksum sum;
+    job->fetching_list = false;
+    int rv = url_take(job, "uri", &err);
+    rv = rv != 0 ? rv : checksums_find(job->remote.data, job->remote.size, job->url, &sum, &err);
+    buf_free(&job->remote);
+    if (rv == 0) {
+        (void)str_copy(job->expect_algo, sizeof(job->expect_algo), sum.algo);
+        (void)str_copy(job->expect_hex, sizeof(job->expect_hex), sum.hex);
+        rv = import_data_open(job, &err);
+    }
+    if (rv != 0) {
+        import_job_fail(job, rv, &err);
+    } else {
+        import_source_fetch(job);
+    }
+}
+
 static bool fetch_data(void *arg, const void *data, size_t size)
 {
     struct import_job *job = arg;
     if (job->state != JOB_RUNNING || job->status != 0) {
         return true; /* dropped, because the end is near */
+    }
+    if (job->fetching_list) {
+        list_data(job, data, size);
+        return true;
     }
     return import_data_write(job, data, size) || job->status != 0;
 }
@@ -134,7 +190,7 @@ static void redirect(struct import_job *job, const char *location)
     }
     if (++job->redirects > REDIRECTS_MAX) {
         (void)err_set(&err, TSR_EINVAL, "The server redirected more than %d times.", REDIRECTS_MAX);
-        import_job_fail(job, TSR_EINVAL, &err);
+        download_fail(job, TSR_EINVAL, &err);
         return;
     }
     int rv = http_client_url_join(job->url, location, &next);
@@ -144,7 +200,7 @@ static void redirect(struct import_job *job, const char *location)
     if (rv != 0) {
         free(next);
         (void)err_wrap(&err, rv, "redirected");
-        import_job_fail(job, rv, &err);
+        download_fail(job, rv, &err);
         return;
     }
     free(job->url);
@@ -164,7 +220,7 @@ static void fetch_failed(struct import_job *job, int status, const struct err *w
         (void)err_set(&err, status, "The download from %.80s failed: %.140s.", host,
                       why != NULL && why->msg[0] != 0 ? why->msg : err_text(status));
     }
-    import_job_fail(job, TSR_EINVAL, &err); /* the request named the server */
+    download_fail(job, TSR_EINVAL, &err); /* the request named the server */
 }
 
 /* What the user can do about it; "" if that is clear. */
@@ -238,11 +294,16 @@ static void fetch_done(void *arg, int status, const struct http_fetch_result *re
     bool moved = code == 301 || code == 302 || code == 303 || code == 307 || code == 308;
     if (moved && result->location[0] != 0) {
         redirect(job, result->location);
+    } else if (code == 200 && job->fetching_list) {
+        list_end(job);
+    } else if (code == 200 && result->size == 0 && job->kind != IMPORT_REMOTE) {
+        (void)err_set(&err, TSR_EINVAL, "There is no data at the location.");
+        import_job_fail(job, TSR_EINVAL, &err);
     } else if (code == 200) {
         import_data_end(job);
     } else if (!busy_wait(job, result)) {
         (void)err_set(&err, TSR_EINVAL, "The server answered with status %d.%s", code, help(code));
-        import_job_fail(job, TSR_EINVAL, &err);
+        download_fail(job, TSR_EINVAL, &err);
     }
 }
 
@@ -306,7 +367,10 @@ static int download_open(struct import_job *job, struct err *err)
                           : err_set(err, TSR_EINVAL, "The import has no URL.");
     if (rv == 0) {
         job->guard = job->guard != NULL ? job->guard : malloc(sizeof(*job->guard));
-        rv = job->guard != NULL ? import_data_open(job, err) : TSR_ENOMEM;
+        job->fetching_list = json_str(job->method, "checksum_url") != NULL;
+        rv = job->guard == NULL   ? TSR_ENOMEM
+             : job->fetching_list ? url_take(job, "checksum_url", err)
+                                  : import_data_open(job, err);
     }
     if (rv == 0) {
         import_guard_init(job->guard, job->ctx->import, job->ctx->meta);
@@ -322,7 +386,7 @@ int64_t import_source_size(const struct import_job *job)
     if (job->kind == IMPORT_DIRECT) {
         return json_int(job->image, "size", -1);
     }
-    return job->fetch != NULL ? http_fetch_size(job->fetch) : -1;
+    return job->fetch != NULL && !job->fetching_list ? http_fetch_size(job->fetch) : -1;
 }
 
 /* --- both ----------------------------------------------------------------------------------- */

@@ -80,6 +80,15 @@ static json_t *task_of(const struct import_job *job, const struct image_import_o
                         ? json_deep_copy(o->task_input)
                         : json_pack("{s:s, s:O, s:[s]}", "image_id", job->id, "import_req", o->body,
                                     "backend", o->store_id);
+    /* A host that takes over reads the checksum here. One of an older version knows no lists, and
+     * fails the import for the empty value, so that it never skips the check. */
+    if (o->task_input == NULL && job->expect_algo[0] != 0 &&
+        json_object_set_new(input, "validation_data",
+                            json_pack("{s:s, s:s}", "os_hash_algo", job->expect_algo,
+                                      "os_hash_value", job->expect_hex)) != 0) {
+        json_decref(input);
+        return NULL;
+    }
     const char *project = o->caller->project_id, *user = o->caller->user_id;
     return input == NULL
                ? NULL
@@ -128,7 +137,13 @@ static int start_prepare(struct import_job *job, const struct image_import_optio
         (void)str_copy(job->expect_md5, sizeof(job->expect_md5),
                        o->checksum != NULL ? o->checksum : "");
     }
-    json_t *task = rv == 0 ? task_of(job, o) : NULL;
+    if (q->checksum.algo != NULL || q->checksum_url != NULL) {
+        (void)str_copy(job->expect_algo, sizeof(job->expect_algo),
+                       q->checksum.algo != NULL ? q->checksum.algo : "sha256");
+        (void)str_copy(job->expect_hex, sizeof(job->expect_hex), q->checksum.hex);
+    }
+    job->method = json_deep_copy(json_obj(o->body, "method"));
+    json_t *task = rv == 0 && job->method != NULL ? task_of(job, o) : NULL;
     if (task == NULL) {
         return TSR_ENOMEM;
     }
@@ -205,6 +220,10 @@ static int start_checks(struct image_ctx *ctx, const struct image_import_options
     if (rv == 0 && ctx->importer->closing) {
         rv = err_set(err, TSR_ECANCELED, "%s", err_text(TSR_ECANCELED));
     }
+    if (rv == 0 && q->checksum_url != NULL &&
+        (rv = import_rules_url(ctx->import, q->checksum_url, url, err)) != 0) {
+        (void)err_wrap(err, rv, "checksum_url");
+    }
     if (rv == 0 && q->kind == IMPORT_WEB) {
         rv = import_rules_url(ctx->import, q->uri, url, err);
     }
@@ -274,7 +293,8 @@ static int location_parse(const json_t *body, struct image_import_options *o, st
     if (json_str(body, "url") == NULL || json_str(body, "url")[0] == 0) {
         return err_set(err, TSR_EINVAL, "A location needs a 'url'.");
     }
-    if (validation == NULL || json_is_null(validation)) {
+    if (validation == NULL || json_is_null(validation) ||
+        (json_is_object(validation) && json_object_size(validation) == 0)) {
         return 0;
     }
     o->hash_algo = json_str(validation, "os_hash_algo");

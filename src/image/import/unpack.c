@@ -1,7 +1,7 @@
-/* Unpacks data (gzip, xz, zstd) while it arrives, if the operator wants that. The pool unpacks at
- * most a MiB in each step, and each result is stored before the next step. The source waits
- * meanwhile. Against decompression bombs, the result is compared with the size limit and the quota
- * as it grows, and with the size of the input.
+/* Unpacks data (sys/unpack.h) while it arrives, if the request or the operator wants that. The pool
+ * unpacks at most a MiB in each step, and each result is stored before the next step. The source
+ * waits meanwhile. Against decompression bombs, the result is compared with the size limit and the
+ * quota as it grows. The part of it that takes room on disks is also compared with the input.
  *
  * Signed data is stored as it is, because the signature is for these bytes. */
 #include <stdlib.h>
@@ -10,23 +10,50 @@
 #include "image/import/job.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
+#include "tessera/chunk.h"
 
-enum { STEP_BYTES = 1 << 20 };
+enum { STEP_BYTES = 1 << 20, BLOCK_BYTES = 4096 };
 #define FREE_BYTES (UINT64_C(64) << 20) /* any data may unpack to this much */
 
 int import_unpack_decide(struct import_job *job, struct err *err)
 {
     const struct import_rules *rules = job->ctx->import;
     enum unpack_kind kind = unpack_detect(job->packed.data, job->packed.size);
-    if (kind == UNPACK_NONE || !rules->decompress || job->signature != NULL ||
-        strcmp(job->container_format, "bare") != 0) {
+    if (kind == UNPACK_NONE || !json_bool(job->method, "unpack", rules->decompress)) {
         return 0;
+    }
+    if (job->signature != NULL || strcmp(job->container_format, "bare") != 0) {
+        return json_bool(job->method, "unpack", false)
+                   ? err_set(err, TSR_EINVAL, "The data cannot be unpacked, because %s.",
+                             job->signature != NULL ? "the image is signed"
+                                                    : "the container_format is not bare")
+                   : 0;
     }
     log_info("image", "import of image=%s task=%s unpacks %s", job->id, job->task,
              unpack_name(kind));
     job->unpacked = malloc(STEP_BYTES);
     int rv = job->unpacked != NULL ? unpack_new(kind, &job->unpack) : TSR_ENOMEM;
     return rv == 0 ? import_data_rewrite(job, err) : rv;
+}
+
+json_t *import_unpack_properties(const struct import_job *job)
+{
+    struct inspect_hardware found = unpack_hardware(job->unpack);
+    const json_t *has = json_obj(job->image, "props");
+    return json_pack("{s:s*, s:s*}", "hw_firmware_type",
+                     json_str(has, "hw_firmware_type") == NULL ? found.firmware : NULL,
+                     "hw_disk_bus", json_str(has, "hw_disk_bus") == NULL ? found.disk_bus : NULL);
+}
+
+/* How many of the bytes take room on a disk. Blocks of zeros do not. */
+static size_t stored_size(const uint8_t *data, size_t size)
+{
+    size_t stored = 0;
+    for (size_t at = 0; at < size; at += BLOCK_BYTES) {
+        size_t n = size - at < BLOCK_BYTES ? size - at : BLOCK_BYTES;
+        stored += chunk_data_is_zero(data + at, n) ? 0 : n;
+    }
+    return stored;
 }
 
 static void step_run(struct work *work)
@@ -36,34 +63,32 @@ static void step_run(struct work *work)
     const void *in = job->packed.size > 0 ? job->packed.data + job->packed_at : "";
     size_t left = size;
     job->unpacked_size = STEP_BYTES;
-    job->unpack_status = unpack_step(job->unpack, &in, &left, job->unpacked, &job->unpacked_size);
+    job->unpack_status = unpack_step(job->unpack, &in, &left, job->unpack_last, job->unpacked,
+                                     &job->unpacked_size, &job->unpack_err);
     job->packed_at += size - left;
     job->unpack_moved = left != size || job->unpacked_size > 0;
+    if (job->unpack_status == 0) {
+        job->unpacked_data += stored_size(job->unpacked, job->unpacked_size);
+    }
 }
 
 static bool bomb(const struct import_job *job)
 {
-    uint64_t size = job->size + job->unpacked_size;
+    uint64_t size = job->unpacked_data;
     return size > FREE_BYTES && size / job->ctx->import->decompress_max > job->came;
 }
 
 /* The step used nothing and produced nothing. It needs more data, or this is the end. */
 static void starved(struct import_job *job)
 {
-    struct err err = {0};
-    bool left = job->packed_at < job->packed.size;
-    if (!left) {
-        buf_clear(&job->packed);
-        job->packed_at = 0;
-    }
-    if (!job->all_came && !left) {
-        import_source_resume(job);
-    } else if (!left && unpack_ended(job->unpack)) {
+    buf_clear(&job->packed);
+    job->packed_at = 0;
+    if (job->unpack_last) {
         import_data_judge(job);
+    } else if (job->all_came) {
+        import_unpack_go(job);
     } else {
-        (void)err_set(&err, TSR_EMEDIA, "The packed data %s.",
-                      left ? "is damaged" : "ends in the middle");
-        import_job_fail(job, TSR_EMEDIA, &err);
+        import_source_resume(job);
     }
 }
 
@@ -77,10 +102,7 @@ static void step_done(struct work *work)
         return;
     }
     if (job->unpack_status != 0) {
-        (void)err_set(&err, TSR_EMEDIA, "The packed data cannot be unpacked: %s.",
-                      job->unpack_status == TSR_ECORRUPT ? "it is damaged"
-                                                         : err_text(job->unpack_status));
-        import_job_fail(job, TSR_EMEDIA, &err);
+        import_job_fail(job, job->unpack_status, &job->unpack_err);
         return;
     }
     if (bomb(job)) {
@@ -106,6 +128,7 @@ void import_unpack_go(struct import_job *job)
         return;
     }
     job->unpacking = true;
+    job->unpack_last = job->all_came;
     job->unpack_work = (struct work){.loop = job->ctx->loop, .run = step_run, .done = step_done};
     pool_submit(job->ctx->replica->cpu_pool, &job->unpack_work);
 }

@@ -149,19 +149,21 @@ static void neither_the_packed_nor_the_unpacked_data_may_be_too_large(void **sta
     stage_close(&s);
 }
 
-/* Up to 64 MiB any data may unpack; beyond that it must not be too much for its size. */
+/* Beyond 64 MiB the data must not be too much for its packed size. Zeros do not count. */
 static void data_that_unpacks_to_far_too_much_is_refused(void **state)
 {
     (void)state;
     struct stage s;
     size_t size = (64 << 20) + 1;
     uint8_t *data = calloc(1, size);
-    struct packed p = pack(data, size), allowed = pack(data, size - 1);
+    struct packed empty = pack(data, size);
+    memset(data, 1, size);
+    struct packed p = pack(data, size);
     begin(&s);
     import_data(&s, p.data, p.size, "queued");
     task_is(&s, "failure", "unpacks to more than 10 times its size");
-    import_data(&s, allowed.data, allowed.size, "active");
-    free(allowed.data);
+    import_data(&s, empty.data, empty.size, "active");
+    free(empty.data);
     free(p.data);
     free(data);
     stage_close(&s);

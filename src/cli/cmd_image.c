@@ -40,7 +40,7 @@ static json_t *pick_wrong(json_t *all)
     size_t i;
     json_array_foreach(all, i, image)
     {
-        if (wrong_format(image) != NULL) {
+        if (wrong_format(image) != NULL || missing_bytes(image) > 0) {
             (void)json_array_append(out, image);
         }
     }
@@ -56,10 +56,13 @@ static void print_wrong(const json_t *list)
     size_t i;
     json_array_foreach((json_t *)(uintptr_t)list, i, image)
     {
-        char advice[160];
-        wrong_format_advice(wrong_format(image), json_str_or(image, "id", "?"), advice);
+        char advice[160] = MISSING_ADVICE;
+        const char *is = missing_bytes(image) > 0 ? "cut off" : wrong_format(image);
+        if (missing_bytes(image) == 0) {
+            wrong_format_advice(is, json_str_or(image, "id", "?"), advice);
+        }
         const char *cells[] = {json_str(image, "id"), json_str(image, "name"),
-                               json_str(image, "disk_format"), wrong_format(image), advice};
+                               json_str(image, "disk_format"), is, advice};
         table_row(t, cells);
     }
     table_print(t);
@@ -156,6 +159,10 @@ static void print_advice(const json_t *image)
         (void)printf("\nThe data is %s, and not %s as the image says: no guest can boot it.\n"
                      "What mends it: %s\n",
                      is, json_str_or(image, "disk_format", "?"), advice);
+    }
+    if (missing_bytes(image) > 0) {
+        missing_text(missing_bytes(image), advice);
+        (void)printf("\nThe data is shorter than its own tables say: %s.\n", advice);
     }
 }
 

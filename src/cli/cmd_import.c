@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "cli/image_patch.h"
 #include "cli/connect.h"
 #include "cli/exported.h"
 #include "cli/interrupt.h"
@@ -206,40 +207,6 @@ static int deactivate(struct cli *cli, const char *id, const json_t *record)
                : CLI_OK;
 }
 
-/* Takes @changes. @failure: what the user reads before the reason. */
-static int patch_image(struct cli *cli, const char *id, json_t *changes, const char *failure)
-{
-    size_t size = 0;
-    char *patch = json_array_size(changes) > 0 ? json_text(changes, &size) : NULL;
-    json_decref(changes);
-    if (patch == NULL) {
-        return CLI_OK;
-    }
-    char url[1400], header[8300];
-    const char *headers[1];
-    struct http_client_request req;
-    struct http_client_reply reply = {0};
-    struct err err = {0};
-    image_url(cli, id, "", url);
-    cli_request(cli, &req, headers, header, sizeof(header));
-    req.method = "PATCH";
-    req.url = url;
-    req.body = patch;
-    req.body_size = size;
-    req.content_type = "application/openstack-images-v2.1-json-patch";
-    int rv = http_client_call(&req, &reply, &err);
-    if (rv != 0 || reply.status != 200) {
-        json_t *answer = json_parse(reply.body.data, reply.body.size);
-        (void)fprintf(stderr, "tessera: %s: %s\n", failure,
-                      json_str_or(json_obj(answer, "error"), "message", err.msg));
-        json_decref(answer);
-        rv = CLI_FAILED;
-    }
-    http_client_reply_free(&reply);
-    free(patch);
-    return rv;
-}
-
 /* What a new image cannot have: a property without a name, which the Image API only takes from a
  * patch, and protection, which comes last of all, as what fails before can still be deleted. From
  * here on the image is whole, and stays. */
@@ -254,7 +221,8 @@ static int complete(struct cli *cli, const char *id, const json_t *record)
         (void)json_array_append_new(
             changes, json_pack("{s:s,s:s,s:b}", "op", "replace", "path", "/protected", "value", 1));
     }
-    return patch_image(cli, id, changes, "the image could not be protected, or lacks a property");
+    return image_patch_send(cli, id, changes,
+                            "the image could not be protected, or lacks a property");
 }
 
 /* Whether an import ended after it had sent the data of @image, and before its last steps. */
@@ -283,8 +251,8 @@ static int renew(struct cli *cli, const json_t *image, const json_t *body)
             (void)json_object_del(want, defaults[i]);
         }
     }
-    int rv = patch_image(cli, id, said_patch(have, want),
-                         "the image of an earlier attempt cannot be changed");
+    int rv = image_patch_send(cli, id, said_patch(have, want),
+                              "the image of an earlier attempt cannot be changed");
     (void)snprintf(path, sizeof(path), "/v2/images/%.255s/members", id);
     if (rv == CLI_OK && strcmp(json_str_or(body, "visibility", ""), "shared") == 0) {
         rv = cli_call(cli, "GET", path, NULL, &old);

@@ -10,17 +10,18 @@
 
 #include "cli/cli.h"
 #include "cli/file_format.h"
+#include "cli/image_patch.h"
 #include "cli/user_file.h"
 #include "cli/wrong_format.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/id.h"
 #include "tessera/base/str.h"
 #include "tessera/inspect.h"
-#include "tessera/sys/cut_off.h"
 
 /* The results of --all. */
 struct tally {
     unsigned looked, found;
+    bool mark;
     json_t *list; /* for -o json */
 };
 
@@ -34,12 +35,12 @@ static int show(struct cli *cli, const char *name, json_t *found, json_t *list)
         (void)json_array_append(list, found);
     } else if (cli->json) {
         print_json(found);
-    } else if (ok && is != NULL && strcmp(format, "raw") == 0) { /* a stored image */
+    } else if (ok && is != NULL && strcmp(format, "raw") == 0 && uuid_valid(name)) {
         char advice[160];
         wrong_format_advice(is, name, advice);
         (void)printf("%s: declared raw, but is %s; what mends it: %s\n", name, is, advice);
     } else if (ok && strcmp(json_str_or(found, "disk_format", ""), "raw") == 0 &&
-               (is != NULL || inspect_raw_refuses(format))) {
+               ((is != NULL && uuid_valid(name)) || inspect_raw_refuses(format))) {
         char advice[160] = "";
         if (uuid_valid(name)) { /* a stored image */
             wrong_format_advice(format, name, advice);
@@ -56,11 +57,13 @@ static int show(struct cli *cli, const char *name, json_t *found, json_t *list)
         if (json_str(found, "warning") != NULL) {
             (void)printf("%s: %s\n", name, json_str(found, "warning"));
         }
-        if (json_bool(found, "cut_off", false)) {
-            (void)printf("%s: its end is missing, as after an interrupted download\n", name);
-        }
     } else {
         (void)printf("%s: %s\n", name, json_str_or(found, "finding", "?"));
+    }
+    if (ok && !cli->json && json_int(found, "missing_bytes", 0) > 0) {
+        char missing[MISSING_TEXT];
+        missing_text(json_int(found, "missing_bytes", 0), missing);
+        (void)printf("%s: %s, as after an interrupted download\n", name, missing);
     }
     return ok ? CLI_OK : CLI_FAILED;
 }
@@ -106,13 +109,15 @@ static int inspect_file(struct cli *cli, const char *path, const char *format)
         file_doubt(fd, size, inspect_found_other(i), doubt);
     }
     if (rv == 0 || rv == TSR_EMEDIA) {
+        const struct inspect_verdict *v = inspect_verdict(i);
         json_t *found = json_pack(
-            "{s:s, s:s?, s:I, s:o, s:s, s:b, s:s?, s:s?, s:s?, s:b}", "file", path, "disk_format",
-            format, "size", (json_int_t)size, "virtual_size",
+            "{s:s, s:s?, s:I, s:o, s:s, s:b, s:s?, s:s?, s:s?, s:b, s:I, s:s?}", "file", path,
+            "disk_format", format, "size", (json_int_t)size, "virtual_size",
             virtual_size >= 0 ? json_integer((json_int_t)virtual_size) : json_null(), "format",
             inspect_found_name(i), "ok", rv == 0, "finding", rv != 0 ? err.msg : NULL, "nova",
             inspect_nova(i), "warning", doubt[0] != '\0' ? doubt : NULL, "cut_off",
-            rv == 0 && file_cut_off(fd, size, inspect_found_name(i)));
+            v->missing_bytes > 0, "missing_bytes", (json_int_t)v->missing_bytes, "data_is",
+            v->data_is[0] != 0 ? v->data_is : NULL);
         rv = show(cli, path, found, NULL);
         json_decref(found);
     } else {
@@ -128,14 +133,43 @@ static int inspect_file(struct cli *cli, const char *path, const char *format)
 
 /* --- stored images -------------------------------------------------------------------------- */
 
-static int inspect_stored(struct cli *cli, const char *id, json_t *list)
+static void mark_add(json_t *changes, const json_t *image, const char *path, const char *value)
+{
+    if (value != NULL && strcmp(json_str_or(image, path + 1, ""), value) != 0) {
+        (void)json_array_append_new(
+            changes, json_pack("{s:s, s:s, s:s}", "op", "add", "path", path, "value", value));
+    }
+}
+
+/* Gives the image the marks that an upload would give it today. */
+static int mark_stored(struct cli *cli, const char *id, const json_t *found)
+{
+    char path[600], missing[24];
+    json_t *image = NULL;
+    int64_t bytes = json_int(found, "missing_bytes", 0);
+    (void)snprintf(path, sizeof(path), "/v2/images/%.255s", id);
+    (void)snprintf(missing, sizeof(missing), "%lld", (long long)bytes);
+    int rv = cli_call(cli, "GET", path, NULL, &image);
+    if (rv != CLI_OK) {
+        return rv;
+    }
+    json_t *changes = json_array();
+    mark_add(changes, image, "/tessera_data_is", json_str(found, "data_is"));
+    mark_add(changes, image, "/tessera_missing_bytes", bytes > 0 ? missing : NULL);
+    json_decref(image);
+    return image_patch_send(cli, id, changes, "the image could not be marked");
+}
+
+static int inspect_stored(struct cli *cli, const char *id, bool mark, json_t *list)
 {
     char path[600];
     json_t *found = NULL;
     (void)snprintf(path, sizeof(path), "/v1/images/%.255s/inspect", id);
     int rv = cli_call(cli, "GET", path, NULL, &found);
     if (rv == CLI_OK) {
+        int marked = mark ? mark_stored(cli, id, found) : CLI_OK;
         rv = show(cli, id, found, list);
+        rv = marked != CLI_OK ? marked : rv;
         json_decref(found);
     }
     return rv;
@@ -145,7 +179,7 @@ static int inspect_stored(struct cli *cli, const char *id, json_t *list)
 static int inspect_one(struct cli *cli, const json_t *image, void *arg)
 {
     struct tally *t = arg;
-    int rv = inspect_stored(cli, json_str_or(image, "id", ""), t->list);
+    int rv = inspect_stored(cli, json_str_or(image, "id", ""), t->mark, t->list);
     if (rv == CLI_UNAVAILABLE || rv == CLI_REFUSED) {
         return rv;
     }
@@ -154,9 +188,9 @@ static int inspect_one(struct cli *cli, const json_t *image, void *arg)
     return CLI_OK;
 }
 
-static int inspect_all(struct cli *cli)
+static int inspect_all(struct cli *cli, bool mark)
 {
-    struct tally t = {.list = json_array()};
+    struct tally t = {.mark = mark, .list = json_array()};
     int rv = cli_each_image(cli, inspect_one, &t);
     if (cli->json) {
         print_json(t.list);
@@ -172,13 +206,15 @@ static int inspect_all(struct cli *cli)
 int cmd_image_inspect(struct cli *cli)
 {
     const char *format = cli_option(cli, "--disk-format");
-    bool all = cli_flag(cli, "--all");
-    if (cli->argc != (all ? 0 : 1)) {
+    bool all = cli_flag(cli, "--all"), mark = cli_flag(cli, "--mark");
+    if (cli->argc != (all ? 0 : 1) || (mark && !all && !uuid_valid(cli->argv[0]))) {
         return CLI_USAGE;
     }
     if (!all && !uuid_valid(cli->argv[0])) {
         return inspect_file(cli, cli->argv[0], format);
     }
     int rv = cli_connect(cli);
-    return rv != CLI_OK ? rv : all ? inspect_all(cli) : inspect_stored(cli, cli->argv[0], NULL);
+    return rv != CLI_OK ? rv
+           : all        ? inspect_all(cli, mark)
+                        : inspect_stored(cli, cli->argv[0], mark, NULL);
 }

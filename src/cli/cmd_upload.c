@@ -1,6 +1,7 @@
 /* tessera image upload: makes a new image from a file. Large files are sent in pieces, if the
  * service supports that, so that the same command can continue after an interruption. Everything
- * else goes in one request. */
+ * else goes in one request, and so does data that is unpacked on its way. The data is inspected
+ * here as the service does it, so that warnings and --strict work with any service. */
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
@@ -15,6 +16,7 @@
 #include "cli/progress.h"
 #include "cli/refusal.h"
 #include "cli/transfer.h"
+#include "cli/unpacked.h"
 #include "cli/user_file.h"
 #include "cli/wrong_format.h"
 #include "tessera/base/assert.h"
@@ -28,9 +30,13 @@ enum { IMAGES_MAX = 3 }; /* how many a run begins, if other clients write to the
 struct source {
     int fd;
     const char *path;
-    int64_t size;           /* -1: not known */
-    bool looked_at;         /* its format was found, and what is odd about it told */
-    char head[FORMAT_HEAD]; /* of a pipe: what was read to find the format, and is sent first */
+    int64_t size; /* -1: not known */
+    bool strict, warned;
+    struct inspect *inspect; /* of the data in its declared format; NULL: it has ended */
+    struct inspect_verdict verdict;
+    struct unpacked *unpacked; /* NULL: the data is sent as it is */
+    struct err err;            /* why the data cannot be read or must not be stored */
+    char head[FORMAT_HEAD];    /* of a pipe: what was read to find the format, and is sent first */
     size_t head_size, head_sent;
     off_t begin;           /* where the data begins in its file; -1: it cannot be read twice */
     struct digest *sha512; /* of what one request has sent */
@@ -39,25 +45,110 @@ struct source {
     struct meter meter;
 };
 
+/* --- the verdict ---------------------------------------------------------------------------- */
+
+/* Prints what is wrong with the data. @id: of the image, or NULL if there is none. */
+static void verdict_print(struct source *s, const char *id)
+{
+    const char *is = s->verdict.data_is, *level = s->strict ? "" : "warning: ";
+    char text[160] = "leave --disk-format out";
+    s->warned = true;
+    if (strcmp(is, "empty") == 0) {
+        (void)fprintf(stderr, "tessera: %s%s %s empty: no guest can boot it\n", level, s->path,
+                      s->size == 0 ? "is" : "was");
+    } else if (is[0] != 0) {
+        if (id != NULL || !is_disk_format(is)) {
+            wrong_format_advice(is, id, text);
+        }
+        (void)fprintf(
+            stderr,
+            "tessera: %s%s %s stored as raw, but it is %s: no guest can boot it. What helps: %s\n",
+            level, s->path, s->strict ? "would be" : "is", is, text);
+    }
+    if (s->verdict.missing_bytes > 0) {
+        format_bytes((int64_t)s->verdict.missing_bytes, text);
+        (void)fprintf(stderr,
+                      "tessera: %sthe end of %s is missing (at least %s), as after an interrupted "
+                      "download. What helps: " MISSING_ADVICE "\n",
+                      level, s->path, text);
+    }
+}
+
+/* Ends the inspection after @size bytes, or after a finding @rv, which the service explains.
+ * Returns whether the data may be stored. */
+static bool verdict_take(struct source *s, int rv, int64_t size)
+{
+    struct err err = {0};
+    int64_t virtual_size;
+    if (rv == 0 && inspect_finish(s->inspect, (uint64_t)size, &virtual_size, &err) == 0) {
+        s->verdict = *inspect_verdict(s->inspect);
+    }
+    inspect_free(s->inspect);
+    s->inspect = NULL;
+    return !s->strict || (s->verdict.data_is[0] == 0 && s->verdict.missing_bytes == 0);
+}
+
+/* A file is inspected before anything is sent. @found: its format was not given. */
+static int verdict_of_file(struct source *s, const char *format, bool found)
+{
+    struct err err = {0};
+    char doubt[DOUBT_TEXT] = "";
+    bool inspected = found && strcmp(format, "raw") == 0;
+    int rv = file_inspect(s->fd, (uint64_t)s->size, s->inspect, &err);
+    bool good = verdict_take(s, rv, s->size);
+    if (found || !good) {
+        verdict_print(s, NULL);
+    }
+    if (inspected && rv == 0 && s->verdict.data_is[0] == 0) {
+        file_doubt(s->fd, (uint64_t)s->size, NULL, doubt);
+    }
+    if (doubt[0] != 0) {
+        (void)fprintf(stderr, "tessera: warning: %s is stored as raw, and %s\n", s->path, doubt);
+    }
+    return good ? CLI_OK : CLI_REFUSED;
+}
+
 /* --- in one request ------------------------------------------------------------------------- */
 
+static long read_data(struct source *s, void *data, size_t size)
+{
+    if (s->unpacked != NULL) {
+        return s->err.code != 0 ? s->err.code : unpacked_read(s->unpacked, data, size, &s->err);
+    }
+    ssize_t n = read(s->fd, data, size);
+    return n >= 0 ? n : err_from_errno(errno);
+}
+
+/* An error breaks the request off, so that the image never becomes active. */
 static long read_source(void *arg, void *data, size_t size)
 {
     struct source *s = arg;
+    struct err err = {0};
     size_t left = s->head_size - s->head_sent;
-    ssize_t n = (ssize_t)(left < size ? left : size);
+    long n = (long)(left < size ? left : size);
     if (left > 0) {
         memcpy(data, s->head + s->head_sent, (size_t)n);
         s->head_sent += (size_t)n;
     } else {
-        n = read(s->fd, data, size);
+        n = read_data(s, data, size);
     }
     if (interrupt_came() || n < 0) {
-        return interrupt_came() ? TSR_ECANCELED : err_from_errno(errno);
+        return interrupt_came() ? TSR_ECANCELED : n;
     }
     digest_update(s->sha512, data, (size_t)n);
     s->sent += n;
+    int rv = s->inspect != NULL ? inspect_write(s->inspect, data, (size_t)n, &err) : 0;
+    if (s->inspect != NULL && (rv != 0 || n == 0) && !verdict_take(s, rv, s->sent)) {
+        return err_set(&s->err, TSR_EMEDIA, "nothing was stored, because of --strict");
+    }
     return n;
+}
+
+static int source_failed(struct source *s)
+{
+    verdict_print(s, NULL);
+    (void)fprintf(stderr, "tessera: %s: %s\n", s->path, s->err.msg);
+    return s->err.code == TSR_EMEDIA ? CLI_REFUSED : CLI_FAILED;
 }
 
 static void progress(void *arg, int64_t sent, int64_t send_total, int64_t received,
@@ -92,6 +183,9 @@ static int send_whole(struct cli *cli, const char *id, struct source *s)
     if (rv != 0 && interrupt_came()) {
         (void)fputs(CLI_INTERRUPTED, stderr);
         return CLI_FAILED;
+    }
+    if (rv != 0 && s->err.code != 0) {
+        return source_failed(s);
     }
     if (rv != 0) {
         json_t *why = json_pack("{s:{s:s}}", "error", "message", err.msg);
@@ -245,26 +339,6 @@ static int upload(struct cli *cli, const json_t *body, struct source *s, char *i
     return rv;
 }
 
-/* Of data that could not be looked at before, or whose format the user said. */
-static void warn_of(const json_t *image, const struct source *s)
-{
-    const char *is = wrong_format(image);
-    char advice[160];
-    if (s->looked_at) {
-        return;
-    }
-    if (json_int(image, "size", -1) == 0) {
-        (void)fprintf(stderr, "tessera: warning: %s was empty: no guest can boot the image\n",
-                      s->path);
-    } else if (is != NULL) {
-        wrong_format_advice(is, json_str_or(image, "id", ""), advice);
-        (void)fprintf(stderr,
-                      "tessera: warning: the image is stored as raw, but it is %s: no guest can "
-                      "boot it. What helps: %s\n",
-                      is, advice);
-    }
-}
-
 /* The local socket has no project, so what is uploaded there has no owner. */
 static void warn_unseen(const json_t *image)
 {
@@ -279,14 +353,16 @@ static void warn_unseen(const json_t *image)
     }
 }
 
-static int print_image(struct cli *cli, const char *id, const struct source *s)
+static int print_image(struct cli *cli, const char *id, struct source *s)
 {
     char path[128];
     json_t *image = NULL;
     (void)snprintf(path, sizeof(path), "/v2/images/%.64s", id);
     int rv = cli_call(cli, "GET", path, NULL, &image);
+    if (!s->warned) {
+        verdict_print(s, id); /* first, as scripts take the last line for the id */
+    }
     if (rv == CLI_OK) {
-        warn_of(image, s); /* first, as scripts take the last line for the id */
         warn_unseen(image);
     }
     if (rv == CLI_OK && cli->json) {
@@ -322,12 +398,47 @@ static bool source_open(struct source *s, const char *path)
 /* The disk_format of a pipe. An error of reading it comes again when the data is sent. */
 static const char *look_at_head(struct source *s)
 {
-    ssize_t n = 1;
+    long n = 1;
     while (n > 0 && s->head_size < sizeof(s->head)) {
-        n = read(s->fd, s->head + s->head_size, sizeof(s->head) - s->head_size);
+        n = read_data(s, s->head + s->head_size, sizeof(s->head) - s->head_size);
         s->head_size += n > 0 ? (size_t)n : 0;
     }
     return head_format(s->head, s->head_size);
+}
+
+/* Finds the format, unless @format is given, and makes the body that creates the image. */
+static int describe(struct source *s, const char *name, const char *format, const char *container,
+                    json_t **body_out)
+{
+    bool find = format == NULL;
+    if (s->size < 0 && (find || s->unpacked != NULL)) {
+        const char *found = look_at_head(s);
+        format = find ? found : format;
+    } else if (find) {
+        format = file_format(s->fd, (uint64_t)s->size);
+    }
+    if (s->err.code != 0) {
+        return source_failed(s);
+    }
+    struct inspect_hardware hardware =
+        s->unpacked != NULL ? unpacked_hardware(s->unpacked) : (struct inspect_hardware){0};
+    *body_out = json_pack("{s:s, s:s, s:s, s:s*, s:s*}", "name", name, "disk_format", format,
+                          "container_format", container, "hw_firmware_type", hardware.firmware,
+                          "hw_disk_bus", hardware.disk_bus);
+    s->inspect = inspect_new(format, container);
+    tsr_assert(s->inspect != NULL);
+    return *body_out == NULL ? CLI_USAGE : s->size >= 0 ? verdict_of_file(s, format, find) : CLI_OK;
+}
+
+/* A file that is not packed keeps the advantages of a file. */
+static void unpack_begin(struct source *s)
+{
+    char head[UNPACK_HEAD];
+    ssize_t n = s->size >= 0 ? pread(s->fd, head, sizeof(head), 0) : -1;
+    if (n < 0 || unpack_detect(head, (size_t)n) != UNPACK_NONE) {
+        s->unpacked = unpacked_new(s->fd);
+        s->size = s->begin = -1;
+    }
 }
 
 int cmd_image_upload(struct cli *cli)
@@ -336,17 +447,15 @@ int cmd_image_upload(struct cli *cli)
     const char *format = cli_option(cli, "--disk-format");
     const char *container = cli_option(cli, "--container-format");
     const char *minutes = cli_option(cli, "--wait");
-    struct source s = {.fd = -1};
+    bool unpack = cli_flag(cli, "--unpack");
+    struct source s = {.fd = -1, .strict = cli_flag(cli, "--strict")};
     char id[64] = "";
+    json_t *body = NULL;
     if (cli->argc != 1 || !patience_begin(&s.patience, minutes, cli->quiet)) {
         return CLI_USAGE;
     }
     if (!source_open(&s, cli->argv[0])) {
         return CLI_FAILED;
-    }
-    if (format == NULL) {
-        s.looked_at = s.size >= 0;
-        format = s.looked_at ? file_format(s.fd, (uint64_t)s.size, s.path) : look_at_head(&s);
     }
     name = name != NULL ? name : base_name(s.path);
     if (!utf8_valid(name, strlen(name))) { /* file names may have any bytes */
@@ -354,12 +463,16 @@ int cmd_image_upload(struct cli *cli)
         (void)close(s.fd);
         return CLI_REFUSED;
     }
-    json_t *body = json_pack("{s:s,s:s,s:s}", "name", name, "disk_format", format,
-                             "container_format", container != NULL ? container : "bare");
-    int rv = body == NULL ? CLI_USAGE : cli_connect_image(cli);
+    if (unpack) {
+        unpack_begin(&s);
+    }
+    int rv = describe(&s, name, format, container != NULL ? container : "bare", &body);
+    rv = rv == CLI_OK ? cli_connect_image(cli) : rv;
     rv = rv == CLI_OK ? upload(cli, body, &s, id, sizeof(id)) : rv;
     rv = rv == CLI_OK ? print_image(cli, id, &s) : rv;
     json_decref(body);
+    inspect_free(s.inspect);
+    unpacked_free(s.unpacked);
     (void)close(s.fd);
     return rv;
 }

@@ -7,7 +7,6 @@
 #include "cli/wrong_format.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/str.h"
-#include "tessera/sys/cut_off.h"
 
 enum { PIECE = 1 << 16 };
 
@@ -56,19 +55,6 @@ void file_doubt(int fd, uint64_t size, const char *other, char out[DOUBT_TEXT])
     }
 }
 
-/* The file will be stored as raw. */
-static void warn_raw(int fd, uint64_t size, const char *path, const char *other)
-{
-    char doubt[DOUBT_TEXT];
-    file_doubt(fd, size, other, doubt);
-    if (size == 0) {
-        (void)fprintf(stderr, "tessera: warning: %s is empty: no guest can boot it\n", path);
-    } else if (doubt[0] != '\0') {
-        (void)fprintf(stderr, "tessera: warning: %s is stored as raw, %s %s\n", path,
-                      other != NULL ? "but" : "and", doubt);
-    }
-}
-
 const char *head_format(const void *data, size_t size)
 {
     struct err err = {0};
@@ -82,7 +68,7 @@ const char *head_format(const void *data, size_t size)
     return format;
 }
 
-const char *file_format(int fd, uint64_t size, const char *path)
+const char *file_format(int fd, uint64_t size)
 {
     struct err err = {0};
     int64_t virtual_size;
@@ -92,21 +78,10 @@ const char *file_format(int fd, uint64_t size, const char *path)
     }
     /* An unsafe file is declared in its real format, too. The service then explains why it refuses
      * it. */
-    int rv = file_inspect(fd, size, i, &err);
-    if (rv == 0) {
-        rv = inspect_finish(i, size, &virtual_size, &err);
+    if (file_inspect(fd, size, i, &err) == 0) {
+        (void)inspect_finish(i, size, &virtual_size, &err);
     }
-    const char *found = inspect_found_name(i), *other = inspect_found_other(i);
     const char *format = inspect_disk_format(i);
-    if (rv == 0 && strcmp(format, "raw") == 0) {
-        warn_raw(fd, size, path, other);
-    }
-    if (rv == 0 && file_cut_off(fd, size, found)) {
-        (void)fprintf(stderr,
-                      "tessera: warning: the end of %s is missing, as after an interrupted "
-                      "download: a guest will find damaged data. What helps: get the file again\n",
-                      path);
-    }
     inspect_free(i);
     return format;
 }

@@ -12,10 +12,9 @@ int file_inspect(int fd, uint64_t size, struct inspect *i, struct err *err);
  * inspect_found_other says of it. */
 enum { DOUBT_TEXT = 320 };
 void file_doubt(int fd, uint64_t size, const char *other, char out[DOUBT_TEXT]);
-/* The disk_format to declare for the file, or "raw" if nothing is recognized. Prints a warning if
- * no guest can boot the data, for example because it is packed, or if it may be no disk at all. */
-const char *file_format(int fd, uint64_t size, const char *path);
-/* The same for data of which only the beginning is known, as of a pipe. Prints nothing. A fixed VHD
+/* The disk_format to declare for the file, or "raw" if nothing is recognized. */
+const char *file_format(int fd, uint64_t size);
+/* The same for data of which only the beginning is known, as of a pipe. A fixed VHD
  * is not recognized, because its mark is at the end. */
 enum { FORMAT_HEAD = 1 << 16 };
 const char *head_format(const void *data, size_t size);

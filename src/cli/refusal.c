@@ -22,11 +22,12 @@ static const struct advice {
     {413, "", "",
      "this is no answer of Tessera: a proxy in between refuses so large a request, and must allow "
      "it (nginx: client_max_body_size)"},
-    {415, "", "an OVA", "upload the disk that is in the archive"},
+    {415, "", "an OVA", "upload the disk that is in the archive: --unpack does that"},
     {415, "", "one part of a vmdk",
      "convert the whole disk: `qemu-img convert -O qcow2 DISK.vmdk NEW`, where DISK.vmdk is the "
      "small file that names the parts"},
     {415, "", "metadata is missing", GET_AGAIN},
+    {415, "", "is cut off", GET_AGAIN},
     {415, "", "ends inside", GET_AGAIN},
     {415, "", "has no footer", GET_AGAIN},
     {415, "", "failed safety checks",

@@ -5,7 +5,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/str.h"
 
-static bool is_format(const char *is)
+bool is_disk_format(const char *is)
 {
     static const char *const formats[] = {"qcow2", "vmdk", "vhd", "vhdx", "vdi", "iso", "ploop"};
     for (size_t n = 0; n < array_len(formats); n++) {
@@ -21,18 +21,34 @@ const char *wrong_format(const json_t *image)
     return json_str(image, "tessera_data_is");
 }
 
+int64_t missing_bytes(const json_t *image)
+{
+    int64_t bytes = 0;
+    return str_to_i64(json_str_or(image, "tessera_missing_bytes", ""), 0, INT64_MAX, &bytes) == 0
+               ? bytes
+               : 0;
+}
+
+void missing_text(int64_t bytes, char out[MISSING_TEXT])
+{
+    char size[32];
+    format_bytes(bytes, size);
+    (void)snprintf(out, MISSING_TEXT, "its end is missing (at least %s)", size);
+}
+
 void wrong_format_advice(const char *is, const char *id, char out[160])
 {
-    if (is_format(is)) {
+    if (is_disk_format(is)) {
         (void)snprintf(out, 160, "tessera image set-format %.40s %s", id, is);
         return;
     }
-    const char *advice = str_starts(is, "packed") ? "unpack the file, and upload it again"
-                         : strstr(is, "OVA") != NULL || strstr(is, "archive") != NULL
-                             ? "upload the disk that is in the archive"
-                         : strstr(is, "HTML") != NULL
-                             ? "download the file again, as a server sent a page instead of it"
-                             : "upload the disk itself";
+    const char *advice =
+        str_starts(is, "packed") ? "unpack the file, or upload it again with --unpack"
+        : strstr(is, "OVA") != NULL || strstr(is, "archive") != NULL
+            ? "upload the disk that is in the archive, which --unpack does for tar, zip and OVA"
+        : strstr(is, "HTML") != NULL
+            ? "download the file again, as a server sent a page instead of it"
+            : "upload the disk itself";
     (void)str_copy(out, 160, advice);
 }
 
@@ -52,7 +68,7 @@ static int find_format(struct cli *cli, const char *id, char *out, size_t size)
         rv = cli_call(cli, "GET", path, NULL, &found);
         is = json_str_or(found, "format", "");
     }
-    if (rv == CLI_OK && !is_format(is)) {
+    if (rv == CLI_OK && !is_disk_format(is)) {
         (void)fprintf(stderr, "tessera: the data is %s: no other format fits it\n",
                       is[0] != '\0' ? is : "not known");
         rv = CLI_REFUSED;

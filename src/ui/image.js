@@ -257,6 +257,11 @@ const facts = (i) => html`<dl class="facts">
 
 const failedTask = (t) => html`<div class="note er"><p>The import of ${day(t.updated_at ?? t.created_at)} failed: ${t.message}</p></div>`;
 
+const flaws = (i) => [
+  i.tessera_data_is && html`<div class="note er"><p>The data is ${i.tessera_data_is}, and not a raw disk. No guest can boot it.</p></div>`,
+  i.tessera_missing_bytes > 0 && html`<div class="note er"><p>The data is shorter than its own tables say: at least ${bytes(Number(i.tessera_missing_bytes))} are missing at its end.</p></div>`,
+].filter(Boolean);
+
 const more = (i) => [...(mayNow('modify_image', i) ? [['Visibility…', () => visibility([i])]] : []), ...actions(i).filter(([text]) => !/Download|Share/.test(String(text)))];
 
 function details(i) {
@@ -268,7 +273,7 @@ function details(i) {
       ${mayNow('modify_image', i) ? html`<button class="btn" @click=${() => edit(i)}>Edit…</button>` : nothing}
       ${more(i).length ? menu('More actions', () => more(i)) : nothing}
     </div>
-    ${i.status === 'queued' && shown.task?.status === 'failure' ? failedTask(shown.task) : nothing}${facts(i)}
+    ${i.status === 'queued' && shown.task?.status === 'failure' ? failedTask(shown.task) : nothing}${flaws(i)}${facts(i)}
     ${i.tags.length ? html`<section><h2>Tags</h2>${i.tags.map((t) => html`<span class="tag">${t}</span>`)}</section>` : nothing}
     ${properties.length ? html`<section><h2>Properties</h2><dl class="facts">${properties.map(([k, v]) => html`<dt>${k}</dt><dd>${asText(v)}</dd>`)}</dl></section>` : nothing}
     ${shown.members.length ? html`<section><h2>Shared with</h2>${shown.members.map((m) => html`<span class="tag">${m.member_id}: ${m.status}</span>`)}</section>` : nothing}`;

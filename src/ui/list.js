@@ -157,7 +157,8 @@ export function about(image) {
   if (isSnapshot(image)) {
     return image.instance_name || image.instance_uuid ? `Snapshot of ${image.instance_name ?? `VM ${image.instance_uuid}`}` : 'Snapshot';
   }
-  return image.description || system(image) || (image.disk_format === 'iso' ? 'Installer' : '');
+  const flaw = image.tessera_missing_bytes > 0 ? 'Its end is missing' : image.tessera_data_is && `Not a raw disk: the data is ${image.tessera_data_is}`;
+  return flaw || image.description || system(image) || (image.disk_format === 'iso' ? 'Installer' : '');
 }
 
 const texts = new WeakMap(); // what is searched of an image

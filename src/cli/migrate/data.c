@@ -325,7 +325,8 @@ static bool read_part(struct site_link *glance, const char *path, uint64_t at, s
     return (status == 206 || beginning) && part->size > 0;
 }
 
-int data_judge(struct site_link *glance, const json_t *image, bool strict, struct err *err)
+int data_judge(struct site_link *glance, const json_t *image, bool strict, bool allow_cut_off,
+               struct err *err)
 {
     char path[128];
     uint64_t size = (uint64_t)json_int(image, "size", 0), at = 0;
@@ -338,6 +339,9 @@ int data_judge(struct site_link *glance, const json_t *image, bool strict, struc
     tsr_assert(part != NULL && i != NULL);
     if (strict) {
         inspect_raw_strict(i);
+    }
+    if (!allow_cut_off) {
+        inspect_refuse_cut_off(i);
     }
     (void)snprintf(path, sizeof(path), "/v2/images/%.64s/file", json_str_or(image, "id", ""));
     for (int n = 0; rv == 0 && known && (at = inspect_wants(i, size)) < size; n++) {

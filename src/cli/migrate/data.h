@@ -18,7 +18,8 @@ int data_copy(struct site_link *glance, struct site_link *tessera, const json_t 
 /* Reads enough of the data of @image to recognize its format. Returns 0 if Tessera would accept it,
  * and also if Glance does not send parts, because then nobody can know. Returns TSR_EMEDIA with the
  * reason if Tessera would refuse it. @strict: raw data must be raw. */
-int data_judge(struct site_link *glance, const json_t *image, bool strict, struct err *err);
+int data_judge(struct site_link *glance, const json_t *image, bool strict, bool allow_cut_off,
+               struct err *err);
 
 /* Measures for a moment how many bytes a second Glance sends of @image. 0: it sends none. */
 int64_t data_rate(struct site_link *glance, const char *image);

@@ -24,10 +24,11 @@ struct migration {
     struct glance glance;
     struct site tessera;
     unsigned jobs;
-    json_t *projects; /* ids in Tessera by ids in Glance; NULL: they are the same */
-    json_t *unknown;  /* projects that Tessera does not have: {id: name} */
-    bool strict;      /* Tessera accepts raw data only if it is raw */
-    int64_t replicas; /* how many replicas Tessera makes */
+    json_t *projects;   /* ids in Tessera by ids in Glance; NULL: they are the same */
+    json_t *unknown;    /* projects that Tessera does not have: {id: name} */
+    bool allow_cut_off; /* Tessera accepts disks that lack their end */
+    bool strict;        /* Tessera accepts raw data only if it is raw */
+    int64_t replicas;   /* how many replicas Tessera makes */
 
     uint64_t listed_ms; /* when that was */
     struct item *items; /* all images of Glance */

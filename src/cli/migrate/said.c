@@ -50,6 +50,8 @@ json_t *said_of(const json_t *image, const json_t *projects)
     json_t *said = cli_image_said(image);
     tsr_assert(said != NULL);
     (void)json_object_del(said, "id");
+    (void)json_object_del(said, "tessera_data_is"); /* each service marks the data itself */
+    (void)json_object_del(said, "tessera_missing_bytes");
     (void)json_set_str(said, "owner", said_project(projects, json_str(image, "owner")));
     (void)json_set_bool(said, "protected", json_bool(image, "protected", false));
     (void)json_object_set_new(said, "tags", sorted(json_arr(image, "tags")));

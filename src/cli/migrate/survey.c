@@ -52,6 +52,7 @@ static int ask(struct survey *s)
         }
     }
     s->m->strict = json_bool(answer, "raw_strict", false);
+    s->m->allow_cut_off = json_bool(answer, "allow_cut_off", true); /* as older hosts do */
     s->m->replicas = json_int(answer, "replicas", 1);
     json_decref(answer);
     (void)json_array_clear(s->asked);
@@ -141,7 +142,8 @@ static int judge(struct worker *w, struct item *i, struct err *err)
 {
     json_t *image =
         migration_to_copy(i) && i->listed != NULL ? json_parse(i->listed, strlen(i->listed)) : NULL;
-    int rv = image != NULL ? data_judge(&w->glance, image, w->m->strict, err) : 0;
+    int rv =
+        image != NULL ? data_judge(&w->glance, image, w->m->strict, w->m->allow_cut_off, err) : 0;
     json_decref(image);
     return rv;
 }

@@ -132,8 +132,8 @@ static void print_fields(const json_t *object)
     table_print(t);
 }
 
-/* The progress of its import, from the running task, if there is one. */
-static json_t *running_task(struct cli *cli, const char *id)
+/* The newest task of the image that has the status @status, if there is one. */
+static json_t *newest_task(struct cli *cli, const char *id, const char *status)
 {
     char path[600];
     json_t *reply = NULL, *task, *found = NULL;
@@ -142,7 +142,7 @@ static json_t *running_task(struct cli *cli, const char *id)
     if (cli_try(cli, "GET", path, NULL, &reply) == 200) {
         json_array_foreach(json_arr(reply, "tasks"), i, task)
         {
-            found = strcmp(json_str_or(task, "status", ""), "processing") == 0 ? task : found;
+            found = strcmp(json_str_or(task, "status", ""), status) == 0 ? task : found;
         }
     }
     json_incref(found);
@@ -183,7 +183,9 @@ int cmd_image_show(struct cli *cli)
         json_object_set(image, "replicas", json_arr(replicas, "replicas"));
     }
     if (strcmp(json_str_or(image, "status", ""), "importing") == 0) {
-        task = running_task(cli, cli->argv[0]);
+        task = newest_task(cli, cli->argv[0], "processing");
+    } else if (strcmp(json_str_or(image, "status", ""), "queued") == 0) {
+        task = newest_task(cli, cli->argv[0], "failure");
     }
     if (cli->json) {
         json_object_set(image, "task", task);

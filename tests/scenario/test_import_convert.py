@@ -136,7 +136,7 @@ def body(cluster, results):
         image = client.show(image_id).json()
         results.equal("no data is no data in any format", (image["status"], image["size"]), ("active", 0))
         for what, form, text in (("backed", "qcow2", "backing file"), ("backed", "raw", "backing file"), ("raw", "vmdk", "does not match"),
-                                 ("cut", "vdi", "its end is missing")):
+                                 ("cut", "vdi", "is cut off")):
             image_id = new(form)
             download(image_id, what)
             task = await_task(client, image_id)

@@ -165,6 +165,9 @@ def check_routes(results, routes, samples):
         results.equal(f"{name}: the command speaks of flaws only", [bool(got[k][1]) for k in ("file", "pipe")], [flawed] * 2)
     results.equal("an empty upload is marked", verdict(*routes.put(b"", "raw")), (True, "empty", 0))
     results.equal("an empty reply fails an import", routes.url(b"", "raw"), (None, "There is no data at the location."))
+    failed = routes.new("raw")
+    routes.imported(failed, "import", {"method": {"name": "web-download", "uri": f"{routes.web}/none"}})
+    results.check("image show says why an import failed", "status 404" in routes.tessera("image", "show", failed)[1])
     before = len(routes.client.list("limit=1000"))
     for name in ("an error text", "raw without its empty end", "qcow2 as raw"):
         got = [route(samples[name][0], "raw", "--strict") for route in (routes.file, routes.pipe)]

@@ -296,7 +296,7 @@ static void fetch_done(void *arg, int status, const struct http_fetch_result *re
         redirect(job, result->location);
     } else if (code == 200 && job->fetching_list) {
         list_end(job);
-    } else if (code == 200 && result->size == 0 && job->kind != IMPORT_REMOTE) {
+    } else if (code == 200 && job->came == 0 && job->kind != IMPORT_REMOTE) {
         (void)err_set(&err, TSR_EINVAL, "There is no data at the location.");
         import_job_fail(job, TSR_EINVAL, &err);
     } else if (code == 200) {

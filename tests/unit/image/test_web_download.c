@@ -175,8 +175,10 @@ static void a_busy_server_is_asked_again(void **state)
 {
     (void)state;
     const struct page busy = {.status = 503};
-    start(WEB, (struct page[]){
-                   busy, {.status = 429, .retry_after = 7}, {.status = 502}, {.status = 200}});
+    start(WEB, (struct page[]){busy,
+                               {.status = 429, .retry_after = 7},
+                               {.status = 502},
+                               {.status = 200, .size = 9, .piece = 9}});
     ends("success", "");
     check_int(asked[1].at_ms - asked[0].at_ms, 2000);
     check_int(asked[2].at_ms - asked[1].at_ms, 7000);
@@ -213,7 +215,9 @@ static void the_task_says_why_nothing_came(void **state)
 static void short_data_is_complete(void **state)
 {
     (void)state;
-    for (size_t size = 0; size < 14; size++) {
+    start(WEB, (struct page[]){{.status = 200}});
+    ends("failure", "There is no data");
+    for (size_t size = 1; size < 14; size++) {
         const size_t piece = 1 + size % 3;
         uint8_t data[14], sum[DIGEST_MAX];
         char hex[2 * DIGEST_MAX + 1];

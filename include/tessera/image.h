@@ -31,6 +31,7 @@ struct image_limits {
     bool strict_write_replicas;
     bool raw_strict;           /* data that is declared raw must be raw (inspect.h) */
     bool nova_strict;          /* refuse what Nova refuses to boot */
+    bool allow_cut_off;        /* mark disks that lack their end, and do not refuse them */
     bool gpt_allowed;          /* `gpt` is a disk_format */
     const char *signature_dir; /* certificates of signed images: UUID.pem; "" or NULL: none */
     /* owners may use POST locations, too, not only services and administrators */

@@ -55,13 +55,17 @@ const struct cli_command cli_commands[] = {
     {"image set-replicas", "ID|NAME N|default",
      "how many hosts keep an image, if not as many as keep the others", cmd_image_set_replicas},
     {"image upload",
-     "FILE|- [--name NAME] [--disk-format F] [--container-format F] [--wait MINUTES]",
-     "make an image from a file; --wait: how long for hosts that are down and for room on disks",
+     "FILE|- [--name NAME] [--disk-format F] [--container-format F] [--unpack] [--strict] [--wait "
+     "MINUTES]",
+     "make an image from a file; --unpack: from the disk in a packed file; --strict: fail if it is "
+     "no whole disk; --wait: how long for hosts that are down and for room on disks",
      cmd_image_upload},
     {"image download", "ID|NAME [--file FILE]",
      "write an image's data to a file or standard output", cmd_image_download},
-    {"image inspect", "ID | FILE [--disk-format F] | --all",
-     "format, virtual size and safety of stored images or of a file", cmd_image_inspect},
+    {"image inspect", "ID [--mark] | FILE [--disk-format F] | --all [--mark]",
+     "format, virtual size and safety of stored images or of a file; --mark: note flaws in the "
+     "images' properties",
+     cmd_image_inspect},
     {"image export", "ID|NAME DIRECTORY",
      "write an image and all that is known of it into a new directory", cmd_image_export},
     {"image import", "DIRECTORY [--owner PROJECT] [--new-id]",

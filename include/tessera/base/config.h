@@ -133,6 +133,8 @@ struct err;
       "Refuse data declared raw that is in another format (qcow2, vmdk, ...), because a hypervisor might open it as that format. Partition tables, ISO images and LUKS volumes stay allowed.") \
     X(nova_strict, BOOL, "yes", 0, 0, "", CLUSTER, LIVE, \
       "Refuse disks that Nova refuses to boot: raw disks with a broken or empty partition table, qcow2 with extended L2 entries, and images without data in a format other than raw.") \
+    X(allow_cut_off, BOOL, "no", 0, 0, "", CLUSTER, LIVE, \
+      "Accept disk images that certainly lack their end, and mark them with the property tessera_missing_bytes.") \
     X(disk_format_gpt, BOOL, "no", 0, 0, "", CLUSTER, LIVE, \
       "Offer the disk_format gpt: raw disks with a partition table, which is then checked.") \
     X(signature_certificates_dir, STRING, "", 0, 1024, "", HOST, LIVE, \
@@ -182,9 +184,9 @@ struct err;
       "How many downloads a host runs at a time. Others wait. One project gets three quarters " \
       "of them at most.") \
     X(import_decompress, BOOL, "no", 0, 0, "", CLUSTER, RESTART, \
-      "Unpack imported data of bare images that is packed with gzip, xz or zstd.") \
+      "Unpack imported data of bare images that is packed with gzip, xz, zstd or bzip2, or is a tar, zip or OVA with one disk. A request can decide otherwise.") \
     X(import_decompress_max, INT, "200", 2, 1000000, "times", CLUSTER, RESTART, \
-      "Refuse packed data that unpacks to more than this many times its size (beyond 64 MiB).") \
+      "Refuse packed data that unpacks to more than this many times its size (beyond 64 MiB). Zeros do not count, because they are not stored.") \
     X(import_convert, CHOICE, "none", 0, 16, "none|raw|qcow2", CLUSTER, RESTART, \
       "Convert imported disks of bare images (raw, qcow2, vmdk, vhd, vhdx, vdi) to this format. Each host then needs qemu-img.") \
     X(import_convert_ms, DURATION, "2h", CONFIG_SECOND, 30 * CONFIG_DAY, "time", CLUSTER, RESTART, \

@@ -21,7 +21,6 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
-#include "tessera/sys/cut_off.h"
 #include "tessera/sys/fs.h"
 #include "tessera/sys/process.h"
 
@@ -65,15 +64,6 @@ static const char *qemu_name(const char *format)
         }
     }
     return NULL;
-}
-
-static const char *our_name(const char *qemu)
-{
-    size_t n = 0;
-    while (n < array_len(formats) - 1 && strcmp(formats[n].qemu, qemu) != 0) {
-        n++;
-    }
-    return formats[n].ours;
 }
 
 /* The host that ran the import before may have noted the new format without finishing. */
@@ -292,18 +282,6 @@ static bool is_raw_disk(const struct import_job *job)
     return wrong == NULL || strcmp(wrong, "iso") == 0;
 }
 
-/* QEMU would take zeros for what is missing. Of raw data nobody can tell. */
-static bool lacks_its_end(const struct import_convert *c)
-{
-    struct fs_file *in = NULL;
-    if (fs_open(fs_real(), c->in, FS_READ, &in) != 0) {
-        return false; /* qemu-img says why */
-    }
-    bool cut = file_cut_off(fs_fd(fs_real(), in), (uint64_t)c->at, our_name(c->source));
-    fs_close(fs_real(), in);
-    return cut;
-}
-
 static void convert(struct import_convert *c)
 {
     const char *argv[] = {"qemu-img", "convert", "-f", c->source, "-O", c->target,
@@ -315,7 +293,7 @@ static void convert(struct import_convert *c)
                                 .timeout_ms = c->job->ctx->import->convert_ms,
                                 .stop = stopped,
                                 .arg = c};
-    if (lacks_its_end(c)) {
+    if (inspect_verdict(c->job->inspect)->cut_off) { /* QEMU would take zeros for the rest */
         c->status = err_set(&c->err, TSR_EMEDIA, "its end is missing, as after a broken download");
     } else {
         c->status = stopped(c) ? TSR_ECANCELED : process_run(&o, &c->err);

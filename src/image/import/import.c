@@ -19,7 +19,7 @@
 
 #include "image/change.h"
 #include "image/import/job.h"
-#include "image/upload/told.h"
+#include "image/verdict.h"
 #include "image/webhook/notice.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
@@ -84,6 +84,7 @@ void import_job_maybe_free(struct import_job *job)
     list_remove(&job->node);
     inspect_free(job->inspect);
     json_decref(job->start);
+    json_decref(job->method);
     json_decref(job->image);
     data_check_free(job->check_data);
     signed_data_free(job->signature);
@@ -325,7 +326,7 @@ static void finish_cb(struct meta_submit *req, int status, json_t *result, const
     }
     if (status == 0) {
         log_info("image", "import of image=%s task=%s is done", job->id, job->task);
-        told_log(job->id, job->inspect);
+        verdict_log(job->id, job->inspect);
     }
     if (status == 0 || status == TSR_EGONE || status == TSR_ENOENT || status == TSR_ECONFLICT ||
         status == TSR_ECANCELED || job->importer->closing) {
@@ -362,7 +363,9 @@ static void finish_send(struct import_job *job)
     if (command != NULL) {
         (void)json_set_str(command, "disk_format", job->disk_format);
         (void)json_set_str(command, "container_format", job->container_format);
-        command = notice_with(job->ctx, told_with(command, job->inspect, told_has(job->image)));
+        command =
+            notice_with(job->ctx, verdict_command(command, job->inspect, verdict_marked(job->image),
+                                                  import_unpack_properties(job)));
     }
     submit(job, command, finish_cb);
 }

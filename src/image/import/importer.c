@@ -124,6 +124,7 @@ static void claim_input(struct import_job *job, const json_t *input)
     for (size_t n = 0; n < array_len(uris) && job->url == NULL; n++) {
         job->url = uris[n] != NULL ? strdup(uris[n]) : NULL;
     }
+    job->method = json_incref((json_t *)(uintptr_t)method);
     if (strcmp(json_str_or(method, "name", ""), "glance-download") == 0) {
         job->kind = IMPORT_REMOTE;
     } else {

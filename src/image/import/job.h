@@ -2,6 +2,7 @@
 #ifndef IMAGE_IMPORT_JOB_H
 #define IMAGE_IMPORT_JOB_H
 
+#include "image/checksums.h"
 #include "image/upload/room_wait.h"
 #include "image/upload/data_check.h"
 #include "image/upload/add_replicas.h"
@@ -32,6 +33,8 @@ struct import_request {
     /* IMPORT_REMOTE: why it will fail (a static text); NULL: no reason is known */
     const char *wrong;
     bool all_stores;
+    const char *checksum_url; /* NULL: none */
+    struct checksum checksum; /* algo NULL: none */
     /* the name of a store that is not the cluster's; NULL: there is none */
     const char *unknown_store;
 };
@@ -72,6 +75,8 @@ struct import_job {
     /* signature of the received data; NULL: the image is not signed */
     struct signed_data *signature;
     struct data_check *check_data; /* the digests that the data must have; may be NULL */
+    json_t *method;                /* "method" of the request; may be NULL */
+    bool fetching_list; /* `url` is that of the list of checksums, which goes into `remote` */
     char expect_algo[16], expect_hex[2 * DIGEST_MAX + 1], expect_md5[33];
 
     /* while asking */
@@ -120,7 +125,10 @@ struct import_job {
     struct work unpack_work;
     uint8_t *unpacked; /* the result of one step */
     size_t unpacked_size;
+    uint64_t unpacked_data; /* bytes of all results that are not zeros */
     int unpack_status;
+    struct err unpack_err;
+    bool unpack_last; /* the step has all the rest of the input */
     bool unpack_moved;
 
     struct buf remote;    /* the record of the other region's image, while it arrives */
@@ -224,5 +232,7 @@ int import_unpack_decide(struct import_job *job, struct err *err);
 /* Continues with job->packed, because more has arrived, everything has arrived, or more can be
  * stored. */
 void import_unpack_go(struct import_job *job);
+/* The hw_* properties from an OVA that the image does not have yet; may be NULL. */
+json_t *import_unpack_properties(const struct import_job *job);
 
 #endif

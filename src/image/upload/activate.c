@@ -4,7 +4,7 @@
 
 #include "image/change.h"
 #include "image/upload/private.h"
-#include "image/upload/told.h"
+#include "image/verdict.h"
 #include "image/webhook/notice.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/metric.h"
@@ -27,7 +27,7 @@ static void activated(struct image_upload *u)
 {
     replica_session_end(u->ctx->replica, u->session, u->hosts.ids, u->hosts.count);
     metric_add(METRIC_uploads_total, 1);
-    told_log(u->id, u->judge.inspect);
+    verdict_log(u->id, u->judge.inspect);
     if (!u->silent) {
         u->finish_cb(u->finish_arg, 0, NULL, NULL);
     }
@@ -121,7 +121,8 @@ static void activate_send(struct image_upload *u)
                             u->session_hex, &u->hosts, &u->sealed, u->virtual_size);
     u->state = UP_ACTIVATING;
     if (!u->o.stage) {
-        command = notice_with(u->ctx, told_with(command, u->judge.inspect, u->judge.told));
+        command =
+            notice_with(u->ctx, verdict_command(command, u->judge.inspect, u->judge.told, NULL));
     }
     if (u->keyed) { /* the key is valid only for this data */
         (void)json_set_str(command, "fp", u->sealed.sha512);

@@ -234,5 +234,8 @@ struct inspect *upload_inspect_new(const struct image_ctx *ctx, const char *disk
     if (i != NULL && ctx->limits->nova_strict) {
         inspect_nova_strict(i);
     }
+    if (i != NULL && !ctx->limits->allow_cut_off) {
+        inspect_refuse_cut_off(i);
+    }
     return i;
 }

@@ -1,5 +1,5 @@
 #include "image/upload/judge.h"
-#include "image/upload/told.h"
+#include "image/verdict.h"
 
 #include <string.h>
 
@@ -23,7 +23,7 @@ int judge_begin(struct judge *j, struct image_ctx *ctx, const struct image_uploa
         return 0;
     }
     judge_end(j);
-    j->told = told_has(image);
+    j->told = verdict_marked(image);
     j->inspect = upload_inspect_new(ctx, json_str(image, "disk_format"),
                                     json_str(image, "container_format"));
     if (j->inspect != NULL && describes_volumes(image)) {

@@ -12,7 +12,7 @@ struct judge {
     struct image_ctx *ctx;
     const struct image_upload_options *o; /* the upload's */
     struct inspect *inspect;              /* NULL: staged data, which its import inspects */
-    bool told;                            /* the record says what the data is (told.h) */
+    bool told;                            /* the record says what the data is (verdict.h) */
     struct signed_data *signature;        /* NULL: the image is not signed */
 };
 

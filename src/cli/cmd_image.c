@@ -40,7 +40,7 @@ static json_t *pick_wrong(json_t *all)
     size_t i;
     json_array_foreach(all, i, image)
     {
-        if (wrong_format(image) != NULL) {
+        if (wrong_format(image) != NULL || missing_bytes(image) > 0) {
             (void)json_array_append(out, image);
         }
     }
@@ -56,10 +56,13 @@ static void print_wrong(const json_t *list)
     size_t i;
     json_array_foreach((json_t *)(uintptr_t)list, i, image)
     {
-        char advice[160];
-        wrong_format_advice(wrong_format(image), json_str_or(image, "id", "?"), advice);
+        char advice[160] = MISSING_ADVICE;
+        const char *is = missing_bytes(image) > 0 ? "cut off" : wrong_format(image);
+        if (missing_bytes(image) == 0) {
+            wrong_format_advice(is, json_str_or(image, "id", "?"), advice);
+        }
         const char *cells[] = {json_str(image, "id"), json_str(image, "name"),
-                               json_str(image, "disk_format"), wrong_format(image), advice};
+                               json_str(image, "disk_format"), is, advice};
         table_row(t, cells);
     }
     table_print(t);
@@ -129,8 +132,8 @@ static void print_fields(const json_t *object)
     table_print(t);
 }
 
-/* The progress of its import, from the running task, if there is one. */
-static json_t *running_task(struct cli *cli, const char *id)
+/* The newest task of the image that has the status @status, if there is one. */
+static json_t *newest_task(struct cli *cli, const char *id, const char *status)
 {
     char path[600];
     json_t *reply = NULL, *task, *found = NULL;
@@ -139,7 +142,7 @@ static json_t *running_task(struct cli *cli, const char *id)
     if (cli_try(cli, "GET", path, NULL, &reply) == 200) {
         json_array_foreach(json_arr(reply, "tasks"), i, task)
         {
-            found = strcmp(json_str_or(task, "status", ""), "processing") == 0 ? task : found;
+            found = strcmp(json_str_or(task, "status", ""), status) == 0 ? task : found;
         }
     }
     json_incref(found);
@@ -156,6 +159,10 @@ static void print_advice(const json_t *image)
         (void)printf("\nThe data is %s, and not %s as the image says: no guest can boot it.\n"
                      "What mends it: %s\n",
                      is, json_str_or(image, "disk_format", "?"), advice);
+    }
+    if (missing_bytes(image) > 0) {
+        missing_text(missing_bytes(image), advice);
+        (void)printf("\nThe data is shorter than its own tables say: %s.\n", advice);
     }
 }
 
@@ -176,7 +183,9 @@ int cmd_image_show(struct cli *cli)
         json_object_set(image, "replicas", json_arr(replicas, "replicas"));
     }
     if (strcmp(json_str_or(image, "status", ""), "importing") == 0) {
-        task = running_task(cli, cli->argv[0]);
+        task = newest_task(cli, cli->argv[0], "processing");
+    } else if (strcmp(json_str_or(image, "status", ""), "queued") == 0) {
+        task = newest_task(cli, cli->argv[0], "failure");
     }
     if (cli->json) {
         json_object_set(image, "task", task);

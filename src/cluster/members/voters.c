@@ -13,40 +13,89 @@ static bool votes(const struct voters_member *m)
     return m->role == CONSENSUS_VOTER;
 }
 
+static unsigned zone_votes(const struct voters_member *members, size_t count, unsigned zone)
+{
+    unsigned n = 0;
+    for (size_t i = 0; i < count; i++) {
+        n += votes(&members[i]) && members[i].zone == zone;
+    }
+    return n;
+}
+
+/* Five voters survive the loss of a zone only if no zone has more than two. If that is impossible,
+ * three voters in three zones do. */
+static unsigned wanted_in_zones(const struct voters_member *members, size_t count, unsigned hosts)
+{
+    unsigned zones = 0, seats = 0, wanted = voters_wanted(hosts);
+    for (size_t i = 0; i < count; i++) {
+        unsigned before = 0;
+        for (size_t k = 0; k < i; k++) {
+            before += members[k].zone == members[i].zone;
+        }
+        zones += before == 0;
+        seats += before < 2;
+    }
+    return wanted == VOTERS_MAX && count >= VOTERS_MAX && zones >= 3 && seats < VOTERS_MAX ? 3
+                                                                                           : wanted;
+}
+
+/* The one with the lower rank is promoted first. */
+static unsigned promote_rank(const struct voters_member *members, size_t count, size_t at)
+{
+    const struct voters_member *m = &members[at];
+    return (m->resting ? 1024u : 0) + 2 * zone_votes(members, count, m->zone) + !m->image;
+}
+
 static const struct voters_member *to_promote(const struct voters_member *members, size_t count)
 {
-    const struct voters_member *best = NULL;
+    size_t best = count;
     for (size_t i = 0; i < count; i++) {
         const struct voters_member *m = &members[i];
-        if (votes(m) || !m->recorded || !m->fresh) {
-            continue;
-        }
-        if (best == NULL || (m->image && !best->image)) {
-            best = m;
+        if (!votes(m) && m->recorded && m->fresh &&
+            (best == count ||
+             promote_rank(members, count, i) < promote_rank(members, count, best))) {
+            best = i;
         }
     }
-    return best;
+    return best < count ? &members[best] : NULL;
 }
 
 /* The one with the higher rank is demoted first. */
-static int demote_rank(const struct voters_member *m)
+static unsigned demote_rank(const struct voters_member *members, size_t count, size_t at)
 {
-    return (m->lost ? 4 : 0) + (!m->fresh ? 2 : 0) + (!m->image ? 1 : 0);
+    const struct voters_member *m = &members[at];
+    return (m->lost ? 2048u : 0) + (!m->fresh ? 1024u : 0) +
+           2 * zone_votes(members, count, m->zone) + !m->image;
 }
 
 static const struct voters_member *to_demote(const struct voters_member *members, size_t count)
 {
-    const struct voters_member *worst = NULL;
+    size_t worst = count;
     for (size_t i = 0; i < count; i++) {
-        const struct voters_member *m = &members[i];
-        if (!votes(m) || m->self) {
-            continue;
-        }
-        if (worst == NULL || demote_rank(m) >= demote_rank(worst)) {
-            worst = m; /* among equals, the last one */
+        if (votes(&members[i]) && !members[i].self &&
+            (worst == count ||
+             demote_rank(members, count, i) >= demote_rank(members, count, worst))) {
+            worst = i; /* among equals, the last one */
         }
     }
-    return worst;
+    return worst < count ? &members[worst] : NULL;
+}
+
+/* Whether to move a vote to @standby. It is promoted first, so the cluster never has fewer voters
+ * than it should. All voters must be up, because one more voter needs a larger majority. */
+static bool spreads_votes(const struct voters_member *members, size_t count,
+                          const struct voters_member *standby)
+{
+    unsigned most = 0;
+    for (size_t i = 0; i < count; i++) {
+        if (votes(&members[i]) && !(members[i].fresh && members[i].likely)) {
+            return false;
+        }
+        unsigned n = zone_votes(members, count, members[i].zone);
+        most = n > most ? n : most;
+    }
+    return standby->likely && !standby->resting &&
+           zone_votes(members, count, standby->zone) + 1 < most;
 }
 
 struct voters_change voters_next(const struct voters_member *members, size_t count, unsigned hosts)
@@ -60,7 +109,7 @@ struct voters_change voters_next(const struct voters_member *members, size_t cou
     }
     const struct voters_member *promote = to_promote(members, count);
     const struct voters_member *demote = to_demote(members, count);
-    unsigned wanted = voters_wanted(hosts);
+    unsigned wanted = wanted_in_zones(members, count, hosts);
     if (voters < wanted) {
         return promote != NULL ? (struct voters_change){VOTERS_PROMOTE, promote->id}
                                : (struct voters_change){VOTERS_NOTHING, 0};
@@ -69,19 +118,8 @@ struct voters_change voters_next(const struct voters_member *members, size_t cou
     if (demote != NULL && (voters > wanted || replace)) {
         return (struct voters_change){VOTERS_DEMOTE, demote->id};
     }
-    return (struct voters_change){VOTERS_NOTHING, 0};
-}
-
-bool voters_majority_without(const struct voters_member *members, size_t count, uint64_t without,
-                             enum voters_absence absence)
-{
-    unsigned voters = 0, likely = 0;
-    for (size_t i = 0; i < count; i++) {
-        bool away = members[i].id == without;
-        if (votes(&members[i]) && !(away && absence == VOTERS_REMOVED)) {
-            voters++;
-            likely += !away && members[i].likely;
-        }
+    if (promote != NULL && spreads_votes(members, count, promote)) {
+        return (struct voters_change){VOTERS_PROMOTE, promote->id};
     }
-    return likely > voters / 2;
+    return (struct voters_change){VOTERS_NOTHING, 0};
 }

@@ -141,30 +141,48 @@ static void of_too_many_voters_the_useless_ones_go(void **state)
     assert_int_equal(voters_next(m, 4, 4).id, 4);
 }
 
-static void a_removal_leaves_a_majority(void **state)
+/* @zones has a letter for each host, a capital one for a witness. Returns the same text with a dot
+ * for each host that ends without a vote. The hosts join one after the other. */
+static const char *voters_of(const char *zones)
 {
-    (void)state;
-    struct voters_member m[3] = {member(1, CONSENSUS_VOTER), member(2, CONSENSUS_VOTER),
-                                 member(3, CONSENSUS_VOTER)};
-    assert_true(voters_majority_without(m, 3, 2, VOTERS_REMOVED));
-    m[2].fresh = m[2].likely = false;
-    assert_false(voters_majority_without(m, 3, 2, VOTERS_REMOVED));
-    assert_true(voters_majority_without(m, 3, 3, VOTERS_REMOVED));
+    static char text[10];
+    struct voters_member m[9];
+    size_t count = 0;
+    for (; zones[count] != '\0'; count++) {
+        size_t joined = count + 1;
+        m[count] = member(joined, count == 0 ? CONSENSUS_VOTER : CONSENSUS_STANDBY);
+        m[count].image = zones[count] >= 'a';
+        m[count].zone = (unsigned)(zones[count] | 32);
+        settle(m, &joined, (unsigned)joined);
+    }
+    for (size_t i = 0; i < count; i++) {
+        text[i] = m[i].role == CONSENSUS_VOTER ? zones[i] : (char)'.';
+    }
+    text[count] = '\0';
+    return text;
 }
 
-static void a_stopped_host_keeps_its_vote(void **state)
+static void voters_follow_zones(void **state)
+{
+    (void)state;
+    check_str(voters_of("aabC"), "a.bC");
+    check_str(voters_of("aaab"), "aa.b");
+    check_str(voters_of("aabbC"), "aabbC");
+    check_str(voters_of("aaabC"), "a..bC"); /* of five votes, zone a would have three */
+    check_str(voters_of("aaaabbC"), "aa..bbC");
+}
+
+static void no_vote_moves_while_a_host_is_away_or_about_to_be(void **state)
 {
     (void)state;
     struct voters_member m[4] = {member(1, CONSENSUS_VOTER), member(2, CONSENSUS_VOTER),
-                                 member(3, CONSENSUS_STANDBY), member(4, CONSENSUS_VOTER)};
-    assert_false(voters_majority_without(m, 1, 1, VOTERS_STOPPED));
-    assert_false(voters_majority_without(m, 2, 2, VOTERS_STOPPED));
-    assert_true(voters_majority_without(m, 2, 2, VOTERS_REMOVED));
-    assert_true(voters_majority_without(m, 3, 3, VOTERS_STOPPED)); /* it has none */
-    assert_true(voters_majority_without(m, 4, 2, VOTERS_STOPPED));
-    m[2].role = CONSENSUS_VOTER;
-    m[3].likely = false; /* two of four would be left */
-    assert_false(voters_majority_without(m, 4, 2, VOTERS_STOPPED));
+                                 member(3, CONSENSUS_VOTER), member(4, CONSENSUS_STANDBY)};
+    m[3].zone = 1;
+    assert_int_equal(voters_next(m, 4, 4).step, VOTERS_PROMOTE);
+    m[1].likely = false;
+    assert_int_equal(voters_next(m, 4, 4).step, VOTERS_NOTHING);
+    m[1].likely = m[3].resting = true;
+    assert_int_equal(voters_next(m, 4, 4).step, VOTERS_NOTHING);
 }
 
 int main(void)
@@ -176,8 +194,8 @@ int main(void)
         cmocka_unit_test(a_silent_standby_is_not_promoted),
         cmocka_unit_test(a_lost_voter_is_replaced_by_a_standby_that_answers),
         cmocka_unit_test(of_too_many_voters_the_useless_ones_go),
-        cmocka_unit_test(a_removal_leaves_a_majority),
-        cmocka_unit_test(a_stopped_host_keeps_its_vote),
+        cmocka_unit_test(voters_follow_zones),
+        cmocka_unit_test(no_vote_moves_while_a_host_is_away_or_about_to_be),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -61,6 +61,7 @@ struct plan_change {
     unsigned copies; /* replicas that must be made and were not planned before */
     bool solid;      /* as many replicas as wanted exist, without those on leaving hosts */
     bool short_of;   /* no other host can take one */
+    bool roomless;   /* the cause is a lack of room, and not that hosts are away or closed */
 };
 
 /* The replicas that a host has and keeps. */
@@ -82,7 +83,7 @@ struct plan {
     size_t count;
     unsigned replicas; /* how many are wanted, as far as there are hosts */
     unsigned most;     /* how many an image can have that wants more */
-    bool balance;      /* a rebalance was ordered: fill the hosts alike, and use all zones */
+    bool balance;      /* a rebalance was ordered: fill the hosts alike */
     bool uneven;       /* and there is something to move */
     int64_t image_bytes, lacking_bytes;
     uint64_t image_count;

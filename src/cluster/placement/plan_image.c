@@ -16,6 +16,7 @@ struct look {
     struct plan *p;
     int64_t size;
     unsigned want, stay, count;
+    bool ordered; /* the order of the placement decides who stays */
     struct spot spots[PLAN_COPIES_MAX + 2 * REPLICA_HOSTS_MAX];
 };
 
@@ -30,16 +31,47 @@ static bool can_stay(const struct look *l, const struct spot *s)
     return !h->lost && !h->leaving && !stuck;
 }
 
-/* Existing replicas come before those that must be fetched. During a rebalance, however, the order
+/* Existing replicas come before those that must be fetched. During a move, however, the order
  * of the placement counts, because a move puts the new host in front of the one that has the
  * replica. */
 static unsigned rank_of(const struct look *l, const struct spot *s)
 {
-    return l->p->balance ? !s->placed : s->present ? !s->placed : 2;
+    return l->ordered ? !s->placed : s->present ? !s->placed : 2;
 }
 
-static void pick_holders(struct look *l)
+/* How many zones are in use if @without (a spot, or -1) leaves and host @with (or -1) is added. */
+static unsigned zones_used(const struct look *l, int without, int with)
 {
+    unsigned zones[REPLICA_HOSTS_MAX + 1], n = 0;
+    for (unsigned i = 0; i <= l->count; i++) {
+        int host = i == l->count                            ? with
+                   : l->spots[i].stays && (int)i != without ? l->spots[i].host
+                                                            : -1;
+        bool known = host < 0;
+        for (unsigned k = 0; k < n && !known; k++) {
+            known = zones[k] == l->p->loads[host].zone;
+        }
+        if (!known) {
+            zones[n++] = l->p->loads[host].zone;
+        }
+    }
+    return n;
+}
+
+/* Whether the replicas could be in more zones. */
+static bool lacks_zones(const struct look *l)
+{
+    unsigned most = l->want < l->p->zones ? l->want : l->p->zones;
+    return most > 1 && zones_used(l, -1, -1) < most;
+}
+
+static void pick_holders(struct look *l, bool ordered)
+{
+    l->ordered = ordered;
+    l->stay = 0;
+    for (unsigned i = 0; i < l->count; i++) {
+        l->spots[i].stays = false;
+    }
     for (unsigned rank = 0; rank < 3 && l->stay < l->want; rank++) {
         for (unsigned i = 0; i < l->count && l->stay < l->want; i++) {
             struct spot *s = &l->spots[i];
@@ -71,7 +103,13 @@ static void look_begin(struct look *l, struct plan *p, const struct plan_image *
                 .host = host, .placed = i < image->placed, .present = image->copies[i].present};
         }
     }
-    pick_holders(l);
+    pick_holders(l, p->balance);
+    if (!p->balance && l->count > l->stay && lacks_zones(l)) {
+        /* A replica moves into another zone without a rebalance, and may be on its way. */
+        unsigned zones = zones_used(l, -1, -1);
+        pick_holders(l, true);
+        pick_holders(l, zones_used(l, -1, -1) > zones);
+    }
 }
 
 /* Whether as many replicas as wanted certainly exist. */
@@ -96,25 +134,6 @@ static bool is_spot(const struct look *l, int host)
         }
     }
     return false;
-}
-
-/* How many zones are in use if @without (a spot, or -1) leaves and host @with (or -1) is added. */
-static unsigned zones_used(const struct look *l, int without, int with)
-{
-    unsigned zones[REPLICA_HOSTS_MAX + 1], n = 0;
-    for (unsigned i = 0; i <= l->count; i++) {
-        int host = i == l->count                            ? with
-                   : l->spots[i].stays && (int)i != without ? l->spots[i].host
-                                                            : -1;
-        bool known = host < 0;
-        for (unsigned k = 0; k < n && !known; k++) {
-            known = zones[k] == l->p->loads[host].zone;
-        }
-        if (!known) {
-            zones[n++] = l->p->loads[host].zone;
-        }
-    }
-    return n;
 }
 
 static bool has_room(const struct look *l, int host)
@@ -156,6 +175,29 @@ static void load_add(struct look *l, int host, bool present)
     l->p->loads[host].coming += present ? 0 : l->size;
 }
 
+/* No host can take a replica. Returns whether that is for lack of room. If a host has room, but is
+ * away or closed, a drain waits for that host instead. */
+static bool blame_room(const struct look *l)
+{
+    bool roomless = false, awaited = false, drained = false;
+    for (unsigned i = 0; i < l->count; i++) {
+        const struct plan_host *h = &l->p->hosts[l->spots[i].host];
+        drained = drained || (h->leaving && l->spots[i].present);
+        roomless = roomless || (!l->spots[i].stays && !h->lost && !h->leaving);
+    }
+    for (int i = 0; i < (int)l->p->count; i++) {
+        const struct plan_host *h = &l->p->hosts[i];
+        if (h->leaving || (is_spot(l, i) && !h->lost)) {
+            continue;
+        }
+        bool fits = h->lost || has_room(l, i);
+        roomless = roomless || !fits;
+        awaited = awaited || fits;
+        l->p->loads[i].awaited = l->p->loads[i].awaited || (fits && drained && !h->steady);
+    }
+    return roomless && !awaited;
+}
+
 static void add_hosts(struct look *l, struct plan_change *out)
 {
     while (l->stay < l->want) {
@@ -170,6 +212,7 @@ static void add_hosts(struct look *l, struct plan_change *out)
         out->copies++;
     }
     out->short_of = l->stay < l->want;
+    out->roomless = out->short_of && blame_room(l);
     for (unsigned i = 0; i < l->count && l->stay < l->want; i++) {
         /* there is no room anywhere, so the replica may wait where it is */
         struct spot *s = &l->spots[i];
@@ -195,13 +238,6 @@ static bool is_under(const struct look *l, int host)
 {
     const struct plan_load *load = &l->p->loads[host];
     return load->shares && load->target - (double)load->used > (double)l->size / 2;
-}
-
-/* Whether the replicas could be in more zones. */
-static bool lacks_zones(const struct look *l)
-{
-    unsigned most = l->want < l->p->zones ? l->want : l->p->zones;
-    return most > 1 && zones_used(l, -1, -1) < most;
 }
 
 /* Whether host @to is better than the one at spot @at, because of the zones, or (@even) to fill the
@@ -249,7 +285,8 @@ static void choose_surplus(struct look *l)
 static int best_move(const struct look *l, int at)
 {
     int best = -1;
-    bool lacks = lacks_zones(l), even = l->p->uneven && is_over(l, l->spots[at].host);
+    bool lacks = lacks_zones(l),
+         even = l->p->balance && l->p->uneven && is_over(l, l->spots[at].host);
     for (int i = 0; (lacks || even) && i < (int)l->p->count; i++) {
         if (l->p->hosts[i].sure && is_better(l, at, i, lacks, even) && has_room(l, i) &&
             !is_spot(l, i) && (best < 0 || fullness(l, i) < fullness(l, best))) {
@@ -377,7 +414,7 @@ bool plan_count(struct plan *p, const struct plan_image *image)
     }
     p->moving += moving;
     write_placement(&l, solid, &out);
-    return l.stay < l.want || is_changed(image, &out) || (p->balance && lacks_zones(&l));
+    return l.stay < l.want || is_changed(image, &out) || lacks_zones(&l);
 }
 
 void plan_next(struct plan *p, const struct plan_image *image, struct plan_change *out)
@@ -385,15 +422,13 @@ void plan_next(struct plan *p, const struct plan_image *image, struct plan_chang
     struct look l;
     look_begin(&l, p, image);
     out->copies = 0;
-    out->short_of = false;
+    out->short_of = out->roomless = false;
     out->solid = is_solid(&l);
     if (!out->solid) {
         add_hosts(&l, out);
     } else {
         choose_surplus(&l);
-        if (p->balance) {
-            move_replicas(&l, out);
-        }
+        move_replicas(&l, out);
     }
     write_placement(&l, out->solid, out);
     out->changed = is_changed(image, out);

@@ -358,7 +358,7 @@ static void a_host_is_not_emptied_when_too_few_are_left(void **state)
     check(m->images[0].has[2] && m->images[0].has[3]);
 }
 
-static void replicas_go_to_all_zones_when_hosts_are_evened_out(void **state)
+static void replicas_go_to_all_zones_without_a_rebalance(void **state)
 {
     (void)state;
     struct model *m = begin(7, 6, 3);
@@ -368,8 +368,6 @@ static void replicas_go_to_all_zones_when_hosts_are_evened_out(void **state)
     for (int i = 0; i < 500; i++) {
         add_image(m, GIB, 3, 6);
     }
-    check_int(plan_all(m).changed, 0);
-    m->balance = true;
     (void)settle(m, 10);
     for (size_t i = 0; i < m->image_count; i++) {
         unsigned zones = 0;
@@ -378,6 +376,8 @@ static void replicas_go_to_all_zones_when_hosts_are_evened_out(void **state)
         }
         check_int(zones, 7);
     }
+    m->balance = true;
+    (void)settle(m, 10);
     for (uint64_t id = 1; id <= 6; id++) {
         assert_in_range(count_of(m, id), 237, 263);
     }
@@ -495,6 +495,6 @@ TEST_MAIN(cmocka_unit_test(the_replicas_made_for_a_lost_host_go_when_it_is_back)
           cmocka_unit_test(a_drain_moves_each_replica_first_and_can_be_called_off),
           cmocka_unit_test(a_drain_waits_for_the_host_that_will_have_the_only_replica),
           cmocka_unit_test(a_host_is_not_emptied_when_too_few_are_left),
-          cmocka_unit_test(replicas_go_to_all_zones_when_hosts_are_evened_out),
+          cmocka_unit_test(replicas_go_to_all_zones_without_a_rebalance),
           cmocka_unit_test(hosts_are_evened_out_with_the_fewest_bytes),
           cmocka_unit_test(no_replica_is_given_up_early_and_all_comes_to_rest))

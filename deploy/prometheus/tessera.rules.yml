@@ -23,6 +23,16 @@ groups:
           summary: Downloads of an image fail, because no host has all of its data.
           description: Start a host that still has the data, or upload it again as a new image. `tessera status` names the image.
 
+      # A host that is cut off sees all others as down. So this, too, looks for the host that is best off.
+      - alert: TesseraImagesUnavailable
+        expr: min by (cluster, job) (tessera_warnings{code="IMAGES_UNAVAILABLE"}) > 0
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: Downloads of some images fail, because all of their hosts are down.
+          description: Start one of the hosts that `tessera status` names.
+
       # With several clusters, this needs one copy for each: absent(tessera_applied_index{cluster="NAME"}).
       - alert: TesseraGone
         expr: absent(tessera_applied_index)
@@ -62,7 +72,7 @@ groups:
       # STARTING ends by itself, and EVEN_VOTERS is a choice.
       - alert: TesseraWarning
         expr: >-
-          max by (cluster, job, code) (tessera_warnings{code!~"STARTING|EVEN_VOTERS|NO_QUORUM|NO_ROOM|DATA_LOST|HOST_DOWN|WITNESS_DOWN|QUORUM_AT_RISK|DISK_FULL|DISK_NEARFULL|DISK_GONE|DISK_ERRORS|CHUNK_BAD|LOG_DAMAGED|STATE_DAMAGED"})
+          max by (cluster, job, code) (tessera_warnings{code!~"STARTING|EVEN_VOTERS|NO_QUORUM|NO_ROOM|DATA_LOST|IMAGES_UNAVAILABLE|HOST_DOWN|WITNESS_DOWN|QUORUM_AT_RISK|DISK_FULL|DISK_NEARFULL|DISK_GONE|DISK_ERRORS|CHUNK_BAD|LOG_DAMAGED|STATE_DAMAGED"})
           > 0
         for: 1h
         labels:

@@ -23,6 +23,21 @@ tests:
       - {alertname: TesseraWarning, eval_time: 25m}
       - {alertname: TesseraGone, eval_time: 25m}
 
+  - name: one host is cut off, and later no host can serve an image
+    interval: 1m
+    input_series:
+      - {series: 'tessera_warnings{job="t", instance="a", code="IMAGES_UNAVAILABLE", severity="error"}', values: 1x20}
+      - {series: 'tessera_warnings{job="t", instance="b", code="IMAGES_UNAVAILABLE", severity="error"}', values: 0x10 1x9}
+    alert_rule_test:
+      - {alertname: TesseraImagesUnavailable, eval_time: 9m}
+      - alertname: TesseraImagesUnavailable
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: t}
+            exp_annotations:
+              summary: Downloads of some images fail, because all of their hosts are down.
+              description: Start one of the hosts that `tessera status` names.
+
   - name: the last host that answers has no majority, and then dies
     interval: 1m
     input_series:

@@ -271,58 +271,6 @@ static void join(struct api_req *r)
 
 /* --- replicas of an image ------------------------------------------------------------------- */
 
-static json_t *host_names(struct meta_view *view)
-{
-    json_t *list = NULL, *names = json_object(), *h;
-    size_t i;
-    if (meta_host_list(view, &list) == 0) {
-        json_array_foreach(list, i, h)
-        {
-            char id[24];
-            (void)snprintf(id, sizeof(id), "%lld", (long long)json_int(h, "id", 0));
-            json_set_str(names, id, json_str_or(h, "name", ""));
-        }
-    }
-    json_decref(list);
-    return names;
-}
-
-static void replicas(struct api_req *r)
-{
-    struct meta_view *view = api_view(r);
-    json_t *image = NULL;
-    if (view == NULL) {
-        return;
-    }
-    int rv = image_find(view, &r->caller, r->args[0], ACT_SHOW, &image, NULL);
-    json_t *names = rv == 0 ? host_names(view) : NULL;
-    meta_view_close(view);
-    if (rv != 0) {
-        api_errorf(r, rv, "No image found with ID %s", r->args[0]);
-        return;
-    }
-    json_t *list = json_array(), *v;
-    size_t i;
-    json_array_foreach(json_arr(image, "placement"), i, v)
-    {
-        char id[24];
-        (void)snprintf(id, sizeof(id), "%lld", (long long)json_integer_value(v));
-        json_array_append_new(list,
-                              json_pack("{s:I,s:s,s:s}", "host_id", json_integer_value(v), "host",
-                                        json_str_or(names, id, ""), "state",
-                                        json_str_or(json_obj(image, "replicas"), id, "missing")));
-    }
-    const char *manifest = json_str(image, "manifest");
-    const struct image_limits *limits = r->o->image->limits;
-    json_t *own = json_object_get(image, "replicas_wanted");
-    json_t *out = json_pack("{s:s,s:s?,s:o,s:O?,s:I}", "image_id", r->args[0], "manifest", manifest,
-                            "replicas", list, "replicas_wanted", own, "replicas_of_others",
-                            (json_int_t)cluster_replicas(r->o->meta, (unsigned)limits->replicas));
-    json_decref(names);
-    json_decref(image);
-    api_json(r, 200, out);
-}
-
 /* PUT /v1/images/{id}/replicas {"replicas": N | null}; null: as many as the other images. */
 static void replicas_put(struct api_req *r)
 {
@@ -407,6 +355,7 @@ const struct api_route api_cluster_routes[] = {
     {HTTP_METHOD_GET, "/v1/hosts/{}/drain", api_drain_show, API_ADMIN | API_READ | API_NO_BODY},
     {HTTP_METHOD_GET, "/v1/hosts/{}/ok-to-stop", api_stop_check,
      API_ADMIN | API_READ | API_NO_BODY},
+    {HTTP_METHOD_GET, "/v1/ok-to-stop", api_stop_check_many, API_ADMIN | API_READ | API_NO_BODY},
     {HTTP_METHOD_GET, "/v1/rebalance", api_rebalance_show, API_ADMIN | API_READ | API_NO_BODY},
     {HTTP_METHOD_POST, "/v1/rebalance", api_rebalance_start, API_ADMIN | API_READ | API_JSON},
     {HTTP_METHOD_DELETE, "/v1/rebalance", api_rebalance_cancel, API_ADMIN | API_READ | API_NO_BODY},
@@ -420,7 +369,8 @@ const struct api_route api_cluster_routes[] = {
     {HTTP_METHOD_POST, "/v1/join-tokens", token_create, API_ADMIN | API_JSON_OPTIONAL},
     {HTTP_METHOD_POST, "/v1/leader/transfer", leader_transfer,
      API_ADMIN | API_READ | API_JSON_OPTIONAL},
-    {HTTP_METHOD_GET, "/v1/images/{}/replicas", replicas, API_ADMIN | API_READ | API_NO_BODY},
+    {HTTP_METHOD_GET, "/v1/images/{}/replicas", api_image_replicas,
+     API_ADMIN | API_READ | API_NO_BODY},
     {HTTP_METHOD_PUT, "/v1/images/{}/replicas", replicas_put, API_ADMIN | API_READ | API_JSON},
     {HTTP_METHOD_GET, "/v1/images/{}/inspect", inspect, API_ADMIN | API_READ | API_NO_BODY},
     {HTTP_METHOD_POST, "/v1/init", cluster_init, API_LOCAL | API_UNFORMED | API_JSON_OPTIONAL},

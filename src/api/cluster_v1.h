@@ -14,11 +14,15 @@ void api_cluster_error(struct api_req *r, int status, const struct err *err);
 /* placement_v1.c */
 void api_drain_show(struct api_req *r);
 void api_stop_check(struct api_req *r);
+void api_stop_check_many(struct api_req *r);
 void api_rebalance_show(struct api_req *r);
 void api_rebalance_start(struct api_req *r);
 void api_rebalance_cancel(struct api_req *r);
 void api_settings(struct api_req *r);
 void api_setting_put(struct api_req *r);
+
+/* replicas_v1.c */
+void api_image_replicas(struct api_req *r);
 void api_replicas(struct api_req *r);
 
 /* events_v1.c */

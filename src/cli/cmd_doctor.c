@@ -136,6 +136,10 @@ static void tell(const struct doctor *d, const json_t *status)
             "%s were checked\n",
             str_count(hosts, (int64_t)json_array_size(json_arr(status, "hosts")), "host"));
     }
+    json_array_foreach(json_arr(status, "notes"), i, f)
+    {
+        (void)printf("Note: %s.\n", json_str_or(f, "text", ""));
+    }
 }
 
 static int examine(struct doctor *d)

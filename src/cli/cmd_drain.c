@@ -1,35 +1,13 @@
-/* tessera drain | host maintenance | ok-to-stop: before a host is switched off. */
+/* tessera drain: empties a host that is to be switched off for good. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "cli/hosts.h"
 #include "cli/interrupt.h"
 #include "cli/placement.h"
 #include "cli/progress.h"
-#include "tessera/base/assert.h"
 #include "tessera/base/str.h"
-
-/* "/v1/hosts/NAME" and what follows; the caller frees. */
-static char *path_of(const char *host, const char *more)
-{
-    char *name = cli_encode(host), *path = NULL;
-    tsr_assert(asprintf(&path, "/v1/hosts/%s%s", name, more) >= 0);
-    free(name);
-    return path;
-}
-
-/* PATCH with one flag. */
-static int set_flag(struct cli *cli, const char *host, const char *flag, bool value)
-{
-    char *path = path_of(host, "");
-    json_t *body = json_pack("{s:b}", flag, value);
-    int rv = cli_call(cli, "PATCH", path, body, NULL);
-    json_decref(body);
-    free(path);
-    return rv;
-}
-
-/* --- drain ---------------------------------------------------------------------------------- */
 
 static void print_meaning(const json_t *plan)
 {
@@ -105,16 +83,22 @@ static void told_free(struct told *told)
     json_decref(told->unanswered);
 }
 
-/* Prints each name of a list on a line of its own, and how many of @count it leaves out. */
-static void print_names(const json_t *names, int64_t count)
+/* An older host says only whether the host may stop. */
+static bool is_empty(const json_t *answer)
 {
-    int64_t named = (int64_t)json_array_size(names);
-    for (size_t i = 0; i < json_array_size(names); i++) {
-        const char *name = json_string_value(json_array_get(names, i));
-        (void)printf("    %s\n", name != NULL ? name : "?");
-    }
-    if (named > 0 && count > named) {
-        (void)printf("    and %lld more\n", (long long)(count - named));
+    return json_bool(answer, "empty", json_bool(answer, "may_stop", false));
+}
+
+static void print_still_needed(const json_t *last, const char *name)
+{
+    (void)printf("Host %s is empty, but it must keep running: without it, %s.\n", name,
+                 json_bool(last, "majority", true) ? "no host would hold the virtual IP"
+                                                   : "no majority of voters would be up");
+    if (!json_bool(last, "majority", true) && json_bool(last, "may_remove", false)) {
+        (void)printf("Remove it while it runs: tessera host remove %s --force\n", name);
+    } else {
+        (void)printf("First mend what `tessera status` shows, then ask `tessera ok-to-stop %s`.\n",
+                     name);
     }
 }
 
@@ -130,6 +114,10 @@ static void print_end(const json_t *last, const char *host)
         (void)puts(
             "Upload the same data again to complete such an image. Until then, removing the\n"
             "host may need --lose-images.");
+    }
+    if (!json_bool(last, "may_stop", false)) {
+        print_still_needed(last, name);
+        return;
     }
     (void)printf("Host %s may be switched off. If it stays away: tessera host remove %s\n", name,
                  name);
@@ -162,7 +150,7 @@ static int look_for(struct cli *cli, const char *host, int64_t id, char **path)
     bool renamed = name != NULL && strcmp(name, host) != 0;
     if (renamed) {
         free(*path);
-        *path = path_of(name, "/drain");
+        *path = host_path(name, "/drain");
     } else {
         (void)fprintf(stderr,
                       "tessera: host %s was removed from the cluster, so its drain has ended\n",
@@ -172,13 +160,13 @@ static int look_for(struct cli *cli, const char *host, int64_t id, char **path)
     return renamed ? CLI_OK : CLI_REFUSED;
 }
 
-/* Waits until the host may be switched off, or somebody has cancelled its drain. */
+/* Waits until the host is empty, or somebody has cancelled its drain. */
 static int follow(struct cli *cli, const char *host, json_t **last)
 {
     struct progress progress = {0};
     bool was_paused = false;
     struct told told = {0};
-    char *path = path_of(host, "/drain");
+    char *path = host_path(host, "/drain");
     json_t *record = find_host(cli, host, 0);
     int64_t id = json_int(record, "id", 0);
     int rv = CLI_OK;
@@ -200,8 +188,7 @@ static int follow(struct cli *cli, const char *host, json_t **last)
         }
         rv = status == 200 ? CLI_OK : progress_ask(cli, path, last);
         bool paused = json_bool(*last, "paused", false);
-        if (rv != CLI_OK || json_bool(*last, "may_stop", false) ||
-            !(json_bool(*last, "drain", false) || paused)) {
+        if (rv != CLI_OK || is_empty(*last) || !(json_bool(*last, "drain", false) || paused)) {
             break;
         }
         if (paused && !was_paused) {
@@ -221,17 +208,17 @@ static int follow(struct cli *cli, const char *host, json_t **last)
 
 static int drain(struct cli *cli, const char *host, bool yes, json_t **last)
 {
-    char *path = path_of(host, "/drain");
+    char *path = host_path(host, "/drain");
     int rv = cli_call(cli, "GET", path, NULL, last);
     free(path);
     if (rv == CLI_OK && json_int(*last, "images_without_room", 0) > 0) {
-        rv = set_flag(cli, host, "drain", true); /* is refused, with the reason */
+        rv = host_set_flag(cli, host, "drain", true); /* is refused, with the reason */
     } else if (rv == CLI_OK && !json_bool(*last, "drain", false)) {
         if (!cli->json && !cli->quiet) {
             print_meaning(*last);
         }
         rv = cli_confirm(yes);
-        rv = rv == CLI_OK ? set_flag(cli, host, "drain", true) : rv;
+        rv = rv == CLI_OK ? host_set_flag(cli, host, "drain", true) : rv;
     }
     return rv == CLI_OK ? follow(cli, host, last) : rv;
 }
@@ -246,83 +233,18 @@ int cmd_drain(struct cli *cli)
     const char *host = cli->argv[0];
     int rv = cli_connect(cli);
     if (rv != CLI_OK || cancel) {
-        return rv != CLI_OK ? rv : set_flag(cli, host, "drain", false);
+        return rv != CLI_OK ? rv : host_set_flag(cli, host, "drain", false);
     }
     rv = drain(cli, host, yes, &last);
     if (rv == CLI_OK && cli->json) {
         print_json(last);
-    } else if (rv == CLI_OK && json_bool(last, "may_stop", false)) {
+    } else if (rv == CLI_OK && is_empty(last)) {
         print_end(last, host);
     }
-    if (rv == CLI_OK && !json_bool(last, "may_stop", false)) {
+    if (rv == CLI_OK && !is_empty(last)) {
         (void)fprintf(stderr, "tessera: the drain of host %s was called off\n", host);
         rv = CLI_REFUSED;
     }
     json_decref(last);
-    return rv;
-}
-
-/* --- a short stop --------------------------------------------------------------------------- */
-
-int cmd_host_maintenance(struct cli *cli)
-{
-    bool on = cli->argc == 2 && strcmp(cli->argv[1], "on") == 0;
-    if (cli->argc != 2 || (!on && strcmp(cli->argv[1], "off") != 0)) {
-        return CLI_USAGE;
-    }
-    int rv = cli_connect(cli);
-    return rv != CLI_OK ? rv : set_flag(cli, cli->argv[0], "maintenance", on);
-}
-
-static void print_stop(const json_t *answer)
-{
-    char images[COUNT_TEXT];
-    const char *host = json_str_or(answer, "host", "?"),
-               *first = json_str(answer, "unavailable_image");
-    int64_t gone = json_int(answer, "images_unavailable", 0),
-            risk = json_int(answer, "images_at_risk", 0);
-    (void)printf("Host %s %s be stopped.\n", host,
-                 json_bool(answer, "ok", false) ? "may" : "must not");
-    if (!json_bool(answer, "majority", true)) {
-        (void)puts(
-            "  No majority of voters would be up: nothing could be changed until it is back.");
-    }
-    if (gone > 0) {
-        (void)printf("  %s could not be downloaded, say %s.\n", str_count(images, gone, "image"),
-                     first != NULL ? first : "?");
-    }
-    if (gone > 1) {
-        print_names(json_arr(answer, "unavailable_images"), gone);
-    }
-    if (json_array_size(json_arr(answer, "unanswered_hosts")) > 0) {
-        (void)puts("  These hosts are down, in maintenance or too old to confirm their replicas:");
-        print_names(json_arr(answer, "unanswered_hosts"), 0);
-    }
-    if (risk > 0) {
-        (void)printf("  %s would be on one host only.\n", str_count(images, risk, "image"));
-    }
-}
-
-/* 0: the host may stop; 1: something would stop working. */
-int cmd_ok_to_stop(struct cli *cli)
-{
-    json_t *answer = NULL;
-    if (cli->argc != 1) {
-        return CLI_USAGE;
-    }
-    int rv = cli_connect(cli);
-    if (rv != CLI_OK) {
-        return rv;
-    }
-    char *path = path_of(cli->argv[0], "/ok-to-stop");
-    rv = cli_call(cli, "GET", path, NULL, &answer);
-    free(path);
-    if (rv == CLI_OK && cli->json) {
-        print_json(answer);
-    } else if (rv == CLI_OK && !cli->quiet) {
-        print_stop(answer);
-    }
-    rv = rv == CLI_OK && !json_bool(answer, "ok", false) ? CLI_FAILED : rv;
-    json_decref(answer);
     return rv;
 }

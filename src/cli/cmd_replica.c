@@ -19,7 +19,8 @@ static void name_hosts(const json_t *replicas, struct buf *out)
     {
         bool here = strcmp(json_str_or(r, "state", ""), "present") == 0;
         (void)buf_printf(out, "%s%s%s", i > 0 ? " " : "", json_str_or(r, "host", "?"),
-                         !here                          ? " (missing)"
+                         json_bool(r, "damaged", false) ? " (damaged)"
+                         : !here                        ? " (missing)"
                          : json_bool(r, "placed", true) ? ""
                                                         : " (to go)");
     }
@@ -60,7 +61,9 @@ int cmd_image_locate(struct cli *cli)
         {
             char number[24];
             (void)snprintf(number, sizeof(number), "%lld", (long long)json_int(r, "host_id", 0));
-            const char *cells[] = {json_str(r, "host"), number, json_str(r, "state")};
+            const char *cells[] = {json_str(r, "host"), number,
+                                   json_bool(r, "damaged", false) ? "damaged"
+                                                                  : json_str(r, "state")};
             table_row(t, cells);
         }
         table_print(t);
@@ -153,6 +156,14 @@ static void print_image(const json_t *image)
     if (json_int(image, "replicas_wanted", 0) > 0) {
         (void)buf_printf(&hosts, " (%lld wanted)",
                          (long long)json_int(image, "replicas_wanted", 0));
+    }
+    for (size_t i = 0; i < json_array_size(json_arr(image, "lacks")); i++) {
+        const char *lack = json_string_value(json_array_get(json_arr(image, "lacks"), i));
+        if (lack != NULL && strcmp(lack, "host") == 0) {
+            (void)buf_printf(&hosts, " (unavailable)");
+        } else if (lack != NULL) {
+            (void)buf_printf(&hosts, " (too few %s)", lack);
+        }
     }
     format_bytes(json_int(image, "size", -1), size);
     (void)printf("%-*s  ", ID_WIDTH, json_str_or(image, "id", "?"));

@@ -14,9 +14,13 @@ static const char *why_not_now(const json_t *host)
     if (strcmp(json_str_or(host, "state", ""), "up") != 0 || report == NULL) {
         return "is not up, and begins when it is back";
     }
-    return json_obj(report, "scrub") == NULL
-               ? "runs an older version, which cannot check its data: upgrade it first"
-               : NULL;
+    if (json_obj(report, "scrub") != NULL) {
+        return NULL;
+    }
+    /* Both abilities came with the same release. */
+    return json_bool(report, "confirms", false)
+               ? "is still starting, and begins when it is ready"
+               : "runs an older version, which cannot check its data: upgrade it first";
 }
 
 bool host_stores_images(const json_t *host)

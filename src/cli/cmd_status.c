@@ -1,11 +1,12 @@
 /* tessera status | host list | host role | host remove | leader transfer */
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "cli/cli.h"
 #include "cli/confirm.h"
+#include "cli/hosts.h"
 #include "tessera/base/assert.h"
-#include "tessera/base/buf.h"
 #include "tessera/base/str.h"
 
 static void print_hosts(const json_t *hosts)
@@ -140,6 +141,57 @@ static int check(struct cli *cli)
 
 /* -------------------------------------------------------------------------------------------- */
 
+/* Hosts of older versions do not say this. */
+static void print_tolerance(const json_t *tolerance)
+{
+    bool host = json_bool(tolerance, "any_host", false),
+         zone = json_bool(tolerance, "any_zone", false);
+    if (tolerance != NULL) {
+        (void)printf("Can lose        %s\n", host && zone ? "any one host, or any one zone"
+                                             : !host      ? "not every host"
+                                             : json_array_size(json_arr(tolerance, "zones")) > 0
+                                                 ? "any one host, but not every zone"
+                                                 : "any one host");
+    }
+}
+
+/* @kind: the member of each entry that names it. */
+static void print_costs(const json_t *list, const char *kind, bool *first)
+{
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        const json_t *entry = json_array_get(list, i);
+        const char *cost = json_str(json_obj(entry, "crash"), "text");
+        if (cost != NULL) {
+            (void)printf("%sIf %s %s failed now, %s.\n", *first ? "\n" : "", kind,
+                         json_str_or(entry, kind, "?"), cost);
+            *first = false;
+        }
+    }
+}
+
+static void print_advice(const json_t *s)
+{
+    bool first = true;
+    size_t i;
+    json_t *w;
+    if (json_bool(s, "ready", false)) { /* otherwise the warnings say what has happened already */
+        print_costs(json_arr(json_obj(s, "tolerance"), "hosts"), "host", &first);
+        print_costs(json_arr(json_obj(s, "tolerance"), "zones"), "zone", &first);
+    }
+    json_array_foreach(json_arr(s, "warnings"), i, w)
+    {
+        (void)printf("%s%s: %s\n", i == 0 ? "\n" : "", json_str_or(w, "code", "?"),
+                     json_str_or(w, "text", ""));
+        if (json_str(w, "remedy") != NULL) {
+            (void)printf("    %s\n", json_str(w, "remedy"));
+        }
+    }
+    json_array_foreach(json_arr(s, "notes"), i, w)
+    {
+        (void)printf("\nNote: %s.\n", json_str_or(w, "text", ""));
+    }
+}
+
 int cmd_status(struct cli *cli)
 {
     json_t *s = NULL;
@@ -159,11 +211,12 @@ int cmd_status(struct cli *cli)
         json_decref(s);
         return CLI_OK;
     }
-    json_t *endpoint = json_obj(s, "admin_endpoint"), *w;
+    json_t *endpoint = json_obj(s, "admin_endpoint");
     int64_t stale = json_int(s, "stale_seconds", -1);
     (void)printf("Cluster         %s (%s)\n", json_str_or(s, "name", "?"),
                  json_str_or(s, "cluster_id", "?"));
     (void)printf("Health          %s\n", json_str_or(s, "health", "?"));
+    print_tolerance(json_obj(s, "tolerance"));
     (void)printf("Leader          %s, term %lld\n", json_str_or(s, "leader", "none"),
                  (long long)json_int(s, "term", 0));
     (void)printf("Admin endpoint  %s, epoch %lld\n", json_str_or(endpoint, "host", "none"),
@@ -180,15 +233,7 @@ int cmd_status(struct cli *cli)
         (void)putchar('\n');
         print_authority_change(json_obj(s, "authority_change"));
     }
-    size_t i;
-    json_array_foreach(json_arr(s, "warnings"), i, w)
-    {
-        (void)printf("%s%s: %s\n", i == 0 ? "\n" : "", json_str_or(w, "code", "?"),
-                     json_str_or(w, "text", ""));
-        if (json_str(w, "remedy") != NULL) {
-            (void)printf("    %s\n", json_str(w, "remedy"));
-        }
-    }
+    print_advice(s);
     json_decref(s);
     return CLI_OK;
 }
@@ -209,18 +254,6 @@ int cmd_host_list(struct cli *cli)
     return CLI_OK;
 }
 
-/* "/v1/hosts/NAME" and what follows, or an empty buf. */
-static struct buf host_path(const char *name, const char *more)
-{
-    struct buf path = {0};
-    if (buf_append_str(&path, "/v1/hosts/") != 0 || percent_encode(&path, name, false) != 0 ||
-        buf_append_str(&path, more) != 0) {
-        buf_free(&path);
-        return (struct buf){0};
-    }
-    return path;
-}
-
 int cmd_host_remove(struct cli *cli)
 {
     bool force = cli_flag(cli, "--force"), lose = cli_flag(cli, "--lose-images");
@@ -237,12 +270,12 @@ int cmd_host_remove(struct cli *cli)
     if (rv != CLI_OK) {
         return rv;
     }
-    struct buf path = host_path(cli->argv[0], force && lose ? "?force=true&lose_images=true"
-                                              : force       ? "?force=true"
-                                              : lose        ? "?lose_images=true"
-                                                            : "");
-    rv = path.data != NULL ? cli_call(cli, "DELETE", path.data, NULL, NULL) : CLI_FAILED;
-    buf_free(&path);
+    char *path = host_path(cli->argv[0], force && lose ? "?force=true&lose_images=true"
+                                         : force       ? "?force=true"
+                                         : lose        ? "?lose_images=true"
+                                                       : "");
+    rv = cli_call(cli, "DELETE", path, NULL, NULL);
+    free(path);
     return rv;
 }
 
@@ -261,10 +294,10 @@ static int host_change(struct cli *cli, const char *key)
         (void)fprintf(stderr, "tessera: the %s is not UTF-8 text\n", key);
         return CLI_REFUSED;
     }
-    struct buf path = host_path(cli->argv[0], "");
-    rv = path.data != NULL ? cli_call(cli, "PATCH", path.data, body, NULL) : CLI_FAILED;
+    char *path = host_path(cli->argv[0], "");
+    rv = cli_call(cli, "PATCH", path, body, NULL);
     json_decref(body);
-    buf_free(&path);
+    free(path);
     return rv;
 }
 

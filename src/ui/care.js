@@ -45,7 +45,7 @@ export function rebalance() {
 // ---- checking the data ------------------------------------------------------------------------
 
 function scrub(hosts) {
-  const old = hosts.filter((h) => h.state === 'up' && h.roles?.includes('image') && h.report && !h.report.scrub).map((h) => h.name);
+  const old = hosts.filter((h) => h.state === 'up' && h.roles?.includes('image') && h.report && !h.report.scrub && !h.report.confirms).map((h) => h.name);
   ask({
     title: 'Check all data now?',
     text: html`<p>Each host reads all that it stores, and replaces what is damaged. The hosts do this by themselves every two weeks. Clients go first, so it may take hours.</p>

@@ -23,18 +23,14 @@ export function stop() {
 const up = (h) => h.state === 'up';
 const isVoter = (h) => h.raft_role === 'voter';
 
-/** How many images have so many copies on hosts that are up. */
-function copies(list) {
-  const alive = new Set(list.filter(up).map((h) => h.name));
-  const numbers = [...places.values()].map((p) => Object.entries(p).filter(([name, state]) => state === 'present' && alive.has(name)).length);
-  return { all: numbers.length, none: numbers.filter((n) => n === 0).length, one: numbers.filter((n) => n === 1).length };
-}
-
 function sentence(s) {
   const down = s.hosts.filter((h) => !up(h));
   const who = down.length === 1 ? 'One host is down.' : `${count(down.length, 'host')} are down.`;
   if (!s.ready) {
     return `Images can be read, but not changed. ${down.length ? who : ''}`;
+  }
+  if (s.tolerance?.images?.unavailable) {
+    return `Some images cannot be read. ${down.length ? who : ''}`;
   }
   if (down.length) {
     return `The library works. ${who}`;
@@ -42,22 +38,42 @@ function sentence(s) {
   return s.warnings.length ? `The library works. ${count(s.warnings.length, 'thing')} to look at.` : 'Everything works.';
 }
 
+/** What it would cost to lose each host or zone that the cluster cannot do without. */
+const costs = (t) => [...t.hosts.map((h) => [h.host, h.crash]), ...t.zones.map((z) => [`zone ${z.zone}`, z.crash])].filter(([, cost]) => !cost.ok);
+
+function canRead(s) {
+  const images = s.tolerance?.images;
+  if (images?.unavailable) {
+    return ['er', 'Not all', `${count(images.unavailable, 'image')} of ${images.total} cannot be read now`];
+  }
+  if (s.warnings.some((w) => w.code === 'DATA_LOST')) {
+    return ['er', 'Not all', 'an image has lost data'];
+  }
+  return images ? ['', 'Yes', images.total ? `all ${count(images.total, 'image')} can be read` : ''] : ['wa', 'Not known', 'this host has not counted the images'];
+}
+
+function canLose(s) {
+  if (!s.ready) {
+    return ['wa', 'No', 'changes have stopped already'];
+  }
+  if (!s.tolerance) {
+    return ['wa', 'Not known', 'this host runs an older version'];
+  }
+  const [name, cost] = costs(s.tolerance)[0] ?? [];
+  if (!cost) {
+    return ['', 'Yes', 'the others go on by themselves'];
+  }
+  return ['wa', s.tolerance.any_host ? 'Yes, but not a zone' : 'Not yet', `without ${name}, ${cost.text}`];
+}
+
 function answers(s) {
   const voters = s.hosts.filter(isVoter);
-  const alive = voters.filter(up).length;
   const need = Math.floor(voters.length / 2) + 1;
-  const { all, none, one } = copies(s.hosts);
-  const broken = s.warnings.some((w) => w.code === 'DATA_LOST');
-  const read = none || broken ? ['er', 'Not all', none ? `${count(none, 'image')} of ${all} cannot be read now` : 'an image has lost data'] : ['', 'Yes', all ? `all ${count(all, 'image')} can be read` : ''];
-  const change = s.ready ? ['', 'Yes', `${alive} of ${count(voters.length, 'voting host')} agree`] : ['er', 'No', `${need} of ${count(voters.length, 'voting host')} are needed, and too few answer`];
-  let spare = ['', 'Yes', 'the others go on by themselves'];
-  if (!s.ready || alive - 1 < need) {
-    spare = ['wa', s.ready ? 'Not yet' : 'No', voters.length < 3 ? 'add a third host first' : 'changes would stop'];
-  } else if (one) {
-    spare = ['wa', 'Not yet', `${count(one, 'image')} ${one === 1 ? 'has' : 'have'} one copy now`];
-  }
-  return [['Download images, start VMs', read], ['Upload and change images', change], ['Lose one more host', spare]];
+  const change = s.ready ? ['', 'Yes', `${voters.filter(up).length} of ${count(voters.length, 'voting host')} agree`] : ['er', 'No', `${need} of ${count(voters.length, 'voting host')} are needed, and too few answer`];
+  return [['Download images, start VMs', canRead(s)], ['Upload and change images', change], ['Lose one more host', canLose(s)]];
 }
+
+const notes = (s) => (s.notes ?? []).map((n) => html`<p class="mut">${cap(n.text).split('`').map((part, i) => (i % 2 ? html`<code>${part}</code>` : part))}.</p>`);
 
 /** Hosts that run, and that this browser does not reach. */
 const strangers = () =>
@@ -162,6 +178,6 @@ export function view() {
   }
   return html`<div class="lead"><h1 role="status">${sentence(s)}</h1>${heard(s)}</div>
     ${answerList(answers(s))}
-    <div class="two"><section><h2>To do</h2>${s.warnings.length || !unreached.length ? cards(s) : nothing}${strangers()}</section><section><h2>What happened ${newest ? html`<button class="link" @click=${allEvents}>See all</button>` : nothing}</h2>${events(s)}</section></div>
+    <div class="two"><section><h2>To do</h2>${s.warnings.length || !unreached.length ? cards(s) : nothing}${strangers()}${notes(s)}</section><section><h2>What happened ${newest ? html`<button class="link" @click=${allEvents}>See all</button>` : nothing}</h2>${events(s)}</section></div>
     ${hostTable(s)}${map(s)}${newest ? care(s) : nothing}`;
 }

@@ -7,13 +7,33 @@ const up = (h) => h.state === 'up';
 
 // ---- coming and going -------------------------------------------------------------------------
 
-export function removeHost(name) {
+/** The other hosts first read their replicas, which can take longer than one request may wait. */
+async function removeWhenChecked(name, more, now) {
+  now.checking = false;
+  do {
+    try {
+      return await call('DELETE', path(name, more), { ms: 20000 });
+    } catch (error) {
+      now.checking = error.status === 503 && /still checking/.test(error.message);
+      if (!now.checking) {
+        throw error;
+      }
+      update();
+      await new Promise((resolve) => setTimeout(resolve, 500));
+    }
+  } while (document.getElementById('removal')); // closing the dialog ends the attempts
+}
+
+/** With `running`, the host is removed although it is up. */
+export function removeHost(name, running = false) {
+  const now = { checking: false };
   ask({
     title: `Remove ${name}?`,
-    text: html`<p>Do this when the machine is gone for good. The others make new copies of what it held. To come back, it joins as a new host.</p>`,
+    text: () => html`<p id="removal">Do this when the machine is gone for good. The others make new copies of what it held. To come back, it joins as a new host.</p>
+      ${now.checking ? html`<p role="status">The other hosts are reading their copies to confirm them.</p>` : nothing}`,
     yes: `Remove ${name}`,
     bad: true,
-    run: () => call('DELETE', path(name)).then(refreshHealth),
+    run: () => removeWhenChecked(name, running ? '?force=true' : '', now).then(refreshHealth),
   });
 }
 
@@ -46,6 +66,9 @@ const plan = (p) => html`<p>To empty it, ${count(p.copies, 'copy', 'copies')} of
 const left = (p, most) => html`<p role="status">${count(p.images_left, 'image')} left, ${bytes(p.bytes_left)}. This goes on when the page is closed.</p>
   <progress class="wide" max=${most || 1} .value=${most - p.bytes_left} aria-label="emptied"></progress>${held(p)}`;
 
+const needed = (p) => html`<p>No image needs it any more, but without it ${p.majority ? 'no host would hold the virtual IP' : 'changes would be refused'}.
+  ${!p.majority && p.may_remove ? 'Remove it while it runs.' : 'First mend what the health page shows.'}</p>`;
+
 /** First what it means; then how far it is; at last that the host may be switched off. */
 function drain(name) {
   const now = { plan: null, error: null, most: 0, busy: false };
@@ -68,12 +91,12 @@ function drain(name) {
   };
   const p = () => now.plan;
   open(
-    (close) => html`<header><h1>${p()?.may_stop ? `${name} may be switched off` : p()?.drain ? `${name} is being emptied` : `Drain ${name}?`}</h1></header>
-      <div class="in">${problem(now.error)}${!p() ? nothing : p().may_stop ? html`<p>No image needs it any more. If it stays away for good, remove it.</p>` : p().drain ? left(p(), now.most) : plan(p())}</div>
+    (close) => html`<header><h1>${p()?.may_stop ? `${name} may be switched off` : p()?.empty ? `${name} must keep running` : p()?.drain ? `${name} is being emptied` : `Drain ${name}?`}</h1></header>
+      <div class="in">${problem(now.error)}${!p() ? nothing : p().may_stop ? html`<p>No image needs it any more. If it stays away for good, remove it.</p>` : p().empty ? needed(p()) : p().drain ? left(p(), now.most) : plan(p())}</div>
       <footer>
-        ${p()?.drain ? html`<button class="btn" ?disabled=${now.busy} @click=${set(false)}>${p().may_stop ? 'Use it again' : 'Stop draining'}</button>` : nothing}
+        ${p()?.drain ? html`<button class="btn" ?disabled=${now.busy} @click=${set(false)}>${p().may_stop || p().empty ? 'Use it again' : 'Stop draining'}</button>` : nothing}
         <span class="sp"></span><button class="btn" @click=${close}>Close</button>
-        ${p()?.may_stop ? html`<button class="btn bad" @click=${() => (close(), removeHost(name))}>Remove ${name}…</button>` : nothing}
+        ${p()?.may_stop || (p()?.may_remove && !p().majority) ? html`<button class="btn bad" @click=${() => (close(), removeHost(name, !p().may_stop))}>Remove ${name}…</button>` : nothing}
         ${p() && !p().drain ? html`<button class="btn pri" ?disabled=${now.busy} @click=${set(true)}>Drain ${name}</button>` : nothing}
       </footer>`,
     { closed: every(2000, read), form: now },
@@ -88,6 +111,7 @@ export const drainButton = (h) => (canMove && up(h) && h.roles?.includes('image'
 function missed(check) {
   const texts = [
     !check.majority && 'images cannot be changed',
+    check.address === false && 'no host holds the virtual IP',
     check.images_unavailable > 0 && `${count(check.images_unavailable, 'image')} cannot be downloaded`,
     check.images_at_risk > 0 && `${count(check.images_at_risk, 'image')} ${check.images_at_risk === 1 ? 'is' : 'are'} on one host only`,
   ].filter(Boolean);

@@ -7,7 +7,7 @@
 
 /* Appends how many warnings of each code @status has, as Prometheus text. @status is the result of
  * the method "status". Codes without a warning are shown as 0. Warnings that only another version
- * knows are counted as OTHER. Returns 0 or TSR_ENOMEM. */
+ * knows are counted as OTHER. The figures of its `tolerance` follow. Returns 0 or TSR_ENOMEM. */
 int warning_metric_render(const json_t *status, struct buf *out);
 
 #endif

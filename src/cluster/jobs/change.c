@@ -62,8 +62,12 @@ static void change_scrub(struct cluster_op *op, const json_t *host, enum action 
     const json_t *report = seen != NULL ? seen->report : NULL, *scrub = json_obj(report, "scrub");
     char id[24];
     if (scrub == NULL || !json_bool(report, "scrub_orders", false)) {
-        op_fail(op, TSR_ECONFLICT,
-                "host %s does not answer, stores no images, or runs an older version", name);
+        bool current = json_bool(report, "verified_drops", false);
+        op_fail(op, TSR_ECONFLICT, "host %s %s", name,
+                !hosts_have_role(host, "image") ? "stores no images"
+                : report == NULL                ? "does not answer"
+                : current                       ? "is still starting: try again"
+                                                : "runs an older version, or is still starting");
         return;
     }
     if (action == CANCEL && !json_bool(scrub, "asked", false)) {

@@ -6,9 +6,12 @@
 #include "cluster/members/hosts.h"
 #include "cluster/placement/guard.h"
 #include "cluster/placement/survey.h"
+#include "cluster/status/outlook.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
 #include "tessera/base/str.h"
+
+static const char no_source_text[] = "The hosts that have the data are down.";
 
 struct listing {
     struct ask ask;
@@ -150,7 +153,7 @@ static void why_drain_waits(const struct listing *l, int at, struct buf *out)
     const struct plan_load *load = &l->ask.walk.plan.loads[at];
     uint64_t roomless = l->ask.roomless[at];
     char images[COUNT_TEXT];
-    if (load->held == 0 || load->waiting + roomless < load->held) {
+    if (load->held == 0 || load->waiting + l->ask.untaken[at] < load->held) {
         return;
     }
     if (roomless > 0) {
@@ -161,6 +164,10 @@ static void why_drain_waits(const struct listing *l, int at, struct buf *out)
     name_awaited(l, out);
     if (out->size == 0) {
         name_outdated(l, out);
+    }
+    if (out->size == 0 && l->ask.untaken[at] > 0) {
+        (void)buf_printf(out,
+                         "Too few other hosts take replicas: cancel another drain, or add a host.");
     }
 }
 
@@ -192,6 +199,17 @@ static void name_incomplete(const struct ask_left *left, struct buf *out)
     }
 }
 
+static void name_last_need(struct cluster *c, uint64_t host, struct buf *out)
+{
+    struct outlook o;
+    outlook_read(c, NULL, &o);
+    struct loss_cost cost = tolerance_cost(&o.t, tolerance_host(&o.t, host), LOSS_STOP);
+    if (!cost.majority || !cost.address) {
+        (void)buf_printf(out, "The host is empty, but %s needs it, so it must keep running.",
+                         cost.majority ? "the virtual IP" : "the majority");
+    }
+}
+
 static void add_drain(struct listing *l, const json_t *host, int at)
 {
     struct buf why = {0};
@@ -213,6 +231,9 @@ static void add_drain(struct listing *l, const json_t *host, int at)
         j.images_left = needed >= 0 ? needed : j.images_left;
     }
     j.state = hosts_paused(host) ? "paused" : empty ? "done" : why.size > 0 ? "waiting" : "running";
+    if (empty) {
+        name_last_need(l->op->c, (uint64_t)json_int(host, "id", 0), &why);
+    }
     if (known) {
         name_incomplete(&l->ask.left[at], &why);
     }
@@ -229,13 +250,17 @@ static int64_t look_at_moves(const struct listing *l, struct buf *out)
     const struct plan *plan = &l->ask.walk.plan;
     const char *before = "Waits for hosts that are down or full: ";
     int64_t left = 0;
-    bool runs = false;
+    bool runs = false, sourceless = false;
     for (size_t i = 0; i < plan->count && l->known; i++) {
         const struct plan_host *h = &plan->hosts[i];
         int64_t bytes = plan->loads[i].coming - l->ask.lacking[i].bytes;
         left += bytes;
-        runs = runs || (bytes > 0 && h->readable && !h->full);
-        if (bytes > 0 && !runs) {
+        const struct ask_part *moving = &l->ask.moving[i];
+        bool fetches = bytes > 0 && h->readable && !h->full;
+        bool no_source = moving->images > 0 && moving->sourceless == moving->images;
+        runs = runs || (fetches && !no_source);
+        sourceless = sourceless || no_source;
+        if (bytes > 0 && !fetches) {
             (void)buf_printf(out, "%s%s", before,
                              json_str_or(hosts_by_id(l->hosts, h->id), "name", "?"));
             before = ", ";
@@ -245,6 +270,8 @@ static int64_t look_at_moves(const struct listing *l, struct buf *out)
         buf_free(out);
     } else if (out->size > 0) {
         (void)buf_printf(out, ".");
+    } else if (sourceless) {
+        (void)buf_printf(out, "%s", no_source_text);
     } else {
         name_outdated(l, out);
     }
@@ -294,6 +321,31 @@ static int64_t bytes_of(const struct plan *plan, uint64_t images)
                : 0;
 }
 
+static bool is_up(const json_t *host)
+{
+    return strcmp(json_str_or(host, "state", ""), "up") == 0;
+}
+
+/* Returns NULL if the repair can go on. */
+static const char *why_repair_waits(const json_t *host, const json_t *report,
+                                    const struct ask_part *lacking, uint64_t later)
+{
+    uint64_t lost = (uint64_t)json_int(report, "data_lost", 0);
+    if (!is_up(host)) {
+        return "The host is down.";
+    }
+    if (json_str(report, "disk") != NULL) {
+        return "The host's disk is missing or read-only.";
+    }
+    if (lost >= lacking->images + later) {
+        return "No host has the data.";
+    }
+    if (json_int(report, "replicas_no_room", 0) > 0 || json_str(report, "disk_full") != NULL) {
+        return "The host has no room.";
+    }
+    return lost + lacking->sourceless >= lacking->images + later ? no_source_text : NULL;
+}
+
 /* Replicas that the host lacks. Nobody began that. The total is what has come since the host last
  * had all replicas, and what is left. */
 static void add_repair(struct listing *l, const json_t *host, int at)
@@ -305,12 +357,7 @@ static void add_repair(struct listing *l, const json_t *host, int at)
         return;
     }
     uint64_t later = not_reported_yet(l, report, at);
-    bool lost = json_int(report, "data_lost", 0) >= (int64_t)(lacking->images + later);
-    bool up = strcmp(json_str_or(host, "state", ""), "up") == 0;
-    const char *why = !up                                           ? "The host is down."
-                      : lost                                        ? "No host has the data."
-                      : json_int(report, "replicas_no_room", 0) > 0 ? "The host has no room."
-                                                                    : NULL;
+    const char *why = why_repair_waits(host, report, lacking, later);
     struct job j = {.kind = "repair",
                     .subject = json_str(host, "name"),
                     .host = json_str(host, "name"),
@@ -350,9 +397,11 @@ static void add_scrub(struct listing *l, const json_t *host)
     struct job j = {.kind = "scrub",
                     .subject = json_str(host, "name"),
                     .host = json_str(host, "name"),
-                    .state = now == NULL ? "done"
-                             : paused    ? "paused"
-                                         : "running",
+                    .state = now == NULL   ? "done"
+                             : paused      ? "paused"
+                             : is_up(host) ? "running"
+                                           : "waiting",
+                    .message = now != NULL && !paused && !is_up(host) ? "The host is down." : NULL,
                     .by = json_bool(scrub, "asked", false) ? json_str(l->scrub, "by") : NULL,
                     .begun_us = time_of(pass, "begun_at"),
                     .ended_us = time_of(pass, "ended_at"),

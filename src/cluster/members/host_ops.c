@@ -13,6 +13,7 @@
 #include "cluster/internal.h"
 #include "cluster/placement/guard.h"
 #include "cluster/placement/last_replica.h"
+#include "cluster/status/outlook.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
@@ -360,18 +361,15 @@ static void depart(struct cluster_op *op, uint64_t host, const char *method, con
     step(d);
 }
 
-bool host_majority_without(struct cluster *c, json_t *hosts, uint64_t raft_id,
-                           enum voters_absence absence)
+/* Returns 0 if a majority would be left, TSR_ECONFLICT if not, or TSR_EUNAVAILABLE. */
+static int majority_without(struct cluster *c, uint64_t host, enum loss loss)
 {
-    struct consensus_status *st = malloc(sizeof(*st));
-    struct voters_member *members = calloc(MEMBERS_MAX, sizeof(*members));
-    tsr_assert(st != NULL && members != NULL);
-    consensus_status(c->o.consensus, st);
-    size_t count = members_view(c, st, hosts, members);
-    bool good = voters_majority_without(members, count, raft_id, absence);
-    free(members);
-    free(st);
-    return good;
+    struct outlook o;
+    outlook_read(c, NULL, &o);
+    if (o.t.count == 0) {
+        return TSR_EUNAVAILABLE;
+    }
+    return tolerance_cost(&o.t, tolerance_host(&o.t, host), loss).majority ? 0 : TSR_ECONFLICT;
 }
 
 /* Of two voters, none can be removed any more once it is stopped. */
@@ -379,8 +377,8 @@ static void refuse_running(struct cluster_op *op)
 {
     const char *name = json_str_or(op->args, "host", "");
     json_t *hosts = hosts_read(op->c);
-    uint64_t raft_id = (uint64_t)json_int(hosts_by_name(hosts, name), "raft_id", 0);
-    bool may_stop = host_majority_without(op->c, hosts, raft_id, VOTERS_STOPPED);
+    uint64_t id = (uint64_t)json_int(hosts_by_name(hosts, name), "id", 0);
+    bool may_stop = majority_without(op->c, id, LOSS_STOP) == 0;
     json_decref(hosts);
     op_fail(op, TSR_ECONFLICT, "host %s is up: %s", name,
             may_stop ? "stop it first, or use --force"
@@ -438,10 +436,9 @@ void host_op_remove(struct cluster_op *op)
     const char *name = json_str_or(op->args, "host", "");
     bool force = json_bool(op->args, "force", false);
     json_t *hosts = hosts_read(c), *host = hosts_by_name(hosts, name);
-    uint64_t id = (uint64_t)json_int(host, "id", 0),
-             raft_id = (uint64_t)json_int(host, "raft_id", 0);
+    uint64_t id = (uint64_t)json_int(host, "id", 0);
     bool last_image = hosts_have_role(host, "image") && hosts_with_role(hosts, "image") == 1;
-    bool majority = host_majority_without(c, hosts, raft_id, VOTERS_REMOVED);
+    int majority = majority_without(c, id, LOSS_REMOVE);
     json_decref(hosts);
     if (id == 0) {
         op_fail(op, TSR_ENOENT, "there is no host named %s", name);
@@ -451,7 +448,9 @@ void host_op_remove(struct cluster_op *op)
         refuse_running(op);
     } else if (last_image) {
         op_fail(op, TSR_ECONFLICT, "host %s is the only one that stores images", name);
-    } else if (!majority) {
+    } else if (majority == TSR_EUNAVAILABLE) {
+        op_fail(op, majority, "the records of the hosts cannot be read");
+    } else if (majority != 0) {
         op_fail(op, TSR_ECONFLICT,
                 "without host %s too few voters would be up for a majority: first start or remove "
                 "the hosts that are down",

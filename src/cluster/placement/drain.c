@@ -1,7 +1,6 @@
 /* Hosts that will be switched off. Before that happens for good, their replicas move (drain). For a
  * short while nothing moves (maintenance). Both are flags in the host's record. A paused drain has
- * another flag instead, so that also leaders of earlier versions move nothing. This file also
- * answers what would be missing if a host stopped now. */
+ * another flag instead, so that also leaders of earlier versions move nothing. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -11,12 +10,13 @@
 #include "cluster/placement/orders.h"
 #include "cluster/placement/survey.h"
 #include "cluster/members/hosts.h"
+#include "cluster/status/outlook.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
 
 /* How long a request waits for the other hosts. The host that passed it on waits for 8 s. */
-enum { DRAIN_WAIT_MS = 2000, STOP_WAIT_MS = 6500 };
+enum { DRAIN_WAIT_MS = 2000 };
 
 /* --- the host that is meant ------------------------------------------------------------------- */
 
@@ -153,7 +153,7 @@ static void refuse_stuck(const struct question *q)
         takers += h->steady && !h->closed; /* the host itself is closed in this plan */
     }
     (void)str_count(images, (int64_t)q->ask.stuck, "image");
-    if (takers < plan->replicas) {
+    if (takers < plan->replicas || q->ask.without_room == 0) {
         op_fail(
             q->op, TSR_ECONFLICT,
             "%s of host %s cannot move, because only %s can take replicas now: end the drain or "
@@ -161,6 +161,7 @@ static void refuse_stuck(const struct question *q)
             images, q->subject.name, str_count(hosts, takers, "other host"));
         return;
     }
+    (void)str_count(images, (int64_t)q->ask.without_room, "image");
     op_fail(q->op, TSR_ECONFLICT,
             "the other hosts have no room for %s (%lld MiB) of host %s: add disk or a host first",
             images, (long long)(q->ask.stuck_bytes >> 20), q->subject.name);
@@ -235,6 +236,20 @@ static void show_incomplete(json_t *out, const struct image_list *images)
     json_object_set_new(out, "incomplete_images", image_list_json(images));
 }
 
+/* An empty host may still be needed for its vote or for the virtual IP. */
+static void show_outlook(struct cluster *c, uint64_t host, bool empty, json_t *out)
+{
+    struct outlook o;
+    outlook_read(c, NULL, &o);
+    uint64_t lost = tolerance_host(&o.t, host);
+    struct loss_cost stop = tolerance_cost(&o.t, lost, LOSS_STOP);
+    json_set_bool(out, "empty", empty);
+    json_set_bool(out, "majority", stop.majority);
+    json_set_bool(out, "address", stop.address);
+    json_set_bool(out, "may_stop", empty && stop.majority && stop.address);
+    json_set_bool(out, "may_remove", empty && tolerance_cost(&o.t, lost, LOSS_REMOVE).majority);
+}
+
 /* Nothing more can be moved, and the other hosts have been asked. */
 static void drain_guarded(void *arg, int status, const struct guard_result *result,
                           const struct err *err)
@@ -251,7 +266,7 @@ static void drain_guarded(void *arg, int status, const struct guard_result *resu
         show_incomplete(q->shown, &result->incomplete);
     }
     json_set_bool(q->shown, "checking", status == TSR_EAGAIN);
-    json_set_bool(q->shown, "may_stop", status == 0 && left == 0);
+    show_outlook(q->op->c, q->subject.id, status == 0 && left == 0, q->shown);
     json_set_int(q->shown, "images_left", (int64_t)left);
     json_object_set_new(q->shown, "unconfirmed_images", image_list_json(&result->needed));
     json_object_set_new(q->shown, "unanswered_hosts", guard_silent_names(q->op->c, result));
@@ -282,7 +297,7 @@ static void drain_shown(struct ask *ask, int status)
     json_set_int(out, "copies", (int64_t)ask->copies);
     json_set_int(out, "bytes", ask->bytes);
     json_set_int(out, "room_bytes", room);
-    json_set_int(out, "images_without_room", (int64_t)ask->stuck);
+    json_set_int(out, "images_without_room", (int64_t)ask->without_room);
     json_set_int(out, "replicas", planner_replicas(ask->c));
     json_set_int(out, "replicas_then", plan->replicas);
     json_object_set_new(out, "waits_for", awaited_hosts(ask->c, plan));
@@ -291,7 +306,7 @@ static void drain_shown(struct ask *ask, int status)
     json_object_set_new(out, "unconfirmed_images", json_array());
     json_object_set_new(out, "unanswered_hosts", json_array());
     json_set_bool(out, "checking", false);
-    json_set_bool(out, "may_stop", false);
+    show_outlook(ask->c, ask->host, false, out);
     if (q->subject.leaving && load != NULL && guard_drain_due(ask->c, load)) {
         q->shown = out;
         guard_ask(ask->c, GUARD_DRAIN, ask->host, DRAIN_WAIT_MS, drain_guarded, q);
@@ -326,42 +341,4 @@ void drain_op_maintenance(struct cluster_op *op)
     }
     log_info("cluster", "maintenance of host %s %s", s.name, on ? "begins" : "ends");
     set_fields(op, s.id, flag_at(op, "maintenance", on));
-}
-
-/* --- may it stop? --------------------------------------------------------------------------- */
-
-static void stop_guarded(void *arg, int status, const struct guard_result *result,
-                         const struct err *err)
-{
-    struct cluster_op *op = arg;
-    if (status != 0) {
-        op_done(op, status, NULL, err);
-        return;
-    }
-    const char *name = json_str_or(op->args, "host", "");
-    const struct image_list *needed = &result->needed;
-    json_t *hosts = hosts_read(op->c);
-    bool majority = host_majority_without(
-        op->c, hosts, (uint64_t)json_int(hosts_by_name(hosts, name), "raft_id", 0), VOTERS_STOPPED);
-    json_decref(hosts);
-    json_t *out = json_object();
-    json_set_str(out, "host", name);
-    json_set_bool(out, "ok", majority && needed->count == 0);
-    json_set_bool(out, "majority", majority);
-    json_set_int(out, "images", (int64_t)result->images);
-    json_set_int(out, "images_unavailable", (int64_t)needed->count);
-    json_set_int(out, "images_at_risk", (int64_t)result->at_risk);
-    json_set_str(out, "unavailable_image", needed->count > 0 ? needed->ids[0] : NULL);
-    json_object_set_new(out, "unavailable_images", image_list_json(needed));
-    json_object_set_new(out, "unanswered_hosts", guard_silent_names(op->c, result));
-    op_done(op, 0, out, NULL);
-}
-
-/* Args: host. */
-void drain_op_stop_check(struct cluster_op *op)
-{
-    struct subject s;
-    if (find_subject(op, &s)) {
-        guard_ask(op->c, GUARD_STOP, s.id, STOP_WAIT_MS, stop_guarded, op);
-    }
 }

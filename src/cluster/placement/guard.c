@@ -6,6 +6,7 @@
 #include "cluster/placement/guard.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "cluster/members/hosts.h"
 #include "cluster/placement/guard_check.h"
@@ -111,8 +112,9 @@ static void restart(struct guard *g)
     struct guard_check *k = &g->check;
     struct cluster *c = k->c;
     enum guard_kind kind = k->kind;
-    uint64_t host = k->host;
-    *k = (struct guard_check){.c = c, .kind = kind, .host = host, .on_answered = on_answered};
+    struct guard_hosts subjects = k->subjects;
+    *k = (struct guard_check){
+        .c = c, .kind = kind, .subjects = subjects, .on_answered = on_answered};
     g->began_ms = cluster_now(c);
     g->ended_ms = 0;
     g->overdue = false;
@@ -162,12 +164,19 @@ static void on_guard_timer(struct timer *timer)
     }
 }
 
-static struct guard *guard_for(struct cluster *c, enum guard_kind kind, uint64_t host)
+static bool is_about(const struct guard *g, const struct guard_hosts *hosts)
+{
+    return g->check.subjects.count == hosts->count &&
+           memcmp(g->check.subjects.ids, hosts->ids, hosts->count * sizeof(hosts->ids[0])) == 0;
+}
+
+static struct guard *guard_for(struct cluster *c, enum guard_kind kind,
+                               const struct guard_hosts *hosts)
 {
     list_each(link, &c->guards)
     {
         struct guard *g = container_of(link, struct guard, link);
-        if (g->check.kind == kind && g->check.host == host) {
+        if (g->check.kind == kind && is_about(g, hosts)) {
             g->asked_ms = cluster_now(c);
             return g;
         }
@@ -176,7 +185,7 @@ static struct guard *guard_for(struct cluster *c, enum guard_kind kind, uint64_t
     tsr_assert(g != NULL);
     g->check.c = c;
     g->check.kind = kind;
-    g->check.host = host;
+    g->check.subjects = *hosts;
     g->asked_ms = cluster_now(c);
     list_init(&g->waiters);
     list_push(&c->guards, &g->link);
@@ -191,8 +200,8 @@ static bool is_recent(const struct guard *g)
     return age_ms < REUSE_MIN_MS || age_ms < g->ended_ms - g->began_ms;
 }
 
-void guard_ask(struct cluster *c, enum guard_kind kind, uint64_t host, uint64_t wait_ms,
-               guard_cb cb, void *arg)
+static void ask(struct cluster *c, enum guard_kind kind, const struct guard_hosts *hosts,
+                uint64_t wait_ms, guard_cb cb, void *arg)
 {
     struct waiter *w = calloc(1, sizeof(*w));
     tsr_assert(w != NULL);
@@ -204,7 +213,7 @@ void guard_ask(struct cluster *c, enum guard_kind kind, uint64_t host, uint64_t 
     if (!c->leader) {
         return;
     }
-    struct guard *g = w->guard = guard_for(c, kind, host);
+    struct guard *g = w->guard = guard_for(c, kind, hosts);
     list_push(&g->waiters, &w->link);
     if (g->ended_ms != 0 && g->overdue && is_recent(g)) {
         timer_start(&g->timer, 0);
@@ -213,9 +222,21 @@ void guard_ask(struct cluster *c, enum guard_kind kind, uint64_t host, uint64_t 
     }
 }
 
+void guard_ask(struct cluster *c, enum guard_kind kind, uint64_t host, uint64_t wait_ms,
+               guard_cb cb, void *arg)
+{
+    ask(c, kind, &(struct guard_hosts){{host}, 1}, wait_ms, cb, arg);
+}
+
+void guard_ask_stop(struct cluster *c, const struct guard_hosts *hosts, uint64_t wait_ms,
+                    guard_cb cb, void *arg)
+{
+    ask(c, GUARD_STOP, hosts, wait_ms, cb, arg);
+}
+
 const struct guard_result *guard_peek(struct cluster *c, enum guard_kind kind, uint64_t host)
 {
-    struct guard *g = c->leader ? guard_for(c, kind, host) : NULL;
+    struct guard *g = c->leader ? guard_for(c, kind, &(struct guard_hosts){{host}, 1}) : NULL;
     if (g == NULL || g->ended_ms == 0) {
         return NULL;
     }
@@ -261,7 +282,7 @@ void guards_forget(struct cluster *c, uint64_t host)
     list_each(link, &c->guards)
     {
         struct guard *g = container_of(link, struct guard, link);
-        if (g->check.host == host && list_empty(&g->waiters)) {
+        if (guard_subject(&g->check, host) >= 0 && list_empty(&g->waiters)) {
             discard(g);
         }
     }

@@ -17,6 +17,11 @@ enum guard_kind {
     GUARD_DRAIN, /* the same, by two hosts if the records name as many */
 };
 
+struct guard_hosts {
+    uint64_t ids[CLUSTER_HOSTS_MAX];
+    size_t count;
+};
+
 struct guard_result {
     uint64_t images;  /* how many of the host's replicas were looked at so far */
     uint64_t at_risk; /* GUARD_STOP: only one other host has confirmed them */
@@ -37,6 +42,9 @@ typedef void (*guard_cb)(void *arg, int status, const struct guard_result *resul
 /* @cb runs once, later, and within @wait_ms. */
 void guard_ask(struct cluster *c, enum guard_kind kind, uint64_t host, uint64_t wait_ms,
                guard_cb cb, void *arg);
+/* The same with GUARD_STOP, for hosts that stop together. None of them confirms a replica. */
+void guard_ask_stop(struct cluster *c, const struct guard_hosts *hosts, uint64_t wait_ms,
+                    guard_cb cb, void *arg);
 /* For displays: returns the result of a recent check, or begins one and returns NULL. */
 const struct guard_result *guard_peek(struct cluster *c, enum guard_kind kind, uint64_t host);
 /* Returns the names of the silent hosts, as a new reference. */

@@ -11,26 +11,28 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
+#include "tessera/cluster/tolerance.h"
 
 enum {
     SLICE = 4096,          /* records in one step: a few milliseconds */
     CORRECTIONS_MAX = 256, /* the host itself reports the rest */
 };
 
-static unsigned size_of(uint64_t set)
-{
-    unsigned count = 0;
-    for (; set != 0; set &= set - 1) {
-        count++;
-    }
-    return count;
-}
-
 /* --- the hosts ------------------------------------------------------------------------------ */
+
+int guard_subject(const struct guard_check *k, uint64_t host)
+{
+    for (size_t i = 0; i < k->subjects.count; i++) {
+        if (k->subjects.ids[i] == host) {
+            return (int)i;
+        }
+    }
+    return -1;
+}
 
 static bool counts(const struct guard_check *k, const struct plan_host *h)
 {
-    return h->id != k->host && h->id != k->c->departing &&
+    return guard_subject(k, h->id) < 0 && h->id != k->c->departing &&
            (k->kind == GUARD_STOP ? h->steady : h->readable && !h->leaving);
 }
 
@@ -51,25 +53,29 @@ static int index_of(const struct plan_host *hosts, size_t count, uint64_t id)
 }
 
 /* A host that is silent, but not yet recorded as down, may still serve its images. */
-static bool serves_nothing(struct guard_check *k)
+static bool serves_nothing(struct guard_check *k, uint64_t host)
 {
     json_t *hosts = hosts_read(k->c);
-    bool up = strcmp(json_str_or(hosts_by_id(hosts, k->host), "state", "up"), "up") == 0;
+    bool up = strcmp(json_str_or(hosts_by_id(hosts, host), "state", "up"), "up") == 0;
+    int at = index_of(k->hosts, k->host_count, host);
     json_decref(hosts);
-    return k->own < 0 && (!up || health_fresh(k->c, k->host));
+    return (at < 0 || !k->hosts[at].readable) && (!up || health_fresh(k->c, host));
 }
 
 static void begin(struct guard_check *k)
 {
     k->host_count = planner_hosts(k->c, k->hosts);
-    k->own = index_of(k->hosts, k->host_count, k->host);
+    k->own = k->subjects.count == 1 ? index_of(k->hosts, k->host_count, k->subjects.ids[0]) : -1;
     k->own = k->own >= 0 && k->hosts[k->own].readable ? k->own : -1;
     for (size_t i = 0; i < k->host_count; i++) {
         k->usable |= counts(k, &k->hosts[i]) ? guard_bit(i) : 0;
         k->lives[i] = life_of(k->c, k->hosts[i].id);
     }
     /* A host that serves nothing at present can stop without any further loss. */
-    k->last_page = k->host_count > 0 && k->kind == GUARD_STOP && serves_nothing(k);
+    for (size_t i = 0; i < k->subjects.count && k->host_count > 0 && k->kind == GUARD_STOP; i++) {
+        k->idle |= serves_nothing(k, k->subjects.ids[i]) ? guard_bit(i) : 0;
+    }
+    k->last_page = host_set_size(k->idle) == k->subjects.count;
 }
 
 bool guard_check_holds(struct guard_check *k)
@@ -101,10 +107,11 @@ static bool add_image(void *arg, const struct meta_text *text)
         const struct plan_copy *copy = &record.image.copies[i];
         int at = index_of(k->hosts, k->host_count, copy->host);
         bool stays = i < record.image.placed || k->kind == GUARD_STOP || k->own < 0;
-        if (copy->host == k->host) {
+        int subject = guard_subject(k, copy->host);
+        if (subject >= 0 && (k->idle & guard_bit((size_t)subject)) == 0) {
             listed = true;
-            image.present = copy->present;
-        } else if (at >= 0 && stays) {
+            image.present = image.present || copy->present;
+        } else if (subject < 0 && at >= 0 && stays) {
             image.listed |= guard_bit((size_t)at);
             image.awaited = image.awaited || !copy->present;
             image.believed |= copy->present ? guard_bit((size_t)at) : 0;
@@ -259,7 +266,7 @@ static void ask_round(struct guard_check *k)
     unsigned wanted = k->kind == GUARD_LEAVE ? 1 : 2;
     for (size_t i = k->settled; i < k->image_count; i++) {
         struct guard_image *image = &k->images[i];
-        unsigned count = size_of(image->whole);
+        unsigned count = host_set_size(image->whole);
         for (size_t turn = 0; turn < k->host_count && count < wanted; turn++) {
             size_t host = (i + turn) % k->host_count;
             if ((image->unasked & k->usable & guard_bit(host)) != 0) {
@@ -285,14 +292,15 @@ static bool is_confirmed(const struct guard_check *k, const struct guard_image *
         const struct plan_host *h = &k->hosts[i];
         staying += (image->listed & guard_bit(i)) != 0 && !h->leaving && !h->lost;
     }
-    return size_of(image->whole) >= (staying > 1 ? 2u : 1u);
+    return host_set_size(image->whole) >= (staying > 1 ? 2u : 1u);
 }
 
 /* Whether to look at the single chunks. If the image may be whole on a host that cannot be asked,
  * only a drain does that. It takes long, so it ends when enough images are known to be needed. */
 static bool compares(const struct guard_check *k, const struct guard_image *image)
 {
-    return image->whole == 0 && (image->believed == 0 || k->kind == GUARD_DRAIN) &&
+    return k->subjects.count == 1 && image->whole == 0 &&
+           (image->believed == 0 || k->kind == GUARD_DRAIN) &&
            k->result.needed.count < IMAGE_LIST_NAMED;
 }
 
@@ -311,7 +319,7 @@ static int settle(struct guard_check *k, const struct guard_image *image)
         }
     }
     k->result.images += image->present;
-    k->result.at_risk += image->present && size_of(image->whole) == 1;
+    k->result.at_risk += image->present && host_set_size(image->whole) == 1;
     if (needed) {
         image_list_add(&k->result.needed, image->id);
         k->missed |= (image->present ? image->believed : image->listed) & ~k->usable;

@@ -35,7 +35,7 @@ struct guard_remains {
 struct guard_check {
     struct cluster *c;
     enum guard_kind kind;
-    uint64_t host;
+    struct guard_hosts subjects; /* more than one only for GUARD_STOP */
     void (*on_answered)(struct guard_check *k);
     bool canceled; /* the owner waits only for the open questions */
     unsigned open;
@@ -44,7 +44,8 @@ struct guard_check {
     struct plan_host hosts[CLUSTER_HOSTS_MAX];
     int64_t lives[CLUSTER_HOSTS_MAX];
     size_t host_count; /* 0: the check has not begun */
-    int own;           /* the index of `host` if it can be asked, or -1 */
+    int own;           /* the index of the only subject if it can be asked, or -1 */
+    uint64_t idle;     /* a bit for each subject that serves nothing, and so may stop */
     /* sets: hosts that count and can be asked; that have confirmed something; that were missed */
     uint64_t usable, relied_on, missed;
     unsigned corrections;
@@ -60,6 +61,8 @@ static inline uint64_t guard_bit(size_t index)
     return UINT64_C(1) << index;
 }
 
+/* Returns the index of @host among the subjects, or -1. */
+int guard_subject(const struct guard_check *k, uint64_t host);
 /* 0: the result is final. TSR_EAGAIN: there is more to do. Otherwise an error of the store. */
 int guard_check_step(struct guard_check *k);
 /* Whether the hosts that confirmed replicas still stay, and have run ever since. */

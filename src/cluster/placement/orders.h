@@ -12,7 +12,9 @@ void drain_op_start(struct cluster_op *op);
 void drain_op_pause(struct cluster_op *op);
 void drain_op_show(struct cluster_op *op);
 void drain_op_maintenance(struct cluster_op *op);
-void drain_op_stop_check(struct cluster_op *op);
+
+/* stop_check.c */
+void stop_op_check(struct cluster_op *op);
 
 /* rebalance.c */
 void rebalance_op_show(struct cluster_op *op);

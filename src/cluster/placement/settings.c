@@ -114,14 +114,16 @@ void setting_op_put(struct cluster_op *op)
     json_t *value = json_object_get(op->args, "value");
     bool reset = value == NULL || json_is_null(value);
     int64_t number = json_is_integer(value) ? json_integer_value(value) : -1;
-    unsigned least = planner_least(op->c);
+    json_t *hosts = hosts_read(op->c);
+    unsigned least = planner_least(op->c), image_hosts = hosts_with_role(hosts, "image");
+    json_decref(hosts);
     if (setting == NULL) {
         op_fail(op, TSR_ENOENT,
                 "%.64s cannot be set for the whole cluster: set it in the hosts' files", name);
     } else if (!reset && (number < setting->min || number > setting->max)) {
         op_fail(op, TSR_EINVAL, "%s must be a whole number from %lld to %lld", name,
                 (long long)setting->min, (long long)setting->max);
-    } else if (!reset && strcmp(name, "replicas") == 0 && number < least) {
+    } else if (!reset && strcmp(name, "replicas") == 0 && number < least && number < image_hosts) {
         op_fail(op, TSR_EINVAL, "%s cannot be less than write_replicas, which is %u", name, least);
     } else {
         log_info("cluster", "setting of the cluster name=%s value=%lld", name, (long long)number);

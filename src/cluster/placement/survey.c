@@ -89,6 +89,19 @@ static bool is_moving(const struct ask *ask, const struct plan_image *image)
     return good >= plan_wanted(plan, image);
 }
 
+static bool has_source(const struct plan *plan, const struct plan_image *image)
+{
+    bool recorded = false;
+    for (size_t i = 0; i < image->count; i++) {
+        int at = image->copies[i].present ? plan_find(plan, image->copies[i].host) : -1;
+        if (at >= 0 && plan->hosts[at].readable) {
+            return true;
+        }
+        recorded = recorded || at >= 0;
+    }
+    return !recorded; /* then the hosts search each other for the chunks */
+}
+
 static void look_at_copies(struct ask *ask, const struct plan_image *image)
 {
     bool moving = false, known = false;
@@ -99,17 +112,19 @@ static void look_at_copies(struct ask *ask, const struct plan_image *image)
             known = true;
             struct ask_part *part = moving ? &ask->moving[at] : &ask->lacking[at];
             part->images++;
+            part->sourceless += !has_source(&ask->walk.plan, image);
             part->bytes += image->size > 0 ? image->size : 0;
         }
     }
 }
 
-static void look_at_drains(struct ask *ask, const struct plan_image *image)
+static void look_at_drains(struct ask *ask, const struct plan_image *image, bool roomless)
 {
     for (size_t i = 0; i < image->count; i++) {
         int at = image->copies[i].present ? plan_find(&ask->walk.plan, image->copies[i].host) : -1;
         if (at >= 0 && ask->walk.plan.hosts[at].leaving) {
-            ask->roomless[at]++;
+            ask->untaken[at]++;
+            ask->roomless[at] += roomless;
         }
     }
 }
@@ -122,7 +137,7 @@ static bool each(void *arg, const struct plan_record *record, const struct plan_
     if (ask->kind == ASK_JOBS) {
         look_at_copies(ask, &record->image);
         if (change->short_of) {
-            look_at_drains(ask, &record->image);
+            look_at_drains(ask, &record->image, change->roomless);
         }
         return true;
     }
@@ -131,7 +146,8 @@ static bool each(void *arg, const struct plan_record *record, const struct plan_
     ask->bytes += change->copies * size;
     if (ask->kind == ASK_DRAIN && change->short_of && has_host(ask, &record->image)) {
         ask->stuck++;
-        ask->stuck_bytes += size;
+        ask->without_room += change->roomless;
+        ask->stuck_bytes += change->roomless ? size : 0;
     }
     return true;
 }
@@ -199,11 +215,13 @@ static void copy_answer(struct ask *to, const struct ask *from)
     to->copies = from->copies;
     to->bytes = from->bytes;
     to->stuck = from->stuck;
+    to->without_room = from->without_room;
     to->stuck_bytes = from->stuck_bytes;
     to->incomplete = from->incomplete;
     memcpy(to->left, from->left, sizeof(to->left));
     memcpy(to->lacking, from->lacking, sizeof(to->lacking));
     memcpy(to->moving, from->moving, sizeof(to->moving));
+    memcpy(to->untaken, from->untaken, sizeof(to->untaken));
     memcpy(to->roomless, from->roomless, sizeof(to->roomless));
     to->walk = from->walk;
     to->begun = from->begun;

@@ -23,18 +23,21 @@ struct ask {
     /* the answer */
     /* how many images move or are concerned; how many replicas must be made */
     uint64_t images, copies;
-    int64_t bytes;  /* to be copied */
-    uint64_t stuck; /* images of the host for which no other host has room */
-    int64_t stuck_bytes;
+    int64_t bytes;                /* to be copied */
+    uint64_t stuck;               /* images of the host that no other host can take */
+    uint64_t without_room;        /* those of them for which only more room would help */
+    int64_t stuck_bytes;          /* of the latter */
     struct image_list incomplete; /* ASK_DRAIN: images of the host that are whole nowhere */
     /* ASK_JOBS, by the index of the host that fetches: replicas that are lacking, and those that
      * only move */
     struct ask_part {
         uint64_t images;
         int64_t bytes;
+        uint64_t sourceless; /* images of which no running host has a replica */
     } lacking[PLAN_HOSTS_MAX], moving[PLAN_HOSTS_MAX];
     /* ASK_JOBS, by the index of a host that is being drained: images that no other host can take */
-    uint64_t roomless[PLAN_HOSTS_MAX];
+    uint64_t untaken[PLAN_HOSTS_MAX];
+    uint64_t roomless[PLAN_HOSTS_MAX]; /* those of them for which only more room would help */
     /* ASK_JOBS, in the same way: all images that still name it, and those that are whole nowhere */
     struct ask_left {
         uint64_t listed, incomplete;

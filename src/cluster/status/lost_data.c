@@ -6,10 +6,11 @@
 
 #include "cluster/internal.h"
 #include "cluster/placement/orders.h"
+#include "cluster/status/image_name.h"
 #include "replica/replicator/lost.h"
 #include "tessera/base/str.h"
 
-enum { IMAGES_TOLD = 5, NAME_TOLD = 60 };
+enum { IMAGES_TOLD = 5 };
 
 /* How fast replicas are fetched, over some seconds. */
 static uint64_t fetch_rate(struct cluster *c, uint64_t bytes)
@@ -46,6 +47,27 @@ static void report_fetched(struct cluster *c, const struct replicator_stats *sta
     json_set_int(report, "replicas_fetched", (int64_t)(stats->fetched_bytes - c->fetching.bytes));
 }
 
+static json_t *hex_names(const struct chunk_id *ids, size_t count)
+{
+    json_t *names = json_array();
+    for (size_t i = 0; i < count; i++) {
+        char hex[65];
+        hex_encode(ids[i].bytes, 32, hex);
+        json_array_append_new(names, json_string(hex));
+    }
+    return names;
+}
+
+/* A damaged replica stays `present` in the record, so only the report can say that it is not. */
+static void report_incomplete(struct cluster *c, json_t *report)
+{
+    struct chunk_id ids[REPLICATOR_INCOMPLETE_MAX];
+    size_t count = replicator_incomplete(*c->o.replicator, ids);
+    if (count > 0) {
+        json_object_set_new(report, "incomplete_names", hex_names(ids, count));
+    }
+}
+
 void lost_report(struct cluster *c, json_t *report)
 {
     struct replicator_stats stats;
@@ -63,35 +85,14 @@ void lost_report(struct cluster *c, json_t *report)
         json_set_int(report, "replicas_fetch_rate", (int64_t)fetch_rate(c, stats.fetched_bytes));
     }
     report_fetched(c, &stats, report);
+    report_incomplete(c, report);
     uint64_t count = replicator_lost(*c->o.replicator, lost);
     if (count == 0) {
         return;
     }
-    json_t *names = json_array();
-    for (size_t i = 0; i < REPLICATOR_LOST_MAX && i < count; i++) {
-        char hex[65];
-        hex_encode(lost[i].bytes, 32, hex);
-        json_array_append_new(names, json_string(hex));
-    }
+    json_t *names = hex_names(lost, count < REPLICATOR_LOST_MAX ? count : REPLICATOR_LOST_MAX);
     json_set_int(report, "data_lost", (int64_t)count);
     json_object_set_new(report, "data_lost_names", names);
-}
-
-/* The start of a user's text, as one line. */
-static void shorten(const char *text, char out[NAME_TOLD + 4])
-{
-    size_t size = 0;
-    while (size < NAME_TOLD && text[size] != '\0') {
-        out[size] = text[size];
-        if ((unsigned char)text[size] < ' ' || text[size] == 127) {
-            out[size] = ' ';
-        }
-        size++;
-    }
-    while (!utf8_valid(out, size)) {
-        size--; /* do not cut within a character */
-    }
-    memcpy(out + size, text[size] != '\0' ? "..." : "", text[size] != '\0' ? 4 : 1);
 }
 
 struct telling {
@@ -102,15 +103,15 @@ struct telling {
 
 static bool tell_image(void *arg, const struct meta_text *record)
 {
-    static const char *const members[] = {"id", "name", NULL};
+    static const char *const members[] = {"id", NULL};
     struct telling *t = arg;
-    char name[NAME_TOLD + 4];
+    char name[IMAGE_NAME_SHOWN];
     if (t->images == IMAGES_TOLD) {
         t->more = true;
         return false;
     }
     json_t *image = json_parse_members(record->text, record->size, members);
-    shorten(json_str_or(image, "name", ""), name);
+    image_name_shown(record, name);
     status_warn(t->list, "DATA_LOST", "image %s (%s) is damaged: no host has all of its data",
                 json_str_or(image, "id", "?"), name);
     t->images++;

@@ -7,6 +7,7 @@
 #include "cluster/certificates/certificates.h"
 #include "cluster/members/hosts.h"
 #include "cluster/internal.h"
+#include "cluster/status/outlook.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/str.h"
 #include "tessera/cluster/generation.h"
@@ -107,10 +108,15 @@ static json_t *render_hosts(struct cluster *c, const struct consensus_status *st
     return out;
 }
 
-/* The status also has what does not depend on the records. */
+/* The status also has what does not depend on the records. The leader passes the reports on.
+ * Without a leader, this host still knows about its own disk. */
 static json_t *hosts_or_none(struct cluster *c, const struct consensus_status *st)
 {
-    json_t *hosts = render_hosts(c, st);
+    json_t *hosts = render_hosts(c, st), *self = hosts_by_id(hosts, c->o.self);
+    if (self != NULL && (st->log_full || st->store_full) && json_obj(self, "report") == NULL) {
+        json_object_set_new(self, "report", json_object());
+        room_report(c, st, json_obj(self, "report"));
+    }
     return hosts != NULL ? hosts : json_array();
 }
 
@@ -154,7 +160,9 @@ json_t *status_warnings(struct cluster *c, json_t **hosts_out)
     consensus_status(c->o.consensus, st);
     json_t *out = json_object();
     *hosts_out = hosts_or_none(c, st);
-    warnings_add(c, st, out, *hosts_out);
+    struct outlook outlook;
+    outlook_read(c, *hosts_out, &outlook);
+    warnings_add(c, st, &outlook, out, *hosts_out);
     free(st);
     json_t *list = json_incref(json_arr(out, "warnings"));
     json_decref(out);
@@ -173,6 +181,20 @@ static json_t *render_generation(const struct lineage *l)
     return json_pack("{s:s,s:s?,s:I,s:s,s:s,s:b}", "id", g->id, "parent",
                      g->parent[0] != '\0' ? g->parent : NULL, "index", (json_int_t)g->index,
                      "cause", g->restored ? "restore" : "recovery", "at", at, "drill", l->drill);
+}
+
+/* What an operator should know, although nothing is wrong. Notes do not change the health. */
+static json_t *render_notes(struct meta_view *view)
+{
+    json_t *notes = json_array(), *keep = NULL;
+    if (meta_dir_get(view, "orphans", "keep", &keep) == 0) {
+        status_warn(notes, "ORPHANS_KEPT",
+                    "since the restore or recovery, hosts keep data that belongs to no image, so "
+                    "deleted images free no space: see `tessera orphans`, and end that with "
+                    "`tessera orphans --remove`");
+    }
+    json_decref(keep);
+    return notes;
 }
 
 void status_op(struct cluster_op *op)
@@ -196,6 +218,7 @@ void status_op(struct cluster_op *op)
             json_set_int(endpoint, "host_id", (int64_t)holder);
             json_set_str(endpoint, "host", name_of(hosts, holder));
         }
+        json_object_set_new(out, "notes", render_notes(view));
         meta_view_close(view);
     }
     json_object_set_new(out, "admin_endpoint", endpoint != NULL ? endpoint : json_null());
@@ -210,7 +233,10 @@ void status_op(struct cluster_op *op)
                  health.stale_ms == UINT64_MAX ? -1 : (int64_t)(health.stale_ms / 1000));
     json_object_set_new(out, "authority_change", certificates_change(c));
     json_object_set_new(out, "generation", render_generation(cluster_lineage(c)));
-    warnings_add(c, st, out, hosts);
+    struct outlook outlook;
+    outlook_read(c, hosts, &outlook);
+    warnings_add(c, st, &outlook, out, hosts);
+    json_object_set_new(out, "tolerance", outlook_render(&outlook));
     json_object_set_new(out, "hosts", hosts);
     free(st);
     op_done(op, 0, out, NULL);

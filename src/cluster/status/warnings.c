@@ -8,6 +8,7 @@
 #include "cluster/endpoint/endpoint.h"
 #include "cluster/members/hosts.h"
 #include "cluster/internal.h"
+#include "cluster/status/outlook.h"
 #include "cluster/status/warning_codes.h"
 #include "tessera/base/str.h"
 
@@ -53,11 +54,6 @@ static bool is_up(const json_t *host)
 static bool is_full(const struct consensus_status *st)
 {
     return st->log_full || st->store_full;
-}
-
-static bool is_voter(const json_t *host)
-{
-    return strcmp(json_str_or(host, "raft_role", ""), "voter") == 0;
 }
 
 /* --- one host ------------------------------------------------------------------------------- */
@@ -170,29 +166,6 @@ static bool looks_for_leader(struct cluster *c, const struct cluster_health *hea
            cluster_now(c) - c->started_ms < LOOK_ELECTIONS * c->o.election_ms;
 }
 
-struct votes {
-    unsigned voters, up, full; /* full: up, but without room for log or metadata */
-};
-
-static bool takes_nothing(const json_t *report)
-{
-    return json_str(report, "disk_full") != NULL || json_bool(report, "stopped", false);
-}
-
-static struct votes count_votes(const json_t *hosts)
-{
-    struct votes v = {0};
-    for (size_t i = 0; i < json_array_size(hosts); i++) {
-        const json_t *host = json_array_get(hosts, i);
-        if (is_voter(host)) {
-            v.voters++;
-            v.up += is_up(host);
-            v.full += is_up(host) && takes_nothing(json_obj(host, "report"));
-        }
-    }
-    return v;
-}
-
 /* Whether enough hosts have room for the next uploads. */
 static void warn_uploads(struct cluster *c, json_t *list)
 {
@@ -221,10 +194,12 @@ static void warn_uploads(struct cluster *c, json_t *list)
  * its first entry is not ready. So a full host that knows no other leader assumes that all are
  * full. */
 static bool warn_quorum(struct cluster *c, const struct consensus_status *st, json_t *list,
-                        const struct votes *v, const struct cluster_health *health)
+                        const struct tolerance *t, const struct cluster_health *health)
 {
     bool ready = health->ready;
-    bool majority = v->up > v->voters / 2, with_room = v->up - v->full > v->voters / 2;
+    unsigned voters = host_set_size(t->voters), up = host_set_size(t->voters & t->up);
+    bool majority = up > voters / 2;
+    bool with_room = host_set_size(t->voters & t->up & t->writable) > voters / 2;
     size_t before = json_array_size(list);
     if (looks_for_leader(c, health)) {
         status_warn(list, "STARTING",
@@ -239,37 +214,10 @@ static bool warn_quorum(struct cluster *c, const struct consensus_status *st, js
     if (json_array_size(list) > before) {
         return false;
     }
-    if (ready && v->voters >= 3 && v->up <= v->voters / 2 + 1 && v->up < v->voters) {
+    if (ready && voters >= 3 && up <= voters / 2 + 1 && up < voters) {
         status_warn(list, "QUORUM_AT_RISK", "one more voter lost means no majority");
     }
     return true;
-}
-
-static void warn_hosts(struct cluster *c, json_t *list, const json_t *hosts, const struct votes *v)
-{
-    unsigned image_hosts = hosts_with_role(hosts, "image");
-    if (v->voters > 0 && v->voters % 2 == 0) {
-        status_warn(list, "EVEN_VOTERS", "%u voters: %s", v->voters,
-                    v->voters == 2
-                        ? "changes need both hosts; add a third host or a witness"
-                        : "an odd number tolerates as many failures with one host fewer");
-    }
-    unsigned replicas = cluster_replicas(c->o.meta, c->o.replicas);
-    if (image_hosts < replicas) {
-        char text[COUNT_TEXT];
-        status_warn(list, "FEW_IMAGE_HOSTS", "%s for %u wanted replicas",
-                    str_count(text, image_hosts, "image host"), replicas);
-    }
-}
-
-/* The leader passes the reports on. Without a leader, this host still knows about its own disk. */
-static void note_own_disk(struct cluster *c, const struct consensus_status *st, json_t *hosts)
-{
-    json_t *self = hosts_by_id(hosts, c->o.self);
-    if (self != NULL && is_full(st) && json_obj(self, "report") == NULL) {
-        json_object_set_new(self, "report", json_object());
-        room_report(c, st, json_obj(self, "report"));
-    }
 }
 
 /* What this host can judge: what a removed host knows about the others is outdated. */
@@ -289,15 +237,14 @@ static json_t *hosts_to_judge(const struct cluster *c, json_t *hosts)
     return own;
 }
 
-void warnings_add(struct cluster *c, const struct consensus_status *st, json_t *out, json_t *all)
+void warnings_add(struct cluster *c, const struct consensus_status *st, const struct outlook *o,
+                  json_t *out, json_t *all)
 {
     static const char *const healths[] = {"OK", "WARNING", "ERROR"};
     json_t *list = json_array();
     struct cluster_health health;
     cluster_health(c, &health);
     json_t *hosts = hosts_to_judge(c, all);
-    note_own_disk(c, st, hosts);
-    struct votes votes = count_votes(hosts);
     bool known = !looks_for_leader(c, &health);
     for (size_t i = 0; i < json_array_size(hosts); i++) {
         warn_host(list, json_array_get(hosts, i), known);
@@ -308,10 +255,10 @@ void warnings_add(struct cluster *c, const struct consensus_status *st, json_t *
     /* otherwise nobody has told this host about the others */
     bool joined = json_array_size(all) > 0;
     if (joined && !c->watch.removed) {
-        if (warn_quorum(c, st, list, &votes, &health)) {
+        if (warn_quorum(c, st, list, &o->t, &health)) {
             warn_uploads(c, list);
         }
-        warn_hosts(c, list, hosts, &votes);
+        outlook_warnings(c, o, known, list);
     }
     watch_warnings(c, list, hosts);
     if (c->o.warn != NULL) {

@@ -315,6 +315,14 @@ uint64_t replicator_lost(const struct replicator *r, struct chunk_id names[REPLI
     return w.lost_count;
 }
 
+size_t replicator_incomplete(const struct replicator *r,
+                             struct chunk_id names[REPLICATOR_INCOMPLETE_MAX])
+{
+    (void)r;
+    (void)names;
+    return 0;
+}
+
 /* What operators ask of the data itself: only test_scrub_calls.c plays that. */
 #ifndef PLAYED_OWN_DATA
 void scrubber_stats(const struct scrubber *s, struct scrub_stats *out)

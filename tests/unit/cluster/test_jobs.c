@@ -194,8 +194,7 @@ static void what_does_not_exist_is_named(void **state)
     check_refused("drain-x", "cancel", TSR_ENOENT, "there is no job drain-x");
     check_refused("", "cancel", TSR_ENOENT, "there is no job ");
     check_refused("rebalance", "stop", TSR_EINVAL, "a job can be canceled, paused or resumed");
-    check_refused("scrub-2", "pause", TSR_ECONFLICT,
-                  "host host2 does not answer, stores no images, or runs an older version");
+    check_refused("scrub-2", "pause", TSR_ECONFLICT, "host host2 is still starting: try again");
     service_close();
 }
 

@@ -28,6 +28,20 @@ static void each_code_is_counted_and_unknown_ones_together(void **state)
     buf_free(&b);
 }
 
+static void figures_that_are_not_known_are_left_out(void **state)
+{
+    (void)state;
+    struct buf b = {0};
+    json_t *status = json_pack("{s:{s:b,s:n,s:{s:i}}}", "tolerance", "any_host", 1, "any_zone",
+                               "images", "unavailable", 7);
+    check_ok(warning_metric_render(status, &b));
+    has(&b, "\ntessera_survives_host_loss 1\n");
+    has(&b, "\ntessera_images_unavailable 7\n");
+    check(strstr(b.data, "zone_loss") == NULL && strstr(b.data, "few_replicas") == NULL);
+    json_decref(status);
+    buf_free(&b);
+}
+
 /* Half of a page of metrics would look as if the rest were gone. */
 static void a_page_that_does_not_fit_into_memory_is_an_error(void **state)
 {
@@ -47,5 +61,6 @@ static void a_page_that_does_not_fit_into_memory_is_an_error(void **state)
     json_decref(status);
 }
 
-TEST_MAIN(cmocka_unit_test(each_code_is_counted_and_unknown_ones_together),
+TEST_MAIN(cmocka_unit_test(figures_that_are_not_known_are_left_out),
+          cmocka_unit_test(each_code_is_counted_and_unknown_ones_together),
           cmocka_unit_test(a_page_that_does_not_fit_into_memory_is_an_error))

@@ -1,0 +1,164 @@
+#include "cluster/status/outlook.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "cluster/internal.h"
+#include "cluster/status/census.h"
+#include "tessera/base/assert.h"
+#include "tessera/base/buf.h"
+#include "tessera/base/str.h"
+
+static unsigned count_votes(struct cluster *c)
+{
+    struct consensus_status *st = malloc(sizeof(*st));
+    unsigned votes = 0;
+    tsr_assert(st != NULL);
+    consensus_status(c->o.consensus, st);
+    for (unsigned i = 0; i < st->member_count; i++) {
+        votes += st->members[i].role == CONSENSUS_VOTER;
+    }
+    free(st);
+    return votes;
+}
+
+/* The leader has the reports at first hand, while the states in a status follow them a moment
+ * later. */
+static void use_reports(struct cluster *c, struct tolerance *t)
+{
+    for (size_t i = 0; i < t->count; i++) {
+        uint64_t id = t->hosts[i].id, host = host_set_of(i);
+        bool up = health_fresh(c, id) || (health_awaited(c, id) && (t->up & host) != 0);
+        t->up = up && !health_stops(c, id) ? t->up | host : t->up & ~host;
+    }
+}
+
+void outlook_read(struct cluster *c, const json_t *hosts, struct outlook *out)
+{
+    struct tolerance *t = &out->t;
+    struct cluster_health health;
+    json_t *own = hosts == NULL ? status_hosts(c) : NULL;
+    hosts = hosts != NULL ? hosts : own;
+    cluster_health(c, &health);
+    tolerance_read(t, hosts, cluster_replicas(c->o.meta, c->o.replicas), loop_wall_us(c->o.loop));
+    if (c->leader) {
+        use_reports(c, t);
+    }
+    unsigned votes = count_votes(c), known = host_set_size(t->voters);
+    t->former_voters = votes > known ? votes - known : 0;
+    t->stalled = !health.ready && !c->leader;
+    t->endpoint = tolerance_host(t, health.endpoint_host);
+    out->counted = census_fill(c, hosts, t);
+    json_decref(own);
+}
+
+json_t *outlook_names(const struct tolerance *t, uint64_t set)
+{
+    json_t *names = json_array();
+    for (size_t i = 0; i < t->count; i++) {
+        if ((set & host_set_of(i)) != 0) {
+            (void)json_array_append_new(names, json_string(t->hosts[i].name));
+        }
+    }
+    return names;
+}
+
+/* --- for a status --------------------------------------------------------------------------- */
+
+static void add_clause(struct buf *text, const char *subject, const char *rest)
+{
+    (void)buf_printf(text, "%s%s%s", text->size > 0 ? "; " : "", subject, rest);
+}
+
+static json_t *render_cost(const struct outlook *o, uint64_t lost, enum loss loss)
+{
+    struct loss_cost cost = tolerance_cost(&o->t, lost, loss);
+    struct buf text = {0};
+    char images[COUNT_TEXT];
+    if (!cost.majority) {
+        add_clause(&text, "changes", " would be refused");
+    }
+    if (!cost.address) {
+        add_clause(&text, "the virtual IP", " would be gone");
+    }
+    if (cost.unavailable > 0) {
+        add_clause(&text, str_count(images, (int64_t)cost.unavailable, "image"),
+                   " could not be downloaded");
+    }
+    if (!o->counted) {
+        add_clause(&text, "the effect on images", " is not known yet");
+    }
+    json_t *out = json_pack(
+        "{s:b,s:b,s:b,s:I,s:I,s:s?}", "ok", o->counted && loss_is_harmless(&cost), "majority",
+        cost.majority, "address", cost.address, "images_unavailable", (json_int_t)cost.unavailable,
+        "images_at_risk", (json_int_t)cost.at_risk, "text", text.data);
+    buf_free(&text);
+    return out;
+}
+
+static json_t *render_hosts(const struct outlook *o)
+{
+    json_t *list = json_array();
+    for (size_t i = 0; i < o->t.count; i++) {
+        (void)json_array_append_new(list,
+                                    json_pack("{s:s,s:o,s:o}", "host", o->t.hosts[i].name, "stop",
+                                              render_cost(o, host_set_of(i), LOSS_STOP), "crash",
+                                              render_cost(o, host_set_of(i), LOSS_CRASH)));
+    }
+    return list;
+}
+
+/* A cluster within one zone has no zone to lose. */
+static json_t *render_zones(const struct outlook *o)
+{
+    json_t *list = json_array();
+    uint64_t seen = 0;
+    for (size_t i = 0; i < o->t.count; i++) {
+        const char *name = o->t.hosts[i].zone;
+        uint64_t zone = tolerance_zone(&o->t, name);
+        if ((seen & zone) == 0 && name[0] != '\0' && host_set_size(zone) < o->t.count) {
+            (void)json_array_append_new(list, json_pack("{s:s,s:o}", "zone", name, "crash",
+                                                        render_cost(o, zone, LOSS_CRASH)));
+        }
+        seen |= zone;
+    }
+    return list;
+}
+
+/* Returns null if the list is empty. */
+static json_t *survives_each(const json_t *list)
+{
+    bool all = true;
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        all = all && json_bool(json_obj(json_array_get(list, i), "crash"), "ok", false);
+    }
+    return json_array_size(list) > 0 ? json_boolean(all) : json_null();
+}
+
+static json_t *render_images(const struct outlook *o)
+{
+    json_int_t all = 0, unavailable = 0, incomplete = 0, few_replicas = 0, few_zones = 0;
+    for (size_t i = 0; i < o->t.group_count; i++) {
+        unsigned lacks = tolerance_lacks(&o->t, &o->t.groups[i]);
+        json_int_t count = (json_int_t)o->t.groups[i].count;
+        all += count;
+        unavailable += (lacks & LACK_HOST) != 0 ? count : 0;
+        incomplete += (lacks & (LACK_WHOLE | LACK_HOST)) == LACK_WHOLE ? count : 0;
+        few_replicas += (lacks & LACK_REPLICA) != 0 ? count : 0;
+        few_zones += (lacks & LACK_ZONE) != 0 ? count : 0;
+    }
+    return !o->counted ? json_null()
+                       : json_pack("{s:I,s:I,s:I,s:I,s:I}", "total", all, "unavailable",
+                                   unavailable, "incomplete", incomplete, "few_replicas",
+                                   few_replicas, "few_zones", few_zones);
+}
+
+json_t *outlook_render(const struct outlook *o)
+{
+    json_t *hosts = render_hosts(o), *zones = render_zones(o);
+    json_t *any_host = survives_each(hosts), *any_zone = survives_each(zones);
+    return json_pack("{s:i,s:i,s:o,s:o,s:o,s:o,s:o}", "voters", (int)host_set_size(o->t.voters),
+                     "voters_up", (int)host_set_size(o->t.voters & o->t.up), "any_host", any_host,
+                     "any_zone", any_zone, "images", render_images(o), "hosts", hosts, "zones",
+                     zones);
+}

@@ -1,0 +1,172 @@
+/* Warnings about what the operator has asked for and does not have: a host that serves each image,
+ * its replicas, and zones that can fail. */
+#include <string.h>
+
+#include "cluster/internal.h"
+#include "cluster/status/image_name.h"
+#include "cluster/status/outlook.h"
+#include "tessera/base/assert.h"
+#include "tessera/base/buf.h"
+#include "tessera/base/str.h"
+
+struct lacking {
+    uint64_t count;
+    uint64_t holders; /* the hosts that have whole replicas of these images */
+    uint64_t takers;  /* the hosts that could have one more */
+    const char *ids[TOLERANCE_NAMED];
+    size_t named;
+};
+
+/* Keeps the lowest ids, so that all hosts name the same images. */
+static void name_image(struct lacking *l, const char *id)
+{
+    for (size_t i = 0; i < l->named; i++) {
+        if (strcmp(id, l->ids[i]) < 0) {
+            const char *later = l->ids[i];
+            l->ids[i] = id;
+            id = later;
+        }
+    }
+    if (l->named < TOLERANCE_NAMED) {
+        l->ids[l->named++] = id;
+    }
+}
+
+static struct lacking find_lacking(const struct tolerance *t, enum image_lack lack)
+{
+    struct lacking l = {0};
+    for (size_t i = 0; i < t->group_count; i++) {
+        const struct image_group *group = &t->groups[i];
+        if ((tolerance_lacks(t, group) & lack) == 0) {
+            continue;
+        }
+        l.count += group->count;
+        l.holders |= group->whole != 0 ? group->whole : group->awaited;
+        l.takers |= t->image_hosts & ~t->leaving & ~group->whole;
+        for (size_t k = 0; k < TOLERANCE_NAMED && k < group->count; k++) {
+            name_image(&l, group->ids[k]);
+        }
+    }
+    return l;
+}
+
+/* Appends "@before HOST, HOST", unless the set is empty. */
+static void add_hosts(struct buf *text, const char *before, const struct tolerance *t, uint64_t set)
+{
+    for (size_t i = 0; i < t->count; i++) {
+        if ((set & host_set_of(i)) != 0) {
+            (void)buf_printf(text, "%s%s", before, t->hosts[i].name);
+            before = ", ";
+        }
+    }
+}
+
+static void add_images(struct cluster *c, const struct lacking *l, struct buf *text, json_t *ids)
+{
+    struct meta_view *view = NULL;
+    (void)meta_view_open(c->o.meta, &view); /* without it, the images have no names */
+    for (size_t i = 0; i < l->named; i++) {
+        struct meta_text record;
+        char name[IMAGE_NAME_SHOWN] = "";
+        if (view != NULL && meta_image_text(view, l->ids[i], &record) == 0) {
+            image_name_shown(&record, name);
+        }
+        (void)buf_printf(text, "%s%s (%s)", i == 0 ? ": " : ", ", l->ids[i], name);
+        (void)json_array_append_new(ids, json_string(l->ids[i]));
+    }
+    meta_view_close(view);
+    if (l->count > l->named) {
+        (void)buf_printf(text, " and %llu more", (unsigned long long)(l->count - l->named));
+    }
+}
+
+static void add_cause(const struct tolerance *t, enum image_lack lack, const struct lacking *l,
+                      struct buf *text)
+{
+    if (lack == LACK_HOST) {
+        add_hosts(text, "; the data is on ", t, l->holders);
+        return;
+    }
+    uint64_t away = l->takers & (t->resting | ~t->up | ~t->serving);
+    add_hosts(text, "; down or in maintenance: ", t, away);
+    if (lack == LACK_REPLICA) {
+        add_hosts(text, "; no room or not planned yet: ", t, l->takers & ~away & ~t->full);
+        add_hosts(text, "; no room: ", t, l->takers & ~away & t->full);
+        (void)buf_printf(text, "%s", l->takers == 0 ? "; there are too few image hosts" : "");
+    }
+}
+
+static void warn_images(struct cluster *c, const struct tolerance *t, json_t *list)
+{
+    static const struct {
+        enum image_lack lack;
+        const char *code, *one, *many;
+    } rows[] = {
+        {LACK_HOST, "IMAGES_UNAVAILABLE", "cannot be downloaded", "cannot be downloaded"},
+        {LACK_REPLICA, "REPLICAS_LOW", "has too few replicas", "have too few replicas"},
+        {LACK_ZONE, "FEW_ZONES", "is in too few zones", "are in too few zones"},
+    };
+    for (size_t i = 0; i < array_len(rows); i++) {
+        struct lacking l = find_lacking(t, rows[i].lack);
+        struct buf text = {0};
+        char images[COUNT_TEXT];
+        if (l.count == 0) {
+            continue;
+        }
+        json_t *ids = json_array();
+        (void)buf_printf(&text, "%s %s", str_count(images, (int64_t)l.count, "image"),
+                         l.count == 1 ? rows[i].one : rows[i].many);
+        add_images(c, &l, &text, ids);
+        add_cause(t, rows[i].lack, &l, &text);
+        (void)json_array_append_new(list, json_pack("{s:s,s:s,s:I,s:o}", "code", rows[i].code,
+                                                    "text", text.data != NULL ? text.data : "",
+                                                    "count", (json_int_t)l.count, "images", ids));
+        buf_free(&text);
+    }
+}
+
+/* Four hosts vote for a moment whenever a vote is added or moved. */
+static void warn_voters(const struct tolerance *t, json_t *list)
+{
+    unsigned voters = host_set_size(t->voters);
+    bool fenced = (t->voters & ~t->fences) == 0, hand_over = (t->voters & ~t->hands_over) == 0;
+    bool passing = host_set_size(t->up) == t->count && t->joining != 0;
+    if (voters == 2 && !fenced) {
+        status_warn(list, "EVEN_VOTERS", "2 voters: %s; add a third host or a witness",
+                    hand_over ? "changes stop if one of them crashes" : "changes need both hosts");
+    } else if (voters > 2 && voters % 2 == 0 && !passing) {
+        status_warn(list, "EVEN_VOTERS",
+                    "%u voters: an odd number tolerates as many failures with one host fewer",
+                    voters);
+    }
+    uint64_t zone = t->joining == 0 ? tolerance_decisive_zone(t) : 0;
+    if (zone != 0) {
+        status_warn(list, "ZONE_HAS_MAJORITY",
+                    "zone %s has %u of the %u votes, so changes are refused if it fails",
+                    t->hosts[__builtin_ctzll(zone)].zone, host_set_size(zone & t->voters), voters);
+    }
+}
+
+static void warn_settings(struct cluster *c, const struct tolerance *t, json_t *list)
+{
+    unsigned hosts = host_set_size(t->image_hosts & ~t->leaving);
+    char text[COUNT_TEXT];
+    (void)str_count(text, hosts, "image host");
+    if (hosts < t->replicas) {
+        status_warn(list, "FEW_IMAGE_HOSTS", "%s for %u wanted replicas%s", text, t->replicas,
+                    t->leaving != 0 ? ", without those that are drained" : "");
+    } else if (t->replicas == 1 && hosts > 1 && c->o.write_replicas > 1 && c->o.replicas > 1) {
+        status_warn(list, "ONE_REPLICA",
+                    "images get one replica, as was set for a single host, but there are %s now",
+                    text);
+    }
+}
+
+void outlook_warnings(struct cluster *c, const struct outlook *o, bool known, json_t *list)
+{
+    if (known) {
+        warn_images(c, &o->t, list);
+    }
+    warn_voters(&o->t, list);
+    warn_settings(c, &o->t, list);
+}

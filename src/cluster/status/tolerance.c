@@ -1,0 +1,140 @@
+#include "tessera/cluster/tolerance.h"
+
+#include <string.h>
+
+uint64_t tolerance_host(const struct tolerance *t, uint64_t id)
+{
+    for (size_t i = 0; i < t->count; i++) {
+        if (t->hosts[i].id == id) {
+            return host_set_of(i);
+        }
+    }
+    return 0;
+}
+
+uint64_t tolerance_zone(const struct tolerance *t, const char *zone)
+{
+    uint64_t set = 0;
+    for (size_t i = 0; i < t->count; i++) {
+        set |= strcmp(t->hosts[i].zone, zone) == 0 ? host_set_of(i) : 0;
+    }
+    return set;
+}
+
+static unsigned least(unsigned a, unsigned b)
+{
+    return a < b ? a : b;
+}
+
+/* Counts the zones of the hosts in @set, up to @most. */
+static unsigned zone_count(const struct tolerance *t, uint64_t set, unsigned most)
+{
+    unsigned count = 0;
+    for (; set != 0 && count < most; count++) {
+        set &= ~tolerance_zone(t, t->hosts[__builtin_ctzll(set)].zone);
+    }
+    return count;
+}
+
+/* --- what is lacking now -------------------------------------------------------------------- */
+
+/* If the cluster has too few hosts for its own setting, FEW_IMAGE_HOSTS says so for all images. */
+static unsigned replicas_due(const struct tolerance *t, const struct image_group *group)
+{
+    uint64_t staying = t->image_hosts & ~t->leaving;
+    unsigned wanted = group->wanted != 0 ? (unsigned)group->wanted : t->replicas;
+    bool capped = t->joining != 0 || host_set_size(staying) < t->replicas;
+    return capped ? least(wanted, host_set_size(staying & ~t->joining)) : wanted;
+}
+
+unsigned tolerance_lacks(const struct tolerance *t, const struct image_group *group)
+{
+    uint64_t whole = group->whole & t->image_hosts, awaited = group->awaited & t->image_hosts;
+    uint64_t expected = whole | (awaited & ~t->full);
+    unsigned due = replicas_due(t, group), lacks = whole == 0 ? LACK_WHOLE : 0;
+    /* Hosts with damaged replicas may have all chunks between them. If not, they say DATA_LOST. */
+    if (((whole != 0 ? whole : awaited) & t->serving) == 0) {
+        return lacks | LACK_HOST;
+    }
+    if (host_set_size(expected) < due) {
+        return lacks | LACK_REPLICA;
+    }
+    unsigned zones = zone_count(t, t->image_hosts & ~t->leaving & ~t->joining, due);
+    return zones > 1 && zone_count(t, expected, zones) < zones ? lacks | LACK_ZONE : lacks;
+}
+
+uint64_t tolerance_decisive_zone(const struct tolerance *t)
+{
+    unsigned voters = host_set_size(t->voters);
+    for (size_t i = 0; i < t->count && voters >= 3; i++) {
+        uint64_t zone = tolerance_zone(t, t->hosts[i].zone);
+        if (t->hosts[i].zone[0] != '\0' && host_set_size(zone) < t->count &&
+            host_set_size(t->voters & ~zone) <= voters / 2) {
+            return zone;
+        }
+    }
+    return 0;
+}
+
+/* --- what a loss would cost ----------------------------------------------------------------- */
+
+static uint64_t may_be_switched_off(const struct tolerance *t)
+{
+    uint64_t emptied = t->leaving;
+    for (size_t i = 0; i < t->group_count && emptied != 0; i++) {
+        emptied &= ~t->groups[i].whole;
+    }
+    return t->resting | emptied;
+}
+
+static bool is_pair(const struct tolerance *t)
+{
+    return host_set_size(t->voters) == 2 && t->former_voters == 0;
+}
+
+/* @left: the hosts that still run. */
+static bool keeps_majority(const struct tolerance *t, uint64_t lost, uint64_t left, enum loss loss)
+{
+    uint64_t voters = loss == LOSS_REMOVE ? t->voters & ~lost : t->voters;
+    uint64_t voting = voters & left & t->writable;
+    if (t->stalled) {
+        return false;
+    }
+    if (host_set_size(voting) > (host_set_size(voters) + t->former_voters) / 2) {
+        return true;
+    }
+    /* One of two voters can go on alone, if both work until then. */
+    if (!is_pair(t) || voting == 0 || (t->voters & ~(t->up & t->writable)) != 0) {
+        return false;
+    }
+    uint64_t other = t->voters & ~voting;
+    return loss == LOSS_CRASH && (other & lost) != 0 ? (voting & t->fences) != 0
+                                                     : (other & t->hands_over) != 0;
+}
+
+/* The address needs a lease from a majority, except while its holder is one of two voters. */
+static bool keeps_address(const struct tolerance *t, uint64_t left, bool majority)
+{
+    if ((t->addressable & t->up) == 0) {
+        return true;
+    }
+    uint64_t holders = t->addressable & left;
+    return majority ? holders != 0
+                    : is_pair(t) && (holders & t->endpoint & t->voters & t->hands_over) != 0;
+}
+
+struct loss_cost tolerance_cost(const struct tolerance *t, uint64_t lost, enum loss loss)
+{
+    uint64_t excused = loss == LOSS_REMOVE ? 0 : may_be_switched_off(t) & t->up & ~lost;
+    uint64_t left = t->up & ~lost & ~excused;
+    struct loss_cost cost = {.excused = excused};
+    cost.majority = keeps_majority(t, lost, left, loss);
+    cost.address = keeps_address(t, left, cost.majority);
+    for (size_t i = 0; i < t->group_count; i++) {
+        uint64_t serving = t->groups[i].whole & t->serving;
+        unsigned hosts = (serving & lost) != 0 ? host_set_size(serving & left) : 2;
+        cost.unavailable += hosts == 0 ? t->groups[i].count : 0;
+        cost.at_risk += hosts == 1 ? t->groups[i].count : 0;
+    }
+    return cost;
+}

@@ -1,0 +1,130 @@
+/* The facts for tessera/cluster/tolerance.h, from the records and reports of hosts and from the
+ * records of images. */
+#include <stdio.h>
+#include <string.h>
+
+#include "cluster/members/hosts.h"
+#include "cluster/placement/plan_walk.h"
+#include "tessera/base/assert.h"
+#include "tessera/base/str.h"
+#include "tessera/cluster/tolerance.h"
+
+/* Within this time the leader gives a new host its vote and plans its replicas. */
+enum { JOINING_US = 6 * 1000 * 1000 };
+
+static bool has_text(const json_t *object, const char *key, const char *text)
+{
+    return strcmp(json_str_or(object, key, ""), text) == 0;
+}
+
+static bool is_joining(const json_t *host, int64_t now_us)
+{
+    int64_t joined_us = 0;
+    return time_parse(json_str_or(host, "joined_at", ""), &joined_us) == 0 &&
+           joined_us > now_us - JOINING_US && joined_us < now_us + JOINING_US;
+}
+
+static void read_host(struct tolerance *t, const json_t *host, bool led, int64_t now_us)
+{
+    const json_t *report = json_obj(host, "report");
+    bool image = hosts_have_role(host, "image"), up = has_text(host, "state", "up");
+    /* A leader records within seconds whether a suspect host is down. */
+    bool running = up || (led && has_text(host, "state", "suspect"));
+    const struct {
+        uint64_t *set;
+        bool member;
+    } facts[] = {
+        {&t->image_hosts, image},
+        {&t->voters, has_text(host, "raft_role", "voter")},
+        {&t->up, up && !json_bool(report, "draining", false)},
+        {&t->writable,
+         json_str(report, "disk_full") == NULL && !json_bool(report, "stopped", false)},
+        {&t->serving, image && running && !has_text(report, "disk", "gone")},
+        {&t->resting, hosts_resting(host)},
+        {&t->leaving, hosts_leaving(host)},
+        {&t->full, json_int(report, "replicas_no_room", 0) > 0},
+        {&t->joining, is_joining(host, now_us)},
+        {&t->addressable, image && !json_bool(json_obj(report, "endpoint"), "unfit", true)},
+        {&t->hands_over, json_bool(report, "hands_over", false)},
+        {&t->fences, json_bool(report, "fences", false)},
+    };
+    for (size_t i = 0; i < array_len(facts); i++) {
+        *facts[i].set |= facts[i].member ? host_set_of(t->count) : 0;
+    }
+    struct tolerance_host *h = &t->hosts[t->count++];
+    h->id = (uint64_t)json_int(host, "id", 0);
+    (void)str_copy(h->name, sizeof(h->name), json_str_or(host, "name", "?"));
+    (void)str_copy(h->zone, sizeof(h->zone), json_str_or(host, "zone", ""));
+}
+
+void tolerance_read(struct tolerance *t, const json_t *hosts, unsigned replicas, int64_t now_us)
+{
+    bool led = false;
+    memset(t, 0, sizeof(*t));
+    t->replicas = replicas;
+    for (size_t i = 0; i < json_array_size(hosts); i++) {
+        led = led || json_bool(json_array_get(hosts, i), "leader", false);
+    }
+    for (size_t i = 0; i < json_array_size(hosts) && t->count < CLUSTER_HOSTS_MAX; i++) {
+        if (!hosts_left(json_array_get(hosts, i))) {
+            read_host(t, json_array_get(hosts, i), led, now_us);
+        }
+    }
+}
+
+/* --- images --------------------------------------------------------------------------------- */
+
+static void add_damage(json_t *damage, const json_t *names, const char *host)
+{
+    for (size_t i = 0; i < json_array_size(names); i++) {
+        const char *manifest = json_string_value(json_array_get(names, i));
+        if (manifest != NULL && json_obj(damage, manifest) == NULL) {
+            (void)json_object_set_new(damage, manifest, json_object());
+        }
+        if (manifest != NULL) {
+            (void)json_object_set_new(json_obj(damage, manifest), host, json_true());
+        }
+    }
+}
+
+json_t *tolerance_damage(const json_t *hosts)
+{
+    json_t *damage = json_object();
+    for (size_t i = 0; i < json_array_size(hosts); i++) {
+        const json_t *host = json_array_get(hosts, i), *report = json_obj(host, "report");
+        char id[24];
+        (void)snprintf(id, sizeof(id), "%lld", (long long)json_int(host, "id", 0));
+        add_damage(damage, json_arr(report, "data_lost_names"), id);
+        add_damage(damage, json_arr(report, "incomplete_names"), id);
+    }
+    return damage;
+}
+
+bool tolerance_is_damaged(const json_t *damage, const char *manifest, uint64_t host)
+{
+    const json_t *hosts = json_object_size(damage) > 0 ? json_obj(damage, manifest) : NULL;
+    char id[24];
+    if (hosts == NULL) {
+        return false;
+    }
+    (void)snprintf(id, sizeof(id), "%llu", (unsigned long long)host);
+    return json_object_get(hosts, id) != NULL;
+}
+
+bool tolerance_group(const struct tolerance *t, const struct meta_text *text, const json_t *damage,
+                     struct image_group *out, char id_out[UUID_TEXT + 1])
+{
+    struct plan_record record;
+    if (!plan_record_read(text, &record) || record.image.count == 0) {
+        return false;
+    }
+    out->whole = out->awaited = out->count = 0;
+    out->wanted = record.image.replicas;
+    for (size_t i = 0; i < record.image.count; i++) {
+        const struct plan_copy *copy = &record.image.copies[i];
+        bool whole = copy->present && !tolerance_is_damaged(damage, record.manifest, copy->host);
+        *(whole ? &out->whole : &out->awaited) |= tolerance_host(t, copy->host);
+    }
+    (void)str_copy(id_out, UUID_TEXT + 1, record.id);
+    return true;
+}

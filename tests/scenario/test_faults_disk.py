@@ -178,7 +178,8 @@ def no_inodes(cluster, results, client, folder, stored):
     image_id, data, reply = upload(client, "inodes", 8)
     stored.append((image_id, data))
     results.equal("uploads go on when no file can be made on one host's disk", reply.status, 204)
-    blame.only(cluster, results, "a disk without inodes", cluster.names(), "DISK_FULL")
+    blame.only(cluster, results, "a disk without inodes", cluster.names(), "DISK_FULL",
+               besides={"REPLICAS_LOW": "an image was uploaded that this disk cannot take"})
     texts = [warning["text"] for warning in cluster.status("host1")["warnings"]]
     results.check("the status says that it lacks inodes, and not bytes", "host2 has no free inodes (df -i)" in texts[0], str(texts))
     Hog.stop(folder)

@@ -23,7 +23,7 @@ static unsigned count_votes(struct cluster *c)
 }
 
 /* The leader has the reports at first hand, while the states in a status follow them a moment
- * later. */
+ * later. A status goes by the states that it shows, so that it does not contradict itself. */
 static void use_reports(struct cluster *c, struct tolerance *t)
 {
     for (size_t i = 0; i < t->count; i++) {
@@ -41,7 +41,7 @@ void outlook_read(struct cluster *c, const json_t *hosts, struct outlook *out)
     hosts = hosts != NULL ? hosts : own;
     cluster_health(c, &health);
     tolerance_read(t, hosts, cluster_replicas(c->o.meta, c->o.replicas), loop_wall_us(c->o.loop));
-    if (c->leader) {
+    if (c->leader && own != NULL) {
         use_reports(c, t);
     }
     unsigned votes = count_votes(c), known = host_set_size(t->voters);

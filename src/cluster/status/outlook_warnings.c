@@ -90,8 +90,9 @@ static void add_cause(const struct tolerance *t, enum image_lack lack, const str
     uint64_t away = l->takers & (t->resting | ~t->up | ~t->serving);
     add_hosts(text, "; down or in maintenance: ", t, away);
     if (lack == LACK_REPLICA) {
-        add_hosts(text, "; no room or not planned yet: ", t, l->takers & ~away & ~t->full);
-        add_hosts(text, "; no room: ", t, l->takers & ~away & t->full);
+        uint64_t full = t->full | ~t->writable;
+        add_hosts(text, "; no room or not planned yet: ", t, l->takers & ~away & ~full);
+        add_hosts(text, "; no room: ", t, l->takers & ~away & full);
         (void)buf_printf(text, "%s", l->takers == 0 ? "; there are too few image hosts" : "");
     }
 }

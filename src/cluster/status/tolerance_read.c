@@ -36,7 +36,7 @@ static void read_host(struct tolerance *t, const json_t *host, bool led, int64_t
     } facts[] = {
         {&t->image_hosts, image},
         {&t->voters, has_text(host, "raft_role", "voter")},
-        {&t->up, up && !json_bool(report, "draining", false)},
+        {&t->up, up},
         {&t->writable,
          json_str(report, "disk_full") == NULL && !json_bool(report, "stopped", false)},
         {&t->serving, image && running && !has_text(report, "disk", "gone")},

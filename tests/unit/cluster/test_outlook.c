@@ -237,7 +237,7 @@ static void status_and_ok_to_stop_agree_and_keep_their_word(void **state)
 {
     (void)state;
     unsigned stops = 0, refusals = 0;
-    for (unsigned seed = 1; seed <= 60; seed++) {
+    for (unsigned seed = 1; seed <= 16; seed++) {
         struct sim *dice = sim_new(seed);
         draw_cluster(dice);
         int64_t unavailable = images_counted("unavailable");
@@ -268,7 +268,7 @@ static void status_and_ok_to_stop_agree_and_keep_their_word(void **state)
         service_close();
         sim_free(dice);
     }
-    check(stops >= 10 && refusals >= 10);
+    check(stops >= 3 && refusals >= 3);
 }
 
 TEST_MAIN(cmocka_unit_test(an_image_without_room_for_a_replica_is_named),

@@ -13,6 +13,7 @@
 #include "cluster/placement/guard.h"
 #include "cluster/placement/orders.h"
 #include "cluster/placement/survey.h"
+#include "cluster/status/census.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 
@@ -168,6 +169,7 @@ void cluster_start(struct cluster *c)
     c->records = (struct meta_watch){.loop = c->o.loop, .cb = on_records, .arg = c};
     meta_watch_add(c->o.meta, &c->records);
     setting_note(c);
+    census_start(c);
     timer_start(&c->report_timer, 1);
     timer_start(&c->lease_timer, 1);
 }
@@ -221,6 +223,7 @@ void cluster_close(struct cluster *c, void (*cb)(void *arg), void *arg)
     staged_ages_free(&c->staged);
     planner_end(c);
     guards_end(c);
+    census_end(c);
     c->close_cb = cb;
     c->close_arg = arg;
     c->pending++;

@@ -132,7 +132,8 @@ struct cluster {
     struct planner *planner; /* while it walks */
     struct list surveys;     /* placement/survey.c: questions, the first of which is looked into */
     struct timer survey_timer;
-    struct list guards; /* placement/guard.c: checks of what the hosts really hold */
+    struct census *census; /* status/census.c */
+    struct list guards;    /* placement/guard.c: checks of what the hosts really hold */
     uint64_t departing; /* host_ops.c: this host has passed its guard and is leaving now; 0: none */
     bool plan_wanted, plan_running;
     bool plan_soon; /* replicas were moved or are on their way, so check again soon */
@@ -280,9 +281,6 @@ void handover_duty(struct cluster *c, const struct consensus_status *st,
 void host_op_transfer(struct cluster_op *op);
 void host_op_remove(struct cluster_op *op);
 void host_op_role(struct cluster_op *op);
-/* Whether a majority of voters would still answer without the host. */
-bool host_majority_without(struct cluster *c, json_t *hosts, uint64_t raft_id,
-                           enum voters_absence absence);
 
 /* planner.c */
 void planner_want(struct cluster *c);
@@ -338,8 +336,10 @@ void status_warn(json_t *list, const char *code, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
 /* Removes a character at the end that was cut, because JSON would not take the text. */
 void text_end_whole(char *text);
-/* Adds `health` and `warnings` to a status. @hosts: as rendered for it. */
-void warnings_add(struct cluster *c, const struct consensus_status *st, json_t *out, json_t *all);
+/* Adds `health` and `warnings` to a status. @all: the hosts, as rendered for it. */
+struct outlook;
+void warnings_add(struct cluster *c, const struct consensus_status *st, const struct outlook *o,
+                  json_t *out, json_t *all);
 
 /* status/lost_data.c: replicas that this host lacks, and data that no host has */
 void lost_report(struct cluster *c, json_t *report);

@@ -53,6 +53,17 @@ static void change_begun(struct change *ch, int rv)
     }
 }
 
+/* Returns the index of the first record in the same zone. */
+static unsigned zone_of(const json_t *hosts, const json_t *host)
+{
+    unsigned i = 0;
+    while (i < json_array_size(hosts) && strcmp(json_str_or(json_array_get(hosts, i), "zone", ""),
+                                                json_str_or(host, "zone", "")) != 0) {
+        i++;
+    }
+    return i;
+}
+
 size_t members_view(struct cluster *c, const struct consensus_status *st, json_t *hosts,
                     struct voters_member out[MEMBERS_MAX])
 {
@@ -71,6 +82,8 @@ size_t members_view(struct cluster *c, const struct consensus_status *st, json_t
             .recorded = host != NULL,
             .image = host != NULL && hosts_have_role(host, "image"),
             .fresh = fresh,
+            .resting = hosts_resting(host) || hosts_leaving(host),
+            .zone = zone_of(hosts, host),
             .likely = (fresh || early) && !health_stops(c, id >> 16),
             .lost =
                 !self && down && seen != NULL && leading_silence_ms(c, seen) > c->o.repair_after_ms,

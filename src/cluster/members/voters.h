@@ -19,6 +19,8 @@ struct voters_member {
     bool fresh;    /* reported lately */
     bool likely;   /* fresh, and not about to stop; or recorded as up, while the leader is too new
                     * to have heard from it */
+    bool resting;  /* in maintenance or being drained */
+    unsigned zone; /* the same number for members of the same zone */
     bool lost;     /* silent for longer than repair_after */
 };
 
@@ -35,15 +37,10 @@ unsigned voters_wanted(unsigned hosts);
  *   a member that is no longer recorded is removed;
  *   while voters are needed, a standby that answers is promoted, image hosts before witnesses;
  *   a lost voter loses its vote if a standby that answers can take it;
- *   if there are too many voters, one is demoted: lost or silent ones first, then witnesses.
+ *   if there are too many voters, one is demoted: lost or silent ones first, then witnesses;
+ *   a standby is promoted if that spreads the votes over the zones more evenly.
+ * Among equals, a vote goes to the zone with the fewest, and leaves the zone with the most.
  * The leader itself is never chosen. Same input, same output. */
 struct voters_change voters_next(const struct voters_member *members, size_t count, unsigned hosts);
-
-/* A host that is stopped keeps its vote: of two voters, neither may stop. */
-enum voters_absence { VOTERS_STOPPED, VOTERS_REMOVED };
-
-/* Whether a majority of the voters will probably answer without @without. */
-bool voters_majority_without(const struct voters_member *members, size_t count, uint64_t without,
-                             enum voters_absence absence);
 
 #endif

@@ -64,13 +64,22 @@ static void look_for_found(struct replicator *r)
 
 /* --- for other threads ---------------------------------------------------------------------- */
 
-static void tell_lost(struct replicator *r, uint64_t n, const void *manifest)
+static void store_name(_Atomic uint64_t name[4], const void *manifest)
 {
     uint64_t words[4];
     memcpy(words, manifest, sizeof words);
     for (unsigned i = 0; i < array_len(words); i++) {
-        atomic_store(&r->told.lost_names[n][i], words[i]);
+        atomic_store(&name[i], words[i]);
     }
+}
+
+static void load_name(const _Atomic uint64_t name[4], struct chunk_id *out)
+{
+    uint64_t words[4];
+    for (unsigned i = 0; i < array_len(words); i++) {
+        words[i] = atomic_load(&name[i]);
+    }
+    memcpy(out->bytes, words, sizeof words);
 }
 
 static void tell_stats(struct replicator *r)
@@ -78,14 +87,16 @@ static void tell_stats(struct replicator *r)
     size_t at = 0, size;
     const void *key;
     void *value;
-    uint64_t missing = r->jobs.count, lost = 0, no_room = 0;
+    uint64_t missing = r->jobs.count, lost = 0, no_room = 0, incomplete = 0;
     while (map_next(&r->backoffs, &at, &key, &size, &value)) {
         const struct backoff *b = value;
         bool tried = map_get(&r->jobs, key, size) != NULL; /* check it again */
         missing += !tried && !b->lost;
         missing -= tried && b->lost;
         if (b->lost && lost < REPLICATOR_LOST_MAX) {
-            tell_lost(r, lost, key);
+            store_name(r->told.lost_names[lost], key);
+        } else if (incomplete < REPLICATOR_INCOMPLETE_MAX) {
+            store_name(r->told.incomplete_names[incomplete++], key);
         }
         lost += b->lost;
         no_room += b->lacking > (uint64_t)chunks_room(r->ctx->chunks);
@@ -93,6 +104,7 @@ static void tell_stats(struct replicator *r)
     atomic_store(&r->told.no_room, no_room);
     atomic_store(&r->told.missing, missing);
     atomic_store(&r->told.lost, lost);
+    atomic_store(&r->told.incomplete, incomplete);
     atomic_store(&r->told.fetching, r->running_count);
     atomic_store(&r->told.fetched_bytes, r->stats.fetched_bytes);
     atomic_store(&r->told.partial_bytes, r->stats.partial_bytes);
@@ -123,11 +135,17 @@ uint64_t replicator_lost(const struct replicator *r, struct chunk_id names[REPLI
 {
     uint64_t count = atomic_load(&r->told.lost);
     for (unsigned n = 0; n < REPLICATOR_LOST_MAX && n < count; n++) {
-        uint64_t words[4];
-        for (unsigned i = 0; i < array_len(words); i++) {
-            words[i] = atomic_load(&r->told.lost_names[n][i]);
-        }
-        memcpy(names[n].bytes, words, sizeof words);
+        load_name(r->told.lost_names[n], &names[n]);
+    }
+    return count;
+}
+
+size_t replicator_incomplete(const struct replicator *r,
+                             struct chunk_id names[REPLICATOR_INCOMPLETE_MAX])
+{
+    size_t count = (size_t)atomic_load(&r->told.incomplete);
+    for (size_t n = 0; n < count; n++) {
+        load_name(r->told.incomplete_names[n], &names[n]);
     }
     return count;
 }

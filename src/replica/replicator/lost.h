@@ -9,4 +9,10 @@ enum { REPLICATOR_LOST_MAX = 8 };
  * They do not count as missing in replicator_stats. Any thread, until the replicator is closed. */
 uint64_t replicator_lost(const struct replicator *r, struct chunk_id names[REPLICATOR_LOST_MAX]);
 
+enum { REPLICATOR_INCOMPLETE_MAX = 32 };
+/* Names manifests whose last repair on this host failed, and returns how many it has named. Any
+ * thread, until the replicator is closed. */
+size_t replicator_incomplete(const struct replicator *r,
+                             struct chunk_id names[REPLICATOR_INCOMPLETE_MAX]);
+
 #endif

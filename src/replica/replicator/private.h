@@ -163,6 +163,7 @@ struct replicator {
         _Atomic uint64_t missing, fetching, fetched_bytes, partial_bytes, failed, lost, no_room;
         /* Names as words. A name that is read while it changes is wrong, until the next look. */
         _Atomic uint64_t lost_names[REPLICATOR_LOST_MAX][4];
+        _Atomic uint64_t incomplete, incomplete_names[REPLICATOR_INCOMPLETE_MAX][4];
     } told; /* as of the last tick; any thread */
 
     struct chunk_req list_req, req;

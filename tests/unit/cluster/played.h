@@ -525,11 +525,12 @@ static inline void arrives(uint64_t from, enum peer_call_type type, json_t *head
 static inline void tells(uint64_t id)
 {
     struct played_host *h = &w.hosts[id];
-    json_t *report = json_pack(
-        "{s:b,s:I,s:I,s:I,s:I,s:s,s:I}", "verified_drops", 1, "raft_id", (json_int_t)(id << 16 | 1),
-        "applied", (json_int_t)(h->stays_at != 0 ? h->stays_at : w.s.index), "available_bytes",
-        (json_int_t)500 * GIB, "total_bytes", (json_int_t)1000 * GIB, "version", "1", "wall_us",
-        (json_int_t)(loop_wall_us(w.loop) + h->clock_us));
+    json_t *report =
+        json_pack("{s:b,s:b,s:I,s:I,s:I,s:I,s:s,s:I}", "confirms", 1, "verified_drops", 1,
+                  "raft_id", (json_int_t)(id << 16 | 1), "applied",
+                  (json_int_t)(h->stays_at != 0 ? h->stays_at : w.s.index), "available_bytes",
+                  (json_int_t)500 * GIB, "total_bytes", (json_int_t)1000 * GIB, "version", "1",
+                  "wall_us", (json_int_t)(loop_wall_us(w.loop) + h->clock_us));
     json_object_update(report, h->told);
     h->reported++;
     arrives(id, PEER_REPORT, report);

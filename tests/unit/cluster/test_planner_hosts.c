@@ -54,8 +54,8 @@ static void each_thing_that_is_known_counts(void **state)
         {"'available_bytes':-1", "'weight':0", "up sure closed -1"},
         {"'available_bytes':-1", "'roles':['witness']", "none"},
         {"'available_bytes':-1,'replicas_no_room':1", "", "up sure full -1"},
-        {"'available_bytes':-1,'confirms':false", "", "up -1"},
-        {"'available_bytes':-1,'confirms':null", "", "up -1"}, /* as the first release */
+        {"'available_bytes':-1,'verified_drops':false", "", "up -1"},
+        {"'available_bytes':-1,'verified_drops':null", "", "up -1"}, /* as the first release */
         {"'available_bytes':-1,'draining':true", "", "-1"},
         {"'available_bytes':-1,'disk':'gone','disk_bad_ms':60000", "", "up closed -1"},
         {"'available_bytes':-1,'disk':'gone','disk_bad_ms':60001", "", "up lost closed -1"},
@@ -72,7 +72,7 @@ static void each_thing_that_is_known_counts(void **state)
                "'roles':['image']");
     }
     told(2, "'available_bytes':-1");
-    told(3, "'confirms':false"); /* no replica may go while one host does not ask first */
+    told(3, "'verified_drops':false"); /* no replica may go while one host does not ask first */
     passes(500);
     check_str(seen(), "up -1");
     w.hosts[3].silent = true;

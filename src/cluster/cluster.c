@@ -8,6 +8,7 @@
 
 #include "cluster/certificates/certificates.h"
 #include "cluster/members/hosts.h"
+#include "cluster/members/pair.h"
 #include "cluster/internal.h"
 #include "cluster/leading.h"
 #include "cluster/placement/guard.h"
@@ -33,6 +34,7 @@ void cluster_unpend(struct cluster *c)
         }
         json_decref(c->o.settings);
         events_forget(c);
+        free(c->pair);
         free(c);
         cb(arg);
     }
@@ -123,6 +125,11 @@ int cluster_new(const struct cluster_options *options, struct cluster **out)
         return TSR_ENOMEM;
     }
     c->o = *options;
+    c->pair = pair_new(c);
+    if (c->pair == NULL) {
+        free(c);
+        return TSR_ENOMEM;
+    }
     staged_ages_init(&c->staged);
     timer_init(&c->report_timer, c->o.loop, on_report_timer);
     timer_init(&c->lease_timer, c->o.loop, on_lease_timer);
@@ -170,6 +177,7 @@ void cluster_start(struct cluster *c)
     setting_note(c);
     timer_start(&c->report_timer, 1);
     timer_start(&c->lease_timer, 1);
+    pair_start(c);
 }
 
 void cluster_on_leader(struct cluster *c, uint64_t term)
@@ -213,6 +221,7 @@ void cluster_close(struct cluster *c, void (*cb)(void *arg), void *arg)
     timer_stop(&c->report_timer);
     timer_stop(&c->lease_timer);
     timer_stop(&c->duty_timer);
+    pair_close(c);
     if (c->started) {
         meta_watch_remove(c->o.meta, &c->records);
     }

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "cluster/members/hosts.h"
+#include "cluster/members/pair.h"
 #include "cluster/internal.h"
 #include "cluster/leading.h"
 #include "tessera/base/log.h"
@@ -128,9 +129,10 @@ static bool judge(struct cluster *c, json_t *host)
     }
     bool silent = id != c->o.self && leading_silence_ms(c, s) > c->o.down_ms;
     bool up = strcmp(json_str_or(host, "state", "down"), "up") == 0;
-    if (up && silent) {
+    bool leaves = pair_host_leaves(c, id);
+    if (up && (silent || leaves)) {
         set_state(c, s, host, "down");
-    } else if (!up && health_fresh(c, id)) {
+    } else if (!up && !leaves && health_fresh(c, id)) {
         set_state(c, s, host, "up");
     }
     if (health_fresh(c, id)) {

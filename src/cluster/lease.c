@@ -15,12 +15,16 @@
  * A grant has epoch + 1, and apply refuses it if another grant came first. It also has the leader's
  * term, and is refused in entries of another term. Otherwise a grant of a replaced leader could
  * reach the log through the new leader, and overlap with a lease that the new one has renewed.
- * While the outcome of a grant is unknown, all renewals are refused. */
+ * While the outcome of a grant is unknown, all renewals are refused.
+ *
+ * One of two voters extends its lease by itself (members/pair.c), so that reads go on when the
+ * other one is gone. The role then moves only when the holder has given it back. */
 #include <stdlib.h>
 #include <string.h>
 
 #include "cluster/endpoint/endpoint.h"
 #include "cluster/members/hosts.h"
+#include "cluster/members/pair.h"
 #include "cluster/internal.h"
 #include "cluster/leading.h"
 #include "tessera/base/assert.h"
@@ -62,17 +66,26 @@ struct renewal {
     bool handed_over; /* by the holder before */
 };
 
+static void lease_extend(struct cluster *c, const struct renewal *r)
+{
+    if (r->epoch == c->lease_epoch && r->sent_ms < c->lease_sent_ms) {
+        return;
+    }
+    c->lease_sent_ms = r->sent_ms;
+    c->lease_epoch = r->epoch;
+    atomic_store(&c->a_lease_until_ms, r->sent_ms + LEASE_VALID_MS);
+    atomic_store(&c->a_endpoint, lease_held(c));
+    if (lease_held(c)) {
+        endpoint_renewed(c->o.endpoint, r->epoch, r->sent_ms, r->handed_over);
+    }
+}
+
 static void renewal_settle(struct cluster *c, struct renewal *r, int status)
 {
     c->lease_pending = false;
     if (status == 0 && r->epoch > c->released_epoch) {
-        c->lease_sent_ms = r->sent_ms;
-        c->lease_epoch = r->epoch;
-        atomic_store(&c->a_lease_until_ms, r->sent_ms + LEASE_VALID_MS);
-        atomic_store(&c->a_endpoint, lease_held(c));
-        if (lease_held(c)) {
-            endpoint_renewed(c->o.endpoint, r->epoch, r->sent_ms, r->handed_over);
-        }
+        c->lease_granted_ms = r->sent_ms;
+        lease_extend(c, r);
     }
     free(r);
 }
@@ -99,13 +112,19 @@ void lease_renew(struct cluster *c)
     bool handed_over = strcmp(json_str_or(endpoint, "reason", ""), moved_reason) == 0;
     json_decref(endpoint);
     uint64_t leader = cluster_leader_host(c);
-    if (holder != c->o.self || epoch <= c->released_epoch || leader == 0 || c->lease_pending ||
-        c->stopping) {
+    if (holder != c->o.self || epoch <= c->released_epoch || c->stopping) {
+        return;
+    }
+    struct renewal now = {.sent_ms = cluster_now(c), .epoch = epoch, .handed_over = handed_over};
+    if (epoch == c->lease_epoch && pair_keeps_endpoint(c, c->lease_granted_ms)) {
+        lease_extend(c, &now);
+    }
+    if (leader == 0 || c->lease_pending) {
         return;
     }
     struct renewal *r = malloc(sizeof(*r));
     tsr_assert(r != NULL);
-    *r = (struct renewal){.sent_ms = cluster_now(c), .epoch = epoch, .handed_over = handed_over};
+    *r = now;
     json_t *args = json_pack("{s:I}", "epoch", (json_int_t)epoch);
     life_tell(c, args);
     c->lease_pending = true;
@@ -318,14 +337,10 @@ static void moved_away(struct cluster_op *op, int status, json_t *result, const 
     op->c->away_next_ms = cluster_now(op->c) + AWAY_PAUSE_MS;
 }
 
-/* Moves the role if its holder is alive but unfit, and there is a better host. */
-static void move_away(struct cluster *c, uint64_t holder)
+/* Moves the role as an operator would. */
+static void move_asking(struct cluster *c)
 {
-    if (cluster_now(c) < c->away_next_ms || !is_known_unfit(c, holder)) {
-        return;
-    }
-    uint64_t next = pick(c, holder);
-    if (next == 0 || is_known_unfit(c, next)) {
+    if (cluster_now(c) < c->away_next_ms) {
         return;
     }
     struct cluster_op *op = calloc(1, sizeof(*op));
@@ -333,6 +348,15 @@ static void move_away(struct cluster *c, uint64_t holder)
     *op = (struct cluster_op){.c = c, .args = json_object(), .from = c->o.self, .done = moved_away};
     c->away_next_ms = cluster_now(c) + AWAY_PAUSE_MS;
     lease_op_move(op);
+}
+
+/* Moves the role if its holder is alive but unfit, and there is a better host. */
+static void move_away(struct cluster *c, uint64_t holder)
+{
+    uint64_t next = is_known_unfit(c, holder) ? pick(c, holder) : 0;
+    if (next != 0 && !is_known_unfit(c, next)) {
+        move_asking(c);
+    }
 }
 
 void lease_duty(struct cluster *c)
@@ -363,7 +387,9 @@ void lease_duty(struct cluster *c)
         /* there is no other host, so the holder gets a new epoch if it is alive */
         next = pick(c, 0);
     }
-    if (next != 0) {
+    if (next != 0 && next != host && host != 0 && pair_holder_may_stay(c, host)) {
+        move_asking(c);
+    } else if (next != 0) {
         c->granting = true;
         grant(c, next, epoch + 1, "holder lost its lease", NULL);
     }
@@ -399,7 +425,7 @@ void lease_op_show(struct cluster_op *op)
 
 struct move {
     struct cluster_op *op;
-    uint64_t to, epoch, term;
+    uint64_t from, to, epoch, term;
     bool had_address; /* the previous holder, which has removed it */
     struct timer timer;
 };
@@ -432,6 +458,15 @@ static void released(struct cluster *c, void *arg, int status, json_t *result)
     m->had_address = status == 0 && json_bool(result, "had_address", true);
     if (status == 0) {
         move_grant(m);
+        return;
+    }
+    if (m->from != 0 && pair_holder_may_stay(c, m->from)) {
+        c->granting = c->granting && c->leader_term != m->term;
+        op_fail(
+            m->op, TSR_EUNAVAILABLE,
+            "the holder does not answer, and as one of two voters it may keep the admin endpoint");
+        free(m);
+        cluster_unpend(c);
         return;
     }
     /* The holder cannot be asked, so its lease must end, and no renewal is answered meanwhile. */
@@ -494,7 +529,7 @@ void lease_op_move(struct cluster_op *op)
     }
     struct move *m = calloc(1, sizeof(*m));
     tsr_assert(m != NULL);
-    *m = (struct move){.op = op, .to = to, .epoch = epoch, .term = c->leader_term};
+    *m = (struct move){.op = op, .from = holder, .to = to, .epoch = epoch, .term = c->leader_term};
     timer_init(&m->timer, c->o.loop, on_move_timer);
     c->granting = true;
     c->pending++;

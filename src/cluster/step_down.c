@@ -1,23 +1,48 @@
 /* Before this process stops, it gives the admin endpoint and the leadership to other hosts, so that
  * clients and changes need not wait until its lease and its term end by themselves. Each step has a
- * deadline of its own, and the callback comes also when a step fails. */
+ * deadline of its own, and the callback comes also when a step fails. One of two hosts also gives
+ * its vote away, after the other one has got its own back (members/pair.c). */
 #include <stdlib.h>
 
 #include "cluster/internal.h"
+#include "cluster/members/pair.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
+
+enum { PAIR_WAIT_MS = 5000, PAIR_LOOK_MS = 20 };
 
 struct step_down {
     struct cluster *c;
     struct timer timer;
     void (*cb)(void *arg);
     void *arg;
-    bool done;
+    /* what it waits for at present, until when, and the step after that */
+    bool (*waits)(struct cluster *c);
+    uint64_t until_ms;
+    void (*next)(struct step_down *d);
 };
+
+static void on_timer(struct timer *t)
+{
+    struct step_down *d = container_of(t, struct step_down, timer);
+    if (d->waits(d->c) && cluster_now(d->c) < d->until_ms) {
+        timer_start(&d->timer, PAIR_LOOK_MS);
+    } else {
+        d->next(d);
+    }
+}
+
+static void wait_while(struct step_down *d, bool (*waits)(struct cluster *c),
+                       void (*next)(struct step_down *d))
+{
+    d->waits = waits;
+    d->next = next;
+    d->until_ms = cluster_now(d->c) + PAIR_WAIT_MS;
+    timer_start(&d->timer, 1);
+}
 
 static void step_down_end(struct step_down *d)
 {
-    timer_stop(&d->timer);
     void (*cb)(void *) = d->cb;
     void *arg = d->arg;
     struct cluster *c = d->c;
@@ -28,15 +53,14 @@ static void step_down_end(struct step_down *d)
 
 static void on_transferred(void *arg, int status)
 {
-    struct step_down *d = arg;
     (void)status;
-    step_down_end(d);
+    wait_while(arg, pair_awaits_handover, step_down_end);
 }
 
 static void give_leadership(struct step_down *d)
 {
     if (!d->c->leader || consensus_transfer(d->c->o.consensus, 0, on_transferred, d) != 0) {
-        step_down_end(d);
+        on_transferred(d, 0);
     }
 }
 
@@ -53,10 +77,21 @@ static void on_endpoint_moved(struct cluster_op *op, int status, json_t *result,
     give_leadership(d);
 }
 
-static void on_timer(struct timer *t)
+static void give_endpoint(struct step_down *d)
 {
-    struct step_down *d = container_of(t, struct step_down, timer);
-    step_down_end(d);
+    struct cluster *c = d->c;
+    if (!lease_held(c)) {
+        give_leadership(d);
+        return;
+    }
+    struct cluster_op *op = calloc(1, sizeof(*op));
+    tsr_assert(op != NULL);
+    op->c = c;
+    op->args = json_object();
+    op->from = c->o.self;
+    op->done = on_endpoint_moved;
+    op->arg = d;
+    calls_start(op, "endpoint.move", true);
 }
 
 void cluster_step_down(struct cluster *c, void (*cb)(void *arg), void *arg)
@@ -70,20 +105,9 @@ void cluster_step_down(struct cluster *c, void (*cb)(void *arg), void *arg)
     d->cb = cb;
     d->arg = arg;
     timer_init(&d->timer, c->o.loop, on_timer);
-    if (!lease_held(c)) {
-        /* The callback must never come inside this call. */
-        if (c->leader && consensus_transfer(c->o.consensus, 0, on_transferred, d) == 0) {
-            return;
-        }
-        timer_start(&d->timer, 1);
-        return;
+    if (pair_awaits_return(c)) {
+        wait_while(d, pair_awaits_return, give_endpoint);
+    } else {
+        give_endpoint(d);
     }
-    struct cluster_op *op = calloc(1, sizeof(*op));
-    tsr_assert(op != NULL);
-    op->c = c;
-    op->args = json_object();
-    op->from = c->o.self;
-    op->done = on_endpoint_moved;
-    op->arg = d;
-    calls_start(op, "endpoint.move", true);
 }

@@ -24,6 +24,16 @@ uint64_t host_now(struct consensus *c)
     return loop_now_ms(c->options.loop);
 }
 
+void host_stop(struct consensus *c, int code)
+{
+    c->fatal = code;
+    if (c->led_ready && c->options.events.on_lost) {
+        c->options.events.on_lost(c->options.arg);
+    }
+    c->led_ready = false;
+    host_pump_later(c); /* it ends the requests that wait */
+}
+
 void host_fatal(struct consensus *c, int code, const char *reason)
 {
     if (c->fatal || c->closing) {
@@ -34,11 +44,7 @@ void host_fatal(struct consensus *c, int code, const char *reason)
     if (c->options.events.on_fatal) {
         c->options.events.on_fatal(c->options.arg, code, reason);
     }
-    if (c->led_ready && c->options.events.on_lost) {
-        c->options.events.on_lost(c->options.arg);
-    }
-    c->led_ready = false;
-    host_pump_later(c); /* it ends the requests that wait */
+    host_stop(c, code);
 }
 
 bool host_ok(struct consensus *c, int rv)

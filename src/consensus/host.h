@@ -11,6 +11,7 @@
  *   snapshot_send.c     sends the whole state to a follower
  *   snapshot_install.c  receives the whole state from a leader
  *   disk_full.c         a full disk
+ *   pair.c              one of two voters offers its vote
  *
  * After every event host_pump() lets each part look at the core and do what is due. Parts never
  * call each other's pumps. Blocking work is a struct job on a pool. While the host closes, jobs
@@ -57,8 +58,9 @@ struct job {
 struct writer {
     struct job log_job, vote_job, cut_job;
     struct core_write write;
-    bool spare;   /* preallocate another segment after the last write */
-    uint64_t cut; /* the log on disk is cut up to here */
+    bool offering; /* vote_job writes only an offer, for which the core does not wait */
+    bool spare;    /* preallocate another segment after the last write */
+    uint64_t cut;  /* the log on disk is cut up to here */
     uint64_t cut_wanted;
     /* times of log writes; took_ms is the duration of the last one, smoothed */
     uint64_t began_ms, ended_ms, took_ms;
@@ -212,7 +214,8 @@ struct consensus {
     struct core *core;
     struct disklog *log;
     struct vote vote;
-    struct marker marker; /* the one on disk */
+    struct vote_offer offer; /* the newest one, which may not be in the record yet */
+    struct marker marker;    /* the one on disk */
     uint64_t applied;
     atomic_uint_fast64_t applied_shared;
 
@@ -254,6 +257,7 @@ int host_open_disk(struct consensus *c, struct err *err);
 uint64_t host_now(struct consensus *c);
 /* No leader has been known for long, so a majority is missing, and waiting helps nobody. */
 bool host_leaderless(struct consensus *c);
+void host_stop(struct consensus *c, int code); /* host_fatal without a report */
 void host_fatal(struct consensus *c, int code, const char *reason);
 /* Checks the core's result. False: the error is final. */
 bool host_ok(struct consensus *c, int rv);
@@ -281,6 +285,7 @@ bool space_hopeless(const struct consensus *c);
 void writer_pump(struct consensus *c);
 /* How long a durable write takes lately, or how long the present one has taken. */
 uint64_t writer_sync_ms(const struct consensus *c, uint64_t now_ms);
+bool writer_has_offer(const struct consensus *c); /* c->offer is durable */
 bool writer_idle(const struct consensus *c);
 void writer_free(struct consensus *c);
 

@@ -227,6 +227,7 @@ int host_open_disk(struct consensus *c, struct err *err)
         return err_set(err, rv, "cannot create the consensus directory");
     }
     rv = vote_load(fs, c->dir, &c->vote, err);
+    c->offer = c->vote.offer;
     if (rv == 0) {
         rv = marker_load(fs, c->dir, &c->marker, err);
         rv = rv == TSR_ENOENT ? 0 : rv;

@@ -62,7 +62,7 @@ static void vote_done(struct job *job)
         space_log(c, false);
     } else if (job->rv) {
         host_fatal(c, job->rv, "term and vote could not be made durable");
-    } else if (!c->closing && !c->fatal) {
+    } else if (!c->closing && !c->fatal && !c->writer.offering) {
         host_ok(c, core_vote_done(c->core, host_now(c)));
     }
 }
@@ -79,6 +79,16 @@ static void cut_done(struct job *job)
     }
 }
 
+static bool offer_is_new(const struct consensus *c)
+{
+    return c->offer.term != c->vote.offer.term || c->offer.membership != c->vote.offer.membership;
+}
+
+bool writer_has_offer(const struct consensus *c)
+{
+    return !offer_is_new(c) && !c->writer.vote_job.busy && c->writer.vote_job.rv == 0;
+}
+
 static void vote_pump(struct consensus *c, bool again)
 {
     struct writer *w = &c->writer;
@@ -90,6 +100,11 @@ static void vote_pump(struct consensus *c, bool again)
     } else if (!w->vote_job.busy && core_vote_wanted(c->core, &term, &voted_for)) {
         c->vote.term = term;
         c->vote.voted_for = voted_for;
+        w->offering = false;
+        job_start(c, &w->vote_job, c->options.log_pool, vote_run, vote_done);
+    } else if (!w->vote_job.busy && offer_is_new(c)) {
+        c->vote.offer = c->offer;
+        w->offering = true;
         job_start(c, &w->vote_job, c->options.log_pool, vote_run, vote_done);
     }
 }
@@ -114,9 +129,9 @@ void writer_pump(struct consensus *c)
     struct writer *w = &c->writer;
     bool again = host_now(c) - w->ended_ms >= ROOM_MS;
     /* Entries of a term wait until that term is written. One pool thread keeps the order, and no
-     * entry is written while a vote waits for room. */
+     * entry is written while a vote waits for room or behind an offer. */
     vote_pump(c, again);
-    if (!wants_room(&w->vote_job)) {
+    if (!wants_room(&w->vote_job) && !(w->vote_job.busy && w->offering)) {
         log_pump(c, again);
     }
     uint64_t keep = core_first_index(c->core);

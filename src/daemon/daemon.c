@@ -17,6 +17,7 @@
 #include "daemon/disk_wait.h"
 #include "daemon/forming/fork.h"
 #include "daemon/forming/meet.h"
+#include "daemon/forming/takeover.h"
 #include "daemon/scrub.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
@@ -276,6 +277,7 @@ static int open_services(struct daemon *d, struct err *err)
     path_join(d->convert_dir, d->cfg.data_dir, "convert");
     rv = virtual_ip_open(d, err);
     rv = rv == 0 ? open_cluster(d, err) : rv;
+    rv = rv == 0 ? takeover_open(d, err) : rv;
     rv = rv == 0 ? keystone_open(d, err) : rv;
     return rv == 0 ? webhook_open(d) : rv;
 }
@@ -397,6 +399,7 @@ static void free_all(struct daemon *d)
     json_decref(d->noticed);
     arrive_free(d);
     meet_free(d);
+    takeover_free(d);
     reload_free(d);
     settings_rules_free(&d->rules);
 }

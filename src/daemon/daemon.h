@@ -231,7 +231,8 @@ struct daemon {
     json_t *noticed;                 /* warnings about this host that were logged */
     struct damage damage;            /* why this host cannot start normally */
     struct rejoin *rejoin;           /* NULL unless this host waits to rejoin */
-    struct meet *meet;               /* NULL until another host refuses this one */
+    struct takeover *takeover;
+    struct meet *meet; /* NULL until another host refuses this one */
     struct timer hosts_timer;
     char *hosts_text;       /* hosts.json as written */
     int64_t clock_ahead_us; /* how far the cluster's time is ahead of this host's clock */

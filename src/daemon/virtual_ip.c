@@ -156,4 +156,10 @@ void virtual_ip_check(const struct config *cfg, void (*tell)(const char *setting
     if (cfg->endpoint_hook[0] != '\0' && access(cfg->endpoint_hook, X_OK) != 0) {
         tell("endpoint_hook", "there is no such program, or this user may not run it");
     }
+    if (cfg->fence_hook[0] != '\0' && access(cfg->fence_hook, X_OK) != 0) {
+        tell("fence_hook", "there is no such program, or this user may not run it");
+    }
+    if (cfg->fence_options_file[0] != '\0' && access(cfg->fence_options_file, R_OK) != 0) {
+        tell("fence_options_file", "there is no such file, or this user may not read it");
+    }
 }

@@ -84,6 +84,22 @@ static void capabilities_leave(void)
     (void)prctl(PR_CAP_AMBIENT, PR_CAP_AMBIENT_CLEAR_ALL, 0, 0, 0);
 }
 
+/* A descriptor from which the program reads its input; -1 after an error. */
+static int input_open(const char *input)
+{
+    int ends[2];
+    if (input == NULL) {
+        return open("/dev/null", O_RDWR);
+    }
+    size_t size = strlen(input);
+    if (size >= PROCESS_INPUT_MAX || pipe(ends) != 0) {
+        return -1;
+    }
+    bool whole = write(ends[1], input, size) == (ssize_t)size;
+    (void)close(ends[1]);
+    return whole ? ends[0] : -1;
+}
+
 static void child(const struct process_options *o, int said, pid_t parent)
 {
     const char *environment[PROCESS_VARIABLES_MAX + 3] = {"PATH=/usr/local/bin:/usr/bin:/bin",
@@ -94,11 +110,11 @@ static void child(const struct process_options *o, int said, pid_t parent)
             break;
         }
     }
-    int null = open("/dev/null", O_RDWR);
+    int input = input_open(o->input);
     said = fcntl(said, F_DUPFD, STDERR_FILENO + 1); /* not one of those that are replaced */
     signals_default();
     bool ok = setpgid(0, 0) == 0 && prctl(PR_SET_PDEATHSIG, SIGKILL) == 0 && getppid() == parent &&
-              prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) == 0 && null >= 0 && dup2(null, 0) == 0 &&
+              prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) == 0 && input >= 0 && dup2(input, 0) == 0 &&
               dup2(said, 1) == 1 && dup2(said, 2) == 2;
     close_others();
     ok = ok && limits_set(o) && chdir(o->dir) == 0;
@@ -161,6 +177,9 @@ static bool listen_to(int fd, struct said *s)
 static int outcome(int status, const struct process_options *o, const struct said *s,
                    struct err *err)
 {
+    if (WIFEXITED(status) && o->code_out != NULL) {
+        *o->code_out = WEXITSTATUS(status);
+    }
     if (WIFEXITED(status) && WEXITSTATUS(status) == 0) {
         return 0;
     }

@@ -79,7 +79,8 @@ void address_make(struct sim_host *h)
                                               .announce = address_announce,
                                               .drop = address_drop};
     h->ip_net.ops = &ops;
-    if (h->w->seed % 4 == 2) { /* the others run as before there was one */
+    if (h->w->pair ? h->w->seed % 4 != 3
+                   : h->w->seed % 4 == 2) { /* the others run as before there was one */
         h->ip_pool = sim_pool_new(h->w->sim, h->n, 1, 20, 3000);
     }
 }

@@ -270,7 +270,7 @@ void check_end(struct world *w)
     if (w->hosts[1].ip_pool != NULL && !world_wait(w, addressed, 50, 20000)) {
         world_fail(w, "nobody has the virtual IP 20 s after healing");
     }
-    if (w->seed % 4 == 0) { /* takes as long as reservations last */
+    if (w->seed % (w->pair ? 16 : 4) == 0) { /* takes as long as reservations last */
         check_collected(w);
     }
     check_bytes(w);

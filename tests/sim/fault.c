@@ -500,7 +500,8 @@ static void next_fault(void *arg)
         return;
     }
     w->fault_tries = 0;
-    fault_later(w, EVERY_MIN_MS, EVERY_MAX_MS, next_fault, w);
+    /* Two hosts need time to get in step, and to notice that the other one is gone. */
+    fault_later(w, EVERY_MIN_MS, w->pair ? 6 * EVERY_MAX_MS : EVERY_MAX_MS, next_fault, w);
 }
 
 /* Kinds that are worst together. */

@@ -317,6 +317,9 @@ static int open_services(struct sim_host *h)
     on_clock(h, 0); /* a process that begins goes by its own clock */
     memcpy(options.boot, boot, sizeof(boot));
     int rv = cluster_new(&options, &h->cluster);
+    if (rv == 0 && h->w->pair) {
+        pair_open(h);
+    }
     if (rv == 0) {
         rv = replicator_new(&h->replica, h->meta, &h->replicator);
     }
@@ -338,7 +341,7 @@ static void process_gone(struct sim_host *h)
     h->scrubber = NULL;
     h->importer = NULL;
     h->led_term = 0;
-    h->stopping = false;
+    h->stopping = h->leaving = false;
     h->up = h->fatal = false;
 }
 
@@ -384,6 +387,10 @@ void host_start(struct sim_host *h)
     h->started_ms = world_ms(h->w);
     h->paused_until_ms = 0;
     sim_group_pause(h->w->sim, h->n, 0);
+    if (h->forking) {
+        tsr_assert(open_meta(h, &err) == 0 && open_consensus(h, &err) == 0);
+        pair_fork(h);
+    }
     int rv;
     if ((rv = open_meta(h, &err)) != 0 || (rv = open_chunks(h, &err)) != 0 ||
         (rv = open_consensus(h, &err)) != 0) {
@@ -442,7 +449,7 @@ void host_crash(struct sim_host *h, enum sim_fs_crash_mode mode)
 static void restart_now(void *arg)
 {
     struct sim_host *h = arg;
-    if (!h->up && h->formed && !h->rejoining) {
+    if (!h->up && h->formed && !h->rejoining && world_ms(h->w) >= h->off_until_ms) {
         host_start(h);
     }
 }

@@ -17,18 +17,19 @@ struct options {
     unsigned jobs, seconds;
     uint64_t chaos_ms;
     uint64_t only;
-    bool trace, twice, single, keep_going, all_count, all_kinds;
+    bool pair, trace, twice, single, keep_going, all_count, all_kinds;
 };
 
 /* What a run tells its parent. */
 struct result {
     uint64_t seed, hash, ops, faults[FAULT_COUNT], steps, ms, leaders, holders;
-    uint64_t ops_all[OP_COUNT], ops_ok[OP_COUNT];
+    uint64_t ops_all[OP_COUNT], ops_ok[OP_COUNT], pair_events[PAIR_COUNT];
 };
 
 static struct totals {
     uint64_t runs, counted, failed, ops, steps, ms;
     uint64_t seeds_with[FAULT_COUNT], faults[FAULT_COUNT], ops_all[OP_COUNT], ops_ok[OP_COUNT];
+    uint64_t pair_events[PAIR_COUNT];
 } totals;
 
 static uint64_t faults_of(const struct result *r)
@@ -53,6 +54,7 @@ static void run(uint64_t seed, const struct options *o, bool other_memory, struc
     }
     struct world *w = world_new(seed, o->trace);
     w->only = o->only;
+    w->pair = o->pair;
     world_run(w, o->chaos_ms);
     *out = (struct result){.seed = seed,
                            .hash = w->hash,
@@ -62,6 +64,7 @@ static void run(uint64_t seed, const struct options *o, bool other_memory, struc
                            .leaders = w->leaders,
                            .holders = w->holder_changes};
     memcpy(out->faults, w->faults, sizeof(out->faults));
+    memcpy(out->pair_events, w->pair_events, sizeof(out->pair_events));
     memcpy(out->ops_all, w->ops_all, sizeof(out->ops_all));
     memcpy(out->ops_ok, w->ops_ok, sizeof(out->ops_ok));
     if (o->single) {
@@ -91,6 +94,9 @@ static void add(const struct result *r)
     totals.ops += r->ops;
     totals.steps += r->steps;
     totals.ms += r->ms;
+    for (unsigned i = 0; i < PAIR_COUNT; i++) {
+        totals.pair_events[i] += r->pair_events[i];
+    }
     for (unsigned i = 0; i < FAULT_COUNT; i++) {
         totals.faults[i] += r->faults[i];
         totals.seeds_with[i] += r->faults[i] > 0;
@@ -177,6 +183,17 @@ static bool all_kinds_seen(void)
     return all;
 }
 
+/* Prints them, too. */
+static bool all_pair_events_seen(void)
+{
+    bool all = true;
+    for (unsigned i = 0; i < PAIR_COUNT; i++) {
+        printf("  %-14s %6llu\n", sim_pair_names[i], (unsigned long long)totals.pair_events[i]);
+        all = all && totals.pair_events[i] * 20 >= totals.runs;
+    }
+    return all;
+}
+
 static double now_s(void)
 {
     struct timespec ts;
@@ -219,8 +236,9 @@ static int hunt(const struct options *o)
         running--;
         if (!ok) {
             totals.failed++;
-            fprintf(stderr, "seed %llu FAILED; replay with: tools/sim --seed %llu --trace\n",
-                    (unsigned long long)jobs[i].seed, (unsigned long long)jobs[i].seed);
+            fprintf(stderr, "seed %llu FAILED; replay with: tools/sim --seed %llu --trace%s\n",
+                    (unsigned long long)jobs[i].seed, (unsigned long long)jobs[i].seed,
+                    o->pair ? " --pair" : "");
             continue;
         }
         if (o->twice && !jobs[i].second) {
@@ -243,7 +261,7 @@ static int hunt(const struct options *o)
                 (unsigned long long)(totals.runs - totals.counted));
         good = false;
     }
-    if (o->all_kinds && !all_kinds_seen()) {
+    if (o->pair ? !all_pair_events_seen() && o->all_kinds : o->all_kinds && !all_kinds_seen()) {
         good = false;
     }
     printf("%llu passed, %llu failed\n", (unsigned long long)totals.runs,
@@ -260,6 +278,7 @@ static int usage(void)
             "       sim --seeds A..B [--jobs N] [--seconds T] [--twice] [--keep-going] [--ms N]\n"
             "  --seed S      replay one seed; --trace prints each event\n"
             "  --seeds A..B  run many, N at a time, for at most about T seconds\n"
+            "  --pair        two hosts, with orderly stops, fencing and takeovers\n"
             "  --twice       run each seed twice: both runs must be the same\n"
             "  --all-count   fail unless every seed counts: 500 operations, 3 faults\n"
             "  --all-kinds   fail unless each kind of fault happens in one of 20 seeds\n"
@@ -292,6 +311,8 @@ static bool parse(int argc, char **argv, struct options *o)
         const char *a = argv[i], *v = i + 1 < argc ? argv[i + 1] : NULL;
         if (strcmp(a, "--trace") == 0) {
             o->trace = true;
+        } else if (strcmp(a, "--pair") == 0) {
+            o->pair = true;
         } else if (strcmp(a, "--twice") == 0) {
             o->twice = true;
         } else if (strcmp(a, "--all-count") == 0) {

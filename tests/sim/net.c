@@ -102,7 +102,7 @@ static void net_send(struct consensus_net *net, uint64_t to_id, const char *addr
     unsigned to = (unsigned)(to_id >> 16);
     (void)address;
     if (to < 1 || to > w->host_count || w->hosts[to].raft_id != to_id || !w->hosts[to].up ||
-        w->cut[from->n][to]) {
+        w->cut[from->n][to] || pair_apart(w, from->n, to)) {
         return;
     }
     if (w->loss_per_mille > 0 && world_below(w, 1000) < w->loss_per_mille) {
@@ -137,7 +137,7 @@ void net_cut(struct world *w, unsigned from, unsigned to, bool cut)
     }
     w->cut[from][to] = cut;
     if (w->hosts[from].life > 0 && w->hosts[to].life > 0) {
-        sim_peers_cut(w->peers, from, to, cut);
+        sim_peers_cut(w->peers, from, to, cut || pair_apart(w, from, to));
     }
     if (cut) {
         net_break(w, from, to);
@@ -148,8 +148,8 @@ void net_started(struct world *w, unsigned n)
 {
     for (unsigned i = 1; i <= w->host_count; i++) {
         if (i != n && w->hosts[i].life > 0) {
-            sim_peers_cut(w->peers, n, i, w->cut[n][i]);
-            sim_peers_cut(w->peers, i, n, w->cut[i][n]);
+            sim_peers_cut(w->peers, n, i, w->cut[n][i] || pair_apart(w, n, i));
+            sim_peers_cut(w->peers, i, n, w->cut[i][n] || pair_apart(w, n, i));
         }
     }
 }

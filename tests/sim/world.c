@@ -260,8 +260,13 @@ static uint64_t faults_seen(const struct world *w)
 
 void world_run(struct world *w, uint64_t chaos_ms)
 {
+    w->host_count = w->pair ? 2 : w->host_count;
     form(w);
-    clients_start(w, 3 + (unsigned)world_below(w, 5));
+    clients_start(w, w->pair ? 1 + (unsigned)(w->seed % 2) : 3 + (unsigned)world_below(w, 5));
+    if (w->pair) {
+        pair_faults_start(w);
+        chaos_ms *= 4;
+    }
     faults_start(w);
     uint64_t begin = world_ms(w);
     while (world_ms(w) - begin < chaos_ms ||
@@ -270,6 +275,9 @@ void world_run(struct world *w, uint64_t chaos_ms)
         world_for(w, 100);
     }
     heal(w);
+    if (w->pair) {
+        pair_promises(w);
+    }
     check_end(w);
     history_check(w);
     world_note(w, "end");

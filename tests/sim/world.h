@@ -5,6 +5,7 @@
  * net.c          consensus messages between hosts
  * host.c         one host: built as the daemon builds it, crashed, started again, joined anew
  * host_remove.c  hosts that leave for good
+ * pair.c         runs with two hosts: stops, fencing, takeovers
  * reach.c        when hosts ran and could be reached
  * content.c      what clients upload
  * records.c      what the store says about images and hosts
@@ -33,6 +34,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/list.h"
 #include "tessera/cluster/endpoint.h"
+#include "tessera/cluster/generation.h"
 #include "tessera/image.h"
 
 enum {
@@ -113,6 +115,19 @@ enum sim_fault {
 };
 extern const char *const sim_fault_names[FAULT_COUNT];
 
+/* What happens in runs with two hosts, besides the faults above. */
+#define SIM_PAIR_EVENTS(X)                                                                        \
+    X(vote_given)                                                                                 \
+    X(cut_at_offer) X(long_cut) X(hook_works) X(hook_fails) X(hook_hangs) X(operator) X(takeover) \
+        X(rejoin)
+enum sim_pair_event {
+#define X(name) PAIR_##name,
+    SIM_PAIR_EVENTS(X)
+#undef X
+        PAIR_COUNT
+};
+extern const char *const sim_pair_names[PAIR_COUNT];
+
 /* --- hosts ---------------------------------------------------------------------------------- */
 
 struct sim_host {
@@ -155,6 +170,13 @@ struct sim_host {
     uint64_t silence_ms; /* for how long in all a leader may not have heard it */
     uint64_t out_ms;     /* when it last was recorded as down, or may have reported a bad disk */
     bool recorded_up;
+
+    /* pair.c */
+    struct lineage lineage;
+    struct generation fork; /* of its last takeover, which it began in fork_life */
+    unsigned fork_life;
+    bool forking, leaving;
+    uint64_t off_until_ms, watched_until_ms;
 
     /* the process */
     struct consensus_net net;
@@ -255,7 +277,9 @@ struct world {
     struct sim *sim;
     struct sim_peers *peers;
     uint64_t seed;
-    bool trace;
+    bool trace, pair;
+    bool promising; /* pair_promises decides when hosts start */
+    uint64_t pair_events[PAIR_COUNT];
     uint64_t steps, order;
     uint64_t hash; /* of everything that happened */
     char ring[RING_LINES][RING_LINE];
@@ -408,6 +432,13 @@ void history_check(struct world *w); /* all images; fails the run */
 /* fault.c */
 void faults_start(struct world *w);
 void faults_heal(struct world *w);
+
+/* pair.c */
+bool pair_apart(const struct world *w, unsigned a, unsigned b); /* their generations differ */
+void pair_open(struct sim_host *h);                             /* with its process */
+void pair_fork(struct sim_host *h); /* completes a takeover, and closes consensus again */
+void pair_faults_start(struct world *w);
+void pair_promises(struct world *w); /* on a cluster that has come to rest */
 
 /* address.c */
 void address_make(struct sim_host *h);

@@ -21,6 +21,7 @@ struct generation {
     uint64_t host;        /* the host on which it began */
     int64_t at_us;
     bool restored; /* it began with a restore, and not with a recovery */
+    bool takeover; /* it is a recovery by one of two voters that had every acknowledged change */
 };
 
 /* A host's generation and its ancestors, newest first. All zeros: the first generation. */
@@ -30,6 +31,7 @@ struct lineage {
     bool drill; /* the cluster only tries a backup, and must not act on the outside */
 };
 
+const char *generation_cause(const struct generation *g); /* "restore", "recovery" or "takeover" */
 const char *lineage_id(const struct lineage *l);
 /* Makes @next the newest generation, with an id from @random and the present one as its parent. The
  * oldest ancestor is forgotten if there is no room. */

@@ -11,18 +11,20 @@
 
 #include "tessera/base/err.h"
 
-enum { PROCESS_VARIABLES_MAX = 16 };
+enum { PROCESS_VARIABLES_MAX = 16, PROCESS_INPUT_MAX = 4096 /* a pipe always takes this much */ };
 
 struct process_options {
     const char *const *argv;        /* ends with NULL; argv[0] is looked for in PATH */
     const char *dir;                /* to work in */
     const char *const *environment; /* "NAME=value", ends with NULL, besides PATH and LC_ALL; NULL:
                                        no more than these */
-    bool network;                   /* it has the network of this process */
-    uint64_t memory_max;            /* bytes of address space */
-    uint64_t file_max;              /* bytes of a file that it writes */
-    uint64_t timeout_ms;            /* also the most CPU seconds that it may use */
-    bool (*stop)(void *arg);        /* asked ten times a second: true ends it. NULL: never */
+    const char *input;       /* its standard input, shorter than PROCESS_INPUT_MAX; NULL: none */
+    int *code_out;           /* NULL, or gets its exit code if it ends by itself in time */
+    bool network;            /* it has the network of this process */
+    uint64_t memory_max;     /* bytes of address space */
+    uint64_t file_max;       /* bytes of a file that it writes */
+    uint64_t timeout_ms;     /* also the most CPU seconds that it may use */
+    bool (*stop)(void *arg); /* asked ten times a second: true ends it. NULL: never */
     void *arg;
 };
 

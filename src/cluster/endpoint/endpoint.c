@@ -285,6 +285,49 @@ void endpoint_release(struct endpoint *e, uint64_t epoch, void (*cb)(void *arg),
     endpoint_step(e);
 }
 
+struct probe {
+    struct work work;
+    const struct endpoint_options *o;
+    bool taken;
+    void (*cb)(void *arg, int status);
+    void *arg;
+};
+
+static void probe_run(struct work *work)
+{
+    struct probe *p = container_of(work, struct probe, work);
+    struct virtual_ip_net *net = p->o->net;
+    for (size_t i = 0; i < p->o->ip_count && !p->taken; i++) {
+        struct virtual_ip_place at;
+        struct err err = {0};
+        const struct network *ip = &p->o->ips[i];
+        p->taken = net->ops->find(net, ip, p->o->never ? "" : p->o->interface, &at, &err) == 0 &&
+                   net->ops->probe(net, ip, &at, HOLDING_QUESTIONS, &err) == TSR_EEXIST;
+    }
+}
+
+static void probe_done(struct work *work)
+{
+    struct probe *p = container_of(work, struct probe, work);
+    p->cb(p->arg, p->taken ? TSR_EEXIST : 0);
+    free(p);
+}
+
+void endpoint_probe(struct endpoint *e, void (*cb)(void *arg, int status), void *arg)
+{
+    if (e == NULL) {
+        cb(arg, 0);
+        return;
+    }
+    struct probe *p = malloc(sizeof(*p));
+    tsr_assert(p != NULL);
+    *p = (struct probe){.work = {.loop = e->o.loop, .run = probe_run, .done = probe_done},
+                        .o = &e->o,
+                        .cb = cb,
+                        .arg = arg};
+    pool_submit(e->o.pool, &p->work);
+}
+
 void endpoint_close(struct endpoint *e, void (*cb)(void *arg), void *arg)
 {
     if (e == NULL) {

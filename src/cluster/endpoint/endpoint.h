@@ -31,6 +31,9 @@ void endpoint_lost(struct endpoint *e); /* the lease; it may return */
 /* Gives up @epoch for good. @cb runs when this host no longer has the address, which may be inside
  * this call. */
 void endpoint_release(struct endpoint *e, uint64_t epoch, void (*cb)(void *arg), void *arg);
+/* Asks the neighbours for the virtual IP. @cb gets TSR_EEXIST if another machine has it, and 0 if
+ * none answers or this host cannot ask. It may run inside this call. */
+void endpoint_probe(struct endpoint *e, void (*cb)(void *arg, int status), void *arg);
 
 /* report.c: {unfit, text, hook, clients}, for the host's report to the leader. The texts say what
  * is wrong. */

@@ -4,7 +4,6 @@
 
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
-#include "tessera/sys/process.h"
 
 enum {
     HOOK_MS = 30 * 1000,  /* the longest time that the program may run */
@@ -16,6 +15,16 @@ static void hook_next(struct hook *h);
 
 /* --- the pool's thread ---------------------------------------------------------------------- */
 
+int hook_run(const char *program, struct process_options p, struct err *err)
+{
+    const char *argv[] = {program, NULL};
+    p.argv = argv;
+    p.dir = "/";
+    p.network = true;
+    p.memory_max = p.file_max = UINT64_MAX;
+    return process_run(&p, err);
+}
+
 static bool is_late(void *arg)
 {
     struct hook *h = arg;
@@ -25,22 +34,14 @@ static bool is_late(void *arg)
 static void call_run(struct work *work)
 {
     struct hook *h = container_of(work, struct hook, work);
-    const char *argv[] = {h->o->hook, NULL};
     const char *environment[HOOK_VARIABLES + 1] = {NULL};
     for (size_t i = 0; i < HOOK_VARIABLES; i++) {
         environment[i] = h->variables[i];
     }
-    struct process_options p = {.argv = argv,
-                                .dir = "/",
-                                .environment = environment,
-                                .network = true,
-                                .memory_max = UINT64_MAX,
-                                .file_max = UINT64_MAX,
-                                .timeout_ms = HOOK_MS,
-                                .stop = is_late,
-                                .arg = h};
+    struct process_options p = {
+        .environment = environment, .timeout_ms = HOOK_MS, .stop = is_late, .arg = h};
     h->err = (struct err){0};
-    h->status = process_run(&p, &h->err);
+    h->status = hook_run(h->o->hook, p, &h->err);
 }
 
 /* --- the control loop ----------------------------------------------------------------------- */

@@ -8,6 +8,7 @@
 
 #include "tessera/base/err.h"
 #include "tessera/cluster/endpoint.h"
+#include "tessera/sys/process.h"
 
 enum { HOOK_TEXT = 400, HOOK_VARIABLES = 7 };
 
@@ -25,6 +26,10 @@ struct hook {
     int status;
     struct err err; /* of the last call; status 0: it succeeded */
 };
+
+/* Blocking. Runs any program of the operator, with the network and without limits but the time.
+ * @p has that time, and what the program is told. */
+int hook_run(const char *program, struct process_options p, struct err *err);
 
 void hook_init(struct hook *h, const struct endpoint_options *o, void (*ended)(void *arg),
                void *arg);

@@ -45,6 +45,11 @@ bool lineage_has_restore(const struct lineage *l)
     return find_restore(l, l->count) != NULL;
 }
 
+const char *generation_cause(const struct generation *g)
+{
+    return g->restored ? "restore" : g->takeover ? "takeover" : "recovery";
+}
+
 json_t *lineage_json(const struct lineage *l)
 {
     json_t *list = json_array();
@@ -53,7 +58,7 @@ json_t *lineage_json(const struct lineage *l)
         json_t *one = json_pack("{s:s,s:s,s:I,s:I,s:I,s:I,s:s}", "id", g->id, "parent", g->parent,
                                 "index", (json_int_t)g->index, "term", (json_int_t)g->term, "host",
                                 (json_int_t)g->host, "at", (json_int_t)g->at_us, "cause",
-                                g->restored ? "restore" : "recovery");
+                                generation_cause(g));
         int rv = json_array_append_new(list, one);
         tsr_assert(rv == 0);
     }
@@ -78,11 +83,12 @@ static bool parse_generation(const json_t *json, struct generation *out)
                                .term = (uint64_t)term,
                                .host = (uint64_t)host,
                                .at_us = json_int(json, "at", -1),
-                               .restored = strcmp(cause, "restore") == 0};
+                               .restored = strcmp(cause, "restore") == 0,
+                               .takeover = strcmp(cause, "takeover") == 0};
     return parse_id(json_str(json, "id"), out->id) && out->id[0] != '\0' &&
            parse_id(json_str(json, "parent"), out->parent) && index >= 0 && term >= 0 && host > 0 &&
            out->at_us >= 0 && out->at_us <= at_max_us &&
-           (out->restored || strcmp(cause, "recovery") == 0);
+           (out->restored || out->takeover || strcmp(cause, "recovery") == 0);
 }
 
 int lineage_parse(const json_t *json, struct lineage *out)

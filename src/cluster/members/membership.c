@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "cluster/members/hosts.h"
+#include "cluster/members/pair.h"
 #include "cluster/internal.h"
 #include "cluster/leading.h"
 #include "tessera/base/assert.h"
@@ -153,7 +154,8 @@ void members_duty(struct cluster *c)
     tsr_assert(st != NULL && members != NULL);
     consensus_status(c->o.consensus, st);
     size_t count = members_view(c, st, hosts, members);
-    struct voters_change change = voters_next(members, count, hosts_count(hosts));
+    struct voters_change change =
+        pair_duty(c, hosts, voters_next(members, count, hosts_count(hosts)));
     if (change.step == VOTERS_REMOVE || !add_one(c, members, count, hosts)) {
         take(c, change);
     }

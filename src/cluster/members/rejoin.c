@@ -135,7 +135,7 @@ static json_t *add_command(struct cluster *c, const json_t *record)
         json_object_set(add, kept[i], json_object_get(record, kept[i]));
     }
     json_set_int(add, "rejoin", json_int(record, "id", 0));
-    if (!generation_left_behind(record)) {
+    if (!generation_left_behind(record) || cluster_lineage(c)->list[0].takeover) {
         return add;
     }
     return json_pack("{s:s,s:[o,o]}", "op", "batch", "commands", add,

@@ -19,9 +19,16 @@
 /* Features are bits beside the version, so a release that does not know one refuses the record. */
 enum { VOTE_FORKED = 1 << 16 /* the log is not of the cluster's first generation */ };
 
+/* The leader of that term may take this host's vote under the membership at that index. Older
+ * releases ignore it: they never act without a majority. All zeros: there was no offer. */
+struct vote_offer {
+    uint64_t term, membership;
+};
+
 struct vote {
     uint64_t generation; /* counts the stores of this record */
     uint64_t term, voted_for, features;
+    struct vote_offer offer;
 };
 /* In a new directory: 0 with all zero. Before this returns, it makes a damaged or older copy equal
  * to the newest one, so that the vote survives one more fault. */

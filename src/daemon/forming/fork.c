@@ -51,8 +51,16 @@ static int leave_hosts(const struct daemon *d, struct meta_view *view, json_t *c
     int rv = meta_host_list(view, &hosts);
     json_array_foreach(hosts, i, host)
     {
-        if ((uint64_t)json_int(host, "id", 0) != d->files.me.host_id) {
+        uint64_t id = (uint64_t)json_int(host, "id", 0);
+        if (id != d->files.me.host_id) {
             (void)json_array_append_new(commands, generation_leave_behind(host));
+        }
+        /* Uploads would otherwise wait for a second replica until the host has been silent. */
+        if (!d->files.lineage.list[0].restored &&
+            strcmp(json_str_or(host, "state", ""), "left") != 0) {
+            (void)json_array_append_new(
+                commands, json_pack("{s:s,s:I,s:s}", "op", "host.state", "id", (json_int_t)id,
+                                    "state", id == d->files.me.host_id ? "up" : "down"));
         }
     }
     json_decref(hosts);
@@ -102,7 +110,9 @@ static int make_commands(const struct daemon *d, struct meta_view *view, json_t 
     (void)json_array_append_new(commands, json_pack("{s:s,s:s,s:s,s:o}", "op", "dir.put", "kind",
                                                     "generation", "id", "current", "value",
                                                     lineage_json(own)));
-    (void)json_array_append_new(commands, generation_keep_data(own->list[0].at_us));
+    if (!own->list[0].takeover) { /* otherwise the records explain all data */
+        (void)json_array_append_new(commands, generation_keep_data(own->list[0].at_us));
+    }
     rv = leave_hosts(d, view, commands);
     return rv == 0 && own->list[0].restored ? add_restore(d, view, commands) : rv;
 }
@@ -128,11 +138,6 @@ static int apply_batch(struct daemon *d)
     return rv != 0 ? rv : code != 0 ? TSR_ECORRUPT : 0;
 }
 
-static const char *cause_of(const struct generation *g)
-{
-    return g->restored ? "restore" : "recovery";
-}
-
 int fork_finish(struct daemon *d, struct err *err)
 {
     const struct generation *g = &d->files.lineage.list[0];
@@ -147,11 +152,12 @@ int fork_finish(struct daemon *d, struct err *err)
         rv = host_files_store(d->cfg.data_dir, &d->files);
     }
     if (rv != 0) {
-        return err_set(err, rv, "the %s cannot be completed: %s", cause_of(g), err_text(rv));
+        return err_set(err, rv, "the %s cannot be completed: %s", generation_cause(g),
+                       err_text(rv));
     }
     path_join(path, d->cfg.data_dir, "restore.json");
     (void)fs_unlink(fs_real(), path); /* nothing reads it any more */
-    log_info("daemon", "generation %s begins with a %s at index %llu", g->id, cause_of(g),
+    log_info("daemon", "generation %s begins with a %s at index %llu", g->id, generation_cause(g),
              (unsigned long long)g->index);
     return 0;
 }
@@ -186,8 +192,13 @@ void fork_note_images(const struct daemon *d)
 int drill_settings(const struct lineage *lineage, struct config *cfg, struct err *err)
 {
     static const char *const off[][2] = {
-        {"virtual_ip", ""},      {"endpoint_hook", ""},     {"webhook_url", ""},
-        {"public_endpoint", ""}, {"internal_endpoint", ""}, {"keystone_keep_admin_url", "no"},
+        {"virtual_ip", ""},
+        {"endpoint_hook", ""},
+        {"fence_hook", ""},
+        {"webhook_url", ""},
+        {"public_endpoint", ""},
+        {"internal_endpoint", ""},
+        {"keystone_keep_admin_url", "no"},
     };
     int rv = 0;
     for (size_t i = 0; rv == 0 && lineage->drill && i < array_len(off); i++) {
@@ -240,7 +251,9 @@ void fork_warn(const struct daemon *d, json_t *warnings)
     names[utf8_valid(names, strlen(names)) ? strlen(names) : 0] = '\0';
     time_format_seconds(l->list[0].at_us, when);
     (void)snprintf(text, sizeof(text), "the cluster was %s at %s, and still waits for %s: %s",
-                   l->list[0].restored ? "restored from a backup" : "recovered", when,
-                   str_count(hosts, (int64_t)count, "host"), names);
+                   l->list[0].restored   ? "restored from a backup"
+                   : l->list[0].takeover ? "taken over by one host"
+                                         : "recovered",
+                   when, str_count(hosts, (int64_t)count, "host"), names);
     warn(warnings, "NEW_GENERATION", text);
 }

@@ -93,15 +93,16 @@ static void explain(const char *own, const char *other, enum generation_relation
     char when[TIME_TEXT];
     time_format_seconds(fork != NULL ? fork->at_us : 0, when);
     if (fork == NULL) {
-        (void)snprintf(out, size,
-                       "host %s and host %s were restored or recovered independently, so they "
-                       "belong to two separate clusters",
-                       own, other);
+        (void)snprintf(
+            out, size,
+            "host %s and host %s were restored, recovered or taken over independently, so they "
+            "belong to two separate clusters",
+            own, other);
     } else if (relation == GENERATION_EARLIER) {
         (void)snprintf(out, size,
                        "host %s still runs with the state from before the %s of %s, as a "
                        "separate cluster",
-                       other, fork->restored ? "restore" : "recovery", when);
+                       other, generation_cause(fork), when);
     } else if (relation == GENERATION_RESTORED) {
         (void)snprintf(out, size,
                        "host %s was restored from a backup at %s, and host %s still has the state "

@@ -1,0 +1,47 @@
+/* A cluster of two hosts: fencing and the takeover (docs/two-hosts.md). Thread: the control loop.
+ */
+#ifndef TESSERA_CLUSTER_PAIR_H
+#define TESSERA_CLUSTER_PAIR_H
+
+#include <stdatomic.h>
+
+#include "tessera/base/err.h"
+#include "tessera/cluster/generation.h"
+#include "tessera/sys/loop.h"
+
+/* One call of the fence device. */
+struct fence_call {
+    bool off; /* switch the host off; otherwise only ask for its state */
+    char host[64];
+    uint64_t timeout_ms;
+    atomic_bool canceled;
+    void (*done)(struct fence_call *call); /* runs once, and never inside the call that began it */
+    /* the outcome */
+    int status;  /* 0: the device has confirmed the state */
+    bool is_off; /* that state */
+    struct err err;
+    /* for whoever carries it out */
+    struct work work;
+    const struct fence_hook *hook;
+};
+
+/* The operator's program, which takes its arguments as the fence agents of ClusterLabs do. */
+struct fence_hook {
+    struct loop *loop;
+    struct pool *pool;                  /* two threads: a question must not delay fencing */
+    const char *program, *options_file; /* options_file "": none */
+};
+void fence_hook_start(const struct fence_hook *hook, struct fence_call *call);
+
+struct pair_options {
+    void (*fence)(void *arg, struct fence_call *call); /* NULL: there is no fence_hook */
+    uint64_t fence_timeout_ms;
+    /* Consensus has halted. The owner records @fork as the next generation, after the last write of
+     * the log pool, and restarts the host. */
+    void (*take_over)(void *arg, const struct generation *fork);
+    void *arg;
+};
+/* Call it before cluster_start. Without it a host hands its vote over, but never takes over. */
+void cluster_pair_setup(struct cluster *c, const struct pair_options *options);
+
+#endif

@@ -1,0 +1,31 @@
+/* What a group of exactly two members needs from consensus (docs/adr/0012-two-hosts.md).
+ * Thread: control. */
+#ifndef TESSERA_CONSENSUS_PAIR_H
+#define TESSERA_CONSENSUS_PAIR_H
+
+#include "tessera/consensus.h"
+
+struct consensus_pair {
+    uint64_t other; /* the other member; 0 unless this host is one of exactly two */
+    bool votes, other_votes;
+    bool changing; /* the newest membership is not known to be committed */
+    bool current;  /* this host works, and has applied all that it knows to be committed */
+    bool stopped;
+    uint64_t leader, term;
+    uint64_t membership; /* the index of the newest one */
+    uint64_t durable;    /* this host's log is on its disk up to here */
+    bool offered;        /* the other host may have taken this one's vote, or may still do so */
+    /* The offer, as soon as it is durable and may be sent; otherwise 0. */
+    uint64_t offer_term, offer_membership;
+};
+void consensus_pair(const struct consensus *c, struct consensus_pair *out);
+
+/* Begins to record that the present leader may take this host's vote, in this term and under this
+ * membership. It does nothing unless this host follows the only other voter. */
+void consensus_offer_vote(struct consensus *c);
+
+/* From now on this host sends, acknowledges and writes nothing, as after a fatal error. A write
+ * that is on the log pool already still runs. */
+void consensus_halt(struct consensus *c);
+
+#endif

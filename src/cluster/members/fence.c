@@ -1,0 +1,151 @@
+/* Decides when a host switches the other one off, and takes over if that is confirmed.
+ *
+ * Both hosts may be alive behind a broken link. So they take turns, counted from when they lost
+ * their leader, and the one with the lower id begins. A turn is longer than the deadline of either
+ * hook, so that the calls of the two hosts do not overlap. */
+#include <string.h>
+
+#include "cluster/members/pair.h"
+#include "tessera/base/assert.h"
+#include "tessera/base/log.h"
+#include "tessera/base/str.h"
+
+enum {
+    FIRST_MS = 4000,     /* a process that has crashed is usually back sooner */
+    MARGIN_MS = 5000,    /* the hosts notice the silence at different times */
+    QUESTION_MS = 20000, /* `tessera doctor` waits for the answer */
+};
+
+static uint64_t turn_ms(const struct pair *p)
+{
+    uint64_t own = p->o.fence_timeout_ms, other = p->other.fence_timeout_ms;
+    return (own > other ? own : other) + MARGIN_MS;
+}
+
+static bool is_first(const struct pair *p)
+{
+    return !p->other.fences || p->c->o.self < p->now.other >> 16;
+}
+
+/* After how much silence this host's next turn begins. */
+static uint64_t due_ms(const struct pair *p)
+{
+    uint64_t turns = p->other.fences ? 2 * p->fencing.turn + !is_first(p) : p->fencing.turn;
+    return FIRST_MS + turns * turn_ms(p);
+}
+
+static bool may_fence(struct cluster *c)
+{
+    return !c->stopping && pair_in_step(c) && c->pair->now.leader == 0;
+}
+
+/* If the hosts have met since the call began, the other one may have been started again. */
+static bool still_alone(struct pair *p)
+{
+    return may_fence(p->c) && p->now.term == p->fencing.term &&
+           !atomic_load(&p->fencing.call.canceled);
+}
+
+static void fenced(struct fence_call *call)
+{
+    struct pair *p = container_of(call, struct pair, fencing.call);
+    struct cluster *c = p->c;
+    p->fencing.calling = false;
+    if (c->closing || !still_alone(p)) {
+        log_info("cluster",
+                 "this host does not take over: the situation changed while host %s "
+                 "was being switched off",
+                 call->host);
+    } else if (call->status == 0) {
+        log_warn("cluster", "fence_hook has switched host %s off", call->host);
+        takeover_begin(c, true);
+    } else {
+        log_error("cluster", "FENCE_FAILED: host %s was not switched off: %s", call->host,
+                  call->err.msg);
+        p->fencing.failed = true;
+        (void)str_copy(p->fencing.failure, sizeof(p->fencing.failure), call->err.msg);
+    }
+    cluster_unpend(c);
+}
+
+static void call_start(struct pair *p, struct fence_call *call, uint64_t timeout_ms,
+                       void (*done)(struct fence_call *call))
+{
+    memset(call, 0, sizeof(*call));
+    call->off = call == &p->fencing.call;
+    call->timeout_ms = timeout_ms;
+    call->done = done;
+    pair_other_name(p->c, call->host);
+    p->c->pending++;
+    p->o.fence(p->o.arg, call);
+}
+
+void fence_tick(struct cluster *c)
+{
+    struct pair *p = c->pair;
+    struct fencing *f = &p->fencing;
+    if (p->now.leader != 0) {
+        f->turn = 0;
+        f->failed = false;
+    }
+    if (f->calling) {
+        atomic_store(&f->call.canceled, !still_alone(p));
+        return;
+    }
+    uint64_t silent_ms = cluster_now(c) - p->led_ms;
+    if (p->o.fence == NULL || silent_ms < due_ms(p) || !may_fence(c)) {
+        return;
+    }
+    bool late = p->other.fences && silent_ms > due_ms(p) + MARGIN_MS / 2;
+    f->turn++;
+    if (!late) { /* otherwise the call could reach into the other host's turn */
+        f->calling = true;
+        f->term = p->now.term;
+        call_start(p, &f->call, p->o.fence_timeout_ms, fenced);
+        log_warn("cluster", "host %s has been silent for %llu s: fence_hook switches it off",
+                 f->call.host, (unsigned long long)(silent_ms / 1000));
+    }
+}
+
+void fence_close(struct cluster *c)
+{
+    atomic_store(&c->pair->fencing.call.canceled, true);
+    atomic_store(&c->pair->fencing.question.canceled, true);
+}
+
+/* --- the status call ------------------------------------------------------------------------ */
+
+static void answered(struct fence_call *call)
+{
+    struct pair *p = container_of(call, struct pair, fencing.question);
+    struct cluster_op *op = p->fencing.asker;
+    p->fencing.asker = NULL;
+    json_t *out = json_pack("{s:s,s:s,s:b,s:b}", "host", call->host, "power",
+                            call->status != 0 ? "unknown"
+                            : call->is_off    ? "off"
+                                              : "on",
+                            "host_answers",
+                            pair_look(p->c)->now.leader != 0 && p->now.votes && p->now.other_votes,
+                            "first", is_first(p));
+    if (call->status != 0) {
+        json_set_str(out, "error", call->err.msg);
+    }
+    op_done(op, 0, out, NULL);
+    cluster_unpend(p->c);
+}
+
+/* The answer is empty if this host would never call a hook. */
+void fence_op_status(struct cluster_op *op)
+{
+    struct pair *p = pair_look(op->c);
+    uint64_t timeout_ms = p->o.fence_timeout_ms;
+    if (p->o.fence == NULL || p->now.other == 0 || op->c->closing) {
+        op_done(op, 0, json_object(), NULL);
+    } else if (p->fencing.asker != NULL) {
+        op_fail(op, TSR_EBUSY, "fence_hook is being tried already.");
+    } else {
+        p->fencing.asker = op;
+        call_start(p, &p->fencing.question, timeout_ms < QUESTION_MS ? timeout_ms : QUESTION_MS,
+                   answered);
+    }
+}

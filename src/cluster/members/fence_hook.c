@@ -1,0 +1,79 @@
+/* Runs fence_hook as ClusterLabs' FenceAgentAPI describes it. The program gets lines NAME=VALUE on
+ * its standard input, and the last value of a name counts. For `action=off`, exit code 0 means that
+ * the host is off and that this was verified. For `action=status`, 0 means on and 2 means off. */
+#include <stdio.h>
+#include <string.h>
+
+#include "cluster/endpoint/hook.h"
+#include "tessera/base/assert.h"
+#include "tessera/cluster/pair.h"
+#include "tessera/sys/fs.h"
+
+enum { STATUS_OFF = 2, OPTIONS_MAX = PROCESS_INPUT_MAX - 128 };
+
+/* The file is read at each call, so that a new password needs no restart. */
+static int read_options(const char *path, char out[PROCESS_INPUT_MAX], struct err *err)
+{
+    struct fs_file *file = NULL;
+    long size = fs_open(fs_real(), path, FS_READ, &file);
+    if (size == 0) {
+        size = fs_pread(fs_real(), file, out, OPTIONS_MAX + 1, 0);
+        fs_close(fs_real(), file);
+    }
+    if (size < 0) {
+        return err_set(err, (int)size, "fence_options_file cannot be read: %s",
+                       err_text((int)size));
+    }
+    if (size > OPTIONS_MAX || memchr(out, '\0', (size_t)size) != NULL) {
+        return err_set(err, TSR_EINVAL, "fence_options_file must be text of at most %d bytes",
+                       OPTIONS_MAX);
+    }
+    out[size] = '\0';
+    return 0;
+}
+
+static bool is_canceled(void *arg)
+{
+    struct fence_call *call = arg;
+    return atomic_load(&call->canceled);
+}
+
+static void call_run(struct work *work)
+{
+    struct fence_call *call = container_of(work, struct fence_call, work);
+    const char *action = call->off ? "off" : "status", *path = call->hook->options_file;
+    char input[PROCESS_INPUT_MAX] = "", event[32], host[96];
+    int code = -1;
+    call->status = path[0] != '\0' ? read_options(path, input, &call->err) : 0;
+    if (call->status != 0) {
+        return;
+    }
+    size_t used = strlen(input);
+    (void)snprintf(input + used, sizeof(input) - used, "%snodename=%s\naction=%s\n",
+                   used > 0 && input[used - 1] != '\n' ? "\n" : "", call->host, action);
+    (void)snprintf(event, sizeof(event), "TESSERA_EVENT=%s", action);
+    (void)snprintf(host, sizeof(host), "TESSERA_FENCE_HOST=%s", call->host);
+    const char *environment[] = {event, host, NULL};
+    struct process_options p = {.environment = environment,
+                                .input = input,
+                                .code_out = &code,
+                                .timeout_ms = call->timeout_ms,
+                                .stop = is_canceled,
+                                .arg = call};
+    call->status = hook_run(call->hook->program, p, &call->err);
+    call->is_off = call->off ? call->status == 0 : code == STATUS_OFF;
+    call->status = call->is_off ? 0 : call->status;
+}
+
+static void call_done(struct work *work)
+{
+    struct fence_call *call = container_of(work, struct fence_call, work);
+    call->done(call);
+}
+
+void fence_hook_start(const struct fence_hook *hook, struct fence_call *call)
+{
+    call->hook = hook;
+    call->work = (struct work){.loop = hook->loop, .run = call_run, .done = call_done};
+    pool_submit(hook->pool, &call->work);
+}

@@ -1,0 +1,390 @@
+/* Two hosts without a witness. A host that stops or is in maintenance gives the leadership and then
+ * its vote to the other one, and gets the vote back like any standby that has caught up. This file
+ * also tracks whether this host is in step, on which fencing and the address depend. */
+#include "cluster/members/pair.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "cluster/leading.h"
+#include "cluster/members/hosts.h"
+#include "tessera/base/assert.h"
+#include "tessera/base/log.h"
+#include "tessera/base/str.h"
+
+enum {
+    TICK_MS = 100,
+    IDLE_TICK_MS = 500, /* in a cluster of another size */
+    BREAK_MS = 2000,    /* a process that did not run for so long may have been given up */
+    LEADERLESS_MS = 1500,
+    TRANSFER_PAUSE_MS = 1000,
+};
+
+/* The host that is further away gives its vote to the other one. */
+enum absence { PRESENT, RESTING, STOPPING };
+
+/* --- what this host knows ------------------------------------------------------------------- */
+
+static bool both_vote(const struct pair *p)
+{
+    return p->now.other != 0 && p->now.votes && p->now.other_votes;
+}
+
+static const json_t *other_report(struct pair *p)
+{
+    const struct host_seen *s = health_seen(p->c, p->now.other >> 16);
+    return s != NULL && json_object_get(s->report, "applied") != NULL ? s->report : NULL;
+}
+
+static void note_other(struct pair *p)
+{
+    const json_t *report = other_report(p);
+    if (p->other.raft_id != p->now.other) {
+        p->other = (struct pair_other){.raft_id = p->now.other};
+    }
+    if (report != NULL) {
+        int64_t timeout_ms = json_int(report, "fence_timeout_ms", 0);
+        p->other.hands_over = json_bool(report, "hands_over", false);
+        p->other.fences = json_bool(report, "fences", false);
+        p->other.fence_timeout_ms = timeout_ms > 0 ? (uint64_t)timeout_ms : 0;
+    }
+}
+
+static bool may_be_in_step(const struct pair *p)
+{
+#ifdef TSR_BREAK_PAIR_OFFER
+    bool offered = false;
+#else
+    bool offered = p->now.offered;
+#endif
+    return both_vote(p) && !offered && !p->now.stopped && p->other.hands_over;
+}
+
+struct pair *pair_look(struct cluster *c)
+{
+    struct pair *p = c->pair;
+    uint64_t now = cluster_now(c), membership = p->now.membership;
+    consensus_pair(c->o.consensus, &p->now);
+    note_other(p);
+    if (!may_be_in_step(p) || now - p->looked_ms >= BREAK_MS || p->now.membership != membership) {
+        p->in_step_ms = 0;
+        p->read_counts = false;
+    }
+    p->looked_ms = now;
+    p->led_ms = p->now.leader != 0 ? now : p->led_ms;
+    if (both_vote(p)) {
+        p->paired = true;
+    } else if (p->paired && !p->now.changing) {
+        p->paired = false;
+        p->unpaired_ms = now;
+    }
+    return p;
+}
+
+static bool both_recorded(struct pair *p)
+{
+    json_t *hosts = hosts_read(p->c);
+    bool both =
+        hosts_by_id(hosts, p->c->o.self) != NULL && hosts_by_raft_id(hosts, p->now.other) != NULL;
+    json_decref(hosts);
+    return both;
+}
+
+bool pair_in_step(struct cluster *c)
+{
+    struct pair *p = pair_look(c);
+#ifdef TSR_BREAK_PAIR_WAIT_FOR_ALL
+    return both_vote(p) && !p->now.offered && p->now.current;
+#endif
+    return p->in_step_ms != 0 && p->now.current && both_recorded(p);
+}
+
+static void on_read(struct consensus_read *read, int status)
+{
+    struct pair *p = read->arg;
+    struct cluster *c = p->c;
+    p->reading = false;
+    if (status == 0 && !c->closing && pair_look(c)->read_counts) {
+        p->in_step_ms = cluster_now(c);
+        log_info("cluster", "this host is in step with the only other voter");
+        lease_renew(c); /* the holder may stay only after another renewal */
+    }
+    cluster_unpend(c);
+}
+
+/* Messages may be old, above all after a pause. The answer to a read index is not. */
+static void get_in_step(struct pair *p)
+{
+    if (p->in_step_ms != 0 || p->reading || !may_be_in_step(p) || p->now.changing ||
+        p->now.leader == 0) {
+        return;
+    }
+    p->reading = p->read_counts = true;
+    p->read = (struct consensus_read){.cb = on_read, .arg = p};
+    p->c->pending++;
+    consensus_read_index(p->c->o.consensus, &p->read);
+}
+
+void pair_other_name(struct cluster *c, char out[64])
+{
+    json_t *hosts = hosts_read(c);
+    (void)str_copy(out, 64, json_str_or(hosts_by_id(hosts, c->pair->now.other >> 16), "name", "?"));
+    json_decref(hosts);
+}
+
+/* --- the vote ------------------------------------------------------------------------------- */
+
+static enum absence absence_of(struct cluster *c, json_t *hosts, uint64_t host)
+{
+    return health_stops(c, host)                     ? STOPPING
+           : hosts_resting(hosts_by_id(hosts, host)) ? RESTING
+                                                     : PRESENT;
+}
+
+/* Whether the other host should be the only voter. A witness alone would serve nobody. */
+static bool other_is_better(struct pair *p, json_t *hosts)
+{
+    struct cluster *c = p->c;
+    const json_t *other = hosts_by_raft_id(hosts, p->now.other);
+    return p->other.hands_over && hosts_have_role(other, "image") &&
+           absence_of(c, hosts, c->o.self) > absence_of(c, hosts, p->now.other >> 16);
+}
+
+/* A change of leader would interrupt the move of the admin endpoint, which comes first. */
+static bool gives_way(struct pair *p, json_t *hosts)
+{
+    return both_vote(p) && p->leaving == p->c->stopping && other_is_better(p, hosts);
+}
+
+static void offer_vote(struct pair *p)
+{
+    json_t *hosts = hosts_read(p->c);
+    if (!p->now.offered && gives_way(p, hosts)) {
+        consensus_offer_vote(p->c->o.consensus);
+    }
+    json_decref(hosts);
+    if (p->now.offer_term == p->now.term) {
+        report_send(p->c);
+    }
+}
+
+static bool has_offered(struct pair *p)
+{
+    const json_t *offer = json_obj(other_report(p), "offers_vote");
+    return both_vote(p) && (uint64_t)json_int(offer, "term", 0) == p->now.term &&
+           (uint64_t)json_int(offer, "membership", 0) == p->now.membership;
+}
+
+static void transferred(void *arg, int status)
+{
+    (void)status; /* the next round tries again */
+    cluster_unpend(arg);
+}
+
+static void give_leadership(struct pair *p)
+{
+    struct cluster *c = p->c;
+    if (c->granting || cluster_now(c) < p->transfer_next_ms ||
+        !health_fresh(c, p->now.other >> 16)) {
+        return;
+    }
+    if (consensus_transfer(c->o.consensus, p->now.other, transferred, c) == 0) {
+        p->transfer_next_ms = cluster_now(c) + TRANSFER_PAUSE_MS;
+        c->pending++;
+    }
+}
+
+static void told_removed(struct cluster *c, void *arg, int status, json_t *result,
+                         const struct err *err)
+{
+    (void)result;
+    (void)err;
+    c->pair->telling = false;
+    c->pair->told_removed = status == 0 ? (uint64_t)(uintptr_t)arg : 0;
+    cluster_kick(c);
+}
+
+/* A host that has acknowledged a later entry knows that its removal is committed. */
+static bool knows_removal(struct pair *p)
+{
+    uint64_t host = p->now.other >> 16;
+    if (p->told_removed != host && !p->telling) {
+        p->telling = true;
+        cluster_submit_verdict(p->c, json_pack("{s:s,s:[]}", "op", "batch", "commands"),
+                               told_removed, (void *)(uintptr_t)host);
+    }
+    return p->told_removed == host;
+}
+
+struct voters_change pair_duty(struct cluster *c, json_t *hosts, struct voters_change change)
+{
+    static const struct voters_change nothing = {VOTERS_NOTHING, 0};
+    struct pair *p = pair_look(c);
+    uint64_t other = p->now.other;
+    if (other == 0) {
+        return change;
+    }
+    if (change.step == VOTERS_REMOVE) {
+        return !both_vote(p) || knows_removal(p) ? change : nothing;
+    }
+    if (has_offered(p) && !c->stopping) {
+        return (struct voters_change){VOTERS_DEMOTE, other};
+    }
+    if (gives_way(p, hosts)) {
+        give_leadership(p);
+    }
+    bool away =
+        p->other.hands_over && absence_of(c, hosts, other >> 16) > absence_of(c, hosts, c->o.self);
+    /* Of two voters, only one that has offered its vote may lose it. */
+    return change.step == VOTERS_PROMOTE && !away ? change : nothing;
+}
+
+bool pair_host_leaves(struct cluster *c, uint64_t host)
+{
+    if (!health_stops(c, host)) {
+        return false;
+    }
+    struct pair *p = pair_look(c);
+    return p->other.hands_over &&
+           (host == c->o.self ? both_vote(p) : host == p->now.other >> 16 && !c->stopping);
+}
+
+static bool can_hand_over(struct pair *p, json_t *hosts)
+{
+    struct cluster *c = p->c;
+    uint64_t other = p->now.other >> 16;
+    return other_is_better(p, hosts) && cluster_now(c) - p->led_ms < LEADERLESS_MS &&
+           (!c->leader || health_fresh(c, other) || health_awaited(c, other));
+}
+
+static bool is_up(json_t *hosts, uint64_t host)
+{
+    return strcmp(json_str_or(hosts_by_id(hosts, host), "state", ""), "up") == 0;
+}
+
+bool pair_awaits_return(struct cluster *c)
+{
+    struct pair *p = pair_look(c);
+    json_t *hosts = hosts_read(c);
+    bool waits = c->leader && can_hand_over(p, hosts) &&
+                 (!p->now.other_votes || p->now.changing || !is_up(hosts, p->now.other >> 16));
+    json_decref(hosts);
+    return waits;
+}
+
+bool pair_awaits_handover(struct cluster *c)
+{
+    struct pair *p = pair_look(c);
+    json_t *hosts = hosts_read(c);
+    bool waits = can_hand_over(p, hosts) && (p->now.votes || is_up(hosts, c->o.self));
+    json_decref(hosts);
+    p->leaving = true;
+    return waits;
+}
+
+/* --- the address ---------------------------------------------------------------------------- */
+
+bool pair_keeps_endpoint(struct cluster *c, uint64_t renewed_ms)
+{
+    return c->o.endpoint != NULL && pair_in_step(c) && c->pair->in_step_ms != 0 &&
+           renewed_ms >= c->pair->in_step_ms;
+}
+
+bool pair_holder_may_stay(struct cluster *c, uint64_t holder)
+{
+#ifdef TSR_BREAK_PAIR_RELEASE
+    return false;
+#endif
+    struct pair *p = pair_look(c);
+    const struct host_seen *s = health_seen(c, holder);
+    bool older = s != NULL && s->report_ms != 0 && json_object_get(s->report, "applied") != NULL &&
+                 !json_bool(s->report, "hands_over", false);
+    return !older && (p->paired ||
+                      (p->unpaired_ms != 0 && cluster_now(c) - p->unpaired_ms < LEASE_EXPIRY_MS));
+}
+
+/* --- what others learn ---------------------------------------------------------------------- */
+
+void pair_report(struct cluster *c, json_t *report)
+{
+    struct pair *p = pair_look(c);
+    json_set_bool(report, "hands_over", true);
+    json_set_bool(report, "in_step", p->in_step_ms != 0);
+    if (p->o.fence != NULL) {
+        json_set_bool(report, "fences", true);
+        json_set_int(report, "fence_timeout_ms", (int64_t)p->o.fence_timeout_ms);
+    }
+    if (p->now.offer_term != 0) {
+        json_object_set_new(report, "offers_vote",
+                            json_pack("{s:I,s:I}", "term", (json_int_t)p->now.offer_term,
+                                      "membership", (json_int_t)p->now.offer_membership));
+    }
+}
+
+void pair_warnings(struct cluster *c, json_t *list)
+{
+    struct pair *p = pair_look(c);
+    if (p->now.other == 0) {
+        return;
+    }
+    json_t *hosts = hosts_read(c);
+    uint64_t other = p->now.other >> 16;
+    uint64_t away = p->now.votes ? other : c->o.self, voter = p->now.votes ? c->o.self : other;
+    const json_t *record = hosts_by_id(hosts, away);
+    if (!both_vote(p) && record != NULL && !generation_left_behind(record) &&
+        (hosts_resting(record) || !is_up(hosts, away))) {
+        status_warn(list, "ONE_VOTER", "host %s has no vote, so all changes depend on host %s%s",
+                    json_str_or(record, "name", "?"),
+                    json_str_or(hosts_by_id(hosts, voter), "name", "?"),
+                    is_up(hosts, away) ? "" : ", and new data has only one copy");
+    }
+    if (p->fencing.failed) {
+        status_warn(list, "FENCE_FAILED", "host %s was not switched off: %s", p->fencing.call.host,
+                    p->fencing.failure);
+    }
+    json_decref(hosts);
+}
+
+/* --- life ----------------------------------------------------------------------------------- */
+
+static void on_tick(struct timer *timer)
+{
+    struct pair *p = container_of(timer, struct pair, timer);
+    struct cluster *c = p->c;
+    (void)pair_look(c);
+    timer_start(&p->timer, p->now.other != 0 ? TICK_MS : IDLE_TICK_MS);
+    get_in_step(p);
+    if (c->leader && (has_offered(p) || (p->now.other != 0 && c->stopping))) {
+        cluster_kick(c);
+    } else if (p->now.other != 0 && p->now.leader == p->now.other) {
+        offer_vote(p);
+    }
+    fence_tick(c);
+}
+
+struct pair *pair_new(struct cluster *c)
+{
+    struct pair *p = calloc(1, sizeof(*p));
+    if (p != NULL) {
+        p->c = c;
+        timer_init(&p->timer, c->o.loop, on_tick);
+    }
+    return p;
+}
+
+void cluster_pair_setup(struct cluster *c, const struct pair_options *options)
+{
+    c->pair->o = *options;
+}
+
+void pair_start(struct cluster *c)
+{
+    c->pair->led_ms = cluster_now(c);
+    timer_start(&c->pair->timer, TICK_MS);
+}
+
+void pair_close(struct cluster *c)
+{
+    timer_stop(&c->pair->timer);
+    fence_close(c);
+}

@@ -1,0 +1,85 @@
+/* A cluster of exactly two members (docs/adr/0012-two-hosts.md). Private to cluster/.
+ *
+ *   pair.c        whether this host is in step; the vote at a planned stop; the address
+ *   fence.c       when the other host is switched off
+ *   fence_hook.c  the program that does it
+ *   takeover.c    this host goes on alone */
+#ifndef CLUSTER_MEMBERS_PAIR_H
+#define CLUSTER_MEMBERS_PAIR_H
+
+#include "cluster/internal.h"
+#include "tessera/cluster/pair.h"
+#include "tessera/consensus/pair.h"
+
+/* What the other host reported last. It is kept while there is no leader to pass reports on. */
+struct pair_other {
+    uint64_t raft_id;
+    bool hands_over, fences;
+    uint64_t fence_timeout_ms;
+};
+
+struct fencing {
+    struct fence_call call, question;
+    bool calling, failed;
+    struct cluster_op *asker; /* waits for the question */
+    uint64_t term;            /* when the call began */
+    uint64_t turn;            /* how many turns this host has used in the present silence */
+    char failure[ERR_MSG_SIZE];
+};
+
+struct pair {
+    struct cluster *c;
+    struct pair_options o;
+    struct timer timer;
+    struct consensus_pair now; /* as of the last pair_look */
+    struct pair_other other;
+    uint64_t looked_ms;
+    uint64_t led_ms;     /* when this host last knew a leader, or started */
+    uint64_t in_step_ms; /* since when this host is in step; 0: it is not */
+    struct consensus_read read;
+    bool reading, read_counts;
+    bool leaving; /* the process stops, and has given the admin endpoint away */
+    /* leader */
+    uint64_t transfer_next_ms;
+    bool paired;          /* the other host may still believe that there are two voters */
+    uint64_t unpaired_ms; /* when that ended */
+    uint64_t told_removed;
+    bool telling;
+    struct fencing fencing;
+};
+
+/* pair.c */
+struct pair *pair_new(struct cluster *c);
+void pair_start(struct cluster *c);
+void pair_close(struct cluster *c); /* cluster_unpend frees the memory */
+/* Brings c->pair up to date, and returns it. */
+struct pair *pair_look(struct cluster *c);
+/* Whether this host certainly has every acknowledged change. */
+bool pair_in_step(struct cluster *c);
+void pair_other_name(struct cluster *c, char out[64]);
+void pair_report(struct cluster *c, json_t *report);
+void pair_warnings(struct cluster *c, json_t *list);
+/* Leader: the change of the voters to make now, instead of @change. */
+struct voters_change pair_duty(struct cluster *c, json_t *hosts, struct voters_change change);
+/* Leader: that host is stopping, and new data shall not wait for it. */
+bool pair_host_leaves(struct cluster *c, uint64_t host);
+/* The process stops. Whether it should wait until the other host has its vote back; and whether it
+ * should wait until the other host has taken this one's. */
+bool pair_awaits_return(struct cluster *c);
+bool pair_awaits_handover(struct cluster *c);
+/* Holder: whether it keeps the admin endpoint without a leader, after a renewal that was sent at
+ * @renewed_ms. */
+bool pair_keeps_endpoint(struct cluster *c, uint64_t renewed_ms);
+/* Leader: whether @holder may be doing that, so that its lease never ends by itself. */
+bool pair_holder_may_stay(struct cluster *c, uint64_t holder);
+
+/* fence.c */
+void fence_tick(struct cluster *c);
+void fence_close(struct cluster *c);
+void fence_op_status(struct cluster_op *op);
+
+/* takeover.c */
+void takeover_begin(struct cluster *c, bool complete); /* @complete: this host is in step */
+void takeover_op(struct cluster_op *op);
+
+#endif

@@ -1,0 +1,223 @@
+/* One of two hosts goes on alone, after its fence_hook or an operator has confirmed that the other
+ * one is off. An operator can be wrong, so this host first looks for every sign of life: a leader,
+ * the other host's ports, and the virtual IP. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "cluster/endpoint/endpoint.h"
+#include "cluster/members/hosts.h"
+#include "cluster/members/pair.h"
+#include "cluster/placement/image_list.h"
+#include "tessera/base/assert.h"
+#include "tessera/base/log.h"
+#include "tessera/base/str.h"
+
+enum {
+    /* By then the kernel of a killed host has dropped the address, and a paused host knows that it
+     * is no longer in step. */
+    SILENT_MS = 3000,
+    WAIT_MS = 10000, /* for that silence */
+    LOOK_MS = 200,
+    PING_MS = 1000,
+    SLICE = 256,
+};
+
+void takeover_begin(struct cluster *c, bool complete)
+{
+    struct pair *p = pair_look(c);
+    struct generation fork = {
+        .index = p->now.durable, .term = consensus_last_term(c->o.consensus), .takeover = complete};
+    log_warn("cluster", "this host takes over with its log up to index %llu%s",
+             (unsigned long long)fork.index, complete ? "" : ", and may lack changes");
+    consensus_halt(c->o.consensus);
+    p->o.take_over(p->o.arg, &fork);
+}
+
+/* --- the operator's command ----------------------------------------------------------------- */
+
+struct takeover_request {
+    struct cluster_op *op;
+    struct timer timer;
+    char other[64], after[64];
+    uint64_t until_ms;
+    bool listed;
+    struct image_list lacking;
+};
+
+static void refuse(struct takeover_request *t, int status, const char *format)
+{
+    struct cluster *c = t->op->c;
+    const char *name = strstr(format, "HOST");
+    if (name != NULL) {
+        op_fail(t->op, status, "%.*s%s%s", (int)(name - format), format, t->other, name + 4);
+    } else {
+        op_fail(t->op, status, "%s", format);
+    }
+    free(t);
+    cluster_unpend(c);
+}
+
+static const char still_answers[] =
+    "Host HOST still answers. Switch it off first, or repair the network between the hosts.";
+
+/* False: the request was answered. */
+static bool is_possible(struct takeover_request *t)
+{
+    struct cluster *c = t->op->c;
+    const struct pair *p = pair_look(c);
+    if (c->stopping || c->closing || p->now.stopped || p->o.take_over == NULL) {
+        refuse(t, TSR_EUNAVAILABLE, "This host is stopping, or is taking over already.");
+    } else if (p->now.other == 0 ? p->now.leader != 0 : p->now.votes && !p->now.other_votes) {
+        refuse(t, TSR_ECONFLICT, "This host accepts changes already, so it need not take over.");
+    } else if (p->now.other == 0) {
+        refuse(t, TSR_ECONFLICT,
+               "Only one of exactly two hosts can take over. For a larger cluster that has lost "
+               "its majority for good, see docs/recovery.md.");
+    } else {
+        return true;
+    }
+    return false;
+}
+
+static json_t *describe(const struct takeover_request *t, bool complete, bool begun)
+{
+    struct cluster *c = t->op->c;
+    struct cluster_health health;
+    char when[TIME_TEXT];
+    json_t *out = json_pack("{s:s,s:b,s:b,s:I,s:o,s:s,s:n}", "host", t->other, "in_step", complete,
+                            "begun", begun, "images_lacking", (json_int_t)t->lacking.count,
+                            "lacking_images", image_list_json(&t->lacking), "generation",
+                            lineage_id(cluster_lineage(c)), "last_contact");
+    cluster_health(c, &health);
+    if (health.stale_ms != UINT64_MAX) {
+        time_format_seconds(loop_wall_us(c->o.loop) - (int64_t)health.stale_ms * 1000, when);
+        json_set_str(out, "last_contact", when);
+    }
+    return out;
+}
+
+static bool is_silent(struct cluster *c)
+{
+    const struct pair *p = c->pair;
+    /* A standby does not forget its leader, so only the time of the last contact tells. */
+    return cluster_now(c) - c->started_ms >= SILENT_MS &&
+           cluster_now(c) - atomic_load(&c->a_contact_ms) >= SILENT_MS &&
+           (p->now.leader == 0 || !p->now.votes) &&
+           (c->o.probe == NULL || reach_missed(c, p->now.other >> 16));
+}
+
+static void decide(struct takeover_request *t)
+{
+    struct cluster_op *op = t->op;
+    struct cluster *c = op->c;
+    bool complete = pair_in_step(c), wanted = !json_bool(op->args, "check", false);
+    json_t *out = describe(t, complete, wanted);
+    if (wanted && !complete && !json_bool(op->args, "accept_loss", false)) {
+        op_fail(op, TSR_ECONFLICT,
+                "Host %s may have accepted changes alone, because this host was away or had no "
+                "vote (last contact: %s). Start that host, or give up its changes with "
+                "--accept-loss.",
+                t->other, json_str_or(out, "last_contact", "unknown"));
+        json_decref(out);
+    } else {
+        if (wanted) {
+            takeover_begin(c, complete);
+        }
+        op_done(op, 0, out, NULL);
+    }
+    free(t);
+    cluster_unpend(c);
+}
+
+static void address_probed(void *arg, int status)
+{
+    struct takeover_request *t = arg;
+    state_publish(t->op->c);
+    if (!is_possible(t)) {
+        return;
+    }
+    if (status == TSR_EEXIST) {
+        refuse(t, TSR_ECONFLICT,
+               "Another machine answers for the virtual IP, so host HOST probably still serves "
+               "clients. Switch it off first, or repair the network between the hosts.");
+    } else if (!is_silent(t->op->c)) {
+        refuse(t, TSR_ECONFLICT, still_answers);
+    } else {
+        decide(t);
+    }
+}
+
+static void pinged(struct cluster *c, void *arg, int status, json_t *result)
+{
+    struct takeover_request *t = arg;
+    (void)result;
+    state_publish(c);
+    if (!is_possible(t)) {
+        return;
+    }
+    if (status != 0 && is_silent(c)) {
+        endpoint_probe(c->o.endpoint, address_probed, t);
+    } else if (status == 0 || cluster_now(c) >= t->until_ms) {
+        refuse(t, TSR_ECONFLICT, still_answers);
+    } else {
+        timer_start(&t->timer, LOOK_MS);
+    }
+}
+
+/* One slice of the images, because the control loop has other work. */
+static int list_lacking(struct takeover_request *t)
+{
+    struct cluster *c = t->op->c;
+    struct meta_view *view = NULL;
+    json_t *images = NULL, *image;
+    char self[24];
+    size_t i;
+    int rv = meta_view_open(c->o.meta, &view);
+    if (rv == 0) {
+        rv = meta_image_walk(view, t->after, SLICE, &images);
+        meta_view_close(view);
+    }
+    (void)snprintf(self, sizeof(self), "%llu", (unsigned long long)c->o.self);
+    json_array_foreach(images, i, image)
+    {
+        const json_t *replicas = json_obj(image, "replicas");
+        if (json_object_size(replicas) > 0 &&
+            strcmp(json_str_or(replicas, self, ""), "present") != 0) {
+            image_list_add(&t->lacking, json_str_or(image, "id", "?"));
+        }
+    }
+    t->listed = json_array_size(images) < SLICE;
+    t->until_ms = cluster_now(c) + WAIT_MS;
+    json_decref(images);
+    return rv;
+}
+
+static void on_step(struct timer *timer)
+{
+    struct takeover_request *t = container_of(timer, struct takeover_request, timer);
+    struct cluster *c = t->op->c;
+    if (!is_possible(t)) {
+        return;
+    }
+    if (t->listed) {
+        cluster_peer(c, c->pair->now.other >> 16, PEER_PING, json_object(), PING_MS, pinged, t);
+    } else if (list_lacking(t) != 0) {
+        refuse(t, TSR_EUNAVAILABLE, "This host cannot read its records of the images.");
+    } else {
+        timer_start(&t->timer, 1);
+    }
+}
+
+/* Args: check (only say what would happen), accept_loss. */
+void takeover_op(struct cluster_op *op)
+{
+    struct takeover_request *t = calloc(1, sizeof(*t));
+    tsr_assert(t != NULL);
+    t->op = op;
+    (void)pair_look(op->c);
+    pair_other_name(op->c, t->other);
+    op->c->pending++;
+    timer_init(&t->timer, op->c->o.loop, on_step);
+    timer_start(&t->timer, 1);
+}

@@ -1,0 +1,91 @@
+/* A takeover is a forced recovery that the running host begins by itself: it writes the fork and
+ * executes itself again, and fork.c does the rest. */
+#include "daemon/forming/takeover.h"
+
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "daemon/forming/fork.h"
+#include "tessera/base/assert.h"
+#include "tessera/base/log.h"
+#include "tessera/cluster/pair.h"
+
+enum { FENCE_THREADS = 2, REPLY_MS = 100 /* for the reply to the operator's request */ };
+
+struct takeover {
+    struct daemon *d;
+    struct fence_hook hook;
+    struct generation fork;
+    struct work work;
+    struct timer timer;
+};
+
+static void restart(struct timer *timer)
+{
+    struct takeover *t = container_of(timer, struct takeover, timer);
+    struct host_files files = t->d->files; /* other threads read the original */
+    int rv = fork_begin(t->d, &files, t->fork);
+    if (rv != 0) {
+        log_error("daemon", "the takeover cannot be recorded: %s", err_text(rv));
+    }
+    if (atomic_load(&t->d->stopping)) {
+        _exit(0);
+    }
+    exec_self(t->d->argv);
+    log_error("daemon", "cannot restart for the takeover; start the service again");
+    _exit(EXIT_RESOURCES);
+}
+
+/* The log pool has one thread, so all earlier writes have ended when this runs. */
+static void await_writes(struct work *work)
+{
+    (void)work;
+}
+
+static void writes_ended(struct work *work)
+{
+    timer_start(&container_of(work, struct takeover, work)->timer, REPLY_MS);
+}
+
+static void take_over(void *arg, const struct generation *fork)
+{
+    struct takeover *t = arg;
+    t->fork = *fork;
+    t->work = (struct work){.loop = t->d->control, .run = await_writes, .done = writes_ended};
+    pool_submit(t->d->log_pool, &t->work);
+}
+
+static void fence(void *arg, struct fence_call *call)
+{
+    struct takeover *t = arg;
+    fence_hook_start(&t->hook, call);
+}
+
+int takeover_open(struct daemon *d, struct err *err)
+{
+    struct takeover *t = d->takeover = calloc(1, sizeof(*t));
+    bool fences = d->cfg.fence_hook[0] != '\0';
+    if (t == NULL || (fences && thread_pool_new("fence", FENCE_THREADS, &t->hook.pool) != 0)) {
+        return err_set(err, TSR_ENOMEM, "cannot start threads");
+    }
+    t->d = d;
+    t->hook.loop = d->control;
+    t->hook.program = d->cfg.fence_hook;
+    t->hook.options_file = d->cfg.fence_options_file;
+    timer_init(&t->timer, d->control, restart);
+    struct pair_options options = {.fence = fences ? fence : NULL,
+                                   .fence_timeout_ms = (uint64_t)d->cfg.fence_timeout_ms,
+                                   .take_over = take_over,
+                                   .arg = t};
+    cluster_pair_setup(d->cluster, &options);
+    return 0;
+}
+
+void takeover_free(struct daemon *d)
+{
+    if (d->takeover != NULL) {
+        timer_stop(&d->takeover->timer);
+        thread_pool_free(d->takeover->hook.pool);
+        free(d->takeover);
+    }
+}

@@ -1,0 +1,198 @@
+#!/usr/bin/env python3
+"""docs/two-hosts.md on loopback: planned stops, `cluster takeover`, and fence_hook. With LONG=1 also hooks that fail and hang, takeovers
+on both sides, and the last release as the other host. test_two_hosts_network.py has the virtual IP and broken links."""
+import os
+import signal
+import threading
+import time
+
+import lib
+import machines
+from test_upgrade import release
+
+# It behaves like a fence agent: arguments on standard input, and exit code 2 for a host that is off.
+AGENT = """#!/bin/sh
+input=$(cat)
+echo $input >>"$0.log"
+[ ! -e "$0.hangs" ] || sleep 60
+[ ! -e "$0.fails" ] || { echo "no route to the BMC"; exit 1; }
+case $input in *action=status) [ ! -e "$0.off" ] || exit 2 ;; esac
+"""
+
+
+def in_step(*hosts):
+    return lib.wait_until(lambda: machines.settle(*hosts) and
+                          all(h["report"].get("in_step") for h in hosts[0].status()["hosts"]), 40, 0.1)
+
+
+def voters(host):
+    return sorted(name for name, h in host.hosts().items() if h["raft_role"] == "voter")
+
+
+class Uploader(threading.Thread):
+    """Uploads through one host until it is ended, and notes each refusal."""
+
+    def __init__(self, host):
+        super().__init__(daemon=True)
+        self.host, self.ending, self.images, self.refused = host, threading.Event(), [], []
+        self.start()
+
+    def run(self):
+        while not self.ending.wait(0.05):
+            try:
+                self.images.append(self.host.upload(len(self.images)))
+            except (lib.ClusterFailure, *lib.NETWORK_ERRORS) as error:
+                self.refused.append(str(error))
+
+    def end(self):
+        self.ending.set()
+        self.join()
+        return self
+
+
+def planned_stops(site, results):
+    one, two = site.cluster(2)
+    in_step(one, two)
+    for away, stays in ((one, two), (two, one)):
+        uploader = Uploader(stays)
+        away.stop()
+        count = len(uploader.images)
+        results.check(f"uploads go on without {away.name}", lib.wait_until(lambda: len(uploader.images) > count + 1, 20))
+        results.check("the status says that new data has one copy", "one copy" in stays.warns("ONE_VOTER"), str(stays.warnings()))
+        away.start().ready()
+        results.equal("no request was refused", uploader.end().refused, [])
+    results.check("the hosts get their votes back", in_step(one, two) and "ONE_VOTER" not in one.warnings())
+
+    leader, other = (one, two) if one.status()["leader"] == one.name else (two, one)
+    other.must("host", "maintenance", leader.name, "on")
+    results.check("maintenance hands the vote over", lib.wait_until(lambda: voters(other) == [other.name], 20), str(voters(other)))
+    other.stop().start()
+    results.check("the only voter can stop too, because the vote goes back first", other.ready())
+    lib.wait_until(lambda: voters(other) == [other.name] == voters(leader), 20)
+    leader.kill()
+    image = lib.wait_until(lambda: other.hosts()[leader.name]["state"] == "down", 30, 0.2) and other.upload(100)
+    other.kill()
+    leader.start()
+    code, said = leader.command("cluster", "takeover", "--yes")
+    results.check("a host that gave its vote away does not take over", code == 3 and "--accept-loss" in said and "last contact" in said, said)
+    results.equal("nor through the API", leader.call("POST", "/v1/takeover", {}).status, 409)
+    other.start().ready()
+    other.must("host", "maintenance", leader.name, "off")
+    results.check("the vote returns when maintenance ends", in_step(one, two) and leader.serves(image))
+
+
+def takeover(site, results):
+    one, two = site.cluster(2, replicas=1, write_replicas=1)
+    in_step(one, two)
+    here, there = one.upload(1), two.upload(2)
+    code, said = one.command("cluster", "takeover", "--yes")
+    results.check("a takeover is refused while the other host answers", code == 3 and "still answers" in said, said)
+    results.equal("a misspelt request is refused", one.call("POST", "/v1/takeover", {"chek": True}).status, 400)
+    two.kill()
+    code, said = one.command("cluster", "takeover")
+    results.check("without --yes it names the image that this host lacks, and changes nothing",
+                  code == 3 and there[0] in said and here[0] not in said and not one.generation().get("id"), said)
+    code, said = one.command("cluster", "takeover", "--yes")
+    results.check("the survivor takes over in the same process", code == 0 and one.process.poll() is None, said)
+    later = one.upload(3)
+    results.equal("a second takeover is refused", one.command("cluster", "takeover", "--yes")[0], 3)
+    two.start()
+    results.check("the other host rejoins by itself and keeps its images",
+                  in_step(one, two) and one.serves(there) and two.serves(later) and two.serves(here))
+    if lib.LONG:
+        files = len(one.files())
+        one.call("DELETE", f"/v2/images/{later[0]}")
+        results.check("a deleted image still frees its space", lib.wait_until(lambda: len(one.files()) < files, 90, 0.2))
+
+
+def with_agents(site, **settings):
+    agent, options = os.path.join(site.dir, "agent"), os.path.join(site.dir, "options")
+    for path, text in ((agent, AGENT), (options, "ip=192.0.2.7\naction=reboot")):
+        with open(path, "w", encoding="utf-8") as f:
+            f.write(text)
+    os.chmod(agent, 0o755)
+    hosts = site.cluster(2, fence_hook=agent, fence_options_file=options, **settings)
+    in_step(*hosts)
+    return (agent, *hosts)
+
+
+def calls(agent):
+    with open(agent + ".log", "a+", encoding="utf-8") as f:
+        f.seek(0)
+        return [line.strip() for line in f if line.strip().endswith("action=off")]
+
+
+def mark(agent, way):
+    for name in ("hangs", "fails", "off"):
+        if os.path.exists(f"{agent}.{name}"):
+            os.unlink(f"{agent}.{name}")
+    with open(f"{agent}.{way}", "w", encoding="utf-8"):
+        pass
+
+
+def fencing(site, results):
+    agent, one, two = with_agents(site)
+    for way, finding in (("fails", "no route to the BMC"), ("off", "another machine"), ("works", None)):
+        mark(agent, way)
+        said = one.command("doctor")[1]
+        results.check(f"doctor tries a hook that {way}", finding in said if finding else "FENCE" not in said, said)
+    two.kill()
+    results.check("the survivor takes over by itself", lib.wait_until(lambda: one.generation().get("id") and one.ready(), 40, 0.1))
+    results.equal("the hook got its options, and then the host and the action", calls(agent),
+                  ["ip=192.0.2.7 action=reboot nodename=host2 action=off"])
+    results.check("uploads work at once", one.serves(one.upload(1)))
+
+
+def bad_hooks(site, results):
+    agent, one, two = with_agents(site, fence_timeout_ms="1s")
+    for way, text in (("fails", "no route to the BMC"), ("hangs", "longer than 1 s")):
+        mark(agent, way)
+        two.kill()
+        results.check(f"a hook that {way} means no takeover", text in one.warns("FENCE_FAILED") and not one.generation().get("id"),
+                      str(one.warnings()))
+        two.start()
+        results.check("the warning ends when the host is back", in_step(one, two) and "FENCE_FAILED" not in one.warnings())
+    mark(agent, "works")
+    before = calls(agent)
+    lib.pause(one.process.pid)
+    two.kill()
+    time.sleep(2.5)
+    os.kill(one.process.pid, signal.SIGCONT)
+    time.sleep(6)
+    results.equal("a host that was paused does not fence", calls(agent), before)
+    one.kill().start()
+    time.sleep(6)
+    results.equal("nor does one that was restarted", calls(agent), before)
+
+
+def both_sides(site, results):
+    one, two = site.cluster(2)
+    in_step(one, two)
+    two.kill()
+    one.must("cluster", "takeover", "--yes")
+    mine = one.upload(1)
+    one.kill()
+    two.start().must("cluster", "takeover", "--yes", "--accept-loss")
+    theirs = two.upload(2)
+    one.start()
+    results.check("hosts that both took over say so when they meet", all(host.warns("GENERATION_SPLIT") for host in (one, two)))
+    results.check("neither deletes anything", one.serves(mine) and two.serves(theirs))
+
+
+def older_release(site, results):
+    one, two = site.cluster(2, os.environ.get("TESSERA_OLD_BIN") or release("0.2.0"))
+    one.stop().start()
+    machines.settle(one, two)
+    one.must("host", "maintenance", one.name, "on")
+    time.sleep(2)
+    results.equal("beside an older release both hosts keep their votes", voters(two), [one.name, two.name])
+    one.must("host", "maintenance", one.name, "off")
+    two.stop().start()
+    in_step(one, two)
+    one.stop()
+    results.check("after the upgrade a stop costs nothing", two.serves(two.upload(1)))
+
+
+if __name__ == "__main__":
+    raise SystemExit(machines.run("two_hosts", planned_stops, takeover, fencing,
+                                  *([bad_hooks, both_sides, older_release] if lib.LONG else [])))

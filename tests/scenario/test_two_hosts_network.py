@@ -1,0 +1,138 @@
+#!/usr/bin/env python3
+"""Two hosts in network namespaces, and a client that knows only the virtual IP. It logs in, uploads and downloads through a reboot of
+each host and through a fenced crash of the first. With LONG=1 also through a fenced crash of the other one and a broken link. The kernels
+are watched all the time: never do both have the address."""
+import contextlib
+import os
+import time
+
+import lib
+import netlab
+from test_virtual_ip import IP4, URL, Watch
+
+SLOW = True
+# The agent's "power switch" is the pid of the other host's daemon, which the test writes down.
+AGENT = """#!/bin/sh
+[ ! -e "$0.fails" ] || exit 1
+[ "$TESSERA_EVENT" = off ] || exit 0
+[ ! -s "$0.$TESSERA_FENCE_HOST" ] || kill -9 "$(cat "$0.$TESSERA_FENCE_HOST")"
+echo "$TESSERA_FENCE_HOST" >>"$0.log"
+"""
+
+
+class Lab(netlab.NetCluster):
+    def form(self):
+        self.agent, self.images = os.path.join(self.dir, "agent"), []
+        self.write("", AGENT)
+        os.chmod(self.agent, 0o755)
+        self.settings = {"virtual_ip": f"{IP4}/24", "fence_hook": self.agent, "fence_timeout_ms": "2s"}
+        super().form()
+
+    def write(self, suffix, text):
+        with open(self.agent + suffix, "w", encoding="utf-8") as f:
+            f.write(text)
+
+    def host(self, name):
+        return {"api_url": URL} if name == "virtual" else super().host(name)
+
+    def whole(self):
+        def in_step():
+            hosts = (self.status("host1") or {})["hosts"]
+            return len(hosts) == 2 and all(h["state"] == "up" and h["report"].get("in_step") for h in hosts)
+        return lib.wait_until(in_step, 60, 0.2)
+
+    def holder(self):
+        return next((member for member in self.members if Watch.has(member)[0]), None)
+
+    def reads(self):
+        with lib.Client(self, "virtual") as client:
+            return all(client.download(image, timeout=2)[:2] == (200, digest) for image, digest in self.images)
+
+    def works(self):
+        """Logs in, uploads a new image, and downloads all of them."""
+        body = lib.Body(len(self.images), 100_000)
+        with contextlib.suppress(lib.ClusterFailure), lib.Client(self, "virtual") as client:
+            self.authenticate("virtual", timeout=10)
+            image = client.create("image", timeout=5).json()["id"]
+            if client.upload(image, body, timeout=5).status == 204:
+                self.images.append((image, body.sha256))
+                return self.reads()
+        return False
+
+    def seconds_until_it_works(self):
+        began = time.monotonic()
+        return time.monotonic() - began if lib.wait_until(self.works, 60, 0.1) else None
+
+
+def check_service(lab, results, what):
+    seconds = lab.seconds_until_it_works()
+    results.check(f"the client is served {what}", seconds is not None)
+    results.note(f"after {seconds or 0:.1f} s")
+
+
+def reboots(lab, results):
+    for member in lab.members:
+        member.process.terminate()
+        member.process.wait(60)
+        check_service(lab, results, f"while {member.name} reboots")
+        member.start()
+        results.check("the host returns", lab.whole())
+
+
+def crash(lab, results, member):
+    member.process.kill()
+    member.process.wait()
+    check_service(lab, results, f"after a fenced crash of {member.name}")
+    member.start()
+    results.check("the host rejoins", lab.whole() and lib.wait_until(lab.reads, 20))
+
+
+def broken_link(lab, results):
+    one, two = lab.members
+    holder = lib.wait_until(lab.holder, 10)
+    lab.write(".fails", "")
+    lab.cut(one.name, two.name)
+    time.sleep(4)
+    results.check("the address stays with its holder, and reads go on", lab.holder() is holder and lab.reads())
+    other = two if holder is one else one
+    other.inside("iptables", "-w", "-A", "INPUT", "-s", holder.client_ip, "-p", "tcp", "-j", "DROP")
+    said = other.inside(os.path.join(lib.BIN, "tessera"), "--socket", other.socket, "cluster", "takeover", "--yes", check=False)
+    results.check("a takeover is refused while another machine has the virtual IP", "answers for the virtual IP" in said, said)
+    lab.heal()
+    lab.whole()
+    for member in lab.members:
+        lab.write(f".{member.name}", str(member.process.pid))
+    lab.write(".log", "")
+    os.unlink(lab.agent + ".fails")
+    lab.cut(one.name, two.name)
+    check_service(lab, results, "after the link has broken")
+    with open(lab.agent + ".log", encoding="utf-8") as f:
+        results.equal("only the first host has fenced", (f.read().split(), one.process.poll()), ([two.name], None))
+
+
+def main():
+    results, why = lib.Results("two_hosts_network"), netlab.unavailable()
+    if why:
+        print(f"SKIPPED two_hosts_network: {why}")
+        return results.close()
+    with Lab(2) as lab:
+        results.check("the pair forms", lab.whole() and lib.wait_until(lab.works, 20))
+        watch = Watch(lab)
+        try:
+            reboots(lab, results)
+            crash(lab, results, lab.members[1])
+            if lib.LONG:
+                crash(lab, results, lab.members[0])
+                broken_link(lab, results)
+        except (lib.ClusterFailure, *lib.NETWORK_ERRORS) as error:
+            results.check("no exception", False, repr(error))
+        finally:
+            watch.stopping.set()
+        results.check("both hosts never had the address", watch.looks > 0 and not watch.both, str(watch.both[:3]))
+        if results.failed:
+            lab.keep_logs()
+    return results.close()
+
+
+if __name__ == "__main__":
+    raise SystemExit(main())

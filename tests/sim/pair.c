@@ -1,0 +1,370 @@
+/* Runs with two hosts (sim --pair): orderly stops, long outages, fence devices, an operator who
+ * takes over, and the generations that follow from that. The device and the operator tell the
+ * truth, so all checks of the other runs must hold too. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "cluster/members/pair.h"
+#include "consensus/host.h"
+#include "fault.h"
+#include "tessera/base/str.h"
+
+enum { FENCE_TIMEOUT_MS = 2000, FENCE_WORKS_MS = 1500, MEET_MS = 300, OPERATOR_MS = 13000 };
+
+const char *const sim_pair_names[PAIR_COUNT] = {
+#define X(name) #name,
+    SIM_PAIR_EVENTS(X)
+#undef X
+};
+
+static struct sim_host *other_of(const struct sim_host *h)
+{
+    return &h->w->hosts[3 - h->n];
+}
+
+static bool has_hook(const struct sim_host *h)
+{
+    return h->w->seed % 5 != 0 && (h->w->seed % 5 != 1 || h->n == 2);
+}
+
+bool pair_apart(const struct world *w, unsigned a, unsigned b)
+{
+    return w->pair &&
+           strcmp(lineage_id(&w->hosts[a].lineage), lineage_id(&w->hosts[b].lineage)) != 0;
+}
+
+/* --- the fence device ----------------------------------------------------------------------- */
+
+/* It may be back before the fence device has answered. */
+static void start_soon(struct sim_host *h)
+{
+    if (!h->w->calm) {
+        host_restart_after(h, fault_between(h->w, 1, world_below(h->w, 2) == 0 ? 1000 : 9000));
+    } else if (!h->w->promising) {
+        host_restart_after(h, 1);
+    }
+}
+
+static void power_off(void *arg)
+{
+    struct sim_host *h = arg;
+    world_note(h->w, "host %u is switched off", h->n);
+    host_crash(h, SIM_FS_RANDOM);
+    h->ip_until_ms = 0;
+    start_soon(h);
+}
+
+static void fence_answers(void *arg)
+{
+    struct fence_call *call = arg;
+    call->done(call);
+}
+
+static void fence(void *arg, struct fence_call *call)
+{
+    struct sim_host *h = arg;
+    struct world *w = h->w;
+    unsigned way = w->calm ? 3 : (unsigned)world_below(w, 8);
+    uint64_t ms = way == 0 ? call->timeout_ms : fault_between(w, 10, FENCE_WORKS_MS);
+    call->status = way == 0 ? TSR_ETIMEOUT : way <= 2 ? TSR_EIO : 0;
+    call->is_off = call->status == 0;
+    (void)str_copy(call->err.msg, sizeof(call->err.msg), err_text(call->status));
+    w->pair_events[way == 0 ? PAIR_hook_hangs : way <= 2 ? PAIR_hook_fails : PAIR_hook_works]++;
+    if (way >= 2) { /* one that fails may have done its work */
+        sim_after(w->sim, 0, world_below(w, ms * 1000), power_off, NULL, other_of(h));
+    }
+    sim_after(w->sim, h->n, ms * 1000, fence_answers, NULL, call);
+}
+
+/* --- generations ---------------------------------------------------------------------------- */
+
+static void restart_forked(void *arg)
+{
+    struct sim_host *h = arg;
+    uint8_t random[16];
+    if (!h->up || h->life != h->fork_life) {
+        return; /* it crashed before the fork was written */
+    }
+    loop_random(h->control, random, sizeof(random));
+    lineage_fork(&h->lineage, h->fork, random);
+    h->forking = true;
+    host_crash(h, SIM_FS_KILL);
+    host_restart_after(h, fault_between(h->w, 50, 400));
+}
+
+static void take_over(void *arg, const struct generation *fork)
+{
+    struct sim_host *h = arg;
+    struct world *w = h->w;
+    check_logs(w);
+    world_note(w, "host %u takes over at %llu", h->n, (unsigned long long)fork->index);
+    if (fork->index < check_log_committed(w) || other_of(h)->lineage.count > h->lineage.count) {
+        world_fail(w, "host %u takes over with a log up to %llu; committed is %llu", h->n,
+                   (unsigned long long)fork->index, (unsigned long long)check_log_committed(w));
+    }
+    w->pair_events[PAIR_takeover]++;
+    other_of(h)->silence_ms += SIM_SUSPECT_MS;
+    h->fork = *fork;
+    h->fork.host = h->n;
+    h->fork_life = h->life;
+    fault_later(w, 100, 110, restart_forked, h);
+}
+
+void pair_fork(struct sim_host *h)
+{
+    int code = 0;
+    json_t *down = json_pack("{s:s,s:i,s:s,s:I}", "op", "host.state", "id", (int)other_of(h)->n,
+                             "state", "down", "born", (json_int_t)h->fork.index);
+    size_t size = 0;
+    char *text = json_text(down, &size);
+    if (consensus_recover(h->consensus) != 0 ||
+        consensus_recover_submit(h->consensus, text, size, &code) != 0 || code != 0) {
+        world_fail(h->w, "host %u cannot complete its takeover", h->n);
+    }
+    free(text);
+    json_decref(down);
+    consensus_abandon(h->consensus);
+    h->forking = false;
+}
+
+/* What daemon/forming/meet.c does over the API. */
+static void meet(struct sim_host *h)
+{
+    const struct generation *fork = NULL;
+    struct sim_host *other = other_of(h);
+    struct consensus_pair p;
+    consensus_pair(h->consensus, &p);
+    struct log_position at = {.committed = core_commit(h->consensus->core),
+                              .last_index = core_last_index(h->consensus->core),
+                              .last_term = consensus_last_term(h->consensus),
+                              .partner = p.votes && p.other_votes ? p.other >> 16 : 0};
+    enum generation_relation relation = lineage_compare(&h->lineage, &at, &other->lineage, &fork);
+    if (relation == GENERATION_REJOIN) {
+        h->w->pair_events[PAIR_rejoin]++;
+        host_crash(h, SIM_FS_KILL);
+        h->lineage = other->lineage;
+        host_join_anew(h, false);
+    } else if (relation != GENERATION_EARLIER) {
+        world_fail(h->w, "host %u cannot rejoin after a takeover", h->n);
+    }
+}
+
+static void meet_often(void *arg)
+{
+    struct world *w = arg;
+    for (unsigned n = 1; n <= 2; n++) {
+        if (pair_apart(w, 1, 2) && fault_all_run(w) && !w->cut[1][2] && !w->cut[2][1]) {
+            meet(&w->hosts[n]);
+        }
+    }
+    fault_later(w, MEET_MS, MEET_MS, meet_often, w);
+}
+
+void pair_open(struct sim_host *h)
+{
+    struct pair_options options = {.fence = has_hook(h) ? fence : NULL,
+                                   .fence_timeout_ms = FENCE_TIMEOUT_MS,
+                                   .take_over = take_over,
+                                   .arg = h};
+    cluster_pair_setup(h->cluster, &options);
+}
+
+/* --- faults --------------------------------------------------------------------------------- */
+
+static void process_ends(void *arg)
+{
+    struct sim_host *h = arg;
+    if (h->up && h->leaving) {
+        struct consensus_pair p;
+        consensus_pair(h->consensus, &p);
+        h->w->pair_events[PAIR_vote_given] += !p.votes;
+        host_crash(h, SIM_FS_KILL);
+        h->ip_until_ms = 0;
+        start_soon(h);
+    }
+}
+
+static void stepped_down(void *arg)
+{
+    struct sim_host *h = arg;
+    fault_later(h->w, 1, 200, process_ends, h);
+}
+
+static void stop(struct sim_host *h)
+{
+    if (host_runs(h) && !h->leaving) {
+        world_note(h->w, "host %u stops in order", h->n);
+        h->leaving = true;
+        h->silence_ms += SIM_SUSPECT_MS;
+        cluster_step_down(h->cluster, stepped_down, h);
+    }
+}
+
+static void link_returns(void *arg)
+{
+    net_heal(arg);
+}
+
+static void cut_link(void *arg)
+{
+    struct world *w = arg;
+    if (!w->calm) {
+        world_note(w, "the link breaks for long");
+        w->pair_events[PAIR_long_cut]++;
+        net_cut(w, 1, 2, true);
+        net_cut(w, 2, 1, true);
+        fault_later(w, 5000, 16000, link_returns, w);
+    }
+}
+
+/* The link breaks when the offer has left, so the host does not learn what became of it. */
+static void cut_at_offer(void *arg)
+{
+    struct sim_host *h = arg, *other = other_of(h);
+    struct consensus_pair p = {0};
+    if (other->up) {
+        consensus_pair(other->consensus, &p);
+    }
+    if (p.other != 0 && !p.other_votes) {
+        h->w->pair_events[PAIR_cut_at_offer]++;
+        cut_link(h->w);
+        h->w->lost[other->n][h->n] = h->w->connection[other->n][h->n];
+    } else if (world_ms(h->w) < h->watched_until_ms) {
+        sim_after(h->w->sim, 0, 200, cut_at_offer, NULL, h);
+    }
+}
+
+static void hold_off(struct sim_host *h, uint64_t ms)
+{
+    uint64_t until_ms = world_ms(h->w) + ms;
+    h->off_until_ms = until_ms > h->off_until_ms ? until_ms : h->off_until_ms;
+    host_restart_after(h, ms);
+}
+
+/* The operator asks only while the other host is off, and never accepts a loss. */
+static void operator_takes_over(struct sim_host *h)
+{
+    struct world *w = h->w;
+    if (!other_of(h)->up && host_runs(h)) {
+        hold_off(other_of(h), OPERATOR_MS);
+        w->pair_events[PAIR_operator] += fault_order(h, "takeover", json_object());
+    }
+}
+
+static void next_fault(void *arg)
+{
+    struct world *w = arg;
+    struct sim_host *h = &w->hosts[1 + world_below(w, 2)];
+    unsigned way = (unsigned)world_below(w, 8);
+    if (!w->calm && !check_formed(w) && world_below(w, 16) > 0) { /* most faults hit a whole pair */
+        fault_later(w, 200, 800, next_fault, w);
+        return;
+    }
+    if (w->calm) {
+        return;
+    }
+    if (way <= 1) {
+        stop(h);
+    } else if (way == 2) {
+        cut_link(w);
+    } else if (way == 3) {
+        h->watched_until_ms = world_ms(w) + 3000;
+        (void)fault_rest(h);
+        cut_at_offer(h);
+    } else if (way <= 5 && h->up) {
+        host_crash(h, (enum sim_fs_crash_mode)world_below(w, 4));
+        hold_off(h, fault_between(w, 5000, 14000));
+        if (way == 4) {
+            operator_takes_over(other_of(h));
+        }
+    } else if (way == 6) {
+        operator_takes_over(h);
+    }
+    fault_later(w, 500, 4000, next_fault, w);
+}
+
+#define KIND(name) (UINT64_C(1) << FAULT_##name)
+
+void pair_faults_start(struct world *w)
+{
+    if (w->only == 0) { /* two hosts do not survive the loss of a disk without an operator */
+        w->only = KIND(kill) | KIND(power_drop) | KIND(power_random) | KIND(power_all) |
+                  KIND(pause) | KIND(pause_all) | KIND(pause_leader) | KIND(isolate) |
+                  KIND(one_way) | KIND(loss) | KIND(slow_links) | KIND(flap) | KIND(slow_disk) |
+                  KIND(clock) | KIND(transfer) | KIND(handover_cut) | KIND(endpoint_move) |
+                  KIND(rest);
+    }
+    meet_often(w);
+    fault_later(w, 500, 3000, next_fault, w);
+}
+
+/* --- what is promised when nothing else goes wrong ------------------------------------------ */
+
+static bool holds(struct sim_host *h)
+{
+    struct cluster_health health = {0};
+    if (h->up) {
+        cluster_health(h->cluster, &health);
+    }
+    return health.endpoint;
+}
+
+static bool one_serves_alone(struct world *w)
+{
+    struct sim_host *h = host_leader(w);
+    struct consensus_pair p = {0};
+    if (h != NULL) {
+        consensus_pair(h->consensus, &p);
+    }
+    return h != NULL && !p.other_votes && !other_of(h)->up && holds(h);
+}
+
+static bool both_in_step(struct world *w)
+{
+    return check_settled(w) && pair_in_step(w->hosts[1].cluster) &&
+           pair_in_step(w->hosts[2].cluster) && (holds(&w->hosts[1]) || holds(&w->hosts[2]));
+}
+
+static void come_to_rest(struct world *w)
+{
+    host_restart_after(&w->hosts[1], 1);
+    host_restart_after(&w->hosts[2], 1);
+    if (!world_wait(w, both_in_step, 200, 150000)) {
+        world_fail(w, "the two hosts do not get in step again");
+    }
+}
+
+static void promise_after_crash(struct world *w, struct sim_host *dead)
+{
+    struct sim_host *h = other_of(dead);
+    bool held = holds(h) && h->endpoint != NULL, first = h->n == 1 || !has_hook(dead);
+    host_crash(dead, SIM_FS_RANDOM);
+    for (unsigned i = 0; i < 35; i++) {
+        world_for(w, 100);
+        if (held && (!holds(h) || !address_here(h))) {
+            world_fail(w, "host %u loses the address with the other voter", h->n);
+        }
+    }
+    if (!has_hook(h)) {
+        (void)fault_order(h, "takeover", json_object());
+    }
+    uint64_t turn_ms = first ? 0 : FENCE_TIMEOUT_MS + 5000;
+    if (!world_wait(w, one_serves_alone, 50, 6500 + FENCE_WORKS_MS + turn_ms)) {
+        world_fail(w, "host %u does not take over in time", h->n);
+    }
+}
+
+void pair_promises(struct world *w)
+{
+    world_for(w, OPERATOR_MS); /* faults that were ordered earlier end */
+    come_to_rest(w);
+    w->promising = true;
+    stop(&w->hosts[1 + world_below(w, 2)]);
+    if (!world_wait(w, one_serves_alone, 50, 2000)) {
+        world_fail(w, "the other host does not serve alone 2 s after an orderly stop");
+    }
+    come_to_rest(w);
+    world_for(w, 1000);
+    promise_after_crash(w, &w->hosts[1 + world_below(w, 2)]);
+    come_to_rest(w);
+}

@@ -16,6 +16,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
 #include "tessera/base/log.h"
+#include "tessera/consensus/ended.h"
 
 /* --- small things that all parts use ---------------------------------------------------------- */
 
@@ -460,6 +461,14 @@ void consensus_disconnected(struct consensus *c, uint64_t from)
     submit_disconnected(c, from);
     read_disconnected(c, from);
     host_pump(c);
+}
+
+void consensus_peer_ended(struct consensus *c, uint64_t id)
+{
+    if (!c->closing && !c->fatal && c->started) {
+        core_leader_ended(c->core, host_now(c), id);
+        host_pump(c);
+    }
 }
 
 /* --- status ----------------------------------------------------------------------------------- */

@@ -6,6 +6,7 @@
 #include "daemon/disk_wait.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
+#include "tessera/consensus/ended.h"
 
 enum {
     META_RESERVE = 16 * 1024 * 1024 /* with less free space, changes wait until there is more */
@@ -77,6 +78,12 @@ static int link_admit(void *arg, uint64_t from, const struct peer_life *life, bo
 static void link_refused(void *arg, uint64_t to, int code)
 {
     struct daemon *d = arg;
+    if (code == TSR_ECONNECT) {
+        if (d->consensus != NULL) {
+            consensus_peer_ended(d->consensus, to);
+        }
+        return;
+    }
     log_warn("daemon", "host=%llu refuses this process: %s", (unsigned long long)(to >> 16),
              code == TSR_EEXIST ? "another one of this host is alive"
                                 : "its disk is a copy or old");

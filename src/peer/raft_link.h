@@ -38,6 +38,7 @@ struct raft_out {
     /* try `told` next, because the last attempt with `given` failed */
     bool moved_away;
     unsigned misses; /* failed attempts in a row */
+    unsigned probes; /* attempts that are left to find out whether its process has ended */
     int missed;      /* why the last one failed */
     enum raft_out_state state;
     struct conn *conn;

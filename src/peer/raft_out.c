@@ -9,6 +9,7 @@
 #include "tessera/base/metric.h"
 #include "tessera/base/str.h"
 #include "tessera/peer/distrust.h"
+#include "tessera/sys/refused.h"
 
 enum {
     QUEUE_MAX = 16 * 1024 * 1024,
@@ -19,6 +20,7 @@ enum {
     STALL_EVERY_MS = 250,
     STALL_MS = 2000,
     STABLE_MS = 1000,
+    PROBES = 3, /* a dying process may still accept a connection */
     OUT_MAX = 256,
     MISSES_SURE = 3, /* an address may have been another host's for a moment */
     MISSES_TOLD = 8, /* after some three seconds, or more if nothing answers at all */
@@ -156,6 +158,7 @@ static void out_closed_cb(struct conn *conn, void *arg)
     }
     if (o->opened_ms && loop_now_ms(o->links->loop) - o->opened_ms > STABLE_MS) {
         o->backoff_ms = 0;
+        o->probes = PROBES;
     }
     out_back_off(o);
 }
@@ -204,6 +207,29 @@ static bool out_name_is_right(const struct raft_out *o)
            id == o->to >> 16;
 }
 
+static bool is_heard(const struct raft_out *o)
+{
+    list_each(node, &o->links->ins)
+    {
+        const struct raft_in *in = container_of(node, struct raft_in, node);
+        if (in->from == o->to && !in->closing) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A closed connection alone may be the network's doing. A port that then refuses is not. */
+static void out_probed(struct raft_out *o, bool refused)
+{
+    struct raft_links *links = o->links;
+    bool ended = o->probes > 0 && refused && !is_heard(o);
+    o->probes = ended || o->probes == 0 ? 0 : o->probes - 1;
+    if (ended && links->refused != NULL && !links->closing) {
+        links->refused(links->arg, o->to, TSR_ECONNECT);
+    }
+}
+
 static void out_connected_cb(struct conn *conn, void *arg, int status)
 {
     struct raft_out *o = arg;
@@ -219,9 +245,12 @@ static void out_connected_cb(struct conn *conn, void *arg, int status)
     }
     if (!m) {
         out_missed(o, status != 0 ? status : TSR_ENOMEM);
+        bool refused = status == TSR_ECONNECT && conn_refused(conn);
         out_break(o);
+        out_probed(o, refused);
         return;
     }
+    o->probes = 0;
     out_reached(o);
     /* By default a packet that is lost twice takes 600 ms, which is time enough for an election. */
     conn_resend_soon(conn);
@@ -251,6 +280,7 @@ static void out_connect(struct raft_out *o)
     if (rv != 0) {
         out_missed(o, rv);
         o->conn = NULL;
+        o->probes = 0;
         kept_drop(o);
         out_back_off(o);
     }
@@ -261,7 +291,7 @@ static void out_timer_cb(struct timer *timer)
     struct raft_out *o = container_of(timer, struct raft_out, timer);
     if (o->state == OUT_BACKOFF) {
         o->state = OUT_IDLE;
-        if (!list_empty(&o->kept)) {
+        if (!list_empty(&o->kept) || o->probes > 0) {
             out_connect(o);
         }
         return;

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "tessera/base/digest.h"
+#include "tessera/consensus/ended.h"
 #include "world.h"
 
 struct packet {
@@ -49,6 +50,11 @@ static void packet_arrive(void *arg)
             w->heard[p->from][p->to] = p->connection;
         }
         consensus_disconnected(to->consensus, p->from_id);
+        /* A firewall that rejects connections looks like a process that has ended. */
+        bool rejected = w->cut[p->to][p->from] && p->connection % 4 == 0;
+        if (rejected || (!w->hosts[p->from].up && w->hosts[p->from].last_crash == SIM_FS_KILL)) {
+            consensus_peer_ended(to->consensus, p->from_id);
+        }
     } else if (connection_lives(p)) {
         w->heard[p->from][p->to] = p->connection;
         uint32_t crc = crc32c(0, p->data, p->size);

@@ -188,6 +188,23 @@ void core_disconnected(struct core *core, uint64_t from)
     }
 }
 
+/* The voters stand one after the other, so that they do not split the vote. Each waits for more
+ * than a heartbeat, which would show that the leader lives. One of two voters cannot win alone. */
+void core_leader_ended(struct core *core, uint64_t now_ms, uint64_t id)
+{
+    const struct conf *conf = core_conf(core);
+    if (core->raft.state != RAFT_FOLLOWER || core_leader(core) != id || conf_voters(conf) < 3) {
+        return;
+    }
+    uint64_t step_ms = core->options.heartbeat_ms + core->options.heartbeat_ms / 2;
+    uint64_t due_ms = now_ms + step_ms;
+    for (unsigned i = 0; i < conf->count && conf->members[i].id != core->options.self; i++) {
+        due_ms +=
+            conf->members[i].role == CONSENSUS_VOTER && conf->members[i].id != id ? step_ms : 0;
+    }
+    guard_forget_leader(&core->raft, due_ms);
+}
+
 int core_timeout(struct core *core, uint64_t now_ms)
 {
     if (!core->vote_wanted) {

@@ -53,6 +53,8 @@ int core_start(struct core *core, uint64_t now_ms, uint64_t term, uint64_t voted
 int core_receive(struct core *core, uint64_t now_ms, uint64_t from, const struct message *m);
 /* Drops waiting replies of that peer. */
 void core_disconnected(struct core *core, uint64_t from);
+/* If @id leads, this host forgets it and stands for election soon. */
+void core_leader_ended(struct core *core, uint64_t now_ms, uint64_t id);
 int core_timeout(struct core *core, uint64_t now_ms);
 
 /* Whether a new term or vote must be made durable before anything else. */

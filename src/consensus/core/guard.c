@@ -245,3 +245,10 @@ void guard_next_election(struct raft *r, uint64_t now_ms)
         r->candidate_state.in_pre_vote = true;
     }
 }
+
+void guard_forget_leader(struct raft *r, uint64_t due_ms)
+{
+    uint64_t sooner_ms = raft_timeout(r) > due_ms ? raft_timeout(r) - due_ms : 0;
+    r->follower_state.current_leader.id = 0;
+    r->election_timer_start -= sooner_ms < r->election_timer_start ? sooner_ms : 0;
+}

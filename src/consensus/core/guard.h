@@ -54,4 +54,8 @@ bool guard_installing(const struct raft *r);
  * again. Otherwise several candidates on slow links end each other's elections for ever. */
 void guard_next_election(struct raft *r, uint64_t now_ms);
 
+/* No defect, but it needs the fields: a follower votes for others from now on, and its time-out
+ * ends at @due_ms at the latest. The next message of a leader undoes both. */
+void guard_forget_leader(struct raft *r, uint64_t due_ms);
+
 #endif

@@ -1,5 +1,8 @@
-/* What was on its way when a connection broke is sent again at once. */
+/* What was on its way when a connection broke is sent again at once, and a leader whose process has
+ * ended is replaced at once. */
 #include "cluster.h"
+
+#include "tessera/consensus/ended.h"
 
 static unsigned target;
 
@@ -64,10 +67,58 @@ static void entries_that_were_lost_are_sent_again_at_once(void **state)
     check(knows * 2 < waits);
 }
 
+static void a_leader_that_has_ended_is_replaced_before_the_time_out(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 1; seed <= 10; seed++) {
+        unsigned hosts = seed % 2 == 0 ? 3 : 5;
+        struct cluster *w = cluster_new(seed, hosts);
+        cluster_form(w, hosts);
+        sim_run_for(w->sim, 1000 + seed * 7);
+        struct host *dead = cluster_leader(w);
+        struct consensus_status before = status_of(dead);
+        host_crash(w, dead->n, SIM_FS_KILL);
+        sim_run_for(w->sim, 30);
+        for (unsigned n = 1; n <= hosts; n++) {
+            if (n != dead->n) {
+                consensus_peer_ended(w->hosts[n].c, before.self);
+            }
+        }
+        check(cluster_wait(w, has_leader, 220));
+        check_int(status_of(cluster_leader(w)).term, before.term + 1);
+        cluster_free(w);
+    }
+}
+
+static void a_wrong_report_of_its_end_causes_no_election(void **state)
+{
+    (void)state;
+    struct cluster *w = cluster_new(5, 3);
+    cluster_form(w, 3);
+    sim_run_for(w->sim, 1000);
+    unsigned leader = cluster_leader(w)->n, cut = leader % 3 + 1;
+    struct consensus_status before = status_of(cluster_leader(w));
+    for (unsigned round = 0; round < 20; round++) {
+        net_cut(w, leader, cut, true); /* one follower misses the leader for a while */
+        consensus_peer_ended(w->hosts[cut].c, before.self);
+        sim_run_for(w->sim, 20 * round);
+        net_heal(w);
+        sim_run_for(w->sim, 200);
+        for (unsigned n = 1; n <= 3; n++) { /* all are told, but heartbeats arrive */
+            consensus_peer_ended(w->hosts[n].c, before.self);
+        }
+        sim_run_for(w->sim, 200);
+    }
+    check_int(status_of(cluster_leader(w)).term, before.term);
+    cluster_free(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(entries_that_were_lost_are_sent_again_at_once),
+        cmocka_unit_test(a_leader_that_has_ended_is_replaced_before_the_time_out),
+        cmocka_unit_test(a_wrong_report_of_its_end_causes_no_election),
     };
     log_set_sink(no_log, NULL);
     return cmocka_run_group_tests(tests, NULL, NULL);

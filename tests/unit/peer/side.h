@@ -24,6 +24,7 @@ struct side {
     uint64_t only; /* the mark that may speak; 0: all */
     bool live;     /* as admit was told last */
     int refused;
+    unsigned ended; /* how often it was told that the other process has ended */
 };
 
 static inline int receive(void *arg, uint64_t from, const void *data, size_t size)
@@ -58,6 +59,10 @@ static inline int admit(void *arg, uint64_t from, const struct peer_life *life, 
 static inline void refused(void *arg, uint64_t to, int code)
 {
     struct side *s = arg;
+    if (code == TSR_ECONNECT) {
+        s->ended++;
+        return;
+    }
     check_int(to >> 16, 2);
     s->refused = code;
 }

@@ -3,6 +3,7 @@
 #include <netinet/in.h>
 #include <sys/socket.h>
 
+#include "peer/raft_link.h"
 #include "tessera/base/list.h"
 #include "tessera/peer/distrust.h"
 
@@ -163,6 +164,32 @@ static void a_restarted_peer_is_reached_again(void **state)
     unsigned before = b.count;
     send_number(&a, &b, 1000, 8);
     run_until_count(&b, before + 1, 1);
+    side_free(&a);
+    side_free(&b);
+    uv_loop_free(loop);
+}
+
+static void only_a_port_that_refuses_shows_that_a_process_has_ended(void **state)
+{
+    (void)state;
+    struct loop *loop = loop_new();
+    struct side a, b;
+    side_new(&a, loop, 0x10001);
+    side_new(&b, loop, 0x20001);
+    send_number(&a, &b, 0, 8);
+    run_until_count(&b, 1, 0);
+    run_for(loop, 1100); /* a link that has just been made proves nothing */
+    raft_in_close(container_of(b.links->ins.next, struct raft_in, node));
+    run_for(loop, 200);
+    send_number(&a, &b, 1, 8);
+    run_until_count(&b, 2, 1);
+    run_for(loop, 1100);
+    check_int(a.ended, 0);
+    side_close(&b);
+    for (unsigned i = 0; i < 500 && a.ended == 0; i++) { /* although nothing is sent */
+        run_for(loop, 10);
+    }
+    check_int(a.ended, 1);
     side_free(&a);
     side_free(&b);
     uv_loop_free(loop);
@@ -619,6 +646,7 @@ TEST_MAIN(cmocka_unit_test(messages_arrive_whole_and_in_order),
           cmocka_unit_test(a_link_sends_lost_packets_again_soon),
           cmocka_unit_test(the_largest_message_passes),
           cmocka_unit_test(a_restarted_peer_is_reached_again),
+          cmocka_unit_test(only_a_port_that_refuses_shows_that_a_process_has_ended),
           cmocka_unit_test(a_peer_that_moved_is_reached_where_it_says),
           cmocka_unit_test(what_waits_for_a_connection_is_bounded),
           cmocka_unit_test(a_reader_that_stands_still_costs_bounded_memory_and_is_left),

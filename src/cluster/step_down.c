@@ -54,13 +54,18 @@ static void step_down_end(struct step_down *d)
 static void on_transferred(void *arg, int status)
 {
     (void)status;
-    wait_while(arg, pair_awaits_handover, step_down_end);
+    struct step_down *d = arg;
+    if (pair_awaits_handover(d->c)) {
+        wait_while(d, pair_awaits_handover, step_down_end);
+    } else {
+        step_down_end(d);
+    }
 }
 
 static void give_leadership(struct step_down *d)
 {
     if (!d->c->leader || consensus_transfer(d->c->o.consensus, 0, on_transferred, d) != 0) {
-        on_transferred(d, 0);
+        wait_while(d, pair_awaits_handover, step_down_end); /* never inside the call */
     }
 }
 

@@ -144,8 +144,8 @@ def fencing(site, results):
 
 
 def bad_hooks(site, results):
-    agent, one, two = with_agents(site, fence_timeout_ms="1s")
-    for way, text in (("fails", "no route to the BMC"), ("hangs", "longer than 1 s")):
+    agent, one, two = with_agents(site, fence_timeout_ms="4s")
+    for way, text in (("fails", "no route to the BMC"), ("hangs", "longer than 4 s")):
         mark(agent, way)
         two.kill()
         results.check(f"a hook that {way} means no takeover", text in one.warns("FENCE_FAILED") and not one.generation().get("id"),

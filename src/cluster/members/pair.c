@@ -207,13 +207,13 @@ static void told_removed(struct cluster *c, void *arg, int status, json_t *resul
 /* A host that has acknowledged a later entry knows that its removal is committed. */
 static bool knows_removal(struct pair *p)
 {
-    uint64_t host = p->now.other >> 16;
-    if (p->told_removed != host && !p->telling) {
+    uint64_t member = p->now.other;
+    if (p->told_removed != member && !p->telling) {
         p->telling = true;
         cluster_submit_verdict(p->c, json_pack("{s:s,s:[]}", "op", "batch", "commands"),
-                               told_removed, (void *)(uintptr_t)host);
+                               told_removed, (void *)(uintptr_t)member);
     }
-    return p->told_removed == host;
+    return p->told_removed == member;
 }
 
 struct voters_change pair_duty(struct cluster *c, json_t *hosts, struct voters_change change)

@@ -3,6 +3,7 @@
 #include "../meta/fixture.h"
 #include "cluster/endpoint/endpoint.h"
 #include "cluster/leading.h"
+#include "cluster/members/pair.h"
 
 enum { SELF = 1, OTHER = 2, TERM = 1 };
 
@@ -206,6 +207,20 @@ void life_tell(struct cluster *cluster, json_t *args)
 {
     (void)cluster;
     (void)args;
+}
+
+bool pair_keeps_endpoint(struct cluster *cluster, uint64_t renewed_ms)
+{
+    (void)cluster;
+    (void)renewed_ms;
+    return false;
+}
+
+bool pair_holder_may_stay(struct cluster *cluster, uint64_t holder)
+{
+    (void)cluster;
+    (void)holder;
+    return false;
 }
 
 bool life_refuses(struct cluster_op *op)

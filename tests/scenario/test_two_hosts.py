@@ -6,6 +6,7 @@ import signal
 import threading
 import time
 
+import blame
 import lib
 import machines
 from test_upgrade import release
@@ -18,6 +19,7 @@ echo $input >>"$0.log"
 [ ! -e "$0.fails" ] || { echo "no route to the BMC"; exit 1; }
 case $input in *action=status) [ ! -e "$0.off" ] || exit 2 ;; esac
 """
+PAIR = {"EVEN_VOTERS": "there are two hosts", "FEW_IMAGE_HOSTS": "there are two hosts"}
 
 
 def in_step(*hosts):
@@ -59,6 +61,7 @@ def planned_stops(site, results):
         count = len(uploader.images)
         results.check(f"uploads go on without {away.name}", lib.wait_until(lambda: len(uploader.images) > count + 1, 20))
         results.check("the status says that new data has one copy", "one copy" in stays.warns("ONE_VOTER"), str(stays.warnings()))
+        blame.only(site, results, "a stopped host", [stays.name], "ONE_VOTER", follows={"HOST_DOWN": "it is stopped"}, besides=PAIR)
         away.start().ready()
         results.equal("no request was refused", uploader.end().refused, [])
     results.check("the hosts get their votes back", in_step(one, two) and "ONE_VOTER" not in one.warnings())
@@ -150,6 +153,8 @@ def bad_hooks(site, results):
         two.kill()
         results.check(f"a hook that {way} means no takeover", text in one.warns("FENCE_FAILED") and not one.generation().get("id"),
                       str(one.warnings()))
+        blame.only(site, results, "no takeover", [one.name], "FENCE_FAILED", follows={"NO_QUORUM": "host2 is dead"},
+                   besides={**PAIR, "HOST_DOWN": "host2 is dead"}, seconds=10)
         two.start()
         results.check("the warning ends when the host is back", in_step(one, two) and "FENCE_FAILED" not in one.warnings())
     mark(agent, "works")

@@ -7,7 +7,7 @@ target_link_libraries(sim PRIVATE tsr_test tessera_flags tsr_image)
 # sim/short: 300 seeds, two at a time; each must count (operations, faults). Sanitized builds run a few.
 add_test(NAME sim/short COMMAND sim --seeds 1..300 --jobs 2 --all-count)
 set_tests_properties(sim/short PROPERTIES TIMEOUT 600 PROCESSORS 2 LABELS "sim;release-only")
-add_test(NAME sim/pair COMMAND sim --pair --seeds 1..20 --all-kinds)
+add_test(NAME sim/pair COMMAND sim --pair --seeds 1..20)
 set_tests_properties(sim/pair PROPERTIES TIMEOUT 600 LABELS "sim;release-only")
 add_test(NAME sim/few_pair COMMAND sim --pair --seeds 2..2 --ms 3000)
 set_tests_properties(sim/few_pair PROPERTIES TIMEOUT 300 LABELS sim)

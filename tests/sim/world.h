@@ -116,10 +116,16 @@ enum sim_fault {
 extern const char *const sim_fault_names[FAULT_COUNT];
 
 /* What happens in runs with two hosts, besides the faults above. */
-#define SIM_PAIR_EVENTS(X)                                                                        \
-    X(vote_given)                                                                                 \
-    X(cut_at_offer) X(long_cut) X(hook_works) X(hook_fails) X(hook_hangs) X(operator) X(takeover) \
-        X(rejoin)
+#define SIM_PAIR_EVENTS(X)                                             \
+    X(vote_given)   /* at an orderly stop */                           \
+    X(cut_at_offer) /* the link breaks when the leader takes a vote */ \
+    X(long_cut)     /* for longer than fencing waits */                \
+    X(hook_works)   /* and confirms it */                              \
+    X(hook_fails)   /* before or after it has cut the power */         \
+    X(hook_hangs)   /* until its deadline */                           \
+    X(operator)     /* asks for a takeover */                          \
+    X(takeover)     /* by the hook or the operator */                  \
+    X(rejoin)       /* of the other host */
 enum sim_pair_event {
 #define X(name) PAIR_##name,
     SIM_PAIR_EVENTS(X)

@@ -193,7 +193,8 @@ struct raft_link_options {
      * gets. @live: another process was heard under that id within the last two seconds. NULL: every
      * process may. */
     int (*admit)(void *arg, uint64_t from, const struct peer_life *life, bool live);
-    /* The host of @to refused this process. The link tries again. May be NULL. */
+    /* The host of @to refused this process. TSR_ECONNECT: its process has ended, because its
+     * connections have closed and its port refuses new ones. The link tries again. May be NULL. */
     void (*refused)(void *arg, uint64_t to, int code);
     void *arg;
 };

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "api/cluster_v1.h"
+#include "api/pair_v1.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/id.h"
 #include "tessera/identity/asker.h"
@@ -418,6 +419,8 @@ const struct api_route api_cluster_routes[] = {
      API_ADMIN | API_READ | API_JSON_OPTIONAL},
     {HTTP_METHOD_GET, "/v1/events", api_events, API_READ | API_NO_BODY | API_LONG},
     {HTTP_METHOD_POST, "/v1/join-tokens", token_create, API_ADMIN | API_JSON_OPTIONAL},
+    {HTTP_METHOD_POST, "/v1/takeover", api_takeover, API_ADMIN | API_JSON | API_LONG},
+    {HTTP_METHOD_POST, "/v1/fence/status", api_fence_status, API_ADMIN | API_NO_BODY | API_LONG},
     {HTTP_METHOD_POST, "/v1/leader/transfer", leader_transfer,
      API_ADMIN | API_READ | API_JSON_OPTIONAL},
     {HTTP_METHOD_GET, "/v1/images/{}/replicas", replicas, API_ADMIN | API_READ | API_NO_BODY},

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "cli/doctor.h"
+#include "cli/two_hosts.h"
 #include "tessera/base/str.h"
 
 void doctor_find(struct doctor *d, const char *code, const char *remedy, const char *fmt, ...)
@@ -159,6 +160,7 @@ static int examine(struct doctor *d)
     d->runs = http > 0;
     if (http == 200) {
         check_cluster(d, status);
+        doctor_fence(d);
     } else if (http > 0) {
         doctor_find(d, "NO_CLUSTER",
                     "Form a cluster with `tessera cluster init`, or join one with `tessera cluster "

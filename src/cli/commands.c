@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "cli/cli.h"
+#include "cli/two_hosts.h"
 #include "cli/placement.h"
 
 const struct cli_command cli_commands[] = {
@@ -104,6 +105,8 @@ const struct cli_command cli_commands[] = {
     {"cluster token create", "[--role image|witness]",
      "a one-time token with which another host joins", cmd_cluster_token},
     {"cluster join", "TOKEN", "bring this host into a cluster", cmd_cluster_join},
+    {"cluster takeover", "[--yes] [--accept-loss]",
+     "go on alone when the other of two hosts is off", cmd_cluster_takeover},
     {"admin-endpoint show", "", "which host is the admin endpoint", cmd_endpoint_show},
     {"admin-endpoint move", "[HOST]", "move the admin endpoint", cmd_endpoint_move},
     {"quota show", "[PROJECT]", "limits of projects and what they use", cmd_quota_show},

@@ -9,6 +9,7 @@
 #include "cluster/internal.h"
 #include "cluster/jobs/jobs.h"
 #include "cluster/members/hosts.h"
+#include "cluster/members/pair.h"
 #include "cluster/origins.h"
 #include "cluster/placement/orders.h"
 #include "cluster/scrub.h"
@@ -38,6 +39,8 @@ static const struct method {
     {"host.admit", host_op_admit, 0},
     {"host.rejoin", rejoin_op, REMOVED},
     {"generation.meet", generation_op_meet, 0},
+    {"takeover", takeover_op, 0},
+    {"fence.status", fence_op_status, 0},
     {"host.moved", addresses_op_moved, ON_LEADER},
     {"host.rename", addresses_op_rename, ON_LEADER},
     {"host.name", addresses_op_name, ON_LEADER},

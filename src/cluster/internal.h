@@ -121,6 +121,7 @@ struct cluster {
     bool changing_members, handing_over;
     uint64_t promoting; /* the member that is to get a vote now; 0: none */
     uint64_t handover_next_ms, slow_since_ms;
+    struct pair *pair; /* members/pair.h */
     struct watch watch;
     struct reach reach[CLUSTER_HOSTS_MAX * REACH_PORTS];
     size_t reach_count;
@@ -161,6 +162,7 @@ struct cluster {
     /* admin endpoint */
     bool lease_pending;         /* a renewal is on its way */
     uint64_t lease_sent_ms;     /* on the admin endpoint: when the last answered renewal was sent */
+    uint64_t lease_granted_ms;  /* the same, without those that one of two voters gave itself */
     uint64_t lease_epoch;       /* the epoch of that renewal */
     uint64_t lease_answered_ms; /* when this leader last answered a renewal */
     uint64_t released_epoch;    /* this host has given that epoch back and never uses it again */

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "cluster/internal.h"
+#include "cluster/members/pair.h"
 #include "cluster/jobs/jobs.h"
 #include "cluster/scrub.h"
 #include "cluster/status/notices.h"
@@ -52,6 +53,7 @@ static json_t *make_report(struct cluster *c)
     json_set_bool(r, "certificates", true);
     json_set_bool(r, "image_replicas", true);
     json_set_bool(r, "metadef_entries", true);
+    pair_report(c, r);
     watch_report(c, r);
     life_tell(c, r);
     life_report(c, r);

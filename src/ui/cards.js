@@ -52,6 +52,8 @@ const table = {
   JOIN_UNHEARD: ['Let the other hosts reach the new one', doctor],
   HOST_TWICE: [(h) => `Stop the copy of ${h}`, 'systemctl stop tesserad'],
   HOST_REMOVED: ['Let the host join again', '', () => invite],
+  ONE_VOTER: ['Start the other host and end its maintenance', start],
+  FENCE_FAILED: ['Switch the other host off, and take over', 'tessera cluster takeover'],
   NEW_GENERATION: ['Let the other hosts join again', '', () => invite],
   GENERATION_SPLIT: ['Decide which of the two clusters to keep', doctor],
   DRILL: ['Stop these hosts when the drill is over', 'systemctl stop tesserad'],

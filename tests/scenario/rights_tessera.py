@@ -59,6 +59,8 @@ GET    /v1/replicas                  | cluster        | 200
 GET    /v1/settings                  | cluster        | 200
 PUT    /v1/settings/none <empty>     | cluster        | 400
 POST   /v1/join-tokens               | cluster        | -
+POST   /v1/takeover <empty>          | cluster        | 409
+POST   /v1/fence/status              | cluster        | 200
 POST   /v1/leader/transfer           | cluster        | -
 POST   /v1/admin-endpoint            | cluster        | -
 GET    /v1/certs                     | cluster        | 200

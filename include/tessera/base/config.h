@@ -67,6 +67,12 @@ struct err;
       "Network interface for virtual_ip. Empty: the one that has another address of the same network. none: this host never takes the address, as a witness without that network.") \
     X(endpoint_hook, STRING, "", 0, 1024, "", HOST, RESTART, \
       "Program that runs when this host becomes the admin endpoint, and when it no longer is. It may move a cloud's floating IP or change a DNS name (docs/endpoint.md). Empty: none.") \
+    X(fence_hook, STRING, "", 0, 1024, "", HOST, RESTART, \
+      "In a cluster of two hosts, the program that switches the other host off and confirms it, such as a ClusterLabs fence agent. This host then takes over by itself (docs/two-hosts.md). Empty: none.") \
+    X(fence_options_file, STRING, "", 0, 1024, "", HOST, RESTART, \
+      "File with lines NAME=VALUE that fence_hook gets on its standard input, such as the address and password of the other host's BMC. Empty: none.") \
+    X(fence_timeout_ms, DURATION, "30s", 1000, CONFIG_HOUR, "time", HOST, RESTART, \
+      "How long fence_hook may run. After that it is killed, and this host does not take over.") \
     X(trusted_proxies, LIST, "", 0, 64, "networks", CLUSTER, LIVE, \
       "Addresses and networks of proxies in front of the API, like 192.0.2.10, 10.1.0.0/24. What they say in X-Forwarded-Proto, X-Forwarded-Host and X-Forwarded-For is believed: the name in links, and where a client is. Each has to set these headers itself. Empty: none.") \
     X(region, STRING, "RegionOne", 1, 255, "", CLUSTER, LIVE, \

@@ -118,6 +118,15 @@
       "On this host, run `tessera host reset`, which keeps its images. Make a token on "       \
       "another host with `tessera cluster token create`, and join this one again with "        \
       "`tessera cluster join TOKEN`.")                                                         \
+    X(ONE_VOTER, WARNING,                                                                      \
+      "One of two hosts has handed its vote to the other one for a stop or for maintenance. "  \
+      "If the other one fails now, the first one cannot take over without a loss.",            \
+      "Start the host and end its maintenance. It gets its vote back by itself.")              \
+    X(FENCE_FAILED, ERROR,                                                                     \
+      "The other of two hosts is silent, and `fence_hook` has not confirmed that it is off. "  \
+      "Changes are refused, and the hook is tried again.",                                     \
+      "Make sure that the other host is off, and run `tessera cluster takeover`. Then check "  \
+      "the hook with `tessera doctor`.")                                                       \
     X(NEW_GENERATION, WARNING,                                                                 \
       "The cluster was restored from a backup or recovered with `tesserad --recover`, and "    \
       "the hosts that the text names have not joined it since.",                               \

@@ -8,6 +8,7 @@
 #include "cluster/endpoint/endpoint.h"
 #include "cluster/members/hosts.h"
 #include "cluster/internal.h"
+#include "cluster/members/pair.h"
 #include "cluster/status/warning_codes.h"
 #include "tessera/base/str.h"
 
@@ -305,6 +306,7 @@ void warnings_add(struct cluster *c, const struct consensus_status *st, json_t *
     }
     lost_warnings(c, list, hosts);
     endpoint_warnings(c, list, hosts);
+    pair_warnings(c, list);
     /* otherwise nobody has told this host about the others */
     bool joined = json_array_size(all) > 0;
     if (joined && !c->watch.removed) {

@@ -88,7 +88,7 @@ struct conn {
     conn_connect_cb connect_cb;
     void *connect_arg;
     int connect_status; /* told by the next kick */
-    bool connect_failed;
+    bool connect_failed, connect_refused;
     char *server_name;
     uv_getaddrinfo_t resolver;
     union conn_address addresses[NET_ADDRESSES_MAX];

@@ -19,6 +19,7 @@
 #include <openssl/err.h>
 
 #include "tessera/base/str.h"
+#include "tessera/sys/refused.h"
 
 /* --- addresses ------------------------------------------------------------------------------ */
 
@@ -194,6 +195,7 @@ static int connect_start(struct conn *c, const union conn_address *a, socklen_t 
         setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &user_timeout, sizeof user_timeout);
     }
     if (connect(fd, &a->any, size) != 0 && errno != EINPROGRESS && errno != EINTR) {
+        c->connect_refused = errno == ECONNREFUSED;
         close(fd);
         return TSR_ECONNECT;
     }
@@ -208,6 +210,7 @@ static void connect_next(struct conn *c)
 {
     while (c->address_next < c->address_count) {
         unsigned at = c->address_next++;
+        c->connect_refused = false;
         timer_start(&c->timer, time_left(c) / (c->address_count - at));
         if (connect_start(c, &c->addresses[at], c->address_sizes[at]) == 0) {
             return;
@@ -221,6 +224,7 @@ void conn_connect_ready(struct conn *c)
     int error = 0;
     socklen_t size = sizeof error;
     if (getsockopt(c->poll->fd, SOL_SOCKET, SO_ERROR, &error, &size) != 0 || error != 0) {
+        c->connect_refused = error == ECONNREFUSED;
         conn_detach(c);
         connect_next(c);
         return;
@@ -236,6 +240,11 @@ void conn_connect_ready(struct conn *c)
         return;
     }
     conn_handshake_step(c);
+}
+
+bool conn_refused(const struct conn *c)
+{
+    return c->connect_refused;
 }
 
 static void connect_timer_cb(struct timer *timer)

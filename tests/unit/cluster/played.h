@@ -6,6 +6,7 @@
 
 #include "../meta/fixture.h"
 #include "cluster/internal.h"
+#include "played_pair.h"
 #include "replica/replicator/lost.h"
 #include "sim_loop.h"
 #include "tessera/chunk/check.h"

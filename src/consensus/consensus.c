@@ -16,12 +16,23 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
 #include "tessera/base/log.h"
+#include "tessera/consensus/ended.h"
 
 /* --- small things that all parts use ---------------------------------------------------------- */
 
 uint64_t host_now(struct consensus *c)
 {
     return loop_now_ms(c->options.loop);
+}
+
+void host_stop(struct consensus *c, int code)
+{
+    c->fatal = code;
+    if (c->led_ready && c->options.events.on_lost) {
+        c->options.events.on_lost(c->options.arg);
+    }
+    c->led_ready = false;
+    host_pump_later(c); /* it ends the requests that wait */
 }
 
 void host_fatal(struct consensus *c, int code, const char *reason)
@@ -34,11 +45,7 @@ void host_fatal(struct consensus *c, int code, const char *reason)
     if (c->options.events.on_fatal) {
         c->options.events.on_fatal(c->options.arg, code, reason);
     }
-    if (c->led_ready && c->options.events.on_lost) {
-        c->options.events.on_lost(c->options.arg);
-    }
-    c->led_ready = false;
-    host_pump_later(c); /* it ends the requests that wait */
+    host_stop(c, code);
 }
 
 bool host_ok(struct consensus *c, int rv)
@@ -454,6 +461,14 @@ void consensus_disconnected(struct consensus *c, uint64_t from)
     submit_disconnected(c, from);
     read_disconnected(c, from);
     host_pump(c);
+}
+
+void consensus_peer_ended(struct consensus *c, uint64_t id)
+{
+    if (!c->closing && !c->fatal && c->started) {
+        core_leader_ended(c->core, host_now(c), id);
+        host_pump(c);
+    }
 }
 
 /* --- status ----------------------------------------------------------------------------------- */

@@ -177,11 +177,6 @@ struct image_upload_options {
     const char *id;
     int64_t content_length; /* -1: unknown */
     int64_t size_header;    /* -1: none */
-    /* an upload in pieces: it has reserved the image, and the hosts have its data */
-    bool here;
-    /* The data comes before the upload is decided: it is written and hashed, and the image stays
-     * `queued` until image_upload_finish. Needs content_length. */
-    bool ahead;
     /* PUT stage: the image becomes `uploading`, needs no formats yet, and nothing is inspected */
     bool stage;
     /* the client retries by itself, and then sends only the unread rest of its body */

@@ -8,7 +8,6 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
 #include "tessera/base/str.h"
-#include "tessera/image/pieces.h"
 #include "tessera/meta/usage.h"
 
 static const char all_projects[] = "default";
@@ -43,7 +42,7 @@ static json_t *own_limits(const json_t *entry)
 static json_t *usage_of(struct meta_view *view, const char *project)
 {
     struct meta_usage u = {0};
-    if (meta_usage_get(view, project, &u) != 0 || image_pieces_reserved(view, project, &u) != 0) {
+    if (meta_usage_get(view, project, &u) != 0 || meta_usage_add_reserved(view, project, &u) != 0) {
         return NULL;
     }
     return json_pack("{s:I, s:I, s:I, s:I}", "size_bytes", (json_int_t)u.size, "stage_bytes",

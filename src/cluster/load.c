@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "tessera/cluster.h"
+#include "tessera/cluster/ledger.h"
 #include "tessera/cluster/unanswered.h"
 
 /* An entry of `unanswered` is a time, followed by the id of its host in this many bits. */
@@ -14,6 +15,7 @@ struct cluster_load {
     atomic_uint sequence; /* odd while being written */
     atomic_size_t count;
     atomic_int divides; /* enum hosts_know */
+    atomic_bool ledger_known;
     atomic_llong promised;
     _Atomic uint64_t
         unanswered[CLUSTER_HOSTS_MAX]; /* hosts may share an entry: the last one wins */
@@ -107,6 +109,16 @@ enum hosts_know cluster_load_divides(struct cluster_load *load)
 void cluster_load_divides_set(struct cluster_load *load, enum hosts_know know)
 {
     atomic_store(&load->divides, know);
+}
+
+bool cluster_ledger_known(struct cluster_load *load)
+{
+    return atomic_load(&load->ledger_known);
+}
+
+void cluster_ledger_known_set(struct cluster_load *load, bool known)
+{
+    atomic_store(&load->ledger_known, known);
 }
 
 /* Lower is better: this host; up and in the same zone; up elsewhere; not up. */

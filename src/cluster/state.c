@@ -9,6 +9,7 @@
 #include "cluster/members/hosts.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/metric.h"
+#include "tessera/cluster/ledger.h"
 
 enum {
     /* Answers wait until the host has caught up. It applies as many entries in a fraction of a
@@ -44,6 +45,7 @@ void state_publish(struct cluster *c)
         atomic_store(&c->a_cut, false); /* nobody judges */
     }
     cluster_load_divides_set(c->o.load, abilities_known(c, "metadef_entries"));
+    cluster_ledger_known_set(c->o.load, abilities_known(c, "ledger") == HOSTS_KNOW);
     struct placement_host hosts[CLUSTER_HOSTS_MAX];
     /* the host knows where an upload could go */
     bool placing = cluster_load_get(c->o.load, hosts) > 0;

@@ -137,6 +137,36 @@ json_t *image_replay(const json_t *result)
     return image != NULL ? image_render(image) : member != NULL ? member_render(member) : NULL;
 }
 
+static json_t *batch_of(json_t *command)
+{
+    static const char *const marks[] = {"fp", "by", "who"};
+    if (command == NULL || strcmp(json_str_or(command, "op", ""), "batch") == 0) {
+        return command;
+    }
+    json_t *batch = json_pack("{s:s, s:[O]}", "op", "batch", "commands", command);
+    for (size_t i = 0; batch != NULL && i < array_len(marks); i++) {
+        json_t *value = json_object_get(command, marks[i]);
+        if (value != NULL && json_object_set(batch, marks[i], value) != 0) {
+            json_decref(batch);
+            batch = NULL;
+        }
+        (void)json_object_del(command, marks[i]);
+    }
+    json_decref(command);
+    return batch;
+}
+
+json_t *change_batch(json_t *command, size_t at, json_t *more)
+{
+    json_t *batch = batch_of(command), *list = json_arr(batch, "commands");
+    size_t count = json_array_size(list);
+    if (json_array_insert_new(list, at < count ? at : count, more) != 0) {
+        json_decref(batch);
+        return NULL;
+    }
+    return batch;
+}
+
 bool change_undecided(int status)
 {
     switch (status) {
@@ -158,6 +188,15 @@ bool change_undecided(int status)
 bool change_still_due(int status)
 {
     return (change_undecided(status) && status != TSR_ECANCELED) || status == TSR_EUNAVAILABLE;
+}
+
+int change_read(struct image_ctx *ctx, const char *id, json_t **image_out)
+{
+    struct meta_view *view = NULL;
+    int rv = meta_view_open(ctx->meta, &view);
+    rv = rv == 0 ? meta_image_get(view, id, image_out) : rv;
+    meta_view_close(view);
+    return rv;
 }
 
 int change_find(struct image_ctx *ctx, const struct caller *caller, const char *id,

@@ -18,6 +18,10 @@ void change_submit_keyed(struct image_ctx *ctx, const struct caller *caller, jso
  * key. */
 bool change_key(const struct caller *caller, unsigned attempt, json_t *command,
                 uint8_t id[COMMAND_ID_SIZE]);
+/* Takes @command and @more, and returns a batch of both, in which @more has the place @at, or the
+ * last one. @command may be a batch already. The caller's marks move to the batch. NULL: out of
+ * memory, also if one of the two is NULL. */
+json_t *change_batch(json_t *command, size_t at, json_t *more);
 /* Answers later, from the loop. @result (taken, may be NULL) belongs to status 0. */
 void change_answer(struct image_ctx *ctx, int status, json_t *result, const struct err *err,
                    image_cb cb, void *arg);
@@ -28,6 +32,8 @@ bool change_undecided(int status);
  * unsent, which also says nothing of earlier attempts. This is not for commands that the store
  * itself may refuse with TSR_EUNAVAILABLE. */
 bool change_still_due(int status);
+/* Reads the record of @id in a new view, without checking rights. *image_out: a new reference. */
+int change_read(struct image_ctx *ctx, const char *id, json_t **image_out);
 /* Finds @id in a new view and checks @action. *image_out (may be NULL): a new reference. */
 int change_find(struct image_ctx *ctx, const struct caller *caller, const char *id,
                 enum image_action action, json_t **image_out, struct err *err);

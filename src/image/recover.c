@@ -15,7 +15,7 @@
 #include <string.h>
 
 #include "image/upload/hosts.h"
-#include "tessera/base/assert.h"
+#include "tessera/base/need.h"
 
 enum { CONFIRM_MS = 5000 };
 
@@ -205,10 +205,9 @@ static void inspected(struct image_recovery *r)
     struct caller caller = *r->o.caller;
     caller.keyed = false;
     (void)snprintf(name, sizeof(name), "recovered-%.12s", r->manifest);
-    json_t *body =
-        json_pack("{s:s,s:s,s:s,s:s,s:s}", "id", r->id, "name", name, "visibility", "private",
-                  "disk_format", inspect_disk_format(r->inspect), "container_format", "bare");
-    tsr_assert(body != NULL); /* this is a small object of valid texts */
+    json_t *body = tsr_need(json_pack("{s:s,s:s,s:s,s:s,s:s}", "id", r->id, "name", name,
+                                      "visibility", "private", "disk_format",
+                                      inspect_disk_format(r->inspect), "container_format", "bare"));
     r->step = CREATING;
     image_create(r->ctx, &caller, body, NULL, created, r);
     json_decref(body);
@@ -353,8 +352,7 @@ static void confirmed(struct meta_barrier *barrier, int status)
 struct image_recovery *image_recover(struct image_ctx *ctx,
                                      const struct image_recovery_options *options)
 {
-    struct image_recovery *r = calloc(1, sizeof(*r));
-    tsr_assert(r != NULL);
+    struct image_recovery *r = tsr_need(calloc(1, sizeof(*r)));
     r->ctx = ctx;
     r->o = *options;
     hex_encode(r->o.manifest.bytes, sizeof(r->o.manifest.bytes), r->manifest);

@@ -4,7 +4,7 @@
  * image_pieces_start writes one directory entry (kind "upload"), which reserves the image for this
  * upload. Before a host answers a piece, two hosts have stored it, if two answer. Each host knows
  * which pieces it has (chunk.h). One host checks the upload: it reads the pieces in order, while
- * they arrive, as the body of an ordinary upload (image.h), which hashes, inspects and replicates
+ * they arrive, into the pipeline of all uploads, which hashes, inspects and replicates
  * the data, and activates it after image_pieces_seal. If the host dies, another one begins the
  * check again. docs/uploads.md describes the calls that clients make, and docs/adr/0010 gives the
  * reasons.
@@ -29,8 +29,6 @@ struct pieces_host {
         atomic_ullong bytes;
     } slots[IMAGE_CHECKS_MAX];
 };
-
-struct meta_usage;
 
 /* --- calls of clients ----------------------------------------------------------------------- */
 
@@ -57,14 +55,6 @@ void image_pieces_seal(struct image_ctx *ctx, const struct caller *caller, const
 /* Cancels the upload, even during the check. */
 void image_pieces_end(struct image_ctx *ctx, const struct caller *caller, const char *id,
                       image_cb cb, void *arg);
-/* Adds what the uploads in pieces of @project have reserved within its limits, beyond what
- * meta_usage_get counts. TSR_ENOMEM, or as meta_upload_scan. */
-int image_pieces_reserved(struct meta_view *view, const char *project, struct meta_usage *usage);
-/* Whether the limits of @project allow @own beside its images and what its uploads in pieces have
- * @reserved. The log knows only the images. @had: how many bytes of @own they count already.
- * TSR_ETOOBIG names the limit. */
-int image_pieces_fit(struct meta_view *view, const char *project, const struct meta_usage *reserved,
-                     const struct meta_usage *own, int64_t had, struct err *err);
 /* TSR_ECONFLICT while an upload in pieces uses the image. */
 int image_pieces_free(struct meta_view *view, const char *image_id, struct err *err);
 

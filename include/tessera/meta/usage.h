@@ -38,6 +38,13 @@ void meta_usage_of(const json_t *image, struct meta_usage *out);
 int meta_usage_get(struct meta_view *v, const char *project, struct meta_usage *out);
 /* The limits that apply to a project (@project NULL: the default). */
 int meta_quota_get(struct meta_view *v, const char *project, struct meta_quota *out);
+/* Adds what the open uploads in pieces of @project reserve beyond its counters. */
+int meta_usage_add_reserved(struct meta_view *v, const char *project, struct meta_usage *usage);
+/* Whether @quota has a limit that meta_quota_fit checks. */
+bool meta_quota_limits_uploads(const struct meta_quota *quota);
+/* Whether the owner of the image may upload @size bytes to it, beside its other images and uploads
+ * in pieces. TSR_ETOOBIG names the limit. An image that does not exist fits. */
+int meta_quota_fit(struct meta_view *v, const char *image_id, int64_t size, struct err *err);
 /* The number of the limit with that name, or -1. */
 int meta_limit_find(const char *name);
 /* A limit in the unit of its counter (bytes or images); -1: no limit. */

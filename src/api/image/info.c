@@ -5,7 +5,6 @@
 #include "api/image/face.h"
 #include "tessera/base/assert.h"
 #include "tessera/image/import.h"
-#include "tessera/image/pieces.h"
 #include "tessera/meta/usage.h"
 
 void image_info_import(struct api_req *r)
@@ -77,7 +76,7 @@ void image_info_usage(struct api_req *r)
     int rv = meta_quota_get(view, project[0] != 0 ? project : NULL, &quota);
     if (rv == 0 && project[0] != 0) {
         rv = meta_usage_get(view, project, &usage);
-        rv = rv == 0 ? image_pieces_reserved(view, project, &usage) : rv;
+        rv = rv == 0 ? meta_usage_add_reserved(view, project, &usage) : rv;
     }
     meta_view_close(view);
     if (rv != 0) {

@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "tessera/base/assert.h"
+#include "tessera/base/backoff.h"
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
 #include "tessera/identity/keystone.h"
@@ -101,9 +102,7 @@ static void finish(struct keystone_keeper *k)
 
 static void failed(struct keystone_keeper *k, const char *text)
 {
-    k->backoff_ms = k->backoff_ms == 0 ? BACKOFF_MIN_MS : k->backoff_ms * 2;
-    k->backoff_ms = k->backoff_ms < BACKOFF_MAX_MS ? k->backoff_ms : BACKOFF_MAX_MS;
-    k->next_ms = now_ms(k) + k->backoff_ms;
+    k->next_ms = now_ms(k) + backoff_next(&k->backoff_ms, BACKOFF_MIN_MS, BACKOFF_MAX_MS);
     if (strcmp(k->trouble, text) != 0) {
         log_warn("keystone", "the admin endpoint is not kept current: %s", text);
     }

@@ -1,5 +1,5 @@
 /* Conversion on import. The data goes to a file, and qemu-img makes another file from it. That one
- * is inspected and written to the hosts like any download.
+ * is the source of a second pipeline, after the first one has verified and inspected the input.
  *
  *   TAKING --all came, and is safe--> CONVERTING --> GIVING --> (import_data_judge)
  *
@@ -288,7 +288,7 @@ static bool stopped(void *arg)
 /* An ISO image can begin a disk, and then boots from any format. */
 static bool is_raw_disk(const struct import_job *job)
 {
-    const char *wrong = inspect_wrong_raw(job->inspect);
+    const char *wrong = inspect_wrong_raw(pipeline_result(job->pipeline)->inspection.inspect);
     return wrong == NULL || strcmp(wrong, "iso") == 0;
 }
 
@@ -365,13 +365,14 @@ void import_convert_run(struct import_job *job)
 {
     struct import_convert *c = job->convert;
     struct err err = {0};
+    const struct inspection *inspection = &pipeline_result(job->pipeline)->inspection;
     int64_t cap = job->ctx->limits->image_size_cap;
     if (c->source == NULL) {
-        c->source = qemu_name(inspect_found_name(job->inspect));
+        c->source = qemu_name(inspect_found_name(inspection->inspect));
         c->source = c->source != NULL ? c->source : "raw";
     }
     int rv = 0;
-    if (job->virtual_size > cap) {
+    if (inspection->virtual_size > cap) {
         rv = err_set(&err, TSR_ETOOBIG, "The virtual size of the image is larger than the limit.");
     } else if (c->file == NULL) { /* no data came, and none will */
         c->state = CONVERT_GIVING;

@@ -1,14 +1,14 @@
 /* An import from the request to its end.
  *
- *   ASKING ----> RUNNING ----> SEALING ----> FINISHING ----> ENDED
- *     |             |             |              |             ^
- *     `-> refused   `-------------+--------------+-> FAILING --'
+ *   ASKING ----> RUNNING ----> FINISHING ----> ENDED
+ *     |             |              |             ^
+ *     `-> refused   `--------------+-> FAILING --'
  *
- * ASKING: the checks, the look-up of the URL's name (import/start.c), and import.start or
- * import.claim until its outcome is known. RUNNING: the data arrives (import/source.c), and is
- * inspected and written (import/data.c). SEALING: the hosts make it durable. FINISHING:
- * import.finish until its outcome is known. FAILING: the same with import.fail. The commands carry
- * the session, so a late one changes nothing.
+ * These are the states of the import's session. ASKING: the checks, the look-up of the URL's name
+ * (import/start.c), and import.start or import.claim until its outcome is known. RUNNING: the data
+ * goes from its source (import/source.c) into a pipeline (import/data.c). FINISHING: the pipeline
+ * sends import.finish. FAILING: import.fail until its outcome is known. The commands carry the
+ * session, so a late one changes nothing.
  *
  * If the image was deleted or the import was assigned to another host, the job notices that every
  * two seconds, or because a command is refused. It then ends silently. It also ends silently when
@@ -19,20 +19,14 @@
 
 #include "image/change.h"
 #include "image/import/job.h"
-#include "image/upload/told.h"
 #include "image/webhook/notice.h"
-#include "tessera/base/assert.h"
+#include "tessera/base/backoff.h"
 #include "tessera/base/log.h"
+#include "tessera/base/need.h"
 #include "tessera/base/str.h"
 
-enum {
-    RETRY_MS = 500,
-    RETRY_MS_MAX = 10000,
-    CHECK_MS = 2000,
-    ENOUGH_DEADLINE_MS = 60000,
-};
+enum { CHECK_MS = 2000 };
 
-static void finish_send(struct import_job *job);
 static void fail_send(struct import_job *job);
 
 /* --- life ----------------------------------------------------------------------------------- */
@@ -51,12 +45,9 @@ struct import_job *import_job_new(struct image_importer *i, const char *image_id
     job->importer = i;
     job->ctx = i->ctx;
     (void)str_copy(job->id, sizeof(job->id), image_id);
-    memcpy(job->session, i->ctx->boot, sizeof(i->ctx->boot));
-    loop_random(loop, job->session + sizeof(i->ctx->boot), SESSION_ID_SIZE - sizeof(i->ctx->boot));
+    pipeline_session_id(i->ctx, job->session);
     hex_encode(job->session, SESSION_ID_SIZE, job->session_hex);
     loop_random(loop, job->command, sizeof(job->command));
-    job->retry_ms = RETRY_MS;
-    job->virtual_size = -1;
     job->remote_size = UINT64_MAX;
     job->fail_task.run = on_fail_task;
     timer_init(&job->timer, loop, NULL);
@@ -69,24 +60,17 @@ struct import_job *import_job_new(struct image_importer *i, const char *image_id
 void import_job_maybe_free(struct import_job *job)
 {
     struct image_importer *i = job->importer;
-    if (job->state != JOB_ENDED || job->submitting || job->telling || job->resolving ||
-        job->writer_aborting || job->task_posted || job->fetch != NULL || job->writer != NULL ||
-        job->unpacking || import_convert_busy(job) || signed_data_busy(job->signature)) {
+    if (job->state != JOB_ENDED || job->submitting || job->reporting || job->resolving ||
+        job->pipelines > 0 || job->task_posted || job->fetch != NULL || job->unpacking ||
+        import_convert_busy(job)) {
         return;
-    }
-    if (job->opened) {
-        replica_session_end(job->ctx->replica, job->session, job->hosts.ids, job->hosts.count);
     }
     timer_stop(&job->timer);
     timer_stop(&job->check);
     timer_stop(&job->wait);
-    reservation_end(&job->reservation);
     list_remove(&job->node);
-    inspect_free(job->inspect);
     json_decref(job->start);
     json_decref(job->image);
-    data_check_free(job->check_data);
-    signed_data_free(job->signature);
     buf_free(&job->remote);
     buf_free(&job->packed);
     unpack_free(job->unpack);
@@ -108,8 +92,6 @@ void import_job_maybe_free(struct import_job *job)
 static void stop_moving(struct import_job *job)
 {
     timer_stop(&job->timer);
-    enough_end(&job->enough);
-    reservation_end(&job->reservation);
     import_source_stop(job);
     import_data_stop(job);
 }
@@ -126,19 +108,15 @@ void import_job_end(struct import_job *job)
         import_job_answer(job, 0, NULL); /* a caller that still waits can read the image */
     }
     job->state = JOB_ENDED;
+    import_data_close(job);
     import_job_maybe_free(job);
 }
 
 /* Whether the import still belongs to this job. If that cannot be read now, we ask again later. */
 static bool still_ours(struct import_job *job)
 {
-    struct meta_view *view = NULL;
     json_t *image = NULL;
-    if (meta_view_open(job->ctx->meta, &view) != 0) {
-        return true;
-    }
-    int rv = meta_image_get(view, job->id, &image);
-    meta_view_close(view);
+    int rv = change_read(job->ctx, job->id, &image);
     const char *session = json_str(json_obj(image, "session"), "id");
     bool ours =
         rv == 0 ? session != NULL && strcmp(session, job->session_hex) == 0 : rv != TSR_ENOENT;
@@ -168,10 +146,9 @@ static void on_wait(struct timer *timer)
 
 static void submit(struct import_job *job, json_t *command, meta_submit_cb cb)
 {
-    tsr_assert(command != NULL); /* a small object of valid texts */
     job->submitting = true;
-    job->submit =
-        (struct meta_submit){.loop = job->ctx->loop, .command = command, .cb = cb, .arg = job};
+    job->submit = (struct meta_submit){
+        .loop = job->ctx->loop, .command = tsr_need(command), .cb = cb, .arg = job};
     memcpy(job->submit.id, job->command, COMMAND_ID_SIZE);
     meta_submit(job->ctx->meta, &job->submit);
 }
@@ -179,7 +156,7 @@ static void submit(struct import_job *job, json_t *command, meta_submit_cb cb)
 static void new_command(struct import_job *job)
 {
     loop_random(job->ctx->loop, job->command, sizeof(job->command));
-    job->retry_ms = RETRY_MS;
+    job->retry_ms = 0;
 }
 
 void import_job_submit(struct import_job *job, json_t *command, meta_submit_cb cb)
@@ -192,8 +169,7 @@ static void retry_later(struct import_job *job, void (*cb)(struct timer *timer))
 {
     timer_stop(&job->timer);
     timer_init(&job->timer, job->ctx->loop, cb);
-    timer_start(&job->timer, job->retry_ms);
-    job->retry_ms = job->retry_ms * 2 < RETRY_MS_MAX ? job->retry_ms * 2 : RETRY_MS_MAX;
+    timer_start(&job->timer, backoff_next(&job->retry_ms, RESEND_FIRST_MS, RESEND_MAX_MS));
 }
 
 /* The outcome is not known yet, so the command is sent again. */
@@ -244,15 +220,14 @@ void import_job_fail(struct import_job *job, int status, const struct err *err)
     }
     stop_moving(job);
     job->status = status;
-    bool told = err != NULL && err->msg[0] != 0 && utf8_valid(err->msg, strlen(err->msg));
-    (void)err_set(&job->err, status, "%s", told ? err->msg : err_text(status));
+    bool has_text = err != NULL && err->msg[0] != 0 && utf8_valid(err->msg, strlen(err->msg));
+    (void)err_set(&job->err, status, "%s", has_text ? err->msg : err_text(status));
     log_info("image", "import of image=%s task=%s failed: %s", job->id, job->task, job->err.msg);
     job->state = JOB_FAILING;
     new_command(job);
     fail_send(job);
 }
 
-/* Called from inside a callback of the writer, which must return first. */
 static void on_fail_task(struct task *task)
 {
     struct import_job *job = container_of(task, struct import_job, fail_task);
@@ -278,105 +253,6 @@ void import_job_fail_later(struct import_job *job, int status, const struct err 
     }
     job->task_posted = true;
     loop_post(job->ctx->loop, &job->fail_task);
-}
-
-/* --- finishing ------------------------------------------------------------------------------ */
-
-static void finish_retry(struct timer *timer)
-{
-    finish_send(container_of(timer, struct import_job, timer));
-}
-
-/* One more host has the data, so there is no need to wait for the next attempt. */
-static void finish_soon(void *arg)
-{
-    struct import_job *job = arg;
-    if (job->state == JOB_FINISHING && timer_running(&job->timer)) {
-        timer_stop(&job->timer);
-        job->retry_ms = RETRY_MS;
-        finish_send(job);
-    }
-}
-
-/* Too few hosts have the data. A lost host will soon be recorded as down, and data that was written
- * anew is sent to other hosts, too. */
-static bool more_may_come(struct import_job *job)
-{
-    return (job->rewrite && enough_wanted(&job->enough)) ||
-           loop_now_ms(job->ctx->loop) < job->sealed_ms + ENOUGH_DEADLINE_MS;
-}
-
-static void finish_cb(struct meta_submit *req, int status, json_t *result, const struct err *err)
-{
-    struct import_job *job = req->arg;
-    (void)result;
-    job->submitting = false;
-    if (job->state != JOB_FINISHING) {
-        import_job_maybe_free(job);
-        return;
-    }
-    bool too_few = status == TSR_EUNAVAILABLE && !job->importer->closing && more_may_come(job);
-    if (too_few) { /* that answer is known, so ask again with a new id */
-        loop_random(job->ctx->loop, job->command, sizeof(job->command));
-    }
-    if (too_few || again(job, status)) {
-        retry_later(job, finish_retry);
-        return;
-    }
-    if (status == 0) {
-        log_info("image", "import of image=%s task=%s is done", job->id, job->task);
-        told_log(job->id, job->inspect);
-    }
-    if (status == 0 || status == TSR_EGONE || status == TSR_ENOENT || status == TSR_ECONFLICT ||
-        status == TSR_ECANCELED || job->importer->closing) {
-        import_job_end(job);
-        return;
-    }
-    struct err why = *err;
-    if (status == TSR_EUNAVAILABLE && job->rewrite) {
-        status = enough_explain(&job->enough, status, &why);
-    }
-    import_job_fail(job, status, &why);
-}
-
-static json_t *finish_command(struct import_job *job)
-{
-    if (job->rewrite) {
-        return upload_seal_command(job->ctx, "import.finish", job->id, job->session_hex,
-                                   &job->hosts, &job->sealed, job->virtual_size);
-    }
-    return json_pack("{s:s, s:s, s:s, s:b, s:o, s:i}", "op", "import.finish", "id", job->id,
-                     "session", job->session_hex, "staged", 1, "virtual_size",
-                     job->virtual_size >= 0 ? json_integer((json_int_t)job->virtual_size)
-                                            : json_null(),
-                     "write_replicas", job->ctx->limits->write_replicas);
-}
-
-static void finish_send(struct import_job *job)
-{
-    if (enough_trying(&job->enough)) {
-        retry_later(job, finish_retry);
-        return;
-    }
-    json_t *command = finish_command(job);
-    if (command != NULL) {
-        (void)json_set_str(command, "disk_format", job->disk_format);
-        (void)json_set_str(command, "container_format", job->container_format);
-        command = notice_with(job->ctx, told_with(command, job->inspect, told_has(job->image)));
-    }
-    submit(job, command, finish_cb);
-}
-
-void import_job_finish(struct import_job *job)
-{
-    job->state = JOB_FINISHING;
-    job->sealed_ms = loop_now_ms(job->ctx->loop);
-    if (job->rewrite) {
-        enough_init(&job->enough, job->ctx, job->id, job->session, &job->hosts, &job->sealed,
-                    finish_soon, job);
-    }
-    new_command(job);
-    finish_send(job);
 }
 
 /* --- asking --------------------------------------------------------------------------------- */
@@ -405,7 +281,7 @@ static void ask_cb(struct meta_submit *req, int status, json_t *result, const st
     if (status != 0) {
         import_job_answer(job, status, err);
     }
-    bool repeated = job->retry_ms > RETRY_MS; /* an earlier attempt may have been applied */
+    bool repeated = job->retry_ms > 0; /* an earlier attempt may have been applied */
     if (job->state == JOB_ASKING && (repeated ? still_due(job, status) : again(job, status))) {
         retry_later(job, ask_retry);
         return;
@@ -415,7 +291,7 @@ static void ask_cb(struct meta_submit *req, int status, json_t *result, const st
         import_job_end(job);
         return;
     }
-    json_t *image = json_incref(json_obj(result, "image"));
+    json_t *image = json_incref(json_obj(notice_result(result), "image"));
     const char *task = json_str(json_obj(image, "session"), "task");
     if (task != NULL && strcmp(task, job->task) != 0) {
         /* of an earlier request under the same key */
@@ -438,5 +314,12 @@ static void ask_cb(struct meta_submit *req, int status, json_t *result, const st
 
 void import_job_ask(struct import_job *job)
 {
+    if (!job->taken_over && job->retry_ms == 0) { /* staged data begins to count as stored */
+        json_t *image = NULL;
+        (void)change_read(job->ctx, job->id, &image);
+        int64_t size = job->kind == IMPORT_DIRECT ? json_int(image, "size", 0) : 0;
+        json_decref(image);
+        job->start = quota_guard(job->ctx, job->id, size, job->start);
+    }
     submit(job, json_incref(job->start), ask_cb);
 }

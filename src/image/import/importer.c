@@ -13,6 +13,7 @@
 #include "image/import/job.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
+#include "tessera/base/need.h"
 #include "tessera/base/str.h"
 
 enum { LOOK_MS = 1000, EPOCHS_MAX = 2 };
@@ -244,8 +245,7 @@ void image_importer_close(struct image_importer *i, void (*cb)(void *arg), void 
     i->close_cb = cb;
     i->close_arg = arg;
     if (list_empty(&i->jobs) && !i->busy) {
-        struct closed *c = malloc(sizeof(*c));
-        tsr_assert(c != NULL);
+        struct closed *c = tsr_need(malloc(sizeof(*c)));
         *c = (struct closed){.task = {.run = closed_run}, .importer = i};
         loop_post(i->ctx->loop, &c->task);
     }

@@ -2,12 +2,8 @@
 #ifndef IMAGE_IMPORT_JOB_H
 #define IMAGE_IMPORT_JOB_H
 
-#include "image/upload/room_wait.h"
-#include "image/upload/data_check.h"
-#include "image/upload/add_replicas.h"
-#include "image/upload/reserve.h"
-#include "image/upload/signed_data.h"
-#include "image/upload/hosts.h"
+#include "image/upload/ledger.h"
+#include "image/upload/pipeline.h"
 #include "tessera/base/digest.h"
 #include "tessera/base/id.h"
 #include "tessera/base/list.h"
@@ -52,7 +48,7 @@ struct image_importer {
     void *close_arg;
 };
 
-enum job_state { JOB_ASKING, JOB_RUNNING, JOB_SEALING, JOB_FINISHING, JOB_FAILING, JOB_ENDED };
+enum job_state { JOB_ASKING, JOB_RUNNING, JOB_FINISHING, JOB_FAILING, JOB_ENDED };
 
 struct import_job {
     struct list node; /* in the importer's list of jobs */
@@ -62,16 +58,13 @@ struct import_job {
     char id[UUID_TEXT + 1], task[UUID_TEXT + 1];
     uint8_t session[SESSION_ID_SIZE];
     char session_hex[2 * SESSION_ID_SIZE + 1];
-    struct room_wait room_wait;
     enum import_kind kind;
     char *url;         /* of the data; IMPORT_REMOTE: of the image, without /file */
     const char *wrong; /* as in import_request */
     char request[80];  /* the id of the request that began the import */
     /* IMPORT_REMOTE: a header with the caller's token; it is only here, and never in the log */
     char *token;
-    /* signature of the received data; NULL: the image is not signed */
-    struct signed_data *signature;
-    struct data_check *check_data; /* the digests that the data must have; may be NULL */
+    /* the checksums that the data must have, as it arrives */
     char expect_algo[16], expect_hex[2 * DIGEST_MAX + 1], expect_md5[33];
 
     /* while asking */
@@ -88,28 +81,22 @@ struct import_job {
     /* while running */
     json_t *image; /* the record as it was when the import began */
     char disk_format[64], container_format[64];
-    struct inspect *inspect;
+    struct pipeline_image facts;       /* of `image`, with these formats */
+    const struct signature *signature; /* NULL: the image is not signed */
+    struct pipeline *pipeline;
     uint64_t came; /* bytes that the source has sent */
     uint64_t size; /* bytes that were stored or inspected */
     /* the data is written again; false: staged data becomes the image's data as it is */
     bool rewrite;
-    int64_t virtual_size;
     struct upload_hosts holders; /* of the staged data */
-    struct upload_hosts hosts;   /* of the writer */
     struct chunk_id manifest;
     struct replica_reader *reader;
-    struct replica_writer *writer;
-    struct replica_result sealed;
-    struct enough enough;           /* of `sealed` */
-    struct reservation reservation; /* in the quota, for a download whose size is unknown */
-    bool writer_full;
     struct http_fetch *fetch;
     bool has_share; /* of the threads for downloads (import/share.c) */
     struct import_guard *guard;
     unsigned redirects, attempts;
     struct import_convert *convert; /* NULL: the data is stored in the format in which it arrives */
     bool taken_over;                /* another host had begun the import */
-    bool judged;
     /* packed data, which is unpacked while it arrives (import/unpack.c) */
     bool head_seen, all_came, unpacking;
     /* received and not used yet; at first the beginning of the data, until there is enough to
@@ -126,18 +113,19 @@ struct import_job {
     struct buf remote;    /* the record of the other region's image, while it arrives */
     uint64_t remote_size; /* the size of its data; UINT64_MAX: unknown */
 
-    /* what is in flight besides reader, writer and fetch */
+    /* what is in flight besides reader and fetch */
     bool remote_over; /* it is longer than an image record can be */
-    bool submitting, telling, resolving, writer_aborting, task_posted, opened;
+    bool submitting, reporting, resolving, task_posted;
+    unsigned pipelines; /* that are not freed yet */
     struct meta_submit submit;
     uint8_t command[COMMAND_ID_SIZE];
-    struct meta_submit tell; /* for reporting progress */
-    uint64_t told;           /* the value of `came` that was last reported */
+    struct meta_submit report; /* of the progress */
+    uint64_t reported;         /* the value of `came` in it */
     unsigned checks;
     struct task fail_task;
     /* for retries; for checking whether the import is still ours; for the caller's time limit */
     struct timer timer, check, wait;
-    uint64_t retry_ms, sealed_ms;
+    uint64_t retry_ms;
     int status; /* why it failed, for a caller that still waits */
     struct err err;
 };
@@ -156,10 +144,8 @@ void import_job_answer(struct import_job *job, int status, const struct err *err
 /* Sends one command, under a new id. */
 void import_job_submit(struct import_job *job, json_t *command, meta_submit_cb cb);
 void import_job_fail(struct import_job *job, int status, const struct err *err);
-/* The same from inside a callback of writer or fetch, which must return first. */
+/* The same from inside a callback of a fetch, which must return first. */
 void import_job_fail_later(struct import_job *job, int status, const struct err *err);
-/* The data is durable and correct. */
-void import_job_finish(struct import_job *job);
 
 /* --- import/progress.c: how far it has come ------------------------------------------------- */
 /* Called from time to time while the import runs. */
@@ -178,10 +164,10 @@ void import_source_stop(struct import_job *job);
 /* --- import/remote.c: what the other region says of the image, before its data -------------- */
 void import_remote_begin(struct import_job *job);
 
-/* --- import/data.c: what becomes of the data ------------------------------------------------ */
+/* --- import/data.c: the way into the pipeline ----------------------------------------------- */
 /* Takes from @image what matters for its data: a signature, and whose quota it uses. */
 void import_data_prepare(struct import_job *job, const json_t *image);
-/* Called before the first byte. With `rewrite`, a writer is opened. */
+/* Called before the first byte. With `rewrite`, the data goes to the hosts. */
 int import_data_open(struct import_job *job, struct err *err);
 /* False: pause the source until import_source_resume. */
 bool import_data_write(struct import_job *job, const void *data, size_t size);
@@ -200,6 +186,8 @@ void import_data_judge(struct import_job *job);
 /* The first bytes show that staged data must be written again, and not only inspected. */
 int import_data_rewrite(struct import_job *job, struct err *err);
 void import_data_stop(struct import_job *job);
+/* Closes the pipeline. The job is freed only afterwards. */
+void import_data_close(struct import_job *job);
 
 /* --- import/convert.c: into another format -------------------------------------------------- */
 /* Called before the first byte. *declared: the format that the data must have; "": any. */

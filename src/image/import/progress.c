@@ -5,15 +5,15 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/list.h"
 
-enum { TELL_CHECKS = 5 }; /* after this many checks: 10 s */
+enum { REPORT_CHECKS = 5 }; /* after this many checks: 10 s */
 
-static void tell_cb(struct meta_submit *req, int status, json_t *result, const struct err *err)
+static void report_cb(struct meta_submit *req, int status, json_t *result, const struct err *err)
 {
     struct import_job *job = req->arg;
     (void)result;
     (void)err;
-    job->telling = false;
-    job->told = status == 0 ? job->told : 0;
+    job->reporting = false;
+    job->reported = status == 0 ? job->reported : 0;
     import_job_maybe_free(job);
 }
 
@@ -27,18 +27,18 @@ static json_t *command(const struct import_job *job)
 /* The first report comes soon, for a user who has just begun the import and looks. */
 void import_progress_check(struct import_job *job)
 {
-    if (job->checks++ % TELL_CHECKS != 0 || job->state != JOB_RUNNING || job->telling ||
-        job->came == job->told) {
+    if (job->checks++ % REPORT_CHECKS != 0 || job->state != JOB_RUNNING || job->reporting ||
+        job->came == job->reported) {
         return;
     }
-    json_t *tell = command(job);
-    if (tell == NULL) {
+    json_t *report = command(job);
+    if (report == NULL) {
         return;
     }
-    job->told = job->came;
-    job->telling = true;
-    job->tell =
-        (struct meta_submit){.loop = job->ctx->loop, .command = tell, .cb = tell_cb, .arg = job};
-    loop_random(job->ctx->loop, job->tell.id, COMMAND_ID_SIZE);
-    meta_submit(job->ctx->meta, &job->tell);
+    job->reported = job->came;
+    job->reporting = true;
+    job->report = (struct meta_submit){
+        .loop = job->ctx->loop, .command = report, .cb = report_cb, .arg = job};
+    loop_random(job->ctx->loop, job->report.id, COMMAND_ID_SIZE);
+    meta_submit(job->ctx->meta, &job->report);
 }

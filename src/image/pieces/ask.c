@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "image/pieces/pieces.h"
-#include "tessera/base/assert.h"
+#include "tessera/base/need.h"
 #include "tessera/base/buf.h"
 #include "tessera/base/str.h"
 
@@ -169,8 +169,7 @@ static void ask_others(struct ask *a)
 
 void piece_ask(struct image_ctx *ctx, const struct pieces_upload *u, piece_ask_cb cb, void *arg)
 {
-    struct ask *a = calloc(1, sizeof(*a));
-    tsr_assert(a != NULL);
+    struct ask *a = tsr_need(calloc(1, sizeof(*a)));
     a->ctx = ctx;
     a->cb = cb;
     a->arg = arg;

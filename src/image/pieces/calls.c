@@ -3,11 +3,10 @@
 #include <string.h>
 
 #include "image/change.h"
-#include "image/upload/add_replicas.h"
 #include "image/pieces/pieces.h"
+#include "image/upload/ledger.h"
 #include "image/upload/precheck.h"
-#include "image/upload/hosts.h"
-#include "tessera/base/assert.h"
+#include "tessera/base/need.h"
 #include "tessera/base/str.h"
 #include "tessera/identity/asker.h"
 #include "tessera/meta/uploads.h"
@@ -48,8 +47,7 @@ static void call_answer(struct call *c, int status, json_t *result, const struct
 /* Takes @entry. */
 static struct call *call_new(struct image_ctx *ctx, json_t *entry, image_cb cb, void *arg)
 {
-    struct call *c = calloc(1, sizeof(*c));
-    tsr_assert(c != NULL);
+    struct call *c = tsr_need(calloc(1, sizeof(*c)));
     c->ctx = ctx;
     c->entry = entry;
     c->cb = cb;
@@ -235,47 +233,39 @@ int image_pieces_free(struct meta_view *view, const char *image_id, struct err *
 
 /* --- starting ------------------------------------------------------------------------------- */
 
-/* Space that other unfinished uploads of the project will need counts as used. There is a limit to
- * their number in any case, because every host watches over all of them. */
-static int check_quota(struct meta_view *view, const char *project, int64_t size, struct err *err)
+/* The number of a project's uploads is limited, because every host watches over all of them. */
+static int check_count(struct image_ctx *ctx, const char *project, struct err *err)
 {
-    const struct meta_usage own = {.size = size, .uploading = 1};
-    struct meta_usage reserved = {0};
-    int rv = image_pieces_reserved(view, project, &reserved);
-    if (rv == 0 && reserved.uploading >= PIECES_PROJECT_MAX) {
+    struct meta_view *view = NULL;
+    struct meta_usage open = {0};
+    int rv = meta_view_open(ctx->meta, &view);
+    rv = rv == 0 ? meta_usage_add_reserved(view, project, &open) : rv;
+    meta_view_close(view);
+    if (rv == 0 && open.uploading >= PIECES_PROJECT_MAX) {
         return err_set(err, TSR_ETOOBIG,
                        "The project has %d unfinished uploads in pieces, and cannot begin more. "
                        "Finish or cancel some of them.",
-                       (int)reserved.uploading);
+                       (int)open.uploading);
     }
-    return rv == 0 ? image_pieces_fit(view, project, &reserved, &own, 0, err) : rv;
+    return rv;
 }
 
-/* These are the checks of an ordinary upload, in the same order. */
 static int start_checks(struct image_ctx *ctx, const struct caller *caller, const char *image_id,
                         int64_t size, char owner[IDENTITY_ID_MAX + 1], struct err *err)
 {
     struct image_upload_options o = {.content_length = size, .size_header = -1};
     struct upload_hosts hosts;
-    struct meta_view *view = NULL;
     json_t *image = NULL;
-    int rv = meta_view_open(ctx->meta, &view);
-    if (rv != 0) {
-        return rv;
-    }
-    rv = image_find(view, caller, image_id, ACT_UPLOAD, &image, err);
-    rv = rv == 0 ? upload_check_record(image, false, err) : rv;
-    rv = rv == 0 ? image_pieces_free(view, image_id, err) : rv;
+    int rv = change_find(ctx, caller, image_id, ACT_UPLOAD, &image, err);
+    rv = rv == 0 ? upload_check(ctx, image, &o, err) : rv;
+    (void)str_copy(owner, IDENTITY_ID_MAX + 1, json_str_or(image, "owner", ""));
+    json_decref(image);
     if (rv == 0 && size <= 0) {
         rv = err_set(err, TSR_EINVAL, "'size' must be the number of bytes to come, at least 1.");
     }
-    rv = rv == 0 ? upload_check_size(ctx, &o, err) : rv;
-    (void)str_copy(owner, IDENTITY_ID_MAX + 1, json_str_or(image, "owner", ""));
-    rv = rv == 0 && owner[0] != '\0' ? check_quota(view, owner, size, err) : rv;
-    meta_view_close(view);
-    json_decref(image);
+    rv = rv == 0 && owner[0] != '\0' ? check_count(ctx, owner, err) : rv;
     rv = rv == 0 ? upload_hosts_choose(ctx, image_id, size, &hosts, err) : rv;
-    return rv == 0 ? enough_chosen(ctx, &hosts, err) : rv;
+    return rv == 0 ? upload_hosts_suffice(ctx, &hosts, err) : rv;
 }
 
 static json_t *entry_new(struct image_ctx *ctx, const char *image_id, const char *owner,
@@ -319,6 +309,7 @@ static void start_asked(void *arg, int status, struct piece_set *set)
                           : json_pack("{s:s, s:s, s:s, s:s, s:O, s:{s:i, s:o}}", "op", "dir.put",
                                       "kind", "upload", "id", c->upload.id, "if", "absent", "value",
                                       c->entry, "answer", "status", 201, "body", body);
+    command = quota_guard(c->ctx, c->upload.image, c->upload.size, command);
     if (command == NULL) {
         call_answer(c, status != 0 ? status : TSR_ENOMEM, NULL, NULL);
         return;

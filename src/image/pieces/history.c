@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "image/pieces/pieces.h"
-#include "tessera/base/assert.h"
+#include "tessera/base/need.h"
 #include "tessera/base/digest.h"
 
 enum { UNREADABLE_AFTER = 4 }; /* attempts, with growing pauses between them */
@@ -11,8 +11,7 @@ enum { UNREADABLE_AFTER = 4 }; /* attempts, with growing pauses between them */
 void piece_set_digest(const struct piece_found *found, uint32_t count, char out[PIECES_DIGEST_TEXT])
 {
     uint8_t sum[DIGEST_MAX];
-    struct digest *d = digest_new(DIGEST_SHA256);
-    tsr_assert(d != NULL);
+    struct digest *d = tsr_need(digest_new(DIGEST_SHA256));
     for (uint32_t i = 0; i < count; i++) {
         digest_update(d, found[i].piece.sha256, sizeof(found[i].piece.sha256));
     }

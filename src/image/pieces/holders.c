@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "image/pieces/pieces.h"
-#include "tessera/base/assert.h"
+#include "tessera/base/need.h"
 #include "tessera/base/buf.h"
 #include "tessera/base/str.h"
 
@@ -26,7 +26,7 @@ struct choosing {
     struct image_ctx *ctx;
     char image[UUID_TEXT + 1];
     int64_t size;
-    struct piece_hosts hosts;
+    struct upload_hosts hosts;
     struct candidate candidates[REPLICA_HOSTS_MAX]; /* the same */
     size_t up_count; /* the hosts behind these are recorded as down */
     uint64_t refused[CLUSTER_HOSTS_MAX];
@@ -109,7 +109,7 @@ static void end_full(struct choosing *c)
     } else {
         (void)snprintf(why, sizeof(why),
                        "There is no room for more data on %.300s, and %s must store each piece.",
-                       names.data, str_count(needed, (int64_t)c->hosts.needed, "host"));
+                       names.data, str_count(needed, (int64_t)c->hosts.seals_min, "host"));
     }
     buf_free(&names);
     choosing_end(c, TSR_ENOSPC, why);
@@ -128,9 +128,9 @@ static void asked(struct choosing *c)
     }
     if (c->refused_count > before) {
         choose(c);
-    } else if (c->hosts.needed == 0) {
+    } else if (c->hosts.seals_min == 0) {
         choosing_end(c, TSR_EUNAVAILABLE, "No host can take pieces at present.");
-    } else if (c->hosts.count < c->hosts.needed) {
+    } else if (c->hosts.count < c->hosts.seals_min) {
         end_full(c);
     } else {
         choosing_end(c, 0, NULL);
@@ -198,7 +198,7 @@ static void pick(struct choosing *c)
                                            want - c->up_count, c->hosts.ids + c->up_count);
     }
     up += c->hosts.count - c->up_count;
-    c->hosts.needed = up < want ? up : want;
+    c->hosts.seals_min = up < want ? up : want;
 }
 
 static void picked(struct task *task)
@@ -220,8 +220,7 @@ static void choose(struct choosing *c)
 void piece_hosts_choose(struct image_ctx *ctx, const struct pieces_upload *u, int64_t size,
                         piece_hosts_cb cb, void *arg)
 {
-    struct choosing *c = calloc(1, sizeof(*c));
-    tsr_assert(c != NULL);
+    struct choosing *c = tsr_need(calloc(1, sizeof(*c)));
     c->ctx = ctx;
     c->size = size;
     c->cb = cb;

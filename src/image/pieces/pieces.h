@@ -2,6 +2,7 @@
 #ifndef IMAGE_PIECES_PIECES_H
 #define IMAGE_PIECES_PIECES_H
 
+#include "image/upload/hosts.h"
 #include "tessera/base/id.h"
 #include "tessera/base/list.h"
 #include "tessera/base/map.h"
@@ -11,7 +12,7 @@
 /* --- record.c: the directory entry ---------------------------------------------------------- */
 /* {id name project_id size piece_bytes state host error error_status error_reason created_at
  * expires_at version}; `name` is the id of the image, and names are unique, so an image has only
- * one entry. `dropped_at` is set while the upload has given its room to others (room.c).
+ * one entry. `dropped_at` is set while the upload has given its room to others (upload/room.c).
  *
  * Older versions do not know the following members, and copy them when they change an entry:
  *   fingerprint  what the client recognizes the upload by
@@ -83,9 +84,14 @@ json_t *pieces_renew(struct image_ctx *ctx, const json_t *entry, unsigned part);
 /* The part of its life that remains for an upload that was refused for lack of room: a quarter of
  * an hour, by default. */
 enum { PIECES_LACKS_PART = 96 };
+/* The upload was refused for lack of room. It ends soon if its client does not go on. */
+void pieces_room_lacks(struct image_ctx *ctx, const json_t *entry);
 /* Fails the upload for lack of room. All hosts drop its pieces. */
 json_t *pieces_yield(struct image_ctx *ctx, const json_t *entry);
 json_t *pieces_delete(const json_t *entry);
+/* Sends one of these commands, or nothing for NULL, and ignores the outcome. If it is refused,
+ * somebody else has just changed the entry. */
+void pieces_submit(struct image_ctx *ctx, json_t *command);
 /* What clients see of it, without hosts. A new reference. */
 json_t *pieces_render(const json_t *entry);
 /* 0: never. */
@@ -101,11 +107,8 @@ void piece_decode(const uint8_t in[PIECE_ROW], struct chunk_piece *out);
 
 /* --- holders.c: which hosts take a piece ---------------------------------------------------- */
 
-struct piece_hosts {
-    uint64_t ids[REPLICA_HOSTS_MAX];
-    size_t count, needed; /* how many hosts must have the piece before the client gets its answer */
-};
-typedef void (*piece_hosts_cb)(void *arg, int status, const struct piece_hosts *hosts,
+/* `seals_min` of the hosts must have the piece before the client gets its answer. */
+typedef void (*piece_hosts_cb)(void *arg, int status, const struct upload_hosts *hosts,
                                const struct err *err);
 /* TSR_EUNAVAILABLE: no host accepts pieces now; TSR_ENOSPC: too few have room for @size bytes. */
 void piece_hosts_choose(struct image_ctx *ctx, const struct pieces_upload *u, int64_t size,
@@ -125,22 +128,6 @@ struct piece_parts {
  * with piece_parts_free. */
 int piece_parts_parse(const char *text, uint32_t size, struct piece_parts *out);
 void piece_parts_free(struct piece_parts *parts);
-
-/* --- room.c: uploads that are too large together -------------------------------------------- */
-
-/* A zeroed one is valid. */
-struct pieces_room {
-    uint64_t since_ms; /* since when there is no room; 0: there is */
-    uint64_t asked_ms; /* when the answer was last found out */
-    uint64_t later_ms; /* when an ordinary upload that began later was last seen; 0: never */
-    bool waits;        /* that answer */
-};
-/* Whether @u, which finds no room, may wait for it, because others give up theirs. @u can stand for
- * an ordinary upload, and then only has `created_at`, and "" as its id and image. */
-bool pieces_room_comes(struct image_ctx *ctx, const struct pieces_upload *u,
-                       struct pieces_room *room);
-/* The upload was refused for lack of room. It ends soon if its client does not go on. */
-void pieces_room_lacks(struct image_ctx *ctx, const json_t *entry);
 
 /* --- ask.c: which hosts have what ----------------------------------------------------------- */
 
@@ -203,7 +190,7 @@ void checks_set(struct pieces_host *host, int slot, uint64_t bytes);
 void checks_end(struct pieces_host *host, int slot);
 uint64_t checks_get(struct pieces_host *host, const uint8_t *key);
 
-/* --- check.c: the pieces become the image's data -------------------------------------------- */
+/* --- assemble.c: the pieces become the image's data ----------------------------------------- */
 
 struct pieces_keeper {
     struct image_ctx *ctx;

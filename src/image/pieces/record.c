@@ -356,6 +356,30 @@ json_t *pieces_delete(const json_t *entry)
                      (json_int_t)json_int(entry, "version", 0));
 }
 
+static void ignore(void *arg, int status, json_t *result, const struct err *err)
+{
+    (void)arg;
+    (void)status;
+    (void)result;
+    (void)err;
+}
+
+void pieces_submit(struct image_ctx *ctx, json_t *command)
+{
+    if (command != NULL) {
+        change_submit(ctx, command, NULL, RESULT_NONE, ignore, NULL);
+    }
+}
+
+void pieces_room_lacks(struct image_ctx *ctx, const json_t *entry)
+{
+    int64_t end = pieces_expiry(ctx, PIECES_LACKS_PART), now = loop_wall_us(ctx->loop);
+    int64_t expires_at = json_int(entry, "expires_at", 0);
+    if (end != 0 && (expires_at > end || expires_at - now < (end - now) / 2)) {
+        pieces_submit(ctx, pieces_renew(ctx, entry, PIECES_LACKS_PART));
+    }
+}
+
 static json_t *time_json(int64_t us)
 {
     char text[TIME_TEXT];

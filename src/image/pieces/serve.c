@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "image/pieces/pieces.h"
-#include "tessera/base/assert.h"
+#include "tessera/base/need.h"
 #include "tessera/base/buf.h"
 
 struct pieces_serve {
@@ -106,8 +106,7 @@ static void serve_list(void *arg, struct peer_request *req)
 void image_pieces_serve(struct peer_service *service, struct chunks *chunks,
                         struct pieces_host *host)
 {
-    struct pieces_serve *serve = calloc(1, sizeof(*serve));
-    tsr_assert(serve != NULL);
+    struct pieces_serve *serve = tsr_need(calloc(1, sizeof(*serve)));
     *serve = (struct pieces_serve){.chunks = chunks, .host = host};
     peer_serve(service, PEER_PIECE_KEEP, serve_keep, serve);
     peer_serve(service, PEER_PIECE_LIST, serve_list, serve);

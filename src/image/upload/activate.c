@@ -1,148 +1,174 @@
-/* The last step of an upload: the hosts have sealed the data, and image.activate (or image.stage)
- * makes it the image's. If too few hosts have it, others get it first (add_replicas.h). */
+/* The last step of a pipeline: a command in the log makes the sealed data the image's. If too few
+ * hosts have the data, others get it first (add_replicas.h).
+ *
+ * While its outcome is unknown, the command is repeated under the same id, so it is applied only
+ * once. After a refusal, the next attempt needs a new id. */
 #include <string.h>
 
 #include "image/change.h"
-#include "image/upload/private.h"
-#include "image/upload/told.h"
+#include "image/upload/pipeline_private.h"
 #include "image/webhook/notice.h"
-#include "tessera/base/assert.h"
-#include "tessera/base/metric.h"
+#include "tessera/base/backoff.h"
+#include "tessera/base/need.h"
+#include "tessera/cluster/ledger.h"
 
 enum {
-    ACTIVATE_DEADLINE_MS = 60000, /* if the majority is slow */
-    QUORUM_DEADLINE_MS = 12000,   /* if there is no majority */
-    WAITS_MS_MAX = 2000,          /* between attempts whose outcome is unknown */
+    ATTEMPT_MS = 4000,          /* one attempt, if a client waits */
+    DEADLINE_MS = 60000,        /* all attempts, if the majority is slow */
+    QUORUM_DEADLINE_MS = 12000, /* if there is no majority */
+    UNKNOWN_PAUSE_MS = 2000,    /* the longest pause between attempts whose outcome is unknown */
+    SPARSE_PART = 8,            /* fewer zeros than this part of the data are not worth recording */
 };
 
-static void activate_new(struct image_upload *u);
-static void activate_send(struct image_upload *u);
+static void send_command(struct timer *timer);
 
-static void activate_retry(struct timer *timer)
+static void send_later(struct pipeline *p, uint64_t max_ms)
 {
-    activate_send(container_of(timer, struct image_upload, timer));
-}
-
-static void activated(struct image_upload *u)
-{
-    replica_session_end(u->ctx->replica, u->session, u->hosts.ids, u->hosts.count);
-    metric_add(METRIC_uploads_total, 1);
-    told_log(u->id, u->judge.inspect);
-    if (!u->silent) {
-        u->finish_cb(u->finish_arg, 0, NULL, NULL);
-    }
-    upload_free(u);
+    timer_start(&p->timer, backoff_next(&p->pause_ms, RESEND_FIRST_MS, max_ms));
 }
 
 /* One more host has the data, or all were tried, so the next attempt need not wait. */
-static void activate_soon(void *arg)
+static void send_soon(void *arg)
 {
-    struct image_upload *u = arg;
-    if (timer_running(&u->timer)) {
-        timer_stop(&u->timer);
-        u->retry_ms = UPLOAD_RETRY_MS;
-        activate_send(u);
+    struct pipeline *p = arg;
+    if (timer_running(&p->timer)) {
+        timer_stop(&p->timer);
+        p->pause_ms = 0;
+        send_command(&p->timer);
     }
 }
 
-/* The outcome is unknown, so the same command is repeated for a while. */
-static bool activate_again(const struct image_upload *u, int status)
+void image_upload_attempt(const uint8_t key[COMMAND_ID_SIZE], unsigned attempt,
+                          uint8_t id[COMMAND_ID_SIZE])
 {
-    uint64_t deadline = status == TSR_ENOQUORUM ? QUORUM_DEADLINE_MS : ACTIVATE_DEADLINE_MS;
-    return change_undecided(status) && status != TSR_ECANCELED &&
-           loop_now_ms(u->ctx->loop) < u->asked_ms + deadline;
+    memcpy(id, key, COMMAND_ID_SIZE);
+    id[COMMAND_ID_SIZE - 1] ^= (uint8_t)attempt;
 }
 
-static void activate_cb(struct meta_submit *req, int status, json_t *result, const struct err *err)
+/* With an Idempotency-Key, the id is one that later requests with that key will look for. */
+static void new_id(struct pipeline *p)
 {
-    struct image_upload *u = req->arg;
-    (void)result;
-    if (status == 0) {
-        activated(u);
-        return;
-    }
-    /* It was refused because too few of the hosts that count as up have a replica. That outcome is
-     * known, so the next attempt needs a new command id. */
-    bool too_few = status == TSR_EUNAVAILABLE && enough_wanted(&u->enough);
-    if (too_few) {
-        u->asked_ms = loop_now_ms(u->ctx->loop);
-        activate_new(u);
-    }
-    if (too_few || activate_again(u, status)) {
-        upload_retry_later(u, activate_retry, too_few ? UPLOAD_RETRY_MS_MAX : WAITS_MS_MAX);
-        return;
-    }
-    struct err why = *err;
-    if (status == TSR_EUNAVAILABLE) {
-        status = enough_explain(&u->enough, status, &why);
-    }
-    if (change_undecided(status)) {
-        status =
-            err_set(&why, status,
-                    "The data was stored, but the service could not confirm the image in time. "
-                    "Look at its status before you send it again.");
-    } else if (status == TSR_ENOENT) {
-        status = err_set(&why, TSR_EGONE, "Image %s was deleted during the upload.", u->id);
-    } else if (status == TSR_ECONFLICT) {
-        /* the leader ended the session; the client did nothing wrong */
-        status = err_set(
-            &why, TSR_EUNAVAILABLE,
-            "The upload was aborted because its host was declared down. Please send it again.");
-    }
-    upload_fail(u, status, &why);
-    if (change_undecided(status)) {
-        upload_tell(u); /* the outcome of the abort will not be known soon either */
-    }
-}
-
-/* Each new attempt needs a new command id. With an Idempotency-Key, it is one that later requests
- * with that key will look for. */
-static void activate_new(struct image_upload *u)
-{
-    if (u->keyed && u->attempt < IMAGE_UPLOAD_ATTEMPTS) {
-        image_upload_attempt(u->key, u->attempt++, u->command);
+    struct activation *a = &p->activation;
+    a->key = a->attempt < IMAGE_UPLOAD_ATTEMPTS ? a->key : NULL;
+    if (a->key != NULL) {
+        image_upload_attempt(a->key, a->attempt++, p->command);
     } else {
-        u->keyed = false;
-        loop_random(u->ctx->loop, u->command, sizeof(u->command));
+        loop_random(p->ctx->loop, p->command, sizeof(p->command));
+    }
+    p->asked_ms = 0;
+}
+
+/* Too few of the hosts that count as up have a replica. A lost host will soon be recorded as down,
+ * and data that this pipeline has written can go to other hosts. */
+static bool more_may_come(struct pipeline *p)
+{
+    return (p->hosts.count > 0 && more_replicas_wanted(&p->more)) ||
+           (p->activation.patient && loop_now_ms(p->ctx->loop) < p->sealed_ms + DEADLINE_MS);
+}
+
+static bool may_repeat(const struct pipeline *p, int status)
+{
+    uint64_t deadline = status == TSR_ENOQUORUM ? QUORUM_DEADLINE_MS : DEADLINE_MS;
+    return change_undecided(status) && status != TSR_ECANCELED &&
+           (p->activation.patient || loop_now_ms(p->ctx->loop) < p->asked_ms + deadline);
+}
+
+static void answered(struct meta_submit *req, int status, json_t *result, const struct err *err)
+{
+    struct pipeline *p = req->arg;
+    (void)result;
+    pipeline_release(p);
+    if (p->state != PIPELINE_ACTIVATING) {
+        return;
+    }
+    if (status == 0) {
+        inspection_log(&p->result.inspection, p->id);
+        pipeline_stop(p);
+        p->o.on_active(p->o.arg);
+    } else if (status == TSR_EUNAVAILABLE && more_may_come(p)) {
+        new_id(p);
+        send_later(p, RESEND_MAX_MS);
+    } else if (may_repeat(p, status)) {
+        send_later(p, p->activation.patient ? RESEND_MAX_MS : UNKNOWN_PAUSE_MS);
+    } else {
+        struct err why = *err;
+        bool too_few = status == TSR_EUNAVAILABLE && p->hosts.count > 0;
+        pipeline_fail(p, too_few ? more_replicas_explain(&p->more, status, &why) : status, &why);
     }
 }
 
-static void activate_send(struct image_upload *u)
+/* Adds the bytes that a replica takes, for the planner. */
+static json_t *with_stored(struct pipeline *p, json_t *command)
 {
-    if (enough_trying(&u->enough)) {
-        upload_retry_later(u, activate_retry, UPLOAD_RETRY_MS_MAX);
-        return;
+    const struct replica_result *sealed = &p->result.sealed;
+    char manifest[2 * sizeof(sealed->manifest.bytes) + 1];
+    if (sealed->stored >= sealed->size - sealed->size / SPARSE_PART ||
+        !cluster_ledger_known(p->ctx->load)) {
+        return command;
     }
-    if (u->state != UP_ACTIVATING) {
-        u->asked_ms = loop_now_ms(u->ctx->loop);
-    }
+    hex_encode(sealed->manifest.bytes, sizeof(sealed->manifest.bytes), manifest);
+    return change_batch(command, SIZE_MAX,
+                        json_pack("{s:s, s:s, s:I}", "op", "image.stored", "manifest", manifest,
+                                  "bytes", (json_int_t)sealed->stored));
+}
+
+static json_t *command_new(struct pipeline *p)
+{
+    const struct inspection *v = &p->result.inspection;
+    const struct activation *a = &p->activation;
     json_t *command =
-        upload_seal_command(u->ctx, u->o.stage ? "image.stage" : "image.activate", u->id,
-                            u->session_hex, &u->hosts, &u->sealed, u->virtual_size);
-    u->state = UP_ACTIVATING;
-    if (!u->o.stage) {
-        command = notice_with(u->ctx, told_with(command, u->judge.inspect, u->judge.told));
+        p->hosts.count > 0
+            ? upload_seal_command(p->ctx, a->op, p->id, p->session_hex, &p->hosts,
+                                  &p->result.sealed, v->virtual_size)
+            : json_pack("{s:s, s:s, s:s, s:b, s:o, s:i}", "op", a->op, "id", p->id, "session",
+                        p->session_hex, "staged", 1, "virtual_size",
+                        v->virtual_size >= 0 ? json_integer(v->virtual_size) : json_null(),
+                        "write_replicas", p->ctx->limits->write_replicas);
+    command = with_stored(p, inspection_apply(v, command));
+    command = tsr_need(p->o.data == PIPELINE_IMAGE ? notice_with(p->ctx, command) : command);
+    if (a->key != NULL) { /* the key is valid only for this data */
+        (void)json_set_str(command, "fp", p->result.sealed.sha512);
     }
-    if (u->keyed) { /* the key is valid only for this data */
-        (void)json_set_str(command, "fp", u->sealed.sha512);
+    if (a->asker != NULL) {
+        (void)json_object_set(command, "who", a->asker);
     }
-    upload_submit(u, command, activate_cb);
+    return command;
 }
 
-void upload_sealed(void *arg, int status, const struct replica_result *result,
-                   const struct err *err)
+static void send_command(struct timer *timer)
 {
-    struct image_upload *u = arg;
-    u->writer = NULL;
-    if (status != 0) {
-        struct err why;
-        status = upload_reason(u, status, err, &why);
-        upload_fail(u, status, &why);
+    struct pipeline *p = container_of(timer, struct pipeline, timer);
+    if (p->state != PIPELINE_ACTIVATING) {
+        return; /* it is failing */
+    }
+    if (more_replicas_trying(&p->more)) {
+        send_later(p, RESEND_MAX_MS);
         return;
     }
-    u->sealed = *result;
-    enough_init(&u->enough, u->ctx, u->id, u->session, &u->hosts, &u->sealed, activate_soon, u);
-    u->retry_ms = UPLOAD_RETRY_MS;
-    activate_new(u);
-    activate_send(u);
+    p->asked_ms = p->asked_ms != 0 ? p->asked_ms : loop_now_ms(p->ctx->loop);
+    p->submit = (struct meta_submit){.loop = p->ctx->loop,
+                                     .command = command_new(p),
+                                     .timeout_ms = p->activation.patient ? 0 : ATTEMPT_MS,
+                                     .cb = answered,
+                                     .arg = p};
+    memcpy(p->submit.id, p->command, COMMAND_ID_SIZE);
+    p->holds++;
+    meta_submit(p->ctx->meta, &p->submit);
+}
+
+void pipeline_activate(struct pipeline *p, const struct activation *activation)
+{
+    pipeline_enter(p, PIPELINE_ACTIVATING);
+    p->activation = *activation;
+    json_incref(activation->asker);
+    if (activation->key != NULL) {
+        p->activation.key = memcpy(p->key, activation->key, sizeof(p->key));
+    }
+    if (p->hosts.count > 0) {
+        more_replicas_init(&p->more, p->ctx, p->id, p->session, &p->hosts, &p->result.sealed,
+                           send_soon, p);
+    }
+    timer_init(&p->timer, p->ctx->loop, send_command);
+    new_id(p);
+    send_command(&p->timer);
 }

@@ -4,11 +4,11 @@
 #define IMAGE_UPLOAD_ADD_REPLICAS_H
 
 #include "image/upload/hosts.h"
+#include "image/upload/ledger.h"
 #include "image/upload/roll_call.h"
-#include "image/upload/room_wait.h"
 
-/* This is a part of an upload or import. enough_init sets all pointers. */
-struct enough {
+/* This is a part of a pipeline. more_replicas_init sets all pointers. */
+struct more_replicas {
     struct image_ctx *ctx;
     const char *image_id;
     const uint8_t *session;
@@ -25,24 +25,23 @@ struct enough {
     bool grown; /* there are more replicas than at the last refusal */
     uint64_t began_ms, moved_ms;
 };
-/* Call this before data arrives. Returns TSR_ENOSPC if there are fewer hosts than the image needs
- * because the others have no room, so that no client sends its data in vain. */
-int enough_chosen(const struct image_ctx *ctx, const struct upload_hosts *chosen, struct err *err);
+
 /* Call this when the data has just been sealed. @on_more: there is one more replica, or
- * enough_trying has ended, so ask for the activation now. */
-void enough_init(struct enough *e, struct image_ctx *ctx, const char *image_id,
-                 const uint8_t *session, struct upload_hosts *hosts, struct replica_result *sealed,
-                 void (*on_more)(void *arg), void *arg);
+ * more_replicas_trying has ended, so ask for the activation now. */
+void more_replicas_init(struct more_replicas *m, struct image_ctx *ctx, const char *image_id,
+                        const uint8_t *session, struct upload_hosts *hosts,
+                        struct replica_result *sealed, void (*on_more)(void *arg), void *arg);
 /* Whether the activation must wait, because fewer than write_replicas hosts have the data and
  * others are still being tried. */
-bool enough_trying(const struct enough *e);
+bool more_replicas_trying(const struct more_replicas *m);
 /* Call this when there are too few replicas. It makes another one, unless it is already doing so.
  * Returns false if all other hosts are up and full, if for a long time none could store the data,
  * or if the cluster still counts a lost host as up. */
-bool enough_wanted(struct enough *e);
-/* Call this after enough_wanted returned false. If the reason was a lack of room, @err says so. */
-int enough_explain(const struct enough *e, int status, struct err *err);
+bool more_replicas_wanted(struct more_replicas *m);
+/* Call this after more_replicas_wanted returned false. If the reason was a lack of room, @err says
+ * so. */
+int more_replicas_explain(const struct more_replicas *m, int status, struct err *err);
 /* No callback comes afterwards. */
-void enough_end(struct enough *e);
+void more_replicas_end(struct more_replicas *m);
 
 #endif

@@ -4,11 +4,11 @@
 
 #include "tessera/base/assert.h"
 #include "tessera/base/id.h"
+#include "tessera/base/log.h"
 #include "tessera/base/str.h"
 #include "tessera/cluster/replicas.h"
 
-/* Counts the hosts that take images if they have room. */
-static size_t up_count(const struct placement_host *hosts, size_t count)
+size_t upload_hosts_up(const struct placement_host *hosts, size_t count)
 {
     size_t up = 0;
     for (size_t i = 0; i < count; i++) {
@@ -101,7 +101,7 @@ int upload_hosts_choose(struct image_ctx *ctx, const char *image_id, int64_t siz
 {
     struct placement_host hosts[CLUSTER_HOSTS_MAX];
     size_t count = cluster_load_get(ctx->load, hosts);
-    size_t up = up_count(hosts, count), seals = bounded(ctx->limits->write_replicas);
+    size_t up = upload_hosts_up(hosts, count), seals = bounded(ctx->limits->write_replicas);
     if (up == 0) {
         return err_set(err, TSR_EUNAVAILABLE, "No host can take image data at present.");
     }
@@ -119,6 +119,25 @@ int upload_hosts_choose(struct image_ctx *ctx, const char *image_id, int64_t siz
      * that. So an upload survives the loss of any host except the one that receives it. */
     out->seals_min = ctx->limits->strict_write_replicas ? seals : 1;
     return 0;
+}
+
+int upload_hosts_suffice(const struct image_ctx *ctx, const struct upload_hosts *chosen,
+                         struct err *err)
+{
+    struct placement_host hosts[CLUSTER_HOSTS_MAX];
+    size_t up = upload_hosts_up(hosts, cluster_load_get(ctx->load, hosts));
+    size_t needed = bounded(ctx->limits->write_replicas);
+    needed = needed < up ? needed : up; /* as `apply` will count */
+    if (chosen->count >= needed) {
+        return 0;
+    }
+    log_warn("image", "an upload is refused: %zu of %zu hosts have room for it, %zu must store it",
+             chosen->count, up, needed);
+    char hosts_text[COUNT_TEXT];
+    return err_set(err, TSR_ENOSPC,
+                   "There is not enough space to store the image: %s must store it, and %zu "
+                   "of %zu have room for it.",
+                   str_count(hosts_text, (int64_t)needed, "host"), chosen->count, up);
 }
 
 size_t upload_hosts_beside(struct image_ctx *ctx, int64_t size, const uint64_t *without,

@@ -14,6 +14,12 @@ struct upload_hosts {
  * hosts are up, and TSR_ENOSPC if they have no room. */
 int upload_hosts_choose(struct image_ctx *ctx, const char *image_id, int64_t size,
                         struct upload_hosts *out, struct err *err);
+/* Returns TSR_ENOSPC if fewer hosts were chosen than the image needs, because the others have no
+ * room, so that no client sends its data in vain. */
+int upload_hosts_suffice(const struct image_ctx *ctx, const struct upload_hosts *chosen,
+                         struct err *err);
+/* Counts the hosts that take images if they have room. */
+size_t upload_hosts_up(const struct placement_host *hosts, size_t count);
 /* Counts the hosts that can store @size bytes now and are not among the @count in @without. */
 size_t upload_hosts_beside(struct image_ctx *ctx, int64_t size, const uint64_t *without,
                            size_t count);

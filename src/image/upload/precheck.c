@@ -2,9 +2,9 @@
 
 #include <string.h>
 
+#include "image/upload/ledger.h"
 #include "tessera/base/json.h"
 #include "tessera/image/pieces.h"
-#include "tessera/meta/usage.h"
 
 int upload_check_record(const json_t *image, bool stage, struct err *err)
 {
@@ -31,34 +31,26 @@ int upload_check_pieces(struct image_ctx *ctx, const char *id, struct err *err)
 {
     struct meta_view *view = NULL;
     int rv = meta_view_open(ctx->meta, &view);
-    if (rv == 0) {
-        rv = image_pieces_free(view, id, err);
-        meta_view_close(view);
-    }
+    rv = rv == 0 ? image_pieces_free(view, id, err) : rv;
+    meta_view_close(view);
     return rv;
 }
 
-int upload_check_reserved(struct image_ctx *ctx, const char *project, const struct meta_usage *own,
-                          int64_t had, struct err *err)
+int upload_check_cap(const struct image_ctx *ctx, uint64_t size, struct err *err)
 {
-    struct meta_view *view = NULL;
-    struct meta_usage reserved = {0};
-    int rv = project[0] != '\0' ? meta_view_open(ctx->meta, &view) : 0;
-    rv = rv == 0 && view != NULL ? image_pieces_reserved(view, project, &reserved) : rv;
-    if (rv == 0 && reserved.uploading > 0) { /* otherwise the log decides alone */
-        rv = image_pieces_fit(view, project, &reserved, own, had, err);
-    }
-    meta_view_close(view);
-    return rv;
+    int64_t cap = ctx->limits->image_size_cap;
+    return size <= (uint64_t)cap
+               ? 0
+               : err_set(err, TSR_ETOOBIG, "The image is larger than the limit of %lld bytes.",
+                         (long long)cap);
 }
 
 int upload_check_size(const struct image_ctx *ctx, const struct image_upload_options *o,
                       struct err *err)
 {
-    int64_t cap = ctx->limits->image_size_cap;
-    if (o->content_length > cap || o->size_header > cap) {
-        return err_set(err, TSR_ETOOBIG, "The image is larger than the limit of %lld bytes.",
-                       (long long)cap);
+    int64_t most = o->content_length > o->size_header ? o->content_length : o->size_header;
+    if (most > 0 && upload_check_cap(ctx, (uint64_t)most, err) != 0) {
+        return err->code;
     }
     if (o->content_length >= 0 && o->size_header >= 0 && o->content_length != o->size_header) {
         return err_set(err, TSR_EINVAL,
@@ -66,4 +58,15 @@ int upload_check_size(const struct image_ctx *ctx, const struct image_upload_opt
                        (long long)o->content_length, (long long)o->size_header);
     }
     return 0;
+}
+
+int upload_check(struct image_ctx *ctx, const json_t *record, const struct image_upload_options *o,
+                 struct err *err)
+{
+    const char *id = json_str_or(record, "id", "");
+    int64_t size = o->content_length >= 0 ? o->content_length : o->size_header;
+    int rv = upload_check_record(record, o->stage, err);
+    rv = rv == 0 ? upload_check_pieces(ctx, id, err) : rv;
+    rv = rv == 0 ? upload_check_size(ctx, o, err) : rv;
+    return rv == 0 ? quota_check(ctx, id, size > 0 && !o->stage ? size : 0, err) : rv;
 }

@@ -5,7 +5,7 @@
 
 #include <stdlib.h>
 
-#include "tessera/base/assert.h"
+#include "tessera/base/need.h"
 #include "tessera/cluster/unanswered.h"
 
 enum {
@@ -74,8 +74,7 @@ static void on_brief_timer(struct timer *timer)
 struct roll_call *roll_call_start(struct image_ctx *ctx, const struct placement_host *hosts,
                                   size_t count, void (*on_change)(void *arg), void *arg)
 {
-    struct roll_call *r = calloc(1, sizeof(*r) + count * sizeof(r->questions[0]));
-    tsr_assert(r != NULL);
+    struct roll_call *r = tsr_need(calloc(1, sizeof(*r) + count * sizeof(r->questions[0])));
     r->ctx = ctx;
     r->on_change = on_change;
     r->arg = arg;

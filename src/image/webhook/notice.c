@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "image/change.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/id.h"
 #include "tessera/base/json.h"
@@ -203,30 +204,6 @@ static json_t *put_command(struct image_ctx *ctx, const char *type, unsigned n, 
                      "payload", payload, "if", "absent");
 }
 
-/* The caller's marks are those of the whole command. */
-static void move_marks(json_t *from, json_t *to)
-{
-    static const char *const marks[] = {"fp", "by", "who"};
-    for (size_t i = 0; i < array_len(marks); i++) {
-        json_t *value = json_object_get(from, marks[i]);
-        if (value != NULL) {
-            (void)json_object_set(to, marks[i], value);
-            (void)json_object_del(from, marks[i]);
-        }
-    }
-}
-
-static json_t *batch_of(json_t *command)
-{
-    if (is(command, "batch")) {
-        return command;
-    }
-    json_t *batch = json_pack("{s:s, s:[O]}", "op", "batch", "commands", command);
-    move_marks(command, batch);
-    json_decref(command);
-    return batch;
-}
-
 json_t *notice_with(struct image_ctx *ctx, json_t *command)
 {
     if (command == NULL || !ctx->limits->webhook) {
@@ -241,10 +218,9 @@ json_t *notice_with(struct image_ctx *ctx, json_t *command)
             continue;
         }
         fit(payload);
-        command = batch_of(command);
         for (unsigned n = 0; n < 2 && kinds[i].types[n] != NULL; n++) {
-            (void)json_array_insert_new(json_arr(command, "commands"), n,
-                                        put_command(ctx, kinds[i].types[n], n, payload, now_us));
+            json_t *put = put_command(ctx, kinds[i].types[n], n, payload, now_us);
+            command = put != NULL ? change_batch(command, n, put) : command;
         }
         json_decref(payload);
         break;

@@ -13,6 +13,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/digest.h"
 #include "tessera/base/id.h"
+#include "tessera/base/backoff.h"
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
 #include "tessera/base/text_file.h"
@@ -199,10 +200,7 @@ static void failed(struct webhook *w, const char *why)
     w->trouble_ms = w->trouble[0] == '\0' ? loop_now_ms(w->o.loop) : w->trouble_ms;
     (void)str_copy(w->trouble, sizeof(w->trouble), why);
     w->waiting = count_stored(w);
-    w->again_ms = w->again_ms == 0                 ? TICK_MS
-                  : w->again_ms < AGAIN_MS_MAX / 2 ? w->again_ms * 2
-                                                   : AGAIN_MS_MAX;
-    finish(w, w->again_ms);
+    finish(w, backoff_next(&w->again_ms, TICK_MS, AGAIN_MS_MAX));
 }
 
 static void deleted(struct meta_submit *req, int status, json_t *result, const struct err *err)

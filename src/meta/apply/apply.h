@@ -147,6 +147,8 @@ bool result_of_another(struct meta_view *v, const uint8_t id[COMMAND_ID_SIZE],
     X("image.place", image_place)         \
     X("image.replica", image_replica)     \
     X("image.reserve", image_reserve)     \
+    X("image.stored", image_stored)       \
+    X("quota.check", quota_check)         \
     X("image.stage", image_stage)         \
     X("image.format", image_format)       \
     X("image.unstage", image_unstage)     \

@@ -343,6 +343,7 @@ static void seal_set(struct apply *a, const json_t *cmd, json_t *image, const js
     put_value(a, image, "replicas", states);
     put_copy(a, image, "placement", placement);
     put_str(a, image, "session", NULL);
+    json_object_del(image, "stored"); /* of staged data that this replaces */
 }
 
 int apply_data_seal(struct apply *a, const json_t *cmd, json_t *image)
@@ -418,6 +419,7 @@ void apply_data_drop(struct apply *a, json_t *image)
     put_value(a, image, "placement", json_array());
     put_value(a, image, "replicas", json_object());
     json_object_del(image, "staged");
+    json_object_del(image, "stored");
     put_str(a, image, "status", "queued");
 }
 
@@ -553,21 +555,15 @@ static int collect_id(void *arg, struct kv_val key, struct kv_val value)
                : TSR_ENOMEM;
 }
 
-/* One image's replica on one host. */
-static int replica_set(struct apply *a, const char *id, int64_t host, const char *state)
+typedef void (*image_edit_fn)(struct apply *a, json_t *image, const json_t *cmd);
+
+static int edit_one(struct apply *a, const char *id, image_edit_fn edit, const json_t *cmd)
 {
-    char text[HOST_TEXT];
     json_t *old = NULL;
     int rv = apply_image(a, id, &old);
     json_t *next = rv == 0 ? apply_copy(a, old) : NULL;
     if (next != NULL) {
-        json_t *states = json_obj(next, "replicas");
-        host_text(host, text);
-        if (is(state, "present") || array_has_int(json_arr(next, "placement"), host)) {
-            put_str(a, states, text, state);
-        } else {
-            json_object_del(states, text);
-        }
+        edit(a, next, cmd);
         if (!json_equal(old, next)) {
             apply_image_touch(a, next, false);
             rv = a->w.error != 0 ? a->w.error : apply_image_store(a, old, next);
@@ -578,33 +574,19 @@ static int replica_set(struct apply *a, const char *id, int64_t host, const char
     return rv;
 }
 
-int apply_image_replica(struct apply *a, const json_t *cmd)
+/* Edits each image whose data is the command's "manifest". */
+static int edit_all(struct apply *a, image_edit_fn edit, const json_t *cmd)
 {
-    const char *state = json_str(cmd, "state"), *manifest = json_str(cmd, "manifest");
-    int64_t id = json_int(cmd, "host", 0);
-    json_t *host = NULL;
     struct key prefix;
-    if (!hex_ok(json_object_get(cmd, "manifest"), HASH_HEX, false) ||
-        (!is(state, "present") && !is(state, "missing"))) {
-        return apply_refuse(a, TSR_EINVAL, "Invalid replica report.");
-    }
-    int rv = apply_host(a, (uint64_t)id, &host);
-    if (rv == 0 && is(state, "present") && is(json_str(host, "state"), "left")) {
-        rv = apply_refuse(a, TSR_ECONFLICT, "The host left the cluster.");
-    }
-    json_decref(host);
-    if (rv != 0) {
-        return rv;
-    }
     json_t *ids = json_array();
     if (ids == NULL) {
         a->w.error = TSR_ENOMEM;
         return TSR_ENOMEM;
     }
-    key_of_manifest(&prefix, manifest, "");
-    rv = writeset_scan(&a->w, DB_MANIFEST, &prefix, collect_id, ids);
+    key_of_manifest(&prefix, json_str(cmd, "manifest"), "");
+    int rv = writeset_scan(&a->w, DB_MANIFEST, &prefix, collect_id, ids);
     for (size_t i = 0; i < json_array_size(ids) && rv == 0; i++) {
-        rv = replica_set(a, json_string_value(json_array_get(ids, i)), id, state);
+        rv = edit_one(a, json_string_value(json_array_get(ids, i)), edit, cmd);
         if (rv == TSR_ENOENT) {
             rv = TSR_ECORRUPT; /* an index entry without its image */
             a->w.error = rv;
@@ -617,4 +599,49 @@ int apply_image_replica(struct apply *a, const json_t *cmd)
     }
     json_decref(ids);
     return rv;
+}
+
+static void replica_set(struct apply *a, json_t *image, const json_t *cmd)
+{
+    char text[HOST_TEXT];
+    const char *state = json_str(cmd, "state");
+    int64_t host = json_int(cmd, "host", 0);
+    host_text(host, text);
+    if (is(state, "present") || array_has_int(json_arr(image, "placement"), host)) {
+        put_str(a, json_obj(image, "replicas"), text, state);
+    } else {
+        json_object_del(json_obj(image, "replicas"), text);
+    }
+}
+
+int apply_image_replica(struct apply *a, const json_t *cmd)
+{
+    const char *state = json_str(cmd, "state");
+    json_t *host = NULL;
+    if (!hex_ok(json_object_get(cmd, "manifest"), HASH_HEX, false) ||
+        (!is(state, "present") && !is(state, "missing"))) {
+        return apply_refuse(a, TSR_EINVAL, "Invalid replica report.");
+    }
+    int rv = apply_host(a, (uint64_t)json_int(cmd, "host", 0), &host);
+    if (rv == 0 && is(state, "present") && is(json_str(host, "state"), "left")) {
+        rv = apply_refuse(a, TSR_ECONFLICT, "The host left the cluster.");
+    }
+    json_decref(host);
+    return rv == 0 ? edit_all(a, replica_set, cmd) : rv;
+}
+
+static void stored_set(struct apply *a, json_t *image, const json_t *cmd)
+{
+    int64_t bytes = json_int(cmd, "bytes", 0), size = json_int(image, "size", 0);
+    put_int(a, image, "stored", bytes < size ? bytes : size);
+}
+
+/* A replica of the data takes "bytes" on a disk, because zeros are not stored. */
+int apply_image_stored(struct apply *a, const json_t *cmd)
+{
+    if (!hex_ok(json_object_get(cmd, "manifest"), HASH_HEX, false) ||
+        json_int(cmd, "bytes", -1) < 0) {
+        return apply_refuse(a, TSR_EINVAL, "Invalid size of a replica.");
+    }
+    return edit_all(a, stored_set, cmd);
 }

@@ -179,16 +179,27 @@ void event_tell(const struct event_change *c, const char *kind, const struct eve
 /* Commands that change only where and how images are stored. */
 static bool is_upkeep(const char *op)
 {
-    static const char *const ops[] = {"image.place",  "image.replica",  "image.reserve",
-                                      "image.saving", "image.stage",    "image.unstage",
-                                      "import.start", "import.assign",  "import.claim",
-                                      "task.expire",  "import.progress"};
+    static const char *const ops[] = {
+        "image.place",     "image.replica", "image.reserve", "image.saving", "image.stage",
+        "image.unstage",   "import.start",  "import.assign", "import.claim", "task.expire",
+        "import.progress", "quota.check",   "image.stored"};
     for (size_t i = 0; i < array_len(ops); i++) {
         if (strcmp(op, ops[i]) == 0) {
             return true;
         }
     }
     return false;
+}
+
+static bool is_all_upkeep(const json_t *cmd)
+{
+    const json_t *batch = json_arr(cmd, "commands");
+    for (size_t i = 0; i < json_array_size(batch); i++) {
+        if (!is_upkeep(json_str_or(json_array_get(batch, i), "op", ""))) {
+            return false;
+        }
+    }
+    return batch != NULL || is_upkeep(json_str_or(cmd, "op", ""));
 }
 
 static json_t *written(const struct write *w)
@@ -260,7 +271,7 @@ static void note_write(struct event_change *c, const struct write *w)
     key.data[key.size] = 0; /* keys of text are read as text */
     if (w->db == DB_DIR && strcmp((const char *)key.data, "event") == 0) {
         note_stored(a, w, &key);
-    } else if (image && is_upkeep(c->op)) {
+    } else if (image && is_all_upkeep(c->cmd)) {
         return;
     } else if (w->db == DB_DIR && !event_is_told((const char *)key.data)) {
         return;

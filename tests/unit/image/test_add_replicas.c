@@ -53,7 +53,7 @@ static void spread_ends(int status)
 
 struct sealed_upload {
     struct world w;
-    struct enough e;
+    struct more_replicas e;
     struct upload_hosts hosts;
     struct replica_result sealed;
     unsigned more;
@@ -74,8 +74,9 @@ static void upload_sealed(struct sealed_upload *u)
     world_open(&u->w);
     u->sealed = (struct replica_result){.size = 100, .sealed = {1}, .sealed_count = 1};
     u->hosts = (struct upload_hosts){.ids = {1}, .count = 1};
-    enough_init(&u->e, &u->w.ctx, "i", session, &u->hosts, &u->sealed, one_more, u);
-    while (enough_trying(&u->e)) { /* no host answers the roll call here (test_roll_call.c) */
+    more_replicas_init(&u->e, &u->w.ctx, "i", session, &u->hosts, &u->sealed, one_more, u);
+    while (
+        more_replicas_trying(&u->e)) { /* no host answers the roll call here (test_roll_call.c) */
         check(virtual_step(&u->w.c.v, UINT64_MAX));
     }
     check_int(u->more, 1);
@@ -84,7 +85,7 @@ static void upload_sealed(struct sealed_upload *u)
 
 static void upload_close(struct sealed_upload *u)
 {
-    enough_end(&u->e);
+    more_replicas_end(&u->e);
     check_int(now.host, 0);
     world_close(&u->w);
 }
@@ -93,7 +94,7 @@ static void upload_close(struct sealed_upload *u)
 static unsigned hopes(struct sealed_upload *u, unsigned max)
 {
     unsigned seconds = 0;
-    while (seconds < max && enough_wanted(&u->e)) {
+    while (seconds < max && more_replicas_wanted(&u->e)) {
         virtual_sleep(&u->w.c.v, 1000);
         seconds++;
     }
@@ -105,10 +106,10 @@ static void one_host_after_the_other_gets_the_data(void **state)
     (void)state;
     struct sealed_upload u;
     upload_sealed(&u);
-    check(enough_wanted(&u.e));
+    check(more_replicas_wanted(&u.e));
     uint64_t first = now.host;
     check(first > 1);
-    check(enough_wanted(&u.e)); /* asks again, and changes nothing */
+    check(more_replicas_wanted(&u.e)); /* asks again, and changes nothing */
     check_int(begun, 1);
     spread_ends(TSR_EIO);
     check_int(now.host, 0); /* not at once */
@@ -125,9 +126,9 @@ static void one_host_after_the_other_gets_the_data(void **state)
     check_int(u.hosts.ids[2], second);
     virtual_sleep(&u.w.c.v, 5000);
     check_int(begun, 2); /* perhaps these are enough */
-    check(enough_wanted(&u.e));
+    check(more_replicas_wanted(&u.e));
     check_int(begun, 2); /* that answer may be about fewer */
-    check(enough_wanted(&u.e));
+    check(more_replicas_wanted(&u.e));
     check_int(begun, 3);
     check(now.host > 1 && now.host != second);
     upload_close(&u);
@@ -139,7 +140,7 @@ static void a_host_that_hangs_leaves_time_for_the_others(void **state)
     (void)state;
     struct sealed_upload u;
     upload_sealed(&u);
-    check(enough_wanted(&u.e));
+    check(more_replicas_wanted(&u.e));
     uint64_t first = now.host;
     check_int(hopes(&u, 9), 9);
     check_int(now.host, first);
@@ -169,7 +170,7 @@ static void a_slow_host_is_waited_for_while_data_arrives(void **state)
     (void)state;
     struct sealed_upload u;
     upload_sealed(&u);
-    check(enough_wanted(&u.e));
+    check(more_replicas_wanted(&u.e));
     uint64_t host = now.host;
     for (int i = 0; i < 5; i++) {
         now.sent_ms = loop_now_ms(&u.w.c.v.loop);
@@ -186,7 +187,7 @@ static void it_gives_up_when_nobody_takes_the_data(void **state)
     struct sealed_upload u;
     upload_sealed(&u);
     unsigned seconds = 0;
-    for (; seconds < 100 && enough_wanted(&u.e); seconds++) {
+    for (; seconds < 100 && more_replicas_wanted(&u.e); seconds++) {
         if (now.host != 0) {
             spread_ends(TSR_EUNAVAILABLE);
         }

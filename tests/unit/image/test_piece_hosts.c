@@ -3,10 +3,10 @@
 
 struct chosen {
     struct answer answer;
-    struct piece_hosts hosts;
+    struct upload_hosts hosts;
 };
 
-static void chosen_cb(void *arg, int status, const struct piece_hosts *hosts, const struct err *err)
+static void chosen_cb(void *arg, int status, const struct upload_hosts *hosts, const struct err *err)
 {
     struct chosen *c = arg;
     c->hosts = *hosts;
@@ -87,7 +87,7 @@ static void a_piece_goes_to_hosts_that_can_take_it(void **state)
             piece_hosts_choose(&s.ctx[1], &u, PIECE, chosen_cb, &c);
             check_code(world_wait(&s.w, &c.answer), rows[i].want);
             check_str(c.answer.err.msg, rows[i].why);
-            check_int(c.hosts.needed, rows[i].needed);
+            check_int(c.hosts.seals_min, rows[i].needed);
             check(rows[i].want != 0 || c.hosts.count == rows[i].needed);
             for (size_t k = 0; k < c.hosts.count; k++) {
                 char letter = rows[i].hosts[c.hosts.ids[k] - 1];

@@ -140,7 +140,7 @@ static void an_upload_follows_its_image_to_another_project(void **state)
         const struct caller *caller = i == 0 ? &old : &new;
         check_ok(image_pieces_list(view, caller, &list));
         check_int(json_array_size(json_arr(list, "uploads")), i);
-        check_ok(image_pieces_reserved(view, caller->project_id, &usage));
+        check_ok(meta_usage_add_reserved(view, caller->project_id, &usage));
         check_int(usage.uploading, i);
         json_decref(list);
     }
@@ -324,40 +324,6 @@ static void the_first_upload_waits_for_the_room_of_the_last(void **state)
     image_piece_abort(put.p);
 }
 
-/* An upload in one request ends by itself, and takes a moment to give back its room. */
-static void an_upload_waits_for_an_ordinary_one_that_began_later(void **state)
-{
-    (void)state;
-    struct answer ready = {0};
-    struct image_upload *whole;
-    char image[40];
-    world_create(&s.w, raw_body, image);
-    struct image_upload_options o = {.caller = &s.w.owner,
-                                     .id = image,
-                                     .content_length = PIECE,
-                                     .size_header = -1,
-                                     .on_ready = answer_cb,
-                                     .arg = &ready};
-    image_upload_start(&s.ctx[2], &o, &whole);
-    check_ok(world_wait(&s.w, &ready));
-    const struct {
-        struct pieces_upload upload;
-        bool waits;
-    } rows[] = {{{.id = "a", .image = "b"}, true},
-                {{.id = "a", .image = "b", .created_at = INT64_MAX}, false},
-                {{.id = "a", .image = image}, false}, /* its own */
-                {{.id = "", .image = ""}, false}};    /* an ordinary one finds out by itself */
-    struct pieces_room rooms[array_len(rows)] = {{0}};
-    for (size_t i = 0; i < array_len(rows); i++) {
-        check_int(pieces_room_comes(&s.ctx[1], &rows[i].upload, &rooms[i]), rows[i].waits);
-    }
-    image_upload_abort(whole);
-    for (unsigned at_ms = 0; at_ms < 12000; at_ms += 1000) {
-        check_int(pieces_room_comes(&s.ctx[1], &rows[0].upload, &rooms[0]), at_ms < 8000);
-        virtual_sleep(&s.w.c.v, 1000);
-    }
-}
-
 static bool host_has_pieces(unsigned id)
 {
     uint8_t upload[SESSION_ID_SIZE] = {0};
@@ -451,5 +417,4 @@ TEST_MAIN(CASE(pieces_that_no_host_has_any_more_are_asked_for_again),
           CASE(of_two_uploads_that_begin_at_once_one_gets_the_image),
           CASE(a_piece_that_a_host_cannot_keep_is_sent_again),
           CASE(sealed_uploads_wait_for_a_place), CASE(the_largest_cluster_takes_pieces),
-          CASE(the_first_upload_waits_for_the_room_of_the_last),
-          CASE(an_upload_waits_for_an_ordinary_one_that_began_later))
+          CASE(the_first_upload_waits_for_the_room_of_the_last))

@@ -2,7 +2,7 @@
  * comes. Every byte up to the limit fits, and none beyond it. */
 #include "world.h"
 
-#include "image/upload/reserve.h"
+#include "image/upload/ledger.h"
 #include "tessera/meta/usage.h"
 
 #define MIB (UINT64_C(1) << 20)
@@ -48,11 +48,15 @@ static void source_open(struct source *s, struct world *w, const struct kind *ki
                    "\"kind\":\"%s\"}",
                    s->id, s->session, kind->kind);
     world_submit(w, text);
-    s->r = (struct reservation){
-        .id = s->id, .session = s->session, .on_room = on_room, .on_refused = on_refused, .arg = s};
-    json_t *image = world_record(w, s->id);
-    reservation_init(&s->r, &w->ctx, image, kind->stage, -1);
-    json_decref(image);
+    s->r = (struct reservation){.ctx = &w->ctx,
+                                .id = s->id,
+                                .session = s->session,
+                                .project = "p1",
+                                .stage = kind->stage,
+                                .on_room = on_room,
+                                .on_refused = on_refused,
+                                .arg = s};
+    reservation_begin(&s->r);
 }
 
 static void quota_set(struct world *w, const struct kind *kind, unsigned mib)

@@ -1,7 +1,8 @@
 /* Who waits when uploads fill all disks together. */
 #include "world.h"
 
-#include "image/upload/room_wait.h"
+#include "image/upload/ledger.h"
+#include "tessera/image/pieces.h"
 
 static void upload_begin(struct world *w, const char *session, char id[40])
 {
@@ -23,10 +24,10 @@ static void upload_end(struct world *w, const char *session, const char *id)
 }
 
 /* For how many seconds it waits, at most @max. */
-static unsigned waits(struct world *w, struct room_wait *r, const char *session, unsigned max)
+static unsigned waits(struct world *w, struct room_wait *r, const char *id, unsigned max)
 {
     unsigned seconds = 0;
-    while (seconds < max && room_wait_more(r, &w->ctx, session)) {
+    while (seconds < max && room_wait_more(r, &w->ctx, id)) {
         virtual_sleep(&w->c.v, 1000);
         seconds++;
     }
@@ -43,13 +44,13 @@ static void those_that_began_last_give_up_first(void **state)
     upload_begin(&w, "cc", ids[1]); /* the order is that of the log */
     upload_begin(&w, "bb", ids[2]);
     struct room_wait first = {0}, second = {0}, third = {0};
-    check(room_wait_more(&first, &w.ctx, "aa"));
-    check(room_wait_more(&second, &w.ctx, "cc"));
-    check_int(waits(&w, &third, "bb", 20), 1);
-    check(room_wait_more(&second, &w.ctx, "cc"));
+    check(room_wait_more(&first, &w.ctx, ids[0]));
+    check(room_wait_more(&second, &w.ctx, ids[1]));
+    check_int(waits(&w, &third, ids[2], 20), 1);
+    check(room_wait_more(&second, &w.ctx, ids[1]));
     upload_end(&w, "bb", ids[2]);
     /* what the third one stored goes meanwhile */
-    check_int(waits(&w, &second, "cc", 20), 7);
+    check_int(waits(&w, &second, ids[1], 20), 7);
     upload_end(&w, "cc", ids[1]);
     world_close(&w);
 }
@@ -97,10 +98,34 @@ static void uploads_in_pieces_that_began_later_give_up(void **state)
     begin_in_pieces(&w, before, "0");
     upload_begin(&w, "aa", id);
     begin_in_pieces(&w, after, "9000000000000000");
-    check(room_wait_more(&r, &w.ctx, "aa"));
+    check(room_wait_more(&r, &w.ctx, id));
     virtual_sleep(&w.c.v, 1000);
     check(has_yielded(&w, after));
-    check_int(waits(&w, &r, "aa", 60), 15); /* its data goes meanwhile */
+    check_int(waits(&w, &r, id, 60), 9); /* its data goes meanwhile */
+    check(!has_yielded(&w, before));
+    world_close(&w);
+}
+
+/* A session ends by itself, and takes a moment to give back its room. */
+static void uploads_in_pieces_wait_for_sessions_that_began_later(void **state)
+{
+    static const char before[] = "00000000-0000-4000-8000-000000000001";
+    static const char after[] = "00000000-0000-4000-8000-000000000002";
+    (void)state;
+    struct world w;
+    struct pieces_host host = {.piece_bytes = 50, .life_ms = 1000};
+    struct room_wait first = {0}, last = {0};
+    char id[40];
+    world_open(&w);
+    w.ctx.pieces = &host;
+    begin_in_pieces(&w, before, "0");
+    upload_begin(&w, "aa", id);
+    check_int(waits(&w, &first, before, 20), 20);
+    upload_end(&w, "aa", id);
+    check_int(waits(&w, &first, before, 20), 6);
+    upload_begin(&w, "bb", id);
+    begin_in_pieces(&w, after, "9000000000000000");
+    check_int(waits(&w, &last, after, 20), 1);
     check(!has_yielded(&w, before));
     world_close(&w);
 }
@@ -109,13 +134,13 @@ static void an_upload_that_is_alone_does_not_wait(void **state)
 {
     (void)state;
     struct world w;
-    char id[40];
+    char id[40] = "01234567-89ab-4def-8123-456789abcdef";
     struct room_wait r = {0};
     world_open(&w);
-    check(!room_wait_more(&r, &w.ctx, "aa")); /* the log does not have it yet */
+    check(!room_wait_more(&r, &w.ctx, id)); /* the log does not have it yet */
     upload_begin(&w, "aa", id);
     r = (struct room_wait){0};
-    check(!room_wait_more(&r, &w.ctx, "aa"));
+    check(!room_wait_more(&r, &w.ctx, id));
     world_close(&w);
 }
 
@@ -128,7 +153,7 @@ static void nobody_waits_for_an_upload_that_does_not_end(void **state)
     world_open(&w);
     upload_begin(&w, "aa", ids[0]);
     upload_begin(&w, "bb", ids[1]);
-    check_int(waits(&w, &r, "aa", 100), 60);
+    check_int(waits(&w, &r, ids[0], 100), 60);
     world_close(&w);
 }
 
@@ -138,19 +163,18 @@ static void of_many_uploads_several_give_up_at_once(void **state)
     enum { MANY = 24 };
     struct world w;
     struct room_wait r[MANY] = {0};
+    char ids[MANY][40];
     unsigned left = 0;
     world_open(&w);
     for (unsigned i = 0; i < MANY; i++) {
-        char id[40], session[8];
+        char session[8];
         (void)snprintf(session, sizeof(session), "%02u", i);
-        upload_begin(&w, session, id);
+        upload_begin(&w, session, ids[i]);
     }
     for (unsigned second = 0; second < 3; second++, virtual_sleep(&w.c.v, 1000)) {
         left = 0;
         for (unsigned i = 0; i < MANY; i++) {
-            char session[8];
-            (void)snprintf(session, sizeof(session), "%02u", i);
-            left += room_wait_more(&r[i], &w.ctx, session);
+            left += room_wait_more(&r[i], &w.ctx, ids[i]);
         }
     }
     check_int(left, MANY - MANY / 8 - 1);
@@ -159,6 +183,7 @@ static void of_many_uploads_several_give_up_at_once(void **state)
 
 TEST_MAIN(cmocka_unit_test(those_that_began_last_give_up_first),
           cmocka_unit_test(uploads_in_pieces_that_began_later_give_up),
+          cmocka_unit_test(uploads_in_pieces_wait_for_sessions_that_began_later),
           cmocka_unit_test(an_upload_that_is_alone_does_not_wait),
           cmocka_unit_test(nobody_waits_for_an_upload_that_does_not_end),
           cmocka_unit_test(of_many_uploads_several_give_up_at_once))

@@ -1,10 +1,12 @@
-/* Turns an upload into the data of the image. The pieces, in their order, are the body of an
- * ordinary upload, which hashes and inspects them, sends each host the data that it lacks, and
- * activates the image.
+/* The source that assembles the pieces of an upload, which clients see as its check. It reads the
+ * pieces in their order into a pipeline, which sends each host the data that it lacks.
  *
- *   ASKING -> STARTING -> READING -> FINISHING -> TELLING -> ENDED
- *      ^         |           |           |
- *      `------- WAITING <----+-----------'   (for what may work later)
+ *   LISTING -> READING -> FINISHING -> RECORDING -> ENDED
+ *      ^          |           |
+ *      `---- WAITING <--------'   (for what may work later)
+ *
+ * The pipeline's session begins once the upload is sealed: before the first byte if that is so
+ * already, and otherwise after the last one.
  *
  * The check begins ahead of the seal, and follows the pieces as they arrive. So little is left to
  * do after the last one. Until the seal it changes nothing but the hosts' disks, and each failure
@@ -17,14 +19,17 @@
  * the client can remove the cause and seal the upload again. Pieces that no host has any more are
  * reported in the same way, and the client sends them again. So are pieces that cannot be read, and
  * pieces without the digest of the seal. */
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "image/change.h"
 #include "image/pieces/pieces.h"
-#include "tessera/base/assert.h"
+#include "image/upload/ledger.h"
+#include "image/upload/precheck.h"
+#include "image/upload/session.h"
+#include "tessera/base/backoff.h"
 #include "tessera/base/log.h"
+#include "tessera/base/need.h"
 #include "tessera/identity/asker.h"
 
 enum {
@@ -37,11 +42,10 @@ enum {
 };
 
 enum check_state {
-    CHECK_ASKING,
-    CHECK_STARTING,
+    CHECK_LISTING,
     CHECK_READING,
     CHECK_FINISHING,
-    CHECK_TELLING,
+    CHECK_RECORDING,
     CHECK_WAITING,
     CHECK_ENDED
 };
@@ -53,18 +57,18 @@ struct piece_check {
     enum check_state state;
     json_t *entry;
     struct pieces_upload upload;
-    int slot;        /* its place among the checks that read; -1: none */
-    unsigned asking; /* questions under way */
-    bool submitting;
+    int slot;         /* its place among the checks that read; -1: none */
+    unsigned asking;  /* questions under way */
     bool ahead;       /* the upload is not sealed yet */
     bool asked_ahead; /* the last look for pieces began before the seal */
     bool followed;    /* pieces were read before the seal */
     uint64_t came_ms; /* when the check was made, or the last awaited piece came */
     struct piece_history history;
-    char digest[PIECES_DIGEST_TEXT]; /* of the data that this check activated; "": none */
-    bool unreadable;                 /* history.failed must be sent again */
     struct piece_set set;
-    struct image_upload *data;
+    struct upload_session *session;
+    struct pipeline *pipeline;    /* the session's */
+    struct pipeline_image *image; /* what the pipeline was opened for */
+    bool owns_image;              /* the session has begun */
     struct replica_reader *reader;
     uint32_t next;
     uint32_t looked;  /* `next` when the check last looked for more pieces */
@@ -74,15 +78,12 @@ struct piece_check {
     uint32_t least;      /* how many pieces must be there before the check begins ahead again */
     uint64_t missing_ms; /* since when pieces are missing; 0: none are */
     uint64_t again_ms;
-    struct pieces_room room;
+    struct room_wait room;
     struct timer timer;
-    struct meta_submit submit;
-    enum pieces_state outcome;
-    struct err why; /* code 0: there was no failure */
+    struct resend *outcome; /* the change of the entry */
 };
 
 static void check_begin(struct piece_check *c);
-static void tell_send(struct piece_check *c);
 
 /* --- places --------------------------------------------------------------------------------- */
 /* Few checks read at a time. One that waits has no place, so the uploads that clients have left
@@ -120,7 +121,7 @@ static void place_leave(struct piece_check *c)
 static void maybe_free(struct piece_check *c)
 {
     struct pieces_keeper *k = c->keeper;
-    if (c->state != CHECK_ENDED || c->asking || c->submitting) {
+    if (c->state != CHECK_ENDED || c->asking) {
         return;
     }
     place_leave(c);
@@ -132,7 +133,7 @@ static void maybe_free(struct piece_check *c)
     pieces_keeper_maybe_closed(k);
 }
 
-/* Stops reading and sending data. An upload that has its last byte continues by itself. */
+/* Stops reading and sending data. */
 static void stop_moving(struct piece_check *c)
 {
     timer_stop(&c->timer);
@@ -140,11 +141,13 @@ static void stop_moving(struct piece_check *c)
         replica_reader_close(c->reader);
         c->reader = NULL;
     }
-    if (c->data != NULL) {
-        struct image_upload *data = c->data;
-        c->data = NULL;
-        image_upload_abort(data);
+    if (c->session != NULL) {
+        upload_session_close(c->session, SESSION_FAILED, NULL);
+        c->session = NULL;
     }
+    resend_cancel(&c->outcome);
+    free(c->image);
+    c->image = NULL;
     piece_set_free(&c->set);
 }
 
@@ -173,60 +176,35 @@ static void wait_for(struct piece_check *c, uint64_t ms)
 
 static void wait_again(struct piece_check *c)
 {
-    wait_for(c, c->again_ms);
-    c->again_ms = c->again_ms * 2 < AGAIN_MS_MAX ? c->again_ms * 2 : AGAIN_MS_MAX;
+    wait_for(c, backoff_next(&c->again_ms, c->ahead ? FOLLOW_MS : AGAIN_MS, AGAIN_MS_MAX));
 }
 
-/* --- telling -------------------------------------------------------------------------------- */
+/* --- recording the outcome ------------------------------------------------------------------ */
 
-static void on_tell(struct timer *timer)
+static bool recorded(void *arg, int status, json_t *result, const struct err *err)
 {
-    tell_send(container_of(timer, struct piece_check, timer));
-}
-
-static void told(struct meta_submit *req, int status, json_t *result, const struct err *err)
-{
-    struct piece_check *c = req->arg;
     (void)result;
     (void)err;
-    c->submitting = false;
-    if (c->state == CHECK_TELLING && change_undecided(status) && status != TSR_ECANCELED) {
-        timer_init(&c->timer, c->ctx->loop, on_tell);
-        timer_start(&c->timer, AGAIN_MS);
-        return;
+    if (change_undecided(status) && status != TSR_ECANCELED) {
+        return true;
     }
-    check_stop(c); /* it is done, or the upload belongs to another host by now */
+    check_stop(arg); /* it is done, or the upload belongs to another host by now */
+    return false;
 }
 
-static void tell_send(struct piece_check *c)
+static json_t *outcome_of(struct piece_check *c, enum pieces_state state, const struct err *why)
 {
-    json_t *command =
-        pieces_change(c->ctx, c->entry, c->outcome, 0, c->why.code != 0 ? &c->why : NULL);
-    tsr_assert(command != NULL); /* this is a small object of valid texts */
-    /* Without memory for these, the client compares the image, or seals once more. */
-    if (c->digest[0] != '\0') {
-        (void)json_set_str(json_object_get(command, "value"), "digest", c->digest);
-    } else if (c->unreadable) {
-        (void)pieces_note_unreadable(command, &c->history.failed);
-    }
-    c->submitting = true;
-    c->submit =
-        (struct meta_submit){.loop = c->ctx->loop, .command = command, .cb = told, .arg = c};
-    meta_submit(c->ctx->meta, &c->submit);
+    log_info("image", "upload in pieces id=%s image=%s is %s%s%s", c->upload.id, c->upload.image,
+             pieces_state_name(state), why != NULL ? ": " : "", why != NULL ? why->msg : "");
+    return tsr_need(pieces_change(c->ctx, c->entry, state, 0, why));
 }
 
 /* The check has ended, and the entry gets its outcome. */
-static void tell(struct piece_check *c, enum pieces_state outcome, const struct err *why)
+static void record(struct piece_check *c, json_t *outcome)
 {
     stop_moving(c);
-    c->state = CHECK_TELLING;
-    c->outcome = outcome;
-    if (why != NULL) {
-        c->why = *why;
-    }
-    log_info("image", "upload in pieces id=%s image=%s is %s%s%s", c->upload.id, c->upload.image,
-             pieces_state_name(outcome), why != NULL ? ": " : "", c->why.msg);
-    tell_send(c);
+    c->state = CHECK_RECORDING;
+    resend_start(c->ctx, outcome, recorded, c, &c->outcome);
 }
 
 /* --- failures ------------------------------------------------------------------------------- */
@@ -256,29 +234,31 @@ static bool activated(struct piece_check *c)
 /* Is the image still refused because of a check whose host died? That state ends soon. */
 static bool left_over(const struct piece_check *c)
 {
-    struct meta_view *view = NULL;
     json_t *image = NULL;
-    if (meta_view_open(c->ctx->meta, &view) != 0) {
-        return true;
-    }
-    int rv = meta_image_get(view, c->upload.image, &image);
-    meta_view_close(view);
-    bool saving = rv == 0 && strcmp(json_str_or(image, "status", ""), "saving") == 0;
+    int rv = change_read(c->ctx, c->upload.image, &image);
+    bool saving =
+        rv == 0 ? strcmp(json_str_or(image, "status", ""), "saving") == 0 : rv != TSR_ENOENT;
     json_decref(image);
     return saving;
+}
+
+/* A check that reads ahead makes nobody give way. */
+static bool waits_for_room(void *arg)
+{
+    struct piece_check *c = arg;
+    return !c->ahead && room_wait_more(&c->room, c->ctx, c->upload.image);
 }
 
 static void failed(struct piece_check *c, int status, const struct err *err)
 {
     struct err why = {0};
     if (status == TSR_ECONFLICT && activated(c)) { /* by a check that was taken for dead */
-        tell(c, PIECES_COMPLETE, NULL);
+        record(c, outcome_of(c, PIECES_COMPLETE, NULL));
         return;
     }
-    bool later =
-        err_may_retry(status) || status == TSR_EIO || status == TSR_ENOMEM ||
-        (status == TSR_ECONFLICT && left_over(c)) ||
-        (status == TSR_ENOSPC && !c->ahead && pieces_room_comes(c->ctx, &c->upload, &c->room));
+    bool later = err_may_retry(status) || status == TSR_EIO || status == TSR_ENOMEM ||
+                 (status == TSR_ECONFLICT && left_over(c)) ||
+                 (status == TSR_ENOSPC && waits_for_room(c));
     (void)err_set(&why, status, "%s",
                   err != NULL && err->msg[0] != '\0' ? err->msg : err_text(status));
     if (c->ahead) { /* the client hears of it after the seal, if it is still so */
@@ -288,7 +268,7 @@ static void failed(struct piece_check *c, int status, const struct err *err)
         log_info("image", "the check of upload id=%s begins again: %s", c->upload.id, why.msg);
         wait_again(c);
     } else {
-        tell(c, PIECES_FAILED, &why);
+        record(c, outcome_of(c, PIECES_FAILED, &why));
     }
 }
 
@@ -296,19 +276,6 @@ static void failed(struct piece_check *c, int status, const struct err *err)
 
 static void read_more(struct piece_check *c);
 static void follow(struct piece_check *c);
-
-static void finished(void *arg, int status, json_t *result, const struct err *err)
-{
-    struct piece_check *c = arg;
-    (void)result;
-    c->data = NULL;
-    if (status == 0) {
-        piece_set_digest(c->history.read, c->upload.count, c->digest);
-        tell(c, PIECES_COMPLETE, NULL);
-    } else {
-        failed(c, status, err);
-    }
-}
 
 /* Hosts list the next piece, and none of them delivers it. */
 static void read_failed(struct piece_check *c, int status)
@@ -319,10 +286,11 @@ static void read_failed(struct piece_check *c, int status)
         failed(c, err_may_retry(status) ? status : TSR_EUNAVAILABLE, NULL);
         return;
     }
-    c->unreadable = true;
     (void)err_set(&why, TSR_EUNAVAILABLE,
                   "No host can read piece %u. Send it again, and then seal the upload.", c->next);
-    tell(c, PIECES_COMING, &why);
+    json_t *outcome = outcome_of(c, PIECES_COMING, &why);
+    (void)pieces_note_unreadable(outcome, &c->history.failed); /* else the next check finds it */
+    record(c, outcome);
 }
 
 static void read_cb(void *arg, int status, const struct replica_piece *piece)
@@ -342,9 +310,9 @@ static void read_cb(void *arg, int status, const struct replica_piece *piece)
     c->read += piece->size;
     checks_set(c->ctx->pieces, c->slot, c->read);
     if (piece->chunk != NULL) {
-        image_upload_next_is(c->data, piece->chunk);
+        pipeline_next_is(c->pipeline, piece->chunk);
     }
-    c->paused = !image_upload_write(c->data, piece->data, piece->size);
+    c->paused = !pipeline_write(c->pipeline, piece->data, piece->size);
     read_more(c);
 }
 
@@ -382,6 +350,61 @@ static void open_next(struct piece_check *c)
     replica_reader_in_memory(c->reader);
 }
 
+/* --- the session ---------------------------------------------------------------------------- */
+
+/* From now on the image's formats cannot change, but they may have since the pipeline was opened.
+ */
+static void on_begun(void *arg, int status, const struct err *err)
+{
+    struct piece_check *c = arg;
+    struct pipeline_image now;
+    struct err why = *err;
+    status = status == 0 ? pipeline_image_read(c->ctx, c->upload.image, &now, &why) : status;
+    if (status == 0 && !pipeline_image_equal(&now, c->image)) {
+        status =
+            err_set(&why, TSR_EUNAVAILABLE, "The image was changed while its data was checked.");
+    }
+    c->owns_image = status == 0;
+    if (status != 0) {
+        pipeline_fail(c->pipeline, status, &why);
+    } else if (c->state == CHECK_FINISHING) {
+        pipeline_finish(c->pipeline);
+    } else {
+        read_more(c);
+    }
+}
+
+static void begin_session(struct piece_check *c)
+{
+    upload_session_begin(c->session, c->upload.size, c->upload.size, false, on_begun);
+}
+
+static void on_sealed(void *arg)
+{
+    struct piece_check *c = arg;
+    upload_session_activate(c->session, c->upload.key, c->attempt);
+}
+
+static void on_active(void *arg)
+{
+    struct piece_check *c = arg;
+    char digest[PIECES_DIGEST_TEXT];
+    json_t *outcome = outcome_of(c, PIECES_COMPLETE, NULL);
+    piece_set_digest(c->history.read, c->upload.count, digest);
+    /* Without memory for the digest, the client compares the image. */
+    (void)json_set_str(json_object_get(outcome, "value"), "digest", digest);
+    upload_session_close(c->session, SESSION_ACTIVATED, NULL);
+    c->session = NULL;
+    record(c, outcome);
+}
+
+static void on_fail(void *arg, int status, const struct err *err)
+{
+    struct piece_check *c = arg;
+    struct err why = *err;
+    failed(c, upload_session_explain(c->session, status, &why), &why);
+}
+
 /* --- following the client ------------------------------------------------------------------- */
 
 /* All pieces were read. One of them may have been replaced after the seal had compared them. */
@@ -393,11 +416,15 @@ static void finish(struct piece_check *c)
         struct err why = {0};
         (void)err_set(&why, TSR_ECONFLICT,
                       "A piece was replaced, so the pieces do not have the digest of the seal.");
-        tell(c, PIECES_COMING, &why);
+        record(c, outcome_of(c, PIECES_COMING, &why));
         return;
     }
     c->state = CHECK_FINISHING;
-    image_upload_finish(c->data, finished, c);
+    if (c->owns_image) {
+        pipeline_finish(c->pipeline);
+    } else {
+        begin_session(c);
+    }
 }
 
 /* The next check must read everything again. So it begins when there is more than twice as much, or
@@ -491,50 +518,46 @@ static void drained(void *arg)
     read_more(c);
 }
 
-static void data_failed(void *arg, int status, const struct err *err)
-{
-    struct piece_check *c = arg;
-    c->data = NULL;
-    failed(c, status, err);
-}
-
-static void data_ready(void *arg, int status, json_t *result, const struct err *err)
-{
-    struct piece_check *c = arg;
-    (void)result;
-    if (status != 0) {
-        c->data = NULL;
-        failed(c, status, err);
-        return;
-    }
-    c->state = CHECK_READING;
-    read_more(c);
-}
-
 /* --- starting ------------------------------------------------------------------------------- */
+
+static int open_pipeline(struct piece_check *c, struct err *err)
+{
+    json_t *image = NULL;
+    c->image = malloc(sizeof(*c->image));
+    int rv = c->image != NULL ? change_read(c->ctx, c->upload.image, &image) : TSR_ENOMEM;
+    rv = rv == 0 ? upload_check_record(image, false, err) : rv;
+    rv = rv == 0 ? upload_check_cap(c->ctx, (uint64_t)c->upload.size, err) : rv;
+    rv = rv == 0 ? pipeline_image_of(c->ctx, image, c->image, err) : rv;
+    json_decref(image);
+    /* The hosts have most of the data already, and the entry has reserved the quota. */
+    rv = rv == 0 ? pipeline_place(c->pipeline, c->image, 0, err) : rv;
+    return rv == 0 ? pipeline_open(c->pipeline, c->image, NULL) : rv;
+}
 
 /* The right to upload was checked when the client sealed the upload. */
 static void start_data(struct piece_check *c)
 {
-    struct caller caller = {.scope = SCOPE_SYSTEM,
-                            .roles = ROLE_ADMIN | ROLE_MEMBER | ROLE_READER,
-                            .local_admin = true,
-                            .keyed = true};
-    memcpy(caller.key_id, c->upload.key, sizeof(caller.key_id));
+    struct err err = {0};
+    struct caller caller = {.scope = SCOPE_SYSTEM, .local_admin = true};
+    const struct pipeline_options o = {.data = PIPELINE_IMAGE,
+                                       .image_id = c->upload.image,
+                                       .on_drain = drained,
+                                       .on_full = waits_for_room,
+                                       .on_sealed = on_sealed,
+                                       .on_active = on_active,
+                                       .on_fail = on_fail,
+                                       .arg = c};
     asker_read(json_obj(c->entry, "who"), &caller);
-    struct image_upload_options o = {.caller = &caller,
-                                     .id = c->upload.image,
-                                     .content_length = c->upload.size,
-                                     .size_header = c->upload.size,
-                                     .here = true,
-                                     .ahead = c->ahead,
-                                     .key_attempt = c->attempt,
-                                     .on_ready = data_ready,
-                                     .on_drain = drained,
-                                     .on_fail = data_failed,
-                                     .arg = c};
-    c->state = CHECK_STARTING;
-    image_upload_start(c->ctx, &o, &c->data);
+    c->session = upload_session_new(c->ctx, &o, asker_of(&caller), &c->pipeline);
+    c->state = CHECK_READING;
+    int rv = open_pipeline(c, &err);
+    if (rv != 0) {
+        pipeline_fail(c->pipeline, rv, &err);
+    } else if (c->ahead) {
+        read_more(c);
+    } else {
+        begin_session(c);
+    }
 }
 
 static void lost(struct piece_check *c, const char *missing)
@@ -549,7 +572,7 @@ static void lost(struct piece_check *c, const char *missing)
     (void)err_set(&why, TSR_EUNAVAILABLE,
                   "Pieces were lost with their hosts: %s. Send them again, and seal then.",
                   missing);
-    tell(c, PIECES_COMING, &why);
+    record(c, outcome_of(c, PIECES_COMING, &why));
 }
 
 /* Whether enough pieces can be read to begin ahead of the seal. */
@@ -588,7 +611,7 @@ static void asked(void *arg, int status, struct piece_set *set)
     c->missing_ms = 0;
     if (c->ahead && !(place_take(c) && worth_it(c))) {
         if (loop_now_ms(c->ctx->loop) - c->came_ms < PATIENCE_MS) {
-            c->again_ms = FOLLOW_MS; /* the client has probably begun to send */
+            c->again_ms = 0; /* the client has probably begun to send */
         }
         wait_again(c);
         return;
@@ -604,17 +627,17 @@ static void check_begin(struct piece_check *c)
 {
     c->next = c->looked = 0;
     c->read = 0;
-    c->paused = c->piece_waits = false;
+    c->paused = c->piece_waits = c->owns_image = false;
     c->followed = c->ahead;
     if (activated(c)) {
-        tell(c, PIECES_COMPLETE, NULL);
+        record(c, outcome_of(c, PIECES_COMPLETE, NULL));
         return;
     }
     if (!c->ahead && !place_take(c)) {
         wait_for(c, FOLLOW_MS);
         return;
     }
-    c->state = CHECK_ASKING;
+    c->state = CHECK_LISTING;
     c->asking++;
     piece_ask(c->ctx, &c->upload, asked, c);
 }
@@ -641,7 +664,6 @@ void piece_check_start(struct pieces_keeper *k, const json_t *entry)
     c->ahead = c->upload.state != PIECES_CHECKING;
     c->keeper = k;
     c->ctx = k->ctx;
-    c->again_ms = c->ahead ? FOLLOW_MS : AGAIN_MS;
     c->came_ms = loop_now_ms(c->ctx->loop);
     c->least = 1;
     timer_init(&c->timer, c->ctx->loop, on_again);
@@ -658,7 +680,7 @@ static void check_sealed(struct piece_check *c, json_t *entry)
     (void)pieces_read(c->entry, &c->upload);
     c->keeper->ahead_count -= c->slot >= 0;
     c->ahead = false;
-    c->again_ms = AGAIN_MS;
+    c->again_ms = 0;
     if (c->state == CHECK_WAITING) {
         timer_stop(&c->timer);
         check_begin(c);
@@ -689,7 +711,7 @@ void piece_checks_review(struct pieces_keeper *k, const json_t *entries)
     list_each(node, &k->checks)
     {
         struct piece_check *c = container_of(node, struct piece_check, node);
-        if (c->state != CHECK_TELLING && c->state != CHECK_ENDED && !still_ours(c, entries)) {
+        if (c->state != CHECK_RECORDING && c->state != CHECK_ENDED && !still_ours(c, entries)) {
             log_info("image", "the check of upload id=%s is not this host's any more",
                      c->upload.id);
             check_stop(c);

@@ -1,0 +1,61 @@
+/* The ledger: how much of the project's quota (quota.c) and of the hosts' room (room.c) data may
+ * take, whatever its route. Private to image/. Thread: the loop of the image_ctx. */
+#ifndef IMAGE_UPLOAD_LEDGER_H
+#define IMAGE_UPLOAD_LEDGER_H
+
+#include "image/upload/resend.h"
+
+/* --- quota ---------------------------------------------------------------------------------- */
+
+/* Whether the project's limits allow an upload of @size bytes to the image, as far as this host
+ * knows. TSR_ETOOBIG names the limit. */
+int quota_check(struct image_ctx *ctx, const char *image_id, int64_t size, struct err *err);
+/* Takes @command, which reserves @size bytes for the image, and returns the one to send. With that
+ * one, the log itself repeats quota_check. NULL: out of memory. */
+json_t *quota_guard(struct image_ctx *ctx, const char *image_id, int64_t size, json_t *command);
+
+/* A session that states its size reserves it in the command that begins it. Any other session asks
+ * for more ahead of its data, and pauses while it has none. A zeroed reservation asks for nothing.
+ * The owner sets the members up to `arg`, and calls reservation_begin. */
+struct reservation {
+    struct image_ctx *ctx;
+    const char *id, *session, *project; /* they belong to the owner */
+    bool stage;                         /* the data is staged */
+    void (*on_room)(void *arg);         /* the data may continue */
+    void (*on_refused)(void *arg, int status, const struct err *err);
+    void *arg;
+    bool limited, waiting;
+    uint64_t need, granted, ahead; /* ahead: how much more than was needed the last request asked */
+    struct resend *request;
+};
+void reservation_begin(struct reservation *r);
+/* @size bytes have arrived in total. False: pause until on_room. This may call on_refused. */
+bool reservation_need(struct reservation *r, uint64_t size);
+/* No callback comes afterwards. */
+void reservation_end(struct reservation *r);
+
+/* --- room ----------------------------------------------------------------------------------- */
+
+/* Room that an upload of known length claims for the data that has not arrived yet, so that a later
+ * one that does not fit beside it is refused before it sends anything. Only the uploads of this
+ * process count. A zeroed one claims nothing. */
+struct room_claim {
+    struct cluster_load *load;
+    uint64_t bytes;
+};
+/* Returns TSR_ENOSPC if @length bytes do not fit beside the other claims. */
+int room_claim(struct room_claim *c, const struct image_ctx *ctx, int64_t length, struct err *err);
+/* @size bytes have arrived. SIZE_MAX ends the claim. */
+void room_release(struct room_claim *c, size_t size);
+
+/* A zeroed one is valid. */
+struct room_wait {
+    uint64_t since_ms;  /* when this shortage was first noticed */
+    uint64_t asked_ms;  /* when `waits` was decided; 0: never */
+    uint64_t behind_ms; /* when others were last seen that give way first; 0: never */
+    bool waits;
+};
+/* Whether the data of the image, which finds no room, should wait because others give way. */
+bool room_wait_more(struct room_wait *r, struct image_ctx *ctx, const char *image_id);
+
+#endif

@@ -1,0 +1,394 @@
+/* The pipeline up to the seal, and its end. activate.c has the last step. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "image/change.h"
+#include "image/upload/pipeline_private.h"
+#include "image/upload/precheck.h"
+#include "tessera/base/assert.h"
+#include "tessera/base/str.h"
+#include "tessera/replica/one_digest.h"
+
+void pipeline_enter(struct pipeline *p, enum pipeline_state state)
+{
+    tsr_assert(state == p->state + 1 || (state >= PIPELINE_FAILING && state >= p->state));
+    p->state = state;
+}
+
+int pipeline_image_of(const struct image_ctx *ctx, const json_t *record, struct pipeline_image *out,
+                      struct err *err)
+{
+    memset(out, 0, sizeof(*out));
+    (void)str_copy(out->owner, sizeof(out->owner), json_str_or(record, "owner", ""));
+    declared_of(record, &out->declared);
+    return signature_of(ctx, record, &out->signature, err);
+}
+
+int pipeline_image_read(struct image_ctx *ctx, const char *id, struct pipeline_image *out,
+                        struct err *err)
+{
+    json_t *record = NULL;
+    int rv = change_read(ctx, id, &record);
+    rv = rv == 0 ? pipeline_image_of(ctx, record, out, err) : rv == TSR_ENOENT ? TSR_EGONE : rv;
+    json_decref(record);
+    return rv;
+}
+
+bool pipeline_image_equal(const struct pipeline_image *a, const struct pipeline_image *b)
+{
+    /* pipeline_image_of zeroes the padding, too. NOLINTNEXTLINE(bugprone-suspicious-memory-*) */
+    return memcmp(a, b, sizeof(*a)) == 0;
+}
+
+void pipeline_session_id(struct image_ctx *ctx, uint8_t out[SESSION_ID_SIZE])
+{
+    memcpy(out, ctx->boot, sizeof(ctx->boot));
+    loop_random(ctx->loop, out + sizeof(ctx->boot), SESSION_ID_SIZE - sizeof(ctx->boot));
+}
+
+const struct pipeline_result *pipeline_result(const struct pipeline *p)
+{
+    return &p->result;
+}
+
+/* --- the end -------------------------------------------------------------------------------- */
+
+static void post(struct pipeline *p)
+{
+    if (!p->posted) {
+        p->posted = true;
+        loop_post(p->ctx->loop, &p->task);
+    }
+}
+
+void pipeline_release(struct pipeline *p)
+{
+    if (--p->holds == 0) {
+        post(p);
+    }
+}
+
+static void writer_aborted(void *arg)
+{
+    pipeline_release(arg);
+}
+
+void pipeline_stop(struct pipeline *p)
+{
+    if (p == NULL) {
+        return;
+    }
+    pipeline_enter(p, PIPELINE_STOPPED);
+    timer_stop(&p->timer);
+    more_replicas_end(&p->more);
+    reservation_end(&p->reservation);
+    room_release(&p->claim, SIZE_MAX);
+    verifier_free(p->verifier);
+    p->verifier = NULL;
+    if (p->writer != NULL && !p->sealing) { /* a seal runs to its end */
+        p->holds++;
+        replica_writer_abort(p->writer, writer_aborted, p);
+        p->writer = NULL;
+    }
+}
+
+void pipeline_close(struct pipeline *p, void (*cb)(void *arg), void *arg)
+{
+    pipeline_stop(p);
+    p->close_cb = cb;
+    p->close_arg = arg;
+    pipeline_release(p);
+}
+
+static void pipeline_free(struct pipeline *p)
+{
+    void (*cb)(void *arg) = p->close_cb;
+    void *arg = p->close_arg;
+    if (p->opened_writer) {
+        replica_session_end(p->ctx->replica, p->session, p->hosts.ids, p->hosts.count);
+    }
+    inspection_end(&p->result.inspection);
+    json_decref(p->activation.asker);
+    free(p);
+    if (cb != NULL) {
+        cb(arg);
+    }
+}
+
+void pipeline_fail(struct pipeline *p, int status, const struct err *err)
+{
+    if (p->state >= PIPELINE_FAILING) {
+        return;
+    }
+    bool has_text = err != NULL && err->msg[0] != '\0';
+    (void)err_set(&p->err, status, "%s", has_text ? err->msg : err_text(status));
+    p->err = has_text && err->code == status ? *err : p->err;
+    pipeline_enter(p, PIPELINE_FAILING);
+    post(p);
+}
+
+/* --- sealing -------------------------------------------------------------------------------- */
+
+static void writer_failed(void *arg, int status, const struct err *err)
+{
+    struct pipeline *p = arg;
+    struct err why = {0};
+    if (status == TSR_ENOSPC && upload_hosts_elsewhere(p->ctx, p->announced, &p->hosts)) {
+        status = err_set(&why, TSR_EUNAVAILABLE,
+                         "The disks of the hosts that were chosen for the image filled up. Other "
+                         "hosts have room: send the data again.");
+        err = &why;
+    }
+    pipeline_fail(p, status, err);
+}
+
+static void sealed(struct pipeline *p)
+{
+    p->sealed_ms = loop_now_ms(p->ctx->loop);
+    pipeline_enter(p, PIPELINE_SEALED);
+    p->o.on_sealed(p->o.arg);
+}
+
+static void writer_sealed(void *arg, int status, const struct replica_result *result,
+                          const struct err *err)
+{
+    struct pipeline *p = arg;
+    if (status == 0 && p->o.data == PIPELINE_PIECE) {
+        replica_writer_digest(p->writer, p->result.sha256);
+    }
+    p->writer = NULL;
+    if (status != 0) {
+        writer_failed(p, status, err);
+    } else if (p->state == PIPELINE_SEALING) {
+        p->result.sealed = *result;
+        sealed(p);
+    }
+    pipeline_release(p);
+}
+
+static void verified(void *arg, int status, const struct err *err)
+{
+    struct pipeline *p = arg;
+    if (status != 0 || p->state != PIPELINE_VERIFYING) {
+        pipeline_fail(p, status, err);
+        return;
+    }
+    pipeline_enter(p, PIPELINE_SEALING);
+    if (p->writer == NULL) {
+        post(p);
+        return;
+    }
+    p->sealing = true;
+    p->holds++;
+    replica_writer_finish(p->writer, writer_sealed, p);
+}
+
+void pipeline_finish(struct pipeline *p)
+{
+    struct err err = {0};
+    if (p->state != PIPELINE_OPEN) {
+        return; /* on_fail follows */
+    }
+    pipeline_enter(p, PIPELINE_VERIFYING);
+    int rv = p->o.data == PIPELINE_IMAGE
+                 ? inspection_finish(&p->result.inspection, p->result.size, &err)
+                 : 0;
+    if (rv == 0 && p->verifier != NULL) {
+        verifier_finish(p->verifier, verified);
+    } else {
+        verified(p, rv, &err);
+    }
+}
+
+/* Does what must not happen inside a call of the owner or of the writer. */
+static void run_posted(struct task *task)
+{
+    struct pipeline *p = container_of(task, struct pipeline, task);
+    p->posted = false;
+    if (p->holds == 0) {
+        pipeline_free(p);
+    } else if (p->state == PIPELINE_FAILING) {
+        pipeline_stop(p);
+        p->o.on_fail(p->o.arg, p->err.code, &p->err);
+    } else if (p->state == PIPELINE_SEALING) { /* there are no hosts */
+        sealed(p);
+    }
+}
+
+/* --- the data ------------------------------------------------------------------------------- */
+
+bool pipeline_ready(const struct pipeline *p)
+{
+    return p->state == PIPELINE_OPEN && !p->writer_full && !p->reservation.waiting &&
+           !verifier_full(p->verifier);
+}
+
+static void may_continue(void *arg)
+{
+    struct pipeline *p = arg;
+    if (p->paused && pipeline_ready(p)) {
+        p->paused = false;
+        p->o.on_drain(p->o.arg);
+    }
+}
+
+static void writer_drained(void *arg)
+{
+    struct pipeline *p = arg;
+    p->writer_full = false;
+    may_continue(p);
+}
+
+static bool disks_full(void *arg)
+{
+    struct pipeline *p = arg;
+    if (p->state >= PIPELINE_FAILING) {
+        return false;
+    }
+    return p->o.on_full != NULL ? p->o.on_full(p->o.arg)
+                                : room_wait_more(&p->room_wait, p->ctx, p->id);
+}
+
+/* Ends a write that had the result @status, and returns whether the source may continue. */
+static bool written(struct pipeline *p, int status, const struct err *err)
+{
+    if (status != 0) {
+        pipeline_fail(p, status, err);
+    }
+    p->paused = !pipeline_ready(p);
+    return !p->paused;
+}
+
+bool pipeline_receive(struct pipeline *p, const void *data, size_t size)
+{
+    struct err err = {0};
+    if (p->state != PIPELINE_OPEN) {
+        return false;
+    }
+    p->received += size;
+    int rv = upload_check_cap(p->ctx, p->received, &err);
+    rv = rv == 0 && p->verifier != NULL ? verifier_write(p->verifier, data, size) : rv;
+    return written(p, rv, &err);
+}
+
+bool pipeline_store(struct pipeline *p, const void *data, size_t size)
+{
+    struct err err = {0};
+    if (p->state != PIPELINE_OPEN) {
+        return false;
+    }
+    p->result.size += size;
+    room_release(&p->claim, size);
+    int rv = upload_check_cap(p->ctx, p->result.size, &err);
+    rv = rv == 0 ? inspection_write(&p->result.inspection, data, size, &err) : rv;
+    if (rv == 0 && p->writer != NULL) {
+        p->writer_full = !replica_writer_write(p->writer, data, size);
+        (void)reservation_need(&p->reservation, p->result.size);
+    }
+    return written(p, rv, &err);
+}
+
+bool pipeline_write(struct pipeline *p, const void *data, size_t size)
+{
+    (void)pipeline_receive(p, data, size);
+    return pipeline_store(p, data, size);
+}
+
+void pipeline_next_is(struct pipeline *p, const struct chunk_id *chunk)
+{
+    if (p->state == PIPELINE_OPEN && p->writer != NULL) {
+        replica_writer_next_is(p->writer, chunk);
+    }
+}
+
+/* --- the beginning -------------------------------------------------------------------------- */
+
+struct pipeline *pipeline_new(struct image_ctx *ctx, const struct pipeline_options *options)
+{
+    struct pipeline *p = calloc(1, sizeof(*p));
+    if (p == NULL) {
+        return NULL;
+    }
+    p->ctx = ctx;
+    p->o = *options;
+    p->holds = 1;
+    p->task.run = run_posted;
+    p->result.inspection.virtual_size = -1;
+    timer_init(&p->timer, ctx->loop, NULL);
+    (void)str_copy(p->id, sizeof(p->id), options->image_id);
+    (void)str_copy(p->request, sizeof(p->request),
+                   options->request != NULL ? options->request : "");
+    memcpy(p->session, options->session, SESSION_ID_SIZE);
+    hex_encode(p->session, SESSION_ID_SIZE, p->session_hex);
+    return p;
+}
+
+static void quota_refused(void *arg, int status, const struct err *err)
+{
+    pipeline_fail(arg, status, err);
+}
+
+static int writer_open(struct pipeline *p)
+{
+    struct replica_writer_options w = {.hosts = p->hosts.ids,
+                                       .host_count = p->hosts.count,
+                                       .seals_min = p->hosts.seals_min,
+                                       .image = p->id,
+                                       .request = p->request[0] != '\0' ? p->request : NULL,
+                                       .on_drain = writer_drained,
+                                       .on_fail = writer_failed,
+                                       .on_full = disks_full,
+                                       .arg = p};
+    memcpy(w.session, p->session, SESSION_ID_SIZE);
+    int rv = replica_writer_open(p->ctx->replica, &w, &p->writer);
+    p->opened_writer = rv == 0;
+    return rv == 0 && p->o.data == PIPELINE_PIECE ? replica_writer_one_digest(p->writer) : rv;
+}
+
+int pipeline_place(struct pipeline *p, const struct pipeline_image *image, int64_t size,
+                   struct err *err)
+{
+    tsr_assert(p->result.size == 0 && p->writer == NULL);
+    int rv = upload_hosts_choose(p->ctx, p->id, size, &p->hosts, err);
+    rv = rv == 0 ? upload_hosts_suffice(p->ctx, &p->hosts, err) : rv;
+    /* A raw disk claims nothing, because its zeros take no room. */
+    if (rv == 0 && size > 0 && strcmp(image->declared.disk_format, "raw") != 0) {
+        rv = room_claim(&p->claim, p->ctx, size, err);
+    }
+    p->announced = size;
+    if (rv == 0 && size < 0) {
+        (void)str_copy(p->owner, sizeof(p->owner), image->owner);
+        p->reservation = (struct reservation){.ctx = p->ctx,
+                                              .id = p->id,
+                                              .session = p->session_hex,
+                                              .project = p->owner,
+                                              .stage = p->o.data == PIPELINE_STAGED,
+                                              .on_room = may_continue,
+                                              .on_refused = quota_refused,
+                                              .arg = p};
+        reservation_begin(&p->reservation);
+    }
+    return rv == 0 && p->state == PIPELINE_OPEN ? writer_open(p) : rv;
+}
+
+void pipeline_place_on(struct pipeline *p, const struct upload_hosts *hosts)
+{
+    tsr_assert(p->state == PIPELINE_NEW);
+    p->hosts = *hosts;
+}
+
+int pipeline_open(struct pipeline *p, const struct pipeline_image *image, struct data_check *check)
+{
+    bool is_signed = image != NULL && image->signature.size > 0 && p->o.data == PIPELINE_IMAGE;
+    int rv = 0;
+    pipeline_enter(p, PIPELINE_OPEN);
+    if (is_signed || check != NULL) {
+        p->verifier =
+            verifier_new(p->ctx, is_signed ? &image->signature : NULL, check, may_continue, p);
+        rv = p->verifier != NULL ? 0 : TSR_ENOMEM;
+    }
+    if (rv == 0 && image != NULL) {
+        rv = inspection_begin(&p->result.inspection, p->ctx, &image->declared);
+    }
+    return rv == 0 && p->hosts.count > 0 ? writer_open(p) : rv;
+}

@@ -1,0 +1,117 @@
+/* The one way in for image data (ADR 0013): it is verified, inspected, cut and hashed, sent to the
+ * hosts, sealed there, and activated. A source owns the pipeline and brings the bytes.
+ *
+ *   state       what happens                                   leaves by           to
+ *   NEW         the source checks its request, picks hosts     pipeline_open       OPEN
+ *   OPEN        bytes arrive                                   pipeline_finish     VERIFYING
+ *   VERIFYING   verdict, checksums and signature               (all are good)      SEALING
+ *   SEALING     the hosts make the data durable                on_sealed           SEALED
+ *   SEALED      the source does what it must do first          pipeline_activate   ACTIVATING
+ *   ACTIVATING  more replicas if needed; the log's command     on_active           STOPPED
+ *   FAILING     the failure waits for the loop                 on_fail             STOPPED
+ *   STOPPED     nothing; the hosts still keep the data         pipeline_close
+ *
+ * A failure leads from each of the first six states to FAILING, and pipeline_stop from any state to
+ * STOPPED. A pipeline without hosts only verifies and inspects. That is for data that is stored
+ * already, or that will be converted.
+ *
+ * Private to image/. Thread: the loop of the image_ctx. Callbacks never run inside a call. */
+#ifndef IMAGE_UPLOAD_PIPELINE_H
+#define IMAGE_UPLOAD_PIPELINE_H
+
+#include "image/upload/hosts.h"
+#include "image/upload/inspection.h"
+#include "image/upload/verify.h"
+#include "tessera/base/id.h"
+
+/* What the pipeline needs of an image's record. */
+struct pipeline_image {
+    char owner[IDENTITY_ID_MAX + 1];
+    struct declared declared;
+    struct signature signature;
+};
+/* Returns TSR_EINVAL if the properties of a signature make no sense. The rest is set even then. */
+int pipeline_image_of(const struct image_ctx *ctx, const json_t *record, struct pipeline_image *out,
+                      struct err *err);
+/* The same for the image @id as the store knows it now. TSR_EGONE: it was deleted. */
+int pipeline_image_read(struct image_ctx *ctx, const char *id, struct pipeline_image *out,
+                        struct err *err);
+/* Whether the same data gets the same verdict for both. */
+bool pipeline_image_equal(const struct pipeline_image *a, const struct pipeline_image *b);
+/* Makes the id of a new session of this process. */
+void pipeline_session_id(struct image_ctx *ctx, uint8_t out[SESSION_ID_SIZE]);
+
+enum pipeline_data {
+    PIPELINE_IMAGE,  /* all data of an image */
+    PIPELINE_STAGED, /* data that its import will verify and inspect */
+    PIPELINE_PIECE,  /* a part, which gets one SHA-256 and no final verdict */
+};
+
+struct pipeline;
+struct pipeline_options {
+    enum pipeline_data data;
+    const char *image_id, *request; /* @request is for logs, and may be NULL */
+    const uint8_t *session;
+    void (*on_drain)(void *arg); /* a write has asked for a pause, and the source may continue */
+    /* Whether to wait although the disks are full. NULL: the ledger decides. */
+    bool (*on_full)(void *arg);
+    void (*on_sealed)(void *arg);
+    void (*on_active)(void *arg);
+    void (*on_fail)(void *arg, int status, const struct err *err);
+    void *arg;
+};
+/* Copies what @options point to. NULL: out of memory. */
+struct pipeline *pipeline_new(struct image_ctx *ctx, const struct pipeline_options *options);
+
+/* Chooses the hosts, before the first byte is stored. The session has reserved @size bytes of
+ * quota, or -1: the pipeline reserves it as the data arrives. Returns TSR_ENOSPC or
+ * TSR_EUNAVAILABLE. */
+int pipeline_place(struct pipeline *p, const struct pipeline_image *image, int64_t size,
+                   struct err *err);
+/* Uses hosts that the source has chosen. */
+void pipeline_place_on(struct pipeline *p, const struct upload_hosts *hosts);
+/* @image NULL: nothing is inspected. Takes @check, the checksums that the data must have, which may
+ * be NULL. */
+int pipeline_open(struct pipeline *p, const struct pipeline_image *image, struct data_check *check);
+
+/* Takes the next bytes. False: pause until on_drain, or on_fail. */
+bool pipeline_write(struct pipeline *p, const void *data, size_t size);
+/* The two halves of pipeline_write, for a source that unpacks between them: the bytes as they
+ * arrived, which are verified, and the bytes of the image. */
+bool pipeline_receive(struct pipeline *p, const void *data, size_t size);
+bool pipeline_store(struct pipeline *p, const void *data, size_t size);
+/* See replica_writer_next_is. */
+void pipeline_next_is(struct pipeline *p, const struct chunk_id *chunk);
+/* Whether it takes bytes without a pause. */
+bool pipeline_ready(const struct pipeline *p);
+void pipeline_finish(struct pipeline *p);
+
+/* The command that makes the data the image's. Its session must have begun. */
+struct activation {
+    const char *op;
+    json_t *asker;      /* for events; may be NULL. The pipeline takes a reference. */
+    const uint8_t *key; /* an Idempotency-Key, from which the command ids are derived, or NULL */
+    unsigned attempt;   /* how many of these ids are used up */
+    bool patient;       /* no client waits, so the command is repeated until its outcome is known */
+};
+void pipeline_activate(struct pipeline *p, const struct activation *activation);
+
+/* What the pipeline has found. The digest of a piece and `sealed` are valid from on_sealed on. */
+struct pipeline_result {
+    uint64_t size;
+    struct inspection inspection;
+    struct replica_result sealed;
+    uint8_t sha256[32];
+};
+const struct pipeline_result *pipeline_result(const struct pipeline *p);
+
+/* The source has found an error, which on_fail reports, unless the pipeline has failed before. @err
+ * may be NULL. */
+void pipeline_fail(struct pipeline *p, int status, const struct err *err);
+/* No callback comes afterwards. @p may be NULL. */
+void pipeline_stop(struct pipeline *p);
+/* Stops and frees it, and lets the hosts release the session's data. So if an activation was sent,
+ * call this only when the session's outcome is known. @cb may be NULL. */
+void pipeline_close(struct pipeline *p, void (*cb)(void *arg), void *arg);
+
+#endif

@@ -1,0 +1,135 @@
+/* The ledger's quota. meta/quota.c has the rule, and the log enforces it once all hosts can. */
+#include "image/change.h"
+#include "image/upload/ledger.h"
+#include "image/webhook/notice.h"
+#include "tessera/base/assert.h"
+#include "tessera/cluster/ledger.h"
+#include "tessera/meta/usage.h"
+
+/* A reservation asks for a share of what the project has left ahead of its need, so that little is
+ * kept from the project's other uploads. */
+enum { AHEAD_SHARE = 8, AHEAD_MIN = 256 << 10, AHEAD_MAX = 32 << 20 };
+
+int quota_check(struct image_ctx *ctx, const char *image_id, int64_t size, struct err *err)
+{
+    struct meta_view *view = NULL;
+    int rv = meta_view_open(ctx->meta, &view);
+    rv = rv == 0 ? meta_quota_fit(view, image_id, size, err) : rv;
+    meta_view_close(view);
+    return rv;
+}
+
+/* If the store cannot say it, the log will. */
+static bool may_have_limits(struct image_ctx *ctx, const char *image_id)
+{
+    struct meta_view *view = NULL;
+    struct meta_quota quota;
+    json_t *image = NULL;
+    int rv = meta_view_open(ctx->meta, &view);
+    rv = rv == 0 ? meta_image_get(view, image_id, &image) : rv;
+    rv = rv == 0 ? meta_quota_get(view, json_str(image, "owner"), &quota) : rv;
+    meta_view_close(view);
+    json_decref(image);
+    return rv != 0 || meta_quota_limits_uploads(&quota);
+}
+
+json_t *quota_guard(struct image_ctx *ctx, const char *image_id, int64_t size, json_t *command)
+{
+    if (command == NULL || !cluster_ledger_known(ctx->load) || !may_have_limits(ctx, image_id)) {
+        return command;
+    }
+    json_t *check =
+        json_pack("{s:s, s:s, s:I}", "op", "quota.check", "id", image_id, "size", (json_int_t)size);
+    return change_batch(command, 0, check);
+}
+
+/* How many bytes the project may still add; UINT64_MAX: no limit. 0 if that cannot be read. */
+static uint64_t quota_left(const struct reservation *r)
+{
+    static const enum meta_limit stored[] = {LIMIT_SIZE, LIMIT_STORAGE}, staged[] = {LIMIT_STAGE};
+    const enum meta_limit *limits = r->stage ? staged : stored;
+    size_t count = r->stage ? array_len(staged) : array_len(stored);
+    struct meta_view *view = NULL;
+    struct meta_quota quota;
+    struct meta_usage usage;
+    int rv = meta_view_open(r->ctx->meta, &view);
+    rv = rv == 0 ? meta_quota_get(view, r->project, &quota) : rv;
+    rv = rv == 0 ? meta_usage_get(view, r->project, &usage) : rv;
+    rv = rv == 0 ? meta_usage_add_reserved(view, r->project, &usage) : rv;
+    meta_view_close(view);
+    uint64_t left = rv == 0 ? UINT64_MAX : 0;
+    for (size_t i = 0; rv == 0 && i < count; i++) {
+        int64_t most = meta_limit_counted(limits[i], quota.limit[limits[i]]);
+        int64_t used = meta_usage_counter(&usage, limits[i]);
+        uint64_t here = most > used ? (uint64_t)(most - used) : 0;
+        left = most >= 0 && here < left ? here : left;
+    }
+    return left;
+}
+
+void reservation_begin(struct reservation *r)
+{
+    r->limited = r->project[0] != '\0' && quota_left(r) != UINT64_MAX;
+}
+
+static void ask(struct reservation *r, uint64_t ahead);
+
+static uint64_t choose_ahead(const struct reservation *r)
+{
+    uint64_t share = quota_left(r) / AHEAD_SHARE;
+    return share < AHEAD_MIN ? 0 : share < AHEAD_MAX ? share : AHEAD_MAX;
+}
+
+static bool answered(void *arg, int status, json_t *result, const struct err *err)
+{
+    struct reservation *r = arg;
+    if (change_undecided(status) && status != TSR_ECANCELED) {
+        return true;
+    }
+    if (status == TSR_ETOOBIG && r->ahead > 0) { /* what is really needed may still fit */
+        ask(r, 0);
+    } else if (status != 0) {
+        r->on_refused(r->arg, status, err);
+    } else {
+        r->granted = (uint64_t)json_int(notice_result(result), "reserved", (int64_t)r->granted);
+        if (r->need > r->granted) {
+            ask(r, choose_ahead(r));
+        } else if (r->waiting) {
+            r->waiting = false;
+            r->on_room(r->arg);
+        }
+    }
+    return false;
+}
+
+static void ask(struct reservation *r, uint64_t ahead)
+{
+    struct err err = {0};
+    int64_t need = (int64_t)r->need, want = need + (int64_t)ahead;
+    if (!r->stage && !cluster_ledger_known(r->ctx->load) &&
+        quota_check(r->ctx, r->id, need, &err) == TSR_ETOOBIG) {
+        r->on_refused(r->arg, TSR_ETOOBIG, &err);
+        return;
+    }
+    json_t *command =
+        json_pack("{s:s, s:s, s:s, s:I, s:I}", "op", "image.reserve", "id", r->id, "session",
+                  r->session, "bytes", (json_int_t)need, "want", (json_int_t)want);
+    r->ahead = ahead;
+    resend_start(r->ctx, r->stage ? command : quota_guard(r->ctx, r->id, want, command), answered,
+                 r, &r->request);
+}
+
+bool reservation_need(struct reservation *r, uint64_t size)
+{
+    r->need = size;
+    r->waiting = r->limited && size > r->granted;
+    if (r->limited && r->request == NULL && r->granted < size + r->ahead / 2) {
+        ask(r, choose_ahead(r));
+    }
+    return !r->waiting;
+}
+
+void reservation_end(struct reservation *r)
+{
+    resend_cancel(&r->request);
+}

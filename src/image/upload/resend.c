@@ -1,0 +1,72 @@
+#include "image/upload/resend.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "tessera/base/backoff.h"
+#include "tessera/base/need.h"
+
+struct resend {
+    struct image_ctx *ctx;
+    struct resend **handle; /* NULL: canceled while an attempt is under way */
+    json_t *command;
+    uint8_t id[COMMAND_ID_SIZE];
+    resend_cb cb;
+    void *arg;
+    struct meta_submit submit;
+    struct timer timer;
+    uint64_t pause_ms;
+};
+
+static void resend_free(struct resend *r)
+{
+    json_decref(r->command);
+    free(r);
+}
+
+static void answered(struct meta_submit *req, int status, json_t *result, const struct err *err)
+{
+    struct resend *r = req->arg;
+    if (r->handle != NULL) {
+        *r->handle = NULL;
+    }
+    if (r->handle == NULL || !r->cb(r->arg, status, result, err)) {
+        resend_free(r);
+        return;
+    }
+    *r->handle = r;
+    timer_start(&r->timer, backoff_next(&r->pause_ms, RESEND_FIRST_MS, RESEND_MAX_MS));
+}
+
+static void attempt(struct timer *timer)
+{
+    struct resend *r = container_of(timer, struct resend, timer);
+    r->submit = (struct meta_submit){
+        .loop = r->ctx->loop, .command = tsr_need(json_copy(r->command)), .cb = answered, .arg = r};
+    memcpy(r->submit.id, r->id, COMMAND_ID_SIZE);
+    meta_submit(r->ctx->meta, &r->submit);
+}
+
+void resend_start(struct image_ctx *ctx, json_t *command, resend_cb cb, void *arg,
+                  struct resend **handle)
+{
+    struct resend *r = tsr_need(calloc(1, sizeof(*r)));
+    *r = (struct resend){
+        .ctx = ctx, .handle = handle, .command = tsr_need(command), .cb = cb, .arg = arg};
+    *handle = r;
+    loop_random(ctx->loop, r->id, sizeof(r->id));
+    timer_init(&r->timer, ctx->loop, attempt);
+    attempt(&r->timer);
+}
+
+void resend_cancel(struct resend **handle)
+{
+    struct resend *r = *handle;
+    *handle = NULL;
+    if (r != NULL && timer_running(&r->timer)) {
+        timer_stop(&r->timer);
+        resend_free(r);
+    } else if (r != NULL) {
+        r->handle = NULL;
+    }
+}

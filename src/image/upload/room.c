@@ -1,0 +1,191 @@
+/* The ledger's room. If every upload failed as soon as the disks are full, all would stop before
+ * their end, although some would fit. So there is one order for all routes: failed uploads in
+ * pieces give way first, and then the uploads that began last. An upload waits while others are
+ * behind it in this order, and until their data is gone.
+ *
+ * A session notices the full disks itself, and ends. An upload in pieces may be idle, so the one
+ * that needs its room marks it as failed, and the hosts drop its pieces. */
+#include <string.h>
+
+#include "image/pieces/pieces.h"
+#include "image/upload/hosts.h"
+#include "image/upload/ledger.h"
+#include "tessera/base/assert.h"
+#include "tessera/base/log.h"
+
+enum {
+    MIB = 1024 * 1024,
+    ASK_EVERY_MS = 500,
+    CALM_MS = 5000,                /* without a question for so long, the next shortage is new */
+    GATHER_MS = 1000,              /* within this time the other sessions notice the full disks */
+    RETURN_MS = 7000,              /* until the data of an upload that ended is gone */
+    DROPPED_US = 10 * 1000 * 1000, /* the same for dropped pieces */
+    WAIT_MAX_MS = 60 * 1000,       /* then the others will not end soon */
+    PART = 8,                      /* one session in so many gives way at a time */
+};
+
+int room_claim(struct room_claim *c, const struct image_ctx *ctx, int64_t length, struct err *err)
+{
+    struct placement_host hosts[CLUSTER_HOSTS_MAX];
+    size_t count = cluster_load_get(ctx->load, hosts);
+    int64_t total, seen, room = placement_room(hosts, count, 1, &total); /* -1: unknown */
+    int64_t takers = (int64_t)upload_hosts_up(hosts, count);
+    int64_t replicas = ctx->limits->replicas > 0 ? ctx->limits->replicas : 1;
+    do { /* again if others begin or get data in the same moment */
+        seen = cluster_load_promised(ctx->load);
+        int64_t on_one = takers > replicas ? seen / takers * replicas : seen;
+        /* One that does not even fit alone is tried, because its data may be here already. */
+        if (length <= room && length > room - on_one) {
+            return err_set(err, TSR_ENOSPC,
+                           "The hosts have room for %lld MiB, and uploads under way need %lld MiB "
+                           "of it.",
+                           (long long)room / MIB, (long long)on_one / MIB);
+        }
+    } while (!cluster_load_promise_if(ctx->load, seen, length));
+    *c = (struct room_claim){.load = ctx->load, .bytes = (uint64_t)length};
+    return 0;
+}
+
+void room_release(struct room_claim *c, size_t size)
+{
+    uint64_t n = size < c->bytes ? size : c->bytes;
+    if (n > 0) {
+        c->bytes -= n;
+        cluster_load_promise(c->load, -(int64_t)n);
+    }
+}
+
+/* --- who gives way -------------------------------------------------------------------------- */
+
+/* A place in the order. */
+struct rank {
+    const char *image; /* NULL: the log does not know the upload, so it is the last one */
+    bool failed, dropped;
+    int64_t began_us;
+    int64_t index; /* of the command that began a session; 0: an upload in pieces */
+};
+
+/* Two sessions are compared by the log, because their records have no time of their beginning. */
+static bool is_behind(const struct rank *a, const struct rank *b)
+{
+    if (a->failed != b->failed) {
+        return a->failed;
+    }
+    if (a->index != 0 && b->index != 0) {
+        return a->index > b->index;
+    }
+    return a->began_us != b->began_us ? a->began_us > b->began_us : strcmp(a->image, b->image) > 0;
+}
+
+static struct rank rank_of_pieces(const struct pieces_upload *u)
+{
+    return (struct rank){.image = u->image,
+                         .failed = u->state == PIECES_FAILED,
+                         .dropped = u->dropped_at != 0,
+                         .began_us = u->created_at};
+}
+
+/* An upload in pieces keeps its rank when it gets a session. */
+static struct rank rank_of(struct meta_view *view, const char *image_id)
+{
+    struct rank rank = {0};
+    struct pieces_upload u;
+    json_t *entry = NULL, *image = NULL;
+    if (meta_dir_find(view, "upload", "", image_id, &entry) == 0 && pieces_read(entry, &u) == 0 &&
+        u.state != PIECES_COMPLETE) {
+        rank = rank_of_pieces(&u);
+        rank.image = image_id;
+        rank.failed = false; /* it is being continued */
+    } else if (meta_image_get(view, image_id, &image) == 0) {
+        rank.began_us = json_int(image, "updated_at", 0);
+        rank.index = json_int(json_obj(image, "session"), "started_index", 0);
+        rank.image = rank.index != 0 ? image_id : NULL;
+    }
+    json_decref(entry);
+    json_decref(image);
+    return rank;
+}
+
+/* Whether enough sessions are behind @own. *others_out: there are other sessions at all. */
+static bool sessions_give_way(struct meta_view *view, const struct rank *own, bool *others_out)
+{
+    static const char *const statuses[] = {"saving", "uploading", "importing"};
+    json_t *images = json_array();
+    size_t others = 0, behind = 0;
+    for (size_t i = 0; images != NULL && i < array_len(statuses); i++) {
+        (void)meta_images_by_status(view, statuses[i], images);
+    }
+    for (size_t i = 0; i < json_array_size(images); i++) {
+        struct rank other = rank_of(view, json_str_or(json_array_get(images, i), "id", ""));
+        if (other.image != NULL && strcmp(other.image, own->image) != 0) {
+            others++;
+            behind += is_behind(&other, own);
+        }
+    }
+    json_decref(images);
+    *others_out = others > 0;
+    return behind > (others + 1) / PART;
+}
+
+/* Whether an upload in pieces is behind @own. The last one is made to give way, unless the room of
+ * another one is still coming back. */
+static bool pieces_give_way(struct image_ctx *ctx, struct meta_view *view, const struct rank *own)
+{
+    json_t *entries = NULL, *loser = NULL;
+    struct rank last = *own;
+    int64_t dropped_at = 0;
+    (void)pieces_entries(view, NULL, &entries);
+    for (size_t i = 0; i < json_array_size(entries); i++) {
+        struct pieces_upload u;
+        if (pieces_read(json_array_get(entries, i), &u) != 0 || strcmp(u.image, own->image) == 0) {
+            continue;
+        }
+        struct rank other = rank_of_pieces(&u);
+        dropped_at = u.dropped_at > dropped_at ? u.dropped_at : dropped_at;
+        if (!other.dropped && (u.state == PIECES_COMING || other.failed) &&
+            is_behind(&other, &last)) {
+            loser = json_array_get(entries, i);
+            last = other;
+        }
+    }
+    int64_t ago_us = dropped_at != 0 ? loop_wall_us(ctx->loop) - dropped_at : INT64_MAX;
+    if (loser != NULL && ago_us >= DROPPED_US) {
+        log_info("image", "upload in pieces id=%s gives up its room, as the hosts are full",
+                 json_str_or(loser, "id", ""));
+        pieces_submit(ctx, pieces_yield(ctx, loser));
+    }
+    json_decref(entries);
+    return loser != NULL || ago_us < DROPPED_US;
+}
+
+static bool decide(struct room_wait *r, struct image_ctx *ctx, struct meta_view *view,
+                   const char *image_id)
+{
+    struct rank own = rank_of(view, image_id);
+    bool others = false;
+    if (own.image == NULL || own.dropped || r->asked_ms - r->since_ms >= WAIT_MAX_MS) {
+        return false;
+    }
+    bool pieces = ctx->pieces != NULL && pieces_give_way(ctx, view, &own);
+    if (sessions_give_way(view, &own, &others)) {
+        r->behind_ms = r->asked_ms;
+    }
+    return pieces || (r->behind_ms != 0 && r->asked_ms - r->behind_ms < RETURN_MS) ||
+           (others && r->asked_ms - r->since_ms < GATHER_MS);
+}
+
+bool room_wait_more(struct room_wait *r, struct image_ctx *ctx, const char *image_id)
+{
+    uint64_t now = loop_now_ms(ctx->loop) + 1;
+    struct meta_view *view = NULL;
+    if (r->asked_ms != 0 && now - r->asked_ms < ASK_EVERY_MS) {
+        return r->waits;
+    }
+    if (r->asked_ms == 0 || now - r->asked_ms >= CALM_MS) {
+        *r = (struct room_wait){.since_ms = now};
+    }
+    r->asked_ms = now;
+    r->waits = meta_view_open(ctx->meta, &view) == 0 && decide(r, ctx, view, image_id);
+    meta_view_close(view);
+    return r->waits;
+}

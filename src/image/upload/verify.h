@@ -1,0 +1,41 @@
+/* Verifies data against its checksums and its signature while it streams by. All hashing runs on
+ * the CPU pool. Private to image/. Thread: the loop of the image_ctx. */
+#ifndef IMAGE_UPLOAD_VERIFY_H
+#define IMAGE_UPLOAD_VERIFY_H
+
+#include "image/upload/data_check.h"
+#include "tessera/base/digest.h"
+#include "tessera/base/id.h"
+#include "tessera/image.h"
+
+enum { SIGNATURE_MAX = 4096 };
+
+/* Four properties describe a signature: img_signature, img_signature_hash_method,
+ * img_signature_key_type and img_signature_certificate_uuid. The operator puts the certificate into
+ * a directory as UUID.pem. */
+struct signature {
+    size_t size; /* 0: there is nothing to verify, because a property or the directory is missing */
+    uint8_t bytes[SIGNATURE_MAX];
+    enum digest_kind kind;
+    char key_type[32], certificate[UUID_TEXT + 1];
+};
+/* @out must be zeroed. Returns TSR_EINVAL if a property makes no sense. */
+int signature_of(const struct image_ctx *ctx, const json_t *record, struct signature *out,
+                 struct err *err);
+
+struct verifier;
+/* Takes @check. It or @signature may be NULL. @on_drain: verifier_full may have become false.
+ * NULL: out of memory. */
+struct verifier *verifier_new(struct image_ctx *ctx, const struct signature *signature,
+                              struct data_check *check, void (*on_drain)(void *arg), void *arg);
+/* Copies the next bytes. Returns 0 or TSR_ENOMEM. */
+int verifier_write(struct verifier *v, const void *data, size_t size);
+/* Whether the source should pause. False for NULL. */
+bool verifier_full(const struct verifier *v);
+/* @cb runs once, later, with 0, or with TSR_EINVAL and a message. */
+typedef void (*verifier_cb)(void *arg, int status, const struct err *err);
+void verifier_finish(struct verifier *v, verifier_cb cb);
+/* No callback comes afterwards. @v may be NULL. */
+void verifier_free(struct verifier *v);
+
+#endif

@@ -14,7 +14,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "image/upload/hosts.h"
+#include "image/change.h"
+#include "image/upload/inspection.h"
 #include "tessera/base/need.h"
 
 enum { CONFIRM_MS = 5000 };
@@ -32,7 +33,7 @@ struct image_recovery {
     uint64_t size;
     struct meta_barrier barrier;
     struct task task;
-    struct inspect *inspect;
+    struct inspection inspection;
     struct replica_reader *reader;
     struct image_upload *upload;
 };
@@ -60,7 +61,7 @@ static void finish(struct image_recovery *r, int status, json_t *result, const s
     stop_moving(r);
     r->o.cb(r->o.arg, status, result, &why);
     json_decref(result);
-    inspect_free(r->inspect);
+    inspection_end(&r->inspection);
     free(r);
 }
 
@@ -116,7 +117,6 @@ static void upload_failed(void *arg, int status, const struct err *err)
 static void uploaded(void *arg, int status, json_t *result, const struct err *err)
 {
     struct image_recovery *r = arg;
-    struct meta_view *view = NULL;
     json_t *image = NULL;
     (void)result;
     if (status != 0) {
@@ -124,10 +124,7 @@ static void uploaded(void *arg, int status, json_t *result, const struct err *er
         return;
     }
     r->upload = NULL;
-    if (meta_view_open(r->ctx->meta, &view) == 0) {
-        (void)meta_image_get(view, r->id, &image);
-        meta_view_close(view);
-    }
+    (void)change_read(r->ctx, r->id, &image);
     succeed(r, "recovered", image);
     json_decref(image);
 }
@@ -192,8 +189,7 @@ static void inspected(struct image_recovery *r)
 {
     struct err err = {0};
     char name[32];
-    int64_t virtual_size;
-    int rv = inspect_finish(r->inspect, r->size, &virtual_size, &err);
+    int rv = inspection_finish(&r->inspection, r->size, &err);
     if (rv != 0) {
         finish(r, rv, NULL, &err);
         return;
@@ -205,9 +201,9 @@ static void inspected(struct image_recovery *r)
     struct caller caller = *r->o.caller;
     caller.keyed = false;
     (void)snprintf(name, sizeof(name), "recovered-%.12s", r->manifest);
-    json_t *body = tsr_need(json_pack("{s:s,s:s,s:s,s:s,s:s}", "id", r->id, "name", name,
-                                      "visibility", "private", "disk_format",
-                                      inspect_disk_format(r->inspect), "container_format", "bare"));
+    json_t *body = tsr_need(json_pack(
+        "{s:s,s:s,s:s,s:s,s:s}", "id", r->id, "name", name, "visibility", "private", "disk_format",
+        inspect_disk_format(r->inspection.inspect), "container_format", "bare"));
     r->step = CREATING;
     image_create(r->ctx, &caller, body, NULL, created, r);
     json_decref(body);
@@ -245,7 +241,7 @@ static void piece_cb(void *arg, int status, const struct replica_piece *piece)
             image_upload_next_is(r->upload, piece->chunk);
         }
         r->paused = !image_upload_write(r->upload, piece->data, piece->size);
-    } else if ((status = inspect_write(r->inspect, piece->data, piece->size, &err)) != 0) {
+    } else if ((status = inspection_write(&r->inspection, piece->data, piece->size, &err)) != 0) {
         finish(r, status, NULL, &err);
         return;
     }
@@ -308,6 +304,7 @@ static int add_other_hosts(struct image_recovery *r, struct meta_view *view)
 
 static void decide(struct image_recovery *r, const json_t *user, const json_t *own, bool deleted)
 {
+    static const struct declared any_disk = {.container_format = "bare"};
     const char *status = json_str_or(own, "status", "queued");
     if (user != NULL) {
         succeed(r, "in_use", user);
@@ -317,7 +314,7 @@ static void decide(struct image_recovery *r, const json_t *user, const json_t *o
         fail(r, TSR_EBUSY, "Another recovery of this data is running.");
     } else if (strcmp(status, "queued") != 0) {
         fail(r, TSR_ECONFLICT, "The image that was made for this data has other data now.");
-    } else if ((r->inspect = upload_inspect_new(r->ctx, NULL, "bare")) == NULL) {
+    } else if (inspection_begin(&r->inspection, r->ctx, &any_disk) != 0) {
         finish(r, TSR_ENOMEM, NULL, NULL);
     } else {
         r->exists = own != NULL;

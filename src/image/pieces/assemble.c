@@ -29,6 +29,7 @@
 #include "image/upload/session.h"
 #include "tessera/base/backoff.h"
 #include "tessera/base/log.h"
+#include "tessera/base/metric.h"
 #include "tessera/base/need.h"
 #include "tessera/identity/asker.h"
 
@@ -402,6 +403,7 @@ static void on_fail(void *arg, int status, const struct err *err)
 {
     struct piece_check *c = arg;
     struct err why = *err;
+    metric_add(METRIC_uploads_failed_total, 1);
     failed(c, upload_session_explain(c->session, status, &why), &why);
 }
 
@@ -633,7 +635,8 @@ static void check_begin(struct piece_check *c)
         record(c, outcome_of(c, PIECES_COMPLETE, NULL));
         return;
     }
-    if (!c->ahead && !place_take(c)) {
+    /* An answer to an earlier attempt must not be taken for one to this attempt. */
+    if (c->asking > 0 || (!c->ahead && !place_take(c))) {
         wait_for(c, FOLLOW_MS);
         return;
     }

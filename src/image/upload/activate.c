@@ -125,7 +125,13 @@ static json_t *command_new(struct pipeline *p)
                         v->virtual_size >= 0 ? json_integer(v->virtual_size) : json_null(),
                         "write_replicas", p->ctx->limits->write_replicas);
     command = with_stored(p, inspection_apply(v, command));
-    command = tsr_need(p->o.data == PIPELINE_IMAGE ? notice_with(p->ctx, command) : command);
+    if (p->o.data == PIPELINE_IMAGE) {
+        command = notice_with(p->ctx, command);
+    }
+    if (p->o.data == PIPELINE_IMAGE && p->reservation.waiting) {
+        command = quota_guard(p->ctx, p->id, (int64_t)p->result.size, command);
+    }
+    command = tsr_need(command);
     if (a->key != NULL) { /* the key is valid only for this data */
         (void)json_set_str(command, "fp", p->result.sealed.sha512);
     }
@@ -158,6 +164,9 @@ static void send_command(struct timer *timer)
 
 void pipeline_activate(struct pipeline *p, const struct activation *activation)
 {
+    if (p->state == PIPELINE_FAILING) {
+        return;
+    }
     pipeline_enter(p, PIPELINE_ACTIVATING);
     p->activation = *activation;
     json_incref(activation->asker);

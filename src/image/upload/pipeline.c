@@ -190,6 +190,7 @@ void pipeline_finish(struct pipeline *p)
         return; /* on_fail follows */
     }
     pipeline_enter(p, PIPELINE_VERIFYING);
+    reservation_end(&p->reservation); /* the activation takes the quota that is still lacking */
     int rv = p->o.data == PIPELINE_IMAGE
                  ? inspection_finish(&p->result.inspection, p->result.size, &err)
                  : 0;

@@ -3,6 +3,7 @@
 #include "world.h"
 
 #include "image/upload/ledger.h"
+#include "tessera/cluster/ledger.h"
 #include "tessera/meta/usage.h"
 
 #define MIB (UINT64_C(1) << 20)
@@ -115,15 +116,15 @@ static void every_byte_up_to_the_quota_fits(void **state)
     }
 }
 
-/* Uploads in pieces have reserved the rest, of which the log does not know. */
-static void nobody_keeps_ahead_what_others_have_reserved(void **state)
+/* Uploads in pieces have reserved the rest, which the counters do not show. */
+static void check_beside_pieces(bool log_checks)
 {
-    (void)state;
     enum { FREE = 10 }; /* MiB */
     char text[300];
     struct world w;
     struct source s;
     world_open(&w);
+    cluster_ledger_known_set(w.load, log_checks);
     quota_set(&w, &kinds[0], QUOTA);
     (void)snprintf(text, sizeof(text),
                    "{\"op\":\"dir.put\",\"kind\":\"upload\",\"id\":\"01234567-89ab-4def-8123-"
@@ -141,6 +142,13 @@ static void nobody_keeps_ahead_what_others_have_reserved(void **state)
     check(!reach(&s, FREE * MIB + 1));
     reservation_end(&s.r);
     world_close(&w);
+}
+
+static void nobody_keeps_ahead_what_others_have_reserved(void **state)
+{
+    (void)state;
+    check_beside_pieces(false);
+    check_beside_pieces(true);
 }
 
 /* What one keeps ahead is not held against the other's need for ever, nor counted twice. */

@@ -6,7 +6,8 @@ struct chosen {
     struct upload_hosts hosts;
 };
 
-static void chosen_cb(void *arg, int status, const struct upload_hosts *hosts, const struct err *err)
+static void chosen_cb(void *arg, int status, const struct upload_hosts *hosts,
+                      const struct err *err)
 {
     struct chosen *c = arg;
     c->hosts = *hosts;

@@ -52,6 +52,7 @@ static json_t *make_report(struct cluster *c)
     json_set_bool(r, "certificates", true);
     json_set_bool(r, "image_replicas", true);
     json_set_bool(r, "metadef_entries", true);
+    json_set_bool(r, "ledger", true); /* quota.check and image.stored */
     watch_report(c, r);
     life_tell(c, r);
     life_report(c, r);

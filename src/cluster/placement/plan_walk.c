@@ -70,6 +70,7 @@ bool plan_record_read(const struct meta_text *text, struct plan_record *out)
 {
     struct json_member m, replicas = {.value = NULL};
     size_t at = 0;
+    int64_t stored = -1;
     bool has_data = false;
     out->id[0] = out->manifest[0] = '\0';
     out->version = 0;
@@ -90,10 +91,13 @@ bool plan_record_read(const struct meta_text *text, struct plan_record *out)
             (void)json_member_plain(&m, out->id, sizeof(out->id));
         } else if (json_member_is(&m, "size", 4)) {
             (void)json_member_int(&m, &out->image.size);
+        } else if (json_member_is(&m, "stored", 6)) {
+            (void)json_member_int(&m, &stored);
         } else if (json_member_is(&m, "version", 7)) {
             (void)json_member_int(&m, &out->version);
         }
     }
+    out->image.size = stored >= 0 ? stored : out->image.size; /* zeros take no room */
     if (replicas.value != NULL && replicas.value[0] == '{') {
         read_replicas(&replicas, &out->image);
     }

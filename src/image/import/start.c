@@ -192,11 +192,9 @@ static int start_checks(struct image_ctx *ctx, const struct image_import_options
     if (rv == 0) {
         rv = right_check(ctx, o, q, err);
     }
-    if (rv == 0) { /* staged data begins to count as stored; its image is an upload already */
-        bool staged = q->kind == IMPORT_DIRECT;
-        const struct meta_usage own = {.size = staged ? json_int(image, "size", 0) : 0,
-                                       .uploading = staged || q->kind == IMPORT_COPY ? 0 : 1};
-        rv = upload_check_reserved(ctx, json_str_or(image, "owner", ""), &own, 0, err);
+    if (rv == 0 && q->kind != IMPORT_COPY) { /* staged data begins to count as stored */
+        rv =
+            quota_check(ctx, o->id, q->kind == IMPORT_DIRECT ? json_int(image, "size", 0) : 0, err);
     }
     json_decref(image);
     if (rv == 0 && q->kind == IMPORT_COPY && !q->all_stores) {

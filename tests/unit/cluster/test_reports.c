@@ -120,9 +120,9 @@ static void what_a_host_tells_of_itself(void **state)
         check_int(json_int(w.report, numbers[i].key, -1), numbers[i].value);
     }
     /* Newer commands are only used when all hosts know them. */
-    static const char *const abilities[] = {"confirms",       "verified_drops", "formats",
-                                            "origins",        "certificates",   "image_replicas",
-                                            "metadef_entries"};
+    static const char *const abilities[] = {"confirms",        "verified_drops", "formats",
+                                            "origins",         "certificates",   "image_replicas",
+                                            "metadef_entries", "ledger"};
     for (size_t i = 0; i < array_len(abilities); i++) {
         check(json_bool(w.report, abilities[i], false));
     }

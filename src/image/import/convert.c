@@ -1,7 +1,7 @@
 /* Conversion on import. The data goes to a file, and qemu-img makes another file from it. That one
- * is inspected and written to the hosts like any download.
+ * is the source of a second pipeline, after the first one has verified and inspected the input.
  *
- *   TAKING --all came, and is safe--> CONVERTING --> GIVING --> (import_data_judge)
+ *   TAKING --all came, and is safe--> CONVERTING --> GIVING --> (import_data_finish)
  *
  * qemu-img runs in a process of its own, with limits, without network, in a directory of its own
  * below the data directory. We tell it the format that we inspected, so that it never guesses. The
@@ -36,6 +36,7 @@ struct import_convert {
     char dir[1100], in[1110], out[1110];
     const char *source, *target; /* as QEMU names them */
     bool as_is;                  /* what came is what is stored */
+    bool cut_off;                /* what came lacks its end */
     uint64_t file_max;
     struct fs_file *file;
     struct work work;
@@ -278,7 +279,7 @@ static bool stopped(void *arg)
 /* An ISO image can begin a disk, and then boots from any format. */
 static bool is_raw_disk(const struct import_job *job)
 {
-    const char *wrong = inspect_wrong_raw(job->inspect);
+    const char *wrong = inspect_wrong_raw(pipeline_result(job->pipeline)->inspection.inspect);
     return wrong == NULL || strcmp(wrong, "iso") == 0;
 }
 
@@ -293,7 +294,7 @@ static void convert(struct import_convert *c)
                                 .timeout_ms = c->job->ctx->import->convert_ms,
                                 .stop = stopped,
                                 .arg = c};
-    if (inspect_verdict(c->job->inspect)->cut_off) { /* QEMU would take zeros for the rest */
+    if (c->cut_off) { /* QEMU would take zeros for the rest */
         c->status = err_set(&c->err, TSR_EMEDIA, "its end is missing, as after a broken download");
     } else {
         c->status = stopped(c) ? TSR_ECANCELED : process_run(&o, &c->err);
@@ -343,13 +344,14 @@ void import_convert_run(struct import_job *job)
 {
     struct import_convert *c = job->convert;
     struct err err = {0};
+    const struct inspection *inspection = &pipeline_result(job->pipeline)->inspection;
     int64_t cap = job->ctx->limits->image_size_cap;
     if (c->source == NULL) {
-        c->source = qemu_name(inspect_found_name(job->inspect));
+        c->source = qemu_name(inspect_found_name(inspection->inspect));
         c->source = c->source != NULL ? c->source : "raw";
     }
     int rv = 0;
-    if (job->virtual_size > cap) {
+    if (inspection->virtual_size > cap) {
         rv = err_set(&err, TSR_ETOOBIG, "The virtual size of the image is larger than the limit.");
     } else if (c->file == NULL) { /* no data came, and none will */
         c->state = CONVERT_GIVING;
@@ -360,10 +362,11 @@ void import_convert_run(struct import_job *job)
         return;
     }
     if (c->file == NULL) {
-        import_data_judge(job);
+        import_data_finish(job);
         return;
     }
     c->as_is = !is_raw_disk(job);
+    c->cut_off = inspect_verdict(inspection->inspect)->cut_off;
     if (!c->as_is) {
         log_info("image", "import of image=%s task=%s is converted from %s to %s", job->id,
                  job->task, c->source, c->target);
@@ -392,7 +395,7 @@ static void give_done(struct work *work)
         return;
     }
     if (c->size == 0) {
-        import_data_judge(job);
+        import_data_finish(job);
     } else if (import_data_store(job, c->piece, c->size)) {
         import_convert_go(job);
     } /* otherwise when more can be stored */

@@ -36,13 +36,13 @@ int import_unpack_decide(struct import_job *job, struct err *err)
     return rv == 0 ? import_data_rewrite(job, err) : rv;
 }
 
-json_t *import_unpack_properties(const struct import_job *job)
+struct inspect_hardware import_unpack_hardware(const struct import_job *job)
 {
     struct inspect_hardware found = unpack_hardware(job->unpack);
     const json_t *has = json_obj(job->image, "props");
-    return json_pack("{s:s*, s:s*}", "hw_firmware_type",
-                     json_str(has, "hw_firmware_type") == NULL ? found.firmware : NULL,
-                     "hw_disk_bus", json_str(has, "hw_disk_bus") == NULL ? found.disk_bus : NULL);
+    found.firmware = json_str(has, "hw_firmware_type") == NULL ? found.firmware : NULL;
+    found.disk_bus = json_str(has, "hw_disk_bus") == NULL ? found.disk_bus : NULL;
+    return found;
 }
 
 /* How many of the bytes take room on a disk. Blocks of zeros do not. */
@@ -84,7 +84,7 @@ static void starved(struct import_job *job)
     buf_clear(&job->packed);
     job->packed_at = 0;
     if (job->unpack_last) {
-        import_data_judge(job);
+        import_data_finish(job);
     } else if (job->all_came) {
         import_unpack_go(job);
     } else {

@@ -2,7 +2,8 @@
  * comes. Every byte up to the limit fits, and none beyond it. */
 #include "world.h"
 
-#include "image/upload/reserve.h"
+#include "image/upload/ledger.h"
+#include "tessera/cluster/ledger.h"
 #include "tessera/meta/usage.h"
 
 #define MIB (UINT64_C(1) << 20)
@@ -48,11 +49,15 @@ static void source_open(struct source *s, struct world *w, const struct kind *ki
                    "\"kind\":\"%s\"}",
                    s->id, s->session, kind->kind);
     world_submit(w, text);
-    s->r = (struct reservation){
-        .id = s->id, .session = s->session, .on_room = on_room, .on_refused = on_refused, .arg = s};
-    json_t *image = world_record(w, s->id);
-    reservation_init(&s->r, &w->ctx, image, kind->stage, -1);
-    json_decref(image);
+    s->r = (struct reservation){.ctx = &w->ctx,
+                                .id = s->id,
+                                .session = s->session,
+                                .project = "p1",
+                                .stage = kind->stage,
+                                .on_room = on_room,
+                                .on_refused = on_refused,
+                                .arg = s};
+    reservation_begin(&s->r);
 }
 
 static void quota_set(struct world *w, const struct kind *kind, unsigned mib)
@@ -111,15 +116,15 @@ static void every_byte_up_to_the_quota_fits(void **state)
     }
 }
 
-/* Uploads in pieces have reserved the rest, of which the log does not know. */
-static void nobody_keeps_ahead_what_others_have_reserved(void **state)
+/* Uploads in pieces have reserved the rest, which the counters do not show. */
+static void check_beside_pieces(bool log_checks)
 {
-    (void)state;
     enum { FREE = 10 }; /* MiB */
     char text[300];
     struct world w;
     struct source s;
     world_open(&w);
+    cluster_ledger_known_set(w.load, log_checks);
     quota_set(&w, &kinds[0], QUOTA);
     (void)snprintf(text, sizeof(text),
                    "{\"op\":\"dir.put\",\"kind\":\"upload\",\"id\":\"01234567-89ab-4def-8123-"
@@ -137,6 +142,13 @@ static void nobody_keeps_ahead_what_others_have_reserved(void **state)
     check(!reach(&s, FREE * MIB + 1));
     reservation_end(&s.r);
     world_close(&w);
+}
+
+static void nobody_keeps_ahead_what_others_have_reserved(void **state)
+{
+    (void)state;
+    check_beside_pieces(false);
+    check_beside_pieces(true);
 }
 
 /* What one keeps ahead is not held against the other's need for ever, nor counted twice. */

@@ -1,0 +1,114 @@
+#include "image/upload/inspection.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "image/change.h"
+#include "image/upload/hosts.h"
+#include "tessera/base/log.h"
+#include "tessera/base/str.h"
+#include "tessera/image/examine.h"
+
+void declared_of(const json_t *record, struct declared *out)
+{
+    const json_t *props = json_obj(record, "props");
+    (void)str_copy(out->disk_format, sizeof(out->disk_format),
+                   json_str_or(record, "disk_format", ""));
+    (void)str_copy(out->container_format, sizeof(out->container_format),
+                   json_str_or(record, "container_format", ""));
+    /* Nova makes images without data, as qcow2, for snapshots of servers that boot from volumes.
+     * Their properties name the snapshots of the volumes. */
+    out->may_be_empty = json_object_get(props, "block_device_mapping") != NULL ||
+                        strcmp(json_str_or(props, "image_type", ""), "snapshot") == 0;
+    out->marked = json_object_get(props, IMAGE_DATA_IS) != NULL ||
+                  json_object_get(props, IMAGE_MISSING_BYTES) != NULL;
+}
+
+int inspection_begin(struct inspection *s, const struct image_ctx *ctx,
+                     const struct declared *declared)
+{
+    s->declared = *declared;
+    s->inspect = upload_inspect_new(ctx, s->declared.disk_format, s->declared.container_format);
+    if (s->inspect != NULL && declared->may_be_empty) {
+        inspect_may_be_empty(s->inspect);
+    }
+    return s->inspect != NULL ? 0 : TSR_ENOMEM;
+}
+
+int inspection_write(struct inspection *s, const void *data, size_t size, struct err *err)
+{
+    return s->inspect != NULL ? inspect_write(s->inspect, data, size, err) : 0;
+}
+
+int inspection_finish(struct inspection *s, uint64_t size, struct err *err)
+{
+    return s->inspect != NULL ? inspect_finish(s->inspect, size, &s->virtual_size, err) : 0;
+}
+
+bool inspection_knows_rest(const struct inspection *s)
+{
+    return s->inspect != NULL && inspect_knows_rest(s->inspect);
+}
+
+/* Sets the mark @name, or removes it if @value is empty. */
+static int mark(json_t *set, json_t *unset, const char *name, const char *value)
+{
+    return value[0] != 0 ? json_object_set_new(set, name, json_string(value))
+                         : json_array_append_new(unset, json_string(name));
+}
+
+/* The command that sets the image's marks and hardware. NULL: out of memory. */
+static json_t *mark_command(const char *id, const struct inspect_verdict *v,
+                            struct inspect_hardware hardware)
+{
+    char missing[24] = "";
+    json_t *unset = json_array(), *update = NULL;
+    json_t *set = json_pack("{s:s*, s:s*}", "hw_firmware_type", hardware.firmware, "hw_disk_bus",
+                            hardware.disk_bus);
+    if (v->missing_bytes > 0) {
+        (void)snprintf(missing, sizeof(missing), "%llu", (unsigned long long)v->missing_bytes);
+    }
+    if (mark(set, unset, IMAGE_DATA_IS, v->data_is) == 0 &&
+        mark(set, unset, IMAGE_MISSING_BYTES, missing) == 0) {
+        update = json_pack("{s:s, s:s, s:{}, s:O, s:O}", "op", "image.update", "id", id, "set",
+                           "props_set", set, "props_unset", unset);
+    }
+    json_decref(set);
+    json_decref(unset);
+    return update;
+}
+
+json_t *inspection_apply(const struct inspection *s, struct inspect_hardware hardware,
+                         json_t *command)
+{
+    if (command == NULL || s->inspect == NULL) {
+        return command;
+    }
+    const struct inspect_verdict *v = inspect_verdict(s->inspect);
+    (void)json_set_str(command, "disk_format", s->declared.disk_format);
+    (void)json_set_str(command, "container_format", s->declared.container_format);
+    if (v->data_is[0] == 0 && v->missing_bytes == 0 && !s->declared.marked &&
+        hardware.firmware == NULL && hardware.disk_bus == NULL) {
+        return command;
+    }
+    return change_batch(command, SIZE_MAX, mark_command(json_str(command, "id"), v, hardware));
+}
+
+void inspection_log(const struct inspection *s, const char *id)
+{
+    const struct inspect_verdict *v = s->inspect != NULL ? inspect_verdict(s->inspect) : NULL;
+    if (v != NULL && v->data_is[0] != 0) {
+        log_warn("image", "image=%s is declared raw, but its data is %s: no guest can boot it", id,
+                 v->data_is);
+    }
+    if (v != NULL && v->missing_bytes > 0) {
+        log_warn("image", "image=%s is at least %llu bytes shorter than its own tables say", id,
+                 (unsigned long long)v->missing_bytes);
+    }
+}
+
+void inspection_end(struct inspection *s)
+{
+    inspect_free(s->inspect);
+    s->inspect = NULL;
+}

@@ -5,6 +5,7 @@
 
 #include "copies.h"
 #include "fault.h"
+#include "tessera/repair.h"
 
 enum { RATE_EVERY_MS = 200, SCRUB_EVERY_MS = 5000, STEP_MS = 100, STEPS_MAX = 60 };
 

@@ -177,13 +177,13 @@ static void start(struct registration *g)
 }
 
 /* A drill must not send the clients of the real cluster to itself. */
-static bool is_drill(struct meta_view *view)
+static int read_drill(struct meta_view *view, bool *drill_out)
 {
     json_t *lineage = NULL;
-    bool drill = meta_dir_get(view, "generation", "current", &lineage) == 0 &&
-                 json_bool(lineage, "drill", false);
+    int rv = meta_dir_get(view, "generation", "current", &lineage);
+    *drill_out = json_bool(lineage, "drill", false);
     json_decref(lineage);
-    return drill;
+    return rv == TSR_ENOENT ? 0 : rv;
 }
 
 /* {region?, public_url?, internal_url?, admin_url?}. Acts in Keystone as the caller, or as the
@@ -205,8 +205,9 @@ static void register_service(struct api_req *r)
         return;
     }
     g->r = r;
-    int rv = read_urls(g, view);
-    bool drill = is_drill(view);
+    bool drill = false;
+    int rv = read_drill(view, &drill);
+    rv = rv == 0 ? read_urls(g, view) : rv;
     meta_view_close(view);
     if (drill) {
         free(g);

@@ -8,8 +8,10 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    char out[64], *url = NULL, *text = strndup(size > 0 ? (const char *)data : "", size);
-    fuzz_check(text != NULL && asprintf(&url, "http://ci:%s@host/x", text) > 0);
+    char out[64], *url = NULL, *text = calloc(1, size + 1);
+    fuzz_check(text != NULL);
+    memcpy(text, size > 0 ? (const char *)data : "", size);
+    fuzz_check(asprintf(&url, "http://ci:%s@host/x", text) > 0);
     fuzz_check(strcmp(redact_url(url, out, sizeof(out)), "http://***@host/x") == 0);
     (void)redact_url(text, out, sizeof(out));
     size_t length = strlen(text);

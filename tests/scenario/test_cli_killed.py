@@ -90,11 +90,14 @@ class Command:
         out, err = process.communicate(timeout=60)
         return process.returncode, out, err
 
-    def ended(self, number, after, *words):
-        """Runs it until so many bytes have passed, and sends the signal. (exit code, errors). It must end while the host takes nothing."""
+    def ended(self, number, after, *words, written=None):
+        """Runs it until so many bytes have passed, and sends the signal. (exit code, errors). It must end while the host takes nothing.
+        @written: a file that must have data first, because a download writes in batches."""
         self.gate.close(after)
         process = self.start(*words)
         lib.wait_until(lambda: self.gate.held.is_set() or process.poll() is not None, 60)
+        if written:
+            lib.wait_until(lambda: os.path.getsize(os.path.join(self.folder, written)) > 0, 20)
         process.send_signal(number)
         ends = lib.wait_until(lambda: process.poll() is not None, 20)
         self.gate.let_pass()
@@ -156,7 +159,7 @@ def writes_files(results, tessera):
         code, err = tessera.ended(number, 4096, "backup", "create", "backups")
         results.check(f"a backup that {number.name} ends leaves no file, and says so", ends(code, number) and
                       "interrupted, and nothing was kept" in err and tessera.files() == before, f"{code} {err} {tessera.files()}")
-    code, err = tessera.ended(signal.SIGTERM, lib.MIB, "image", "download", "kept", "--file", "got")
+    code, err = tessera.ended(signal.SIGTERM, lib.MIB, "image", "download", "kept", "--file", "got", written="got.part")
     results.check("a download that is told to stop says how to go on", code == -signal.SIGTERM and "run the same command again" in err and
                   "got" not in tessera.files(), f"{code} {err} {tessera.files()}")
     size = os.path.getsize(os.path.join(tessera.folder, "got.part"))

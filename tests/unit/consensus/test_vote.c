@@ -26,7 +26,7 @@ static void store(struct fs *fs, struct vote *v, uint64_t term, uint64_t voted_f
 
 static struct vote load(struct fs *fs)
 {
-    struct vote v = {9, 9, 9, 0};
+    struct vote v = {.generation = 9, .term = 9, .voted_for = 9};
     struct err err = {0};
     int rv = vote_load(fs, dir, &v, &err);
     if (rv != 0)
@@ -37,7 +37,7 @@ static struct vote load(struct fs *fs)
 
 static void load_corrupt(struct fs *fs, const char *text)
 {
-    struct vote v = {9, 9, 9, 0};
+    struct vote v = {.generation = 9, .term = 9, .voted_for = 9};
     struct err err = {0};
     check_code(vote_load(fs, dir, &v, &err), TSR_ECORRUPT);
     check(strstr(err.msg, text) != NULL);

@@ -1,5 +1,6 @@
 /* Pins that cannot be read are no empty list: the caller gets an error, and deletes nothing. */
-#include "cluster.h"
+#include "../replica/cluster.h"
+#include "tessera/repair.h"
 
 static struct cluster c;
 

@@ -49,11 +49,13 @@ struct image_scan {
     struct replicator *r;
     const struct chunk_id *id;
     bool here, failed, wanted;
+    bool losses; /* some chunk on this host is lost, and it may be one of this replica */
     unsigned count;
 };
 
 /* A replica that is recorded may still be missing, because a host with new disks learns about all
- * images from the log. One job serves all images with the same data. */
+ * images from the log. It may also lack a chunk that a pass left alone while the replica was not
+ * placed here. One job serves all images with the same data. */
 static bool check_image(void *arg, const struct meta_text *record)
 {
     static const char *const members[] = {"placement", "replicas", NULL};
@@ -64,7 +66,7 @@ static bool check_image(void *arg, const struct meta_text *record)
         return true;
     }
     scan->wanted = true;
-    if (want.recorded && !scan->failed && scan->here) {
+    if (want.recorded && !scan->failed && !scan->losses && scan->here) {
         return true;
     }
     json_t *image = json_parse_members(record->text, record->size, members);
@@ -91,8 +93,11 @@ static bool too_early(const struct replicator *r, const struct chunk_id *id)
 static int check_images(struct replicator *r, struct meta_view *view, const struct chunk_id *id)
 {
     char hex[65];
+    struct chunks_stats stats;
+    chunks_stats(r->ctx->chunks, &stats);
     struct image_scan scan = {.r = r,
                               .id = id,
+                              .losses = stats.lost_count > 0,
                               .here = chunk_manifest_here(r->ctx->chunks, id),
                               .failed = map_get(&r->backoffs, id->bytes, 32) != NULL};
     hex_encode(id->bytes, 32, hex);

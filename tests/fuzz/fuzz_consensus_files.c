@@ -50,7 +50,7 @@ static void put_file(struct fs *fs, const char *path, const char *magic, bool ri
 static void run_vote(struct fs *fs, bool right, struct fuzz_in in)
 {
     struct fuzz_in one = fuzz_take(&in, fuzz_u8(&in));
-    struct vote v = {9, 9, 9, 0}, again;
+    struct vote v = {.generation = 9, .term = 9, .voted_for = 9}, again;
     struct err err = {0};
     put_file(fs, "/raft/vote1", "TVOT", right, one, PAGE);
     if (in.size > 0) {

@@ -94,12 +94,15 @@ def maintenance(cluster, results):
 
 def unavailable(cluster, results, extras, image, chunk):
     """Host 2 has the only whole replica when it dies."""
+    besides = {"REPLICAS_LOW": "host1 tries to repair its replica"}
+    if next(h for h in hosts_of(cluster).values() if h["name"] == "host2")["raft_role"] == "voter":
+        besides["QUORUM_AT_RISK"] = "host2 has the vote of zone a"
     extras[0].kill()
     os.remove(file_of(cluster, "host1", chunk))
     with lib.Client(cluster, "host1") as client, contextlib.suppress(*lib.NETWORK_ERRORS):
         client.download(image)
     blame.only(cluster, results, "the only whole replica is down", ["host1"], "IMAGES_UNAVAILABLE", "HOST_DOWN",
-               besides={"REPLICAS_LOW": "host1 tries to repair its replica"})
+               besides=besides)
     results.check("the damaged replica is not shown as whole", "host1" not in holders(cluster, "host1", image))
     with lib.Client(cluster, "host1") as client:
         results.check("the metrics agree", b"\ntessera_survives_host_loss 0\n" in client.call("GET", "/metrics").data)

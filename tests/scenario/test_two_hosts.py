@@ -84,6 +84,18 @@ def planned_stops(site, results):
     results.check("the vote returns when maintenance ends", in_step(one, two) and leader.serves(image))
 
 
+def removal(site, results):
+    one, two = site.cluster(2)
+    image = one.upload(1)
+    in_step(one, two)
+    code, said = one.command("host", "remove", two.name, "--yes")
+    results.check("a running host is told to stop before its removal", code != 0 and "stop it first" in said, said)
+    two.stop()
+    lib.wait_until(lambda: one.hosts()[two.name]["state"] == "down", 30, 0.2)
+    code, said = one.command("host", "remove", two.name, "--yes")
+    results.check("that advice works", code == 0 and one.serves(image) and one.serves(one.upload(2)), said)
+
+
 def takeover(site, results):
     one, two = site.cluster(2, replicas=1, write_replicas=1)
     in_step(one, two)
@@ -199,5 +211,5 @@ def older_release(site, results):
 
 
 if __name__ == "__main__":
-    raise SystemExit(machines.run("two_hosts", planned_stops, takeover, fencing,
+    raise SystemExit(machines.run("two_hosts", planned_stops, removal, takeover, fencing,
                                   *([bad_hooks, both_sides, older_release] if lib.LONG else [])))

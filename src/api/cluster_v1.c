@@ -16,7 +16,8 @@
 struct v1_call {
     struct cluster_call call;
     struct api_req *r;
-    int status; /* on success */
+    api_cluster_reply_fn *reply; /* NULL: the result is sent as it is */
+    int status;                  /* on success */
 };
 
 void api_cluster_error(struct api_req *r, int status, const struct err *err)
@@ -32,6 +33,7 @@ static void call_done(struct cluster_call *call, int status, json_t *result, con
 {
     struct v1_call *c = call->arg;
     struct api_req *r = c->r;
+    api_cluster_reply_fn *reply = c->reply;
     int http = c->status;
     free(c);
     if (api_release(r)) {
@@ -39,6 +41,8 @@ static void call_done(struct cluster_call *call, int status, json_t *result, con
     }
     if (status != 0) {
         api_cluster_error(r, status, err);
+    } else if (reply != NULL) {
+        reply(r, result);
     } else if (http == 204) {
         api_empty(r, 204);
     } else {
@@ -46,7 +50,8 @@ static void call_done(struct cluster_call *call, int status, json_t *result, con
     }
 }
 
-void api_cluster_call(struct api_req *r, const char *method, json_t *args, int status)
+static void start_call(struct api_req *r, const char *method, json_t *args, int status,
+                       api_cluster_reply_fn *reply)
 {
     struct v1_call *c = calloc(1, sizeof(*c));
     if (c == NULL) {
@@ -67,10 +72,22 @@ void api_cluster_call(struct api_req *r, const char *method, json_t *args, int s
     }
     c->r = r;
     c->status = status;
+    c->reply = reply;
     c->call = (struct cluster_call){
         .loop = r->o->loop, .method = method, .args = args, .cb = call_done, .arg = c};
     api_hold(r);
     cluster_call(r->o->cluster, &c->call);
+}
+
+void api_cluster_call(struct api_req *r, const char *method, json_t *args, int status)
+{
+    start_call(r, method, args, status, NULL);
+}
+
+void api_cluster_ask(struct api_req *r, const char *method, json_t *args,
+                     api_cluster_reply_fn *reply)
+{
+    start_call(r, method, args, 200, reply);
 }
 
 static void status(struct api_req *r)

@@ -173,6 +173,10 @@ static void drain_asked(struct ask *ask, int status)
     if (question_failed(q, status)) {
         return;
     }
+    if (!find_subject(q->op, &q->subject)) { /* it was removed while the images were counted */
+        free(q);
+        return;
+    }
     if (ask->stuck > 0) {
         refuse_stuck(q);
     } else {

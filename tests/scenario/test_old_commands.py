@@ -20,6 +20,7 @@ NEW = lib.BIN
 KEYSTONE = "http://127.0.0.1:9"  # nobody answers there
 FAIL = {"image show of none": 3, "host role, refused": 3, "host remove, refused": 3, "host remove of none": 3, "cluster init, again": 3,
         "cluster join, again": 3, "keystone register": 3, "wrong usage": 2, "no such command": 2}  # in the first release
+TWO_HOSTS = {"ok-to-stop host2": 1, "status --check": 1}  # with 0.2.0, one of two hosts cannot go on alone
 LATER = ("drain host2 --yes", "drain host2 --cancel", "host maintenance host2 on", "host rename host2 host9", "ok-to-stop host2", "rebalance --dry-run",
          "job list", "replica list", "event list", "cert list", "config list", "config set replicas 2", "scrub start", "backup create FILE")
 
@@ -157,9 +158,11 @@ def compare(results, version):
                     results.check(f"{what}: {name} says why not", code == 3 and error.count("\n") == 1 and "older version" in error, f"{code}: {error.strip()}")
     expected = found.pop(version)
     failed = {name.replace(" (text)", ""): code for name, (code, _, _) in expected.items() if code is not True and code != 0}
-    results.equal(f"{version} does what this test asks for", failed, FAIL)
+    results.equal(f"{version} does what this test asks for", failed, FAIL if version == "0.1.0" else FAIL | TWO_HOSTS)
     for what, seen in found.items():
         for name, (code, fields, _) in expected.items():
+            if name.startswith("ok-to-stop host2") and what.endswith("new hosts"):
+                code = 0  # these hand their vote over when they stop
             gone = sorted(fields - seen[name][1])
             results.check(f"{what}: {name}", code == seen[name][0] and not gone,
                           "" if code == seen[name][0] and not gone else f"exit code {seen[name][0]}, was {code}; fields gone: {gone}; {seen[name][2]}")

@@ -49,13 +49,13 @@ struct image_scan {
     struct replicator *r;
     const struct chunk_id *id;
     bool here, failed, wanted;
-    bool losses; /* some chunk on this host is lost, and it may be one of this replica */
+    bool suspect; /* a chunk on this host is lost, and it may be one of this replica */
     unsigned count;
 };
 
 /* A replica that is recorded may still be missing, because a host with new disks learns about all
- * images from the log. It may also lack a chunk that a pass left alone while the replica was not
- * placed here. One job serves all images with the same data. */
+ * images from the log. It may also lack a chunk that a pass did not repair, because the
+ * records did not place the replica here yet. One job serves all images with the same data. */
 static bool check_image(void *arg, const struct meta_text *record)
 {
     static const char *const members[] = {"placement", "replicas", NULL};
@@ -66,7 +66,7 @@ static bool check_image(void *arg, const struct meta_text *record)
         return true;
     }
     scan->wanted = true;
-    if (want.recorded && !scan->failed && !scan->losses && scan->here) {
+    if (want.recorded && !scan->failed && !scan->suspect && scan->here) {
         return true;
     }
     json_t *image = json_parse_members(record->text, record->size, members);
@@ -95,9 +95,10 @@ static int check_images(struct replicator *r, struct meta_view *view, const stru
     char hex[65];
     struct chunks_stats stats;
     chunks_stats(r->ctx->chunks, &stats);
+    bool suspect = stats.lost_count > 0 && map_get(&r->found_whole, id->bytes, 32) == NULL;
     struct image_scan scan = {.r = r,
                               .id = id,
-                              .losses = stats.lost_count > 0,
+                              .suspect = suspect,
                               .here = chunk_manifest_here(r->ctx->chunks, id),
                               .failed = map_get(&r->backoffs, id->bytes, 32) != NULL};
     hex_encode(id->bytes, 32, hex);

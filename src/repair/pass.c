@@ -204,6 +204,7 @@ static void start_pass(struct replicator *r)
 {
     uint64_t now = replicator_now(r);
     r->dirty = r->doubted = false;
+    map_free(&r->found_whole);
     r->pass = PASS_LIST;
     r->pass_work_ns = 0;
     r->next_full_ms = now + FULL_EVERY_MS;

@@ -139,6 +139,8 @@ struct replicator {
     bool disk_bad;        /* at the last check */
     uint64_t losses_seen; /* chunks_losses when a pass last checked all images for lost chunks */
     uint64_t lost_last;   /* the same at the last tick */
+    /* While any chunk is lost: the manifests that a job found whole since the last pass began. */
+    struct map found_whole;
 
     struct chunk_pin *pins; /* sorted by name, as last read */
     size_t pin_count;

@@ -70,6 +70,7 @@ void replicator_maybe_free(struct replicator *r)
     void (*cb)(void *) = r->close_cb;
     void *arg = r->close_arg;
     map_free(&r->local_set);
+    map_free(&r->found_whole);
     map_free(&r->jobs);
     check_set_free(&r->checks);
     check_set_free(&r->audit.suspects);
@@ -135,6 +136,15 @@ void replicator_forget_failure(struct replicator *r, const struct chunk_id *id)
     free(b);
 }
 
+static void note_whole(struct replicator *r, const struct chunk_id *id)
+{
+    struct chunks_stats stats;
+    chunks_stats(r->ctx->chunks, &stats);
+    if (stats.lost_count > 0) {
+        (void)map_put(&r->found_whole, id->bytes, 32, r); /* else it is checked once more */
+    }
+}
+
 static void repaired_cb(void *arg, int status)
 {
     struct job *job = arg;
@@ -145,6 +155,7 @@ static void repaired_cb(void *arg, int status)
     job->pace->used = false;
     if (status == 0) {
         free(map_del(&r->backoffs, job->manifest.bytes, 32));
+        note_whole(r, &job->manifest);
         if (job->pinned) {
             log_info("replica", "image is kept here manifest=%s", hex);
         } else if (!job->recorded) {
@@ -428,6 +439,7 @@ int replicator_new(struct replica_ctx *ctx, struct meta *meta, struct replicator
     r->meta = meta;
     r->dirty = true;
     map_init(&r->local_set);
+    map_init(&r->found_whole);
     map_init(&r->jobs);
     map_init(&r->backoffs);
     check_set_init(&r->checks);

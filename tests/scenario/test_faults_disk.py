@@ -294,7 +294,8 @@ def refuses_writes(cluster, results):
         with lib.Client(cluster, "host1") as client:
             replies = [upload(client, seed, 9)[2].status for seed in range(50, 53)]
         results.equal("uploads go on", replies, [204] * 3)
-        blame.only(cluster, results, "a disk that refuses writes", cluster.names(), "DISK_ERRORS")
+        blame.only(cluster, results, "a disk that refuses writes", cluster.names(), "DISK_ERRORS",
+                   besides={"REPLICAS_LOW": "images were uploaded that this disk cannot take"})
     finally:
         cluster.verb("kill", name)
         run("umount", "-l", folder)

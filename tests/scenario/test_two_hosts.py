@@ -89,7 +89,7 @@ def removal(site, results):
     image = one.upload(1)
     in_step(one, two)
     code, said = one.command("host", "remove", two.name, "--yes")
-    results.check("a running host is told to stop before its removal", code != 0 and "stop it first" in said, said)
+    results.check("the refusal advises stopping the host first", code != 0 and "stop it first" in said, said)
     two.stop()
     lib.wait_until(lambda: one.hosts()[two.name]["state"] == "down", 30, 0.2)
     code, said = one.command("host", "remove", two.name, "--yes")

@@ -22,7 +22,7 @@ static void answered(struct cluster_call *call, int status, json_t *result, cons
                status != 0 ? err->msg
                : yes       ? "it may stop"
                            : "it is needed");
-    check_verdicts(q->h->w); /* notes who is recorded as down */
+    check_verdicts(q->h->w); /* reads the hosts' states from the records */
     /* A host that is known to serve nothing may always stop. One that is only silent may not. */
     if (yes && (q->for_good || q->h->out_ms < q->asked_ms)) {
         check_dispensable(q->h, q->sole, q->for_good, call->method);

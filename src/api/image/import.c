@@ -167,8 +167,8 @@ int image_task_find(const struct api_req *r, struct meta_view *view, const char 
     return 0;
 }
 
-/* The task as the caller sees it, or NULL after a reply. A caller who has just @made it gets it
- * even if a rule hides its image. */
+/* Returns the task as the caller sees it, or NULL after a reply. If this request has @made the
+ * task, the caller gets it even if a rule hides its image. */
 static json_t *task_get(struct api_req *r, const char *id, bool made)
 {
     json_t *record = NULL;

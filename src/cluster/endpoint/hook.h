@@ -28,7 +28,7 @@ struct hook {
 };
 
 /* Blocking. Runs any program of the operator, with the network and without limits but the time.
- * @p has that time, and what the program is told. */
+ * @p sets the time limit and the program's input. */
 int hook_run(const char *program, struct process_options p, struct err *err);
 
 void hook_init(struct hook *h, const struct endpoint_options *o, void (*ended)(void *arg),

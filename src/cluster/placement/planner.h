@@ -22,7 +22,7 @@ unsigned planner_least(struct cluster *c);
 json_t *planner_order(struct cluster *c);
 bool planner_is_running(const json_t *order);
 bool planner_is_paused(const json_t *order);
-/* What the user is told if planner_hosts knows no hosts for too long. */
+/* The error message for a request that has waited too long for planner_hosts. */
 extern const char planner_unheard[];
 
 #endif

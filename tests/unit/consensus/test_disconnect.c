@@ -104,7 +104,7 @@ static void a_wrong_report_of_its_end_causes_no_election(void **state)
         sim_run_for(w->sim, 20 * round);
         net_heal(w);
         sim_run_for(w->sim, 200);
-        for (unsigned n = 1; n <= 3; n++) { /* all are told, but heartbeats arrive */
+        for (unsigned n = 1; n <= 3; n++) { /* a false report: heartbeats still arrive */
             consensus_peer_ended(w->hosts[n].c, before.self);
         }
         sim_run_for(w->sim, 200);

@@ -179,5 +179,9 @@ void chunk_read_failed(struct chunk_req *req, int rv);
 void verified_note(struct chunks *c, const struct chunk_id *id, const struct chunk_place *place);
 bool verified_is(struct chunks *c, const struct chunk_id *id, const struct chunk_place *place);
 bool warm_is(struct chunks *c, const struct chunk_id *id, const struct chunk_place *place);
+/* Disk pool: whether the seal of @session may count the chunk without reading it. With
+ * `verify_reads = always`, it must have been written or hashed for this very session. */
+void counted_note(struct chunks *c, const uint8_t *session, const struct chunk_id *id);
+bool counted_is(struct chunks *c, const uint8_t *session, const struct chunk_id *id);
 
 #endif

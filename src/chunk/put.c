@@ -83,6 +83,9 @@ static void put_run(struct work *work)
             ops->close(c->store, &place);
         }
     }
+    if (rv == 0) {
+        counted_note(c, req->session, &req->id);
+    }
     if (rv == 0 && (req->extra != NULL || atomic_load(&c->ends) != req->ends_seen)) {
         index_step(req, behind_put_step, req_finish_then);
         return;
@@ -164,6 +167,9 @@ static void have_run(struct work *work)
         if (req->present[i]) {
             int rv = chunk_count_copy(req->chunks, &req->ids[i], &lost);
             req->present[i] = rv == 0;
+            if (rv == 0) {
+                counted_note(req->chunks, req->session, &req->ids[i]);
+            }
             status = rv == TSR_ENOENT ? 0 : rv;
         }
     }

@@ -69,6 +69,34 @@ bool chunk_is_verified(struct chunks *c, const struct chunk_id *id)
     return verified;
 }
 
+/* The name under which the table remembers that @session has counted the chunk. */
+static struct chunk_id counted_name(const uint8_t *session, const struct chunk_id *id)
+{
+    struct chunk_id name = *id;
+    for (size_t i = 0; i < sizeof name.bytes; i++) {
+        name.bytes[i] ^= session[i % SESSION_ID_SIZE];
+    }
+    return name;
+}
+
+static const uint64_t no_stamp[4];
+
+void counted_note(struct chunks *c, const uint8_t *session, const struct chunk_id *id)
+{
+    if (c->options.verify_always) {
+        struct chunk_id name = counted_name(session, id);
+        stamps_put(&c->verified, &name, no_stamp, minutes(c));
+    }
+}
+
+bool counted_is(struct chunks *c, const uint8_t *session, const struct chunk_id *id)
+{
+    struct chunk_id name = counted_name(session, id);
+    return chunk_is_verified(c, id) &&
+           (!c->options.verify_always ||
+            stamps_has(&c->verified, &name, no_stamp, minutes(c), VERIFIED_MINUTES));
+}
+
 static void warm_note(struct chunks *c, const struct chunk_id *id, const struct chunk_place *place)
 {
     atomic_fetch_add(&c->read_bytes, place->size);

@@ -122,13 +122,14 @@ static int seal_commit_step(struct chunk_req *req, void *txn)
     return rv == 0 ? note_missing_step(req, txn) : rv;
 }
 
-/* Fills `missing` with the chunks of which there is no good copy. Most were written or verified a
- * moment ago, and `verify_reads = always` does not ask for another pass over those. */
+/* Fills `missing` with the chunks of which there is no good copy. Most were written or verified
+ * for this session, and need no second pass. */
 static int find_missing(struct chunk_req *req, bool *lost_out)
 {
     const struct manifest *m = &req->manifest;
     for (uint32_t i = 0; i < m->count; i++) {
-        if (chunk_id_is_zero(&m->chunks[i]) || chunk_is_verified(req->chunks, &m->chunks[i])) {
+        if (chunk_id_is_zero(&m->chunks[i]) ||
+            counted_is(req->chunks, req->session, &m->chunks[i])) {
             continue;
         }
         int rv = chunk_count_copy(req->chunks, &m->chunks[i], lost_out);

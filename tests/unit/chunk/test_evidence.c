@@ -131,6 +131,29 @@ static void known_and_verified_content_is_not_read_again(void **state)
     }
 }
 
+static void with_verify_always_a_seal_trusts_only_its_own_session(void **state)
+{
+    char path[128];
+    (void)state;
+    e.chunks->options.verify_always = true;
+    check_ok(env_put(&e, 1, 1));
+    check_ok(env_put(&e, 1, 2));
+    check_ok(env_put(&e, 2, 3));
+    chunk_path(1, path);
+    check(sim_fs_flip(e.fs, path, 9, 1));
+    check_code(env_seal(&e, 2, new_image, 2, NULL), TSR_ENOENT);
+
+    /* What the session has put or asked for is not read once more: the seals cost the same. */
+    check_ok(env_put(&e, 2, 1));
+    check(has(3, 1) && has(3, 2));
+    uint64_t before = sim_fs_calls(e.fs, SIM_FS_READ);
+    check_ok(env_seal(&e, 2, new_image, 2, NULL));
+    uint64_t between = sim_fs_calls(e.fs, SIM_FS_READ);
+    e.chunks->options.verify_always = false;
+    check_ok(env_seal(&e, 3, old_image, 2, NULL));
+    check_int(between - before, sim_fs_calls(e.fs, SIM_FS_READ) - between);
+}
+
 /* A reader found the file bad, and a put replaced it before the reader came to move it. */
 static void a_good_file_never_goes_to_the_quarantine(void **state)
 {
@@ -172,5 +195,6 @@ TEST_MAIN(cmocka_unit_test(a_quick_check_notices_all_but_rot),
           cmocka_unit_test(a_chunk_that_could_not_be_healed_is_noted_as_lost),
           CASE(known_damage_does_not_count_when_the_quarantine_fails),
           CASE(known_and_verified_content_is_not_read_again),
+          CASE(with_verify_always_a_seal_trusts_only_its_own_session),
           CASE(a_good_file_never_goes_to_the_quarantine),
           cmocka_unit_test(the_chunks_of_a_lost_manifest_wait_for_the_replicator))

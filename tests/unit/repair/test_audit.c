@@ -180,7 +180,37 @@ static void after_a_restore_a_replica_is_reported_once_the_image_needs_it(void *
     }
 }
 
-TEST_MAIN(with(after_a_restore_a_replica_is_reported_once_the_image_needs_it),
+/* A pass repairs only what is placed here. The placement comes back when a drain is cancelled, or
+ * when a host that has just started catches up with the log. Nobody reads the chunk again. */
+static void a_lost_chunk_is_repaired_when_its_replica_is_placed_here_again(void **state)
+{
+    (void)state;
+    for (unsigned lost_before_start = 0; lost_before_start < 2; lost_before_start++) {
+        char path[128];
+        (void)stored(1, all, 3, "[1]");
+        check_ok(enters("{'op':'host.state','id':1,'state':'down'}")); /* so nothing is dropped */
+        if (!lost_before_start) {
+            starts(3);
+            virtual_sleep(&w.c.v, 3000);
+        }
+        damages(3, 4);
+        check_code(reads_chunk(3, 4), TSR_ECORRUPT);
+        if (lost_before_start) {
+            starts(3);
+        }
+        virtual_sleep(&w.c.v, 20 * 1000);
+        path_of_chunk(4, path);
+        check(!sim_fs_has(w.c.envs[3].fs, path));
+        check_ok(enters("{'op':'image.place','id':'%s','placement':[1,3]}", image_id(1)));
+        virtual_sleep(&w.c.v, 5000);
+        check_ok(reads_chunk(3, 4));
+        teardown(NULL);
+        setup(NULL);
+    }
+}
+
+TEST_MAIN(with(a_lost_chunk_is_repaired_when_its_replica_is_placed_here_again),
+          with(after_a_restore_a_replica_is_reported_once_the_image_needs_it),
           with(a_surplus_replica_that_is_gone_is_reported),
           with(a_record_that_arrives_later_is_reported_too), with(reports_do_not_wait_for_repairs),
           with(nothing_is_reported_while_the_disk_is_away),

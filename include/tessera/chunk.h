@@ -143,81 +143,137 @@ int chunks_open(const struct chunks_options *options, struct chunks **out, struc
 void chunks_close(struct chunks *c);
 uint32_t chunks_chunk_bytes(const struct chunks *c);
 
-/* One request object for all calls. The caller owns it and may not touch it until cb runs on
- * req->loop. */
-struct chunk_req;
-typedef void (*chunk_cb)(struct chunk_req *req, int status);
+/* --- requests ------------------------------------------------------------------------------- */
+/* Each kind of request has its own type, which begins with CHUNK_REQ_FIELDS. The caller owns the
+ * request, sets `loop`, `cb` and the inputs, and may not touch it until `cb` runs. That happens
+ * exactly once, on `loop`, and never before the call returns. */
+#define CHUNK_REQ_FIELDS(type)                 \
+    struct loop *loop;                         \
+    void (*cb)(struct type * req, int status); \
+    void *arg;                                 \
+    struct chunk_req base
+
+/* The private part of every request, which carries it between the threads. */
 struct chunk_req {
+    struct work work;
+    struct chunks *chunks;
     struct loop *loop;
-    chunk_cb cb;
-    void *arg;
-    /* in: as each call says */
+    struct chunk_req *next;                     /* in the queue of the index thread */
+    int (*step)(struct chunk_req *, void *txn); /* what the index thread does for it */
+    void (*then)(struct chunk_req *);    /* what follows on the index thread, after the commit */
+    void (*deliver)(struct chunk_req *); /* runs the caller's callback */
+    int status;
+    int cause; /* the error that the caller gets after the index has recorded a failure */
+    const struct chunk_id *lost; /* the chunk that the index shall note as lost */
+};
+
+/* Stores one chunk under @session. The caller has computed id = SHA-256 of the data, also for data
+ * from peers. 0: the chunk is complete here, and the seal makes it durable. TSR_ENOSPC, TSR_EIO. */
+struct chunk_put {
+    CHUNK_REQ_FIELDS(chunk_put);
     uint8_t session[SESSION_ID_SIZE];
     struct chunk_id id;
     const void *data;
     size_t size;
-    void *buffer; /* get: at least chunk_bytes */
-    const struct chunk_id *ids;
-    size_t id_count;
-    const struct chunk_pin *pins;
-    size_t pin_count;
-    bool verify; /* get, and put of a chunk that is here: hash it even if it was verified before */
-    bool incomplete; /* seal: keep what is here, although chunks are missing */
+    bool verify; /* hash a copy that is here already, even if it was verified before */
     /* out */
-    uint8_t *present;         /* have: caller's array of id_count bytes, set to 0/1 */
-    size_t size_out;          /* get */
-    bool existed;             /* put */
-    struct chunk_place place; /* open */
-    struct manifest manifest; /* manifest_get: free with manifest_free */
-    struct chunk_id *missing; /* seal, TSR_ENOENT: malloc'ed list of absent chunks */
-    size_t missing_count;
-    uint8_t (*sessions)[SESSION_ID_SIZE]; /* sessions_idle: malloc'ed */
-    size_t session_count;
+    bool existed;
     /* private */
-    struct work work;
-    struct chunks *chunks;
-    struct chunk_req *next;                     /* in the queue of the index thread */
-    int (*step)(struct chunk_req *, void *txn); /* what the index thread does for it */
-    void (*then)(struct chunk_req *); /* what follows on the index thread, after the commit */
-    int status;
+    bool was_lost;
     unsigned ends_seen;
-    void *extra;
 };
+void chunk_put(struct chunks *c, struct chunk_put *req);
 
-/* Stores one chunk under @session. The caller has computed id = SHA-256 of the data, also for data
- * from peers. In: session, id, data, size. 0: the chunk is complete here, and the seal makes it
- * durable. TSR_ENOSPC, TSR_EIO. */
-void chunk_put(struct chunks *c, struct chunk_req *req);
-/* Answers which of ids are here, and reserves these for @session in the same step. A chunk is here
+/* Answers which of @ids are here, and reserves these for @session in the same step. A chunk is here
  * only if this host wrote or verified it, so this hashes the others. A bad one goes to the
  * quarantine, and the put that follows heals it. */
-void chunk_have(struct chunks *c, struct chunk_req *req);
-/* Reads one chunk into buffer and verifies it. It is hashed unless its stamp says that it was
+struct chunk_have {
+    CHUNK_REQ_FIELDS(chunk_have);
+    uint8_t session[SESSION_ID_SIZE];
+    const struct chunk_id *ids;
+    size_t id_count;
+    uint8_t *present; /* the caller's array of id_count bytes, which are set to 0 or 1 */
+};
+void chunk_have(struct chunks *c, struct chunk_have *req);
+
+/* Reads one chunk into @buffer and verifies it. It is hashed unless its stamp says that it was
  * hashed after it was written. TSR_ENOENT; TSR_ECORRUPT: this copy was bad and is in the quarantine
- * now. Out: size_out. */
-void chunk_get(struct chunks *c, struct chunk_req *req);
-/* Opens a verified chunk as a file range whose pages are in memory, for sendfile. Out: place;
- * return it with chunk_release. TSR_ENOTSUP if there is no file descriptor. */
-void chunk_open(struct chunks *c, struct chunk_req *req);
+ * now. */
+struct chunk_get {
+    CHUNK_REQ_FIELDS(chunk_get);
+    struct chunk_id id;
+    void *buffer; /* at least chunk_bytes */
+    bool verify;  /* hash it even if it was verified before */
+    /* out */
+    size_t size_out;
+};
+void chunk_get(struct chunks *c, struct chunk_get *req);
+
+/* Opens a verified chunk as a file range whose pages are in memory, for sendfile. Fails like
+ * chunk_get, and with TSR_ENOTSUP if there is no file descriptor. */
+struct chunk_open {
+    CHUNK_REQ_FIELDS(chunk_open);
+    struct chunk_id id;
+    bool verify; /* hash it even if it was verified before */
+    /* out */
+    struct chunk_place place; /* return it with chunk_release */
+};
+void chunk_open(struct chunks *c, struct chunk_open *req);
 void chunk_release(struct chunks *c, struct chunk_place *place); /* any thread */
 
-/* Makes this host a holder of the manifest (data, size = the encoded manifest; id = its name). All
- * its chunks must be here, by the rule of chunk_have. They are synced with their directories, the
- * manifest is written and synced, and the references are taken in one transaction. The session's
- * reservations on these chunks end. TSR_ENOENT + missing. It can be repeated. With `incomplete`
- * it succeeds although `missing` lists chunks, and notes these as lost. */
-void chunk_seal(struct chunks *c, struct chunk_req *req);
+/* Makes this host a holder of a manifest. All its chunks must be here, by the rule of chunk_have.
+ * They are synced with their directories, the manifest is written and synced, and the references
+ * are taken in one transaction. The session's reservations on these chunks end. It can be repeated.
+ * TSR_ENOENT: `missing` lists the chunks that are not here. */
+struct chunk_seal {
+    CHUNK_REQ_FIELDS(chunk_seal);
+    uint8_t session[SESSION_ID_SIZE];
+    struct chunk_id id; /* the name of the manifest */
+    const void *data;   /* the encoded manifest */
+    size_t size;
+    bool incomplete; /* succeed although chunks are missing, and note these as lost */
+    /* out */
+    struct chunk_id *missing; /* malloc'ed */
+    size_t missing_count;
+    /* private */
+    struct manifest manifest;
+};
+void chunk_seal(struct chunks *c, struct chunk_seal *req);
+
 /* Ends the session's reservations, because its upload succeeded or was aborted. Later calls under
  * this session get TSR_ECANCELED. */
-void chunk_session_end(struct chunks *c, struct chunk_req *req);
-/* Lists sessions that may have reservations here and were not used for @size ms, including sessions
- * from before a restart. If there are many, the list has some of them. Out: sessions,
- * session_count. */
-void chunk_sessions_idle(struct chunks *c, struct chunk_req *req);
-/* Reads the manifest named id and verifies it. TSR_ENOENT, TSR_ECORRUPT. Out: manifest. */
-void chunk_manifest_get(struct chunks *c, struct chunk_req *req);
-/* Whether a sealed replica of manifest id is here: 0 or TSR_ENOENT. */
-void chunk_manifest_has(struct chunks *c, struct chunk_req *req);
+struct chunk_session_end {
+    CHUNK_REQ_FIELDS(chunk_session_end);
+    uint8_t session[SESSION_ID_SIZE];
+};
+void chunk_session_end(struct chunks *c, struct chunk_session_end *req);
+
+/* Lists sessions that may have reservations here and were not used for @idle_ms, including sessions
+ * from before a restart. If there are many, the list has some of them. */
+struct chunk_sessions_idle {
+    CHUNK_REQ_FIELDS(chunk_sessions_idle);
+    uint64_t idle_ms;
+    /* out */
+    uint8_t (*sessions)[SESSION_ID_SIZE]; /* malloc'ed */
+    size_t session_count;
+};
+void chunk_sessions_idle(struct chunks *c, struct chunk_sessions_idle *req);
+
+/* Reads the manifest named @id and verifies it. TSR_ENOENT, TSR_ECORRUPT. */
+struct chunk_manifest_get {
+    CHUNK_REQ_FIELDS(chunk_manifest_get);
+    struct chunk_id id;
+    /* out */
+    struct manifest manifest; /* free it with manifest_free */
+};
+void chunk_manifest_get(struct chunks *c, struct chunk_manifest_get *req);
+
+/* Whether a sealed replica of manifest @id is here: 0 or TSR_ENOENT. */
+struct chunk_manifest_has {
+    CHUNK_REQ_FIELDS(chunk_manifest_has);
+    struct chunk_id id;
+};
+void chunk_manifest_has(struct chunks *c, struct chunk_manifest_has *req);
 /* The same from the index alone, without waiting; the replica may be about to be dropped. False
  * also if the index cannot be read. Any thread that may read stores. */
 bool chunk_manifest_here(struct chunks *c, const struct chunk_id *id);
@@ -230,23 +286,48 @@ void chunk_manifest_release(struct chunks *c, const struct chunk_id *id);
  * leaves no other trace. Any thread. TSR_ETOOBIG: the list is incomplete, because there were too
  * many or memory ran out, so list them all. */
 int chunks_sealed_take(struct chunks *c, struct chunk_id **ids_out, size_t *count_out);
+
 /* The first step of a drop. Marks the manifest if no session and no download needs it now, else
  * TSR_EBUSY. Any seal of it makes the mark invalid. Before the drop, the caller waits for
  * meta_barrier and then checks that no image wants the manifest. This is safe because a session
  * ends only after its activation was decided. */
-void chunk_manifest_mark(struct chunks *c, struct chunk_req *req);
+struct chunk_manifest_mark {
+    CHUNK_REQ_FIELDS(chunk_manifest_mark);
+    struct chunk_id id;
+};
+void chunk_manifest_mark(struct chunks *c, struct chunk_manifest_mark *req);
+
 /* The replica is no longer wanted here. Its references end, and its chunks are collected later.
- * TSR_EBUSY: a session or a download needs it, or (with req->verify) the mark is no longer valid.
- * TSR_ENOENT. */
-void chunk_manifest_drop(struct chunks *c, struct chunk_req *req);
-/* Lists all sealed manifests here. Out: ids malloc'ed in `missing`, missing_count. */
-void chunk_manifest_list(struct chunks *c, struct chunk_req *req);
+ * TSR_EBUSY: a session or a download needs it. TSR_ENOENT. */
+struct chunk_manifest_drop {
+    CHUNK_REQ_FIELDS(chunk_manifest_drop);
+    struct chunk_id id;
+    bool if_marked; /* TSR_EBUSY also if its mark is no longer valid */
+    /* private */
+    bool begun;
+    struct manifest manifest;
+};
+void chunk_manifest_drop(struct chunks *c, struct chunk_manifest_drop *req);
+
+struct chunk_list {
+    CHUNK_REQ_FIELDS(chunk_list);
+    /* out */
+    struct chunk_id *ids; /* malloc'ed */
+    size_t count;
+};
+/* Lists all sealed manifests here. */
+void chunk_manifest_list(struct chunks *c, struct chunk_list *req);
 /* Lists chunks that sealed manifests need but whose files are gone or in the quarantine. A put
- * repairs them. Out as above. */
-void chunk_lost_list(struct chunks *c, struct chunk_req *req);
-/* Deletes chunks without references and reservations now, in slices. Out: size_out = the number of
- * deleted chunks. */
-void chunk_collect(struct chunks *c, struct chunk_req *req);
+ * repairs them. */
+void chunk_lost_list(struct chunks *c, struct chunk_list *req);
+
+/* Deletes chunks without references and reservations now, in slices. */
+struct chunk_collect {
+    CHUNK_REQ_FIELDS(chunk_collect);
+    /* out */
+    size_t deleted;
+};
+void chunk_collect(struct chunks *c, struct chunk_collect *req);
 
 /* --- pins: replicas that this host keeps whatever their placement says ---------------------- */
 /* Pins are rows in the index, each with a name. They survive a restart and a rebuild of the other
@@ -260,11 +341,16 @@ struct chunk_pin {
         read_us; /* wall clock: when it was asked for, complete here, and last read; 0 = never */
     uint64_t reads;
 };
-/* Adds pins. A pin that exists already stays as it is, or gets the new manifest. Durable at 0. In:
- * pins, pin_count (name, manifest, asked_us). */
-void chunk_pin_add(struct chunks *c, struct chunk_req *req);
-/* Removes pins, if they exist. Durable at 0. In: pins, pin_count (names). */
-void chunk_pin_remove(struct chunks *c, struct chunk_req *req);
+struct chunk_pin_change {
+    CHUNK_REQ_FIELDS(chunk_pin_change);
+    const struct chunk_pin *pins;
+    size_t pin_count;
+};
+/* Adds pins with their name, manifest and asked_us. A pin that exists already stays as it is, or
+ * gets the new manifest. Durable at 0. */
+void chunk_pin_add(struct chunks *c, struct chunk_pin_change *req);
+/* Removes the pins of these names, if they exist. Durable at 0. */
+void chunk_pin_remove(struct chunks *c, struct chunk_pin_change *req);
 /* Lists all pins in order of name, malloc'ed. Returns 0 or an error of the store. */
 int chunk_pins(struct chunks *c, struct chunk_pin **pins_out, size_t *count_out);
 bool chunk_pin_exists(struct chunks *c, const char *name);

@@ -29,49 +29,55 @@ static bool leave_memory(struct chunks *c, const struct chunk_id *id, size_t *si
     return warm;
 }
 
+REQ_TYPE(check)
+
 static int check_size(struct chunk_req *req)
 {
+    struct chunk_check *check = check_of(req);
     struct chunk_store *store = req->chunks->store;
     struct chunk_place place;
-    int rv = store->ops->open(store, CHUNK_DATA, &req->id, &place);
+    int rv = store->ops->open(store, CHUNK_DATA, &check->id, &place);
     if (rv != 0) {
         return rv;
     }
-    bool other = req->size != 0 && place.size != req->size;
+    bool other = check->size != 0 && place.size != check->size;
     store->ops->close(store, &place);
-    return other ? chunk_look(req->chunks, &req->id, true) : 0;
+    return other ? chunk_look(req->chunks, &check->id, true) : 0;
 }
 
 static int check_data(struct chunk_req *req)
 {
+    struct chunk_check *check = check_of(req);
     struct chunks *c = req->chunks;
     size_t size = 0;
-    if (!req->verify) {
+    if (!check->verify) {
         return check_size(req);
     }
-    bool warm = leave_memory(c, &req->id, &size);
-    int rv = chunk_look(c, &req->id, true);
-    req->size_out += size;
+    bool warm = leave_memory(c, &check->id, &size);
+    int rv = chunk_look(c, &check->id, true);
+    check->size_out += size;
     if (!warm) {
-        (void)leave_memory(c, &req->id, &size);
+        (void)leave_memory(c, &check->id, &size);
     }
     return rv;
 }
 
 static int check_manifest(struct chunk_req *req)
 {
+    struct chunk_check *check = check_of(req);
     struct chunks *c = req->chunks;
     struct manifest m = {0};
-    int rv = manifest_note_loss(c, &req->id, manifest_look(c, &req->id, &m));
-    req->size_out += (size_t)m.count * sizeof(struct chunk_id);
+    int rv = manifest_note_loss(c, &check->id, manifest_look(c, &check->id, &m));
+    check->size_out += (size_t)m.count * sizeof(struct chunk_id);
     manifest_free(&m);
-    return rv == TSR_ENOENT && !chunk_manifest_here(c, &req->id) ? 0 : rv;
+    return rv == TSR_ENOENT && !chunk_manifest_here(c, &check->id) ? 0 : rv;
 }
 
 static void check_end(struct chunk_req *req, int rv)
 {
+    struct chunk_check *check = check_of(req);
     if (rv != 0) {
-        chunk_read_failed(req, rv);
+        chunk_read_failed(req, &check->id, rv);
         return;
     }
     req_finish(req, 0);
@@ -83,11 +89,11 @@ static void check_run(struct work *work)
     check_end(req, check_data(req));
 }
 
-void chunk_check(struct chunks *c, struct chunk_req *req)
+void chunk_check(struct chunks *c, struct chunk_check *req)
 {
-    if (req_begin(c, req)) {
+    if (check_begin(c, req)) {
         req->size_out = 0;
-        disk_step(req, check_run);
+        disk_step(&req->base, check_run);
     }
 }
 
@@ -146,7 +152,8 @@ static int find_next(struct chunks *c, enum index_db db, struct next *next)
 static void next_run(struct work *work)
 {
     struct chunk_req *req = req_of(work);
-    struct next data = {.after = req->id}, manifest = {.after = req->id};
+    struct chunk_check *check = check_of(req);
+    struct next data = {.after = check->id}, manifest = {.after = check->id};
     int rv = find_next(req->chunks, DB_CHUNK, &data);
     rv = rv == 0 ? find_next(req->chunks, DB_MANIFEST, &manifest) : rv;
     if (rv != 0 || (!data.any && !manifest.any)) {
@@ -156,23 +163,23 @@ static void next_run(struct work *work)
     int order = !data.any       ? 1
                 : !manifest.any ? -1
                                 : memcmp(&data.found, &manifest.found, sizeof(data.found));
-    req->id = order > 0 ? manifest.found : data.found;
+    check->id = order > 0 ? manifest.found : data.found;
     rv = order >= 0 ? check_manifest(req) : 0;
     if (rv != 0 || order > 0) {
         req_finish(req, rv);
         return;
     }
     rv = check_data(req);
-    bool collected = rv == TSR_ENOENT && !chunk_is_needed(req->chunks, &req->id, true);
+    bool collected = rv == TSR_ENOENT && !chunk_is_needed(req->chunks, &check->id, true);
     check_end(req, collected ? 0 : rv);
 }
 
-void chunk_check_next(struct chunks *c, struct chunk_req *req)
+void chunk_check_next(struct chunks *c, struct chunk_check *req)
 {
-    if (req_begin(c, req)) {
+    if (check_begin(c, req)) {
         req->size_out = 0;
         req->verify = true;
-        disk_step(req, next_run);
+        disk_step(&req->base, next_run);
     }
 }
 
@@ -214,21 +221,18 @@ int chunk_memo_get(struct chunks *c, const char *name, void *out, size_t size)
     return rv == TSR_ECORRUPT ? TSR_ENOENT : rv;
 }
 
+REQ_TYPE(memo_put)
+
 static int memo_step(struct chunk_req *req, void *txn)
 {
     struct index ix = index_of(req->chunks, txn);
-    const struct chunk_memo *memo = req->data;
+    const struct chunk_memo_put *memo = memo_put_of(req);
     return index_flag_put(&ix, memo->name, memo->data, memo->size);
 }
 
-static void memo_then(struct chunk_req *req)
+void chunk_memo_put(struct chunks *c, struct chunk_memo_put *req)
 {
-    req_finish(req, req->status);
-}
-
-void chunk_memo_put(struct chunks *c, struct chunk_req *req)
-{
-    if (req_begin(c, req)) {
-        index_step(req, memo_step, memo_then);
+    if (memo_put_begin(c, req)) {
+        index_step(&req->base, memo_step, req_finish_then);
     }
 }

@@ -112,7 +112,23 @@ static inline struct chunk_req *req_of(struct work *work)
     return container_of(work, struct chunk_req, work);
 }
 /* Common start of each call. False when the service is closing; the callback will say so. */
-bool req_begin(struct chunks *c, struct chunk_req *req);
+bool req_begin(struct chunks *c, struct chunk_req *req, struct loop *loop,
+               void (*deliver)(struct chunk_req *req));
+/* Defines, for requests of type `struct chunk_NAME`, NAME_begin, which is req_begin for them, and
+ * NAME_of, which finds the request that a step belongs to. */
+#define REQ_TYPE(name)                                                          \
+    static inline struct chunk_##name *name##_of(struct chunk_req *req)         \
+    {                                                                           \
+        return container_of(req, struct chunk_##name, base);                    \
+    }                                                                           \
+    static inline void name##_deliver(struct chunk_req *req)                    \
+    {                                                                           \
+        name##_of(req)->cb(name##_of(req), req->status);                        \
+    }                                                                           \
+    static inline bool name##_begin(struct chunks *c, struct chunk_##name *req) \
+    {                                                                           \
+        return req_begin(c, &req->base, req->loop, name##_deliver);             \
+    }
 
 /* Index thread: notes that a session is in use. TSR_ECANCELED: it has ended. */
 int session_touch(struct chunks *c, const uint8_t *session);
@@ -143,7 +159,7 @@ void chunks_release_holder(struct chunks *c);
 /* The same for a queued turn, which must not keep a collection from beginning. */
 enum { HOLD_TURN = 1 << 16 };
 void chunks_release_turn(struct chunks *c);
-bool chunks_start_collect(struct chunks *c, struct chunk_req *req);
+bool chunks_start_collect(struct chunks *c, struct chunk_collect *req);
 /* Blocking, at open. */
 int chunks_rebuild(struct chunks *c, struct err *err);
 
@@ -173,7 +189,7 @@ int chunk_set_aside(struct chunks *c, const struct chunk_id *id);
  * be lost. */
 bool chunk_is_needed(struct chunks *c, const struct chunk_id *id, bool known);
 /* Disk pool: ends a read that failed with @rv. Moves a bad copy aside, and notes a lost chunk. */
-void chunk_read_failed(struct chunk_req *req, int rv);
+void chunk_read_failed(struct chunk_req *req, const struct chunk_id *id, int rv);
 /* Disk pool: whether a chunk was hashed since it was written, and whether others have read it
  * lately. */
 void verified_note(struct chunks *c, const struct chunk_id *id, const struct chunk_place *place);

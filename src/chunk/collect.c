@@ -18,8 +18,8 @@
 enum { SLICE = 64, EXPIRE_MAX = 64 };
 
 struct collect {
-    struct chunk_req req;         /* carries our own steps between the threads */
-    struct chunk_req *for_caller; /* NULL: the timer's */
+    struct chunk_req req;             /* carries our own steps between the threads */
+    struct chunk_collect *for_caller; /* NULL: the timer's */
     struct chunk_id ids[SLICE];
     int results[SLICE];
     size_t count, removed;
@@ -27,7 +27,7 @@ struct collect {
     struct chunk_id after; /* the last row of the slice before */
 };
 
-static struct collect *collect_of(struct chunk_req *req)
+static struct collect *run_of(struct chunk_req *req)
 {
     return container_of(req, struct collect, req);
 }
@@ -98,7 +98,7 @@ static void unmark(struct collect *run)
 
 static int mark_step(struct chunk_req *req, void *txn)
 {
-    struct collect *run = collect_of(req);
+    struct collect *run = run_of(req);
     struct index ix = index_of(req->chunks, txn);
     int rv = run->begun ? 0 : expire_sessions(req->chunks, &ix);
     run->count = 0;
@@ -127,8 +127,8 @@ static void collect_end(struct collect *run, int status)
 {
     struct chunks *c = run->req.chunks;
     if (run->for_caller != NULL) {
-        run->for_caller->size_out = run->removed;
-        req_finish(run->for_caller, status);
+        run->for_caller->deleted = run->removed;
+        req_finish(&run->for_caller->base, status);
     }
     if (run->removed > 0) {
         log_info("chunk", "collected chunks=%zu", run->removed);
@@ -145,7 +145,7 @@ static void leave_half_way(struct collect *run)
 
 static int sweep_step(struct chunk_req *req, void *txn)
 {
-    struct collect *run = collect_of(req);
+    struct collect *run = run_of(req);
     struct index ix = index_of(req->chunks, txn);
     int rv = 0;
     for (size_t i = 0; rv == 0 && i < run->count; i++) {
@@ -167,7 +167,7 @@ static void mark_then(struct chunk_req *req);
 
 static void sweep_then(struct chunk_req *req)
 {
-    struct collect *run = collect_of(req);
+    struct collect *run = run_of(req);
     struct chunks *c = req->chunks;
     size_t failed = 0;
     for (size_t i = 0; i < run->count; i++) {
@@ -195,7 +195,7 @@ static void sweep_then(struct chunk_req *req)
 static void unlink_run(struct work *work)
 {
     struct chunk_req *req = req_of(work);
-    struct collect *run = collect_of(req);
+    struct collect *run = run_of(req);
     struct chunk_store *store = req->chunks->store;
     if (atomic_load(&req->chunks->closing)) {
         leave_half_way(run);
@@ -214,7 +214,7 @@ static void unlink_run(struct work *work)
 
 static void mark_then(struct chunk_req *req)
 {
-    struct collect *run = collect_of(req);
+    struct collect *run = run_of(req);
     if (req->status != 0 || run->count == 0) {
         unmark(run);
         index_unpark(req->chunks);
@@ -229,7 +229,7 @@ static void mark_then(struct chunk_req *req)
     disk_step(req, unlink_run);
 }
 
-bool chunks_start_collect(struct chunks *c, struct chunk_req *req)
+bool chunks_start_collect(struct chunks *c, struct chunk_collect *req)
 {
     struct collect *run = calloc(1, sizeof *run);
     if (run == NULL) {
@@ -242,13 +242,15 @@ bool chunks_start_collect(struct chunks *c, struct chunk_req *req)
     return true;
 }
 
-void chunk_collect(struct chunks *c, struct chunk_req *req)
+REQ_TYPE(collect)
+
+void chunk_collect(struct chunks *c, struct chunk_collect *req)
 {
-    if (!req_begin(c, req)) {
+    if (!collect_begin(c, req)) {
         return;
     }
-    req->size_out = 0;
+    req->deleted = 0;
     if (!chunks_start_collect(c, req)) {
-        req_finish(req, TSR_ENOMEM);
+        req_finish(&req->base, TSR_ENOMEM);
     }
 }

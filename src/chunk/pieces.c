@@ -76,14 +76,17 @@ static bool is_newer(const struct chunk_piece *piece, const struct piece_row *th
                : memcmp(piece->manifest.bytes, than->manifest, sizeof(than->manifest)) > 0;
 }
 
+REQ_TYPE(piece_keep)
+
 static int keep_step(struct chunk_req *req, void *txn)
 {
+    struct chunk_piece_keep *keep = piece_keep_of(req);
     struct chunks *c = req->chunks;
     struct index ix = index_of(c, txn);
-    const struct chunk_piece *piece = req->data;
+    const struct chunk_piece *piece = keep->piece;
     struct piece_row old, row = {.at_us = piece->at_us, .size = piece->size};
     uint8_t key[PIECE_KEY];
-    key_of(req->session, piece->number, key);
+    key_of(keep->upload, piece->number, key);
     int rv = row_get(&ix, key, &old);
     bool known = rv == 0;
     if (rv != 0 && rv != TSR_ENOENT && rv != TSR_ECORRUPT) {
@@ -109,10 +112,10 @@ static int keep_step(struct chunk_req *req, void *txn)
                    : kv_put(c->index, txn, DB_PIECE, key_val(key), kv_val_of(&row, sizeof(row)));
 }
 
-void chunk_piece_keep(struct chunks *c, struct chunk_req *req)
+void chunk_piece_keep(struct chunks *c, struct chunk_piece_keep *req)
 {
-    if (req_begin(c, req)) {
-        index_step(req, keep_step, req_finish_then);
+    if (piece_keep_begin(c, req)) {
+        index_step(&req->base, keep_step, req_finish_then);
     }
 }
 
@@ -141,24 +144,27 @@ static int first_of(struct index *ix, const uint8_t *upload, uint8_t key[PIECE_K
     return rv;
 }
 
+REQ_TYPE(pieces_drop)
+
 static int drop_step(struct chunk_req *req, void *txn)
 {
+    struct chunk_pieces_drop *drop = pieces_drop_of(req);
     struct chunks *c = req->chunks;
     struct index ix = index_of(c, txn);
     int rv = 0;
-    req->size_out = 0;
-    while (rv == 0 && req->size_out < DROP_SLICE) {
+    drop->dropped = 0;
+    while (rv == 0 && drop->dropped < DROP_SLICE) {
         uint8_t key[PIECE_KEY];
         struct piece_row row;
         struct chunk_id manifest;
-        rv = first_of(&ix, req->session, key, &row);
+        rv = first_of(&ix, drop->upload, key, &row);
         if (rv == TSR_ENOENT) {
             return 0;
         }
         memcpy(manifest.bytes, row.manifest, sizeof(manifest.bytes));
         rv = rv == 0 ? kv_del(c->index, txn, DB_PIECE, key_val(key)) : rv;
         rv = rv == 0 ? let_go(c, &ix, &manifest) : rv;
-        req->size_out++;
+        drop->dropped++;
     }
     return rv;
 }
@@ -166,17 +172,18 @@ static int drop_step(struct chunk_req *req, void *txn)
 /* Drops one slice at a time, so that other requests run in between. */
 static void drop_then(struct chunk_req *req)
 {
-    if (req->status == 0 && req->size_out == DROP_SLICE && !atomic_load(&req->chunks->closing)) {
+    struct chunk_pieces_drop *drop = pieces_drop_of(req);
+    if (req->status == 0 && drop->dropped == DROP_SLICE && !atomic_load(&req->chunks->closing)) {
         index_step(req, drop_step, drop_then);
         return;
     }
     req_finish(req, req->status);
 }
 
-void chunk_pieces_drop(struct chunks *c, struct chunk_req *req)
+void chunk_pieces_drop(struct chunks *c, struct chunk_pieces_drop *req)
 {
-    if (req_begin(c, req)) {
-        index_step(req, drop_step, drop_then);
+    if (pieces_drop_begin(c, req)) {
+        index_step(&req->base, drop_step, drop_then);
     }
 }
 

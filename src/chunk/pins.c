@@ -39,12 +39,15 @@ static int row_put(struct index *ix, const char *name, const struct pin_row *row
 
 /* --- add, remove ---------------------------------------------------------------------------- */
 
+REQ_TYPE(pin_change)
+
 static int add_step(struct chunk_req *req, void *txn)
 {
+    struct chunk_pin_change *change = pin_change_of(req);
     struct index ix = index_of(req->chunks, txn);
     int rv = 0;
-    for (size_t i = 0; rv == 0 && i < req->pin_count; i++) {
-        const struct chunk_pin *pin = &req->pins[i];
+    for (size_t i = 0; rv == 0 && i < change->pin_count; i++) {
+        const struct chunk_pin *pin = &change->pins[i];
         struct pin_row row;
         rv = row_get(&ix, pin->name, &row);
         if (rv == 0 && memcmp(row.manifest, pin->manifest.bytes, sizeof(row.manifest)) == 0) {
@@ -62,10 +65,11 @@ static int add_step(struct chunk_req *req, void *txn)
 
 static int remove_step(struct chunk_req *req, void *txn)
 {
+    struct chunk_pin_change *change = pin_change_of(req);
     struct chunks *c = req->chunks;
     int rv = 0;
-    for (size_t i = 0; rv == 0 && i < req->pin_count; i++) {
-        rv = kv_del(c->index, txn, DB_PIN, name_val(req->pins[i].name));
+    for (size_t i = 0; rv == 0 && i < change->pin_count; i++) {
+        rv = kv_del(c->index, txn, DB_PIN, name_val(change->pins[i].name));
         rv = rv == TSR_ENOENT ? 0 : rv;
     }
     c->sync_wanted = true;
@@ -78,17 +82,17 @@ static void changed_then(struct chunk_req *req)
     req_finish(req, req->status);
 }
 
-void chunk_pin_add(struct chunks *c, struct chunk_req *req)
+void chunk_pin_add(struct chunks *c, struct chunk_pin_change *req)
 {
-    if (req_begin(c, req)) {
-        index_step(req, add_step, changed_then);
+    if (pin_change_begin(c, req)) {
+        index_step(&req->base, add_step, changed_then);
     }
 }
 
-void chunk_pin_remove(struct chunks *c, struct chunk_req *req)
+void chunk_pin_remove(struct chunks *c, struct chunk_pin_change *req)
 {
-    if (req_begin(c, req)) {
-        index_step(req, remove_step, changed_then);
+    if (pin_change_begin(c, req)) {
+        index_step(&req->base, remove_step, changed_then);
     }
 }
 

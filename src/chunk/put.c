@@ -4,24 +4,27 @@
 #include "tessera/base/metric.h"
 #include "tessera/base/sparse.h"
 
+REQ_TYPE(put)
+
 static int put_step(struct chunk_req *req, void *txn)
 {
+    struct chunk_put *put = put_of(req);
     struct index ix = index_of(req->chunks, txn);
     struct chunk_row row;
     bool deleting;
-    int rv = session_touch(req->chunks, req->session);
+    int rv = session_touch(req->chunks, put->session);
     if (rv == 0) {
-        rv = index_reserve_chunk(&ix, req->session, &req->id, &deleting);
+        rv = index_reserve_chunk(&ix, put->session, &put->id, &deleting);
     }
     if (rv == 0 && deleting) {
         return STEP_PARK;
     }
     if (rv == 0) {
-        rv = index_chunk_get(&ix, &req->id, &row);
+        rv = index_chunk_get(&ix, &put->id, &row);
     }
     if (rv == 0) {
-        req->extra = row.lost ? req : NULL; /* so that the index notes that the chunk was found */
-        req->ends_seen = atomic_load(&req->chunks->ends);
+        put->was_lost = row.lost; /* so that the index notes that the chunk was found */
+        put->ends_seen = atomic_load(&req->chunks->ends);
     }
     return rv;
 }
@@ -31,67 +34,70 @@ static int put_step(struct chunk_req *req, void *txn)
  * row is then made again for nobody, so that the file is collected, too. */
 static int behind_put_step(struct chunk_req *req, void *txn)
 {
+    struct chunk_put *put = put_of(req);
     struct index ix = index_of(req->chunks, txn);
     bool deleting = false;
-    int rv = req->extra != NULL ? index_chunk_lost(&ix, &req->id, false) : 0;
-    if (rv != 0 || !session_ended(req->chunks, req->session)) {
+    int rv = put->was_lost ? index_chunk_lost(&ix, &put->id, false) : 0;
+    if (rv != 0 || !session_ended(req->chunks, put->session)) {
         return rv;
     }
-    rv = index_reserve_chunk(&ix, req->session, &req->id, &deleting);
+    rv = index_reserve_chunk(&ix, put->session, &put->id, &deleting);
     if (rv == 0 && deleting) {
         return STEP_PARK;
     }
-    return rv == 0 ? index_session_end(&ix, req->session) : rv;
+    return rv == 0 ? index_session_end(&ix, put->session) : rv;
 }
 
 /* The bad file could not be replaced, so other replicas here lack the chunk now. */
 static int not_healed_step(struct chunk_req *req, void *txn)
 {
+    struct chunk_put *put = put_of(req);
     struct index ix = index_of(req->chunks, txn);
-    return index_chunk_lost(&ix, &req->id, true);
+    return index_chunk_lost(&ix, &put->id, true);
 }
 
 static void not_healed_then(struct chunk_req *req)
 {
     atomic_fetch_add(&req->chunks->losses, 1);
-    req_finish(req, (int)(intptr_t)req->extra);
+    req_finish(req, req->cause);
 }
 
 static void put_run(struct work *work)
 {
     struct chunk_req *req = req_of(work);
+    struct chunk_put *put = put_of(req);
     struct chunks *c = req->chunks;
     const struct chunk_store_ops *ops = c->store->ops;
-    int rv = chunk_look(c, &req->id, req->verify);
+    int rv = chunk_look(c, &put->id, put->verify);
     bool was_bad = rv == TSR_ECORRUPT;
     if (was_bad) { /* we have the good bytes */
-        rv = chunk_set_aside(c, &req->id);
+        rv = chunk_set_aside(c, &put->id);
         rv = rv == 0 ? TSR_ENOENT : rv;
-        req->extra = req; /* readers may have noted the chunk as lost meanwhile */
+        put->was_lost = true; /* readers may have noted the chunk as lost meanwhile */
     }
-    req->existed = rv == 0;
+    put->existed = rv == 0;
     if (rv == TSR_ENOENT) {
-        rv = disk_take(c, sparse_bytes(req->data, req->size));
+        rv = disk_take(c, sparse_bytes(put->data, put->size));
         if (rv == 0) {
-            rv = ops->put(c->store, CHUNK_DATA, &req->id, req->data, req->size);
+            rv = ops->put(c->store, CHUNK_DATA, &put->id, put->data, put->size);
         }
         struct chunk_place place;
-        if (rv == 0 && ops->open(c->store, CHUNK_DATA, &req->id, &place) == 0) {
+        if (rv == 0 && ops->open(c->store, CHUNK_DATA, &put->id, &place) == 0) {
             metric_add(METRIC_chunks_written_total, 1);
-            atomic_fetch_add(&c->written_bytes, req->size);
-            verified_note(c, &req->id, &place);
+            atomic_fetch_add(&c->written_bytes, put->size);
+            verified_note(c, &put->id, &place);
             ops->close(c->store, &place);
         }
     }
     if (rv == 0) {
-        counted_note(c, req->session, &req->id);
+        counted_note(c, put->session, &put->id);
     }
-    if (rv == 0 && (req->extra != NULL || atomic_load(&c->ends) != req->ends_seen)) {
+    if (rv == 0 && (put->was_lost || atomic_load(&c->ends) != put->ends_seen)) {
         index_step(req, behind_put_step, req_finish_then);
         return;
     }
     if (rv != 0 && was_bad) {
-        req->extra = (void *)(intptr_t)rv;
+        req->cause = rv;
         index_step(req, not_healed_step, not_healed_then);
         return;
     }
@@ -107,36 +113,39 @@ static void put_then(struct chunk_req *req)
     disk_step(req, put_run);
 }
 
-void chunk_put(struct chunks *c, struct chunk_req *req)
+void chunk_put(struct chunks *c, struct chunk_put *req)
 {
-    if (!req_begin(c, req)) {
+    if (!put_begin(c, req)) {
         return;
     }
     req->existed = false;
     if (req->size == 0 || req->size > c->options.chunk_bytes || chunk_id_is_zero(&req->id)) {
-        req_finish(req, TSR_EINVAL);
+        req_finish(&req->base, TSR_EINVAL);
         return;
     }
-    index_step(req, put_step, put_then);
+    index_step(&req->base, put_step, put_then);
 }
 
 /* --- have ----------------------------------------------------------------------------------- */
 
+REQ_TYPE(have)
+
 /* Reserves the chunks that have a row. Until the disk was asked, `present` means "has a row". */
 static int have_step(struct chunk_req *req, void *txn)
 {
+    struct chunk_have *have = have_of(req);
     struct index ix = index_of(req->chunks, txn);
-    int rv = session_touch(req->chunks, req->session);
-    for (size_t i = 0; rv == 0 && i < req->id_count; i++) {
+    int rv = session_touch(req->chunks, have->session);
+    for (size_t i = 0; rv == 0 && i < have->id_count; i++) {
         struct chunk_row row;
         bool deleting = false;
-        rv = index_chunk_get(&ix, &req->ids[i], &row);
+        rv = index_chunk_get(&ix, &have->ids[i], &row);
         if (rv == 0) {
-            rv = index_reserve_chunk(&ix, req->session, &req->ids[i], &deleting);
-            req->present[i] = !deleting;
+            rv = index_reserve_chunk(&ix, have->session, &have->ids[i], &deleting);
+            have->present[i] = !deleting;
         } else if (rv == TSR_ENOENT) {
             rv = 0;
-            req->present[i] = 0;
+            have->present[i] = 0;
         }
     }
     return rv;
@@ -144,10 +153,11 @@ static int have_step(struct chunk_req *req, void *txn)
 
 static int have_lost_step(struct chunk_req *req, void *txn)
 {
+    struct chunk_have *have = have_of(req);
     struct index ix = index_of(req->chunks, txn);
     int rv = 0;
-    for (size_t i = 0; rv == 0 && i < req->id_count; i++) {
-        rv = req->present[i] ? 0 : index_chunk_lost(&ix, &req->ids[i], true);
+    for (size_t i = 0; rv == 0 && i < have->id_count; i++) {
+        rv = have->present[i] ? 0 : index_chunk_lost(&ix, &have->ids[i], true);
     }
     return rv;
 }
@@ -161,14 +171,15 @@ static void have_lost_then(struct chunk_req *req)
 static void have_run(struct work *work)
 {
     struct chunk_req *req = req_of(work);
+    struct chunk_have *have = have_of(req);
     bool lost = false;
     int status = 0;
-    for (size_t i = 0; status == 0 && i < req->id_count; i++) {
-        if (req->present[i]) {
-            int rv = chunk_count_copy(req->chunks, &req->ids[i], &lost);
-            req->present[i] = rv == 0;
+    for (size_t i = 0; status == 0 && i < have->id_count; i++) {
+        if (have->present[i]) {
+            int rv = chunk_count_copy(req->chunks, &have->ids[i], &lost);
+            have->present[i] = rv == 0;
             if (rv == 0) {
-                counted_note(req->chunks, req->session, &req->ids[i]);
+                counted_note(req->chunks, have->session, &have->ids[i]);
             }
             status = rv == TSR_ENOENT ? 0 : rv;
         }
@@ -189,9 +200,9 @@ static void have_then(struct chunk_req *req)
     disk_step(req, have_run);
 }
 
-void chunk_have(struct chunks *c, struct chunk_req *req)
+void chunk_have(struct chunks *c, struct chunk_have *req)
 {
-    if (req_begin(c, req)) {
-        index_step(req, have_step, have_then);
+    if (have_begin(c, req)) {
+        index_step(&req->base, have_step, have_then);
     }
 }

@@ -114,20 +114,14 @@ bool warm_is(struct chunks *c, const struct chunk_id *id, const struct chunk_pla
 static int lost_step(struct chunk_req *req, void *txn)
 {
     struct index ix = index_of(req->chunks, txn);
-    return index_chunk_lost(&ix, &req->id, true);
+    return index_chunk_lost(&ix, req->lost, true);
 }
 
 /* The caller learns why the read failed, whether or not the note could be made. */
-static void corrupt_then(struct chunk_req *req)
+static void lost_then(struct chunk_req *req)
 {
     atomic_fetch_add(&req->chunks->losses, 1);
-    req_finish(req, TSR_ECORRUPT);
-}
-
-static void absent_then(struct chunk_req *req)
-{
-    atomic_fetch_add(&req->chunks->losses, 1);
-    req_finish(req, TSR_ENOENT);
+    req_finish(req, req->cause);
 }
 
 bool chunk_is_needed(struct chunks *c, const struct chunk_id *id, bool known)
@@ -157,21 +151,17 @@ int chunk_set_aside(struct chunks *c, const struct chunk_id *id)
     return rv;
 }
 
-static void finish_corrupt(struct chunk_req *req)
-{
-    (void)chunk_set_aside(req->chunks, &req->id);
-    index_step(req, lost_step, corrupt_then);
-}
-
-void chunk_read_failed(struct chunk_req *req, int rv)
+void chunk_read_failed(struct chunk_req *req, const struct chunk_id *id, int rv)
 {
     if (rv == TSR_ECORRUPT) {
-        finish_corrupt(req);
-    } else if (rv == TSR_ENOENT && chunk_is_needed(req->chunks, &req->id, false)) {
-        index_step(req, lost_step, absent_then);
-    } else {
+        (void)chunk_set_aside(req->chunks, id);
+    } else if (rv != TSR_ENOENT || !chunk_is_needed(req->chunks, id, false)) {
         req_finish(req, rv);
+        return;
     }
+    req->lost = id;
+    req->cause = rv;
+    index_step(req, lost_step, lost_then);
 }
 
 /* --- get ------------------------------------------------------------------------------------ */
@@ -194,7 +184,9 @@ static bool is_cached(const struct chunk_place *place)
     return place->fd >= 0 && file_cache_has(place->fd, place->offset, place->size);
 }
 
-static int get_chunk(struct chunks *c, struct chunk_req *req)
+REQ_TYPE(get)
+
+static int get_chunk(struct chunks *c, struct chunk_get *req)
 {
     struct chunk_place place;
     int rv = c->store->ops->open(c->store, CHUNK_DATA, &req->id, &place);
@@ -222,18 +214,19 @@ static int get_chunk(struct chunks *c, struct chunk_req *req)
 static void get_run(struct work *work)
 {
     struct chunk_req *req = req_of(work);
-    int rv = get_chunk(req->chunks, req);
+    struct chunk_get *get = get_of(req);
+    int rv = get_chunk(req->chunks, get);
     if (rv != 0) {
-        chunk_read_failed(req, rv);
+        chunk_read_failed(req, &get->id, rv);
         return;
     }
     req_finish(req, 0);
 }
 
-void chunk_get(struct chunks *c, struct chunk_req *req)
+void chunk_get(struct chunks *c, struct chunk_get *req)
 {
-    if (req_begin(c, req)) {
-        disk_step(req, get_run);
+    if (get_begin(c, req)) {
+        disk_step(&req->base, get_run);
     }
 }
 
@@ -305,7 +298,9 @@ int chunk_count_copy(struct chunks *c, const struct chunk_id *id, bool *lost_out
 #endif
 }
 
-static int open_chunk(struct chunks *c, struct chunk_req *req)
+REQ_TYPE(open)
+
+static int open_chunk(struct chunks *c, struct chunk_open *req)
 {
     struct chunk_place place;
     int rv = c->store->ops->open(c->store, CHUNK_DATA, &req->id, &place);
@@ -326,25 +321,25 @@ static int open_chunk(struct chunks *c, struct chunk_req *req)
     }
     warm_note(c, &req->id, &place);
     req->place = place;
-    req->size_out = place.size;
     return 0;
 }
 
 static void open_run(struct work *work)
 {
     struct chunk_req *req = req_of(work);
-    int rv = open_chunk(req->chunks, req);
+    struct chunk_open *open = open_of(req);
+    int rv = open_chunk(req->chunks, open);
     if (rv != 0) {
-        chunk_read_failed(req, rv);
+        chunk_read_failed(req, &open->id, rv);
         return;
     }
     req_finish(req, 0);
 }
 
-void chunk_open(struct chunks *c, struct chunk_req *req)
+void chunk_open(struct chunks *c, struct chunk_open *req)
 {
-    if (req_begin(c, req)) {
-        disk_step(req, open_run);
+    if (open_begin(c, req)) {
+        disk_step(&req->base, open_run);
     }
 }
 
@@ -412,17 +407,20 @@ int manifest_look(struct chunks *c, const struct chunk_id *id, struct manifest *
     return rv;
 }
 
+REQ_TYPE(manifest_get)
+
 static void manifest_run(struct work *work)
 {
     struct chunk_req *req = req_of(work);
-    int rv = manifest_read(req->chunks, &req->id, &req->manifest);
-    req_finish(req, manifest_note_loss(req->chunks, &req->id, rv));
+    struct chunk_manifest_get *get = manifest_get_of(req);
+    int rv = manifest_read(req->chunks, &get->id, &get->manifest);
+    req_finish(req, manifest_note_loss(req->chunks, &get->id, rv));
 }
 
-void chunk_manifest_get(struct chunks *c, struct chunk_req *req)
+void chunk_manifest_get(struct chunks *c, struct chunk_manifest_get *req)
 {
-    if (req_begin(c, req)) {
+    if (manifest_get_begin(c, req)) {
         req->manifest = (struct manifest){0};
-        disk_step(req, manifest_run);
+        disk_step(&req->base, manifest_run);
     }
 }

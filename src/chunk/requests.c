@@ -44,7 +44,7 @@ static void finish_task(struct task *task)
     struct work *work = container_of(task, struct work, task);
     struct chunk_req *req = req_of(work);
     loop_arrived(req->loop);
-    req->cb(req, req->status);
+    req->deliver(req);
 }
 
 void req_finish(struct chunk_req *req, int status)
@@ -59,12 +59,12 @@ void req_finish_then(struct chunk_req *req)
     req_finish(req, req->status);
 }
 
-bool req_begin(struct chunks *c, struct chunk_req *req)
+bool req_begin(struct chunks *c, struct chunk_req *req, struct loop *loop,
+               void (*deliver)(struct chunk_req *))
 {
     req->chunks = c;
-    req->extra = NULL;
-    req->missing = NULL;
-    req->missing_count = 0;
+    req->loop = loop;
+    req->deliver = deliver;
     loop_expect(req->loop);
     if (atomic_load(&c->closing)) {
         req_finish(req, TSR_ECANCELED);

@@ -9,9 +9,12 @@
 
 /* --- seal ----------------------------------------------------------------------------------- */
 
+REQ_TYPE(seal)
+
 static void seal_end(struct chunk_req *req, int status)
 {
-    manifest_free(&req->manifest);
+    struct chunk_seal *seal = seal_of(req);
+    manifest_free(&seal->manifest);
     req_finish(req, status);
 }
 
@@ -23,8 +26,9 @@ static bool is_dropping(struct chunks *c, const struct chunk_id *id)
 /* A manifest whose session ended meanwhile is noted, too: perhaps nobody needs it. */
 static void seal_end_then(struct chunk_req *req)
 {
+    struct chunk_seal *seal = seal_of(req);
     if (req->status == 0 || req->status == TSR_ECANCELED) {
-        sealed_note(req->chunks, &req->id);
+        sealed_note(req->chunks, &seal->id);
     }
     seal_end(req, req->status);
 }
@@ -65,10 +69,11 @@ static int take_references(struct index *ix, const struct chunk_id *id, const st
 
 static int note_missing_step(struct chunk_req *req, void *txn)
 {
+    struct chunk_seal *seal = seal_of(req);
     struct index ix = index_of(req->chunks, txn);
     int rv = 0;
-    for (size_t i = 0; rv == 0 && i < req->missing_count; i++) {
-        rv = index_chunk_lost(&ix, &req->missing[i], true);
+    for (size_t i = 0; rv == 0 && i < seal->missing_count; i++) {
+        rv = index_chunk_lost(&ix, &seal->missing[i], true);
     }
     return rv;
 }
@@ -84,21 +89,22 @@ static void note_missing_then(struct chunk_req *req)
  * it needs a row all the same: only what has one can be dropped. */
 static int seal_commit_step(struct chunk_req *req, void *txn)
 {
+    struct chunk_seal *seal = seal_of(req);
     struct chunks *c = req->chunks;
     struct index ix = index_of(c, txn);
     struct manifest_row row;
-    const struct manifest *m = &req->manifest;
-    bool ended = session_ended(c, req->session);
-    int rv = index_manifest_get(&ix, &req->id, &row);
-    if (rv == 0 && is_dropping(c, &req->id)) {
+    const struct manifest *m = &seal->manifest;
+    bool ended = session_ended(c, seal->session);
+    int rv = index_manifest_get(&ix, &seal->id, &row);
+    if (rv == 0 && is_dropping(c, &seal->id)) {
         return STEP_PARK;
     }
     if (rv == TSR_ENOENT) {
-        rv = take_references(&ix, &req->id, m);
+        rv = take_references(&ix, &seal->id, m);
     } else if (rv == 0 && row.state != ROW_NORMAL && !ended) {
         /* a drop failed at its end, so the references still count */
         row.state = ROW_NORMAL;
-        rv = index_manifest_put(&ix, &req->id, &row);
+        rv = index_manifest_put(&ix, &seal->id, &row);
     }
     if (rv == TSR_EBUSY || (rv == 0 && ended)) {
         if (rv != 0) {
@@ -108,12 +114,12 @@ static int seal_commit_step(struct chunk_req *req, void *txn)
         return 0;
     }
     if (rv == 0) {
-        rv = index_reserve_manifest(&ix, req->session, &req->id);
+        rv = index_reserve_manifest(&ix, seal->session, &seal->id);
     }
     for (uint32_t i = 0; rv == 0 && i < m->count; i++) {
         rv = chunk_id_is_zero(&m->chunks[i])
                  ? 0
-                 : index_unreserve_chunk(&ix, req->session, &m->chunks[i]);
+                 : index_unreserve_chunk(&ix, seal->session, &m->chunks[i]);
     }
     if (rv == 0 && atomic_load(&c->lost_count) > 0) {
         rv = find_again(c, &ix, m);
@@ -126,10 +132,11 @@ static int seal_commit_step(struct chunk_req *req, void *txn)
  * for this session, and need no second pass. */
 static int find_missing(struct chunk_req *req, bool *lost_out)
 {
-    const struct manifest *m = &req->manifest;
+    struct chunk_seal *seal = seal_of(req);
+    const struct manifest *m = &seal->manifest;
     for (uint32_t i = 0; i < m->count; i++) {
         if (chunk_id_is_zero(&m->chunks[i]) ||
-            counted_is(req->chunks, req->session, &m->chunks[i])) {
+            counted_is(req->chunks, seal->session, &m->chunks[i])) {
             continue;
         }
         int rv = chunk_count_copy(req->chunks, &m->chunks[i], lost_out);
@@ -139,38 +146,40 @@ static int find_missing(struct chunk_req *req, bool *lost_out)
         if (rv != TSR_ENOENT) {
             return rv;
         }
-        if (req->missing == NULL) {
-            req->missing = malloc((size_t)(m->count - i) * sizeof *req->missing);
-            if (req->missing == NULL) {
+        if (seal->missing == NULL) {
+            seal->missing = malloc((size_t)(m->count - i) * sizeof *seal->missing);
+            if (seal->missing == NULL) {
                 return TSR_ENOMEM;
             }
         }
-        req->missing[req->missing_count++] = m->chunks[i];
+        seal->missing[seal->missing_count++] = m->chunks[i];
     }
-    return req->missing_count > 0 ? TSR_ENOENT : 0;
+    return seal->missing_count > 0 ? TSR_ENOENT : 0;
 }
 
 /* The file of the manifest may be there already, because an image has the same data. The store does
  * not write it again, so a damaged one must be moved aside first. */
 static int make_durable(struct chunk_req *req)
 {
+    struct chunk_seal *seal = seal_of(req);
     struct chunk_store *store = req->chunks->store;
     struct manifest old = {0};
-    (void)manifest_look(req->chunks, &req->id, &old);
+    (void)manifest_look(req->chunks, &seal->id, &old);
     manifest_free(&old);
-    int rv = store->ops->sync(store, CHUNK_DATA, req->manifest.chunks, req->manifest.count);
+    int rv = store->ops->sync(store, CHUNK_DATA, seal->manifest.chunks, seal->manifest.count);
     if (rv == 0) {
-        rv = store->ops->put(store, CHUNK_MANIFEST, &req->id, req->data, req->size);
+        rv = store->ops->put(store, CHUNK_MANIFEST, &seal->id, seal->data, seal->size);
     }
-    return rv == 0 ? store->ops->sync(store, CHUNK_MANIFEST, &req->id, 1) : rv;
+    return rv == 0 ? store->ops->sync(store, CHUNK_MANIFEST, &seal->id, 1) : rv;
 }
 
 static void seal_disk_run(struct work *work)
 {
     struct chunk_req *req = req_of(work);
+    struct chunk_seal *seal = seal_of(req);
     bool lost = false;
     int rv = find_missing(req, &lost);
-    if (rv == TSR_ENOENT && !req->incomplete) {
+    if (rv == TSR_ENOENT && !seal->incomplete) {
         if (lost) {
             index_step(req, note_missing_step, note_missing_then);
         } else {
@@ -180,9 +189,9 @@ static void seal_disk_run(struct work *work)
     }
     rv = rv == 0 || rv == TSR_ENOENT ? make_durable(req) : rv;
     if (rv != 0) {
-        free(req->missing);
-        req->missing = NULL;
-        req->missing_count = 0;
+        free(seal->missing);
+        seal->missing = NULL;
+        seal->missing_count = 0;
         seal_end(req, rv);
         return;
     }
@@ -191,27 +200,28 @@ static void seal_disk_run(struct work *work)
 
 static int seal_reserve_step(struct chunk_req *req, void *txn)
 {
+    struct chunk_seal *seal = seal_of(req);
     struct chunks *c = req->chunks;
     struct index ix = index_of(c, txn);
     struct manifest_row row;
-    int rv = index_manifest_get(&ix, &req->id, &row);
-    if (rv == 0 && is_dropping(c, &req->id)) {
+    int rv = index_manifest_get(&ix, &seal->id, &row);
+    if (rv == 0 && is_dropping(c, &seal->id)) {
         return STEP_PARK; /* it is being dropped: seal it again afterwards */
     }
     bool known = rv == 0;
     if (rv == 0 || rv == TSR_ENOENT) {
-        rv = session_touch(c, req->session);
+        rv = session_touch(c, seal->session);
     }
     if (rv == 0) {
-        map_del(&c->marks, req->id.bytes, 32);
+        map_del(&c->marks, seal->id.bytes, 32);
     }
     if (rv == 0 && known) { /* the references stay as they are, and the chunks are checked below */
-        rv = index_reserve_manifest(&ix, req->session, &req->id);
+        rv = index_reserve_manifest(&ix, seal->session, &seal->id);
     }
-    for (uint32_t i = 0; rv == 0 && i < req->manifest.count; i++) {
+    for (uint32_t i = 0; rv == 0 && i < seal->manifest.count; i++) {
         bool deleting = false;
-        if (!chunk_id_is_zero(&req->manifest.chunks[i])) {
-            rv = index_reserve_chunk(&ix, req->session, &req->manifest.chunks[i], &deleting);
+        if (!chunk_id_is_zero(&seal->manifest.chunks[i])) {
+            rv = index_reserve_chunk(&ix, seal->session, &seal->manifest.chunks[i], &deleting);
         }
         if (deleting) {
             return STEP_PARK;
@@ -232,13 +242,14 @@ static void seal_reserve_then(struct chunk_req *req)
 static void seal_check_run(struct work *work)
 {
     struct chunk_req *req = req_of(work);
+    struct chunk_seal *seal = seal_of(req);
     struct chunk_id is;
-    digest_of(DIGEST_SHA256, req->data, req->size, is.bytes);
-    int rv = chunk_id_equal(&is, &req->id) ? 0 : TSR_ECORRUPT;
+    digest_of(DIGEST_SHA256, seal->data, seal->size, is.bytes);
+    int rv = chunk_id_equal(&is, &seal->id) ? 0 : TSR_ECORRUPT;
     if (rv == 0) {
-        rv = manifest_decode(req->data, req->size, &req->manifest);
+        rv = manifest_decode(seal->data, seal->size, &seal->manifest);
     }
-    if (rv == 0 && req->manifest.chunk_bytes != req->chunks->options.chunk_bytes) {
+    if (rv == 0 && seal->manifest.chunk_bytes != req->chunks->options.chunk_bytes) {
         rv = TSR_EINVAL;
     }
     if (rv != 0) {
@@ -248,11 +259,13 @@ static void seal_check_run(struct work *work)
     index_step(req, seal_reserve_step, seal_reserve_then);
 }
 
-void chunk_seal(struct chunks *c, struct chunk_req *req)
+void chunk_seal(struct chunks *c, struct chunk_seal *req)
 {
-    if (req_begin(c, req)) {
+    req->missing = NULL;
+    req->missing_count = 0;
+    if (seal_begin(c, req)) {
         req->manifest = (struct manifest){0};
-        disk_step(req, seal_check_run);
+        disk_step(&req->base, seal_check_run);
     }
 }
 
@@ -275,10 +288,13 @@ static int manifest_has(struct chunks *c, const struct chunk_id *id)
     return rv == 0 ? c->store->ops->has(c->store, CHUNK_MANIFEST, id) : rv;
 }
 
+REQ_TYPE(manifest_has)
+
 static void has_run(struct work *work)
 {
     struct chunk_req *req = req_of(work);
-    req_finish(req, manifest_has(req->chunks, &req->id));
+    struct chunk_manifest_has *has = manifest_has_of(req);
+    req_finish(req, manifest_has(req->chunks, &has->id));
 }
 
 bool chunk_manifest_here(struct chunks *c, const struct chunk_id *id)
@@ -294,10 +310,10 @@ bool chunk_manifest_here(struct chunks *c, const struct chunk_id *id)
     return rv == 0 && row.state == ROW_NORMAL;
 }
 
-void chunk_manifest_has(struct chunks *c, struct chunk_req *req)
+void chunk_manifest_has(struct chunks *c, struct chunk_manifest_has *req)
 {
-    if (req_begin(c, req)) {
-        disk_step(req, has_run);
+    if (manifest_has_begin(c, req)) {
+        disk_step(&req->base, has_run);
     }
 }
 
@@ -333,8 +349,11 @@ static int add_id(void *arg, struct kv_val key, struct kv_val val)
     return 0;
 }
 
+REQ_TYPE(list)
+
 static int list_ids(struct chunk_req *req, enum index_db db)
 {
+    struct chunk_list *out = list_of(req);
     struct chunks *c = req->chunks;
     struct kv_txn *txn;
     struct id_list list = {.manifests = db == DB_MANIFEST};
@@ -349,28 +368,29 @@ static int list_ids(struct chunk_req *req, enum index_db db)
         free(list.ids);
         return rv;
     }
-    req->missing = list.ids;
-    req->missing_count = list.count;
+    out->ids = list.ids;
+    out->count = list.count;
     return 0;
 }
 
 /* Leaves out manifests whose file was lost or moved aside, because they are no replicas. */
 static int keep_those_on_disk(struct chunk_req *req)
 {
+    struct chunk_list *out = list_of(req);
     struct chunk_store *store = req->chunks->store;
     size_t kept = 0;
-    for (size_t i = 0; i < req->missing_count; i++) {
-        int rv = store->ops->has(store, CHUNK_MANIFEST, &req->missing[i]);
+    for (size_t i = 0; i < out->count; i++) {
+        int rv = store->ops->has(store, CHUNK_MANIFEST, &out->ids[i]);
         if (rv == 0) {
-            req->missing[kept++] = req->missing[i];
+            out->ids[kept++] = out->ids[i];
         } else if (rv != TSR_ENOENT) {
-            free(req->missing);
-            req->missing = NULL;
-            req->missing_count = 0;
+            free(out->ids);
+            out->ids = NULL;
+            out->count = 0;
             return rv;
         }
     }
-    req->missing_count = kept;
+    out->count = kept;
     return 0;
 }
 
@@ -381,10 +401,12 @@ static void list_run(struct work *work)
     req_finish(req, rv == 0 ? keep_those_on_disk(req) : rv);
 }
 
-void chunk_manifest_list(struct chunks *c, struct chunk_req *req)
+void chunk_manifest_list(struct chunks *c, struct chunk_list *req)
 {
-    if (req_begin(c, req)) {
-        disk_step(req, list_run);
+    req->ids = NULL;
+    req->count = 0;
+    if (list_begin(c, req)) {
+        disk_step(&req->base, list_run);
     }
 }
 
@@ -394,10 +416,12 @@ static void lost_run(struct work *work)
     req_finish(req, list_ids(req, DB_LOST));
 }
 
-void chunk_lost_list(struct chunks *c, struct chunk_req *req)
+void chunk_lost_list(struct chunks *c, struct chunk_list *req)
 {
-    if (req_begin(c, req)) {
-        disk_step(req, lost_run);
+    req->ids = NULL;
+    req->count = 0;
+    if (list_begin(c, req)) {
+        disk_step(&req->base, lost_run);
     }
 }
 
@@ -419,82 +443,92 @@ void chunk_manifest_release(struct chunks *c, const struct chunk_id *id)
 }
 
 /* Whether a session, an upload in pieces, or a download needs the manifest. */
-static bool manifest_needed(struct chunk_req *req, const struct manifest_row *row)
+static bool manifest_needed(struct chunks *c, const struct chunk_id *id,
+                            const struct manifest_row *row)
 {
-    return row->reserved > 0 || row->pieces > 0 || atomic_load(held(req->chunks, &req->id)) > 0;
+    return row->reserved > 0 || row->pieces > 0 || atomic_load(held(c, id)) > 0;
 }
+
+REQ_TYPE(manifest_mark)
 
 static int mark_step(struct chunk_req *req, void *txn)
 {
+    struct chunk_manifest_mark *mark = manifest_mark_of(req);
     struct index ix = index_of(req->chunks, txn);
     struct manifest_row row;
-    int rv = index_manifest_get(&ix, &req->id, &row);
+    int rv = index_manifest_get(&ix, &mark->id, &row);
     if (rv == TSR_ENOENT || (rv == 0 && row.state != ROW_NORMAL)) {
         req->status = TSR_ENOENT;
         return 0;
     }
-    if (rv == 0 && manifest_needed(req, &row)) {
+    if (rv == 0 && manifest_needed(req->chunks, &mark->id, &row)) {
         req->status = TSR_EBUSY;
         return 0;
     }
-    return rv != 0 ? rv : map_put(&req->chunks->marks, req->id.bytes, 32, req->chunks);
+    return rv != 0 ? rv : map_put(&req->chunks->marks, mark->id.bytes, 32, req->chunks);
 }
 
-void chunk_manifest_mark(struct chunks *c, struct chunk_req *req)
+void chunk_manifest_mark(struct chunks *c, struct chunk_manifest_mark *req)
 {
-    if (req_begin(c, req)) {
-        index_step(req, mark_step, req_finish_then);
+    if (manifest_mark_begin(c, req)) {
+        index_step(&req->base, mark_step, req_finish_then);
     }
 }
 
+REQ_TYPE(manifest_drop)
+
 static int drop_mark_step(struct chunk_req *req, void *txn)
 {
+    struct chunk_manifest_drop *drop = manifest_drop_of(req);
     struct chunks *c = req->chunks;
     struct index ix = index_of(c, txn);
     struct manifest_row row;
-    int rv = index_manifest_get(&ix, &req->id, &row);
+    int rv = index_manifest_get(&ix, &drop->id, &row);
     if (rv == TSR_ENOENT || (rv == 0 && row.state != ROW_NORMAL)) {
         req->status = TSR_ENOENT;
         return 0;
     }
-    if (rv == 0 && (manifest_needed(req, &row) ||
-                    (req->verify && map_get(&c->marks, req->id.bytes, 32) == NULL))) {
+    if (rv == 0 && (manifest_needed(req->chunks, &drop->id, &row) ||
+                    (drop->if_marked && map_get(&c->marks, drop->id.bytes, 32) == NULL))) {
         req->status = TSR_EBUSY;
         return 0;
     }
     if (rv == 0) {
         row.state = ROW_DELETING;
-        rv = index_manifest_put(&ix, &req->id, &row);
+        rv = index_manifest_put(&ix, &drop->id, &row);
     }
-    rv = rv == 0 ? map_put(&c->dropping, req->id.bytes, 32, c) : rv;
-    req->extra = rv == 0 ? c : NULL;
+    rv = rv == 0 ? map_put(&c->dropping, drop->id.bytes, 32, c) : rv;
+    drop->begun = rv == 0;
     return rv;
 }
 
 static int drop_commit_step(struct chunk_req *req, void *txn)
 {
+    struct chunk_manifest_drop *drop = manifest_drop_of(req);
     struct chunks *c = req->chunks;
     struct index ix = index_of(c, txn);
-    int rv = index_unref_all(&ix, &req->manifest);
+    int rv = index_unref_all(&ix, &drop->manifest);
     if (rv == 0) {
-        rv = index_manifest_del(&ix, &req->id);
+        rv = index_manifest_del(&ix, &drop->id);
     }
-    map_del(&c->marks, req->id.bytes, 32);
+    map_del(&c->marks, drop->id.bytes, 32);
     return rv;
 }
 
 static void drop_over(struct chunk_req *req)
 {
-    map_del(&req->chunks->dropping, req->id.bytes, 32);
+    struct chunk_manifest_drop *drop = manifest_drop_of(req);
+    map_del(&req->chunks->dropping, drop->id.bytes, 32);
     index_unpark(req->chunks);
 }
 
 static void drop_end_then(struct chunk_req *req)
 {
+    struct chunk_manifest_drop *drop = manifest_drop_of(req);
     if (req->status != 0) {
         atomic_store(&req->chunks->untidy, true);
     }
-    manifest_free(&req->manifest);
+    manifest_free(&drop->manifest);
     drop_over(req);
     req_finish(req, req->status);
 }
@@ -502,24 +536,24 @@ static void drop_end_then(struct chunk_req *req)
 /* The disk refused the drop, so the replica is as it was before. */
 static int drop_undo_step(struct chunk_req *req, void *txn)
 {
+    struct chunk_manifest_drop *drop = manifest_drop_of(req);
     struct index ix = index_of(req->chunks, txn);
     struct manifest_row row;
-    int rv = index_manifest_get(&ix, &req->id, &row);
+    int rv = index_manifest_get(&ix, &drop->id, &row);
     if (rv == 0) {
         row.state = ROW_NORMAL;
-        rv = index_manifest_put(&ix, &req->id, &row);
+        rv = index_manifest_put(&ix, &drop->id, &row);
     }
     return rv;
 }
 
 static void drop_undo_then(struct chunk_req *req)
 {
-    int why = (int)(intptr_t)req->extra;
     if (req->status != 0) {
         atomic_store(&req->chunks->untidy, true);
     }
     drop_over(req);
-    req_finish(req, why);
+    req_finish(req, req->cause);
 }
 
 /* A manifest that can no longer be read (ENOENT, ECORRUPT) does not tell its references. They stay
@@ -527,28 +561,29 @@ static void drop_undo_then(struct chunk_req *req)
 static void drop_run(struct work *work)
 {
     struct chunk_req *req = req_of(work);
+    struct chunk_manifest_drop *drop = manifest_drop_of(req);
     struct chunk_store *store = req->chunks->store;
-    int rv = manifest_load(req->chunks, &req->id, &req->manifest);
+    int rv = manifest_load(req->chunks, &drop->id, &drop->manifest);
     if (rv == TSR_ENOENT || rv == TSR_ECORRUPT || rv == TSR_EIO) {
         log_warn("chunk", "dropping an unreadable manifest: its chunks stay until the next start");
         atomic_store(&req->chunks->untidy, true);
         rv = 0;
     }
     if (rv == 0) {
-        rv = store->ops->remove(store, CHUNK_MANIFEST, &req->id);
+        rv = store->ops->remove(store, CHUNK_MANIFEST, &drop->id);
         rv = rv == TSR_ENOENT ? 0 : rv;
     }
     if (rv == 0) {
-        rv = store->ops->sync(store, CHUNK_MANIFEST, &req->id, 1);
+        rv = store->ops->sync(store, CHUNK_MANIFEST, &drop->id, 1);
         if (rv != 0) { /* the file may or may not come back, so the next start decides */
             atomic_store(&req->chunks->untidy, true);
-            manifest_free(&req->manifest);
+            manifest_free(&drop->manifest);
             rv = 0;
         }
     }
     if (rv != 0) {
-        manifest_free(&req->manifest);
-        req->extra = (void *)(intptr_t)rv;
+        manifest_free(&drop->manifest);
+        req->cause = rv;
         index_step(req, drop_undo_step, drop_undo_then);
         return;
     }
@@ -557,8 +592,9 @@ static void drop_run(struct work *work)
 
 static void drop_then(struct chunk_req *req)
 {
+    struct chunk_manifest_drop *drop = manifest_drop_of(req);
     if (req->status != 0) {
-        if (req->extra != NULL) { /* the row was marked, but the commit failed */
+        if (drop->begun) { /* the row was marked, but the commit failed */
             drop_over(req);
         }
         req_finish(req, req->status);
@@ -567,10 +603,11 @@ static void drop_then(struct chunk_req *req)
     disk_step(req, drop_run);
 }
 
-void chunk_manifest_drop(struct chunks *c, struct chunk_req *req)
+void chunk_manifest_drop(struct chunks *c, struct chunk_manifest_drop *req)
 {
-    if (req_begin(c, req)) {
+    if (manifest_drop_begin(c, req)) {
         req->manifest = (struct manifest){0};
-        index_step(req, drop_mark_step, drop_then);
+        req->begun = false;
+        index_step(&req->base, drop_mark_step, drop_then);
     }
 }

@@ -12,7 +12,8 @@ enum { BATCH_MS = 500 }; /* no further replica is begun after this time */
 
 struct batch {
     struct replica_check check;
-    struct chunk_req req;
+    struct chunk_check check_chunk;
+    struct chunk_manifest_get get_manifest;
     struct cluster_op *op;
     uint64_t until_ms;
     uint32_t from;
@@ -81,7 +82,7 @@ static void check_replicas(struct batch *b)
 
 /* --- single chunks -------------------------------------------------------------------------- */
 
-static void manifest_listed(struct chunk_req *req, int status)
+static void manifest_listed(struct chunk_manifest_get *req, int status)
 {
     struct batch *b = req->arg;
     const struct manifest *m = &req->manifest;
@@ -111,7 +112,7 @@ static void manifest_listed(struct chunk_req *req, int status)
 static void check_chunks(struct batch *b);
 
 /* A chunk that is not there and that nothing needs is no error, but nothing was read. */
-static void chunk_checked(struct chunk_req *req, int status)
+static void chunk_checked(struct chunk_check *req, int status)
 {
     struct batch *b = req->arg;
     if (status != 0 && status != TSR_ENOENT && status != TSR_ECORRUPT) {
@@ -130,9 +131,9 @@ static void check_chunks(struct batch *b)
         answer(b, 0);
         return;
     }
-    b->req = (struct chunk_req){
+    b->check_chunk = (struct chunk_check){
         .loop = c->o.loop, .cb = chunk_checked, .arg = b, .id = b->ids[b->done], .verify = true};
-    chunk_check(c->o.chunks, &b->req);
+    chunk_check(c->o.chunks, &b->check_chunk);
 }
 
 /* --- requests ------------------------------------------------------------------------------- */
@@ -169,9 +170,9 @@ bool holdings_serve(struct cluster_op *op, const struct chunk_id *manifest, uint
     } else if (ids != NULL) {
         check_chunks(b);
     } else {
-        b->req = (struct chunk_req){
+        b->get_manifest = (struct chunk_manifest_get){
             .loop = op->c->o.loop, .cb = manifest_listed, .arg = b, .id = *manifest};
-        chunk_manifest_get(op->c->o.chunks, &b->req);
+        chunk_manifest_get(op->c->o.chunks, &b->get_manifest);
     }
     return true;
 }

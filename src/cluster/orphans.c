@@ -17,7 +17,7 @@ struct orphan_look {
     struct cluster_op *op;
     struct meta_barrier barrier;
     bool stale;
-    struct chunk_req req;
+    struct chunk_list req;
 };
 
 static bool has_image(void *arg, const struct meta_text *record)
@@ -75,19 +75,19 @@ static int describe(struct cluster_op *op, struct meta_view *view, const struct 
     return rv;
 }
 
-static void listed(struct chunk_req *req, int status)
+static void listed(struct chunk_list *req, int status)
 {
     struct orphan_look *look = req->arg;
     struct cluster_op *op = look->op;
     struct meta_view *view = NULL;
     json_t *out = look->stale ? json_pack("{s:b}", "stale", true) : json_object();
     status = status == 0 ? meta_view_open(op->c->o.meta, &view) : status;
-    if (status == 0 && req->missing_count > 0) {
-        qsort(req->missing, req->missing_count, sizeof(*req->missing), by_id);
+    if (status == 0 && req->count > 0) {
+        qsort(req->ids, req->count, sizeof(*req->ids), by_id);
     }
-    status = status == 0 ? describe(op, view, req->missing, req->missing_count, out) : status;
+    status = status == 0 ? describe(op, view, req->ids, req->count, out) : status;
     meta_view_close(view);
-    free(req->missing);
+    free(req->ids);
     free(look);
     if (status != 0) {
         json_decref(out);
@@ -103,7 +103,7 @@ static void caught_up(struct meta_barrier *barrier, int status)
     struct orphan_look *look = barrier->arg;
     struct cluster *c = look->op->c;
     look->stale = status != 0;
-    look->req = (struct chunk_req){.loop = c->o.loop, .cb = listed, .arg = look};
+    look->req = (struct chunk_list){.loop = c->o.loop, .cb = listed, .arg = look};
     chunk_manifest_list(c->o.chunks, &look->req);
 }
 

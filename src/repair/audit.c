@@ -46,7 +46,7 @@ static void reported_cb(struct meta_submit *req, int status, json_t *result, con
     audit_end(r, status);
 }
 
-static void has_cb(struct chunk_req *req, int status)
+static void has_cb(struct chunk_manifest_has *req, int status)
 {
     struct replicator *r = req->arg;
     if (status != TSR_ENOENT || r->closing) {
@@ -109,7 +109,8 @@ void replicator_audit_next(struct replicator *r)
         if (recorded) {
             a->busy = true;
             r->busy++;
-            a->req = (struct chunk_req){.loop = r->ctx->loop, .cb = has_cb, .arg = r, .id = a->id};
+            a->req = (struct chunk_manifest_has){
+                .loop = r->ctx->loop, .cb = has_cb, .arg = r, .id = a->id};
             chunk_manifest_has(r->ctx->chunks, &a->req);
         }
     }

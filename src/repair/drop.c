@@ -96,14 +96,7 @@ static void drop_over(struct replicator *r, bool again)
     replicator_step_soon(r);
 }
 
-static struct chunk_req *drop_request(struct replicator *r, chunk_cb cb)
-{
-    r->req = (struct chunk_req){.loop = r->ctx->loop, .cb = cb, .arg = r};
-    r->req.id = r->id;
-    return &r->req;
-}
-
-static void dropped_cb(struct chunk_req *req, int status)
+static void dropped_cb(struct chunk_manifest_drop *req, int status)
 {
     struct replicator *r = req->arg;
     if (status == 0) {
@@ -133,9 +126,9 @@ static enum verdict judge_now(struct replicator *r)
 
 static void drop_marked(struct replicator *r)
 {
-    struct chunk_req *drop = drop_request(r, dropped_cb);
-    drop->verify = true;
-    chunk_manifest_drop(r->ctx->chunks, drop);
+    r->drop_req = (struct chunk_manifest_drop){
+        .loop = r->ctx->loop, .cb = dropped_cb, .arg = r, .id = r->id, .if_marked = true};
+    chunk_manifest_drop(r->ctx->chunks, &r->drop_req);
 }
 
 static void told_cb(struct meta_submit *req, int status, json_t *result, const struct err *err)
@@ -189,7 +182,7 @@ static void barrier_cb(struct meta_barrier *req, int status)
     }
 }
 
-static void marked_cb(struct chunk_req *req, int status)
+static void marked_cb(struct chunk_manifest_mark *req, int status)
 {
     struct replicator *r = req->arg;
     if (status != 0 || r->closing) {
@@ -212,10 +205,12 @@ void replicator_drop(struct replicator *r, const struct chunk_id *id)
     r->busy++;
     r->dropping = true;
     r->id = *id;
-    chunk_manifest_mark(r->ctx->chunks, drop_request(r, marked_cb));
+    r->mark_req =
+        (struct chunk_manifest_mark){.loop = r->ctx->loop, .cb = marked_cb, .arg = r, .id = *id};
+    chunk_manifest_mark(r->ctx->chunks, &r->mark_req);
 }
 
-static void collected_cb(struct chunk_req *req, int status)
+static void collected_cb(struct chunk_collect *req, int status)
 {
     struct replicator *r = req->arg;
     (void)status;
@@ -233,6 +228,6 @@ void replicator_collect(struct replicator *r)
     r->checks_dropped = false;
     r->busy++;
     r->dropping = true;
-    r->req = (struct chunk_req){.loop = r->ctx->loop, .cb = collected_cb, .arg = r};
-    chunk_collect(r->ctx->chunks, &r->req);
+    r->collect_req = (struct chunk_collect){.loop = r->ctx->loop, .cb = collected_cb, .arg = r};
+    chunk_collect(r->ctx->chunks, &r->collect_req);
 }

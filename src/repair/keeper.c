@@ -109,7 +109,7 @@ static void read_on(struct replicator *r, uint64_t bytes)
 }
 
 /* The keeper lacks a chunk. Whether this host has it decides if it must wait. */
-static void here_cb(struct chunk_req *req, int status)
+static void here_cb(struct chunk_check *req, int status)
 {
     struct replicator *r = req->arg;
     struct keeper *keeper = answer_begin(r);
@@ -142,7 +142,7 @@ static void look_here(struct replicator *r, struct keeper *keeper, const struct 
     }
     keeper->asked = k->busy = true;
     r->busy++;
-    k->req = (struct chunk_req){
+    k->req = (struct chunk_check){
         .loop = r->ctx->loop, .cb = here_cb, .arg = r, .id = *chunk, .verify = true};
     chunk_check(r->ctx->chunks, &k->req);
 }

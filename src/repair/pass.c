@@ -179,12 +179,12 @@ void replicator_pass_step(struct replicator *r)
 
 /* --- starts --------------------------------------------------------------------------------- */
 
-static void listed_cb(struct chunk_req *req, int status)
+static void listed_cb(struct chunk_list *req, int status)
 {
     struct replicator *r = req->arg;
     r->busy--;
-    r->local = req->missing;
-    r->local_count = req->missing_count;
+    r->local = req->ids;
+    r->local_count = req->count;
     if (r->closing) {
         replicator_maybe_free(r);
         return;
@@ -211,7 +211,7 @@ static void start_pass(struct replicator *r)
     r->after[0] = '\0';
     r->drop_at = 0;
     r->busy++;
-    r->list_req = (struct chunk_req){.loop = r->ctx->loop, .cb = listed_cb, .arg = r};
+    r->list_req = (struct chunk_list){.loop = r->ctx->loop, .cb = listed_cb, .arg = r};
     chunk_manifest_list(r->ctx->chunks, &r->list_req);
 }
 

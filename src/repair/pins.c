@@ -103,7 +103,7 @@ bool replicator_pinned(struct replicator *r, struct meta_view *view, const struc
 
 /* --- those that go -------------------------------------------------------------------------- */
 
-static void removed_cb(struct chunk_req *req, int status)
+static void removed_cb(struct chunk_pin_change *req, int status)
 {
     struct replicator *r = req->arg;
     (void)status; /* otherwise at the next check */
@@ -119,7 +119,7 @@ static void remove_pins(struct replicator *r, struct chunk_pin *pins, size_t cou
 {
     r->pins_going = pins;
     r->busy++;
-    r->pin_req = (struct chunk_req){
+    r->pin_req = (struct chunk_pin_change){
         .loop = r->ctx->loop, .cb = removed_cb, .arg = r, .pins = pins, .pin_count = count};
     chunk_pin_remove(r->ctx->chunks, &r->pin_req);
 }

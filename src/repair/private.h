@@ -11,6 +11,7 @@
 #include "replica/wire.h"
 #include "tessera/base/list.h"
 #include "tessera/base/map.h"
+#include "tessera/chunk/check.h"
 #include "tessera/repair.h"
 
 enum {
@@ -90,7 +91,7 @@ struct keepers {
     struct timer timer;
     struct peer_call call;
     uint8_t head[WIRE_CHECK];
-    struct chunk_req req;
+    struct chunk_check req;
     uint64_t began_ms;
 };
 
@@ -99,7 +100,7 @@ struct audit {
     struct check_set suspects;
     struct chunk_id id; /* the one that is being looked up or reported */
     bool busy;
-    struct chunk_req req;
+    struct chunk_manifest_has req;
     struct meta_submit submit;
 };
 
@@ -148,7 +149,7 @@ struct replicator {
     bool pins_known, pins_asking, pins_changed;
     struct chunk_pin *pins_going; /* being removed, and pin_req is in use */
     uint64_t pins_next_ms, pins_relieve_ms;
-    struct chunk_req pin_req;
+    struct chunk_pin_change pin_req;
     struct meta_barrier pin_barrier;
 
     struct sessions_look *sessions_look; /* the present check (sessions.c) */
@@ -168,7 +169,10 @@ struct replicator {
         _Atomic uint64_t incomplete, incomplete_names[REPLICATOR_INCOMPLETE_MAX][4];
     } told; /* as of the last tick; any thread */
 
-    struct chunk_req list_req, req;
+    struct chunk_list list_req;
+    struct chunk_manifest_mark mark_req;
+    struct chunk_manifest_drop drop_req;
+    struct chunk_collect collect_req;
     struct meta_barrier barrier;
     struct meta_submit submit;
 

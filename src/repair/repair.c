@@ -33,7 +33,7 @@ enum {
 
 struct lane {
     struct repair *r;
-    struct chunk_req put;
+    struct chunk_put put;
     struct bufpool_waiter waiter;
     struct timer timer; /* for the bandwidth limit */
     struct fetch *fetch;
@@ -51,7 +51,11 @@ struct repair {
 
     struct manifest_fetch *finding;
     struct manifest manifest;
-    struct chunk_req req;
+    struct chunk_manifest_has has;
+    struct chunk_list lost;
+    struct chunk_have have;
+    struct chunk_seal seal;
+    struct chunk_session_end end;
     struct meta_submit submit;
     char *encoded;
 
@@ -87,7 +91,7 @@ static void finish(struct repair *r)
     cb(arg, status);
 }
 
-static void session_ended_cb(struct chunk_req *req, int status)
+static void session_ended_cb(struct chunk_session_end *req, int status)
 {
     (void)status;
     finish(req->arg);
@@ -148,9 +152,9 @@ static void end(struct repair *r, int status)
         return;
     }
     kept->is = false;
-    r->req = (struct chunk_req){.loop = r->o.ctx->loop, .cb = session_ended_cb, .arg = r};
-    memcpy(r->req.session, r->session, SESSION_ID_SIZE);
-    chunk_session_end(r->o.ctx->chunks, &r->req);
+    r->end = (struct chunk_session_end){.loop = r->o.ctx->loop, .cb = session_ended_cb, .arg = r};
+    memcpy(r->end.session, r->session, SESSION_ID_SIZE);
+    chunk_session_end(r->o.ctx->chunks, &r->end);
 }
 
 /* True: the repair ends here. */
@@ -163,14 +167,6 @@ static bool stops(struct repair *r, int status)
         end(r, status);
     }
     return status != 0;
-}
-
-static struct chunk_req *request(struct repair *r, chunk_cb cb)
-{
-    r->req = (struct chunk_req){.loop = r->o.ctx->loop, .cb = cb, .arg = r};
-    memcpy(r->req.session, r->session, SESSION_ID_SIZE);
-    r->req.id = r->o.manifest;
-    return &r->req;
 }
 
 /* --- the report ----------------------------------------------------------------------------- */
@@ -200,7 +196,7 @@ static void report(struct repair *r)
 
 /* --- seal ----------------------------------------------------------------------------------- */
 
-static void sealed_cb(struct chunk_req *req, int status)
+static void sealed_cb(struct chunk_seal *req, int status)
 {
     struct repair *r = req->arg;
     free(req->missing);
@@ -230,11 +226,15 @@ static void seal(struct repair *r)
     if (stops(r, rv)) {
         return;
     }
-    struct chunk_req *req = request(r, sealed_cb);
-    req->data = r->encoded;
-    req->size = size;
-    req->incomplete = r->gap != 0;
-    chunk_seal(r->o.ctx->chunks, req);
+    r->seal = (struct chunk_seal){.loop = r->o.ctx->loop,
+                                  .cb = sealed_cb,
+                                  .arg = r,
+                                  .id = r->o.manifest,
+                                  .data = r->encoded,
+                                  .size = size,
+                                  .incomplete = r->gap != 0};
+    memcpy(r->seal.session, r->session, SESSION_ID_SIZE);
+    chunk_seal(r->o.ctx->chunks, &r->seal);
 }
 
 /* --- fetch ---------------------------------------------------------------------------------- */
@@ -271,7 +271,7 @@ static void lane_idle(struct lane *lane, int status)
     }
 }
 
-static void put_cb(struct chunk_req *req, int status)
+static void put_cb(struct chunk_put *req, int status)
 {
     struct lane *lane = req->arg;
     if (status == 0) {
@@ -317,7 +317,7 @@ static void fetched_cb(void *arg, int status, size_t size)
         return;
     }
     r->unreachable = 0;
-    lane->put = (struct chunk_req){.loop = r->o.ctx->loop, .cb = put_cb, .arg = lane};
+    lane->put = (struct chunk_put){.loop = r->o.ctx->loop, .cb = put_cb, .arg = lane};
     memcpy(lane->put.session, r->session, SESSION_ID_SIZE);
     lane->put.id = r->manifest.chunks[lane->n];
     lane->put.data = lane->buffer;
@@ -419,7 +419,7 @@ static void start_lanes(struct repair *r)
 
 /* --- which are here? ------------------------------------------------------------------------ */
 
-static void have_cb(struct chunk_req *req, int status)
+static void have_cb(struct chunk_have *req, int status)
 {
     struct repair *r = req->arg;
     if (stops(r, status)) {
@@ -448,12 +448,15 @@ static void ask_slice(struct repair *r)
         start_lanes(r);
         return;
     }
-    struct chunk_req *req = request(r, have_cb);
-    req->ids = r->ids;
-    req->id_count = n;
-    req->present = r->present;
+    r->have = (struct chunk_have){.loop = r->o.ctx->loop,
+                                  .cb = have_cb,
+                                  .arg = r,
+                                  .ids = r->ids,
+                                  .id_count = n,
+                                  .present = r->present};
+    memcpy(r->have.session, r->session, SESSION_ID_SIZE);
     r->session_used = true;
-    chunk_have(r->o.ctx->chunks, req);
+    chunk_have(r->o.ctx->chunks, &r->have);
 }
 
 static void start_asking(struct repair *r)
@@ -469,20 +472,20 @@ static void start_asking(struct repair *r)
 
 /* --- is it here, and whole? ----------------------------------------------------------------- */
 
-static void lost_cb(struct chunk_req *req, int status)
+static void lost_cb(struct chunk_list *req, int status)
 {
     struct repair *r = req->arg;
     struct map lost;
     bool any = false;
     map_init(&lost);
-    for (size_t i = 0; i < req->missing_count && status == 0; i++) {
-        status = map_put(&lost, req->missing[i].bytes, 32, r);
+    for (size_t i = 0; i < req->count && status == 0; i++) {
+        status = map_put(&lost, req->ids[i].bytes, 32, r);
     }
     for (uint32_t i = 0; i < r->manifest.count && !any && status == 0; i++) {
         any = map_get(&lost, r->manifest.chunks[i].bytes, 32) != NULL;
     }
     map_free(&lost);
-    free(req->missing);
+    free(req->ids);
     if (stops(r, status)) {
         return;
     }
@@ -508,7 +511,8 @@ static void manifest_cb(void *arg, int status, struct manifest *manifest, bool h
         return;
     }
     if (r->here && r->o.recorded) {
-        chunk_lost_list(r->o.ctx->chunks, request(r, lost_cb));
+        r->lost = (struct chunk_list){.loop = r->o.ctx->loop, .cb = lost_cb, .arg = r};
+        chunk_lost_list(r->o.ctx->chunks, &r->lost);
         return;
     }
     start_asking(r);
@@ -522,7 +526,7 @@ static void find_manifest(struct repair *r)
     }
 }
 
-static void has_cb(struct chunk_req *req, int status)
+static void has_cb(struct chunk_manifest_has *req, int status)
 {
     struct repair *r = req->arg;
     r->here = status == 0;
@@ -547,7 +551,9 @@ int repair_start(const struct repair_options *options, struct repair **out)
     if (options->kept->is) {
         memcpy(r->session, options->kept->session, sizeof r->session);
     }
-    chunk_manifest_has(r->o.ctx->chunks, request(r, has_cb));
+    r->has = (struct chunk_manifest_has){
+        .loop = r->o.ctx->loop, .cb = has_cb, .arg = r, .id = r->o.manifest};
+    chunk_manifest_has(r->o.ctx->chunks, &r->has);
     *out = r;
     return 0;
 }

@@ -109,7 +109,7 @@ static void note_failure(struct replicator *r, const struct job *job, uint64_t l
     }
 }
 
-static void forgotten_cb(struct chunk_req *req, int status)
+static void forgotten_cb(struct chunk_session_end *req, int status)
 {
     struct replicator *r = req->arg;
     (void)status; /* otherwise it expires */
@@ -126,9 +126,9 @@ static void forgotten_cb(struct chunk_req *req, int status)
 void replicator_forget_failure(struct replicator *r, const struct chunk_id *id)
 {
     struct backoff *b = map_del(&r->backoffs, id->bytes, 32);
-    struct chunk_req *req = b != NULL && b->kept.is ? calloc(1, sizeof *req) : NULL;
+    struct chunk_session_end *req = b != NULL && b->kept.is ? calloc(1, sizeof *req) : NULL;
     if (req != NULL) {
-        *req = (struct chunk_req){.loop = r->ctx->loop, .cb = forgotten_cb, .arg = r};
+        *req = (struct chunk_session_end){.loop = r->ctx->loop, .cb = forgotten_cb, .arg = r};
         memcpy(req->session, b->kept.session, sizeof req->session);
         r->busy++;
         chunk_session_end(r->ctx->chunks, req);

@@ -23,7 +23,8 @@ enum { LOOK_EVERY_MS = 5000, IDLE_MS = 15 * 1000 };
 
 struct sessions_look {
     struct replicator *r;
-    struct chunk_req req;
+    struct chunk_sessions_idle idle;
+    struct chunk_session_end end;
     struct meta_barrier barrier;
     uint8_t (*ids)[SESSION_ID_SIZE];
     size_t count, at, ended;
@@ -50,7 +51,7 @@ static void look_end(struct sessions_look *look)
 
 static void end_next(struct sessions_look *look);
 
-static void ended_cb(struct chunk_req *req, int status)
+static void ended_cb(struct chunk_session_end *req, int status)
 {
     struct sessions_look *look = req->arg;
     look->ended += status == 0;
@@ -64,9 +65,9 @@ static void end_next(struct sessions_look *look)
         look_end(look);
         return;
     }
-    look->req = (struct chunk_req){.loop = r->ctx->loop, .cb = ended_cb, .arg = look};
-    memcpy(look->req.session, look->ids[look->at++], SESSION_ID_SIZE);
-    chunk_session_end(r->ctx->chunks, &look->req);
+    look->end = (struct chunk_session_end){.loop = r->ctx->loop, .cb = ended_cb, .arg = look};
+    memcpy(look->end.session, look->ids[look->at++], SESSION_ID_SIZE);
+    chunk_session_end(r->ctx->chunks, &look->end);
 }
 
 /* --- which ---------------------------------------------------------------------------------- */
@@ -133,7 +134,7 @@ static void barrier_cb(struct meta_barrier *req, int status)
     end_next(look);
 }
 
-static void idle_cb(struct chunk_req *req, int status)
+static void idle_cb(struct chunk_sessions_idle *req, int status)
 {
     struct sessions_look *look = req->arg;
     struct replicator *r = look->r;
@@ -168,7 +169,7 @@ void replicator_sessions_tick(struct replicator *r)
     r->sessions_look = look;
     r->busy++;
     look->r = r;
-    look->req =
-        (struct chunk_req){.loop = r->ctx->loop, .cb = idle_cb, .arg = look, .size = IDLE_MS};
-    chunk_sessions_idle(r->ctx->chunks, &look->req);
+    look->idle = (struct chunk_sessions_idle){
+        .loop = r->ctx->loop, .cb = idle_cb, .arg = look, .idle_ms = IDLE_MS};
+    chunk_sessions_idle(r->ctx->chunks, &look->idle);
 }

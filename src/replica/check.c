@@ -1,7 +1,5 @@
 #include "tessera/replica/check.h"
 
-#include "tessera/chunk/check.h"
-
 enum { SLICE_MS = 1000 };
 
 static void check_end(struct replica_check *k, int status)
@@ -13,7 +11,7 @@ static void check_end(struct replica_check *k, int status)
 
 static void check_more(struct replica_check *k);
 
-static void checked_cb(struct chunk_req *req, int status)
+static void checked_cb(struct chunk_check *req, int status)
 {
     struct replica_check *k = req->arg;
     bool hurt = status == TSR_ECORRUPT || status == TSR_ENOENT;
@@ -49,13 +47,13 @@ static void check_more(struct replica_check *k)
         check_end(k, 0);
         return;
     }
-    k->req = (struct chunk_req){
+    k->req = (struct chunk_check){
         .loop = k->loop, .cb = checked_cb, .arg = k, .id = m->chunks[k->next], .verify = !k->quick};
     k->req.size = manifest_chunk_size(m, k->next);
     chunk_check(k->chunks, &k->req);
 }
 
-static void manifest_cb(struct chunk_req *req, int status)
+static void manifest_cb(struct chunk_manifest_get *req, int status)
 {
     struct replica_check *k = req->arg;
     if (status == 0 && !chunk_manifest_here(k->chunks, &k->manifest)) {
@@ -80,6 +78,7 @@ void replica_check_start(struct replica_check *k)
     k->bytes = k->bad = k->gone = 0;
     k->hurt = (struct chunk_id){0};
     k->image = (struct manifest){0};
-    k->req = (struct chunk_req){.loop = k->loop, .cb = manifest_cb, .arg = k, .id = k->manifest};
-    chunk_manifest_get(k->chunks, &k->req);
+    k->get = (struct chunk_manifest_get){
+        .loop = k->loop, .cb = manifest_cb, .arg = k, .id = k->manifest};
+    chunk_manifest_get(k->chunks, &k->get);
 }

@@ -20,7 +20,9 @@ enum { CHUNK_TIMEOUT_MS = 10 * 1000, ROUNDS = 2, ROUND_PAUSE_MS = 1000 };
 struct fetch {
     struct fetch_options o;
     struct peer_call call;
-    struct chunk_req req;
+    struct chunk_get get;
+    struct chunk_put put;
+    struct chunk_session_end end;
     struct work work;
     struct timer timer;
     uint8_t session[SESSION_ID_SIZE]; /* of a repair */
@@ -86,7 +88,7 @@ static void finish(struct fetch *f, int status)
 
 /* --- heal ----------------------------------------------------------------------------------- */
 
-static void heal_ended_cb(struct chunk_req *req, int status)
+static void heal_ended_cb(struct chunk_session_end *req, int status)
 {
     struct fetch *f = req->arg;
     (void)status;
@@ -95,7 +97,7 @@ static void heal_ended_cb(struct chunk_req *req, int status)
     }
 }
 
-static void healed_cb(struct chunk_req *req, int status)
+static void healed_cb(struct chunk_put *req, int status)
 {
     struct fetch *f = req->arg;
     char hex[65];
@@ -105,20 +107,21 @@ static void healed_cb(struct chunk_req *req, int status)
     } else {
         log_warn("replica", "copy could not be replaced chunk=%s error=%s", hex, err_name(status));
     }
-    req->cb = heal_ended_cb;
-    chunk_session_end(f->o.ctx->chunks, req);
+    f->end = (struct chunk_session_end){.loop = req->loop, .cb = heal_ended_cb, .arg = f};
+    memcpy(f->end.session, req->session, SESSION_ID_SIZE);
+    chunk_session_end(f->o.ctx->chunks, &f->end);
 }
 
 static void heal(struct fetch *f)
 {
     loop_random(f->o.ctx->loop, f->session, sizeof f->session);
-    f->req = (struct chunk_req){.loop = f->o.ctx->loop, .cb = healed_cb, .arg = f};
-    memcpy(f->req.session, f->session, sizeof f->session);
-    f->req.id = f->o.id;
-    f->req.data = f->o.buffer;
-    f->req.size = f->o.size;
-    f->req.verify = true; /* the copy here could not be read */
-    chunk_put(f->o.ctx->chunks, &f->req);
+    f->put = (struct chunk_put){.loop = f->o.ctx->loop, .cb = healed_cb, .arg = f};
+    memcpy(f->put.session, f->session, sizeof f->session);
+    f->put.id = f->o.id;
+    f->put.data = f->o.buffer;
+    f->put.size = f->o.size;
+    f->put.verify = true; /* the copy here could not be read */
+    chunk_put(f->o.ctx->chunks, &f->put);
 }
 
 /* --- peers ---------------------------------------------------------------------------------- */
@@ -217,7 +220,7 @@ static void ask_next(struct fetch *f)
 
 /* --- here ----------------------------------------------------------------------------------- */
 
-static void here_cb(struct chunk_req *req, int status)
+static void here_cb(struct chunk_get *req, int status)
 {
     struct fetch *f = req->arg;
     if (gone(f)) {
@@ -248,11 +251,11 @@ struct fetch *fetch_start(const struct fetch_options *options)
     f->o = *options;
     timer_init(&f->timer, f->o.ctx->loop, next_round);
     if ((f->o.flags & FETCH_LOCAL) != 0 && f->o.ctx->chunks != NULL) {
-        f->req = (struct chunk_req){.loop = f->o.ctx->loop, .cb = here_cb, .arg = f};
-        f->req.id = f->o.id;
-        f->req.buffer = f->o.buffer;
-        f->req.verify = (f->o.flags & FETCH_VERIFY) != 0;
-        chunk_get(f->o.ctx->chunks, &f->req);
+        f->get = (struct chunk_get){.loop = f->o.ctx->loop, .cb = here_cb, .arg = f};
+        f->get.id = f->o.id;
+        f->get.buffer = f->o.buffer;
+        f->get.verify = (f->o.flags & FETCH_VERIFY) != 0;
+        chunk_get(f->o.ctx->chunks, &f->get);
     } else {
         f->heal = (f->o.flags & FETCH_HEAL) != 0;
         timer_init(&f->timer, f->o.ctx->loop, start_task); /* so that it never calls back at once */

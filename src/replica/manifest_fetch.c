@@ -15,7 +15,7 @@ struct manifest_fetch {
     struct source_set *sources;
     manifest_fetch_cb cb;
     void *arg;
-    struct chunk_req req;
+    struct chunk_manifest_get req;
     struct peer_call call;
     struct work work;
     struct task task;
@@ -121,7 +121,7 @@ static void ask_next(struct manifest_fetch *f)
     peer_call_start(f->ctx->peers, &f->call);
 }
 
-static void here_cb(struct chunk_req *req, int status)
+static void here_cb(struct chunk_manifest_get *req, int status)
 {
     struct manifest_fetch *f = req->arg;
     f->manifest = req->manifest; /* empty on failure */
@@ -157,7 +157,7 @@ struct manifest_fetch *manifest_fetch_start(struct replica_ctx *ctx, const struc
     f->cb = cb;
     f->arg = arg;
     if (ctx->chunks != NULL) {
-        f->req = (struct chunk_req){.loop = ctx->loop, .cb = here_cb, .arg = f, .id = *id};
+        f->req = (struct chunk_manifest_get){.loop = ctx->loop, .cb = here_cb, .arg = f, .id = *id};
         chunk_manifest_get(ctx->chunks, &f->req);
     } else {
         f->task.run = no_store_task;

@@ -40,7 +40,7 @@ struct read_slot {
     uint32_t n;
     enum slot_state state;
     int status;
-    struct chunk_req open;
+    struct chunk_open open;
     bool file, zero;
     bool here; /* the chunk is in our store, which has no file for it */
     void *buffer;
@@ -158,7 +158,7 @@ static void fetched_cb(void *arg, int status, size_t size)
 /* Whether the store here was asked for a file. */
 static bool slot_asked(const struct read_slot *slot)
 {
-    return slot->open.chunks != NULL;
+    return slot->open.cb != NULL;
 }
 
 static void fetch_slot(struct read_slot *slot, void *buffer)
@@ -258,7 +258,7 @@ static void serve_buffers(struct replica_reader *r)
 
 /* --- the window ----------------------------------------------------------------------------- */
 
-static void opened_cb(struct chunk_req *req, int status)
+static void opened_cb(struct chunk_open *req, int status)
 {
     struct read_slot *slot = req->arg;
     struct replica_reader *r = slot->r;

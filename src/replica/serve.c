@@ -28,7 +28,14 @@ struct serve {
 struct served {
     struct serve *serve;
     struct peer_request *req;
-    struct chunk_req chunk;
+    union { /* the one that the call needs */
+        struct chunk_have have;
+        struct chunk_put put;
+        struct chunk_get get;
+        struct chunk_manifest_get manifest;
+        struct chunk_seal seal;
+        struct chunk_session_end end;
+    };
     struct work work;
     struct timer timer;
     struct chunk_id *ids;
@@ -74,21 +81,19 @@ static struct served *served_new(void *arg, struct peer_request *req, size_t hea
     }
     s->serve = arg;
     s->req = req;
-    s->chunk.loop = req->loop;
-    s->chunk.arg = s;
     return s;
 }
 
-static void set_session_id(struct served *s)
+static void read_session_id(const struct peer_request *req, uint8_t *session, struct chunk_id *id)
 {
-    const uint8_t *head = s->req->head.data;
-    memcpy(s->chunk.session, head, SESSION_ID_SIZE);
-    memcpy(s->chunk.id.bytes, head + SESSION_ID_SIZE, 32);
+    const uint8_t *head = req->head.data;
+    memcpy(session, head, SESSION_ID_SIZE);
+    memcpy(id->bytes, head + SESSION_ID_SIZE, 32);
 }
 
 /* --- have ----------------------------------------------------------------------------------- */
 
-static void have_cb(struct chunk_req *req, int status)
+static void have_cb(struct chunk_have *req, int status)
 {
     struct served *s = req->arg;
     if (status != 0) {
@@ -114,7 +119,8 @@ static void serve_have(void *arg, struct peer_request *req)
     if (s == NULL) {
         return;
     }
-    memcpy(s->chunk.session, session, SESSION_ID_SIZE);
+    s->have = (struct chunk_have){.loop = req->loop, .cb = have_cb, .arg = s};
+    memcpy(s->have.session, session, SESSION_ID_SIZE);
     s->ids = malloc((size_t)count * sizeof *s->ids);
     s->present = calloc(count, 1);
     if (s->ids == NULL || s->present == NULL) {
@@ -122,16 +128,15 @@ static void serve_have(void *arg, struct peer_request *req)
         return;
     }
     memcpy(s->ids, read_bytes(&r, (size_t)count * 32), (size_t)count * 32);
-    s->chunk.ids = s->ids;
-    s->chunk.id_count = count;
-    s->chunk.present = s->present;
-    s->chunk.cb = have_cb;
-    chunk_have(s->serve->chunks, &s->chunk);
+    s->have.ids = s->ids;
+    s->have.id_count = count;
+    s->have.present = s->present;
+    chunk_have(s->serve->chunks, &s->have);
 }
 
 /* --- put ------------------------------------------------------------------------------------ */
 
-static void put_cb(struct chunk_req *req, int status)
+static void put_cb(struct chunk_put *req, int status)
 {
     struct served *s = req->arg;
     uint8_t existed = req->existed;
@@ -143,7 +148,7 @@ static void put_check(struct work *work)
     struct served *s = container_of(work, struct served, work);
     struct chunk_id is;
     digest_of(DIGEST_SHA256, s->req->body.data, s->req->body.size, is.bytes);
-    s->status = chunk_id_equal(&is, &s->chunk.id) ? 0 : TSR_ECORRUPT;
+    s->status = chunk_id_equal(&is, &s->put.id) ? 0 : TSR_ECORRUPT;
 }
 
 static void put_checked(struct work *work)
@@ -153,10 +158,9 @@ static void put_checked(struct work *work)
         answer_code(s, s->status);
         return;
     }
-    s->chunk.data = s->req->body.data;
-    s->chunk.size = s->req->body.size;
-    s->chunk.cb = put_cb;
-    chunk_put(s->serve->chunks, &s->chunk);
+    s->put.data = s->req->body.data;
+    s->put.size = s->req->body.size;
+    chunk_put(s->serve->chunks, &s->put);
 }
 
 static void serve_put(void *arg, struct peer_request *req)
@@ -165,7 +169,8 @@ static void serve_put(void *arg, struct peer_request *req)
     if (s == NULL) {
         return;
     }
-    set_session_id(s);
+    s->put = (struct chunk_put){.loop = req->loop, .cb = put_cb, .arg = s};
+    read_session_id(req, s->put.session, &s->put.id);
     if (req->body.size == 0 || req->body.size > chunks_chunk_bytes(s->serve->chunks)) {
         answer_code(s, TSR_EPROTO);
         return;
@@ -176,7 +181,7 @@ static void serve_put(void *arg, struct peer_request *req)
 
 /* --- get ------------------------------------------------------------------------------------ */
 
-static void get_cb(struct chunk_req *req, int status)
+static void get_cb(struct chunk_get *req, int status)
 {
     struct served *s = req->arg;
     if (status == TSR_ECORRUPT) {
@@ -196,16 +201,15 @@ static void get_start(struct served *s)
     s->counted = true;
     size_t size = chunks_chunk_bytes(s->serve->chunks);
     if (s->req->reply_memory != NULL) {
-        s->chunk.buffer = s->req->reply_memory(s->req, size);
+        s->get.buffer = s->req->reply_memory(s->req, size);
     } else {
-        s->chunk.buffer = s->buffer = malloc(size);
+        s->get.buffer = s->buffer = malloc(size);
     }
-    if (s->chunk.buffer == NULL) {
+    if (s->get.buffer == NULL) {
         answer_code(s, TSR_ENOMEM);
         return;
     }
-    s->chunk.cb = get_cb;
-    chunk_get(s->serve->chunks, &s->chunk);
+    chunk_get(s->serve->chunks, &s->get);
 }
 
 static void get_again(struct timer *timer)
@@ -219,12 +223,13 @@ static void serve_get(void *arg, struct peer_request *req)
     if (s == NULL) {
         return;
     }
-    memcpy(s->chunk.id.bytes, req->head.data, 32);
+    s->get = (struct chunk_get){.loop = req->loop, .cb = get_cb, .arg = s};
+    memcpy(s->get.id.bytes, req->head.data, 32);
     timer_init(&s->timer, req->loop, get_again);
     get_start(s);
 }
 
-static void manifest_cb(struct chunk_req *req, int status)
+static void manifest_cb(struct chunk_manifest_get *req, int status)
 {
     struct served *s = req->arg;
     char *data = NULL;
@@ -246,9 +251,9 @@ static void serve_manifest(void *arg, struct peer_request *req)
     if (s == NULL) {
         return;
     }
-    memcpy(s->chunk.id.bytes, req->head.data, 32);
-    s->chunk.cb = manifest_cb;
-    chunk_manifest_get(s->serve->chunks, &s->chunk);
+    s->manifest = (struct chunk_manifest_get){.loop = req->loop, .cb = manifest_cb, .arg = s};
+    memcpy(s->manifest.id.bytes, req->head.data, 32);
+    chunk_manifest_get(s->serve->chunks, &s->manifest);
 }
 
 /* --- check ---------------------------------------------------------------------------------- */
@@ -302,7 +307,7 @@ static void serve_check(void *arg, struct peer_request *req)
 
 /* --- seal, session end ---------------------------------------------------------------------- */
 
-static void seal_cb(struct chunk_req *req, int status)
+static void seal_cb(struct chunk_seal *req, int status)
 {
     struct served *s = req->arg;
     size_t size = req->missing_count * sizeof *req->missing;
@@ -321,14 +326,14 @@ static void serve_seal(void *arg, struct peer_request *req)
     if (s == NULL) {
         return;
     }
-    set_session_id(s);
-    s->chunk.data = req->body.data;
-    s->chunk.size = req->body.size;
-    s->chunk.cb = seal_cb;
-    chunk_seal(s->serve->chunks, &s->chunk);
+    s->seal = (struct chunk_seal){.loop = req->loop, .cb = seal_cb, .arg = s};
+    read_session_id(req, s->seal.session, &s->seal.id);
+    s->seal.data = req->body.data;
+    s->seal.size = req->body.size;
+    chunk_seal(s->serve->chunks, &s->seal);
 }
 
-static void session_end_cb(struct chunk_req *req, int status)
+static void session_end_cb(struct chunk_session_end *req, int status)
 {
     answer_code(req->arg, status);
 }
@@ -339,9 +344,9 @@ static void serve_session_end(void *arg, struct peer_request *req)
     if (s == NULL) {
         return;
     }
-    memcpy(s->chunk.session, req->head.data, SESSION_ID_SIZE);
-    s->chunk.cb = session_end_cb;
-    chunk_session_end(s->serve->chunks, &s->chunk);
+    s->end = (struct chunk_session_end){.loop = req->loop, .cb = session_end_cb, .arg = s};
+    memcpy(s->end.session, req->head.data, SESSION_ID_SIZE);
+    chunk_session_end(s->serve->chunks, &s->end);
 }
 
 void replica_serve(struct peer_service *service, struct chunks *chunks, struct pool *cpu_pool)

@@ -166,7 +166,7 @@ static void send_ask(struct push_send *send)
     peer_call_start(slot->w->ctx->peers, &send->call);
 }
 
-static void put_here_cb(struct chunk_req *req, int status)
+static void put_here_cb(struct chunk_put *req, int status)
 {
     struct push_slot *slot = req->arg;
     struct replica_writer *w = slot->w;

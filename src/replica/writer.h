@@ -37,7 +37,7 @@ struct push_host {
 
     /* for the end of the upload */
     struct sealing *sealing; /* of a peer */
-    struct chunk_req req;    /* of this host */
+    struct chunk_seal req;   /* of this host */
     bool sealed;
 };
 
@@ -67,7 +67,7 @@ struct push_slot {
     unsigned uses; /* how many operations use the buffer: digests, local put, sends */
     uint64_t sent_ms;
     struct work work;
-    struct chunk_req put;
+    struct chunk_put put;
     bool put_waits; /* for room on this host */
     struct push_send sends[];
 };

@@ -35,7 +35,7 @@ static void host_over(struct push_host *host, int status)
     }
 }
 
-static void seal_here_cb(struct chunk_req *req, int status)
+static void seal_here_cb(struct chunk_seal *req, int status)
 {
     free(req->missing); /* its peers have these chunks, and this host is repaired later */
     host_over(req->arg, status);
@@ -225,7 +225,7 @@ void push_end(struct replica_writer *w)
 struct session_end {
     struct session_ends *all;
     struct peer_call call;
-    struct chunk_req req;
+    struct chunk_session_end req;
 };
 
 struct session_ends {
@@ -250,7 +250,7 @@ static void ended_peer_cb(struct peer_call *call, int status, struct peer_bytes 
     ended(call->arg);
 }
 
-static void ended_here_cb(struct chunk_req *req, int status)
+static void ended_here_cb(struct chunk_session_end *req, int status)
 {
     (void)status;
     ended(req->arg);

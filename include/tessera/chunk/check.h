@@ -6,14 +6,21 @@
 
 #include "tessera/chunk.h"
 
-/* Checks chunk id; without `verify` only whether it is there, with `size` bytes unless that is 0.
- * Out: size_out, the bytes that were read. 0: it is good; TSR_ECORRUPT: it was bad; TSR_ENOENT: it
- * was missing. Other codes say nothing about the chunk. */
-void chunk_check(struct chunks *c, struct chunk_req *req);
-/* Finds the next chunk or manifest after id that replicas here need, and checks it in the same way.
- * An all-zero id starts at the first one. Out: id, too. TSR_EEOF: there are no more. Chunks that
- * are known to be lost are skipped, and one that was collected meanwhile counts as good. */
-void chunk_check_next(struct chunks *c, struct chunk_req *req);
+/* Checks one chunk. 0: it is good; TSR_ECORRUPT: it was bad; TSR_ENOENT: it was missing. Other
+ * codes say nothing about the chunk. */
+struct chunk_check {
+    CHUNK_REQ_FIELDS(chunk_check);
+    struct chunk_id id;
+    bool verify; /* hash it; otherwise only check that it is there, and its size */
+    size_t size; /* what it should have; 0: unknown */
+    /* out */
+    size_t size_out; /* the bytes that were read */
+};
+void chunk_check(struct chunks *c, struct chunk_check *req);
+/* Finds the next chunk or manifest after `id` that replicas here need, sets `id` to it, and hashes
+ * it. An all-zero id starts at the first one. TSR_EEOF: there are no more. Chunks that are known to
+ * be lost are skipped, and one that was collected meanwhile counts as good. */
+void chunk_check_next(struct chunks *c, struct chunk_check *req);
 
 /* The size of the image whose manifest is here, or -1 if it is not here. Any thread that may read
  * stores. */
@@ -30,12 +37,12 @@ uint64_t chunks_losses(struct chunks *c);
 /* A few bytes that a service of this host keeps in the index under @name. They survive a restart.
  * TSR_ENOENT: there are none, or their number is not @size. Any thread that may read stores. */
 int chunk_memo_get(struct chunks *c, const char *name, void *out, size_t size);
-struct chunk_memo {
+struct chunk_memo_put {
+    CHUNK_REQ_FIELDS(chunk_memo_put);
     const char *name;
     const void *data;
     size_t size;
 };
-/* In: data, a struct chunk_memo. */
-void chunk_memo_put(struct chunks *c, struct chunk_req *req);
+void chunk_memo_put(struct chunks *c, struct chunk_memo_put *req);
 
 #endif

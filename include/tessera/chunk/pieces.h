@@ -17,12 +17,24 @@ struct chunk_piece {
     uint8_t sha256[32]; /* of its bytes */
 };
 
-/* In: session (the upload), data (a struct chunk_piece, the caller's until the callback). Makes
- * this manifest the piece, unless a newer one is there already. 0 means that this is durable.
+/* Makes a manifest the piece, unless a newer one is there already. 0 means that this is durable.
  * TSR_ENOENT: the manifest is not sealed here. */
-void chunk_piece_keep(struct chunks *c, struct chunk_req *req);
-/* In: session. The upload is over, and its pieces here are no longer needed. */
-void chunk_pieces_drop(struct chunks *c, struct chunk_req *req);
+struct chunk_piece_keep {
+    CHUNK_REQ_FIELDS(chunk_piece_keep);
+    uint8_t upload[SESSION_ID_SIZE];
+    const struct chunk_piece *piece;
+};
+void chunk_piece_keep(struct chunks *c, struct chunk_piece_keep *req);
+
+/* The upload is over, and its pieces here are no longer needed. */
+struct chunk_pieces_drop {
+    CHUNK_REQ_FIELDS(chunk_pieces_drop);
+    uint8_t upload[SESSION_ID_SIZE];
+    /* private */
+    size_t dropped; /* in this slice */
+};
+void chunk_pieces_drop(struct chunks *c, struct chunk_pieces_drop *req);
+
 /* Lists all pieces of an upload, in order, malloc'ed. */
 int chunk_pieces(struct chunks *c, const uint8_t upload[SESSION_ID_SIZE],
                  struct chunk_piece **pieces_out, size_t *count_out);

@@ -5,7 +5,7 @@
 #ifndef TESSERA_REPLICA_CHECK_H
 #define TESSERA_REPLICA_CHECK_H
 
-#include "tessera/chunk.h"
+#include "tessera/chunk/check.h"
 
 struct replica_check;
 /* @status 0: what was checked is counted. Otherwise the disk refuses to read, which says nothing
@@ -27,7 +27,8 @@ struct replica_check {
     uint64_t bytes, bad, gone;
     struct chunk_id hurt; /* strict: the chunk that ended it */
     /* private */
-    struct chunk_req req;
+    struct chunk_manifest_get get;
+    struct chunk_check req;
     struct manifest image;
     uint64_t until_ms;
 };

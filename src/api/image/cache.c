@@ -32,14 +32,14 @@ static struct chunks *chunks_of(const struct api_req *r)
 /* --- changing pins -------------------------------------------------------------------------- */
 
 struct pin_change {
-    struct chunk_req req;
+    struct chunk_pin_change req;
     struct api_req *r;
     struct chunk_pin *pins;
     int status; /* of the reply */
     json_t *body;
 };
 
-static void changed_cb(struct chunk_req *req, int status)
+static void changed_cb(struct chunk_pin_change *req, int status)
 {
     struct pin_change *change = req->arg;
     struct api_req *r = change->r;
@@ -60,7 +60,8 @@ static void changed_cb(struct chunk_req *req, int status)
 }
 
 /* Takes @pins and @body. */
-static void change_pins(struct api_req *r, void (*call)(struct chunks *c, struct chunk_req *req),
+static void change_pins(struct api_req *r,
+                        void (*call)(struct chunks *c, struct chunk_pin_change *req),
                         struct chunk_pin *pins, size_t count, int status, json_t *body)
 {
     struct pin_change *change = calloc(1, sizeof(*change));
@@ -71,7 +72,7 @@ static void change_pins(struct api_req *r, void (*call)(struct chunks *c, struct
         return;
     }
     *change = (struct pin_change){.r = r, .pins = pins, .status = status, .body = body};
-    change->req = (struct chunk_req){
+    change->req = (struct chunk_pin_change){
         .loop = r->o->loop, .cb = changed_cb, .arg = change, .pins = pins, .pin_count = count};
     api_hold(r);
     call(chunks_of(r), &change->req);

@@ -48,7 +48,7 @@ static void drop_over(struct pieces_keeper *k)
     pieces_keeper_maybe_closed(k);
 }
 
-static void dropped_cb(struct chunk_req *req, int status)
+static void dropped_cb(struct chunk_pieces_drop *req, int status)
 {
     struct pieces_keeper *k = req->arg;
     if (status != 0) {
@@ -103,8 +103,8 @@ static void barrier_cb(struct meta_barrier *barrier, int status)
         drop_over(k);
         return;
     }
-    k->drop = (struct chunk_req){.loop = k->ctx->loop, .cb = dropped_cb, .arg = k};
-    memcpy(k->drop.session, k->orphan, SESSION_ID_SIZE);
+    k->drop = (struct chunk_pieces_drop){.loop = k->ctx->loop, .cb = dropped_cb, .arg = k};
+    memcpy(k->drop.upload, k->orphan, SESSION_ID_SIZE);
     chunk_pieces_drop(k->ctx->replica->chunks, &k->drop);
 }
 

@@ -207,7 +207,7 @@ struct pieces_keeper {
     unsigned ahead_count; /* of those that read ahead of a seal */
     bool submitting, dropping, closing;
     struct meta_submit submit;
-    struct chunk_req drop;
+    struct chunk_pieces_drop drop;
     struct meta_barrier barrier;
     uint8_t orphan[SESSION_ID_SIZE];
     void (*close_cb)(void *arg);

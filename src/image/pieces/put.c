@@ -27,7 +27,7 @@ enum { ZEROS = 64 * 1024, ZEROS_A_TURN = 16 };
 struct holder {
     struct image_piece *p;
     struct peer_call call;
-    struct chunk_req req;
+    struct chunk_piece_keep req;
 };
 
 struct image_piece {
@@ -150,7 +150,7 @@ static void kept_there(struct peer_call *call, int status, struct peer_bytes hea
     kept(call->arg, status);
 }
 
-static void kept_here(struct chunk_req *req, int status)
+static void kept_here(struct chunk_piece_keep *req, int status)
 {
     kept(req->arg, status);
 }
@@ -159,9 +159,9 @@ static void keep_on(struct image_piece *p, struct holder *h, uint64_t host)
 {
     h->p = p;
     if (host == p->ctx->self) {
-        h->req = (struct chunk_req){.loop = p->ctx->loop, .cb = kept_here, .arg = h};
-        memcpy(h->req.session, p->upload.key, SESSION_ID_SIZE);
-        h->req.data = &p->piece;
+        h->req = (struct chunk_piece_keep){.loop = p->ctx->loop, .cb = kept_here, .arg = h};
+        memcpy(h->req.upload, p->upload.key, SESSION_ID_SIZE);
+        h->req.piece = &p->piece;
         chunk_piece_keep(p->ctx->replica->chunks, &h->req);
         return;
     }

@@ -14,7 +14,7 @@ struct pieces_serve {
 
 struct keep {
     struct peer_request *req;
-    struct chunk_req chunk;
+    struct chunk_piece_keep chunk;
     struct chunk_piece piece;
 };
 
@@ -47,7 +47,7 @@ void piece_decode(const uint8_t in[PIECE_ROW], struct chunk_piece *out)
     memcpy(out->sha256, read_bytes(&r, 32), 32);
 }
 
-static void kept_cb(struct chunk_req *req, int status)
+static void kept_cb(struct chunk_piece_keep *req, int status)
 {
     struct keep *k = req->arg;
     reply(k->req, status);
@@ -67,10 +67,10 @@ static void serve_keep(void *arg, struct peer_request *req)
         return;
     }
     k->req = req;
-    k->chunk = (struct chunk_req){.loop = req->loop, .cb = kept_cb, .arg = k};
-    memcpy(k->chunk.session, head, SESSION_ID_SIZE);
+    k->chunk = (struct chunk_piece_keep){.loop = req->loop, .cb = kept_cb, .arg = k};
+    memcpy(k->chunk.upload, head, SESSION_ID_SIZE);
     piece_decode(head + SESSION_ID_SIZE, &k->piece);
-    k->chunk.data = &k->piece;
+    k->chunk.piece = &k->piece;
     chunk_piece_keep(serve->chunks, &k->chunk);
 }
 

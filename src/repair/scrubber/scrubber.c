@@ -46,8 +46,8 @@ struct scrubber {
     struct meta_watch watch;
     struct timer timer;
     struct scrub_memo memo, saved; /* saved: the state that was last written */
-    struct chunk_req check, save;
-    struct chunk_memo kept;
+    struct chunk_check check;
+    struct chunk_memo_put save;
     bool checking, saving;
     bool anew;         /* the present object belongs to a pass that was abandoned */
     uint64_t saved_ms; /* when it was written */
@@ -122,7 +122,7 @@ void scrubber_stats(const struct scrubber *s, struct scrub_stats *out)
 
 /* --- the memo ------------------------------------------------------------------------------- */
 
-static void saved_cb(struct chunk_req *req, int status)
+static void saved_cb(struct chunk_memo_put *req, int status)
 {
     struct scrubber *s = req->arg;
     (void)status; /* otherwise the next start repeats some of the pass */
@@ -141,8 +141,12 @@ static void scrub_save(struct scrubber *s)
     s->saving = true;
     s->saved = s->memo;
     s->saved_ms = now_ms(s);
-    s->kept = (struct chunk_memo){memo_name, &s->saved, sizeof(s->saved)};
-    s->save = (struct chunk_req){.loop = s->loop, .cb = saved_cb, .arg = s, .data = &s->kept};
+    s->save = (struct chunk_memo_put){.loop = s->loop,
+                                      .cb = saved_cb,
+                                      .arg = s,
+                                      .name = memo_name,
+                                      .data = &s->saved,
+                                      .size = sizeof(s->saved)};
     chunk_memo_put(s->chunks, &s->save);
 }
 
@@ -213,7 +217,7 @@ static uint64_t scrub_wait_ms(struct scrubber *s)
 
 /* --- objects -------------------------------------------------------------------------------- */
 
-static void scrub_note(struct scrubber *s, const struct chunk_req *req, int status)
+static void scrub_note(struct scrubber *s, const struct chunk_check *req, int status)
 {
     struct scrub_pass *now = &s->memo.now;
     s->refused = 0;
@@ -234,7 +238,7 @@ static void scrub_refused(struct scrubber *s, const struct chunk_id *id, int sta
     }
 }
 
-static void checked_cb(struct chunk_req *req, int status)
+static void checked_cb(struct chunk_check *req, int status)
 {
     struct scrubber *s = req->arg;
     bool hurt = status == TSR_ECORRUPT || status == TSR_ENOENT, anew = s->anew;
@@ -262,7 +266,7 @@ static void scrub_check(struct scrubber *s)
     s->checking = true;
     s->began_ms = now_ms(s);
     s->traffic = chunks_traffic(s->chunks);
-    s->check = (struct chunk_req){.loop = s->loop, .cb = checked_cb, .arg = s, .id = s->memo.at};
+    s->check = (struct chunk_check){.loop = s->loop, .cb = checked_cb, .arg = s, .id = s->memo.at};
     chunk_check_next(s->chunks, &s->check);
 }
 

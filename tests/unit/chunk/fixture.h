@@ -6,6 +6,7 @@
 #include "test.h"
 #include "tessera/base/digest.h"
 #include "tessera/chunk.h"
+#include "tessera/chunk/check.h"
 #include "tessera/chunk/pieces.h"
 #include "virtual.h"
 
@@ -105,40 +106,79 @@ static inline void env_end(struct host_env *e)
 /* --- calls that wait ------------------------------------------------------------------------ */
 
 struct waiting {
-    struct chunk_req req;
     bool done;
     int status;
 };
 
-static inline void waiting_cb(struct chunk_req *req, int status)
+#define WAITING_CB(name)                                                    \
+    static inline void waiting_##name(struct chunk_##name *req, int status) \
+    {                                                                       \
+        *(struct waiting *)req->arg = (struct waiting){true, status};       \
+    }
+WAITING_CB(put)
+WAITING_CB(have)
+WAITING_CB(get)
+WAITING_CB(open)
+WAITING_CB(seal)
+WAITING_CB(session_end)
+WAITING_CB(sessions_idle)
+WAITING_CB(manifest_get)
+WAITING_CB(manifest_has)
+WAITING_CB(manifest_mark)
+WAITING_CB(manifest_drop)
+WAITING_CB(list)
+WAITING_CB(collect)
+WAITING_CB(pin_change)
+WAITING_CB(check)
+WAITING_CB(memo_put)
+WAITING_CB(piece_keep)
+WAITING_CB(pieces_drop)
+
+/* clang-format off */
+#define waiting_cb(req) _Generic((req), \
+    struct chunk_put *: waiting_put, \
+    struct chunk_have *: waiting_have, \
+    struct chunk_get *: waiting_get, \
+    struct chunk_open *: waiting_open, \
+    struct chunk_seal *: waiting_seal, \
+    struct chunk_session_end *: waiting_session_end, \
+    struct chunk_sessions_idle *: waiting_sessions_idle, \
+    struct chunk_manifest_get *: waiting_manifest_get, \
+    struct chunk_manifest_has *: waiting_manifest_has, \
+    struct chunk_manifest_mark *: waiting_manifest_mark, \
+    struct chunk_manifest_drop *: waiting_manifest_drop, \
+    struct chunk_list *: waiting_list, \
+    struct chunk_collect *: waiting_collect, \
+    struct chunk_pin_change *: waiting_pin_change, \
+    struct chunk_check *: waiting_check, \
+    struct chunk_memo_put *: waiting_memo_put, \
+    struct chunk_piece_keep *: waiting_piece_keep, \
+    struct chunk_pieces_drop *: waiting_pieces_drop)
+/* clang-format on */
+
+/* Starts a request of any kind on loop @on. Its end is noted in the struct waiting at @w. */
+#define start_on(on, chunks, call, req, w) \
+    ((req)->loop = (on), (req)->cb = waiting_cb(req), (req)->arg = (w), (call)((chunks), (req)))
+#define start_call(e, call, req, w) start_on(&(e)->v->loop, (e)->chunks, call, req, w)
+
+static inline int wait_for_end(struct virtual *v, struct waiting *w)
 {
-    struct waiting *w = req->arg;
-    w->done = true;
-    w->status = status;
+    assert_false(w->done);
+    virtual_until(v, &w->done);
+    return w->status;
 }
+
+/* Runs a request of any kind, and returns its status. */
+#define wait_call(e, call, req) \
+    wait_for_end((e)->v, (start_call(e, call, req, &(struct waiting){0}), (req)->arg))
+
+typedef void (*chunk_list_fn)(struct chunks *c, struct chunk_list *req);
+typedef void (*chunk_pin_fn)(struct chunks *c, struct chunk_pin_change *req);
 
 static inline void session_id(unsigned session, uint8_t id[SESSION_ID_SIZE])
 {
     memset(id, (int)(session & 0xff), SESSION_ID_SIZE);
     id[0] = (uint8_t)(session >> 8);
-}
-
-static inline struct waiting waiting_for(struct host_env *e, unsigned session)
-{
-    struct waiting w = {.req = {.loop = &e->v->loop, .cb = waiting_cb}};
-    session_id(session, w.req.session);
-    return w;
-}
-
-typedef void (*chunk_call)(struct chunks *c, struct chunk_req *req);
-
-static inline int wait_call(struct host_env *e, chunk_call call, struct waiting *w)
-{
-    w->req.arg = w;
-    call(e->chunks, &w->req);
-    assert_false(w->done);
-    virtual_until(e->v, &w->done);
-    return w->status;
 }
 
 /* Content number @n: @size bytes and their name. */
@@ -162,22 +202,23 @@ static inline struct chunk_id content_id(unsigned n)
 static inline int env_put(struct host_env *e, unsigned session, unsigned n)
 {
     uint8_t data[TEST_CHUNK];
-    struct waiting w = waiting_for(e, session);
-    content(n, data, sizeof data, &w.req.id);
-    w.req.data = data;
-    w.req.size = sizeof data;
-    return wait_call(e, chunk_put, &w);
+    struct chunk_put req = {0};
+    session_id(session, req.session);
+    content(n, data, sizeof data, &req.id);
+    req.data = data;
+    req.size = sizeof data;
+    return wait_call(e, chunk_put, &req);
 }
 
 static inline int env_get(struct host_env *e, unsigned n)
 {
     uint8_t data[TEST_CHUNK], got[TEST_CHUNK];
-    struct waiting w = waiting_for(e, 0);
-    content(n, data, sizeof data, &w.req.id);
-    w.req.buffer = got;
-    int rv = wait_call(e, chunk_get, &w);
+    struct chunk_get req = {0};
+    content(n, data, sizeof data, &req.id);
+    req.buffer = got;
+    int rv = wait_call(e, chunk_get, &req);
     if (rv == 0) {
-        check_int(w.req.size_out, sizeof data);
+        check_int(req.size_out, sizeof data);
         check_mem(data, got, sizeof data);
     }
     return rv;
@@ -204,24 +245,44 @@ static inline int env_seal(struct host_env *e, unsigned session, const unsigned 
 {
     char *data;
     size_t size;
-    struct waiting w = waiting_for(e, session);
-    manifest_of(contents, count, &data, &size, &w.req.id);
-    w.req.data = data;
-    w.req.size = size;
-    int rv = wait_call(e, chunk_seal, &w);
+    struct chunk_seal req = {0};
+    session_id(session, req.session);
+    manifest_of(contents, count, &data, &size, &req.id);
+    req.data = data;
+    req.size = size;
+    int rv = wait_call(e, chunk_seal, &req);
     free(data);
-    free(w.req.missing);
+    free(req.missing);
     if (id_out != NULL) {
-        *id_out = w.req.id;
+        *id_out = req.id;
     }
     return rv;
 }
 
-static inline int env_manifest(struct host_env *e, chunk_call call, const struct chunk_id *id)
+static inline int env_manifest_get(struct host_env *e, const struct chunk_id *id)
 {
-    struct waiting w = waiting_for(e, 0);
-    w.req.id = *id;
-    return wait_call(e, call, &w);
+    struct chunk_manifest_get req = {.id = *id};
+    int rv = wait_call(e, chunk_manifest_get, &req);
+    manifest_free(&req.manifest);
+    return rv;
+}
+
+static inline int env_manifest_has(struct host_env *e, const struct chunk_id *id)
+{
+    struct chunk_manifest_has req = {.id = *id};
+    return wait_call(e, chunk_manifest_has, &req);
+}
+
+static inline int env_manifest_mark(struct host_env *e, const struct chunk_id *id)
+{
+    struct chunk_manifest_mark req = {.id = *id};
+    return wait_call(e, chunk_manifest_mark, &req);
+}
+
+static inline int env_manifest_drop(struct host_env *e, const struct chunk_id *id)
+{
+    struct chunk_manifest_drop req = {.id = *id};
+    return wait_call(e, chunk_manifest_drop, &req);
 }
 
 static inline bool env_in_piece(struct host_env *e, const struct chunk_id *id)
@@ -233,15 +294,16 @@ static inline bool env_in_piece(struct host_env *e, const struct chunk_id *id)
 
 static inline int env_session_end(struct host_env *e, unsigned session)
 {
-    struct waiting w = waiting_for(e, session);
-    return wait_call(e, chunk_session_end, &w);
+    struct chunk_session_end req = {0};
+    session_id(session, req.session);
+    return wait_call(e, chunk_session_end, &req);
 }
 
 static inline size_t env_collect(struct host_env *e)
 {
-    struct waiting w = waiting_for(e, 0);
-    check_ok(wait_call(e, chunk_collect, &w));
-    return w.req.size_out;
+    struct chunk_collect req = {0};
+    check_ok(wait_call(e, chunk_collect, &req));
+    return req.deleted;
 }
 
 static inline void chunk_path(unsigned n, char out[128])

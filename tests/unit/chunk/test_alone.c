@@ -6,14 +6,14 @@
 /* The numbers of the sessions that were not used for @ms, a bit for each. */
 static unsigned idle_for(size_t ms)
 {
-    struct waiting w = waiting_for(&e, 0);
+    struct chunk_sessions_idle req = {0};
     unsigned found = 0;
-    w.req.size = ms;
-    check_ok(wait_call(&e, chunk_sessions_idle, &w));
-    for (size_t i = 0; i < w.req.session_count; i++) {
-        found |= 1u << w.req.sessions[i][1];
+    req.idle_ms = ms;
+    check_ok(wait_call(&e, chunk_sessions_idle, &req));
+    for (size_t i = 0; i < req.session_count; i++) {
+        found |= 1u << req.sessions[i][1];
     }
-    free(w.req.sessions);
+    free(req.sessions);
     return found;
 }
 
@@ -26,15 +26,15 @@ static void of_many_idle_sessions_some_are_named(void **state)
         check_ok(env_put(&e, n, 1));
     }
     for (unsigned left = SESSIONS; left > 0;) {
-        struct waiting w = waiting_for(&e, 0);
-        check_ok(wait_call(&e, chunk_sessions_idle, &w));
-        check_int(w.req.session_count, left < MOST ? left : MOST);
-        for (size_t i = 0; i < w.req.session_count; i++) {
-            const uint8_t *id = w.req.sessions[i];
+        struct chunk_sessions_idle req = {0};
+        check_ok(wait_call(&e, chunk_sessions_idle, &req));
+        check_int(req.session_count, left < MOST ? left : MOST);
+        for (size_t i = 0; i < req.session_count; i++) {
+            const uint8_t *id = req.sessions[i];
             check_ok(env_session_end(&e, (unsigned)id[0] << 8 | id[1]));
             left--;
         }
-        free(w.req.sessions);
+        free(req.sessions);
     }
     check_int(idle_for(0), 0);
 }

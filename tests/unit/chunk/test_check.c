@@ -18,10 +18,8 @@ static struct chunk_id seal_three(void)
 
 static int check_how(unsigned n, bool verify)
 {
-    struct waiting w = waiting_for(&e, 0);
-    w.req.id = content_id(n);
-    w.req.verify = verify;
-    return wait_call(&e, chunk_check, &w);
+    struct chunk_check req = {.id = content_id(n), .verify = verify};
+    return wait_call(&e, chunk_check, &req);
 }
 
 static int check_one(unsigned n)
@@ -74,8 +72,8 @@ static void a_disk_that_is_away_says_nothing(void **state)
     sim_fs_away(e.fs, true);
     int rv = check_one(1);
     check(rv != 0 && rv != TSR_ENOENT && rv != TSR_ECORRUPT);
-    struct waiting w = waiting_for(&e, 0);
-    rv = wait_call(&e, chunk_check_next, &w);
+    struct chunk_check req = {0};
+    rv = wait_call(&e, chunk_check_next, &req);
     check(rv != 0 && rv != TSR_ENOENT && rv != TSR_ECORRUPT && rv != TSR_EEOF);
     sim_fs_away(e.fs, false);
     check_int(lost(), 0);
@@ -91,15 +89,14 @@ static void all_that_is_needed_comes_once_and_in_order(void **state)
     (void)seal_three();
     check_ok(env_put(&e, 2, 4)); /* of an upload that is under way */
     for (;;) {
-        struct waiting w = waiting_for(&e, 0);
-        w.req.id = last;
-        rv = wait_call(&e, chunk_check_next, &w);
+        struct chunk_check req = {.id = last};
+        rv = wait_call(&e, chunk_check_next, &req);
         if (rv != 0) {
             break;
         }
-        check(memcmp(&w.req.id, &last, sizeof last) > 0);
-        check(w.req.size_out > 0);
-        last = w.req.id;
+        check(memcmp(&req.id, &last, sizeof last) > 0);
+        check(req.size_out > 0);
+        last = req.id;
         count++;
     }
     check_code(rv, TSR_EEOF);
@@ -128,21 +125,20 @@ static void a_manifest_has_the_size_of_its_image(void **state)
     struct chunk_id id = seal_three(), other = {{7}};
     check_int(chunk_manifest_size(e.chunks, &id), 3 * TEST_CHUNK);
     check_int(chunk_manifest_size(e.chunks, &other), -1);
-    check_ok(env_manifest(&e, chunk_manifest_drop, &id));
+    check_ok(env_manifest_drop(&e, &id));
     check_int(chunk_manifest_size(e.chunks, &id), -1);
 }
 
 static unsigned checks_that_say(int code)
 {
-    struct waiting w = {.status = 0};
+    int status = 0;
     struct chunk_id last = {0};
     unsigned count = 0;
-    while (w.status != TSR_EEOF) {
-        w = waiting_for(&e, 0);
-        w.req.id = last;
-        (void)wait_call(&e, chunk_check_next, &w);
-        last = w.req.id;
-        count += w.status == code;
+    while (status != TSR_EEOF) {
+        struct chunk_check req = {.id = last};
+        status = wait_call(&e, chunk_check_next, &req);
+        last = req.id;
+        count += status == code;
     }
     return count;
 }
@@ -171,17 +167,16 @@ static void a_bad_manifest_is_put_aside(void **state)
     snprintf(path, sizeof path, "/images/manifests/%.2s/%s", hex, hex);
     check(sim_fs_flip(e.fs, path, 50, 1));
     for (;;) {
-        struct waiting w = waiting_for(&e, 0);
-        w.req.id = last;
-        int rv = wait_call(&e, chunk_check_next, &w);
+        struct chunk_check req = {.id = last};
+        int rv = wait_call(&e, chunk_check_next, &req);
         if (rv == TSR_EEOF) {
             break;
         }
         bad += rv == TSR_ECORRUPT;
-        last = w.req.id;
+        last = req.id;
     }
     check_int(bad, 1);
-    check_code(env_manifest(&e, chunk_manifest_has, &id), TSR_ENOENT);
+    check_code(env_manifest_has(&e, &id), TSR_ENOENT);
 }
 
 static void a_check_that_fails_at_any_call_loses_nothing(void **state)
@@ -191,8 +186,8 @@ static void a_check_that_fails_at_any_call_loses_nothing(void **state)
     e.kv->ops = e.kv_real;
     for (unsigned n = 1;; n++) {
         kv_mem_fail_after(e.kv, n);
-        struct waiting w = waiting_for(&e, 0);
-        int rv = wait_call(&e, chunk_check_next, &w);
+        struct chunk_check req = {0};
+        int rv = wait_call(&e, chunk_check_next, &req);
         bool hit = kv_mem_failed(e.kv);
         kv_mem_fail_after(e.kv, 0);
         check(rv == 0 || hit);
@@ -210,10 +205,8 @@ static void a_memo_survives_a_restart(void **state)
     uint32_t out[2], in[2] = {7, 9};
     (void)state;
     check_code(chunk_memo_get(e.chunks, "some", out, sizeof out), TSR_ENOENT);
-    struct waiting w = waiting_for(&e, 0);
-    struct chunk_memo memo = {"some", in, sizeof in};
-    w.req.data = &memo;
-    check_ok(wait_call(&e, chunk_memo_put, &w));
+    struct chunk_memo_put req = {.name = "some", .data = in, .size = sizeof in};
+    check_ok(wait_call(&e, chunk_memo_put, &req));
     env_close(&e);
     env_open(&e);
     check_ok(chunk_memo_get(e.chunks, "some", out, sizeof out));
@@ -227,15 +220,15 @@ static void how_much_was_read_is_told_however_quick_it_was(void **state)
     (void)state;
     (void)seal_three();
     for (unsigned fast = 0; fast < 2; fast++) {
-        struct waiting w = waiting_for(&e, 0);
+        struct chunk_check req = {0};
         v.fast = fast == 1;
-        w.req.id = content_id(1);
-        w.req.verify = true;
-        check_ok(wait_call(&e, chunk_check, &w));
-        check_int(w.req.size_out, TEST_CHUNK);
-        w = waiting_for(&e, 0);
-        check_ok(wait_call(&e, chunk_check_next, &w));
-        check(w.req.size_out > 0);
+        req.id = content_id(1);
+        req.verify = true;
+        check_ok(wait_call(&e, chunk_check, &req));
+        check_int(req.size_out, TEST_CHUNK);
+        req = (struct chunk_check){0};
+        check_ok(wait_call(&e, chunk_check_next, &req));
+        check(req.size_out > 0);
     }
     v.fast = false;
 }

@@ -16,12 +16,13 @@ static void a_second_put_of_the_same_chunk_writes_nothing(void **state)
     uint8_t data[TEST_CHUNK];
     check_ok(env_put(&e, 1, 5));
     uint64_t writes = sim_fs_calls(e.fs, SIM_FS_WRITE);
-    struct waiting w = waiting_for(&e, 2);
-    content(5, data, sizeof data, &w.req.id);
-    w.req.data = data;
-    w.req.size = sizeof data;
-    check_ok(wait_call(&e, chunk_put, &w));
-    check(w.req.existed);
+    struct chunk_put req = {0};
+    session_id(2, req.session);
+    content(5, data, sizeof data, &req.id);
+    req.data = data;
+    req.size = sizeof data;
+    check_ok(wait_call(&e, chunk_put, &req));
+    check(req.existed);
     check_int(sim_fs_calls(e.fs, SIM_FS_WRITE), writes);
 }
 
@@ -73,24 +74,25 @@ static void a_session_that_ends_while_it_seals_keeps_nothing(void **state)
             check_ok(env_session_end(&e, session));
         }
         check_ok(env_put(&e, ++session, 1));
-        struct waiting seal = waiting_for(&e, session);
-        seal.req.arg = &seal;
-        manifest_of((unsigned[]){1}, 1, &data, &size, &seal.req.id);
-        id = seal.req.id;
-        seal.req.data = data;
-        seal.req.size = size;
-        chunk_seal(e.chunks, &seal.req);
+        struct waiting seal = {0};
+        struct chunk_seal seal_req = {0};
+        session_id(session, seal_req.session);
+        manifest_of((unsigned[]){1}, 1, &data, &size, &seal_req.id);
+        id = seal_req.id;
+        seal_req.data = data;
+        seal_req.size = size;
+        start_call(&e, chunk_seal, &seal_req, &seal);
         for (unsigned step = 0; step < n / 2; step++) {
             virtual_ready_step(&v);
         }
         check_ok(env_session_end(&e, session));
         virtual_until(&v, &seal.done);
         refused += seal.status == TSR_ECANCELED;
-        int rv = env_manifest(&e, chunk_manifest_drop, &id);
+        int rv = env_manifest_drop(&e, &id);
         check_code(rv, rv == 0 ? 0 : TSR_ENOENT); /* and not TSR_EBUSY */
         check(!env_has_manifest_file(&e, &id));
         free(data);
-        free(seal.req.missing);
+        free(seal_req.missing);
         env_collect(&e);
         check_int(stats().chunk_count, 0);
         check_int(stats().reserved_count, 0);
@@ -108,16 +110,16 @@ static void a_sealed_manifest_keeps_its_chunks_and_a_drop_lets_them_go(void **st
     check_ok(env_seal(&e, 1, (unsigned[]){1, 2, 2, 3}, 4, &a));
     check_ok(env_seal(&e, 1, (unsigned[]){3, 4}, 2, &b));
     check_ok(env_seal(&e, 1, (unsigned[]){3, 4}, 2, &b)); /* again: no second reference */
-    check_code(env_manifest(&e, chunk_manifest_drop, &a), TSR_EBUSY);
+    check_code(env_manifest_drop(&e, &a), TSR_EBUSY);
     check_ok(env_session_end(&e, 1));
     check_int(env_collect(&e), 0);
-    check_ok(env_manifest(&e, chunk_manifest_has, &a));
-    check_ok(env_manifest(&e, chunk_manifest_drop, &a));
-    check_code(env_manifest(&e, chunk_manifest_has, &a), TSR_ENOENT);
-    check_code(env_manifest(&e, chunk_manifest_drop, &a), TSR_ENOENT);
+    check_ok(env_manifest_has(&e, &a));
+    check_ok(env_manifest_drop(&e, &a));
+    check_code(env_manifest_has(&e, &a), TSR_ENOENT);
+    check_code(env_manifest_drop(&e, &a), TSR_ENOENT);
     check_int(env_collect(&e), 2); /* 1 and 2; 3 is b's too */
     check_ok(env_get(&e, 3));
-    check_ok(env_manifest(&e, chunk_manifest_drop, &b));
+    check_ok(env_manifest_drop(&e, &b));
     check_int(env_collect(&e), 2);
 }
 
@@ -130,13 +132,13 @@ static void what_a_download_reads_is_not_dropped(void **state)
     check_ok(env_session_end(&e, 1));
     chunk_manifest_hold(e.chunks, &id);
     chunk_manifest_hold(e.chunks, &id);
-    check_code(env_manifest(&e, chunk_manifest_mark, &id), TSR_EBUSY);
+    check_code(env_manifest_mark(&e, &id), TSR_EBUSY);
     chunk_manifest_release(e.chunks, &id);
-    check_code(env_manifest(&e, chunk_manifest_drop, &id), TSR_EBUSY);
+    check_code(env_manifest_drop(&e, &id), TSR_EBUSY);
     check_int(env_collect(&e), 0);
     chunk_manifest_release(e.chunks, &id);
-    check_ok(env_manifest(&e, chunk_manifest_mark, &id));
-    check_ok(env_manifest(&e, chunk_manifest_drop, &id));
+    check_ok(env_manifest_mark(&e, &id));
+    check_ok(env_manifest_drop(&e, &id));
     check_int(env_collect(&e), 1);
 }
 
@@ -146,17 +148,18 @@ static void sealing_lists_what_is_missing(void **state)
     char *data;
     size_t size;
     check_ok(env_put(&e, 1, 1));
-    struct waiting w = waiting_for(&e, 1);
-    manifest_of((unsigned[]){1, 2, 3}, 3, &data, &size, &w.req.id);
-    w.req.data = data;
-    w.req.size = size;
-    check_code(wait_call(&e, chunk_seal, &w), TSR_ENOENT);
-    check_int(w.req.missing_count, 2);
+    struct chunk_seal req = {0};
+    session_id(1, req.session);
+    manifest_of((unsigned[]){1, 2, 3}, 3, &data, &size, &req.id);
+    req.data = data;
+    req.size = size;
+    check_code(wait_call(&e, chunk_seal, &req), TSR_ENOENT);
+    check_int(req.missing_count, 2);
     struct chunk_id two = content_id(2);
-    check_mem(&w.req.missing[0], &two, sizeof two);
-    free(w.req.missing);
+    check_mem(&req.missing[0], &two, sizeof two);
+    free(req.missing);
     free(data);
-    check_code(env_manifest(&e, chunk_manifest_has, &w.req.id), TSR_ENOENT);
+    check_code(env_manifest_has(&e, &req.id), TSR_ENOENT);
     check_ok(env_put(&e, 1, 2));
     check_ok(env_put(&e, 1, 3));
     check_ok(env_seal(&e, 1, (unsigned[]){1, 2, 3}, 3, NULL));
@@ -167,12 +170,13 @@ static void a_manifest_under_a_wrong_name_or_of_bad_form_is_not_sealed(void **st
     (void)state;
     char *data;
     size_t size;
-    struct waiting w = waiting_for(&e, 1);
-    manifest_of((unsigned[]){1}, 1, &data, &size, &w.req.id);
-    w.req.id.bytes[3] ^= 1;
-    w.req.data = data;
-    w.req.size = size;
-    check_code(wait_call(&e, chunk_seal, &w), TSR_ECORRUPT);
+    struct chunk_seal req = {0};
+    session_id(1, req.session);
+    manifest_of((unsigned[]){1}, 1, &data, &size, &req.id);
+    req.id.bytes[3] ^= 1;
+    req.data = data;
+    req.size = size;
+    check_code(wait_call(&e, chunk_seal, &req), TSR_ECORRUPT);
     free(data);
 }
 
@@ -181,7 +185,7 @@ static void an_empty_image_is_a_replica_too(void **state)
     (void)state;
     struct chunk_id id;
     check_ok(env_seal(&e, 1, NULL, 0, &id));
-    check_ok(env_manifest(&e, chunk_manifest_has, &id));
+    check_ok(env_manifest_has(&e, &id));
 }
 
 static void have_reserves_what_it_finds(void **state)
@@ -191,11 +195,9 @@ static void have_reserves_what_it_finds(void **state)
     struct chunk_id ids[3] = {content_id(1), content_id(2), content_id(3)};
     check_ok(env_put(&e, 1, 1));
     check_ok(env_put(&e, 1, 3));
-    struct waiting w = waiting_for(&e, 2);
-    w.req.ids = ids;
-    w.req.id_count = 3;
-    w.req.present = present;
-    check_ok(wait_call(&e, chunk_have, &w));
+    struct chunk_have req = {.ids = ids, .id_count = 3, .present = present};
+    session_id(2, req.session);
+    check_ok(wait_call(&e, chunk_have, &req));
     check_int(present[0], 1);
     check_int(present[1], 0);
     check_int(present[2], 1);
@@ -213,17 +215,19 @@ static void a_put_during_a_collection_never_loses_its_chunk(void **state)
         const unsigned first = 2 * round + 1, second = first + 1;
         check_ok(env_put(&e, first, 1));
         check_ok(env_session_end(&e, first));
-        struct waiting gc = waiting_for(&e, 0), put = waiting_for(&e, second);
-        gc.req.arg = &gc;
-        put.req.arg = &put;
-        content(1, data, sizeof data, &put.req.id);
-        put.req.data = data;
-        put.req.size = sizeof data;
-        chunk_collect(e.chunks, &gc.req);
+        struct waiting gc = {0};
+        struct chunk_collect gc_req = {0};
+        struct waiting put = {0};
+        struct chunk_put put_req = {0};
+        session_id(second, put_req.session);
+        content(1, data, sizeof data, &put_req.id);
+        put_req.data = data;
+        put_req.size = sizeof data;
+        start_call(&e, chunk_collect, &gc_req, &gc);
         for (unsigned i = 0; i < round % 7; i++) {
             virtual_ready_step(&v);
         }
-        chunk_put(e.chunks, &put.req);
+        start_call(&e, chunk_put, &put_req, &put);
         virtual_until(&v, &put.done);
         check_ok(put.status);
         check_ok(env_seal(&e, second, (unsigned[]){1}, 1, NULL));
@@ -232,7 +236,7 @@ static void a_put_during_a_collection_never_loses_its_chunk(void **state)
         struct chunk_id id;
         check_ok(env_seal(&e, second, (unsigned[]){1}, 1, &id));
         check_ok(env_session_end(&e, second));
-        check_ok(env_manifest(&e, chunk_manifest_drop, &id));
+        check_ok(env_manifest_drop(&e, &id));
     }
 }
 
@@ -263,10 +267,10 @@ static void a_bad_copy_is_put_aside_and_a_put_heals_it(void **state)
     check_code(env_get(&e, 1), TSR_ENOENT);
     check_int(stats().bad_count, 1);
     check_int(stats().lost_count, 1);
-    struct waiting w = waiting_for(&e, 0);
-    check_ok(wait_call(&e, chunk_lost_list, &w));
-    check_int(w.req.missing_count, 1);
-    free(w.req.missing);
+    struct chunk_list req = {0};
+    check_ok(wait_call(&e, chunk_lost_list, &req));
+    check_int(req.count, 1);
+    free(req.ids);
     check_ok(env_put(&e, 9, 1));
     check_ok(env_session_end(&e, 9));
     check_int(stats().lost_count, 0);
@@ -339,10 +343,10 @@ static void a_lost_index_is_rebuilt_from_the_files(void **state)
     e.kv->ops = &e.kv_ops;
     env_open(&e);
     check_int(env_collect(&e), 1); /* 4 */
-    check_ok(env_manifest(&e, chunk_manifest_drop, &a));
+    check_ok(env_manifest_drop(&e, &a));
     check_int(env_collect(&e), 1); /* 1 */
     check_ok(env_get(&e, 2));
-    check_ok(env_manifest(&e, chunk_manifest_drop, &b));
+    check_ok(env_manifest_drop(&e, &b));
     check_int(env_collect(&e), 2);
 }
 
@@ -415,33 +419,28 @@ static void a_mark_is_void_after_a_new_seal(void **state)
 {
     (void)state;
     struct chunk_id id;
-    struct waiting w;
     check_ok(env_put(&e, 1, 1));
     check_ok(env_seal(&e, 1, (unsigned[]){1}, 1, &id));
-    check_code(env_manifest(&e, chunk_manifest_mark, &id), TSR_EBUSY);
+    check_code(env_manifest_mark(&e, &id), TSR_EBUSY);
     check_ok(env_session_end(&e, 1));
-    check_ok(env_manifest(&e, chunk_manifest_mark, &id));
+    check_ok(env_manifest_mark(&e, &id));
     check_ok(env_seal(&e, 2, (unsigned[]){1}, 1, &id));
     check_ok(env_session_end(&e, 2));
-    w = waiting_for(&e, 0);
-    w.req.id = id;
-    w.req.verify = true;
-    check_code(wait_call(&e, chunk_manifest_drop, &w), TSR_EBUSY);
-    check_ok(env_manifest(&e, chunk_manifest_mark, &id));
-    w = waiting_for(&e, 0);
-    w.req.id = id;
-    w.req.verify = true;
-    check_ok(wait_call(&e, chunk_manifest_drop, &w));
+    struct chunk_manifest_drop req = {.id = id, .if_marked = true};
+    check_code(wait_call(&e, chunk_manifest_drop, &req), TSR_EBUSY);
+    check_ok(env_manifest_mark(&e, &id));
+    req = (struct chunk_manifest_drop){.id = id, .if_marked = true};
+    check_ok(wait_call(&e, chunk_manifest_drop, &req));
 }
 
 static void requests_after_close_has_begun_are_canceled(void **state)
 {
     (void)state;
-    struct waiting gc = waiting_for(&e, 0);
+    struct waiting gc = {0};
+    struct chunk_collect gc_req = {0};
     check_ok(env_put(&e, 1, 1));
     check_ok(env_session_end(&e, 1));
-    gc.req.arg = &gc;
-    chunk_collect(e.chunks, &gc.req); /* a collection half way at close */
+    start_call(&e, chunk_collect, &gc_req, &gc); /* a collection half way at close */
     virtual_ready_step(&v);
     env_close(&e);
     check(gc.done);
@@ -454,9 +453,9 @@ static void requests_after_close_has_begun_are_canceled(void **state)
 static void a_queued_turn_keeps_the_service(void **state)
 {
     (void)state;
-    struct waiting w = waiting_for(&e, 1);
-    w.req.arg = &w;
-    chunk_pin_add(e.chunks, &w.req);
+    struct waiting w = {0};
+    struct chunk_pin_change req = {0};
+    start_call(&e, chunk_pin_add, &req, &w);
     (void)atomic_fetch_add(&e.chunks->holders, HOLD_TURN); /* of the turn that still runs */
     index_turn_run(&e.chunks->turns[1].work);
     while (!w.done) {

@@ -24,7 +24,13 @@ struct known {
 enum flight_kind { FLIGHT_FREE, FLIGHT_PUT, FLIGHT_SEAL, FLIGHT_END, FLIGHT_DROP, FLIGHT_COLLECT };
 
 struct flight {
-    struct chunk_req req;
+    union {
+        struct chunk_put put;
+        struct chunk_seal seal;
+        struct chunk_session_end end;
+        struct chunk_manifest_drop drop;
+        struct chunk_collect collect;
+    };
     enum flight_kind kind;
     struct known *manifest;
     uint8_t data[TEST_CHUNK];
@@ -49,45 +55,59 @@ static void quiet(void *arg, enum log_level level, const char *line)
     (void)line;
 }
 
-static unsigned session_of(const struct chunk_req *req)
+static void flight_over(struct flight *f)
 {
-    return (unsigned)req->session[0] << 8 | req->session[1];
+    f->kind = FLIGHT_FREE;
 }
 
-static void flight_cb(struct chunk_req *req, int status)
+static void put_cb(struct chunk_put *req, int status)
+{
+    late += status == TSR_ECANCELED;
+    flight_over(req->arg);
+}
+
+static void seal_cb(struct chunk_seal *req, int status)
 {
     struct flight *f = req->arg;
-    if (f->kind == FLIGHT_END && status == 0) {
-        over[session_of(req)] = true;
+    late += status == TSR_ECANCELED;
+    if (status == 0) {
+        f->manifest->sealed = true;
+        seals++;
     }
-    if ((f->kind == FLIGHT_PUT || f->kind == FLIGHT_SEAL) && status == TSR_ECANCELED) {
-        late++;
+    free(req->missing);
+    flight_over(f);
+}
+
+static void end_cb(struct chunk_session_end *req, int status)
+{
+    if (status == 0) {
+        over[(unsigned)req->session[0] << 8 | req->session[1]] = true;
     }
-    if (f->kind == FLIGHT_SEAL) {
-        if (status == 0) {
-            f->manifest->sealed = true;
-            seals++;
-        }
-        free(req->missing);
-    } else if (f->kind == FLIGHT_DROP) {
-        if (status == 0) {
-            drops++;
-        } else if (status == TSR_EBUSY) {
-            f->manifest->sealed = true; /* refused: as it was */
-        }
-        f->manifest->dropping = false;
+    flight_over(req->arg);
+}
+
+static void drop_cb(struct chunk_manifest_drop *req, int status)
+{
+    struct flight *f = req->arg;
+    if (status == 0) {
+        drops++;
+    } else if (status == TSR_EBUSY) {
+        f->manifest->sealed = true; /* refused: as it was */
     }
-    f->kind = FLIGHT_FREE;
+    f->manifest->dropping = false;
+    flight_over(f);
+}
+
+static void collect_cb(struct chunk_collect *req, int status)
+{
+    (void)status;
+    flight_over(req->arg);
 }
 
 static struct flight *free_flight(enum flight_kind kind)
 {
     for (unsigned i = 0; i < FLIGHT; i++) {
         if (flights[i].kind == FLIGHT_FREE) {
-            memset(&flights[i].req, 0, sizeof flights[i].req);
-            flights[i].req.loop = &v.loop;
-            flights[i].req.cb = flight_cb;
-            flights[i].req.arg = &flights[i];
             flights[i].kind = kind;
             return &flights[i];
         }
@@ -115,11 +135,12 @@ static void start_put(unsigned session)
     struct flight *f = free_flight(FLIGHT_PUT);
     if (f != NULL) {
         f->manifest = NULL;
-        session_id(session, f->req.session);
-        content(draw(CONTENTS), f->data, sizeof f->data, &f->req.id);
-        f->req.data = f->data;
-        f->req.size = sizeof f->data;
-        chunk_put(e.chunks, &f->req);
+        f->put = (struct chunk_put){.loop = &v.loop, .cb = put_cb, .arg = f};
+        session_id(session, f->put.session);
+        content(draw(CONTENTS), f->data, sizeof f->data, &f->put.id);
+        f->put.data = f->data;
+        f->put.size = sizeof f->data;
+        chunk_put(e.chunks, &f->put);
     }
 }
 
@@ -128,11 +149,12 @@ static void start_seal(struct known *m, unsigned session)
     struct flight *f = busy_with(m) ? NULL : free_flight(FLIGHT_SEAL);
     if (f != NULL) {
         f->manifest = m;
-        session_id(session, f->req.session);
-        f->req.id = m->id;
-        f->req.data = m->data;
-        f->req.size = m->size;
-        chunk_seal(e.chunks, &f->req);
+        f->seal = (struct chunk_seal){.loop = &v.loop, .cb = seal_cb, .arg = f};
+        session_id(session, f->seal.session);
+        f->seal.id = m->id;
+        f->seal.data = m->data;
+        f->seal.size = m->size;
+        chunk_seal(e.chunks, &f->seal);
     }
 }
 
@@ -141,21 +163,28 @@ static void start_drop(struct known *m)
     struct flight *f = busy_with(m) || !m->sealed ? NULL : free_flight(FLIGHT_DROP);
     if (f != NULL) {
         f->manifest = m;
+        f->drop = (struct chunk_manifest_drop){.loop = &v.loop, .cb = drop_cb, .arg = f};
         m->sealed = false;
         m->dropping = true;
-        f->req.id = m->id;
-        chunk_manifest_drop(e.chunks, &f->req);
+        f->drop.id = m->id;
+        chunk_manifest_drop(e.chunks, &f->drop);
     }
 }
 
 static void start_other(enum flight_kind kind, unsigned session)
 {
     struct flight *f = free_flight(kind);
-    if (f != NULL) {
-        f->manifest = NULL;
-        session_id(session, f->req.session);
-        kind == FLIGHT_END ? chunk_session_end(e.chunks, &f->req)
-                           : chunk_collect(e.chunks, &f->req);
+    if (f == NULL) {
+        return;
+    }
+    f->manifest = NULL;
+    if (kind == FLIGHT_END) {
+        f->end = (struct chunk_session_end){.loop = &v.loop, .cb = end_cb, .arg = f};
+        session_id(session, f->end.session);
+        chunk_session_end(e.chunks, &f->end);
+    } else {
+        f->collect = (struct chunk_collect){.loop = &v.loop, .cb = collect_cb, .arg = f};
+        chunk_collect(e.chunks, &f->collect);
     }
 }
 
@@ -222,7 +251,7 @@ static void check_model(uint64_t seed)
         if (!m->sealed) {
             continue;
         }
-        if (env_manifest(&e, chunk_manifest_has, &m->id) != 0) {
+        if (env_manifest_has(&e, &m->id) != 0) {
             print_error("seed %llu: sealed manifest %u is gone\n", (unsigned long long)seed, i);
             fail();
         }
@@ -240,15 +269,15 @@ static void check_model(uint64_t seed)
 /* With all sessions over and all manifests dropped, the disk is empty. */
 static void check_nothing_left(uint64_t seed)
 {
-    struct waiting list = waiting_for(&e, 0);
+    struct chunk_list list = {0};
     for (unsigned s = 1; s <= sessions; s++) {
         check_ok(over[s] ? 0 : env_session_end(&e, s));
     }
     check_ok(wait_call(&e, chunk_manifest_list, &list));
-    for (size_t i = 0; i < list.req.missing_count; i++) {
-        check_ok(env_manifest(&e, chunk_manifest_drop, &list.req.missing[i]));
+    for (size_t i = 0; i < list.count; i++) {
+        check_ok(env_manifest_drop(&e, &list.ids[i]));
     }
-    free(list.req.missing);
+    free(list.ids);
     env_collect(&e);
     for (unsigned n = 0; n < CONTENTS; n++) {
         if (env_has_file(&e, n)) {

@@ -68,27 +68,12 @@ static void end(void)
     timer_heap_free(&v.timers);
 }
 
-static void call_done(struct chunk_req *req, int status)
-{
-    *(int *)req->arg = status;
-}
-
-static int call(chunk_call fn, struct chunk_req *req)
-{
-    int status = 1;
-    req->loop = &v.loop;
-    req->cb = call_done;
-    req->arg = &status;
-    fn(chunks, req);
-    while (status == 1) {
-        check(virtual_step(&v, UINT64_MAX));
-    }
-    return status;
-}
+#define call(fn, req) \
+    wait_for_end(&v, (start_on(&v.loop, chunks, fn, req, &(struct waiting){0}), (req)->arg))
 
 static int put(const uint8_t *from, size_t size, struct chunk_id *id)
 {
-    struct chunk_req req = {.data = from, .size = size, .session = {1}};
+    struct chunk_put req = {.data = from, .size = size, .session = {1}};
     digest_of(DIGEST_SHA256, from, size, id->bytes);
     req.id = *id;
     return call(chunk_put, &req);
@@ -96,7 +81,7 @@ static int put(const uint8_t *from, size_t size, struct chunk_id *id)
 
 static void check_get(const struct chunk_id *id, const uint8_t *want, size_t size)
 {
-    struct chunk_req req = {.id = *id, .buffer = back};
+    struct chunk_get req = {.id = *id, .buffer = back};
     memset(back, 0xee, sizeof(back));
     check_ok(call(chunk_get, &req));
     check_int(req.size_out, size);
@@ -143,7 +128,8 @@ static void a_direct_write_that_fails_is_no_success(void **state)
         check_code(put(data, SIZE, &id), TSR_ENOSPC);
         direct_error = EIO;
         check_code(put(data, SIZE, &id), TSR_EIO);
-        check_code(call(chunk_get, &(struct chunk_req){.id = id, .buffer = back}), TSR_ENOENT);
+        struct chunk_get get = {.id = id, .buffer = back};
+        check_code(call(chunk_get, &get), TSR_ENOENT);
     }
     end();
 }
@@ -156,7 +142,7 @@ static void only_a_second_read_or_a_download_fills_the_cache(void **state)
         memset(data, 1, SIZE);
         check_ok(put(data, SIZE, &id));
         check_int(direct_writes, 1);
-        struct chunk_req open = {.id = id};
+        struct chunk_open open = {.id = id};
         check_ok(call(chunk_open, &open));
         check(file_cache_has(open.place.fd, 0, SIZE));
         file_cache_forget(open.place.fd);

@@ -42,10 +42,9 @@ static struct chunk_id image_with(unsigned n, char path[128])
 
 static int read_manifest(const struct chunk_id *id)
 {
-    struct waiting w = waiting_for(&e, 0);
-    w.req.id = *id;
-    int rv = wait_call(&e, chunk_manifest_get, &w);
-    manifest_free(&w.req.manifest);
+    struct chunk_manifest_get req = {.id = *id};
+    int rv = wait_call(&e, chunk_manifest_get, &req);
+    manifest_free(&req.manifest);
     return rv;
 }
 
@@ -57,11 +56,11 @@ static void a_replica_can_be_dropped_whatever_became_of_its_manifest(void **stat
     for (enum trouble t = NONE; t < TROUBLES; t++) {
         struct chunk_id id = image_with(1 + t, path);
         harm(path, t);
-        check_ok(env_manifest(&e, chunk_manifest_drop, &id));
-        check_code(env_manifest(&e, chunk_manifest_has, &id), TSR_ENOENT);
-        check_code(env_manifest(&e, chunk_manifest_drop, &id), TSR_ENOENT);
+        check_ok(env_manifest_drop(&e, &id));
+        check_code(env_manifest_has(&e, &id), TSR_ENOENT);
+        check_code(env_manifest_drop(&e, &id), TSR_ENOENT);
         restart();
-        check_code(env_manifest(&e, chunk_manifest_has, &id), TSR_ENOENT);
+        check_code(env_manifest_has(&e, &id), TSR_ENOENT);
         check_int(env_collect(&e), 1);
         check(!env_has_file(&e, 1 + t) && env_has_file(&e, 99));
     }
@@ -101,7 +100,7 @@ static void a_chunk_is_read_as_it_was_or_not_at_all(void **state)
         check_ok(env_put(&e, 40, n));
         check_ok(env_seal(&e, 40, (unsigned[]){n}, 1, NULL));
         check_ok(env_get(&e, n));
-        check_ok(env_manifest(&e, chunk_manifest_has, &id));
+        check_ok(env_manifest_has(&e, &id));
     }
 }
 

@@ -47,11 +47,9 @@ static bool has(unsigned session, unsigned n)
 {
     uint8_t present = 2;
     struct chunk_id id = content_id(n);
-    struct waiting w = waiting_for(&e, session);
-    w.req.ids = &id;
-    w.req.id_count = 1;
-    w.req.present = &present;
-    check_ok(wait_call(&e, chunk_have, &w));
+    struct chunk_have req = {.ids = &id, .id_count = 1, .present = &present};
+    session_id(session, req.session);
+    check_ok(wait_call(&e, chunk_have, &req));
     return present == 1;
 }
 
@@ -82,10 +80,8 @@ static void a_quick_check_notices_all_but_rot(void **state)
     (void)state;
     for (enum damage how = CUT_SHORT; how <= REMOVED; how++) {
         begin_with(how);
-        struct waiting w = waiting_for(&e, 0);
-        w.req.id = content_id(1);
-        w.req.size = TEST_CHUNK;
-        check_code(wait_call(&e, chunk_check, &w), how == REMOVED ? TSR_ENOENT : TSR_ECORRUPT);
+        struct chunk_check req = {.id = content_id(1), .size = TEST_CHUNK};
+        check_code(wait_call(&e, chunk_check, &req), how == REMOVED ? TSR_ENOENT : TSR_ECORRUPT);
         check_int(stats().lost_count, 1);
         host_end(NULL);
     }
@@ -109,11 +105,9 @@ static void known_damage_does_not_count_when_the_quarantine_fails(void **state)
     check_ok(env_put(&e, 1, 1));
     chunk_path(1, path);
     check(sim_fs_flip(e.fs, path, 9, 1));
-    struct waiting w = waiting_for(&e, 0);
-    w.req.id = content_id(1);
-    w.req.verify = true;
+    struct chunk_check req = {.id = content_id(1), .verify = true};
     sim_fs_fail(e.fs, SIM_FS_NAME, 0, TSR_EIO, 1);
-    check_code(wait_call(&e, chunk_check, &w), TSR_ECORRUPT);
+    check_code(wait_call(&e, chunk_check, &req), TSR_ECORRUPT);
     check(env_has_file(&e, 1));
     check(!has(2, 1));
 }
@@ -182,9 +176,9 @@ static void the_chunks_of_a_lost_manifest_wait_for_the_replicator(void **state)
         restart();
         restart();
         check_int(env_collect(&e), 0);
-        struct waiting w = waiting_for(&e, 0);
-        memcpy(w.req.session, chunk_rescue_session, SESSION_ID_SIZE);
-        check_ok(wait_call(&e, chunk_session_end, &w));
+        struct chunk_session_end req = {0};
+        memcpy(req.session, chunk_rescue_session, SESSION_ID_SIZE);
+        check_ok(wait_call(&e, chunk_session_end, &req));
         check_int(env_collect(&e), 2);
         host_end(NULL);
     }

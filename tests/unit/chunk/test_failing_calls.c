@@ -86,12 +86,12 @@ static int end_second(void)
 
 static int drop_first(void)
 {
-    struct waiting w = waiting_for(&e, 0);
-    int rv = env_manifest(&e, chunk_manifest_mark, &first);
+    struct chunk_manifest_drop req = {0};
+    int rv = env_manifest_mark(&e, &first);
     if (rv == 0) {
-        w.req.id = first;
-        w.req.verify = true;
-        rv = wait_call(&e, chunk_manifest_drop, &w);
+        req.id = first;
+        req.if_marked = true;
+        rv = wait_call(&e, chunk_manifest_drop, &req);
     }
     return rv == TSR_ENOENT ? 0 : rv; /* gone already, says the one before */
 }
@@ -99,16 +99,14 @@ static int drop_first(void)
 static int add_pin(void)
 {
     struct chunk_pin pin = {.name = "pinned", .manifest = second, .asked_us = 5};
-    struct waiting w = waiting_for(&e, 0);
-    w.req.pins = &pin;
-    w.req.pin_count = 1;
-    return wait_call(&e, chunk_pin_add, &w);
+    struct chunk_pin_change req = {.pins = &pin, .pin_count = 1};
+    return wait_call(&e, chunk_pin_add, &req);
 }
 
 static int collect(void)
 {
-    struct waiting w = waiting_for(&e, 0);
-    return wait_call(&e, chunk_collect, &w);
+    struct chunk_collect req = {0};
+    return wait_call(&e, chunk_collect, &req);
 }
 
 /* Two uploads that share a chunk; one of them is dropped. */
@@ -137,8 +135,8 @@ static void check_outcome(void)
     env_close(&e); /* what could not be noted is counted anew */
     open_again();
     check_int(env_collect(&e), 0);
-    check_code(env_manifest(&e, chunk_manifest_has, &first), TSR_ENOENT);
-    check_ok(env_manifest(&e, chunk_manifest_has, &second));
+    check_code(env_manifest_has(&e, &first), TSR_ENOENT);
+    check_ok(env_manifest_has(&e, &second));
     for (unsigned n = 1; n <= 4; n++) {
         check_int(env_has_file(&e, n), n >= 3);
         check_code(env_get(&e, n), n >= 3 ? 0 : TSR_ENOENT);
@@ -278,7 +276,7 @@ static void a_rebuild_that_fails_is_made_again(void **state)
             hit = disk != 0 ? sim_fs_failed(e.fs) : fail_index(0);
             sim_fs_fail(e.fs, 0, 0, 0, 0);
             /* Now, and not only after the next rebuild. */
-            check_ok(env_manifest(&e, chunk_manifest_has, &second));
+            check_ok(env_manifest_has(&e, &second));
             check_outcome();
             env_end(&e);
             check(after < 5000 && (hit || after > (disk == 2 ? 2 : 10)));

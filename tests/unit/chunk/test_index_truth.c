@@ -209,13 +209,11 @@ static void seal(void)
 static void drop(void)
 {
     unsigned i = draw(IMAGES);
-    struct waiting w = waiting_for(&e, 0);
-    w.req.id = ids[i];
-    w.req.verify = draw(2) == 0;
-    if (w.req.verify) {
-        (void)env_manifest(&e, chunk_manifest_mark, &ids[i]);
+    struct chunk_manifest_drop req = {.id = ids[i], .if_marked = draw(2) == 0};
+    if (req.if_marked) {
+        (void)env_manifest_mark(&e, &ids[i]);
     }
-    int rv = wait_call(&e, chunk_manifest_drop, &w);
+    int rv = wait_call(&e, chunk_manifest_drop, &req);
     check(faulty || rv == 0 || rv == TSR_EBUSY || here[i] == NOT_HERE);
     here[i] = rv == 0 ? NOT_HERE : faulty && here[i] == HERE && rv != TSR_EBUSY ? UNKNOWN : here[i];
 }
@@ -224,13 +222,12 @@ static void drop(void)
 static void drop_and_seal(void)
 {
     unsigned i = draw(IMAGES), by = session();
-    struct waiting w = waiting_for(&e, 0);
-    w.req.id = ids[i];
-    w.req.arg = &w;
+    struct waiting w = {0};
+    struct chunk_manifest_drop req = {.id = ids[i]};
     for (uint32_t n = 0; n < images[i].count; n++) {
         (void)env_put(&e, by, images[i].contents[n]);
     }
-    chunk_manifest_drop(e.chunks, &w.req);
+    start_call(&e, chunk_manifest_drop, &req, &w);
     for (unsigned steps = draw(6); steps > 0 && virtual_ready_step(&v); steps--) {
     }
     int rv = env_seal(&e, by, images[i].contents, images[i].count, NULL);
@@ -243,21 +240,22 @@ static void keep_piece(void)
 {
     struct chunk_piece piece = {
         .number = draw(3), .at_us = draw(100), .manifest = ids[draw(IMAGES)]};
-    struct waiting w = waiting_for(&e, 1000 + draw(2));
-    w.req.data = &piece;
-    (void)wait_call(&e, chunk_piece_keep, &w);
+    struct chunk_piece_keep req = {.piece = &piece};
+    session_id(1000 + draw(2), req.upload);
+    (void)wait_call(&e, chunk_piece_keep, &req);
 }
 
 static void drop_pieces(void)
 {
-    struct waiting w = waiting_for(&e, 1000 + draw(2));
-    (void)wait_call(&e, chunk_pieces_drop, &w);
+    struct chunk_pieces_drop req = {0};
+    session_id(1000 + draw(2), req.upload);
+    (void)wait_call(&e, chunk_pieces_drop, &req);
 }
 
 static void collect(void)
 {
-    struct waiting w = waiting_for(&e, 0);
-    (void)wait_call(&e, chunk_collect, &w);
+    struct chunk_collect req = {0};
+    (void)wait_call(&e, chunk_collect, &req);
 }
 
 static void damage(void)
@@ -268,10 +266,8 @@ static void damage(void)
     if (!sim_fs_flip(e.fs, path, draw(TEST_CHUNK), 16)) {
         return;
     }
-    struct waiting w = waiting_for(&e, 0);
-    w.req.id = content_id(content);
-    w.req.verify = true;
-    int rv = wait_call(&e, chunk_check, &w);
+    struct chunk_check req = {.id = content_id(content), .verify = true};
+    int rv = wait_call(&e, chunk_check, &req);
     check(faulty || rv == 0 || rv == TSR_ECORRUPT);
     if (draw(3) != 0) {
         (void)env_put(&e, session(), content);
@@ -292,7 +288,7 @@ static void restart(void)
     env_open(&e);
     faulty = false;
     for (unsigned i = 0; i < IMAGES; i++) {
-        int rv = env_manifest(&e, chunk_manifest_has, &ids[i]);
+        int rv = env_manifest_has(&e, &ids[i]);
         check(rv == 0 || rv == TSR_ENOENT);
         check(here[i] == UNKNOWN || (here[i] == HERE) == (rv == 0));
         here[i] = rv == 0 ? HERE : NOT_HERE;

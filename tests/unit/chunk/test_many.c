@@ -19,19 +19,19 @@ static int setup(void **state)
 }
 
 /* The list has each of @wanted once. */
-static void check_list(chunk_call call, const struct chunk_id *wanted)
+static void check_list(chunk_list_fn call, const struct chunk_id *wanted)
 {
-    struct waiting w = waiting_for(&e, 0);
-    check_ok(wait_call(&e, call, &w));
-    check_int(w.req.missing_count, MANY);
+    struct chunk_list req = {0};
+    check_ok(wait_call(&e, call, &req));
+    check_int(req.count, MANY);
     for (unsigned n = 0; n < MANY; n++) {
         unsigned found = 0;
-        for (size_t i = 0; i < w.req.missing_count; i++) {
-            found += chunk_id_equal(&w.req.missing[i], &wanted[n]);
+        for (size_t i = 0; i < req.count; i++) {
+            found += chunk_id_equal(&req.ids[i], &wanted[n]);
         }
         check_int(found, 1);
     }
-    free(w.req.missing);
+    free(req.ids);
 }
 
 static void lose_index(void)
@@ -69,14 +69,14 @@ static struct chunk_pin pins[MANY];
 
 static void keep_all(void)
 {
-    struct waiting w = waiting_for(&e, 0);
+    struct chunk_pin_change req = {0};
     for (unsigned n = 0; n < MANY; n++) {
         pins[n] = (struct chunk_pin){.manifest = ids[n], .asked_us = 1000 + n};
         snprintf(pins[n].name, sizeof(pins[n].name), "%04u", n);
     }
-    w.req.pins = pins;
-    w.req.pin_count = MANY;
-    check_ok(wait_call(&e, chunk_pin_add, &w));
+    req.pins = pins;
+    req.pin_count = MANY;
+    check_ok(wait_call(&e, chunk_pin_add, &req));
 }
 
 static void kept_images_are_listed_whole(void **state)
@@ -98,11 +98,12 @@ static void kept_images_are_listed_whole(void **state)
 static void keep_pieces(void)
 {
     for (unsigned n = 0; n < MANY; n++) {
-        struct waiting w = waiting_for(&e, UPLOAD);
+        struct chunk_piece_keep req = {0};
+        session_id(UPLOAD, req.upload);
         struct chunk_piece piece = {
             .number = n, .size = TEST_CHUNK, .at_us = 1, .manifest = ids[n]};
-        w.req.data = &piece;
-        check_ok(wait_call(&e, chunk_piece_keep, &w));
+        req.piece = &piece;
+        check_ok(wait_call(&e, chunk_piece_keep, &req));
     }
 }
 
@@ -122,8 +123,9 @@ static void pieces_are_listed_whole_and_dropped(void **state)
         check(env_in_piece(&e, &ids[n]));
     }
     free(list);
-    struct waiting w = waiting_for(&e, UPLOAD);
-    check_ok(wait_call(&e, chunk_pieces_drop, &w));
+    struct chunk_pieces_drop req = {0};
+    session_id(UPLOAD, req.upload);
+    check_ok(wait_call(&e, chunk_pieces_drop, &req));
     check_ok(chunk_pieces(e.chunks, upload, &list, &count));
     check_int(count, 0);
     free(list);
@@ -167,10 +169,10 @@ static bool fail_index(unsigned after)
 
 static int list_manifests(size_t *count)
 {
-    struct waiting w = waiting_for(&e, 0);
-    int rv = wait_call(&e, chunk_manifest_list, &w);
-    *count = w.req.missing_count;
-    free(w.req.missing);
+    struct chunk_list req = {0};
+    int rv = wait_call(&e, chunk_manifest_list, &req);
+    *count = req.count;
+    free(req.ids);
     return rv;
 }
 

@@ -72,15 +72,15 @@ static void stored(unsigned n)
 static int opens(unsigned n, bool verify)
 {
     uint8_t data[TEST_CHUNK], got[TEST_CHUNK];
-    struct waiting w = waiting_for(&e, 0);
-    content(n, data, sizeof(data), &w.req.id);
-    w.req.verify = verify;
-    int rv = wait_call(&e, chunk_open, &w);
+    struct chunk_open req = {0};
+    content(n, data, sizeof(data), &req.id);
+    req.verify = verify;
+    int rv = wait_call(&e, chunk_open, &req);
     if (rv == 0) {
-        check_int(w.req.size_out, sizeof(data));
-        check_int(pread(w.req.place.fd, got, sizeof(got), 0), sizeof(got));
+        check_int(req.place.size, sizeof(data));
+        check_int(pread(req.place.fd, got, sizeof(got), 0), sizeof(got));
         check_mem(got, data, sizeof(got));
-        chunk_release(e.chunks, &w.req.place);
+        chunk_release(e.chunks, &req.place);
     }
     return rv;
 }

@@ -19,18 +19,20 @@ static struct chunk_id sealed(unsigned session, unsigned n)
 
 static int keep(unsigned upload, uint32_t number, const struct chunk_id *manifest, int64_t at_us)
 {
-    struct waiting w = waiting_for(&e, upload);
+    struct chunk_piece_keep req = {0};
+    session_id(upload, req.upload);
     struct chunk_piece piece = {
         .number = number, .size = TEST_CHUNK, .at_us = at_us, .manifest = *manifest};
     memset(piece.sha256, (int)number, sizeof(piece.sha256));
-    w.req.data = &piece;
-    return wait_call(&e, chunk_piece_keep, &w);
+    req.piece = &piece;
+    return wait_call(&e, chunk_piece_keep, &req);
 }
 
 static int drop_all(unsigned upload)
 {
-    struct waiting w = waiting_for(&e, upload);
-    return wait_call(&e, chunk_pieces_drop, &w);
+    struct chunk_pieces_drop req = {0};
+    session_id(upload, req.upload);
+    return wait_call(&e, chunk_pieces_drop, &req);
 }
 
 /* The numbers of an upload's pieces: "0 2 7". */
@@ -73,8 +75,8 @@ static void a_piece_keeps_its_data_until_its_upload_is_over(void **state)
     check_ok(keep(9, 3, &id, 100));
     check_ok(env_session_end(&e, 1));
     check(env_in_piece(&e, &id));
-    check_code(env_manifest(&e, chunk_manifest_mark, &id), TSR_EBUSY);
-    check_code(env_manifest(&e, chunk_manifest_drop, &id), TSR_EBUSY);
+    check_code(env_manifest_mark(&e, &id), TSR_EBUSY);
+    check_code(env_manifest_drop(&e, &id), TSR_EBUSY);
     env_collect(&e);
     check_ok(env_get(&e, 5));
 
@@ -86,7 +88,7 @@ static void a_piece_keeps_its_data_until_its_upload_is_over(void **state)
     check_ok(chunks_sealed_take(e.chunks, &ids, &count)); /* whoever drops replicas is told */
     check(count > 0 && chunk_id_equal(&ids[0], &id));
     free(ids);
-    check_ok(env_manifest(&e, chunk_manifest_drop, &id));
+    check_ok(env_manifest_drop(&e, &id));
     env_collect(&e);
     check(!env_has_file(&e, 5));
 }
@@ -112,11 +114,11 @@ static void the_newer_of_two_counts_in_whichever_order_they_come(void **state)
     check(chunk_id_equal(&a, &newer) && chunk_id_equal(&b, &newer));
     check_ok(env_session_end(&e, 1));
     check_ok(env_session_end(&e, 2));
-    check_ok(env_manifest(&e, chunk_manifest_drop, &old));
+    check_ok(env_manifest_drop(&e, &old));
     check_ok(drop_all(8));
-    check_code(env_manifest(&e, chunk_manifest_drop, &newer), TSR_EBUSY); /* of upload 9 */
+    check_code(env_manifest_drop(&e, &newer), TSR_EBUSY); /* of upload 9 */
     check_ok(drop_all(9));
-    check_ok(env_manifest(&e, chunk_manifest_drop, &newer));
+    check_ok(env_manifest_drop(&e, &newer));
 }
 
 /* Both hosts of a piece must keep the same one. */
@@ -176,7 +178,7 @@ static void an_upload_of_many_pieces_ends_too(void **state)
     check_str(listed(9), "");
     check_str(listed(10), "0");
     check_ok(drop_all(10));
-    check_ok(env_manifest(&e, chunk_manifest_drop, &id));
+    check_ok(env_manifest_drop(&e, &id));
 }
 
 /* The n-th call from now; 0: none. Whether an earlier order was carried out. */
@@ -280,7 +282,7 @@ static void a_piece_that_was_answered_survives_a_power_cut(void **state)
     check_str(listed(9), "0 1");
     check_ok(env_session_end(&e, 1));
     check_ok(env_session_end(&e, 2));
-    check_code(env_manifest(&e, chunk_manifest_drop, &id), TSR_EBUSY);
+    check_code(env_manifest_drop(&e, &id), TSR_EBUSY);
     check_ok(env_get(&e, 5));
 
     char hex[65], path[128]; /* the manifest of one is gone: it is to be sent again */
@@ -291,7 +293,7 @@ static void a_piece_that_was_answered_survives_a_power_cut(void **state)
     check_str(listed(9), "0");
     check_ok(drop_all(9));
     check_ok(env_session_end(&e, 1)); /* that this had ended was not on disk */
-    check_ok(env_manifest(&e, chunk_manifest_drop, &id));
+    check_ok(env_manifest_drop(&e, &id));
 }
 
 /* Whichever call of the index fails: the piece is kept or it is not, and in the end nothing holds
@@ -315,8 +317,8 @@ static void no_failure_of_the_index_loses_count(void **state)
         check_ok(drop_all(9));
         check_ok(env_session_end(&e, n * 4));
         check_ok(env_session_end(&e, n * 4 + 1));
-        check_ok(env_manifest(&e, chunk_manifest_drop, &old));
-        check_ok(env_manifest(&e, chunk_manifest_drop, &id));
+        check_ok(env_manifest_drop(&e, &old));
+        check_ok(env_manifest_drop(&e, &id));
         check(n < 1000);
     }
 }

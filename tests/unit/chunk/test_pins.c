@@ -9,13 +9,13 @@ static struct chunk_pin pin_of(const char *name, unsigned content)
     return pin;
 }
 
-static void change(chunk_call call, const struct chunk_pin *pins, size_t count)
+static void change(chunk_pin_fn call, const struct chunk_pin *pins, size_t count)
 {
-    struct waiting w = waiting_for(&e, 0);
+    struct chunk_pin_change req = {0};
     unsigned before = chunk_pin_changes(e.chunks);
-    w.req.pins = pins;
-    w.req.pin_count = count;
-    check_ok(wait_call(&e, call, &w));
+    req.pins = pins;
+    req.pin_count = count;
+    check_ok(wait_call(&e, call, &req));
     check(chunk_pin_changes(e.chunks) != before);
 }
 
@@ -52,7 +52,7 @@ struct heard {
     unsigned changes;
 };
 
-static void heard_cb(struct chunk_req *req, int status)
+static void heard_cb(struct chunk_pin_change *req, int status)
 {
     check_ok(status);
     *(struct heard *)req->arg = (struct heard){true, chunk_pin_changes(e.chunks)};
@@ -62,11 +62,11 @@ static void heard_cb(struct chunk_req *req, int status)
 static void a_change_counts_before_its_caller_hears_of_it(void **state)
 {
     (void)state;
-    static const chunk_call calls[] = {chunk_pin_add, chunk_pin_remove};
+    static const chunk_pin_fn calls[] = {chunk_pin_add, chunk_pin_remove};
     struct chunk_pin pin = pin_of("a", 1);
     for (size_t i = 0; i < array_len(calls); i++) {
         struct heard heard = {false, 0};
-        struct chunk_req req = {
+        struct chunk_pin_change req = {
             .loop = &v.loop, .cb = heard_cb, .arg = &heard, .pins = &pin, .pin_count = 1};
         unsigned before = chunk_pin_changes(e.chunks);
         calls[i](e.chunks, &req);

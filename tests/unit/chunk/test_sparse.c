@@ -79,11 +79,12 @@ static void a_chunk_takes_the_room_of_its_data(void **state)
 
 static int put(struct host_env *e, const uint8_t *data, size_t size)
 {
-    struct waiting w = waiting_for(e, 1);
-    digest_of(DIGEST_SHA256, data, size, w.req.id.bytes);
-    w.req.data = data;
-    w.req.size = size;
-    return wait_call(e, chunk_put, &w);
+    struct chunk_put req = {0};
+    session_id(1, req.session);
+    digest_of(DIGEST_SHA256, data, size, req.id.bytes);
+    req.data = data;
+    req.size = size;
+    return wait_call(e, chunk_put, &req);
 }
 
 static void a_put_asks_for_the_room_of_its_data(void **state)

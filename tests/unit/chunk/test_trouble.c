@@ -128,7 +128,7 @@ static void an_image_whose_manifest_can_not_be_read_is_dropped(void **state)
     check_ok(env_session_end(&e, 1));
     manifest_path(&id, path);
     check(sim_fs_bad_sector(e.fs, path));
-    check_ok(env_manifest(&e, chunk_manifest_drop, &id));
+    check_ok(env_manifest_drop(&e, &id));
     restart();
     check_int(env_collect(&e), 1);
 }
@@ -142,16 +142,16 @@ static void an_image_stays_whole_when_the_disk_refuses_to_drop_it(void **state)
     check_ok(env_session_end(&e, 1));
     for (unsigned i = 0; i < 2; i++) {
         sim_fs_fail(e.fs, SIM_FS_NAME, 0, TSR_EIO, 1);
-        check_code(env_manifest(&e, chunk_manifest_drop, &id), TSR_EIO);
+        check_code(env_manifest_drop(&e, &id), TSR_EIO);
         check(sim_fs_failed(e.fs));
-        check_ok(env_manifest(&e, chunk_manifest_has, &id));
+        check_ok(env_manifest_has(&e, &id));
         check_int(env_collect(&e), 0);
         check_ok(env_get(&e, 1));
         restart();
-        check_ok(env_manifest(&e, chunk_manifest_has, &id));
+        check_ok(env_manifest_has(&e, &id));
     }
-    check_ok(env_manifest(&e, chunk_manifest_drop, &id));
-    check_code(env_manifest(&e, chunk_manifest_has, &id), TSR_ENOENT);
+    check_ok(env_manifest_drop(&e, &id));
+    check_code(env_manifest_has(&e, &id), TSR_ENOENT);
     check_int(env_collect(&e), 1);
 }
 
@@ -165,8 +165,8 @@ static void a_session_whose_end_was_not_committed_ends_later(void **state)
     virtual_sleep(&v, 2 * e.reservation_ms); /* the other one expires */
     commit_fails = 2;
     for (int i = 0; i < 4; i++) {
-        struct waiting w = waiting_for(&e, 0);
-        (void)wait_call(&e, chunk_collect, &w);
+        struct chunk_collect req = {0};
+        (void)wait_call(&e, chunk_collect, &req);
     }
     check(!env_has_file(&e, 1));
     check(!env_has_file(&e, 2));
@@ -185,17 +185,18 @@ static void what_was_committed_is_not_done_again(void **state)
     check_ok(env_seal(&e, 2, (unsigned[]){1, 2}, 2, NULL));
     check_ok(env_session_end(&e, 1));
     check_ok(env_session_end(&e, 2));
-    struct waiting drop = waiting_for(&e, 0), pin = waiting_for(&e, 0);
+    struct waiting drop = {0};
+    struct chunk_manifest_drop drop_req = {0};
+    struct waiting pin = {0};
+    struct chunk_pin_change pin_req = {0};
     struct chunk_pin p = {.name = "x"};
-    drop.req.id = a;
-    drop.req.arg = &drop;
-    pin.req.pins = &p;
-    pin.req.pin_count = 1;
-    pin.req.arg = &pin;
-    chunk_manifest_drop(e.chunks, &drop.req);
+    drop_req.id = a;
+    pin_req.pins = &p;
+    pin_req.pin_count = 1;
+    start_call(&e, chunk_manifest_drop, &drop_req, &drop);
     virtual_run_work(&v.pools[1]); /* marked */
     virtual_run_work(&v.pools[0]); /* and unlinked */
-    chunk_pin_add(e.chunks, &pin.req);
+    start_call(&e, chunk_pin_add, &pin_req, &pin);
     sync_fails = 1;
     virtual_until(&v, &drop.done);
     virtual_until(&v, &pin.done);
@@ -251,11 +252,10 @@ static void a_seal_replaces_a_damaged_manifest(void **state)
         check(sector != 0 ? sim_fs_bad_sector(e.fs, path) : sim_fs_flip(e.fs, path, 40, 1));
         check_ok(env_put(&e, 2, 1));
         check_ok(env_seal(&e, 2, (unsigned[]){1}, 1, NULL));
-        struct waiting w = waiting_for(&e, 0);
-        w.req.id = id;
-        check_ok(wait_call(&e, chunk_manifest_get, &w));
-        check_int(w.req.manifest.count, 1);
-        manifest_free(&w.req.manifest);
+        struct chunk_manifest_get req = {.id = id};
+        check_ok(wait_call(&e, chunk_manifest_get, &req));
+        check_int(req.manifest.count, 1);
+        manifest_free(&req.manifest);
     }
     check_int(stats().manifest_count, 1);
 }

@@ -56,13 +56,14 @@ static int put_known(void)
 
 static int have(void)
 {
-    struct waiting w = waiting_for(&e, NEXT);
+    struct chunk_have req = {0};
+    session_id(NEXT, req.session);
     struct chunk_id ids[] = {content_id(1), content_id(9)};
     uint8_t present[2];
-    w.req.ids = ids;
-    w.req.id_count = 2;
-    w.req.present = present;
-    int rv = wait_call(&e, chunk_have, &w);
+    req.ids = ids;
+    req.id_count = 2;
+    req.present = present;
+    int rv = wait_call(&e, chunk_have, &req);
     check(rv != 0 || (present[0] == 1 && present[1] == 0));
     return rv;
 }
@@ -84,36 +85,36 @@ static int end_session(void)
 
 static int list_idle(void)
 {
-    struct waiting w = waiting_for(&e, 0);
-    int rv = wait_call(&e, chunk_sessions_idle, &w);
-    check_int(w.req.session_count, rv == 0);
-    free(w.req.sessions);
+    struct chunk_sessions_idle req = {0};
+    int rv = wait_call(&e, chunk_sessions_idle, &req);
+    check_int(req.session_count, rv == 0);
+    free(req.sessions);
     return rv;
 }
 
 static int has(void)
 {
-    return env_manifest(&e, chunk_manifest_has, &image);
+    return env_manifest_has(&e, &image);
 }
 
 static int mark(void)
 {
-    return env_manifest(&e, chunk_manifest_mark, &image);
+    return env_manifest_mark(&e, &image);
 }
 
 static int drop(void)
 {
-    int rv = env_manifest(&e, chunk_manifest_drop, &image);
+    int rv = env_manifest_drop(&e, &image);
     check(rv != 0 || !env_has_manifest_file(&e, &image));
     return rv == TSR_ENOENT ? 0 : rv; /* only the end of the first try failed */
 }
 
-static int list(chunk_call call, size_t count)
+static int list(chunk_list_fn call, size_t count)
 {
-    struct waiting w = waiting_for(&e, 0);
-    int rv = wait_call(&e, call, &w);
-    check_int(w.req.missing_count, rv == 0 ? count : 0);
-    free(w.req.missing);
+    struct chunk_list req = {0};
+    int rv = wait_call(&e, call, &req);
+    check_int(req.count, rv == 0 ? count : 0);
+    free(req.ids);
     return rv;
 }
 
@@ -129,17 +130,15 @@ static int list_lost(void)
 
 static int check_next(void)
 {
-    struct waiting w = waiting_for(&e, 0);
-    return wait_call(&e, chunk_check_next, &w);
+    struct chunk_check req = {0};
+    return wait_call(&e, chunk_check_next, &req);
 }
 
 static int pin(void)
 {
     struct chunk_pin p = {.name = "b", .manifest = image};
-    struct waiting w = waiting_for(&e, 0);
-    w.req.pins = &p;
-    w.req.pin_count = 1;
-    return wait_call(&e, chunk_pin_add, &w);
+    struct chunk_pin_change req = {.pins = &p, .pin_count = 1};
+    return wait_call(&e, chunk_pin_add, &req);
 }
 
 static int list_pins(void)
@@ -157,15 +156,16 @@ static int list_pins(void)
 static int keep_piece(void)
 {
     struct chunk_piece piece = {.number = 2, .size = TEST_CHUNK, .at_us = 5, .manifest = busy};
-    struct waiting w = waiting_for(&e, PIECES);
-    w.req.data = &piece;
-    return wait_call(&e, chunk_piece_keep, &w);
+    struct chunk_piece_keep req = {.piece = &piece};
+    session_id(PIECES, req.upload);
+    return wait_call(&e, chunk_piece_keep, &req);
 }
 
 static int drop_pieces(void)
 {
-    struct waiting w = waiting_for(&e, PIECES);
-    return wait_call(&e, chunk_pieces_drop, &w);
+    struct chunk_pieces_drop req = {0};
+    session_id(PIECES, req.upload);
+    return wait_call(&e, chunk_pieces_drop, &req);
 }
 
 static int list_pieces(void)
@@ -205,9 +205,7 @@ static int read_memo(void)
 
 static void begin(void)
 {
-    struct chunk_memo memo = {"memo", "abc", 4};
     struct chunk_piece piece = {.number = 1, .size = TEST_CHUNK, .at_us = 5};
-    struct waiting w;
     looks_left = 0;
     host_begin(NULL);
     e.kv_ops.begin = begin_or_fail;
@@ -222,12 +220,11 @@ static void begin(void)
     check_ok(env_seal(&e, UPLOAD, (unsigned[]){2, 3}, 2, &busy));
     check_ok(env_session_end(&e, OVER));
     piece.manifest = busy;
-    w = waiting_for(&e, PIECES);
-    w.req.data = &piece;
-    check_ok(wait_call(&e, chunk_piece_keep, &w));
-    w = waiting_for(&e, 0);
-    w.req.data = &memo;
-    check_ok(wait_call(&e, chunk_memo_put, &w));
+    struct chunk_piece_keep req = {.piece = &piece};
+    session_id(PIECES, req.upload);
+    check_ok(wait_call(&e, chunk_piece_keep, &req));
+    struct chunk_memo_put memo = {.name = "memo", .data = "abc", .size = 4};
+    check_ok(wait_call(&e, chunk_memo_put, &memo));
 }
 
 static void whoever_asks_is_told(void **state)

@@ -9,11 +9,8 @@ enum { MINUTE_MS = 60 * 1000, DAY_MINUTES = 24 * 60 };
 static int get(unsigned n, bool verify)
 {
     uint8_t data[TEST_CHUNK];
-    struct waiting w = waiting_for(&e, 0);
-    w.req.id = content_id(n);
-    w.req.buffer = data;
-    w.req.verify = verify;
-    return wait_call(&e, chunk_get, &w);
+    struct chunk_get req = {.id = content_id(n), .buffer = data, .verify = verify};
+    return wait_call(&e, chunk_get, &req);
 }
 
 /* The damage leaves no trace in the file's times, so only a hash shows it. */
@@ -74,17 +71,17 @@ static void what_a_put_may_hold_has_bounds(void **state)
     uint8_t data[TEST_CHUNK + 1];
     memset(data, 'x', sizeof(data));
     for (size_t i = 0; i < array_len(rows); i++) {
-        struct waiting w = waiting_for(&e, 1);
-        digest_of(DIGEST_SHA256, data, rows[i].size, w.req.id.bytes);
-        w.req.data = data;
-        w.req.size = rows[i].size;
-        check_code(wait_call(&e, chunk_put, &w), rows[i].code);
-        check(!w.req.existed);
+        struct chunk_put req = {0};
+        session_id(1, req.session);
+        digest_of(DIGEST_SHA256, data, rows[i].size, req.id.bytes);
+        req.data = data;
+        req.size = rows[i].size;
+        check_code(wait_call(&e, chunk_put, &req), rows[i].code);
+        check(!req.existed);
     }
-    struct waiting w = waiting_for(&e, 1);
-    w.req.data = data;
-    w.req.size = 1;
-    check_code(wait_call(&e, chunk_put, &w), TSR_EINVAL); /* the name of zeros */
+    struct chunk_put req = {.data = data, .size = 1};
+    session_id(1, req.session);
+    check_code(wait_call(&e, chunk_put, &req), TSR_EINVAL); /* the name of zeros */
 }
 
 static void traffic_is_what_was_read_and_written(void **state)

@@ -335,12 +335,12 @@ void scrubber_stats(const struct scrubber *s, struct scrub_stats *out)
 
 static inline void chunk_return(void *arg)
 {
-    struct chunk_req *req = arg;
+    struct chunk_check *req = arg;
     req->size_out = w.hosts[SELF].wiped ? 0 : 1;
     req->cb(req, w.hosts[SELF].wiped ? TSR_ENOENT : 0);
 }
 
-void chunk_check(struct chunks *chunks, struct chunk_req *req)
+void chunk_check(struct chunks *chunks, struct chunk_check *req)
 {
     (void)chunks;
     sim_after(w.sim, SELF, 10, chunk_return, NULL, req);
@@ -348,12 +348,12 @@ void chunk_check(struct chunks *chunks, struct chunk_req *req)
 
 static inline void manifest_return(void *arg)
 {
-    struct chunk_req *req = arg;
+    struct chunk_manifest_get *req = arg;
     req->manifest = (struct manifest){0};
     req->cb(req, w.hosts[SELF].wiped ? TSR_ENOENT : 0);
 }
 
-void chunk_manifest_get(struct chunks *chunks, struct chunk_req *req)
+void chunk_manifest_get(struct chunks *chunks, struct chunk_manifest_get *req)
 {
     (void)chunks;
     sim_after(w.sim, SELF, 10, manifest_return, NULL, req);
@@ -366,7 +366,7 @@ bool chunk_manifest_here(struct chunks *chunks, const struct chunk_id *id)
     return !w.hosts[SELF].wiped;
 }
 
-void chunk_manifest_list(struct chunks *chunks, struct chunk_req *req)
+void chunk_manifest_list(struct chunks *chunks, struct chunk_list *req)
 {
     (void)chunks;
     (void)req;

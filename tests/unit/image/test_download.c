@@ -180,9 +180,7 @@ static void the_use_of_a_pinned_image_is_noted(void **state)
     const char *hex = json_str_or(record, "manifest", "");
     (void)snprintf(pin.name, sizeof(pin.name), "%s", json_str_or(record, "id", ""));
     check_ok(hex_decode(hex, strlen(hex), pin.manifest.bytes, 32));
-    struct waiting add = waiting_for(&w.c.envs[1], 1);
-    add.req.pins = &pin;
-    add.req.pin_count = 1;
+    struct chunk_pin_change add = {.pins = &pin, .pin_count = 1};
     check_ok(wait_call(&w.c.envs[1], chunk_pin_add, &add));
     for (int i = 0; i < 2; i++) {
         check_ok(get(&g, &w.owner, NULL));

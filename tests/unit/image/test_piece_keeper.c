@@ -4,7 +4,7 @@
 #include "site.h"
 #include "tessera/meta/usage.h"
 
-static void dropped(struct chunk_req *req, int status)
+static void dropped(struct chunk_pieces_drop *req, int status)
 {
     check_ok(status);
     *(bool *)req->arg = true;
@@ -18,8 +18,8 @@ static void lose_pieces(const struct upload_ids *u)
     (void)pieces_read(entry, &upload);
     for (unsigned id = 1; id <= HOSTS; id++) {
         bool done = false;
-        struct chunk_req req = {.loop = s.w.ctx.loop, .cb = dropped, .arg = &done};
-        memcpy(req.session, upload.key, sizeof(req.session));
+        struct chunk_pieces_drop req = {.loop = s.w.ctx.loop, .cb = dropped, .arg = &done};
+        memcpy(req.upload, upload.key, sizeof(req.upload));
         chunk_pieces_drop(s.w.c.envs[id].chunks, &req);
         virtual_until(&s.w.c.v, &done);
     }

@@ -36,11 +36,8 @@ static inline void damages(unsigned host, unsigned chunk)
 static inline int reads_chunk(unsigned host, unsigned n)
 {
     uint8_t got[TEST_CHUNK];
-    struct waiting wait = waiting_for(&w.c.envs[host], 0);
-    wait.req.id = chunk_of(n);
-    wait.req.buffer = got;
-    wait.req.verify = true;
-    return wait_call(&w.c.envs[host], chunk_get, &wait);
+    struct chunk_get req = {.id = chunk_of(n), .buffer = got, .verify = true};
+    return wait_call(&w.c.envs[host], chunk_get, &req);
 }
 
 #endif

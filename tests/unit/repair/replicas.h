@@ -167,7 +167,7 @@ static inline bool is_present(unsigned n, unsigned host)
 static inline bool is_whole(unsigned host, const struct chunk_id *id, unsigned n)
 {
     uint64_t good;
-    return env_manifest(&w.c.envs[host], chunk_manifest_has, id) == 0 &&
+    return env_manifest_has(&w.c.envs[host], id) == 0 &&
            cluster_read(&w.c, host, id, n, 0, UINT64_MAX, NULL, 0, false, &good) == 0 &&
            good == IMAGE_SIZE;
 }

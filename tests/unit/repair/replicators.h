@@ -237,7 +237,7 @@ static inline int teardown(void **state)
 static inline bool whole(unsigned host, const struct chunk_id *id, unsigned image)
 {
     uint64_t good;
-    return env_manifest(&c.envs[host], chunk_manifest_has, id) == 0 &&
+    return env_manifest_has(&c.envs[host], id) == 0 &&
            cluster_read(&c, host, id, image, 0, UINT64_MAX, NULL, 0, false, &good) == 0 &&
            good == image_size;
 }

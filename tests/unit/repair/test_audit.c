@@ -6,7 +6,7 @@ static const uint64_t all[] = {1, 2, 3}, two[] = {1, 2};
 
 static void loses(unsigned host, const struct chunk_id *id)
 {
-    check_ok(env_manifest(&w.c.envs[host], chunk_manifest_drop, id));
+    check_ok(env_manifest_drop(&w.c.envs[host], id));
     (void)env_collect(&w.c.envs[host]);
 }
 
@@ -36,7 +36,7 @@ static void a_surplus_replica_that_is_gone_is_reported(void **state)
         virtual_sleep(&w.c.v, 3000);
         if (how == 2) { /* a reader finds the damage while the host runs */
             check(is_present(1, 3) && sim_fs_flip(w.c.envs[3].fs, path, 40, 1));
-            check_code(env_manifest(&w.c.envs[3], chunk_manifest_get, &id), TSR_ECORRUPT);
+            check_code(env_manifest_get(&w.c.envs[3], &id), TSR_ECORRUPT);
             virtual_sleep(&w.c.v, 3000);
         }
         check(!is_present(1, 3) && is_present(1, 2));

@@ -65,7 +65,7 @@ static void answers(struct buf *out, uint32_t next, uint64_t bytes)
 
 static bool is_dropped(unsigned host)
 {
-    return env_manifest(&w.c.envs[host], chunk_manifest_has, &id) == TSR_ENOENT;
+    return env_manifest_has(&w.c.envs[host], &id) == TSR_ENOENT;
 }
 
 static void what_is_bad_on_the_last_host_is_repaired_before_the_drop(void **state)
@@ -259,12 +259,12 @@ static void a_drained_host_keeps_only_its_pin(void **state)
     struct chunk_pin pin = {.asked_us = 1};
     (void)state;
     id = stored(1, both, 2, "[1]");
-    struct waiting wait = waiting_for(&w.c.envs[3], 0);
+    struct chunk_pin_change req = {0};
     pin.manifest = id;
     snprintf(pin.name, sizeof(pin.name), "%s", image_id(1));
-    wait.req.pins = &pin;
-    wait.req.pin_count = 1;
-    check_ok(wait_call(&w.c.envs[3], chunk_pin_add, &wait));
+    req.pins = &pin;
+    req.pin_count = 1;
+    check_ok(wait_call(&w.c.envs[3], chunk_pin_add, &req));
     damages(1, 5);
     starts(1);
     starts(3);

@@ -47,16 +47,16 @@ static void lose_chunk(void)
 {
     char hex[65], path[128];
     uint8_t data[TEST_CHUNK];
-    struct waiting w = waiting_for(&c.envs[3], 0);
+    struct chunk_get req = {0};
     for (unsigned i = 0; i < TEST_CHUNK; i++) {
         data[i] = image_byte(1, i);
     }
-    digest_of(DIGEST_SHA256, data, TEST_CHUNK, w.req.id.bytes);
-    hex_encode(w.req.id.bytes, 32, hex);
+    digest_of(DIGEST_SHA256, data, TEST_CHUNK, req.id.bytes);
+    hex_encode(req.id.bytes, 32, hex);
     snprintf(path, sizeof path, "/images/chunks/%.2s/%s", hex, hex);
     check_ok(fs_unlink(c.envs[3].fs, path));
-    w.req.buffer = data;
-    check_code(wait_call(&c.envs[3], chunk_get, &w), TSR_ENOENT);
+    req.buffer = data;
+    check_code(wait_call(&c.envs[3], chunk_get, &req), TSR_ENOENT);
 }
 
 static void everything_is_checked_every_ten_minutes(void **state)
@@ -200,7 +200,7 @@ static void a_bounded_number_of_repairs_waits(void **state)
     }
     check_int(most, QUEUE_MAX);
     for (unsigned n = 1; n <= IMAGES; n++) {
-        check_ok(env_manifest(&c.envs[3], chunk_manifest_has, &ids[n]));
+        check_ok(env_manifest_has(&c.envs[3], &ids[n]));
     }
 }
 

@@ -17,11 +17,11 @@ static void keep(unsigned n, int64_t asked_us)
     const uint64_t third[] = {3};
     struct chunk_id id = on_one_and_two(n);
     struct chunk_pin pin = {.manifest = id, .asked_us = asked_us};
-    struct waiting w = waiting_for(&c.envs[3], 0);
+    struct chunk_pin_change req = {0};
     (void)str_copy(pin.name, sizeof(pin.name), image_id(n));
-    w.req.pins = &pin;
-    w.req.pin_count = 1;
-    check_ok(wait_call(&c.envs[3], chunk_pin_add, &w));
+    req.pins = &pin;
+    req.pin_count = 1;
+    check_ok(wait_call(&c.envs[3], chunk_pin_add, &req));
     (void)cluster_store(&c, 3, n, image_size, third, 1);
 }
 

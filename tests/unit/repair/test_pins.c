@@ -16,14 +16,14 @@ static void open_library(void)
     }
 }
 
-static void ask(chunk_call call, unsigned n, const struct chunk_id *manifest)
+static void ask(chunk_pin_fn call, unsigned n, const struct chunk_id *manifest)
 {
     struct chunk_pin pin = {.manifest = *manifest, .asked_us = loop_wall_us(&c.v.loop)};
-    struct waiting w = waiting_for(&c.envs[3], 0);
+    struct chunk_pin_change req = {0};
     (void)str_copy(pin.name, sizeof(pin.name), image_id(n));
-    w.req.pins = &pin;
-    w.req.pin_count = 1;
-    check_ok(wait_call(&c.envs[3], call, &w));
+    req.pins = &pin;
+    req.pin_count = 1;
+    check_ok(wait_call(&c.envs[3], call, &req));
 }
 
 static bool here(unsigned n)
@@ -61,16 +61,16 @@ static void lose_chunk(unsigned n)
 {
     char hex[65], path[128];
     uint8_t data[TEST_CHUNK];
-    struct waiting w = waiting_for(&c.envs[3], 0);
+    struct chunk_get req = {0};
     for (unsigned i = 0; i < TEST_CHUNK; i++) {
         data[i] = image_byte(n, i);
     }
-    digest_of(DIGEST_SHA256, data, TEST_CHUNK, w.req.id.bytes);
-    hex_encode(w.req.id.bytes, 32, hex);
+    digest_of(DIGEST_SHA256, data, TEST_CHUNK, req.id.bytes);
+    hex_encode(req.id.bytes, 32, hex);
     (void)snprintf(path, sizeof(path), "/images/chunks/%.2s/%s", hex, hex);
     check_ok(fs_unlink(c.envs[3].fs, path));
-    w.req.buffer = data;
-    check_code(wait_call(&c.envs[3], chunk_get, &w), TSR_ENOENT);
+    req.buffer = data;
+    check_code(wait_call(&c.envs[3], chunk_get, &req), TSR_ENOENT);
 }
 
 static void a_single_lost_chunk_is_fetched_again(void **state)

@@ -114,7 +114,7 @@ static unsigned some_hosts(void)
 static bool is_here(unsigned host, const struct image *image)
 {
     uint64_t good = 0;
-    return env_manifest(&w.c.envs[host], chunk_manifest_has, &image->id) == 0 &&
+    return env_manifest_has(&w.c.envs[host], &image->id) == 0 &&
            cluster_read(&w.c, host, &image->id, image->content, 0, UINT64_MAX, NULL, 0, false,
                         &good) == 0 &&
            good == image->size;
@@ -186,7 +186,7 @@ static void damage(const struct image *image)
             hex_encode(image->id.bytes, 32, hex);
             snprintf(path, sizeof(path), "/images/manifests/%.2s/%s", hex, hex);
             if (sim_fs_flip(w.c.envs[host].fs, path, 40, 2)) {
-                check_code(env_manifest(&w.c.envs[host], chunk_manifest_get, &image->id),
+                check_code(env_manifest_get(&w.c.envs[host], &image->id),
                            TSR_ECORRUPT); /* somebody reads it */
             }
             return;

@@ -139,13 +139,13 @@ static void lose(unsigned host, const struct chunk_id *chunk)
 {
     char hex[65], path[128];
     uint8_t got[TEST_CHUNK];
-    struct waiting w = waiting_for(&c.envs[host], 0);
+    struct chunk_get req = {0};
     hex_encode(chunk->bytes, 32, hex);
     snprintf(path, sizeof path, "/images/chunks/%.2s/%s", hex, hex);
     check_ok(fs_unlink(c.envs[host].fs, path));
-    w.req.id = *chunk;
-    w.req.buffer = got;
-    check_code(wait_call(&c.envs[host], chunk_get, &w), TSR_ENOENT);
+    req.id = *chunk;
+    req.buffer = got;
+    check_code(wait_call(&c.envs[host], chunk_get, &req), TSR_ENOENT);
 }
 
 static struct chunk_id lost_name; /* of the first one */
@@ -228,11 +228,11 @@ static void a_chunk_that_is_lost_for_good_costs_the_others_nothing(void **state)
     hex_encode(chunk.bytes, 32, hex);
     snprintf(path, sizeof path, "/images/chunks/%.2s/%s", hex, hex);
     for (unsigned host = 1; host <= 3; host++) {
-        struct waiting w = waiting_for(&c.envs[host], 0);
+        struct chunk_get req = {0};
         check_ok(fs_unlink(c.envs[host].fs, path));
-        w.req.id = chunk;
-        w.req.buffer = got;
-        check_code(wait_call(&c.envs[host], chunk_get, &w), TSR_ENOENT);
+        req.id = chunk;
+        req.buffer = got;
+        check_code(wait_call(&c.envs[host], chunk_get, &req), TSR_ENOENT);
     }
     virtual_sleep(&c.v, 60000);
     uint64_t before = sim_fs_calls(c.envs[3].fs, SIM_FS_OPEN);
@@ -251,7 +251,7 @@ static void a_recorded_replica_that_is_gone_is_fetched_again(void **state)
     saving(1);
     struct chunk_id id = cluster_store(&c, 1, 1, image_size, three, 3);
     activate(1, &id, "[1,2,3]", "[1,2,3]");
-    check_ok(env_manifest(&c.envs[3], chunk_manifest_drop, &id));
+    check_ok(env_manifest_drop(&c.envs[3], &id));
     env_collect(&c.envs[3]);
     unsigned submits = fake.submits;
     start(3);
@@ -266,7 +266,7 @@ static void a_recorded_replica_that_is_gone_is_fetched_again(void **state)
     stop(3);
     start(3);
     virtual_sleep(&c.v, 5000);
-    check_ok(env_manifest(&c.envs[3], chunk_manifest_has, &id));
+    check_ok(env_manifest_has(&c.envs[3], &id));
 }
 
 /* A host with new disks hears from the log that it has all it had. */
@@ -287,7 +287,7 @@ static void a_quarantined_chunk_is_put_back(void **state)
     (void)state;
     char hex[65], path[128];
     uint8_t data[TEST_CHUNK], got[TEST_CHUNK];
-    struct waiting w = waiting_for(&c.envs[3], 0);
+    struct chunk_get req = {0};
     struct chunks_stats s;
     saving(1);
     struct chunk_id id = cluster_store(&c, 1, 1, image_size, three, 3);
@@ -297,13 +297,13 @@ static void a_quarantined_chunk_is_put_back(void **state)
     for (unsigned i = 0; i < TEST_CHUNK; i++) {
         data[i] = image_byte(1, TEST_CHUNK + i);
     }
-    digest_of(DIGEST_SHA256, data, sizeof data, w.req.id.bytes);
-    hex_encode(w.req.id.bytes, 32, hex);
+    digest_of(DIGEST_SHA256, data, sizeof data, req.id.bytes);
+    hex_encode(req.id.bytes, 32, hex);
     snprintf(path, sizeof path, "/images/chunks/%.2s/%s", hex, hex);
     check(sim_fs_flip(c.envs[3].fs, path, 3, 1));
-    w.req.buffer = got;
-    w.req.verify = true;
-    check_code(wait_call(&c.envs[3], chunk_get, &w), TSR_ECORRUPT);
+    req.buffer = got;
+    req.verify = true;
+    check_code(wait_call(&c.envs[3], chunk_get, &req), TSR_ECORRUPT);
     virtual_sleep(&c.v, 60000);
     chunks_stats(c.envs[3].chunks, &s);
     check_int(s.lost_count, 0);
@@ -326,7 +326,7 @@ static void a_deleted_image_is_dropped_and_collected(void **state)
     check(whole(2, &one, 1));
     command("{'op':'image.delete','id':'%s'}", image_id(1));
     virtual_sleep(&c.v, 3000);
-    check_code(env_manifest(&c.envs[2], chunk_manifest_has, &one), TSR_ENOENT);
+    check_code(env_manifest_has(&c.envs[2], &one), TSR_ENOENT);
     check(whole(2, &two_id, 2));
     command("{'op':'image.delete','id':'%s'}", image_id(2));
     virtual_sleep(&c.v, 3000);
@@ -375,13 +375,13 @@ static void a_sealed_upload_that_comes_to_nothing_is_dropped_soon(void **state)
     }
     check_ok(upload_finish(&u));
     virtual_sleep(&c.v, 20000); /* undecided: the session keeps it */
-    check_ok(env_manifest(&c.envs[2], chunk_manifest_has, &u.result.manifest));
+    check_ok(env_manifest_has(&c.envs[2], &u.result.manifest));
     command("{'op':'image.abort','id':'%s','session':'%s'}", image_id(1), session_text(1));
     memset(session, 1, sizeof session);
     replica_session_end(&c.ctx[1], session, two, 2);
     virtual_sleep(&c.v, 20000);
     for (unsigned host = 1; host <= 2; host++) {
-        check_code(env_manifest(&c.envs[host], chunk_manifest_has, &u.result.manifest), TSR_ENOENT);
+        check_code(env_manifest_has(&c.envs[host], &u.result.manifest), TSR_ENOENT);
         chunks_stats(c.envs[host].chunks, &s);
         check_int(s.chunk_count, 0);
     }
@@ -401,7 +401,7 @@ static void a_moved_replica_is_dropped_only_after_its_successor_is_present(void 
     virtual_sleep(&c.v, 30000);
     check(whole(3, &id, 1));
     check_str(replica_state(1, 3), "present");
-    check_code(env_manifest(&c.envs[2], chunk_manifest_has, &id), TSR_ENOENT);
+    check_code(env_manifest_has(&c.envs[2], &id), TSR_ENOENT);
     check(strcmp(replica_state(1, 2), "present") != 0);
 }
 
@@ -437,7 +437,7 @@ static void nothing_is_dropped_without_a_quorum(void **state)
     check(whole(2, &id, 1));
     fake.quorum = true;
     virtual_sleep(&c.v, 20 * 60 * 1000);
-    check_code(env_manifest(&c.envs[2], chunk_manifest_has, &id), TSR_ENOENT);
+    check_code(env_manifest_has(&c.envs[2], &id), TSR_ENOENT);
 }
 
 static void the_rate_is_kept(void **state)
@@ -491,7 +491,7 @@ static void closing_at_any_moment_ends(void **state)
         struct chunks_stats s;
         chunks_stats(c.envs[3].chunks, &s);
         check_int(s.reserved_count, 0);
-        if (round % 10 == 9 && env_manifest(&c.envs[3], chunk_manifest_drop, &id) == 0) {
+        if (round % 10 == 9 && env_manifest_drop(&c.envs[3], &id) == 0) {
             env_collect(&c.envs[3]);
         }
     }
@@ -523,14 +523,14 @@ static void many_images_are_filled_a_few_at_a_time(void **state)
 
 /* --- pins ----------------------------------------------------------------------------------- */
 
-static void pin(unsigned host, unsigned n, const struct chunk_id *manifest, chunk_call call)
+static void pin(unsigned host, unsigned n, const struct chunk_id *manifest, chunk_pin_fn call)
 {
     struct chunk_pin one = {.manifest = *manifest, .asked_us = loop_wall_us(&c.v.loop)};
-    struct waiting w = waiting_for(&c.envs[host], 0);
+    struct chunk_pin_change req = {0};
     str_copy(one.name, sizeof one.name, image_id(n));
-    w.req.pins = &one;
-    w.req.pin_count = 1;
-    check_ok(wait_call(&c.envs[host], call, &w));
+    req.pins = &one;
+    req.pin_count = 1;
+    check_ok(wait_call(&c.envs[host], call, &req));
 }
 
 static size_t pin_count(unsigned host)
@@ -714,7 +714,7 @@ static void what_there_is_no_room_for_is_not_begun_again_and_again(void **state)
     check(stats(3).failed <= failed + 1);
     struct chunk_id small = wanted_by_three(2, 4 * TEST_CHUNK); /* one of them zero */
     virtual_sleep(&c.v, 10000);
-    check_ok(env_manifest(&c.envs[3], chunk_manifest_has, &small));
+    check_ok(env_manifest_has(&c.envs[3], &small));
     room_for(3, -1);
     virtual_sleep(&c.v, 45000); /* it is looked at every 30 seconds */
     check(whole(3, &id, 1));

@@ -47,7 +47,7 @@ static void a_replica_too_many_is_told_and_dropped(void **state)
     starts(3);
     virtual_sleep(&w.c.v, 30000);
     check(!is_present(1, 3));
-    check_code(env_manifest(&w.c.envs[3], chunk_manifest_has, &id), TSR_ENOENT);
+    check_code(env_manifest_has(&w.c.envs[3], &id), TSR_ENOENT);
     check(is_whole(1, &id, 1) && is_whole(2, &id, 1));
 }
 
@@ -67,7 +67,7 @@ static void none_is_dropped_when_another_host_lost_its_own_a_moment_ago(void **s
         starts(2); /* which fetches it again */
         virtual_sleep(&w.c.v, 120000);
         check(is_present(1, 2) && is_whole(2, &id, 1));
-        check_code(env_manifest(&w.c.envs[3], chunk_manifest_has, &id), TSR_ENOENT);
+        check_code(env_manifest_has(&w.c.envs[3], &id), TSR_ENOENT);
         teardown(NULL);
         setup(NULL);
     }
@@ -79,14 +79,14 @@ static void none_is_dropped_while_another_host_only_seems_to_have_it(void **stat
 {
     (void)state;
     open_library();
-    check_ok(env_manifest(&w.c.envs[2], chunk_manifest_drop, &id));
+    check_ok(env_manifest_drop(&w.c.envs[2], &id));
     starts(3);
     virtual_sleep(&w.c.v, 60000);
     check(is_present(1, 2) && is_whole(3, &id, 1));
     starts(2); /* which finds out, and fetches it */
     virtual_sleep(&w.c.v, 120000);
     check(is_present(1, 2) && is_whole(2, &id, 1));
-    check_code(env_manifest(&w.c.envs[3], chunk_manifest_has, &id), TSR_ENOENT);
+    check_code(env_manifest_has(&w.c.envs[3], &id), TSR_ENOENT);
 }
 
 /* Its record says that it has a replica, but nobody can ask it. */
@@ -101,7 +101,7 @@ static void none_is_dropped_while_another_host_is_down(void **state)
     check_ok(enters("{'op':'host.state','id':2,'state':'up'}"));
     virtual_sleep(&w.c.v, 10000); /* nobody waits for the next look at everything */
     check(!is_present(1, 3));
-    check_code(env_manifest(&w.c.envs[3], chunk_manifest_has, &id), TSR_ENOENT);
+    check_code(env_manifest_has(&w.c.envs[3], &id), TSR_ENOENT);
 }
 
 static void none_is_dropped_when_it_is_wanted_here_again(void **state)
@@ -172,7 +172,7 @@ static void a_call_that_fails_only_delays_it(void **state)
         sim_fs_fail(w.c.envs[3].fs, SIM_FS_ANY, after, TSR_EIO, 1);
         starts(3);
         virtual_sleep(&w.c.v, 20 * 60 * 1000);
-        check_code(env_manifest(&w.c.envs[3], chunk_manifest_has, &id), TSR_ENOENT);
+        check_code(env_manifest_has(&w.c.envs[3], &id), TSR_ENOENT);
         check(!is_present(1, 3));
         check(is_whole(1, &id, 1) && is_whole(2, &id, 1));
         teardown(NULL);
@@ -195,13 +195,13 @@ static bool drops_it_when_a_read_fails(unsigned after, bool has_image)
     w.quorum = false;
     starts(3);
     virtual_sleep(&w.c.v, 30 * 1000);
-    check_ok(env_manifest(&w.c.envs[3], chunk_manifest_has, &id));
+    check_ok(env_manifest_has(&w.c.envs[3], &id));
     w.quorum = true;
     (void)kv_mem_fail_after(w.meta->kv, after);
     virtual_sleep(&w.c.v, 60 * 1000);
     bool failed = kv_mem_failed(w.meta->kv);
     (void)kv_mem_fail_after(w.meta->kv, 0);
-    check_code(env_manifest(&w.c.envs[3], chunk_manifest_has, &id), TSR_ENOENT);
+    check_code(env_manifest_has(&w.c.envs[3], &id), TSR_ENOENT);
     teardown(NULL);
     setup(NULL);
     return failed;
@@ -234,13 +234,13 @@ static void what_no_image_has_stays_until_the_operator_lets_it_go(void **state)
     starts(3);
     virtual_sleep(&w.c.v, 20 * 60 * 1000);
     check(is_whole(3, &id, 1) && is_whole(3, &unrecorded, 3));
-    check_code(env_manifest(&w.c.envs[3], chunk_manifest_has, &other), TSR_ENOENT);
+    check_code(env_manifest_has(&w.c.envs[3], &other), TSR_ENOENT);
     check_ok(enters("{'op':'dir.put','kind':'project','id':'p9','value':{'name':'p9'}}"));
     virtual_sleep(&w.c.v, 60 * 1000);
     check(is_whole(3, &id, 1));
     check_ok(enters("{'op':'dir.delete','kind':'orphans','id':'keep'}"));
     virtual_sleep(&w.c.v, 60 * 1000);
-    check_code(env_manifest(&w.c.envs[3], chunk_manifest_has, &id), TSR_ENOENT);
+    check_code(env_manifest_has(&w.c.envs[3], &id), TSR_ENOENT);
 }
 
 TEST_MAIN(with(a_replica_too_many_is_told_and_dropped),

@@ -21,7 +21,7 @@ static void work_has_memory(bool begins)
 static bool has(const struct chunk_id *id, unsigned n)
 {
     heap_pause(true);
-    bool there = env_manifest(&w.c.envs[HOST], chunk_manifest_has, id) == 0;
+    bool there = env_manifest_has(&w.c.envs[HOST], id) == 0;
     check(!is_present(n, HOST) || there);
     heap_pause(false);
     return there;
@@ -74,8 +74,8 @@ static void the_last_replica_stays_whatever_memory_lacks(void **state)
     bool hit = true;
     unsigned after = 0;
     struct chunk_id id = stored(1, three, 3, "[1,2]");
-    check_ok(env_manifest(&w.c.envs[1], chunk_manifest_drop, &id));
-    check_ok(env_manifest(&w.c.envs[2], chunk_manifest_drop, &id));
+    check_ok(env_manifest_drop(&w.c.envs[1], &id));
+    check_ok(env_manifest_drop(&w.c.envs[2], &id));
     w.c.v.around = work_has_memory;
     for (; hit; after++) {
         starts(HOST);
@@ -83,7 +83,7 @@ static void the_last_replica_stays_whatever_memory_lacks(void **state)
         virtual_sleep(&w.c.v, 4000);
         hit = heap_ok();
         stops(HOST);
-        check_ok(env_manifest(&w.c.envs[HOST], chunk_manifest_has, &id));
+        check_ok(env_manifest_has(&w.c.envs[HOST], &id));
     }
     print_message("%u allocations failed\n", after - 1);
     check(after > 10);

@@ -278,7 +278,7 @@ static void closing_at_any_moment_gives_everything_back(void **state)
         check(!d.opened && !d.got); /* no callback after close */
         check_int(bufpool_in_use(c.ctx[host].relay_buffers), 0);
     }
-    check_ok(env_manifest(&c.envs[1], chunk_manifest_mark, &id)); /* held no more */
+    check_ok(env_manifest_mark(&c.envs[1], &id)); /* held no more */
 }
 
 static void many_readers_share_few_buffers(void **state)

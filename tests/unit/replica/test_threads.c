@@ -244,7 +244,7 @@ static bool busy(void *arg)
     return running > 0;
 }
 
-static void collected_cb(struct chunk_req *req, int status)
+static void collected_cb(struct chunk_collect *req, int status)
 {
     check_ok(status);
     running--;
@@ -255,7 +255,7 @@ static void uploads_downloads_and_collections_run_side_by_side(void **state)
 {
     (void)state;
     struct transfer *t[UPLOADS];
-    struct chunk_req collect[5];
+    struct chunk_collect collect[5];
     host_open();
     for (unsigned i = 0; i < UPLOADS; i++) {
         t[i] = transfer_new(i / 2, 40 * CHUNK + i / 2 * 1000 * 8, true); /* each content twice */

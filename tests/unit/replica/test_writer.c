@@ -31,7 +31,7 @@ static struct chunks_stats stats(unsigned host)
 static void check_replica(unsigned host, const struct chunk_id *id, unsigned image, uint64_t size)
 {
     uint64_t good;
-    check_ok(env_manifest(&c.envs[host], chunk_manifest_has, id));
+    check_ok(env_manifest_has(&c.envs[host], id));
     check_ok(cluster_read(&c, host, id, image, 0, UINT64_MAX, NULL, 0, false, &good));
     check_int(good, size);
 }
@@ -555,13 +555,13 @@ static void an_abort_at_any_moment_leaves_nothing(void **state)
         cluster_settle(&c);
     }
     for (unsigned host = 1; host <= 3; host++) {
-        struct waiting list = waiting_for(&c.envs[host], 0);
+        struct chunk_list list = {0};
         check_ok(wait_call(&c.envs[host], chunk_manifest_list, &list));
-        for (size_t i = 0; i < list.req.missing_count; i++) {
-            int rv = env_manifest(&c.envs[host], chunk_manifest_drop, &list.req.missing[i]);
+        for (size_t i = 0; i < list.count; i++) {
+            int rv = env_manifest_drop(&c.envs[host], &list.ids[i]);
             check(rv == 0 || rv == TSR_EBUSY);
         }
-        free(list.req.missing);
+        free(list.ids);
     }
     check_ok(env_session_end(&c.envs[1], 5));
     env_collect(&c.envs[1]);

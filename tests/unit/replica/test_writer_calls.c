@@ -196,7 +196,7 @@ static void who_is_away_is_looked_for(void **state)
     check_int(u.result.sealed_count, 2);
 }
 
-static void session_is_idle(struct chunk_req *req, int status)
+static void session_is_idle(struct chunk_sessions_idle *req, int status)
 {
     check_ok(status);
     *(size_t *)req->arg = req->session_count;
@@ -215,8 +215,8 @@ static void a_slow_upload_is_never_idle_elsewhere(void **state)
     check(replica_writer_write(u.w, chunk, sizeof(chunk)));
     for (unsigned seconds = 0; seconds < 60; seconds++) {
         size_t idle = 1;
-        struct chunk_req req = {
-            .loop = &c.v.loop, .size = HOSTS_END_AFTER_MS, .cb = session_is_idle, .arg = &idle};
+        struct chunk_sessions_idle req = {
+            .loop = &c.v.loop, .idle_ms = HOSTS_END_AFTER_MS, .cb = session_is_idle, .arg = &idle};
         virtual_sleep(&c.v, 1000);
         chunk_sessions_idle(c.envs[2].chunks, &req);
         cluster_settle(&c);

@@ -1,7 +1,7 @@
-/* One round of sending pieces. Three threads send what is missing, each piece to the next host. A
- * thread never repairs anything. A host that does not answer is left out for the rest of the round,
- * a piece that did not arrive is missing in the next round, and an expired token ends the round for
- * a new login. So the threads only share a few atomic numbers. */
+/* One round of sending pieces. Three threads send what is missing, to the hosts that pieces_hosts.c
+ * chooses. A thread only repeats a piece that it has taken back from a slow host. A host that does
+ * not answer is left out for the rest of the round, a piece that did not arrive is missing in the
+ * next round, and an expired token ends the round for a new login. */
 #include <errno.h>
 #include <stdatomic.h>
 #include <stdio.h>
@@ -14,11 +14,12 @@
 #include "cli/pieces.h"
 #include "cli/interrupt.h"
 #include "cli/pieces_data.h"
+#include "cli/pieces_hosts.h"
 #include "cli/progress.h"
 #include "tessera/base/assert.h"
 #include "tessera/sys/loop.h"
 
-enum { SENDERS = 3, HOSTS_MAX = 16, CONNECT_MS = 5000, LOOK_MS = 200 };
+enum { SENDERS = 3, CONNECT_MS = 5000, LOOK_MS = 200 };
 enum {
     SENT_MS = 20000,        /* a host that confirms nothing for so long is gone */
     STALLED_MS = 5 * 60000, /* a slow line takes minutes for what the system has taken at once */
@@ -26,22 +27,22 @@ enum {
 
 struct round {
     struct pieces *p;
-    const char *hosts[HOSTS_MAX];
-    atomic_bool bad[HOSTS_MAX];
-    atomic_bool wants_zeros[HOSTS_MAX]; /* hosts of older versions */
+    const char *hosts[SEND_HOSTS_MAX];
+    atomic_bool wants_zeros[SEND_HOSTS_MAX]; /* hosts of older versions */
     unsigned host_count;
+    struct send_hosts choice;
     uint32_t *missing;
     size_t missing_count;
     int64_t piece_bytes;
-    atomic_size_t next;      /* of missing */
-    atomic_uint host, ended; /* whose turn it is; threads that are done */
-    atomic_llong sent;       /* bytes of pieces that arrived */
-    atomic_int refused;      /* HTTP status that ends the upload, or 401; 0: none */
-    json_t *_Atomic answer;  /* with it */
-    atomic_bool changed;     /* the file */
-    atomic_int unreadable;   /* why the file is, as range_digest says it; 0: it is not */
-    atomic_int trouble;      /* HTTP status or code with which the last host failed; 0: none */
-    json_t *_Atomic why;     /* with it */
+    atomic_size_t next;     /* of missing */
+    atomic_uint ended;      /* threads that are done */
+    atomic_llong sent;      /* bytes of pieces that arrived */
+    atomic_int refused;     /* HTTP status that ends the upload, or 401; 0: none */
+    json_t *_Atomic answer; /* with it */
+    atomic_bool changed;    /* the file */
+    atomic_int unreadable;  /* why the file is, as range_digest says it; 0: it is not */
+    atomic_int trouble;     /* HTTP status or code with which the last host failed; 0: none */
+    json_t *_Atomic why;    /* with it */
 };
 
 struct sender {
@@ -53,6 +54,8 @@ struct sender {
     struct piece_data data; /* what of the piece is sent; the next part of it: */
     size_t part;
     uint64_t moved_ms; /* when it last sent something */
+    struct send_attempt attempt;
+    bool stored, taken_back; /* how the attempt has ended */
 };
 
 void pieces_sleep(unsigned ms)
@@ -97,8 +100,10 @@ static void sent_so_far(void *arg, int64_t sent, int64_t total, int64_t received
 /* Whether to end the call. What the host has whole, it may take long to store. */
 static bool is_lost(void *arg)
 {
-    const struct sender *s = arg;
-    return atomic_load(&s->round->changed) || interrupt_came() ||
+    struct sender *s = arg;
+    s->taken_back =
+        s->taken_back || send_hosts_overdue(&s->round->choice, &s->attempt, progress_now());
+    return s->taken_back || atomic_load(&s->round->changed) || interrupt_came() ||
            (atomic_load(&s->sending) < s->data.bytes && progress_now() - s->moved_ms > STALLED_MS);
 }
 
@@ -114,7 +119,7 @@ static void refuse(struct round *r, int status, json_t *answer)
 /* That host gets nothing more in this round. */
 static void leave_out(struct round *r, unsigned host, int status, json_t *why)
 {
-    atomic_store(&r->bad[host], true);
+    send_hosts_fail(&r->choice, host);
     atomic_store(&r->trouble, status);
     json_decref(atomic_exchange(&r->why, json_incref(why)));
 }
@@ -159,6 +164,7 @@ static bool take_reply(struct sender *s, const struct http_client_reply *reply, 
     if (arrived_changed(s, reply->status, answer)) {
         find_change(s, host, answer);
     } else if (reply->status == 200) {
+        s->stored = true;
         atomic_fetch_add(&r->sent, s->end - s->from);
     } else if (reply->status == 400 && s->data.bytes < s->end - s->from) {
         understood = false;
@@ -185,6 +191,7 @@ static bool send_data(struct sender *s, struct http_client_session *session, uin
     struct err err = {0};
     s->at = s->from;
     s->part = 0;
+    s->attempt.bytes = s->data.bytes;
     cli_request(r->p->cli, &req, headers, token, sizeof(token));
     (void)snprintf(url, sizeof(url), "%s/v1/uploads/%s/pieces", r->hosts[host], r->p->id);
     (void)snprintf(piece, sizeof(piece), "X-Tessera-Piece: %u", number);
@@ -210,9 +217,10 @@ static bool send_data(struct sender *s, struct http_client_session *session, uin
     req.send_timeout_ms = SENT_MS;
     int rv = http_client_call(&req, &reply, &err);
     if (rv == 0) {
+        s->taken_back = false; /* the reply was faster */
         understood = take_reply(s, &reply, host);
         http_client_reply_free(&reply);
-    } else if (atomic_load(&r->unreadable) == 0) {
+    } else if (atomic_load(&r->unreadable) == 0 && !s->taken_back) {
         json_t *why = json_pack("{s:{s:s}}", "error", "message",
                                 rv == TSR_ECANCELED ? "it takes no more data" : err.msg);
         leave_out(r, host, rv, why);
@@ -240,16 +248,10 @@ static void send_piece(struct sender *s, struct http_client_session *session, ui
     (void)send_data(s, session, number, host);
 }
 
-/* The next host that is not known to be bad, or -1. */
-static int pick_host(struct round *r)
+static bool round_continues(struct round *r)
 {
-    for (unsigned i = 0; i < r->host_count; i++) {
-        unsigned host = atomic_fetch_add(&r->host, 1) % r->host_count;
-        if (!atomic_load(&r->bad[host])) {
-            return (int)host;
-        }
-    }
-    return -1;
+    return atomic_load(&r->refused) == 0 && !atomic_load(&r->changed) &&
+           atomic_load(&r->unreadable) == 0 && atomic_load(&r->trouble) != 413 && !interrupt_came();
 }
 
 static void sender_run(struct work *work)
@@ -257,15 +259,15 @@ static void sender_run(struct work *work)
     struct sender *s = container_of(work, struct sender, work);
     struct round *r = s->round;
     struct http_client_session *session = http_client_session_new();
-    while (atomic_load(&r->refused) == 0 && !atomic_load(&r->changed) &&
-           atomic_load(&r->unreadable) == 0 && atomic_load(&r->trouble) != 413 &&
-           !interrupt_came()) {
-        size_t n = atomic_fetch_add(&r->next, 1);
-        int host = n < r->missing_count ? pick_host(r) : -1;
-        if (host < 0) {
+    size_t n = 0;
+    while (round_continues(r)) {
+        n = s->taken_back ? n : atomic_fetch_add(&r->next, 1);
+        if (n >= r->missing_count || !send_hosts_begin(&r->choice, progress_now(), &s->attempt)) {
             break;
         }
-        send_piece(s, session, r->missing[n], (unsigned)host);
+        s->stored = s->taken_back = false;
+        send_piece(s, session, r->missing[n], s->attempt.host);
+        send_hosts_end(&r->choice, &s->attempt, s->stored, progress_now());
     }
     http_client_session_free(session);
     atomic_fetch_add(&r->ended, 1);
@@ -305,7 +307,7 @@ static void hosts_of(struct round *r, const json_t *upload)
     json_array_foreach(json_arr(upload, "hosts"), i, url)
     {
         const char *text = json_string_value(url);
-        if (text != NULL && r->host_count < HOSTS_MAX && strcmp(text, r->hosts[0]) != 0) {
+        if (text != NULL && r->host_count < SEND_HOSTS_MAX && strcmp(text, r->hosts[0]) != 0) {
             r->hosts[r->host_count++] = text;
         }
     }
@@ -346,6 +348,7 @@ static int round_run(struct round *r, struct meter *meter)
 {
     struct sender senders[SENDERS] = {0};
     struct pool *pool = NULL;
+    send_hosts_init(&r->choice, r->host_count);
     int rv = thread_pool_new("send", SENDERS, &pool);
     for (unsigned i = 0; rv == 0 && i < SENDERS; i++) {
         senders[i].round = r;
@@ -356,6 +359,7 @@ static int round_run(struct round *r, struct meter *meter)
         watch(r, senders, meter);
         thread_pool_free(pool);
     }
+    send_hosts_close(&r->choice);
     return rv;
 }
 

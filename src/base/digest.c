@@ -73,6 +73,17 @@ void digest_update(struct digest *d, const void *data, size_t size)
     must(EVP_DigestUpdate(d->ctx, data, size));
 }
 
+/* The zeros come from a block that stays in the processor's cache. */
+void digest_add_zeros(struct digest *d, uint64_t count)
+{
+    static const uint8_t zeros[16 * 1024];
+    while (count > 0) {
+        size_t n = count < sizeof(zeros) ? (size_t)count : sizeof(zeros);
+        digest_update(d, zeros, n);
+        count -= n;
+    }
+}
+
 void digest_final(struct digest *d, uint8_t *out)
 {
     must(EVP_DigestFinal_ex(d->ctx, out, NULL));

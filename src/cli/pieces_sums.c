@@ -23,14 +23,6 @@ static size_t block_of(int64_t left)
     return left < BLOCK ? (size_t)left : BLOCK;
 }
 
-static void add_zeros(struct digest *d, int64_t count)
-{
-    static const uint8_t zeros[BLOCK];
-    for (; count > 0; count -= BLOCK) {
-        digest_update(d, zeros, block_of(count));
-    }
-}
-
 /* Adds a range to @d. Zeros are only added when data follows them, so a range of nothing but zeros
  * adds nothing. *zeros_out: how many are left over. */
 static int add_range(struct digest *d, int fd, int64_t from, int64_t to, struct meter *meter,
@@ -46,7 +38,7 @@ static int add_range(struct digest *d, int fd, int64_t from, int64_t to, struct 
         if (sparse_is_zero(data, (size_t)n)) {
             zeros += n;
         } else {
-            add_zeros(d, zeros);
+            digest_add_zeros(d, (uint64_t)zeros);
             zeros = 0;
             digest_update(d, data, (size_t)n);
         }
@@ -68,7 +60,7 @@ int range_digest(int fd, int64_t from, int64_t to, enum digest_kind kind, struct
     struct digest *d = digest_new(kind);
     int rv = d != NULL ? add_range(d, fd, from, to, meter, &zeros) : TSR_ENOMEM;
     if (rv == 0) {
-        add_zeros(d, zeros);
+        digest_add_zeros(d, (uint64_t)zeros);
         digest_final(d, sum);
         hex_encode(sum, digest_size(kind), out);
     }
@@ -108,7 +100,7 @@ static int hash_piece(struct hasher *h, struct digest *d, size_t number)
         memcpy(r->sums.sha256[number], h->zeros_sum, SUM_BYTES);
         return 0;
     }
-    add_zeros(d, zeros);
+    digest_add_zeros(d, (uint64_t)zeros);
     digest_final(d, r->sums.sha256[number]);
     if (zeros == bytes) {
         memcpy(h->zeros_sum, r->sums.sha256[number], SUM_BYTES);

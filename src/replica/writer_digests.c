@@ -9,17 +9,6 @@
 #include "tessera/base/assert.h"
 #include "tessera/replica/one_digest.h"
 
-/* The zeros come from a block that stays in the processor's cache. */
-static void add_zeros(struct digest *d, uint64_t count)
-{
-    static const uint8_t zeros[16 * 1024];
-    while (count > 0) {
-        size_t n = count < sizeof(zeros) ? (size_t)count : sizeof(zeros);
-        digest_update(d, zeros, n);
-        count -= n;
-    }
-}
-
 static void chain_kick(struct push_chain *chain);
 
 static void chain_run(struct work *work)
@@ -29,7 +18,7 @@ static void chain_run(struct work *work)
     chain->zeros += slot->zero ? slot->size : 0;
     chain->has_data = chain->has_data || !slot->zero;
     if (chain->has_data || chain->w->chain_count > 1) {
-        add_zeros(chain->digest, chain->zeros);
+        digest_add_zeros(chain->digest, chain->zeros);
         chain->zeros = 0;
     }
     if (!slot->zero) {
@@ -78,7 +67,7 @@ void push_digests_more(struct replica_writer *w)
 static void zeros_run(struct work *work)
 {
     struct push_chain *chain = container_of(work, struct push_chain, work);
-    add_zeros(chain->digest, chain->zeros);
+    digest_add_zeros(chain->digest, chain->zeros);
     digest_final(chain->digest, chain->w->one_digest);
 }
 

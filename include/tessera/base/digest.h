@@ -23,6 +23,7 @@ struct digest *digest_new(enum digest_kind kind);
 void digest_free(struct digest *d);
 void digest_reset(struct digest *d);
 void digest_update(struct digest *d, const void *data, size_t size);
+void digest_add_zeros(struct digest *d, uint64_t count);
 /* Writes digest_size(kind) bytes; the object must be reset before it is used again. */
 void digest_final(struct digest *d, uint8_t *out);
 size_t digest_size(enum digest_kind kind);

@@ -93,7 +93,7 @@ static int open_pool(struct worker *w, struct buf_budget *budget, struct bufpool
     struct bufpool_options options = {
         .buffer_bytes = chunk,
         .count_max = budget->limit / chunk,
-        .cached_max = 8, /* an upload holds as many; idle ones are returned */
+        .cached_max = 12, /* three pieces, or one and the check; idle ones are returned */
         .budget = budget,
         .nudge = nudge,
         .nudge_arg = w,

@@ -19,10 +19,11 @@
 enum {
     BUFFERS_MIN = 2,
     BUFFERS_MAX = 8,
-    GATHER_PART = 64,     /* how much of a chunk must arrive before it gets a buffer */
-    REST_PARTS = 4,       /* how many of these may wait while something else must end first */
-    GATHER_SLOW_MS = 250, /* time for these: 256 KiB/s with chunks of 4 MiB */
-    CHUNK_SLOW_MS = 2000, /* expected time for a chunk, estimated after ESTIMATE_MS */
+    PIECE_BUFFERS_MAX = 4, /* a client sends several pieces at once */
+    GATHER_PART = 64,      /* how much of a chunk must arrive before it gets a buffer */
+    REST_PARTS = 4,        /* how many of these may wait while something else must end first */
+    GATHER_SLOW_MS = 250,  /* time for these: 256 KiB/s with chunks of 4 MiB */
+    CHUNK_SLOW_MS = 2000,  /* expected time for a chunk, estimated after ESTIMATE_MS */
     ESTIMATE_MS = 1000,
     CROWDED_PART = 4,
 };
@@ -63,8 +64,8 @@ static bool take_buffer(struct replica_writer *w)
     if (w->cutter.buffer != NULL) {
         return true;
     }
-    if (w->waiting || w->held >= BUFFERS_MAX ||
-        (w->held >= BUFFERS_MIN && bufpool_crowded(pool, 2))) {
+    unsigned most = w->chain_count == 1 ? PIECE_BUFFERS_MAX : BUFFERS_MAX;
+    if (w->waiting || w->held >= most || (w->held >= BUFFERS_MIN && bufpool_crowded(pool, 2))) {
         return false; /* one of our own buffers will return */
     }
     w->cutter.buffer = bufpool_get(pool);

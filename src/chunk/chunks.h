@@ -151,6 +151,8 @@ void pins_free(struct chunks *c);
  * the disk is in trouble. */
 int disk_take(struct chunks *c, size_t size);
 bool disk_is_fine(const struct chunks *c);
+/* Blocking: whether the disk answers now. Only then a read error is the fault of one file. */
+bool disk_reads(struct chunks *c);
 /* Asks the disk for its state soon. Thread: the loop's. */
 void disk_look(struct chunks *c);
 
@@ -165,7 +167,9 @@ int chunks_rebuild(struct chunks *c, struct err *err);
 
 /* Blocking: reads a manifest, compares it with its name, and decodes it. */
 int manifest_load(struct chunks *c, const struct chunk_id *id, struct manifest *out);
-/* The same, but a bad manifest goes to quarantine/. */
+/* Blocking: moves a bad manifest to quarantine/ and counts it. */
+int manifest_quarantine(struct chunks *c, const struct chunk_id *id);
+/* Like manifest_load, but a bad manifest goes to quarantine/. */
 int manifest_read(struct chunks *c, const struct chunk_id *id, struct manifest *out);
 /* The same, and a manifest that cannot be read (a bad sector) goes there, too. TSR_ECORRUPT. */
 int manifest_look(struct chunks *c, const struct chunk_id *id, struct manifest *out);
@@ -174,7 +178,8 @@ int manifest_look(struct chunks *c, const struct chunk_id *id, struct manifest *
 int manifest_note_loss(struct chunks *c, const struct chunk_id *id, int rv);
 
 /* Disk pool: checks whether a good copy is here. TSR_ENOENT: there is none; TSR_ECORRUPT: it has
- * other bytes or cannot be read. It is hashed if that was not done lately, or always with
+ * other bytes, or reading it fails again and again. It is hashed if that was not done lately, or
+ * always with
  * @verify. */
 int chunk_look(struct chunks *c, const struct chunk_id *id, bool verify);
 /* Disk pool: whether the chunk counts towards a new replica, because this host wrote or verified
@@ -184,7 +189,7 @@ int chunk_count_copy(struct chunks *c, const struct chunk_id *id, bool *lost_out
 /* Disk pool: whether the present file was written or hashed within the last 24 hours. */
 bool chunk_is_verified(struct chunks *c, const struct chunk_id *id);
 /* Disk pool: moves a bad copy to quarantine/ and counts it. */
-int chunk_set_aside(struct chunks *c, const struct chunk_id *id);
+int chunk_quarantine(struct chunks *c, const struct chunk_id *id);
 /* Whether a replica here needs the chunk. With @known the answer includes chunks that are known to
  * be lost. */
 bool chunk_is_needed(struct chunks *c, const struct chunk_id *id, bool known);

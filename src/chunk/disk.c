@@ -15,6 +15,12 @@ bool disk_is_fine(const struct chunks *c)
     return atomic_load(&c->disk) == CHUNK_DISK_FINE;
 }
 
+bool disk_reads(struct chunks *c)
+{
+    struct chunk_store_stats st;
+    return c->store->ops->stats(c->store, &st) == 0 && st.disk != CHUNK_DISK_GONE;
+}
+
 static void note_disk(struct chunks *c, enum chunk_disk disk, uint64_t now)
 {
     int before = atomic_exchange(&c->disk, (int)disk);

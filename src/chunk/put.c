@@ -71,7 +71,7 @@ static void put_run(struct work *work)
     int rv = chunk_look(c, &put->id, put->verify);
     bool was_bad = rv == TSR_ECORRUPT;
     if (was_bad) { /* we have the good bytes */
-        rv = chunk_set_aside(c, &put->id);
+        rv = chunk_quarantine(c, &put->id);
         rv = rv == 0 ? TSR_ENOENT : rv;
         put->was_lost = true; /* readers may have noted the chunk as lost meanwhile */
     }

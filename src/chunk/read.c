@@ -8,7 +8,10 @@
  * If the digest differs, the copy goes to the quarantine, the index notes the chunk as lost, and
  * the result is TSR_ECORRUPT. If the file is gone although a manifest needs it, the chunk is lost
  * as well, with TSR_ENOENT. A lost chunk comes back when a reader or the replicator fetches it from
- * a peer. */
+ * a peer.
+ *
+ * One failed call of the disk is no evidence against a file, so each is tried READ_ATTEMPTS times.
+ * A copy counts as bad only if all attempts fail while the disk reads something else. */
 #include "chunk/chunks.h"
 
 #include <stdlib.h>
@@ -21,8 +24,34 @@
 enum {
     VERIFIED_MINUTES = 24 * 60,
     WARM_MIB = 32 * 1024, /* a chunk counts as in use until this much else has been read */
-    SCRATCH = 64 * 1024,  /* on the stack of the disk thread */
+    READ_ATTEMPTS = 3,
+    SCRATCH = 64 * 1024, /* on the stack of the disk thread */
 };
+
+static int open_object(struct chunks *c, enum chunk_kind kind, const struct chunk_id *id,
+                       struct chunk_place *out)
+{
+    int rv = TSR_EIO;
+    for (unsigned i = 0; rv == TSR_EIO && i < READ_ATTEMPTS; i++) {
+        rv = c->store->ops->open(c->store, kind, id, out);
+    }
+    return rv;
+}
+
+static long read_range(struct chunks *c, const struct chunk_place *place, void *data, size_t size,
+                       size_t offset)
+{
+    long n = TSR_EIO;
+    for (unsigned i = 0; n == TSR_EIO && i < READ_ATTEMPTS; i++) {
+        n = c->store->ops->read(c->store, place, data, size, offset);
+        if (n >= 0 && i > 0) {
+            log_warn(
+                "chunk",
+                "a read of image data failed, and succeeded when it was repeated: check the disk");
+        }
+    }
+    return n;
+}
 
 static uint64_t minutes(struct chunks *c)
 {
@@ -61,7 +90,7 @@ static int verified_or_not(struct chunks *c, const struct chunk_id *id,
 bool chunk_is_verified(struct chunks *c, const struct chunk_id *id)
 {
     struct chunk_place place;
-    if (c->store->ops->open(c->store, CHUNK_DATA, id, &place) != 0) {
+    if (open_object(c, CHUNK_DATA, id, &place) != 0) {
         return false;
     }
     bool verified = stamps_has(&c->verified, id, place.stamp, minutes(c), VERIFIED_MINUTES);
@@ -137,7 +166,7 @@ bool chunk_is_needed(struct chunks *c, const struct chunk_id *id, bool known)
     return rv == 0 && row.refs > 0 && (known || !row.lost);
 }
 
-int chunk_set_aside(struct chunks *c, const struct chunk_id *id)
+int chunk_quarantine(struct chunks *c, const struct chunk_id *id)
 {
     if (chunk_is_verified(c, id)) {
         return 0; /* a put has replaced the bad file while we were reading it */
@@ -146,7 +175,7 @@ int chunk_set_aside(struct chunks *c, const struct chunk_id *id)
     hex_encode(id->bytes, 32, hex);
     int rv = c->store->ops->quarantine(c->store, CHUNK_DATA, id);
     chunks_note_bad(c);
-    log_error("chunk", "bad copy moved aside chunk=%s result=%s", hex,
+    log_error("chunk", "bad copy moved to the quarantine chunk=%s result=%s", hex,
               rv == 0 ? "ok" : err_name(rv));
     return rv;
 }
@@ -154,7 +183,7 @@ int chunk_set_aside(struct chunks *c, const struct chunk_id *id)
 void chunk_read_failed(struct chunk_req *req, const struct chunk_id *id, int rv)
 {
     if (rv == TSR_ECORRUPT) {
-        (void)chunk_set_aside(req->chunks, id);
+        (void)chunk_quarantine(req->chunks, id);
     } else if (rv != TSR_ENOENT || !chunk_is_needed(req->chunks, id, false)) {
         req_finish(req, rv);
         return;
@@ -172,7 +201,7 @@ static int read_whole(struct chunks *c, const struct chunk_place *place, void *d
     if (place->size > capacity) {
         return TSR_ECORRUPT;
     }
-    long n = c->store->ops->read(c->store, place, data, place->size, 0);
+    long n = read_range(c, place, data, place->size, 0);
     if (n < 0) {
         return (int)n;
     }
@@ -189,7 +218,7 @@ REQ_TYPE(get)
 static int get_chunk(struct chunks *c, struct chunk_get *req)
 {
     struct chunk_place place;
-    int rv = c->store->ops->open(c->store, CHUNK_DATA, &req->id, &place);
+    int rv = open_object(c, CHUNK_DATA, &req->id, &place);
     if (rv != 0) {
         return rv;
     }
@@ -246,7 +275,7 @@ static int pass_over(struct chunks *c, const struct chunk_id *id, const struct c
     size_t at = 0;
     while (rv == 0 && at < place->size) {
         size_t want = place->size - at < sizeof scratch ? place->size - at : sizeof scratch;
-        long n = c->store->ops->read(c->store, place, scratch, want, at);
+        long n = read_range(c, place, scratch, want, at);
         if (n < 0) {
             rv = (int)n;
         } else if ((size_t)n != want) {
@@ -268,13 +297,13 @@ static int pass_over(struct chunks *c, const struct chunk_id *id, const struct c
 int chunk_look(struct chunks *c, const struct chunk_id *id, bool verify)
 {
     struct chunk_place place;
-    int rv = c->store->ops->open(c->store, CHUNK_DATA, id, &place);
+    int rv = open_object(c, CHUNK_DATA, id, &place);
     if (rv != 0) {
         return rv;
     }
     if (verify || !verified_is(c, id, &place)) {
         rv = pass_over(c, id, &place, true);
-        rv = rv == TSR_EIO ? TSR_ECORRUPT : rv; /* a bad sector */
+        rv = rv == TSR_EIO && disk_reads(c) ? TSR_ECORRUPT : rv; /* a bad sector */
     }
     c->store->ops->close(c->store, &place);
     return rv;
@@ -288,7 +317,7 @@ int chunk_count_copy(struct chunks *c, const struct chunk_id *id, bool *lost_out
 #else
     int rv = chunk_look(c, id, false);
     if (rv == TSR_ECORRUPT) {
-        rv = chunk_set_aside(c, id);
+        rv = chunk_quarantine(c, id);
         rv = rv == 0 ? TSR_ENOENT : rv;
     }
     if (rv == TSR_ENOENT && chunk_is_needed(c, id, false)) {
@@ -303,7 +332,7 @@ REQ_TYPE(open)
 static int open_chunk(struct chunks *c, struct chunk_open *req)
 {
     struct chunk_place place;
-    int rv = c->store->ops->open(c->store, CHUNK_DATA, &req->id, &place);
+    int rv = open_object(c, CHUNK_DATA, &req->id, &place);
     if (rv != 0) {
         return rv;
     }
@@ -355,7 +384,7 @@ void chunk_release(struct chunks *c, struct chunk_place *place)
 int manifest_load(struct chunks *c, const struct chunk_id *id, struct manifest *out)
 {
     struct chunk_place place;
-    int rv = c->store->ops->open(c->store, CHUNK_MANIFEST, id, &place);
+    int rv = open_object(c, CHUNK_MANIFEST, id, &place);
     if (rv != 0) {
         return rv;
     }
@@ -376,15 +405,20 @@ int manifest_load(struct chunks *c, const struct chunk_id *id, struct manifest *
     return rv;
 }
 
+int manifest_quarantine(struct chunks *c, const struct chunk_id *id)
+{
+    char hex[65];
+    hex_encode(id->bytes, 32, hex);
+    chunks_note_bad(c);
+    log_error("chunk", "bad manifest moved to the quarantine manifest=%s", hex);
+    return c->store->ops->quarantine(c->store, CHUNK_MANIFEST, id);
+}
+
 int manifest_read(struct chunks *c, const struct chunk_id *id, struct manifest *out)
 {
     int rv = manifest_load(c, id, out);
     if (rv == TSR_ECORRUPT) {
-        chunks_note_bad(c);
-        char hex[65];
-        hex_encode(id->bytes, 32, hex);
-        (void)c->store->ops->quarantine(c->store, CHUNK_MANIFEST, id);
-        log_error("chunk", "bad manifest moved aside manifest=%s", hex);
+        (void)manifest_quarantine(c, id);
     }
     return rv;
 }
@@ -400,8 +434,8 @@ int manifest_note_loss(struct chunks *c, const struct chunk_id *id, int rv)
 int manifest_look(struct chunks *c, const struct chunk_id *id, struct manifest *out)
 {
     int rv = manifest_read(c, id, out);
-    if (rv == TSR_EIO && c->store->ops->has(c->store, CHUNK_MANIFEST, id) == 0) {
-        (void)c->store->ops->quarantine(c->store, CHUNK_MANIFEST, id);
+    if (rv == TSR_EIO && c->store->ops->has(c->store, CHUNK_MANIFEST, id) == 0 && disk_reads(c)) {
+        (void)manifest_quarantine(c, id);
         rv = TSR_ECORRUPT;
     }
     return rv;

@@ -175,14 +175,10 @@ static int drop_file(struct rebuild *r, const struct chunk_id *id)
     return rv != 0 ? rv : r->c->store->ops->sync(r->c->store, CHUNK_MANIFEST, id, 1);
 }
 
-static int set_aside(struct rebuild *r, const struct chunk_id *id)
+static int lose_manifest(struct rebuild *r, const struct chunk_id *id)
 {
-    char hex[65];
-    hex_encode(id->bytes, 32, hex);
-    log_error("chunk", "bad manifest moved aside manifest=%s", hex);
-    chunks_note_bad(r->c);
     r->manifest_lost = true;
-    return r->c->store->ops->quarantine(r->c->store, CHUNK_MANIFEST, id);
+    return manifest_quarantine(r->c, id);
 }
 
 static int add_manifest(struct rebuild *r, const struct chunk_id *id)
@@ -199,7 +195,7 @@ static int add_manifest(struct rebuild *r, const struct chunk_id *id)
         return ids_add(&r->unreadable, id->bytes);
     }
     if (rv == TSR_ECORRUPT) {
-        return set_aside(r, id);
+        return lose_manifest(r, id);
     }
     if (rv != 0) {
         return rv;
@@ -298,11 +294,12 @@ static int make_rows(struct rebuild *r)
     for (size_t i = 0; rv == 0 && i < r->manifests.count; i++) {
         rv = add_manifest(r, &r->manifests.items[i]);
     }
-    if (rv == 0 && r->unreadable.count > UNREADABLE_MAX) {
+    if (rv == 0 && r->unreadable.count > 0 &&
+        (r->unreadable.count > UNREADABLE_MAX || !disk_reads(r->c))) {
         rv = TSR_EIO;
     }
     for (size_t i = 0; rv == 0 && i < r->unreadable.count; i++) {
-        rv = set_aside(r, &r->unreadable.items[i]);
+        rv = lose_manifest(r, &r->unreadable.items[i]);
     }
     rv = rv == 0 ? count_reservations(r) : rv;
     rv = rv == 0 && r->manifest_lost ? rescue_loose(r) : rv;

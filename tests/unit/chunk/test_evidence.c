@@ -154,8 +154,90 @@ static void a_good_file_never_goes_to_the_quarantine(void **state)
     (void)state;
     struct chunk_id id = content_id(1);
     check_ok(env_put(&e, 1, 1));
-    check_ok(chunk_set_aside(e.chunks, &id));
+    check_ok(chunk_quarantine(e.chunks, &id));
     check(env_has_file(&e, 1));
+}
+
+static int by_get(void)
+{
+    return env_get(&e, 1);
+}
+
+static int by_put(void)
+{
+    return env_put(&e, 2, 1);
+}
+
+static int by_have(void)
+{
+    uint8_t present = 0;
+    struct chunk_id id = content_id(1);
+    struct chunk_have req = {.ids = &id, .id_count = 1, .present = &present};
+    int rv = wait_call(&e, chunk_have, &req);
+    return rv == 0 && present == 0 ? TSR_ENOENT : rv;
+}
+
+static int by_seal(void)
+{
+    return env_seal(&e, 2, old_image, 2, NULL);
+}
+
+static int by_scrub(void)
+{
+    struct chunk_check req = {0};
+    int rv;
+    while ((rv = wait_call(&e, chunk_check_next, &req)) == 0) {
+    }
+    return rv == TSR_EEOF ? 0 : rv;
+}
+
+static int by_rebuild(void)
+{
+    atomic_store(&e.chunks->untidy, true);
+    env_close(&e);
+    return env_try_open(&e, NULL);
+}
+
+/* Lets @times reads fail after the first @after of @call. False: the call does not read so often.
+ */
+static bool survives(int (*call)(void), uint64_t after, uint64_t times)
+{
+    struct chunk_id id;
+    host_begin(NULL);
+    check_ok(env_put(&e, 1, 1));
+    check_ok(env_put(&e, 1, 2));
+    check_ok(env_seal(&e, 1, old_image, 2, &id));
+    restart();
+    sim_fs_fail(e.fs, SIM_FS_OPEN | SIM_FS_READ, after, TSR_EIO, times);
+    int rv = call();
+    bool failed = sim_fs_failed(e.fs);
+    sim_fs_fail(e.fs, SIM_FS_READ, 0, TSR_EIO, 0);
+    check(rv == 0 || (rv == TSR_EIO && (times > 2 || call == by_rebuild)));
+    if (e.chunks == NULL) {
+        env_open(&e);
+    }
+    check_int(stats().bad_count + stats().lost_count, 0);
+    check_ok(env_get(&e, 1));
+    check_ok(env_get(&e, 2));
+    check_ok(env_manifest_get(&e, &id));
+    host_end(NULL);
+    return failed;
+}
+
+static void a_read_error_that_passes_costs_nothing(void **state)
+{
+    static int (*const calls[])(void) = {by_get, by_put, by_have, by_seal, by_scrub, by_rebuild};
+    static const uint64_t times[] = {1, 2, SIM_FS_FOREVER}; /* the last: all of the disk fails */
+    (void)state;
+    for (size_t i = 0; i < array_len(calls); i++) {
+        for (size_t k = 0; k < array_len(times); k++) {
+            uint64_t after = 0;
+            while (survives(calls[i], after, times[k])) {
+                after++;
+            }
+            check(after >= 2);
+        }
+    }
 }
 
 static void the_chunks_of_a_lost_manifest_wait_for_the_replicator(void **state)
@@ -190,5 +272,6 @@ TEST_MAIN(cmocka_unit_test(a_quick_check_notices_all_but_rot),
           CASE(known_damage_does_not_count_when_the_quarantine_fails),
           CASE(known_and_verified_content_is_not_read_again),
           CASE(with_verify_always_a_seal_trusts_only_its_own_session),
+          cmocka_unit_test(a_read_error_that_passes_costs_nothing),
           CASE(a_good_file_never_goes_to_the_quarantine),
           cmocka_unit_test(the_chunks_of_a_lost_manifest_wait_for_the_replicator))

@@ -283,9 +283,9 @@ static void a_disk_that_does_not_answer_is_told(void **state)
     static const struct {
         int (*call)(void);
         unsigned files;        /* that must be there */
-        unsigned fails, times; /* a seal opens a file again that it could not open */
-    } rows[] = {{seal_new, 2, SIM_FS_OPEN, 2},
-                {seal_known, 2, SIM_FS_OPEN, 2},
+        unsigned fails, times; /* a seal opens a file twice, with three attempts each */
+    } rows[] = {{seal_new, 2, SIM_FS_OPEN, 6},
+                {seal_known, 2, SIM_FS_OPEN, 6},
                 {has, 1, SIM_FS_STAT, 1},
                 {list_manifests, 2, SIM_FS_STAT, 1}};
     for (size_t i = 0; i < array_len(rows); i++) {

@@ -12,6 +12,7 @@
  * at this host are refused soon, because the host would not learn how they end. When there is room
  * again, everything continues as if messages had been lost. */
 #include "consensus/host.h"
+#include "tessera/base/backoff.h"
 #include "tessera/base/log.h"
 
 enum {
@@ -138,7 +139,7 @@ static void space_hand_over(struct consensus *c)
     uint64_t now = host_now(c);
     bool kept = s->keeps_lead && c->led_ready;
     if (!kept && core_state(c->core) == CONSENSUS_LEADER && now >= s->hand_over_ms) {
-        s->hand_over_ms = now + ((uint64_t)HAND_OVER_MS << s->hand_overs);
+        s->hand_over_ms = now + backoff_after(s->hand_overs, HAND_OVER_MS, UINT64_MAX);
         s->hand_overs += s->keeps_lead && s->hand_overs < HAND_OVER_TRIES;
         (void)consensus_transfer(c, 0, handed_over, NULL);
     }

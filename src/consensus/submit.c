@@ -18,6 +18,7 @@
 
 #include "consensus/batch.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/backoff.h"
 #include "tessera/consensus/submit.h"
 
 enum {
@@ -252,11 +253,11 @@ static void proposal_queue(struct consensus *c, struct proposal *p)
 
 void proposal_sent(struct consensus *c, struct proposal *p, enum proposal_state state)
 {
-    unsigned shift = p->tries < 3 ? p->tries : 3;
+    uint64_t pause_ms = backoff_after(p->tries, RESEND_MS, 8 * (uint64_t)RESEND_MS);
     list_remove(&p->link);
     p->state = state;
     p->left = true;
-    p->due_ms = host_now(c) + ((uint64_t)RESEND_MS << shift) + p->size / RESEND_BYTES_PER_MS;
+    p->due_ms = host_now(c) + pause_ms + p->size / RESEND_BYTES_PER_MS;
     list_push(&c->submits.sent, &p->link);
 }
 

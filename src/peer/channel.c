@@ -27,6 +27,7 @@
 #include <string.h>
 
 #include "tessera/base/assert.h"
+#include "tessera/base/backoff.h"
 #include "tessera/base/metric.h"
 
 enum {
@@ -128,10 +129,9 @@ static void waiting_fail(struct channel *ch, int status)
 static void back_off(struct channel *ch)
 {
     struct loop *loop = ch->client->net.loop;
-    uint64_t d = ch->backoff_ms ? ch->backoff_ms * 2 : BACKOFF_MIN_MS;
-    ch->backoff_ms = d < BACKOFF_MAX_MS ? d : BACKOFF_MAX_MS;
+    uint64_t pause_ms = backoff_next(&ch->backoff_ms, BACKOFF_MIN_MS, BACKOFF_MAX_MS);
     ch->state = CHANNEL_BACKOFF;
-    timer_start(&ch->timer, ch->backoff_ms / 2 + loop_random_u64(loop) % (ch->backoff_ms / 2 + 1));
+    timer_start(&ch->timer, backoff_jitter(pause_ms, loop_random_u64(loop)));
 }
 
 /* There is no connection, or no longer. Decides what to do next. */

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "tessera/base/assert.h"
+#include "tessera/base/backoff.h"
 #include "tessera/base/log.h"
 #include "tessera/base/metric.h"
 #include "tessera/base/str.h"
@@ -140,11 +141,9 @@ bool raft_links_distrusted(const struct raft_links *links)
 
 static void out_back_off(struct raft_out *o)
 {
-    uint64_t d = o->backoff_ms ? o->backoff_ms * 2 : BACKOFF_MIN_MS;
-    o->backoff_ms = d < BACKOFF_MAX_MS ? d : BACKOFF_MAX_MS;
+    uint64_t pause_ms = backoff_next(&o->backoff_ms, BACKOFF_MIN_MS, BACKOFF_MAX_MS);
     o->state = OUT_BACKOFF;
-    uint64_t half = o->backoff_ms / 2;
-    timer_start(&o->timer, half + loop_random_u64(o->links->loop) % (half + 1));
+    timer_start(&o->timer, backoff_jitter(pause_ms, loop_random_u64(o->links->loop)));
 }
 
 static void out_closed_cb(struct conn *conn, void *arg)

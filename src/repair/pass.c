@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "tessera/base/backoff.h"
 #include "tessera/base/log.h"
 #include "tessera/chunk/check.h"
 
@@ -219,10 +220,10 @@ static void start_pass(struct replicator *r)
  * and more chunks get lost, and are short again after a quiet while. */
 static void lost_wait(struct replicator *r, uint64_t now)
 {
-    bool quiet = now >= r->next_lost_ms + LOST_EVERY_MS;
-    uint64_t wait = quiet || r->lost_wait_ms == 0 ? LOST_FIRST_MS : 2 * r->lost_wait_ms;
-    r->lost_wait_ms = wait < LOST_EVERY_MS ? wait : LOST_EVERY_MS;
-    r->next_lost_ms = now + r->lost_wait_ms;
+    if (now >= r->next_lost_ms + LOST_EVERY_MS) {
+        r->lost_wait_ms = 0;
+    }
+    r->next_lost_ms = now + backoff_next(&r->lost_wait_ms, LOST_FIRST_MS, LOST_EVERY_MS);
 }
 
 void replicator_pass_if_due(struct replicator *r)

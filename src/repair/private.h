@@ -29,6 +29,7 @@ enum {
     LOST_EVERY_MS = 30 * 1000,
     PASS_GAP_MS = 500,
     PASS_SHARE = 20, /* a pass may take a twentieth of the loop's time */
+    BACKOFF_FIRST_MS = 1000,
     BACKOFF_MAX_MS = 60 * 1000,
     CROWD_MIN = 256, /* if this many images share the same data, it is checked at most every 5 s */
     CROWDS = 8,

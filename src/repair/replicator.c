@@ -36,6 +36,7 @@
 
 #include "repair/private.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/backoff.h"
 #include "tessera/base/list.h"
 #include "tessera/base/log.h"
 #include "tessera/base/map.h"
@@ -97,9 +98,7 @@ static void note_failure(struct replicator *r, const struct job *job, uint64_t l
             return;
         }
     }
-    uint64_t wait = 1000ull << (b->count < 6 ? b->count : 6);
-    b->count++;
-    b->due_ms = replicator_now(r) + (wait < BACKOFF_MAX_MS ? wait : BACKOFF_MAX_MS);
+    b->due_ms = replicator_now(r) + backoff_after(b->count++, BACKOFF_FIRST_MS, BACKOFF_MAX_MS);
     b->lacking = lacking;
     b->kept = job->kept;
     replicator_note_lost(b, job);

@@ -16,13 +16,14 @@
 #include <time.h>
 
 #include "tessera/base/assert.h"
+#include "tessera/base/backoff.h"
 #include "tessera/base/str.h"
 #include "tessera/base/version.h"
 #include "tessera/sys/http_resume.h"
 
 enum { QUEUE_MAX = 4 << 20 };
 /* Attempts in a row that bring nothing: the first comes at once, the others within four minutes. */
-enum { TRIES = 20, PAUSE_MAX_S = 16 };
+enum { TRIES = 20, PAUSE_FIRST_MS = 1000, PAUSE_MAX_MS = 16000 };
 
 struct piece {
     struct piece *next;
@@ -132,9 +133,9 @@ static uint64_t now_ms(void)
 static void rest(struct http_fetch *f, unsigned tries)
 {
     struct timespec until;
-    unsigned pause_s = tries < 2 ? 0 : tries < 6 ? 1u << (tries - 2) : PAUSE_MAX_S;
+    uint64_t pause_ms = tries < 2 ? 0 : backoff_after(tries - 2, PAUSE_FIRST_MS, PAUSE_MAX_MS);
     (void)clock_gettime(CLOCK_MONOTONIC, &until);
-    until.tv_sec += (time_t)pause_s;
+    until.tv_sec += (time_t)(pause_ms / 1000);
     pthread_mutex_lock(&f->lock);
     int rv = 0;
     while (rv == 0 && !atomic_load(&f->canceled)) {

@@ -16,6 +16,7 @@
 
 #include "consensus/core/private.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/backoff.h"
 
 enum {
     FLOW_ENTRIES_MAX = 512,   /* in one message */
@@ -180,7 +181,7 @@ static bool flow_under_way(struct core *core, struct flow *flow, uint64_t prev)
         flow->tries = 0;
     }
     uint64_t ms = core_bytes(core, prev + 1, flow->next - 1) / FLOW_BYTES_PER_MS;
-    if (core->now_ms - flow->moved_ms < ms << flow->tries) {
+    if (core->now_ms - flow->moved_ms < backoff_after(flow->tries, ms, UINT64_MAX)) {
         return true;
     }
     flow->tries += flow->tries < FLOW_TRIES_MAX;

@@ -62,6 +62,11 @@ foreach(layer IN LISTS TSR_LAYERS ITEMS cli daemon)
     endforeach()
 endforeach()
 
+# Replicas are read, fetched and written without consensus and meta. This test links neither, and gets every object of
+# both libraries whether it calls it or not, so a single use of a higher layer fails to link.
+target_link_options(unit_replica_test_threads PRIVATE
+    "LINKER:--whole-archive,$<TARGET_FILE:tsr_replica>,$<TARGET_FILE:tsr_chunk>,--no-whole-archive")
+
 # For the scenarios: what a newer version would leave in a log.
 add_executable(append_entry scenario/append_entry.c)
 target_include_directories(append_entry PRIVATE ${CMAKE_SOURCE_DIR}/src)

@@ -206,7 +206,7 @@ static int try_reset(struct reset *r, bool *held_out)
     int http = cli_try(r->cli, "GET", "/v1/reset", NULL, &state), rv = CLI_UNAVAILABLE;
     if (http == 200) {
         rv = reset_running(r, state);
-    } else if (http == 404 || http == 503) {
+    } else if (http == 404) {
         (void)fputs("tessera: tesserad runs an older version, which cannot reset itself: stop it, "
                     "run `tessera host reset` again, and start it\n",
                     stderr);

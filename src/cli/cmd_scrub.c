@@ -11,7 +11,7 @@
 static const char *why_not_now(const json_t *host)
 {
     const json_t *report = json_obj(host, "report");
-    if (strcmp(json_str_or(host, "state", ""), "up") != 0 || report == NULL) {
+    if (strcmp(json_str_or(host, "state", ""), "up") != 0 || json_int(report, "applied", -1) < 0) {
         return "is not up, and begins when it is back";
     }
     if (json_obj(report, "scrub") != NULL) {

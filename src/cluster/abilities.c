@@ -1,6 +1,22 @@
 #include "cluster/abilities.h"
 
+#include <string.h>
+
 #include "cluster/members/hosts.h"
+
+const char abilities_unknown_method[] = "no such method";
+
+bool abilities_method_unknown(int status, const json_t *result)
+{
+    return status == TSR_ENOENT &&
+           strcmp(json_str_or(result, "error", ""), abilities_unknown_method) == 0;
+}
+
+const json_t *abilities_report(struct cluster *c, uint64_t host)
+{
+    const struct host_seen *seen = health_seen(c, host);
+    return seen != NULL && json_object_get(seen->report, "applied") != NULL ? seen->report : NULL;
+}
 
 /* A host that has reported without the ability, or else one that may lack it, or NULL. *heard_out:
  * whether it has reported. */
@@ -13,8 +29,7 @@ static const json_t *find_unaware(struct cluster *c, const json_t *hosts, const 
     json_array_foreach((json_t *)(uintptr_t)hosts, i, host)
     {
         uint64_t id = (uint64_t)json_int(host, "id", 0);
-        const struct host_seen *seen = health_seen(c, id);
-        const json_t *report = seen != NULL ? seen->report : NULL;
+        const json_t *report = abilities_report(c, id);
         if (hosts_left(host) || id == c->o.self || json_bool(report, ability, false)) {
             continue;
         }

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cluster/abilities.h"
 #include "cluster/certificates/certificates.h"
 #include "cluster/members/addresses.h"
 #include "cluster/formats.h"
@@ -20,7 +21,6 @@
  * REMOVED: it also answers hosts that were removed. */
 enum { ON_LEADER = 1, HEARD = 2, REMOVED = 4, HEARD_PAUSE_MS = 100 };
 /* The answer of a host that is asked for more than its version can do. */
-static const char unknown_method[] = "no such method";
 static const char removed_host[] = "the host that asks was removed from the cluster";
 
 static const struct method {
@@ -89,7 +89,7 @@ static void passed_on(struct cluster *c, void *arg, int status, json_t *result)
     struct err err = {.code = status};
     (void)c;
     const char *message = json_str(result, "error");
-    if (message != NULL && strcmp(message, unknown_method) == 0) {
+    if (abilities_method_unknown(status, result)) {
         (void)err_set(&err, TSR_ENOTSUP,
                       "the leader runs an older version, which cannot do that: upgrade it first");
     } else if (message != NULL) {
@@ -156,7 +156,7 @@ void calls_start(struct cluster_op *op, const char *name, bool may_pass)
     struct cluster *c = op->c;
     const struct method *m = find(name);
     if (m == NULL) {
-        op_fail(op, TSR_ENOENT, "%s", unknown_method);
+        op_fail(op, TSR_ENOENT, "%s", abilities_unknown_method);
         return;
     }
     if (op->from != c->o.self && (m->flags & REMOVED) == 0 && !watch_belongs(c, op->from, NULL)) {

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cluster/abilities.h"
 #include "cluster/holdings.h"
 #include "cluster/jobs/jobs.h"
 #include "cluster/members/hosts.h"
@@ -113,7 +114,7 @@ static void check_ended(struct replica_check *check, int status)
 static void passed_back(struct cluster *c, void *arg, int status, json_t *result)
 {
     (void)c;
-    if (status == TSR_ENOENT) { /* the host does not know this method */
+    if (abilities_method_unknown(status, result)) {
         op_fail(arg, TSR_ENOTSUP, "that host runs an older version, which cannot do that");
     } else if (status != 0) {
         op_fail(arg, status, "%s",

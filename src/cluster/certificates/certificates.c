@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "cluster/abilities.h"
 #include "cluster/members/hosts.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/str.h"
@@ -153,10 +154,10 @@ void certificates_op_list(struct cluster_op *op)
 bool certificates_known(struct cluster *c, const json_t *host)
 {
     uint64_t id = (uint64_t)json_int(host, "id", 0);
-    const struct host_seen *seen = health_seen(c, id);
-    return id == c->o.self || (seen != NULL && seen->report != NULL && health_fresh(c, id)
-                                   ? json_bool(seen->report, "certificates", false)
-                                   : json_obj(host, "certificates") != NULL);
+    const json_t *report = abilities_report(c, id);
+    return id == c->o.self ||
+           (report != NULL && health_fresh(c, id) ? json_bool(report, "certificates", false)
+                                                  : json_obj(host, "certificates") != NULL);
 }
 
 static void told(struct cluster *c, void *arg, int status, json_t *result, const struct err *err)
@@ -203,7 +204,7 @@ static void renewed_there(struct cluster *c, void *arg, int status, json_t *resu
     (void)c;
     if (status == 0) {
         op_done(op, 0, json_object(), NULL);
-    } else if (status == TSR_ENOENT) { /* the host does not know this method */
+    } else if (abilities_method_unknown(status, result)) {
         op_fail(op, TSR_ECONFLICT,
                 "host %.64s runs an older version, which renews its certificate only by itself",
                 name);

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "cluster/jobs/jobs.h"
+#include "cluster/abilities.h"
 #include "cluster/members/hosts.h"
 #include "cluster/placement/orders.h"
 #include "cluster/placement/planner.h"
@@ -58,8 +59,8 @@ static void ordered(struct cluster *c, void *arg, int status, json_t *result, co
 static void change_scrub(struct cluster_op *op, const json_t *host, enum action action)
 {
     const char *name = json_str_or(host, "name", "");
-    const struct host_seen *seen = health_seen(op->c, (uint64_t)json_int(host, "id", 0));
-    const json_t *report = seen != NULL ? seen->report : NULL, *scrub = json_obj(report, "scrub");
+    const json_t *report = abilities_report(op->c, (uint64_t)json_int(host, "id", 0));
+    const json_t *scrub = json_obj(report, "scrub");
     char id[24];
     if (scrub == NULL || !json_bool(report, "scrub_orders", false)) {
         bool current = json_bool(report, "verified_drops", false);

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cluster/abilities.h"
 #include "cluster/leading.h"
 #include "cluster/members/hosts.h"
 #include "tessera/base/assert.h"
@@ -32,8 +33,7 @@ static bool both_vote(const struct pair *p)
 
 static const json_t *other_report(struct pair *p)
 {
-    const struct host_seen *s = health_seen(p->c, p->now.other >> 16);
-    return s != NULL && json_object_get(s->report, "applied") != NULL ? s->report : NULL;
+    return abilities_report(p->c, p->now.other >> 16);
 }
 
 static void note_other(struct pair *p)
@@ -297,8 +297,8 @@ bool pair_holder_may_stay(struct cluster *c, uint64_t holder)
 #endif
     struct pair *p = pair_look(c);
     const struct host_seen *s = health_seen(c, holder);
-    bool older = s != NULL && s->report_ms != 0 && json_object_get(s->report, "applied") != NULL &&
-                 !json_bool(s->report, "hands_over", false);
+    const json_t *report = abilities_report(c, holder);
+    bool older = report != NULL && s->report_ms != 0 && !json_bool(report, "hands_over", false);
     return !older && (p->paired ||
                       (p->unpaired_ms != 0 && cluster_now(c) - p->unpaired_ms < LEASE_EXPIRY_MS));
 }

@@ -1,6 +1,7 @@
 /* What the plan must know about the hosts, from their records and their reports to the leader. */
 #include <string.h>
 
+#include "cluster/abilities.h"
 #include "cluster/members/hosts.h"
 #include "cluster/placement/planner.h"
 #include "tessera/base/str.h"
@@ -11,6 +12,13 @@ static const int64_t reserve_bytes = 64 * 1024 * 1024;
 const char planner_unheard[] =
     "the leader has not heard from all hosts yet, so it cannot tell: try "
     "again, and see `tessera status` if that lasts";
+
+int64_t planner_room(int64_t available_bytes)
+{
+    return available_bytes < 0               ? -1
+           : available_bytes > reserve_bytes ? available_bytes - reserve_bytes
+                                             : 0;
+}
 
 static void read_host(struct cluster *c, const struct placement_host *known, const json_t *record,
                       struct plan_host *out)
@@ -30,9 +38,7 @@ static void read_host(struct cluster *c, const struct placement_host *known, con
     out->steady = out->sure = heard && disk == NULL && !resting;
     out->full = json_int(report, "replicas_no_room", 0) > 0;
     out->capacity = known->total_bytes;
-    out->room = known->available_bytes < 0               ? -1
-                : known->available_bytes > reserve_bytes ? known->available_bytes - reserve_bytes
-                                                         : 0;
+    out->room = planner_room(known->available_bytes);
 }
 
 /* A new leader has no reports, not even its own. Hosts that are down send none. */
@@ -58,7 +64,7 @@ json_t *planner_outdated(struct cluster *c)
     size_t count = records != NULL ? health_hosts(c, known) : 0;
     for (size_t i = 0; i < count; i++) {
         const char *name = json_str(hosts_by_id(records, known[i].id), "name");
-        if (!is_careful(c, &known[i]) && name != NULL) {
+        if (!is_careful(c, &known[i]) && abilities_report(c, known[i].id) != NULL && name != NULL) {
             (void)json_array_append_new(names, json_string(name));
         }
     }

@@ -3,6 +3,8 @@
 #include <string.h>
 
 #include "cluster/internal.h"
+#include "cluster/placement/plan_walk.h"
+#include "cluster/placement/planner.h"
 #include "cluster/status/image_name.h"
 #include "cluster/status/outlook.h"
 #include "tessera/base/assert.h"
@@ -15,6 +17,7 @@ struct lacking {
     uint64_t takers;  /* the hosts that could have one more */
     const char *ids[TOLERANCE_NAMED];
     size_t named;
+    int64_t largest; /* the stored bytes of the largest one that is named */
 };
 
 /* Keeps the lowest ids, so that all hosts name the same images. */
@@ -61,15 +64,19 @@ static void add_hosts(struct buf *text, const char *before, const struct toleran
     }
 }
 
-static void add_images(struct cluster *c, const struct lacking *l, struct buf *text, json_t *ids)
+static void add_images(struct cluster *c, struct lacking *l, struct buf *text, json_t *ids)
 {
     struct meta_view *view = NULL;
     (void)meta_view_open(c->o.meta, &view); /* without it, the images have no names */
     for (size_t i = 0; i < l->named; i++) {
         struct meta_text record;
+        struct plan_record planned;
         char name[IMAGE_NAME_SHOWN] = "";
         if (view != NULL && meta_image_text(view, l->ids[i], &record) == 0) {
             image_name_shown(&record, name);
+            if (plan_record_read(&record, &planned) && planned.image.size > l->largest) {
+                l->largest = planned.image.size;
+            }
         }
         (void)buf_printf(text, "%s%s (%s)", i == 0 ? ": " : ", ", l->ids[i], name);
         (void)json_array_append_new(ids, json_string(l->ids[i]));
@@ -80,8 +87,21 @@ static void add_images(struct cluster *c, const struct lacking *l, struct buf *t
     }
 }
 
-static void add_cause(const struct tolerance *t, enum image_lack lack, const struct lacking *l,
-                      struct buf *text)
+/* The hosts that have reported less room than @bytes. */
+static uint64_t too_small(struct cluster *c, const struct tolerance *t, int64_t bytes)
+{
+    uint64_t set = 0;
+    for (size_t i = 0; i < t->count; i++) {
+        const struct host_seen *seen = health_seen(c, t->hosts[i].id);
+        int64_t room =
+            seen != NULL ? planner_room(json_int(seen->report, "available_bytes", -1)) : -1;
+        set |= room >= 0 && room < bytes ? host_set_of(i) : 0;
+    }
+    return set;
+}
+
+static void add_cause(struct cluster *c, const struct tolerance *t, enum image_lack lack,
+                      const struct lacking *l, struct buf *text)
 {
     if (lack == LACK_HOST) {
         add_hosts(text, "; the data is on ", t, l->holders);
@@ -90,8 +110,8 @@ static void add_cause(const struct tolerance *t, enum image_lack lack, const str
     uint64_t away = l->takers & (t->resting | ~t->up | ~t->serving);
     add_hosts(text, "; down or in maintenance: ", t, away);
     if (lack == LACK_REPLICA) {
-        uint64_t full = t->full | ~t->writable;
-        add_hosts(text, "; no room or not planned yet: ", t, l->takers & ~away & ~full);
+        uint64_t full = t->full | ~t->writable | too_small(c, t, l->largest);
+        add_hosts(text, "; not copied yet to: ", t, l->takers & ~away & ~full);
         add_hosts(text, "; no room: ", t, l->takers & ~away & full);
         (void)buf_printf(text, "%s", l->takers == 0 ? "; there are too few image hosts" : "");
     }
@@ -118,7 +138,7 @@ static void warn_images(struct cluster *c, const struct tolerance *t, json_t *li
         (void)buf_printf(&text, "%s %s", str_count(images, (int64_t)l.count, "image"),
                          l.count == 1 ? rows[i].one : rows[i].many);
         add_images(c, &l, &text, ids);
-        add_cause(t, rows[i].lack, &l, &text);
+        add_cause(c, t, rows[i].lack, &l, &text);
         (void)json_array_append_new(list, json_pack("{s:s,s:s,s:I,s:o}", "code", rows[i].code,
                                                     "text", text.data != NULL ? text.data : "",
                                                     "count", (json_int_t)l.count, "images", ids));

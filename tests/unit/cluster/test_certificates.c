@@ -144,10 +144,16 @@ static void a_host_renews_when_it_is_told(void **state)
     check_int(w.called_host, 2);
     check_str(json_str(w.called, "method"), "cert.renew");
     w.call_code = TSR_ENOENT;
+    w.call_answer = "{'error':'its key is missing'}";
+    ask("cert.renew", "{'host':'host2'}");
+    check_code(answered(1000), TSR_ENOENT);
+    check_str(last.why, "host host2: its key is missing");
+    w.call_answer = "{'error':'no such method'}";
     ask("cert.renew", "{'host':'host2'}");
     check_code(answered(1000), TSR_ECONFLICT);
     check_str(last.why, "host host2 runs an older version, which renews its certificate only by "
                         "itself");
+    w.call_answer = NULL;
     w.call_code = TSR_ETIMEOUT;
     ask("cert.renew", "{'host':'host2'}");
     check_code(answered(9000), TSR_EUNAVAILABLE);

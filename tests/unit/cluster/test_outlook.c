@@ -54,13 +54,60 @@ static void an_image_without_room_for_a_replica_is_named(void **state)
     image_on(1, 10, "[1]");
     passes(31000);
     check(strstr(warning("REPLICAS_LOW"), uuid(1)) != NULL);
+    check(strstr(warning("REPLICAS_LOW"), "no room: host2, host3") != NULL);
     check_int(images_counted("few_replicas"), 1);
     reports(3, "");
     passes(31000);
     check_int(images_counted("few_replicas"), 0);
     reports(3, "'replicas_no_room':1");
     passes(1000);
-    check(strstr(warning("REPLICAS_LOW"), "no room: host3") != NULL);
+    check(strstr(warning("REPLICAS_LOW"), "no room: host2, host3") != NULL);
+    service_close();
+}
+
+static void a_host_with_room_is_not_called_full(void **state)
+{
+    (void)state;
+    open_with_two_replicas(3);
+    reports(3, "'available_bytes':-1");
+    passes(7000);
+    w.no_majority = true; /* so the plan cannot be recorded */
+    image_on(1, 10, "[1]");
+    passes(1500);
+    check(strstr(warning("REPLICAS_LOW"), "not copied yet to: host2, host3") != NULL);
+    check(strstr(warning("REPLICAS_LOW"), "room") == NULL);
+    service_close();
+}
+
+/* The leader replaces its report with a note, which lists no abilities. */
+static void a_host_that_rejoins_is_not_called_older(void **state)
+{
+    (void)state;
+    static const char *const calls[][2] = {
+        {"image.format", "{'id':'%s','disk_format':'qcow2','virtual_size':9}"},
+        {"image.replicas", "{'id':'%s','replicas':1}"},
+        {"job.change", "{'id':'scrub-3','action':'pause'}"},
+        {"rebalance.start", "{'version':'none'}"},
+    };
+    open_with_two_replicas(3);
+    image_on(1, 10, "[1,2]");
+    reports(2, "'formats':true,'image_replicas':true");
+    reports(3, "'formats':true,'image_replicas':true");
+    passes(1000);
+    w.hosts[3].silent = true;
+    passes(3000);
+    arrives(3, PEER_CONTROL,
+            json_pack("{s:s,s:{s:s,s:s,s:i}}", "method", "host.rejoin", "args", "code",
+                      "LOG_DAMAGED", "nonce", "00112233445566778899aabbccddeeff", "raft_id",
+                      3 << 16 | 1));
+    passes(100);
+    check(strstr(warning("LOG_DAMAGED"), "host3") != NULL);
+    for (size_t i = 0; i < array_len(calls); i++) {
+        ask(calls[i][0], calls[i][1], uuid(1));
+        check(answered(9000) != 0);
+        print_message("%s: %s\n", calls[i][0], last.why);
+        check(strstr(last.why, "older") == NULL && strstr(last.why, "no such") == NULL);
+    }
     service_close();
 }
 
@@ -272,6 +319,8 @@ static void status_and_ok_to_stop_agree_and_keep_their_word(void **state)
 }
 
 TEST_MAIN(cmocka_unit_test(an_image_without_room_for_a_replica_is_named),
+          cmocka_unit_test(a_host_with_room_is_not_called_full),
+          cmocka_unit_test(a_host_that_rejoins_is_not_called_older),
           cmocka_unit_test(images_that_no_host_serves_are_an_error),
           cmocka_unit_test(a_large_library_is_counted_in_the_background),
           cmocka_unit_test(replicas_and_votes_move_into_other_zones),

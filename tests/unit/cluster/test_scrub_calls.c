@@ -242,6 +242,11 @@ static void other_hosts_are_asked_for_their_data(void **state)
         check_int(json_int(json_obj(w.called, "args"), "host", 0), 2);
         check_int(json_int(last.result, "count", 0), 7);
         w.call_code = TSR_ENOENT;
+        w.call_answer = "{'error':'a file is missing'}";
+        ask(methods[i], "{'host':2,'manifest':'%s'}", HEX64);
+        check_code(answered(1000), TSR_ENOENT);
+        check_str(last.why, "a file is missing");
+        w.call_answer = "{'error':'no such method'}";
         ask(methods[i], "{'host':2,'manifest':'%s'}", HEX64);
         check_code(answered(1000), TSR_ENOTSUP);
         check_str(last.why, "that host runs an older version, which cannot do that");

@@ -15,8 +15,15 @@ static void print_lacking(const json_t *plan)
     char images[COUNT_TEXT];
     const json_t *ids = json_arr(plan, "lacking_images");
     int64_t count = json_int(plan, "images_lacking", 0);
-    if (count == 0) {
+    int64_t unchecked = json_int(plan, "images_unchecked", 0);
+    if (unchecked > 0) {
+        (void)printf(
+            "The data of %s is recorded on this host, but the disk has not confirmed it in time.\n",
+            str_count(images, unchecked, "image"));
+    } else if (count == 0) {
         (void)printf("This host has a replica of every image that it knows.\n");
+    }
+    if (count == 0) {
         return;
     }
     (void)printf("This host lacks the data of %s until host %s is back:\n",

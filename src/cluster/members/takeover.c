@@ -1,14 +1,12 @@
 /* One of two hosts goes on alone, after its fence_hook or an operator has confirmed that the other
  * one is off. An operator can be wrong, so this host first looks for every sign of life: a leader,
  * the other host's ports, and the virtual IP. */
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "cluster/endpoint/endpoint.h"
-#include "cluster/members/hosts.h"
+#include "cluster/members/lacking.h"
 #include "cluster/members/pair.h"
-#include "cluster/placement/image_list.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
@@ -20,7 +18,6 @@ enum {
     WAIT_MS = 10000, /* for that silence */
     LOOK_MS = 200,
     PING_MS = 1000,
-    SLICE = 256,
 };
 
 void takeover_begin(struct cluster *c, bool complete)
@@ -39,10 +36,9 @@ void takeover_begin(struct cluster *c, bool complete)
 struct takeover_request {
     struct cluster_op *op;
     struct timer timer;
-    char other[64], after[64];
+    char other[64];
     uint64_t until_ms;
-    bool listed;
-    struct image_list lacking;
+    struct lacking_search images;
 };
 
 static void refuse(struct takeover_request *t, int status, const char *format)
@@ -86,9 +82,10 @@ static json_t *describe(const struct takeover_request *t, bool complete, bool be
     struct cluster_health health;
     char when[TIME_TEXT];
     json_t *out = json_pack("{s:s,s:b,s:b,s:I,s:o,s:s,s:n}", "host", t->other, "in_step", complete,
-                            "begun", begun, "images_lacking", (json_int_t)t->lacking.count,
-                            "lacking_images", image_list_json(&t->lacking), "generation",
+                            "begun", begun, "images_lacking", (json_int_t)t->images.lacking.count,
+                            "lacking_images", image_list_json(&t->images.lacking), "generation",
                             lineage_id(cluster_lineage(c)), "last_contact");
+    json_set_int(out, "images_unchecked", (int64_t)t->images.unchecked);
     cluster_health(c, &health);
     if (health.stale_ms != UINT64_MAX) {
         time_format_seconds(loop_wall_us(c->o.loop) - (int64_t)health.stale_ms * 1000, when);
@@ -165,47 +162,23 @@ static void pinged(struct cluster *c, void *arg, int status, json_t *result)
     }
 }
 
-/* One slice of the images, because the control loop has other work. */
-static int list_lacking(struct takeover_request *t)
-{
-    struct cluster *c = t->op->c;
-    struct meta_view *view = NULL;
-    json_t *images = NULL, *image;
-    char self[24];
-    size_t i;
-    int rv = meta_view_open(c->o.meta, &view);
-    if (rv == 0) {
-        rv = meta_image_walk(view, t->after, SLICE, &images);
-        meta_view_close(view);
-    }
-    (void)snprintf(self, sizeof(self), "%llu", (unsigned long long)c->o.self);
-    json_array_foreach(images, i, image)
-    {
-        const json_t *replicas = json_obj(image, "replicas");
-        if (json_object_size(replicas) > 0 &&
-            strcmp(json_str_or(replicas, self, ""), "present") != 0) {
-            image_list_add(&t->lacking, json_str_or(image, "id", "?"));
-        }
-    }
-    t->listed = json_array_size(images) < SLICE;
-    t->until_ms = cluster_now(c) + WAIT_MS;
-    json_decref(images);
-    return rv;
-}
-
-static void on_step(struct timer *timer)
+static void ping(struct timer *timer)
 {
     struct takeover_request *t = container_of(timer, struct takeover_request, timer);
     struct cluster *c = t->op->c;
-    if (!is_possible(t)) {
-        return;
-    }
-    if (t->listed) {
+    if (is_possible(t)) {
         cluster_peer(c, c->pair->now.other >> 16, PEER_PING, json_object(), PING_MS, pinged, t);
-    } else if (list_lacking(t) != 0) {
+    }
+}
+
+static void searched(struct lacking_search *search, int status)
+{
+    struct takeover_request *t = container_of(search, struct takeover_request, images);
+    t->until_ms = cluster_now(search->c) + WAIT_MS;
+    if (status == 0) {
+        ping(&t->timer);
+    } else if (is_possible(t)) {
         refuse(t, TSR_EUNAVAILABLE, "This host cannot read its records of the images.");
-    } else {
-        timer_start(&t->timer, 1);
     }
 }
 
@@ -218,6 +191,10 @@ void takeover_op(struct cluster_op *op)
     (void)pair_look(op->c);
     pair_other_name(op->c, t->other);
     op->c->pending++;
-    timer_init(&t->timer, op->c->o.loop, on_step);
-    timer_start(&t->timer, 1);
+    timer_init(&t->timer, op->c->o.loop, ping);
+    if (is_possible(t)) {
+        t->images.c = op->c;
+        t->images.done = searched;
+        lacking_search_start(&t->images);
+    }
 }

@@ -163,8 +163,12 @@ static int examine(struct doctor *d)
     int http = cli_try(d->cli, "GET", "/v1/status", NULL, &status);
     d->runs = http > 0;
     if (http == 200) {
+        json_t *later = NULL;
+        doctor_fence(d); /* its outcome is part of the status */
+        bool fresh = cli_try(d->cli, "GET", "/v1/status", NULL, &later) == 200;
+        json_decref(fresh ? status : later);
+        status = fresh ? later : status;
         check_cluster(d, status);
-        doctor_fence(d);
     } else if (http > 0) {
         doctor_find(d, "NO_CLUSTER",
                     "Form a cluster with `tessera cluster init`, or join one with `tessera cluster "

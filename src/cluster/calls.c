@@ -15,12 +15,13 @@
 #include "cluster/placement/orders.h"
 #include "cluster/scrub.h"
 #include "cluster/status/belongs.h"
+#include "cluster/status/roll_call.h"
 #include "tessera/base/assert.h"
 
 /* HEARD: the call depends on which hosts answer. A new leader knows that when they have reported.
- * REMOVED: it also answers hosts that were removed. */
-enum { ON_LEADER = 1, HEARD = 2, REMOVED = 4, HEARD_PAUSE_MS = 100 };
-/* The answer of a host that is asked for more than its version can do. */
+ * REMOVED: it also answers hosts that were removed.
+ * ROLL_CALL: its answer may let a host go, so the others are pinged first. */
+enum { ON_LEADER = 1, HEARD = 2, REMOVED = 4, ROLL_CALL = 8, HEARD_PAUSE_MS = 100 };
 static const char removed_host[] = "the host that asks was removed from the cluster";
 
 static const struct method {
@@ -30,7 +31,7 @@ static const struct method {
 } methods[] = {
     {"status", status_op, 0},
     {"host.list", status_op_hosts, 0},
-    {"host.remove", host_op_remove, ON_LEADER | HEARD},
+    {"host.remove", host_op_remove, ON_LEADER | HEARD | ROLL_CALL},
     {"host.role", host_op_role, ON_LEADER | HEARD},
     {"endpoint.show", lease_op_show, 0},
     {"endpoint.move", lease_op_move, ON_LEADER | HEARD},
@@ -50,10 +51,10 @@ static const struct method {
     {"cert.rotate", rotation_op, ON_LEADER | HEARD},
     {"token.create", token_op_create, 0},
     {"host.drain", drain_op_start, ON_LEADER},
-    {"host.drain.show", drain_op_show, ON_LEADER},
+    {"host.drain.show", drain_op_show, ON_LEADER | ROLL_CALL},
     {"host.maintenance", drain_op_maintenance, ON_LEADER},
-    {"host.stop_check", stop_op_check, ON_LEADER},
-    {"hosts.stop_check", stop_op_check, ON_LEADER},
+    {"host.stop_check", stop_op_check, ON_LEADER | ROLL_CALL},
+    {"hosts.stop_check", stop_op_check, ON_LEADER | ROLL_CALL},
     {"rebalance.show", rebalance_op_show, ON_LEADER},
     {"rebalance.start", rebalance_op_start, ON_LEADER},
     {"rebalance.cancel", rebalance_op_cancel, ON_LEADER},
@@ -121,6 +122,15 @@ static bool awaits_reports(struct cluster *c)
     return awaits;
 }
 
+static void run(struct cluster_op *op, const struct method *m)
+{
+    if ((m->flags & ROLL_CALL) != 0) {
+        roll_call_hosts(op, m->fn);
+    } else {
+        m->fn(op);
+    }
+}
+
 static void waited(struct timer *timer)
 {
     struct waiting *w = container_of(timer, struct waiting, timer);
@@ -130,7 +140,7 @@ static void waited(struct timer *timer)
         return;
     }
     if (c->leader) {
-        w->method->fn(w->op);
+        run(w->op, w->method);
     } else {
         op_fail(w->op, TSR_ENOTLEADER, "leadership changed meanwhile");
     }
@@ -142,7 +152,7 @@ static void run_on_leader(struct cluster_op *op, const struct method *m)
     struct waiting *w =
         (m->flags & HEARD) != 0 && awaits_reports(op->c) ? calloc(1, sizeof(*w)) : NULL;
     if (w == NULL) {
-        m->fn(op);
+        run(op, m);
         return;
     }
     w->op = op;
@@ -178,8 +188,7 @@ void calls_start(struct cluster_op *op, const char *name, bool may_pass)
     }
     if (!may_pass || leader == 0 || leader == c->o.self) {
         op_fail(op, leader == 0 ? TSR_ENOQUORUM : TSR_ENOTLEADER, "no host leads at the moment%s",
-                leader == 0 ? ": if that lasts, start the hosts that `tessera status` shows as down"
-                            : "");
+                leader == 0 ? ": if that lasts, follow the advice of `tessera status`" : "");
         return;
     }
     cluster_peer(c, leader, PEER_CONTROL, json_pack("{s:s,s:O}", "method", name, "args", op->args),

@@ -35,6 +35,7 @@ struct host_seen {
     /* when the last up or down command was sent, so that it is not sent twice */
     uint64_t up_again_ms;
     uint64_t pulled_ms; /* when this leader last asked for a report */
+    uint64_t missed_ms; /* when it last missed a roll call (roll_call.h); 0: it answered */
     uint64_t told_ms;   /* when the host's record was last corrected with what it reports */
     json_t *report;     /* the last one, or NULL */
     int64_t clock_us;   /* its clock, relative to the start of loop_now_ns */

@@ -3,6 +3,7 @@
 on both sides, and the last release as the other host. test_two_hosts_network.py has the virtual IP and broken links."""
 import os
 import signal
+import subprocess
 import threading
 import time
 
@@ -69,6 +70,8 @@ def planned_stops(site, results):
     leader, other = (one, two) if one.status()["leader"] == one.name else (two, one)
     other.must("host", "maintenance", leader.name, "on")
     results.check("maintenance hands the vote over", lib.wait_until(lambda: voters(other) == [other.name], 20), str(voters(other)))
+    cost = next(h["crash"]["text"] for h in other.status()["tolerance"]["hosts"] if h["host"] == other.name)
+    results.check("the status says what the loss of the only voter would cost", "changes would be refused" in cost, cost)
     other.stop().start()
     results.check("the only voter can stop too, because the vote goes back first", other.ready())
     lib.wait_until(lambda: voters(other) == [other.name] == voters(leader), 20)
@@ -76,12 +79,33 @@ def planned_stops(site, results):
     image = lib.wait_until(lambda: other.hosts()[leader.name]["state"] == "down", 30, 0.2) and other.upload(100)
     other.kill()
     leader.start()
+    results.check("a host that is recorded as down knows that it runs", lib.wait_until(
+        lambda: [h["state"] for h in (leader.hosts()[leader.name], leader.hosts()[other.name])] == ["up", "suspect"], 20, 0.2))
     code, said = leader.command("cluster", "takeover", "--yes")
     results.check("a host that gave its vote away does not take over", code == 3 and "--accept-loss" in said and "last contact" in said, said)
     results.equal("nor through the API", leader.call("POST", "/v1/takeover", {}).status, 409)
     other.start().ready()
     other.must("host", "maintenance", leader.name, "off")
     results.check("the vote returns when maintenance ends", in_step(one, two) and leader.serves(image))
+
+
+def only_voter_crashes(site, results):
+    one, two = site.cluster(2)
+    one.upload(1)
+    in_step(one, two)
+    two.must("host", "maintenance", one.name, "on")
+    lib.wait_until(lambda: voters(one) == [two.name], 20)
+    two.kill()
+    results.check("a host without a vote notices that its leader is dead", two.name in one.warns("HOST_DOWN") and not one.status()["leader"],
+                  str(one.warnings()))
+    two.start().ready()
+    one.stop()
+    lib.wait_until(lambda: two.hosts()[one.name]["state"] == "down", 30, 0.2)
+    two.stop()
+    one.start()
+    time.sleep(11)  # a host believes for ten seconds that the leader has yet to record its start
+    results.equal("a host that starts first calls neither itself down nor its images unavailable",
+                  (one.hosts()[one.name]["state"], {"IMAGES_UNAVAILABLE", "PORT_BLOCKED"} & set(one.warnings())), ("up", set()))
 
 
 def removal(site, results):
@@ -99,16 +123,28 @@ def removal(site, results):
 def takeover(site, results):
     one, two = site.cluster(2, replicas=1, write_replicas=1)
     in_step(one, two)
+    gone = one.upload(4)
+    chunks = list((one.data / "blobs" / "chunks").glob("*/*"))
     here, there = one.upload(1), two.upload(2)
+    large = one.create("large"), bytes(lib.Body(5, 24 * lib.MIB))
+    one.call("PUT", f"/v2/images/{large[0]}/file", large[1], {"Content-Type": "application/octet-stream"})
     code, said = one.command("cluster", "takeover", "--yes")
     results.check("a takeover is refused while the other host answers", code == 3 and "still answers" in said, said)
     results.equal("a misspelt request is refused", one.call("POST", "/v1/takeover", {"chek": True}).status, 400)
     two.kill()
+    for chunk in chunks:
+        chunk.unlink()
+    results.check("the status names the command", "tessera cluster takeover" in one.warns("NO_QUORUM"), str(one.warnings()))
     code, said = one.command("cluster", "takeover")
+    results.check("it names an image whose files are gone from the disk", gone[0] in said, said)
     results.check("without --yes it names the image that this host lacks, and changes nothing",
                   code == 3 and there[0] in said and here[0] not in said and not one.generation().get("id"), said)
-    code, said = one.command("cluster", "takeover", "--yes")
-    results.check("the survivor takes over in the same process", code == 0 and one.process.poll() is None, said)
+    with subprocess.Popen([os.path.join(lib.BIN, "tessera"), "--socket", one.socket, "image", "download", large[0]],
+                          stdout=subprocess.PIPE) as download:
+        begun = download.stdout.read(1000)
+        code, said = one.command("cluster", "takeover", "--yes")
+        results.check("the survivor takes over in the same process", code == 0 and one.process.poll() is None, said)
+        results.check("a running `image download` continues", begun + download.stdout.read() == large[1] and download.wait() == 0)
     later = one.upload(3)
     results.equal("a second takeover is refused", one.command("cluster", "takeover", "--yes")[0], 3)
     two.start()
@@ -150,7 +186,10 @@ def fencing(site, results):
     for way, finding in (("fails", "no route to the BMC"), ("off", "another machine"), ("works", None)):
         mark(agent, way)
         said = one.command("doctor")[1]
-        results.check(f"doctor tries a hook that {way}", finding in said if finding else "FENCE" not in said, said)
+        results.check(f"doctor tries a hook that {way}", finding in said if finding else "fence_hook" not in said, said)
+        results.check("the status of both hosts agrees", lib.wait_until(lambda: all(
+            (host.status()["tolerance"]["any_host"], "fence_hook" in host.warnings().get("EVEN_VOTERS", "")) == (not finding, bool(finding))
+            for host in (one, two)), 10), str(two.warnings()))
     two.kill()
     results.check("the survivor takes over by itself", lib.wait_until(lambda: one.generation().get("id") and one.ready(), 40, 0.1))
     results.equal("the hook got its options, and then the host and the action", calls(agent),
@@ -169,7 +208,9 @@ def bad_hooks(site, results):
                    besides={**PAIR, "HOST_DOWN": "host2 is dead"}, seconds=10)
         two.start()
         results.check("the warning ends when the host is back", in_step(one, two) and "FENCE_FAILED" not in one.warnings())
+        results.check("but the status no longer counts on the hook", text in one.warns("EVEN_VOTERS"), str(one.warnings()))
     mark(agent, "works")
+    results.check("a hook that works again is noticed", lib.wait_until(lambda: "EVEN_VOTERS" not in one.warnings(), 60, 0.5))
     before = calls(agent)
     lib.pause(one.process.pid)
     two.kill()
@@ -212,4 +253,4 @@ def older_release(site, results):
 
 if __name__ == "__main__":
     raise SystemExit(machines.run("two_hosts", planned_stops, removal, takeover, fencing,
-                                  *([bad_hooks, both_sides, older_release] if lib.LONG else [])))
+                                  *([only_voter_crashes, bad_hooks, both_sides, older_release] if lib.LONG else [])))

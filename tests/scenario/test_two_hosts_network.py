@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Two hosts in network namespaces, and a client that knows only the virtual IP. It logs in, uploads and downloads through a reboot of
-each host and through a fenced crash of the first. With LONG=1 also through a fenced crash of the other one and a broken link. The kernels
-are watched all the time: never do both have the address."""
+each host and through a fenced crash of the first. With LONG=1 also through a fenced crash of the other one, a restart of the holder,
+a broken link and the join of a third voter. The kernels are watched all the time: never do both have the address."""
 import contextlib
 import os
 import time
@@ -87,6 +87,43 @@ def crash(lab, results, member):
     results.check("the host rejoins", lab.whole() and lib.wait_until(lab.reads, 20))
 
 
+def restarted_holder(lab, results):
+    """The right to keep the address ends with the process, because the other host may take over meanwhile."""
+    holder = lib.wait_until(lab.holder, 10)
+    other = next(member for member in lab.members if member is not holder)
+    lab.write(".fails", "")
+    lab.cut(holder.name, other.name)
+    holder.process.kill()
+    holder.process.wait()
+    holder.start()
+    results.check("a holder that was restarted does not take the address alone", not lib.wait_until(lab.holder, 6))
+    holder.process.kill()
+    holder.process.wait()
+    lab.must(other.name, "cluster", "takeover", "--yes")
+    check_service(lab, results, "after the other host has taken over")
+    lab.client_port(holder.name, False)  # so it cannot notice that the address is in use
+    holder.start()
+    results.check("nor does it beside the new holder", not lib.wait_until(lambda: Watch.has(holder)[0], 5))
+    lab.heal()
+    os.unlink(lab.agent + ".fails")
+    results.check("it rejoins", lab.whole())
+
+
+def third_voter(lab, results):
+    """With three voters the address needs a lease again."""
+    third = netlab.NetHost(lab, 3)
+    third.start()
+    lab.members.append(third)
+    lab.must(third.name, "cluster", "join", lab.must("host1", "cluster", "token", "create")["token"])
+    lib.wait_until(lambda: [(h["raft_role"], h["state"]) for h in lab.status("host1")["hosts"]] == [("voter", "up")] * 3, 60, 0.2)
+    holder = lib.wait_until(lab.holder, 10)
+    for member in lab.members:
+        if member is not holder:
+            lab.cut(holder.name, member.name)
+    results.check("a holder that is cut off from two others gives the address up",
+                  lib.wait_until(lambda: lab.holder() not in (None, holder), 30))
+
+
 def broken_link(lab, results):
     one, two = lab.members
     holder = lib.wait_until(lab.holder, 10)
@@ -123,7 +160,12 @@ def main():
             crash(lab, results, lab.members[1])
             if lib.LONG:
                 crash(lab, results, lab.members[0])
+                restarted_holder(lab, results)
                 broken_link(lab, results)
+                lab.heal()
+                lab.members[1].start()
+                results.check("the fenced host rejoins", lab.whole())
+                third_voter(lab, results)
         except (lib.ClusterFailure, *lib.NETWORK_ERRORS) as error:
             results.check("no exception", False, repr(error))
         finally:

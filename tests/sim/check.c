@@ -22,6 +22,8 @@ enum {
 static void check_holder(struct world *w)
 {
     unsigned holder = 0;
+    uint64_t held_epoch = 0;
+    struct cluster_health latest = {0};
     for (unsigned n = 1; n <= w->host_count; n++) {
         struct sim_host *h = &w->hosts[n];
         struct cluster_health health;
@@ -29,6 +31,7 @@ static void check_holder(struct world *w)
             continue;
         }
         cluster_health(h->cluster, &health);
+        latest = health.endpoint_epoch > latest.endpoint_epoch ? health : latest;
         if (!health.endpoint) {
             continue;
         }
@@ -36,6 +39,11 @@ static void check_holder(struct world *w)
             world_fail(w, "hosts %u and %u both hold the admin endpoint", holder, n);
         }
         holder = n;
+        held_epoch = health.endpoint_epoch;
+    }
+    if (w->pair && holder != 0 && latest.endpoint_epoch > held_epoch &&
+        latest.endpoint_host != holder) {
+        world_fail(w, "the admin endpoint was granted while host %u still holds it", holder);
     }
     if (holder != 0 && holder != w->holder) {
         world_note(w, "host %u holds the admin endpoint", holder);

@@ -64,6 +64,10 @@ static void fence(void *arg, struct fence_call *call)
 {
     struct sim_host *h = arg;
     struct world *w = h->w;
+    if (!call->off) {
+        sim_after(w->sim, h->n, 1000, fence_answers, NULL, call);
+        return;
+    }
     unsigned way = w->calm ? 3 : (unsigned)world_below(w, 8);
     uint64_t ms = way == 0 ? call->timeout_ms : fault_between(w, 10, FENCE_WORKS_MS);
     call->status = way == 0 ? TSR_ETIMEOUT : way <= 2 ? TSR_EIO : 0;
@@ -234,6 +238,27 @@ static void cut_at_offer(void *arg)
     }
 }
 
+static void ports_open(void *arg)
+{
+    struct world *w = arg;
+    w->ports_blocked = false;
+    net_started(w, 1);
+}
+
+/* Consensus goes on, but no renewal arrives. So the leader could give the address to another host
+ * while its holder keeps it. */
+static void block_ports(struct world *w)
+{
+    if (!w->ports_blocked && fault_all_run(w)) {
+        world_note(w, "the peer ports are blocked");
+        w->pair_events[PAIR_blocked]++;
+        w->ports_blocked = true;
+        sim_peers_cut(w->peers, 1, 2, true);
+        sim_peers_cut(w->peers, 2, 1, true);
+        fault_later(w, 4000, 8000, ports_open, w);
+    }
+}
+
 static void hold_off(struct sim_host *h, uint64_t ms)
 {
     uint64_t until_ms = world_ms(h->w) + ms;
@@ -279,6 +304,8 @@ static void next_fault(void *arg)
         }
     } else if (way == 6) {
         operator_takes_over(h);
+    } else if (way == 7) {
+        block_ports(w);
     }
     fault_later(w, 500, 4000, next_fault, w);
 }

@@ -121,6 +121,7 @@ extern const char *const sim_fault_names[FAULT_COUNT];
     X(vote_given)   /* at an orderly stop */                           \
     X(cut_at_offer) /* the link breaks when the leader takes a vote */ \
     X(long_cut)     /* for longer than fencing waits */                \
+    X(blocked)      /* the peer ports, while consensus goes on */      \
     X(hook_works)   /* and confirms it */                              \
     X(hook_fails)   /* before or after it has cut the power */         \
     X(hook_hangs)   /* until its deadline */                           \
@@ -310,6 +311,7 @@ struct world {
     uint64_t arrives_us[SIM_HOSTS_MAX + 1][SIM_HOSTS_MAX + 1];
     uint64_t cut_ms[SIM_HOSTS_MAX + 1][SIM_HOSTS_MAX + 1]; /* when messages could last get lost */
     unsigned loss_per_mille;
+    bool ports_blocked; /* pair.c */
     uint64_t delay_min_us, delay_max_us;
 
     /* clients */

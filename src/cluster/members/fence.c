@@ -14,6 +14,7 @@ enum {
     FIRST_MS = 4000,     /* a process that has crashed is usually back sooner */
     MARGIN_MS = 5000,    /* the hosts notice the silence at different times */
     QUESTION_MS = 20000, /* `tessera doctor` waits for the answer */
+    RETRY_MS = 30000,    /* between status calls, while the hook is known to fail */
 };
 
 static uint64_t turn_ms(const struct pair *p)
@@ -46,6 +47,16 @@ static bool still_alone(struct pair *p)
            !atomic_load(&p->fencing.call.canceled);
 }
 
+/* @failure NULL: the call has worked. */
+static void note_outcome(struct pair *p, const char *failure)
+{
+    p->fencing.broken = failure != NULL;
+    p->fencing.called_ms = cluster_now(p->c);
+    if (failure != NULL) {
+        (void)str_copy(p->fencing.failure, sizeof(p->fencing.failure), failure);
+    }
+}
+
 static void fenced(struct fence_call *call)
 {
     struct pair *p = container_of(call, struct pair, fencing.call);
@@ -63,7 +74,7 @@ static void fenced(struct fence_call *call)
         log_error("cluster", "FENCE_FAILED: host %s was not switched off: %s", call->host,
                   call->err.msg);
         p->fencing.failed = true;
-        (void)str_copy(p->fencing.failure, sizeof(p->fencing.failure), call->err.msg);
+        note_outcome(p, call->err.msg);
     }
     cluster_unpend(c);
 }
@@ -80,6 +91,67 @@ static void call_start(struct pair *p, struct fence_call *call, uint64_t timeout
     p->o.fence(p->o.arg, call);
 }
 
+/* --- the status call ------------------------------------------------------------------------ */
+
+static bool other_answers(const struct pair *p)
+{
+    return p->now.leader != 0 && p->now.votes && p->now.other_votes;
+}
+
+static void answered(struct fence_call *call)
+{
+    struct pair *p = container_of(call, struct pair, fencing.question);
+    struct cluster_op *op = p->fencing.asker;
+    bool answers = other_answers(pair_look(p->c));
+    p->fencing.asker = NULL;
+    p->fencing.asking = false;
+    note_outcome(p, call->status != 0 ? call->err.msg
+                    : call->is_off && answers
+                        ? "it says that the other host is off, but that host answers"
+                        : NULL);
+    if (!p->c->closing) {
+        report_send(p->c);
+    }
+    if (op != NULL) {
+        json_t *out = json_pack("{s:s,s:s,s:b,s:b}", "host", call->host, "power",
+                                call->status != 0 ? "unknown"
+                                : call->is_off    ? "off"
+                                                  : "on",
+                                "host_answers", answers, "first", is_first(p));
+        if (call->status != 0) {
+            json_set_str(out, "error", call->err.msg);
+        }
+        op_done(op, 0, out, NULL);
+    }
+    cluster_unpend(p->c);
+}
+
+static void ask_status(struct pair *p)
+{
+    uint64_t timeout_ms = p->o.fence_timeout_ms;
+    if (!p->fencing.asking) {
+        p->fencing.asking = true;
+        call_start(p, &p->fencing.question, timeout_ms < QUESTION_MS ? timeout_ms : QUESTION_MS,
+                   answered);
+    }
+}
+
+/* The answer is empty if this host would never call a hook. */
+void fence_op_status(struct cluster_op *op)
+{
+    struct pair *p = pair_look(op->c);
+    if (p->o.fence == NULL || p->now.other == 0 || op->c->closing) {
+        op_done(op, 0, json_object(), NULL);
+    } else if (p->fencing.asker != NULL) {
+        op_fail(op, TSR_EBUSY, "fence_hook is being tried already.");
+    } else {
+        p->fencing.asker = op;
+        ask_status(p);
+    }
+}
+
+/* --- turns ---------------------------------------------------------------------------------- */
+
 void fence_tick(struct cluster *c)
 {
     struct pair *p = c->pair;
@@ -87,6 +159,10 @@ void fence_tick(struct cluster *c)
     if (p->now.leader != 0) {
         f->turn = 0;
         f->failed = false;
+    }
+    if (f->broken && other_answers(p) && !c->stopping &&
+        cluster_now(c) - f->called_ms >= RETRY_MS) {
+        ask_status(p);
     }
     if (f->calling) {
         atomic_store(&f->call.canceled, !still_alone(p));
@@ -111,41 +187,4 @@ void fence_close(struct cluster *c)
 {
     atomic_store(&c->pair->fencing.call.canceled, true);
     atomic_store(&c->pair->fencing.question.canceled, true);
-}
-
-/* --- the status call ------------------------------------------------------------------------ */
-
-static void answered(struct fence_call *call)
-{
-    struct pair *p = container_of(call, struct pair, fencing.question);
-    struct cluster_op *op = p->fencing.asker;
-    p->fencing.asker = NULL;
-    json_t *out = json_pack("{s:s,s:s,s:b,s:b}", "host", call->host, "power",
-                            call->status != 0 ? "unknown"
-                            : call->is_off    ? "off"
-                                              : "on",
-                            "host_answers",
-                            pair_look(p->c)->now.leader != 0 && p->now.votes && p->now.other_votes,
-                            "first", is_first(p));
-    if (call->status != 0) {
-        json_set_str(out, "error", call->err.msg);
-    }
-    op_done(op, 0, out, NULL);
-    cluster_unpend(p->c);
-}
-
-/* The answer is empty if this host would never call a hook. */
-void fence_op_status(struct cluster_op *op)
-{
-    struct pair *p = pair_look(op->c);
-    uint64_t timeout_ms = p->o.fence_timeout_ms;
-    if (p->o.fence == NULL || p->now.other == 0 || op->c->closing) {
-        op_done(op, 0, json_object(), NULL);
-    } else if (p->fencing.asker != NULL) {
-        op_fail(op, TSR_EBUSY, "fence_hook is being tried already.");
-    } else {
-        p->fencing.asker = op;
-        call_start(p, &p->fencing.question, timeout_ms < QUESTION_MS ? timeout_ms : QUESTION_MS,
-                   answered);
-    }
 }

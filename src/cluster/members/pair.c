@@ -314,6 +314,9 @@ void pair_report(struct cluster *c, json_t *report)
         json_set_bool(report, "fences", true);
         json_set_int(report, "fence_timeout_ms", (int64_t)p->o.fence_timeout_ms);
     }
+    if (p->fencing.broken) {
+        json_set_str(report, "fence_error", p->fencing.failure);
+    }
     if (p->now.offer_term != 0) {
         json_object_set_new(report, "offers_vote",
                             json_pack("{s:I,s:I}", "term", (json_int_t)p->now.offer_term,

@@ -20,7 +20,9 @@ struct pair_other {
 
 struct fencing {
     struct fence_call call, question;
-    bool calling, failed;
+    bool calling, asking, failed;
+    bool broken;              /* the last call showed that the hook cannot be relied on */
+    uint64_t called_ms;       /* when that call ended */
     struct cluster_op *asker; /* waits for the question */
     uint64_t term;            /* when the call began */
     uint64_t turn;            /* how many turns this host has used in the present silence */

@@ -5,6 +5,7 @@
 
 #include "cluster/internal.h"
 #include "cluster/status/census.h"
+#include "cluster/status/roll_call.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
 #include "tessera/base/str.h"
@@ -29,7 +30,8 @@ static void use_reports(struct cluster *c, struct tolerance *t)
     for (size_t i = 0; i < t->count; i++) {
         uint64_t id = t->hosts[i].id, host = host_set_of(i);
         bool up = health_fresh(c, id) || (health_awaited(c, id) && (t->up & host) != 0);
-        t->up = up && !health_stops(c, id) ? t->up | host : t->up & ~host;
+        t->up =
+            up && !health_stops(c, id) && !roll_call_missed(c, id) ? t->up | host : t->up & ~host;
     }
 }
 
@@ -70,6 +72,27 @@ static void add_clause(struct buf *text, const char *subject, const char *rest)
     (void)buf_printf(text, "%s%s%s", text->size > 0 ? "; " : "", subject, rest);
 }
 
+/* Names the running hosts that were not counted on, if the loss would cost less with them. */
+static void add_excused(struct buf *text, const struct tolerance *t, uint64_t lost, enum loss loss,
+                        const struct loss_cost *cost)
+{
+    struct tolerance all = *t;
+    const char *before = " (not counting on ";
+    all.resting = all.leaving = 0;
+    struct loss_cost least = tolerance_cost(&all, lost, loss);
+    if (least.majority == cost->majority && least.address == cost->address &&
+        least.unavailable == cost->unavailable) {
+        return;
+    }
+    for (size_t i = 0; i < t->count; i++) {
+        if ((cost->excused & host_set_of(i)) != 0) {
+            (void)buf_printf(text, "%s%s", before, t->hosts[i].name);
+            before = ", ";
+        }
+    }
+    (void)buf_printf(text, ", which may be switched off)");
+}
+
 static json_t *render_cost(const struct outlook *o, uint64_t lost, enum loss loss)
 {
     struct loss_cost cost = tolerance_cost(&o->t, lost, loss);
@@ -85,13 +108,17 @@ static json_t *render_cost(const struct outlook *o, uint64_t lost, enum loss los
         add_clause(&text, str_count(images, (int64_t)cost.unavailable, "image"),
                    " could not be downloaded");
     }
+    if (cost.excused != 0) {
+        add_excused(&text, &o->t, lost, loss, &cost);
+    }
     if (!o->counted) {
         add_clause(&text, "the effect on images", " is not known yet");
     }
+    bool runs = (lost & (o->t.up | o->t.serving)) != 0; /* otherwise it cannot fail any more */
     json_t *out = json_pack(
         "{s:b,s:b,s:b,s:I,s:I,s:s?}", "ok", o->counted && loss_is_harmless(&cost), "majority",
         cost.majority, "address", cost.address, "images_unavailable", (json_int_t)cost.unavailable,
-        "images_at_risk", (json_int_t)cost.at_risk, "text", text.data);
+        "images_at_risk", (json_int_t)cost.at_risk, "text", runs ? text.data : NULL);
     buf_free(&text);
     return out;
 }

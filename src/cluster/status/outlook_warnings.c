@@ -146,15 +146,36 @@ static void warn_images(struct cluster *c, const struct tolerance *t, json_t *li
     }
 }
 
+static void warn_two_voters(struct cluster *c, const struct tolerance *t, json_t *list)
+{
+    for (size_t i = 0; i < t->count; i++) {
+        const struct host_seen *seen = health_seen(c, t->hosts[i].id);
+        const char *error = seen != NULL ? json_str(seen->report, "fence_error") : NULL;
+        if (error != NULL && t->count == 2) {
+            status_warn(list, "EVEN_VOTERS",
+                        "2 voters: host %s cannot take over by itself until `tessera doctor` there "
+                        "accepts its fence_hook: %s",
+                        t->hosts[i].name, error);
+            return;
+        }
+    }
+    status_warn(list, "EVEN_VOTERS", "2 voters: %s; add a third host or a witness",
+                (t->voters & ~t->hands_over) == 0 ? "changes stop if one of them crashes"
+                                                  : "changes need both hosts");
+}
+
 /* Four hosts vote for a moment whenever a vote is added or moved. */
-static void warn_voters(const struct tolerance *t, json_t *list)
+static void warn_voters(struct cluster *c, const struct tolerance *t, json_t *list)
 {
     unsigned voters = host_set_size(t->voters);
-    bool fenced = (t->voters & ~t->fences) == 0, hand_over = (t->voters & ~t->hands_over) == 0;
+    bool fenced = (t->voters & ~t->fences) == 0;
     bool passing = host_set_size(t->up) == t->count && t->joining != 0;
-    if (voters == 2 && !fenced) {
-        status_warn(list, "EVEN_VOTERS", "2 voters: %s; add a third host or a witness",
-                    hand_over ? "changes stop if one of them crashes" : "changes need both hosts");
+    if (voters == 2 && t->count > 2 && !passing) {
+        status_warn(list, "EVEN_VOTERS",
+                    "2 voters: changes need both of them until a third host has a vote; start the "
+                    "other hosts, or remove those that are gone for good");
+    } else if (voters == 2 && !fenced) {
+        warn_two_voters(c, t, list);
     } else if (voters > 2 && voters % 2 == 0 && !passing) {
         status_warn(list, "EVEN_VOTERS",
                     "%u voters: an odd number tolerates as many failures with one host fewer",
@@ -188,6 +209,6 @@ void outlook_warnings(struct cluster *c, const struct outlook *o, bool known, js
     if (known) {
         warn_images(c, &o->t, list);
     }
-    warn_voters(&o->t, list);
+    warn_voters(c, &o->t, list);
     warn_settings(c, &o->t, list);
 }

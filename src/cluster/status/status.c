@@ -31,6 +31,24 @@ static bool just_started(struct cluster *c)
     return cluster_now(c) - c->started_ms < 2 * (uint64_t)c->o.down_ms;
 }
 
+/* The caller frees it. A host without a vote has no election timer, and so its consensus remembers
+ * a leader for ever. */
+static struct consensus_status *read_group(struct cluster *c)
+{
+    struct consensus_status *st = malloc(sizeof(*st));
+    bool votes = false;
+    tsr_assert(st != NULL);
+    consensus_status(c->o.consensus, st);
+    for (unsigned i = 0; i < st->member_count; i++) {
+        votes = votes || (st->members[i].id == st->self && st->members[i].role == CONSENSUS_VOTER);
+    }
+    bool full = st->log_full || st->store_full; /* then its time of contact stands still */
+    if (!votes && !full && !st->ready && cluster_now(c) - st->contact_ms >= c->o.suspect_ms) {
+        st->leader = 0;
+    }
+    return st;
+}
+
 /* The record, with what the consensus group and the reports say. */
 static json_t *render_host(struct cluster *c, const struct consensus_status *st, json_t *record)
 {
@@ -72,7 +90,7 @@ static json_t *render_host(struct cluster *c, const struct consensus_status *st,
     if (suspect && strcmp(json_str_or(record, "state", ""), "up") == 0) {
         json_set_str(h, "state", "suspect");
     }
-    if (id == c->o.self && just_started(c)) {
+    if (id == c->o.self && (just_started(c) || st->leader == 0)) {
         json_set_str(h, "state", "up"); /* it answers */
     }
     struct host_seen *seen = health_seen(c, id);
@@ -122,9 +140,7 @@ static json_t *hosts_or_none(struct cluster *c, const struct consensus_status *s
 
 json_t *status_hosts(struct cluster *c)
 {
-    struct consensus_status *st = malloc(sizeof(*st));
-    tsr_assert(st != NULL);
-    consensus_status(c->o.consensus, st);
+    struct consensus_status *st = read_group(c);
     json_t *hosts = render_hosts(c, st);
     free(st);
     return hosts;
@@ -155,9 +171,7 @@ static const char *name_of(json_t *hosts, uint64_t id)
 
 json_t *status_warnings(struct cluster *c, json_t **hosts_out)
 {
-    struct consensus_status *st = malloc(sizeof(*st));
-    tsr_assert(st != NULL);
-    consensus_status(c->o.consensus, st);
+    struct consensus_status *st = read_group(c);
     json_t *out = json_object();
     *hosts_out = hosts_or_none(c, st);
     struct outlook outlook;
@@ -200,9 +214,7 @@ static json_t *render_notes(struct meta_view *view)
 void status_op(struct cluster_op *op)
 {
     struct cluster *c = op->c;
-    struct consensus_status *st = malloc(sizeof(*st));
-    tsr_assert(st != NULL);
-    consensus_status(c->o.consensus, st);
+    struct consensus_status *st = read_group(c);
     struct cluster_health health;
     cluster_health(c, &health);
     json_t *out = json_object(), *hosts = hosts_or_none(c, st), *record = NULL, *endpoint = NULL;

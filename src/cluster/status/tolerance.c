@@ -87,9 +87,10 @@ static uint64_t may_be_switched_off(const struct tolerance *t)
     return t->resting | emptied;
 }
 
+/* Handover, fencing and the address without a lease need exactly two members (members/pair.c). */
 static bool is_pair(const struct tolerance *t)
 {
-    return host_set_size(t->voters) == 2 && t->former_voters == 0;
+    return t->count == 2 && host_set_size(t->voters) == 2 && t->former_voters == 0;
 }
 
 /* @left: the hosts that still run. */

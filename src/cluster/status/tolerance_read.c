@@ -46,7 +46,7 @@ static void read_host(struct tolerance *t, const json_t *host, bool led, int64_t
         {&t->joining, is_joining(host, now_us)},
         {&t->addressable, image && !json_bool(json_obj(report, "endpoint"), "unfit", true)},
         {&t->hands_over, json_bool(report, "hands_over", false)},
-        {&t->fences, json_bool(report, "fences", false)},
+        {&t->fences, json_bool(report, "fences", false) && json_str(report, "fence_error") == NULL},
     };
     for (size_t i = 0; i < array_len(facts); i++) {
         *facts[i].set |= facts[i].member ? host_set_of(t->count) : 0;

@@ -210,7 +210,11 @@ static bool warn_quorum(struct cluster *c, const struct consensus_status *st, js
                     "no majority of voters has room on its disks: changes are refused until there "
                     "is room");
     } else if (!ready && !(is_full(st) && st->ready) && !c->watch.removed && !st->stopped) {
-        status_warn(list, "NO_QUORUM", "no majority of voters can be reached: changes are refused");
+        status_warn(
+            list, "NO_QUORUM", "no majority of voters can be reached: changes are refused%s",
+            t->count == 2 && st->member_count == 2 ? "; if the other host is off and cannot be "
+                                                     "started, run `tessera cluster takeover` here"
+                                                   : "");
     }
     if (json_array_size(list) > before) {
         return false;

@@ -105,9 +105,60 @@ static void a_host_that_rejoins_is_not_called_older(void **state)
     for (size_t i = 0; i < array_len(calls); i++) {
         ask(calls[i][0], calls[i][1], uuid(1));
         check(answered(9000) != 0);
-        print_message("%s: %s\n", calls[i][0], last.why);
         check(strstr(last.why, "older") == NULL && strstr(last.why, "no such") == NULL);
     }
+    service_close();
+}
+
+static void a_voter_that_has_just_died_is_not_counted_on(void **state)
+{
+    (void)state;
+    open_with_two_replicas(3);
+    for (int silent = 0; silent < 3; silent++) {
+        w.hosts[3].silent = false;
+        passes(1000);
+        w.hosts[3].silent = silent == 1;
+        ask("host.stop_check", "{'host':'host2'}");
+        check_ok(answered(9000));
+        check_int(json_bool(last.result, "ok", false), silent != 1);
+    }
+    service_close();
+}
+
+static void two_voters_among_three_members_need_each_other(void **state)
+{
+    (void)state;
+    for (unsigned hosts = 2; hosts <= 3; hosts++) {
+        service_open(hosts, 2);
+        w.behind = 3 << 16 | 1; /* so it gets no vote */
+        reports(2, "'hands_over':true,'fences':true");
+        passes(1000);
+        ask("host.stop_check", "{'host':'host2'}");
+        check_ok(answered(9000));
+        check_int(json_bool(last.result, "majority", false), hosts == 2);
+        service_close();
+    }
+}
+
+static const char *crash_text(size_t index)
+{
+    (void)warning("");
+    const json_t *hosts = json_arr(json_obj(last.result, "tolerance"), "hosts");
+    return json_str_or(json_obj(json_array_get(hosts, index), "crash"), "text", "");
+}
+
+static void a_cost_names_the_hosts_that_it_does_not_count_on(void **state)
+{
+    (void)state;
+    open_with_two_replicas(3);
+    ask("host.maintenance", "{'host':'host3','on':true}");
+    check_ok(answered(9000));
+    passes(1000);
+    check_str(crash_text(1),
+              "changes would be refused (not counting on host3, which may be switched off)");
+    w.hosts[2].silent = true;
+    passes(10000);
+    check_str(crash_text(1), ""); /* it has failed already */
     service_close();
 }
 
@@ -321,6 +372,9 @@ static void status_and_ok_to_stop_agree_and_keep_their_word(void **state)
 TEST_MAIN(cmocka_unit_test(an_image_without_room_for_a_replica_is_named),
           cmocka_unit_test(a_host_with_room_is_not_called_full),
           cmocka_unit_test(a_host_that_rejoins_is_not_called_older),
+          cmocka_unit_test(a_voter_that_has_just_died_is_not_counted_on),
+          cmocka_unit_test(a_cost_names_the_hosts_that_it_does_not_count_on),
+          cmocka_unit_test(two_voters_among_three_members_need_each_other),
           cmocka_unit_test(images_that_no_host_serves_are_an_error),
           cmocka_unit_test(a_large_library_is_counted_in_the_background),
           cmocka_unit_test(replicas_and_votes_move_into_other_zones),

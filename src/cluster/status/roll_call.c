@@ -1,0 +1,68 @@
+#include "cluster/status/roll_call.h"
+
+#include <stdlib.h>
+
+#include "tessera/base/assert.h"
+
+enum { PING_MS = 1000 };
+
+struct host_roll_call {
+    struct cluster_op *op;
+    void (*then)(struct cluster_op *op);
+    uint64_t began_ms;
+    size_t open;
+    struct roll_ping {
+        struct host_roll_call *call;
+        uint64_t host;
+    } pings[CLUSTER_HOSTS_MAX];
+};
+
+static void settle(struct host_roll_call *call)
+{
+    if (--call->open > 0) {
+        return;
+    }
+    if (call->op->c->leader && !call->op->c->closing) {
+        call->then(call->op);
+    } else {
+        op_fail(call->op, TSR_ENOTLEADER, "leadership changed meanwhile");
+    }
+    free(call);
+}
+
+static void pinged(struct cluster *c, void *arg, int status, json_t *result)
+{
+    struct roll_ping *ping = arg;
+    struct host_seen *seen = health_seen(c, ping->host);
+    (void)result;
+    if (seen != NULL) {
+        seen->missed_ms = status != 0 ? ping->call->began_ms : 0;
+    }
+    settle(ping->call);
+}
+
+void roll_call_hosts(struct cluster_op *op, void (*then)(struct cluster_op *op))
+{
+    struct cluster *c = op->c;
+    struct host_roll_call *call = calloc(1, sizeof(*call));
+    tsr_assert(call != NULL);
+    call->op = op;
+    call->then = then;
+    call->began_ms = cluster_now(c);
+    call->open = 1;
+    for (size_t i = 0; i < c->seen_count; i++) {
+        uint64_t host = c->seen[i].id;
+        if (host != c->o.self && (health_fresh(c, host) || health_awaited(c, host))) {
+            call->pings[i] = (struct roll_ping){call, host};
+            call->open++;
+            cluster_peer(c, host, PEER_PING, json_object(), PING_MS, pinged, &call->pings[i]);
+        }
+    }
+    settle(call);
+}
+
+bool roll_call_missed(struct cluster *c, uint64_t host)
+{
+    const struct host_seen *seen = health_seen(c, host);
+    return seen != NULL && seen->missed_ms != 0 && seen->missed_ms >= seen->report_ms;
+}

@@ -1,0 +1,13 @@
+/* A report stays fresh for seconds after its host has died. So before the leader says that a host
+ * may go, it pings the hosts that it counts on. Private to cluster/; control loop. */
+#ifndef CLUSTER_STATUS_ROLL_CALL_H
+#define CLUSTER_STATUS_ROLL_CALL_H
+
+#include "cluster/internal.h"
+
+/* Calls @then when all have answered or failed to. It fails @op if this host stops leading. */
+void roll_call_hosts(struct cluster_op *op, void (*then)(struct cluster_op *op));
+/* Whether @host has not reported since a roll call that it missed. */
+bool roll_call_missed(struct cluster *c, uint64_t host);
+
+#endif

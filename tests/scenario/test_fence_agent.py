@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """ClusterLabs' fence_ipmilan as the fence_hook of two packaged services, inside the sandbox of their systemd unit. Each host has a BMC
 that OpenIPMI's ipmi_sim plays on loopback, and whose power switch kills the service."""
+import json
 import os
 import subprocess
 import sys
@@ -64,7 +65,10 @@ class Host:
         return self.system.run("systemctl", "show", "-P", name, self.name).stdout.strip()
 
     def in_step(self):
-        return lib.wait_until(lambda: self.tessera("status", "--json").stdout.replace(" ", "").count('"in_step":true') == 2, 90, 0.3)
+        def both():
+            status = json.loads(self.system.run("curl", "-s", "--unix-socket", f"/var/lib/{self.name}/admin.sock", "http://localhost/v1/status").stdout)
+            return status["ready"] and [host["report"].get("in_step") for host in status["hosts"]] == [True, True]
+        return lib.wait_until(both, 40, 0.3)
 
     def log(self):
         return self.system.run("journalctl", "--no-pager", "-n", "20", "-u", self.name).stdout

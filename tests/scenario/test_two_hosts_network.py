@@ -37,8 +37,9 @@ class Lab(netlab.NetCluster):
 
     def whole(self):
         def in_step():
-            hosts = (self.status("host1") or {})["hosts"]
-            return len(hosts) == 2 and all(h["state"] == "up" and h["report"].get("in_step") for h in hosts)
+            status = self.status("host1") or {}
+            hosts = status["hosts"]  # without a leader, their reports are old
+            return status["ready"] and len(hosts) == 2 and all(h["state"] == "up" and h["report"].get("in_step") for h in hosts)
         return lib.wait_until(in_step, 60, 0.2)
 
     def holder(self):

@@ -43,7 +43,7 @@ static struct consensus_status *read_group(struct cluster *c)
         votes = votes || (st->members[i].id == st->self && st->members[i].role == CONSENSUS_VOTER);
     }
     bool full = st->log_full || st->store_full; /* then its time of contact stands still */
-    if (!votes && !full && !st->ready && cluster_now(c) - st->contact_ms >= c->o.suspect_ms) {
+    if (!votes && !full && cluster_now(c) - st->contact_ms >= c->o.suspect_ms) {
         st->leader = 0;
     }
     return st;

@@ -130,6 +130,7 @@ static void two_voters_among_three_members_need_each_other(void **state)
     (void)state;
     for (unsigned hosts = 2; hosts <= 3; hosts++) {
         service_open(hosts, 2);
+        w.group.members[2].role = CONSENSUS_STANDBY;
         w.behind = 3 << 16 | 1; /* so it gets no vote */
         reports(2, "'hands_over':true,'fences':true");
         passes(1000);

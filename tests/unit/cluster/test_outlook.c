@@ -137,6 +137,7 @@ static void two_voters_among_three_members_need_each_other(void **state)
         ask("host.stop_check", "{'host':'host2'}");
         check_ok(answered(9000));
         check_int(json_bool(last.result, "majority", false), hosts == 2);
+        consensus_member_give_up(NULL, w.behind);
         service_close();
     }
 }

@@ -23,27 +23,23 @@ static void id_of(unsigned n, struct chunk_id *out)
     out->bytes[0] = n % 4 == 3 ? 0 : (uint8_t)(n + 1);
 }
 
-struct late {
-    struct chunk_req *req;
-    int status;
-};
+/* The answers come later, with the status that the request's base keeps meanwhile. */
+#define LATE_ANSWER(name)                                                       \
+    static void name##_return(void *arg)                                        \
+    {                                                                           \
+        struct chunk_##name *req = arg;                                         \
+        req->cb(req, req->base.status);                                         \
+    }                                                                           \
+    static void name##_later(struct chunk_##name *req, int status, uint64_t ms) \
+    {                                                                           \
+        req->base.status = status;                                              \
+        sim_after(w.sim, SELF, ms * 1000, name##_return, NULL, req);            \
+    }
+LATE_ANSWER(manifest_get)
+LATE_ANSWER(check)
+LATE_ANSWER(list)
 
-static void late_return(void *arg)
-{
-    struct late l = *(struct late *)arg;
-    free(arg);
-    l.req->cb(l.req, l.status);
-}
-
-static void later(struct chunk_req *req, int status, uint64_t ms)
-{
-    struct late *l = malloc(sizeof(*l));
-    assert_non_null(l);
-    *l = (struct late){req, status};
-    sim_after(w.sim, SELF, ms * 1000, late_return, NULL, l);
-}
-
-void chunk_manifest_get(struct chunks *chunks, struct chunk_req *req)
+void chunk_manifest_get(struct chunks *chunks, struct chunk_manifest_get *req)
 {
     (void)chunks;
     if (disk.manifest_status == 0) {
@@ -55,17 +51,17 @@ void chunk_manifest_get(struct chunks *chunks, struct chunk_req *req)
             id_of(n, &req->manifest.chunks[n]);
         }
     }
-    later(req, disk.manifest_status, 1);
+    manifest_get_later(req, disk.manifest_status, 1);
 }
 
-void chunk_check(struct chunks *chunks, struct chunk_req *req)
+void chunk_check(struct chunks *chunks, struct chunk_check *req)
 {
     unsigned n = req->id.bytes[0] - 1u;
     (void)chunks;
     check(n < disk.chunks && req->verify != disk.quick);
     disk.checks++;
     req->size_out = disk.status[n] == 0 && req->verify ? 4096 : 0;
-    later(req, disk.status[n], disk.check_ms);
+    check_later(req, disk.status[n], disk.check_ms);
 }
 
 bool chunk_manifest_here(struct chunks *chunks, const struct chunk_id *id)
@@ -75,17 +71,17 @@ bool chunk_manifest_here(struct chunks *chunks, const struct chunk_id *id)
     return true;
 }
 
-void chunk_manifest_list(struct chunks *chunks, struct chunk_req *req)
+void chunk_manifest_list(struct chunks *chunks, struct chunk_list *req)
 {
     (void)chunks;
-    req->missing = calloc(disk.stored + 1, sizeof(*req->missing));
-    req->missing_count = disk.stored;
+    req->ids = calloc(disk.stored + 1, sizeof(*req->ids));
+    req->count = disk.stored;
     for (unsigned n = 0; n < disk.stored; n++) { /* as image_on names them */
-        memset(&req->missing[n], 0xaa, sizeof(*req->missing));
-        memset(req->missing[n].bytes + 28, 0, 4);
-        req->missing[n].bytes[31] = (uint8_t)n;
+        memset(&req->ids[n], 0xaa, sizeof(*req->ids));
+        memset(req->ids[n].bytes + 28, 0, 4);
+        req->ids[n].bytes[31] = (uint8_t)n;
     }
-    later(req, disk.list_status, 1);
+    list_later(req, disk.list_status, 1);
 }
 
 int64_t chunk_manifest_size(struct chunks *chunks, const struct chunk_id *id)

@@ -39,6 +39,7 @@ struct raft_out {
     bool moved_away;
     unsigned misses; /* failed attempts in a row */
     unsigned probes; /* attempts that are left to find out whether its process has ended */
+    bool unstable;   /* the last link that opened did not last */
     int missed;      /* why the last one failed */
     enum raft_out_state state;
     struct conn *conn;

@@ -22,6 +22,7 @@ enum {
     STALL_MS = 2000,
     STABLE_MS = 1000,
     PROBES = 3, /* a dying process may still accept a connection */
+    PROBE_MS = 5,
     OUT_MAX = 256,
     MISSES_SURE = 3, /* an address may have been another host's for a moment */
     MISSES_TOLD = 8, /* after some three seconds, or more if nothing answers at all */
@@ -155,11 +156,19 @@ static void out_closed_cb(struct conn *conn, void *arg)
         raft_links_check_closed(o->links);
         return;
     }
-    if (o->opened_ms && loop_now_ms(o->links->loop) - o->opened_ms > STABLE_MS) {
-        o->backoff_ms = 0;
-        o->probes = PROBES;
+    /* The peer's process may have ended, so we soon try its port. Only links that break again and
+     * again go on with their backoff. */
+    bool stable = loop_now_ms(o->links->loop) - o->opened_ms > STABLE_MS;
+    bool probe = o->opened_ms && (stable || !o->unstable);
+    o->unstable = o->opened_ms ? !stable : o->unstable;
+    if (!probe) {
+        out_back_off(o);
+        return;
     }
-    out_back_off(o);
+    o->backoff_ms = 0;
+    o->probes = PROBES;
+    o->state = OUT_BACKOFF;
+    timer_start(&o->timer, PROBE_MS);
 }
 
 static void out_break(struct raft_out *o)

@@ -169,6 +169,26 @@ static void a_restarted_peer_is_reached_again(void **state)
     uv_loop_free(loop);
 }
 
+/* A host that has just started must notice the end of its leader, too. */
+static void the_end_of_a_process_shows_on_a_new_link(void **state)
+{
+    (void)state;
+    struct loop *loop = loop_new();
+    struct side a, b;
+    side_new(&a, loop, 0x10001);
+    side_new(&b, loop, 0x20001);
+    send_number(&a, &b, 0, 8);
+    run_until_count(&b, 1, 0);
+    side_close(&b);
+    for (unsigned i = 0; i < 500 && a.ended == 0; i++) {
+        run_for(loop, 10);
+    }
+    check_int(a.ended, 1);
+    side_free(&a);
+    side_free(&b);
+    uv_loop_free(loop);
+}
+
 static void only_a_port_that_refuses_shows_that_a_process_has_ended(void **state)
 {
     (void)state;
@@ -646,6 +666,7 @@ TEST_MAIN(cmocka_unit_test(messages_arrive_whole_and_in_order),
           cmocka_unit_test(a_link_sends_lost_packets_again_soon),
           cmocka_unit_test(the_largest_message_passes),
           cmocka_unit_test(a_restarted_peer_is_reached_again),
+          cmocka_unit_test(the_end_of_a_process_shows_on_a_new_link),
           cmocka_unit_test(only_a_port_that_refuses_shows_that_a_process_has_ended),
           cmocka_unit_test(a_peer_that_moved_is_reached_where_it_says),
           cmocka_unit_test(what_waits_for_a_connection_is_bounded),

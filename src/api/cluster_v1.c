@@ -18,6 +18,7 @@ struct v1_call {
     struct api_req *r;
     api_cluster_reply_fn *reply; /* NULL: the result is sent as it is */
     int status;                  /* on success */
+    bool names_images;
 };
 
 void api_cluster_error(struct api_req *r, int status, const struct err *err)
@@ -29,29 +30,56 @@ void api_cluster_error(struct api_req *r, int status, const struct err *err)
     }
 }
 
+static void reply_seen(struct api_req *r, int http, const json_t *result)
+{
+    json_t *out = NULL;
+    int rv = api_hide_images(r, result, &out);
+    if (rv != 0) {
+        api_error(r, rv, NULL);
+    } else {
+        api_json(r, http, out);
+    }
+}
+
+static void refuse_seen(struct api_req *r, int status, const struct err *err)
+{
+    struct err seen = {0};
+    json_t *said = json_pack("{s:s}", "text", err->msg), *out = NULL;
+    if (api_hide_images(r, said, &out) == 0) {
+        (void)err_set(&seen, status, "%s", json_str_or(out, "text", ""));
+    }
+    json_decref(said);
+    json_decref(out);
+    api_cluster_error(r, status, &seen);
+}
+
 static void call_done(struct cluster_call *call, int status, json_t *result, const struct err *err)
 {
     struct v1_call *c = call->arg;
     struct api_req *r = c->r;
     api_cluster_reply_fn *reply = c->reply;
     int http = c->status;
+    bool names_images = c->names_images;
     free(c);
     if (api_release(r)) {
         return;
     }
-    if (status != 0) {
+    if (status != 0 && names_images) {
+        refuse_seen(r, status, err);
+    } else if (status != 0) {
         api_cluster_error(r, status, err);
     } else if (reply != NULL) {
         reply(r, result);
     } else if (http == 204) {
         api_empty(r, 204);
+    } else if (names_images) {
+        reply_seen(r, http, result);
     } else {
         api_json(r, http, json_incref(result));
     }
 }
 
-static void start_call(struct api_req *r, const char *method, json_t *args, int status,
-                       api_cluster_reply_fn *reply)
+static void start_call(struct api_req *r, const char *method, json_t *args, struct v1_call how)
 {
     struct v1_call *c = calloc(1, sizeof(*c));
     if (c == NULL) {
@@ -70,9 +98,8 @@ static void start_call(struct api_req *r, const char *method, json_t *args, int 
         args = args != NULL ? args : json_object();
         asker_sign(&r->caller, args);
     }
+    *c = how;
     c->r = r;
-    c->status = status;
-    c->reply = reply;
     c->call = (struct cluster_call){
         .loop = r->o->loop, .method = method, .args = args, .cb = call_done, .arg = c};
     api_hold(r);
@@ -81,18 +108,23 @@ static void start_call(struct api_req *r, const char *method, json_t *args, int 
 
 void api_cluster_call(struct api_req *r, const char *method, json_t *args, int status)
 {
-    start_call(r, method, args, status, NULL);
+    start_call(r, method, args, (struct v1_call){.status = status});
+}
+
+void api_cluster_call_seen(struct api_req *r, const char *method, json_t *args, int status)
+{
+    start_call(r, method, args, (struct v1_call){.status = status, .names_images = true});
 }
 
 void api_cluster_ask(struct api_req *r, const char *method, json_t *args,
                      api_cluster_reply_fn *reply)
 {
-    start_call(r, method, args, 200, reply);
+    start_call(r, method, args, (struct v1_call){.status = 200, .reply = reply});
 }
 
 static void status(struct api_req *r)
 {
-    api_cluster_call(r, "status", NULL, 200);
+    api_cluster_call_seen(r, "status", NULL, 200);
 }
 
 static void hosts(struct api_req *r)
@@ -108,10 +140,10 @@ static bool flag(const struct api_req *r, const char *name)
 
 static void host_remove(struct api_req *r)
 {
-    api_cluster_call(r, "host.remove",
-                     json_pack("{s:s,s:b,s:b}", "host", r->args[0], "force", flag(r, "force"),
-                               "lose_images", flag(r, "lose_images")),
-                     204);
+    api_cluster_call_seen(r, "host.remove",
+                          json_pack("{s:s,s:b,s:b}", "host", r->args[0], "force", flag(r, "force"),
+                                    "lose_images", flag(r, "lose_images")),
+                          204);
 }
 
 /* PATCH /v1/hosts/{name} with one of {"role": "image" | "witness"}, {"name": the new one},
@@ -141,7 +173,8 @@ static void host_update(struct api_req *r)
                          204);
         return;
     }
-    api_cluster_call(r, "host.role", json_pack("{s:s,s:s}", "host", r->args[0], "role", role), 204);
+    api_cluster_call_seen(r, "host.role", json_pack("{s:s,s:s}", "host", r->args[0], "role", role),
+                          204);
 }
 
 /* The body may be absent, or an object in which @key, if present, is a text. Any other key is

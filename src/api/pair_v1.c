@@ -17,7 +17,7 @@ void api_takeover(struct api_req *r)
                    "which are true or false.");
         return;
     }
-    api_cluster_call(r, "takeover", json_deep_copy(r->body), 200);
+    api_cluster_call_seen(r, "takeover", json_deep_copy(r->body), 200);
 }
 
 /* POST /v1/fence/status */

@@ -3,66 +3,20 @@
 #include <string.h>
 
 #include "api/cluster_v1.h"
-#include "tessera/base/assert.h"
-#include "tessera/image/seen.h"
 
 static json_t *host_args(const struct api_req *r)
 {
     return json_pack("{s:s}", "host", r->args[0]);
 }
 
-/* Takes the ids of images that the caller does not see out of @ids, which may be NULL. */
-static int hide_ids(struct meta_view *view, const struct caller *caller, json_t *ids)
-{
-    for (size_t i = json_array_size(ids); i-- > 0;) {
-        const char *id = json_string_value(json_array_get(ids, i));
-        int seen = image_seen(view, caller, id != NULL ? id : "");
-        if (seen < 0) {
-            return seen;
-        }
-        if (seen == 0) {
-            (void)json_array_remove(ids, i);
-        }
-    }
-    return 0;
-}
-
-/* The numbers count all images, but the lists name only those that the caller sees. */
-static void reply_seen(struct api_req *r, const json_t *result)
-{
-    static const char *const lists[] = {"unavailable_images", "incomplete_images",
-                                        "unconfirmed_images"};
-    struct meta_view *view = api_view(r);
-    if (view == NULL) {
-        return;
-    }
-    json_t *out = json_deep_copy(result);
-    int rv = out != NULL ? 0 : TSR_ENOMEM;
-    for (size_t i = 0; rv == 0 && i < array_len(lists); i++) {
-        rv = hide_ids(view, &r->caller, json_object_get(out, lists[i]));
-    }
-    const char *first = json_str(out, "unavailable_image");
-    if (rv == 0 && first != NULL && image_seen(view, &r->caller, first) != 1) {
-        json_set_str(out, "unavailable_image",
-                     json_string_value(json_array_get(json_arr(out, lists[0]), 0)));
-    }
-    meta_view_close(view);
-    if (rv != 0) {
-        json_decref(out);
-        api_error(r, rv, NULL);
-        return;
-    }
-    api_json(r, 200, out);
-}
-
 void api_drain_show(struct api_req *r)
 {
-    api_cluster_ask(r, "host.drain.show", host_args(r), reply_seen);
+    api_cluster_call_seen(r, "host.drain.show", host_args(r), 200);
 }
 
 void api_stop_check(struct api_req *r)
 {
-    api_cluster_ask(r, "host.stop_check", host_args(r), reply_seen);
+    api_cluster_call_seen(r, "host.stop_check", host_args(r), 200);
 }
 
 /* GET /v1/ok-to-stop?hosts=NAME,NAME&zone=ZONE, with at least one of the two. */
@@ -83,7 +37,7 @@ void api_stop_check_many(struct api_req *r)
         api_errorf(r, TSR_EINVAL, "Name hosts (hosts=NAME,NAME), a zone (zone=ZONE), or both.");
         return;
     }
-    api_cluster_ask(r, "hosts.stop_check", args, reply_seen);
+    api_cluster_call_seen(r, "hosts.stop_check", args, 200);
 }
 
 void api_rebalance_show(struct api_req *r)

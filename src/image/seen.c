@@ -1,9 +1,12 @@
 #include "tessera/image/seen.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "image/fields.h"
 #include "image/metadef/metadef.h"
+#include "tessera/base/buf.h"
+#include "tessera/base/id.h"
 #include "tessera/base/str.h"
 #include "tessera/identity/rules.h"
 #include "tessera/image.h"
@@ -35,7 +38,7 @@ bool image_seen_by_visibility(const struct caller *caller)
                                    policy_rules_ask(caller->rules, "get_image", caller, NULL) < 0);
 }
 
-static bool sees_all(const struct caller *caller)
+bool image_all_seen(const struct caller *caller)
 {
     return is_admin(caller) && image_seen_by_visibility(caller);
 }
@@ -52,12 +55,12 @@ static int may(struct meta_view *view, const struct caller *caller, const char *
 
 int image_seen(struct meta_view *view, const struct caller *caller, const char *id)
 {
-    return sees_all(caller) ? 1 : may(view, caller, id, ACT_SHOW);
+    return image_all_seen(caller) ? 1 : may(view, caller, id, ACT_SHOW);
 }
 
 int image_seen_filter(struct meta_view *view, const struct caller *caller, json_t *items)
 {
-    for (size_t i = sees_all(caller) ? 0 : json_array_size(items); i-- > 0;) {
+    for (size_t i = image_all_seen(caller) ? 0 : json_array_size(items); i-- > 0;) {
         int seen = may(view, caller, json_str_or(json_array_get(items, i), "id", ""), ACT_SHOW);
         if (seen < 0) {
             return seen;
@@ -115,6 +118,53 @@ static int may_trace(struct meta_view *view, const struct caller *caller, const 
     return rv;
 }
 
+/* --- texts ---------------------------------------------------------------------------------- */
+
+/* Whether an image's id begins at @at in @text. A cluster's id has the same form. */
+static bool id_at(const char *text, const char *at, char id[UUID_TEXT + 1])
+{
+    static const char cluster[] = "cluster ";
+    size_t size = strlen(cluster);
+    (void)snprintf(id, UUID_TEXT + 1, "%.*s", UUID_TEXT, at);
+    return uuid_valid(id) && ((size_t)(at - text) < size || !str_starts(at - size, cluster));
+}
+
+/* Skips " (name)". The parentheses within a name come in pairs (cluster/status/image_name.h). */
+static const char *behind_name(const char *at)
+{
+    if (!str_starts(at, " (")) {
+        return at;
+    }
+    at += 2;
+    for (int open = 1; open > 0 && *at != '\0'; at++) {
+        open += (*at == '(') - (*at == ')');
+    }
+    return at;
+}
+
+int image_text_protect(struct meta_view *view, const struct caller *caller, json_t *object)
+{
+    const char *text = json_str(object, "text");
+    struct buf out = {0};
+    int seen = 1;
+    if (text == NULL || text[0] == '\0' || image_all_seen(caller)) {
+        return 0;
+    }
+    for (const char *at = text; *at != '\0' && seen >= 0;) {
+        char id[UUID_TEXT + 1];
+        seen =
+            id_at(text, at, id) ? may_trace(view, caller, &(struct trace){.id = id}, ACT_SHOW) : 1;
+        (void)(seen == 1 ? buf_append(&out, at, 1) : buf_append_str(&out, "[hidden]"));
+        at = seen == 1 ? at + 1 : behind_name(at + UUID_TEXT);
+    }
+    int rv = seen < 0 ? seen : out.failed ? TSR_ENOMEM : 0;
+    if (rv == 0 && json_object_set_new(object, "text", json_stringn(out.data, out.size)) != 0) {
+        rv = TSR_ENOMEM;
+    }
+    buf_free(&out);
+    return rv;
+}
+
 /* --- tasks ---------------------------------------------------------------------------------- */
 
 int image_task_seen(struct meta_view *view, const struct caller *caller, const json_t *task)
@@ -123,7 +173,7 @@ int image_task_seen(struct meta_view *view, const struct caller *caller, const j
     if (!image_task_visible(caller, task)) {
         return 0;
     }
-    return sees_all(caller) ? 1 : may_trace(view, caller, &t, ACT_SHOW);
+    return image_all_seen(caller) ? 1 : may_trace(view, caller, &t, ACT_SHOW);
 }
 
 /* The image's record, or a new reference to @otherwise if it was deleted. */
@@ -254,10 +304,14 @@ int image_event_seen(struct meta_view *view, const struct caller *caller, json_t
     if (is(json_str(object, "type"), "metadef")) {
         return namespace_seen(view, caller, json_str_or(object, "name", ""));
     }
+    if (is(json_str(object, "type"), "warning") && is_admin(caller)) {
+        int rv = image_text_protect(view, caller, event);
+        return rv != 0 ? rv : 1;
+    }
     if (!is(json_str(object, "type"), "image") || t.id == NULL) {
         return is_admin(caller);
     }
-    int seen = sees_all(caller) ? 1 : may_trace(view, caller, &t, ACT_SHOW);
+    int seen = image_all_seen(caller) ? 1 : may_trace(view, caller, &t, ACT_SHOW);
     if (seen != 1) {
         return seen;
     }

@@ -12,7 +12,9 @@
 /* Whether the visibility, owner and members of an image are all that decides. Otherwise an index
  * over them does not replace image_seen. */
 bool image_seen_by_visibility(const struct caller *caller);
-/* Costs nothing for an administrator whom no rule restricts, who gets 1 for any id. Others get 0
+/* Whether the caller is an administrator whom no rule restricts. */
+bool image_all_seen(const struct caller *caller);
+/* Costs nothing for such an administrator, who gets 1 for any id. Others get 0
  * for an image that does not exist. */
 int image_seen(struct meta_view *view, const struct caller *caller, const char *id);
 /* Takes the items whose member "id" names an image that the caller does not see out of @items.
@@ -21,6 +23,9 @@ int image_seen_filter(struct meta_view *view, const struct caller *caller, json_
 /* Removes the members of @fields that are properties which the caller may not read. @image is a
  * record or rendered, and may be @fields itself. */
 void image_protect(const struct caller *caller, const json_t *image, json_t *fields);
+/* The member "text" of @object is a message of the cluster, which names images as "ID" or "ID
+ * (name)". Replaces those that the caller does not see by "[hidden]". Returns 0 or an error. */
+int image_text_protect(struct meta_view *view, const struct caller *caller, json_t *object);
 
 /* Tasks and events outlast their image. The caller sees those of a deleted image if the rules
  * certainly allow that by what is still known of it. */

@@ -4,6 +4,15 @@
 
 #include "tessera/base/str.h"
 
+static bool parentheses_pair(const char *text)
+{
+    int open = 0;
+    for (; *text != '\0' && open >= 0; text++) {
+        open += (*text == '(') - (*text == ')');
+    }
+    return open == 0;
+}
+
 void image_name_shown(const struct meta_text *record, char out[IMAGE_NAME_SHOWN])
 {
     static const char *const members[] = {"name", NULL};
@@ -21,5 +30,10 @@ void image_name_shown(const struct meta_text *record, char out[IMAGE_NAME_SHOWN]
         size--; /* do not cut within a character */
     }
     memcpy(out + size, name[size] != '\0' ? "..." : "", name[size] != '\0' ? 4 : 1);
+    if (!parentheses_pair(out)) {
+        for (char *at = out; (at = strpbrk(at, "()")) != NULL;) {
+            *at = *at == '(' ? '[' : ']';
+        }
+    }
     json_decref(image);
 }

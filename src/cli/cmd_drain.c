@@ -5,6 +5,7 @@
 
 #include "cli/hosts.h"
 #include "cli/interrupt.h"
+#include "cli/orphans.h"
 #include "cli/placement.h"
 #include "cli/progress.h"
 #include "tessera/base/str.h"
@@ -114,6 +115,12 @@ static void print_end(const json_t *last, const char *host)
         (void)puts(
             "Upload the same data again to complete such an image. Until then, removing the\n"
             "host may need --lose-images.");
+    }
+    if (json_int(last, "orphans", 0) > 0 || json_bool(last, "orphans_unknown", false)) {
+        (void)printf("No image needs host %s any more, but its disk may still be needed.\n", name);
+    }
+    if (print_sole_orphans(last)) {
+        return;
     }
     if (!json_bool(last, "may_stop", false)) {
         print_still_needed(last, name);

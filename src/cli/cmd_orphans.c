@@ -120,6 +120,24 @@ static void print_rows(const json_t *rows)
     table_print(t);
 }
 
+bool print_sole_orphans(const json_t *answer)
+{
+    char images[COUNT_TEXT], bytes[32];
+    int64_t count = json_int(answer, "orphans", 0);
+    format_bytes(json_int(answer, "orphan_bytes", 0), bytes);
+    if (count > 0) {
+        (void)printf(
+            "  No other host has the data of %s (%s) that the cluster does not know.\n"
+            "  Before you give up that disk, keep the data with `tessera orphans --recover`,\n"
+            "  or delete it with `tessera orphans --remove`.\n",
+            str_count(images, count, "image"), bytes);
+    }
+    if (json_bool(answer, "orphans_unknown", false)) {
+        (void)puts("  A host did not list its orphans, and may have the only copy of some.");
+    }
+    return count > 0;
+}
+
 /* --- removing ------------------------------------------------------------------------------- */
 
 /* A host that is away follows the order when it is back, and deletes data that nobody has seen. */

@@ -6,6 +6,7 @@
 #include "cli/cli.h"
 #include "cli/confirm.h"
 #include "cli/hosts.h"
+#include "cli/orphans.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/str.h"
 
@@ -254,6 +255,33 @@ int cmd_host_list(struct cli *cli)
     return CLI_OK;
 }
 
+/* The cluster cannot ask a host that is down for its orphans, and so it refuses nothing. */
+static void warn_of_orphans(struct cli *cli, const char *name)
+{
+    json_t *status = NULL, *item;
+    size_t i;
+    bool kept = false, away = false;
+    (void)cli_try(cli, "GET", "/v1/status", NULL, &status);
+    json_array_foreach(json_arr(status, "notes"), i, item)
+    {
+        kept = kept || strcmp(json_str_or(item, "code", ""), "ORPHANS_KEPT") == 0;
+    }
+    json_array_foreach(json_arr(status, "hosts"), i, item)
+    {
+        away =
+            away || (strcmp(json_str_or(item, "name", ""), name) == 0 &&
+                     strcmp(json_str_or(item, "state", ""), "up") != 0 && host_stores_images(item));
+    }
+    if (kept && away) {
+        (void)fprintf(
+            stderr,
+            "tessera: warning: host %s is down, so nobody knows whether its disk has the only "
+            "copy of data that the cluster lost track of in its restore or recovery\n",
+            name);
+    }
+    json_decref(status);
+}
+
 int cmd_host_remove(struct cli *cli)
 {
     bool force = cli_flag(cli, "--force"), lose = cli_flag(cli, "--lose-images");
@@ -262,10 +290,14 @@ int cmd_host_remove(struct cli *cli)
         return CLI_USAGE;
     }
     int rv = cli_connect(cli);
+    if (rv == CLI_OK && !lose && !cli->quiet) {
+        warn_of_orphans(cli, cli->argv[0]);
+    }
     rv = rv == CLI_OK
-             ? cli_confirm_loss(yes, lose ? "The cluster forgets this host for good. Images that "
-                                            "only this host has are lost."
-                                          : "The cluster forgets this host for good.")
+             ? cli_confirm_loss(
+                   yes, lose ? "The cluster forgets this host for good. Images and orphans that "
+                               "only this host has are lost."
+                             : "The cluster forgets this host for good.")
              : rv;
     if (rv != CLI_OK) {
         return rv;

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "cli/hosts.h"
+#include "cli/orphans.h"
 #include "cli/placement.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
@@ -74,8 +75,8 @@ static void print_stop(const json_t *answer)
         print_names(json_arr(answer, "not_counted_on"), 0);
     }
     if (gone > 0) {
-        (void)printf("  %s could not be downloaded, say %s.\n", str_count(images, gone, "image"),
-                     first != NULL ? first : "?");
+        (void)printf("  %s could not be downloaded%s%s.\n", str_count(images, gone, "image"),
+                     first != NULL ? ", say " : "", first != NULL ? first : "");
     }
     if (gone > 1) {
         print_names(json_arr(answer, "unavailable_images"), gone);
@@ -87,6 +88,7 @@ static void print_stop(const json_t *answer)
     if (risk > 0) {
         (void)printf("  %s would be on one host only.\n", str_count(images, risk, "image"));
     }
+    (void)print_sole_orphans(answer);
 }
 
 static void add_encoded(struct buf *path, const char *before, const char *text)

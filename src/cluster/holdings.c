@@ -210,10 +210,9 @@ static void own_answered(struct cluster_call *call, int status, json_t *result,
     cluster_unpend(c);
 }
 
-void holdings_ask(struct cluster *c, uint64_t host, json_t *args, uint64_t timeout_ms,
-                  cluster_peer_cb cb, void *arg)
+void holdings_ask(struct cluster *c, uint64_t host, const char *method, json_t *args,
+                  uint64_t timeout_ms, cluster_peer_cb cb, void *arg)
 {
-    static const char method[] = "replica.check";
     tsr_assert(json_set_int(args, "host", (int64_t)host) == 0);
     if (host != c->o.self) {
         cluster_peer(c, host, PEER_CONTROL, json_pack("{s:s,s:o}", "method", method, "args", args),

@@ -17,9 +17,10 @@
 enum { HOLDING_WHOLE = 'w', HOLDING_DAMAGED = 'd', HOLDING_ABSENT = 'a' };
 enum { HOLDINGS_MAX = 256, HOLDINGS_CHUNKS_MAX = 16 }; /* in one call */
 
-/* Asks @host, which may be this one, and takes the reference to @args. @cb runs later. */
-void holdings_ask(struct cluster *c, uint64_t host, json_t *args, uint64_t timeout_ms,
-                  cluster_peer_cb cb, void *arg);
+/* Asks @host, which may be this one, and takes the reference to @args. @method is replica.check or
+ * orphans.list. @cb runs later. */
+void holdings_ask(struct cluster *c, uint64_t host, const char *method, json_t *args,
+                  uint64_t timeout_ms, cluster_peer_cb cb, void *arg);
 /* Answers a request for @manifest that has one of these forms. Returns false for the plain form. */
 bool holdings_serve(struct cluster_op *op, const struct chunk_id *manifest, uint32_t from);
 

@@ -2,12 +2,14 @@
  * that are newer than the backup. Replicators keep it while the directory has the entry
  * "orphans"/"keep", which daemon/forming/restore.c makes. An operator who does not need the data
  * removes that entry, and image/recover.c makes images of it. */
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "cluster/scrub.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/id.h"
+#include "tessera/base/str.h"
 #include "tessera/chunk/check.h"
 #include "tessera/chunk/pieces.h"
 
@@ -38,6 +40,34 @@ static int find_user(struct cluster *c, struct meta_view *view, const struct chu
     return rv != 0 || *any_out ? rv : chunk_manifest_in_piece(c->o.chunks, id, any_out);
 }
 
+struct unrecorded {
+    char self[24], image[UUID_TEXT + 1];
+};
+
+static bool is_unrecorded(void *arg, const struct meta_text *record)
+{
+    static const char *const members[] = {"id", "replicas", NULL};
+    struct unrecorded *u = arg;
+    json_t *image = json_parse_members(record->text, record->size, members);
+    bool listed = strcmp(json_str_or(json_obj(image, "replicas"), u->self, ""), "present") == 0;
+    (void)str_copy(u->image, sizeof(u->image), listed ? "" : json_str_or(image, "id", ""));
+    json_decref(image);
+    return !listed;
+}
+
+/* Adds the replica to @page if its image's record does not know that this host has it. */
+static int add_unrecorded(struct cluster *c, struct meta_view *view, const char *hex, json_t *page)
+{
+    struct unrecorded u = {.image = ""};
+    (void)snprintf(u.self, sizeof(u.self), "%llu", (unsigned long long)c->o.self);
+    int rv = meta_manifest_scan(view, hex, is_unrecorded, &u);
+    if (rv == 0 && u.image[0] != '\0') {
+        (void)json_array_append_new(page,
+                                    json_pack("{s:s,s:s}", "manifest", hex, "image", u.image));
+    }
+    return rv;
+}
+
 static int by_id(const void *a, const void *b)
 {
     return memcmp(a, b, sizeof(struct chunk_id));
@@ -51,7 +81,7 @@ static int describe(struct cluster_op *op, struct meta_view *view, const struct 
     json_t *page = json_array();
     int64_t count = 0, bytes = 0;
     int rv = 0;
-    for (size_t i = 0; i < id_count; i++) {
+    for (size_t i = 0; i < id_count && rv == 0; i++) {
         char hex[65];
         bool any;
         if ((rv = find_user(op->c, view, &ids[i], &any)) != 0) {
@@ -61,7 +91,10 @@ static int describe(struct cluster_op *op, struct meta_view *view, const struct 
         count += !any;
         bytes += size > 0 ? size : 0;
         hex_encode(ids[i].bytes, sizeof(ids[i].bytes), hex);
-        if (!any && after != NULL && strcmp(hex, after) > 0 && json_array_size(page) < PAGE_MAX) {
+        bool fits = after != NULL && strcmp(hex, after) > 0 && json_array_size(page) < PAGE_MAX;
+        if (fits && any && json_bool(op->args, "unrecorded", false)) {
+            rv = add_unrecorded(op->c, view, hex, page);
+        } else if (fits && !any) {
             (void)json_array_append_new(
                 page, json_pack("{s:s,s:I}", "manifest", hex, "size", (json_int_t)size));
         }
@@ -107,7 +140,8 @@ static void caught_up(struct meta_barrier *barrier, int status)
     chunk_manifest_list(c->o.chunks, &look->req);
 }
 
-/* Args: host (id); after (optional): also name the orphans whose manifest comes after this text. */
+/* Args: host (id); after (optional): also name the orphans whose manifest comes after this text;
+ * unrecorded (optional): and the replicas that the records of their images do not have here. */
 void orphans_op_list(struct cluster_op *op)
 {
     if (scrub_ask_host(op, "orphans.list")) {

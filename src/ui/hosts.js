@@ -69,6 +69,9 @@ const left = (p, most) => html`<p role="status">${count(p.images_left, 'image')}
 const needed = (p) => html`<p>No image needs it any more, but without it ${p.majority ? 'no host would hold the virtual IP' : 'changes would be refused'}.
   ${!p.majority && p.may_remove ? 'Remove it while it runs.' : 'First mend what the health page shows.'}</p>`;
 
+const soleOrphans = (p) => (p?.orphans > 0 ? html`<div class="note"><p>No other host has the data of ${count(p.orphans, 'image')} (${bytes(p.orphan_bytes)}) that the cluster does not know.
+  Before you give up this disk, keep the data with <code>tessera orphans --recover</code>.</p></div>` : nothing);
+
 /** First what it means; then how far it is; at last that the host may be switched off. */
 function drain(name) {
   const now = { plan: null, error: null, most: 0, busy: false };
@@ -92,7 +95,7 @@ function drain(name) {
   const p = () => now.plan;
   open(
     (close) => html`<header><h1>${p()?.may_stop ? `${name} may be switched off` : p()?.empty ? `${name} must keep running` : p()?.drain ? `${name} is being emptied` : `Drain ${name}?`}</h1></header>
-      <div class="in">${problem(now.error)}${!p() ? nothing : p().may_stop ? html`<p>No image needs it any more. If it stays away for good, remove it.</p>` : p().empty ? needed(p()) : p().drain ? left(p(), now.most) : plan(p())}</div>
+      <div class="in">${problem(now.error)}${soleOrphans(p())}${!p() ? nothing : p().may_stop ? html`<p>No image needs it any more. If it stays away for good, remove it.</p>` : p().empty ? needed(p()) : p().drain ? left(p(), now.most) : plan(p())}</div>
       <footer>
         ${p()?.drain ? html`<button class="btn" ?disabled=${now.busy} @click=${set(false)}>${p().may_stop || p().empty ? 'Use it again' : 'Stop draining'}</button>` : nothing}
         <span class="sp"></span><button class="btn" @click=${close}>Close</button>
@@ -113,6 +116,7 @@ function missed(check) {
     !check.majority && 'images cannot be changed',
     check.address === false && 'no host holds the virtual IP',
     check.images_unavailable > 0 && `${count(check.images_unavailable, 'image')} cannot be downloaded`,
+    check.orphans > 0 && `the orphaned data of ${count(check.orphans, 'image')} is on no host`,
     check.images_at_risk > 0 && `${count(check.images_at_risk, 'image')} ${check.images_at_risk === 1 ? 'is' : 'are'} on one host only`,
   ].filter(Boolean);
   return texts.length ? html`<div class="note"><p>Without it, ${texts.join('; ')}.</p></div>` : nothing;

@@ -275,6 +275,17 @@ static void refuse_needed(struct departure *d, const struct guard_result *result
     depart_fail(d, TSR_ECONFLICT, text);
 }
 
+static void refuse_orphans(struct departure *d, const struct guard_result *result)
+{
+    char text[ERR_MSG_SIZE], images[COUNT_TEXT];
+    (void)snprintf(
+        text, sizeof(text),
+        "only this host has the data of %.30s that the cluster does not know: keep it with "
+        "`tessera orphans --recover`, or delete it with `tessera orphans --remove`",
+        str_count(images, result->orphans, "image"));
+    depart_fail(d, TSR_ECONFLICT, text);
+}
+
 /* One host leaves at a time, because each of two could rely on the other's replicas. */
 static void guarded(void *arg, int status, const struct guard_result *result, const struct err *err)
 {
@@ -286,6 +297,12 @@ static void guarded(void *arg, int status, const struct guard_result *result, co
         depart_end(d, status, NULL, err);
     } else if (result->needed.count > 0) {
         refuse_needed(d, result);
+    } else if (result->orphans > 0) {
+        refuse_orphans(d, result);
+    } else if (result->orphans_unknown && health_fresh(c, d->host)) {
+        depart_fail(
+            d, TSR_EUNAVAILABLE,
+            "the host has not said whether it keeps orphaned data: check its disk and try again");
     } else if (c->departing != 0) {
         again(d, TSR_EBUSY, "another host is leaving at the moment: try again");
     } else {

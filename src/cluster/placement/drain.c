@@ -271,6 +271,10 @@ static void drain_guarded(void *arg, int status, const struct guard_result *resu
     }
     json_set_bool(q->shown, "checking", status == TSR_EAGAIN);
     show_outlook(q->op->c, q->subject.id, status == 0 && left == 0, q->shown);
+    guard_show_orphans(result, q->shown);
+    if (result->orphans > 0) {
+        json_set_bool(q->shown, "may_remove", false);
+    }
     json_set_int(q->shown, "images_left", (int64_t)left);
     json_object_set_new(q->shown, "unconfirmed_images", image_list_json(&result->needed));
     json_object_set_new(q->shown, "unanswered_hosts", guard_silent_names(q->op->c, result));
@@ -310,6 +314,7 @@ static void drain_shown(struct ask *ask, int status)
     json_object_set_new(out, "unconfirmed_images", json_array());
     json_object_set_new(out, "unanswered_hosts", json_array());
     json_set_bool(out, "checking", false);
+    guard_show_orphans(&(struct guard_result){0}, out);
     show_outlook(ask->c, ask->host, false, out);
     if (q->subject.leaving && load != NULL && guard_drain_due(ask->c, load)) {
         q->shown = out;

@@ -78,6 +78,7 @@ static void on_waiter_timer(struct timer *timer)
 static void guard_free(struct guard *g)
 {
     json_decref(g->check.remains.ids);
+    json_decref(g->check.orphans.listed);
     free(g);
 }
 

@@ -34,6 +34,9 @@ struct guard_result {
     uint64_t held_in_vain;
     uint64_t silent[CLUSTER_HOSTS_MAX]; /* hosts with such images that gave no usable answer */
     size_t silent_count;
+    /* Data of no image that is kept after a restore, and that no other host has confirmed. */
+    int64_t orphans, orphan_bytes;
+    bool orphans_unknown; /* the host may have such data, and did not list it */
 };
 
 /* @status 0: @result is final. TSR_EAGAIN: the check goes on. After any failure @err says why. */
@@ -49,6 +52,8 @@ void guard_ask_stop(struct cluster *c, const struct guard_hosts *hosts, uint64_t
 const struct guard_result *guard_peek(struct cluster *c, enum guard_kind kind, uint64_t host);
 /* Returns the names of the silent hosts, as a new reference. */
 json_t *guard_silent_names(struct cluster *c, const struct guard_result *result);
+/* Adds what the result says about orphans to an answer. */
+void guard_show_orphans(const struct guard_result *result, json_t *out);
 
 /* Whether a drain has done all that it can, so that it is time to ask the hosts. */
 bool guard_drain_due(struct cluster *c, const struct plan_load *load);

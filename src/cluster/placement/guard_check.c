@@ -42,7 +42,7 @@ static int64_t life_of(struct cluster *c, uint64_t host)
     return seen != NULL ? json_int(seen->report, "life", 0) : 0;
 }
 
-static int index_of(const struct plan_host *hosts, size_t count, uint64_t id)
+int guard_host_index(const struct plan_host *hosts, size_t count, uint64_t id)
 {
     for (size_t i = 0; i < count; i++) {
         if (hosts[i].id == id) {
@@ -57,7 +57,7 @@ static bool serves_nothing(struct guard_check *k, uint64_t host)
 {
     json_t *hosts = hosts_read(k->c);
     bool up = strcmp(json_str_or(hosts_by_id(hosts, host), "state", "up"), "up") == 0;
-    int at = index_of(k->hosts, k->host_count, host);
+    int at = guard_host_index(k->hosts, k->host_count, host);
     json_decref(hosts);
     return (at < 0 || !k->hosts[at].readable) && (!up || health_fresh(k->c, host));
 }
@@ -65,7 +65,8 @@ static bool serves_nothing(struct guard_check *k, uint64_t host)
 static void begin(struct guard_check *k)
 {
     k->host_count = planner_hosts(k->c, k->hosts);
-    k->own = k->subjects.count == 1 ? index_of(k->hosts, k->host_count, k->subjects.ids[0]) : -1;
+    k->own =
+        k->subjects.count == 1 ? guard_host_index(k->hosts, k->host_count, k->subjects.ids[0]) : -1;
     k->own = k->own >= 0 && k->hosts[k->own].readable ? k->own : -1;
     for (size_t i = 0; i < k->host_count; i++) {
         k->usable |= counts(k, &k->hosts[i]) ? guard_bit(i) : 0;
@@ -83,7 +84,7 @@ bool guard_check_holds(struct guard_check *k)
     struct plan_host now[CLUSTER_HOSTS_MAX];
     size_t count = k->relied_on != 0 ? planner_hosts(k->c, now) : 0;
     for (size_t i = 0; i < k->host_count; i++) {
-        int at = index_of(now, count, k->hosts[i].id);
+        int at = guard_host_index(now, count, k->hosts[i].id);
         if ((k->relied_on & guard_bit(i)) != 0 &&
             (at < 0 || !counts(k, &now[at]) || life_of(k->c, now[at].id) != k->lives[i])) {
             return false;
@@ -105,7 +106,7 @@ static bool add_image(void *arg, const struct meta_text *text)
     size_t count = plan_record_read(text, &record) ? record.image.count : 0;
     for (size_t i = 0; i < count; i++) {
         const struct plan_copy *copy = &record.image.copies[i];
-        int at = index_of(k->hosts, k->host_count, copy->host);
+        int at = guard_host_index(k->hosts, k->host_count, copy->host);
         bool stays = i < record.image.placed || k->kind == GUARD_STOP || k->own < 0;
         int subject = guard_subject(k, copy->host);
         if (subject >= 0 && (k->idle & guard_bit((size_t)subject)) == 0) {
@@ -160,7 +161,7 @@ static void batch_send(struct batch *b)
     for (size_t i = b->done + 1; i < b->count && !b->singly; i++) {
         tsr_assert(json_array_append_new(more, json_string(b->images[i]->manifest)) == 0);
     }
-    holdings_ask(k->c, k->hosts[b->host].id,
+    holdings_ask(k->c, k->hosts[b->host].id, "replica.check",
                  json_pack("{s:s,s:I,s:b,s:o}", "manifest", b->images[b->done]->manifest, "from",
                            (json_int_t)b->from, "quick", quick, "more", more),
                  quick ? GUARD_QUICK_MS : GUARD_READ_MS, batch_answered, b);
@@ -178,7 +179,7 @@ static void take_state(struct batch *b, char state)
         return;
     }
     image->believed &= ~bit;
-    if (state == HOLDING_ABSENT && k->corrections++ < CORRECTIONS_MAX) {
+    if (state == HOLDING_ABSENT && !image->unrecorded && k->corrections++ < CORRECTIONS_MAX) {
         log_warn("cluster", "host=%llu does not have its recorded replica of image=%s",
                  (unsigned long long)host, image->id);
         cluster_submit_verdict(k->c,
@@ -263,9 +264,9 @@ static void batch_add(struct guard_check *k, struct batch **filling, size_t host
 static void ask_round(struct guard_check *k)
 {
     struct batch *filling[CLUSTER_HOSTS_MAX] = {NULL};
-    unsigned wanted = k->kind == GUARD_LEAVE ? 1 : 2;
     for (size_t i = k->settled; i < k->image_count; i++) {
         struct guard_image *image = &k->images[i];
+        unsigned wanted = k->kind == GUARD_LEAVE || image->unrecorded ? 1 : 2;
         unsigned count = host_set_size(image->whole);
         for (size_t turn = 0; turn < k->host_count && count < wanted; turn++) {
             size_t host = (i + turn) % k->host_count;
@@ -304,8 +305,22 @@ static bool compares(const struct guard_check *k, const struct guard_image *imag
            k->result.needed.count < IMAGE_LIST_NAMED;
 }
 
+static void settle_unrecorded(struct guard_result *result, const struct guard_image *image)
+{
+    if (image->whole == 0 && image->id[0] != '\0') {
+        image_list_add(&result->needed, image->id);
+    } else if (image->whole == 0) {
+        result->orphans++;
+        result->orphan_bytes += image->orphan_bytes > 0 ? image->orphan_bytes : 0;
+    }
+}
+
 static int settle(struct guard_check *k, const struct guard_image *image)
 {
+    if (image->unrecorded) {
+        settle_unrecorded(&k->result, image);
+        return 0;
+    }
     bool needed = image->present && !is_confirmed(k, image);
     if (compares(k, image)) {
         enum guard_finding finding = guard_remains_step(k, image);
@@ -355,6 +370,8 @@ int guard_check_step(struct guard_check *k)
     if (k->settled < k->image_count || !k->last_page) {
         return TSR_EAGAIN;
     }
-    name_missed(k);
-    return 0;
+    if ((rv = guard_orphans_step(k)) == 0) {
+        name_missed(k);
+    }
+    return rv;
 }

@@ -15,8 +15,10 @@ _Static_assert(CLUSTER_HOSTS_MAX <= 64, "a set of hosts is one word");
 
 struct guard_image {
     char id[UUID_TEXT + 1], manifest[2 * sizeof(struct chunk_id) + 1];
-    bool present; /* on the host in question, according to the record */
-    bool awaited; /* another host is still to get a replica */
+    bool unrecorded;      /* the host has listed it, and no record has */
+    int64_t orphan_bytes; /* the size of an orphan, whose id is empty */
+    bool present;         /* on the host in question, according to the record */
+    bool awaited;         /* another host is still to get a replica */
     /* sets of other hosts */
     uint64_t listed, believed; /* in the record; recorded as present, and not found to lack it */
     uint64_t unasked, whole;
@@ -30,6 +32,13 @@ struct guard_remains {
     int64_t from, next;
     bool gap;    /* no host has some chunk */
     json_t *ids; /* chunks that no other host has confirmed yet */
+};
+
+/* Where the list of orphans stands (guard_orphans.c). */
+struct guard_orphans {
+    size_t subject;
+    char after[2 * sizeof(struct chunk_id) + 1];
+    json_t *listed; /* the manifests of earlier subjects, as keys */
 };
 
 struct guard_check {
@@ -54,6 +63,7 @@ struct guard_check {
     size_t image_count, settled;
     struct guard_image images[GUARD_PAGE];
     struct guard_remains remains;
+    struct guard_orphans orphans;
 };
 
 static inline uint64_t guard_bit(size_t index)
@@ -63,6 +73,8 @@ static inline uint64_t guard_bit(size_t index)
 
 /* Returns the index of @host among the subjects, or -1. */
 int guard_subject(const struct guard_check *k, uint64_t host);
+/* Returns the index of the host with that id, or -1. */
+int guard_host_index(const struct plan_host *hosts, size_t count, uint64_t id);
 /* 0: the result is final. TSR_EAGAIN: there is more to do. Otherwise an error of the store. */
 int guard_check_step(struct guard_check *k);
 /* Whether the hosts that confirmed replicas still stay, and have run ever since. */
@@ -78,5 +90,9 @@ enum guard_finding {
 };
 /* Compares the chunks of an image that no other host has confirmed as whole. */
 enum guard_finding guard_remains_step(struct guard_check *k, const struct guard_image *image);
+
+/* Follows the last page of images. TSR_EAGAIN: a host is being asked for a page of orphans, which
+ * then takes their place. 0: there are no more. Otherwise an error of the store. */
+int guard_orphans_step(struct guard_check *k);
 
 #endif

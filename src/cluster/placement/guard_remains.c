@@ -75,7 +75,7 @@ static bool ask_next(struct guard_check *k, const struct guard_image *image, uin
     json_t *args =
         json_pack("{s:s,s:I,s:b,s:b,s:O*}", "manifest", image->manifest, "from",
                   (json_int_t)r->from, "quick", 1, "list", r->ids == NULL, "ids", r->ids);
-    holdings_ask(k->c, k->hosts[host].id, args, GUARD_READ_MS,
+    holdings_ask(k->c, k->hosts[host].id, "replica.check", args, GUARD_READ_MS,
                  r->ids == NULL ? listed : chunks_read, k);
     return true;
 }

@@ -40,6 +40,7 @@ static json_t *render(struct stop_check *s, const struct guard_result *result)
     json_set_str(out, "unavailable_image", needed->count > 0 ? needed->ids[0] : NULL);
     json_object_set_new(out, "unavailable_images", image_list_json(needed));
     json_object_set_new(out, "unanswered_hosts", guard_silent_names(s->op->c, result));
+    guard_show_orphans(result, out);
     return out;
 }
 

@@ -159,9 +159,16 @@ class Site:
         settle(*hosts)
         return hosts
 
+    def named(self, name):
+        return next(machine for machine in self.machines if machine.name == name)
+
     def status(self, name):
         """As lib.Cluster.status, for blame.py."""
-        return next(machine for machine in self.machines if machine.name == name).status()
+        return self.named(name).status()
+
+    def host(self, name):
+        """As lib.Cluster.host, for remedy.py."""
+        return {"admin_socket": self.named(name).socket, "config_file": str(self.named(name).config)}
 
     def close(self):
         for machine in self.machines:

@@ -138,7 +138,7 @@ def maintenance(cluster, results, images):
     results.equal("nothing is repaired meanwhile", {i: holders(cluster, other, i) for i in images}, before)
     cluster.start(holder)
     blame.only(cluster, results, "a maintenance that somebody forgot", [other], "MAINTENANCE_LONG")
-    remedy.follow(cluster, results, remedy.of(cluster, other, "MAINTENANCE_LONG"), other, other, HOST=holder)
+    remedy.mend(cluster, results, "MAINTENANCE_LONG", other, HOST=holder)
     results.check("and load balancers hear of it", lib.wait_until(lambda: health() == [200, 200, 200], 20), str(health()))
 
 

@@ -69,7 +69,7 @@ def run(cluster, results):
     restore_older(cluster, results, datas)
     done = remedy.on(cluster, "host1", "orphans", "--remove", "--yes")
     results.check("nothing is removed while a host is away", done.returncode == 4 and "host2" in done.stderr, done.stderr)
-    remedy.follow(cluster, results, "`tessera cluster token create`, `tessera cluster join TOKEN`", "host2", "host1")
+    remedy.join_again(cluster, results, "host2", "host1")
     cluster.await_ready()
     killed(cluster)
     code, outcomes, said = recover(cluster)

@@ -112,5 +112,35 @@ def older_release(site, results):
         results.equal(f"the older release refuses the data_dir of a {what} host", done.returncode, VERSION)
 
 
+def admitted_among_older_hosts(site, results):
+    """host3 runs the new release and makes the tokens, while it leads and while an older host does."""
+    one, _, three = hosts = site.cluster(3, release("0.2.0"), replicas=1, write_replicas=1)
+    machines.settle(*hosts[:2], three.stop().start())
+    backup = three.backup("backup", "--with-secrets")
+    for seed, leader in enumerate((three, one)):
+        lib.wait_until(lambda: three.status()["leader"] == leader.name or three.command("leader", "transfer", leader.name)[0] == 0, 30, 0.2)
+        spare = site.machine(replicas=1, write_replicas=1).start()
+        spare.must("restore", backup)
+        image, files = spare.upload(seed), spare.files()
+        said = spare.reset().start().join(three)
+        results.check(f"{leader.name} leads: a restored host is admitted, and told of its data", "The hosts keep such data" in said, said)
+        for programs in (lib.BIN, release("0.2.0"), lib.BIN):
+            spare.stop().start(programs).ready()
+            time.sleep(2)  # the first pass of its replicator
+            results.check(f"its data stays with {'the new' if programs == lib.BIN else 'the older'} release", files and files <= spare.files())
+        own = spare.upload(10 + seed)
+        files = spare.files()
+        spare.reset().start()
+        lib.wait_until(lambda: three.hosts()[spare.name]["state"] == "down", 30, 0.2)
+        spare.join(three)
+        time.sleep(2)
+        results.check("after a reset it joins again, with the only replica of an image", one.serves(own) and files <= spare.files())
+        for host in hosts[:2] if leader is one else ():
+            host.stop().start().ready()
+    three.must("orphans", "--recover")
+    results.check("after the upgrade the data is an image again", any(
+        one.call("GET", f"/v2/images/{found['id']}/file").data == image[1] for found in one.call("GET", "/v2/images").json()["images"]))
+
+
 if __name__ == "__main__":
-    raise SystemExit(machines.run("recover", hosts_rejoin, hosts_are_ahead, both_sides, *([older_release] if lib.LONG else [])))
+    raise SystemExit(machines.run("recover", hosts_rejoin, hosts_are_ahead, both_sides, *([older_release, admitted_among_older_hosts] if lib.LONG else [])))

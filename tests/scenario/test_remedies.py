@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
-"""Every `tessera ...` that a message, a page or a deployment file names is a command of this program, with options that it has.
-The tests that produce a fault type its remedy with remedy.follow."""
+"""Every `tessera ...` that a message, a page or a deployment file names is a command of this program, with options that it has. And
+each command of a message or of a page about trouble is typed by a scenario that brings a cluster into that state (remedy.py)."""
+import ast
 import json
 import os
 import pathlib
@@ -9,6 +10,16 @@ import re
 import lib
 import remedy
 
+# These commands change nothing, so the state does not matter. test_remedies_typed.py types each of them once.
+LOOKING = re.compile(r"tessera (--help|status|doctor|host list|cert list|job list|scrub status|replica list|image show|ok-to-stop|openrc)\b.*"
+                     r"|tessera orphans|tesserad --check-config")
+# Words of texts that name a command without advising it.
+MENTIONS = ("It does not change Keystone's catalog", "which `openstack --debug` shows", "prepares a host to join again, whether",
+            "print a line for each of these", "has no effect, because", "Probably its disk is older", "this was not written by",
+            "usage: tessera COMMAND", "| `tessera restore` says", "| a host's name and weight")
+# Words of remedies that no test types, because a user of systemd sees or types them.
+NEED_SYSTEMD = ("3. Read the log", "Correct what follows, then `", "Correct what follows, then start it", "In no cluster yet: tessera")
+
 
 def texts():
     for top in ("README.md", "conf", "deploy", "docs", "include", "src"):
@@ -16,7 +27,7 @@ def texts():
         for path in [root] if root.is_file() else sorted(p for p in root.rglob("*") if p.is_file()):
             text = path.read_text(encoding="utf-8", errors="replace")
             if path.suffix in (".c", ".h"):  # strings and comments go on in the next line
-                text = re.sub(r"\n +\*", " ", re.sub(r'"\s*\\?\n\s*"', "", text))
+                text = re.sub(r"\n +\*(?!/)", " ", re.sub(r'"\s*\\?\n\s*"', "", text))
             yield os.path.relpath(path, lib.ROOT), text
 
 
@@ -32,6 +43,47 @@ def fault(command, usages, common):
     return f"no option {unknown}" if unknown else None
 
 
+def messages():
+    """The texts of the programs and the passages of remedy.PAGES that name a command. A warning's remedy begins with its code."""
+    found = [passage for page in remedy.PAGES for passage in remedy.passages(page)]
+    for path, text in texts():
+        if path.endswith("warning_codes.h"):
+            found += [f"<{code}> {advice}" for code, advice in re.findall(r'X\((\w+), \w+,[\s\\]*"[^"]*",[\s\\]*"([^"]*)"\)', text)]
+        elif path.startswith("src/") and path.endswith((".c", ".h")):
+            tokens = re.findall(r'''/\*.*?\*/|'(?:\\.|[^'\\])'|"((?:\\.|[^"\\])*)"''', text, re.S)
+            found += [string.replace("\\n", "\n") for string in tokens]
+    return sorted({text for text in found if remedy.commands(text)})
+
+
+def calls():
+    """(words, only) of each call in a scenario that types a remedy."""
+    for path in sorted(pathlib.Path(__file__).parent.glob("test_*.py")):
+        source = path.read_text(encoding="utf-8")
+        for node in ast.walk(ast.parse(source)) if "import remedy" in source else ():
+            called = ast.unparse(node.func) if isinstance(node, ast.Call) else ""
+            if called in ("remedy.follow", "remedy.follow_page", "remedy.mend"):
+                says = ast.literal_eval(node.args[2])
+                only = next((ast.literal_eval(word.value) for word in node.keywords if word.arg == "only"), ())
+                yield f"<{says}>" if called == "remedy.mend" else says, only
+
+
+def untyped(advice, typed):
+    return [(command, text[:100]) for text in advice for command in remedy.commands(text)
+            if not LOOKING.fullmatch(command) and not any(says in text and remedy.chosen([command], only) for says, only in typed)]
+
+
+def check_typed(results):
+    advice, typed = messages(), [*calls(), *((says, ()) for says in MENTIONS + NEED_SYSTEMD)]
+    results.check("remedies are found", len(advice) > 80 and sum(text.startswith("<") for text in advice) > 10, str(len(advice)))
+    results.equal("a remedy without a test is noticed, and so is a choice that no test takes",
+                  [command for command, _ in untyped(["Run `tessera drain a`.", "Or: tessera scrub start", "`tessera a b` or `tessera c`"],
+                                                     [("` or `", "tessera a")])], ["tessera drain a", "tessera scrub start", "tessera c"])
+    results.equal("the words in each test fit exactly one text",
+                  {says: count for says, _ in typed if (count := sum(says in text for text in advice)) != 1}, {})
+    missing = untyped(advice, typed)
+    results.check("a test types each remedy", not missing, "".join(f"\n     `{command}` in {text!r}" for command, text in missing))
+
+
 def main():
     results = lib.Results("remedies")
     described = json.loads(remedy.tessera("--help", "-o", "json").stdout)
@@ -43,6 +95,7 @@ def main():
                   fault("tessera host wipe", usages, common) and fault("tessera status --all", usages, common))
     results.equal("all of them exist", sorted((path, command, why) for path, command in named
                                                if (why := fault(command, usages, common))), [])
+    check_typed(results)
     return results.close()
 
 

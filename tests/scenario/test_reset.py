@@ -54,7 +54,7 @@ def removed(cluster, results):
     results.equal("host2 is removed", remedy.on(cluster, "host1", "host", "remove", "host2", "--force", "--yes").returncode, 0)
     for path in chunks(cluster, "host1"):
         os.unlink(path)
-    remedy.follow(cluster, results, remedy.of(cluster, "host2", "HOST_REMOVED"), "host2", "host1")
+    remedy.mend(cluster, results, "HOST_REMOVED", "host2", "host1")
     results.check("the image that only it had is there", serves(cluster, "host2", image))
     kept = glob.glob(f"{data(cluster, 'host2')}/before-reset-*/*")
     results.check("its old state was moved", {"host.json", "raft", "meta", "certs"} <= set(map(os.path.basename, kept)), str(kept))
@@ -147,7 +147,7 @@ def only_voter(cluster, results):
     done = remedy.on_terminal(cluster, "host1", "host", "reset", answer=b"n\n")
     results.check("a terminal is asked, and told that the cluster ends",
                   done.returncode == 3 and "only voter" in done.stdout and cluster.status("host1"), done.stdout)
-    remedy.follow(cluster, results, refusal, "host1", "host1")
+    remedy.follow(cluster, results, "To form or join another cluster", refusal, "host1")
     password = pathlib.Path(cluster.dir, "password")
     password.write_text(cluster.rc("admin")["OS_PASSWORD"], encoding="utf-8")
     done = remedy.on(cluster, "host1", "cluster", "init", "--admin-password-file", str(password))
@@ -157,7 +157,7 @@ def only_voter(cluster, results):
     remedy.on(cluster, "host1", "backup", "create", backup, "--with-secrets")
 
     refusal = remedy.on(cluster, "host1", "restore", backup).stderr
-    remedy.follow(cluster, results, refusal, "host1", "host1", FILE=backup)
+    remedy.follow(cluster, results, "A backup is restored on a host", refusal, "host1", FILE=backup)
     results.check("the remedy of a refused restore keeps the image", serves(cluster, "host1", image))
 
     cluster.kill("host1")

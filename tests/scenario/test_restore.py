@@ -16,6 +16,7 @@ import time
 import blame
 import lib
 import machines
+import remedy
 from fake_keystone import FakeKeystone
 
 SLOW = True
@@ -111,8 +112,8 @@ def old_hosts_return(site, results, options=()):
     results.equal("neither side gets the other's image", [one.call("GET", f"/v2/images/{old[0]}").status,
                                                           two.call("GET", f"/v2/images/{new[0]}").status], [404, 404])
     files = two.files()
-    for host in (two, three):
-        host.reset().start().join(one)
+    remedy.follow(site, results, "Decide which cluster to keep", remedy.of(site, "host2", "GENERATION_SPLIT"), "host2", "host1")
+    remedy.mend(site, results, "GENERATION_SPLIT", "host3", "host1")
     results.check("the remedy makes one healthy cluster", lib.wait_until(lambda: not one.warnings() and not three.warnings(), 40, 0.2),
                   str(one.warnings()))
     results.check("with all data", two.serves(image) and two.serves(new) and files <= two.files())

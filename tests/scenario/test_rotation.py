@@ -243,7 +243,7 @@ def old_disk(cluster, results):
     results.check("and the log, within seconds", lib.wait_until(logged, 20))
     results.equal("the others do not say it of themselves", [w["code"] for n in cluster.names()[:2] for w in cluster.status(n)["warnings"]
                                                              if w["code"] == "CERT_REFUSED"], [])
-    remedy.follow(cluster, results, remedy.of(cluster, name, "CERT_REFUSED"), name, at)
+    remedy.mend(cluster, results, "CERT_REFUSED", name, at)
     results.check("it has joined again", cluster.await_ready() is not None)
     results.equal("and all is well", "CERT_REFUSED" in codes(), False)
 

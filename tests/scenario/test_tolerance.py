@@ -7,6 +7,7 @@ import threading
 
 import blame
 import lib
+import remedy
 from test_drain import holders, tessera
 from test_faults_members import Beside, Extra, hosts_of, token
 from test_guards import file_of, store
@@ -46,13 +47,11 @@ def images_blamed(texts):
 
 
 def alone(cluster, results, stack):
-    results.check("the advice for one host is a command that works",
-                  "config set replicas" in tessera(cluster, "host1", "status")[1] and
-                  tessera(cluster, "host1", "config", "set", "replicas", "1")[0] == 0)
+    remedy.mend(cluster, results, "FEW_IMAGE_HOSTS", "host1", N="1")
     results.equal("the host is then healthy", tessera(cluster, "host1", "status", "--check")[0], 0)
     second = join(cluster, stack, 2, "a")
     blame.only(cluster, results, "a second host", ["host1"], "ONE_REPLICA", follows={"EVEN_VOTERS": "two hosts vote"})
-    tessera(cluster, "host1", "config", "set", "replicas", "2")
+    remedy.mend(cluster, results, "ONE_REPLICA", "host1")
     code, _, err = tessera(cluster, "host1", "host", "maintenance", "host1", "on")
     tessera(cluster, "host1", "host", "maintenance", "host1", "off")
     results.equal("maintenance succeeds, and says what a stop would cost", (code, "warning" in err),

@@ -9,6 +9,7 @@ import tarfile
 import tempfile
 
 import lib
+import remedy
 
 
 def command(cluster, *words):
@@ -71,7 +72,9 @@ def check_told(cluster, results, client, disk):
 
 
 def check_mended(cluster, results, client, ids):
-    code, out = command(cluster, "image", "set-format", ids["qcow2"])
+    row = next(line for line in command(cluster, "image", "list", "--wrong-format")[1].splitlines() if ids["qcow2"] in line)
+    done = remedy.follow(cluster, results, "tessera image set-format", row, client.name)
+    code, out = done.returncode, done.stdout
     shown = client.show(ids["qcow2"]).json()
     results.equal("set-format sets it in place", (code, shown["disk_format"], shown["virtual_size"], shown["status"],
                                                   "tessera_data_is" in shown), (0, "qcow2", 64 << 20, "active", False))

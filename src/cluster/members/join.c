@@ -359,7 +359,7 @@ static bool has_place(struct cluster_op *op, uint64_t rejoin)
     if (is_full(c, rejoin)) {
         op_fail(op, TSR_ECONFLICT,
                 "the cluster has %d hosts, and takes no more: remove those that are gone for good, "
-                "with `tessera host remove`",
+                "with `tessera host remove HOST`",
                 CLUSTER_HOSTS_MAX);
         return false;
     }

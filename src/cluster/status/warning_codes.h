@@ -83,7 +83,8 @@
       "names, or that of the cluster's authority. The text says which.",                           \
       "Put a new certificate into the file that the text names. A host renews its own "            \
       "certificate by itself; if that fails, its log says why, and `tessera cert renew HOST` "     \
-      "tries again. `tessera cert rotate-ca` replaces the authority.")                             \
+      "tries again. To replace the authority, run `tessera cert rotate-ca`, give clients the "     \
+      "new `certs/ca.pem`, and run `tessera cert rotate-ca --finish`.")                            \
     X(CERT_INVALID, WARNING,                                                                       \
       "Clients refuse a certificate although it has not expired: one that a setting names, "       \
       "or that of the cluster's authority. The text says why.",                                    \

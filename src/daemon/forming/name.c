@@ -58,8 +58,8 @@ void name_load(struct daemon *d)
     if (d->cfg.host_name[0] == '\0' && strcmp(d->addresses.name, d->files.me.name) != 0) {
         log_info("daemon",
                  "this machine is called %s; in the cluster this host stays %s. To rename it, use "
-                 "`tessera host rename`",
-                 d->addresses.name, d->files.me.name);
+                 "`tessera host rename %s NEW`",
+                 d->addresses.name, d->files.me.name, d->files.me.name);
     }
 }
 

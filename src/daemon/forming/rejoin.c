@@ -285,10 +285,12 @@ void rejoin_heard_of(struct rejoin *r, const struct lineage *follow, const char 
     if (r->stopped) {
         return;
     }
-    (void)snprintf(
-        r->why, r->why_size, "%s: %.200s. %s: %s%s", d->damage.code, d->damage.reason,
-        follow != NULL ? "NEW_GENERATION" : "GENERATION_SPLIT", text,
-        follow != NULL ? "" : ". To join the other cluster, run `tessera cluster join TOKEN`");
+    /* A refusal is cut at 255 bytes, so the remedy comes first. */
+    (void)snprintf(r->why, r->why_size, "%s%s: %s. %s: %.200s",
+                   follow != NULL ? ""
+                                  : "To join the other cluster, run `tessera cluster join TOKEN`. ",
+                   follow != NULL ? "NEW_GENERATION" : "GENERATION_SPLIT", text, d->damage.code,
+                   d->damage.reason);
     if (follow == NULL) {
         return;
     }

@@ -144,8 +144,8 @@ int keystone_secret_readable(const char *path, struct err *err)
         return err_set(err, TSR_EINVAL, "%s cannot be read: %s", path, err_text(rv));
     }
     if ((st.mode & 07) != 0) {
-        return err_set(err, TSR_EINVAL, "%s holds a secret and is open to everybody: chmod 600",
-                       path);
+        return err_set(err, TSR_EINVAL,
+                       "%s holds a secret and is open to everybody: chmod o-rwx %s", path, path);
     }
     return 0;
 }

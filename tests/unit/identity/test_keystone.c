@@ -335,7 +335,7 @@ static void each_trouble_has_its_sentence(void **state)
     sim_run_for(sim, SERVICE_LIFE_S * 1000);
     check_code(answer("t", NULL), TSR_EUNAVAILABLE);
     check(!keystone_works(k, text, sizeof(text)));
-    check(strstr(text, "holds a secret and is open to everybody: chmod 600") != NULL);
+    check(strstr(text, "holds a secret and is open to everybody: chmod o-rwx ") != NULL);
 }
 
 static unsigned warnings, notices;

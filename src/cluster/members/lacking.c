@@ -71,7 +71,7 @@ static void ask_disk(struct lacking_search *s, uint64_t timeout_ms)
     for (size_t i = s->checked + 1; i < s->count; i++) {
         tsr_assert(json_array_append_new(more, json_string(s->page[i].manifest)) == 0);
     }
-    holdings_ask(s->c, s->c->o.self,
+    holdings_ask(s->c, s->c->o.self, "replica.check",
                  json_pack("{s:s,s:I,s:b,s:o}", "manifest", s->page[s->checked].manifest, "from",
                            (json_int_t)s->from, "quick", true, "more", more),
                  timeout_ms, disk_answered, s);

@@ -301,7 +301,7 @@ def damaged_files(site, results):
     remedy.follow(site, results, "its files cannot be made anew", fails_to_start(three), "host3")
     back("with a wrong key and no certificate")
     (three.stop().data / "certs" / "host.pem").unlink()
-    (damage_log(three).data / "damage.json").write_text(json.dumps({"code": "LOG_DAMAGED", "reason": "no vote"}), encoding="utf-8")
+    (damage_log(three).data / "damage.json").write_text(json.dumps({"code": "LOG_DAMAGED", "reason": "no vote", "nonce": "00" * 16}), encoding="utf-8")
     remedy.follow(site, results, "And certs/ in data_dir is damaged", fails_to_start(three), "host3")
     back("with a damaged log and no certificate")
 

@@ -448,6 +448,10 @@ def takeovers(site, results):
     two.warns("NO_QUORUM")
     remedy.follow_page(site, results, "does the same in one step", "host2")
     well(results, "after the page", [two], image)
+    test_two_hosts.in_step(two, one.start())
+    two.kill()
+    remedy.follow(site, results, "is off and cannot be started", one.warns("NO_QUORUM"), "host1")
+    well(results, "after NO_QUORUM", [one], image)
 
 
 def older_daemon(site, results):

@@ -10,7 +10,7 @@
 
 /* Texts name URLs like "https://HOST:PORT," too. A longer "port" is a password that was cut off
  * before its "@". */
-enum { PLACEHOLDER_MAX = 12, STARS = 3 };
+enum { PLACEHOLDER_MAX = 12, STARS = 3, SECRET_PART = 4 };
 
 /* Returns where the port of "host:port" begins, if it is not a number. Otherwise NULL. */
 static const char *bad_port(const char *authority, size_t size)
@@ -79,6 +79,24 @@ bool redact_text(char *text)
     }
     memmove(out, in, strlen(in) + 1);
     return changed;
+}
+
+void redact_secret(char *text, const char *secret, size_t size)
+{
+    size_t part = size < SECRET_PART ? size : SECRET_PART, length = strlen(text);
+    size_t out = 0, hidden_to = 0, stars = 0;
+    for (size_t i = 0; i < length; i++) {
+        if (i + part <= length && memmem(secret, size, text + i, part) != NULL) {
+            hidden_to = i + part;
+        }
+        if (i >= hidden_to) {
+            text[out++] = text[i];
+            stars = 0;
+        } else if (stars++ < STARS) {
+            text[out++] = '*';
+        }
+    }
+    text[out] = '\0';
 }
 
 /* Calls @fn for each string with a URL, until it returns true. */

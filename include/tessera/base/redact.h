@@ -16,8 +16,12 @@ const char *redact_url(const char *url, char *out, size_t size);
  * login stays as it is, because programs may use it. Returns whether it changed. */
 bool redact_text(char *text);
 
-/* The same for all strings in @value, whose reference it takes. Values that others share stay as
- * they are. NULL: @value was NULL, or there is no memory. */
+/* Hides the @size bytes at @secret in @text, in place, and every part of them that has four bytes
+ * or more, because a text may have cut or quoted them. The text never grows. */
+void redact_secret(char *text, const char *secret, size_t size);
+
+/* As redact_text, for all strings in @value, whose reference it takes. Values that others share
+ * stay as they are. NULL: @value was NULL, or there is no memory. */
 json_t *redact_json(json_t *value);
 
 #endif

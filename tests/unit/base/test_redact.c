@@ -122,7 +122,27 @@ static void settings_repeat_no_password(void **state)
     config_free(&cfg);
 }
 
-TEST_MAIN(cmocka_unit_test(a_url_loses_its_login_however_malformed_it_is),
+static void a_secret_is_hidden_even_if_it_is_cut_or_quoted(void **state)
+{
+    static const char *const rows[][3] = {
+        {"HUNTER2", "a=HUNTER2 b=HUNTER2", "a=*** b=***"},
+        {"HUNTER2", "NTER2 failed: HUNTE", "*** failed: ***"},
+        {"open'sesame", "+ p='open'\\''sesame'", "+ p='***\\'***'"},
+        {"x1", "pw=x1 x", "pw=** x"},
+        {"HUNTER2", "no route", "no route"},
+        {"", "no route", "no route"},
+    };
+    (void)state;
+    for (size_t i = 0; i < array_len(rows); i++) {
+        char text[64];
+        (void)snprintf(text, sizeof(text), "%s", rows[i][1]);
+        redact_secret(text, rows[i][0], strlen(rows[i][0]));
+        check_str(text, rows[i][2]);
+    }
+}
+
+TEST_MAIN(cmocka_unit_test(a_secret_is_hidden_even_if_it_is_cut_or_quoted),
+          cmocka_unit_test(a_url_loses_its_login_however_malformed_it_is),
           cmocka_unit_test(a_text_loses_only_logins), cmocka_unit_test(no_password_survives),
           cmocka_unit_test(json_is_redacted_in_a_copy),
           cmocka_unit_test(errors_and_log_lines_are_redacted),

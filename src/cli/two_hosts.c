@@ -153,5 +153,13 @@ void doctor_fence(struct doctor *d)
                     "fence_hook could not be tried: %s",
                     json_str_or(json_obj(answer, "error"), "message", "the host does not answer"));
     }
+    if (json_bool(answer, "options_exposed", false)) {
+        doctor_find(d, "FENCE_OPTIONS_EXPOSED",
+                    "Give the file to the user of tesserad, with mode 0600, and change the "
+                    "password in it.",
+                    "every user of this host has access to fence_options_file, and so can switch "
+                    "host %s off",
+                    host);
+    }
     json_decref(answer);
 }

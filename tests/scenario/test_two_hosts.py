@@ -2,6 +2,8 @@
 """docs/two-hosts.md on loopback: planned stops, `cluster takeover`, and fence_hook. With LONG=1 also hooks that fail and hang, takeovers
 on both sides, and the last release as the other host. test_two_hosts_network.py has the virtual IP and broken links."""
 import os
+import pathlib
+import re
 import signal
 import subprocess
 import threading
@@ -17,9 +19,11 @@ AGENT = """#!/bin/sh
 input=$(cat)
 echo $input >>"$0.log"
 [ ! -e "$0.hangs" ] || sleep 60
+[ ! -e "$0.repeats" ] || { echo "$input"; exit 1; }
 [ ! -e "$0.fails" ] || { echo "no route to the BMC"; exit 1; }
 case $input in *action=status) [ ! -e "$0.off" ] || exit 2 ;; esac
 """
+OPTIONS = "ip=192.0.2.7\naction=reboot"
 PAIR = {"EVEN_VOTERS": "there are two hosts", "FEW_IMAGE_HOSTS": "there are two hosts"}
 
 
@@ -158,10 +162,11 @@ def takeover(site, results):
 
 def with_agents(site, **settings):
     agent, options = os.path.join(site.dir, "agent"), os.path.join(site.dir, "options")
-    for path, text in ((agent, AGENT), (options, "ip=192.0.2.7\naction=reboot")):
+    for path, text in ((agent, AGENT), (options, OPTIONS)):
         with open(path, "w", encoding="utf-8") as f:
             f.write(text)
     os.chmod(agent, 0o755)
+    os.chmod(options, 0o600)
     hosts = site.cluster(2, fence_hook=agent, fence_options_file=options, **settings)
     in_step(*hosts)
     return (agent, *hosts)
@@ -174,15 +179,50 @@ def calls(agent):
 
 
 def mark(agent, way):
-    for name in ("hangs", "fails", "off"):
+    for name in ("hangs", "repeats", "fails", "off"):
         if os.path.exists(f"{agent}.{name}"):
             os.unlink(f"{agent}.{name}")
     with open(f"{agent}.{way}", "w", encoding="utf-8"):
         pass
 
 
+def hooks_show(hosts, problem):
+    """All hosts show the problem, and do not count on the hooks. With None, they count on them."""
+    def agrees(host):
+        text = host.warnings().get("EVEN_VOTERS", "")
+        return host.status()["tolerance"]["any_host"] == (not problem) and (problem in text if problem else not text)
+    return lib.wait_until(lambda: all(agrees(host) for host in hosts), 20, 0.1)
+
+
+def changed_hooks(site, results, agent, *hosts):
+    """The hosts notice each change without `tessera doctor`."""
+    one, two = hosts
+    options = pathlib.Path(site.dir, "options")
+    os.rename(agent, agent + ".away")
+    results.check("a hook that disappears is noticed", hooks_show(hosts, "is not installed"), str(one.warnings()))
+    if lib.LONG:
+        in_step(one.stop().start(), two)
+        results.check("and still after a restart", lib.wait_until(
+            lambda: "is not installed" in two.hosts()[one.name]["report"].get("fence_error", ""), 20, 0.1))
+    mark(agent, "repeats")
+    options.write_text(f"token={'SESAME' * 30}\nip=192.0.2.7\npassword=HUNTER2\r\nbmc_pin = G\u00e4TE77 \nlanplus=1\n", encoding="utf-8")
+    os.rename(agent + ".away", agent)
+    results.check("a hook's error keeps what is no secret", hooks_show(hosts, "*** ip=192.0.2.7 password=***  bmc_pin = ***  lanplus=1"),
+                  str(one.warnings()))
+    said = one.command("doctor")[1]
+    texts = [said, str(one.status()), str(two.status()), one.log(), two.log()]
+    results.equal("no secret is in doctor's output, a status or a log", [text for text in texts if re.search("HUNTER|SESAME|TE77", text)], [])
+    options.chmod(0o644)
+    results.equal("doctor warns of options that others can read",
+                  ["FENCE_OPTIONS_EXPOSED" in text for text in (said, one.command("doctor")[1])], [False, True])
+    mark(agent, "works")
+    options.write_text(OPTIONS, encoding="utf-8")
+    results.check("new options are tried", hooks_show(hosts, None), str(one.warnings()))
+
+
 def fencing(site, results):
     agent, one, two = with_agents(site)
+    results.check("the hosts try their hooks when they meet", hooks_show((one, two), None) and os.path.exists(agent + ".log"))
     for way, finding in (("fails", "no route to the BMC"), ("off", "another machine"), ("works", None)):
         mark(agent, way)
         said = one.command("doctor")[1]
@@ -190,6 +230,7 @@ def fencing(site, results):
         results.check("the status of both hosts agrees", lib.wait_until(lambda: all(
             (host.status()["tolerance"]["any_host"], "fence_hook" in host.warnings().get("EVEN_VOTERS", "")) == (not finding, bool(finding))
             for host in (one, two)), 10), str(two.warnings()))
+    changed_hooks(site, results, agent, one, two)
     two.kill()
     results.check("the survivor takes over by itself", lib.wait_until(lambda: one.generation().get("id") and one.ready(), 40, 0.1))
     results.equal("the hook got its options, and then the host and the action", calls(agent),

@@ -14,12 +14,16 @@ struct fence_call {
     bool off; /* switch the host off; otherwise only ask for its state */
     char host[64];
     uint64_t timeout_ms;
+    uint64_t unless_stamp; /* not 0: skip the call if the hook's files still have this stamp */
     atomic_bool canceled;
     void (*done)(struct fence_call *call); /* runs once, and never inside the call that began it */
     /* the outcome */
     int status;  /* 0: the device has confirmed the state */
     bool is_off; /* that state */
     struct err err;
+    uint64_t stamp;       /* changes with the program and its options file; 0: there are no files */
+    bool skipped;         /* because of unless_stamp; the rest of the outcome is not set */
+    bool options_exposed; /* every user may read or write the options file */
     /* for whoever carries it out */
     struct work work;
     const struct fence_hook *hook;

@@ -15,6 +15,8 @@ enum {
     MARGIN_MS = 5000,    /* the hosts notice the silence at different times */
     QUESTION_MS = 20000, /* `tessera doctor` waits for the answer */
     RETRY_MS = 30000,    /* between status calls, while the hook is known to fail */
+    RECHECK_MS = 60000,  /* between status calls, while it works */
+    WATCH_MS = 1000,     /* between looks at its files; a change causes a status call */
 };
 
 static uint64_t turn_ms(const struct pair *p)
@@ -48,8 +50,10 @@ static bool still_alone(struct pair *p)
 }
 
 /* @failure NULL: the call has worked. */
-static void note_outcome(struct pair *p, const char *failure)
+static void note_outcome(struct pair *p, const struct fence_call *call, const char *failure)
 {
+    p->fencing.tried_for = p->now.other >> 16;
+    p->fencing.stamp = call->stamp;
     p->fencing.broken = failure != NULL;
     p->fencing.called_ms = cluster_now(p->c);
     if (failure != NULL) {
@@ -74,17 +78,18 @@ static void fenced(struct fence_call *call)
         log_error("cluster", "FENCE_FAILED: host %s was not switched off: %s", call->host,
                   call->err.msg);
         p->fencing.failed = true;
-        note_outcome(p, call->err.msg);
+        note_outcome(p, call, call->err.msg);
     }
     cluster_unpend(c);
 }
 
 static void call_start(struct pair *p, struct fence_call *call, uint64_t timeout_ms,
-                       void (*done)(struct fence_call *call))
+                       uint64_t unless_stamp, void (*done)(struct fence_call *call))
 {
     memset(call, 0, sizeof(*call));
     call->off = call == &p->fencing.call;
     call->timeout_ms = timeout_ms;
+    call->unless_stamp = unless_stamp;
     call->done = done;
     pair_other_name(p->c, call->host);
     p->c->pending++;
@@ -98,41 +103,78 @@ static bool other_answers(const struct pair *p)
     return p->now.leader != 0 && p->now.votes && p->now.other_votes;
 }
 
-static void answered(struct fence_call *call)
+static void ask_status(struct pair *p, uint64_t unless_stamp);
+
+static void take_answer(struct pair *p, const struct fence_call *call)
 {
-    struct pair *p = container_of(call, struct pair, fencing.question);
     struct cluster_op *op = p->fencing.asker;
     bool answers = other_answers(pair_look(p->c));
+    const char *failure = call->status != 0 ? call->err.msg
+                          : call->is_off && answers
+                              ? "it says that the other host is off, but that host answers"
+                              : NULL;
     p->fencing.asker = NULL;
-    p->fencing.asking = false;
-    note_outcome(p, call->status != 0 ? call->err.msg
-                    : call->is_off && answers
-                        ? "it says that the other host is off, but that host answers"
-                        : NULL);
+    if (failure != NULL && !p->fencing.broken && !p->c->closing) {
+        log_warn("cluster", "this host cannot rely on its fence_hook: %s", failure);
+    }
+    note_outcome(p, call, failure);
     if (!p->c->closing) {
         report_send(p->c);
     }
     if (op != NULL) {
-        json_t *out = json_pack("{s:s,s:s,s:b,s:b}", "host", call->host, "power",
+        json_t *out = json_pack("{s:s,s:s,s:b,s:b,s:b}", "host", call->host, "power",
                                 call->status != 0 ? "unknown"
                                 : call->is_off    ? "off"
                                                   : "on",
-                                "host_answers", answers, "first", is_first(p));
+                                "host_answers", answers, "first", is_first(p), "options_exposed",
+                                call->options_exposed);
         if (call->status != 0) {
             json_set_str(out, "error", call->err.msg);
         }
         op_done(op, 0, out, NULL);
     }
+}
+
+static void answered(struct fence_call *call)
+{
+    struct pair *p = container_of(call, struct pair, fencing.question);
+    struct cluster_op *op = p->fencing.asker;
+    p->fencing.asking = false;
+    if (!call->skipped) {
+        take_answer(p, call);
+    } else if (op != NULL && !p->c->closing) {
+        ask_status(p, 0);
+    } else if (op != NULL) {
+        p->fencing.asker = NULL;
+        op_fail(op, TSR_EUNAVAILABLE, "The host is stopping.");
+    }
     cluster_unpend(p->c);
 }
 
-static void ask_status(struct pair *p)
+static void ask_status(struct pair *p, uint64_t unless_stamp)
 {
     uint64_t timeout_ms = p->o.fence_timeout_ms;
     if (!p->fencing.asking) {
         p->fencing.asking = true;
+        p->fencing.watch_ms = cluster_now(p->c);
         call_start(p, &p->fencing.question, timeout_ms < QUESTION_MS ? timeout_ms : QUESTION_MS,
-                   answered);
+                   unless_stamp, answered);
+    }
+}
+
+/* Only while the other host answers is it known what the hook must say. */
+static void try_hook(struct pair *p)
+{
+    const struct fencing *f = &p->fencing;
+    uint64_t now = cluster_now(p->c);
+    if (p->o.fence == NULL || p->now.other == 0 || !other_answers(p) || p->c->stopping) {
+        return;
+    }
+    if (f->tried_for != p->now.other >> 16 ||
+        now - f->called_ms >= (f->broken ? RETRY_MS : RECHECK_MS)) {
+        ask_status(p, 0);
+    } else if (f->stamp != 0 && now - f->watch_ms >= WATCH_MS) {
+        ask_status(p, f->stamp);
     }
 }
 
@@ -146,7 +188,7 @@ void fence_op_status(struct cluster_op *op)
         op_fail(op, TSR_EBUSY, "fence_hook is being tried already.");
     } else {
         p->fencing.asker = op;
-        ask_status(p);
+        ask_status(p, 0);
     }
 }
 
@@ -160,10 +202,7 @@ void fence_tick(struct cluster *c)
         f->turn = 0;
         f->failed = false;
     }
-    if (f->broken && other_answers(p) && !c->stopping &&
-        cluster_now(c) - f->called_ms >= RETRY_MS) {
-        ask_status(p);
-    }
+    try_hook(p);
     if (f->calling) {
         atomic_store(&f->call.canceled, !still_alone(p));
         return;
@@ -177,7 +216,7 @@ void fence_tick(struct cluster *c)
     if (!late) { /* otherwise the call could reach into the other host's turn */
         f->calling = true;
         f->term = p->now.term;
-        call_start(p, &f->call, p->o.fence_timeout_ms, fenced);
+        call_start(p, &f->call, p->o.fence_timeout_ms, 0, fenced);
         log_warn("cluster", "host %s has been silent for %llu s: fence_hook switches it off",
                  f->call.host, (unsigned long long)(silent_ms / 1000));
     }

@@ -6,10 +6,16 @@
 
 #include "cluster/endpoint/hook.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/redact.h"
 #include "tessera/cluster/pair.h"
 #include "tessera/sys/fs.h"
 
-enum { STATUS_OFF = 2, OPTIONS_MAX = PROCESS_INPUT_MAX - 128 };
+enum {
+    STATUS_OFF = 2,
+    OPTIONS_MAX = PROCESS_INPUT_MAX - 128,
+    OTHERS_READ_WRITE = 06,
+    FLAG_MAX = 3
+};
 
 /* The file is read at each call, so that a new password needs no restart. */
 static int read_options(const char *path, char out[PROCESS_INPUT_MAX], struct err *err)
@@ -32,6 +38,62 @@ static int read_options(const char *path, char out[PROCESS_INPUT_MAX], struct er
     return 0;
 }
 
+/* A hook may have any names for its secrets, so only values that are known to be none are shown.
+ * Short ones are flags and numbers, such as lanplus=1. */
+static bool is_secret(const char *name, size_t value_size)
+{
+    static const char *const shown[] = {"ip", "ipaddr", "ipport", "port", "plug", "action"};
+    for (size_t i = 0; i < array_len(shown); i++) {
+        if (strcmp(name, shown[i]) == 0) {
+            return false;
+        }
+    }
+    return value_size > FLAG_MAX || strcasestr(name, "pass") != NULL ||
+           strcasestr(name, "pw") != NULL;
+}
+
+/* The error has the end of the hook's output, which may repeat @options. Those are overwritten. */
+static void hide_secrets(char *options, const char *program, struct err *err)
+{
+    size_t named = strlen(program);
+    char *said = err->msg + (strncmp(err->msg, program, named) == 0 ? named : 0), *rest = NULL;
+    for (char *line = strtok_r(options, "\r\n", &rest); line != NULL;
+         line = strtok_r(NULL, "\r\n", &rest)) {
+        char *value = strchr(line, '=');
+        if (value == NULL) {
+            continue;
+        }
+        *value++ = '\0';
+        for (char *c = value; *c != '\0'; c++) {
+            *c = *c >= ' ' && *c < 0x7f ? *c : ' '; /* as process_run shows it */
+        }
+        value += strspn(value, " ");
+        size_t size = strlen(value);
+        while (size > 0 && value[size - 1] == ' ') {
+            size--;
+        }
+        if (is_secret(line, size)) {
+            redact_secret(said, value, size);
+        }
+    }
+}
+
+/* Any write, chmod, chown or replacement of a file changes its ctime or its inode. */
+static void look_at_files(struct fence_call *call)
+{
+    struct fs_stat program = {0}, options = {0};
+    (void)fs_stat(fs_real(), call->hook->program, &program); /* a missing file counts as zeros */
+    (void)fs_stat(fs_real(), call->hook->options_file, &options);
+    uint64_t facts[] = {program.inode, (uint64_t)program.ctime_ns, options.inode,
+                        (uint64_t)options.ctime_ns};
+    for (size_t i = 0; i < array_len(facts); i++) {
+        call->stamp = call->stamp * 31 + facts[i];
+    }
+    call->stamp = call->stamp << 1 | 1;
+    call->skipped = call->stamp == call->unless_stamp;
+    call->options_exposed = (options.mode & OTHERS_READ_WRITE) != 0;
+}
+
 static bool is_canceled(void *arg)
 {
     struct fence_call *call = arg;
@@ -44,6 +106,10 @@ static void call_run(struct work *work)
     const char *action = call->off ? "off" : "status", *path = call->hook->options_file;
     char input[PROCESS_INPUT_MAX] = "", event[32], host[96];
     int code = -1;
+    look_at_files(call);
+    if (call->skipped) {
+        return;
+    }
     call->status = path[0] != '\0' ? read_options(path, input, &call->err) : 0;
     if (call->status != 0) {
         return;
@@ -61,6 +127,10 @@ static void call_run(struct work *work)
                                 .stop = is_canceled,
                                 .arg = call};
     call->status = hook_run(call->hook->program, p, &call->err);
+    input[used] = '\0';
+    if (call->status == TSR_EIO) {
+        hide_secrets(input, call->hook->program, &call->err);
+    }
     call->is_off = call->off ? call->status == 0 : code == STATUS_OFF;
     call->status = call->is_off ? 0 : call->status;
 }

@@ -316,6 +316,9 @@ void pair_report(struct cluster *c, json_t *report)
     }
     if (p->fencing.broken) {
         json_set_str(report, "fence_error", p->fencing.failure);
+    } else if (p->o.fence != NULL && p->now.other != 0 &&
+               p->fencing.tried_for != p->now.other >> 16) {
+        json_set_str(report, "fence_error", "it has not been tried yet");
     }
     if (p->now.offer_term != 0) {
         json_object_set_new(report, "offers_vote",

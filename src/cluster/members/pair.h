@@ -23,6 +23,8 @@ struct fencing {
     bool calling, asking, failed;
     bool broken;              /* the last call showed that the hook cannot be relied on */
     uint64_t called_ms;       /* when that call ended */
+    uint64_t tried_for;       /* the host that it was about; 0: there was no call yet */
+    uint64_t stamp, watch_ms; /* of the hook's files at that call; when they were last compared */
     struct cluster_op *asker; /* waits for the question */
     uint64_t term;            /* when the call began */
     uint64_t turn;            /* how many turns this host has used in the present silence */

@@ -152,10 +152,10 @@ static void warn_two_voters(struct cluster *c, const struct tolerance *t, json_t
         const struct host_seen *seen = health_seen(c, t->hosts[i].id);
         const char *error = seen != NULL ? json_str(seen->report, "fence_error") : NULL;
         if (error != NULL && t->count == 2) {
-            status_warn(list, "EVEN_VOTERS",
-                        "2 voters: host %s cannot take over by itself until `tessera doctor` there "
-                        "accepts its fence_hook: %s",
-                        t->hosts[i].name, error);
+            status_warn(
+                list, "EVEN_VOTERS",
+                "2 voters: host %s cannot take over by itself until its fence_hook works: %s",
+                t->hosts[i].name, error);
             return;
         }
     }

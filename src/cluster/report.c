@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cluster/endpoint/endpoint.h"
 #include "cluster/internal.h"
 #include "cluster/members/pair.h"
 #include "cluster/jobs/jobs.h"
@@ -115,6 +116,15 @@ static json_t *make_table(struct cluster *c)
     return out;
 }
 
+static void store_report(struct cluster *c, struct host_seen *s, json_t *report)
+{
+    json_decref(s->report);
+    s->report = json_incref(report);
+    if (s->id != c->o.self) {
+        endpoint_heard(c->o.endpoint, s->id, report);
+    }
+}
+
 /* For `status` from this host: what the others reported, as the leader knows it. */
 static void take_reports(struct cluster *c, json_t *reports)
 {
@@ -124,8 +134,7 @@ static void take_reports(struct cluster *c, json_t *reports)
     {
         struct host_seen *s = health_seen(c, strtoull(id, NULL, 10));
         if (s != NULL && !c->leader) {
-            json_decref(s->report);
-            s->report = json_incref(report);
+            store_report(c, s, report);
         }
     }
     if (!c->leader) {
@@ -226,8 +235,7 @@ static void note_report(struct cluster *c, uint64_t from, json_t *report)
     if (json_str(s->report, "disk") != NULL && json_str(report, "disk") == NULL) {
         planner_want(c); /* its disk is back: it gets the images that it missed */
     }
-    json_decref(s->report);
-    s->report = json_incref(report);
+    store_report(c, s, report);
     clock_heard(c, s);
     rejoin_heard(c, s);
     addresses_heard(c, s);
@@ -244,8 +252,7 @@ static void keep_report(struct cluster *c, uint64_t from, json_t *report)
 {
     struct host_seen *s = health_seen(c, from);
     if (s != NULL) {
-        json_decref(s->report);
-        s->report = json_incref(report);
+        store_report(c, s, report);
     }
 }
 

@@ -270,6 +270,7 @@ void keystone_warn(void *daemon, json_t *warnings);
 /* virtual_ip.c: by what clients find the host that is the admin endpoint. */
 void virtual_ip_clear(const struct config *cfg); /* what an earlier process left */
 int virtual_ip_open(struct daemon *d, struct err *err);
+void virtual_ip_save_clients(const struct daemon *d); /* for the next virtual_ip_open */
 /* The virtual IP gets a listener of its own where none on all addresses has its port. */
 int virtual_ip_listen(struct worker *w, struct err *err);
 void virtual_ip_url(const struct config *cfg, char *out, size_t size);

@@ -3,6 +3,7 @@
 #include "tessera/sys/virtual_ip.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <time.h>
 #include <unistd.h>
@@ -10,6 +11,7 @@
 #include "daemon/daemon.h"
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
+#include "tessera/sys/fs.h"
 
 /* the value of virtual_ip_interface on a host that never takes the address */
 static const char never[] = "none";
@@ -43,6 +45,42 @@ void virtual_ip_clear(const struct config *cfg)
     }
 }
 
+/* A takeover restarts the process, and the dead holder cannot report its clients again. */
+static const char clients_file[] = "clients.json";
+
+void virtual_ip_save_clients(const struct daemon *d)
+{
+    const json_t *heard = endpoint_heard_clients(d->endpoint);
+    char path[PATH_BYTES];
+    size_t size = 0;
+    if (json_object_size(heard) == 0) {
+        return;
+    }
+    path_join(path, d->cfg.data_dir, clients_file);
+    char *text = json_text(heard, &size);
+    int rv = text != NULL ? fs_write_file(fs_real(), path, text, size) : TSR_ENOMEM;
+    free(text);
+    if (rv != 0) {
+        log_warn("daemon", "%s cannot be written, so clients of the other host may hang: %s", path,
+                 err_text(rv));
+    }
+}
+
+static void load_clients(struct daemon *d)
+{
+    enum { FILE_MAX = 4 << 20 };
+    char path[PATH_BYTES], *text = NULL;
+    size_t size = 0;
+    path_join(path, d->cfg.data_dir, clients_file);
+    if (fs_read_file(fs_real(), path, FILE_MAX, &text, &size) == 0) {
+        json_t *heard = json_parse(text, size);
+        endpoint_inherit_clients(d->endpoint, heard);
+        json_decref(heard);
+        free(text);
+    }
+    (void)fs_unlink(fs_real(), path);
+}
+
 int virtual_ip_open(struct daemon *d, struct err *err)
 {
     const struct config *cfg = &d->cfg;
@@ -66,7 +104,11 @@ int virtual_ip_open(struct daemon *d, struct err *err)
     o.pool = d->endpoint_pool;
     o.hook_pool = d->hook_pool;
     rv = rv == 0 ? endpoint_new(&o, &d->endpoint) : rv;
-    return rv == 0 ? 0 : err_set(err, rv, "cannot start threads");
+    if (rv != 0) {
+        return err_set(err, rv, "cannot start threads");
+    }
+    load_clients(d);
+    return 0;
 }
 
 /* --- listening ------------------------------------------------------------------------------ */

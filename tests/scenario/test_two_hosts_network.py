@@ -9,6 +9,7 @@ import time
 import lib
 import netlab
 from test_virtual_ip import IP4, URL, Watch
+from test_virtual_ip_harm import Receivers, is_reported
 
 SLOW = True
 # The agent's "power switch" is the pid of the other host's daemon, which the test writes down.
@@ -22,7 +23,7 @@ echo "$TESSERA_FENCE_HOST" >>"$0.log"
 
 class Lab(netlab.NetCluster):
     def form(self):
-        self.agent, self.images = os.path.join(self.dir, "agent"), []
+        self.agent, self.images, self.large = os.path.join(self.dir, "agent"), [], None
         self.write("", AGENT)
         os.chmod(self.agent, 0o755)
         self.settings = {"virtual_ip": f"{IP4}/24", "fence_hook": self.agent, "fence_timeout_ms": "2s"}
@@ -80,10 +81,30 @@ def reboots(lab, results):
         results.check("the host returns", lab.whole())
 
 
-def crash(lab, results, member):
-    member.process.kill()
-    member.process.wait()
-    check_service(lab, results, f"after a fenced crash of {member.name}")
+def crash(lab, results, member, by_hand=False):
+    """The host has the address and loses its power, so its kernel resets no connection."""
+    other = next(m for m in lab.members if m is not member)
+    if lib.wait_until(lab.holder, 10) is not member:
+        lab.must(other.name, "admin-endpoint", "move", member.name)
+    lib.wait_until(lambda: lab.holder() is member and lab.reads(), 20)
+    with contextlib.closing(Receivers(lab, lab.large, lab.token(member.name), [IP4])) as clients:
+        lib.wait_until(lambda: is_reported(lab, member, clients), 10)
+        lab.client_port(member.name, False)
+        if by_hand:
+            lab.write(".fails", "")
+        member.process.kill()
+        member.process.wait()
+        member.inside("ip", "addr", "flush", "dev", "clients", "to", IP4)
+        early = sorted(clients.ended)
+        if by_hand:
+            lib.wait_until(lambda: not lab.status(other.name)["ready"], 20)
+            lab.must(other.name, "cluster", "takeover", "--yes")
+            os.unlink(lab.agent + ".fails")
+        lib.wait_until(lambda: Watch.has(other)[0], 60)
+        hanging = clients.hanging(10)  # before an upload ends the wait for events
+        results.check("no client of the dead holder hangs after the takeover", not early and not hanging, f"{early} {hanging}")
+    check_service(lab, results, f"after a crash of {member.name}")
+    lab.heal()
     member.start()
     results.check("the host rejoins", lab.whole() and lib.wait_until(lab.reads, 20))
 
@@ -155,12 +176,16 @@ def main():
         return results.close()
     with Lab(2) as lab:
         results.check("the pair forms", lab.whole() and lib.wait_until(lab.works, 20))
+        with lib.Client(lab, "host1") as client:
+            lab.large = client.create("large").json()["id"]
+            results.equal("a large image is stored", client.upload(lab.large, bytes(32 * lib.MIB)).status, 204)
         watch = Watch(lab)
         try:
             reboots(lab, results)
             crash(lab, results, lab.members[1])
             if lib.LONG:
                 crash(lab, results, lab.members[0])
+                crash(lab, results, lab.members[0], by_hand=True)
                 restarted_holder(lab, results)
                 broken_link(lab, results)
                 lab.heal()

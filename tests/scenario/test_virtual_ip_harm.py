@@ -66,10 +66,10 @@ def request(lab, address, path, timeout=30, token=""):
 class Receivers:
     """Clients that send nothing after their request: one reads slowly, one has a full window, and one waits for an event that does not come."""
 
-    def __init__(self, lab, image, token):
+    def __init__(self, lab, image, token, virtual_ips=(IP4, IP6)):
         self.ended, self.threads, self.sockets, self.over = set(), {}, [], threading.Event()
         path = f"/v2/images/{image}/file"
-        for address in (IP4, IP6):
+        for address in virtual_ips:
             for kind, asked in ((self.reads, path), (self.is_full, path), (self.waits, "/v1/events?about=images&after={}&wait=25")):
                 s = request(lab, address, asked.format(newest_event(lab)) if "{}" in asked else asked, token=token)
                 if asked == path:
@@ -185,12 +185,17 @@ def without_power(lab, holder):
     lab.heal()
 
 
-def is_reported(lab, holder):
+def leader_without_power(lab, holder):
+    """The host that is elected next starts without any reports."""
+    return without_power(lab, holder)
+
+
+def is_reported(lab, holder, receivers):
     """Whether the other hosts know the holder's clients."""
     def clients(name):
         host = next(h for h in lab.status(name)["hosts"] if h["name"] == holder.name)
-        return host.get("report", {}).get("endpoint", {}).get("clients", [])
-    return all(len(clients(name)) >= 6 for name in lab.names())
+        return {int(peer.rsplit(":", 1)[1]) for _, peer in host.get("report", {}).get("endpoint", {}).get("clients", [])}
+    return all(clients(name) >= {s.getsockname()[1] for s in receivers.sockets} for name in lab.names())
 
 
 def firewall(action):
@@ -200,9 +205,11 @@ def firewall(action):
 
 def notice(lab, results, image, fault):
     holder = lab.holder()
+    if fault is leader_without_power and lib.wait_until(lab.leader, 10) != holder.name:
+        lab.must(holder.name, "leader", "transfer", holder.name)
     with contextlib.closing(Receivers(lab, image, lab.token("host1"))) as clients:
-        if fault is without_power:
-            lib.wait_until(lambda: is_reported(lab, holder), 10)
+        if fault in (without_power, leader_without_power):
+            lib.wait_until(lambda: is_reported(lab, holder, clients), 10)
         early, began, others = sorted(clients.ended), time.monotonic(), busy.Busy()
         what = f"the holder is {fault.__name__.replace('_', ' ')}"
         try:
@@ -227,7 +234,7 @@ def clients_notice(lab, results):
     for fault in (moved, stopped, killed, paused, *((in_maintenance, cut_off) if lib.LONG else ())):
         notice(lab, results, image, fault)
     firewall("-D")
-    for fault in (unplugged, *((without_power,) if lib.LONG else ())):
+    for fault in (unplugged, *((without_power, leader_without_power) if lib.LONG else ())):
         notice(lab, results, image, fault)
 
 

@@ -16,6 +16,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "tessera/base/json.h"
 #include "tessera/sys/loop.h"
 #include "tessera/sys/virtual_ip.h"
 
@@ -40,6 +41,12 @@ struct endpoint_options {
 int endpoint_new(const struct endpoint_options *options, struct endpoint **out);
 /* Removes the address, and lets the program end, which takes some seconds at most. Accepts NULL. */
 void endpoint_close(struct endpoint *e, void (*cb)(void *arg), void *arg);
+
+/* The clients that other hosts had at the virtual IP, whose connections this host resets when it
+ * takes the address. The result is borrowed, and may be NULL, as may @e. */
+const json_t *endpoint_heard_clients(const struct endpoint *e);
+/* Takes that result from the process before a restart. It ignores what it cannot use. */
+void endpoint_inherit_clients(struct endpoint *e, json_t *heard);
 
 /* The URL of the virtual IP, or "". @e may be NULL. */
 const char *endpoint_url(const struct endpoint *e);

@@ -1,5 +1,8 @@
 #include "cluster/endpoint/clients.h"
 
+#include <stdio.h>
+#include <stdlib.h>
+
 #include "cluster/internal.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/str.h"
@@ -20,21 +23,57 @@ static void add_to_remind(struct clients *k, const json_t *list)
     }
 }
 
-void clients_job_start(struct clients *k, struct cluster *c, unsigned sets)
+static void heard_set(struct clients *k, uint64_t host, json_t *list)
+{
+    char id[24];
+    (void)snprintf(id, sizeof(id), "%llu", (unsigned long long)host);
+    (void)json_object_del(k->heard, id);
+    if (json_array_size(list) == 0) {
+        return;
+    }
+    k->heard = k->heard != NULL ? k->heard : json_object();
+    if (json_object_size(k->heard) == CLUSTER_HOSTS_MAX) { /* the oldest is of a removed host */
+        (void)json_object_del(k->heard, json_object_iter_key(json_object_iter(k->heard)));
+    }
+    (void)json_object_set(k->heard, id, list);
+}
+
+void clients_heard(struct clients *k, uint64_t host, const json_t *report)
+{
+    if (report != NULL) {
+        heard_set(k, host, json_arr(report, "clients"));
+    }
+}
+
+void clients_inherit(struct clients *k, json_t *heard)
+{
+    const char *id;
+    json_t *list;
+    json_object_foreach(heard, id, list)
+    {
+        heard_set(k, strtoull(id, NULL, 10), list);
+    }
+}
+
+void clients_job_start(struct clients *k, unsigned sets)
 {
     k->remind_count = 0;
     if (sets >= CLIENTS_REMINDERS) {
         json_decref(k->former);
-        k->former = NULL;
+        json_decref(k->heard);
+        k->former = k->heard = NULL;
         return;
     }
     /* The last report of a dead host stays for a long time. So the hosts take turns to come first,
      * in case there is no room for all. */
-    for (size_t i = 0; c != NULL && i < c->seen_count; i++) {
-        const struct host_seen *s = &c->seen[(i + sets) % c->seen_count];
-        if (s->id != c->o.self) {
-            add_to_remind(k, json_arr(json_obj(s->report, "endpoint"), "clients"));
-        }
+    const json_t *lists[CLUSTER_HOSTS_MAX];
+    size_t count = 0;
+    for (void *at = json_object_iter(k->heard); at != NULL;
+         at = json_object_iter_next(k->heard, at)) {
+        lists[count++] = json_object_iter_value(at);
+    }
+    for (size_t i = 0; i < count; i++) {
+        add_to_remind(k, lists[(i + sets) % count]);
     }
     add_to_remind(k, k->former);
 }
@@ -84,4 +123,5 @@ void clients_close(struct clients *k)
 {
     json_decref(k->present);
     json_decref(k->former);
+    json_decref(k->heard);
 }

@@ -8,8 +8,6 @@
 #include "tessera/base/json.h"
 #include "tessera/cluster/endpoint.h"
 
-struct cluster;
-
 enum {
     CLIENTS_MAX = 256, /* in a report, which every host gets twice a second */
     /* A new holder reminds clients the first so many times that it sets the address. Packets get
@@ -22,6 +20,8 @@ enum {
 struct clients {
     json_t *present; /* the clients at read_ms */
     json_t *former;  /* those that this host had when it dropped the address, which may return */
+    /* {host id: list}: what the other hosts reported last. A new leader forgets their reports. */
+    json_t *heard;
     uint64_t read_ms;
     /* the pool's thread uses these while a job runs */
     struct virtual_ip_client to_remind[2 * CLIENTS_MAX], read[CLIENTS_MAX];
@@ -29,8 +29,13 @@ struct clients {
     bool was_read;
 };
 
-/* A job is about to set the address, after @sets others since this host took it. @c may be NULL. */
-void clients_job_start(struct clients *k, struct cluster *c, unsigned sets);
+/* @report is the endpoint's part of a report of another host. */
+void clients_heard(struct clients *k, uint64_t host, const json_t *report);
+/* Takes what `heard` was in the previous process. */
+void clients_inherit(struct clients *k, json_t *heard);
+
+/* A job is about to set the address, after @sets others since this host took it. */
+void clients_job_start(struct clients *k, unsigned sets);
 /* A job calls these two. */
 void clients_remind(struct clients *k, const struct endpoint_options *o);
 void clients_read(struct clients *k, struct virtual_ip_net *net);

@@ -170,7 +170,7 @@ static void job_start(struct endpoint *e, enum holding_job job)
     e->end_ms = e->h.sent_ms + LEASE_VALID_MS;
     e->announce = job == HOLDING_SET && e->h.announced < HOLDING_ANNOUNCES;
     if (job == HOLDING_SET) {
-        clients_job_start(&e->clients, e->record.c, e->h.announced);
+        clients_job_start(&e->clients, e->h.announced);
     }
     e->work = (struct work){.loop = e->o.loop, .run = job_run, .done = job_done};
     pool_submit(e->o.pool, &e->work);
@@ -348,6 +348,23 @@ void endpoint_close(struct endpoint *e, void (*cb)(void *arg), void *arg)
 struct endpoint_record *endpoint_record(struct endpoint *e)
 {
     return &e->record;
+}
+
+void endpoint_heard(struct endpoint *e, uint64_t host, const json_t *report)
+{
+    if (e != NULL) {
+        clients_heard(&e->clients, host, json_obj(report, "endpoint"));
+    }
+}
+
+const json_t *endpoint_heard_clients(const struct endpoint *e)
+{
+    return e != NULL ? e->clients.heard : NULL;
+}
+
+void endpoint_inherit_clients(struct endpoint *e, json_t *heard)
+{
+    clients_inherit(&e->clients, heard);
 }
 
 const char *endpoint_url(const struct endpoint *e)

@@ -35,6 +35,9 @@ void endpoint_release(struct endpoint *e, uint64_t epoch, void (*cb)(void *arg),
  * none answers or this host cannot ask. It may run inside this call. */
 void endpoint_probe(struct endpoint *e, void (*cb)(void *arg, int status), void *arg);
 
+/* Another host's report has arrived, directly or through the leader. */
+void endpoint_heard(struct endpoint *e, uint64_t host, const json_t *report);
+
 /* report.c: {unfit, text, hook, clients}, for the host's report to the leader. The texts say what
  * is wrong. */
 json_t *endpoint_trouble(const struct endpoint *e); /* NULL without a virtual IP */

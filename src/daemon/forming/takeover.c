@@ -31,6 +31,7 @@ static void restart(struct timer *timer)
     if (atomic_load(&t->d->stopping)) {
         _exit(0);
     }
+    virtual_ip_save_clients(t->d);
     exec_self(t->d->argv);
     log_error("daemon", "cannot restart for the takeover; start the service again");
     _exit(EXIT_RESOURCES);

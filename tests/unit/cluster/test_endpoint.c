@@ -180,6 +180,44 @@ static void a_host_that_gets_the_address_back_reminds_its_own_clients(void **sta
     end();
 }
 
+static void hears(uint64_t host, const char *text)
+{
+    json_t *report = json_parse(text, strlen(text));
+    endpoint_heard(e, host, report);
+    json_decref(report);
+}
+
+static void the_clients_of_other_hosts_are_remembered_through_a_restart(void **state)
+{
+    (void)state;
+    static const char one[] =
+        "{\"endpoint\":{\"clients\":[[\"10.0.0.10:9292\",\"10.0.0.5:1000\"],[7],null]}}";
+    static struct virtual_ip_ops ops;
+    begin("");
+    start();
+    for (uint64_t host = 1; host <= 2 * CLUSTER_HOSTS_MAX; host++) {
+        hears(host, one);
+    }
+    hears(2 * CLUSTER_HOSTS_MAX, "{\"endpoint\":{}}");     /* it has no clients any more */
+    hears(2 * CLUSTER_HOSTS_MAX - 1, "{\"damage\":true}"); /* this says nothing about them */
+    json_t *saved = json_deep_copy(endpoint_heard_clients(e));
+    end();
+    begin("");
+    ops = *kernel.net.ops;
+    ops.remind = kernel_remind;
+    kernel.net.ops = &ops;
+    reminded = 0;
+    start();
+    endpoint_inherit_clients(e, NULL);
+    json_set_int(saved, "junk", 1);
+    endpoint_inherit_clients(e, saved);
+    json_decref(saved);
+    holds(1, 20000);
+    check_int(reminded, (CLUSTER_HOSTS_MAX - 1) * CLIENTS_REMINDERS);
+    check(endpoint_heard_clients(e) == NULL);
+    end();
+}
+
 static void count_lines(void *arg, enum log_level level, const char *line)
 {
     unsigned *counts = arg;
@@ -507,6 +545,7 @@ static void a_program_that_hangs_is_ended(void **state)
 
 TEST_MAIN(cmocka_unit_test(the_addresses_are_there_while_the_lease_is),
           cmocka_unit_test(a_host_that_gets_the_address_back_reminds_its_own_clients),
+          cmocka_unit_test(the_clients_of_other_hosts_are_remembered_through_a_restart),
           cmocka_unit_test(late_renewals_keep_the_role_and_not_the_address),
           cmocka_unit_test(no_address_outlives_its_lease),
           cmocka_unit_test(a_process_that_stood_still_takes_the_address_off),

@@ -33,7 +33,7 @@
 
 #define WAY_OUT                                                                              \
     "put that file back from a copy. Or rename blobs/ and index/ in data_dir, and the host " \
-    "fetches its images from the others"
+    "fetches its images from the others. To keep them, see docs/disks.md"
 
 enum { DIRS = 256, PATH_MAX_BYTES = 1024, IDENTITY_MAX = 512, OBJECT_MAX = 16 * 1024 * 1024 + 64 };
 

@@ -74,6 +74,19 @@ def damaged_identity(cluster, results):
     results.check("the host then fetches its images", serves(cluster, "host1", image) and lib.wait_until(lambda: chunks(cluster, "host1"), 30))
 
 
+def identity_of_the_only_host(cluster, results, image):
+    """No other host has the image, so the manual's line must keep it."""
+    home = data(cluster, "host1")
+    page = pathlib.Path(lib.ROOT, "docs", "disks.md").read_text(encoding="utf-8")
+    line = re.search(r"^mv index index.old .*$", page, re.MULTILINE).group(0)
+    cluster.stop("host1")
+    (home / "blobs" / "identity").write_bytes(b"")
+    results.check("a damaged identity names the page", "docs/disks.md" in start_in_vain(cluster, "host1").stderr)
+    subprocess.run(["sh", "-c", line], cwd=home, check=True)
+    cluster.start("host1")
+    results.check("the only host keeps its image by that page", serves(cluster, "host1", image))
+
+
 def without_majority(cluster, results):
     """The host has a damaged log and waits for a majority in vain. Its log and store are on disks of their own."""
     cluster.stop("host1", "host2")
@@ -169,6 +182,7 @@ def only_voter(cluster, results):
     results.check("the next start finishes a reset that was killed",
                   (home / "before-reset-1" / "meta").exists() and remedy.on(cluster, "host1", "restore", backup).returncode == 0)
     cannot_start(cluster, results, image, backup)
+    identity_of_the_only_host(cluster, results, image)
 
 
 if __name__ == "__main__":

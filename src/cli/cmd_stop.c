@@ -63,6 +63,12 @@ static void print_stop(const json_t *answer)
     bool majority = json_bool(answer, "majority", true),
          address = json_bool(answer, "address", true);
     print_verdict(answer);
+    if (json_array_size(json_arr(answer, "separate_hosts")) > 0) {
+        (void)puts(
+            "  These hosts run as a separate cluster (GENERATION_SPLIT), and may have images "
+            "that this one lacks:");
+        print_names(json_arr(answer, "separate_hosts"), 0);
+    }
     if (!majority) {
         (void)puts(
             "  No majority of voters would be up: nothing could be changed until it is back.");
@@ -121,6 +127,10 @@ int cmd_ok_to_stop(struct cli *cli)
 {
     const char *zone = cli_option(cli, "--zone");
     json_t *answer = NULL;
+    if (cli_option(cli, "--zone") != NULL || cli_flag(cli, "--zone")) {
+        (void)fputs("tessera: --zone takes one zone, and may be given once\n", stderr);
+        return CLI_USAGE;
+    }
     if (cli->argc == 0 && zone == NULL) {
         return CLI_USAGE;
     }

@@ -58,6 +58,7 @@ const table = {
   NEW_GENERATION: ['Let the other hosts join again', '', () => invite],
   GENERATION_SPLIT: ['Decide which of the two clusters to keep', doctor],
   DRILL: ['Stop these hosts when the drill is over', 'systemctl stop tesserad'],
+  NO_HOST_IN_SERVICE: ['End the maintenance of a host', 'tessera host list'],
   MAINTENANCE_LONG: [(h) => `End the maintenance of ${h}`, '', (h) => ['End maintenance', () => endMaintenance(h)]],
   REPLICAS_LOW: ['Let the images get their copies', 'tessera replica list --missing'],
   FEW_ZONES: ['Let another zone take copies', 'tessera replica list --missing'],

@@ -113,6 +113,7 @@ export const drainButton = (h) => (canMove && up(h) && h.roles?.includes('image'
 /** What would stop working without the host. */
 function missed(check) {
   const texts = [
+    check.separate_hosts?.length > 0 && 'the separate cluster in which it runs may lose images',
     !check.majority && 'images cannot be changed',
     check.address === false && 'no host holds the virtual IP',
     check.images_unavailable > 0 && `${count(check.images_unavailable, 'image')} cannot be downloaded`,

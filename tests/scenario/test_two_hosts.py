@@ -12,6 +12,7 @@ import time
 import blame
 import lib
 import machines
+import remedy
 from test_upgrade import release
 
 # It behaves like a fence agent: arguments on standard input, and exit code 2 for a host that is off.
@@ -93,6 +94,16 @@ def planned_stops(site, results):
     results.check("the vote returns when maintenance ends", in_step(one, two) and leader.serves(image))
 
 
+def all_in_maintenance(site, results):
+    one, two = site.cluster(2, replicas=2)
+    in_step(one, two)
+    for host in (two, one):
+        one.must("host", "maintenance", host.name, "on")
+    blame.only(site, results, "both hosts are in maintenance", [one.name], "NO_HOST_IN_SERVICE",
+               besides={**PAIR, "ONE_VOTER": "one of them may have handed its vote over"})
+    remedy.mend(site, results, "NO_HOST_IN_SERVICE", one.name, HOST=one.name)
+
+
 def only_voter_crashes(site, results):
     one, two = site.cluster(2)
     one.upload(1)
@@ -116,6 +127,8 @@ def removal(site, results):
     one, two = site.cluster(2)
     image = one.upload(1)
     in_step(one, two)
+    for words in (("--zone", "a", "--zone", "b"), ("--zone=a", "--zone=b"), (two.name, "--zone")):
+        results.equal(f"ok-to-stop {' '.join(words)} is wrong usage", one.command("ok-to-stop", *words)[0], 2)
     code, said = one.command("host", "remove", two.name, "--yes")
     results.check("the refusal advises stopping the host first", code != 0 and "stop it first" in said, said)
     two.stop()
@@ -149,6 +162,7 @@ def takeover(site, results):
         code, said = one.command("cluster", "takeover", "--yes")
         results.check("the survivor takes over in the same process", code == 0 and one.process.poll() is None, said)
         results.check("a running `image download` continues", begun + download.stdout.read() == large[1] and download.wait() == 0)
+    results.check("the advice is for a takeover", remedy.of(site, one.name, "NEW_GENERATION").startswith("After a takeover"))
     later = one.upload(3)
     results.equal("a second takeover is refused", one.command("cluster", "takeover", "--yes")[0], 3)
     two.start()
@@ -275,6 +289,11 @@ def both_sides(site, results):
     theirs = two.upload(2)
     one.start()
     results.check("hosts that both took over say so when they meet", all(host.warns("GENERATION_SPLIT") for host in (one, two)))
+    results.check("the advice mentions the virtual IP, and is against a removal",
+                  "virtual IP" in remedy.of(site, one.name, "GENERATION_SPLIT") and "Do not remove" in remedy.of(site, one.name, "HOST_DOWN"))
+    for words, refused in ((("ok-to-stop", two.name), 1), (("host", "remove", two.name, "--yes"), 3)):
+        code, said = one.command(*words)
+        results.check(f"{' '.join(words)} is refused", code == refused and "separate cluster" in said, said)
     results.check("neither deletes anything", one.serves(mine) and two.serves(theirs))
 
 
@@ -294,4 +313,4 @@ def older_release(site, results):
 
 if __name__ == "__main__":
     raise SystemExit(machines.run("two_hosts", planned_stops, removal, takeover, fencing,
-                                  *([only_voter_crashes, bad_hooks, both_sides, older_release] if lib.LONG else [])))
+                                  *([all_in_maintenance, only_voter_crashes, bad_hooks, both_sides, older_release] if lib.LONG else [])))

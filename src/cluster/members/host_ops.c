@@ -13,6 +13,7 @@
 #include "cluster/internal.h"
 #include "cluster/placement/guard.h"
 #include "cluster/placement/last_replica.h"
+#include "cluster/status/notices.h"
 #include "cluster/status/outlook.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
@@ -459,6 +460,11 @@ void host_op_remove(struct cluster_op *op)
     json_decref(hosts);
     if (id == 0) {
         op_fail(op, TSR_ENOENT, "there is no host named %s", name);
+    } else if (!force && notices_runs_separately(c, name)) {
+        op_fail(op, TSR_ECONFLICT,
+                "host %s runs as part of a separate cluster, and may have images that this one "
+                "lacks: follow the advice for GENERATION_SPLIT, or use --force",
+                name);
     } else if (!force && id != c->o.self && health_fresh(c, id)) {
         doubt(op, id);
     } else if (!force && id == c->o.self) {

@@ -6,6 +6,7 @@
 #include "cluster/members/hosts.h"
 #include "cluster/placement/guard.h"
 #include "cluster/placement/orders.h"
+#include "cluster/status/notices.h"
 #include "cluster/status/outlook.h"
 #include "tessera/base/assert.h"
 
@@ -15,6 +16,18 @@ struct stop_check {
     struct cluster_op *op;
     struct guard_hosts hosts;
 };
+
+/* Nobody here knows what the stop of such a host would cost. */
+static uint64_t separate_hosts(struct cluster *c, const struct tolerance *t, uint64_t among)
+{
+    uint64_t set = 0;
+    for (size_t i = 0; i < t->count; i++) {
+        if ((among & host_set_of(i)) != 0 && notices_runs_separately(c, t->hosts[i].name)) {
+            set |= host_set_of(i);
+        }
+    }
+    return set;
+}
 
 static json_t *render(struct stop_check *s, const struct guard_result *result)
 {
@@ -27,10 +40,12 @@ static json_t *render(struct stop_check *s, const struct guard_result *result)
     }
     struct loss_cost cost = tolerance_cost(&o.t, stopped, LOSS_STOP);
     cost.unavailable = needed->count; /* what the hosts have just said overrides the records */
+    uint64_t separate = separate_hosts(s->op->c, &o.t, stopped);
     json_t *out = json_object();
     json_set_str(out, "host", json_str(s->op->args, "host"));
     json_object_set_new(out, "hosts", outlook_names(&o.t, stopped));
-    json_set_bool(out, "ok", loss_is_harmless(&cost));
+    json_set_bool(out, "ok", loss_is_harmless(&cost) && separate == 0);
+    json_object_set_new(out, "separate_hosts", outlook_names(&o.t, separate));
     json_set_bool(out, "majority", cost.majority);
     json_set_bool(out, "address", cost.address);
     json_object_set_new(out, "not_counted_on", outlook_names(&o.t, cost.excused));

@@ -146,6 +146,18 @@ static void warn_images(struct cluster *c, const struct tolerance *t, json_t *li
     }
 }
 
+static void warn_service(const struct tolerance *t, json_t *list)
+{
+    struct buf names = {0};
+    if (t->serving == 0 || (t->serving & ~t->resting) != 0) {
+        return;
+    }
+    add_hosts(&names, "", t, t->serving);
+    status_warn(list, "NO_HOST_IN_SERVICE", "every image host that runs is in maintenance: %s",
+                names.data != NULL ? names.data : "");
+    buf_free(&names);
+}
+
 static void warn_two_voters(struct cluster *c, const struct tolerance *t, json_t *list)
 {
     for (size_t i = 0; i < t->count; i++) {
@@ -208,6 +220,7 @@ void outlook_warnings(struct cluster *c, const struct outlook *o, bool known, js
 {
     if (known) {
         warn_images(c, &o->t, list);
+        warn_service(&o->t, list);
     }
     warn_voters(c, &o->t, list);
     warn_settings(c, &o->t, list);

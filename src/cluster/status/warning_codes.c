@@ -27,7 +27,9 @@ enum warning_severity warning_explain(json_t *warnings)
         for (size_t k = 0; k < array_len(codes); k++) {
             if (strcmp(codes[k].code, code) == 0) {
                 severity = codes[k].severity;
-                json_set_str(w, "remedy", codes[k].remedy);
+                if (json_str(w, "remedy") == NULL) { /* a special case may have its own */
+                    json_set_str(w, "remedy", codes[k].remedy);
+                }
             }
         }
         json_set_str(w, "severity", names[severity]);

@@ -134,18 +134,23 @@
       "Make sure that the other host is off, and run `tessera cluster takeover`. Then check "      \
       "the hook with `tessera doctor`.")                                                           \
     X(NEW_GENERATION, WARNING,                                                                     \
-      "The cluster was restored from a backup or recovered with `tesserad --recover`, and "        \
-      "the hosts that the text names have not joined it since.",                                   \
-      "After a restore, run `tessera host reset` on each of them, which keeps its images, "        \
-      "and then `tessera cluster join TOKEN`. After a recovery, start them, and they rejoin "      \
-      "by themselves. Remove hosts that are gone for good.")                                       \
+      "The cluster was restored from a backup, recovered with `tesserad --recover` or taken "      \
+      "over by one of two hosts, and the hosts that the text names have not joined it since.",     \
+      "After a takeover or a recovery, start these hosts, and they rejoin by themselves. "         \
+      "After a restore, run `tessera host reset` on each of them, which keeps its images, and "    \
+      "then `tessera cluster join TOKEN`. Remove hosts that are gone for good.")                   \
     X(GENERATION_SPLIT, ERROR,                                                                     \
-      "After a restore or a recovery, hosts run as two separate clusters. Neither follows "        \
-      "the other, and clients get different answers from them.",                                   \
+      "After a restore, a recovery or a takeover, hosts run as two separate clusters. Neither "    \
+      "follows the other, and clients get different answers from them.",                           \
+      "Both sides may have the virtual IP, and each may have images that the other lacks. "        \
       "Decide which cluster to keep: see docs/restore.md. On each host of the other one, run "     \
       "`tessera host reset`, which keeps its images, and then `tessera cluster join TOKEN`.")      \
     X(DRILL, WARNING, "The cluster was restored with `tessera restore FILE --drill`.",             \
       "When the drill is over, stop its hosts, or run `tessera host reset` on them.")              \
+    X(NO_HOST_IN_SERVICE, WARNING,                                                                 \
+      "Every image host that runs is in maintenance. None of them passes `/health/ready`, so "     \
+      "a load balancer has nowhere to send clients.",                                              \
+      "Run `tessera host maintenance HOST off` for at least one of them.")                         \
     X(MAINTENANCE_LONG, WARNING,                                                                   \
       "A host has been in maintenance for four times `repair_after_ms` (an hour) or longer. "      \
       "During that time no other host replaces its replicas.",                                     \

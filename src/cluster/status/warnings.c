@@ -9,6 +9,7 @@
 #include "cluster/members/hosts.h"
 #include "cluster/internal.h"
 #include "cluster/members/pair.h"
+#include "cluster/status/notices.h"
 #include "cluster/status/outlook.h"
 #include "cluster/status/warning_codes.h"
 #include "tessera/base/str.h"
@@ -146,11 +147,15 @@ static void warn_maintenance(struct cluster *c, json_t *list, const json_t *host
 }
 
 /* @known: whether this host can know by now which hosts are up. */
-static void warn_host(json_t *list, const json_t *host, bool known)
+static void warn_host(struct cluster *c, json_t *list, const json_t *host, bool known)
 {
-    if (known && !is_up(host)) {
-        status_warn(list, hosts_have_role(host, "image") ? "HOST_DOWN" : "WITNESS_DOWN",
-                    "host %s is %s", name_of(host), json_str_or(host, "state", "?"));
+    const char *code = hosts_have_role(host, "image") ? "HOST_DOWN" : "WITNESS_DOWN";
+    if (known && !is_up(host) && notices_runs_separately(c, name_of(host))) {
+        status_warn(list, code, "host %s runs, but as part of a separate cluster", name_of(host));
+        json_set_str(json_array_get(list, json_array_size(list) - 1), "remedy",
+                     "Do not remove it. Follow the advice for GENERATION_SPLIT.");
+    } else if (known && !is_up(host)) {
+        status_warn(list, code, "host %s is %s", name_of(host), json_str_or(host, "state", "?"));
     }
     warn_disk(list, host);
     warn_data(list, host);
@@ -252,7 +257,7 @@ void warnings_add(struct cluster *c, const struct consensus_status *st, const st
     json_t *hosts = hosts_to_judge(c, all);
     bool known = !looks_for_leader(c, &health);
     for (size_t i = 0; i < json_array_size(hosts); i++) {
-        warn_host(list, json_array_get(hosts, i), known);
+        warn_host(c, list, json_array_get(hosts, i), known);
         warn_maintenance(c, list, json_array_get(hosts, i));
     }
     lost_warnings(c, list, hosts);

@@ -188,8 +188,11 @@ void meet_warn(const struct daemon *d, json_t *warnings)
     for (size_t i = 0; d->meet != NULL && i < CLUSTER_HOSTS_MAX; i++) {
         const struct stranger *s = &d->meet->strangers[i];
         if (s->last_ms - s->first_ms >= WARN_AFTER_MS && now - s->last_ms < FORGET_MS) {
-            (void)json_array_append_new(
-                warnings, json_pack("{s:s,s:s}", "code", "GENERATION_SPLIT", "text", s->text));
+            const char *address =
+                d->cfg.virtual_ip.count > 0 ? "; both may have the virtual IP" : "";
+            (void)json_array_append_new(warnings, json_pack("{s:s,s:s+,s:s}", "code",
+                                                            "GENERATION_SPLIT", "text", s->text,
+                                                            address, "separate_host", s->name));
         }
     }
 }

@@ -153,7 +153,7 @@ static void a_cost_names_the_hosts_that_it_does_not_count_on(void **state)
 {
     (void)state;
     open_with_two_replicas(3);
-    ask("host.maintenance", "{'host':'host3','on':true}");
+    ask("host.maintenance", "{'host':'host3','maintenance':true}");
     check_ok(answered(9000));
     passes(1000);
     check_str(crash_text(1),
@@ -161,6 +161,27 @@ static void a_cost_names_the_hosts_that_it_does_not_count_on(void **state)
     w.hosts[2].silent = true;
     passes(10000);
     check_str(crash_text(1), ""); /* it has failed already */
+    service_close();
+}
+
+static void maintenance_is_a_warning_only_if_no_other_host_serves(void **state)
+{
+    (void)state;
+    open_with_two_replicas(3);
+    for (unsigned id = 3; id >= 1; id--) {
+        check_str(warning("NO_HOST_IN_SERVICE"), "");
+        ask("host.maintenance", "{'host':'host%u','maintenance':true}", id);
+        check_ok(answered(9000));
+        passes(1000);
+    }
+    check_str(warning("NO_HOST_IN_SERVICE"),
+              "every image host that runs is in maintenance: host1, host2, host3");
+    ask("host.maintenance", "{'host':'host2','maintenance':false}");
+    check_ok(answered(9000));
+    check_str(warning("NO_HOST_IN_SERVICE"), "");
+    w.hosts[2].silent = true;
+    passes(DOWN_MS + 1000);
+    check(strstr(warning("NO_HOST_IN_SERVICE"), ": host1, host3") != NULL);
     service_close();
 }
 
@@ -377,6 +398,7 @@ TEST_MAIN(cmocka_unit_test(an_image_without_room_for_a_replica_is_named),
           cmocka_unit_test(a_voter_that_has_just_died_is_not_counted_on),
           cmocka_unit_test(a_cost_names_the_hosts_that_it_does_not_count_on),
           cmocka_unit_test(two_voters_among_three_members_need_each_other),
+          cmocka_unit_test(maintenance_is_a_warning_only_if_no_other_host_serves),
           cmocka_unit_test(images_that_no_host_serves_are_an_error),
           cmocka_unit_test(a_large_library_is_counted_in_the_background),
           cmocka_unit_test(replicas_and_votes_move_into_other_zones),

@@ -541,5 +541,5 @@ void lease_op_move(struct cluster_op *op)
     cluster_peer(c, holder, PEER_CONTROL,
                  json_pack("{s:s,s:{s:I}}", "method", "endpoint.release", "args", "epoch",
                            (json_int_t)epoch),
-                 1000, released, m);
+                 1000 + VIRTUAL_IP_GRACE_MS, released, m);
 }

@@ -10,6 +10,7 @@
 #include "http/session.h"
 #include "tessera/base/log.h"
 #include "tessera/base/metric.h"
+#include "tessera/sys/net_moving.h"
 
 void http_set_header(struct http_req *req, const char *name, const char *value)
 {
@@ -30,7 +31,8 @@ void http_set_header(struct http_req *req, const char *name, const char *value)
 static bool keep_alive_after(const struct http_req *req)
 {
     const struct session *s = req->session;
-    if (!s->keep_alive || s->eof || s->server->closing || s->phase == PHASE_JUNK) {
+    if (!s->keep_alive || s->eof || s->server->closing || s->phase == PHASE_JUNK ||
+        conn_is_leaving(s->conn)) {
         return false;
     }
     if (s->phase != PHASE_BODY) {

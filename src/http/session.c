@@ -15,6 +15,7 @@
 #include <stdlib.h>
 
 #include "tessera/base/metric.h"
+#include "tessera/sys/net_moving.h"
 
 static void session_pump(struct session *s, const char *data, size_t size);
 
@@ -120,6 +121,7 @@ static void request_finish(struct session *s)
     s->server->request_count--;
     metric_add(METRIC_requests_active, -1);
     s->dropped = 0;
+    conn_set_busy(s->conn, false);
     if (s->phase == PHASE_DEAF) {
         return;
     }
@@ -149,6 +151,7 @@ static void request_begin(struct session *s)
     s->req = req;
     s->keep_alive = req->head.keep_alive;
     s->phase = PHASE_BODY;
+    conn_set_busy(s->conn, true);
     s->active_ms = loop_now_ms(s->server->loop);
     s->server->request_count++;
     metric_add(METRIC_requests_active, 1);

@@ -1,17 +1,19 @@
 #!/usr/bin/env python3
 """Two hosts in network namespaces, and a client that knows only the virtual IP. It logs in, uploads and downloads through a reboot of
-each host and through a fenced crash of the first. With LONG=1 also through a fenced crash of the other one, a restart of the holder,
-a broken link and the join of a third voter. The kernels are watched all the time: never do both have the address."""
+each host, where no request may fail, and through a fenced loss of power. With LONG=1 also through more of both, a takeover by hand,
+a restart of the holder, a broken link and the join of a third voter. The kernels are watched all the time: never do both have the address."""
 import contextlib
 import os
+import threading
 import time
 
 import lib
 import netlab
 from test_virtual_ip import IP4, URL, Watch
-from test_virtual_ip_harm import Receivers, is_reported
+from test_virtual_ip_harm import Receivers, in_maintenance, is_reported, moved
 
 SLOW = True
+GRACE_S = 0.8
 # The agent's "power switch" is the pid of the other host's daemon, which the test writes down.
 AGENT = """#!/bin/sh
 [ ! -e "$0.fails" ] || exit 1
@@ -72,13 +74,86 @@ def check_service(lab, results, what):
     results.note(f"after {seconds or 0:.1f} s")
 
 
+class Looping:
+    """Two clients that log in, create, upload and download at the virtual IP, and repeat nothing. One keeps its connection."""
+
+    def __init__(self, lab):
+        self.lab, self.over, self.errors, self.rounds, self.token = lab, threading.Event(), [], [0, 0], lab.token("virtual")
+        self.threads = [threading.Thread(target=self.run, args=(keeps,), daemon=True) for keeps in (False, True)]
+        for thread in self.threads:
+            thread.start()
+
+    def round(self, client, keeps):
+        def call(status, *request):
+            reply = client.call(*request, token=self.token)
+            if not keeps:
+                client.close()
+            if reply.status != status:
+                raise ValueError(f"{request[:2]}: {reply.status}")
+            return reply
+
+        def slowly(data):
+            for at in (0, 1):
+                yield data[at * 25_000:][:25_000]
+                time.sleep(0.1)
+
+        if not keeps:
+            self.lab.authenticate("virtual", timeout=30)
+        image = call(201, "POST", "/v2/images", {"disk_format": "raw", "container_format": "bare"}).json()["id"]
+        data = os.urandom(50_000)
+        call(204, "PUT", f"/v2/images/{image}/file", slowly(data), {"Content-Type": "application/octet-stream", "Content-Length": "50000"})
+        call(200, "GET", f"/v2/images/{image}/file")
+
+    def run(self, keeps):
+        with lib.Client(self.lab, "virtual") as client:
+            while not self.over.is_set():
+                try:
+                    self.round(client, keeps)
+                    self.rounds[keeps] += 1
+                except (ValueError, lib.ClusterFailure, *lib.NETWORK_ERRORS) as error:
+                    self.errors.append((time.monotonic(), repr(error)))
+                    self.over.wait(0.2)
+
+    def go_on(self):
+        before = list(self.rounds)
+        return lib.wait_until(lambda: all(now > then + 1 for now, then in zip(self.rounds, before)), 30)
+
+    def close(self):
+        self.over.set()
+        for thread in self.threads:
+            thread.join()
+
+
+@contextlib.contextmanager
+def rebooted(_lab, holder):
+    holder.process.terminate()
+    yield
+    holder.process.wait(60)
+    holder.start()
+
+
+def planned_move(lab, results, cause):
+    holder = lib.wait_until(lab.holder, 10)
+    lib.wait_until(lambda: all(h["raft_role"] == "voter" for h in lab.status(holder.name)["hosts"]), 20)
+    with contextlib.closing(Looping(lab)) as clients:
+        clients.go_on()
+        began = time.monotonic()
+        with cause(lab, holder):
+            lib.wait_until(lambda: lab.holder() is not holder, 30, 0.01)
+            seconds = time.monotonic() - began
+            if cause is rebooted:
+                holder.process.wait(60)
+            results.check(f"the clients are served while {holder.name} is {cause.__name__.replace('_', ' ')}", clients.go_on() and lab.works())
+            clients.close()
+    # On a busy machine a short request may take longer than the grace. Then the holder must have waited for all of it.
+    errors = [error for error in clients.errors if seconds < GRACE_S or "ValueError" in error[1]]
+    results.check("no request fails", not errors and len(clients.errors) <= len(clients.threads), f"{seconds:.2f} s {clients.errors[:3]}")
+    results.check("the host returns", lab.whole())
+
+
 def reboots(lab, results):
-    for member in lab.members:
-        member.process.terminate()
-        member.process.wait(60)
-        check_service(lab, results, f"while {member.name} reboots")
-        member.start()
-        results.check("the host returns", lab.whole())
+    for cause in (rebooted, rebooted, *((rebooted,) * 4 + (in_maintenance, moved) if lib.LONG else ())):
+        planned_move(lab, results, cause)
 
 
 def crash(lab, results, member, by_hand=False):

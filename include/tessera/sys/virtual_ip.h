@@ -23,6 +23,9 @@ enum {
     VIRTUAL_IP_SOCKET_TEXT = 64,
     VIRTUAL_IPS_MAX = 4,        /* different addresses that one process sets */
     VIRTUAL_IP_LIFE_MAX_S = 30, /* an address that lasts longer was not set by these calls */
+    /* Requests get so long before a planned move. Clients repeat a SYN after a second, and that is
+     * also how long a leader of version 0.2.0 waits for the holder. */
+    VIRTUAL_IP_GRACE_MS = 800,
     MAC_BYTES = 6,
 };
 
@@ -68,7 +71,11 @@ struct virtual_ip_ops {
      * even if it is set nowhere. */
     int (*drop)(struct virtual_ip_net *net, const struct network *ip, struct err *err);
 
-    /* The following two are NULL in a network without connections. */
+    /* The following three are NULL in a network without connections. */
+    /* Prepares a drop: new connections to @ips get no answer until these are set again. Waits until
+     * the requests that have begun there lately have ended, for @limit_ms at most. */
+    void (*finish)(struct virtual_ip_net *net, const struct network *ips, size_t count,
+                   uint64_t limit_ms);
     /* Lists the connections that this process has accepted at its virtual IPs, and returns their
      * number. If there are more than @room, it prefers those whose client is receiving data. */
     size_t (*clients)(struct virtual_ip_net *net, struct virtual_ip_client *out, size_t room);

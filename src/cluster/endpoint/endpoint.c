@@ -46,6 +46,7 @@ struct endpoint {
     enum holding_job job;
     /* the address is set before the first time, and gone by the second */
     uint64_t until_ms, end_ms;
+    uint64_t grace_ms; /* a drop waits for running requests until then */
     bool announce;
     int status;
     struct err err;
@@ -87,13 +88,23 @@ static int ip_job(struct endpoint *e, const struct network *ip, struct virtual_i
                                    : ip_set(e, ip, at, err);
 }
 
+static void await_requests(struct endpoint *e)
+{
+    struct virtual_ip_net *net = e->o.net;
+    uint64_t now = loop_now_ms(e->o.loop);
+    if (now < e->grace_ms && e->o.ip_count > 0 && net->ops->finish != NULL) {
+        net->ops->finish(net, e->o.ips, e->o.ip_count, e->grace_ms - now);
+    }
+}
+
 static void job_run(struct work *work)
 {
     struct endpoint *e = container_of(work, struct endpoint, work);
     struct virtual_ip_place places[ENDPOINT_IPS];
     e->status = 0;
-    if (e->job == HOLDING_DROP) { /* before they are reset, which they may not hear */
-        clients_read(&e->clients, e->o.net);
+    if (e->job == HOLDING_DROP) {
+        await_requests(e);
+        clients_read(&e->clients, e->o.net); /* before they are reset, which they may not hear */
     }
     for (size_t i = 0; i < e->o.ip_count; i++) {
         struct err err = {0};
@@ -168,6 +179,7 @@ static void job_start(struct endpoint *e, enum holding_job job)
     e->job = job;
     e->until_ms = e->h.sent_ms + HOLDING_FRESH_MS;
     e->end_ms = e->h.sent_ms + LEASE_VALID_MS;
+    e->grace_ms = holding_grace_end(&e->h, loop_now_ms(e->o.loop));
     e->announce = job == HOLDING_SET && e->h.announced < HOLDING_ANNOUNCES;
     if (job == HOLDING_SET) {
         clients_job_start(&e->clients, e->h.announced);

@@ -2,6 +2,7 @@
 
 #include "cluster/internal.h"
 #include "tessera/base/assert.h"
+#include "tessera/sys/virtual_ip.h"
 
 enum {
     TAKEN_QUICK = 5, /* so often in a row, the previous holder may still have it for a moment */
@@ -15,6 +16,16 @@ enum {
 bool holding_held(const struct holding *h, uint64_t now_ms)
 {
     return h->sent_ms != 0 && h->epoch > h->released && now_ms < h->sent_ms + LEASE_VALID_MS;
+}
+
+/* Only a host that gives the role back may wait, and not beyond the lease in which it last set the
+ * address. No other host gets the role before that has ended or this host has answered. */
+uint64_t holding_grace_end(const struct holding *h, uint64_t now_ms)
+{
+    bool planned = h->released == h->set_epoch && h->sent_ms != 0 && h->trouble == 0 &&
+                   h->taken == 0 && h->drop_ms == 0;
+    uint64_t end = now_ms + VIRTUAL_IP_GRACE_MS;
+    return !planned ? 0 : end < h->kept_ms ? end : h->kept_ms;
 }
 
 /* The previous holder has just removed the address. Clients wait for it, and no other machine had

@@ -50,6 +50,8 @@ struct holding {
 };
 
 bool holding_held(const struct holding *h, uint64_t now_ms);
+/* Until when a drop that begins now may wait for running requests; 0: not at all. */
+uint64_t holding_grace_end(const struct holding *h, uint64_t now_ms);
 /* Begins the next job. HOLDING_IDLE: there is nothing to do for *wait_out ms, or until something
  * happens (UINT64_MAX). */
 enum holding_job holding_next(struct holding *h, uint64_t now_ms, uint64_t *wait_out);

@@ -36,6 +36,7 @@ struct listener {
     struct timer pause;
     bool pause_logged;
     struct handshakes handshakes;
+    struct moving_listener moving;
     struct conn_places *places; /* NULL: no limit except HANDSHAKES_MAX */
     const char *plain_answer;
     struct net_bound bound;
@@ -223,6 +224,7 @@ int listener_open(struct loop *loop, const char *address, struct tls *tls, conn_
     tls_ref(tls);
     l->tls = tls;
     l->poll.data = l;
+    moving_listens(&l->moving, l->bound.fd);
     uv_poll_start(&l->poll, UV_READABLE, accept_ready);
     *listener_out = l;
     return 0;
@@ -261,6 +263,7 @@ void listener_close(struct listener *l)
         return;
     }
     l->closing = true;
+    moving_listener_closes(&l->moving);
     timer_stop(&l->pause);
     struct conn *c;
     while ((c = handshakes_first(&l->handshakes)) != NULL) {

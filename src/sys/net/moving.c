@@ -2,14 +2,18 @@
 
 #include <linux/sockios.h>
 #include <netinet/tcp.h>
+#include <poll.h>
 #include <pthread.h>
 #include <stdatomic.h>
 #include <string.h>
 #include <sys/ioctl.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "sys/net/conn.h"
 #include "sys/net/neighbours.h"
+#include "sys/net/syn_filter.h"
+#include "tessera/sys/net_moving.h"
 
 _Static_assert((int)VIRTUAL_IP_SOCKET_TEXT == (int)NET_ADDRESS_TEXT, "net_address_text fills it");
 
@@ -20,6 +24,9 @@ enum {
     PROBES = 30,
     TCP_HEAD = 20,
     TCP_CHECKSUM = 16,
+    SHORT_REQUEST_MS = 2000, /* a request that has run for longer is unlikely to end soon */
+    NEXT_REQUEST_MS = 100,   /* after a reply, the client's next request may be on its way */
+    FINISH_LOOK_NS = 10000000,
 };
 
 enum presence { ADDRESS_FOREIGN, ADDRESS_HERE, ADDRESS_GONE };
@@ -27,11 +34,13 @@ enum presence { ADDRESS_FOREIGN, ADDRESS_HERE, ADDRESS_GONE };
 struct moving_address {
     uint8_t bytes[NETWORK_ADDRESS];
     enum presence presence;
+    atomic_bool a_leaving; /* from the start of a planned move until the address returns */
 };
 
 /* A socket leaves the list before it is closed, so its descriptor is valid under the lock. */
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static struct list sockets = {&sockets, &sockets};
+static struct list listeners = {&listeners, &listeners};
 static struct moving_address addresses[VIRTUAL_IPS_MAX];
 static atomic_size_t address_count;
 
@@ -55,6 +64,50 @@ static bool bytes_of(const union conn_address *a, uint8_t out[NETWORK_ADDRESS])
         memcpy(out, &a->in6.sin6_addr, NETWORK_ADDRESS);
     }
     return a->any.sa_family == AF_INET || a->any.sa_family == AF_INET6;
+}
+
+/* This clock keeps running while the machine sleeps, like that of the lease. */
+static uint64_t now_ms(void)
+{
+    struct timespec t;
+    (void)clock_gettime(CLOCK_BOOTTIME, &t);
+    return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000;
+}
+
+/* --- listeners ------------------------------------------------------------------------------ */
+
+void moving_listens(struct moving_listener *l, int fd)
+{
+    l->fd = fd;
+    pthread_mutex_lock(&lock);
+    list_push(&listeners, &l->link);
+    pthread_mutex_unlock(&lock);
+}
+
+void moving_listener_closes(struct moving_listener *l)
+{
+    pthread_mutex_lock(&lock);
+    list_remove(&l->link);
+    pthread_mutex_unlock(&lock);
+}
+
+/* The caller has the lock. */
+static void leaving_set(struct moving_address *a, bool leaving)
+{
+    struct network ips[VIRTUAL_IPS_MAX];
+    size_t count = 0;
+    if (a == NULL || atomic_exchange(&a->a_leaving, leaving) == leaving) {
+        return;
+    }
+    for (size_t i = 0; i < address_count; i++) {
+        if (atomic_load(&addresses[i].a_leaving)) {
+            memcpy(ips[count++].bytes, addresses[i].bytes, NETWORK_ADDRESS);
+        }
+    }
+    list_each(node, &listeners)
+    {
+        syn_filter_set(container_of(node, struct moving_listener, link)->fd, ips, count);
+    }
 }
 
 /* --- sockets -------------------------------------------------------------------------------- */
@@ -98,6 +151,7 @@ void moving_accepted(struct moving_socket *s, int fd)
         prepare(fd);
         s->address = a;
         s->fd = fd;
+        atomic_store(&s->a_awaited_ms, now_ms() + SHORT_REQUEST_MS);
         list_push(&sockets, &s->link);
     } else if (a != NULL && a->presence == ADDRESS_GONE) { /* it waited in the listener's queue */
         prepare(fd);
@@ -116,6 +170,20 @@ void moving_closes(struct moving_socket *s)
     }
 }
 
+void conn_set_busy(struct conn *c, bool busy)
+{
+    if (c->poll != NULL && c->poll->moving.address != NULL) {
+        atomic_store(&c->poll->moving.a_awaited_ms,
+                     now_ms() + (busy ? SHORT_REQUEST_MS : NEXT_REQUEST_MS));
+    }
+}
+
+bool conn_is_leaving(const struct conn *c)
+{
+    struct moving_address *a = c->poll != NULL ? c->poll->moving.address : NULL;
+    return a != NULL && atomic_load(&a->a_leaving);
+}
+
 /* --- addresses ------------------------------------------------------------------------------ */
 
 /* Returns NULL if this process has never set the address. */
@@ -130,6 +198,9 @@ static const struct moving_address *presence_set(const struct network *ip, enum 
     }
     if (a != NULL) {
         a->presence = presence;
+    }
+    if (presence != ADDRESS_GONE) {
+        leaving_set(a, false);
     }
     pthread_mutex_unlock(&lock);
     return a;
@@ -165,6 +236,46 @@ static bool is_sending(int fd)
 {
     int bytes = 0;
     return ioctl(fd, SIOCOUTQ, &bytes) == 0 && bytes > 0;
+}
+
+/* A reply has ended when the kernel has it, which may be long before the client has it. */
+static bool is_awaited(struct moving_socket *s, uint64_t now)
+{
+    uint64_t until = atomic_load(&s->a_awaited_ms);
+    return now < until || (now < until + VIRTUAL_IP_GRACE_MS && is_sending(s->fd));
+}
+
+static bool any_awaited(void)
+{
+    uint64_t now = now_ms();
+    bool found = false;
+    pthread_mutex_lock(&lock);
+    list_each(node, &listeners)
+    {
+        struct pollfd queue = {.fd = container_of(node, struct moving_listener, link)->fd,
+                               .events = POLLIN};
+        found = found || poll(&queue, 1, 0) > 0;
+    }
+    list_each(node, &sockets)
+    {
+        found = found || is_awaited(container_of(node, struct moving_socket, link), now);
+    }
+    pthread_mutex_unlock(&lock);
+    return found;
+}
+
+void moving_finish(const struct network *ips, size_t count, uint64_t limit_ms)
+{
+    uint64_t until = now_ms() + limit_ms;
+    pthread_mutex_lock(&lock);
+    for (size_t i = 0; i < count; i++) {
+        leaving_set(address_find(ips[i].bytes), true);
+    }
+    pthread_mutex_unlock(&lock);
+    /* It looks twice, because a connection is in no list while it is being set up or accepted. */
+    for (int quiet = 0; quiet < 2 && now_ms() < until; quiet = any_awaited() ? 0 : quiet + 1) {
+        (void)nanosleep(&(struct timespec){.tv_nsec = FINISH_LOOK_NS}, NULL);
+    }
 }
 
 static bool client_of(int fd, struct virtual_ip_client *out)

@@ -2,6 +2,8 @@
  * machine, and a client that only receives would never notice that. So they are reset before the
  * address goes, and the kernel resets them when the process is killed.
  *
+ * Before a planned move, the listeners ignore new connections, and recent requests may finish.
+ *
  * A stopped process can do neither. Its kernel keeps sending from the expired address, and the
  * client's answer reaches the next holder, whose kernel resets a connection that it does not know.
  * If the previous holder can send nothing at all, the next one provokes that answer itself.
@@ -9,6 +11,8 @@
  * Thread: any. */
 #ifndef SYS_NET_MOVING_H
 #define SYS_NET_MOVING_H
+
+#include <stdatomic.h>
 
 #include "tessera/base/list.h"
 #include "tessera/sys/virtual_ip.h"
@@ -18,7 +22,17 @@ struct moving_socket {
     struct moving_address *address; /* NULL: its address does not move */
     struct list link;
     int fd;
+    atomic_uint_fast64_t a_awaited_ms; /* a planned move waits for it until then */
 };
+
+/* A part of each listener. */
+struct moving_listener {
+    struct list link;
+    int fd;
+};
+
+void moving_listens(struct moving_listener *l, int fd);
+void moving_listener_closes(struct moving_listener *l);
 
 /* The listener has accepted @fd. */
 void moving_accepted(struct moving_socket *s, int fd);
@@ -32,7 +46,8 @@ void moving_leaves(const struct network *ip);
 /* Somebody else has set @ip on this machine, so new connections there are ordinary ones. */
 void moving_stays(const struct network *ip);
 
-/* See clients and remind in struct virtual_ip_ops. */
+/* See finish, clients and remind in struct virtual_ip_ops. */
+void moving_finish(const struct network *ips, size_t count, uint64_t limit_ms);
 size_t moving_clients(struct virtual_ip_client *out, size_t room);
 void moving_remind(const struct network *ip, const struct virtual_ip_client *clients, size_t count);
 

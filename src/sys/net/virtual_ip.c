@@ -276,6 +276,13 @@ static int system_drop(struct virtual_ip_net *net, const struct network *ip, str
     return rv;
 }
 
+static void system_finish(struct virtual_ip_net *net, const struct network *ips, size_t count,
+                          uint64_t limit_ms)
+{
+    (void)net;
+    moving_finish(ips, count, limit_ms);
+}
+
 static size_t system_clients(struct virtual_ip_net *net, struct virtual_ip_client *out, size_t room)
 {
     (void)net;
@@ -296,6 +303,7 @@ struct virtual_ip_net *virtual_ip_system(void)
                                               .set = system_set,
                                               .announce = system_announce,
                                               .drop = system_drop,
+                                              .finish = system_finish,
                                               .clients = system_clients,
                                               .remind = system_remind};
     static struct virtual_ip_net net = {.ops = &ops};

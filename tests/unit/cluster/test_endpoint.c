@@ -218,6 +218,47 @@ static void the_clients_of_other_hosts_are_remembered_through_a_restart(void **s
     end();
 }
 
+static uint64_t grace_ms;
+
+static void kernel_finish(struct virtual_ip_net *net, const struct network *ips, size_t count,
+                          uint64_t limit_ms)
+{
+    (void)net, (void)ips;
+    check_int(count, IPS);
+    check_int(there(), IPS);
+    grace_ms = limit_ms;
+}
+
+static uint64_t grace_of_release(uint64_t epoch, uint64_t unrenewed_ms)
+{
+    bool gone = false;
+    holds(epoch, 2000);
+    sim_run_for(sim, unrenewed_ms - LEASE_RENEW_MS);
+    endpoint_release(e, epoch, note, &gone);
+    sim_run_for(sim, 100);
+    check(gone);
+    return grace_ms;
+}
+
+static void requests_get_a_grace_only_within_the_lease(void **state)
+{
+    (void)state;
+    static struct virtual_ip_ops ops;
+    begin("");
+    ops = *kernel.net.ops;
+    ops.finish = kernel_finish;
+    kernel.net.ops = &ops;
+    start();
+    holds(1, 2000);
+    endpoint_lost(e);
+    sim_run_for(sim, 100);
+    check_int(grace_ms, 0);
+    uint64_t whole = grace_of_release(2, LEASE_RENEW_MS);
+    check(whole > VIRTUAL_IP_GRACE_MS - 100 && whole <= VIRTUAL_IP_GRACE_MS);
+    check(grace_of_release(3, LEASE_VALID_MS - 300) <= 300);
+    end();
+}
+
 static void count_lines(void *arg, enum log_level level, const char *line)
 {
     unsigned *counts = arg;
@@ -546,6 +587,7 @@ static void a_program_that_hangs_is_ended(void **state)
 TEST_MAIN(cmocka_unit_test(the_addresses_are_there_while_the_lease_is),
           cmocka_unit_test(a_host_that_gets_the_address_back_reminds_its_own_clients),
           cmocka_unit_test(the_clients_of_other_hosts_are_remembered_through_a_restart),
+          cmocka_unit_test(requests_get_a_grace_only_within_the_lease),
           cmocka_unit_test(late_renewals_keep_the_role_and_not_the_address),
           cmocka_unit_test(no_address_outlives_its_lease),
           cmocka_unit_test(a_process_that_stood_still_takes_the_address_off),

@@ -14,6 +14,7 @@
 #include "tessera/base/buf.h"
 #include "tessera/base/str.h"
 #include "tessera/http.h"
+#include "tessera/sys/net_moving.h"
 
 enum { READ_MOST = 64 << 10, KEPT = 400, LISTENERS = 4, CLIENTS = 8, ENOUGH = 1 << 30 };
 
@@ -211,6 +212,18 @@ size_t conn_pending(const struct conn *c)
         size += write_size(w) - w->done;
     }
     return size;
+}
+
+/* No address moves here. */
+void conn_set_busy(struct conn *c, bool busy)
+{
+    (void)c, (void)busy;
+}
+
+bool conn_is_leaving(const struct conn *c)
+{
+    (void)c;
+    return false;
 }
 
 void conn_shutdown(struct conn *c)

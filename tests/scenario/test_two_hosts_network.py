@@ -170,7 +170,7 @@ def crash(lab, results, member, by_hand=False):
         member.process.kill()
         member.process.wait()
         member.inside("ip", "addr", "flush", "dev", "clients", "to", IP4)
-        early = sorted(clients.ended)
+        early = sorted(name for name in clients.ended if "waits" not in name)  # an event of the last upload may end that one
         if by_hand:
             lib.wait_until(lambda: not lab.status(other.name)["ready"], 20)
             lab.must(other.name, "cluster", "takeover", "--yes")

@@ -195,7 +195,8 @@ def is_reported(lab, holder, receivers):
     def clients(name):
         host = next(h for h in lab.status(name)["hosts"] if h["name"] == holder.name)
         return {int(peer.rsplit(":", 1)[1]) for _, peer in host.get("report", {}).get("endpoint", {}).get("clients", [])}
-    return all(clients(name) >= {s.getsockname()[1] for s in receivers.sockets} for name in lab.names())
+    ports = {s.getsockname()[1] for name, s in zip(receivers.threads, receivers.sockets) if name not in receivers.ended}
+    return all(clients(name) >= ports for name in lab.names())
 
 
 def firewall(action):

@@ -143,6 +143,9 @@ void doctor_fence(struct doctor *d)
         doctor_find(d, "FENCE_HOOK_FAILS", remedy,
                     "fence_hook cannot tell whether host %s is on: %s", host,
                     json_str_or(answer, "error", "?"));
+    } else if (http == 200 && json_str(answer, "error") != NULL) {
+        doctor_find(d, "FENCE_HOOK_FAILS", remedy, "fence_hook cannot switch host %s off: %s", host,
+                    json_str(answer, "error"));
     } else if (strcmp(power, "off") == 0 && json_bool(answer, "host_answers", false)) {
         doctor_find(d, "FENCE_HOOK_FAILS", remedy,
                     "fence_hook says that host %s is off, but that host answers: the hook probably "

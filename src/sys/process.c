@@ -189,6 +189,10 @@ static int outcome(int status, const struct process_options *o, const struct sai
     if (WIFSIGNALED(status)) {
         return err_set(err, TSR_EIO, "%s was ended by signal %d", o->argv[0], WTERMSIG(status));
     }
+    if (s->size == 0) {
+        return err_set(err, TSR_EIO, "%s failed: exit code %d, and no output", o->argv[0],
+                       WEXITSTATUS(status));
+    }
     return err_set(err, TSR_EIO, "%s failed: %.*s", o->argv[0], (int)s->size, s->text);
 }
 

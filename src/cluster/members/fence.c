@@ -3,6 +3,7 @@
  * Both hosts may be alive behind a broken link. So they take turns, counted from when they lost
  * their leader, and the one with the lower id begins. A turn is longer than the deadline of either
  * hook, so that the calls of the two hosts do not overlap. */
+#include <stdio.h>
 #include <string.h>
 
 #include "cluster/members/pair.h"
@@ -78,7 +79,11 @@ static void fenced(struct fence_call *call)
         log_error("cluster", "FENCE_FAILED: host %s was not switched off: %s", call->host,
                   call->err.msg);
         p->fencing.failed = true;
-        note_outcome(p, call, call->err.msg);
+        p->fencing.off_stamp = call->stamp;
+        (void)snprintf(p->fencing.off_failure, sizeof(p->fencing.off_failure),
+                       "`off` has failed, so mend it and touch the hook's file: %.190s",
+                       call->err.msg);
+        note_outcome(p, call, p->fencing.off_failure);
     }
     cluster_unpend(c);
 }
@@ -109,10 +114,14 @@ static void take_answer(struct pair *p, const struct fence_call *call)
 {
     struct cluster_op *op = p->fencing.asker;
     bool answers = other_answers(pair_look(p->c));
-    const char *failure = call->status != 0 ? call->err.msg
-                          : call->is_off && answers
+    /* A status call that works does not show that the hook may switch the host off. */
+    const char *error = call->status != 0 ? call->err.msg
+                        : call->stamp != 0 && call->stamp == p->fencing.off_stamp
+                            ? p->fencing.off_failure
+                            : NULL;
+    const char *failure = error == NULL && call->is_off && answers
                               ? "it says that the other host is off, but that host answers"
-                              : NULL;
+                              : error;
     p->fencing.asker = NULL;
     if (failure != NULL && !p->fencing.broken && !p->c->closing) {
         log_warn("cluster", "this host cannot rely on its fence_hook: %s", failure);
@@ -128,8 +137,8 @@ static void take_answer(struct pair *p, const struct fence_call *call)
                                                   : "on",
                                 "host_answers", answers, "first", is_first(p), "options_exposed",
                                 call->options_exposed);
-        if (call->status != 0) {
-            json_set_str(out, "error", call->err.msg);
+        if (error != NULL) {
+            json_set_str(out, "error", error);
         }
         op_done(op, 0, out, NULL);
     }

@@ -39,8 +39,8 @@ static int read_options(const char *path, char out[PROCESS_INPUT_MAX], struct er
 }
 
 /* A hook may have any names for its secrets, so only values that are known to be none are shown.
- * Short ones are flags and numbers, such as lanplus=1. */
-static bool is_secret(const char *name, size_t value_size)
+ * Short numbers are flags, such as lanplus=1. */
+static bool is_secret(const char *name, const char *value, size_t size)
 {
     static const char *const shown[] = {"ip", "ipaddr", "ipport", "port", "plug", "action"};
     for (size_t i = 0; i < array_len(shown); i++) {
@@ -48,8 +48,8 @@ static bool is_secret(const char *name, size_t value_size)
             return false;
         }
     }
-    return value_size > FLAG_MAX || strcasestr(name, "pass") != NULL ||
-           strcasestr(name, "pw") != NULL;
+    return size > FLAG_MAX || strspn(value, "0123456789") < size ||
+           strcasestr(name, "pass") != NULL || strcasestr(name, "pw") != NULL;
 }
 
 /* The error has the end of the hook's output, which may repeat @options. Those are overwritten. */
@@ -72,7 +72,7 @@ static void hide_secrets(char *options, const char *program, struct err *err)
         while (size > 0 && value[size - 1] == ' ') {
             size--;
         }
-        if (is_secret(line, size)) {
+        if (is_secret(line, value, size)) {
             redact_secret(said, value, size);
         }
     }

@@ -29,6 +29,9 @@ struct fencing {
     uint64_t term;            /* when the call began */
     uint64_t turn;            /* how many turns this host has used in the present silence */
     char failure[ERR_MSG_SIZE];
+    uint64_t
+        off_stamp; /* of the hook's files when `off` last failed; that counts until they change */
+    char off_failure[ERR_MSG_SIZE];
 };
 
 struct pair {

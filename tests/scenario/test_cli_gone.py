@@ -109,7 +109,7 @@ def upgrades(results):
     results.check("and its plan says why", code == 0 and "until these hosts are upgraded: host3\n" in out, out + err)
 
     def host(name, state="up", role="image", **report):
-        return {"name": name, "state": state, "roles": [role], "report": report}
+        return {"name": name, "state": state, "roles": [role], "report": {"applied": 7, **report}}
 
     all_hosts = [host("host1", scrub={}), host("host2", "down"), host("host3"), host("host4", role="witness")]
     for some, first in ((all_hosts[::3], "all hosts read"), (all_hosts, "host host2 is not up, and begins when it is back\nhost host3 runs an older version")):

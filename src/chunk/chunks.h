@@ -11,10 +11,12 @@
 #include <stdatomic.h>
 
 #include "chunk/index.h"
+#include "chunk/recall.h"
 #include "chunk/stamps.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/map.h"
 #include "tessera/chunk.h"
+#include "tessera/chunk/trash.h"
 
 /* An index step returns this instead of 0 if a chunk that it needs is being deleted. It runs again
  * afterwards. */
@@ -96,6 +98,7 @@ struct chunks {
     atomic_uint holders;
     struct work space_work; /* counts as a holder while space_busy */
     atomic_bool space_busy;
+    struct recall recall;
 
     /* NULL: the store is no set of disks. A survey and a tidy pass each hold like a turn. */
     struct disks *disks;

@@ -202,7 +202,8 @@ static void unlink_run(struct work *work)
         return;
     }
     for (size_t i = 0; i < run->count; i++) {
-        int rv = store->ops->remove(store, CHUNK_DATA, &run->ids[i]);
+        int rv =
+            store->ops->discard(store, CHUNK_DATA, &run->ids[i], chunks_trash_later_s(req->chunks));
         run->results[i] = rv == TSR_ENOENT ? 0 : rv;
     }
     if (atomic_load(&req->chunks->closing)) {

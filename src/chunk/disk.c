@@ -51,6 +51,7 @@ int disk_take(struct chunks *c, size_t size)
     if ((at == 0 || now - at >= SPACE_EVERY_MS) &&
         atomic_compare_exchange_strong(&c->space_at_ms, &at, now)) {
         struct chunk_store_stats st;
+        trash_set_reserve(c);
         int rv = c->store->ops->stats(c->store, &st);
         if (rv != 0) {
             atomic_store(&c->space_at_ms, 0);
@@ -75,6 +76,7 @@ int disk_take(struct chunks *c, size_t size)
 static void look_run(struct work *work)
 {
     struct chunks *c = container_of(work, struct chunks, space_work);
+    trash_upkeep(c);
     chunks_watch_disks(c);
     (void)disk_take(c, 0);
     atomic_store(&c->space_busy, false);

@@ -4,6 +4,7 @@
  *   <dir>/chunks/ab/abcdef...           <dir>/manifests/ab/abcdef...
  *   <dir>/tmp/<n>                       being written; emptied at open
  *   <dir>/quarantine/abcdef....<n>      bad copies, for a person to look at
+ *   <dir>/trash/abcdef....c.<due>.<n>   discarded objects (aside.h)
  *
  * A put writes tmp/<n> without the zeros, syncs it, and renames it. It bypasses the page cache, so
  * that an upload neither pays for new pages nor evicts the images that are in use. It syncs the
@@ -18,7 +19,7 @@
  * directory is not ours, or if it was unmounted while we run (the identity file is gone), the
  * result is an error and never "not found". Thread: any (disk pool); only atomic counters are
  * shared. */
-#include "chunk/file_store.h"
+#include "chunk/file_store_parts.h"
 
 #include <stdatomic.h>
 #include <stdio.h>
@@ -35,54 +36,22 @@
     "put that file back from a copy. Or rename blobs/ and index/ in data_dir, and the host " \
     "fetches its images from the others. To keep them, see docs/disks.md"
 
-enum { DIRS = 256, OBJECT_MAX = 16 * 1024 * 1024 + 64 };
-
-struct dir_state {
-    atomic_uint changed; /* names that were added or removed */
-    atomic_uint synced;  /* of these, how many are certainly on disk */
-    atomic_bool suspect;
-};
-
-struct file_store {
-    struct chunk_store base;
-    struct fs *fs;
-    char dir[512];
-    bool never_sync;
-    atomic_ullong tmp_next;
-    atomic_ullong quarantine_next;
-    atomic_bool refused;            /* the last write failed, and not because there is no room */
-    struct dir_state dirs[2][DIRS]; /* by kind */
-};
-
 static const char *const kind_names[2] = {"chunks", "manifests"};
-
-static struct file_store *of(struct chunk_store *s)
-{
-    return container_of(s, struct file_store, base);
-}
 
 static void dir_path(const struct file_store *fs, enum chunk_kind kind, unsigned n, char *out)
 {
     snprintf(out, PATH_MAX_BYTES, "%s/%s/%02x", fs->dir, kind_names[kind], n);
 }
 
-static void object_path(const struct file_store *fs, enum chunk_kind kind,
-                        const struct chunk_id *id, char *out)
+void file_store_path(const struct file_store *fs, enum chunk_kind kind, const struct chunk_id *id,
+                     char *out)
 {
     char hex[65];
     hex_encode(id->bytes, sizeof id->bytes, hex);
     snprintf(out, PATH_MAX_BYTES, "%s/%s/%.2s/%s", fs->dir, kind_names[kind], hex, hex);
 }
 
-static struct dir_state *dir_of(struct file_store *fs, enum chunk_kind kind,
-                                const struct chunk_id *id)
-{
-    return &fs->dirs[kind][id->bytes[0]];
-}
-
-/* Checks that the identity file is there and belongs to this store. 0, TSR_ENOENT, or the reason
- * why it cannot be read. */
-static int check_identity(struct file_store *fs)
+int file_store_check(struct file_store *fs)
 {
     char path[PATH_MAX_BYTES], uuid[33], *text;
     size_t size;
@@ -97,10 +66,9 @@ static int check_identity(struct file_store *fs)
     return rv;
 }
 
-/* We only believe "not found" while the disk is ours. */
-static int absent(struct file_store *fs)
+int file_store_absent(struct file_store *fs)
 {
-    return check_identity(fs) == 0 ? TSR_ENOENT : TSR_EIO;
+    return file_store_check(fs) == 0 ? TSR_ENOENT : TSR_EIO;
 }
 
 /* --- put ------------------------------------------------------------------------------------ */
@@ -143,7 +111,7 @@ static int write_object(struct file_store *fs, enum chunk_kind kind, const struc
 {
     char tmp[PATH_MAX_BYTES], path[PATH_MAX_BYTES];
     snprintf(tmp, sizeof tmp, "%s/tmp/%llu", fs->dir, atomic_fetch_add(&fs->tmp_next, 1));
-    object_path(fs, kind, id, path);
+    file_store_path(fs, kind, id, path);
     int rv = write_synced(fs, tmp, data, size);
     if (rv == 0) {
         rv = fs_rename(fs->fs, tmp, path);
@@ -165,11 +133,19 @@ static int store_put(struct chunk_store *s, enum chunk_kind kind, const struct c
     struct file_store *fs = of(s);
     char path[PATH_MAX_BYTES];
     struct fs_stat st;
-    object_path(fs, kind, id, path);
+    file_store_path(fs, kind, id, path);
     if (fs_stat(fs->fs, path, &st) == 0 && st.size == (int64_t)size) {
         return 0;
     }
-    return write_object(fs, kind, id, data, size);
+    /* The file system may need more than the bytes, or have a quota that its figures hide. */
+    int64_t bytes = (int64_t)size;
+    aside_make_room(&s, 1, bytes);
+    int rv = write_object(fs, kind, id, data, size);
+    while (rv == TSR_ENOSPC && aside_evict(&s, 1, bytes)) {
+        rv = write_object(fs, kind, id, data, size);
+        bytes *= 2;
+    }
+    return rv;
 }
 
 /* --- get ------------------------------------------------------------------------------------ */
@@ -181,10 +157,10 @@ static int store_open(struct chunk_store *s, enum chunk_kind kind, const struct 
     char path[PATH_MAX_BYTES];
     struct fs_file *f;
     struct fs_stat st;
-    object_path(fs, kind, id, path);
+    file_store_path(fs, kind, id, path);
     int rv = fs_open(fs->fs, path, FS_READ, &f);
     if (rv != 0) {
-        return rv == TSR_ENOENT ? absent(fs) : rv;
+        return rv == TSR_ENOENT ? file_store_absent(fs) : rv;
     }
     rv = fs_fstat(fs->fs, f, &st);
     if (rv != 0 || st.size < 0) {
@@ -237,9 +213,9 @@ static int store_has(struct chunk_store *s, enum chunk_kind kind, const struct c
     struct file_store *fs = of(s);
     char path[PATH_MAX_BYTES];
     struct fs_stat st;
-    object_path(fs, kind, id, path);
+    file_store_path(fs, kind, id, path);
     int rv = fs_stat(fs->fs, path, &st);
-    return rv == TSR_ENOENT ? absent(fs) : rv;
+    return rv == TSR_ENOENT ? file_store_absent(fs) : rv;
 }
 
 /* --- remove, quarantine --------------------------------------------------------------------- */
@@ -248,10 +224,10 @@ static int store_remove(struct chunk_store *s, enum chunk_kind kind, const struc
 {
     struct file_store *fs = of(s);
     char path[PATH_MAX_BYTES];
-    object_path(fs, kind, id, path);
+    file_store_path(fs, kind, id, path);
     int rv = fs_unlink(fs->fs, path);
     if (rv == TSR_ENOENT) {
-        return absent(fs);
+        return file_store_absent(fs);
     }
     if (rv == 0) {
         atomic_fetch_add(&dir_of(fs, kind, id)->changed, 1);
@@ -264,7 +240,7 @@ static int store_quarantine(struct chunk_store *s, enum chunk_kind kind, const s
     struct file_store *fs = of(s);
     char path[PATH_MAX_BYTES], target[PATH_MAX_BYTES], hex[65];
     struct fs_stat st;
-    object_path(fs, kind, id, path);
+    file_store_path(fs, kind, id, path);
     hex_encode(id->bytes, sizeof id->bytes, hex);
     do { /* earlier bad copies stay, for a person to look at */
         snprintf(target, sizeof target, "%s/quarantine/%s.%llu", fs->dir, hex,
@@ -272,7 +248,7 @@ static int store_quarantine(struct chunk_store *s, enum chunk_kind kind, const s
     } while (fs_stat(fs->fs, target, &st) == 0);
     int rv = fs_rename(fs->fs, path, target);
     if (rv == TSR_ENOENT) {
-        return absent(fs);
+        return file_store_absent(fs);
     }
     if (rv == 0) {
         atomic_fetch_add(&dir_of(fs, kind, id)->changed, 1);
@@ -288,7 +264,7 @@ static int write_again(struct file_store *fs, enum chunk_kind kind, const struct
     char path[PATH_MAX_BYTES];
     char *data;
     size_t size;
-    object_path(fs, kind, id, path);
+    file_store_path(fs, kind, id, path);
     int rv = fs_read_file(fs->fs, path, OBJECT_MAX, &data, &size);
     if (rv != 0) {
         return rv == TSR_ENOENT ? 0 : rv; /* a removal that must become durable */
@@ -413,14 +389,14 @@ static int store_stats(struct chunk_store *s, struct chunk_store_stats *out)
 {
     struct fs_space space;
     *out = (struct chunk_store_stats){.disk = CHUNK_DISK_GONE};
-    int rv = check_identity(of(s));
+    int rv = file_store_check(of(s));
     if (rv == TSR_ENOENT) {
         return 0;
     }
     rv = rv == 0 ? fs_space(of(s)->fs, of(s)->dir, &space) : rv;
     if (rv == 0) {
         out->total_bytes = space.total;
-        out->available_bytes = space.available;
+        out->available_bytes = space.available + aside_trash_bytes(s);
         out->disk = space.read_only || !takes_writes(of(s)) ? CHUNK_DISK_READONLY : CHUNK_DISK_FINE;
     }
     return rv;
@@ -428,6 +404,7 @@ static int store_stats(struct chunk_store *s, struct chunk_store_stats *out)
 
 static void store_free(struct chunk_store *s)
 {
+    aside_free(&of(s)->aside);
     free(of(s));
 }
 
@@ -456,8 +433,9 @@ static int read_identity(struct file_store *fs, const char *cluster_id, uint64_t
 static int make_dirs(struct file_store *fs)
 {
     char path[PATH_MAX_BYTES];
-    static const char *const names[4] = {"chunks", "manifests", "tmp", "quarantine"};
-    for (unsigned i = 0; i < 4; i++) {
+    static const char *const names[] = {"chunks", "manifests", "tmp", "quarantine", "trash"};
+    size_t count = array_len(names) - (fs->never_sync ? 1 : 0); /* a cache has no trash */
+    for (unsigned i = 0; i < count; i++) {
         snprintf(path, sizeof path, "%s/%s", fs->dir, names[i]);
         int rv = fs_mkdir(fs->fs, path);
         for (unsigned n = 0; rv == 0 && i < 2 && n < DIRS; n++) {
@@ -473,6 +451,11 @@ static int make_dirs(struct file_store *fs)
         }
     }
     return fs_sync_dir(fs->fs, fs->dir);
+}
+
+int file_store_mend(struct file_store *fs)
+{
+    return file_store_check(fs) == 0 ? make_dirs(fs) : TSR_EIO;
 }
 
 static int note_leftover(void *arg, const char *name, bool is_dir)
@@ -534,14 +517,19 @@ int file_store_prepare(struct chunk_store *s)
         atomic_fetch_add(&fs->dirs[i / DIRS][i % DIRS].changed, 1);
     }
     int rv = make_dirs(fs);
+    aside_load(s);
     return rv == 0 ? fs_list(fs->fs, tmp, note_leftover, fs) : rv;
 }
 
 int file_store_erase(struct chunk_store *s)
 {
-    static const char *const names[] = {"chunks", "manifests", "quarantine", "tmp", "identity"};
+    static const char *const names[] = {"chunks", "manifests", "quarantine",
+                                        "trash",  "tmp",       "identity"};
     char path[PATH_MAX_BYTES];
-    int rv = check_identity(of(s));
+    int rv = file_store_check(of(s));
+    if (rv == 0) {
+        (void)aside_evict(&s, 1, INT64_MAX);
+    }
     for (unsigned i = 0; rv == 0 && i < 2 * DIRS + array_len(names); i++) {
         if (i < 2 * DIRS) {
             dir_path(of(s), (enum chunk_kind)(i / DIRS), i % DIRS, path);
@@ -581,6 +569,7 @@ static const struct chunk_store_ops file_store_ops = {
     .close = store_close,
     .has = store_has,
     .remove = store_remove,
+    .discard = aside_discard,
     .quarantine = store_quarantine,
     .sync = store_sync,
     .each = store_each,
@@ -596,6 +585,7 @@ struct chunk_store *file_store_new(struct fs *fs, const char *dir, const uint8_t
     }
     store->base.ops = &file_store_ops;
     store->fs = fs;
+    aside_init(&store->aside);
     memcpy(store->base.uuid, uuid, sizeof store->base.uuid);
     str_copy(store->dir, sizeof store->dir, dir);
     return &store->base;

@@ -4,7 +4,7 @@
 
 #include "tessera/chunk/owner.h"
 
-enum { PATH_MAX_BYTES = 1024, IDENTITY_MAX = 512 };
+enum { PATH_MAX_BYTES = 1024, IDENTITY_MAX = 512, OBJECT_MAX = 16 * 1024 * 1024 + 64 };
 
 /* Does not touch the disk. NULL: out of memory. */
 struct chunk_store *file_store_new(struct fs *fs, const char *dir, const uint8_t uuid[16]);

@@ -173,7 +173,7 @@ static int find_lost(struct rebuild *r, const struct manifest *m)
 
 static int drop_file(struct rebuild *r, const struct chunk_id *id)
 {
-    int rv = r->c->store->ops->remove(r->c->store, CHUNK_MANIFEST, id);
+    int rv = r->c->store->ops->discard(r->c->store, CHUNK_MANIFEST, id, chunks_trash_later_s(r->c));
     return rv != 0 ? rv : r->c->store->ops->sync(r->c->store, CHUNK_MANIFEST, id, 1);
 }
 

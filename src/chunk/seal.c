@@ -439,7 +439,8 @@ static void drop_run(struct work *work)
         rv = 0;
     }
     if (rv == 0) {
-        rv = store->ops->remove(store, CHUNK_MANIFEST, &drop->id);
+        rv = store->ops->discard(store, CHUNK_MANIFEST, &drop->id,
+                                 chunks_trash_later_s(req->chunks));
         rv = rv == TSR_ENOENT ? 0 : rv;
     }
     if (rv == 0) {

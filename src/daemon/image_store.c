@@ -214,6 +214,7 @@ int image_store_open(struct daemon *d, struct err *err)
         .verify_always = strcmp(d->cfg.verify_reads, "always") == 0,
         .reservation_ms = (uint64_t)d->cfg.reservation_life_ms,
         .reserve_bytes = CHUNK_RESERVE,
+        .trash_keep_ms = (uint64_t)d->cfg.trash_keep_ms,
         .sleep_ms = clock_sleep_ms,
     };
     rv = chunks_open(&options, &d->chunks, err);

@@ -275,6 +275,7 @@ static int op_space(struct fs *fs, const char *path, struct fs_space *out)
     /* 0: the file system creates inodes as needed */
     bool files_left = st.f_files == 0 || st.f_favail >= INODES_MIN;
     out->total = (int64_t)(st.f_blocks * st.f_frsize);
+    out->few_inodes = st.f_files != 0 && st.f_favail < 2 * INODES_MIN;
     out->no_inodes = !files_left;
     out->available = files_left ? (int64_t)(st.f_bavail * st.f_frsize) : 0;
     out->read_only = (st.f_flag & ST_RDONLY) != 0;

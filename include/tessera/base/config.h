@@ -41,6 +41,8 @@ struct err;
       "On a host with several disks, a disk counts as hung when an I/O call takes this long.") \
     X(disk_refetch_ms, DURATION, "10min", 0, 30 * CONFIG_DAY, "time", HOST, RESTART, \
       "How long the host waits for a failed disk before it fetches its chunks again.") \
+    X(trash_keep_ms, DURATION, "1d", 0, 365 * CONFIG_DAY, "time", HOST, RESTART, \
+      "How long image data that no user deleted stays in the trash, unless its room is needed (docs/disks.md).") \
     X(host_name, STRING, "", 0, 255, "", HOST, RESTART, \
       "Name of this host in the cluster. Empty: the system's host name.") \
     X(zone, STRING, "", 0, 255, "", HOST, RESTART, \

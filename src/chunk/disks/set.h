@@ -2,6 +2,7 @@
  *
  *   contents.c  which disk has which object; this is only in memory, and a scan finds it again
  *   store.c     the calls of a chunk store, and where new chunks go
+ *   trashes.c   the trash and the quarantine of all disks together
  *   health.c    when a disk has failed, and when it is back
  *   members.c   opening the set, and the operator's changes
  *   candidate.c whether a directory may become a disk
@@ -17,6 +18,7 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
+#include "chunk/aside.h"
 #include "chunk/disks/list.h"
 #include "chunk/file_store.h"
 #include "tessera/base/assert.h"
@@ -137,6 +139,18 @@ int disks_write(struct disks *set, enum chunk_kind kind, const struct chunk_id *
                 const void *data, size_t size, struct disk **out);
 int disk_remove(struct disks *set, struct disk *disk, enum chunk_kind kind,
                 const struct chunk_id *id);
+/* Returns @rv, or TSR_EIO if no disk works. */
+int disks_unless_all_failed(struct disks *set, int rv);
+
+/* trashes.c */
+int disks_discard(struct disks *set, enum chunk_kind kind, const struct chunk_id *id,
+                  int64_t due_s);
+/* The bytes in the trash of @disk, and of the working disks on the same file system @device. */
+int64_t disk_trash_bytes(struct disks *set, const struct disk *disk, uint64_t device);
+/* Purges these trashes until @bytes fit. */
+void disk_make_room(struct disks *set, struct disk *disk, int64_t bytes);
+/* The stores of the disks that work. Returns their number. */
+size_t disks_working(struct disks *set, struct chunk_store *out[DISKS_MAX]);
 
 /* health.c */
 void disk_set_health(struct disks *set, struct disk *disk, enum disk_state health,

@@ -10,8 +10,6 @@
 #include "tessera/base/metric.h"
 #include "tessera/base/sparse.h"
 
-enum { OBJECT_MAX = 16 * 1024 * 1024 + 64 };
-
 static struct disks *of(struct chunk_store *s)
 {
     return container_of(s, struct disks, base);
@@ -33,7 +31,7 @@ static int note_deletion(struct disks *set, enum chunk_kind kind, const struct c
     return rv;
 }
 
-static int unless_all_failed(struct disks *set, int rv)
+int disks_unless_all_failed(struct disks *set, int rv)
 {
     struct disk_group all;
     disks_members(set, &all);
@@ -183,6 +181,7 @@ static struct disk *choose(struct disks *set, const struct chunk_id *id, int64_t
 static int write_copy(struct disks *set, struct disk *disk, enum chunk_kind kind,
                       const struct chunk_id *id, const void *data, size_t size)
 {
+    disk_make_room(set, disk, (int64_t)size);
     int rv = disk->store->ops->put(disk->store, kind, id, data, size);
     if (rv == TSR_ENOSPC) {
         disk->available = 0;
@@ -316,7 +315,7 @@ static int set_open(struct chunk_store *s, enum chunk_kind kind, const struct ch
         return 0;
     }
     int rv = holders.count > 0 ? open_carefully(set, kind, id, out) : TSR_ENOENT;
-    return rv == TSR_ENOENT ? unless_all_failed(set, rv) : rv;
+    return rv == TSR_ENOENT ? disks_unless_all_failed(set, rv) : rv;
 }
 
 static long set_read(struct chunk_store *s, const struct chunk_place *place, void *data,
@@ -337,7 +336,7 @@ static long set_read(struct chunk_store *s, const struct chunk_place *place, voi
             return n;
         }
     }
-    return unless_all_failed(of(s), TSR_ENOENT);
+    return disks_unless_all_failed(of(s), TSR_ENOENT);
 }
 
 static void set_close(struct chunk_store *s, struct chunk_place *place)
@@ -352,7 +351,7 @@ static int set_has(struct chunk_store *s, enum chunk_kind kind, const struct chu
     if (one != NULL) {
         return one->ops->has(one, kind, id);
     }
-    return disks_have(of(s), kind, id) ? 0 : unless_all_failed(of(s), TSR_ENOENT);
+    return disks_have(of(s), kind, id) ? 0 : disks_unless_all_failed(of(s), TSR_ENOENT);
 }
 
 /* --- remove, sync --------------------------------------------------------------------------- */
@@ -379,12 +378,22 @@ static int set_remove(struct chunk_store *s, enum chunk_kind kind, const struct 
     struct claim claim;
     disks_claim(of(s), &claim, id);
     disks_holders(of(s), kind, id, &holders);
-    int rv = unless_all_failed(of(s), holders.count > 0 ? 0 : TSR_ENOENT);
+    int rv = disks_unless_all_failed(of(s), holders.count > 0 ? 0 : TSR_ENOENT);
     for (size_t i = 0; rv == 0 && i < holders.count; i++) {
         rv = disk_remove(of(s), holders.at[i], kind, id);
     }
     disks_release(of(s), &claim);
     return rv;
+}
+
+static int set_discard(struct chunk_store *s, enum chunk_kind kind, const struct chunk_id *id,
+                       int64_t due_s)
+{
+    struct chunk_store *one = only(s);
+    if (one != NULL) {
+        return note_deletion(of(s), kind, id, one->ops->discard(one, kind, id, due_s));
+    }
+    return disks_discard(of(s), kind, id, due_s);
 }
 
 /* Manifests are synced on each disk, because their removal must be durable, too. The probe notices
@@ -425,7 +434,7 @@ static int set_sync(struct chunk_store *s, enum chunk_kind kind, const struct ch
     for (size_t i = 0; rv == 0 && i < all.count; i++) {
         rv = all.at[i]->health == DISK_OK ? sync_disk(of(s), all.at[i], kind, ids, count) : 0;
     }
-    return unless_all_failed(of(s), rv);
+    return disks_unless_all_failed(of(s), rv);
 }
 
 /* --- each, stats ---------------------------------------------------------------------------- */
@@ -500,6 +509,7 @@ const struct chunk_store_ops disks_ops = {
     .close = set_close,
     .has = set_has,
     .remove = set_remove,
+    .discard = set_discard,
     .quarantine = set_quarantine,
     .sync = set_sync,
     .each = set_each,

@@ -1,0 +1,52 @@
+/* The trash: chunks and manifests that this host has discarded, and that are still on its disks.
+ *
+ * The trash counts as free space. An entry goes for good when somebody purges it, or when its room
+ * is needed, and never because of its age alone. */
+#ifndef TESSERA_CHUNK_TRASH_H
+#define TESSERA_CHUNK_TRASH_H
+
+#include "tessera/chunk.h"
+
+struct chunk_trash_entry {
+    enum chunk_kind kind;
+    struct chunk_id id;
+};
+
+/* Values for the `due_s` of a discard: the present second of the loop's wall clock, and that plus
+ * trash_keep_ms. Any thread. */
+int64_t chunks_trash_now_s(struct chunks *c);
+int64_t chunks_trash_later_s(struct chunks *c);
+/* What the trashes of the working disks hold. Any thread, without waiting for a disk. */
+int64_t chunks_trash_bytes(struct chunks *c);
+
+/* Lists the entries on working disks whose time has come, each once, ordered by id and kind. The
+ * list has ended when count < capacity. */
+struct chunk_trash_due {
+    CHUNK_REQ_FIELDS(chunk_trash_due);
+    struct chunk_trash_entry after;    /* all zero, or the last entry of the call before */
+    struct chunk_trash_entry *entries; /* the caller's array */
+    size_t capacity;
+    /* out */
+    size_t count;
+};
+void chunk_trash_due(struct chunks *c, struct chunk_trash_due *req);
+
+/* Deletes these entries for good. An entry stays if it is not due, because it was discarded again
+ * since it was listed, or if this host needs it and has no other copy. One that is gone is no
+ * error. After a failure the others are still tried. */
+struct chunk_trash_purge {
+    CHUNK_REQ_FIELDS(chunk_trash_purge);
+    const struct chunk_trash_entry *entries;
+    size_t count;
+    /* out */
+    size_t purged; /* files */
+};
+void chunk_trash_purge(struct chunks *c, struct chunk_trash_purge *req);
+
+/* Notes whether another host needs these entries. A need for room takes such entries last, and a
+ * purge ignores the mark. It lasts until the process ends. Any thread, without waiting for a disk.
+ */
+void chunks_trash_mark(struct chunks *c, const struct chunk_trash_entry *entries, size_t count,
+                       bool needed);
+
+#endif

@@ -1,0 +1,53 @@
+/* What the files of the file store share: file_store.c has the objects under their final names,
+ * and aside.c those in trash/ and quarantine/. */
+#ifndef CHUNK_FILE_STORE_PARTS_H
+#define CHUNK_FILE_STORE_PARTS_H
+
+#include <stdatomic.h>
+
+#include "chunk/aside.h"
+#include "chunk/file_store.h"
+#include "tessera/base/assert.h"
+
+enum { DIRS = 256 };
+
+struct dir_state {
+    atomic_uint changed; /* names that were added or removed */
+    atomic_uint synced;  /* of these, how many are certainly on disk */
+    atomic_bool suspect;
+};
+
+struct file_store {
+    struct chunk_store base;
+    struct fs *fs;
+    char dir[512];
+    bool never_sync;
+    atomic_ullong tmp_next;
+    atomic_ullong quarantine_next;
+    atomic_bool refused;            /* the last write failed, and not because there is no room */
+    struct dir_state dirs[2][DIRS]; /* by kind */
+    struct aside aside;
+};
+
+static inline struct file_store *of(struct chunk_store *s)
+{
+    return container_of(s, struct file_store, base);
+}
+
+static inline struct dir_state *dir_of(struct file_store *fs, enum chunk_kind kind,
+                                       const struct chunk_id *id)
+{
+    return &fs->dirs[kind][id->bytes[0]];
+}
+
+void file_store_path(const struct file_store *fs, enum chunk_kind kind, const struct chunk_id *id,
+                     char *out);
+/* Checks that the identity file is there and belongs to this store. 0, TSR_ENOENT, or the reason
+ * why it cannot be read. */
+int file_store_check(struct file_store *fs);
+/* The result for a file that was not found: TSR_ENOENT while the disk is ours, else TSR_EIO. */
+int file_store_absent(struct file_store *fs);
+/* Makes the directories that are missing, if the disk is ours. */
+int file_store_mend(struct file_store *fs);
+
+#endif

@@ -1,0 +1,271 @@
+/* Each row is a sorted array, so that a change of a shelf with a million items moves only a few
+ * thousand of them. */
+#include "chunk/shelf.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum { HEX = 2 * sizeof(struct chunk_id), DIGITS_MAX = 18, BYTES_MAX = 1 << 30 };
+
+/* --- names ---------------------------------------------------------------------------------- */
+
+void shelf_name(enum shelf_type type, const struct shelf_item *item, char out[SHELF_NAME])
+{
+    hex_encode(item->id.bytes, sizeof(item->id.bytes), out);
+    if (type == SHELF_QUARANTINE) {
+        snprintf(out + HEX, SHELF_NAME - HEX, ".%lld", (long long)item->number);
+        return;
+    }
+    snprintf(out + HEX, SHELF_NAME - HEX, ".%c.%lld.%lld", item->kind == CHUNK_DATA ? 'c' : 'm',
+             (long long)item->number, (long long)item->bytes);
+}
+
+/* Reads a dot and the digits behind it, as far as they are there. */
+static int64_t parse_number(const char **text)
+{
+    int64_t n = 0;
+    *text += **text == '.';
+    for (unsigned i = 0; i < DIGITS_MAX && **text >= '0' && **text <= '9'; i++, (*text)++) {
+        n = n * 10 + (**text - '0');
+    }
+    return n;
+}
+
+bool shelf_parse(enum shelf_type type, const char *name, struct shelf_item *out)
+{
+    char again[SHELF_NAME];
+    *out = (struct shelf_item){0};
+    if (strlen(name) < HEX + 2 || hex_decode(name, HEX, out->id.bytes, HEX / 2) != 0) {
+        return false;
+    }
+    const char *rest = name + HEX;
+    if (type == SHELF_TRASH) {
+        out->kind = rest[1] == 'm' ? CHUNK_MANIFEST : CHUNK_DATA;
+        rest += 2;
+    }
+    out->number = parse_number(&rest);
+    out->bytes = type == SHELF_TRASH ? parse_number(&rest) : 0;
+    shelf_name(type, out, again);
+    return out->bytes <= BYTES_MAX && strcmp(again, name) == 0;
+}
+
+/* --- order ---------------------------------------------------------------------------------- */
+
+int shelf_entry_order(const struct chunk_trash_entry *a, const struct chunk_trash_entry *b)
+{
+    int order = memcmp(&a->id, &b->id, sizeof(a->id));
+    return order != 0 ? order : (int)a->kind - (int)b->kind;
+}
+
+static struct chunk_trash_entry entry_of(const struct shelf_item *item)
+{
+    return (struct chunk_trash_entry){.kind = item->kind, .id = item->id};
+}
+
+static int object_order(const struct shelf_item *a, const struct shelf_item *b)
+{
+    struct chunk_trash_entry x = entry_of(a), y = entry_of(b);
+    return shelf_entry_order(&x, &y);
+}
+
+static int item_order(const void *left, const void *right)
+{
+    const struct shelf_item *a = left, *b = right;
+    int order = object_order(a, b);
+    if (order != 0) {
+        return order;
+    }
+    if (a->number != b->number) {
+        return a->number < b->number ? -1 : 1;
+    }
+    return (a->bytes > b->bytes) - (a->bytes < b->bytes);
+}
+
+bool shelf_goes_before(const struct shelf_item *a, const struct shelf_item *b)
+{
+    if (a->needed != b->needed) {
+        return b->needed;
+    }
+    return a->number != b->number ? a->number < b->number : a->kind < b->kind;
+}
+
+/* The index of the first item that follows @item. */
+static size_t behind(const struct shelf_row *row, const struct shelf_item *item)
+{
+    size_t low = 0, high = row->count;
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+        if (item_order(&row->items[middle], item) <= 0) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
+    }
+    return low;
+}
+
+static struct shelf_item *find(const struct shelf_row *row, const struct shelf_item *item)
+{
+    size_t at = behind(row, item);
+    return at > 0 && item_order(&row->items[at - 1], item) == 0 ? &row->items[at - 1] : NULL;
+}
+
+/* --- changes -------------------------------------------------------------------------------- */
+
+void shelf_init(struct shelf *s)
+{
+    memset(s, 0, sizeof(*s));
+    (void)pthread_mutex_init(&s->lock, NULL);
+}
+
+void shelf_free(struct shelf *s)
+{
+    for (unsigned n = 0; n < SHELF_ROWS; n++) {
+        free(s->rows[n].items);
+    }
+    pthread_mutex_destroy(&s->lock);
+}
+
+static bool insert(struct shelf_row *row, size_t at, const struct shelf_item *item)
+{
+    if (row->count == row->capacity) {
+        size_t capacity = row->capacity + row->capacity / 2 + 4;
+        struct shelf_item *items = realloc(row->items, capacity * sizeof(*item));
+        if (items == NULL) {
+            return false;
+        }
+        row->items = items;
+        row->capacity = capacity;
+    }
+    memmove(&row->items[at + 1], &row->items[at], (row->count - at) * sizeof(*item));
+    row->items[at] = *item;
+    row->count++;
+    row->first = 0;
+    return true;
+}
+
+void shelf_add(struct shelf *s, const struct shelf_item *item)
+{
+    struct shelf_row *row = &s->rows[item->id.bytes[0]];
+    pthread_mutex_lock(&s->lock);
+    if (find(row, item) == NULL && insert(row, behind(row, item), item)) {
+        s->bytes += item->bytes;
+        s->count++;
+    }
+    pthread_mutex_unlock(&s->lock);
+}
+
+void shelf_remove(struct shelf *s, const struct shelf_item *item)
+{
+    struct shelf_row *row = &s->rows[item->id.bytes[0]];
+    pthread_mutex_lock(&s->lock);
+    struct shelf_item *found = find(row, item);
+    if (found != NULL) {
+        row->count--;
+        memmove(found, found + 1, (size_t)(row->items + row->count - found) * sizeof(*item));
+        row->first = 0;
+        s->bytes -= item->bytes;
+        s->count--;
+    }
+    pthread_mutex_unlock(&s->lock);
+}
+
+bool shelf_replace(struct shelf *s, struct buf *items)
+{
+    struct shelf_item *all = (void *)items->data;
+    size_t count = items->size / sizeof(*all), at = 0, kept = 0;
+    int64_t bytes = 0;
+    if (count > 0) {
+        qsort(all, count, sizeof(*all), item_order);
+    }
+    for (unsigned n = 0; n < SHELF_ROWS; n++) {
+        struct shelf_row row = {0};
+        pthread_mutex_lock(&s->lock);
+        for (; at < count && all[at].id.bytes[0] == n; at++) {
+            const struct shelf_item *old = find(&s->rows[n], &all[at]);
+            all[at].needed = old != NULL && old->needed;
+            bytes += insert(&row, row.count, &all[at]) ? all[at].bytes : 0;
+        }
+        kept += row.count;
+        free(s->rows[n].items);
+        s->rows[n] = row;
+        pthread_mutex_unlock(&s->lock);
+    }
+    s->bytes = bytes;
+    s->count = kept;
+    return kept == count;
+}
+
+void shelf_mark(struct shelf *s, const struct chunk_trash_entry *entry, bool needed)
+{
+    struct shelf_row *row = &s->rows[entry->id.bytes[0]];
+    const struct shelf_item start = {.id = entry->id, .kind = entry->kind, .number = -1};
+    pthread_mutex_lock(&s->lock);
+    for (size_t i = behind(row, &start);
+         i < row->count && object_order(&row->items[i], &start) == 0; i++) {
+        row->items[i].needed = needed;
+        row->first = 0;
+    }
+    pthread_mutex_unlock(&s->lock);
+}
+
+/* --- lookups -------------------------------------------------------------------------------- */
+
+bool shelf_next(struct shelf *s, struct shelf_item *at)
+{
+    const struct shelf_row *row = &s->rows[at->id.bytes[0]];
+    pthread_mutex_lock(&s->lock);
+    size_t i = behind(row, at);
+    bool found = i < row->count && object_order(&row->items[i], at) == 0;
+    if (found) {
+        *at = row->items[i];
+    }
+    pthread_mutex_unlock(&s->lock);
+    return found;
+}
+
+static const struct shelf_item *first_of(struct shelf_row *row)
+{
+    if (row->first == 0) {
+        size_t best = 0;
+        for (size_t i = 1; i < row->count; i++) {
+            best = shelf_goes_before(&row->items[i], &row->items[best]) ? i : best;
+        }
+        row->first = best + 1;
+    }
+    return &row->items[row->first - 1];
+}
+
+bool shelf_first(struct shelf *s, struct shelf_item *out)
+{
+    bool any = false;
+    pthread_mutex_lock(&s->lock);
+    for (unsigned n = 0; n < SHELF_ROWS; n++) {
+        if (s->rows[n].count > 0 && (!any || shelf_goes_before(first_of(&s->rows[n]), out))) {
+            *out = *first_of(&s->rows[n]);
+            any = true;
+        }
+    }
+    pthread_mutex_unlock(&s->lock);
+    return any;
+}
+
+void shelf_due(struct shelf *s, const struct chunk_trash_entry *after, int64_t now_s, size_t max,
+               struct buf *out)
+{
+    struct chunk_trash_entry last = *after;
+    for (unsigned n = after->id.bytes[0]; n < SHELF_ROWS && max > 0; n++) {
+        const struct shelf_row *row = &s->rows[n];
+        pthread_mutex_lock(&s->lock);
+        for (size_t i = 0; i < row->count && max > 0; i++) {
+            struct chunk_trash_entry entry = entry_of(&row->items[i]);
+            if (row->items[i].number <= now_s && shelf_entry_order(&entry, &last) > 0) {
+                (void)buf_append(out, &entry, sizeof(entry));
+                last = entry;
+                max--;
+            }
+        }
+        pthread_mutex_unlock(&s->lock);
+    }
+}

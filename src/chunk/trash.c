@@ -1,0 +1,142 @@
+/* The requests of tessera/chunk/trash.h, over the trashes of all working disks. */
+#include "tessera/chunk/trash.h"
+
+#include <stdlib.h>
+
+#include "chunk/chunks.h"
+#include "chunk/disks/set.h"
+
+static size_t working(struct chunks *c, struct chunk_store *out[DISKS_MAX])
+{
+    if (c->disks != NULL) {
+        return disks_working(c->disks, out);
+    }
+    out[0] = c->store;
+    return 1;
+}
+
+int64_t chunks_trash_now_s(struct chunks *c)
+{
+    return loop_wall_us(c->loop) / 1000000;
+}
+
+int64_t chunks_trash_later_s(struct chunks *c)
+{
+    return chunks_trash_now_s(c) + (int64_t)((c->options.trash_keep_ms + 999) / 1000);
+}
+
+int64_t chunks_trash_bytes(struct chunks *c)
+{
+    struct chunk_store *stores[DISKS_MAX];
+    int64_t bytes = 0;
+    for (size_t i = working(c, stores); i > 0; i--) {
+        bytes += aside_trash_bytes(stores[i - 1]);
+    }
+    return bytes;
+}
+
+void chunks_trash_mark(struct chunks *c, const struct chunk_trash_entry *entries, size_t count,
+                       bool needed)
+{
+    struct chunk_store *stores[DISKS_MAX];
+    for (size_t i = working(c, stores); i > 0; i--) {
+        for (size_t k = 0; k < count; k++) {
+            shelf_mark(aside_trash(stores[i - 1]), &entries[k], needed);
+        }
+    }
+}
+
+void trash_set_reserve(struct chunks *c)
+{
+    struct chunk_store *stores[DISKS_MAX];
+    for (size_t i = working(c, stores); i > 0; i--) {
+        aside_set_reserve(stores[i - 1], c->options.reserve_bytes);
+    }
+}
+
+void trash_upkeep(struct chunks *c)
+{
+    struct chunk_store *stores[DISKS_MAX];
+    for (size_t i = working(c, stores); i > 0 && disk_is_fine(c) && !c->closing; i--) {
+        aside_upkeep(stores[i - 1]);
+    }
+}
+
+/* --- what is due ---------------------------------------------------------------------------- */
+
+REQ_TYPE(trash_due)
+
+static int compare_entries(const void *a, const void *b)
+{
+    return shelf_entry_order(a, b);
+}
+
+static void due_run(struct work *work)
+{
+    struct chunk_req *req = req_of(work);
+    struct chunk_trash_due *due = trash_due_of(req);
+    struct chunk_store *stores[DISKS_MAX];
+    struct buf found = {0};
+    int64_t now_s = chunks_trash_now_s(req->chunks);
+    for (size_t i = disk_is_fine(req->chunks) ? working(req->chunks, stores) : 0; i > 0; i--) {
+        shelf_due(aside_trash(stores[i - 1]), &due->after, now_s, due->capacity, &found);
+    }
+    struct chunk_trash_entry *all = (void *)found.data;
+    size_t count = found.size / sizeof(*all);
+    if (count > 0) {
+        qsort(all, count, sizeof(*all), compare_entries);
+    }
+    for (size_t i = 0; i < count && due->count < due->capacity; i++) {
+        if (i == 0 || shelf_entry_order(&all[i - 1], &all[i]) != 0) {
+            due->entries[due->count++] = all[i];
+        }
+    }
+    int rv = found.failed ? TSR_ENOMEM : 0;
+    buf_free(&found);
+    req_finish(req, rv);
+}
+
+void chunk_trash_due(struct chunks *c, struct chunk_trash_due *req)
+{
+    req->count = 0;
+    if (trash_due_begin(c, req)) {
+        disk_step(&req->base, due_run);
+    }
+}
+
+/* --- purging -------------------------------------------------------------------------------- */
+
+REQ_TYPE(trash_purge)
+
+static bool is_lacked(struct chunks *c, const struct chunk_trash_entry *e)
+{
+    bool needed =
+        e->kind == CHUNK_DATA ? chunk_is_needed(c, &e->id, true) : chunk_manifest_here(c, &e->id);
+    return needed && c->store->ops->has(c->store, e->kind, &e->id) != 0;
+}
+
+static void purge_run(struct work *work)
+{
+    struct chunk_req *req = req_of(work);
+    struct chunk_trash_purge *purge = trash_purge_of(req);
+    struct chunks *c = req->chunks;
+    struct chunk_store *stores[DISKS_MAX];
+    size_t count = working(c, stores);
+    int64_t now_s = chunks_trash_now_s(c);
+    int status = 0;
+    for (size_t k = 0; k < purge->count; k++) {
+        for (size_t i = is_lacked(c, &purge->entries[k]) ? 0 : count; i > 0; i--) {
+            int rv = aside_purge(stores[i - 1], &purge->entries[k], now_s, &purge->purged);
+            status = rv != 0 ? rv : status;
+        }
+    }
+    req_finish(req, status);
+}
+
+void chunk_trash_purge(struct chunks *c, struct chunk_trash_purge *req)
+{
+    req->purged = 0;
+    if (trash_purge_begin(c, req)) {
+        disk_step(&req->base, purge_run);
+    }
+}

@@ -11,6 +11,10 @@ Since 2cc6dcd5 there is a fourth:
 
   files     one host with an unfinished upload in pieces; beside it a backup with and one without secrets, and an export
 
+Since 969bfc7d there is a fifth:
+
+  disks     two hosts, of which one has three disks and has drained blobs/, and the other has two; and a cache with two images
+
 Each has `answers.json`: what every account got for every path, and the digest of every image's data. test_stored.py opens
 all archives with the present programs and asks again. To add the archive of a version, give its programs:
 
@@ -30,6 +34,7 @@ import tarfile
 import tempfile
 import time
 
+import caches
 import lib
 import netlab
 
@@ -131,7 +136,7 @@ class Stored(lib.Cluster):
             for member in members:
                 member.name = member.name.removeprefix(self.situation + "/")
             archive.extractall(self.dir, members, **({"filter": "tar"} if hasattr(tarfile, "tar_filter") else {}))
-        for path in [os.path.join(self.dir, n) for n in FILES] + glob.glob(f"{self.dir}/host*/tesserad.conf"):
+        for path in files_with_paths(self.dir):
             rewrite(path, PLACE, self.dir)
         return self
 
@@ -156,6 +161,10 @@ class Stored(lib.Cluster):
         super().close()
         for process in self.started:
             process.wait()
+
+
+def files_with_paths(folder):
+    return [os.path.join(folder, n) for n in FILES] + glob.glob(f"{folder}/*/tesserad.conf") + glob.glob(f"{folder}/*/data/disks.json")
 
 
 def rewrite(path, old, new):
@@ -260,10 +269,8 @@ def pack(archive, cluster, situation, answers):
     folder = os.path.join(archive, situation)
     shutil.copytree(cluster.dir, folder, ignore=lambda where, names: [
         n for n in names if n.endswith((".sock", ".log", ".lock", "bent-clock")) or (where == cluster.dir and n == "admin-password")])
-    for name in FILES:
-        rewrite(os.path.join(folder, name), cluster.dir, PLACE)
-    for name in cluster.names():
-        rewrite(os.path.join(folder, name, "tesserad.conf"), cluster.dir, PLACE)
+    for path in files_with_paths(folder):
+        rewrite(path, cluster.dir, PLACE)
     with open(os.path.join(folder, "answers.json"), "w", encoding="utf-8") as f:
         json.dump(answers, f, sort_keys=True)
 
@@ -318,10 +325,40 @@ def files(cluster):
     return {**answers, "upload": upload, "clock": int(time.time()) - PAST_SECONDS}
 
 
+def must(cluster, name, *words):
+    if cluster.tessera(name, *words, timeout=120) is None:
+        raise lib.ClusterFailure(f"{name}: {' '.join(words)} fails")
+
+
+def disks_of(cluster, name):
+    """The state and the number of chunks of each disk of a host, by its path in the cluster's folder."""
+    listed = caches.local(cluster.host(name)["admin_socket"], "GET", "/v1/host/disks").json()["disks"]
+    return {os.path.relpath(disk["path"], cluster.dir): [disk["state"], disk["chunks"]] for disk in listed}
+
+
+def several_disks(cluster):
+    """Spreads image data over several disks of each host, and leaves a stopped cache in the cluster's folder."""
+    first, second = cluster.names()
+    credential, maker = fill(cluster), Maker(cluster, first)
+    for name, disk in ((first, "disk2"), (first, "disk3"), (second, "disk2")):
+        os.mkdir(f"{cluster.dir}/{name}/{disk}")
+        must(cluster, name, "disk", "add", f"{cluster.dir}/{name}/{disk}")
+    spread = [maker.image(f"spread {n}", pattern(4 * lib.MIB + 9000 + n)) for n in range(12)]
+    must(cluster, first, "disk", "drain", f"{cluster.dir}/{first}/data/blobs")
+    with caches.Cache(cluster, "cache1") as cache, cache.client("demo") as client:
+        must(cluster, first, "cache", "warm", spread[0], "--all", "--wait")
+        if client.download(spread[1])[0] != 200:
+            raise lib.ClusterFailure("the cache does not serve")
+        cache.stop()
+    return {"accounts": read_all(cluster, first), "credential": credential, "cached": spread[:2],
+            "disks": {name: disks_of(cluster, name) for name in cluster.names()}}
+
+
 def make(version):
     settings = every_setting()
     with tempfile.TemporaryDirectory() as archive, tempfile.TemporaryDirectory() as programs:
         live_in_the_past(programs)
+        os.chdir(programs)  # a cache's clock is a file in the working directory
         with lib.Cluster(hosts=1, settings=settings) as cluster:
             name, credential = cluster.names()[0], fill(cluster)
             answers = {"accounts": read_all(cluster, name), "credential": credential}
@@ -347,6 +384,11 @@ def make(version):
             answers = files(cluster)
             cluster.stop(*cluster.names())
             pack(archive, cluster, "files", answers)
+        with lib.Cluster(hosts=2, settings=settings) as cluster:
+            answers = several_disks(cluster)
+            cluster.stop(cluster.names()[1])
+            cluster.kill(cluster.names()[0])
+            pack(archive, cluster, "disks", answers)
         os.makedirs(FOLDER, exist_ok=True)
         target = os.path.join(FOLDER, version + ".tar.xz")
         subprocess.run(["tar", "--sparse", "--sort=name", "--owner=0", "--group=0", "--numeric-owner", "--mtime=@0", "-C", archive,

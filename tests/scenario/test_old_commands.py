@@ -13,14 +13,15 @@ import subprocess
 import tempfile
 
 import lib
-from test_upgrade import RELEASES, release
+from test_upgrade import chosen_releases, release
 
 LONG_ONLY = True
 NEW = lib.BIN
 KEYSTONE = "http://127.0.0.1:9"  # nobody answers there
 FAIL = {"image show of none": 3, "host role, refused": 3, "host remove, refused": 3, "host remove of none": 3, "cluster init, again": 3,
         "cluster join, again": 3, "keystone register": 3, "wrong usage": 2, "no such command": 2}  # in the first release
-TWO_HOSTS = {"ok-to-stop host2": 1, "status --check": 1}  # with 0.2.0, one of two hosts cannot go on alone
+TWO_HOSTS = {"0.2.0": {"ok-to-stop host2": 1, "status --check": 1},  # one of two hosts cannot go on alone
+             "0.3.0": {"status --check": 1}}  # or only after an orderly stop
 LATER = ("drain host2 --yes", "drain host2 --cancel", "host maintenance host2 on", "host rename host2 host9", "ok-to-stop host2", "rebalance --dry-run",
          "job list", "replica list", "event list", "cert list", "config list", "config set replicas 2", "scrub start", "backup create FILE")
 
@@ -82,12 +83,28 @@ def second_release(o, image, folder):
                   "orphans", "orphans --remove --yes", "host maintenance host2 on", "host maintenance host2 off", "image list --wrong-format",
                   "image locate IMAGE", "image verify IMAGE", "image verify --all --quick", "image set-replicas IMAGE default"):
         if words == "scrub status":  # a pass that still runs has other fields than one that has ended
-            assert lib.wait_until(lambda: not re.search('"(now|asked)"', o.run(["scrub", "status", "-o", "json"])[1]), 60, 0.5)
+            assert lib.wait_until(lambda: not re.search('"(now|asked|scrub_percent)"', o.run(["scrub", "status", "-o", "json"])[1]), 60, 0.5)
         o.does(words, *words.replace("IMAGE", image).split())
     os.mkdir(f"{folder}/backups")
     o.does("backup create", "backup", "create", f"{folder}/backups", "--keep", "1")
     o.does("image export", "image", "export", image, f"{folder}/export", text=False)
     o.does("image import", "image", "import", f"{folder}/export", "--new-id")
+
+
+def third_release(o, image, folder):
+    """The commands that came with 0.3.0."""
+    os.mkdir(f"{folder}/disk2")
+    for words in ("project create work", "user create carol --password-file FOLDER/admin-password", "user grant carol --project work",
+                  "image set IMAGE --property a=b --shared", "image unset IMAGE --property a", "image share IMAGE work",
+                  "image unshare IMAGE work", "image deactivate IMAGE", "image reactivate IMAGE", "image link IMAGE", "disk add FOLDER/disk2",
+                  "disk drain FOLDER/disk2"):
+        o.does(words, *words.replace("IMAGE", image).replace("FOLDER", folder).split(), text=False)
+    for words in ("project list", "user list", "image links IMAGE", "disk list", "cache list", "cache orders", "orphans --recover --yes",
+                  "orphans --remove --force --yes"):
+        o.does(words, *words.replace("IMAGE", image).split())
+    o.does("whoami", "whoami", network=True)
+    for words in ("disk remove FOLDER/disk2", "user revoke carol --project work --role member", "user delete carol --yes", "project delete work --yes"):
+        o.does(words, *words.replace("FOLDER", folder).split(), text=False)
 
 
 def every_command(cluster, programs, version):
@@ -113,6 +130,8 @@ def every_command(cluster, programs, version):
     o.does("host list", "host", "list")
     if version != "0.1.0":
         second_release(o, image, cluster.dir)
+    if version not in ("0.1.0", "0.2.0"):
+        third_release(o, image, cluster.dir)
     o.does("host role", "host", "role", "host2", "image")
     o.does("host role, refused", "host", "role", "host2", "witness")
     o.does("host remove, refused", "host", "remove", "host2")
@@ -160,7 +179,7 @@ def compare(results, version):
                     results.check(f"{what}: {name} says why not", code == 3 and error.count("\n") == 1 and "older version" in error, f"{code}: {error.strip()}")
     expected = found.pop(version)
     failed = {name.replace(" (text)", ""): code for name, (code, _, _) in expected.items() if code is not True and code != 0}
-    results.equal(f"{version} does what this test asks for", failed, FAIL if version == "0.1.0" else FAIL | TWO_HOSTS)
+    results.equal(f"{version} does what this test asks for", failed, FAIL | TWO_HOSTS.get(version, {}))
     for what, seen in found.items():
         for name, (code, fields, _) in expected.items():
             if name.startswith("ok-to-stop host2") and what.endswith("new hosts"):
@@ -172,7 +191,7 @@ def compare(results, version):
 
 def main():
     results = lib.Results(os.path.basename(__file__))
-    for version in RELEASES:
+    for version in chosen_releases():
         compare(results, version)
     return results.close()
 

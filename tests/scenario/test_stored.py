@@ -2,13 +2,15 @@
 """What earlier versions stored opens whole: their data directories, with their own settings files, in the present programs.
 
 See stored.py, which also makes the archives. Everything that any account could see then is there, image data included;
-users log in, and the host takes changes and starts again. Backups restore, exports import, and uploads in pieces continue."""
+users log in, and the host takes changes and starts again. Backups restore, exports import, and uploads in pieces continue.
+Each disk has its chunks, and a cache serves what it holds. VERSION=969bfc7d opens only that archive."""
 import hashlib
 import os
 import sys
 import tempfile
 import time
 
+import caches
 import lib
 import stored
 
@@ -116,6 +118,29 @@ def files(results, archive):
             cluster.keep_logs()
 
 
+def cache_serves(cluster, results, expected):
+    with open(f"{cluster.dir}/cache1/tesserad.conf", encoding="utf-8") as f:
+        cache = caches.Cache(cluster, "cache1", **dict(line.strip().split(" = ") for line in f))
+    try:
+        cache.start()
+        results.check("the cache is up without joining again", lib.wait_until(
+            lambda: [c["state"] for c in cluster.tessera("host1", "cache", "list")["caches"]] == ["up"] and cache.codes() == [], 60, 0.3))
+        with cache.client("demo") as client:
+            for image in expected["cached"]:
+                before = expected["accounts"]["demo"][f"/v2/images/{image}/file"]
+                results.equal("it serves an image that it holds", client.download(image)[:2], (200, before["sha256"]))
+        results.equal("and fetches nothing for that", cache.metrics()['tessera_cache_read_bytes_total{from="host"}'], 0)
+    finally:
+        cache.close()
+
+
+def disks(cluster, results, expected):
+    for name, before in expected["disks"].items():
+        lib.wait_until(lambda name=name, before=before: stored.disks_of(cluster, name) == before, 30)
+        results.equal(f"{name} has its disks, and each has its chunks", stored.disks_of(cluster, name), before)
+    cache_serves(cluster, results, expected)
+
+
 def situation(results, archive, name):
     what = f"{os.path.basename(archive).removesuffix('.tar.xz')}, {name}"
     with stored.Stored(archive, name) as cluster:
@@ -124,6 +149,8 @@ def situation(results, archive, name):
         if not results.check(f"{what}: every host starts", ready(cluster)):
             cluster.keep_logs()
             return
+        if "disks" in expected:
+            disks(cluster, results, expected)
         finds_all(cluster, results, what, expected)
         changes(cluster, results, what)
         definitions(cluster, results, what)
@@ -134,12 +161,14 @@ def situation(results, archive, name):
 def main():
     results = lib.Results("stored data")
     stored.own_network()
-    archives = sorted(os.listdir(stored.FOLDER))
+    archives = [name for name in sorted(os.listdir(stored.FOLDER)) if name.startswith(os.environ.get("VERSION", ""))]
     for archive in archives:
         for name in stored.SITUATIONS:
             situation(results, os.path.join(stored.FOLDER, archive), name)
         if not archive.startswith("b0d2e58"):  # that release had none of these
             files(results, os.path.join(stored.FOLDER, archive))
+        if not archive.startswith(("b0d2e58", "2cc6dcd5")):
+            situation(results, os.path.join(stored.FOLDER, archive), "disks")
     return results.close()
 
 

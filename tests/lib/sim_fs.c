@@ -169,6 +169,7 @@ static int op_open(struct fs *fs, const char *path, int flags, struct fs_file **
     if (rv != 0)
         return rv;
     if ((flags & FS_TRUNC) && n->live.size > 0) {
+        notify(s, SIM_FS_WILL_CHANGE, path);
         sim_bytes_resize(&n->live, 0);
         sim_data_op_add(n, DATA_RESIZE, 0, NULL, 0, false);
         sim_touch(s, n);
@@ -206,7 +207,7 @@ static long op_pread(struct fs *fs, struct fs_file *f, void *data, size_t size, 
     const struct sim_bytes *b = &f->node->live;
     if (offset < 0)
         return TSR_EINVAL;
-    if (f->node->bad_sector)
+    if (f->node->bad_sector || (s->fail_part[0] && strstr(f->path, s->fail_part)))
         return TSR_EIO;
     if ((uint64_t)offset >= b->size)
         return 0;
@@ -222,6 +223,8 @@ static void write_data(struct sim_fs *s, struct fs_file *f, const void *data, si
                        size_t offset)
 {
     struct sim_node *n = f->node;
+    if (offset < n->live.size)
+        notify(s, SIM_FS_WILL_CHANGE, f->path);
     sim_bytes_write(&n->live, offset, data, size);
     sim_touch(s, n);
     if (!s->bad_set || !strstr(f->path, s->bad_part)) {
@@ -294,6 +297,8 @@ static int resize(struct sim_fs *s, struct fs_file *f, int64_t size, bool grow_o
         rv = room_for(s, n, (size_t)size);
     if (rv != 0 || (grow_only && (size_t)size <= n->live.size))
         return rv;
+    if ((size_t)size < n->live.size)
+        notify(s, SIM_FS_WILL_CHANGE, f->path);
     sim_bytes_resize(&n->live, (size_t)size);
     sim_data_op_add(n, DATA_RESIZE, 0, NULL, (size_t)size, grow_only);
     sim_touch(s, n);
@@ -376,6 +381,7 @@ static int rename_checked(struct sim_fs *s, const char *from, const char *to)
         return err_from_errno(ENOTEMPTY);
     if (old == n)
         return 0;
+    notify(s, SIM_FS_WILL_REPLACE, to);
     notify(s, SIM_FS_WILL_MOVE, from);
     sim_name_op_add(s, from_dir, from_name, to_dir, to_name, n->node);
     notify(s, SIM_FS_WAS_MOVED, to);
@@ -536,6 +542,7 @@ void sim_fs_crash(struct fs *fs, uint64_t seed, enum sim_fs_crash_mode mode)
     struct sim_fs *s = sim_of(fs);
     s->life++;
     s->fail_set = s->stop_set = s->bad_set = s->away = false;
+    s->fail_part[0] = 0;
     if (mode == SIM_FS_KILL)
         return;
     s->random ^= seed * 0x9e3779b97f4a7c15u;

@@ -40,6 +40,9 @@ enum sim_fs_crash_mode {
  * made with sim_fs_fail and sim_fs_stop end. */
 void sim_fs_crash(struct fs *fs, uint64_t seed, enum sim_fs_crash_mode mode);
 
+/* @to becomes what @from shows, durably: a snapshot, or its rollback. Open handles become stale. */
+void sim_fs_copy(struct fs *to, struct fs *from);
+
 /* --- failing calls ---------------------------------------------------------------------------- */
 
 enum sim_fs_call {
@@ -58,6 +61,8 @@ enum sim_fs_call {
  * may have written a part (whole sectors, as when the disk is full). There is one such request at a
  * time, and @times 0 withdraws it. */
 void sim_fs_fail(struct fs *fs, unsigned kinds, uint64_t after, int code, uint64_t times);
+/* Such a request: each read of a file whose path contains @part fails with TSR_EIO. */
+void sim_fs_fail_reads(struct fs *fs, const char *part);
 /* The machine stops: after @after further calls every call fails with TSR_EIO and has no effect,
  * until sim_fs_crash. */
 void sim_fs_stop(struct fs *fs, uint64_t after);
@@ -110,9 +115,17 @@ bool sim_fs_has(struct fs *fs, const char *path);
 /* The same, and the file can be read and has exactly these bytes; @durably: after a power cut, too.
  */
 bool sim_fs_holds(struct fs *fs, const char *path, const void *data, size_t size, bool durably);
-/* Calls @cb within each successful read, unlink and rename. A rename is reported with the old path
- * before it happens, and with the new one afterwards. @cb must not change the disk. */
-enum sim_fs_event { SIM_FS_WAS_READ, SIM_FS_WILL_UNLINK, SIM_FS_WILL_MOVE, SIM_FS_WAS_MOVED };
+/* How many files at any depth below @dir hold these bytes in that sense. */
+unsigned sim_fs_count(struct fs *fs, const char *dir, const void *data, size_t size);
+/* Calls @cb within each successful call of these kinds. @cb must not change the disk. */
+enum sim_fs_event {
+    SIM_FS_WAS_READ,
+    SIM_FS_WILL_UNLINK,
+    SIM_FS_WILL_CHANGE,  /* bytes that the file has are overwritten or cut off */
+    SIM_FS_WILL_REPLACE, /* a rename begins: with its new path, whether or not that exists */
+    SIM_FS_WILL_MOVE,    /* then with its old path */
+    SIM_FS_WAS_MOVED,    /* and afterwards with the new one */
+};
 typedef void (*sim_fs_watch_cb)(void *arg, enum sim_fs_event event, const char *path);
 void sim_fs_watch(struct fs *fs, sim_fs_watch_cb cb, void *arg);
 uint64_t sim_fs_used(const struct fs *fs); /* bytes in files */

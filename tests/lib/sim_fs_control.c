@@ -13,7 +13,16 @@ void sim_fs_fail(struct fs *fs, unsigned kinds, uint64_t after, int code, uint64
     s->fail_code = code;
     s->fail_times = times;
     s->fail_set = times > 0;
+    s->fail_part[0] = 0;
     s->hit = false;
+}
+
+void sim_fs_fail_reads(struct fs *fs, const char *part)
+{
+    size_t size = strlen(part);
+    tsr_assert(size > 0 && size < SIM_PART_SIZE);
+    sim_fs_fail(fs, 0, 0, 0, 0);
+    memcpy(sim_of(fs)->fail_part, part, size + 1);
 }
 
 void sim_fs_stop(struct fs *fs, uint64_t after)
@@ -169,6 +178,27 @@ bool sim_fs_holds(struct fs *fs, const char *path, const void *data, size_t size
         return true;
     const struct sim_name *stored = *sim_list_find(&dir->disk_list, name);
     return stored && stored->node == n && bytes_are(&n->disk, data, size);
+}
+
+static unsigned count_below(const struct sim_node *n, const void *data, size_t size)
+{
+    if (!n->is_dir)
+        return !n->bad_sector && bytes_are(&n->live, data, size);
+    unsigned count = 0;
+    for (const struct sim_name *name = n->live_list; name; name = name->next)
+        count += count_below(name->node, data, size);
+    return count;
+}
+
+unsigned sim_fs_count(struct fs *fs, const char *dir, const void *data, size_t size)
+{
+    struct sim_fs *s = sim_of(fs);
+    struct sim_node *n;
+    bool away = s->away;
+    s->away = false;
+    int rv = sim_find(s, dir, &n);
+    s->away = away;
+    return rv == 0 ? count_below(n, data, size) : 0;
 }
 
 void sim_fs_watch(struct fs *fs, sim_fs_watch_cb cb, void *arg)

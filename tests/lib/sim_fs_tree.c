@@ -306,3 +306,29 @@ void sim_show_disk(struct sim_fs *s, struct sim_node *n)
         sim_show_disk(s, d->node);
     sim_node_unref(s, n);
 }
+
+/* --- copies ----------------------------------------------------------------------------------- */
+
+static void names_copy(struct sim_fs *s, struct sim_node *dir, const struct sim_name *name)
+{
+    for (; name; name = name->next) {
+        const struct sim_node *from = name->node;
+        struct sim_node *n = sim_node_new(s, from->is_dir);
+        n->bad_sector = from->bad_sector;
+        sim_bytes_copy(&n->live, &from->live);
+        sim_bytes_copy(&n->disk, &from->live);
+        list_set(s, &dir->live_list, name->text, n, true);
+        list_set(s, &dir->disk_list, name->text, n, false);
+        names_copy(s, n, from->live_list);
+    }
+}
+
+void sim_fs_copy(struct fs *to, struct fs *from)
+{
+    struct sim_fs *s = sim_of(to);
+    s->life++;
+    sim_name_ops_settle(s, NULL, 0);
+    list_clear(s, &s->root->live_list, true);
+    list_clear(s, &s->root->disk_list, false);
+    names_copy(s, s->root, sim_of(from)->root->live_list);
+}

@@ -73,6 +73,7 @@ struct sim_fs {
     unsigned fail_kinds;
     uint64_t fail_after, fail_times, stop_after;
     int fail_code;
+    char fail_part[SIM_PART_SIZE]; /* of the paths of files whose reads fail; "": none */
     bool fail_set, stop_set, hit;
     uint64_t calls[SIM_KINDS], latency[SIM_KINDS], time_us;
     int64_t limit;

@@ -6,13 +6,14 @@
 
 #include "tessera/base/id.h"
 #include "tessera/meta/usage.h"
-#include "copies.h"
 #include "fault.h"
+#include "owed.h"
 
 enum {
     STATUS_EVERY_MS = 20,
     DURABLE_EVERY_MS = 2000,
     VERDICTS_EVERY_MS = 100,
+    OWED_EVERY_MS = 500,
     TIMES_APART_MS = 3000, /* two of them are not corrected */
 };
 
@@ -90,7 +91,10 @@ void check_step(struct world *w)
     check_address(w);
     reach_note(w);
     check_deletions(w);
-    if (now / STATUS_EVERY_MS != w->last_check_ms / STATUS_EVERY_MS) {
+    if (now / OWED_EVERY_MS != w->last_check_ms / OWED_EVERY_MS) {
+        owed_look(w);
+    }
+    if (!w->rolled_back && now / STATUS_EVERY_MS != w->last_check_ms / STATUS_EVERY_MS) {
         check_states(w);
         check_logs(w);
     }
@@ -105,14 +109,16 @@ void check_step(struct world *w)
 
 void check_leader(struct sim_host *h, uint64_t term)
 {
-    note_leader(h->w, term, h->raft_id);
+    if (!h->w->rolled_back) {
+        note_leader(h->w, term, h->raft_id);
+    }
 }
 
 void check_applied(struct sim_host *h, uint64_t index)
 {
     struct world *w = h->w;
     struct fsm_point p;
-    if (h->failing || meta_point(h->meta, &p) != 0) {
+    if (h->failing || w->rolled_back || meta_point(h->meta, &p) != 0) {
         return;
     }
     if (p.index < index || p.index >= SIM_INDEX_MAX) {

@@ -8,11 +8,12 @@
 /* --- the last good copy --------------------------------------------------------------------- */
 
 /* All images, from a host that knows of every deletion that was decided. After a power cut there
- * may be no such host for a while; the result is then NULL. */
+ * may be no such host for a while; the result is then NULL. It always is in runs with blind
+ * spots, which only owed.c judges. */
 static json_t *current_images(struct world *w)
 {
     struct sim_host *ahead = host_ahead(w);
-    bool current = ahead != NULL && !ahead->failing &&
+    bool current = ahead != NULL && !ahead->failing && w->kind != RUN_BLIND_SPOTS &&
                    consensus_applied(ahead->consensus) >= check_log_committed(w);
     return current ? records_images(ahead) : NULL;
 }
@@ -125,7 +126,7 @@ void check_upload(struct sim_host *h, const char *id, uint64_t began_ms)
     for (unsigned n = 1; n <= w->host_count; n++) {
         reached += reach_since(h, &w->hosts[n], began_ms);
     }
-    if (good < (unsigned)w->limits.write_replicas && good < reached) {
+    if (good < (unsigned)w->limits.write_replicas && good < reached && w->kind != RUN_BLIND_SPOTS) {
         world_fail(w,
                    "too few copies: image %s was acknowledged with %u, and %u hosts could store it",
                    id, good, reached);

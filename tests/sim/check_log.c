@@ -209,7 +209,8 @@ void check_log_started(struct sim_host *h)
 {
     const struct logs *logs = h->w->logs;
     bool exact = h->last_crash == SIM_FS_KILL || h->last_crash == SIM_FS_KEEP;
-    if (logs == NULL || logs->of[h->n].raft_id != h->raft_id || (h->rotten && !exact)) {
+    if (logs == NULL || h->w->rolled_back || logs->of[h->n].raft_id != h->raft_id ||
+        (h->rotten && !exact)) {
         return;
     }
     uint64_t was = logs->of[h->n].durable, is = core_durable(core_of(h));

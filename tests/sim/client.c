@@ -10,7 +10,7 @@
 #include <string.h>
 
 #include "client.h"
-#include "copies.h"
+#include "owed.h"
 #include "tessera/base/id.h"
 
 enum {
@@ -79,6 +79,7 @@ void client_record(struct client *c, struct sim_event *e, int outcome)
     e->outcome = outcome;
     e->returned = outcome == OUTCOME_MAYBE ? UINT64_MAX : c->w->order++;
     history_record(c->w, c->image, e);
+    owed_told(c->w, c->image, e);
 }
 
 static struct sim_event event_of(const struct client *c)
@@ -163,6 +164,7 @@ void client_refused(struct client *c, int status)
     } else if (err_may_retry(status) && status != TSR_EVERSION) {
         client_unclear(c);
     } else {
+        owed_refused(c->w, c->image, c->op);
         client_end(c, err_name(status));
     }
 }

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "client.h"
+#include "owed.h"
 
 /* --- changes -------------------------------------------------------------------------------- */
 
@@ -163,6 +164,7 @@ void client_change(struct run *r)
                          changed, r);
         return;
     case OP_delete:
+        owed_asked(c->w, c->image, OP_delete);
         image_delete(&r->h->image, sim_caller(), client_image(c), changed, r);
         return;
     default:

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "client.h"
-#include "copies.h"
+#include "owed.h"
 #include "tessera/image/import.h"
 
 enum { LOOK_US = 150000 };
@@ -48,6 +48,7 @@ void client_import(struct run *r)
         .cb = import_answered,
         .arg = r,
     };
+    owed_asked(r->c->w, r->c->image, OP_import);
     image_import_start(&r->h->image, &options);
     json_decref(body);
 }

@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "owed.h"
 #include "replica/wire.h"
 #include "tessera/base/id.h"
 
@@ -39,7 +40,7 @@ bool copy_exists(struct sim_host *h, const struct blob *b)
 static bool disk_holds(const struct sim_disk *d, const struct blob *b, bool durably)
 {
     char path[SIM_DISK_PATH];
-    return !d->h->gone && !d->gone &&
+    return (!d->h->gone || d->shelved) && !d->gone &&
            sim_fs_holds(d->fs, sim_disk_path(d, b->path, path), b->data, b->size, durably);
 }
 
@@ -235,6 +236,7 @@ void copies_spoiled(struct sim_host *h)
 void copies_offered(struct world *w, uint32_t content)
 {
     for (struct blob *const *b = content_blobs(content); *b != NULL; b++) {
+        (*b)->offers++;
         for (unsigned n = 1; n <= w->host_count; n++) {
             const struct copy *copy = &(*b)->copies[n];
             if (copy->blind && copy->blind_life == w->hosts[n].life) {
@@ -273,7 +275,7 @@ static void was_written(struct sim_host *h, struct blob *b)
 static void will_delete(struct sim_host *h, struct blob *b)
 {
     b->copies[h->n].deleted_ms = world_ms(h->w);
-    if (!copies_anywhere(h->w, b, h->n)) {
+    if (h->w->kind != RUN_BLIND_SPOTS && !copies_anywhere(h->w, b, h->n)) {
         struct deletion *d = malloc(sizeof(*d));
         tsr_assert(d != NULL);
         *d = (struct deletion){.blob = b, .host = h->n};
@@ -282,10 +284,11 @@ static void will_delete(struct sim_host *h, struct blob *b)
 }
 
 /* A host cannot tell a read that fails once from a bad sector. It moves the file to the
- * quarantine, so the failure counts as damage, which may have hit the last copy. */
-static void will_quarantine(struct sim_host *h, struct blob *b)
+ * quarantine, so the failure counts as damage, which may have hit the last copy. A move to the
+ * trash counts as a deletion. */
+static void will_move_away(struct sim_host *h, struct blob *b)
 {
-    if (!h->io_error && !h->failing) {
+    if (!h->w->quarantining || (!h->io_error && !h->failing) || h->w->kind == RUN_BLIND_SPOTS) {
         will_delete(h, b);
         return;
     }
@@ -299,6 +302,10 @@ static void on_disk_event(void *arg, enum sim_fs_event event, const char *path)
     struct sim_disk *d = arg;
     struct sim_host *h = d->h;
     struct blob *b = blob_at(strstr(path, "blobs"));
+    owed_disk_event(d, event, path);
+    if (event == SIM_FS_WILL_REPLACE) {
+        h->w->quarantining = strstr(path, "/quarantine/") != NULL;
+    }
     if (b == NULL || !disk_holds(d, b, false)) {
         return;
     }
@@ -320,7 +327,10 @@ static void on_disk_event(void *arg, enum sim_fs_event event, const char *path)
         will_delete(h, b);
         break;
     case SIM_FS_WILL_MOVE:
-        will_quarantine(h, b);
+        will_move_away(h, b);
+        break;
+    case SIM_FS_WILL_REPLACE:
+    case SIM_FS_WILL_CHANGE:
         break;
     }
 }

@@ -21,6 +21,7 @@ struct blob {
     size_t size;
     uint32_t content; /* the newest one that has it */
     bool shared;      /* an older one has it, too */
+    unsigned offers;  /* how many uploads have had it */
     struct copy copies[SIM_HOSTS_MAX + 1];
     bool excused;     /* the faults went beyond what the cluster promises to survive */
     bool written_off; /* and then no good copy was left */

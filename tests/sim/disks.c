@@ -68,6 +68,53 @@ void sim_disk_destroy(struct sim_disk *d)
     sim_fs_away(d->fs, true);
 }
 
+void sim_disk_away(struct sim_disk *d, bool away)
+{
+    d->away = away;
+    sim_fs_away(d->fs, away);
+}
+
+bool sim_disks_away(struct sim_host *h)
+{
+    each_disk(d, h)
+    {
+        if (d->away) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool sim_disk_move(struct sim_disk *d, struct sim_host *to)
+{
+    char mount[sizeof(d->root)];
+    struct sim_disk *moved = sim_disk_new(to);
+    if (moved == NULL) {
+        return false;
+    }
+    sim_fs_copy(moved->fs, d->fs);
+    sim_fs_watch(moved->fs, NULL, NULL);
+    (void)snprintf(mount, sizeof(mount), "%.*s", (int)moved->mount_size - 1, moved->root);
+    tsr_assert(fs_mkdirs(moved->fs, mount) == 0 && fs_rename(moved->fs, d->root, moved->root) == 0);
+    sim_fs_crash(moved->fs, 0, SIM_FS_KEEP);
+    copies_watch_disk(moved);
+    moved->adopted = true;
+    sim_disk_destroy(d);
+    return true;
+}
+
+const struct disk_info *sim_disk_listed(const struct sim_disk *d)
+{
+    static struct disk_info all[DISKS_MAX];
+    size_t count = chunks_disks(d->h->chunks, all);
+    for (size_t i = 0; i < count; i++) {
+        if (strcmp(all[i].path, d->root) == 0) {
+            return &all[i];
+        }
+    }
+    return NULL;
+}
+
 static struct fs *fs_of(void *arg, const char *path)
 {
     struct sim_host *h = arg;
@@ -110,5 +157,6 @@ void sim_disks_crash(struct sim_host *h, enum sim_fs_crash_mode mode)
     each_disk(d, h)
     {
         sim_fs_crash(d->fs, world_below(h->w, UINT64_MAX), mode);
+        sim_fs_away(d->fs, d->away);
     }
 }

@@ -3,6 +3,7 @@
 #ifndef TESSERA_TESTS_SIM_DISKS_H
 #define TESSERA_TESTS_SIM_DISKS_H
 
+#include "tessera/chunk/disks.h"
 #include "world.h"
 
 enum { SIM_DISK_PATH = 176 };
@@ -15,6 +16,12 @@ struct sim_disk *sim_disk_from(struct sim_host *h, struct sim_disk *first);
 void sim_disks_new(struct sim_host *h);            /* one to three, in place of all that it had */
 struct sim_disk *sim_disk_new(struct sim_host *h); /* one more; NULL: no slot is left */
 void sim_disk_destroy(struct sim_disk *d);         /* its data is lost for good */
+void sim_disk_away(struct sim_disk *d, bool away);
+bool sim_disks_away(struct sim_host *h); /* any of them */
+/* The disk of a dead host becomes the last one of @to. False: no slot is left. */
+bool sim_disk_move(struct sim_disk *d, struct sim_host *to);
+/* What the running host says about the disk. NULL: it does not list it. */
+const struct disk_info *sim_disk_listed(const struct sim_disk *d);
 int sim_disks_open(struct sim_host *h, const char *cluster_id, struct chunk_store **out,
                    struct err *err);
 void sim_disks_crash(struct sim_host *h, enum sim_fs_crash_mode mode);

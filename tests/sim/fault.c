@@ -356,6 +356,9 @@ static bool inflict(struct world *w, enum sim_fault fault)
     if (leader != NULL && world_below(w, 3) == 0) {
         h = leader; /* who leads has most to lose */
     }
+    if (fault_is_blind_spot(fault)) {
+        return blind_spots_inflict(h, fault);
+    }
     switch (fault) {
     case FAULT_kill:
         return fault_crash(h, SIM_FS_KILL);
@@ -464,7 +467,7 @@ static bool inflict(struct world *w, enum sim_fault fault)
         return fault_rest(h);
     case FAULT_fewer:
         return fault_fewer(w);
-    case FAULT_COUNT:
+    default:
         break;
     }
     return false;
@@ -490,7 +493,7 @@ static enum sim_fault pick(struct world *w)
 
 /* These need a moment in which all hosts are level or no upload is in the way. They wait for it. */
 static const uint64_t patient = KIND(replace) | KIND(retire) | KIND(wipe_surplus) | KIND(rot_trim) |
-                                KIND(comeback) | KIND(disk_dead);
+                                KIND(comeback) | KIND(disk_dead) | KIND(moved_disk);
 
 static void next_fault(void *arg)
 {
@@ -533,14 +536,34 @@ static const uint64_t themes[] = {
         KIND(kill),
 };
 
+static const uint64_t crashes = KIND(kill) | KIND(power_drop) | KIND(power_keep) |
+                                KIND(power_random) | KIND(power_all) | KIND(crash_start);
+
+/* These come along with blind spots. */
+static const uint64_t companions = KIND(kill) | KIND(power_random) | KIND(isolate) | KIND(scrub) |
+                                   KIND(disk_stuck) | KIND(own_replicas) | KIND(fewer) |
+                                   KIND(slow_repair);
+
+static bool belongs(const struct world *w, unsigned fault)
+{
+    if (w->kind == RUN_BLIND_SPOTS) {
+        return fault_is_blind_spot(fault) || (companions >> fault & 1) != 0;
+    }
+    return w->kind == RUN_CRASHES ? (crashes >> fault & 1) != 0 : !fault_is_blind_spot(fault);
+}
+
 /* Each run has its own taste: some kinds never, some often, or all of one theme. Runs in which
  * everything happens hide what takes several of one kind. */
 void faults_start(struct world *w)
 {
     bool mild = world_below(w, 4) == 0;
-    uint64_t theme = world_below(w, 3) == 0 ? themes[world_below(w, array_len(themes))] : 0;
+    bool themed = w->kind == RUN_ORDINARY && world_below(w, 3) == 0;
+    uint64_t theme = themed ? themes[world_below(w, array_len(themes))] : 0;
     for (unsigned i = 0; i < FAULT_COUNT; i++) {
         static const unsigned taste[] = {0, 0, 1, 1, 2, 6};
+        if (!belongs(w, i)) {
+            continue;
+        }
         unsigned times = taste[world_below(w, array_len(taste))];
         w->weights[i] =
             theme == 0 ? usual[i] * (mild ? 1 : times) : usual[i] * (unsigned)(theme >> i & 1);

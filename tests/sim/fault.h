@@ -54,6 +54,31 @@ bool fault_disk_dead(struct sim_host *h);
 /* A disk that the host does not use as the operator wants. NULL: there is none. */
 const struct sim_disk *fault_disk_unsettled(struct sim_host *h);
 
+/* blind_spots.c */
+bool blind_spots_inflict(struct sim_host *h, enum sim_fault fault);
+
+/* fault_rollback.c */
+bool fault_old_host(struct sim_host *h);
+bool fault_old_disk(struct sim_host *h);
+bool fault_old_data_dir(struct sim_host *h);
+bool fault_old_cluster(struct sim_host *h);
+
+/* fault_unseen.c */
+bool fault_late_disk(struct sim_host *h);
+bool fault_moved_disk(struct sim_host *h);
+bool fault_bad_manifest(struct sim_host *h);
+bool fault_read_burst(struct sim_host *h);
+void fault_unseen_heal(struct sim_host *h);
+
+/* operator.c */
+bool fault_advice(struct sim_host *h);
+bool fault_orphans(struct sim_host *h);
+void operator_tend_disks(void *arg); /* from now on; @arg: the world */
+bool operator_retire_disk(struct sim_disk *d);
+void operator_destroy_host(struct sim_host *h, const char *advice); /* all of its disks */
+/* Whether advice is awaited. Faults destroy nothing meanwhile, because that would outdate it. */
+bool operator_decides(struct world *w);
+
 /* fault_disk.c */
 /* Whether the cluster promises to survive the loss of this host's disks now. */
 bool fault_may_hurt(struct sim_host *h);

@@ -170,7 +170,7 @@ bool fault_blob_full(struct sim_host *h)
 static void blobs_back(void *arg)
 {
     struct sim_disk *d = arg;
-    sim_fs_away(d->fs, d->gone);
+    sim_fs_away(d->fs, d->gone || d->away);
 }
 
 bool fault_blob_away(struct sim_host *h)
@@ -218,7 +218,8 @@ bool fault_may_hurt(struct sim_host *h)
 static void look_at_damage(void *arg)
 {
     struct world *w = arg;
-    if (w->damaged != 0 && !w->hosts[w->damaged].fragile && fault_all_run(w) && check_settled(w)) {
+    if (w->damaged != 0 && !w->hosts[w->damaged].fragile && fault_all_run(w) &&
+        (w->kind == RUN_BLIND_SPOTS ? check_formed(w) : check_settled(w))) {
         world_note(w, "host %u is whole again", w->damaged);
         w->hosts[w->damaged].rotten = false;
         w->damaged = 0;
@@ -526,6 +527,7 @@ static void show_bad_write(struct sim_host *h)
 void fault_disks_heal(struct sim_host *h)
 {
     show_bad_write(h);
+    fault_unseen_heal(h);
     disk_back(h);
     room_again(h);
     each_disk(d, h)

@@ -10,19 +10,6 @@
 
 enum { LOOK_MS = 400 };
 
-/* What the running host says about the disk. NULL: it does not list it. */
-static const struct disk_info *listed(const struct sim_disk *d)
-{
-    static struct disk_info all[DISKS_MAX];
-    size_t count = chunks_disks(d->h->chunks, all);
-    for (size_t i = 0; i < count; i++) {
-        if (strcmp(all[i].path, d->root) == 0) {
-            return &all[i];
-        }
-    }
-    return NULL;
-}
-
 static void answered(struct chunk_disk_change *req, int status)
 {
     static const char *const names[] = {
@@ -72,7 +59,7 @@ static void follow_plan(void *arg)
     if (!host_runs(h) || h->stopping || d->asked_life == h->life) {
         return;
     }
-    const struct disk_info *info = listed(d);
+    const struct disk_info *info = sim_disk_listed(d);
     if (d->plan == SIM_DISK_LEAVES) {
         take_out(d, info);
     } else if (info == NULL) {
@@ -138,7 +125,7 @@ const struct sim_disk *fault_disk_unsettled(struct sim_host *h)
 {
     for (unsigned i = 0; h->up && i < h->disk_count; i++) {
         const struct sim_disk *d = &h->disks[i];
-        const struct disk_info *info = listed(d);
+        const struct disk_info *info = sim_disk_listed(d);
         if (d->plan != SIM_DISK_STAYS ||
             (d->gone ? info != NULL : info == NULL || info->state != DISK_OK)) {
             return d;

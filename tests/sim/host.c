@@ -95,7 +95,11 @@ static void fatal_now(void *arg)
     struct sim_host *h = d->h;
     if (h->up && h->life == d->life) {
         host_crash(h, SIM_FS_KILL);
-        host_restart_after(h, 500 + world_below(h->w, 2500));
+        if (h->w->rolled_back && d->code == TSR_ECORRUPT) {
+            host_join_anew(h, false);
+        } else {
+            host_restart_after(h, 500 + world_below(h->w, 2500));
+        }
     }
     free(d);
 }
@@ -104,7 +108,7 @@ static void on_fatal(void *arg, int code, const char *reason)
 {
     struct sim_host *h = arg;
     world_note(h->w, "host %u stops: %s (%s)", h->n, reason, err_name(code));
-    if (!h->failing && !h->rotten) {
+    if (!h->failing && !h->rotten && !(h->w->rolled_back && code == TSR_ECORRUPT)) {
         world_fail(h->w, "host %u stops, though its disk never failed: %s (%s)", h->n, reason,
                    err_name(code));
     }
@@ -167,6 +171,7 @@ static int open_chunks(struct sim_host *h, struct err *err)
         .chunk_bytes = SIM_CHUNK_BYTES,
         .verify_always = h->w->verify_always,
         .reservation_ms = RESERVATION_MS,
+        .trash_keep_ms = h->w->trash_keep_ms,
     };
     return chunks_open(&options, &h->chunks, err);
 }
@@ -369,7 +374,7 @@ static void refused(struct sim_host *h, int rv, const struct err *err)
     }
     if (rv == TSR_ECORRUPT && h->rotten) {
         host_join_anew(h, false);
-    } else if (h->failing) {
+    } else if (h->failing || sim_disks_away(h)) {
         h->failing = false;
         host_restart_after(h, 500);
     } else {
@@ -401,7 +406,7 @@ void host_start(struct sim_host *h)
     }
     h->up = true;
     h->failing = h->stopping;
-    h->io_error = false;
+    h->io_error = sim_disks_away(h);
     net_started(h->w, h->n);
     rv = consensus_start(h->consensus);
     if (rv != 0) {

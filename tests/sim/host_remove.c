@@ -75,6 +75,9 @@ static void retire_look(void *arg)
     struct world *w = h->w;
     if (is_removed(h)) {
         check_dispensable(h, r->sole, true, "host.remove");
+        if (w->kind == RUN_BLIND_SPOTS) {
+            operator_destroy_host(h, "host.remove");
+        }
         w->retiring = false;
         host_replace(h);
     } else if (world_ms(w) >= r->until_ms) {

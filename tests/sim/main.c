@@ -17,6 +17,7 @@ struct options {
     unsigned jobs, seconds;
     uint64_t chaos_ms;
     uint64_t only;
+    enum sim_run kind;
     bool pair, trace, twice, single, keep_going, all_count, all_kinds;
 };
 
@@ -24,10 +25,11 @@ struct options {
 struct result {
     uint64_t seed, hash, ops, faults[FAULT_COUNT], steps, ms, leaders, holders;
     uint64_t ops_all[OP_COUNT], ops_ok[OP_COUNT], pair_events[PAIR_COUNT];
+    enum sim_run kind;
 };
 
 static struct totals {
-    uint64_t runs, counted, failed, ops, steps, ms;
+    uint64_t runs, runs_of[RUN_BLIND_SPOTS + 1], counted, failed, ops, steps, ms;
     uint64_t seeds_with[FAULT_COUNT], faults[FAULT_COUNT], ops_all[OP_COUNT], ops_ok[OP_COUNT];
     uint64_t pair_events[PAIR_COUNT];
 } totals;
@@ -55,8 +57,10 @@ static void run(uint64_t seed, const struct options *o, bool other_memory, struc
     struct world *w = world_new(seed, o->trace);
     w->only = o->only;
     w->pair = o->pair;
+    w->kind = o->kind;
     world_run(w, o->chaos_ms);
     *out = (struct result){.seed = seed,
+                           .kind = w->kind,
                            .hash = w->hash,
                            .ops = w->ops_done,
                            .steps = w->steps,
@@ -90,6 +94,7 @@ static bool counts(const struct result *r)
 static void add(const struct result *r)
 {
     totals.runs++;
+    totals.runs_of[r->kind]++;
     totals.counted += counts(r);
     totals.ops += r->ops;
     totals.steps += r->steps;
@@ -169,14 +174,16 @@ static void show_totals(double seconds)
     }
 }
 
-/* Each kind of fault must be seen in one of twenty seeds: what hardly happens tests nothing. */
+/* Each kind of fault must be seen in one of twenty seeds of its kind of run: what hardly happens
+ * tests nothing. */
 static bool all_kinds_seen(void)
 {
     bool all = true;
     for (unsigned i = 0; i < FAULT_COUNT; i++) {
-        if (totals.seeds_with[i] * 20 < totals.runs) {
+        uint64_t runs = totals.runs_of[fault_is_blind_spot(i) ? RUN_BLIND_SPOTS : RUN_ORDINARY];
+        if (totals.seeds_with[i] * 20 < runs) {
             fprintf(stderr, "%s happened in %llu of %llu seeds only\n", sim_fault_names[i],
-                    (unsigned long long)totals.seeds_with[i], (unsigned long long)totals.runs);
+                    (unsigned long long)totals.seeds_with[i], (unsigned long long)runs);
             all = false;
         }
     }
@@ -209,6 +216,14 @@ static void on_stop(int sig)
     stopped = 1; /* what runs ends, and the totals are told */
 }
 
+static const char *flag_of(const struct options *o)
+{
+    return o->pair                      ? " --pair"
+           : o->kind == RUN_BLIND_SPOTS ? " --blind-spots"
+           : o->kind == RUN_CRASHES     ? " --crashes"
+                                        : "";
+}
+
 static int hunt(const struct options *o)
 {
     struct job jobs[JOBS_MAX] = {0};
@@ -237,8 +252,7 @@ static int hunt(const struct options *o)
         if (!ok) {
             totals.failed++;
             fprintf(stderr, "seed %llu FAILED; replay with: tools/sim --seed %llu --trace%s\n",
-                    (unsigned long long)jobs[i].seed, (unsigned long long)jobs[i].seed,
-                    o->pair ? " --pair" : "");
+                    (unsigned long long)jobs[i].seed, (unsigned long long)jobs[i].seed, flag_of(o));
             continue;
         }
         if (o->twice && !jobs[i].second) {
@@ -279,6 +293,8 @@ static int usage(void)
             "  --seed S      replay one seed; --trace prints each event\n"
             "  --seeds A..B  run many, N at a time, for at most about T seconds\n"
             "  --pair        two hosts, with orderly stops, fencing and takeovers\n"
+            "  --blind-spots every run has rollbacks, disks that are away, and lost copies\n"
+            "  --crashes     every run has only crashes and power cuts, and must leave nothing\n"
             "  --twice       run each seed twice: both runs must be the same\n"
             "  --all-count   fail unless every seed counts: 500 operations, 3 faults\n"
             "  --all-kinds   fail unless each kind of fault happens in one of 20 seeds\n"
@@ -313,6 +329,10 @@ static bool parse(int argc, char **argv, struct options *o)
             o->trace = true;
         } else if (strcmp(a, "--pair") == 0) {
             o->pair = true;
+        } else if (strcmp(a, "--blind-spots") == 0) {
+            o->kind = RUN_BLIND_SPOTS;
+        } else if (strcmp(a, "--crashes") == 0) {
+            o->kind = RUN_CRASHES;
         } else if (strcmp(a, "--twice") == 0) {
             o->twice = true;
         } else if (strcmp(a, "--all-count") == 0) {

@@ -201,6 +201,8 @@ struct world *world_new(uint64_t seed, bool trace)
     w->slow_blobs = world_below(w, 4) == 0;
     w->repair_after_ms = world_below(w, 3) == 0 ? 15 * 60 * 1000 : SIM_DOWN_MS;
     w->refetch_ms = world_below(w, 3) == 0 ? 10 * 60 * 1000 : 1000;
+    w->trash_keep_ms = seed % 7 == 0 ? 24 * 3600 * 1000 : seed % 7 * 500;
+    list_init(&w->debts);
     list_init(&w->readings);
     list_init(&w->deletions);
     w->calm = true;
@@ -234,7 +236,6 @@ static void form(struct world *w)
 
 static void heal(struct world *w)
 {
-    char why[200] = "";
     w->closing = true;
     faults_heal(w);
     world_note(w, "healed");
@@ -242,6 +243,11 @@ static void heal(struct world *w)
         clients_tell(w);
         world_fail(w, "%u operations did not end within %d s of healing", w->busy, HEAL_MS / 1000);
     }
+}
+
+static void settle(struct world *w)
+{
+    char why[200] = "";
     if (!world_wait(w, check_settled, SETTLED_LOOK_MS, HEAL_MS)) {
         check_settled_why(w, why, sizeof(why));
         world_fail(w, "not settled within %d s of healing: %s", HEAL_MS / 1000, why);
@@ -259,11 +265,38 @@ static uint64_t faults_seen(const struct world *w)
     return sum;
 }
 
+static enum sim_run kind_of_run(const struct world *w)
+{
+    if (w->kind != RUN_BY_SEED) {
+        return w->kind;
+    }
+    if (w->pair || w->only != 0) {
+        return w->only >> FAULT_late_disk != 0 ? RUN_BLIND_SPOTS : RUN_ORDINARY;
+    }
+    return RUN_ORDINARY;
+}
+
+static unsigned count_clients(struct world *w)
+{
+    if (w->pair) {
+        return 1 + (unsigned)(w->seed % 2);
+    }
+    return w->kind == RUN_BLIND_SPOTS ? 2 + (unsigned)world_below(w, 2)
+                                      : 3 + (unsigned)world_below(w, 5);
+}
+
 void world_run(struct world *w, uint64_t chaos_ms)
 {
+    w->kind = kind_of_run(w);
     w->host_count = w->pair ? 2 : w->host_count;
+    if (w->kind == RUN_BLIND_SPOTS) {
+        blind_spots_prepare(w);
+    }
     form(w);
-    clients_start(w, w->pair ? 1 + (unsigned)(w->seed % 2) : 3 + (unsigned)world_below(w, 5));
+    clients_start(w, count_clients(w));
+    if (w->kind == RUN_BLIND_SPOTS) {
+        blind_spots_start(w);
+    }
     if (w->pair) {
         pair_faults_start(w);
         chaos_ms *= 4;
@@ -276,10 +309,17 @@ void world_run(struct world *w, uint64_t chaos_ms)
         world_for(w, 100);
     }
     heal(w);
-    if (w->pair) {
-        pair_promises(w);
+    if (w->kind == RUN_BLIND_SPOTS) {
+        blind_spots_end(w);
+    } else {
+        settle(w);
+        if (w->pair) {
+            pair_promises(w);
+        }
+        check_end(w);
     }
-    check_end(w);
-    history_check(w);
+    if (!w->rolled_back) {
+        history_check(w);
+    }
     world_note(w, "end");
 }

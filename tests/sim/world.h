@@ -11,9 +11,12 @@
  * content.c      what clients upload
  * records.c      what the store says about images and hosts
  * copies.c       what the disks really hold
+ * owed.c         what was acknowledged is never deleted for good
  * client*.c      clients: operations, retries, what they saw
  * history.c      what they saw must have an order (linearizability per image)
  * fault*.c       what goes wrong, and never more at once than was promised
+ * blind_spots.c  runs in which more than that goes wrong
+ * operator.c     the operator of those runs, who follows all advice
  * check_log.c    what must hold of the logs of all hosts
  * check_copies.c what must hold of image data, judged by the disks
  * check.c        other invariants while it runs, and the state of rest
@@ -112,7 +115,21 @@ struct world;
     X(endpoint_move, 9) /* the admin endpoint is moved by hand */                       \
     X(drain, 8)         /* a host is emptied, or that is called off */                  \
     X(rest, 6)          /* a host is in maintenance for a while */                      \
-    X(fewer, 6)         /* the cluster wants another number of replicas for a while */
+    X(fewer, 6)         /* the cluster wants another number of replicas for a while */  \
+    SIM_BLIND_SPOTS(X)
+
+/* These happen only in runs with blind spots. */
+#define SIM_BLIND_SPOTS(X)                                                                        \
+    X(late_disk, 10)    /* a disk is away for long, also when its host starts */                  \
+    X(moved_disk, 8)    /* a host dies, and others adopt its disks */                             \
+    X(old_host, 8)      /* a host is rolled back with all its disks */                            \
+    X(old_disk, 10)     /* one disk is rolled back */                                             \
+    X(old_data_dir, 12) /* data_dir is rolled back without the other disks, or loses its index */ \
+    X(old_cluster, 16)  /* the logs of all hosts are rolled back */                               \
+    X(bad_manifest, 12) /* a manifest is damaged, or all copies of a chunk */                     \
+    X(read_burst, 6)    /* reads fail for some seconds */                                         \
+    X(advice, 14)       /* a disk or host is given up if the cluster allows it */                 \
+    X(orphans, 8)       /* orphans are listed and removed */
 
 enum sim_fault {
 #define X(name, weight) FAULT_##name,
@@ -121,6 +138,19 @@ enum sim_fault {
         FAULT_COUNT
 };
 extern const char *const sim_fault_names[FAULT_COUNT];
+_Static_assert(FAULT_COUNT <= 64, "a set of kinds is a uint64_t");
+
+static inline bool fault_is_blind_spot(unsigned fault)
+{
+    return fault >= FAULT_late_disk;
+}
+
+enum sim_run {
+    RUN_BY_SEED,
+    RUN_ORDINARY,    /* all that the cluster promises to survive */
+    RUN_CRASHES,     /* only crashes and power cuts, which must leave no orphans */
+    RUN_BLIND_SPOTS, /* blind_spots.c */
+};
 
 /* What happens in runs with two hosts, besides the faults above. */
 #define SIM_PAIR_EVENTS(X)                                             \
@@ -150,7 +180,10 @@ struct sim_disk {
     char root[24];     /* "blobs" in data_dir, or "/d2/blobs" */
     size_t mount_size; /* of what comes before "blobs" */
     bool in_settings, gone;
+    bool away;             /* it is not mounted, even after a restart */
+    bool shelved, adopted; /* it has outlived its host; it has come from such a host */
     enum { SIM_DISK_STAYS, SIM_DISK_COMES, SIM_DISK_LEAVES } plan; /* of the operator */
+    uint64_t plan_ms;                                              /* since when it is to leave */
     unsigned asked_life; /* that process has not answered the operator yet */
 };
 
@@ -292,6 +325,7 @@ struct sim_image {
     bool retired;                   /* clients leave it alone from now on */
     uint32_t content;               /* the last that was stored for it */
     uint32_t saving;                /* the last whose upload began */
+    int deletions, imports;         /* requests that were not refused */
 };
 
 struct client;
@@ -304,6 +338,7 @@ struct world {
     struct sim *sim;
     struct sim_peers *peers;
     uint64_t seed;
+    enum sim_run kind;
     bool trace, pair;
     bool promising; /* pair_promises decides when hosts start */
     uint64_t pair_events[PAIR_COUNT];
@@ -317,7 +352,7 @@ struct world {
     struct image_limits limits;
     bool verify_always;
     uint64_t snapshot_entries, snapshot_trailing, window_bytes, segment_bytes;
-    uint64_t repair_after_ms, refetch_ms;
+    uint64_t repair_after_ms, refetch_ms, trash_keep_ms;
     bool slow_blobs; /* some calls on the blobs' disks take long */
 
     /* network */
@@ -351,6 +386,10 @@ struct world {
     uint64_t leader_of[SIM_TERM_MAX];
     struct logs *logs;               /* check_log.c */
     struct list readings, deletions; /* copies.c */
+    bool quarantining;               /* the target of the rename that is under way */
+    struct list debts;               /* owed.c */
+    const struct blob *replaced;     /* by that rename */
+    bool rolled_back;                /* some log was, so the hosts have no single history */
     bool formed;
     bool written_off; /* some data was lost, and the faults explain it */
     uint64_t last_check_ms;
@@ -460,6 +499,11 @@ void history_check(struct world *w); /* all images; fails the run */
 /* fault.c */
 void faults_start(struct world *w);
 void faults_heal(struct world *w);
+
+/* blind_spots.c */
+void blind_spots_prepare(struct world *w); /* before the cluster forms */
+void blind_spots_start(struct world *w);
+void blind_spots_end(struct world *w); /* in place of the checks at the end */
 
 /* pair.c */
 bool pair_apart(const struct world *w, unsigned a, unsigned b); /* their generations differ */

@@ -1,0 +1,307 @@
+/* The invariant: no host deletes the last good copy of a chunk or manifest that is owed.
+ *
+ * Damage by the simulator is no deletion. But it can leave the last copy where nobody keeps it for
+ * this image: in a trash, or as a part of another image. Deleting such a stray copy is excused for
+ * as long as the cluster cannot know that it is the last. */
+#include "owed.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum { NEWS_MS = 5000 /* until all hosts have acted on what the records say */ };
+
+/* Each bit of a mask is a place in content_blobs. */
+struct debt {
+    struct list node; /* in world.debts */
+    unsigned image;
+    uint32_t content;
+    bool staged, released;
+    uint64_t told_ms;
+    unsigned nameless;    /* damage has left a copy on a host without a good manifest */
+    unsigned stray;       /* damage has left no copy on a host that has the manifest */
+    uint64_t believed_ms; /* when the records last did not show that something is lacking */
+    unsigned before[SIM_HOSTS_MAX + 1]; /* the good copies at owed_damage_begin */
+};
+
+#define each_debt(debt, w)                                                     \
+    for (struct debt *debt = container_of((w)->debts.next, struct debt, node); \
+         &debt->node != &(w)->debts; debt = container_of(debt->node.next, struct debt, node))
+
+/* --- clients and operators ------------------------------------------------------------------ */
+
+static void count_request(struct sim_image *image, enum sim_op op, int change)
+{
+    image->deletions += op == OP_delete ? change : 0;
+    image->imports += op == OP_import ? change : 0;
+}
+
+void owed_asked(struct world *w, unsigned image, enum sim_op op)
+{
+    count_request(&w->images[image], op, 1);
+}
+
+void owed_refused(struct world *w, unsigned image, enum sim_op op)
+{
+    count_request(&w->images[image], op, -1);
+}
+
+static void owe(struct world *w, unsigned image, uint32_t content, bool staged)
+{
+    each_debt(debt, w)
+    {
+        if (debt->image == image && debt->content == content && debt->staged == staged) {
+            return;
+        }
+    }
+    struct debt *debt = malloc(sizeof(*debt));
+    tsr_assert(debt != NULL);
+    *debt =
+        (struct debt){.image = image, .content = content, .staged = staged, .told_ms = world_ms(w)};
+    list_push(&w->debts, &debt->node);
+}
+
+void owed_told(struct world *w, unsigned image, const struct sim_event *e)
+{
+    if (e->outcome == OUTCOME_ABSENT) {
+        owed_refused(w, image, e->op);
+    } else if (e->outcome == OUTCOME_OK && (e->op == OP_upload || e->op == OP_stage)) {
+        owe(w, image, e->value, e->op == OP_stage);
+    } else if (e->outcome == OUTCOME_OK && e->content != 0) {
+        owe(w, image, e->content, false);
+    }
+}
+
+/* An import that fails discards what was staged. */
+static bool is_open(const struct world *w, const struct debt *debt)
+{
+    const struct sim_image *image = &w->images[debt->image];
+    return !debt->released && image->deletions == 0 && !(debt->staged && image->imports > 0);
+}
+
+/* The record of the image, if it names this data. */
+static json_t *record_of(struct world *w, const struct debt *debt)
+{
+    json_t *image = records_image(host_ahead(w), w->images[debt->image].id);
+    if (image != NULL && !(record_has_data(image) && record_content(image) == debt->content)) {
+        json_decref(image);
+        return NULL;
+    }
+    return image;
+}
+
+static bool is_recorded(struct world *w, const struct debt *debt)
+{
+    json_t *image = record_of(w, debt);
+    json_decref(image);
+    return image != NULL;
+}
+
+void owed_release(struct world *w, const char *manifest_hex, uint64_t listed_ms)
+{
+    each_debt(debt, w)
+    {
+        if (debt->told_ms <= listed_ms &&
+            strstr(content_blobs(debt->content)[0]->path, manifest_hex) && !is_recorded(w, debt)) {
+            debt->released = true;
+        }
+    }
+}
+
+/* --- copies --------------------------------------------------------------------------------- */
+
+static unsigned copies_on(const struct sim_disk *d, const struct blob *b)
+{
+    char path[SIM_DISK_PATH];
+    unsigned count = sim_fs_holds(d->fs, sim_disk_path(d, b->path, path), b->data, b->size, false);
+    count += sim_fs_count(d->fs, sim_disk_path(d, "blobs/trash", path), b->data, b->size);
+    return count +
+           sim_fs_count(d->fs, sim_disk_path(d, "blobs/quarantine", path), b->data, b->size);
+}
+
+bool owed_disk_has(const struct sim_disk *d, const struct blob *b)
+{
+    return copies_on(d, b) > 0;
+}
+
+/* Whether more than @count good copies exist on all disks, mounted or not. */
+static bool more_copies_than(struct world *w, const struct blob *b, unsigned count)
+{
+    unsigned found = 0;
+    for (unsigned n = 1; n <= w->host_count && found <= count; n++) {
+        each_disk(d, &w->hosts[n])
+        {
+            found += !d->h->gone || d->shelved ? copies_on(d, b) : 0;
+        }
+    }
+    return found > count;
+}
+
+/* --- damage --------------------------------------------------------------------------------- */
+
+static unsigned good_on(struct sim_host *h, uint32_t content)
+{
+    unsigned mask = 0;
+    for (unsigned at = 0; content_blobs(content)[at] != NULL; at++) {
+        mask |= (unsigned)copy_is_good(h, content_blobs(content)[at]) << at;
+    }
+    return mask;
+}
+
+void owed_damage_begin(struct world *w)
+{
+    each_debt(debt, w)
+    {
+        for (unsigned n = 1; n <= w->host_count; n++) {
+            debt->before[n] = is_open(w, debt) ? good_on(&w->hosts[n], debt->content) : 0;
+        }
+    }
+}
+
+static void note_damage(struct world *w, struct debt *debt)
+{
+    unsigned lost = 0, held = 0;
+    for (unsigned n = 1; n <= w->host_count; n++) {
+        struct sim_host *h = &w->hosts[n];
+        unsigned before = debt->before[n], now = before != 0 ? good_on(h, debt->content) : 0;
+        lost |= before & ~now;
+        held |= (now & 1) != 0 ? now : 0;
+        debt->nameless |= (before & ~now & 1) != 0 ? now : 0;
+        for (unsigned at = 0; (before & ~now) >> at != 0; at++) {
+            if (((before & ~now) >> at & 1) != 0) {
+                copies_damaged(h, content_blobs(debt->content)[at], false);
+            }
+        }
+    }
+    debt->stray |= lost & ~held;
+    debt->believed_ms = lost != 0 ? world_ms(w) : debt->believed_ms;
+}
+
+void owed_damage_end(struct world *w)
+{
+    each_debt(debt, w)
+    {
+        note_damage(w, debt);
+    }
+}
+
+/* Nobody can know what an image lacks if it has no record or no manifest, or if a replica that
+ * lacks something has not been found out. */
+static void note_belief(struct world *w, struct debt *debt)
+{
+    json_t *image = record_of(w, debt);
+    bool believed = image == NULL || !copies_anywhere(w, content_blobs(debt->content)[0], 0);
+    for (unsigned n = 1; !believed && n <= w->host_count; n++) {
+        believed = record_present(image, n) && copies_lacking(&w->hosts[n], debt->content, true);
+    }
+    json_decref(image);
+    debt->believed_ms = believed ? world_ms(w) : debt->believed_ms;
+}
+
+void owed_look(struct world *w)
+{
+    each_debt(debt, w)
+    {
+        if ((debt->stray | debt->nameless) != 0 && is_open(w, debt)) {
+            note_belief(w, debt);
+        }
+    }
+}
+
+/* --- the verdict ---------------------------------------------------------------------------- */
+
+/* The place of @b in what is owed, or -1 if the faults explain its loss or it is no part of it. */
+static int place_of(struct world *w, const struct debt *debt, const struct blob *b)
+{
+    bool judged = is_open(w, debt) && !b->excused;
+    int at = judged ? content_find(debt->content, b) : -1;
+    return at >= 0 && copies_spoiled_after_reading(w, debt->content, b) ? -1 : at;
+}
+
+/* A chunk without its manifest can only have a reason to go if another upload has had it, too. */
+static bool is_excused(struct world *w, struct debt *debt, const struct blob *b, int at)
+{
+    if (((debt->stray | (b->offers > 1 ? debt->nameless : 0)) >> at & 1) == 0) {
+        return false;
+    }
+    note_belief(w, debt);
+    return world_ms(w) < debt->believed_ms + NEWS_MS;
+}
+
+static void judge_deletion(struct sim_disk *d, const struct blob *b, const char *path)
+{
+    struct world *w = d->h->w;
+    each_debt(debt, w)
+    {
+        int at = place_of(w, debt, b);
+        if (at >= 0 && !is_excused(w, debt, b, at)) {
+            world_fail(w,
+                       "acknowledged data is deleted for good: host %u deletes %s, the last copy "
+                       "of a part of image %u (%s, %s, manifest %.8s)",
+                       d->h->n, path, debt->image, w->images[debt->image].id,
+                       is_recorded(w, debt) ? "recorded" : "without a record",
+                       strrchr(content_blobs(debt->content)[0]->path, '/') + 1);
+        }
+    }
+}
+
+/* What the file is a good copy of, in whichever of the folders that count it lies. NULL: nothing.
+ */
+static struct blob *blob_in(const struct sim_disk *d, const char *path)
+{
+    static const char *const folders[] = {"chunks", "manifests"};
+    const char *name = strrchr(path, '/');
+    for (size_t i = 0; name != NULL && !strstr(path, "/tmp/") && i < array_len(folders); i++) {
+        char usual[BLOB_PATH];
+        (void)snprintf(usual, sizeof(usual), "blobs/%s/%.2s/%.64s", folders[i], name + 1, name + 1);
+        struct blob *b = blob_at(usual);
+        if (b != NULL && sim_fs_holds(d->fs, path, b->data, b->size, false)) {
+            return b;
+        }
+    }
+    return NULL;
+}
+
+void owed_disk_event(struct sim_disk *d, enum sim_fs_event event, const char *path)
+{
+    struct world *w = d->h->w;
+    if (event == SIM_FS_WILL_REPLACE) {
+        w->replaced = blob_in(d, path);
+    } else if (event == SIM_FS_WAS_MOVED && w->replaced != NULL) {
+        if (!more_copies_than(w, w->replaced, 0)) {
+            judge_deletion(d, w->replaced, path);
+        }
+    } else if (event == SIM_FS_WILL_UNLINK || event == SIM_FS_WILL_CHANGE) {
+        const struct blob *b = blob_in(d, path);
+        if (b != NULL && !more_copies_than(w, b, 1)) {
+            judge_deletion(d, b, path);
+        }
+    }
+}
+
+/* The cluster cannot ask a disk that is away, or a host that is off, for its orphans. */
+void owed_destroy(struct sim_disk *d, const char *advice)
+{
+    struct world *w = d->h->w;
+    bool seen = !d->away && d->h->up;
+    each_debt(debt, w)
+    {
+        struct blob *const *blobs = content_blobs(debt->content);
+        for (unsigned at = 0; is_open(w, debt) && blobs[at] != NULL; at++) {
+            unsigned here = copies_on(d, blobs[at]);
+            if (here > 0 && (debt->stray >> at & 1) == 0 && !more_copies_than(w, blobs[at], here) &&
+                place_of(w, debt, blobs[at]) >= 0 && (seen || is_recorded(w, debt))) {
+                world_fail(w,
+                           "acknowledged data is given away: after %s, %s of host %u has the last "
+                           "copy of %s, a part of image %u (%s, %s)",
+                           advice, d->root, d->h->n, blobs[at]->path, debt->image,
+                           w->images[debt->image].id,
+                           is_recorded(w, debt) ? "recorded" : "without a record");
+            }
+        }
+    }
+    world_note(w, "host %u: disk %s is destroyed", d->h->n, d->root);
+    owed_damage_begin(w);
+    sim_disk_destroy(d);
+    owed_damage_end(w);
+}

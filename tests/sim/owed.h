@@ -1,0 +1,30 @@
+/* What the cluster owes its clients: the data of each image that was acknowledged, and that no
+ * client has deleted. The clients' replies decide that, and not the records, which a rollback may
+ * have lost. The disks decide whether a host has deleted the last copy. */
+#ifndef TESSERA_TESTS_SIM_OWED_H
+#define TESSERA_TESTS_SIM_OWED_H
+
+#include "copies.h"
+
+/* --- what clients and operators were told, and what they asked for -------------------------- */
+
+void owed_asked(struct world *w, unsigned image, enum sim_op op);   /* it may happen from now on */
+void owed_refused(struct world *w, unsigned image, enum sim_op op); /* it has not happened */
+void owed_told(struct world *w, unsigned image, const struct sim_event *e);
+/* An operator removes the orphan with this manifest, whose listing began at @listed_ms. */
+void owed_release(struct world *w, const char *manifest_hex, uint64_t listed_ms);
+
+/* --- what happens to the disks -------------------------------------------------------------- */
+
+void owed_disk_event(struct sim_disk *d, enum sim_fs_event event, const char *path);
+/* The operator destroys the disk, because the cluster's answer to @advice allowed that. */
+void owed_destroy(struct sim_disk *d, const char *advice);
+/* Around a fault that destroys files without regard for the last copy. */
+void owed_damage_begin(struct world *w);
+void owed_damage_end(struct world *w);
+void owed_look(struct world *w); /* a few times a second */
+
+/* Whether a disk has a good copy, also in its trash or its quarantine. */
+bool owed_disk_has(const struct sim_disk *d, const struct blob *b);
+
+#endif

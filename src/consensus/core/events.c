@@ -71,6 +71,22 @@ static void give_append(struct core *core, struct core_event *ev, struct raft_me
     free(entries);
 }
 
+/* False: libraft must not see it. libraft never goes back behind what a follower has confirmed in
+ * this term, so one whose disk was rolled back would get nothing any more. The term then ends. */
+static bool take_result(struct core *core, uint64_t from, struct raft_append_entries_result *result)
+{
+    bool late = guard_late_refusal(&core->raft, from, result); /* R7 */
+    if (result->term == raft_current_term(&core->raft) &&
+        flow_forgotten(core, from, result->rejected == 0, late)) {
+        result->term++;
+        return true;
+    }
+    if (!late && result->rejected != 0) {
+        flow_lost(core, from);
+    }
+    return !late;
+}
+
 /* Converts the message to libraft's form. False: it is not for libraft, or it was handled here. */
 static bool message_to_raft(struct core *core, struct core_event *ev, struct raft_message *rm,
                             struct core_step *step)
@@ -96,13 +112,7 @@ static bool message_to_raft(struct core *core, struct core_event *ev, struct raf
                                                 .last_log_index = m->append_result.last_index,
                                                 .features = m->append_result.features,
                                                 .capacity = m->append_result.capacity};
-        if (guard_late_refusal(r, ev->from, &rm->append_entries_result)) {
-            return false; /* R7 */
-        }
-        if (m->append_result.rejected != 0) {
-            flow_lost(core, ev->from);
-        }
-        return true;
+        return take_result(core, ev->from, &rm->append_entries_result);
     case MESSAGE_VOTE:
         rm->type = RAFT_REQUEST_VOTE;
         rm->request_vote = (struct raft_request_vote){.version = m->vote.version,

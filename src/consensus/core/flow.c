@@ -22,6 +22,7 @@ enum {
     FLOW_ENTRIES_MAX = 512,   /* in one message */
     FLOW_BYTES_PER_MS = 1000, /* the slowest connection and disk that we expect */
     FLOW_TRIES_MAX = 5,
+    FLOW_DENIALS_MIN = 5,
 };
 
 /* --- sending, or holding back ----------------------------------------------------------------- */
@@ -166,6 +167,21 @@ void flow_lost(struct core *core, uint64_t id)
         flow->moved_ms = 0;
         flow->tries = 0;
     }
+}
+
+/* A refusal that is only late is followed by a success. */
+bool flow_forgotten(struct core *core, uint64_t id, bool accepted, bool denied)
+{
+    struct flow *flow = flow_find(core, id);
+    if (flow && accepted) {
+        flow->denials = 0;
+    }
+    if (!flow || !denied) {
+        return false;
+    }
+    flow->denied_ms = flow->denials++ == 0 ? core->now_ms : flow->denied_ms;
+    return flow->denials >= FLOW_DENIALS_MIN &&
+           core->now_ms - flow->denied_ms >= core->options.election_ms;
 }
 
 /* Whether the entries after @prev are on their way and still within their time. */

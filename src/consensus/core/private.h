@@ -24,6 +24,10 @@ struct flow {
     /* what the follower had when it last reported progress, or when the first entries were sent */
     uint64_t match, moved_ms;
     unsigned tries; /* how often these entries were sent again since */
+    /* refusals of what it has confirmed, since it last accepted anything, and the first one's time
+     */
+    unsigned denials;
+    uint64_t denied_ms;
 };
 
 struct core {
@@ -116,7 +120,9 @@ void core_release_held(struct core *core);
 void core_drop_held(struct core *core);
 void flow_reset(struct core *core);
 void flow_append(struct core *core, const struct raft_message *rm);
-void flow_lost(struct core *core, uint64_t id);  /* messages on their way there will not arrive */
+void flow_lost(struct core *core, uint64_t id); /* messages on their way there will not arrive */
+/* Notes a reply. True: the follower has forgotten entries that it confirmed. */
+bool flow_forgotten(struct core *core, uint64_t id, bool accepted, bool denied);
 void flow_flush(struct core *core, uint64_t id); /* 0 = all */
 
 /* core/memberships.c */

@@ -273,6 +273,28 @@ static void a_late_refusal_changes_nothing(void **state) /* R7 */
     one_free(t);
 }
 
+static void a_follower_that_was_rolled_back_ends_the_term(void **state)
+{
+    (void)state;
+    struct one *t = one_with(SELF, 3, 0, 6, 4);
+    lead(t);
+    time_out(t); /* a heartbeat */
+    uint64_t term = core_term(t->core);
+    for (unsigned i = 0; i < 40; i++) { /* successes in between: the refusals are only late */
+        t->now += t->core->options.election_ms / 4;
+        receive(t, 2, result_of(term, i % 4 == 3 ? 0 : 7, i % 4 == 3 ? 7 : 2));
+    }
+    for (unsigned i = 0; i < 40; i++) { /* and so are many at once */
+        receive(t, 2, result_of(term, 7, 2));
+    }
+    check_int(core_state(t->core), CONSENSUS_LEADER);
+    t->now += t->core->options.election_ms;
+    receive(t, 2, result_of(term, 7, 2));
+    check_int(core_state(t->core), CONSENSUS_FOLLOWER);
+    check_int(core_term(t->core), term + 1);
+    one_free(t);
+}
+
 static void the_timer_never_spins(void **state) /* R8 */
 {
     (void)state;
@@ -627,6 +649,7 @@ TEST_MAIN(cmocka_unit_test(a_stale_append_is_not_answered_as_a_success),
           cmocka_unit_test(the_membership_of_each_index_is_known),
           cmocka_unit_test(an_append_from_below_the_snapshot_is_cut),
           cmocka_unit_test(a_late_refusal_changes_nothing), cmocka_unit_test(the_timer_never_spins),
+          cmocka_unit_test(a_follower_that_was_rolled_back_ends_the_term),
           cmocka_unit_test(a_write_of_truncated_entries_is_not_reported),
           cmocka_unit_test(an_entry_that_comes_back_is_durable_with_its_own_write_only),
           cmocka_unit_test(a_host_that_may_be_a_voter_without_knowing_votes),

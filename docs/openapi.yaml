@@ -282,6 +282,7 @@ paths:
                   host_answers: {type: boolean}
                   first: {type: boolean}
                   options_exposed: {type: boolean}
+                  warning: {type: string, description: Why fence_timeout_ms is too short for the agent.}
                   error: {type: string}
                 description: It is empty without a fence_hook or a second voter.
         '401': {$ref: '#/components/responses/Unauthorized'}
@@ -1138,6 +1139,7 @@ paths:
                   replicas: {type: array, items: {$ref: '#/components/schemas/Replica'}}
                   replicas_wanted: {type: [integer, 'null']}
                   replicas_of_others: {type: integer}
+                  unavailable: {type: string, description: 'The hosts and disks that may have data of the image, and cannot be read.'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
         '404': {$ref: '#/components/responses/NotFound'}
@@ -2492,6 +2494,9 @@ components:
         errors: {type: integer}
         scrubbed_bytes: {type: integer}
         refetch_in_seconds: {type: integer}
+        obstacle: {type: string, enum: [permission, open-files, inodes, quota, swapped]}
+        denied: {type: string, description: 'With `permission`, a file that the service may not use.'}
+        user: {type: string, description: 'With `permission`, the UID:GID of the service.'}
         scrub_percent: {type: integer}
     Disks:
       type: object
@@ -2679,6 +2684,7 @@ components:
         host_id: {type: integer}
         placed: {type: boolean}
         damaged: {type: boolean}
+        unavailable: {type: string, description: 'Why the host cannot tell whether it has the replica.'}
     Report:
       type: object
       properties:

@@ -77,6 +77,17 @@ static void put_format(struct buf *out, const char *text)
     }
 }
 
+int quote_word(struct buf *out, const char *value)
+{
+    static const char plain[] =
+        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._-";
+    const char *mark = value[0] != '\0' && value[strspn(value, plain)] == '\0' ? "" : "'";
+    (void)buf_append_str(out, mark);
+    put_single(out, value);
+    (void)buf_append_str(out, mark);
+    return out->failed ? TSR_ENOMEM : 0;
+}
+
 int quote_export(struct buf *out, const char *name, const char *value)
 {
     (void)buf_printf(out, "export %s=", name);

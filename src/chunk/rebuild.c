@@ -192,7 +192,7 @@ static int add_manifest(struct rebuild *r, const struct chunk_id *id)
     char hex[65];
     hex_encode(id->bytes, 32, hex);
     int rv = manifest_load(r->c, id, &m);
-    if ((rv == TSR_ENOENT || rv == TSR_EIO) && chunks_several(r->c)) {
+    if ((rv == TSR_ENOENT || rv == TSR_EIO || rv == TSR_EFORBIDDEN) && chunks_several(r->c)) {
         r->manifest_lost = true; /* the host starts, and a survey tries again */
         return 0;
     }

@@ -2,7 +2,13 @@
  * sent and when. Closing stops everything, even an answer that is on its way.
  *
  * It is open when the first piece is here. So a client whose image has no data gets an error with
- * the reason, and not a reply that breaks off. */
+ * the reason, and not a reply that breaks off.
+ *
+ * The record does not name a host that lost sight of its replica and was replaced. So all other
+ * hosts are asked before the data is called lost. If no replica is recorded as complete, a later
+ * chunk is probably away, and a short trial reads ahead so that the client learns that in time. */
+#include "image/download.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -16,10 +22,21 @@
 #include "tessera/base/str.h"
 #include "tessera/http.h"
 
+enum { TRIAL_MS = 2000 };
+
 struct image_download {
     struct image_ctx *ctx;
     struct image_download_info info;
     struct replica_reader *reader; /* NULL: no bytes to read */
+    struct chunk_id manifest;
+    uint64_t hosts[REPLICA_HOSTS_MAX];
+    size_t host_count;
+    char image[UUID_TEXT + 1], request[128];
+    bool want_files;
+    bool recorded;         /* a host is recorded to have a complete replica */
+    bool all_asked;        /* `hosts` includes those that the record does not name */
+    bool host_unasked;     /* one of those may have the data, and is not among them */
+    uint64_t trial_end_ms; /* 0: the pieces are for the client */
     image_download_cb cb;
     replica_piece_cb piece_cb;
     void *arg;
@@ -120,16 +137,54 @@ static void post(struct image_download *d)
     loop_post(d->ctx->loop, &d->task);
 }
 
+static void opened_cb(void *arg, int status, uint64_t image_size);
+
+/* Replaces the reader, if there is one. */
+static int reader_open(struct image_download *d)
+{
+    replica_reader_close(d->reader);
+    d->reader = NULL;
+    int rv = replica_reader_open(d->ctx->replica, &d->manifest, (uint64_t)d->info.offset,
+                                 (uint64_t)d->info.length, d->hosts, d->host_count, d->want_files,
+                                 opened_cb, d, &d->reader);
+    if (rv == 0) {
+        replica_reader_trace(d->reader, d->image, d->request);
+    }
+    return rv;
+}
+
+/* Returns whether there are any. */
+static bool add_other_hosts(struct image_download *d)
+{
+    struct placement_host all[CLUSTER_HOSTS_MAX];
+    size_t count = cluster_load_get(d->ctx->load, all), before = d->host_count;
+    for (size_t i = 0; i < count; i++) {
+        if (all[i].image_role && all[i].id != d->ctx->self &&
+            !hosts_contain(d->hosts, d->host_count, all[i].id) &&
+            !(all[i].up && upload_hosts_add(d->hosts, &d->host_count, all[i].id))) {
+            d->host_unasked = d->host_unasked || !d->recorded;
+        }
+    }
+    d->all_asked = true;
+    return d->host_count > before;
+}
+
 /* Stock clients try again after 503 and report 404 at once. */
 static void fail(struct image_download *d, int status)
 {
+    if (status == TSR_EIO && !d->all_asked && add_other_hosts(d) &&
+        (status = reader_open(d)) == 0) {
+        return;
+    }
     metric_add(METRIC_downloads_failed_total, 1);
-    if (status == TSR_EIO) {
+    if (status == TSR_EIO && !d->host_unasked) {
         status = err_set(&d->err, TSR_ENOENT,
                          "No host has the data of this image. An administrator finds the reason "
                          "with the command: tessera status");
-    } else if (status == TSR_EUNAVAILABLE) {
-        (void)err_set(&d->err, status, "No host that holds the image can be reached.");
+    } else if (status == TSR_EUNAVAILABLE || status == TSR_EIO) {
+        status = err_set(&d->err, TSR_EUNAVAILABLE,
+                         "The data of this image is unavailable: a host or a disk that may hold it "
+                         "cannot be read at present.");
     } else {
         (void)err_set(&d->err, status, "%s", err_text(status));
     }
@@ -139,13 +194,23 @@ static void fail(struct image_download *d, int status)
 static void first_cb(void *arg, int status, const struct replica_piece *piece)
 {
     struct image_download *d = arg;
-    if (status != 0) {
-        fail(d, status);
+    if (status == 0 && d->trial_end_ms == 0) {
+        d->first = *piece;
+        d->have_first = true;
+        answer(d, 0);
         return;
     }
-    d->first = *piece;
-    d->have_first = true;
-    answer(d, 0);
+    if (status == 0 && piece->size > 0 && loop_now_ms(d->ctx->loop) < d->trial_end_ms) {
+        replica_reader_next(d->reader, first_cb, d);
+        return;
+    }
+    if (status == 0) {
+        d->trial_end_ms = 0;
+        status = reader_open(d);
+    }
+    if (status != 0) {
+        fail(d, status);
+    }
 }
 
 static void opened_cb(void *arg, int status, uint64_t image_size)
@@ -161,23 +226,34 @@ static void opened_cb(void *arg, int status, uint64_t image_size)
     }
 }
 
-static int reader_open(struct image_download *d, const json_t *record, const char *request,
-                       bool want_files)
+bool download_has_replica(const json_t *record)
 {
-    struct chunk_id manifest;
-    uint64_t hosts[REPLICA_HOSTS_MAX];
+    const char *host;
+    json_t *replicas = json_obj(record, "replicas"), *state;
+    json_object_foreach(replicas, host, state)
+    {
+        if (strcmp(json_str_or(replicas, host, ""), "present") == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static int begin_reading(struct image_download *d, const json_t *record, const char *request)
+{
     const char *hex = json_str_or(record, "manifest", "");
-    if (hex_decode(hex, strlen(hex), manifest.bytes, sizeof(manifest.bytes)) != 0) {
+    if (hex_decode(hex, strlen(hex), d->manifest.bytes, sizeof(d->manifest.bytes)) != 0) {
         return TSR_ECORRUPT;
     }
-    size_t count = upload_hosts_holding(d->ctx, record, hosts);
-    int rv = replica_reader_open(d->ctx->replica, &manifest, (uint64_t)d->info.offset,
-                                 (uint64_t)d->info.length, hosts, count, want_files, opened_cb, d,
-                                 &d->reader);
-    if (rv == 0) {
-        replica_reader_trace(d->reader, json_str(record, "id"), request);
+    (void)str_copy(d->image, sizeof(d->image), json_str_or(record, "id", ""));
+    (void)str_copy(d->request, sizeof(d->request), request != NULL ? request : "");
+    d->host_count = upload_hosts_holding(d->ctx, record, d->hosts);
+    d->recorded = download_has_replica(record);
+    if (!d->recorded) {
+        (void)add_other_hosts(d);
+        d->trial_end_ms = loop_now_ms(d->ctx->loop) + TRIAL_MS;
     }
-    return rv;
+    return reader_open(d);
 }
 
 /* Notes that an image was used that this host keeps on request. */
@@ -205,9 +281,10 @@ int image_download_open(struct image_ctx *ctx, const struct caller *caller, cons
     d->ctx = ctx;
     d->cb = cb;
     d->arg = arg;
+    d->want_files = want_files;
     d->status = image_download_plan(caller, record, range, &d->info, &d->err);
     if (d->status == 0 && !d->info.empty && d->info.length > 0) {
-        int rv = reader_open(d, record, caller->request_id, want_files);
+        int rv = begin_reading(d, record, caller->request_id);
         if (rv != 0) {
             free(d);
             return rv;

@@ -4,7 +4,10 @@
  * it. The first time, the placement may just have changed. So the next attempt reads it again and
  * also asks hosts that the placement does not name. If that fails in the same way, the data is
  * lost. It stays lost until an attempt succeeds, because somebody uploaded the same data or a host
- * came back with it, or until no image wants it. */
+ * came back with it, or until no image wants it.
+ *
+ * A host with a failed disk cannot say that it lacks anything. And if no replica is recorded, the
+ * placement may have left the last holder behind, so every image host must answer. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -23,6 +26,35 @@ void replicator_note_lost(struct backoff *b, const struct job *job)
     b->lost = true;
 }
 
+/* Sets *arg to whether the image has a recorded replica, and goes on until one has. */
+static bool find_replica(void *arg, const struct meta_text *record)
+{
+    static const char *const members[] = {"replicas", NULL};
+    bool *found = arg;
+    json_t *image = json_parse_members(record->text, record->size, members), *state;
+    json_t *replicas = json_obj(image, "replicas");
+    const char *host;
+    *found = false;
+    json_object_foreach(replicas, host, state)
+    {
+        *found = *found || strcmp(json_str_or(replicas, host, ""), "present") == 0;
+    }
+    json_decref(image);
+    return !*found;
+}
+
+static bool stores_images(const json_t *host)
+{
+    const json_t *roles = json_arr(host, "roles");
+    for (size_t i = 0; i < json_array_size(roles); i++) {
+        const char *role = json_string_value(json_array_get(roles, i));
+        if (role != NULL && strcmp(role, "image") == 0) {
+            return strcmp(json_str_or(host, "state", ""), "left") != 0;
+        }
+    }
+    return false;
+}
+
 /* Looks for chunks that the hosts that should have them lack. An image with another placement may
  * share some of them. */
 void replicator_other_hosts(struct replicator *r, struct job *job)
@@ -30,21 +62,26 @@ void replicator_other_hosts(struct replicator *r, struct job *job)
     struct meta_view *view = NULL;
     json_t *hosts = NULL, *host;
     size_t i;
+    char hex[65];
+    bool recorded = true;
     if (meta_view_open(r->meta, &view) != 0) {
         return;
     }
     (void)meta_host_list(view, &hosts); /* without it, only the known hosts are asked */
+    hex_encode(job->manifest.bytes, 32, hex);
+    (void)meta_manifest_scan(view, hex, find_replica, &recorded);
     meta_view_close(view);
     json_array_foreach(hosts, i, host)
     {
         uint64_t id = (uint64_t)json_int(host, "id", 0);
-        bool known = id == r->ctx->self || strcmp(json_str_or(host, "state", ""), "up") != 0;
+        bool up = strcmp(json_str_or(host, "state", ""), "up") == 0;
+        bool known = id == r->ctx->self || !(recorded ? up : stores_images(host));
         for (size_t k = 0; k < job->host_count; k++) {
             known = known || job->hosts[k] == id;
         }
         if (!known && job->host_count < REPLICA_HOSTS_MAX) {
             job->hosts[job->host_count++] = id;
-            job->others++;
+            job->others += recorded;
         }
     }
     json_decref(hosts);

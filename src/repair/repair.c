@@ -136,7 +136,7 @@ static void end(struct repair *r, int status)
 {
     r->status = status;
     note_partial(r, 0);
-    *r->o.lost = status != 0 && r->sources.nowhere;
+    *r->o.lost = status != 0 && r->sources.nowhere && !r->sources.hidden;
     claim(r, 0);
     if (status == TSR_ENOSPC && r->fetches) {
         uint64_t bytes = missing_bytes(r); /* it seemed to fit */

@@ -30,8 +30,8 @@ struct fetch {
     uint32_t tried;
     unsigned round;
     int host; /* index in sources */
-    bool calling, canceled, heal, verified, unreachable;
-    bool unsure; /* a host may have it that cannot be asked or cannot read it now */
+    bool calling, canceled, heal, verified;
+    struct search search;
 };
 
 void sources_init(struct source_set *set, uint64_t self, const uint64_t *hosts, size_t host_count)
@@ -62,9 +62,28 @@ int sources_pick(const struct source_set *set, uint32_t *tried)
     return best;
 }
 
-bool sources_may_have(const struct source_set *set, int host, int status)
+bool search_is_blocked(int status)
 {
-    return status != TSR_ENOENT && (size_t)host < set->count - set->others;
+    return status == TSR_EIO || status == TSR_EFORBIDDEN || status == TSR_EBUSY ||
+           status == TSR_ENOMEM;
+}
+
+/* A host answers TSR_EAGAIN for what it lacks while one of its disks has failed. */
+void search_note(struct search *s, struct source_set *set, int host, int status)
+{
+    bool answered = status == TSR_ENOENT || status == TSR_EAGAIN;
+    s->unreachable = s->unreachable || (!answered && err_may_retry(status));
+    s->unsure = s->unsure || (!answered && (size_t)host < set->count - set->others);
+    s->hidden = s->hidden || status == TSR_EAGAIN || search_is_blocked(status);
+    set->hosts[host].failed++;
+}
+
+int search_end(const struct search *s, const struct replica_ctx *ctx, struct source_set *set)
+{
+    bool hidden = s->hidden || (ctx->chunks != NULL && chunks_partly_hidden(ctx->chunks));
+    set->nowhere = set->nowhere || !s->unsure;
+    set->hidden = set->hidden || hidden;
+    return s->unreachable ? TSR_EUNAVAILABLE : hidden ? TSR_EAGAIN : TSR_EIO;
 }
 
 /* --- the end -------------------------------------------------------------------------------- */
@@ -172,9 +191,7 @@ static void call_cb(struct peer_call *call, int status, struct peer_bytes head,
         status = TSR_EPROTO;
     }
     if (status != 0) {
-        f->unreachable = f->unreachable || err_may_retry(status);
-        f->unsure = f->unsure || sources_may_have(f->o.sources, f->host, status);
-        f->o.sources->hosts[f->host].failed++;
+        search_note(&f->search, f->o.sources, f->host, status);
         ask_next(f);
         return;
     }
@@ -194,11 +211,10 @@ static void ask_next(struct fetch *f)
 {
     f->host = sources_pick(f->o.sources, &f->tried);
     if (f->host < 0) {
-        if (f->unreachable && ++f->round < ROUNDS) {
+        if (f->search.unreachable && ++f->round < ROUNDS) {
             timer_start(&f->timer, ROUND_PAUSE_MS);
         } else {
-            f->o.sources->nowhere = f->o.sources->nowhere || !f->unsure;
-            finish(f, f->unreachable ? TSR_EUNAVAILABLE : TSR_EIO);
+            finish(f, search_end(&f->search, f->o.ctx, f->o.sources));
         }
         return;
     }
@@ -231,10 +247,7 @@ static void here_cb(struct chunk_get *req, int status)
         finish(f, 0);
         return;
     }
-    if (chunks_await_disk(f->o.ctx->chunks)) { /* the chunk may come back with that disk */
-        f->unreachable = true;
-        f->unsure = true;
-    }
+    f->search.hidden = search_is_blocked(status);
     f->heal = (f->o.flags & FETCH_HEAL) != 0 &&
               (status == TSR_ECORRUPT || status == TSR_ENOENT || status == TSR_EIO);
     ask_next(f);
@@ -254,6 +267,7 @@ struct fetch *fetch_start(const struct fetch_options *options)
         return NULL;
     }
     f->o = *options;
+    f->search.hidden = (f->o.flags & FETCH_BLOCKED) != 0;
     timer_init(&f->timer, f->o.ctx->loop, next_round);
     if ((f->o.flags & FETCH_LOCAL) != 0 && f->o.ctx->chunks != NULL) {
         f->get = (struct chunk_get){.loop = f->o.ctx->loop, .cb = here_cb, .arg = f};

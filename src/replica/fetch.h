@@ -18,8 +18,8 @@ struct source_set {
     /* the last peers have the data only by chance, so it proves nothing if they cannot be
      * reached */
     size_t others;
-    /* all hosts that should have a piece answered that they lack it, so it is lost */
-    bool nowhere;
+    bool nowhere; /* all hosts that should have a piece answered, and none gave it */
+    bool hidden;  /* such a piece may be where a host cannot look, so it is not known to be lost */
     struct trace trace;
 };
 /* Leaves out @self, and hosts above the limit. */
@@ -27,19 +27,32 @@ void sources_init(struct source_set *set, uint64_t self, const uint64_t *hosts, 
 /* Finds the best host whose bit in *tried is not set, and sets the bit; -1 = none is left. Prefers
  * the fewest failures, then the fewest calls under way, and then the order. */
 int sources_pick(const struct source_set *set, uint32_t *tried);
-/* A source failed with @status. True: it may have the piece anyway. */
-bool sources_may_have(const struct source_set *set, int host, int status);
+
+/* Why the search for one chunk or manifest has found nothing so far. */
+struct search {
+    bool unreachable; /* a host did not answer, or waits for a disk */
+    bool unsure;      /* a host that should have it has not said that it lacks it */
+    bool hidden;      /* a host has a failed disk, or cannot read the file */
+};
+/* Whether a read that failed with @status leaves open if the file is there and good. */
+bool search_is_blocked(int status);
+/* The source with index @host failed with @status. */
+void search_note(struct search *s, struct source_set *set, int host, int status);
+/* No source is left. Returns the status for a fetch_cb. */
+int search_end(const struct search *s, const struct replica_ctx *ctx, struct source_set *set);
 
 enum fetch_flags {
     FETCH_LOCAL = 1, /* try this host first */
     /* this host should have the chunk: store it again if its copy was bad or missing */
     FETCH_HEAL = 2,
-    FETCH_VERIFY = 4, /* hash the copy here even if it was verified before */
+    FETCH_VERIFY = 4,  /* hash the copy here even if it was verified before */
+    FETCH_BLOCKED = 8, /* the caller has tried the copy here, and search_is_blocked */
 };
 
 struct fetch;
 /* Status 0: @size verified bytes are in the buffer, which belongs to the caller again. TSR_EIO:
- * nobody has good bytes; TSR_EUNAVAILABLE: nobody could be asked. */
+ * nobody has good bytes; TSR_EUNAVAILABLE: a host could not be asked; TSR_EAGAIN: all answered, but
+ * one of them cannot see all that it stores. */
 typedef void (*fetch_cb)(void *arg, int status, size_t size);
 
 struct fetch_options {

@@ -22,7 +22,8 @@ struct manifest_fetch {
     struct manifest manifest;
     uint32_t tried;
     int host, status;
-    bool calling, unreachable, unsure, canceled;
+    bool calling, canceled;
+    struct search search;
     char *data;
     size_t size;
 };
@@ -89,9 +90,7 @@ static void answered_cb(struct peer_call *call, int status, struct peer_bytes he
         status = f->data != NULL ? 0 : TSR_ENOMEM;
     }
     if (status != 0) {
-        f->unreachable = f->unreachable || err_may_retry(status);
-        f->unsure = f->unsure || sources_may_have(f->sources, f->host, status);
-        f->sources->hosts[f->host].failed++;
+        search_note(&f->search, f->sources, f->host, status);
         ask_next(f);
         return;
     }
@@ -105,8 +104,8 @@ static void ask_next(struct manifest_fetch *f)
 {
     f->host = sources_pick(f->sources, &f->tried);
     if (f->host < 0) {
-        f->sources->nowhere = f->sources->nowhere || !f->unsure;
-        finish(f, f->unreachable ? TSR_EUNAVAILABLE : TSR_EIO, false);
+        int status = search_end(&f->search, f->ctx, f->sources);
+        finish(f, status == TSR_EAGAIN ? TSR_EUNAVAILABLE : status, false);
         return;
     }
     f->call = (struct peer_call){
@@ -131,6 +130,7 @@ static void here_cb(struct chunk_manifest_get *req, int status)
     if (status == 0) {
         finish(f, 0, true);
     } else {
+        f->search.hidden = search_is_blocked(status);
         ask_next(f);
     }
 }

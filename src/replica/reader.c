@@ -43,7 +43,8 @@ struct read_slot {
     int status;
     struct chunk_open open;
     bool file, zero;
-    bool here; /* the chunk is in our store, which has no file for it */
+    bool here;    /* the chunk is in our store, which has no file for it */
+    bool blocked; /* our store could not tell whether it has the chunk */
     void *buffer;
     void *fetch;  /* a struct fetch, or the request of the supplier */
     size_t taken; /* how much of the chunk's part of the range was taken */
@@ -163,7 +164,7 @@ static void fetched_cb(void *arg, int status, size_t size)
     struct read_slot *slot = arg;
     (void)size;
     slot->fetch = NULL;
-    slot_ready(slot, status);
+    slot_ready(slot, status == TSR_EAGAIN ? TSR_EUNAVAILABLE : status);
 }
 
 /* --- buffers -------------------------------------------------------------------------------- */
@@ -185,7 +186,7 @@ static void fetch_slot(struct read_slot *slot, void *buffer)
         .id = r->manifest.chunks[slot->n],
         .size = manifest_chunk_size(&r->manifest, slot->n),
         .flags = (local ? FETCH_LOCAL : 0u) | (r->here ? FETCH_HEAL : 0u) |
-                 (r->no_files ? FETCH_VERIFY : 0u),
+                 (r->no_files ? FETCH_VERIFY : 0u) | (slot->blocked ? FETCH_BLOCKED : 0u),
         .buffer = buffer,
         .cb = fetched_cb,
         .arg = slot,
@@ -293,6 +294,7 @@ static void opened_cb(struct chunk_open *req, int status)
         slot->file = false;
     }
     slot->here = status == TSR_ENOTSUP;
+    slot->blocked = search_is_blocked(status);
     slot->state = SLOT_NEEDS_BUFFER;
     serve_buffers(r);
 }

@@ -183,15 +183,19 @@ static void serve_put(void *arg, struct peer_request *req)
 
 /* --- get ------------------------------------------------------------------------------------ */
 
+/* What is not found may come back with a failed disk. A bad copy is in the quarantine by now. */
+static int read_outcome(const struct served *s, int status)
+{
+    if (status != TSR_ENOENT && status != TSR_ECORRUPT) {
+        return status;
+    }
+    return chunks_partly_hidden(s->serve->chunks) ? TSR_EAGAIN : TSR_ENOENT;
+}
+
 static void get_cb(struct chunk_get *req, int status)
 {
     struct served *s = req->arg;
-    if (status == TSR_ECORRUPT) {
-        status = TSR_ENOENT; /* the copy was quarantined, so the caller should ask another host */
-    } else if (status == TSR_ENOENT && chunks_await_disk(s->serve->chunks)) {
-        status = TSR_EUNAVAILABLE; /* the chunk may come back with that disk, so it is not lost */
-    }
-    answer(s, status, (struct peer_bytes){0},
+    answer(s, read_outcome(s, status), (struct peer_bytes){0},
            (struct peer_bytes){req->buffer, status == 0 ? req->size_out : 0});
 }
 
@@ -242,10 +246,8 @@ static void manifest_cb(struct chunk_manifest_get *req, int status)
     if (status == 0) {
         status = manifest_encode(&req->manifest, &data, &size, &id);
         manifest_free(&req->manifest);
-    } else if (status == TSR_ECORRUPT) {
-        status = TSR_ENOENT;
     }
-    answer(s, status, (struct peer_bytes){0}, (struct peer_bytes){data, size});
+    answer(s, read_outcome(s, status), (struct peer_bytes){0}, (struct peer_bytes){data, size});
     free(data);
 }
 

@@ -67,7 +67,7 @@ struct closing {
 
 struct guard {
     struct fs base, *inner;
-    atomic_bool started, read_only;
+    atomic_bool started, read_only, full;
     atomic_uint open_files;
     uint64_t deadline_ms;
     pthread_mutex_t lock; /* for all below, and the states of the lanes */
@@ -75,6 +75,7 @@ struct guard {
     struct lane *lanes;
     unsigned lane_count, late, holders;
     struct closing *closing;
+    struct fs_refusals refusals;
     bool stopped, freed;
 };
 
@@ -124,6 +125,30 @@ static long perform(struct fs *fs, struct call *c)
         return fs_space(fs, c->path, memset(c->out, 0, c->size));
     }
     return TSR_EINVAL;
+}
+
+/* Without the lock. Only errno tells some causes apart. */
+static long perform_and_note(struct guard *g, struct call *c)
+{
+    errno = 0;
+    long rv = perform(g->inner, c);
+    int cause = errno;
+    if (rv == TSR_EIO) {
+        g->read_only = cause == EROFS;
+    }
+    if (rv != TSR_EFORBIDDEN && rv != TSR_EBUSY && rv != TSR_ENOSPC) {
+        return rv;
+    }
+    struct fs_refusals *r = &g->refusals;
+    pthread_mutex_lock(&g->lock);
+    if (rv == TSR_EFORBIDDEN && c->path != NULL) {
+        (void)str_copy(r->denied[0], FS_GUARD_PATH, c->path);
+        (void)str_copy(r->denied[1], FS_GUARD_PATH, c->target != NULL ? c->target : "");
+    }
+    r->no_files = r->no_files || cause == EMFILE || cause == ENFILE;
+    r->over_quota = r->over_quota || cause == EDQUOT;
+    pthread_mutex_unlock(&g->lock);
+    return rv;
 }
 
 static void unlock_and_release(struct guard *g)
@@ -178,11 +203,7 @@ static void *lane_main(void *arg)
             continue;
         }
         pthread_mutex_unlock(&g->lock);
-        errno = 0;
-        lane->result = perform(g->inner, &lane->call);
-        if (lane->result == TSR_EIO) {
-            g->read_only = errno == EROFS;
-        }
+        lane->result = perform_and_note(g, &lane->call);
         pthread_mutex_lock(&g->lock);
         if (lane->state == LATE) {
             discard_late(g, lane);
@@ -308,7 +329,7 @@ static long run(struct fs *fs, struct call *c)
 {
     struct guard *g = of(fs);
     if (!g->started) {
-        return perform(g->inner, c);
+        return perform_and_note(g, c);
     }
     struct lane *lane = take_lane(g);
     if (lane == NULL) {
@@ -426,7 +447,11 @@ static int op_sync_dir(struct fs *fs, const char *path)
 static int op_space(struct fs *fs, const char *path, struct fs_space *out)
 {
     struct call c = {.verb = SPACE, .path = path, .out = out, .size = sizeof(*out)};
-    return (int)run(fs, &c);
+    int rv = (int)run(fs, &c);
+    if (rv == 0 && of(fs)->full) {
+        out->available = 0;
+    }
+    return rv;
 }
 
 static int op_list(struct fs *fs, const char *path, fs_list_cb cb, void *arg)
@@ -533,6 +558,20 @@ bool fs_guard_hung(struct fs *fs)
 bool fs_guard_read_only(struct fs *fs)
 {
     return of(fs)->read_only;
+}
+
+void fs_guard_take_refusals(struct fs *fs, struct fs_refusals *out)
+{
+    struct guard *g = of(fs);
+    pthread_mutex_lock(&g->lock);
+    *out = g->refusals;
+    g->refusals = (struct fs_refusals){0};
+    pthread_mutex_unlock(&g->lock);
+}
+
+void fs_guard_set_full(struct fs *fs, bool full)
+{
+    of(fs)->full = full;
 }
 
 static void stop_lanes(struct guard *g)

@@ -19,5 +19,7 @@ const char *quote_log(const char *text, char *out, size_t size);
 /* Appends a line that gives the environment variable @name exactly that value in sh, bash and zsh.
  * The line contains no control characters, so it can be shown on a terminal. TSR_ENOMEM. */
 int quote_export(struct buf *out, const char *name, const char *value);
+/* Appends @value as one word of a shell command, in quotes if it needs them. */
+int quote_word(struct buf *out, const char *value);
 
 #endif

@@ -60,11 +60,23 @@ enum disk_state {
 };
 const char *disk_state_name(enum disk_state state); /* "ok", "read-only", ... */
 
+/* What keeps the host from using a disk fully, although nothing is wrong with the device. */
+enum disk_obstacle {
+    OBSTACLE_NONE,
+    OBSTACLE_PERMISSION, /* the service's user may not use a file or directory */
+    OBSTACLE_OPEN_FILES, /* there were too many within the last minute */
+    OBSTACLE_INODES,
+    OBSTACLE_QUOTA,
+};
+
 struct disk_info {
     char path[DISK_PATH];
     uint8_t uuid[16]; /* all zero: the settings name the disk, and it was never used */
     enum disk_state state;
     char cause[ERR_MSG_SIZE]; /* why it has failed, or why its drain makes no progress; or "" */
+    enum disk_obstacle obstacle;
+    char denied[DISK_PATH]; /* with OBSTACLE_PERMISSION: such a file */
+    bool swapped;           /* another disk of this host is mounted in its place */
     bool is_blobs, in_settings, draining, takes_chunks;
     bool refetching;                   /* it has failed, and repairs no longer wait for it */
     uint64_t failed_ms, refetch_in_ms; /* for how long it has failed; how long repairs still wait */
@@ -82,6 +94,9 @@ uint64_t chunks_disk_changes(struct chunks *c);
 /* Whether repairs wait for a failed disk; whether one of the disks was added with data on it. */
 bool chunks_await_disk(struct chunks *c);
 bool chunks_have_adopted(struct chunks *c);
+/* Whether what this host does not find may be on a failed disk, or in a file that it may not open.
+ * That lasts until the disk is back or removed. */
+bool chunks_partly_hidden(struct chunks *c);
 /* A directory for temporary files that depends on none of the disks. NULL: there is only blobs/. */
 const char *chunks_scratch_dir(struct chunks *c);
 
@@ -91,7 +106,8 @@ void chunk_incomplete_list(struct chunks *c, struct chunk_list *req);
 /* --- changes -------------------------------------------------------------------------------- */
 
 enum disk_action {
-    /* Takes a new directory, or a disk that this host had before, also at another path.
+    /* Takes a new directory, or a disk that this host had before, also at another path or at that
+     * of another of its disks.
      * TSR_ECONFLICT with `owner` set: it belongs to that host of this cluster. */
     DISK_ADD,
     /* The same, and it takes a disk of host `owner`. The caller knows that this host is off. */

@@ -26,9 +26,10 @@ enum { TOLERANCE_NAMED = 3 };
 
 /* Images that are on the same hosts share their fate, so they are counted together. */
 struct image_group {
-    uint64_t whole;   /* hosts that have a replica, and know of no damage in it */
-    uint64_t awaited; /* hosts that are to fetch or to repair one */
-    uint64_t wanted;  /* the images' own number of replicas; 0: that of the cluster */
+    uint64_t whole;      /* hosts that have a replica, and know of no damage in it */
+    uint64_t awaited;    /* hosts that are to fetch or to repair one */
+    uint64_t wanted;     /* the images' own number of replicas; 0: that of the cluster */
+    uint64_t unrecorded; /* 1: no replica is recorded as present, so any host may have the data */
     uint64_t count;
     char ids[TOLERANCE_NAMED][UUID_TEXT + 1]; /* the first images */
 };
@@ -44,6 +45,7 @@ struct tolerance {
     uint64_t up;               /* it answers, and is not stopping */
     uint64_t writable;         /* it has room for its log and metadata */
     uint64_t serving;          /* clients get the data of its replicas, as far as is known */
+    uint64_t hiding;           /* it runs, but cannot read one of its disks or some files */
     uint64_t resting, leaving; /* in maintenance; being drained */
     uint64_t full;             /* replicas wait there for room */
     uint64_t joining;          /* it joined a moment ago, so its vote and replicas are not due */
@@ -67,6 +69,11 @@ uint64_t tolerance_zone(const struct tolerance *t, const char *zone);
 /* Returns {manifest: {host id: true}} of the replicas that hosts have failed to complete. */
 json_t *tolerance_damage(const json_t *hosts);
 bool tolerance_is_damaged(const json_t *damage, const char *manifest, uint64_t host);
+/* Returns the hosts that may have data of the images where nobody can read it at present. */
+uint64_t tolerance_hiders(const struct tolerance *t, const struct image_group *group);
+/* Returns a string that says for each host of @set what cannot be read, such as "host a is down;
+ * disk /b of host c is missing". NULL: there is nothing to say. */
+json_t *tolerance_hiding_places(const struct tolerance *t, const json_t *hosts, uint64_t set);
 /* Finds the group of the image with that record, without `count` and `ids`. False: it has no
  * data. */
 bool tolerance_group(const struct tolerance *t, const struct meta_text *record,

@@ -19,6 +19,20 @@ bool fs_guard_hung(struct fs *fs);
 /* Whether the kernel gave EROFS for the last TSR_EIO. After an error, a file system can be
  * read-only without saying so to fs_space. */
 bool fs_guard_read_only(struct fs *fs);
+
+/* Calls that were refused for a reason that is no fault of the disk. */
+enum { FS_GUARD_PATH = 1200 };
+struct fs_refusals {
+    /* the paths of the last call that lacked a permission, or ""; only a rename has two */
+    char denied[2][FS_GUARD_PATH];
+    bool no_files;   /* the process or the system had too many open files */
+    bool over_quota; /* a write exceeded a quota of the file system */
+};
+/* Returns those since the last such call. */
+void fs_guard_take_refusals(struct fs *fs, struct fs_refusals *out);
+/* While @full is set, fs_space reports no room. The kernel does not count a user's quota there. */
+void fs_guard_set_full(struct fs *fs, bool full);
+
 /* Waits until the open files are closed, at most for the deadline. Then the threads for calls end,
  * and from then on files can only be closed. */
 void fs_guard_stop(struct fs *fs);

@@ -7,6 +7,7 @@
 
 #include "api/caches/calls.h"
 #include "api/stale.h"
+#include "image/download.h"
 #include "image/upload/hosts.h"
 #include "replica/manifest_fetch.h"
 #include "tessera/base/metric.h"
@@ -97,6 +98,9 @@ static int sign(struct granting *g, const struct image_download_info *info)
         json_pack("{s:I,s:I,s:s,s:s,s:b,s:b,s:o}", "now_us", (json_int_t)now, "size",
                   (json_int_t)info->size, "checksum", info->checksum, "etag", info->etag, "public",
                   open_to_all(g), "stale", !g->call->current, "holders", holders);
+    if (!download_has_replica(g->record)) {
+        json_set_bool(g->call->answer, "incomplete", true);
+    }
     cache_grant_put(g->call->answer, &grant);
     return 0;
 }

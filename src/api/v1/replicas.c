@@ -17,6 +17,7 @@ struct listing {
     void (*reply)(struct listing *l, struct meta_view *view);
     json_t *names; /* of all hosts by id, also of those that left */
     json_t *damage, *images;
+    const json_t *hosts;
     struct tolerance tolerance;
     char host[24]; /* the id of the requested host, or "" */
     bool missing;  /* only images that lack something */
@@ -42,8 +43,8 @@ static void reply_with(struct listing *l, const json_t *hosts)
         json_set_str(l->names, id, json_str_or(host, "name", ""));
     }
     l->damage = tolerance_damage(hosts);
-    tolerance_read(&l->tolerance, hosts != NULL ? hosts : records, l->tolerance.replicas,
-                   loop_wall_us(r->o->loop));
+    l->hosts = hosts != NULL ? hosts : records;
+    tolerance_read(&l->tolerance, l->hosts, l->tolerance.replicas, loop_wall_us(r->o->loop));
     l->reply(l, view);
     json_decref(l->damage);
     json_decref(l->names);
@@ -83,6 +84,15 @@ static void list_start(struct api_req *r, void (*reply)(struct listing *l, struc
     cluster_call(r->o->cluster, &l->call);
 }
 
+/* Says in @out what cannot be read on the hosts of @set, if anything. */
+static void note_unavailable(const struct listing *l, uint64_t set, json_t *out)
+{
+    json_t *places = tolerance_hiding_places(&l->tolerance, l->hosts, set);
+    if (places != NULL) {
+        (void)json_object_set_new(out, "unavailable", places);
+    }
+}
+
 /* A replica that its host cannot complete is shown as missing, whatever the record says. */
 static json_t *render_replica(const struct listing *l, const json_t *image, const char *host)
 {
@@ -95,10 +105,28 @@ static json_t *render_replica(const struct listing *l, const json_t *image, cons
     if (damaged) {
         json_set_bool(out, "damaged", true);
     }
+    if (damaged || strcmp(state, "present") != 0) {
+        note_unavailable(l, tolerance_host(&l->tolerance, strtoull(host, NULL, 10)), out);
+    }
     return out;
 }
 
 /* --- one image ------------------------------------------------------------------------------ */
+
+/* The hosts that may have data of the image out of reach, unless one serves a whole replica. */
+static uint64_t find_hiders(const struct listing *l, struct meta_view *view, const char *image)
+{
+    const struct tolerance *t = &l->tolerance;
+    struct meta_text record;
+    struct image_group group;
+    char id[UUID_TEXT + 1];
+    if (meta_image_text(view, image, &record) != 0 ||
+        !tolerance_group(t, &record, l->damage, &group, id) ||
+        (group.whole & t->serving & ~t->hiding) != 0) {
+        return 0;
+    }
+    return tolerance_hiders(t, &group);
+}
 
 static void reply_image(struct listing *l, struct meta_view *view)
 {
@@ -106,6 +134,7 @@ static void reply_image(struct listing *l, struct meta_view *view)
     json_t *image = NULL, *host;
     size_t i;
     int rv = image_find(view, &r->caller, r->args[0], ACT_SHOW, &image, NULL);
+    uint64_t hiders = rv == 0 ? find_hiders(l, view, r->args[0]) : 0;
     meta_view_close(view);
     if (rv != 0) {
         api_errorf(r, rv, "No image found with ID %s", r->args[0]);
@@ -125,6 +154,7 @@ static void reply_image(struct listing *l, struct meta_view *view)
                             json_str(image, "manifest"), "replicas", list, "replicas_wanted",
                             json_object_get(image, "replicas_wanted"), "replicas_of_others",
                             (json_int_t)l->tolerance.replicas);
+    note_unavailable(l, hiders, out);
     json_decref(image);
     api_json(r, 200, out);
 }

@@ -99,10 +99,13 @@ static void granted(void *arg, const struct answer *answer)
     if (answer->status == 0) {
         const struct image *image = images_granted(c, t->o.image, t->o.token, answer);
         t->head.stale_s = json_bool(answer->head, "stale", false) ? 0 : -1;
-        if (image != NULL) {
-            begin(t, image);
-        } else {
+        if (image == NULL) {
             deliver(t, TSR_ENOMEM, NULL);
+        } else if (json_bool(answer->head, "incomplete", false) &&
+                   copy_bytes_here(image->copy) < image->copy->bytes) {
+            deliver(t, TSR_EUNAVAILABLE, NULL); /* an image host can tell before the reply begins */
+        } else {
+            begin(t, image);
         }
     } else if (answer->status != TSR_EUNAVAILABLE) {
         images_refused(c, t->o.image, t->o.token, answer->status);

@@ -98,18 +98,31 @@ static struct finding finding_of(struct disk *disk, int rv)
     }
 }
 
-static const char *describe_other(struct disks *set, const struct chunk_owner *found)
+static struct disk *member_with(struct disks *set, const struct chunk_owner *found)
 {
     struct disk_group all;
     disks_members(set, &all);
     for (size_t i = 0; i < all.count; i++) {
         if (all.at[i]->listed &&
             memcmp(found->uuid, all.at[i]->store->uuid, sizeof(found->uuid)) == 0) {
-            return "another disk of this host is mounted in its place, so the mounts may be "
-                   "swapped";
+            return all.at[i];
         }
     }
-    return "another disk is mounted in its place";
+    return NULL;
+}
+
+/* service.c adds which of this host's disks it is. */
+static const char *describe_other(const struct disks *set, const struct disk *disk,
+                                  const struct chunk_owner *found)
+{
+    if (disk->found != NULL) {
+        return "another disk of this host is mounted in its place, so the mounts may be swapped";
+    }
+    if (strcmp(found->cluster_id, set->options.cluster_id) != 0) {
+        return "a disk of another cluster is mounted in its place";
+    }
+    return found->host_id != set->options.host_id ? "a disk of another host is mounted in its place"
+                                                  : "another disk is mounted in its place";
 }
 
 /* Only reads. The identity may still name @former_id. */
@@ -119,12 +132,14 @@ static struct finding identify(struct disks *set, struct disk *disk, uint64_t fo
     struct fs_space space;
     struct fs_stat dir;
     int rv = chunk_owner_read(disk->fs, disk->path, &owner);
+    bool other = rv == 0 && memcmp(owner.uuid, disk->store->uuid, sizeof(owner.uuid)) != 0;
+    disk->found = other ? member_with(set, &owner) : NULL;
     if (rv != 0 || (rv = fs_space(disk->fs, disk->path, &space)) != 0 ||
         (rv = fs_stat(disk->fs, disk->path, &dir)) != 0) {
         return finding_of(disk, rv);
     }
-    if (memcmp(owner.uuid, disk->store->uuid, sizeof(owner.uuid)) != 0) {
-        return (struct finding){DISK_REFUSED, describe_other(set, &owner)};
+    if (other) {
+        return (struct finding){DISK_REFUSED, describe_other(set, disk, &owner)};
     }
     if (strcmp(owner.cluster_id, set->options.cluster_id) != 0 ||
         (owner.host_id != set->options.host_id && owner.host_id != former_id)) {
@@ -214,7 +229,7 @@ static void attach(struct disks *set, struct disk *disk, struct disk_entry *entr
     if (found.health == DISK_OK) {
         int rv = entry->host_id != set->options.host_id ? renew_identity(set, disk, entry) : 0;
         rv = rv == 0 ? file_store_prepare(disk->store) : rv;
-        found = finding_of(disk, rv == 0 ? try_write(disk) : rv);
+        found = finding_of(disk, rv == 0 || rv == TSR_ENOSPC ? try_write(disk) : rv);
     }
     if (ours && found.health != disk->health) {
         int rv = disk_scan(set, disk, false);
@@ -250,7 +265,10 @@ void disks_watch(struct disks *set)
         return;
     }
     for (size_t i = 0; i < set->members.count; i++) {
-        disk_watch(set, set->members.at[i]);
+        if (set->several) { /* the service watches a host's only disk */
+            disk_watch(set, set->members.at[i]);
+        }
+        obstacles_look(set, set->members.at[i]);
     }
     pthread_mutex_unlock(&set->changing);
 }

@@ -191,6 +191,61 @@ static int enrol(struct disks *set, struct candidate *c, struct err *err)
     return rv;
 }
 
+/* A disk keeps its path and its identity for life, so a new one takes the place of @old. */
+static void replace(struct disks *set, struct disk *old, struct disk *disk)
+{
+    disk->older = set->newest;
+    set->newest = disk;
+    pthread_mutex_lock(&set->lock);
+    for (size_t i = 0; i < set->members.count; i++) {
+        set->members.at[i] = set->members.at[i] == old ? disk : set->members.at[i];
+    }
+    pthread_mutex_unlock(&set->lock);
+    leave(set, old);
+}
+
+/* The disk of pair[1] is mounted at the path of pair[0], so the two exchange their paths. */
+static int exchange(struct disks *set, struct disk *const pair[2], struct err *err)
+{
+    struct disk_list list = set->list;
+    struct disk_entry *entries[2] = {disk_list_find(&list, pair[0]->name),
+                                     disk_list_find(&list, pair[1]->name)};
+    struct disk *moved[2];
+    int rv = 0;
+    for (unsigned i = 0; i < 2; i++) {
+        (void)str_copy(entries[1 - i]->path, sizeof(entries[0]->path), pair[i]->name);
+        moved[i] = disk_new(set, pair[i]->name);
+        moved[i]->store =
+            tsr_need(file_store_new(moved[i]->fs, moved[i]->path, entries[1 - i]->uuid));
+        moved[i]->listed = true;
+        rv = rv == 0 ? start_threads(set, moved[i], err) : rv;
+    }
+    rv = rv == 0 ? disk_list_write(set->options.fs, set->data_dir, &list, err) : rv;
+    if (rv != 0) {
+        disk_free(set, moved[0]);
+        disk_free(set, moved[1]);
+        return rv;
+    }
+    set->list = list;
+    replace(set, pair[0], moved[0]);
+    replace(set, pair[1], moved[1]);
+    obey_list(set);
+    disk_watch(set, moved[0]);
+    disk_watch(set, moved[1]);
+    return 0;
+}
+
+/* The member that is mounted in the place of @disk, and no longer in its own; or NULL. */
+static struct disk *moved_to(struct disks *set, const struct disk *disk)
+{
+    struct disk *other = disk->health == DISK_REFUSED ? disk->found : NULL;
+    if (other == NULL || !disk_group_has(&set->members, other)) {
+        return NULL;
+    }
+    disk_watch(set, other);
+    return other->health == DISK_MISSING || other->health == DISK_REFUSED ? other : NULL;
+}
+
 static int add(struct disks *set, const char *name, struct chunk_disk_change *req)
 {
     struct disk *present = member_named(set, name);
@@ -199,6 +254,11 @@ static int add(struct disks *set, const char *name, struct chunk_disk_change *re
     }
     if (present != NULL && present->health == DISK_OK) {
         return 0;
+    }
+    struct disk *other = present != NULL ? moved_to(set, present) : NULL;
+    if (other != NULL) {
+        int rv = exchange(set, (struct disk *[]){present, other}, &req->err);
+        return rv == 0 ? add(set, name, req) : rv;
     }
     if (present != NULL && present->listed) {
         return err_set(
@@ -380,6 +440,7 @@ static int open_blobs(struct disks *set, struct err *err)
     memcpy(set->list.cluster_id, set->cluster_id, sizeof(set->cluster_id));
     memcpy(set->list.entries[0].uuid, disk->store->uuid, sizeof(set->base.uuid));
     memcpy(set->base.uuid, disk->store->uuid, sizeof(set->base.uuid));
+    obstacles_look(set, disk);
     return 0;
 }
 

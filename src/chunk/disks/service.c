@@ -1,4 +1,5 @@
 /* The disks as the chunk service sees them: their upkeep, the operator's changes, and figures. */
+#include <stdio.h>
 #include <string.h>
 
 #include "chunk/chunks.h"
@@ -49,7 +50,7 @@ void chunks_follow_disks(struct chunks *c)
 
 void chunks_watch_disks(struct chunks *c)
 {
-    if (chunks_several(c) && !c->closing) {
+    if (c->disks != NULL && !c->closing) {
         disks_watch(c->disks);
         chunks_follow_disks(c);
     }
@@ -130,6 +131,7 @@ static void describe(struct disks *set, const struct disk *disk, struct disk_inf
 {
     *out = (struct disk_info){
         .state = disk_state_of(disk),
+        .obstacle = disk->obstacle,
         .is_blobs = disk->is_blobs,
         .in_settings = disks_in_settings(set, disk->name),
         .draining = disk->draining,
@@ -144,6 +146,15 @@ static void describe(struct disks *set, const struct disk *disk, struct disk_inf
     };
     (void)str_copy(out->path, sizeof(out->path), disk->path);
     (void)str_copy(out->cause, sizeof(out->cause), disk->cause);
+    (void)str_copy(out->denied, sizeof(out->denied), disk->denied);
+    const struct disk *found = disk->found;
+    if (found != NULL && out->state == DISK_REFUSED) {
+        out->swapped = true;
+        (void)snprintf(
+            out->cause, sizeof(out->cause),
+            "the mounts are swapped, and the disk that belongs at %.180s is mounted here",
+            found->path);
+    }
     if (disk->listed) {
         memcpy(out->uuid, disk->store->uuid, sizeof(out->uuid));
     }
@@ -203,6 +214,21 @@ bool chunks_await_disk(struct chunks *c)
         }
     }
     return false;
+}
+
+bool chunks_partly_hidden(struct chunks *c)
+{
+    struct disk_group all = {0};
+    if (c->disks != NULL) {
+        disks_members(c->disks, &all);
+    }
+    for (size_t i = 0; i < all.count; i++) {
+        const struct disk *disk = all.at[i];
+        if (disk->listed && (disk->health != DISK_OK || disk->obstacle == OBSTACLE_PERMISSION)) {
+            return true;
+        }
+    }
+    return c->disk == CHUNK_DISK_GONE;
 }
 
 bool chunks_volumes_wanted(struct chunks *c)

@@ -4,6 +4,7 @@
  *   store.c     the calls of a chunk store, and where new chunks go
  *   trashes.c   the trash and the quarantine of all disks together
  *   health.c    when a disk has failed, and when it is back
+ *   obstacles.c permissions, open files, inodes and quotas
  *   members.c   opening the set, and the operator's changes
  *   candidate.c whether a directory may become a disk
  *   tidy.c      moves objects: drains, duplicates, copies of manifests
@@ -25,6 +26,7 @@
 #include "tessera/base/buf.h"
 #include "tessera/base/list.h"
 #include "tessera/base/map.h"
+#include "tessera/sys/fs_guard.h"
 
 enum { SHARDS = 256 }; /* by the first byte of the name, so that no step takes long */
 
@@ -47,11 +49,17 @@ struct disk {
     atomic_uint writing;      /* puts of chunks that are under way */
     atomic_llong total, available;
     atomic_ullong device, failed_at_ms, counts[2], errors, scrubbed_chunks, scrubbed_bytes;
-    uint64_t write_probe_ms; /* with `changing`: when the next one is due */
+    uint64_t write_probe_ms;     /* with `changing`: when the next one is due */
+    struct fs_refusals refusals; /* with `changing`: those that still hold */
+    uint64_t no_files_ms;        /* with `changing`: when that was last seen */
+    unsigned swept;              /* with `changing`: directories whose permissions were tried */
+    _Atomic enum disk_obstacle obstacle;
+    struct disk *_Atomic found; /* the other member that is mounted in its place, or NULL */
 
     /* with `lock` */
     struct contents contents;
     char cause[ERR_MSG_SIZE];
+    char denied[DISK_PATH];
 };
 
 struct disk_group {
@@ -167,6 +175,9 @@ void disk_check(struct disks *set, struct disk *disk, bool write);
 void disk_confirm_drained(struct disks *set, struct disk *disk);
 enum disk_state disk_state_of(const struct disk *disk);
 void disks_note_change(struct disks *set);
+
+/* obstacles.c, with `changing`: brings disk->obstacle up to date. */
+void obstacles_look(struct disks *set, struct disk *disk);
 
 /* candidate.c, with `changing` */
 struct candidate {

@@ -19,10 +19,11 @@ static void name_hosts(const json_t *replicas, struct buf *out)
     {
         bool here = strcmp(json_str_or(r, "state", ""), "present") == 0;
         (void)buf_printf(out, "%s%s%s", i > 0 ? " " : "", json_str_or(r, "host", "?"),
-                         json_bool(r, "damaged", false) ? " (damaged)"
-                         : !here                        ? " (missing)"
-                         : json_bool(r, "placed", true) ? ""
-                                                        : " (to go)");
+                         json_str(r, "unavailable") != NULL ? " (unavailable)"
+                         : json_bool(r, "damaged", false)   ? " (damaged)"
+                         : !here                            ? " (missing)"
+                         : json_bool(r, "placed", true)     ? ""
+                                                            : " (to go)");
     }
 }
 
@@ -62,11 +63,16 @@ int cmd_image_locate(struct cli *cli)
             char number[24];
             (void)snprintf(number, sizeof(number), "%lld", (long long)json_int(r, "host_id", 0));
             const char *cells[] = {json_str(r, "host"), number,
-                                   json_bool(r, "damaged", false) ? "damaged"
-                                                                  : json_str(r, "state")};
+                                   json_str(r, "unavailable") != NULL ? "unavailable"
+                                   : json_bool(r, "damaged", false)   ? "damaged"
+                                                                      : json_str(r, "state")};
             table_row(t, cells);
         }
         table_print(t);
+        if (json_str(answer, "unavailable") != NULL) {
+            (void)printf("\nData of this image may be unavailable while %s.\n",
+                         json_str(answer, "unavailable"));
+        }
         tell_wanted(answer);
     }
     json_decref(answer);

@@ -36,8 +36,9 @@ struct verify {
     json_t *job; /* what the list of jobs shows */
     /* [{image, host, damaged, healed | unknown}]: replicas that were not as recorded */
     json_t *found;
-    json_t *missing; /* ids of images of which no host has the data */
-    json_t *whole;   /* its keys are the ids of images of which a whole replica was seen */
+    json_t *missing;     /* ids of images of which no host has the data */
+    json_t *unavailable; /* {id: cause} of images whose data may be where no host can read it */
+    json_t *whole;       /* its keys are the ids of images of which a whole replica was seen */
 };
 
 /* By a signal, or by `tessera job cancel`. The replica that is being read is left at the end of its
@@ -221,7 +222,9 @@ static int verify_image(struct cli *cli, const json_t *image, void *arg)
             json_set_bool(v->whole, id, true);
         }
     }
-    if (present == 0) {
+    if (json_str(answer, "unavailable") != NULL && !json_bool(v->whole, id, false)) {
+        json_set_str(v->unavailable, id, json_str(answer, "unavailable"));
+    } else if (present == 0) {
         (void)json_array_append_new(v->missing, json_string(id));
     }
     v->images++;
@@ -240,6 +243,33 @@ struct damage {
     bool has_source; /* one of them can be repaired from a whole replica */
 };
 
+/* A disk may have failed after the replica was listed. What is on it is not known to be damaged. */
+static bool turned_unavailable(struct cli *cli, struct verify *v, json_t *one)
+{
+    const char *id = json_str_or(one, "image", ""), *cause = NULL;
+    char path[600];
+    json_t *answer = NULL;
+    (void)snprintf(path, sizeof(path), "/v1/images/%.255s/replicas", id);
+    (void)cli_try(cli, "GET", path, NULL, &answer);
+    if (json_str(answer, "unavailable") != NULL && !json_bool(v->whole, id, false)) {
+        json_set_str(v->unavailable, id, json_str(answer, "unavailable"));
+    }
+    for (size_t i = 0; i < json_array_size(json_arr(answer, "replicas")); i++) {
+        const json_t *replica = json_array_get(json_arr(answer, "replicas"), i);
+        if (json_equal(json_object_get(replica, "host"), json_object_get(one, "host"))) {
+            cause = json_str(replica, "unavailable");
+        }
+    }
+    if (cause != NULL) {
+        v->unknown = true;
+        json_set_str(one, "unknown", cause);
+        (void)json_object_del(one, "damaged");
+        (void)json_object_del(one, "healed");
+    }
+    json_decref(answer);
+    return cause != NULL;
+}
+
 static struct damage look_again(struct cli *cli, struct verify *v)
 {
     struct damage left = {0};
@@ -256,8 +286,12 @@ static struct damage look_again(struct cli *cli, struct verify *v)
             (void)json_array_remove(v->found, i--);
             continue;
         }
+        if (!healed && turned_unavailable(cli, v, one)) {
+            continue;
+        }
         json_set_bool(one, "healed", healed);
         if (healed) {
+            (void)json_object_del(v->unavailable, id);
             json_set_bool(v->whole, id, true);
         } else {
             left.replicas++;
@@ -325,6 +359,12 @@ static unsigned tell_unknown(const struct verify *v)
 static void tell(const struct verify *v, unsigned left)
 {
     char one_text[COUNT_TEXT], two_text[COUNT_TEXT];
+    const char *id;
+    json_t *cause;
+    json_object_foreach(v->unavailable, id, cause)
+    {
+        (void)printf("%s: its data is unavailable while %s\n", id, json_string_value(cause));
+    }
     for (size_t i = 0; i < json_array_size(v->missing); i++) {
         (void)printf("%s: no host has its data\n",
                      json_string_value(json_array_get(v->missing, i)));
@@ -341,8 +381,15 @@ static void tell(const struct verify *v, unsigned left)
     unsigned unknown = tell_unknown(v);
     (void)printf("%s with %s verified: ", str_count(one_text, v->images, "image"),
                  str_count(two_text, v->replicas - unknown, "replica"));
+    size_t unavailable = json_object_size(v->unavailable);
+    if (unavailable > 0) {
+        (void)printf("%s %s unavailable, ", str_count(one_text, (int64_t)unavailable, "image"),
+                     unavailable == 1 ? "is" : "are");
+    }
     if (left == 0 && json_array_size(v->missing) == 0) {
-        (void)printf(unknown == 0 ? "all are intact\n" : "these are intact\n");
+        (void)puts(unavailable > 0 ? "and no damage was found"
+                   : unknown == 0  ? "all are intact"
+                                   : "these are intact");
     } else {
         size_t missing = json_array_size(v->missing);
         (void)printf("%s %s missing, %s %s damaged\n",
@@ -427,6 +474,7 @@ int cmd_image_verify(struct cli *cli)
     v.found = json_array();
     v.missing = json_array();
     v.whole = json_object();
+    v.unavailable = json_object();
     v.job = new_job(all);
     if (rv == CLI_OK && all) {
         rv = verify_all(cli, &v);
@@ -440,12 +488,13 @@ int cmd_image_verify(struct cli *cli)
         v.canceled = false;
         v.ends = true;
         unsigned left = wait_healed(cli, &v);
-        bool whole = left == 0 && !v.unknown && json_array_size(v.missing) == 0;
+        bool whole = left == 0 && !v.unknown && json_array_size(v.missing) == 0 &&
+                     json_object_size(v.unavailable) == 0;
         rv = whole && !some ? CLI_OK : CLI_FAILED;
         if (cli->json) {
-            json_t *out =
-                json_pack("{s:I,s:I,s:O,s:O}", "images", (json_int_t)v.images, "replicas",
-                          (json_int_t)v.replicas, "damaged", v.found, "missing", v.missing);
+            json_t *out = json_pack("{s:I,s:I,s:O,s:O,s:O}", "images", (json_int_t)v.images,
+                                    "replicas", (json_int_t)v.replicas, "damaged", v.found,
+                                    "missing", v.missing, "unavailable", v.unavailable);
             print_json(out);
             json_decref(out);
         } else {
@@ -458,6 +507,7 @@ int cmd_image_verify(struct cli *cli)
     json_decref(v.found);
     json_decref(v.missing);
     json_decref(v.whole);
+    json_decref(v.unavailable);
     json_decref(v.job);
     return rv;
 }

@@ -1,6 +1,7 @@
 /* A host's disks as JSON, for its reports and for the status. */
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "cluster/disks/disks.h"
 #include "tessera/base/id.h"
@@ -17,6 +18,22 @@ static int scrub_percent(const struct cluster *c)
         scrubber_stats(*c->o.scrubber, &st);
     }
     return st.now.begun_us != 0 ? (int)(st.done / 10) : -1;
+}
+
+static void describe_obstacle(struct disk_info *d, json_t *out)
+{
+    static const char *const names[] = {[OBSTACLE_PERMISSION] = "permission",
+                                        [OBSTACLE_OPEN_FILES] = "open-files",
+                                        [OBSTACLE_INODES] = "inodes",
+                                        [OBSTACLE_QUOTA] = "quota"};
+    if (d->swapped || d->obstacle != OBSTACLE_NONE) {
+        json_set_str(out, "obstacle", d->swapped ? "swapped" : names[d->obstacle]);
+    }
+    if (d->obstacle == OBSTACLE_PERMISSION) {
+        text_end_whole(d->denied);
+        json_set_str(out, "denied", d->denied);
+        (void)json_object_set_new(out, "user", json_sprintf("%u:%u", geteuid(), getegid()));
+    }
 }
 
 static json_t *describe(struct disk_info *d, int scrub)
@@ -40,6 +57,7 @@ static json_t *describe(struct disk_info *d, int scrub)
     json_set_int(out, "chunks", (int64_t)d->chunks);
     json_set_int(out, "errors", (int64_t)d->errors);
     json_set_int(out, "scrubbed_bytes", (int64_t)d->scrubbed_bytes);
+    describe_obstacle(d, out);
     if (!usable) {
         json_set_int(out, "refetch_in_seconds",
                      d->refetching ? 0 : (int64_t)(d->refetch_in_ms + 999) / 1000);

@@ -3,6 +3,7 @@
 
 #include "cluster/disks/disks.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/quote.h"
 #include "tessera/base/str.h"
 
 enum { VOLUME_WARNINGS_MAX = 8, VOLUME_MESSAGE_MAX = 400 };
@@ -11,6 +12,101 @@ enum { VOLUME_WARNINGS_MAX = 8, VOLUME_MESSAGE_MAX = 400 };
 static void warn(json_t *list, const char *code, json_t *text)
 {
     (void)json_array_append_new(list, json_pack("{s:s,s:o}", "code", code, "text", text));
+}
+
+static bool has_text(const json_t *object, const char *key, const char *text)
+{
+    return strcmp(json_str_or(object, key, ""), text) == 0;
+}
+
+/* Gives the last warning a remedy of its own, and takes the reference to @text. */
+static void advise(json_t *list, json_t *text)
+{
+    (void)json_object_set_new(json_array_get(list, json_array_size(list) - 1), "remedy", text);
+}
+
+/* Returns whether the disk has an obstacle, which then explains its state and its lack of room. */
+static bool warn_obstacle(json_t *list, const json_t *host, const json_t *disk)
+{
+    const char *name = json_str_or(host, "name", "?"), *path = json_str_or(disk, "path", "?");
+    size_t before = json_array_size(list);
+    struct buf quoted = {0};
+    const char *word = quote_word(&quoted, path) == 0 ? quoted.data : "DIR";
+    if (has_text(disk, "obstacle", "permission")) {
+        warn(list, "DISK_ERRORS",
+             json_sprintf(
+                 "host %s: disk %s has files with the wrong owner or permissions, such as "
+                 "%s: their data is unavailable, because the service's user may not use them",
+                 name, path, json_str_or(disk, "denied", "?")));
+        advise(list, json_sprintf("On that host, make sure that the disk is mounted. Then run "
+                                  "`chown -R %s %s/` and `chmod -R u+rwX %s/` "
+                                  "as root. The host continues automatically.",
+                                  json_str_or(disk, "user", "tessera:"), word, word));
+    } else if (has_text(disk, "obstacle", "swapped")) {
+        warn(list, "DISK_GONE",
+             json_sprintf("host %s: disk %s is refused: %s", name, path,
+                          json_str_or(disk, "cause", "")));
+        advise(list,
+               json_sprintf("Mount each disk in its own place. Or run `tessera disk add %s` on "
+                            "that host, which then uses the disk where it is.",
+                            word));
+    } else if (has_text(disk, "obstacle", "open-files")) {
+        warn(
+            list, "DISK_ERRORS",
+            json_sprintf("host %s: disk %s could not be used within the last minute, because there "
+                         "were too many open files",
+                         name, path));
+        advise(list,
+               json_string("Raise LimitNOFILE in the unit of tesserad, or the kernel's "
+                           "fs.file-max, and restart the service. The disk is not at fault."));
+    } else if (has_text(disk, "obstacle", "inodes")) {
+        warn(list, "DISK_NEARFULL",
+             json_sprintf("host %s: disk %s is full, because it has no free inodes (df -i)", name,
+                          path));
+        advise(list, json_string("Delete other files on that file system, or add a disk."));
+    } else if (has_text(disk, "obstacle", "quota")) {
+        warn(
+            list, "DISK_NEARFULL",
+            json_sprintf("host %s: disk %s is full, because a quota of its file system is exceeded",
+                         name, path));
+        advise(list,
+               json_string("Raise the disk quota of the service's user or group, or add a disk."));
+    }
+    buf_free(&quoted);
+    return json_array_size(list) > before;
+}
+
+bool disks_limited(const json_t *host)
+{
+    const json_t *disks = json_arr(host, "disks");
+    for (size_t i = 0; i < json_array_size(disks); i++) {
+        const json_t *disk = json_array_get(disks, i);
+        if (has_text(disk, "obstacle", "inodes") || has_text(disk, "obstacle", "quota")) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A read-only disk hides nothing, and one without an id was never used. */
+bool disks_hidden(const json_t *host, struct buf *text)
+{
+    const json_t *disks = json_arr(host, "disks");
+    bool any = false;
+    for (size_t i = 0; i < json_array_size(disks); i++) {
+        const json_t *disk = json_array_get(disks, i);
+        bool denied = has_text(disk, "obstacle", "permission");
+        bool failed = !json_bool(disk, "usable", true) && !has_text(disk, "state", "read-only") &&
+                      json_str(disk, "id") != NULL;
+        any = any || denied || failed;
+        if ((denied || failed) && text != NULL) {
+            (void)buf_printf(text, "%sdisk %s of host %s is %s", text->size > 0 ? "; " : "",
+                             json_str_or(disk, "path", "?"), json_str_or(host, "name", "?"),
+                             denied ? "partly closed to the service's user"
+                                    : json_str_or(disk, "state", "?"));
+        }
+    }
+    return any;
 }
 
 static void warn_unusable(json_t *list, const char *host, const json_t *disk)
@@ -60,9 +156,19 @@ bool disks_warn(json_t *list, const json_t *host)
     bool named = !several && json_bool(report, "stopped", false);
     for (size_t i = 0; i < json_array_size(disks) && !named; i++) {
         const json_t *disk = json_array_get(disks, i);
-        if (!json_bool(disk, "usable", true)) {
+        bool usable = json_bool(disk, "usable", true);
+        unusable = unusable || !usable;
+        if (!several && json_bool(report, "no_inodes", false) && disks_limited(host)) {
+            continue; /* DISK_FULL says that of data_dir */
+        }
+        if (!usable && has_text(disk, "obstacle", "open-files")) {
+            warn_unusable(list, name, disk); /* that is no cause of a failure */
+        }
+        if (warn_obstacle(list, host, disk)) {
+            continue;
+        }
+        if (!usable) {
             warn_unusable(list, name, disk);
-            unusable = true;
         } else if (several) {
             warn_nearly_full(list, name, disk);
         }

@@ -1,6 +1,7 @@
 /* Data that no host has. Each host reports some names of manifests that its replicator found lost
  * (repair/lost.c). The host that answers a status finds the images to which they
- * belong. However many images are lost, reports and status stay short. */
+ * belong. It leaves out those whose data may be on a host or a disk that is away by now, which
+ * IMAGES_UNAVAILABLE names. However many images are lost, reports and status stay short. */
 #include <stdio.h>
 #include <string.h>
 
@@ -9,6 +10,7 @@
 #include "cluster/status/image_name.h"
 #include "repair/lost.h"
 #include "tessera/base/str.h"
+#include "tessera/cluster/tolerance.h"
 #include "tessera/repair.h"
 
 enum { IMAGES_TOLD = 5 };
@@ -98,8 +100,9 @@ void lost_report(struct cluster *c, json_t *report)
 
 struct telling {
     json_t *list;
+    const struct tolerance *hosts;
     unsigned images;
-    bool more;
+    bool more, skipped;
 };
 
 static bool tell_image(void *arg, const struct meta_text *record)
@@ -107,6 +110,13 @@ static bool tell_image(void *arg, const struct meta_text *record)
     static const char *const members[] = {"id", NULL};
     struct telling *t = arg;
     char name[IMAGE_NAME_SHOWN];
+    char id[UUID_TEXT + 1];
+    struct image_group group;
+    if (tolerance_group(t->hosts, record, NULL, &group, id) &&
+        tolerance_hiders(t->hosts, &group) != 0) {
+        t->skipped = true;
+        return true;
+    }
     if (t->images == IMAGES_TOLD) {
         t->more = true;
         return false;
@@ -141,11 +151,13 @@ static json_t *lost_names(const json_t *hosts, int64_t *count_out)
 
 void lost_warnings(struct cluster *c, json_t *list, const json_t *hosts)
 {
-    struct telling t = {.list = list};
+    struct tolerance known;
+    struct telling t = {.list = list, .hosts = &known};
     struct meta_view *view = NULL;
     int64_t count = 0;
     json_t *names = lost_names(hosts, &count), *value;
     const char *name;
+    tolerance_read(&known, hosts, 0, 0);
     if (count > 0 && meta_view_open(c->o.meta, &view) == 0) {
         json_object_foreach(names, name, value)
         {
@@ -153,7 +165,7 @@ void lost_warnings(struct cluster *c, json_t *list, const json_t *hosts)
         }
         meta_view_close(view);
     }
-    if (t.more || count > (int64_t)json_object_size(names)) {
+    if (t.more || (!t.skipped && count > (int64_t)json_object_size(names))) {
         status_warn(list, "DATA_LOST",
                     "more images are damaged in the same way, at least %lld in all",
                     (long long)(count > IMAGES_TOLD ? count : IMAGES_TOLD + 1));

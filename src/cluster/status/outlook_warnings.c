@@ -14,6 +14,7 @@
 struct lacking {
     uint64_t count;
     uint64_t holders; /* the hosts that have whole replicas of these images */
+    uint64_t hiders;  /* the hosts that may have their data out of reach */
     uint64_t takers;  /* the hosts that could have one more */
     const char *ids[TOLERANCE_NAMED];
     size_t named;
@@ -45,6 +46,7 @@ static struct lacking find_lacking(const struct tolerance *t, enum image_lack la
         }
         l.count += group->count;
         l.holders |= group->whole != 0 ? group->whole : group->awaited;
+        l.hiders |= tolerance_hiders(t, group);
         l.takers |= t->image_hosts & ~t->leaving & ~group->whole;
         for (size_t k = 0; k < TOLERANCE_NAMED && k < group->count; k++) {
             name_image(&l, group->ids[k]);
@@ -104,7 +106,13 @@ static void add_cause(struct cluster *c, const struct tolerance *t, enum image_l
                       const struct lacking *l, struct buf *text)
 {
     if (lack == LACK_HOST) {
-        add_hosts(text, "; the data is on ", t, l->holders);
+        json_t *hosts = status_hosts(c), *places = tolerance_hiding_places(t, hosts, l->hiders);
+        add_hosts(text, "; the data is on ", t, l->holders & ~t->serving);
+        if (places != NULL) {
+            (void)buf_printf(text, "; it is unavailable while %s", json_string_value(places));
+        }
+        json_decref(places);
+        json_decref(hosts);
         return;
     }
     uint64_t away = l->takers & (t->resting | ~t->up | ~t->serving);

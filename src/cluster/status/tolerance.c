@@ -47,13 +47,20 @@ static unsigned replicas_due(const struct tolerance *t, const struct image_group
     return capped ? least(wanted, host_set_size(staying & ~t->joining)) : wanted;
 }
 
+uint64_t tolerance_hiders(const struct tolerance *t, const struct image_group *group)
+{
+    uint64_t holders = group->unrecorded ? t->image_hosts : group->whole | group->awaited;
+    return t->image_hosts & (t->hiding | (holders & ~t->serving));
+}
+
 unsigned tolerance_lacks(const struct tolerance *t, const struct image_group *group)
 {
     uint64_t whole = group->whole & t->image_hosts, awaited = group->awaited & t->image_hosts;
     uint64_t expected = whole | (awaited & ~t->full);
     unsigned due = replicas_due(t, group), lacks = whole == 0 ? LACK_WHOLE : 0;
     /* Hosts with damaged replicas may have all chunks between them. If not, they say DATA_LOST. */
-    if (((whole != 0 ? whole : awaited) & t->serving) == 0) {
+    if (((whole != 0 ? whole : awaited) & t->serving) == 0 ||
+        (whole == 0 && tolerance_hiders(t, group) != 0)) {
         return lacks | LACK_HOST;
     }
     if (host_set_size(expected) < due) {

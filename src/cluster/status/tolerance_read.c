@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "cluster/disks/disks.h"
 #include "cluster/members/hosts.h"
 #include "cluster/placement/plan_walk.h"
 #include "tessera/base/assert.h"
@@ -40,6 +41,7 @@ static void read_host(struct tolerance *t, const json_t *host, bool led, int64_t
         {&t->writable,
          json_str(report, "disk_full") == NULL && !json_bool(report, "stopped", false)},
         {&t->serving, image && running && !has_text(report, "disk", "gone")},
+        {&t->hiding, image && running && disks_hidden(host, NULL)},
         {&t->resting, hosts_resting(host)},
         {&t->leaving, hosts_leaving(host)},
         {&t->full, json_int(report, "replicas_no_room", 0) > 0},
@@ -70,6 +72,24 @@ void tolerance_read(struct tolerance *t, const json_t *hosts, unsigned replicas,
             read_host(t, json_array_get(hosts, i), led, now_us);
         }
     }
+}
+
+json_t *tolerance_hiding_places(const struct tolerance *t, const json_t *hosts, uint64_t set)
+{
+    struct buf text = {0};
+    for (size_t i = 0; i < json_array_size(hosts); i++) {
+        const json_t *host = json_array_get(hosts, i);
+        uint64_t one = set & tolerance_host(t, (uint64_t)json_int(host, "id", 0));
+        if (one != 0 && !disks_hidden(host, &text) && (one & ~t->serving) != 0) {
+            (void)buf_printf(&text, "%shost %s is %s", text.size > 0 ? "; " : "",
+                             json_str_or(host, "name", "?"),
+                             has_text(host, "state", "up") ? "without its disk"
+                                                           : json_str_or(host, "state", "?"));
+        }
+    }
+    json_t *out = text.size > 0 ? json_stringn(text.data, text.size) : NULL;
+    buf_free(&text);
+    return out;
 }
 
 /* --- images --------------------------------------------------------------------------------- */
@@ -119,10 +139,12 @@ bool tolerance_group(const struct tolerance *t, const struct meta_text *text, co
         return false;
     }
     out->whole = out->awaited = out->count = 0;
+    out->unrecorded = 1;
     out->wanted = record.image.replicas;
     for (size_t i = 0; i < record.image.count; i++) {
         const struct plan_copy *copy = &record.image.copies[i];
         bool whole = copy->present && !tolerance_is_damaged(damage, record.manifest, copy->host);
+        out->unrecorded = out->unrecorded && !copy->present;
         *(whole ? &out->whole : &out->awaited) |= tolerance_host(t, copy->host);
     }
     (void)str_copy(id_out, UUID_TEXT + 1, record.id);

@@ -167,13 +167,14 @@
       "Start the hosts of the other zones, end their maintenance, or free up space on them. "      \
       "`tessera replica list --missing` lists the images.")                                        \
     X(IMAGES_UNAVAILABLE, ERROR,                                                                   \
-      "Every host with a complete replica of some images is down or has lost its disk, so their "  \
-      "downloads fail. The text names the first images and their hosts.",                          \
-      "Bring back one of the hosts that the text names. `tessera replica list --missing` lists "   \
-      "the images.")                                                                               \
+      "The data of some images is, or may be, only on hosts that are down or on disks that "       \
+      "cannot "                                                                                    \
+      "be read, so their downloads get 503. The text names the first images, hosts and disks.",    \
+      "Bring back the hosts or disks that the text names. The data is not known to be lost, so "   \
+      "keep the images. `tessera replica list --missing` lists them.")                             \
     X(DATA_LOST, ERROR,                                                                            \
-      "Every host that should have an image's data lacks a part of it, so downloads of the "       \
-      "image fail. The text names the image, or some of them if there are many.",                  \
+      "Every host that may have an image's data can read its disks, and lacks a part of it. "      \
+      "Downloads of the image fail. The text names the image, or some of them if there are many.", \
       "Upload the same data again as a new image, or start a host that still has it. The damaged " \
       "image then heals automatically. Otherwise delete it.")                                      \
     X(FEW_IMAGE_HOSTS, WARNING,                                                                    \
@@ -208,7 +209,7 @@
     X(DISK_NEARFULL, WARNING,                                                                      \
       "Less than a tenth of a disk is free, or too few hosts have space for an upload of 1 GiB "   \
       "(on small disks, a tenth of the disk). The last 64 MiB are never used for image "           \
-      "data.",                                                                                     \
+      "data. A disk without free inodes, or over a quota, is full.",                               \
       "Delete images or other files, or add disk space.")                                          \
     X(DISK_FULL, WARNING,                                                                          \
       "A host has no room for its log or metadata (less than 16 MiB or 256 inodes free, or "       \
@@ -225,7 +226,8 @@
       "docs/disks.md.")                                                                            \
     X(DISK_ERRORS, WARNING,                                                                        \
       "A disk with image data, or all of `data_dir`, is read-only, fails or hangs. The host "      \
-      "stores nothing there, and its data is replaced as for DISK_GONE.",                          \
+      "stores nothing there, and its data is replaced as for DISK_GONE. Or the host may not use "  \
+      "some files, or has too many open ones; then the warning has a remedy of its own.",          \
       "Read that host's kernel log, check the disk, and mount it writable.")                       \
     X(VOLUME_API_DOWN, WARNING,                                                                    \
       "A host cannot use the Block Storage API. Its attached volumes still work, but none is "     \

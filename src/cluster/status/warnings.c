@@ -73,7 +73,7 @@ static void warn_disk(json_t *list, const json_t *host)
                     "host %s has no disk for new data: it waits for a volume (see "
                     "docs/volumes.md), or its disks are drained",
                     name_of(host));
-    } else if (full == NULL && available >= 0 && available < total / 10) {
+    } else if (full == NULL && available >= 0 && available < total / 10 && !disks_limited(host)) {
         status_warn(list, "DISK_NEARFULL", "host %s has %lld of %lld MiB left", name_of(host),
                     (long long)(available >> 20), (long long)(total >> 20));
     }

@@ -1,4 +1,6 @@
 /* Several disks, each a simulated file system of its own. */
+#include <errno.h>
+
 #include "fixture.h"
 #include "tessera/chunk/disks.h"
 
@@ -165,7 +167,7 @@ static void a_missing_disk_costs_its_own_chunks_until_it_returns(void **state)
         check_code(env_manifest_has(&e, &image), TSR_ENOENT);
         check(chunks_await_disk(e.chunks));
         virtual_sleep(&v, REFETCH_MS);
-        check(!chunks_await_disk(e.chunks));
+        check(!chunks_await_disk(e.chunks) && chunks_partly_hidden(e.chunks));
         sim_fs_away(disks[i], false);
         settle();
         check_whole();
@@ -346,14 +348,43 @@ static void what_is_deleted_after_the_first_scan_does_not_count(void **state)
     check_code(store->ops->has(store, CHUNK_DATA, &bad), TSR_ENOENT);
 }
 
+static int exceed_quota(struct fs *fs, struct fs_file *f, int64_t size)
+{
+    (void)fs;
+    (void)f;
+    (void)size;
+    errno = EDQUOT;
+    return TSR_ENOSPC;
+}
+
+static void a_disk_over_its_quota_is_full_until_that_ends(void **state)
+{
+    (void)state;
+    const struct fs_ops *plain = disks[1]->ops;
+    struct fs_ops limited = *plain;
+    limited.truncate = limited.allocate = exceed_quota;
+    disks[1]->ops = &limited;
+    for (unsigned n = 1; n <= CHUNKS; n++) {
+        check_ok(env_put(&e, 2, 100 + n));
+    }
+    settle();
+    check(info(1).state == DISK_OK && info(1).obstacle == OBSTACLE_QUOTA &&
+          info(1).free_bytes == 0);
+    check(!chunks_partly_hidden(e.chunks));
+    disks[1]->ops = plain;
+    settle();
+    check(info(1).obstacle == OBSTACLE_NONE && info(1).free_bytes > 0);
+    check_whole();
+}
+
 #define WITH(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 TEST_MAIN(cmocka_unit_test_setup_teardown(what_is_deleted_after_the_first_scan_does_not_count,
                                           setup_one, teardown),
           WITH(a_missing_disk_costs_its_own_chunks_until_it_returns),
           WITH(a_disk_that_takes_no_writes_is_read_and_copied),
           WITH(chunks_avoid_full_disks_and_blobs_if_volumes_are_wanted),
-          WITH(wrong_directories_are_refused), WITH(adopted_chunks_are_kept),
-          WITH(a_drain_moves_files_that_the_host_did_not_know),
+          WITH(a_disk_over_its_quota_is_full_until_that_ends), WITH(wrong_directories_are_refused),
+          WITH(adopted_chunks_are_kept), WITH(a_drain_moves_files_that_the_host_did_not_know),
           WITH(a_drained_disk_that_has_files_again_is_not_removed),
           WITH(a_copy_that_replaces_a_disk_between_two_probes_is_scanned),
           WITH(drains_lose_nothing_whenever_a_disk_stops))

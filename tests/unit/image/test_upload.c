@@ -853,7 +853,7 @@ static void a_download_says_that_the_data_is_lost_before_it_begins(void **state)
         sim_peers_down(w.c.peers, host, true); /* they may have the data */
     }
     check_code(get_range(&w, &w.owner, id, NULL, 1, &g), TSR_EUNAVAILABLE);
-    check_str(g.err.msg, "No host that holds the image can be reached.");
+    check(strstr(g.err.msg, "The data of this image is unavailable") != NULL);
     world_close(&w);
 }
 

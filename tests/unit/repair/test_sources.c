@@ -64,16 +64,30 @@ static void failures_weigh_more_than_calls_under_way(void **state)
     check_int(next(), 11);
 }
 
+static bool is_lost(int host, int status)
+{
+    struct search search = {0};
+    set.nowhere = set.hidden = false;
+    search_note(&search, &set, host, status);
+    int outcome = search_end(&search, &(struct replica_ctx){0}, &set);
+    check((outcome == TSR_EIO) == (status == TSR_ENOENT));
+    return set.nowhere && !set.hidden;
+}
+
 /* Whether data is lost depends on the hosts that should have it. */
 static void only_a_host_that_should_have_it_may_have_it(void **state)
 {
     (void)state;
     begin(4);
     set.others = 1;
-    check(sources_may_have(&set, 0, TSR_ETIMEOUT));
-    check(sources_may_have(&set, 2, TSR_ETIMEOUT));
-    check(!sources_may_have(&set, 3, TSR_ETIMEOUT));
-    check(!sources_may_have(&set, 0, TSR_ENOENT));
+    check(!is_lost(0, TSR_ETIMEOUT));
+    check(!is_lost(2, TSR_ETIMEOUT));
+    check(is_lost(3, TSR_ETIMEOUT));
+    check(is_lost(0, TSR_ENOENT));
+    const int cannot_look[] = {TSR_EAGAIN, TSR_EIO, TSR_EFORBIDDEN, TSR_EBUSY, TSR_ENOMEM};
+    for (size_t i = 0; i < array_len(cannot_look); i++) {
+        check(!is_lost(0, cannot_look[i]) && !is_lost(3, cannot_look[i]));
+    }
 }
 
 static void a_scrubber_rests_as_long_as_others_let_it(void **state)

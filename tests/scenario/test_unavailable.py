@@ -1,0 +1,104 @@
+#!/usr/bin/env python3
+"""The only copy of an image is where nobody can read it. Downloads get 503, and nothing calls the data lost, until the operator
+gives the disk up. The disks are directories, and one fails when it is renamed."""
+import os
+
+import caches
+import lib
+import remedy
+from test_disks import chunk_files
+
+SETTINGS = {"replicas": "1", "write_replicas": "1", "disk_refetch_ms": "1s", "repair_after_ms": "2s", "chunk_bytes": "1MiB",
+            "election_ms": "2s"}
+HOLDER = "host3"
+
+
+def warnings(cluster, name="host1"):
+    return (cluster.status(name) or {}).get("warnings", [])
+
+
+def told(cluster, code, *words, name="host1"):
+    """The warning with this code and these words, as soon as the host shows it."""
+    return lib.wait_until(lambda: next((w for w in warnings(cluster, name) if w["code"] == code and all(word in w["text"] for word in words)), None),
+                          30, 0.2)
+
+
+def must(cluster, name, *words):
+    done = remedy.on(cluster, name, *words)
+    if done.returncode != 0:
+        raise lib.ClusterFailure(f"{words}: {done.stderr}")
+
+
+def add_disk(cluster, name, path):
+    os.makedirs(path, exist_ok=True)
+    must(cluster, name, "disk", "add", path)
+    return path
+
+
+def status_of(client, image):
+    with client:
+        try:
+            return client.download(image)[0]
+        except lib.NETWORK_ERRORS:
+            return "cut"
+
+
+def downloads(cluster, image):
+    return {status_of(lib.Client(cluster, name), image) for name in cluster.names() if name not in cluster.expected_down}
+
+
+def upload(cluster, body):
+    with lib.Client(cluster, HOLDER) as client:
+        for _ in range(20):
+            image = client.create("only").json()["id"]
+            assert client.upload(image, body).status == 204
+            if [r["host"] for r in cluster.tessera(HOLDER, "image", "locate", image)["replicas"]] == [HOLDER]:
+                return image
+            client.delete(image)
+    raise lib.ClusterFailure(f"no image is placed on {HOLDER}")
+
+
+def check_unavailable(cluster, results, when, image, place):
+    warning = told(cluster, "IMAGES_UNAVAILABLE", image, place)
+    results.check(f"{when}: the status says that the image is unavailable, and where", warning, warning["text"] if warning else str(warnings(cluster)))
+    results.equal(f"{when}: downloads get 503", downloads(cluster, image), {503})
+    said = remedy.on(cluster, "host1", "image", "verify", image)
+    results.check(f"{when}: verify fails, and names the place", said.returncode == 1 and place in said.stdout and "no host has" not in said.stdout, said.stdout)
+    said = remedy.on(cluster, "host1", "image", "locate", image).stdout
+    results.check(f"{when}: locate names it", place in said and "damaged" not in said, said)
+    results.check(f"{when}: the data is not called lost", not lib.wait_until(lambda: "DATA_LOST" in str(warnings(cluster)), 3, 0.2))
+
+
+def body(cluster, results):
+    root = os.path.realpath(cluster.dir)
+    disk = add_disk(cluster, HOLDER, f"{root}/disk")
+    data = lib.Body(1, 20 * lib.MIB)
+    image = upload(cluster, data)
+    blobs = os.path.join(cluster.host(HOLDER)["data_dir"], "blobs")
+    first = next(path for path in chunk_files(disk) | chunk_files(blobs) if path.read_bytes() == bytes(data)[:lib.MIB])
+    disk = blobs if first in chunk_files(disk) else disk  # the first chunk stays, so a reply could begin
+    name, away = f"disk {os.path.realpath(disk)} of host {HOLDER}", f"{root}/away"
+
+    os.rename(disk, away)
+    lib.wait_until(lambda: [d.get("refetch_in_seconds") for h in cluster.status("host1")["hosts"] for d in h["disks"]].count(0), 30, 0.2)
+    check_unavailable(cluster, results, "after disk_refetch_ms", image, name)
+    with caches.Cache(cluster, "cache", cache_wait_ms="1s", cache_body_wait_ms="10s") as cache:
+        results.equal("a download through a cache gets 503", status_of(cache.client(), image), 503)
+
+    cluster.stop(HOLDER)
+    lib.wait_until(lambda: HOLDER not in [r["host"] for r in cluster.tessera("host1", "image", "locate", image)["replicas"]], 20, 0.3)
+    check_unavailable(cluster, results, "the host is down, and replaced", image, f"host {HOLDER} is down")
+    cluster.start(HOLDER)
+    cluster.await_ready()
+    check_unavailable(cluster, results, "after its restart", image, name)
+
+    must(cluster, HOLDER, "disk", "remove", disk, "--accept-data-loss")
+    results.check("without the disk, the data is lost", told(cluster, "DATA_LOST", image))
+    results.equal("and downloads get 404", downloads(cluster, image), {404})
+    os.rename(away, disk)
+    must(cluster, HOLDER, "disk", "add", disk)
+    results.check("with the disk, the image is back", lib.wait_until(lambda: downloads(cluster, image) == {200}, 60, 0.5))
+
+
+if __name__ == "__main__":
+    raise SystemExit(lib.run_test("unavailable", body, settings=SETTINGS))

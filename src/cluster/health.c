@@ -2,6 +2,7 @@
  * which hosts are up and which are down. */
 #include <string.h>
 
+#include "cluster/disks/disks.h"
 #include "cluster/members/hosts.h"
 #include "cluster/members/pair.h"
 #include "cluster/internal.h"
@@ -89,7 +90,7 @@ size_t health_hosts(struct cluster *c, struct placement_host out[CLUSTER_HOSTS_M
                 p->available_bytes = json_int(s->report, "available_bytes", -1);
                 p->total_bytes = json_int(s->report, "total_bytes", -1);
                 p->up = p->up && !json_bool(s->report, "draining", false);
-                if (json_str(s->report, "disk") != NULL) { /* it stores nothing at present */
+                if (disks_all_failed(s->report)) { /* it stores nothing at present */
                     p->weight = 0;
                 }
                 /* As after the loss of a host: its disk may well come back. */

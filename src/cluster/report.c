@@ -238,7 +238,7 @@ static void note_report(struct cluster *c, uint64_t from, json_t *report)
     s->back_ms = cluster_now(c) - heard_ms >= c->o.suspect_ms ? cluster_now(c) : s->back_ms;
     s->report_ms = cluster_now(c);
     watch_note(c, s->report, report);
-    if (json_str(s->report, "disk") != NULL && json_str(report, "disk") == NULL) {
+    if (disks_all_failed(s->report) && !disks_all_failed(report)) {
         planner_want(c); /* its disk is back: it gets the images that it missed */
     }
     store_report(c, s, report);

@@ -99,6 +99,18 @@ bool disks_awaited(const json_t *report)
     return false;
 }
 
+/* blobs/ may work and still take no chunks, because it was drained or the host wants volumes. */
+bool disks_all_failed(const json_t *report)
+{
+    const json_t *disks = json_arr(report, "disks");
+    bool failed = false, takes = false;
+    for (size_t i = 0; i < json_array_size(disks); i++) {
+        failed = failed || !json_bool(json_array_get(disks, i), "usable", true);
+        takes = takes || json_bool(json_array_get(disks, i), "takes_chunks", true);
+    }
+    return json_str(report, "disk") != NULL || (failed && !takes);
+}
+
 /* Of a host that is down, only the paths are still true. */
 static json_t *outdated(const json_t *reported)
 {

@@ -52,8 +52,8 @@ static void manifest_cb(void *arg, int status, struct manifest *manifest, bool h
         s->image = *manifest;
         status = manifest_encode(&s->image, &s->encoded, &s->encoded_size, &s->id);
     }
-    if (status != 0) {
-        finish(s, status);
+    if (status != 0) { /* the new host is not to blame */
+        finish(s, status == TSR_ENOMEM ? status : TSR_EUNAVAILABLE);
         return;
     }
     struct sealing_options o = {

@@ -4,7 +4,9 @@
  * copy that turned out to be bad. It then lists them. We send them again, one at a time, from this
  * host's store or from another holder, and ask the peer once more, at most three times. A chunk
  * that is sent uses a buffer of the uploads' class, and nothing else is held while it waits for
- * one. So memory is limited, however many uploads end while a host comes back. */
+ * one. So memory is limited, however many uploads end while a host comes back.
+ *
+ * This host becomes a holder in the same way, with requests to its own store instead of calls. */
 #include "replica/sealing.h"
 
 #include <stdlib.h>
@@ -12,6 +14,8 @@
 #include "replica/wire.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
+#include "tessera/chunk/disks.h"
+#include "tessera/replica/spares.h"
 
 enum {
     SEAL_TIMEOUT_MS = 120 * 1000,
@@ -25,6 +29,10 @@ struct sealing {
     struct source_set sources;
     /* one of these is under way: a call, a wait for a buffer, a fetch into it, or the end */
     struct peer_call call;
+    union { /* instead of the call, on this host */
+        struct chunk_seal seal;
+        struct chunk_put put;
+    };
     struct bufpool_waiter waiter;
     struct fetch *fetch;
     struct task task;
@@ -38,6 +46,29 @@ struct sealing {
 };
 
 static void send_missing(struct sealing *s);
+
+bool replica_disk_failed(int status)
+{
+    return status == TSR_EIO || status == TSR_ENOENT || status == TSR_EFORBIDDEN;
+}
+
+int sealing_put_status(struct chunks *chunks, int status)
+{
+    struct disk_info *disks = status == TSR_ENOSPC ? malloc(DISKS_MAX * sizeof *disks) : NULL;
+    size_t count = disks != NULL ? chunks_disks(chunks, disks) : 0;
+    bool failed = false, takes = false;
+    for (size_t i = 0; i < count; i++) {
+        failed = failed || disks[i].state >= DISK_MISSING;
+        takes = takes || disks[i].takes_chunks;
+    }
+    free(disks);
+    return failed && !takes ? TSR_EIO : status;
+}
+
+static bool is_here(const struct sealing *s)
+{
+    return s->o.host == s->o.ctx->self;
+}
 
 static void finish(struct sealing *s, int status)
 {
@@ -75,7 +106,7 @@ static void call_host(struct sealing *s, enum peer_call_type type, const struct 
 static int take_missing(struct sealing *s, struct peer_bytes list)
 {
     size_t count = list.size / sizeof *s->missing;
-    if (count == 0 || list.size % sizeof *s->missing != 0 || count > s->o.image->count) {
+    if (list.size % sizeof *s->missing != 0 || count > s->o.image->count) {
         return TSR_EPROTO;
     }
     free(s->missing);
@@ -89,13 +120,11 @@ static int take_missing(struct sealing *s, struct peer_bytes list)
     return 0;
 }
 
-static void sealed_cb(struct peer_call *call, int status, struct peer_bytes head,
-                      struct peer_bytes body)
+/* TSR_ENOENT without a list means that a folder of the store is gone. */
+static void sealed(struct sealing *s, int status, struct peer_bytes body)
 {
-    struct sealing *s = call->arg;
-    (void)head;
     s->calling = false;
-    if (status != TSR_ENOENT || s->canceled || s->rounds == ROUNDS_MAX) {
+    if (status != TSR_ENOENT || body.size == 0 || s->canceled || s->rounds == ROUNDS_MAX) {
         finish(s, status);
         return;
     }
@@ -109,10 +138,34 @@ static void sealed_cb(struct peer_call *call, int status, struct peer_bytes head
     send_missing(s);
 }
 
+static void sealed_cb(struct peer_call *call, int status, struct peer_bytes head,
+                      struct peer_bytes body)
+{
+    (void)head;
+    sealed(call->arg, status, body);
+}
+
+static void sealed_here_cb(struct chunk_seal *req, int status)
+{
+    struct chunk_id *missing = req->missing;
+    sealed(req->arg, status, (struct peer_bytes){missing, req->missing_count * sizeof *missing});
+    free(missing);
+}
+
 static void ask(struct sealing *s)
 {
     s->rounds++;
-    call_host(s, PEER_SEAL, s->o.id, s->o.encoded, sealed_cb);
+    if (!is_here(s)) {
+        call_host(s, PEER_SEAL, s->o.id, s->o.encoded, sealed_cb);
+        return;
+    }
+    s->seal = (struct chunk_seal){.loop = s->o.ctx->loop, .cb = sealed_here_cb, .arg = s};
+    memcpy(s->seal.session, s->o.session, SESSION_ID_SIZE);
+    s->seal.id = *s->o.id;
+    s->seal.data = s->o.encoded.data;
+    s->seal.size = s->o.encoded.size;
+    s->calling = true;
+    chunk_seal(s->o.ctx->chunks, &s->seal);
 }
 
 /* --- sending again -------------------------------------------------------------------------- */
@@ -125,12 +178,8 @@ static size_t size_of(const struct manifest *image, const struct chunk_id *id)
                                                     : image->chunk_bytes;
 }
 
-static void sent_cb(struct peer_call *call, int status, struct peer_bytes head,
-                    struct peer_bytes body)
+static void sent(struct sealing *s, int status)
 {
-    struct sealing *s = call->arg;
-    (void)head;
-    (void)body;
     s->calling = false;
     if (status != 0 || s->canceled) {
         finish(s, status != 0 ? status : TSR_ECANCELED);
@@ -141,16 +190,43 @@ static void sent_cb(struct peer_call *call, int status, struct peer_bytes head,
     send_missing(s);
 }
 
+static void sent_cb(struct peer_call *call, int status, struct peer_bytes head,
+                    struct peer_bytes body)
+{
+    (void)head;
+    (void)body;
+    sent(call->arg, status);
+}
+
+static void sent_here_cb(struct chunk_put *req, int status)
+{
+    struct sealing *s = req->arg;
+    sent(s, sealing_put_status(s->o.ctx->chunks, status));
+}
+
+static void send_here(struct sealing *s, size_t size)
+{
+    s->put = (struct chunk_put){.loop = s->o.ctx->loop, .cb = sent_here_cb, .arg = s};
+    memcpy(s->put.session, s->o.session, SESSION_ID_SIZE);
+    s->put.id = s->missing[s->missing_at];
+    s->put.data = s->buffer;
+    s->put.size = size;
+    s->calling = true;
+    chunk_put(s->o.ctx->chunks, &s->put);
+}
+
 static void fetched_cb(void *arg, int status, size_t size)
 {
     struct sealing *s = arg;
     s->fetch = NULL;
     if (status != 0) {
-        finish(s, status);
-        return;
+        finish(s, TSR_EUNAVAILABLE);
+    } else if (is_here(s)) {
+        send_here(s, size);
+    } else {
+        call_host(s, PEER_CHUNK_PUT, &s->missing[s->missing_at],
+                  (struct peer_bytes){s->buffer, size}, sent_cb);
     }
-    call_host(s, PEER_CHUNK_PUT, &s->missing[s->missing_at], (struct peer_bytes){s->buffer, size},
-              sent_cb);
 }
 
 static void end_task(struct task *task)
@@ -168,7 +244,7 @@ static void fetch(struct sealing *s)
         .sources = &s->sources,
         .id = *id,
         .size = size_of(s->o.image, id),
-        .flags = FETCH_LOCAL,
+        .flags = is_here(s) ? 0 : FETCH_LOCAL,
         .buffer = s->buffer,
         .cb = fetched_cb,
         .arg = s,
@@ -218,7 +294,7 @@ struct sealing *sealing_start(const struct sealing_options *options)
     if (s == NULL) {
         return NULL;
     }
-    tsr_assert(options->host != options->ctx->self);
+    tsr_assert(options->host != options->ctx->self || options->ctx->chunks != NULL);
     s->o = *options;
     s->o.from = NULL;
     sources_init(&s->sources, options->ctx->self, options->from, options->from_count);
@@ -235,7 +311,9 @@ void sealing_cancel(struct sealing *s)
     }
     s->canceled = true;
     if (s->calling) {
-        peer_call_cancel(s->o.ctx->peers, &s->call);
+        if (!is_here(s)) {
+            peer_call_cancel(s->o.ctx->peers, &s->call);
+        }
         return;
     }
     if (s->waiting) {

@@ -10,6 +10,7 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 
+#include "replica/sealing.h"
 #include "replica/trace.h"
 #include "replica/wire.h"
 #include "tessera/base/assert.h"
@@ -142,6 +143,7 @@ static void put_cb(struct chunk_put *req, int status)
 {
     struct served *s = req->arg;
     uint8_t existed = req->existed;
+    status = sealing_put_status(s->serve->chunks, status);
     answer(s, status, (struct peer_bytes){&existed, status == 0}, (struct peer_bytes){0});
 }
 

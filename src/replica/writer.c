@@ -14,9 +14,9 @@
  * the caller knew, it always asks: they come from a host, so others may have them, too.
  *
  * A host that fails is dropped from the set, and gets chunks again when it is back
- * (writer_hosts.c). If the last one is full, the upload may wait for room (writer_full.c). With
- * fewer than seals_min hosts left, on_fail is called once, and further data is thrown away. finish
- * and abort wait until every operation has called back. */
+ * (writer_hosts.c). Another one may stand in for it (writer_spares.c). If the last one is full, the
+ * upload may wait for room (writer_full.c). With too few hosts left, on_fail is called once, and
+ * further data is thrown away. finish and abort wait until every operation has called back. */
 #include "replica/writer.h"
 
 #include <stdlib.h>
@@ -25,10 +25,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/sparse.h"
 
-enum {
-    TICK_MS = 1000,
-    PUT_TIMEOUT_MS = 60 * 1000,
-};
+enum { PUT_TIMEOUT_MS = 60 * 1000 };
 
 /* --- failing --------------------------------------------------------------------------------- */
 
@@ -68,15 +65,22 @@ static void slot_unuse(struct push_slot *slot)
         return;
     }
     void *data = slot->data;
+    if (slot->stored > 0) {
+        push_note_holders(w, slot->holders);
+    }
     list_remove(&slot->node);
     free(slot);
     w->held--;
     bufpool_put(w->ctx->upload_buffers, data); /* may wake our own waiter */
 }
 
+static void offer(struct push_slot *slot);
+
+/* A host may have been woken while its earlier call for this chunk was still ending. */
 void push_slot_done(struct push_slot *slot)
 {
     struct replica_writer *w = slot->w;
+    offer(slot);
     slot_unuse(slot);
     w->busy--;
     push_advance(w);
@@ -91,6 +95,13 @@ static void send_failed(struct push_send *send, int status)
     }
 }
 
+static void stored_on(struct push_slot *slot, struct push_host *host)
+{
+    slot->holders |= push_host_bit(host);
+    host->moved_ms = loop_now_ms(slot->w->ctx->loop);
+    host->retried = false;
+}
+
 static void put_sent_cb(struct peer_call *call, int status, struct peer_bytes head,
                         struct peer_bytes body)
 {
@@ -103,8 +114,9 @@ static void put_sent_cb(struct peer_call *call, int status, struct peer_bytes he
     }
     if (status != 0) {
         send_failed(send, status);
-    } else if (head.size == 1 && *(const uint8_t *)head.data != 0) {
-        send->host->ask = true;
+    } else {
+        stored_on(send->slot, send->host);
+        send->host->ask = send->host->ask || (head.size == 1 && *(const uint8_t *)head.data != 0);
     }
     push_slot_done(send->slot);
 }
@@ -122,6 +134,7 @@ void push_send_put(struct push_send *send)
         .cb = put_sent_cb,
         .arg = send,
     };
+    send->withdrawn = false;
     send->active = true;
     peer_call_start(slot->w->ctx->peers, &send->call);
 }
@@ -142,7 +155,9 @@ static void asked_cb(struct peer_call *call, int status, struct peer_bytes head,
         /* An older host verifies its file, and heals it, only when it gets the chunk. */
         bool has = *(const uint8_t *)head.data == WIRE_HAVE_VERIFIED;
         send->host->ask = has;
-        if (!has && push_host_takes(send->host) && w->status == 0 && !w->aborted) {
+        if (has) {
+            stored_on(send->slot, send->host);
+        } else if (push_host_takes(send->host) && w->status == 0 && !w->aborted) {
             push_send_put(send);
             return;
         }
@@ -170,16 +185,20 @@ static void put_here_cb(struct chunk_put *req, int status)
 {
     struct push_slot *slot = req->arg;
     struct replica_writer *w = slot->w;
+    struct push_host *host = w->hosts;
+    while (!host->self) {
+        host++;
+    }
+    status = sealing_put_status(w->ctx->chunks, status);
     slot->putting = false;
-    for (size_t i = 0; status != 0 && i < w->host_count; i++) {
-        struct push_host *host = &w->hosts[i];
-        if (host->self && push_waits(host, status)) {
-            slot->put_waits = true;
-            return;
-        }
-        if (host->self) {
-            push_host_fail(host, status);
-        }
+    slot->put_waits = push_waits(host, status);
+    if (slot->put_waits) {
+        return;
+    }
+    if (status != 0) {
+        push_host_fail(host, status);
+    } else {
+        stored_on(slot, host);
     }
     push_slot_done(slot);
 }
@@ -198,17 +217,23 @@ void push_put_here(struct push_slot *slot)
     chunk_put(w->ctx->chunks, &slot->put);
 }
 
-static void store_everywhere(struct push_slot *slot)
+/* Starts to send the chunk to each working host that neither has it nor is getting it. */
+static void offer(struct push_slot *slot)
 {
     struct replica_writer *w = slot->w;
-    slot->sent_ms = w->sent_ms = loop_now_ms(w->ctx->loop);
+    if (!slot->named || slot->stored == 0 || w->status != 0 || w->aborted) {
+        return;
+    }
     for (size_t i = 0; i < w->host_count; i++) {
         struct push_host *host = &w->hosts[i];
         struct push_send *send = &slot->sends[i];
-        *send = (struct push_send){.slot = slot, .host = host};
-        if (!push_host_takes(host)) {
+        bool gets = host->self ? slot->putting || slot->put_waits : send->active || send->waits;
+        if (gets || !push_host_takes(host) || (slot->holders & push_host_bit(host)) != 0) {
             continue;
         }
+        w->sent_ms = loop_now_ms(w->ctx->loop);
+        host->moved_ms = push_host_busy(host) ? host->moved_ms : w->sent_ms;
+        *send = (struct push_send){.slot = slot, .host = host, .began_ms = w->sent_ms};
         slot->uses++;
         w->busy++;
         if (host->self) {
@@ -218,6 +243,14 @@ static void store_everywhere(struct push_slot *slot)
         } else {
             push_send_put(send);
         }
+    }
+}
+
+void push_offer_all(struct replica_writer *w)
+{
+    list_each(node, &w->slots)
+    {
+        offer(container_of(node, struct push_slot, node));
     }
 }
 
@@ -240,9 +273,7 @@ static void name_done(struct work *work)
     struct replica_writer *w = slot->w;
     w->manifest.chunks[slot->n] = slot->id; /* all zero for a zero chunk */
     w->stored += slot->stored;
-    if (slot->stored > 0 && w->status == 0 && !w->aborted) {
-        store_everywhere(slot);
-    }
+    slot->named = true;
     push_slot_done(slot);
 }
 
@@ -299,11 +330,12 @@ void push_dispatch(struct replica_writer *w)
 static void tick(struct timer *timer)
 {
     struct replica_writer *w = container_of(timer, struct replica_writer, timer);
-    timer_start(&w->timer, TICK_MS);
+    timer_start(&w->timer, PUSH_TICK_MS);
     if (w->phase == PUSH_SEALING) {
         push_seal_drop_stalled(w);
     } else {
         push_waits_tick(w);
+        push_spares_tick(w);
         push_hosts_tick(w);
         push_feed_tick(w);
     }
@@ -339,11 +371,10 @@ void push_advance(struct replica_writer *w)
 
 static void send_traces(struct replica_writer *w, const struct replica_writer_options *options)
 {
-    struct trace trace;
-    trace_set(&trace, options->image, options->request);
+    trace_set(&w->trace, options->image, options->request);
     for (size_t i = 0; i < w->host_count; i++) {
         if (!w->hosts[i].self) {
-            trace_send(w->ctx, &trace, w->hosts[i].id, false);
+            trace_send(w->ctx, &w->trace, w->hosts[i].id, false);
         }
     }
 }
@@ -381,7 +412,7 @@ int replica_writer_open(struct replica_ctx *ctx, const struct replica_writer_opt
     list_init(&w->slots);
     push_feed_init(w);
     timer_init(&w->timer, ctx->loop, tick);
-    timer_start(&w->timer, TICK_MS);
+    timer_start(&w->timer, PUSH_TICK_MS);
     send_traces(w, options);
     *out = w;
     return 0;

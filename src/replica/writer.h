@@ -1,6 +1,6 @@
 /* Private parts of the writer. writer_feed.c takes the data, writer.c names and sends the chunks,
  * writer_digests.c hashes all data, writer_hosts.c manages the set of hosts, writer_pace.c finds
- * slow ones, and writer_seal.c turns their copies into replicas. */
+ * slow ones, writer_spares.c replaces them, and writer_seal.c turns their copies into replicas. */
 #ifndef REPLICA_WRITER_H
 #define REPLICA_WRITER_H
 
@@ -9,9 +9,10 @@
 #include "replica/wire.h"
 #include "tessera/base/buf.h"
 #include "tessera/base/digest.h"
-#include "tessera/replica.h"
+#include "tessera/replica/spares.h"
 
 enum {
+    PUSH_TICK_MS = 1000,
     PUSH_STALL_MS = 15 * 1000,  /* how long the others wait for a host that makes no progress */
     PUSH_LAG_MS = 2000,         /* how long they wait for one that write_replicas does not need */
     PUSH_SILENT_MS = 30 * 1000, /* how long other uploads wait for the buffers of a silent source */
@@ -23,10 +24,15 @@ struct push_host {
     bool self;
     bool ask;   /* it had the last chunk, so ask before sending */
     int failed; /* why it was dropped; 0 = it is still in the set */
-    bool gaps;  /* it lacks chunks, because it was dropped and has come back, or because it lags */
+    bool gaps; /* it lacks chunks, because it was dropped and has come back, or because it rested */
+
+    /* writer_spares.c */
+    bool rests;        /* it gets no chunks until it is needed */
+    bool spare;        /* it has rested from the beginning, and knows nothing of the upload */
+    bool retried;      /* it got another chance after a failure, and has stored nothing since */
+    uint64_t moved_ms; /* when it last finished a call, or got one after it had none */
 
     /* writer_pace.c */
-    bool lags;       /* it gets no chunks while it is not needed */
     bool awaited;    /* the upload is waiting for nothing but such hosts */
     uint64_t lag_ms; /* how long that has been so lately */
 
@@ -36,8 +42,9 @@ struct push_host {
     bool probing;
 
     /* for the end of the upload */
-    struct sealing *sealing; /* of a peer */
-    struct chunk_seal req;   /* of this host */
+    struct sealing *sealing;
+    bool overdue; /* its seal takes so long that another host has begun, too */
+    bool extra;   /* it is that other host */
     bool sealed;
 };
 
@@ -47,8 +54,9 @@ struct push_send {
     struct push_host *host;
     struct peer_call call;
     bool active;
-    bool withdrawn; /* because the host lags */
-    bool waits;     /* for room: writer_full.c */
+    bool withdrawn; /* it was canceled, which says nothing about the host */
+    uint64_t began_ms;
+    bool waits; /* for room: writer_full.c */
     uint8_t head[WIRE_HAVE_ONE > WIRE_SESSION_ID ? WIRE_HAVE_ONE : WIRE_SESSION_ID];
 };
 
@@ -60,12 +68,13 @@ struct push_slot {
     uint8_t *data;
     size_t size;
     struct chunk_id id;
-    bool known;    /* the id was given */
-    bool zero;     /* the chunk is all zeros, which were not copied into `data` */
-    bool putting;  /* `put` is under way */
-    size_t stored; /* size without the zeros; 0: a zero chunk */
-    unsigned uses; /* how many operations use the buffer: digests, local put, sends */
-    uint64_t sent_ms;
+    bool known;       /* the id was given */
+    bool zero;        /* the chunk is all zeros, which were not copied into `data` */
+    bool putting;     /* `put` is under way */
+    size_t stored;    /* size without the zeros; 0: a zero chunk */
+    unsigned uses;    /* how many operations use the buffer: digests, local put, sends */
+    uint32_t holders; /* the hosts that have stored it, as a set of bits */
+    bool named;       /* `id` is valid */
     struct work work;
     struct chunk_put put;
     bool put_waits; /* for room on this host */
@@ -90,6 +99,7 @@ struct replica_writer {
     struct replica_writer_options options;
     struct push_host hosts[REPLICA_HOSTS_MAX];
     size_t host_count;
+    struct trace trace;
     enum push_phase phase;
     bool aborted;
     int status; /* why it failed */
@@ -116,6 +126,13 @@ struct replica_writer {
     bool known;    /* the next chunk has the id `next`, which needs no digest */
     struct chunk_id next;
 
+    /* writer_spares.c */
+    bool may_settle;
+    unsigned replacements;    /* of hosts that hung */
+    uint32_t holder_sets[32]; /* of the chunks that have left the memory */
+    size_t holder_set_count;
+    uint64_t away_ms; /* for how long no host of one of these sets has answered */
+
     struct list slots;
     struct push_chain chains[2]; /* MD5 and SHA-512, or SHA-256 alone (one_digest.h) */
     unsigned chain_count;
@@ -134,7 +151,6 @@ struct replica_writer {
     char *encoded;
     size_t encoded_size;
     struct chunk_id manifest_id;
-    unsigned sealing; /* hosts that are not finished */
     uint64_t over_ms; /* when the last host finished */
 
     replica_writer_cb cb;
@@ -155,6 +171,11 @@ void push_put_here(struct push_slot *slot);
 void push_send_put(struct push_send *send);
 /* One operation of a slot has ended. */
 void push_slot_done(struct push_slot *slot);
+/* Starts to send the chunks in memory to each working host that lacks them. */
+void push_offer_all(struct replica_writer *w);
+uint32_t push_host_bit(const struct push_host *host);
+/* Whether a put or a question about a chunk is under way. */
+bool push_host_busy(const struct push_host *host);
 /* Whether the host has been in the set since the beginning, so that it has everything. */
 bool push_host_whole(const struct push_host *host);
 /* Cancels the sends to one host, or to all with NULL. */
@@ -167,8 +188,22 @@ void push_hosts_tick(struct replica_writer *w);
 size_t push_quorum(const struct replica_writer *w);
 /* Called after every completion. Stops waiting for hosts that slow the upload down. */
 void push_pace(struct replica_writer *w);
-/* Whether the next chunk goes to this host. */
+/* The host rests from now on. */
+void push_leave_behind(struct push_host *host);
+/* Whether the host works, so that the next chunk goes to it. */
 bool push_host_takes(const struct push_host *host);
+size_t push_working(const struct replica_writer *w);
+/* How many replicas the upload needs as things are, and how many if more hosts fail. */
+size_t push_seals_needed(const struct replica_writer *w);
+size_t push_seals_least(const struct replica_writer *w);
+/* Puts a resting host to work, or as a @last_resort one that has failed, other than @but. Returns
+ * it, or NULL. */
+struct push_host *push_wake_one(struct replica_writer *w, bool last_resort,
+                                const struct push_host *but);
+/* A chunk leaves the memory, and these hosts have stored it. */
+void push_note_holders(struct replica_writer *w, uint32_t holders);
+/* Called once a second while data arrives. Replaces a host that hangs. */
+void push_spares_tick(struct replica_writer *w);
 void push_feed_init(struct replica_writer *w);
 /* Takes as much data as there is memory for, and then lets the source continue. */
 void push_feed_more(struct replica_writer *w);

@@ -11,6 +11,9 @@
 bool push_waits(struct push_host *host, int status)
 {
     const struct replica_writer *w = host->w;
+    if (status == TSR_ENOSPC) {
+        host->moved_ms = loop_now_ms(w->ctx->loop); /* it is full, but does not hang */
+    }
     return status == TSR_ENOSPC && w->options.on_full != NULL && w->status == 0 && !w->aborted &&
            host->failed == 0 && push_host_needed(host) && w->options.on_full(w->options.arg);
 }

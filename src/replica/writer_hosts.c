@@ -2,12 +2,12 @@
  *
  * A host that refuses, times out or is lost is dropped. That includes this host: if its disk is
  * full, it only passes chunks on. If a host makes no progress for 15 s while the others are done,
- * it is dropped if seals_min hosts are left.
+ * it is dropped if enough hosts are left.
  *
  * We ask a lost peer once a second whether it is back. From then on it gets chunks again, under the
  * same session, but it lacks those that it missed. At the end it seals only if it is needed, and
  * then gets the missing chunks, which are few after a restart. Otherwise its replicator fetches
- * them. At least one host must have been there all the time.
+ * them.
  *
  * A client on a slow line needs more than half a minute for a chunk. Hosts end sessions that are
  * idle for 15 s (repair/sessions.c), so they hear of this one every 5 s. */
@@ -20,15 +20,39 @@ enum { IDLE_MS = 5000 };
 
 bool push_host_whole(const struct push_host *host)
 {
-    return host->failed == 0 && !host->gaps;
+    return push_host_takes(host) && !host->gaps;
 }
 
-/* Counts hosts that have everything, and with @gaps also those that came back. */
+bool push_host_takes(const struct push_host *host)
+{
+    return host->failed == 0 && !host->rests;
+}
+
+uint32_t push_host_bit(const struct push_host *host)
+{
+    return UINT32_C(1) << (host - host->w->hosts);
+}
+
+bool push_host_busy(const struct push_host *host)
+{
+    struct replica_writer *w = host->w;
+    list_each(node, &w->slots)
+    {
+        const struct push_slot *slot = container_of(node, struct push_slot, node);
+        if (host->self ? slot->putting : slot->sends[host - w->hosts].active) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Counts hosts that have everything, and with @gaps also those that have only a part. */
 static size_t hosts_left(const struct replica_writer *w, bool gaps)
 {
     size_t left = 0;
     for (size_t i = 0; i < w->host_count; i++) {
-        left += w->hosts[i].failed == 0 && (gaps || !w->hosts[i].gaps);
+        const struct push_host *host = &w->hosts[i];
+        left += host->failed == 0 && !host->spare && (gaps || !host->gaps);
     }
     return left;
 }
@@ -37,7 +61,7 @@ bool push_host_needed(const struct push_host *host)
 {
     const struct replica_writer *w = host->w;
     size_t without = hosts_left(w, true) - (host->failed == 0);
-    return without < w->options.seals_min || hosts_left(w, false) == push_host_whole(host);
+    return without < push_seals_needed(w) || (push_host_whole(host) && hosts_left(w, false) == 1);
 }
 
 void push_cancel_sends(struct replica_writer *w, const struct push_host *host)
@@ -48,31 +72,43 @@ void push_cancel_sends(struct replica_writer *w, const struct push_host *host)
         for (size_t i = 0; i < w->host_count; i++) {
             struct push_send *send = &slot->sends[i];
             if (send->active && (host == NULL || send->host == host)) {
+                send->withdrawn = true;
                 peer_call_cancel(w->ctx->peers, &send->call);
             }
         }
     }
 }
 
+static void fail_for_hosts(struct replica_writer *w, int status)
+{
+    bool full = status == TSR_ENOSPC;
+    for (size_t i = 0; i < w->host_count; i++) {
+        int failed = w->hosts[i].failed;
+        full = full && (failed == 0 || failed == TSR_ENOSPC || replica_disk_failed(failed));
+    }
+    push_fail(w, full ? TSR_ENOSPC : TSR_EUNAVAILABLE,
+              full ? "no host has room for the image" : "too few hosts can store the image");
+}
+
+/* If a needed host is full, the owner of the writer has decided that the upload gives way. */
 void push_host_fail(struct push_host *host, int status)
 {
     struct replica_writer *w = host->w;
     if (host->failed != 0 || w->aborted) {
         return;
     }
+    bool gives_way = status == TSR_ENOSPC && push_host_needed(host);
     host->failed = status;
+    host->gaps = true;
     log_warn("replica", "host dropped from an upload host=%llu error=%s",
              (unsigned long long)host->id, err_name(status));
     push_cancel_sends(w, host);
-    if (hosts_left(w, true) >= w->options.seals_min && hosts_left(w, false) > 0) {
-        return;
+    while (!gives_way && w->status == 0 && push_working(w) < push_quorum(w) &&
+           push_wake_one(w, push_working(w) < push_seals_needed(w), host) != NULL) {
     }
-    bool full = true;
-    for (size_t i = 0; i < w->host_count; i++) {
-        full = full && (w->hosts[i].failed == 0 || w->hosts[i].failed == TSR_ENOSPC);
+    if (gives_way || push_working(w) < push_seals_needed(w)) {
+        fail_for_hosts(w, status);
     }
-    push_fail(w, full ? TSR_ENOSPC : TSR_EUNAVAILABLE,
-              full ? "no host has room for the image" : "too few hosts can store the image");
 }
 
 /* --- slow hosts ----------------------------------------------------------------------------- */
@@ -84,23 +120,17 @@ static void drop_stalled(struct replica_writer *w)
     if (list_empty(&w->slots)) {
         return;
     }
-    struct push_slot *slot = container_of(w->slots.next, struct push_slot, node);
-    if (slot->sent_ms == 0 || now - slot->sent_ms < PUSH_STALL_MS) {
-        return;
-    }
-    size_t pending = 0, left = hosts_left(w, false);
-    struct push_host *last = NULL;
+    const struct push_slot *slot = container_of(w->slots.next, struct push_slot, node);
+    bool stored = false;
     for (size_t i = 0; i < w->host_count; i++) {
-        struct push_host *host = &w->hosts[i];
-        if (slot->sends[i].active && push_host_whole(host)) {
-            pending++;
-            last = host;
-        } else if (slot->sends[i].active && host->gaps) {
-            push_host_fail(host, TSR_ETIMEOUT); /* nobody needs it */
-        }
+        stored = stored || (w->hosts[i].failed == 0 && (slot->holders >> i & 1) != 0);
     }
-    if (last != NULL && pending < left && left > w->options.seals_min) {
-        push_host_fail(last, TSR_ETIMEOUT);
+    for (size_t i = 0; stored && i < w->host_count; i++) {
+        const struct push_send *send = &slot->sends[i];
+        if (send->active && !send->withdrawn && now - send->began_ms >= PUSH_STALL_MS &&
+            hosts_left(w, true) > push_seals_least(w)) {
+            push_host_fail(&w->hosts[i], TSR_ETIMEOUT);
+        }
     }
 }
 
@@ -120,6 +150,7 @@ static void probe_cb(struct peer_call *call, int status, struct peer_bytes head,
         host->failed = 0;
         host->gaps = true;
         host->ask = true;
+        push_offer_all(w);
     }
     w->busy--;
     push_advance(w);
@@ -179,7 +210,7 @@ static void look_for_hosts(struct replica_writer *w)
     for (size_t i = 0; i < w->host_count; i++) {
         struct push_host *host = &w->hosts[i];
         bool ask = host->failed == 0 ? idle : err_may_retry(host->failed);
-        if (!ask || host->self || host->probing) {
+        if (!ask || host->self || host->spare || host->probing) {
             continue;
         }
         id = id != NULL ? id : newest_chunk(w);

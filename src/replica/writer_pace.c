@@ -6,8 +6,7 @@
  * that slows the upload down by more than a fifth reaches PUSH_LAG_MS sooner or later.
  *
  * Such a host gets no more chunks, and its replicator fetches them after the upload. It stays in
- * the set, like a host that has come back (writer_hosts.c): if another one fails, it is used again.
- */
+ * the set, and is used again if another one fails (writer_spares.c). */
 #include "replica/writer.h"
 
 #include "tessera/base/assert.h"
@@ -30,11 +29,6 @@ static bool has_quorum(const struct replica_writer *w, uint32_t without)
         count += (without >> i & 1) == 0 && push_host_whole(&w->hosts[i]);
     }
     return count >= push_quorum(w);
-}
-
-bool push_host_takes(const struct push_host *host)
-{
-    return host->failed == 0 && (!host->lags || !has_quorum(host->w, 0));
 }
 
 /* The hosts that are awaited now, as a set of bits. */
@@ -62,18 +56,12 @@ static uint32_t awaited_hosts(struct replica_writer *w)
 }
 
 /* Puts on this host's own disk cannot be withdrawn, and end by themselves. */
-static void leave_behind(struct replica_writer *w, size_t i)
+void push_leave_behind(struct push_host *host)
 {
-    struct push_host *host = &w->hosts[i];
     log_warn("replica", "upload continues without a slow host host=%llu",
              (unsigned long long)host->id);
-    host->lags = host->gaps = true;
-    list_each(node, &w->slots)
-    {
-        struct push_send *send = &container_of(node, struct push_slot, node)->sends[i];
-        send->withdrawn = send->active;
-    }
-    push_cancel_sends(w, host);
+    host->rests = host->gaps = true;
+    push_cancel_sends(host->w, host);
 }
 
 void push_pace(struct replica_writer *w)
@@ -90,8 +78,8 @@ void push_pace(struct replica_writer *w)
             host->lag_ms -= recovered < host->lag_ms ? recovered : host->lag_ms;
         }
         host->awaited = (awaited >> i & 1) != 0;
-        if (host->awaited && host->lag_ms >= PUSH_LAG_MS && !host->lags) {
-            leave_behind(w, i);
+        if (host->awaited && host->lag_ms >= PUSH_LAG_MS && !host->rests) {
+            push_leave_behind(host);
         }
     }
 }

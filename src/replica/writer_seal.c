@@ -1,12 +1,12 @@
-/* The end of an upload. Every host that has all chunks seals, in parallel. Hosts that lack chunks
- * join them only if they are needed.
+/* The end of an upload. Every host that has all chunks seals, in parallel. Other hosts join them
+ * while fewer than write_replicas have sealed or are sealing, and get the chunks that they lack.
  *
  * The manifest is encoded and sealed here and on the peers (sealing.c). When all have answered, the
  * caller gets the list of hosts that have a durable replica. A host that fails is left out. So is a
- * peer that makes no progress for 15 s after the others were done, if seals_min hosts remain,
- * because its machine may hang with its connections open. If write_replicas hosts have sealed, it
- * gets 2 s. With fewer than seals_min replicas the result is TSR_EUNAVAILABLE, and the session ends
- * on all hosts, so that nothing is left behind. */
+ * peer that makes no progress for 15 s after the others were done, if enough hosts remain, because
+ * its machine may hang with its connections open. After 5 s another host begins beside it, and the
+ * faster one wins. If write_replicas hosts have sealed, it gets 2 s. With too few replicas the
+ * result is TSR_EUNAVAILABLE, and the session ends on all hosts, so that nothing is left behind. */
 #include "replica/writer.h"
 
 #include <stdlib.h>
@@ -14,57 +14,69 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 
+enum { OVERDUE_MS = 5000 };
+
 /* --- one host ------------------------------------------------------------------------------- */
 
-static void host_over(struct push_host *host, int status)
+static void seal_more(struct replica_writer *w, bool extra, const struct push_host *but);
+
+static size_t sealed_count(const struct replica_writer *w)
 {
-    struct replica_writer *w = host->w;
-    host->sealing = NULL;
-    if (status == 0) {
-        host->sealed = true;
-    } else if (!w->aborted && host->failed == 0) {
+    size_t count = 0;
+    for (size_t i = 0; i < w->host_count; i++) {
+        count += w->hosts[i].sealed;
+    }
+    return count;
+}
+
+static void leave_out(struct push_host *host, int status)
+{
+    if (!host->w->aborted && host->failed == 0) {
         host->failed = status;
         log_warn("replica", "host could not complete its replica host=%llu error=%s",
                  (unsigned long long)host->id, err_name(status));
     }
+}
+
+static void host_over(void *arg, int status)
+{
+    struct push_host *host = arg;
+    struct replica_writer *w = host->w;
+    host->sealing = NULL;
+    host->sealed = status == 0;
     w->over_ms = loop_now_ms(w->ctx->loop);
-    w->sealing--;
-    w->busy--;
-    if (w->sealing == 0) {
-        push_end(w);
+    if (status != 0) {
+        leave_out(host, status);
+        seal_more(w, false, host);
     }
+    for (size_t i = 0; sealed_count(w) >= push_quorum(w) && i < w->host_count; i++) {
+        if (w->hosts[i].extra && w->hosts[i].sealing != NULL) {
+            w->hosts[i].failed = TSR_ECANCELED;
+            sealing_cancel(w->hosts[i].sealing);
+        }
+    }
+    w->busy--;
+    push_end(w);
 }
 
-static void seal_here_cb(struct chunk_seal *req, int status)
+/* Lower is better: it has everything; it works; it is slow; it has failed. */
+static unsigned source_rank(const struct push_host *host)
 {
-    free(req->missing); /* its peers have these chunks, and this host is repaired later */
-    host_over(req->arg, status);
+    return push_host_whole(host) ? 0 : push_host_takes(host) ? 1 : host->failed == 0 ? 2 : 3;
 }
 
-static void seal_here(struct push_host *host)
-{
-    struct replica_writer *w = host->w;
-    host->req.loop = w->ctx->loop;
-    host->req.cb = seal_here_cb;
-    host->req.arg = host;
-    memcpy(host->req.session, w->options.session, SESSION_ID_SIZE);
-    host->req.id = w->manifest_id;
-    host->req.data = w->encoded;
-    host->req.size = w->encoded_size;
-    chunk_seal(w->ctx->chunks, &host->req);
-}
-
-static void seal_peer_cb(void *arg, int status)
-{
-    host_over(arg, status);
-}
-
-static void seal_host(struct push_host *host, const uint64_t *from, size_t from_count)
+static void seal_host(struct push_host *host)
 {
     struct replica_writer *w = host->w;
-    if (host->self) {
-        seal_here(host);
-        return;
+    uint64_t from[REPLICA_HOSTS_MAX];
+    size_t from_count = 0;
+    for (unsigned rank = 0; rank <= 3; rank++) {
+        for (size_t i = 0; i < w->host_count; i++) {
+            const struct push_host *other = &w->hosts[i];
+            if (other != host && !other->spare && source_rank(other) == rank) {
+                from[from_count++] = other->id;
+            }
+        }
     }
     struct sealing_options o = {
         .ctx = w->ctx,
@@ -75,26 +87,41 @@ static void seal_host(struct push_host *host, const uint64_t *from, size_t from_
         .image = &w->manifest,
         .id = &w->manifest_id,
         .encoded = {w->encoded, w->encoded_size},
-        .cb = seal_peer_cb,
+        .cb = host_over,
         .arg = host,
     };
     host->sealing = sealing_start(&o);
-    if (host->sealing == NULL) {
-        host_over(host, TSR_ENOMEM);
+    if (host->sealing != NULL) {
+        w->busy++;
+    } else {
+        leave_out(host, TSR_ENOMEM);
     }
 }
 
 /* --- all of them ---------------------------------------------------------------------------- */
 
-/* Adds the hosts that have everything, or those that came back, to @out. Returns the new count. */
-static size_t sealers(struct replica_writer *w, bool gaps, struct push_host **out, size_t count)
+/* Starts further hosts while too few are expected to seal. @but has just failed. */
+static void seal_more(struct replica_writer *w, bool extra, const struct push_host *but)
 {
-    for (size_t i = 0; i < w->host_count; i++) {
-        if (w->hosts[i].failed == 0 && w->hosts[i].gaps == gaps) {
-            out[count++] = &w->hosts[i];
+    while (!w->aborted) {
+        struct push_host *next = NULL;
+        size_t expected = 0;
+        for (size_t i = 0; i < w->host_count; i++) {
+            struct push_host *host = &w->hosts[i];
+            bool begun = host->sealed || host->sealing != NULL;
+            expected += host->sealed || (begun && host->failed == 0 && !host->overdue);
+            next = next == NULL && !begun && push_host_takes(host) ? host : next;
         }
+        if (expected >= push_quorum(w)) {
+            return;
+        }
+        next = next != NULL ? next : push_wake_one(w, expected < push_seals_needed(w), but);
+        if (next == NULL) {
+            return;
+        }
+        next->extra = extra;
+        seal_host(next);
     }
-    return count;
 }
 
 void push_seal_start(struct replica_writer *w)
@@ -106,49 +133,34 @@ void push_seal_start(struct replica_writer *w)
         push_end(w);
         return;
     }
-    struct push_host *hosts[REPLICA_HOSTS_MAX];
-    uint64_t whole[REPLICA_HOSTS_MAX];
-    size_t whole_count = sealers(w, false, hosts, 0), count = whole_count;
-    for (size_t i = 0; i < whole_count; i++) {
-        whole[i] = hosts[i]->id;
-    }
-    if (count < w->options.seals_min) {
-        count = sealers(w, true, hosts, count);
-    }
-    w->sealing = 1; /* so that it does not count as finished while we start them */
-    for (size_t i = 0; i < count; i++) {
-        w->sealing++;
-        w->busy++;
-        seal_host(hosts[i], whole, whole_count);
-    }
-    if (--w->sealing == 0) {
-        push_end(w);
-    }
-}
-
-static size_t sealed_count(const struct replica_writer *w)
-{
-    size_t count = 0;
     for (size_t i = 0; i < w->host_count; i++) {
-        count += w->hosts[i].sealed;
+        if (push_host_whole(&w->hosts[i])) {
+            seal_host(&w->hosts[i]);
+        }
     }
-    return count;
+    seal_more(w, false, NULL);
+    push_end(w);
 }
 
+/* A seal on this host's own disk cannot be withdrawn. */
 void push_seal_drop_stalled(struct replica_writer *w)
 {
     uint64_t now = loop_now_ms(w->ctx->loop);
     size_t have = sealed_count(w);
     uint64_t limit_ms = have >= push_quorum(w) ? PUSH_LAG_MS : PUSH_STALL_MS;
-    if (have == 0 || have < w->options.seals_min || now - w->over_ms < limit_ms) {
-        return;
-    }
-    for (size_t i = 0; i < w->host_count; i++) {
+    for (size_t i = 0; have > 0 && i < w->host_count; i++) {
         struct push_host *host = &w->hosts[i];
-        if (host->sealing != NULL && host->failed == 0 &&
-            now - sealing_moved_ms(host->sealing) >= limit_ms) {
-            push_host_fail(host, TSR_ETIMEOUT);
+        if (host->sealing == NULL || host->failed != 0 || host->self) {
+            continue;
+        }
+        uint64_t moved_ms = sealing_moved_ms(host->sealing);
+        uint64_t silent_ms = now - (moved_ms > w->over_ms ? moved_ms : w->over_ms);
+        if (silent_ms >= limit_ms && have >= push_seals_least(w)) {
+            leave_out(host, TSR_ETIMEOUT);
             sealing_cancel(host->sealing);
+        } else if (silent_ms >= OVERDUE_MS && !host->overdue) {
+            host->overdue = true;
+            seal_more(w, true, NULL);
         }
     }
 }
@@ -178,9 +190,9 @@ static int fill_result(struct replica_writer *w, struct replica_result *out)
             out->sealed[out->sealed_count++] = w->hosts[i].id;
         }
     }
-    if (out->sealed_count < w->options.seals_min || out->sealed_count == 0) {
+    if (out->sealed_count < push_seals_needed(w)) {
         return err_set(&w->err, TSR_EUNAVAILABLE, "only %zu of %zu hosts stored the image",
-                       out->sealed_count, w->options.seals_min);
+                       out->sealed_count, push_seals_needed(w));
     }
     return 0;
 }
@@ -188,10 +200,7 @@ static int fill_result(struct replica_writer *w, struct replica_result *out)
 static void end_sessions(struct replica_writer *w)
 {
     uint64_t ids[REPLICA_HOSTS_MAX];
-    for (size_t i = 0; i < w->host_count; i++) {
-        ids[i] = w->hosts[i].id;
-    }
-    replica_session_end(w->ctx, w->options.session, ids, w->host_count);
+    replica_session_end(w->ctx, w->options.session, ids, replica_writer_hosts(w, ids));
 }
 
 void push_end(struct replica_writer *w)

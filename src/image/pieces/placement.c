@@ -3,7 +3,7 @@
  * may have died a moment ago. Hosts that fail the probe are replaced until all pass. If too few
  * remain, those that are recorded as down are probed too, because that record may be wrong.
  *
- * A piece needs all its hosts, so its writer cannot leave a slow one behind. Instead, a peer that
+ * A piece needs all its hosts, so its writer only replaces one that fails or hangs. A peer that
  * has delayed a piece much longer than another peer is the last choice for a minute. */
 #include <stdlib.h>
 
@@ -142,15 +142,16 @@ static void choose(struct choice *c)
     demote_slow(ctx, hosts, count);
     size_t usable = upload_hosts_up(hosts, count);
     size_t up = placement_choose(hosts, count, image, c->size, ctx->self, want, c->hosts.ids);
-    size_t down = 0;
-    if (up < want) {
-        for (size_t i = 0; i < count; i++) {
-            hosts[i].up = !hosts[i].up;
-        }
-        down =
-            placement_choose(hosts, count, image, c->size, ctx->self, want - up, c->hosts.ids + up);
+    c->hosts.count = up;
+    c->hosts.spare_count = 0;
+    upload_hosts_add_spares(&c->hosts, hosts, count, image, c->size);
+    for (size_t i = 0; i < count; i++) {
+        hosts[i].up = !hosts[i].up;
     }
+    size_t down =
+        placement_choose(hosts, count, image, c->size, ctx->self, want - up, c->hosts.ids + up);
     c->hosts.count = up + down;
+    upload_hosts_add_spares(&c->hosts, hosts, count, image, c->size);
     c->hosts.seals_min = usable + down < want ? usable + down : want;
     pieces_probe(ctx, c->upload, &c->hosts, up, on_probed, c);
 }

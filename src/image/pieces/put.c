@@ -3,8 +3,8 @@
  *
  * The bytes travel under a session of this request, which ends with it. So a piece that fails or
  * replaces an older one leaves nothing behind. If fewer than two hosts have the piece (or all, if
- * fewer answer), it is refused, and the client sends it again. If the client leaves before the end
- * of the body, nothing is kept. If it leaves later, the piece is kept, and nobody gets an
+ * fewer can store it), it is refused, and the client sends it again. If the client leaves before
+ * the end of the body, nothing is kept. If it leaves later, the piece is kept, and nobody gets an
  * answer.
  *
  * If the body has only parts of the piece (holes.c), it waits in `rest` until the zeros before it
@@ -143,10 +143,12 @@ static void on_kept(void *arg, int status, struct piece_set *set)
 {
     struct image_piece *p = arg;
     char hosts[COUNT_TEXT];
-    if (status == 0 && set->host_count < p->hosts.seals_min) {
+    size_t sealed = pipeline_result(p->pipeline)->sealed.sealed_count;
+    size_t needed = sealed < p->hosts.seals_min ? sealed : p->hosts.seals_min;
+    if (status == 0 && set->host_count < needed) {
         status =
             err_set(&p->err, TSR_EUNAVAILABLE, "Piece %u could not be stored on %s. Send it again.",
-                    p->piece.number, str_count(hosts, (int64_t)p->hosts.seals_min, "host"));
+                    p->piece.number, str_count(hosts, (int64_t)needed, "host"));
     }
     put_end(p, status);
 }

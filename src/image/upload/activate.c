@@ -25,8 +25,7 @@ static void send_later(struct pipeline *p, uint64_t max_ms)
     timer_start(&p->timer, backoff_next(&p->pause_ms, RESEND_FIRST_MS, max_ms));
 }
 
-/* One more host has the data, or all were tried, so the next attempt need not wait. */
-static void send_soon(struct pipeline *p)
+void pipeline_activate_soon(struct pipeline *p)
 {
     if (timer_running(&p->timer)) {
         timer_stop(&p->timer);
@@ -49,10 +48,10 @@ static void new_id(struct pipeline *p)
 }
 
 /* Too few of the hosts that count as up have a replica. A lost host will soon be recorded as down,
- * and data that this pipeline has written can go to other hosts. */
+ * and the data can go to other hosts. */
 static bool more_may_come(struct pipeline *p)
 {
-    return (p->hosts.count > 0 && more_replicas_wanted(p)) ||
+    return more_replicas_wanted(p) ||
            (p->activation.patient && loop_now_ms(p->ctx->loop) < p->sealed_ms + DEADLINE_MS);
 }
 
@@ -82,9 +81,23 @@ static void answered(struct meta_submit *req, int status, json_t *result, const 
         send_later(p, p->activation.patient ? RESEND_MAX_MS : UNKNOWN_PAUSE_MS);
     } else {
         struct err why = *err;
-        bool too_few = status == TSR_EUNAVAILABLE && p->hosts.count > 0;
+        bool too_few = status == TSR_EUNAVAILABLE && !p->in_place;
         pipeline_fail(p, too_few ? more_replicas_explain(p, &why) : status, &why);
     }
+}
+
+/* The record of staged data must know the replicas that were added, before they are counted. */
+static json_t *with_added(const struct pipeline *p, json_t *command)
+{
+    char manifest[2 * 32 + 1];
+    hex_encode(p->result.sealed.manifest.bytes, 32, manifest);
+    for (size_t i = 0; i < p->more.added_count; i++) {
+        json_t *present =
+            json_pack("{s:s, s:s, s:I, s:s}", "op", "image.replica", "manifest", manifest, "host",
+                      (json_int_t)p->more.added[i], "state", "present");
+        command = change_batch(command, 0, present);
+    }
+    return command;
 }
 
 static json_t *command_new(struct pipeline *p)
@@ -93,17 +106,20 @@ static json_t *command_new(struct pipeline *p)
     const struct activation *a = &p->activation;
     const struct replica_result *sealed = &p->result.sealed;
     json_t *command =
-        p->hosts.count > 0
-            ? upload_seal_command(p->ctx, a->op, p->id, p->session_hex, &p->hosts, sealed,
-                                  v->virtual_size)
-            : json_pack("{s:s, s:s, s:s, s:b, s:o, s:i}", "op", a->op, "id", p->id, "session",
-                        p->session_hex, "staged", 1, "virtual_size",
-                        v->virtual_size >= 0 ? json_integer(v->virtual_size) : json_null(),
-                        "write_replicas", p->ctx->limits->write_replicas);
-    json_t *stored =
-        cluster_stored_command(p->ctx->load, &sealed->manifest, sealed->size, sealed->stored);
+        p->in_place ? json_pack("{s:s, s:s, s:s, s:b, s:o}", "op", a->op, "id", p->id, "session",
+                                p->session_hex, "staged", 1, "virtual_size",
+                                v->virtual_size >= 0 ? json_integer(v->virtual_size) : json_null())
+                    : upload_seal_command(p->ctx, a->op, p->id, p->session_hex, &p->hosts, sealed,
+                                          v->virtual_size);
+    json_t *required = json_integer(more_replicas_required(p));
+    command =
+        tsr_need(json_object_set_new(command, "write_replicas", required) == 0 ? command : NULL);
+    json_t *stored = p->in_place ? NULL
+                                 : cluster_stored_command(p->ctx->load, &sealed->manifest,
+                                                          sealed->size, sealed->stored);
     command = inspection_apply(v, a->hardware, command);
     command = stored != NULL ? change_batch(command, SIZE_MAX, stored) : command;
+    command = p->in_place ? with_added(p, command) : command;
     if (p->o.data == PIPELINE_IMAGE && p->reservation.waiting) {
         command = quota_guard(p->ctx, p->id, (int64_t)p->result.size, command);
     }
@@ -113,16 +129,24 @@ static json_t *command_new(struct pipeline *p)
     return tsr_need(json_object_update_new(command, marks) == 0 ? command : NULL);
 }
 
+/* The last bytes take their quota like all others, because the activation itself cannot wait for
+ * other uploads to give way. If the log does not answer, the activation takes what is lacking. */
+static bool awaits_quota(const struct pipeline *p)
+{
+    return p->reservation.waiting && loop_now_ms(p->ctx->loop) < p->sealed_ms + QUORUM_DEADLINE_MS;
+}
+
 static void send_command(struct timer *timer)
 {
     struct pipeline *p = container_of(timer, struct pipeline, timer);
     if (p->state != PIPELINE_ACTIVATING) {
         return; /* it is failing */
     }
-    if (p->more.probe != NULL) {
-        send_later(p, RESEND_MAX_MS);
+    if (p->more.probe != NULL || awaits_quota(p)) {
+        send_later(p, RESEND_FIRST_MS);
         return;
     }
+    reservation_end(&p->reservation);
     p->asked_ms = p->asked_ms != 0 ? p->asked_ms : loop_now_ms(p->ctx->loop);
     p->submit = (struct meta_submit){.loop = p->ctx->loop,
                                      .command = command_new(p),
@@ -145,9 +169,8 @@ void pipeline_activate(struct pipeline *p, const struct activation *activation)
     if (activation->key != NULL) {
         p->activation.key = memcpy(p->key, activation->key, sizeof(p->key));
     }
-    if (p->hosts.count > 0) {
-        more_replicas_begin(p, send_soon);
-    }
+    p->in_place = p->hosts.count == 0;
+    more_replicas_begin(p, pipeline_activate_soon);
     timer_init(&p->timer, p->ctx->loop, send_command);
     new_id(p);
     send_command(&p->timer);

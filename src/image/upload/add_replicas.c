@@ -6,40 +6,69 @@
  * code waits for both at once. If the host stays away, it is soon recorded as down, and then fewer
  * replicas are enough. If it is back, or if other hosts are up, one of them gets the missing data;
  * at least one host has all of it. Only one host gets data at a time. If it fails or hangs, the
- * next one is used. The attempt goes on while chunks arrive. */
+ * next one is used. The attempt goes on while chunks arrive.
+ *
+ * A host whose disk has failed stays up, and `apply` does not know that it cannot take the data. So
+ * the command asks for fewer replicas if this upload has tried such a host, and it has said so.
+ *
+ * Staged data that is activated in place gets further replicas in the same way. */
+#include <string.h>
+
+#include "image/change.h"
 #include "image/upload/pipeline_private.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/log.h"
 #include "tessera/base/str.h"
+#include "tessera/replica/spares.h"
 
 enum {
     AGAIN_MS = 500,
     BEGINS_MS = 10 * 1000, /* a host that has received nothing by then gives way to another one */
     HANGS_MS = 60 * 1000,
+    REPORTED_MS = 2000, /* for a host that has reported to the leader that its disk has failed */
     DEADLINE_MS = 30 * 1000,
 };
 
-/* The hosts that store images and have no replica of this one. */
+/* The hosts that store images, have no replica of this one, and have not said that their disk
+ * fails. */
 struct others {
     size_t count, full; /* full: how many of them are up and have no room */
     struct placement_host targets[CLUSTER_HOSTS_MAX]; /* those that would take it, up or not */
     size_t target_count;
 };
 
-static void find_others(const struct pipeline *p, struct others *out)
+static bool is_diskless(const struct pipeline *p, uint64_t host)
+{
+    return hosts_contain(p->more.diskless, p->more.diskless_count, host);
+}
+
+static bool reports_no_disk(const struct placement_host *h)
+{
+    return h->up && h->image_role && h->weight == 0;
+}
+
+static bool lacks_replica(const struct pipeline *p, const struct placement_host *h)
 {
     const struct replica_result *sealed = &p->result.sealed;
-    size_t known = cluster_load_get(p->ctx->load, out->targets);
+    return h->image_role && !hosts_contain(sealed->sealed, sealed->sealed_count, h->id);
+}
+
+/* A report of a failed disk may be out of date, so such hosts are targets, too, but the last. */
+static void find_others(const struct pipeline *p, struct others *out)
+{
+    struct placement_host hosts[CLUSTER_HOSTS_MAX];
+    size_t known = cluster_load_get(p->ctx->load, hosts);
     out->count = out->full = out->target_count = 0;
-    for (size_t i = 0; i < known; i++) {
-        const struct placement_host h = out->targets[i];
-        if (!h.image_role || hosts_contain(sealed->sealed, sealed->sealed_count, h.id)) {
+    for (size_t n = 0; n < 2 * known; n++) {
+        const struct placement_host *h = &hosts[n % known];
+        if ((h->weight == 0) != (n >= known) || !lacks_replica(p, h) || is_diskless(p, h->id)) {
             continue;
         }
-        bool fits = placement_has_room(&h, (int64_t)sealed->stored);
+        bool fits = h->weight == 0 || placement_has_room(h, (int64_t)p->result.sealed.stored);
         out->count++;
-        out->full += h.up && !fits;
-        if (fits && h.weight > 0 && h.id != p->ctx->self) {
-            out->targets[out->target_count++] = h;
+        out->full += h->up && !fits;
+        if (fits) {
+            out->targets[out->target_count++] = *h;
         }
     }
 }
@@ -54,9 +83,14 @@ static size_t candidates(const struct pipeline *p, uint64_t out[REPLICA_HOSTS_MA
     size_t count =
         placement_choose(hosts, known, p->id, (int64_t)sealed->stored, 0, REPLICA_HOSTS_MAX, out);
     for (size_t i = 0; i < count; i++) {
-        if (out[i] != p->ctx->self &&
-            !hosts_contain(sealed->sealed, sealed->sealed_count, out[i])) {
+        if (!hosts_contain(sealed->sealed, sealed->sealed_count, out[i])) {
             out[kept++] = out[i];
+        }
+    }
+    for (size_t i = 0; i < known; i++) {
+        const struct placement_host *h = &hosts[i];
+        if (reports_no_disk(h) && lacks_replica(p, h) && !is_diskless(p, h->id)) {
+            upload_hosts_add(out, &kept, h->id);
         }
     }
     return kept;
@@ -68,6 +102,19 @@ static bool too_few(const struct pipeline *p)
     return (int)count < p->ctx->limits->write_replicas && count < REPLICA_HOSTS_MAX;
 }
 
+/* Returns whether that is new. */
+static bool note_diskless(struct pipeline *p, uint64_t host)
+{
+    struct more_replicas *m = &p->more;
+    if (is_diskless(p, host) || m->diskless_count == array_len(m->diskless)) {
+        return false;
+    }
+    log_warn("image", "host=%llu cannot store image=%s, because its disk fails",
+             (unsigned long long)host, p->id);
+    m->diskless[m->diskless_count++] = host;
+    return true;
+}
+
 static void next_host(void *arg);
 
 static void spread_done(void *arg, int status)
@@ -77,11 +124,13 @@ static void spread_done(void *arg, int status)
     m->spread = NULL;
     if (status == 0) {
         m->moved_ms = loop_now_ms(p->ctx->loop);
-        p->result.sealed.sealed[p->result.sealed.sealed_count++] = m->host;
+        upload_hosts_add(p->result.sealed.sealed, &p->result.sealed.sealed_count, m->host);
+        upload_hosts_add(m->added, &m->added_count, m->host);
     }
+    bool news = status == 0 || (replica_disk_failed(status) && note_diskless(p, m->host));
     if (m->probe != NULL) {
         next_host(p);
-    } else if (status != 0) {
+    } else if (!news) {
         timer_start(&m->timer, AGAIN_MS);
     } else {
         timer_stop(&m->timer);
@@ -133,6 +182,20 @@ static void next_host(void *arg)
     }
 }
 
+/* A host that has reported its disk as failed does not answer now, because that disk hangs. */
+static bool disk_hangs(const struct pipeline *p)
+{
+    const struct more_replicas *m = &p->more;
+    struct placement_host hosts[CLUSTER_HOSTS_MAX];
+    size_t known = cluster_load_get(p->ctx->load, hosts);
+    bool reported = false;
+    for (size_t i = 0; i < known; i++) {
+        reported = reported || (hosts[i].id == m->host && reports_no_disk(&hosts[i]));
+    }
+    return reported && replica_spread_sent_ms(m->spread) == 0 &&
+           loop_now_ms(p->ctx->loop) - m->began_ms >= REPORTED_MS;
+}
+
 /* A host that cannot be reached says nothing for long. */
 static bool hangs(const struct pipeline *p)
 {
@@ -146,12 +209,41 @@ static bool hangs(const struct pipeline *p)
 static void tick(struct timer *timer)
 {
     struct pipeline *p = container_of(timer, struct pipeline, more.timer);
-    if (p->more.spread != NULL && !hangs(p)) {
+    if (p->more.spread != NULL && disk_hangs(p)) {
+        spread_cancel(&p->more);
+        spread_done(p, TSR_EIO);
+    } else if (p->more.spread != NULL && !hangs(p)) {
         timer_start(timer, AGAIN_MS);
     } else {
         spread_cancel(&p->more);
         next_host(p);
     }
+}
+
+/* The replicas of staged data are those of its record, as `apply` counts them, and the added ones.
+ */
+static void read_staged(struct pipeline *p)
+{
+    struct replica_result *sealed = &p->result.sealed;
+    json_t *record = NULL, *state;
+    const char *name;
+    if (change_read(p->ctx, p->id, &record) != 0) {
+        return;
+    }
+    const char *hex = json_str_or(record, "manifest", "");
+    (void)hex_decode(hex, strlen(hex), sealed->manifest.bytes, sizeof(sealed->manifest.bytes));
+    sealed->stored = (uint64_t)json_int(record, "stored", json_int(record, "size", 0));
+    sealed->sealed_count = p->more.added_count;
+    memcpy(sealed->sealed, p->more.added, sizeof(sealed->sealed));
+    json_object_foreach(json_obj(record, "replicas"), name, state)
+    {
+        int64_t id;
+        if (json_is_string(state) && strcmp(json_string_value(state), "present") == 0 &&
+            str_to_i64(name, 1, INT64_MAX, &id) == 0) {
+            upload_hosts_add(sealed->sealed, &sealed->sealed_count, (uint64_t)id);
+        }
+    }
+    json_decref(record);
 }
 
 void more_replicas_begin(struct pipeline *p, void (*on_more)(struct pipeline *p))
@@ -160,6 +252,9 @@ void more_replicas_begin(struct pipeline *p, void (*on_more)(struct pipeline *p)
     p->more = (struct more_replicas){.on_more = on_more, .moved_ms = loop_now_ms(p->ctx->loop)};
     p->room_wait = (struct room_wait){0}; /* a shortage while writing does not count any more */
     timer_init(&p->more.timer, p->ctx->loop, tick);
+    if (p->in_place) {
+        read_staged(p);
+    }
     find_others(p, &others);
 #ifdef TSR_BREAK_PAUSED_JUDGE
     others.target_count = 0;
@@ -175,6 +270,9 @@ bool more_replicas_wanted(struct pipeline *p)
     struct others others;
     uint64_t now = loop_now_ms(p->ctx->loop);
     uint64_t sent = m->spread != NULL ? replica_spread_sent_ms(m->spread) : 0;
+    if (p->in_place) {
+        read_staged(p);
+    }
     find_others(p, &others);
     bool all_full = others.full > 0 && others.full == others.count;
     if (m->spread == NULL && all_full && !room_wait_more(&p->room_wait, p->ctx, p->id)) {
@@ -188,6 +286,40 @@ bool more_replicas_wanted(struct pipeline *p)
     }
     m->grown = false; /* that answer may refer to fewer replicas */
     return true;
+}
+
+static bool stores_images(const json_t *host)
+{
+    const json_t *roles = json_arr(host, "roles");
+    for (size_t i = 0; i < json_array_size(roles); i++) {
+        const char *role = json_string_value(json_array_get(roles, i));
+        if (role != NULL && strcmp(role, "image") == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+int more_replicas_required(const struct pipeline *p)
+{
+    const struct replica_result *sealed = &p->result.sealed;
+    int wanted = p->ctx->limits->write_replicas, able = (int)sealed->sealed_count;
+    struct meta_view *view = NULL;
+    json_t *hosts = NULL;
+    if (p->more.diskless_count == 0 || p->ctx->limits->strict_write_replicas) {
+        return wanted;
+    }
+    int rv = meta_view_open(p->ctx->meta, &view);
+    rv = rv == 0 ? meta_host_list(view, &hosts) : rv;
+    meta_view_close(view);
+    for (size_t i = 0; i < json_array_size(hosts); i++) {
+        const json_t *host = json_array_get(hosts, i);
+        uint64_t id = (uint64_t)json_int(host, "id", 0);
+        able += strcmp(json_str_or(host, "state", ""), "up") == 0 && stores_images(host) &&
+                !is_diskless(p, id) && !hosts_contain(sealed->sealed, sealed->sealed_count, id);
+    }
+    json_decref(hosts);
+    return rv == 0 && able < wanted ? able : wanted;
 }
 
 int more_replicas_explain(const struct pipeline *p, struct err *err)

@@ -8,6 +8,8 @@
 #include "tessera/base/str.h"
 #include "tessera/cluster/replicas.h"
 
+enum { SPARES_MAX = 4 };
+
 size_t upload_hosts_up(const struct placement_host *hosts, size_t count)
 {
     size_t up = 0;
@@ -92,6 +94,21 @@ static size_t choose(struct image_ctx *ctx, const struct placement_host *hosts, 
     return n;
 }
 
+void upload_hosts_add_spares(struct upload_hosts *chosen, const struct placement_host *hosts,
+                             size_t count, const char *image_id, int64_t size)
+{
+    struct placement_host others[CLUSTER_HOSTS_MAX];
+    size_t other_count = 0, room = REPLICA_HOSTS_MAX - chosen->count - chosen->spare_count;
+    for (size_t i = 0; i < count; i++) {
+        if (!hosts_contain(chosen->ids, chosen->count, hosts[i].id)) {
+            others[other_count++] = hosts[i];
+        }
+    }
+    room = room < SPARES_MAX ? room : SPARES_MAX;
+    chosen->spare_count += placement_choose(others, other_count, image_id, size, 0, room,
+                                            chosen->spares + chosen->spare_count);
+}
+
 static int too_few_have_room(size_t count, size_t up, size_t needed, struct err *err)
 {
     log_warn("image", "an upload is refused: %zu of %zu hosts have room for it, %zu must store it",
@@ -129,6 +146,8 @@ int upload_hosts_choose(struct image_ctx *ctx, const char *image_id, int64_t siz
     if (out->count == 0 || (out->count < seals && ctx->limits->strict_write_replicas)) {
         return too_few_have_room(out->count, up, seals < up ? seals : up, err);
     }
+    out->spare_count = 0;
+    upload_hosts_add_spares(out, hosts, count, image_id, size);
     /* How many replicas are enough depends on the hosts that are up at the end, and `apply` decides
      * that. So an upload survives the loss of any host except the one that receives it. */
     out->seals_min = ctx->limits->strict_write_replicas ? seals : 1;
@@ -197,12 +216,11 @@ json_t *upload_seal_command(struct image_ctx *ctx, const char *op, const char *i
     hex_encode(sealed->manifest.bytes, 32, manifest);
     size_t count = upload_hosts_placement(ctx, image_id, chosen, sealed, placement);
     return json_pack(
-        "{s:s, s:s, s:s, s:s, s:I, s:o, s:s, s:s, s:s, s:o, s:o, s:i}", "op", op, "id", image_id,
+        "{s:s, s:s, s:s, s:s, s:I, s:o, s:s, s:s, s:s, s:o, s:o}", "op", op, "id", image_id,
         "session", session, "manifest", manifest, "size", (json_int_t)sealed->size, "virtual_size",
         virtual_size >= 0 ? json_integer((json_int_t)virtual_size) : json_null(), "checksum",
         sealed->checksum, "os_hash_algo", "sha512", "os_hash_value", sealed->sha512, "replicas",
-        ids_json(sealed->sealed, sealed->sealed_count), "placement", ids_json(placement, count),
-        "write_replicas", ctx->limits->write_replicas);
+        ids_json(sealed->sealed, sealed->sealed_count), "placement", ids_json(placement, count));
 }
 
 /* --- reading -------------------------------------------------------------------------------- */

@@ -8,6 +8,8 @@ struct upload_hosts {
     uint64_t ids[REPLICA_HOSTS_MAX];
     size_t count;
     size_t seals_min;
+    uint64_t spares[REPLICA_HOSTS_MAX]; /* they stand in if one of the others fails or hangs */
+    size_t spare_count;
 };
 
 /* Adds @id to a set of at most REPLICA_HOSTS_MAX hosts. Returns whether the set has it now. */
@@ -16,6 +18,10 @@ bool upload_hosts_add(uint64_t *hosts, size_t *count, uint64_t id);
  * hosts are up, and TSR_ENOSPC if they have no room. */
 int upload_hosts_choose(struct image_ctx *ctx, const char *image_id, int64_t size,
                         struct upload_hosts *out, struct err *err);
+/* Adds those of @hosts to the spares that are up, have room for @size bytes, and were not chosen.
+ */
+void upload_hosts_add_spares(struct upload_hosts *chosen, const struct placement_host *hosts,
+                             size_t count, const char *image_id, int64_t size);
 /* Returns TSR_ENOSPC if fewer hosts were chosen than the image needs, because the others have no
  * room, so that no client sends its data in vain. */
 int upload_hosts_suffice(const struct image_ctx *ctx, const struct upload_hosts *chosen,
@@ -30,8 +36,8 @@ size_t upload_hosts_placement(struct image_ctx *ctx, const char *image_id,
                               const struct upload_hosts *chosen,
                               const struct replica_result *sealed, uint64_t out[REPLICA_HOSTS_MAX]);
 
-/* Builds image.activate, image.stage or import.finish for sealed data. Returns NULL if there is no
- * memory. @virtual_size -1: null. */
+/* Builds image.activate, image.stage or import.finish for sealed data, without write_replicas.
+ * Returns NULL if there is no memory. @virtual_size -1: null. */
 json_t *upload_seal_command(struct image_ctx *ctx, const char *op, const char *image_id,
                             const char *session, const struct upload_hosts *chosen,
                             const struct replica_result *sealed, int64_t virtual_size);

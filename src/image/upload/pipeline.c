@@ -7,6 +7,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/str.h"
 #include "tessera/replica/one_digest.h"
+#include "tessera/replica/spares.h"
 
 void pipeline_enter(struct pipeline *p, enum pipeline_state state)
 {
@@ -99,7 +100,7 @@ static void pipeline_free(struct pipeline *p)
 {
     void (*cb)(void *arg) = p->close_cb;
     void *arg = p->close_arg;
-    if (p->opened_writer) {
+    if (p->opened_writer || (p->in_place && p->hosts.count > 0)) {
         replica_session_end(p->ctx->replica, p->session, p->hosts.ids, p->hosts.count);
     }
     inspection_end(&p->result.inspection);
@@ -169,6 +170,9 @@ static void writer_sealed(void *arg, int status, const struct replica_result *re
     if (status == 0 && p->o.data == PIPELINE_PIECE) {
         replica_writer_digest(p->writer, p->result.sha256);
     }
+    if (status == 0) { /* spares may have joined them */
+        p->hosts.count = replica_writer_hosts(p->writer, p->hosts.ids);
+    }
     p->writer = NULL;
     if (status != 0) {
         writer_failed(p, status, err);
@@ -203,7 +207,9 @@ void pipeline_finish(struct pipeline *p)
         return; /* on_fail follows */
     }
     pipeline_enter(p, PIPELINE_VERIFYING);
-    reservation_end(&p->reservation); /* the activation takes the quota that is still lacking */
+    if (!p->reservation.waiting) { /* otherwise the activation waits for it */
+        reservation_end(&p->reservation);
+    }
     int rv = p->o.data == PIPELINE_IMAGE
                  ? inspection_finish(&p->result.inspection, p->result.size, &err)
                  : 0;
@@ -336,6 +342,16 @@ struct pipeline *pipeline_new(struct image_ctx *ctx, const struct pipeline_optio
     return p;
 }
 
+static void quota_granted(void *arg)
+{
+    struct pipeline *p = arg;
+    if (p->state == PIPELINE_ACTIVATING) {
+        pipeline_activate_soon(p);
+    } else {
+        may_continue(p);
+    }
+}
+
 static void quota_refused(void *arg, int status, const struct err *err)
 {
     pipeline_fail(arg, status, err);
@@ -355,7 +371,15 @@ static int writer_open(struct pipeline *p)
     memcpy(w.session, p->session, SESSION_ID_SIZE);
     int rv = replica_writer_open(p->ctx->replica, &w, &p->writer);
     p->opened_writer = rv == 0;
-    return rv == 0 && p->o.data == PIPELINE_PIECE ? replica_writer_one_digest(p->writer) : rv;
+    if (rv != 0) {
+        return rv;
+    }
+    replica_writer_spares(p->writer, p->hosts.spares, p->hosts.spare_count);
+    if (p->o.data != PIPELINE_PIECE) {
+        return 0;
+    }
+    replica_writer_may_settle(p->writer);
+    return replica_writer_one_digest(p->writer);
 }
 
 int pipeline_place(struct pipeline *p, const struct pipeline_image *image, int64_t size,
@@ -376,7 +400,7 @@ int pipeline_place(struct pipeline *p, const struct pipeline_image *image, int64
                                               .session = p->session_hex,
                                               .project = p->owner,
                                               .stage = p->o.data == PIPELINE_STAGED,
-                                              .on_room = may_continue,
+                                              .on_room = quota_granted,
                                               .on_refused = quota_refused,
                                               .arg = p};
         reservation_begin(&p->reservation);

@@ -26,6 +26,10 @@ struct more_replicas {
     unsigned turn;
     bool grown; /* there are more replicas than at the last refusal */
     uint64_t began_ms, moved_ms;
+    uint64_t diskless[CLUSTER_HOSTS_MAX]; /* the hosts that have said that their disk fails */
+    size_t diskless_count;
+    uint64_t added[REPLICA_HOSTS_MAX]; /* the hosts that got their replica here */
+    size_t added_count;
 };
 
 /* The state of session.c. */
@@ -56,7 +60,8 @@ struct pipeline {
     struct upload_hosts hosts; /* none: the data is not stored */
     struct replica_writer *writer;
     bool opened_writer, writer_full, sealing;
-    bool paused; /* the source waits for on_drain */
+    bool in_place; /* it activates staged data, and `hosts` are those that it tried to add */
+    bool paused;   /* the source waits for on_drain */
 
     struct upload_session upload;
     struct activation activation;
@@ -78,15 +83,20 @@ struct pipeline {
 void pipeline_enter(struct pipeline *p, enum pipeline_state state);
 /* Ends one of the holds. The pipeline stays valid until the loop runs again. */
 void pipeline_release(void *pipeline);
+/* Something that the activation waits for has changed, so its next attempt is made now. */
+void pipeline_activate_soon(struct pipeline *p);
 /* Turns the failure of an upload's activation into what its client should hear. */
 void upload_session_explain(struct pipeline *p);
 
-/* Begins to add hosts to the sealed data. @on_more: there is one more replica, or the probe has
- * ended, so ask for the activation now. */
+/* Begins to add hosts to the sealed data. @on_more: there is one more replica or one host less
+ * that could have one, or the probe has ended, so ask for the activation now. */
 void more_replicas_begin(struct pipeline *p, void (*on_more)(struct pipeline *p));
 /* The log found too few replicas. This makes another one, unless it is already doing so. Returns
  * false if all other hosts are up and full, or if for a long time none could store the data. */
 bool more_replicas_wanted(struct pipeline *p);
+/* The write_replicas of the command. It is less than the setting if `apply` would count hosts that
+ * have said that they cannot store anything. */
+int more_replicas_required(const struct pipeline *p);
 /* After that: returns TSR_ENOSPC with @err if hosts lack room, and otherwise TSR_EUNAVAILABLE. */
 int more_replicas_explain(const struct pipeline *p, struct err *err);
 /* No callback comes afterwards. */

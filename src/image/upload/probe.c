@@ -87,7 +87,16 @@ struct host_probe *host_probe_start(struct image_ctx *ctx, const struct placemen
                                         .timeout_ms = ANSWER_MS,
                                         .cb = answered,
                                         .arg = ping};
-        ask(ping);
+        if (hosts[i].id != ctx->self) {
+            ask(ping);
+            continue;
+        }
+        ping->open = false;
+        ping->answered = true;
+        p->open--;
+    }
+    if (p->open == 0) {
+        timer_start(&p->timer, 0);
     }
     return p;
 }

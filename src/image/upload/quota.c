@@ -11,7 +11,8 @@
 /* A reservation asks for a share of what the project has left ahead of its need, so that little is
  * kept from the project's other uploads. */
 enum { AHEAD_SHARE = 8, AHEAD_MIN = 256 << 10, AHEAD_MAX = 32 << 20 };
-enum { AGAIN_MS = 250, REFUSALS_MAX = 40 }; /* while later sessions give way */
+/* After a refusal it asks again while later sessions give way, and briefly for earlier ones. */
+enum { AGAIN_MS = 250, REFUSALS_MAX = 40, REFUSALS_BRIEF = 4 };
 
 int quota_check(struct image_ctx *ctx, const char *image_id, int64_t size, struct err *err)
 {
@@ -47,19 +48,16 @@ json_t *quota_guard(struct image_ctx *ctx, const char *image_id, int64_t size, j
 }
 
 /* How many bytes the project may still add; UINT64_MAX: no limit. 0 if that cannot be read. */
-static uint64_t quota_left(const struct reservation *r)
+static uint64_t left_in(struct meta_view *view, const struct reservation *r)
 {
     static const enum meta_limit stored[] = {LIMIT_SIZE, LIMIT_STORAGE}, staged[] = {LIMIT_STAGE};
     const enum meta_limit *limits = r->stage ? staged : stored;
     size_t count = r->stage ? array_len(staged) : array_len(stored);
-    struct meta_view *view = NULL;
     struct meta_quota quota;
     struct meta_usage usage;
-    int rv = meta_view_open(r->ctx->meta, &view);
-    rv = rv == 0 ? meta_quota_get(view, r->project, &quota) : rv;
+    int rv = meta_quota_get(view, r->project, &quota);
     rv = rv == 0 ? meta_usage_get(view, r->project, &usage) : rv;
     rv = rv == 0 ? meta_usage_add_reserved(view, r->project, &usage) : rv;
-    meta_view_close(view);
     uint64_t left = rv == 0 ? UINT64_MAX : 0;
     for (size_t i = 0; rv == 0 && i < count; i++) {
         int64_t most = meta_limit_counted(limits[i], quota.limit[limits[i]]);
@@ -67,6 +65,14 @@ static uint64_t quota_left(const struct reservation *r)
         uint64_t here = most > used ? (uint64_t)(most - used) : 0;
         left = most >= 0 && here < left ? here : left;
     }
+    return left;
+}
+
+static uint64_t quota_left(const struct reservation *r)
+{
+    struct meta_view *view = NULL;
+    uint64_t left = meta_view_open(r->ctx->meta, &view) == 0 ? left_in(view, r) : 0;
+    meta_view_close(view);
     return left;
 }
 
@@ -83,39 +89,45 @@ void reservation_begin(struct reservation *r)
     timer_init(&r->timer, r->ctx->loop, ask_again);
 }
 
-/* The bytes that the project's later sessions have reserved. */
-static uint64_t reserved_behind(const struct reservation *r)
+/* How many refusals the session sits out, by whose reservations it would need. All figures come
+ * from one view, because the others reserve and end meanwhile. */
+static unsigned refusals_allowed(struct meta_view *view, const struct reservation *r)
 {
-    struct meta_view *view = NULL;
-    json_t *own = NULL, *images = NULL;
-    uint64_t bytes = 0;
-    if (meta_view_open(r->ctx->meta, &view) == 0 && meta_image_get(view, r->id, &own) == 0) {
-        images = ledger_sessions(view);
-    }
+    json_t *own = NULL;
+    uint64_t behind = 0, before = 0, left = left_in(view, r);
+    json_t *images = meta_image_get(view, r->id, &own) == 0 ? ledger_sessions(view) : NULL;
     int64_t began = json_int(json_obj(own, "session"), "started_index", 0);
+    uint64_t has = (uint64_t)json_int(json_obj(own, "session"), "reserved", 0);
     for (size_t i = 0; i < json_array_size(images); i++) {
         const json_t *image = json_array_get(images, i), *session = json_obj(image, "session");
+        const char *id = json_str_or(image, "id", "");
+        int64_t index = json_int(session, "started_index", 0);
         json_t *whole = NULL;
-        if (json_int(session, "started_index", 0) > began &&
-            meta_image_get(view, json_str_or(image, "id", ""), &whole) == 0 &&
+        if (strcmp(id, r->id) != 0 && meta_image_get(view, id, &whole) == 0 &&
             strcmp(json_str_or(whole, "owner", ""), r->project) == 0) {
-            bytes += (uint64_t)json_int(session, "reserved", 0);
+            /* Sessions that began in one entry of the log have the same index. */
+            bool later = index != began ? index > began : strcmp(id, r->id) > 0;
+            *(later ? &behind : &before) += (uint64_t)json_int(session, "reserved", 0);
         }
         json_decref(whole);
     }
-    meta_view_close(view);
     json_decref(images);
     json_decref(own);
-    return bytes;
+    uint64_t lacks = r->need > has ? r->need - has : 0;
+    lacks = lacks > left ? lacks - left : 0;
+    return lacks <= behind ? REFUSALS_MAX : lacks - behind <= before ? REFUSALS_BRIEF : 0;
 }
 
 /* As with room, the sessions that began last give way. Otherwise all that reach the limit together
- * would fail, although one of them fits. */
+ * would fail, although one of them fits. An earlier session may just have been refused itself, so a
+ * later one waits until that one's reservation would have ended. */
 static void refused(struct reservation *r, int status, const struct err *err)
 {
-    uint64_t hope = r->granted + reserved_behind(r); /* read first, as they may end meanwhile */
-    if (status == TSR_ETOOBIG && r->refusals++ < REFUSALS_MAX &&
-        (r->need <= hope || r->need - hope <= quota_left(r))) {
+    struct meta_view *view = NULL;
+    bool may_wait = status == TSR_ETOOBIG && meta_view_open(r->ctx->meta, &view) == 0;
+    unsigned allowed = may_wait ? refusals_allowed(view, r) : 0;
+    meta_view_close(view);
+    if (r->refusals++ < allowed) {
         timer_start(&r->timer, AGAIN_MS);
     } else {
         r->on_refused(r->arg, status, err);

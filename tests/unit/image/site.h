@@ -184,6 +184,9 @@ static inline int put_parts(unsigned host, const struct upload_ids *u, uint32_t 
         if (while_sending != NULL) {
             while_sending();
         }
+        if (put.failed.done) {
+            break;
+        }
         put.paused = !image_piece_write(put.p, part, count);
         at += count;
     }

@@ -107,7 +107,7 @@ static void one_host_after_the_other_gets_the_data(void **state)
     check(first > 1);
     check(more_replicas_wanted(&u.p)); /* asks again, and changes nothing */
     check_int(begun, 1);
-    spread_ends(TSR_EIO);
+    spread_ends(TSR_ECONNECT);
     check_int(now.host, 0); /* not at once */
     check_int(u.more, 0);
     virtual_sleep(&u.w.c.v, 1000);

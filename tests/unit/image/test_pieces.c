@@ -699,6 +699,14 @@ static int put_maybe_sparse(unsigned host, const struct upload_ids *u, uint32_t 
                : put(host, u, number, n);
 }
 
+/* A piece is only lost if no host at all can take it. */
+static void disks_fail(bool fail)
+{
+    for (unsigned id = 1; id <= HOSTS; id++) {
+        sim_fs_fail(s.w.c.envs[id].fs, SIM_FS_WRITE, 0, TSR_EIO, fail ? SIM_FS_FOREVER : 0);
+    }
+}
+
 /* One round of a client: a missing piece, or one that is there, or the seal. */
 static void client_step(const struct upload_ids *u, unsigned n)
 {
@@ -713,7 +721,9 @@ static void client_step(const struct upload_ids *u, unsigned n)
     bool coming = strcmp(json_str_or(now, "state", ""), "uploading") == 0;
     json_decref(now);
     if (coming && send) {
+        disks_fail(troubled && draw(10) == 0);
         lost_puts += put_maybe_sparse(1 + draw(HOSTS), u, number, n) != 0;
+        disks_fail(false);
     } else if (coming) {
         (void)seal(1 + draw(HOSTS), u, NULL);
     } else {

@@ -186,7 +186,7 @@ static void the_command_names_the_data_and_its_hosts(void **state)
             "{\"checksum\":\"c\",\"id\":\"i\",\"manifest\":\"ab00000000000000000000000000000000"
             "000000000000000000000000000000\",\"op\":\"op\",\"os_hash_algo\":\"sha512\","
             "\"os_hash_value\":\"d\",\"placement\":[1,2],\"replicas\":[1,2],\"session\":\"s\","
-            "\"size\":1000,\"write_replicas\":2}");
+            "\"size\":1000}");
         free(text);
     }
 }

@@ -619,6 +619,8 @@ static void hosts_that_restart_one_after_the_other_are_replicas_if_they_are_need
     (void)state;
     struct upload u;
     uint64_t size = 60 * TEST_CHUNK;
+    static const int all = 3;
+    c.ctx[1].write_replicas = &all;
     upload_open(&u, &c, 1, 5, 1, size, three, 3, 2);
     restart_in_mid_upload(&u, 2, size / 4);
     restart_in_mid_upload(&u, 3, size / 2);

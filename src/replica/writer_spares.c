@@ -1,0 +1,196 @@
+/* Keeps enough hosts at work on an upload.
+ *
+ * A host rests if it is a spare that was not needed yet, or if it was left behind for its pace.
+ * While fewer than write_replicas hosts work, a resting one is woken. It gets the chunks that are
+ * still in memory at once, and the earlier ones when it seals. If too few work even then, the hosts
+ * that have failed get one more chance, because their trouble may be over.
+ *
+ * A host that hangs is replaced if another one rests. A slow network looks the same, so each
+ * replacement doubles the time that the next one waits.
+ *
+ * No host needs to have all chunks. But the upload fails early if the only hosts that have one of
+ * them cannot be reached for 15 s. */
+#include "tessera/replica/spares.h"
+
+#include "replica/writer.h"
+#include "tessera/base/assert.h"
+#include "tessera/base/log.h"
+
+_Static_assert(REPLICA_HOSTS_MAX <= 32, "a set of hosts is a uint32_t");
+
+void replica_writer_spares(struct replica_writer *w, const uint64_t *hosts, size_t count)
+{
+    tsr_assert(w->received == 0);
+    for (size_t i = 0; i < count && w->host_count < REPLICA_HOSTS_MAX; i++) {
+        bool self = hosts[i] == w->ctx->self;
+        if (!self || w->ctx->chunks != NULL) {
+            w->hosts[w->host_count++] = (struct push_host){
+                .w = w, .id = hosts[i], .self = self, .ask = true, .spare = true, .rests = true};
+        }
+    }
+}
+
+void replica_writer_may_settle(struct replica_writer *w)
+{
+    w->may_settle = true;
+}
+
+size_t replica_writer_hosts(const struct replica_writer *w, uint64_t out[REPLICA_HOSTS_MAX])
+{
+    size_t count = 0;
+    for (size_t i = 0; i < w->host_count; i++) {
+        if (!w->hosts[i].spare) {
+            out[count++] = w->hosts[i].id;
+        }
+    }
+    return count;
+}
+
+size_t push_seals_needed(const struct replica_writer *w)
+{
+    size_t able = 0, least = w->options.seals_min;
+    for (size_t i = 0; i < w->host_count; i++) {
+        able += w->hosts[i].failed == 0 || w->hosts[i].failed == TSR_ENOSPC;
+    }
+    least = w->may_settle && able < least ? able : least;
+    return least > 0 ? least : 1;
+}
+
+size_t push_seals_least(const struct replica_writer *w)
+{
+    return w->may_settle ? 1 : push_seals_needed(w);
+}
+
+/* --- waking ---------------------------------------------------------------------------------- */
+
+size_t push_working(const struct replica_writer *w)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < w->host_count; i++) {
+        count += push_host_takes(&w->hosts[i]);
+    }
+    return count;
+}
+
+/* A spare comes before a host that is known to be slow. */
+static struct push_host *resting_host(struct replica_writer *w)
+{
+    struct push_host *slow = NULL;
+    for (size_t i = 0; i < w->host_count; i++) {
+        struct push_host *host = &w->hosts[i];
+        if (host->failed == 0 && host->spare) {
+            return host;
+        }
+        if (host->failed == 0 && host->rests && (slow == NULL || host->moved_ms < slow->moved_ms)) {
+            slow = host;
+        }
+    }
+    return slow;
+}
+
+static struct push_host *failed_host(struct replica_writer *w, const struct push_host *but)
+{
+    for (size_t i = 0; i < w->host_count; i++) {
+        struct push_host *host = &w->hosts[i];
+        if (host != but && host->failed != 0 && host->failed != TSR_ENOSPC && !host->retried &&
+            host->sealing == NULL) {
+            return host;
+        }
+    }
+    return NULL;
+}
+
+static void wake(struct push_host *host)
+{
+    log_info("replica", "host stands in for another in an upload host=%llu",
+             (unsigned long long)host->id);
+    if (host->spare && !host->self) {
+        trace_send(host->w->ctx, &host->w->trace, host->id, false);
+    }
+    host->retried = host->retried || host->failed != 0;
+    host->failed = 0;
+    host->spare = host->rests = false;
+    host->lag_ms = 0;
+    push_offer_all(host->w);
+}
+
+struct push_host *push_wake_one(struct replica_writer *w, bool last_resort,
+                                const struct push_host *but)
+{
+    struct push_host *host = resting_host(w);
+    host = host == NULL && last_resort ? failed_host(w, but) : host;
+    if (host != NULL) {
+        wake(host);
+    }
+    return host;
+}
+
+/* --- hosts that hang ------------------------------------------------------------------------- */
+
+/* A host that has nothing to do shows that the trouble is not this host's, or the network's. */
+static void replace_hanging(struct replica_writer *w)
+{
+    struct push_host *hanging = NULL, *next = resting_host(w);
+    uint64_t patience_ms = PUSH_STALL_MS;
+    for (size_t i = 0; i < w->host_count; i++) {
+        struct push_host *host = &w->hosts[i];
+        if (push_host_takes(host) && !push_host_busy(host)) {
+            patience_ms = PUSH_LAG_MS;
+        } else if (push_host_takes(host) &&
+                   (hanging == NULL || host->moved_ms < hanging->moved_ms)) {
+            hanging = host;
+        }
+    }
+    if (next == NULL || push_host_busy(next) || hanging == NULL ||
+        loop_now_ms(w->ctx->loop) - hanging->moved_ms < patience_ms << w->replacements) {
+        return;
+    }
+    w->replacements++;
+    if (push_working(w) <= push_quorum(w)) {
+        wake(next);
+    }
+    push_leave_behind(hanging);
+}
+
+/* --- chunks that may be lost ----------------------------------------------------------------- */
+
+/* A set that contains another one says nothing new. One that does not fit is noticed at the seal.
+ */
+void push_note_holders(struct replica_writer *w, uint32_t holders)
+{
+    bool news = w->holder_set_count < array_len(w->holder_sets);
+    for (size_t i = 0; i < w->host_count; i++) {
+        w->hosts[i].gaps = w->hosts[i].gaps || (holders & push_host_bit(&w->hosts[i])) == 0;
+    }
+    for (size_t i = 0; i < w->holder_set_count; i++) {
+        news = news && (w->holder_sets[i] & ~holders) != 0;
+    }
+    if (news) {
+        w->holder_sets[w->holder_set_count++] = holders;
+    }
+}
+
+/* A disk that takes no more data may still be read. */
+static void watch_holders(struct replica_writer *w)
+{
+    uint32_t answering = 0;
+    bool all = true;
+    for (size_t i = 0; i < w->host_count; i++) {
+        answering |= err_may_retry(w->hosts[i].failed) ? 0 : push_host_bit(&w->hosts[i]);
+    }
+    for (size_t i = 0; i < w->holder_set_count; i++) {
+        all = all && (w->holder_sets[i] & answering) != 0;
+    }
+    w->away_ms = all ? 0 : w->away_ms + PUSH_TICK_MS;
+    if (w->away_ms >= PUSH_STALL_MS) {
+        push_fail(w, TSR_EUNAVAILABLE, "the hosts that had a part of the image are gone");
+    }
+}
+
+void push_spares_tick(struct replica_writer *w)
+{
+    if (w->status == 0 && !w->aborted) {
+        replace_hanging(w);
+        watch_holders(w);
+    }
+}

@@ -1,6 +1,7 @@
 #include "chunk/aside.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "chunk/file_store_parts.h"
@@ -12,6 +13,7 @@ enum {
     MARGIN_MAX = 2000 * 1024 * 1024,
     INODES_AT_ONCE = 16,
     BLOCK = 512,
+    SCRATCH = 64 * 1024, /* on the stack of the disk thread */
 };
 static const int64_t due_max_s = INT64_C(999999999999);
 static const char *const dir_names[2] = {"trash", "quarantine"};
@@ -19,12 +21,14 @@ static const char *const dir_names[2] = {"trash", "quarantine"};
 void aside_init(struct aside *a)
 {
     (void)pthread_mutex_init(&a->moving, NULL);
+    shelf_init(&a->withheld);
     shelf_init(&a->dirs[SHELF_TRASH].shelf);
     shelf_init(&a->dirs[SHELF_QUARANTINE].shelf);
 }
 
 void aside_free(struct aside *a)
 {
+    shelf_free(&a->withheld);
     shelf_free(&a->dirs[SHELF_TRASH].shelf);
     shelf_free(&a->dirs[SHELF_QUARANTINE].shelf);
     pthread_mutex_destroy(&a->moving);
@@ -45,10 +49,50 @@ void aside_set_reserve(struct chunk_store *s, int64_t bytes)
     of(s)->aside.reserve = bytes;
 }
 
+static struct shelf *shelf_of(struct file_store *fs, enum shelf_type type)
+{
+    return type == SHELF_WITHHELD ? &fs->aside.withheld : &fs->aside.dirs[type].shelf;
+}
+
+/* Where shelf_next begins. */
+static struct shelf_item start_of(enum shelf_type type, enum chunk_kind kind,
+                                  const struct chunk_id *id)
+{
+    return (struct shelf_item){
+        .id = *id, .kind = type == SHELF_QUARANTINE ? CHUNK_DATA : kind, .number = -1};
+}
+
+static bool is_on(struct file_store *fs, enum shelf_type type, enum chunk_kind kind,
+                  const struct chunk_id *id)
+{
+    struct shelf_item item = start_of(type, kind, id);
+    return shelf_of(fs, type)->count > 0 && shelf_next(shelf_of(fs, type), &item);
+}
+
+bool aside_withholds(struct chunk_store *s, enum chunk_kind kind, const struct chunk_id *id)
+{
+    return is_on(of(s), SHELF_WITHHELD, kind, id);
+}
+
+bool aside_may_find(struct chunk_store *s, enum chunk_kind kind, const struct chunk_id *id)
+{
+    return aside_withholds(s, kind, id) || is_on(of(s), SHELF_TRASH, kind, id) ||
+           is_on(of(s), SHELF_QUARANTINE, kind, id);
+}
+
+void aside_clear(struct chunk_store *s, enum chunk_kind kind, const struct chunk_id *id)
+{
+    shelf_remove(&of(s)->aside.withheld, &(struct shelf_item){.id = *id, .kind = kind});
+}
+
 static void item_path(const struct file_store *fs, enum shelf_type type,
                       const struct shelf_item *item, char out[PATH_MAX_BYTES])
 {
     char name[SHELF_NAME];
+    if (type == SHELF_WITHHELD) {
+        file_store_path(fs, item->kind, &item->id, out);
+        return;
+    }
     shelf_name(type, item, name);
     snprintf(out, PATH_MAX_BYTES, "%s/%s/%s", fs->dir, dir_names[type], name);
 }
@@ -96,6 +140,7 @@ void aside_load(struct chunk_store *s)
 {
     struct aside *a = &of(s)->aside;
     pthread_mutex_lock(&a->moving);
+    (void)shelf_replace(&a->withheld, &(struct buf){0});
     for (enum shelf_type type = SHELF_TRASH; type <= SHELF_QUARANTINE; type++) {
         a->dirs[type].settled = false;
         list_if_changed(of(s), type);
@@ -209,6 +254,12 @@ static void keep_free(struct chunk_store *const *stores, size_t count, int64_t b
     }
 }
 
+bool aside_is_on(struct chunk_store *s, uint64_t device)
+{
+    struct fs_space space;
+    return fs_space(of(s)->fs, of(s)->dir, &space) == 0 && space.device == device;
+}
+
 void aside_make_room(struct chunk_store *const *stores, size_t count, int64_t bytes)
 {
     keep_free(stores, count, bytes, false);
@@ -253,7 +304,8 @@ static int move_aside(struct file_store *fs, enum chunk_kind kind, enum shelf_ty
         return rv == TSR_ENOENT ? TSR_EIO : rv;
     }
     atomic_fetch_add(&dir_of(fs, kind, &item->id)->changed, 1);
-    shelf_add(&fs->aside.dirs[type].shelf, item);
+    shelf_add(shelf_of(fs, type), item);
+    aside_clear(&fs->base, kind, &item->id);
     return 0;
 }
 
@@ -286,4 +338,197 @@ int aside_discard(struct chunk_store *s, enum chunk_kind kind, const struct chun
         rv = move_to_trash(of(s), kind, id, due_s);
     }
     return rv == TSR_ENOSPC ? s->ops->remove(s, kind, id) : rv;
+}
+
+/* Opens a file and hashes it. It is open only at 0. TSR_ECORRUPT: it has other bytes. */
+static int open_good(struct file_store *fs, const char *path, const struct chunk_id *id,
+                     struct chunk_place *out)
+{
+    uint8_t scratch[SCRATCH];
+    struct chunk_id is;
+    int rv = file_store_open_path(fs, path, out);
+    if (rv != 0) {
+        return rv;
+    }
+    struct digest *d = digest_new(DIGEST_SHA256);
+    rv = d == NULL ? TSR_ENOMEM : out->size > OBJECT_MAX ? TSR_ECORRUPT : 0;
+    for (size_t at = 0; rv == 0 && at < out->size; at += sizeof scratch) {
+        size_t want = out->size - at < sizeof scratch ? out->size - at : sizeof scratch;
+        long n = fs_pread(fs->fs, out->file, scratch, want, (int64_t)at);
+        rv = n < 0 ? (int)n : 0;
+        digest_update(d, scratch, n < 0 ? 0 : (size_t)n);
+    }
+    if (rv == 0) {
+        digest_final(d, is.bytes);
+        rv = chunk_id_equal(&is, id) ? 0 : TSR_ECORRUPT;
+    }
+    digest_free(d);
+    if (rv != 0) {
+        fs_close(fs->fs, out->file);
+    }
+    return rv;
+}
+
+static int move_to_quarantine(struct file_store *fs, enum chunk_kind kind,
+                              const struct chunk_id *id)
+{
+    struct shelf_item item = {.id = *id};
+    char target[PATH_MAX_BYTES];
+    struct fs_stat st;
+    pthread_mutex_lock(&fs->aside.moving);
+    do { /* earlier bad copies stay, for a person to look at */
+        item.number = fs->aside.serial++;
+        item_path(fs, SHELF_QUARANTINE, &item, target);
+    } while (fs_stat(fs->fs, target, &st) == 0);
+    int rv = move_aside(fs, kind, SHELF_QUARANTINE, &item);
+    pthread_mutex_unlock(&fs->aside.moving);
+    return rv;
+}
+
+int aside_quarantine(struct chunk_store *s, enum chunk_kind kind, const struct chunk_id *id)
+{
+    struct file_store *fs = of(s);
+    struct chunk_place place;
+    char path[PATH_MAX_BYTES];
+    file_store_path(fs, kind, id, path);
+    int rv = open_good(fs, path, id, &place);
+    if (rv == 0) {
+        fs_close(fs->fs, place.file);
+        return TSR_EEXIST;
+    }
+    if (rv != TSR_ECORRUPT && rv != TSR_EIO) {
+        return rv;
+    }
+    rv = rv == TSR_ECORRUPT ? move_to_quarantine(fs, kind, id) : rv;
+    if (rv == 0 || rv == TSR_ENOENT) {
+        return rv;
+    }
+    shelf_add(&fs->aside.withheld, &(struct shelf_item){.id = *id, .kind = kind});
+    return aside_withholds(s, kind, id) ? 0 : TSR_ENOMEM;
+}
+
+void aside_give_up(struct chunk_store *s, enum chunk_kind kind, const struct chunk_id *id)
+{
+    if (aside_withholds(s, kind, id)) {
+        (void)move_to_quarantine(of(s), kind, id);
+    }
+}
+
+/* --- taking back ---------------------------------------------------------------------------- */
+
+/* With `moving`. */
+static int move_back(struct file_store *fs, enum chunk_kind kind, enum shelf_type type,
+                     const struct shelf_item *item)
+{
+    char path[PATH_MAX_BYTES], target[PATH_MAX_BYTES];
+    item_path(fs, type, item, path);
+    file_store_path(fs, kind, &item->id, target);
+    int rv = type == SHELF_WITHHELD ? 0 : fs_rename(fs->fs, path, target);
+    if (rv == TSR_ENOENT && file_store_mend(fs) == 0) {
+        rv = fs_rename(fs->fs, path, target);
+    }
+    if (rv != 0) {
+        return rv;
+    }
+    atomic_fetch_add(&dir_of(fs, kind, &item->id)->changed, 1);
+    shelf_remove(shelf_of(fs, type), item);
+    aside_clear(&fs->base, kind, &item->id);
+    return 0;
+}
+
+static int find_on(struct file_store *fs, enum shelf_type type, struct shelf_item *item,
+                   struct chunk_place *out)
+{
+    char path[PATH_MAX_BYTES];
+    int result = TSR_ENOENT;
+    while (shelf_next(shelf_of(fs, type), item)) {
+        item_path(fs, type, item, path);
+        int rv = open_good(fs, path, &item->id, out);
+        if (rv == 0) {
+            return 0;
+        }
+        if (type == SHELF_WITHHELD && rv == TSR_ECORRUPT) {
+            aside_give_up(&fs->base, item->kind, &item->id);
+        } else if (type == SHELF_WITHHELD && rv == TSR_ENOENT) {
+            aside_clear(&fs->base, item->kind, &item->id);
+        }
+        result = rv == TSR_ENOMEM || rv == TSR_EBUSY ? rv : result;
+    }
+    return result;
+}
+
+int aside_find(struct chunk_store *s, enum chunk_kind kind, const struct chunk_id *id,
+               chunk_store_need_cb need, void *arg, struct chunk_place *out)
+{
+    static const enum shelf_type order[] = {SHELF_TRASH, SHELF_WITHHELD, SHELF_QUARANTINE};
+    struct file_store *fs = of(s);
+    struct shelf_item item;
+    enum shelf_type type = order[0];
+    int rv = TSR_ENOENT;
+    for (size_t i = 0; rv == TSR_ENOENT && i < array_len(order); i++) {
+        type = order[i];
+        item = start_of(type, kind, id);
+        rv = find_on(fs, type, &item, out);
+    }
+    if (rv != 0) {
+        return rv;
+    }
+    pthread_mutex_lock(&fs->aside.moving);
+    out->doubtful = need == NULL || !need(arg, kind, id) || move_back(fs, kind, type, &item) != 0;
+    pthread_mutex_unlock(&fs->aside.moving);
+    if (!out->doubtful) { /* after a failure the seal's own sync writes the file again */
+        (void)s->ops->sync(s, kind, id, 1);
+        out->was_withheld = type == SHELF_WITHHELD;
+    }
+    return 0;
+}
+
+/* --- leaving a disk ------------------------------------------------------------------------- */
+
+static int receive(struct file_store *fs, const struct shelf_item *item, const void *data,
+                   size_t size)
+{
+    char path[PATH_MAX_BYTES];
+    struct fs_space space;
+    int rv = fs_space(fs->fs, fs->dir, &space);
+    if (rv != 0) {
+        return rv;
+    }
+    if (space.few_inodes || space.available - item->bytes < fs->aside.reserve) {
+        return TSR_ENOSPC;
+    }
+    item_path(fs, SHELF_TRASH, item, path);
+    rv = file_store_write(fs, path, data, size);
+    if (rv != 0) {
+        return rv;
+    }
+    pthread_mutex_lock(&fs->aside.moving);
+    shelf_add(shelf_of(fs, SHELF_TRASH), item);
+    pthread_mutex_unlock(&fs->aside.moving);
+    *strrchr(path, '/') = '\0';
+    return fs_sync_dir(fs->fs, path);
+}
+
+int aside_hand_over(struct chunk_store *s, const struct shelf_item *item, struct chunk_store *to)
+{
+    struct file_store *fs = of(s);
+    char path[PATH_MAX_BYTES], *data;
+    struct chunk_id is;
+    size_t size;
+    item_path(fs, SHELF_TRASH, item, path);
+    int rv = fs_read_file(fs->fs, path, OBJECT_MAX, &data, &size);
+    if (rv == 0) {
+        digest_of(DIGEST_SHA256, data, size, is.bytes);
+        rv = chunk_id_equal(&is, &item->id) ? receive(of(to), item, data, size) : 0;
+        free(data);
+    } else if (rv == TSR_ENOENT || rv == TSR_ETOOBIG) {
+        rv = 0;
+    }
+    if (rv != 0) {
+        return rv;
+    }
+    pthread_mutex_lock(&fs->aside.moving);
+    rv = delete_item(fs, item);
+    pthread_mutex_unlock(&fs->aside.moving);
+    return rv == TSR_ENOENT ? 0 : rv;
 }

@@ -79,6 +79,7 @@ static void look_run(struct work *work)
     trash_upkeep(c);
     chunks_watch_disks(c);
     (void)disk_take(c, 0);
+    recall_if_due(c);
     atomic_store(&c->space_busy, false);
     chunks_release_holder(c);
 }

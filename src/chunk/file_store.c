@@ -17,8 +17,8 @@
  * because nobody knows which of its names are on disk. Instead each later sync writes the objects
  * of that directory again under new files (`suspect`), until the store is opened again. If the
  * directory is not ours, or if it was unmounted while we run (the identity file is gone), the
- * result is an error and never "not found". Thread: any (disk pool); only atomic counters are
- * shared. */
+ * result is an error and never "not found". A directory that somebody has deleted is made again
+ * while the identity is there. Thread: any (disk pool). */
 #include "chunk/file_store_parts.h"
 
 #include <stdatomic.h>
@@ -27,28 +27,17 @@
 #include <string.h>
 
 #include "tessera/base/assert.h"
+#include "tessera/base/digest.h"
 #include "tessera/base/log.h"
 #include "tessera/base/sparse.h"
 #include "tessera/base/str.h"
-#include "tessera/chunk/owner.h"
-
-#define WAY_OUT                                                                              \
-    "put that file back from a copy. Or rename blobs/ and index/ in data_dir, and the host " \
-    "fetches its images from the others. To keep them, see docs/disks.md"
-
-static const char *const kind_names[2] = {"chunks", "manifests"};
-
-static void dir_path(const struct file_store *fs, enum chunk_kind kind, unsigned n, char *out)
-{
-    snprintf(out, PATH_MAX_BYTES, "%s/%s/%02x", fs->dir, kind_names[kind], n);
-}
 
 void file_store_path(const struct file_store *fs, enum chunk_kind kind, const struct chunk_id *id,
                      char *out)
 {
     char hex[65];
     hex_encode(id->bytes, sizeof id->bytes, hex);
-    snprintf(out, PATH_MAX_BYTES, "%s/%s/%.2s/%s", fs->dir, kind_names[kind], hex, hex);
+    snprintf(out, PATH_MAX_BYTES, "%s/%s/%.2s/%s", fs->dir, file_store_dirs[kind], hex, hex);
 }
 
 int file_store_check(struct file_store *fs)
@@ -106,25 +95,61 @@ static int write_synced(struct file_store *fs, const char *path, const void *dat
     return rv;
 }
 
-static int write_object(struct file_store *fs, enum chunk_kind kind, const struct chunk_id *id,
-                        const void *data, size_t size)
+static int write_via_tmp(struct file_store *fs, const char *path, const void *data, size_t size)
 {
-    char tmp[PATH_MAX_BYTES], path[PATH_MAX_BYTES];
+    char tmp[PATH_MAX_BYTES];
     snprintf(tmp, sizeof tmp, "%s/tmp/%llu", fs->dir, atomic_fetch_add(&fs->tmp_next, 1));
-    file_store_path(fs, kind, id, path);
     int rv = write_synced(fs, tmp, data, size);
     if (rv == 0) {
         rv = fs_rename(fs->fs, tmp, path);
     }
     if (rv != 0) {
         fs_unlink(fs->fs, tmp);
-        if (rv == TSR_EIO) {
-            atomic_store(&fs->refused, true);
-        }
-        return rv == TSR_ENOENT ? TSR_EIO : rv; /* tmp/ is missing: the disk is gone */
     }
-    atomic_fetch_add(&dir_of(fs, kind, id)->changed, 1);
-    return 0;
+    if (rv == TSR_EIO) {
+        atomic_store(&fs->refused, true);
+    }
+    return rv;
+}
+
+int file_store_write(struct file_store *fs, const char *path, const void *data, size_t size)
+{
+    int rv = write_via_tmp(fs, path, data, size);
+    if (rv == TSR_ENOENT) { /* a directory was deleted, or the disk is gone */
+        rv = file_store_mend(fs);
+        rv = rv == 0 ? write_via_tmp(fs, path, data, size) : rv;
+    }
+    return rv == TSR_ENOENT ? TSR_EIO : rv;
+}
+
+static int write_object(struct file_store *fs, enum chunk_kind kind, const struct chunk_id *id,
+                        const void *data, size_t size)
+{
+    char path[PATH_MAX_BYTES];
+    file_store_path(fs, kind, id, path);
+    int rv = file_store_write(fs, path, data, size);
+    if (rv == 0) {
+        atomic_fetch_add(&dir_of(fs, kind, id)->changed, 1);
+        aside_clear(&fs->base, kind, id);
+    }
+    return rv;
+}
+
+static bool has_bytes(struct file_store *fs, const char *path, const void *data, size_t size)
+{
+    struct fs_stat st;
+    char *found = NULL;
+    size_t found_size = 0;
+    int rv = fs_stat(fs->fs, path, &st) == 0 && st.size == (int64_t)size ? TSR_EIO : TSR_ENOENT;
+    for (unsigned i = 0; rv == TSR_EIO && i < READ_ATTEMPTS; i++) {
+        rv = fs_read_file(fs->fs, path, size, &found, &found_size);
+    }
+    if (rv != 0) {
+        return false;
+    }
+    bool same = found_size == size && memcmp(found, data, size) == 0;
+    free(found);
+    return same;
 }
 
 static int store_put(struct chunk_store *s, enum chunk_kind kind, const struct chunk_id *id,
@@ -132,9 +157,8 @@ static int store_put(struct chunk_store *s, enum chunk_kind kind, const struct c
 {
     struct file_store *fs = of(s);
     char path[PATH_MAX_BYTES];
-    struct fs_stat st;
     file_store_path(fs, kind, id, path);
-    if (fs_stat(fs->fs, path, &st) == 0 && st.size == (int64_t)size) {
+    if (!aside_withholds(s, kind, id) && has_bytes(fs, path, data, size)) {
         return 0;
     }
     /* The file system may need more than the bytes, or have a quota that its figures hide. */
@@ -150,14 +174,10 @@ static int store_put(struct chunk_store *s, enum chunk_kind kind, const struct c
 
 /* --- get ------------------------------------------------------------------------------------ */
 
-static int store_open(struct chunk_store *s, enum chunk_kind kind, const struct chunk_id *id,
-                      struct chunk_place *out)
+int file_store_open_path(struct file_store *fs, const char *path, struct chunk_place *out)
 {
-    struct file_store *fs = of(s);
-    char path[PATH_MAX_BYTES];
     struct fs_file *f;
     struct fs_stat st;
-    file_store_path(fs, kind, id, path);
     int rv = fs_open(fs->fs, path, FS_READ, &f);
     if (rv != 0) {
         return rv == TSR_ENOENT ? file_store_absent(fs) : rv;
@@ -174,6 +194,15 @@ static int store_open(struct chunk_store *s, enum chunk_kind kind, const struct 
         .stamp = {st.inode, (uint64_t)st.size, (uint64_t)st.mtime_ns, (uint64_t)st.ctime_ns},
     };
     return 0;
+}
+
+static int store_open(struct chunk_store *s, enum chunk_kind kind, const struct chunk_id *id,
+                      struct chunk_place *out)
+{
+    char path[PATH_MAX_BYTES];
+    file_store_path(of(s), kind, id, path);
+    return aside_withholds(s, kind, id) ? file_store_absent(of(s))
+                                        : file_store_open_path(of(s), path, out);
 }
 
 static void store_close(struct chunk_store *s, struct chunk_place *place)
@@ -214,11 +243,11 @@ static int store_has(struct chunk_store *s, enum chunk_kind kind, const struct c
     char path[PATH_MAX_BYTES];
     struct fs_stat st;
     file_store_path(fs, kind, id, path);
-    int rv = fs_stat(fs->fs, path, &st);
+    int rv = aside_withholds(s, kind, id) ? TSR_ENOENT : fs_stat(fs->fs, path, &st);
     return rv == TSR_ENOENT ? file_store_absent(fs) : rv;
 }
 
-/* --- remove, quarantine --------------------------------------------------------------------- */
+/* --- remove --------------------------------------------------------------------------------- */
 
 static int store_remove(struct chunk_store *s, enum chunk_kind kind, const struct chunk_id *id)
 {
@@ -231,27 +260,7 @@ static int store_remove(struct chunk_store *s, enum chunk_kind kind, const struc
     }
     if (rv == 0) {
         atomic_fetch_add(&dir_of(fs, kind, id)->changed, 1);
-    }
-    return rv;
-}
-
-static int store_quarantine(struct chunk_store *s, enum chunk_kind kind, const struct chunk_id *id)
-{
-    struct file_store *fs = of(s);
-    char path[PATH_MAX_BYTES], target[PATH_MAX_BYTES], hex[65];
-    struct fs_stat st;
-    file_store_path(fs, kind, id, path);
-    hex_encode(id->bytes, sizeof id->bytes, hex);
-    do { /* earlier bad copies stay, for a person to look at */
-        snprintf(target, sizeof target, "%s/quarantine/%s.%llu", fs->dir, hex,
-                 atomic_fetch_add(&fs->quarantine_next, 1));
-    } while (fs_stat(fs->fs, target, &st) == 0);
-    int rv = fs_rename(fs->fs, path, target);
-    if (rv == TSR_ENOENT) {
-        return file_store_absent(fs);
-    }
-    if (rv == 0) {
-        atomic_fetch_add(&dir_of(fs, kind, id)->changed, 1);
+        aside_clear(s, kind, id);
     }
     return rv;
 }
@@ -269,7 +278,9 @@ static int write_again(struct file_store *fs, enum chunk_kind kind, const struct
     if (rv != 0) {
         return rv == TSR_ENOENT ? 0 : rv; /* a removal that must become durable */
     }
-    rv = write_object(fs, kind, id, data, size);
+    struct chunk_id is;
+    digest_of(DIGEST_SHA256, data, size, is.bytes);
+    rv = chunk_id_equal(&is, id) ? write_object(fs, kind, id, data, size) : TSR_EIO;
     free(data);
     return rv;
 }
@@ -283,11 +294,15 @@ static int sync_one_dir(struct file_store *fs, enum chunk_kind kind, unsigned n)
     if ((int)(changed - synced) <= 0) {
         return 0;
     }
-    dir_path(fs, kind, n, path);
+    file_store_dir_path(fs, kind, n, path);
     int rv = fs_sync_dir(fs->fs, path);
+    if (rv == TSR_ENOENT) { /* it is gone with its files, and no sync was tried */
+        (void)file_store_mend(fs);
+        return TSR_EIO;
+    }
     if (rv != 0) {
-        log_error("chunk", "sync of a directory failed dir=%s/%02x error=%s", kind_names[kind], n,
-                  err_name(rv));
+        log_error("chunk", "sync of a directory failed dir=%s/%02x error=%s", file_store_dirs[kind],
+                  n, err_name(rv));
         atomic_store(&d->suspect, true);
         return rv;
     }
@@ -339,7 +354,7 @@ static int each_name(void *arg, const char *name, bool is_dir)
         id.bytes[0] != e->dir) {
         return 0; /* not ours */
     }
-    return e->cb(e->arg, e->kind, &id, 0);
+    return aside_withholds(&e->fs->base, e->kind, &id) ? 0 : e->cb(e->arg, e->kind, &id, 0);
 }
 
 static int store_each(struct chunk_store *s, chunk_store_each_cb cb, void *arg)
@@ -350,7 +365,7 @@ static int store_each(struct chunk_store *s, chunk_store_each_cb cb, void *arg)
         e.kind = order[k];
         for (e.dir = 0; e.dir < DIRS; e.dir++) {
             char path[PATH_MAX_BYTES];
-            dir_path(e.fs, e.kind, e.dir, path);
+            file_store_dir_path(e.fs, e.kind, e.dir, path);
             int rv = fs_list(e.fs->fs, path, each_name, &e);
             if (rv != 0) {
                 return rv == TSR_ENOENT ? TSR_EIO : rv;
@@ -365,6 +380,9 @@ int file_store_probe(struct chunk_store *s)
     char path[PATH_MAX_BYTES];
     snprintf(path, sizeof path, "%s/tmp/probe", of(s)->dir);
     int rv = write_synced(of(s), path, "probe", 5);
+    if (rv == TSR_ENOENT && file_store_mend(of(s)) == 0) {
+        rv = write_synced(of(s), path, "probe", 5);
+    }
     if (rv != TSR_EIO) {
         fs_unlink(of(s)->fs, path);
     }
@@ -408,159 +426,6 @@ static void store_free(struct chunk_store *s)
     free(of(s));
 }
 
-/* --- open ----------------------------------------------------------------------------------- */
-
-static int read_identity(struct file_store *fs, const char *cluster_id, uint64_t host_id,
-                         struct err *err)
-{
-    struct chunk_owner owner;
-    int rv = chunk_owner_read(fs->fs, fs->dir, &owner);
-    if (rv == TSR_ECORRUPT) {
-        return err_set(err, rv, "blobs/identity in data_dir is damaged: " WAY_OUT);
-    }
-    if (rv == 0 && (strcmp(owner.cluster_id, cluster_id) != 0 || owner.host_id != host_id)) {
-        return err_set(err, TSR_ECORRUPT,
-                       "blobs/ in data_dir belongs to host %llu of cluster %.64s, not to this "
-                       "host: mount this host's own disk there",
-                       (unsigned long long)owner.host_id, owner.cluster_id);
-    }
-    if (rv == 0) {
-        memcpy(fs->base.uuid, owner.uuid, sizeof(owner.uuid));
-    }
-    return rv;
-}
-
-static int make_dirs(struct file_store *fs)
-{
-    char path[PATH_MAX_BYTES];
-    static const char *const names[] = {"chunks", "manifests", "tmp", "quarantine", "trash"};
-    size_t count = array_len(names) - (fs->never_sync ? 1 : 0); /* a cache has no trash */
-    for (unsigned i = 0; i < count; i++) {
-        snprintf(path, sizeof path, "%s/%s", fs->dir, names[i]);
-        int rv = fs_mkdir(fs->fs, path);
-        for (unsigned n = 0; rv == 0 && i < 2 && n < DIRS; n++) {
-            char sub[PATH_MAX_BYTES];
-            dir_path(fs, (enum chunk_kind)i, n, sub);
-            rv = fs_mkdir(fs->fs, sub);
-        }
-        if (rv == 0 && i < 2) {
-            rv = fs_sync_dir(fs->fs, path);
-        }
-        if (rv != 0) {
-            return rv;
-        }
-    }
-    return fs_sync_dir(fs->fs, fs->dir);
-}
-
-int file_store_mend(struct file_store *fs)
-{
-    return file_store_check(fs) == 0 ? make_dirs(fs) : TSR_EIO;
-}
-
-static int note_leftover(void *arg, const char *name, bool is_dir)
-{
-    struct file_store *fs = arg;
-    char path[PATH_MAX_BYTES];
-    snprintf(path, sizeof path, "%s/tmp/%s", fs->dir, name);
-    return is_dir ? 0 : fs_unlink(fs->fs, path);
-}
-
-/* Chunks or manifests without an identity file belong to somebody else, or to a half-restored
- * disk. */
-static int check_fresh(struct file_store *fs, struct err *err)
-{
-    char path[PATH_MAX_BYTES];
-    struct fs_stat st;
-    snprintf(path, sizeof path, "%s/quarantine", fs->dir);
-    if (fs_stat(fs->fs, path, &st) == 0) {
-        return err_set(err, TSR_ECORRUPT,
-                       "blobs/ in data_dir has data, but no file identity: " WAY_OUT);
-    }
-    return 0;
-}
-
-/* Syncs the directory's own name, and the names of parents that were made with it. Parents that
- * belong to others may refuse, but they existed before. */
-static int sync_parents(struct file_store *fs)
-{
-    char path[PATH_MAX_BYTES];
-    str_copy(path, sizeof path, fs->dir);
-    for (char *slash = strrchr(path, '/'); slash != NULL; slash = strrchr(path, '/')) {
-        bool root = slash == path;
-        slash[root ? 1 : 0] = '\0';
-        int rv = fs_sync_dir(fs->fs, path);
-        if (rv != 0 && rv != TSR_EFORBIDDEN) {
-            return rv;
-        }
-        if (root) {
-            return 0;
-        }
-    }
-    int rv =
-        fs_sync_dir(fs->fs, "."); /* a relative path: its first name is in the working directory */
-    return rv == TSR_EFORBIDDEN ? 0 : rv;
-}
-
-int file_store_claim(struct chunk_store *s, const char *cluster_id, uint64_t host_id)
-{
-    int rv = sync_parents(of(s));
-    return rv == 0 ? chunk_owner_write(of(s)->fs, of(s)->dir, cluster_id, host_id, s->uuid) : rv;
-}
-
-int file_store_prepare(struct chunk_store *s)
-{
-    struct file_store *fs = of(s);
-    char tmp[PATH_MAX_BYTES];
-    snprintf(tmp, sizeof tmp, "%s/tmp", fs->dir);
-    for (unsigned i = 0; i < 2 * DIRS; i++) { /* earlier changes may not be on disk yet */
-        atomic_fetch_add(&fs->dirs[i / DIRS][i % DIRS].changed, 1);
-    }
-    int rv = make_dirs(fs);
-    aside_load(s);
-    return rv == 0 ? fs_list(fs->fs, tmp, note_leftover, fs) : rv;
-}
-
-int file_store_erase(struct chunk_store *s)
-{
-    static const char *const names[] = {"chunks", "manifests", "quarantine",
-                                        "trash",  "tmp",       "identity"};
-    char path[PATH_MAX_BYTES];
-    int rv = file_store_check(of(s));
-    if (rv == 0) {
-        (void)aside_evict(&s, 1, INT64_MAX);
-    }
-    for (unsigned i = 0; rv == 0 && i < 2 * DIRS + array_len(names); i++) {
-        if (i < 2 * DIRS) {
-            dir_path(of(s), (enum chunk_kind)(i / DIRS), i % DIRS, path);
-        } else {
-            snprintf(path, sizeof path, "%s/%s", of(s)->dir, names[i - 2 * DIRS]);
-        }
-        rv = fs_unlink(of(s)->fs, path);
-        rv = rv == TSR_ENOENT ? 0 : rv;
-    }
-    return rv;
-}
-
-static int open_dir(struct file_store *fs, const char *cluster_id, uint64_t host_id,
-                    struct err *err)
-{
-    int rv = fs_mkdirs(fs->fs, fs->dir);
-    if (rv != 0) {
-        return err_set(err, rv, "cannot create the image directory: %s", err_text(rv));
-    }
-    rv = read_identity(fs, cluster_id, host_id, err);
-    if (rv == TSR_ENOENT) {
-        rv = check_fresh(fs, err);
-        rv = rv == 0 ? file_store_claim(&fs->base, cluster_id, host_id) : rv;
-    }
-    rv = rv == 0 ? file_store_prepare(&fs->base) : rv;
-    if (rv != 0 && (err == NULL || err->code != rv)) {
-        err_set(err, rv, "image directory cannot be opened: %s", err_text(rv));
-    }
-    return rv;
-}
-
 static const struct chunk_store_ops file_store_ops = {
     .put = store_put,
     .get = chunk_store_get,
@@ -570,7 +435,9 @@ static const struct chunk_store_ops file_store_ops = {
     .has = store_has,
     .remove = store_remove,
     .discard = aside_discard,
-    .quarantine = store_quarantine,
+    .quarantine = aside_quarantine,
+    .find = aside_find,
+    .may_find = aside_may_find,
     .sync = store_sync,
     .each = store_each,
     .stats = store_stats,
@@ -606,7 +473,7 @@ int file_store_open(struct fs *fs, const char *dir, const char *cluster_id, uint
     if (store == NULL) {
         return err_set(err, TSR_ENOMEM, "out of memory");
     }
-    int rv = open_dir(of(store), cluster_id, host_id, err);
+    int rv = file_store_open_dir(of(store), cluster_id, host_id, err);
     if (rv != 0) {
         store_free(store);
         return rv;

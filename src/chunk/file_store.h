@@ -5,6 +5,7 @@
 #include "tessera/chunk/owner.h"
 
 enum { PATH_MAX_BYTES = 1024, IDENTITY_MAX = 512, OBJECT_MAX = 16 * 1024 * 1024 + 64 };
+enum { READ_ATTEMPTS = 3 }; /* one failed read is no evidence against a file */
 
 /* Does not touch the disk. NULL: out of memory. */
 struct chunk_store *file_store_new(struct fs *fs, const char *dir, const uint8_t uuid[16]);
@@ -14,9 +15,12 @@ void file_store_never_sync(struct chunk_store *s);
 int file_store_claim(struct chunk_store *s, const char *cluster_id, uint64_t host_id);
 /* Makes the directories, empties tmp/, and forgets which names were synced. */
 int file_store_prepare(struct chunk_store *s);
+/* Makes directories again that somebody has deleted. True: objects may have gone with them. */
+bool file_store_tend(struct chunk_store *s);
 /* Writes, syncs and removes a small file. */
 int file_store_probe(struct chunk_store *s);
-/* Removes the directories and the identity of a store without objects. Bad copies prevent that. */
+/* Removes the directories and the identity of a store without objects. Bad copies and trash prevent
+ * that. */
 int file_store_erase(struct chunk_store *s);
 /* The call `get` of any store, made of `open` and `read`. */
 long chunk_store_get(struct chunk_store *s, enum chunk_kind kind, const struct chunk_id *id,

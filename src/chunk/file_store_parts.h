@@ -1,5 +1,5 @@
 /* What the files of the file store share: file_store.c has the objects under their final names,
- * and aside.c those in trash/ and quarantine/. */
+ * aside.c those that are set aside, and file_store_dirs.c the directories. */
 #ifndef CHUNK_FILE_STORE_PARTS_H
 #define CHUNK_FILE_STORE_PARTS_H
 
@@ -9,7 +9,7 @@
 #include "chunk/file_store.h"
 #include "tessera/base/assert.h"
 
-enum { DIRS = 256 };
+enum { DIRS = 256, TOP_DIRS = 5 };
 
 struct dir_state {
     atomic_uint changed; /* names that were added or removed */
@@ -23,9 +23,9 @@ struct file_store {
     char dir[512];
     bool never_sync;
     atomic_ullong tmp_next;
-    atomic_ullong quarantine_next;
     atomic_bool refused;            /* the last write failed, and not because there is no room */
     struct dir_state dirs[2][DIRS]; /* by kind */
+    atomic_ullong layout;           /* a sum over the stamps of chunks/ and manifests/ */
     struct aside aside;
 };
 
@@ -47,6 +47,14 @@ void file_store_path(const struct file_store *fs, enum chunk_kind kind, const st
 int file_store_check(struct file_store *fs);
 /* The result for a file that was not found: TSR_ENOENT while the disk is ours, else TSR_EIO. */
 int file_store_absent(struct file_store *fs);
+int file_store_open_path(struct file_store *fs, const char *path, struct chunk_place *out);
+/* Writes a file in tmp/, syncs it, and renames it to @path. */
+int file_store_write(struct file_store *fs, const char *path, const void *data, size_t size);
+
+extern const char *const file_store_dirs[TOP_DIRS]; /* the first two are those of the kinds */
+void file_store_dir_path(const struct file_store *fs, enum chunk_kind kind, unsigned n, char *out);
+int file_store_open_dir(struct file_store *fs, const char *cluster_id, uint64_t host_id,
+                        struct err *err);
 /* Makes the directories that are missing, if the disk is ours. */
 int file_store_mend(struct file_store *fs);
 

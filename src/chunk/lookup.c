@@ -26,7 +26,7 @@ static int manifest_has(struct chunks *c, const struct chunk_id *id)
     if (rv == 0 && row.state != ROW_NORMAL) {
         rv = TSR_ENOENT;
     }
-    return rv == 0 ? c->store->ops->has(c->store, CHUNK_MANIFEST, id) : rv;
+    return rv == 0 ? recall_has(c, CHUNK_MANIFEST, id) : rv;
 }
 
 REQ_TYPE(manifest_has)
@@ -122,10 +122,9 @@ static int list_ids(struct chunk_req *req, enum index_db db)
 static int keep_those_on_disk(struct chunk_req *req)
 {
     struct chunk_list *out = list_of(req);
-    struct chunk_store *store = req->chunks->store;
     size_t kept = 0;
     for (size_t i = 0; i < out->count; i++) {
-        int rv = store->ops->has(store, CHUNK_MANIFEST, &out->ids[i]);
+        int rv = recall_has(req->chunks, CHUNK_MANIFEST, &out->ids[i]);
         if (rv == 0) {
             out->ids[kept++] = out->ids[i];
         } else if (rv != TSR_ENOENT) {

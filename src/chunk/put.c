@@ -132,7 +132,8 @@ void chunk_put(struct chunks *c, struct chunk_put *req)
 
 REQ_TYPE(have)
 
-/* Reserves the chunks that have a row. Until the disk was asked, `present` means "has a row". */
+/* Reserves the chunks that have a row or are set aside. Until the disk was asked, `present` means
+ * "is reserved". */
 static int have_step(struct chunk_req *req, void *txn)
 {
     struct chunk_have *have = have_of(req);
@@ -145,6 +146,9 @@ static int have_step(struct chunk_req *req, void *txn)
         if (rv == TSR_ENOENT && chunks_several(req->chunks)) { /* its disk may have just come */
             struct chunk_store *store = req->chunks->store;
             rv = store->ops->has(store, CHUNK_DATA, &have->ids[i]) == 0 ? 0 : rv;
+        }
+        if (rv == TSR_ENOENT && recall_may_find(req->chunks, CHUNK_DATA, &have->ids[i])) {
+            rv = 0;
         }
         if (rv == 0) {
             rv = index_reserve_chunk(&ix, have->session, &have->ids[i], &deleting);

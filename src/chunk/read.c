@@ -8,15 +8,17 @@
  * If the digest differs, the copy goes to the quarantine, the index notes the chunk as lost, and
  * the result is TSR_ECORRUPT. If the file is gone although a manifest needs it, the chunk is lost
  * as well, with TSR_ENOENT. A lost chunk comes back when a reader or the replicator fetches it from
- * a peer.
+ * a peer, or when a good copy turns up among the files that are set aside (recall.c).
  *
  * One failed call of the disk is no evidence against a file, so each is tried READ_ATTEMPTS times.
- * A copy counts as bad only if all attempts fail while the disk reads something else. */
+ * If all fail while the disk reads something else, the chunk counts as lost, so that it is
+ * repaired. But its file stays, and counts again as soon as it can be read. */
 #include "chunk/chunks.h"
 
 #include <stdlib.h>
 #include <string.h>
 
+#include "chunk/file_store.h"
 #include "tessera/base/log.h"
 #include "tessera/base/metric.h"
 #include "tessera/sys/file_cache.h"
@@ -24,9 +26,8 @@
 enum {
     VERIFIED_MINUTES = 24 * 60,
     WARM_MIB = 32 * 1024, /* a chunk counts as in use until this much else has been read */
-    READ_ATTEMPTS = 3,
-    READ_PAUSE_MS = 100, /* before the second attempt, and four times that before the third */
-    SCRATCH = 64 * 1024, /* on the stack of the disk thread */
+    READ_PAUSE_MS = 100,  /* before the second attempt, and four times that before the third */
+    SCRATCH = 64 * 1024,  /* on the stack of the disk thread */
 };
 
 /* A path to the disk may be down for a moment. Nobody waits for a disk that is known to be gone. */
@@ -37,8 +38,8 @@ static void pause_before(struct chunks *c, unsigned attempt)
     }
 }
 
-static int open_object(struct chunks *c, enum chunk_kind kind, const struct chunk_id *id,
-                       struct chunk_place *out)
+static int open_in_place(struct chunks *c, enum chunk_kind kind, const struct chunk_id *id,
+                         struct chunk_place *out)
 {
     int rv = TSR_EIO;
     for (unsigned i = 0; rv == TSR_EIO && i < READ_ATTEMPTS; i++) {
@@ -46,6 +47,14 @@ static int open_object(struct chunks *c, enum chunk_kind kind, const struct chun
         rv = c->store->ops->open(c->store, kind, id, out);
     }
     return rv;
+}
+
+static int open_object(struct chunks *c, enum chunk_kind kind, const struct chunk_id *id,
+                       struct chunk_place *out)
+{
+    bool aside = recall_may_find(c, kind, id);
+    int rv = open_in_place(c, kind, id, out);
+    return rv == TSR_ENOENT && aside ? recall_open(c, kind, id, out) : rv;
 }
 
 static long read_range(struct chunks *c, const struct chunk_place *place, void *data, size_t size,
@@ -101,7 +110,7 @@ static int verified_or_not(struct chunks *c, const struct chunk_id *id,
 bool chunk_is_verified(struct chunks *c, const struct chunk_id *id)
 {
     struct chunk_place place;
-    if (open_object(c, CHUNK_DATA, id, &place) != 0) {
+    if (open_in_place(c, CHUNK_DATA, id, &place) != 0) {
         return false;
     }
     bool verified =
@@ -178,18 +187,27 @@ bool chunk_is_needed(struct chunks *c, const struct chunk_id *id, bool known)
     return rv == 0 && row.refs > 0 && (known || !row.lost);
 }
 
-int chunk_quarantine(struct chunks *c, const struct chunk_id *id)
+static int set_aside(struct chunks *c, enum chunk_kind kind, const struct chunk_id *id)
 {
-    if (chunk_is_verified(c, id)) {
-        return 0; /* a put has replaced the bad file while we were reading it */
-    }
     char hex[65];
     hex_encode(id->bytes, 32, hex);
-    int rv = c->store->ops->quarantine(c->store, CHUNK_DATA, id);
+    int rv = c->store->ops->quarantine(c->store, kind, id);
+    if (rv == TSR_EEXIST) {
+        return 0; /* the error has passed, or a put has replaced the file */
+    }
     chunks_note_bad(c);
-    log_error("chunk", "bad copy quarantined chunk=%s result=%s", hex,
-              rv == 0 ? "ok" : err_name(rv));
+    if (kind == CHUNK_DATA) {
+        log_error("chunk", "bad copy quarantined chunk=%s result=%s", hex,
+                  rv == 0 ? "ok" : err_name(rv));
+    } else {
+        log_error("chunk", "bad manifest quarantined manifest=%s", hex);
+    }
     return rv;
+}
+
+int chunk_quarantine(struct chunks *c, const struct chunk_id *id)
+{
+    return set_aside(c, CHUNK_DATA, id);
 }
 
 void chunk_read_failed(struct chunk_req *req, const struct chunk_id *id, int rv)
@@ -421,11 +439,7 @@ int manifest_load(struct chunks *c, const struct chunk_id *id, struct manifest *
 
 int manifest_quarantine(struct chunks *c, const struct chunk_id *id)
 {
-    char hex[65];
-    hex_encode(id->bytes, 32, hex);
-    chunks_note_bad(c);
-    log_error("chunk", "bad manifest quarantined manifest=%s", hex);
-    return c->store->ops->quarantine(c->store, CHUNK_MANIFEST, id);
+    return set_aside(c, CHUNK_MANIFEST, id);
 }
 
 int manifest_read(struct chunks *c, const struct chunk_id *id, struct manifest *out)

@@ -2,16 +2,35 @@
 #ifndef CHUNK_RECALL_H
 #define CHUNK_RECALL_H
 
+#include <stdatomic.h>
+
 #include "tessera/chunk.h"
 
 struct recall {
-    uint64_t due_ms;
+    atomic_bool running;
+    atomic_bool wanted;  /* something has come back, and the index must learn of it */
+    atomic_bool recount; /* files may be gone that the index does not know as lost */
+    /* These belong to whoever has set `running`. */
+    bool waiting; /* the last pass left a manifest that may still come back */
+    uint64_t due_ms, pause_ms, losses_seen;
 };
+
+/* recall.c. Only recall_open and recall_has block. */
+/* Ask this before you look under the final name, because the file may be on its way there. */
+bool recall_may_find(struct chunks *c, enum chunk_kind kind, const struct chunk_id *id);
+/* Opens an object that was not under its final name, and puts it back there if this host needs it.
+ * Otherwise the place is `doubtful`. */
+int recall_open(struct chunks *c, enum chunk_kind kind, const struct chunk_id *id,
+                struct chunk_place *out);
+/* The store's `has`, after an attempt to put the object back. */
+int recall_has(struct chunks *c, enum chunk_kind kind, const struct chunk_id *id);
+/* Begins a pass over what is lost, if there is a reason. */
+void recall_if_due(struct chunks *c);
 
 /* trash.c */
 /* Tells the disks how much of their space the trash must leave free. */
 void trash_set_reserve(struct chunks *c);
-/* Blocking, every few seconds: notices what others did to the trash, and keeps space free. */
+/* Blocking, every few seconds: notices what others did to the folders, and keeps space free. */
 void trash_upkeep(struct chunks *c);
 
 #endif

@@ -11,7 +11,7 @@
 #include "tessera/chunk/trash.h"
 
 enum { SHELF_ROWS = 256, SHELF_NAME = 128 };
-enum shelf_type { SHELF_TRASH, SHELF_QUARANTINE };
+enum shelf_type { SHELF_TRASH, SHELF_QUARANTINE, SHELF_WITHHELD /* these keep their names */ };
 
 /* An object may have several. Names in the quarantine have no kind and no size. */
 struct shelf_item {

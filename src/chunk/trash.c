@@ -5,6 +5,7 @@
 
 #include "chunk/chunks.h"
 #include "chunk/disks/set.h"
+#include "tessera/base/log.h"
 
 static size_t working(struct chunks *c, struct chunk_store *out[DISKS_MAX])
 {
@@ -46,6 +47,20 @@ void chunks_trash_mark(struct chunks *c, const struct chunk_trash_entry *entries
     }
 }
 
+void chunks_trash_yield(struct chunks *c, uint64_t device, int64_t bytes)
+{
+    struct chunk_store *stores[DISKS_MAX];
+    size_t count = working(c, stores), same = 0;
+    for (size_t i = 0; i < count; i++) {
+        if (aside_trash_bytes(stores[i]) > 0 && aside_is_on(stores[i], device)) {
+            stores[same++] = stores[i];
+        }
+    }
+    if (same > 0) {
+        aside_make_room(stores, same, bytes);
+    }
+}
+
 void trash_set_reserve(struct chunks *c)
 {
     struct chunk_store *stores[DISKS_MAX];
@@ -59,6 +74,14 @@ void trash_upkeep(struct chunks *c)
     struct chunk_store *stores[DISKS_MAX];
     for (size_t i = working(c, stores); i > 0 && disk_is_fine(c) && !c->closing; i--) {
         aside_upkeep(stores[i - 1]);
+        if (!file_store_tend(stores[i - 1])) {
+            continue;
+        }
+        log_warn("chunk", "folders with image data were deleted or changed, so all is checked");
+        if (chunks_several(c)) {
+            disks_recheck(c->disks, stores[i - 1]);
+        }
+        c->recall.recount = true;
     }
 }
 
@@ -112,7 +135,7 @@ static bool is_lacked(struct chunks *c, const struct chunk_trash_entry *e)
 {
     bool needed =
         e->kind == CHUNK_DATA ? chunk_is_needed(c, &e->id, true) : chunk_manifest_here(c, &e->id);
-    return needed && c->store->ops->has(c->store, e->kind, &e->id) != 0;
+    return needed && recall_has(c, e->kind, &e->id) != 0;
 }
 
 static void purge_run(struct work *work)

@@ -38,7 +38,7 @@ static int check_size(struct chunk_req *req)
     struct chunk_place place;
     int rv = store->ops->open(store, CHUNK_DATA, &check->id, &place);
     if (rv != 0) {
-        return rv;
+        return rv == TSR_ENOENT ? chunk_look(req->chunks, &check->id, true) : rv;
     }
     bool other = check->size != 0 && place.size != check->size;
     store->ops->close(store, &place);

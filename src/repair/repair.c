@@ -24,6 +24,7 @@
 #include "tessera/base/log.h"
 #include "tessera/base/map.h"
 #include "tessera/chunk/disks.h"
+#include "tessera/chunk/trash.h"
 
 enum {
     LANES = 4,
@@ -71,6 +72,7 @@ struct repair {
     uint64_t claim;   /* this repair's part of *o.claimed */
     uint64_t partial; /* this repair's part of stats->partial_bytes */
     bool fetches, fetched_any;
+    int64_t trash_bytes;  /* of this host, when the repair began */
     int gap;              /* why the first chunk failed that the repair has skipped */
     unsigned unreachable; /* how many chunks in a row waited for a host that does not answer */
 };
@@ -138,8 +140,10 @@ static void end(struct repair *r, int status)
     note_partial(r, 0);
     *r->o.lost = status != 0 && r->sources.nowhere && !r->sources.hidden;
     claim(r, 0);
-    if (status == TSR_ENOSPC && r->fetches) {
-        uint64_t bytes = missing_bytes(r); /* it seemed to fit */
+    if (status == TSR_ENOSPC && (r->fetches || r->missing_count == 0)) {
+        /* It seemed to fit. What came out of the trash returns there, and counts as room again. */
+        int64_t taken = r->trash_bytes - chunks_trash_bytes(r->o.ctx->chunks);
+        uint64_t bytes = missing_bytes(r) + (taken > 0 ? (uint64_t)taken : 0);
         *r->o.lacking = bytes + bytes / 8;
     }
     struct repair_kept *kept = r->o.kept;
@@ -558,6 +562,7 @@ int repair_start(const struct repair_options *options, struct repair **out)
         return TSR_ENOMEM;
     }
     r->o = *options;
+    r->trash_bytes = chunks_trash_bytes(r->o.ctx->chunks);
     r->o.hosts = NULL; /* the array is only valid during the call */
     sources_init(&r->sources, options->ctx->self, options->hosts, options->host_count);
     r->sources.others = options->others < r->sources.count ? options->others : r->sources.count;

@@ -95,12 +95,16 @@ class FaultyDisk(LoopDisk):
     def fail(self):
         self.fails.touch()
 
+    def fail_reads(self):
+        pathlib.Path(self.image + ".unreadable").touch()
+
     def hang(self):
         self.hangs.touch()
 
     def heal(self):
         self.fails.unlink(missing_ok=True)
         self.hangs.unlink(missing_ok=True)
+        pathlib.Path(self.image + ".unreadable").unlink(missing_ok=True)
 
 
 def serve(image, mount):
@@ -123,6 +127,8 @@ def serve(image, mount):
 
         def read(self, path, size, offset, fh):
             obey()
+            if os.path.exists(image + ".unreadable"):
+                raise fusepy.FuseOSError(errno.EIO)
             return os.pread(fd, size, offset)
 
         def write(self, path, data, offset, fh):

@@ -81,6 +81,7 @@ struct disk_info {
     bool refetching;                   /* it has failed, and repairs no longer wait for it */
     uint64_t failed_ms, refetch_in_ms; /* for how long it has failed; how long repairs still wait */
     int64_t total_bytes, free_bytes;   /* of its file system, as last seen */
+    int64_t trash_bytes;               /* these count as free */
     uint64_t chunks;                   /* as last seen; 0 if it was not read since the start */
     uint64_t errors;                   /* failed calls and bad copies since the start */
     uint64_t scrubbed_chunks, scrubbed_bytes; /* in the latest pass, since the start */

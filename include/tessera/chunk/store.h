@@ -20,8 +20,12 @@ struct chunk_place { /* where a stored object's bytes are, for sendfile; fd < 0 
     uint64_t stamp[4]; /* inode, size, mtime, ctime: changes when somebody changes the file */
     bool uncached;     /* set by the caller: `read` should bypass the page cache */
     struct chunk_store *store; /* of the disk that has it */
-    bool doubtful;             /* that disk has failed: the copy may be read, but does not count */
+    /* The copy may be read, but does not count: that disk has failed, or it is set aside. */
+    bool doubtful;
+    bool was_withheld; /* `find` has taken back a file that could not be read earlier */
 };
+/* Tells whether an object is needed here. No discard of it runs meanwhile. */
+typedef bool (*chunk_store_need_cb)(void *arg, enum chunk_kind kind, const struct chunk_id *id);
 enum chunk_disk {
     CHUNK_DISK_FINE,
     CHUNK_DISK_GONE,     /* not mounted, or another disk is in its place */
@@ -35,7 +39,7 @@ typedef int (*chunk_store_each_cb)(void *arg, enum chunk_kind kind, const struct
                                    size_t size);
 struct chunk_store_ops {
     /* When it returns 0, the object is complete under its final name, and `sync` makes that
-     * durable. An object that exists already is not written again. */
+     * durable. A file that is there already stays only if it has exactly these bytes. */
     int (*put)(struct chunk_store *s, enum chunk_kind kind, const struct chunk_id *id,
                const void *data, size_t size);
     long (*get)(struct chunk_store *s, enum chunk_kind kind, const struct chunk_id *id, void *data,
@@ -54,8 +58,17 @@ struct chunk_store_ops {
      * room is needed. TSR_ENOENT. */
     int (*discard)(struct chunk_store *s, enum chunk_kind kind, const struct chunk_id *id,
                    int64_t due_s);
-    /* Moves a bad copy aside ("quarantine/<id>.<n>"). */
+    /* Hashes a suspect copy. One with wrong bytes moves to quarantine/. One that cannot be read or
+     * moved is withheld: it stays where it is, and counts as absent until `find` or `put` has seen
+     * the right bytes. TSR_EEXIST: it is good. TSR_ENOENT. */
     int (*quarantine)(struct chunk_store *s, enum chunk_kind kind, const struct chunk_id *id);
+    /* Like `open`, for a copy that is set aside: withheld, in the trash or in the quarantine. It is
+     * hashed first. If @need says so, it goes back to its final name, durably. Otherwise, or if
+     * that fails, it stays and is `doubtful`. */
+    int (*find)(struct chunk_store *s, enum chunk_kind kind, const struct chunk_id *id,
+                chunk_store_need_cb need, void *arg, struct chunk_place *out);
+    /* Whether `find` knows a file of that name. This does not block. */
+    bool (*may_find)(struct chunk_store *s, enum chunk_kind kind, const struct chunk_id *id);
     /* Makes these objects durable. It syncs each file and each directory once. */
     int (*sync)(struct chunk_store *s, enum chunk_kind kind, const struct chunk_id *ids,
                 size_t count);

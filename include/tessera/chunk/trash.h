@@ -18,6 +18,9 @@ int64_t chunks_trash_now_s(struct chunks *c);
 int64_t chunks_trash_later_s(struct chunks *c);
 /* What the trashes of the working disks hold. Any thread, without waiting for a disk. */
 int64_t chunks_trash_bytes(struct chunks *c);
+/* Blocking: purges the trash on the file system @device (of struct fs_space) until @bytes are free
+ * there beside the reserve, for somebody who writes other files to it. */
+void chunks_trash_yield(struct chunks *c, uint64_t device, int64_t bytes);
 
 /* Lists the entries on working disks whose time has come, each once, ordered by id and kind. The
  * list has ended when count < capacity. */

@@ -51,21 +51,13 @@ static int64_t size_of(const struct write *w)
 
 /* --- on a disk thread ----------------------------------------------------------------------- */
 
-/* A put would leave a torn file of the right size in place. */
-static int replace(struct chunk_store *s, enum chunk_kind kind, const struct chunk_id *id,
-                   const void *data, size_t size)
-{
-    int rv = s->ops->remove(s, kind, id);
-    return rv == 0 || rv == TSR_ENOENT ? s->ops->put(s, kind, id, data, size) : rv;
-}
-
 static int put_manifest(struct chunk_store *s, const struct manifest *m)
 {
     struct chunk_id id;
     char *data = NULL;
     size_t size;
     int rv = manifest_encode(m, &data, &size, &id);
-    rv = rv == 0 ? replace(s, CHUNK_MANIFEST, &id, data, size) : rv;
+    rv = rv == 0 ? s->ops->put(s, CHUNK_MANIFEST, &id, data, size) : rv;
     free(data);
     return rv;
 }
@@ -83,7 +75,7 @@ static int put(struct turn *t, struct chunk_store *s)
     if (w->chunk == NULL) {
         return put_manifest(s, &w->copy->manifest);
     }
-    int rv = replace(s, CHUNK_DATA, &w->blob->id, w->chunk->data, w->chunk->size);
+    int rv = s->ops->put(s, CHUNK_DATA, &w->blob->id, w->chunk->data, w->chunk->size);
     if (rv == 0 && s->ops->open(s, CHUNK_DATA, &w->blob->id, &place) == 0) {
         memcpy(t->verified.stamp, place.stamp, sizeof place.stamp);
         t->verified.until_ms = t->begun_ms + WRITTEN_TRUST_MS;

@@ -17,6 +17,14 @@ static bool is_claimed(struct disks *set, const struct chunk_id *id)
     return false;
 }
 
+bool disks_claimed(struct disks *set, const struct chunk_id *id)
+{
+    pthread_mutex_lock(&set->lock);
+    bool claimed = is_claimed(set, id);
+    pthread_mutex_unlock(&set->lock);
+    return claimed;
+}
+
 void disks_claim(struct disks *set, struct claim *claim, const struct chunk_id *id)
 {
     *claim = (struct claim){.id = *id};
@@ -232,4 +240,36 @@ int disk_scan(struct disks *set, struct disk *disk, bool in_use)
     }
     free_contents(&scan.found);
     return rv;
+}
+
+static void recheck(struct disks *set, struct disk *disk)
+{
+    struct buf names = {0};
+    struct claim claim;
+    struct chunk_id id;
+    for (unsigned i = 0; i < 2 * SHARDS; i++) {
+        enum chunk_kind kind = i / SHARDS;
+        (void)disks_names(set, kind, i % SHARDS, &names);
+        while (names_pop(&names, &id) && disk->health == DISK_OK) {
+            disks_claim(set, &claim, &id);
+            if (disk_has(set, disk, kind, &id) &&
+                disk->store->ops->has(disk->store, kind, &id) == TSR_ENOENT) {
+                disk_forget(set, disk, kind, &id);
+            }
+            disks_release(set, &claim);
+        }
+    }
+    buf_free(&names);
+    disks_note_change(set);
+}
+
+void disks_recheck(struct disks *set, const struct chunk_store *store)
+{
+    struct disk_group all;
+    disks_members(set, &all);
+    for (size_t i = 0; i < all.count; i++) {
+        if (all.at[i]->store == store) {
+            recheck(set, all.at[i]);
+        }
+    }
 }

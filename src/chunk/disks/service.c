@@ -139,6 +139,7 @@ static void describe(struct disks *set, const struct disk *disk, struct disk_inf
         .refetching = disk->refetching,
         .total_bytes = disk->total,
         .free_bytes = disk->available,
+        .trash_bytes = disk->listed ? aside_trash_bytes(disk->store) : 0,
         .chunks = disk->counts[CHUNK_DATA],
         .errors = disk->errors,
         .scrubbed_chunks = disk->scrubbed_chunks,

@@ -113,6 +113,7 @@ struct claim {
     struct chunk_id id;
 };
 void disks_claim(struct disks *set, struct claim *claim, const struct chunk_id *id);
+bool disks_claimed(struct disks *set, const struct chunk_id *id);
 void disks_release(struct disks *set, struct claim *claim);
 void disks_members(struct disks *set, struct disk_group *out);
 bool disk_group_has(const struct disk_group *group, const struct disk *disk);
@@ -134,6 +135,8 @@ int disks_names(struct disks *set, enum chunk_kind kind, unsigned shard, struct 
 bool names_pop(struct buf *names, struct chunk_id *out);
 /* Reads what is on the disk. With @in_use, other threads may be adding to it. */
 int disk_scan(struct disks *set, struct disk *disk, bool in_use);
+/* Forgets the objects that are no longer on the disk with this store. */
+void disks_recheck(struct disks *set, const struct chunk_store *store);
 
 /* store.c. The caller has claimed the name of an object. */
 extern const struct chunk_store_ops disks_ops;
@@ -147,10 +150,19 @@ int disks_write(struct disks *set, enum chunk_kind kind, const struct chunk_id *
                 const void *data, size_t size, struct disk **out);
 int disk_remove(struct disks *set, struct disk *disk, enum chunk_kind kind,
                 const struct chunk_id *id);
+/* Completes a place that the store of @disk has opened. */
+void disk_sign(const struct disk *disk, struct chunk_place *place);
 /* Returns @rv, or TSR_EIO if no disk works. */
 int disks_unless_all_failed(struct disks *set, int rv);
 
 /* trashes.c */
+int disks_find(struct chunk_store *s, enum chunk_kind kind, const struct chunk_id *id,
+               chunk_store_need_cb need, void *arg, struct chunk_place *out);
+bool disks_may_find(struct chunk_store *s, enum chunk_kind kind, const struct chunk_id *id);
+/* A good copy was written, so the files that other disks withhold go to their quarantine. */
+void disks_give_up(struct disks *set, enum chunk_kind kind, const struct chunk_id *id);
+/* Moves one file out of the trash of a disk that is being drained. TSR_EEOF: there is none. */
+int disks_drain_trash(struct disks *set);
 int disks_discard(struct disks *set, enum chunk_kind kind, const struct chunk_id *id,
                   int64_t due_s);
 /* The bytes in the trash of @disk, and of the working disks on the same file system @device. */

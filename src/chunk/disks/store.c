@@ -72,6 +72,9 @@ static int quarantine_copy(struct disks *set, struct disk *disk, enum chunk_kind
 {
     disk->errors++;
     int rv = disk->health == DISK_OK ? disk->store->ops->quarantine(disk->store, kind, id) : 0;
+    if (rv == TSR_EEXIST) {
+        return TSR_EIO; /* two reads have given different answers */
+    }
     if (rv == 0 || rv == TSR_ENOENT || disk_is_to_blame(set, disk, rv)) {
         disk_forget(set, disk, kind, id);
         return 0;
@@ -120,11 +123,13 @@ static int set_quarantine(struct chunk_store *s, enum chunk_kind kind, const str
     struct disk_group holders;
     struct claim claim;
     struct buf data = {0};
+    size_t good = 0;
     int rv = 0;
     disks_claim(of(s), &claim, id);
     disks_holders(of(s), kind, id, &holders);
     for (size_t i = 0; rv == 0 && i < holders.count; i++) {
         rv = read_copy(holders.at[i], kind, id, &data);
+        good += rv == 0;
         if (disk_is_to_blame(of(s), holders.at[i], rv)) {
             rv = 0;
         } else if (rv == TSR_ECORRUPT || rv == TSR_EIO || rv == TSR_ENOENT) {
@@ -133,7 +138,7 @@ static int set_quarantine(struct chunk_store *s, enum chunk_kind kind, const str
     }
     disks_release(of(s), &claim);
     buf_free(&data);
-    return rv;
+    return good > 0 && good == holders.count ? TSR_EEXIST : rv;
 }
 
 /* --- put ------------------------------------------------------------------------------------ */
@@ -213,18 +218,15 @@ static int write_chunk(struct disks *set, const struct chunk_id *id, const void 
 static int write_manifest(struct disks *set, const struct chunk_id *id, const void *data,
                           size_t size, struct disk **out)
 {
-    struct disk_group all, holders;
+    struct disk_group all;
     int result = TSR_EIO;
     disks_members(set, &all);
-    disks_holders(set, CHUNK_MANIFEST, id, &holders);
     for (size_t i = 0; i < all.count; i++) {
         struct disk *disk = all.at[i];
         if (!disk_takes(set, disk, CHUNK_MANIFEST)) {
             continue;
         }
-        int rv = disk_group_has(&holders, disk)
-                     ? 0
-                     : write_copy(set, disk, CHUNK_MANIFEST, id, data, size);
+        int rv = write_copy(set, disk, CHUNK_MANIFEST, id, data, size);
         if (rv != 0) {
             disks_tidy_later(set);
         }
@@ -265,6 +267,9 @@ static int set_put(struct chunk_store *s, enum chunk_kind kind, const struct chu
     if (rv == TSR_ENOENT || (rv == 0 && (kind == CHUNK_MANIFEST || disk->health != DISK_OK))) {
         rv = disks_write(set, kind, id, data, size, &disk);
     }
+    if (rv == 0) {
+        disks_give_up(set, kind, id);
+    }
     disks_release(set, &claim);
     buf_free(&old);
     return rv;
@@ -272,16 +277,21 @@ static int set_put(struct chunk_store *s, enum chunk_kind kind, const struct chu
 
 /* --- get ------------------------------------------------------------------------------------ */
 
+void disk_sign(const struct disk *disk, struct chunk_place *place)
+{
+    uint64_t salt; /* files on two disks can have the same inode and times */
+    memcpy(&salt, disk->store->uuid, sizeof(salt));
+    place->stamp[0] ^= salt;
+    place->store = disk->store;
+    place->doubtful = place->doubtful || disk->health != DISK_OK;
+}
+
 static int open_copy(struct disk *disk, enum chunk_kind kind, const struct chunk_id *id,
                      struct chunk_place *out)
 {
     int rv = disk->store->ops->open(disk->store, kind, id, out);
     if (rv == 0) {
-        uint64_t salt; /* files on two disks can have the same inode and times */
-        memcpy(&salt, disk->store->uuid, sizeof(salt));
-        out->stamp[0] ^= salt;
-        out->store = disk->store;
-        out->doubtful = disk->health != DISK_OK;
+        disk_sign(disk, out);
     }
     return rv;
 }
@@ -511,6 +521,8 @@ const struct chunk_store_ops disks_ops = {
     .remove = set_remove,
     .discard = set_discard,
     .quarantine = set_quarantine,
+    .find = disks_find,
+    .may_find = disks_may_find,
     .sync = set_sync,
     .each = set_each,
     .stats = set_stats,

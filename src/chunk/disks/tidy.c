@@ -1,7 +1,8 @@
 /* Brings the objects to where they belong, after any change of the disks.
  *
  * A pass copies manifests to the disks that lack them. Then it moves chunks off disks that are
- * drained or given up, and deletes duplicates. Last it deletes the manifests of drained disks. A
+ * drained or given up, and deletes duplicates. Last it deletes the manifests of drained disks, and
+ * moves their trash. A
  * copy is deleted only after another one was hashed or written, and synced. So a crash leaves at
  * most a duplicate, and a pass needs no durable state. */
 #include <stdio.h>
@@ -54,16 +55,11 @@ static int secure(struct disks *set, enum phase phase, const struct chunk_id *id
                   struct disk **keeper)
 {
     enum chunk_kind kind = kind_of(phase);
-    struct disk_group holders;
     struct buf data = {0};
     int rv = disks_read_good(set, kind, id, &data, keeper);
     if (rv == 0 && (phase == SPREAD_MANIFESTS || is_leaving(*keeper))) {
-        disks_holders(set, kind, id, &holders);
         set->tidy.rescued = set->tidy.rescued || (*keeper)->health != DISK_OK;
         rv = disks_write(set, kind, id, data.data, data.size, keeper);
-        if (rv == 0 && phase != SPREAD_MANIFESTS && disk_group_has(&holders, *keeper)) {
-            rv = TSR_EIO; /* that copy was neither read nor written now */
-        }
     }
     buf_free(&data);
     uint64_t epoch = set->epoch;
@@ -146,7 +142,10 @@ bool disks_tidy(struct disks *set)
         } else if (t->step < PHASES * SHARDS) {
             rv = disks_names(set, kind_of(t->step / SHARDS), t->step % SHARDS, &t->names);
             t->step++;
+        } else if ((rv = disks_drain_trash(set)) == 0) {
+            done++;
         } else {
+            t->error = rv == TSR_EEOF ? t->error : rv;
             confirm_drains(set);
             end_pass(set);
             return false;

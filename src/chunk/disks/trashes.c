@@ -56,10 +56,17 @@ void disk_make_room(struct disks *set, struct disk *disk, int64_t bytes)
 /* A failed disk keeps its file. If it returns, the survey finds that. */
 int disks_discard(struct disks *set, enum chunk_kind kind, const struct chunk_id *id, int64_t due_s)
 {
-    struct disk_group holders;
+    struct disk_group holders, all;
     struct claim claim;
     disks_claim(set, &claim, id);
     disks_holders(set, kind, id, &holders);
+    disks_members(set, &all);
+    for (size_t i = 0; i < all.count; i++) {
+        if (all.at[i]->health == DISK_OK && aside_withholds(all.at[i]->store, kind, id) &&
+            !disk_group_has(&holders, all.at[i])) {
+            holders.at[holders.count++] = all.at[i];
+        }
+    }
     int rv = disks_unless_all_failed(set, holders.count > 0 ? 0 : TSR_ENOENT);
     for (size_t i = 0; rv == 0 && i < holders.count; i++) {
         struct disk *disk = holders.at[i];
@@ -67,6 +74,100 @@ int disks_discard(struct disks *set, enum chunk_kind kind, const struct chunk_id
         if (rv == 0 || rv == TSR_ENOENT || disk_is_to_blame(set, disk, rv)) {
             disk_forget(set, disk, kind, id);
             rv = 0;
+        }
+    }
+    disks_release(set, &claim);
+    return rv;
+}
+
+void disks_give_up(struct disks *set, enum chunk_kind kind, const struct chunk_id *id)
+{
+    struct chunk_store *stores[DISKS_MAX];
+    for (size_t i = disks_working(set, stores); i > 0; i--) {
+        aside_give_up(stores[i - 1], kind, id);
+    }
+}
+
+/* What fits on no other disk goes for good, because its room is needed. Only what another host
+ * lacks stays, and keeps the disk from being erased. */
+static int drain_item(struct disks *set, struct disk *disk, const struct shelf_item *item)
+{
+    struct disk_group all;
+    int rv = TSR_ENOSPC;
+    disks_members(set, &all);
+    for (size_t i = 0; rv == TSR_ENOSPC && i < all.count; i++) {
+        if (disk_takes(set, all.at[i], CHUNK_DATA)) {
+            rv = aside_hand_over(disk->store, item, all.at[i]->store);
+        }
+    }
+    return rv == TSR_ENOSPC && !item->needed && aside_evict(&disk->store, 1, 1) ? 0 : rv;
+}
+
+int disks_drain_trash(struct disks *set)
+{
+    struct disk_group all;
+    struct shelf_item item;
+    disks_members(set, &all);
+    for (size_t i = 0; i < all.count; i++) {
+        struct disk *disk = all.at[i];
+        if (disk->health == DISK_OK && disk->draining &&
+            shelf_first(aside_trash(disk->store), &item)) {
+            return drain_item(set, disk, &item);
+        }
+    }
+    return TSR_EEOF;
+}
+
+/* --- finding -------------------------------------------------------------------------------- */
+
+static bool may_have(const struct disk *disk, enum chunk_kind kind, const struct chunk_id *id)
+{
+    enum disk_state health = disk->health;
+    return (health == DISK_OK || health == DISK_READ_ONLY) && aside_may_find(disk->store, kind, id);
+}
+
+bool disks_may_find(struct chunk_store *s, enum chunk_kind kind, const struct chunk_id *id)
+{
+    struct disks *set = container_of(s, struct disks, base);
+    struct disk_group all;
+    disks_members(set, &all);
+    for (size_t i = 0; i < all.count; i++) {
+        if (may_have(all.at[i], kind, id)) {
+            return true;
+        }
+    }
+    return disks_claimed(set, id); /* it may have been moved back, and is not noted yet */
+}
+
+/* A pass of tidy.c then spreads a manifest, or moves a chunk off a disk that is being drained. */
+static int note_return(struct disks *set, struct disk *disk, enum chunk_kind kind,
+                       const struct chunk_id *id)
+{
+    if (!set->tracking && !set->several) {
+        return 0;
+    }
+    set->tidy.due_ms = 0;
+    return disk_note(set, disk, kind, id);
+}
+
+int disks_find(struct chunk_store *s, enum chunk_kind kind, const struct chunk_id *id,
+               chunk_store_need_cb need, void *arg, struct chunk_place *out)
+{
+    struct disks *set = container_of(s, struct disks, base);
+    struct disk_group all;
+    struct claim claim;
+    int rv = TSR_ENOENT;
+    disks_claim(set, &claim, id);
+    disks_members(set, &all);
+    for (size_t i = 0; rv == TSR_ENOENT && i < all.count; i++) {
+        struct disk *disk = all.at[i];
+        if (!may_have(disk, kind, id)) {
+            continue;
+        }
+        rv = aside_find(disk->store, kind, id, disk->health == DISK_OK ? need : NULL, arg, out);
+        if (rv == 0) {
+            out->doubtful = out->doubtful || note_return(set, disk, kind, id) != 0;
+            disk_sign(disk, out);
         }
     }
     disks_release(set, &claim);

@@ -34,7 +34,8 @@ static void format_number(int64_t value, const char *unit, char out[32])
 
 static void add_row(struct table *t, const json_t *disk)
 {
-    char available[32], total[32], chunks[32], errors[32], scrub[32], scrubbed[32];
+    char available[32], total[32], chunks[32], errors[32], scrub[32], scrubbed[32], trash[32];
+    format_bytes(json_int(disk, "trash_bytes", -1), trash);
     format_bytes(json_int(disk, "free_bytes", -1), available);
     format_bytes(json_int(disk, "total_bytes", -1), total);
     format_number(json_int(disk, "chunks", -1), "", chunks);
@@ -49,14 +50,15 @@ static void add_row(struct table *t, const json_t *disk)
                            errors,
                            scrub,
                            scrubbed,
+                           trash,
                            json_str(disk, "path")};
     table_row(t, cells);
 }
 
 static void print_table(const json_t *disks)
 {
-    static const char *const titles[] = {"HOST",   "STATE", "FREE",      "TOTAL", "CHUNKS",
-                                         "ERRORS", "SCRUB", "SCRUBBED?", "DISK!"};
+    static const char *const titles[] = {"HOST",   "STATE", "FREE",      "TOTAL",  "CHUNKS",
+                                         "ERRORS", "SCRUB", "SCRUBBED?", "TRASH?", "DISK!"};
     struct table *t = table_new(titles, array_len(titles));
     for (size_t i = 0; i < json_array_size(disks); i++) {
         add_row(t, json_array_get(disks, i));

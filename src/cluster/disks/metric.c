@@ -12,6 +12,7 @@ static const struct family {
     {"tessera_disk_draining", "gauge", "drain", "1 if the disk is being drained, or is drained"},
     {"tessera_disk_size_bytes", "gauge", "total_bytes", "Size of the disk's file system"},
     {"tessera_disk_free_bytes", "gauge", "free_bytes", "Free space of the disk's file system"},
+    {"tessera_disk_trash_bytes", "gauge", "trash_bytes", "Trash on the disk, which counts as free"},
     {"tessera_disk_chunks", "gauge", "chunks", "Chunks on the disk"},
     {"tessera_disk_errors_total", "counter", "errors", "Operations that failed on the disk"},
     {"tessera_disk_scrub_percent", "gauge", "scrub_percent", "Progress of the present scrub"},

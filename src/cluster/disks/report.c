@@ -54,6 +54,7 @@ static json_t *describe(struct disk_info *d, int scrub)
     json_set_int(out, "total_bytes", measured ? d->total_bytes : -1);
     json_set_int(out, "free_bytes", measured ? d->free_bytes : -1);
     json_set_int(out, "used_bytes", measured ? d->total_bytes - d->free_bytes : -1);
+    json_set_int(out, "trash_bytes", measured ? d->trash_bytes : -1);
     json_set_int(out, "chunks", (int64_t)d->chunks);
     json_set_int(out, "errors", (int64_t)d->errors);
     json_set_int(out, "scrubbed_bytes", (int64_t)d->scrubbed_bytes);

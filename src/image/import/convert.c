@@ -18,6 +18,7 @@
 #include "image/import/job.h"
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
+#include "tessera/chunk/trash.h"
 #include "tessera/sys/fs.h"
 #include "tessera/sys/process.h"
 
@@ -27,8 +28,9 @@ enum { PIECE_BYTES = 1 << 20 };
 
 struct import_convert {
     char dir[1100], in[1110], out[1110];
-    const char *from;     /* the input's format as QEMU names it; NULL: the inspection will say */
-    struct fs_file *file; /* the input, and later the result; NULL: there is no data */
+    struct chunks *chunks; /* whose trash may be on the same disk */
+    const char *from;      /* the input's format as QEMU names it; NULL: the inspection will say */
+    struct fs_file *file;  /* the input, and later the result; NULL: there is no data */
     int64_t offset;
     uint64_t size_max; /* of the result */
     struct buf piece;
@@ -78,6 +80,7 @@ int import_convert_open(struct import_job *job, struct declared *declared)
     (void)snprintf(c->dir, sizeof(c->dir), "%s/%s", ctx->convert_dir, job->session_hex);
     (void)snprintf(c->in, sizeof(c->in), "%s/in", c->dir);
     (void)snprintf(c->out, sizeof(c->out), "%s/out", c->dir);
+    c->chunks = ctx->replica->chunks;
     c->from = from;
     c->size_max = (uint64_t)ctx->limits->image_size_cap;
     job->convert = c;
@@ -130,6 +133,10 @@ void import_convert_sweep(const char *dir)
 static bool disk_is_full(const struct import_convert *c)
 {
     struct fs_space space;
+    if (fs_space(fs_real(), c->dir, &space) != 0 || space.available >= KEEP_FREE_BYTES) {
+        return false;
+    }
+    chunks_trash_yield(c->chunks, space.device, KEEP_FREE_BYTES);
     return fs_space(fs_real(), c->dir, &space) == 0 && space.available < KEEP_FREE_BYTES;
 }
 

@@ -71,8 +71,8 @@ static int find_data(void *arg, const char *name, bool is_dir)
 {
     const struct search *s = arg;
     char path[PATH_ROOM];
-    if (s->top &&
-        (reset_keeps_entry(name) || strcmp(name, "identity") == 0 || strcmp(name, "tmp") == 0)) {
+    if (s->top && (reset_keeps_entry(name) || strcmp(name, "identity") == 0 ||
+                   strcmp(name, "tmp") == 0 || strcmp(name, "trash") == 0)) {
         return 0;
     }
     struct search below = {.fs = s->fs, .dir = join(path, s->dir, name)};

@@ -139,7 +139,7 @@ static void check_outcome(void)
     check_ok(env_manifest_has(&e, &second));
     for (unsigned n = 1; n <= 4; n++) {
         check_int(env_has_file(&e, n), n >= 3);
-        check_code(env_get(&e, n), n >= 3 ? 0 : TSR_ENOENT);
+        check_ok(env_get(&e, n)); /* the others are in the trash */
     }
     chunks_stats(e.chunks, &stats);
     check_int(stats.chunk_count, 2);

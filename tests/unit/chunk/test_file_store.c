@@ -189,6 +189,17 @@ static void a_file_of_another_size_is_written_anew(void **state)
     check_int(sim_fs_open_files(disk), 0);
 }
 
+static void a_file_of_the_right_size_with_other_bytes_is_written_anew(void **state)
+{
+    (void)state;
+    char got[4];
+    const struct chunk_id id = {{7}};
+    check_ok(s->ops->put(s, CHUNK_DATA, &id, "dada", 4));
+    check_ok(s->ops->put(s, CHUNK_DATA, &id, "data", 4));
+    check_int(s->ops->get(s, CHUNK_DATA, &id, got, sizeof got), 4);
+    check_mem(got, "data", 4);
+}
+
 static void each_bad_copy_stays_for_a_person_to_look_at(void **state)
 {
     (void)state;
@@ -284,10 +295,8 @@ static void a_directory_is_synced_once_for_all_its_changes(void **state)
 static void after_a_failed_sync_its_files_are_written_again_each_time(void **state)
 {
     (void)state;
-    struct chunk_id ids[2] = {{{7, 1}}, {{8, 1}}};
-    for (unsigned i = 0; i < 2; i++) {
-        check_ok(s->ops->put(s, CHUNK_DATA, &ids[i], "data", 4));
-    }
+    struct chunk_id ids[2] = {put(CHUNK_DATA, 1, TEST_CHUNK), put(CHUNK_DATA, 2, TEST_CHUNK)};
+    check(ids[0].bytes[0] != ids[1].bytes[0]);
     check_int(syncs_for(&ids[1], 1), 1);
     sim_fs_fail(disk, SIM_FS_SYNC_DIR, 0, TSR_EIO, 1);
     check_code(s->ops->sync(s, CHUNK_DATA, ids, 2), TSR_EIO);
@@ -342,6 +351,7 @@ static void no_part_of_an_object_can_fail_unseen(void **state)
 TEST_MAIN(CASE(only_its_own_host_opens_a_store), CASE(a_host_that_joins_keeps_its_store),
           CASE(a_damaged_or_missing_identity_is_told), CASE(a_new_directory_stays_with_its_parents),
           CASE(names_have_limits), CASE(a_file_of_another_size_is_written_anew),
+          CASE(a_file_of_the_right_size_with_other_bytes_is_written_anew),
           CASE(each_bad_copy_stays_for_a_person_to_look_at),
           CASE(a_walk_meets_manifests_first_and_nothing_foreign),
           CASE(a_directory_is_synced_once_for_all_its_changes),

@@ -144,7 +144,7 @@ static void what_a_session_left_stays_only_while_an_image_names_it(void **state)
         hit = heap_ok();
         stops(HOST);
         for (unsigned i = 0; i < 3; i++) {
-            check_code(env_get(&w.c.envs[HOST], sessions[i]), i < 2 ? 0 : TSR_ENOENT);
+            check_int(env_has_file(&w.c.envs[HOST], sessions[i]), i < 2);
             check_ok(env_session_end(&w.c.envs[HOST], sessions[i]));
             if (i < 2) {
                 check_ok(enters("{'op':'image.delete','id':'%s'}", image_id(sessions[i])));

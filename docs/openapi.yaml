@@ -2540,6 +2540,11 @@ components:
         orphans: {type: integer}
         orphan_bytes: {type: integer}
         orphans_unknown: {type: boolean}
+        orphan_chunks: {type: integer}
+        uploads: {type: integer, description: Unfinished uploads of which no other host has some piece.}
+        upload_images: {type: array, items: {type: string}}
+        failed_disks: {type: array, items: {type: string}}
+        unseen_images: {type: array, items: {type: string}, description: Images whose only copy may be on a failed disk.}
     Error:
       type: object
       required: [error]
@@ -2804,6 +2809,11 @@ components:
         orphans: {type: integer}
         orphan_bytes: {type: integer}
         orphans_unknown: {type: boolean}
+        orphan_chunks: {type: integer}
+        uploads: {type: integer, description: Unfinished uploads of which no other host has some piece.}
+        upload_images: {type: array, items: {type: string}}
+        failed_disks: {type: array, items: {type: string}}
+        unseen_images: {type: array, items: {type: string}, description: Images whose only copy may be on a failed disk.}
     Tolerance:
       type: object
       required: [voters, voters_up, any_host, any_zone, images, hosts, zones]

@@ -65,6 +65,9 @@ int cli_call(struct cli *cli, const char *method, const char *path, const json_t
 /* Same without a word printed: returns the HTTP status, or a negative code. */
 int cli_try(struct cli *cli, const char *method, const char *path, const json_t *body,
             json_t **out);
+/* The same, and it asks again as long as the hosts are checking their replicas for this request. */
+int cli_try_checked(struct cli *cli, const char *method, const char *path, const json_t *body,
+                    json_t **out);
 /* Why nobody answered: after cli_try returned the negative @status with @answer. */
 const char *cli_trouble(const struct cli *cli, int status, const json_t *answer);
 void cli_request(struct cli *cli, struct http_client_request *req, const char **headers,

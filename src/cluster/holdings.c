@@ -6,6 +6,8 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/id.h"
 #include "tessera/base/need.h"
+#include "tessera/chunk/disks.h"
+#include "tessera/chunk/pieces.h"
 #include "tessera/chunk/verify.h"
 #include "tessera/replica/verify.h"
 
@@ -28,6 +30,9 @@ static void finish(struct batch *b, int status, json_t *result)
 {
     struct cluster_op *op = b->op;
     free(b);
+    if (status == 0 && chunks_partly_hidden(op->c->o.chunks)) {
+        json_set_bool(result, "failed_disk", true);
+    }
     if (status == 0) {
         op_done(op, 0, result, NULL);
     } else {
@@ -137,6 +142,96 @@ static void check_chunks(struct batch *b)
     chunk_check(c->o.chunks, &b->check_chunk);
 }
 
+/* --- the index ------------------------------------------------------------------------------ */
+
+static void look_up(struct batch *b)
+{
+    for (size_t i = 0; i < b->count; i++) {
+        bool here = chunk_manifest_here(b->op->c->o.chunks, &b->ids[i]);
+        b->states[i] = (char)(here ? HOLDING_WHOLE : HOLDING_ABSENT);
+    }
+    finish(b, 0, json_pack("{s:s}", "indexed", b->states));
+}
+
+/* *@out: the upload's record, or NULL if the upload is over. */
+static int read_unfinished(struct cluster *c, const char *id, json_t **out)
+{
+    struct meta_view *view = NULL;
+    int rv = meta_view_open(c->o.meta, &view);
+    if (rv == 0) {
+        rv = meta_dir_get(view, "upload", id, out);
+        meta_view_close(view);
+    }
+    const char *state = json_str_or(*out, "state", "");
+    if (strcmp(state, "uploading") != 0 && strcmp(state, "checking") != 0) {
+        json_decref(*out);
+        *out = NULL;
+    }
+    return rv == TSR_ENOENT ? 0 : rv;
+}
+
+/* Sets *@out if the upload is unfinished, and has pieces here whose number is at least @from. */
+static int list_upload(struct cluster *c, const uint8_t *key, uint32_t from, json_t **out)
+{
+    char id[UUID_TEXT + 1], hex[2 * sizeof(struct chunk_id) + 1];
+    struct chunk_piece *pieces = NULL;
+    size_t count = 0;
+    json_t *record = NULL, *page = json_array();
+    json_int_t next = 0;
+    uuid_format(key, id);
+    int rv = read_unfinished(c, id, &record);
+    if (rv == 0 && record != NULL) {
+        rv = chunk_pieces(c->o.chunks, key, &pieces, &count);
+    }
+    for (size_t i = 0; i < count && json_array_size(page) < HOLDINGS_MAX; i++) {
+        if (pieces[i].number >= from && pieces[i].size > 0) {
+            hex_encode(pieces[i].manifest.bytes, sizeof(pieces[i].manifest.bytes), hex);
+            tsr_assert(json_array_append_new(page, json_string(hex)) == 0);
+            next = (json_int_t)pieces[i].number + 1;
+        }
+    }
+    if (next > 0) {
+        *out = json_pack("{s:O,s:s,s:I,s:s}", "pieces", page, "upload", id, "next", next, "image",
+                         json_str_or(record, "name", ""));
+    }
+    free(pieces);
+    json_decref(page);
+    json_decref(record);
+    return rv;
+}
+
+/* Reads the 16 bytes of an upload's id. "" stands for zeros. */
+static bool parse_upload(const char *id, uint8_t key[SESSION_ID_SIZE])
+{
+    char hex[UUID_TEXT];
+    size_t size = 0;
+    memset(key, 0, SESSION_ID_SIZE);
+    if (!uuid_valid(id)) {
+        return id[0] == '\0';
+    }
+    for (; *id != '\0'; id++) {
+        hex[size] = *id;
+        size += *id != '-';
+    }
+    return hex_decode(hex, size, key, SESSION_ID_SIZE) == 0;
+}
+
+static void list_pieces(struct batch *b, const char *upload)
+{
+    struct cluster *c = b->op->c;
+    uint8_t key[SESSION_ID_SIZE];
+    json_t *out = NULL;
+    int rv = parse_upload(upload, key) ? list_upload(c, key, b->from, &out) : TSR_EINVAL;
+    while (rv == 0 && out == NULL && (rv = chunk_piece_next(c->o.chunks, key)) == 0) {
+        rv = list_upload(c, key, 0, &out);
+    }
+    if (rv == TSR_ENOENT) {
+        finish(b, 0, json_pack("{s:n}", "pieces"));
+    } else {
+        finish(b, rv, out);
+    }
+}
+
 /* --- requests ------------------------------------------------------------------------------- */
 
 static bool add_ids(struct batch *b, const json_t *list, size_t max)
@@ -154,7 +249,10 @@ static bool add_ids(struct batch *b, const json_t *list, size_t max)
 bool holdings_serve(struct cluster_op *op, const struct chunk_id *manifest, uint32_t from)
 {
     const json_t *more = json_arr(op->args, "more"), *ids = json_arr(op->args, "ids");
-    if (more == NULL && ids == NULL && !json_bool(op->args, "list", false)) {
+    const json_t *indexed = json_arr(op->args, "indexed"),
+                 *manifests = more != NULL ? more : indexed;
+    const char *upload = json_str(op->args, "upload");
+    if (manifests == NULL && ids == NULL && upload == NULL && !json_bool(op->args, "list", false)) {
         return false;
     }
     struct batch *b = tsr_need(calloc(1, sizeof(*b)));
@@ -162,11 +260,16 @@ bool holdings_serve(struct cluster_op *op, const struct chunk_id *manifest, uint
     b->from = from;
     b->ids[0] = *manifest;
     b->count = more != NULL ? 1 : 0;
-    if (more != NULL ? !add_ids(b, more, HOLDINGS_MAX) : !add_ids(b, ids, HOLDINGS_CHUNKS_MAX)) {
+    if (manifests != NULL ? !add_ids(b, manifests, HOLDINGS_MAX)
+                          : !add_ids(b, ids, HOLDINGS_CHUNKS_MAX)) {
         free(b);
         op_fail(op, TSR_EINVAL, "the list of replicas or chunks is invalid or too long");
     } else if (more != NULL) {
         check_replicas(b);
+    } else if (indexed != NULL) {
+        look_up(b);
+    } else if (upload != NULL) {
+        list_pieces(b, upload);
     } else if (ids != NULL) {
         check_chunks(b);
     } else {

@@ -8,7 +8,15 @@
  *   list: true             names some chunks of `manifest`, beginning at `from`
  *       -> ids, or null without the manifest; next, or 0 after the last one
  *   ids: [chunk, ...]      reads and hashes these chunks, whether or not a replica uses them
- *       -> states: a letter for each one */
+ *       -> states: a letter for each one
+ *   indexed: [manifest, ...]  looks these up in the index, which also knows those on failed disks
+ *       -> indexed: a letter for each one
+ *   upload: id or ""       names pieces of the next unfinished upload, from piece `from` of that
+ * one
+ *       -> pieces: their manifests, or null after the last upload; upload, next: where to continue;
+ *          image
+ *
+ * The answers to `list` and `ids` have `failed_disk` if the host may have more than it can read. */
 #ifndef CLUSTER_HOLDINGS_H
 #define CLUSTER_HOLDINGS_H
 

@@ -20,6 +20,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
 #include "tessera/base/log.h"
+#include "tessera/chunk/disks.h"
 #include "tessera/chunk/verify.h"
 
 enum {
@@ -108,7 +109,8 @@ static void read_on(struct replicator *r, uint64_t bytes)
     timer_start(&k->timer, least_ms > took_ms ? least_ms - took_ms : 0);
 }
 
-/* The keeper lacks a chunk. Whether this host has it decides if it must wait. */
+/* The keeper lacks a chunk. Whether this host has it decides if it must wait. What this host does
+ * not find may be on a failed disk. */
 static void here_cb(struct chunk_check *req, int status)
 {
     struct replicator *r = req->arg;
@@ -116,7 +118,9 @@ static void here_cb(struct chunk_check *req, int status)
     if (keeper == NULL) {
         return;
     }
-    bool here = status == 0, nowhere = status == TSR_ECORRUPT || status == TSR_ENOENT;
+    bool here = status == 0;
+    bool nowhere =
+        (status == TSR_ECORRUPT || status == TSR_ENOENT) && !chunks_partly_hidden(r->ctx->chunks);
     if (here && !keeper->seen && !keeper->any_hurt) {
         keeper->hurt = keeper->next;
         keeper->any_hurt = true;

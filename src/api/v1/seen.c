@@ -23,8 +23,13 @@ static int hide_ids(struct meta_view *view, const struct caller *caller, json_t 
 /* @object is an answer, one of its warnings, or an error. */
 static int hide(struct meta_view *view, const struct caller *caller, json_t *object)
 {
-    static const char *const lists[] = {"unavailable_images", "incomplete_images",
-                                        "unconfirmed_images", "lacking_images", "images"};
+    static const char *const lists[] = {"unavailable_images",
+                                        "incomplete_images",
+                                        "unconfirmed_images",
+                                        "lacking_images",
+                                        "unseen_images",
+                                        "upload_images",
+                                        "images"};
     int rv = image_text_protect(view, caller, object);
     for (size_t i = 0; rv == 0 && i < array_len(lists); i++) {
         rv = hide_ids(view, caller, json_arr(object, lists[i]));

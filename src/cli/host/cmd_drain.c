@@ -5,7 +5,6 @@
 
 #include "cli/host/hosts.h"
 #include "cli/terminal/interrupt.h"
-#include "cli/replica/orphans.h"
 #include "cli/terminal/progress.h"
 #include "cli/host/commands.h"
 #include "tessera/base/str.h"
@@ -44,7 +43,7 @@ static void tell_no_room(struct cli *cli, const struct progress *progress, const
 
 /* What keeps the drain from ending, as it was told last. */
 struct told {
-    json_t *awaited, *outdated, *incomplete, *unconfirmed, *unanswered;
+    json_t *awaited, *outdated, *incomplete, *unconfirmed, *unanswered, *unseen;
     int64_t roomless;
     bool checking;
 };
@@ -60,6 +59,10 @@ static void tell_obstacles(struct cli *cli, const struct progress *progress, con
     progress_awaits(cli, progress,
                     "No host has all the data of these images, so the drain copies what is left: ",
                     json_arr(now, "incomplete_images"), &told->incomplete);
+    progress_awaits(cli, progress,
+                    "A failed disk of the host may have the only copy of these images. The drain\n"
+                    "copies what that disk can still read, and waits for the rest: ",
+                    json_arr(now, "unseen_images"), &told->unseen);
     if (!json_bool(now, "checking", false)) {
         progress_awaits(cli, progress,
                         "The drain waits until other hosts confirm their data of these images: ",
@@ -82,6 +85,7 @@ static void told_free(struct told *told)
     json_decref(told->incomplete);
     json_decref(told->unconfirmed);
     json_decref(told->unanswered);
+    json_decref(told->unseen);
 }
 
 /* An older host says only whether the host may stop. */
@@ -116,10 +120,18 @@ static void print_end(const json_t *last, const char *host)
             "Upload the same data again to complete such an image. Until then, removing the\n"
             "host may need --lose-images.");
     }
-    if (json_int(last, "orphans", 0) > 0 || json_bool(last, "orphans_unknown", false)) {
+    bool unknown = json_bool(last, "orphans_unknown", false);
+    if (unknown || json_int(last, "orphans", 0) > 0 || json_int(last, "orphan_chunks", 0) > 0 ||
+        json_int(last, "uploads", 0) > 0) {
         (void)printf("No image needs host %s any more, but its disk may still be needed.\n", name);
     }
-    if (print_sole_orphans(last)) {
+    bool needed = print_unrecorded(last);
+    if (unknown && json_array_size(json_arr(last, "failed_disks")) > 0) {
+        (void)puts("  It cannot look for them on these disks, which have failed:");
+        print_names(json_arr(last, "failed_disks"), 0);
+        needed = true;
+    }
+    if (needed) {
         return;
     }
     if (!json_bool(last, "may_stop", false)) {

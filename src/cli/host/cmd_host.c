@@ -66,8 +66,9 @@ static void warn_of_orphans(struct cli *cli, const char *name)
 {
     json_t *status = NULL, *item;
     size_t i;
-    bool kept = false, away = false;
+    bool kept, away = false;
     (void)cli_try(cli, "GET", "/v1/status", NULL, &status);
+    kept = json_obj(status, "generation") != NULL;
     json_array_foreach(json_arr(status, "notes"), i, item)
     {
         kept = kept || strcmp(json_str_or(item, "code", ""), "ORPHANS_KEPT") == 0;

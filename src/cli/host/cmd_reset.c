@@ -13,6 +13,7 @@
 
 #include "cli/cli.h"
 #include "cli/terminal/progress.h"
+#include "cli/host/hosts.h"
 #include "cli/host/reset_cost.h"
 #include "cli/user_file.h"
 #include "cli/host/commands.h"
@@ -104,6 +105,7 @@ static int confirm(const struct reset *r, const json_t *status)
     if (cost.text[0] != '\0') {
         (void)fprintf(asks ? stdout : stderr, "%s\n", cost.text);
     }
+    host_warn_of_failed_disks(r->cli, status, json_str_or(status, "answered_by", ""));
     bool go = (!asks && !cost.working_voter) || cli_confirm(r->yes) == CLI_OK;
     return go ? CLI_OK : CLI_REFUSED;
 }

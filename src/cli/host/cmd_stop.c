@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "cli/host/hosts.h"
-#include "cli/replica/orphans.h"
 #include "cli/host/commands.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
@@ -24,6 +23,7 @@ static void warn_of_cost(struct cli *cli, const char *name)
             (void)fprintf(stderr, "tessera: warning: if host %s stops now, %s\n", name, cost);
         }
     }
+    host_warn_of_failed_disks(cli, status, name);
     json_decref(status);
 }
 
@@ -86,6 +86,10 @@ static void print_stop(const json_t *answer)
     if (gone > 1) {
         print_names(json_arr(answer, "unavailable_images"), gone);
     }
+    if (json_array_size(json_arr(answer, "unseen_images")) > 0) {
+        (void)puts("  These disks have failed, and may have the only copy:");
+        print_names(json_arr(answer, "failed_disks"), 0);
+    }
     if (json_array_size(json_arr(answer, "unanswered_hosts")) > 0) {
         (void)puts("  These hosts are down, in maintenance or too old to confirm their replicas:");
         print_names(json_arr(answer, "unanswered_hosts"), 0);
@@ -93,7 +97,7 @@ static void print_stop(const json_t *answer)
     if (risk > 0) {
         (void)printf("  %s would be on one host only.\n", str_count(images, risk, "image"));
     }
-    (void)print_sole_orphans(answer);
+    (void)print_unrecorded(answer);
 }
 
 static void add_encoded(struct buf *path, const char *before, const char *text)

@@ -2,8 +2,11 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
+#include "cli/replica/orphans.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/str.h"
 
 char *host_path(const char *host, const char *more)
 {
@@ -33,4 +36,64 @@ void print_names(const json_t *names, int64_t count)
     if (named > 0 && count > named) {
         (void)printf("    and %lld more\n", (long long)(count - named));
     }
+}
+
+bool print_unrecorded(const json_t *answer)
+{
+    char text[COUNT_TEXT];
+    int64_t chunks = json_int(answer, "orphan_chunks", 0), uploads = json_int(answer, "uploads", 0);
+    bool orphans = print_sole_orphans(answer);
+    if (chunks > 0) {
+        (void)printf("  The host keeps %s of no known image. `tessera orphans` shows them.\n",
+                     str_count(text, chunks, "chunk"));
+    }
+    if (uploads > 0) {
+        (void)printf("  No other host has some pieces of %s. Wait for the uploads of\n"
+                     "  these images, or their clients must send those pieces again:\n",
+                     str_count(text, uploads, "unfinished upload"));
+        print_names(json_arr(answer, "upload_images"), uploads);
+    }
+    return orphans || chunks > 0 || uploads > 0;
+}
+
+static const char *first_failed_disk(const json_t *status, const char *name)
+{
+    json_t *host, *disk;
+    size_t i, k;
+    json_array_foreach(json_arr(status, "hosts"), i, host)
+    {
+        bool meant = strcmp(json_str_or(host, "name", ""), name) == 0;
+        json_array_foreach(meant ? json_arr(host, "disks") : NULL, k, disk)
+        {
+            if (!json_bool(disk, "usable", true)) {
+                return json_str_or(disk, "path", "?");
+            }
+        }
+    }
+    return NULL;
+}
+
+void host_warn_of_failed_disks(struct cli *cli, const json_t *status, const char *name)
+{
+    const char *disk = first_failed_disk(status, name);
+    if (disk == NULL) {
+        return;
+    }
+    json_t *answer = NULL, *id;
+    size_t i;
+    char *path = host_path(name, "/ok-to-stop");
+    bool known = cli_try(cli, "GET", path, NULL, &answer) == 200;
+    json_t *images = json_arr(answer, "unseen_images");
+    if (!known || images == NULL || json_array_size(images) > 0) {
+        (void)fprintf(
+            stderr,
+            "tessera: warning: the failed disk %s of host %s may have the only copy of %s\n", disk,
+            name, json_array_size(images) > 0 ? "these images:" : "some images");
+    }
+    json_array_foreach(images, i, id)
+    {
+        (void)fprintf(stderr, "    %s\n", json_is_string(id) ? json_string_value(id) : "?");
+    }
+    json_decref(answer);
+    free(path);
 }

@@ -177,23 +177,30 @@ static bool awaits_check(const struct cli *cli, int status, const json_t *answer
     return awaits;
 }
 
+int cli_try_checked(struct cli *cli, const char *method, const char *path, const json_t *body,
+                    json_t **out)
+{
+    int status = cli_try(cli, method, path, body, out);
+    for (unsigned round = 0; awaits_check(cli, status, *out, round); round++) {
+        json_decref(*out);
+        *out = NULL;
+        status = cli_try(cli, method, path, body, out);
+    }
+    return status;
+}
+
 int cli_call(struct cli *cli, const char *method, const char *path, const json_t *body,
              json_t **out)
 {
     enum { PAUSE_MS = 200, ELECTION_MS = 4000 };
     json_t *answer = NULL;
-    int status = cli_try(cli, method, path, body, &answer);
+    int status = cli_try_checked(cli, method, path, body, &answer);
     int rv = CLI_OK;
     for (unsigned ms = 0; ms < ELECTION_MS && awaits_leader(status, answer); ms += PAUSE_MS) {
         (void)usleep(PAUSE_MS * 1000);
         json_decref(answer);
         answer = NULL;
-        status = cli_try(cli, method, path, body, &answer);
-    }
-    for (unsigned round = 0; awaits_check(cli, status, answer, round); round++) {
-        json_decref(answer);
-        answer = NULL;
-        status = cli_try(cli, method, path, body, &answer);
+        status = cli_try_checked(cli, method, path, body, &answer);
     }
     if (status < 0) {
         char url[sizeof(cli->base)];

@@ -17,7 +17,7 @@ static int call(struct volume_host *h, const char *method, const char *path, jso
                 json_t **out, struct err *err)
 {
     json_t *answer = NULL;
-    int status = cli_try(h->cli, method, path, body, &answer), rv = 0;
+    int status = cli_try_checked(h->cli, method, path, body, &answer), rv = 0;
     const char *message = json_str_or(json_obj(answer, "error"), "message", "tesserad refused");
     if (status < 0) {
         rv = err_set(err, TSR_EUNAVAILABLE, "%s: %s", h->cli->socket,

@@ -6,7 +6,9 @@
 #include <string.h>
 
 #include "cluster/disks/disks.h"
+#include "cluster/disks/lost_pieces.h"
 #include "cluster/members/hosts.h"
+#include "cluster/placement/failed_disks.h"
 #include "tessera/base/need.h"
 #include "tessera/chunk/disks.h"
 
@@ -189,15 +191,72 @@ void disks_op_refetch(struct cluster_op *op)
     start(op, DISK_REFETCH, find(op, &disk) && disk.refetching ? NULL : "disk.refetch_started");
 }
 
+/* --- removing ------------------------------------------------------------------------------- */
+
+/* The removal of a failed disk. */
+struct removal {
+    struct cluster_op *op;
+    bool accepted;  /* the operator gives up its data */
+    uint64_t stamp; /* of the disks, when the check was asked for */
+};
+
+static uint64_t stamp_now(struct cluster *c)
+{
+    json_t *report = json_pack("{s:o}", "disks", disks_describe(c));
+    uint64_t stamp = failed_disks_stamp(report);
+    json_decref(report);
+    return stamp;
+}
+
+/* The check may have counted on a disk that has failed since. Its refusal begins like that of a
+ * check that goes on, so that `tessera` asks again. */
+static void pieces_forgotten(void *arg, int status)
+{
+    struct removal *r = arg;
+    if (status != 0) {
+        op_fail(r->op, TSR_EUNAVAILABLE, "the pieces of unfinished uploads cannot be checked: %s",
+                err_text(status));
+    } else if (!r->accepted && stamp_now(r->op->c) != r->stamp) {
+        op_fail(r->op, TSR_EAGAIN,
+                "the other hosts are still checking their replicas, because the disks of this host "
+                "have changed: ask again");
+    } else {
+        start(r->op, DISK_REMOVE, r->accepted ? "disk.abandoned" : "disk.removed");
+    }
+    free(r);
+}
+
 static void loss_checked(struct cluster_op *check, int status, json_t *result,
                          const struct err *err)
 {
+    struct removal *r = check->arg;
     (void)result;
     if (status == 0) {
-        start(check->arg, DISK_REMOVE, "disk.removed");
+        lost_pieces_forget(r->op->c, pieces_forgotten, r);
     } else {
-        op_done(check->arg, status, NULL, err);
+        op_done(r->op, status, NULL, err);
+        free(r);
     }
+}
+
+static void remove_failed(struct cluster_op *op)
+{
+    struct cluster *c = op->c;
+    struct removal *r = tsr_need(malloc(sizeof(*r)));
+    *r = (struct removal){op, json_bool(op->args, "accept_data_loss", false), stamp_now(c)};
+    if (r->accepted) {
+        lost_pieces_forget(c, pieces_forgotten, r);
+        return;
+    }
+    json_t *disks = json_sprintf("%llx-%llx", (unsigned long long)r->stamp,
+                                 (unsigned long long)chunks_disk_changes(c->o.chunks));
+    struct cluster_op *check = tsr_need(malloc(sizeof(*check)));
+    *check = (struct cluster_op){.c = c,
+                                 .args = json_pack("{s:o}", "disks", disks),
+                                 .from = c->o.self,
+                                 .done = loss_checked,
+                                 .arg = r};
+    calls_start(check, "disk.loss_check", true);
 }
 
 void disks_op_remove(struct cluster_op *op)
@@ -210,18 +269,12 @@ void disks_op_remove(struct cluster_op *op)
     } else if (disk.state < DISK_MISSING) {
         op_fail(op, TSR_ECONFLICT,
                 "the disk is still in use: drain it with `tessera disk drain DIR`");
-    } else if (json_bool(op->args, "accept_data_loss", false)) {
-        start(op, DISK_REMOVE, "disk.abandoned");
     } else {
-        struct cluster_op *check = tsr_need(malloc(sizeof(*check)));
-        *check = (struct cluster_op){.c = op->c,
-                                     .args = json_object(),
-                                     .from = op->c->o.self,
-                                     .done = loss_checked,
-                                     .arg = op};
-        calls_start(check, "disk.loss_check", true);
+        remove_failed(op);
     }
 }
+
+/* --- volumes -------------------------------------------------------------------------------- */
 
 void disks_op_volumes(struct cluster_op *op)
 {

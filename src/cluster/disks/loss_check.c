@@ -17,6 +17,12 @@ static void checked(void *arg, int status, const struct guard_result *result, co
                 "the disk may have the only copy of %s (%s is one): bring back the disk%s, %s",
                 str_count(images, (int64_t)result->needed.count, "image"), result->needed.ids[0],
                 result->silent_count > 0 ? " or the hosts that do not answer" : "", consent);
+    } else if (result->uploads.count > 0) {
+        op_fail(op, TSR_ECONFLICT,
+                "the disk may have the only copy of pieces of %s (that of image %s is one): bring "
+                "back the disk, %s",
+                str_count(images, (int64_t)result->uploads.count, "unfinished upload"),
+                result->uploads.ids[0], consent);
     } else if (result->orphans > 0 || result->orphans_unknown) {
         op_fail(op, TSR_ECONFLICT,
                 "the disk may have the only copy of data that `tessera orphans` shows: bring back "
@@ -27,7 +33,8 @@ static void checked(void *arg, int status, const struct guard_result *result, co
     }
 }
 
+/* Args: disks (a text that changes with the host's disks; an older host sends none). */
 void disks_op_loss_check(struct cluster_op *op)
 {
-    guard_ask(op->c, GUARD_DISK, op->from, WAIT_MS, checked, op);
+    guard_ask_disk(op->c, op->from, json_str_or(op->args, "disks", ""), WAIT_MS, checked, op);
 }

@@ -276,6 +276,29 @@ static void refuse_needed(struct departure *d, const struct guard_result *result
     depart_fail(d, TSR_ECONFLICT, text);
 }
 
+static void refuse_unseen(struct departure *d, const struct guard_result *result)
+{
+    char text[ERR_MSG_SIZE], images[COUNT_TEXT];
+    (void)snprintf(text, sizeof(text),
+                   "a failed disk of the host may have the only copy of %.30s (%s is one): drain "
+                   "the host while that disk can be read%s",
+                   str_count(images, (int64_t)result->unseen.count, "image"), result->unseen.ids[0],
+                   d->role == NULL ? ", or remove it with --lose-images" : "");
+    depart_fail(d, TSR_ECONFLICT, text);
+}
+
+static void refuse_uploads(struct departure *d, const struct guard_result *result)
+{
+    char text[ERR_MSG_SIZE], uploads[COUNT_TEXT];
+    (void)snprintf(text, sizeof(text),
+                   "only this host has pieces of %.40s (that of image %s is one): wait for the "
+                   "upload, or cancel it%s",
+                   str_count(uploads, (int64_t)result->uploads.count, "unfinished upload"),
+                   result->uploads.ids[0],
+                   d->role == NULL ? ", or remove the host with --lose-images" : "");
+    depart_fail(d, TSR_ECONFLICT, text);
+}
+
 static void refuse_orphans(struct departure *d, const struct guard_result *result)
 {
     char text[ERR_MSG_SIZE], images[COUNT_TEXT];
@@ -283,8 +306,22 @@ static void refuse_orphans(struct departure *d, const struct guard_result *resul
         text, sizeof(text),
         "only this host has the data of %.30s that the cluster does not know: keep it with "
         "`tessera orphans --recover`, or delete it with `tessera orphans --remove`",
-        str_count(images, result->orphans, "image"));
+        result->orphans > 0 ? str_count(images, result->orphans, "image")
+                            : str_count(images, result->orphan_chunks, "chunk"));
     depart_fail(d, TSR_ECONFLICT, text);
+}
+
+static void refuse_unknown(struct departure *d)
+{
+    json_t *failed = guard_failed_disks(d->op->c, &(struct guard_hosts){{d->host}, 1});
+    bool blind = json_array_size(failed) > 0;
+    json_decref(failed);
+    depart_fail(d, blind ? TSR_ECONFLICT : TSR_EUNAVAILABLE,
+                blind ? "other hosts have all its images, but a failed disk of the host may have "
+                        "images that the cluster forgot in a restore or recovery: bring back the "
+                        "disk, or remove the host with --lose-images"
+                      : "the host has not said whether it keeps orphaned data: check its disk and "
+                        "try again");
 }
 
 /* One host leaves at a time, because each of two could rely on the other's replicas. */
@@ -296,14 +333,16 @@ static void guarded(void *arg, int status, const struct guard_result *result, co
         again(d, status, err->msg);
     } else if (status != 0) {
         depart_end(d, status, NULL, err);
+    } else if (result->unseen.count > 0 && result->silent_count == 0) {
+        refuse_unseen(d, result);
     } else if (result->needed.count > 0) {
         refuse_needed(d, result);
-    } else if (result->orphans > 0) {
+    } else if (result->orphans > 0 || result->orphan_chunks > 0) {
         refuse_orphans(d, result);
+    } else if (result->uploads.count > 0) {
+        refuse_uploads(d, result);
     } else if (result->orphans_unknown && health_fresh(c, d->host)) {
-        depart_fail(
-            d, TSR_EUNAVAILABLE,
-            "the host has not said whether it keeps orphaned data: check its disk and try again");
+        refuse_unknown(d);
     } else if (c->departing != 0) {
         again(d, TSR_EBUSY, "another host is leaving at the moment: try again");
     } else {

@@ -271,8 +271,12 @@ static void drain_guarded(void *arg, int status, const struct guard_result *resu
     }
     json_set_bool(q->shown, "checking", status == TSR_EAGAIN);
     show_outlook(q->op->c, q->subject.id, status == 0 && left == 0, q->shown);
-    guard_show_orphans(result, q->shown);
-    if (result->orphans > 0) {
+    guard_show_unrecorded(result, q->shown);
+    if (result->unseen.count > q->ask.unseen.count) {
+        json_object_set_new(q->shown, "unseen_images", image_list_json(&result->unseen));
+    }
+    if (result->orphans > 0 || result->orphan_chunks > 0 || result->uploads.count > 0 ||
+        (result->orphans_unknown && health_fresh(q->op->c, q->subject.id))) {
         json_set_bool(q->shown, "may_remove", false);
     }
     json_set_int(q->shown, "images_left", (int64_t)left);
@@ -314,7 +318,10 @@ static void drain_shown(struct ask *ask, int status)
     json_object_set_new(out, "unconfirmed_images", json_array());
     json_object_set_new(out, "unanswered_hosts", json_array());
     json_set_bool(out, "checking", false);
-    guard_show_orphans(&(struct guard_result){0}, out);
+    json_object_set_new(out, "failed_disks",
+                        guard_failed_disks(ask->c, &(struct guard_hosts){{ask->host}, 1}));
+    json_object_set_new(out, "unseen_images", image_list_json(&ask->unseen));
+    guard_show_unrecorded(&(struct guard_result){0}, out);
     show_outlook(ask->c, ask->host, false, out);
     if (q->subject.leaving && load != NULL && guard_drain_due(ask->c, load)) {
         q->shown = out;

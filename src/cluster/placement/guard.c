@@ -1,14 +1,16 @@
 /* Keeps one check for each question, and answers the requests that wait for it.
  *
  * A result normally serves only the requests that waited for it. If a request had to leave without
- * it, later ones get it too, for about as long as the check took. A check begins again if a host
- * that it relies on has stopped or will leave. */
+ * it, a later one gets it too, for about as long as the check took. A check begins again if a host
+ * that it relies on has stopped or will leave, or if the disks of such a host or of the host in
+ * question have changed. If only the records have changed, it catches up with them. */
 #include "cluster/placement/guard.h"
 
 #include <stdlib.h>
 #include <string.h>
 
 #include "cluster/members/hosts.h"
+#include "cluster/placement/failed_disks.h"
 #include "cluster/placement/guard_check.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
@@ -16,6 +18,7 @@
 
 enum {
     HOSTS_WAIT_MS = 100,
+    DISKS_TEXT = 64,
     REUSE_MIN_MS = 10 * 1000,
     KEEP_MS = 10 * 60 * 1000, /* a result that is this old, or a check that nobody asks for, ends */
 };
@@ -25,6 +28,7 @@ struct guard {
     struct timer timer;
     uint64_t began_ms, asked_ms, ended_ms; /* ended_ms 0: it runs */
     bool overdue;                          /* a request had to leave without the result */
+    char disks[DISKS_TEXT];                /* see guard_ask_disk */
     struct guard_check check;
 };
 
@@ -78,8 +82,7 @@ static void on_waiter_timer(struct timer *timer)
 
 static void guard_free(struct guard *g)
 {
-    json_decref(g->check.remains.ids);
-    json_decref(g->check.orphans.listed);
+    guard_check_clear(&g->check);
     free(g);
 }
 
@@ -115,8 +118,10 @@ static void restart(struct guard *g)
     struct cluster *c = k->c;
     enum guard_kind kind = k->kind;
     struct guard_hosts subjects = k->subjects;
+    guard_check_clear(k);
     *k = (struct guard_check){
         .c = c, .kind = kind, .subjects = subjects, .on_answered = on_answered};
+    map_init(&k->confirmed);
     g->began_ms = cluster_now(c);
     g->ended_ms = 0;
     g->overdue = false;
@@ -130,8 +135,13 @@ static void deliver(struct guard *g)
         discard(g); /* KEEP_MS are over */
     } else if (!guard_check_holds(&g->check)) {
         restart(g);
+    } else if (guard_check_is_behind(&g->check, g->ended_ms)) {
+        guard_check_walk_again(&g->check);
+        g->ended_ms = 0;
+        timer_start(&g->timer, 1);
     } else {
         struct list *first = g->waiters.next;
+        g->overdue = false;
         timer_start(&g->timer, first->next == &g->waiters ? KEEP_MS : 0);
         answer(container_of(first, struct waiter, link), 0);
     }
@@ -173,20 +183,28 @@ static bool is_about(const struct guard *g, const struct guard_hosts *hosts)
 }
 
 static struct guard *guard_for(struct cluster *c, enum guard_kind kind,
-                               const struct guard_hosts *hosts)
+                               const struct guard_hosts *hosts, const char *disks)
 {
     list_each(link, &c->guards)
     {
         struct guard *g = container_of(link, struct guard, link);
-        if (g->check.kind == kind && is_about(g, hosts)) {
+        if (g->check.kind != kind || !is_about(g, hosts)) {
+            continue;
+        }
+        if (strcmp(g->disks, disks) == 0) {
             g->asked_ms = cluster_now(c);
             return g;
+        }
+        if (list_empty(&g->waiters)) {
+            discard(g);
         }
     }
     struct guard *g = tsr_need(calloc(1, sizeof(*g)));
     g->check.c = c;
     g->check.kind = kind;
     g->check.subjects = *hosts;
+    map_init(&g->check.confirmed);
+    (void)str_copy(g->disks, sizeof(g->disks), disks);
     g->asked_ms = cluster_now(c);
     list_init(&g->waiters);
     list_push(&c->guards, &g->link);
@@ -202,7 +220,7 @@ static bool is_recent(const struct guard *g)
 }
 
 static void ask(struct cluster *c, enum guard_kind kind, const struct guard_hosts *hosts,
-                uint64_t wait_ms, guard_cb cb, void *arg)
+                const char *disks, uint64_t wait_ms, guard_cb cb, void *arg)
 {
     struct waiter *w = tsr_need(calloc(1, sizeof(*w)));
     *w = (struct waiter){.c = c, .cb = cb, .arg = arg};
@@ -213,7 +231,7 @@ static void ask(struct cluster *c, enum guard_kind kind, const struct guard_host
     if (!c->leader) {
         return;
     }
-    struct guard *g = w->guard = guard_for(c, kind, hosts);
+    struct guard *g = w->guard = guard_for(c, kind, hosts, disks);
     list_push(&g->waiters, &w->link);
     if (g->ended_ms != 0 && g->overdue && is_recent(g)) {
         timer_start(&g->timer, 0);
@@ -225,18 +243,24 @@ static void ask(struct cluster *c, enum guard_kind kind, const struct guard_host
 void guard_ask(struct cluster *c, enum guard_kind kind, uint64_t host, uint64_t wait_ms,
                guard_cb cb, void *arg)
 {
-    ask(c, kind, &(struct guard_hosts){{host}, 1}, wait_ms, cb, arg);
+    ask(c, kind, &(struct guard_hosts){{host}, 1}, "", wait_ms, cb, arg);
 }
 
 void guard_ask_stop(struct cluster *c, const struct guard_hosts *hosts, uint64_t wait_ms,
                     guard_cb cb, void *arg)
 {
-    ask(c, GUARD_STOP, hosts, wait_ms, cb, arg);
+    ask(c, GUARD_STOP, hosts, "", wait_ms, cb, arg);
+}
+
+void guard_ask_disk(struct cluster *c, uint64_t host, const char *disks, uint64_t wait_ms,
+                    guard_cb cb, void *arg)
+{
+    ask(c, GUARD_DISK, &(struct guard_hosts){{host}, 1}, disks, wait_ms, cb, arg);
 }
 
 const struct guard_result *guard_peek(struct cluster *c, enum guard_kind kind, uint64_t host)
 {
-    struct guard *g = c->leader ? guard_for(c, kind, &(struct guard_hosts){{host}, 1}) : NULL;
+    struct guard *g = c->leader ? guard_for(c, kind, &(struct guard_hosts){{host}, 1}, "") : NULL;
     if (g == NULL || g->ended_ms == 0) {
         return NULL;
     }
@@ -256,6 +280,15 @@ json_t *guard_silent_names(struct cluster *c, const struct guard_result *result)
     }
     json_decref(hosts);
     return names;
+}
+
+json_t *guard_failed_disks(struct cluster *c, const struct guard_hosts *hosts)
+{
+    json_t *paths = json_array();
+    for (size_t i = 0; i < hosts->count; i++) {
+        failed_disks_name(guard_report(c, hosts->ids[i]), paths);
+    }
+    return paths;
 }
 
 /* A damaged replica stays `present` in the record, so the plan waits for ever for a copy of an

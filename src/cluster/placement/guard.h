@@ -2,6 +2,9 @@
  * whether they really hold that host's images. A host that is silent, slow or too old confirms
  * nothing.
  *
+ * A host with a failed disk may have the only copy of an image, although the record calls its
+ * replica missing. Such an image needs the host until the others have confirmed it.
+ *
  * That can take longer than a request may wait. Then the check goes on, and a repeated request gets
  * its result. Private to cluster/; control loop. */
 #ifndef CLUSTER_PLACEMENT_GUARD_H
@@ -29,14 +32,16 @@ struct guard_result {
     /* Images that need the host: too few others have confirmed them, or they are whole nowhere and
      * it has chunks that the others lack. */
     struct image_list needed;
+    struct image_list unseen;  /* those of them that may be on a failed disk of the host */
+    struct image_list uploads; /* images whose unfinished upload has pieces only on the host */
     /* Images that are whole nowhere, of which the others have all that the host has; and how many
      * of them the plan keeps on the host, because it waits for a replica that cannot be made. */
     struct image_list incomplete;
     uint64_t held_in_vain;
     uint64_t silent[CLUSTER_HOSTS_MAX]; /* hosts with such images that gave no usable answer */
     size_t silent_count;
-    /* Data of no image that is kept after a restore, and that no other host has confirmed. */
-    int64_t orphans, orphan_bytes;
+    /* Data of no image that no other host has confirmed, and loose chunks. */
+    int64_t orphans, orphan_bytes, orphan_chunks;
     bool orphans_unknown; /* the host may have such data, and did not list it */
 };
 
@@ -49,12 +54,18 @@ void guard_ask(struct cluster *c, enum guard_kind kind, uint64_t host, uint64_t 
 /* The same with GUARD_STOP, for hosts that stop together. None of them confirms a replica. */
 void guard_ask_stop(struct cluster *c, const struct guard_hosts *hosts, uint64_t wait_ms,
                     guard_cb cb, void *arg);
+/* The same with GUARD_DISK. @disks stands for the state of the host's disks, and only requests with
+ * the same text share a check. */
+void guard_ask_disk(struct cluster *c, uint64_t host, const char *disks, uint64_t wait_ms,
+                    guard_cb cb, void *arg);
 /* For displays: returns the result of a recent check, or begins one and returns NULL. */
 const struct guard_result *guard_peek(struct cluster *c, enum guard_kind kind, uint64_t host);
 /* Returns the names of the silent hosts, as a new reference. */
 json_t *guard_silent_names(struct cluster *c, const struct guard_result *result);
-/* Adds what the result says about orphans to an answer. */
-void guard_show_orphans(const struct guard_result *result, json_t *out);
+/* Returns the paths of the failed disks of these hosts, as a new reference. */
+json_t *guard_failed_disks(struct cluster *c, const struct guard_hosts *hosts);
+/* Adds what the result says about orphans and unfinished uploads to an answer. */
+void guard_show_unrecorded(const struct guard_result *result, json_t *out);
 
 /* Whether a drain has done all that it can, so that it is time to ask the hosts. */
 bool guard_drain_due(struct cluster *c, const struct plan_load *load);

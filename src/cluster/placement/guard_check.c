@@ -8,6 +8,7 @@
 #include "cluster/holdings.h"
 #include "cluster/leading.h"
 #include "cluster/members/hosts.h"
+#include "cluster/placement/failed_disks.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
@@ -15,7 +16,8 @@
 #include "tessera/cluster/tolerance.h"
 
 enum {
-    SLICE = 4096,          /* records in one step: a few milliseconds */
+    FRESH_MS = 500, /* an answer may be this old when it arrives anyway */
+    WALKS_MAX = 4,
     CORRECTIONS_MAX = 256, /* the host itself reports the rest */
 };
 
@@ -37,10 +39,16 @@ static bool counts(const struct guard_check *k, const struct plan_host *h)
            (k->kind == GUARD_STOP ? h->steady : h->readable && !h->leaving);
 }
 
-static int64_t life_of(struct cluster *c, uint64_t host)
+const json_t *guard_report(struct cluster *c, uint64_t host)
 {
     const struct host_seen *seen = health_seen(c, host);
-    return seen != NULL ? json_int(seen->report, "life", 0) : 0;
+    return seen != NULL ? seen->report : NULL;
+}
+
+static uint64_t stamp_of(struct cluster *c, uint64_t host)
+{
+    const json_t *report = guard_report(c, host);
+    return (uint64_t)json_int(report, "life", 0) ^ failed_disks_stamp(report);
 }
 
 int guard_host_index(const struct plan_host *hosts, size_t count, uint64_t id)
@@ -53,14 +61,46 @@ int guard_host_index(const struct plan_host *hosts, size_t count, uint64_t id)
     return -1;
 }
 
-/* A host that is silent, but not yet recorded as down, may still serve its images. */
+/* A host that is silent, but not yet recorded as down, may still serve its images. A host whose
+ * disk has failed serves them again as soon as the disk is back. */
 static bool serves_nothing(struct guard_check *k, uint64_t host)
 {
     json_t *hosts = hosts_read(k->c);
     bool up = strcmp(json_str_or(hosts_by_id(hosts, host), "state", "up"), "up") == 0;
     int at = guard_host_index(k->hosts, k->host_count, host);
     json_decref(hosts);
-    return (at < 0 || !k->hosts[at].readable) && (!up || health_fresh(k->c, host));
+    if (at >= 0 && (k->hosts[at].readable || (k->hosts[at].blind && k->hosts[at].up))) {
+        return false;
+    }
+    return !up || health_fresh(k->c, host);
+}
+
+static void begin_subject(struct guard_check *k, size_t subject)
+{
+    uint64_t host = k->subjects.ids[subject];
+    int at = guard_host_index(k->hosts, k->host_count, host);
+    if (k->kind == GUARD_STOP && serves_nothing(k, host)) {
+        k->idle |= guard_bit(subject); /* it can stop without any further loss */
+    } else if (k->kind == GUARD_DISK || (at >= 0 && k->hosts[at].blind)) {
+        k->blind |= guard_bit(subject);
+    }
+    k->away = at >= 0 && k->kind != GUARD_STOP && !health_fresh(k->c, host);
+}
+
+void guard_check_walk_again(struct guard_check *k)
+{
+    json_decref(k->orphans.listed);
+    k->orphans = (struct guard_orphans){0};
+    k->pieces = (struct guard_pieces){0};
+    k->result = (struct guard_result){0};
+    k->missed = 0;
+    k->after[0] = k->last_upload[0] = '\0';
+    k->image_count = k->settled = 0;
+    k->last_page = host_set_size(k->idle) == k->subjects.count;
+    k->walk_index = consensus_applied(k->c->o.consensus);
+    k->walk_ms = cluster_now(k->c);
+    k->learned = false;
+    k->walks++;
 }
 
 static void begin(struct guard_check *k)
@@ -71,13 +111,12 @@ static void begin(struct guard_check *k)
     k->own = k->own >= 0 && k->hosts[k->own].readable ? k->own : -1;
     for (size_t i = 0; i < k->host_count; i++) {
         k->usable |= counts(k, &k->hosts[i]) ? guard_bit(i) : 0;
-        k->lives[i] = life_of(k->c, k->hosts[i].id);
+        k->stamps[i] = stamp_of(k->c, k->hosts[i].id);
     }
-    /* A host that serves nothing at present can stop without any further loss. */
-    for (size_t i = 0; i < k->subjects.count && k->host_count > 0 && k->kind == GUARD_STOP; i++) {
-        k->idle |= serves_nothing(k, k->subjects.ids[i]) ? guard_bit(i) : 0;
+    for (size_t i = 0; i < k->subjects.count && k->host_count > 0; i++) {
+        begin_subject(k, i);
     }
-    k->last_page = host_set_size(k->idle) == k->subjects.count;
+    guard_check_walk_again(k);
 }
 
 bool guard_check_holds(struct guard_check *k)
@@ -85,65 +124,39 @@ bool guard_check_holds(struct guard_check *k)
     struct plan_host now[CLUSTER_HOSTS_MAX];
     size_t count = k->relied_on != 0 ? planner_hosts(k->c, now) : 0;
     for (size_t i = 0; i < k->host_count; i++) {
-        int at = guard_host_index(now, count, k->hosts[i].id);
-        if ((k->relied_on & guard_bit(i)) != 0 &&
-            (at < 0 || !counts(k, &now[at]) || life_of(k->c, now[at].id) != k->lives[i])) {
+        uint64_t host = k->hosts[i].id;
+        int at = guard_host_index(now, count, host);
+        bool relied_on = (k->relied_on & guard_bit(i)) != 0;
+        if (relied_on && (at < 0 || !counts(k, &now[at]))) {
+            return false;
+        }
+        if ((relied_on || guard_subject(k, host) >= 0) && stamp_of(k->c, host) != k->stamps[i]) {
             return false;
         }
     }
     return true;
 }
 
-/* --- a page of images ----------------------------------------------------------------------- */
-
-/* While the host runs, another one may delete its surplus replica at any moment, because this host
- * has one. Such a replica is no reason to give up this host's data. */
-static bool add_image(void *arg, const struct meta_text *text)
+/* In a busy cluster the records never stand still. But each walk asks only for what is new, so the
+ * walks get shorter, and what arrives during the last one was a race with the answer anyway. */
+bool guard_check_is_behind(const struct guard_check *k, uint64_t ended_ms)
 {
-    struct guard_check *k = arg;
-    struct plan_record record;
-    struct guard_image image = {.present = false};
-    bool listed = false;
-    size_t count = plan_record_read(text, &record) ? record.image.count : 0;
-    for (size_t i = 0; i < count; i++) {
-        const struct plan_copy *copy = &record.image.copies[i];
-        int at = guard_host_index(k->hosts, k->host_count, copy->host);
-        bool stays = i < record.image.placed || k->kind == GUARD_STOP || k->own < 0;
-        int subject = guard_subject(k, copy->host);
-        if (k->kind == GUARD_DISK) {
-            /* The replicas on a failed disk are recorded as missing, but its data may exist. */
-            listed = image.present = listed || subject >= 0;
-            image.believed |= at >= 0 && copy->present ? guard_bit((size_t)at) : 0;
-        } else if (subject >= 0 && (k->idle & guard_bit((size_t)subject)) == 0) {
-            listed = true;
-            image.present = image.present || copy->present;
-        } else if (subject < 0 && at >= 0 && stays) {
-            image.listed |= guard_bit((size_t)at);
-            image.awaited = image.awaited || !copy->present;
-            image.believed |= copy->present ? guard_bit((size_t)at) : 0;
-        }
-    }
-    if (listed) {
-        (void)str_copy(image.id, sizeof(image.id), record.id);
-        (void)str_copy(image.manifest, sizeof(image.manifest), record.manifest);
-        image.unasked = image.believed;
-        k->images[k->image_count++] = image;
-    }
-    return k->image_count < GUARD_PAGE;
+    return consensus_applied(k->c->o.consensus) != k->walk_index &&
+           cluster_now(k->c) - (k->learned && k->walks < WALKS_MAX ? k->walk_ms : ended_ms) >
+               FRESH_MS;
 }
 
-static int read_page(struct guard_check *k)
+void guard_check_clear(struct guard_check *k)
 {
-    struct meta_view *view = NULL;
-    size_t count = 0;
-    k->image_count = k->settled = 0;
-    int rv = meta_view_open(k->c->o.meta, &view);
-    if (rv == 0) {
-        rv = meta_image_scan(view, k->after, SLICE, add_image, k, &count);
-        meta_view_close(view);
+    size_t at = 0, size;
+    const void *key;
+    void *value;
+    while (map_next(&k->confirmed, &at, &key, &size, &value)) {
+        free(value);
     }
-    k->last_page = count < SLICE && k->image_count < GUARD_PAGE;
-    return rv;
+    map_free(&k->confirmed);
+    json_decref(k->remains.ids);
+    json_decref(k->orphans.listed);
 }
 
 /* --- asking the holders --------------------------------------------------------------------- */
@@ -172,6 +185,18 @@ static void batch_send(struct batch *b)
                  quick ? GUARD_QUICK_MS : GUARD_READ_MS, batch_answered, b);
 }
 
+static void remember(struct guard_check *k, const char *manifest, uint64_t bit)
+{
+    uint64_t *hosts = map_get(&k->confirmed, manifest, strlen(manifest));
+    if (hosts == NULL) {
+        hosts = tsr_need(calloc(1, sizeof(*hosts)));
+        tsr_assert(map_put(&k->confirmed, manifest, strlen(manifest), hosts) == 0);
+    }
+    *hosts |= bit;
+    k->relied_on |= bit;
+    k->learned = true;
+}
+
 /* A host that has found a bad chunk repairs or reports it by itself. */
 static void take_state(struct batch *b, char state)
 {
@@ -180,7 +205,7 @@ static void take_state(struct batch *b, char state)
     uint64_t bit = guard_bit(b->host), host = k->hosts[b->host].id;
     if (state == HOLDING_WHOLE) {
         image->whole |= bit;
-        k->relied_on |= bit;
+        remember(k, image->manifest, bit);
         return;
     }
     image->believed &= ~bit;
@@ -273,7 +298,7 @@ static void ask_round(struct guard_check *k)
         unsigned wanted =
             k->kind == GUARD_LEAVE || k->kind == GUARD_DISK || image->unrecorded ? 1 : 2;
         unsigned count = host_set_size(image->whole);
-        for (size_t turn = 0; turn < k->host_count && count < wanted; turn++) {
+        for (size_t turn = 0; turn < k->host_count && count < wanted && !image->spared; turn++) {
             size_t host = (i + turn) % k->host_count;
             if ((image->unasked & k->usable & guard_bit(host)) != 0) {
                 image->unasked &= ~guard_bit(host);
@@ -305,28 +330,32 @@ static bool is_confirmed(const struct guard_check *k, const struct guard_image *
  * only a drain does that. It takes long, so it ends when enough images are known to be needed. */
 static bool compares(const struct guard_check *k, const struct guard_image *image)
 {
-    return k->kind != GUARD_DISK && k->subjects.count == 1 && image->whole == 0 &&
+    return !image->unseen && k->subjects.count == 1 && image->whole == 0 &&
            (image->believed == 0 || k->kind == GUARD_DRAIN) &&
            k->result.needed.count < IMAGE_LIST_NAMED;
 }
 
-static void settle_unrecorded(struct guard_result *result, const struct guard_image *image)
+/* The pieces of one upload follow each other. */
+static void settle_piece(struct guard_check *k, const struct guard_image *piece)
 {
-    if (image->whole == 0 && image->id[0] != '\0') {
-        image_list_add(&result->needed, image->id);
-    } else if (image->whole == 0) {
-        result->orphans++;
-        result->orphan_bytes += image->orphan_bytes > 0 ? image->orphan_bytes : 0;
+    if (piece->whole == 0 && strcmp(k->last_upload, piece->id) != 0) {
+        (void)str_copy(k->last_upload, sizeof(k->last_upload), piece->id);
+        image_list_add(&k->result.uploads, piece->id);
     }
 }
 
-static int settle(struct guard_check *k, const struct guard_image *image)
+static void settle_orphan(struct guard_result *result, const struct guard_image *orphan)
 {
-    if (image->unrecorded) {
-        settle_unrecorded(&k->result, image);
-        return 0;
+    if (orphan->whole == 0) {
+        result->orphans++;
+        result->orphan_bytes += orphan->orphan_bytes > 0 ? orphan->orphan_bytes : 0;
     }
-    bool needed = image->present && !is_confirmed(k, image);
+}
+
+static int settle_image(struct guard_check *k, const struct guard_image *image)
+{
+    bool held = image->present || image->unseen;
+    bool needed = image->unrecorded ? image->whole == 0 : held && !is_confirmed(k, image);
     if (compares(k, image)) {
         enum guard_finding finding = guard_remains_step(k, image);
         if (finding == FINDING_OPEN) {
@@ -338,11 +367,29 @@ static int settle(struct guard_check *k, const struct guard_image *image)
             k->result.held_in_vain += image->present && image->awaited;
         }
     }
-    k->result.images += image->present;
-    k->result.at_risk += image->present && host_set_size(image->whole) == 1;
+    if (!image->unrecorded && !image->present) {
+        guard_orphans_skip(k, image->manifest);
+    }
+    k->result.images += held && !image->unrecorded;
+    k->result.at_risk += held && !image->unrecorded && host_set_size(image->whole) == 1;
     if (needed) {
         image_list_add(&k->result.needed, image->id);
-        k->missed |= (image->present ? image->believed : image->listed) & ~k->usable;
+        k->missed |= (held ? image->believed : image->listed) & ~k->usable;
+    }
+    if (needed && image->unseen) {
+        image_list_add(&k->result.unseen, image->id);
+    }
+    return 0;
+}
+
+static int settle(struct guard_check *k, const struct guard_image *image)
+{
+    if (image->piece) {
+        settle_piece(k, image);
+    } else if (image->id[0] == '\0') {
+        settle_orphan(&k->result, image);
+    } else if (!image->spared) {
+        return settle_image(k, image);
     }
     return 0;
 }
@@ -364,9 +411,9 @@ int guard_check_step(struct guard_check *k)
     if (k->host_count == 0) {
         return TSR_EAGAIN;
     }
-    int rv = k->settled == k->image_count && !k->last_page ? read_page(k) : 0;
-    if (rv != 0) {
-        return rv;
+    int rv = k->settled == k->image_count && !k->last_page ? guard_page_read(k) : 0;
+    if (rv != 0 || k->open > 0) {
+        return rv != 0 ? rv : TSR_EAGAIN;
     }
     ask_round(k);
     while (k->open == 0 && k->settled < k->image_count && settle(k, &k->images[k->settled]) == 0) {
@@ -375,8 +422,10 @@ int guard_check_step(struct guard_check *k)
     if (k->settled < k->image_count || !k->last_page) {
         return TSR_EAGAIN;
     }
-    if ((rv = guard_orphans_step(k)) == 0) {
-        name_missed(k);
+    k->image_count = k->settled = 0;
+    if (guard_orphans_step(k) != 0 || guard_pieces_step(k) != 0) {
+        return TSR_EAGAIN;
     }
-    return rv;
+    name_missed(k);
+    return 0;
 }

@@ -1,26 +1,39 @@
-/* After a restore, a host may have the only copy of data that belongs to no image (../orphans.c),
- * or of an image that the backup places elsewhere. No record names such data, so the host lists it,
- * a page at a time. guard_check.c then asks all other hosts for each item. */
+/* A host may have the only copy of data that belongs to no image (../orphans.c), or of an image
+ * that the records place elsewhere. No record names such data, so the host lists it, a page at a
+ * time. guard_check.c then asks all other hosts for each item. */
 #include <string.h>
 
+#include "cluster/abilities.h"
 #include "cluster/holdings.h"
+#include "cluster/placement/failed_disks.h"
 #include "cluster/placement/guard_check.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/str.h"
+#include "tessera/cluster/generation.h"
 
-/* Otherwise the hosts delete orphans by themselves, and nobody misses them. */
-static int are_kept(struct cluster *c, bool *out)
+/* Only a restore or a recovery makes the cluster forget images. Without one, every image that a
+ * disk may hold has a record, so the check has covered also the disks that nobody can read. */
+static bool may_have_forgotten(const struct cluster *c)
 {
-    struct meta_view *view = NULL;
-    json_t *keep = NULL;
-    int rv = meta_view_open(c->o.meta, &view);
-    if (rv == 0) {
-        rv = meta_dir_get(view, "orphans", "keep", &keep);
-        meta_view_close(view);
+    const struct lineage *lineage = cluster_lineage(c);
+    for (size_t i = 0; i < lineage->count; i++) {
+        if (!lineage->list[i].takeover) {
+            return true;
+        }
     }
-    json_decref(keep);
-    *out = rv == 0;
-    return rv == TSR_ENOENT ? 0 : rv;
+    return false;
+}
+
+static void note_unseen(struct guard_check *k)
+{
+    k->result.orphans_unknown = k->result.orphans_unknown || may_have_forgotten(k->c);
+}
+
+void guard_orphans_skip(struct guard_check *k, const char *manifest)
+{
+    struct guard_orphans *o = &k->orphans;
+    o->listed = o->listed != NULL ? o->listed : json_object();
+    tsr_assert(json_object_set_new(o->listed, manifest, json_true()) == 0);
 }
 
 static void next_subject(struct guard_orphans *o)
@@ -34,8 +47,11 @@ static void add_orphan(struct guard_check *k, const json_t *item)
 {
     struct guard_orphans *o = &k->orphans;
     const char *manifest = json_str_or(item, "manifest", "");
-    struct guard_image image = {
-        .unrecorded = true, .orphan_bytes = json_int(item, "size", 0), .unasked = k->usable};
+    struct guard_image image = {.unrecorded = true,
+                                .orphan_bytes = json_int(item, "size", 0),
+                                .unseen = (k->blind & guard_bit(o->subject)) != 0,
+                                .listed = k->usable,
+                                .unasked = k->usable};
     if (strlen(manifest) != sizeof(o->after) - 1 || strcmp(manifest, o->after) <= 0) {
         return;
     }
@@ -44,12 +60,23 @@ static void add_orphan(struct guard_check *k, const json_t *item)
         return;
     }
     if (o->subject + 1 < k->subjects.count) {
-        o->listed = o->listed != NULL ? o->listed : json_object();
-        tsr_assert(json_object_set_new(o->listed, manifest, json_true()) == 0);
+        guard_orphans_skip(k, manifest);
     }
     (void)str_copy(image.id, sizeof(image.id), json_str_or(item, "image", ""));
     (void)str_copy(image.manifest, sizeof(image.manifest), manifest);
-    k->images[k->image_count++] = image;
+    guard_page_add(k, &image);
+}
+
+/* Loose chunks are on disks that work, so they do not go with a failed one. */
+static void take_first_page(struct guard_check *k, const json_t *result)
+{
+    const json_t *report = guard_report(k->c, k->subjects.ids[k->orphans.subject]);
+    bool blind = (k->blind & guard_bit(k->orphans.subject)) != 0;
+    if (blind ? !failed_disks_any(report) || !failed_disks_known(report)
+              : json_array_size(json_arr(result, "unseen")) > 0) {
+        note_unseen(k);
+    }
+    k->result.orphan_chunks += k->kind != GUARD_DISK ? json_int(result, "chunks", 0) : 0;
 }
 
 static void page_listed(struct cluster *c, void *arg, int status, json_t *result)
@@ -60,7 +87,13 @@ static void page_listed(struct cluster *c, void *arg, int status, json_t *result
     char before[sizeof(o->after)];
     (void)c;
     memcpy(before, o->after, sizeof(before));
-    if (status != 0 || json_bool(result, "stale", false)) {
+    if (status == 0 && before[0] == '\0') {
+        take_first_page(k, result);
+    }
+    if (status != 0 &&
+        ((k->blind & guard_bit(o->subject)) != 0 || abilities_method_unknown(status, result))) {
+        note_unseen(k);
+    } else if (status != 0 || json_bool(result, "stale", false)) {
         k->result.orphans_unknown = true;
     } else if (page == NULL) { /* an older host only counts them, so no other one can be asked */
         k->result.orphans += json_int(result, "count", 0);
@@ -79,17 +112,14 @@ static void page_listed(struct cluster *c, void *arg, int status, json_t *result
 int guard_orphans_step(struct guard_check *k)
 {
     struct guard_orphans *o = &k->orphans;
-    bool kept = false;
-    int rv = are_kept(k->c, &kept);
-    k->image_count = k->settled = 0;
-    for (; kept && o->subject < k->subjects.count; next_subject(o)) {
+    for (; o->subject < k->subjects.count; next_subject(o)) {
         uint64_t host = k->subjects.ids[o->subject];
         int at = guard_host_index(k->hosts, k->host_count, host);
         if (at < 0 || (k->idle & guard_bit(o->subject)) != 0) {
             continue;
         }
         if (!k->hosts[at].readable) {
-            k->result.orphans_unknown = true;
+            note_unseen(k);
             continue;
         }
         k->open++;
@@ -98,14 +128,15 @@ int guard_orphans_step(struct guard_check *k)
                      k->kind == GUARD_STOP ? GUARD_QUICK_MS : GUARD_READ_MS, page_listed, k);
         return TSR_EAGAIN;
     }
-    json_decref(o->listed);
-    o->listed = NULL;
-    return rv;
+    return 0;
 }
 
-void guard_show_orphans(const struct guard_result *result, json_t *out)
+void guard_show_unrecorded(const struct guard_result *result, json_t *out)
 {
     json_set_int(out, "orphans", result->orphans);
     json_set_int(out, "orphan_bytes", result->orphan_bytes);
+    json_set_int(out, "orphan_chunks", result->orphan_chunks);
     json_set_bool(out, "orphans_unknown", result->orphans_unknown);
+    json_set_int(out, "uploads", (int64_t)result->uploads.count);
+    json_object_set_new(out, "upload_images", image_list_json(&result->uploads));
 }

@@ -19,6 +19,12 @@ static void note_silent(struct guard_check *k)
     k->own = k->remains.asked == k->own ? -1 : k->own;
 }
 
+/* The host in question may answer before its report says that a disk has failed. */
+static bool is_blind(const struct guard_check *k, const json_t *answer)
+{
+    return k->remains.asked == k->own && json_bool(answer, "failed_disk", false);
+}
+
 static void listed(struct cluster *c, void *arg, int status, json_t *result)
 {
     struct guard_check *k = arg;
@@ -26,7 +32,9 @@ static void listed(struct cluster *c, void *arg, int status, json_t *result)
     json_t *ids = status == 0 ? json_object_get(result, "ids") : NULL;
     (void)c;
     r->next = json_int(result, "next", -1);
-    if (json_is_array(ids) && (r->next == 0 || r->next > r->from)) {
+    if (is_blind(k, result)) {
+        r->stage = REMAINS_NEEDED;
+    } else if (json_is_array(ids) && (r->next == 0 || r->next > r->from)) {
         r->ids = json_incref(ids);
         r->stage = REMAINS_OTHERS;
         r->unasked = k->images[k->settled].listed;
@@ -44,7 +52,8 @@ static void chunks_read(struct cluster *c, void *arg, int status, json_t *result
     (void)c;
     if (states == NULL || strlen(states) != json_array_size(r->ids)) {
         note_silent(k);
-    } else if (r->stage == REMAINS_OWN && strchr(states, HOLDING_WHOLE) != NULL) {
+    } else if (r->stage == REMAINS_OWN &&
+               (strchr(states, HOLDING_WHOLE) != NULL || is_blind(k, result))) {
         r->stage = REMAINS_NEEDED;
     } else {
         for (size_t i = strlen(states); i-- > 0;) {

@@ -96,6 +96,7 @@ bool plan_follow(struct plan *p, const struct plan_host *hosts, size_t count)
     for (size_t i = 0; i < count; i++) {
         p->hosts[i].up = hosts[i].up;
         p->hosts[i].readable = hosts[i].readable;
+        p->hosts[i].blind = hosts[i].blind;
         p->hosts[i].steady = hosts[i].steady;
         p->hosts[i].sure = hosts[i].sure;
     }

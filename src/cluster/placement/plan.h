@@ -35,6 +35,7 @@ struct plan_host {
     bool steady;            /* it has just reported that its disk is good, and is to stay up */
     bool sure;              /* steady, and no host deletes replicas without asking the others */
     bool lost;              /* away for so long that other hosts make its replicas */
+    bool blind;             /* a disk has failed, so it may have replicas that are `missing` */
     bool leaving;           /* its replicas must move before it is switched off */
     bool closed;            /* takes no new replicas */
     bool full;              /* replicas are waiting there for room */

@@ -3,6 +3,7 @@
 
 #include "cluster/abilities.h"
 #include "cluster/members/hosts.h"
+#include "cluster/placement/failed_disks.h"
 #include "cluster/placement/planner.h"
 #include "tessera/base/str.h"
 
@@ -36,6 +37,7 @@ static void read_host(struct cluster *c, const struct placement_host *known, con
     bool heard = known->up && report != NULL && health_fresh(c, known->id);
     out->readable = heard && (disk == NULL || strcmp(disk, "gone") != 0);
     out->steady = out->sure = heard && disk == NULL && !resting;
+    out->blind = failed_disks_any(report);
     out->full = json_int(report, "replicas_no_room", 0) > 0;
     out->capacity = known->total_bytes;
     out->room = planner_room(known->available_bytes);

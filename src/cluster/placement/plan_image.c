@@ -20,6 +20,12 @@ struct look {
     struct spot spots[PLAN_COPIES_MAX + 2 * REPLICA_HOSTS_MAX];
 };
 
+/* Whether the replica is recorded as missing, but may be on a failed disk. */
+static bool is_unseen(const struct look *l, const struct spot *s)
+{
+    return s->placed && !s->present && l->p->hosts[s->host].blind;
+}
+
 /* --- who stays ------------------------------------------------------------------------------ */
 
 /* Whether the replica counts for the future. One that waits for room on a full host does not,
@@ -182,7 +188,7 @@ static bool blame_room(const struct look *l)
     bool roomless = false, awaited = false, drained = false;
     for (unsigned i = 0; i < l->count; i++) {
         const struct plan_host *h = &l->p->hosts[l->spots[i].host];
-        drained = drained || (h->leaving && l->spots[i].present);
+        drained = drained || (h->leaving && (l->spots[i].present || is_unseen(l, &l->spots[i])));
         roomless = roomless || (!l->spots[i].stays && !h->lost && !h->leaving);
     }
     for (int i = 0; i < (int)l->p->count; i++) {
@@ -330,13 +336,13 @@ static bool may_have_remains(const struct look *l, const struct spot *s)
 }
 
 /* @solid: replicas that are not needed may be deleted. If replicas are missing, every existing one
- * counts. */
+ * counts, and so does one on a failed disk, because the others may have rotted. */
 static bool is_placed(const struct look *l, const struct spot *s, bool solid)
 {
     const struct plan_host *h = &l->p->hosts[s->host];
     bool needed = solid ? h->lost && !h->leaving : true;
     return s->stays || s->kept || (s->present && needed && (s->placed || l->stay < l->want)) ||
-           (!solid && may_have_remains(l, s));
+           (!solid && (may_have_remains(l, s) || is_unseen(l, s)));
 }
 
 static void write_placement(const struct look *l, bool solid, struct plan_change *out)
@@ -366,6 +372,9 @@ static bool is_changed(const struct plan_image *image, const struct plan_change 
 static bool is_held(const struct look *l, const struct spot *s, bool solid)
 {
     const struct plan_host *h = &l->p->hosts[s->host];
+    if (is_unseen(l, s)) {
+        return h->leaving && !solid;
+    }
     return h->leaving && s->present && (!solid || (l->want == 1 && h->up));
 }
 

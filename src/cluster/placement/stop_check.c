@@ -56,7 +56,9 @@ static json_t *render(struct stop_check *s, const struct guard_result *result)
     json_set_str(out, "unavailable_image", needed->count > 0 ? needed->ids[0] : NULL);
     json_object_set_new(out, "unavailable_images", image_list_json(needed));
     json_object_set_new(out, "unanswered_hosts", guard_silent_names(s->op->c, result));
-    guard_show_orphans(result, out);
+    json_object_set_new(out, "failed_disks", guard_failed_disks(s->op->c, &s->hosts));
+    json_object_set_new(out, "unseen_images", image_list_json(&result->unseen));
+    guard_show_unrecorded(result, out);
     return out;
 }
 

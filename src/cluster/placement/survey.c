@@ -12,10 +12,17 @@ enum {
     DEADLINE_MS = 7000, /* the asking host waits for 8 s */
 };
 
+/* Whether the host of copy @i has the replica, or may have it on a failed disk. */
+static bool may_have(const struct ask *ask, const struct plan_image *image, size_t i)
+{
+    int at = plan_find(&ask->walk.plan, image->copies[i].host);
+    return image->copies[i].present || (at >= 0 && ask->walk.plan.hosts[at].blind);
+}
+
 static bool has_host(const struct ask *ask, const struct plan_image *image)
 {
     for (size_t i = 0; i < image->count; i++) {
-        if (image->copies[i].host == ask->host && image->copies[i].present) {
+        if (image->copies[i].host == ask->host && may_have(ask, image, i)) {
             return true;
         }
     }
@@ -60,6 +67,12 @@ static void look_at_leaving(struct ask *ask, const struct plan_record *record)
         }
         ask->left[at].listed++;
         if (!is_incomplete(ask, record)) {
+            continue;
+        }
+        if (ask->walk.plan.hosts[at].blind) {
+            if (image->copies[i].host == ask->host) {
+                image_list_add(&ask->unseen, record->id);
+            }
             continue;
         }
         if (ask->left[at].incomplete++ == 0) {
@@ -121,7 +134,7 @@ static void look_at_copies(struct ask *ask, const struct plan_image *image)
 static void look_at_drains(struct ask *ask, const struct plan_image *image, bool roomless)
 {
     for (size_t i = 0; i < image->count; i++) {
-        int at = image->copies[i].present ? plan_find(&ask->walk.plan, image->copies[i].host) : -1;
+        int at = may_have(ask, image, i) ? plan_find(&ask->walk.plan, image->copies[i].host) : -1;
         if (at >= 0 && ask->walk.plan.hosts[at].leaving) {
             ask->untaken[at]++;
             ask->roomless[at] += roomless;
@@ -192,6 +205,9 @@ static bool begin(struct ask *ask)
     if (ask->kind == ASK_JOBS) {
         resume_drains(c, hosts, count);
     }
+    for (size_t i = 0; i < count; i++) {
+        ask->left[i].listed = hosts[i].blind; /* no record names all that a failed disk has */
+    }
     plan_walk_begin(&ask->walk, hosts, count, planner_replicas(c), planner_least(c),
                     ask->kind == ASK_REBALANCE || (ask->kind == ASK_JOBS && is_rebalancing(c)));
     ask->walk.whole = true;
@@ -218,6 +234,7 @@ static void copy_answer(struct ask *to, const struct ask *from)
     to->without_room = from->without_room;
     to->stuck_bytes = from->stuck_bytes;
     to->incomplete = from->incomplete;
+    to->unseen = from->unseen;
     memcpy(to->left, from->left, sizeof(to->left));
     memcpy(to->lacking, from->lacking, sizeof(to->lacking));
     memcpy(to->moving, from->moving, sizeof(to->moving));

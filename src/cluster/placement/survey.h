@@ -28,6 +28,7 @@ struct ask {
     uint64_t without_room;        /* those of them for which only more room would help */
     int64_t stuck_bytes;          /* of the latter */
     struct image_list incomplete; /* ASK_DRAIN: images of the host that are whole nowhere */
+    struct image_list unseen;     /* or only on its failed disk, as far as anybody knows */
     /* ASK_JOBS, by the index of the host that fetches: replicas that are lacking, and those that
      * only move */
     struct ask_part {
@@ -38,7 +39,8 @@ struct ask {
     /* ASK_JOBS, by the index of a host that is being drained: images that no other host can take */
     uint64_t untaken[PLAN_HOSTS_MAX];
     uint64_t roomless[PLAN_HOSTS_MAX]; /* those of them for which only more room would help */
-    /* ASK_JOBS, in the same way: all images that still name it, and those that are whole nowhere */
+    /* ASK_JOBS, in the same way: all images that it may still have, and those that are whole
+     * nowhere */
     struct ask_left {
         uint64_t listed, incomplete;
         char first[UUID_TEXT + 1]; /* one of the incomplete ones */

@@ -44,6 +44,8 @@ struct played_host {
     bool wiped;               /* no manifest */
     uint64_t gone;            /* chunks without a file, a bit for each */
     uint64_t rotten;          /* chunks that turn out to be bad when they are read */
+    bool unindexed;           /* its index does not know the manifest */
+    bool failed_disk;         /* its answers say so, whatever its reports say */
     bool plain;               /* it knows only the plain form of replica.check */
     int check_code;           /* it fails that call with this code */
     const char *check_answer; /* or gives this answer */
@@ -320,6 +322,49 @@ const char *disk_state_name(enum disk_state state)
     return "";
 }
 
+bool chunks_partly_hidden(struct chunks *chunks)
+{
+    (void)chunks;
+    return false;
+}
+
+uint64_t chunks_disk_changes(struct chunks *chunks)
+{
+    (void)chunks;
+    return 0;
+}
+
+/* This host has no pieces of uploads. */
+int chunk_piece_next(struct chunks *chunks, uint8_t upload[SESSION_ID_SIZE])
+{
+    (void)chunks;
+    memset(upload, 0, SESSION_ID_SIZE);
+    return TSR_ENOENT;
+}
+
+int chunk_pieces(struct chunks *chunks, const uint8_t upload[SESSION_ID_SIZE],
+                 struct chunk_piece **pieces_out, size_t *count_out)
+{
+    (void)chunks;
+    (void)upload;
+    *pieces_out = NULL;
+    *count_out = 0;
+    return 0;
+}
+
+void chunk_piece_keep(struct chunks *chunks, struct chunk_piece_keep *req)
+{
+    (void)chunks;
+    fail_msg("piece %u was changed", req->piece->number);
+}
+
+void chunk_manifest_has(struct chunks *chunks, struct chunk_manifest_has *req)
+{
+    (void)chunks;
+    (void)req;
+    fail();
+}
+
 void chunk_disk_change(struct chunks *chunks, struct chunk_disk_change *req)
 {
     (void)chunks;
@@ -394,11 +439,16 @@ bool chunk_manifest_here(struct chunks *chunks, const struct chunk_id *id)
     return !w.hosts[SELF].wiped;
 }
 
+static inline void list_return(void *arg)
+{
+    struct chunk_list *req = arg;
+    req->cb(req, 0);
+}
+
 void chunk_manifest_list(struct chunks *chunks, struct chunk_list *req)
 {
     (void)chunks;
-    (void)req;
-    fail();
+    sim_after(w.sim, SELF, 10, list_return, NULL, req);
 }
 
 int64_t chunk_manifest_size(struct chunks *chunks, const struct chunk_id *id)
@@ -453,7 +503,8 @@ static inline json_t *played_chunks(const struct played_host *h, const json_t *a
         states[i] = h->wiped || ((h->gone | h->rotten) >> n & 1) != 0 ? 'a' : 'w';
     }
     if (ids != NULL) {
-        return json_pack("{s:s,s:i}", "states", states, "next", 0);
+        return json_pack("{s:s,s:i,s:b}", "states", states, "next", 0, "failed_disk",
+                         h->failed_disk);
     }
     json_t *list = json_array();
     int at = (int)json_int(args, "from", 0);
@@ -480,6 +531,24 @@ static inline json_t *played_holdings(const struct played_host *h, const json_t 
     }
     memset(states, h->wiped ? 'a' : hurt ? 'd' : 'w', 1 + json_array_size(json_arr(args, "more")));
     return json_pack("{s:s,s:i}", "states", states, "next", 0);
+}
+
+/* The answer to a guard that asks what the host in question has. It has no orphans and no pieces.
+ */
+static inline bool played_inventory(struct answer *a)
+{
+    json_t *head = json_parse(a->call->head.data, a->call->head.size);
+    const json_t *args = json_obj(head, "args"), *indexed = json_arr(args, "indexed");
+    bool is =
+        indexed != NULL || json_str(args, "upload") != NULL || json_bool(args, "unrecorded", false);
+    char states[1024] = "";
+    if (is) {
+        memset(states, w.hosts[a->call->host_id].unindexed ? 'a' : 'w', json_array_size(indexed));
+        a->text = quoted("{'indexed':'%s','manifests':[],'pieces':null}", states);
+        sim_after(w.sim, SELF, 500, call_return, NULL, a);
+    }
+    json_decref(head);
+    return is;
 }
 
 static inline bool played_check(struct answer *a)
@@ -512,7 +581,7 @@ static inline void played_call(struct peer_net *net, struct peer_call *call)
     if (w.hosts[call->host_id].silent) {
         a->code = TSR_ETIMEOUT;
     } else if (call->type == PEER_CONTROL) {
-        if (played_check(a)) {
+        if (played_inventory(a) || played_check(a)) {
             return;
         }
         json_decref(w.called);

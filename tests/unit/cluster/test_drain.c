@@ -423,7 +423,7 @@ static void a_host_with_the_only_replica_must_not_stop(void **state)
         {2, "{}", "{'maintenance':true}", false},
         {2, "{}", "{'drain':true}", false},
         {2, "{'disk':'read-only'}", "{}", false},
-        {2, "{'disk':'gone'}", "{}", true},     /* nobody gets the image anyway */
+        {2, "{'disk':'gone'}", "{}", false},    /* the disk may come back */
         {3, "{'confirms':false}", "{}", false}, /* a host of the first release */
     };
     for (size_t i = 0; i < array_len(rows); i++) {

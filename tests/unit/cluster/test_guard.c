@@ -300,11 +300,164 @@ static void a_drain_ends_although_a_damaged_image_cannot_be_copied(void **state)
     service_close();
 }
 
+/* --- failed disks --------------------------------------------------------------------------- */
+
+static void disk_is(unsigned host, const char *state)
+{
+    bool usable = strcmp(state, "ok") == 0;
+    json_decref(w.hosts[host].told);
+    w.hosts[host].told = json_pack("{s:[{s:s,s:s,s:s,s:b}]}", "disks", "path", "/d", "id", "d",
+                                   "state", state, "usable", usable);
+    passes(500);
+}
+
+static void disk_of_host_2_fails(const char *state)
+{
+    w.hosts[2].gone = UINT64_MAX;
+    disk_is(2, state);
+}
+
+static void a_missing_replica_on_a_failed_disk_may_be_the_last(void **state)
+{
+    static const char *const states[] = {"missing", "read-only", "failing", "hung", "refused"};
+    (void)state;
+    for (size_t i = 0; i < array_len(states); i++) {
+        begin();
+        disk_of_host_2_fails(states[i]);
+        mark(1, 2, "missing");
+        w.hosts[3].gone = 1;
+        check(!may_stop());
+        check_str(first_of("unseen_images"), uuid(1));
+        check_str(first_of("failed_disks"), "/d");
+        check_code(removed(), TSR_ECONFLICT);
+        drain_begins();
+        check(!drained());
+        w.hosts[3].gone = 0;
+        check(may_stop());
+        check_ok(removed());
+        service_close();
+    }
+}
+
+static void an_answer_tells_of_a_failed_disk_before_the_report_does(void **state)
+{
+    (void)state;
+    begin();
+    w.hosts[2].gone = w.hosts[3].gone = 1;
+    check(may_stop());
+    w.hosts[2].failed_disk = true;
+    check(!may_stop());
+    check_code(removed(), TSR_ECONFLICT);
+    service_close();
+}
+
+static void the_index_says_what_a_failed_disk_has_if_the_records_do_not(void **state)
+{
+    (void)state;
+    service_open(5, 5);
+    w.c->o.replicas = 1;
+    image_on(1, 1, "[3]");
+    disk_of_host_2_fails("missing");
+    w.hosts[3].rotten = 1;
+    check_code(removed(), TSR_ECONFLICT);
+    check(strstr(last.why, "failed disk") != NULL && strstr(last.why, uuid(1)) != NULL);
+    w.hosts[2].unindexed = true;
+    check_ok(removed());
+    check_int(w.hosts[3].checks, 1);
+    service_close();
+}
+
+static void a_host_that_is_down_may_have_what_no_other_one_has(void **state)
+{
+    (void)state;
+    service_open(5, 5);
+    w.c->o.replicas = 1;
+    image_on(1, 1, "[3]");
+    mark(1, 3, "missing");
+    w.hosts[3].wiped = w.hosts[2].silent = true;
+    passes(DOWN_MS + 1000);
+    check_code(removed(), TSR_ECONFLICT);
+    service_close();
+}
+
+static void a_failed_disk_stays_in_the_placement_until_its_replica_is_replaced(void **state)
+{
+    (void)state;
+    begin();
+    disk_of_host_2_fails("read-only");
+    mark(1, 2, "missing");
+    drain_begins();
+    const json_t *placement = json_arr(command("image.place"), "placement");
+    check_int(json_array_size(placement), 3);
+    check_int(json_integer_value(json_array_get(placement, 0)), 2);
+    check(!drained());
+    check_int(json_int(last.result, "images_left", 0), 1);
+    mark(1, (unsigned)json_integer_value(json_array_get(placement, 2)), "present");
+    passes(2000);
+    check_int(json_array_size(json_arr(command("image.place"), "placement")), 2);
+    check(drained());
+    service_close();
+}
+
+/* --- results that are kept ------------------------------------------------------------------ */
+
+static void leaves_a_yes_behind(void)
+{
+    begin();
+    w.hosts[3].check_ms = 5000;
+    ask("host.remove", "{'host':'host2','force':true}");
+    check_code(waited(), TSR_EAGAIN);
+    passes(3000);
+    w.hosts[3].check_ms = 0;
+}
+
+static void a_kept_result_ends_with_a_disk(void **state)
+{
+    (void)state;
+    leaves_a_yes_behind();
+    w.hosts[3].gone = 1;
+    disk_is(3, "missing");
+    check_code(removed(), TSR_ECONFLICT);
+    service_close();
+}
+
+static void a_kept_result_catches_up_with_the_records(void **state)
+{
+    (void)state;
+    leaves_a_yes_behind();
+    image_on(2, 1, "[2,4]");
+    w.hosts[4].rotten = 1;
+    check_code(removed(), TSR_ECONFLICT);
+    check(strstr(last.why, uuid(2)) != NULL);
+    check_int(w.hosts[3].checks, 1);
+    service_close();
+}
+
+static void a_check_for_one_disk_does_not_answer_for_another(void **state)
+{
+    (void)state;
+    for (unsigned same = 0; same < 2; same++) {
+        begin();
+        image_on(2, 1, "[1,3]");
+        mark(2, SELF, "missing");
+        w.hosts[3].check_ms = 5000;
+        ask("disk.loss_check", "{'disks':'first'}");
+        check_code(waited(), TSR_EAGAIN);
+        passes(8000);
+        w.hosts[3] = (struct played_host){.rotten = 1, .answer = w.hosts[3].answer};
+        ask("disk.loss_check", "{'disks':'%s'}", same ? "first" : "second");
+        check_code(waited(), same ? 0 : TSR_ECONFLICT);
+        ask("disk.loss_check", "{'disks':'first'}"); /* a result is given out once */
+        check_code(waited(), TSR_ECONFLICT);
+        service_close();
+    }
+}
+
 static void a_host_refuses_lists_that_it_cannot_use(void **state)
 {
     (void)state;
     static const char *const lists[] = {"'more':[1]", "'more':['ab']", "'ids':[null]",
-                                        "'ids':['']"};
+                                        "'ids':['']", "'indexed':[1]", "'upload':'x'"};
     begin();
     for (size_t i = 0; i < array_len(lists); i++) {
         ask("replica.check", "{'host':1,'manifest':'%064d',%s}", 1, lists[i]);
@@ -321,7 +474,15 @@ static void a_host_refuses_lists_that_it_cannot_use(void **state)
     service_close();
 }
 
-TEST_MAIN(cmocka_unit_test(a_host_refuses_lists_that_it_cannot_use),
+TEST_MAIN(cmocka_unit_test(a_missing_replica_on_a_failed_disk_may_be_the_last),
+          cmocka_unit_test(an_answer_tells_of_a_failed_disk_before_the_report_does),
+          cmocka_unit_test(the_index_says_what_a_failed_disk_has_if_the_records_do_not),
+          cmocka_unit_test(a_host_that_is_down_may_have_what_no_other_one_has),
+          cmocka_unit_test(a_failed_disk_stays_in_the_placement_until_its_replica_is_replaced),
+          cmocka_unit_test(a_kept_result_ends_with_a_disk),
+          cmocka_unit_test(a_kept_result_catches_up_with_the_records),
+          cmocka_unit_test(a_check_for_one_disk_does_not_answer_for_another),
+          cmocka_unit_test(a_host_refuses_lists_that_it_cannot_use),
           cmocka_unit_test(a_drain_ends_although_a_damaged_image_cannot_be_copied),
           cmocka_unit_test(no_kind_of_failure_lets_a_host_stop_or_leave),
           cmocka_unit_test(a_replica_that_is_not_there_is_struck_from_the_record),

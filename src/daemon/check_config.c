@@ -15,6 +15,7 @@
 #include "daemon/unit.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/text_file.h"
+#include "tessera/cluster/pair.h"
 
 enum { SECRET_BYTES = 4096 };
 
@@ -118,6 +119,19 @@ static void check_paths(const struct config *cfg)
     }
 }
 
+/* These are only warnings, because the host starts, and a reload or an upgrade must not fail. */
+static void check_fence_agent(const struct config *cfg)
+{
+    const struct fence_hook hook = {.program = cfg->fence_hook,
+                                    .options_file = cfg->fence_options_file,
+                                    .timeout_ms = (uint64_t)cfg->fence_timeout_ms};
+    struct err err = {0};
+    if (hook.program[0] != '\0' &&
+        (fence_hook_check_kind(&hook, &err) != 0 || fence_hook_check_time(&hook, &err) != 0)) {
+        (void)fprintf(stderr, "tesserad: fence_hook: warning: %s\n", err.msg);
+    }
+}
+
 /* The start's own code judges the URL and the mode of the secret. It sends nothing. */
 static void check_keystone(const struct config *cfg)
 {
@@ -174,6 +188,7 @@ int check_files(struct daemon *d)
         check_keystone(&d->cfg);
     }
     virtual_ip_check(&d->cfg, tell);
+    check_fence_agent(&d->cfg);
     check_secret("webhook_secret_file", d->cfg.webhook_secret_file);
     check_secret("webhook_token_file", d->cfg.webhook_token_file);
     check_as_service_user(&d->cfg);

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "tessera/base/assert.h"
+#include "tessera/base/network.h"
 #include "tessera/base/str.h"
 
 enum { BRIDGE_DIGITS = 12 /* Docker names the bridges of further networks br-<12 hex digits> */ };
@@ -116,6 +117,70 @@ size_t interfaces_list(struct interface_address out[INTERFACES_MAX])
     }
     freeifaddrs(all);
     return count;
+}
+
+/* --- links ----------------------------------------------------------------------------------- */
+
+/* 2: @i has the address; 1: it is on that network; 0: neither. */
+static int nearness(const struct ifaddrs *i, const uint8_t address[NETWORK_ADDRESS])
+{
+    static const uint8_t mapped[12] = {[10] = 0xff, [11] = 0xff};
+    if (i->ifa_addr == NULL || i->ifa_netmask == NULL) {
+        return 0;
+    }
+    bool four = memcmp(address, mapped, sizeof(mapped)) == 0;
+    if (i->ifa_addr->sa_family != (four ? AF_INET : AF_INET6)) {
+        return 0;
+    }
+    size_t at =
+        four ? offsetof(struct sockaddr_in, sin_addr) : offsetof(struct sockaddr_in6, sin6_addr);
+    size_t size = four ? sizeof(struct in_addr) : sizeof(struct in6_addr);
+    const uint8_t *own = (const uint8_t *)i->ifa_addr + at,
+                  *mask = (const uint8_t *)i->ifa_netmask + at;
+    const uint8_t *wanted = address + NETWORK_ADDRESS - size;
+    for (size_t k = 0; k < size; k++) {
+        if (((own[k] ^ wanted[k]) & mask[k]) != 0) {
+            return 0;
+        }
+    }
+    return memcmp(own, wanted, size) == 0 ? 2 : 1;
+}
+
+void interface_of(const char *address, char out[16])
+{
+    struct ifaddrs *all = NULL;
+    uint8_t bytes[NETWORK_ADDRESS];
+    int best = 0;
+    default_route(out);
+    if (out[0] == '\0') {
+        default_route6(out);
+    }
+    if (!network_address(address, bytes) || getifaddrs(&all) != 0) {
+        return;
+    }
+    for (const struct ifaddrs *i = all; i != NULL; i = i->ifa_next) {
+        int near = nearness(i, bytes);
+        if (near > best) {
+            best = near;
+            (void)str_copy(out, 16, i->ifa_name);
+            out[strcspn(out, ":")] = '\0'; /* the label of an address, such as eth0:1 */
+        }
+    }
+    freeifaddrs(all);
+}
+
+bool interface_has_link(const char *name)
+{
+    struct ifaddrs *all = NULL;
+    bool linked = false;
+    if (getifaddrs(&all) != 0) {
+        return true; /* nothing is known against it */
+    }
+    for (const struct ifaddrs *i = all; i != NULL; i = i->ifa_next) {
+        linked = linked || (strcmp(i->ifa_name, name) == 0 && (i->ifa_flags & IFF_RUNNING) != 0);
+    }
+    freeifaddrs(all);
+    return linked;
 }
 
 /* --- the choice ------------------------------------------------------------------------------ */

@@ -24,6 +24,7 @@ struct fence_call {
     uint64_t stamp;       /* changes with the program and its options file; 0: there are no files */
     bool skipped;         /* because of unless_stamp; the rest of the outcome is not set */
     bool options_exposed; /* every user may read or write the options file */
+    struct err slow;      /* its code is not 0: why the hook may need more than fence_timeout_ms */
     /* for whoever carries it out */
     struct work work;
     const struct fence_hook *hook;
@@ -34,12 +35,27 @@ struct fence_hook {
     struct loop *loop;
     struct pool *pool;                  /* two threads: a question must not delay fencing */
     const char *program, *options_file; /* options_file "": none */
+    uint64_t timeout_ms;
 };
 void fence_hook_start(const struct fence_hook *hook, struct fence_call *call);
+
+/* Blocking. What is known of the agents of ClusterLabs, without running the program. The first
+ * fails for one that reports "off" while the host runs, and the second for one that may need more
+ * time than the hook has. */
+int fence_hook_check_kind(const struct fence_hook *hook, struct err *err);
+int fence_hook_check_time(const struct fence_hook *hook, struct err *err);
+
+/* Which of its network links this host has lost, from the least to the most serious. */
+enum link_loss {
+    LINK_LOST_NONE,
+    LINK_LOST_PEER,    /* the one to the other host, which clients may share */
+    LINK_LOST_CLIENTS, /* one that only clients use */
+};
 
 struct pair_options {
     void (*fence)(void *arg, struct fence_call *call); /* NULL: there is no fence_hook */
     uint64_t fence_timeout_ms;
+    enum link_loss (*link_loss)(void *arg); /* NULL: unknown */
     /* Consensus has halted. The owner records @fork as the next generation, after the last write of
      * the log pool, and restarts the host. */
     void (*take_over)(void *arg, const struct generation *fork);

@@ -19,6 +19,12 @@ struct interface_address {
  * and link-local ones. Returns the count. */
 size_t interfaces_list(struct interface_address out[INTERFACES_MAX]);
 
+/* Finds the interface that has @address, or else one on its network, or else that of the default
+ * route. @address may have a port, or be a name. @out is "" if there is none. */
+void interface_of(const char *address, char out[16]);
+/* False: the interface is gone, is switched off, or has no carrier. */
+bool interface_has_link(const char *name);
+
 /* Whether the interface belongs to guests of this machine: bridges and taps of hypervisors,
  * networks of containers. Other machines cannot reach them, and every machine has the same
  * addresses there. */

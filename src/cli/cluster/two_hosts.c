@@ -157,6 +157,10 @@ void doctor_fence(struct doctor *d)
                     "fence_hook could not be tried: %s",
                     json_str_or(json_obj(answer, "error"), "message", "the host does not answer"));
     }
+    if (json_str(answer, "warning") != NULL) {
+        doctor_find(d, "FENCE_TIMEOUT_SHORT", "Raise fence_timeout_ms, and restart this host.",
+                    "fence_hook: %s", json_str(answer, "warning"));
+    }
     if (json_bool(answer, "options_exposed", false)) {
         doctor_find(d, "FENCE_OPTIONS_EXPOSED",
                     "Give the file to the user of tesserad, with mode 0600, and change the "

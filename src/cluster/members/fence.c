@@ -2,10 +2,17 @@
  *
  * Both hosts may be alive behind a broken link. So they take turns, counted from when they lost
  * their leader, and the one with the lower id begins. A turn is longer than the deadline of either
- * hook, so that the calls of the two hosts do not overlap. */
+ * hook, so that the calls of the two hosts do not overlap.
+ *
+ * A host that has lost a link may be the one at fault, and could not serve. It lets its first turn
+ * pass if the other host's comes later. It still takes the next one, because a direct cable also
+ * loses its carrier when the other host loses its power.
+ *
+ * The hook's "off" is only believed once the other host gives no sign of life. */
 #include <stdio.h>
 #include <string.h>
 
+#include "cluster/endpoint/endpoint.h"
 #include "cluster/members/pair.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
@@ -18,6 +25,10 @@ enum {
     RETRY_MS = 30000,    /* between status calls, while the hook is known to fail */
     RECHECK_MS = 60000,  /* between status calls, while it works */
     WATCH_MS = 1000,     /* between looks at its files; a change causes a status call */
+    LOOK_MS = 500, /* between looks at the links and the other host, while there is no leader */
+    PING_MS = 1000,
+    UNANSWERED_MIN = 2,
+    FADE_MS = 15000, /* after "off", the signs of life must end within this time */
 };
 
 static uint64_t turn_ms(const struct pair *p)
@@ -62,30 +73,52 @@ static void note_outcome(struct pair *p, const struct fence_call *call, const ch
     }
 }
 
-static void fenced(struct fence_call *call)
+static void note_failed_off(struct pair *p, const char *cause)
 {
-    struct pair *p = container_of(call, struct pair, fencing.call);
-    struct cluster *c = p->c;
-    p->fencing.calling = false;
-    if (c->closing || !still_alone(p)) {
+    struct fencing *f = &p->fencing;
+    log_error("cluster", "FENCE_FAILED: host %s was not switched off: %s", f->call.host, cause);
+    f->failed = true;
+    f->off_stamp = f->call.stamp;
+    (void)snprintf(f->off_failure, sizeof(f->off_failure),
+                   "`off` has failed, so fix it and touch the hook's file: %.190s", cause);
+    note_outcome(p, &f->call, f->off_failure);
+}
+
+static bool is_silent(const struct pair *p)
+{
+    return p->fencing.unanswered >= UNANSWERED_MIN &&
+           (p->c->o.probe == NULL || reach_missed(p->c, p->now.other >> 16));
+}
+
+/* The hook has ended. After its "off", this runs again at each tick until it has decided. */
+static void conclude(struct pair *p)
+{
+    struct fencing *f = &p->fencing;
+    if (p->c->closing || !still_alone(p)) {
         log_info("cluster",
                  "this host does not take over: the situation changed while host %s "
                  "was being switched off",
-                 call->host);
-    } else if (call->status == 0) {
-        log_warn("cluster", "fence_hook has switched host %s off", call->host);
-        takeover_begin(c, true);
+                 f->call.host);
+    } else if (f->call.status != 0) {
+        note_failed_off(p, f->call.err.msg);
+    } else if (is_silent(p)) {
+        log_warn("cluster", "fence_hook has switched host %s off", f->call.host);
+        takeover_begin(p->c, true);
+    } else if (cluster_now(p->c) - f->confirmed_ms < FADE_MS) {
+        return;
     } else {
-        log_error("cluster", "FENCE_FAILED: host %s was not switched off: %s", call->host,
-                  call->err.msg);
-        p->fencing.failed = true;
-        p->fencing.off_stamp = call->stamp;
-        (void)snprintf(p->fencing.off_failure, sizeof(p->fencing.off_failure),
-                       "`off` has failed, so fix it and touch the hook's file: %.190s",
-                       call->err.msg);
-        note_outcome(p, call, p->fencing.off_failure);
+        note_failed_off(p, "the hook says that the host is off, but that host still answers");
     }
-    cluster_unpend(c);
+    f->confirmed_ms = 0;
+}
+
+static void fenced(struct fence_call *call)
+{
+    struct pair *p = container_of(call, struct pair, fencing.call);
+    p->fencing.calling = false;
+    p->fencing.confirmed_ms = cluster_now(p->c);
+    conclude(p);
+    cluster_unpend(p->c);
 }
 
 static void call_start(struct pair *p, struct fence_call *call, uint64_t timeout_ms,
@@ -139,6 +172,9 @@ static void take_answer(struct pair *p, const struct fence_call *call)
                                 call->options_exposed);
         if (error != NULL) {
             json_set_str(out, "error", error);
+        }
+        if (call->slow.code != 0) {
+            json_set_str(out, "warning", call->slow.msg);
         }
         op_done(op, 0, out, NULL);
     }
@@ -201,6 +237,56 @@ void fence_op_status(struct cluster_op *op)
     }
 }
 
+/* --- links, and signs of life ---------------------------------------------------------------- */
+
+static void look_ended(void *arg, int answer)
+{
+    struct pair *p = arg;
+    p->fencing.looking = false;
+    p->fencing.unanswered = answer == TSR_EEXIST ? 0 : p->fencing.unanswered + 1;
+    cluster_unpend(p->c);
+}
+
+static void pinged(struct cluster *c, void *arg, int status, json_t *result)
+{
+    (void)result;
+    if (status == 0 || c->closing) {
+        look_ended(arg, TSR_EEXIST);
+    } else {
+        endpoint_probe(c->o.endpoint, look_ended, arg); /* another machine has the virtual IP */
+    }
+}
+
+static void look_around(struct pair *p)
+{
+    struct fencing *f = &p->fencing;
+    uint64_t now = cluster_now(p->c);
+    if (now - f->looked_ms < LOOK_MS) {
+        return;
+    }
+    enum link_loss link = p->o.link_loss != NULL ? p->o.link_loss(p->o.arg) : LINK_LOST_NONE;
+    f->looked_ms = now;
+    f->link_back_ms = link < f->link ? now : f->link_back_ms;
+    f->link = link;
+    f->worst_link = link > f->worst_link ? link : f->worst_link;
+    if (!f->looking) {
+        f->looking = true;
+        p->c->pending++;
+        cluster_peer(p->c, p->now.other >> 16, PEER_PING, json_object(), PING_MS, pinged, p);
+    }
+}
+
+/* The second host comes after the first one anyway. But the first one may wait for the link between
+ * them, and then a second one that no client can reach must wait longer. */
+static bool lets_turn_pass(const struct pair *p)
+{
+    const struct fencing *f = &p->fencing;
+    if (f->link_back_ms != 0 && cluster_now(p->c) - f->link_back_ms < FIRST_MS) {
+        return true; /* the hosts are probably about to meet */
+    }
+    return f->turn == 0 && f->worst_link >= (is_first(p) ? LINK_LOST_PEER : LINK_LOST_CLIENTS);
+}
+
 /* --- turns ---------------------------------------------------------------------------------- */
 
 void fence_tick(struct cluster *c)
@@ -210,10 +296,20 @@ void fence_tick(struct cluster *c)
     if (p->now.leader != 0) {
         f->turn = 0;
         f->failed = false;
+        f->link = f->worst_link = LINK_LOST_NONE;
+        f->link_back_ms = 0;
+        f->unanswered = 0;
     }
     try_hook(p);
+    if (p->o.fence != NULL && may_fence(c)) {
+        look_around(p);
+    }
     if (f->calling) {
         atomic_store(&f->call.canceled, !still_alone(p));
+        return;
+    }
+    if (f->confirmed_ms != 0) {
+        conclude(p);
         return;
     }
     uint64_t silent_ms = cluster_now(c) - p->led_ms;
@@ -221,8 +317,14 @@ void fence_tick(struct cluster *c)
         return;
     }
     bool late = p->other.fences && silent_ms > due_ms(p) + MARGIN_MS / 2;
+    bool passes = lets_turn_pass(p);
     f->turn++;
-    if (!late) { /* otherwise the call could reach into the other host's turn */
+    if (passes) {
+        log_warn("cluster",
+                 "this host lost a network link, so it waits another %llu s before it "
+                 "switches the other host off",
+                 (unsigned long long)((due_ms(p) > silent_ms ? due_ms(p) - silent_ms : 0) / 1000));
+    } else if (!late) { /* otherwise the call could reach into the other host's turn */
         f->calling = true;
         f->term = p->now.term;
         call_start(p, &f->call, p->o.fence_timeout_ms, 0, fenced);

@@ -2,9 +2,11 @@
  * its standard input, and the last value of a name counts. For `action=off`, exit code 0 means that
  * the host is off and that this was verified. For `action=status`, 0 means on and 2 means off. */
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "cluster/endpoint/hook.h"
+#include "cluster/members/pair.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/redact.h"
 #include "tessera/cluster/pair.h"
@@ -14,7 +16,9 @@ enum {
     STATUS_OFF = 2,
     OPTIONS_MAX = PROCESS_INPUT_MAX - 128,
     OTHERS_READ_WRITE = 06,
-    FLAG_MAX = 3
+    FLAG_MAX = 3,
+    AGENT_EXTRA_S = 10, /* an agent also starts, logs in and asks for the state */
+    OPTION_MAX_S = 100000,
 };
 
 /* The file is read at each call, so that a new password needs no restart. */
@@ -36,6 +40,38 @@ static int read_options(const char *path, char out[PROCESS_INPUT_MAX], struct er
     }
     out[size] = '\0';
     return 0;
+}
+
+/* The last value of @name in @options, or @otherwise. */
+static unsigned long option_seconds(const char *options, const char *name, unsigned long otherwise)
+{
+    size_t size = strlen(name);
+    for (const char *line = options; *line != '\0'; line += strcspn(line, "\n")) {
+        line += strspn(line, " \t\r\n");
+        if (strncmp(line, name, size) == 0 && line[size] == '=') {
+            otherwise = strtoul(line + size + 1 + (line[size + 1] == '"'), NULL, 10);
+        }
+    }
+    return otherwise < OPTION_MAX_S ? otherwise : OPTION_MAX_S;
+}
+
+int fence_hook_check_time(const struct fence_hook *hook, struct err *err)
+{
+    char options[PROCESS_INPUT_MAX] = "";
+    if (hook->options_file[0] != '\0' && read_options(hook->options_file, options, NULL) != 0) {
+        options[0] = '\0'; /* a call reports that */
+    }
+    unsigned long seconds =
+        option_seconds(options, "power_timeout", fence_agent_seconds(hook->program)) +
+        option_seconds(options, "delay", 0);
+    if (seconds == 0 || hook->timeout_ms >= (seconds + AGENT_EXTRA_S) * 1000) {
+        return 0;
+    }
+    return err_set(
+        err, TSR_ETIMEOUT,
+        "the agent may wait %lu s for the host to go off, but is killed after %llu s: set "
+        "fence_timeout_ms to %lus or more",
+        seconds, (unsigned long long)(hook->timeout_ms / 1000), seconds + AGENT_EXTRA_S);
 }
 
 /* A hook may have any names for its secrets, so only values that are known to be none are shown.
@@ -110,7 +146,11 @@ static void call_run(struct work *work)
     if (call->skipped) {
         return;
     }
-    call->status = path[0] != '\0' ? read_options(path, input, &call->err) : 0;
+    (void)fence_hook_check_time(call->hook, &call->slow);
+    call->status = fence_hook_check_kind(call->hook, &call->err);
+    if (call->status == 0 && path[0] != '\0') {
+        call->status = read_options(path, input, &call->err);
+    }
     if (call->status != 0) {
         return;
     }

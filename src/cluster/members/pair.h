@@ -3,6 +3,7 @@
  *   pair.c        whether this host is in step; the vote at a planned stop; the address
  *   fence.c       when the other host is switched off
  *   fence_hook.c  the program that does it
+ *   fence_agent.c what is known of the programs of ClusterLabs
  *   takeover.c    this host goes on alone */
 #ifndef CLUSTER_MEMBERS_PAIR_H
 #define CLUSTER_MEMBERS_PAIR_H
@@ -32,6 +33,13 @@ struct fencing {
     uint64_t
         off_stamp; /* of the hook's files when `off` last failed; that counts until they change */
     char off_failure[ERR_MSG_SIZE];
+    /* in the present silence */
+    enum link_loss link, worst_link; /* at the last look; at any look */
+    uint64_t link_back_ms;           /* when a link came back; 0: none did */
+    uint64_t looked_ms;              /* when the last look at the links and the other host began */
+    bool looking;
+    unsigned unanswered;   /* looks in a row that found no sign of the other host */
+    uint64_t confirmed_ms; /* when the hook said "off"; 0: no such word waits to be believed */
 };
 
 struct pair {
@@ -84,6 +92,9 @@ bool pair_holder_may_stay(struct cluster *c, uint64_t holder);
 void fence_tick(struct cluster *c);
 void fence_close(struct cluster *c);
 void fence_op_status(struct cluster_op *op);
+
+/* fence_agent.c: the seconds that @program may take by default to switch a host off, or 0. */
+unsigned fence_agent_seconds(const char *program);
 
 /* takeover.c */
 void takeover_begin(struct cluster *c, bool complete); /* @complete: this host is in step */

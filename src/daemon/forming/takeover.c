@@ -3,18 +3,22 @@
 #include "daemon/forming/takeover.h"
 
 #include <stdlib.h>
+#include <string.h>
 #include <unistd.h>
 
 #include "daemon/forming/fork.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
+#include "tessera/base/str.h"
 #include "tessera/cluster/pair.h"
+#include "tessera/sys/interfaces.h"
 
 enum { FENCE_THREADS = 2, REPLY_MS = 100 /* for the reply to the operator's request */ };
 
 struct takeover {
     struct daemon *d;
     struct fence_hook hook;
+    char peer_link[16], client_link[16]; /* interfaces; "": unknown */
     struct generation fork;
     struct work work;
     struct timer timer;
@@ -56,9 +60,36 @@ static void take_over(void *arg, const struct generation *fork)
     pool_submit(t->d->log_pool, &t->work);
 }
 
+/* An interface may lose its addresses with its carrier, so we find it while the hosts meet. */
+static void find_links(struct takeover *t)
+{
+    const struct config *cfg = &t->d->cfg;
+    const struct host_addresses *a = &t->d->addresses;
+    bool virtual = a->virtual_url[0] != '\0' && strcmp(cfg->virtual_ip_interface, "none") != 0;
+    interface_of(a->raft_address, t->peer_link);
+    interface_of((virtual ? a->virtual_url : a->api_url) + strlen("https://"), t->client_link);
+    if (virtual && cfg->virtual_ip_interface[0] != '\0') {
+        (void)str_copy(t->client_link, sizeof(t->client_link), cfg->virtual_ip_interface);
+    }
+}
+
+static enum link_loss link_loss(void *arg)
+{
+    const struct takeover *t = arg;
+    if (t->client_link[0] != '\0' && strcmp(t->client_link, t->peer_link) != 0 &&
+        !interface_has_link(t->client_link)) {
+        return LINK_LOST_CLIENTS;
+    }
+    return t->peer_link[0] != '\0' && !interface_has_link(t->peer_link) ? LINK_LOST_PEER
+                                                                        : LINK_LOST_NONE;
+}
+
 static void fence(void *arg, struct fence_call *call)
 {
     struct takeover *t = arg;
+    if (!call->off && call->unless_stamp == 0 && link_loss(t) == LINK_LOST_NONE) {
+        find_links(t);
+    }
     fence_hook_start(&t->hook, call);
 }
 
@@ -73,9 +104,16 @@ int takeover_open(struct daemon *d, struct err *err)
     t->hook.loop = d->control;
     t->hook.program = d->cfg.fence_hook;
     t->hook.options_file = d->cfg.fence_options_file;
+    t->hook.timeout_ms = (uint64_t)d->cfg.fence_timeout_ms;
+    struct err flaw = {0};
+    if (fences && (fence_hook_check_kind(&t->hook, &flaw) != 0 ||
+                   fence_hook_check_time(&t->hook, &flaw) != 0)) {
+        log_warn("daemon", "fence_hook: %s", flaw.msg);
+    }
     timer_init(&t->timer, d->control, restart);
     struct pair_options options = {.fence = fences ? fence : NULL,
                                    .fence_timeout_ms = (uint64_t)d->cfg.fence_timeout_ms,
+                                   .link_loss = link_loss,
                                    .take_over = take_over,
                                    .arg = t};
     cluster_pair_setup(d->cluster, &options);

@@ -35,7 +35,7 @@ struct image_piece {
     struct piece_parts parts; /* of a body without zeros; `bytes` is set for any body */
     size_t part;              /* the next of these */
     struct buf rest;          /* of the body, waiting for the zeros before it */
-    bool is_sparse, has_digest;
+    bool is_sparse, has_digest, sealed_again;
     uint8_t digest[32]; /* that the piece must have */
     struct upload_hosts hosts;
     uint64_t paused_ms; /* when the body last had to wait for the hosts; 0: it does not wait */
@@ -145,6 +145,11 @@ static void on_kept(void *arg, int status, struct piece_set *set)
     char hosts[COUNT_TEXT];
     size_t sealed = pipeline_result(p->pipeline)->sealed.sealed_count;
     size_t needed = sealed < p->hosts.seals_min ? sealed : p->hosts.seals_min;
+    if (status == 0 && set->host_count < needed && set->host_count > 0 && !p->sealed_again) {
+        p->sealed_again = true; /* a host was lost just after its seal */
+        pipeline_seal_again(p->pipeline, set->hosts, set->host_count);
+        return;
+    }
     if (status == 0 && set->host_count < needed) {
         status =
             err_set(&p->err, TSR_EUNAVAILABLE, "Piece %u could not be stored on %s. Send it again.",

@@ -78,6 +78,7 @@ static void on_fail(void *arg, int status, const struct err *err)
     u->err = *err;
     if (rest_harms(u)) {
         u->dropping = true;
+        upload_session_linger(u->pipeline);
         on_drain(u);
     } else if (u->finish_cb != NULL && change_undecided(status)) {
         close_session(u, NULL); /* the outcome of the abort will not be known soon either */

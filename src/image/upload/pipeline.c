@@ -163,6 +163,28 @@ static void sealed(struct pipeline *p)
     }
 }
 
+static void sealed_again(struct pipeline *p)
+{
+    p->o.on_sealed(p->o.arg);
+}
+
+static void none_to_try(struct timer *timer)
+{
+    sealed_again(container_of(timer, struct pipeline, timer));
+}
+
+void pipeline_seal_again(struct pipeline *p, const uint64_t *hosts, size_t count)
+{
+    tsr_assert(p->state == PIPELINE_SEALED && count <= REPLICA_HOSTS_MAX);
+    memcpy(p->result.sealed.sealed, hosts, count * sizeof(*hosts));
+    p->result.sealed.sealed_count = count;
+    more_replicas_begin(p, sealed_again);
+    if (p->more.probe == NULL) {
+        timer_init(&p->timer, p->ctx->loop, none_to_try);
+        timer_start(&p->timer, 0);
+    }
+}
+
 static void writer_sealed(void *arg, int status, const struct replica_result *result,
                           const struct err *err)
 {

@@ -89,6 +89,10 @@ void pipeline_next_is(struct pipeline *p, const struct chunk_id *chunk);
 bool pipeline_ready(const struct pipeline *p);
 void pipeline_finish(struct pipeline *p);
 
+/* In SEALED: only these of the hosts still have the data. If they are fewer than write_replicas,
+ * every other host that answers is tried. Then on_sealed runs again. */
+void pipeline_seal_again(struct pipeline *p, const uint64_t *hosts, size_t count);
+
 /* The command that makes the data the image's. Its session must have begun. */
 struct activation {
     const char *op;
@@ -129,6 +133,10 @@ struct pipeline *upload_session_new(struct image_ctx *ctx, struct pipeline_optio
 /* Sends image.saving, which reserves @size bytes of quota. @length: the Content-Length, or -1.
  * @repeats: as in image_upload_options. on_begun or on_fail follows. */
 void upload_session_begin(struct pipeline *p, int64_t size, int64_t length, bool repeats);
+
+/* The pipeline has failed, but its owner will not close the session yet. If that takes long, the
+ * session gives back the quota that it has reserved. */
+void upload_session_linger(struct pipeline *p);
 
 enum session_outcome {
     SESSION_ACTIVATED,

@@ -34,8 +34,15 @@ struct more_replicas {
 
 /* The state of session.c. */
 struct upload_session {
-    enum { SESSION_IDLE, SESSION_BEGINNING, SESSION_OPEN, SESSION_ABORTING } state;
+    enum {
+        SESSION_IDLE,
+        SESSION_BEGINNING,
+        SESSION_OPEN,
+        SESSION_RELEASING,
+        SESSION_ABORTING
+    } state;
     bool closed, cut;
+    int64_t length; /* the Content-Length, or -1 */
     struct activation activation;
     struct resend *command;
     void (*on_aborted)(void *arg);

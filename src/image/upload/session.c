@@ -1,6 +1,6 @@
-/*   IDLE -> BEGINNING -> OPEN -> ABORTING -> freed
+/*   IDLE -> BEGINNING -> OPEN (-> RELEASING -> OPEN) -> ABORTING -> freed
  *
- * Both commands are repeated until their outcome is known, even without a client. image.abort is
+ * The commands are repeated until their outcome is known, even without a client. image.abort is
  * never sent before the outcome of image.saving is known. It may be sent while that of the
  * activation is unknown: the log puts the two in order, and an abort does not change an active
  * image. The hosts keep the data until then. */
@@ -10,6 +10,8 @@
 #include "tessera/base/log.h"
 #include "tessera/base/metric.h"
 #include "tessera/base/need.h"
+
+enum { LINGER_MS = 500 };
 
 struct pipeline *upload_session_new(struct image_ctx *ctx, struct pipeline_options options,
                                     struct activation activation)
@@ -51,14 +53,61 @@ static bool abort_answered(void *arg, const struct attempt *attempt)
     return true;
 }
 
+static json_t *saving_command(const struct pipeline *p, int64_t size, bool repeats)
+{
+    return json_pack("{s:s, s:s, s:s, s:I, s:s, s:I, s:I, s:b, s:O*}", "op", "image.saving", "id",
+                     p->id, "session", p->session_hex, "host", (json_int_t)p->ctx->self, "kind",
+                     p->o.data == PIPELINE_STAGED ? "stage" : "upload", "size", (json_int_t)size,
+                     "length", (json_int_t)p->upload.length, "repeats", repeats, "who",
+                     p->upload.activation.asker);
+}
+
+static json_t *abort_command(const struct pipeline *p)
+{
+    return json_pack("{s:s, s:s, s:s, s:b, s:O*}", "op", "image.abort", "id", p->id, "session",
+                     p->session_hex, "cut", p->upload.cut, "who", p->upload.activation.asker);
+}
+
 static void send_abort(struct pipeline *p)
 {
+    p->upload.state = SESSION_ABORTING;
+    resend_start(p->ctx, NULL, abort_command(p), abort_answered, p, &p->upload.command);
+}
+
+static bool release_answered(void *arg, const struct attempt *attempt)
+{
+    struct pipeline *p = arg;
     struct upload_session *s = &p->upload;
-    json_t *command =
-        json_pack("{s:s, s:s, s:s, s:b, s:O*}", "op", "image.abort", "id", p->id, "session",
-                  p->session_hex, "cut", s->cut, "who", s->activation.asker);
-    s->state = SESSION_ABORTING;
-    resend_start(p->ctx, NULL, command, abort_answered, p, &s->command);
+    if (attempt->unknown && !host_stops(p)) {
+        if (s->on_aborted != NULL) { /* the client does not wait for a quorum */
+            s->on_aborted(p->o.arg);
+            s->on_aborted = NULL;
+        }
+        return true;
+    }
+    s->state = SESSION_OPEN;
+    if (s->closed) {
+        send_abort(p);
+    }
+    return false;
+}
+
+/* A reservation never shrinks. So the session ends and begins again in one step, in which nobody
+ * else can take the image. */
+static void send_release(struct timer *timer)
+{
+    struct pipeline *p = container_of(timer, struct pipeline, timer);
+    json_t *command = change_batch(abort_command(p), SIZE_MAX, saving_command(p, 0, false));
+    p->upload.state = SESSION_RELEASING;
+    resend_start(p->ctx, NULL, command, release_answered, p, &p->upload.command);
+}
+
+void upload_session_linger(struct pipeline *p)
+{
+    if (p->upload.state == SESSION_OPEN && p->reservation.granted > 0) {
+        timer_init(&p->timer, p->ctx->loop, send_release);
+        timer_start(&p->timer, LINGER_MS);
+    }
 }
 
 void upload_session_close(struct pipeline *p, enum session_outcome outcome, void (*cb)(void *arg))
@@ -67,6 +116,10 @@ void upload_session_close(struct pipeline *p, enum session_outcome outcome, void
     pipeline_stop(p);
     s->closed = true;
     s->cut = outcome == SESSION_CUT;
+    if (s->state == SESSION_RELEASING) {
+        s->on_aborted = cb;
+        return;
+    }
     if (s->state == SESSION_OPEN && outcome != SESSION_ACTIVATED) {
         s->on_aborted = cb;
         send_abort(p);
@@ -115,12 +168,9 @@ void upload_session_begin(struct pipeline *p, int64_t size, int64_t length, bool
     log_info("image", "upload of image=%s session=%s begins request=%s", p->id, p->session_hex,
              json_str_or(p->upload.activation.asker, "request_id", "-"));
     p->upload.state = SESSION_BEGINNING;
+    p->upload.length = length;
     json_t *command =
-        json_pack("{s:s, s:s, s:s, s:I, s:s, s:I, s:I, s:b, s:O*}", "op", "image.saving", "id",
-                  p->id, "session", p->session_hex, "host", (json_int_t)p->ctx->self, "kind",
-                  stage ? "stage" : "upload", "size", (json_int_t)size, "length",
-                  (json_int_t)length, "repeats", repeats, "who", p->upload.activation.asker);
-    command = quota_guard(p->ctx, p->id, stage ? 0 : size, command);
+        quota_guard(p->ctx, p->id, stage ? 0 : size, saving_command(p, size, repeats));
     resend_start(p->ctx, NULL, command, saving_answered, p, &p->upload.command);
 }
 

@@ -13,6 +13,8 @@ struct racer {
     struct image_upload *upload;
     size_t size, at;
     bool finishing;
+    bool repeats;    /* after a refusal, the host reads the rest of its body before it answers */
+    uint64_t end_ms; /* when the body ends at the earliest */
 };
 
 static unsigned draw(unsigned below)
@@ -43,6 +45,7 @@ static void racer_step(struct racer *r, unsigned host)
                                                  .id = r->id,
                                                  .content_length = -1,
                                                  .size_header = -1,
+                                                 .repeats = r->repeats,
                                                  .on_ready = one_ready,
                                                  .on_drain = one_drained,
                                                  .on_fail = one_failed,
@@ -51,6 +54,8 @@ static void racer_step(struct racer *r, unsigned host)
         image_upload_start(&s.ctx[host], &options, &r->upload);
     } else if (!r->o.ready.done || r->o.failed || r->finishing) {
         return;
+    } else if (r->at == r->size && loop_now_ms(s.w.ctx.loop) < r->end_ms) {
+        virtual_sleep(&s.w.c.v, 50);
     } else if (r->at == r->size) {
         r->finishing = true;
         image_upload_finish(r->upload, answer_cb, &r->o.finished);
@@ -106,12 +111,16 @@ static void one_of_those_that_fit_alone_is_stored(void **state)
         for (unsigned n = 0; n < count; n++) {
             world_create(&s.w, raw_body, racers[n].id);
             racers[n].size = QUOTA - draw(QUOTA / 2 - 1); /* no two fit */
+            racers[n].repeats = seed % 5 == 0;
+            racers[n].end_ms = racers[n].repeats ? loop_now_ms(s.w.ctx.loop) + 15000 : 0;
         }
         unsigned stored = race(racers, count);
         if (stored != 1) {
             fail_msg("seed %u: %u of %u uploads were stored", seed, stored, count);
         }
-        check(used() <= QUOTA);
+        for (unsigned n = 0; n < count; n++) {
+            check(image_is(racers[n].id, "active") || image_is(racers[n].id, "queued"));
+        }
         (void)site_close(state);
     }
 }

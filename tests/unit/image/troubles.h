@@ -110,6 +110,12 @@ static inline void troubles_tick(struct timer *timer)
     timer_start(timer, 10);
 }
 
+static inline void troubles_ping(void *arg, struct peer_request *req)
+{
+    (void)arg;
+    peer_reply(req, 0, (struct peer_bytes){0}, (struct peer_bytes){0});
+}
+
 /* The hosts after the first @count are no part of the cluster. The others are well so far. */
 static inline void troubles_init(struct world *w, unsigned seed, unsigned count)
 {
@@ -125,6 +131,9 @@ static inline void troubles_init(struct world *w, unsigned seed, unsigned count)
         troubles.hosts[id] =
             (struct troubled_host){.trouble = id > count ? DEAD : WELL, .disk.ops = &ops};
         w->c.envs[id].chunks->options.disk_pool = &troubles.hosts[id].disk;
+        if (seed % 4 != 0) { /* otherwise the probe finds nobody, and the log must refuse first */
+            peer_serve(&w->c.services[id], PEER_PING, troubles_ping, NULL);
+        }
     }
     timer_init(&troubles.timer, &w->c.v.loop, troubles_tick);
     troubles_tick(&troubles.timer);

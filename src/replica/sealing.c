@@ -124,11 +124,13 @@ static int take_missing(struct sealing *s, struct peer_bytes list)
 static void sealed(struct sealing *s, int status, struct peer_bytes body)
 {
     s->calling = false;
-    if (status != TSR_ENOENT || body.size == 0 || s->canceled || s->rounds == ROUNDS_MAX) {
+    if (status != TSR_ENOENT || body.size == 0) {
         finish(s, status);
         return;
     }
-    int rv = take_missing(s, body);
+    int rv = s->canceled               ? TSR_ECANCELED
+             : s->rounds == ROUNDS_MAX ? TSR_EUNAVAILABLE
+                                       : take_missing(s, body);
     if (rv != 0) {
         finish(s, rv);
         return;

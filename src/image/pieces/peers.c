@@ -11,7 +11,7 @@
 #include "image/pieces/pieces.h"
 #include "tessera/base/need.h"
 
-enum { LIST_MS = 3000, KEEP_MS = 30000 };
+enum { LIST_MS = 3000, KEEP_MS = 10000 };
 enum { PROBE_DOWN_MS = 1000 }; /* each piece waits so long for a host that is switched off */
 
 void piece_encode(const struct chunk_piece *piece, struct buf *out)

@@ -243,6 +243,12 @@ static void of_two_uploads_that_begin_at_once_one_gets_the_image(void **state)
     json_decref(a[1 - loser].result);
 }
 
+static void answer_ping(void *arg, struct peer_request *req)
+{
+    (void)arg;
+    peer_reply(req, 0, (struct peer_bytes){0}, (struct peer_bytes){0});
+}
+
 /* Half of a pair would be lost with its host. */
 static void a_piece_that_a_host_cannot_keep_is_sent_again(void **state)
 {
@@ -253,6 +259,7 @@ static void a_piece_that_a_host_cannot_keep_is_sent_again(void **state)
     for (unsigned id = 2; id <= HOSTS; id++) {
         image_pieces_serve_end(&s.w.c.services[id]);
         image_pieces_serve(&s.w.c.services[id], NULL, &s.hosts[id]);
+        peer_serve(&s.w.c.services[id], PEER_PING, answer_ping, NULL);
     }
     check_code(put_bytes(1, &u, 0, 1, PIECE, &err), TSR_EUNAVAILABLE);
     check_str(err.msg, "Piece 0 could not be stored on 2 hosts. Send it again.");

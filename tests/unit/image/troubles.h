@@ -1,5 +1,5 @@
-/* Hosts that become slow, die, hang or lose their disk at seeded moments, a leader that learns of
- * it late, and a client of host 1.
+/* Hosts that become slow, die, hang or lose their disk at seeded moments, and may recover, a leader
+ * that learns of it late, and a client of host 1.
  *
  * One host never has trouble. At most one host takes data with it, because all others have their
  * trouble from the beginning, or can still be read. So every upload can succeed. */
@@ -15,7 +15,7 @@ enum { SLOW_MS = 2500, REPORT_MS = 2000, DOWN_MS = 5000, PART = 1000, PART_MS = 
 
 struct troubled_host {
     enum trouble trouble;
-    uint64_t from_ms;
+    uint64_t from_ms, lasts_ms; /* lasts_ms 0: for ever */
     bool begun, down;
     struct pool disk; /* delays its work while the host is slow */
 };
@@ -88,8 +88,9 @@ static inline void troubles_tick(struct timer *timer)
     for (unsigned id = 1; id <= HOSTS; id++) {
         struct troubled_host *h = &troubles.hosts[id];
         char text[80];
-        if (!h->begun && troubles_now() >= h->from_ms) {
-            trouble_switch(id, true);
+        bool over = h->lasts_ms != 0 && troubles_now() >= h->from_ms + h->lasts_ms;
+        if (h->begun != (troubles_now() >= h->from_ms && !over)) {
+            trouble_switch(id, !h->begun);
         }
         uint64_t ms = id > troubles.count ? DOWN_MS : h->begun ? troubles_now() - h->from_ms : 0;
         bool silent = h->trouble >= DEAD, diskless = !silent && h->trouble >= UNWRITABLE;
@@ -99,10 +100,10 @@ static inline void troubles_tick(struct timer *timer)
                                                 .available_bytes = -1,
                                                 .total_bytes = -1,
                                                 .weight = diskless && ms >= REPORT_MS ? 0 : 100};
-        if (silent && ms >= DOWN_MS && !h->down) {
-            h->down = true;
-            (void)snprintf(text, sizeof(text),
-                           "{\"op\":\"host.state\",\"id\":%u,\"state\":\"down\"}", id);
+        if (h->down != (silent && ms >= DOWN_MS)) {
+            h->down = !h->down;
+            (void)snprintf(text, sizeof(text), "{\"op\":\"host.state\",\"id\":%u,\"state\":\"%s\"}",
+                           id, h->down ? "down" : "up");
             world_submit(troubles.w, text);
         }
     }
@@ -157,12 +158,14 @@ static inline void troubles_begin(struct world *w, unsigned seed, unsigned span_
     for (unsigned id = 1; id <= troubles.count; id++) {
         struct troubled_host *h = &troubles.hosts[id];
         enum trouble trouble = id == well ? WELL : troubles_draw(id == 1 ? DEAD : TROUBLES);
+        h->lasts_ms = trouble != HUNG && troubles_draw(3) == 0 ? 1 + troubles_draw(8000) : 0;
         if (troubles_draw(3) == 0 || (took_data && trouble >= UNMOUNTED)) {
             trouble_begin(id, trouble);
             continue;
         }
-        *h = (struct troubled_host){
-            .trouble = trouble, .from_ms = wait_ms + troubles_draw(span_ms), .disk = h->disk};
+        trouble_switch(id, false);
+        h->trouble = trouble;
+        h->from_ms = wait_ms + troubles_draw(span_ms);
         took_data = took_data || trouble >= UNMOUNTED;
     }
     virtual_sleep(&w->c.v, wait_ms);

@@ -632,6 +632,41 @@ static void hosts_that_restart_one_after_the_other_are_replicas_if_they_are_need
     check_replica(3, &u.result.manifest, 1, size);
 }
 
+static const uint64_t two_peers[] = {2, 3};
+
+static void no_host_needs_to_have_all_chunks(void **state)
+{
+    (void)state;
+    struct upload u;
+    uint64_t size = 60 * TEST_CHUNK;
+    upload_open(&u, &c, 1, 5, 1, size, two_peers, 2, 1);
+    restart_in_mid_upload(&u, 2, size / 4);
+    restart_in_mid_upload(&u, 3, size / 2);
+    while (upload_step(&u, 1)) {
+    }
+    check_ok(upload_finish(&u));
+    check_replica(2, &u.result.manifest, 1, size);
+    check_replica(3, &u.result.manifest, 1, size);
+}
+
+static void an_upload_fails_early_if_a_part_of_it_stays_away(void **state)
+{
+    (void)state;
+    struct upload u;
+    uint64_t size = 60 * TEST_CHUNK;
+    upload_open(&u, &c, 1, 5, 1, size, two_peers, 2, 1);
+    restart_in_mid_upload(&u, 2, size / 4);
+    sim_peers_down(c.peers, 3, true);
+    while (u.at < size / 2) {
+        check(upload_step(&u, 1));
+    }
+    virtual_sleep(&c.v, 10000);
+    check(!u.failed);
+    virtual_sleep(&c.v, 10000);
+    check_code(u.fail_status, TSR_EUNAVAILABLE);
+    upload_abort(&u);
+}
+
 struct spread_end {
     bool done;
     int status;
@@ -716,7 +751,8 @@ TEST_MAIN(CASE(an_upload_is_sealed_on_all_hosts_with_the_right_digests),
           CASE(an_upload_waits_only_for_hosts_that_it_needs),
           CASE(beside_others_an_upload_uses_what_is_left),
           CASE(a_peer_that_lost_chunks_gets_them_again_at_the_seal),
-          CASE(a_host_that_comes_back_gets_chunks_again),
+          CASE(a_host_that_comes_back_gets_chunks_again), CASE(no_host_needs_to_have_all_chunks),
+          CASE(an_upload_fails_early_if_a_part_of_it_stays_away),
           CASE(hosts_that_restart_one_after_the_other_are_replicas_if_they_are_needed),
           CASE(one_more_host_is_sent_what_it_lacks),
           CASE(a_host_without_the_data_can_have_it_sent_to_another_one),

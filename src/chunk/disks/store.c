@@ -406,8 +406,9 @@ static int set_discard(struct chunk_store *s, enum chunk_kind kind, const struct
     return disks_discard(of(s), kind, id, due_s);
 }
 
-/* Manifests are synced on each disk, because their removal must be durable, too. The probe notices
- * that a disk was unmounted, for which a directory without changes gives no reason. */
+/* Manifests, and chunks that no disk has any more, are synced on each disk, because their removal
+ * must be durable, too. The probe notices that a disk was unmounted, for which a directory without
+ * changes gives no reason. */
 static int sync_disk(struct disks *set, struct disk *disk, enum chunk_kind kind,
                      const struct chunk_id *ids, size_t count)
 {
@@ -417,7 +418,8 @@ static int sync_disk(struct disks *set, struct disk *disk, enum chunk_kind kind,
         return TSR_ENOMEM;
     }
     for (size_t i = 0; i < count; i++) {
-        if (kind == CHUNK_MANIFEST || disk_has(set, disk, kind, &ids[i])) {
+        if (kind == CHUNK_MANIFEST || disk_has(set, disk, kind, &ids[i]) ||
+            !disks_have(set, kind, &ids[i])) {
             own[n++] = ids[i];
         }
     }

@@ -348,6 +348,22 @@ static void what_is_deleted_after_the_first_scan_does_not_count(void **state)
     check_code(store->ops->has(store, CHUNK_DATA, &bad), TSR_ENOENT);
 }
 
+static void a_discarded_chunk_does_not_return_after_a_sync(void **state)
+{
+    (void)state;
+    const struct chunk_id id = {{1}};
+    check_ok(store->ops->put(store, CHUNK_DATA, &id, "a", 1));
+    check_ok(store->ops->sync(store, CHUNK_DATA, &id, 1));
+    check_ok(store->ops->discard(store, CHUNK_DATA, &id, 0));
+    check_ok(store->ops->sync(store, CHUNK_DATA, &id, 1));
+    env_close(&e);
+    for (unsigned i = 0; i < COUNT; i++) {
+        sim_fs_crash(disks[i], 0, SIM_FS_DROP);
+    }
+    start();
+    check_code(store->ops->has(store, CHUNK_DATA, &id), TSR_ENOENT);
+}
+
 static int exceed_quota(struct fs *fs, struct fs_file *f, int64_t size)
 {
     (void)fs;
@@ -387,4 +403,5 @@ TEST_MAIN(cmocka_unit_test_setup_teardown(what_is_deleted_after_the_first_scan_d
           WITH(adopted_chunks_are_kept), WITH(a_drain_moves_files_that_the_host_did_not_know),
           WITH(a_drained_disk_that_has_files_again_is_not_removed),
           WITH(a_copy_that_replaces_a_disk_between_two_probes_is_scanned),
+          WITH(a_discarded_chunk_does_not_return_after_a_sync),
           WITH(drains_lose_nothing_whenever_a_disk_stops))

@@ -44,9 +44,16 @@ int64_t aside_trash_bytes(struct chunk_store *s)
     return aside_trash(s)->bytes;
 }
 
-void aside_set_reserve(struct chunk_store *s, int64_t bytes)
+void aside_serve(struct chunk_store *s, int64_t reserve, chunk_store_need_cb lacks, void *arg)
 {
-    of(s)->aside.reserve = bytes;
+    of(s)->aside.reserve = reserve;
+    of(s)->aside.lacks_arg = arg;
+    of(s)->aside.lacks = lacks;
+}
+
+bool aside_withholds_any(struct chunk_store *s)
+{
+    return of(s)->aside.withheld.count > 0;
 }
 
 static struct shelf *shelf_of(struct file_store *fs, enum shelf_type type)
@@ -178,6 +185,18 @@ int aside_purge(struct chunk_store *s, const struct chunk_trash_entry *entry, in
     return rv;
 }
 
+static bool first_to_go(struct chunk_store *s, struct shelf_item *out)
+{
+    chunk_store_need_cb lacks = of(s)->aside.lacks;
+    while (shelf_first(aside_trash(s), out)) {
+        if (out->needed || lacks == NULL || !lacks(of(s)->aside.lacks_arg, out->kind, &out->id)) {
+            return true;
+        }
+        shelf_mark(aside_trash(s), &(struct chunk_trash_entry){out->kind, out->id}, true);
+    }
+    return false;
+}
+
 /* Returns the bytes that have left the trash, at least 1; or 0. A file that cannot be deleted is
  * forgotten until the next listing, so that it neither counts as free nor blocks the others. */
 static int64_t evict_one(struct chunk_store *const *stores, size_t count, bool needed_too)
@@ -185,8 +204,7 @@ static int64_t evict_one(struct chunk_store *const *stores, size_t count, bool n
     struct chunk_store *from = NULL;
     struct shelf_item first = {0}, item;
     for (size_t i = 0; i < count; i++) {
-        if (shelf_first(aside_trash(stores[i]), &item) &&
-            (from == NULL || shelf_goes_before(&item, &first))) {
+        if (first_to_go(stores[i], &item) && (from == NULL || shelf_goes_before(&item, &first))) {
             first = item;
             from = stores[i];
         }
@@ -202,7 +220,7 @@ static int64_t evict_one(struct chunk_store *const *stores, size_t count, bool n
     }
     pthread_mutex_unlock(&of(from)->aside.moving);
     if (rv == 0 && first.needed) {
-        log_warn("chunk", "the disk is full: data that another host lacks has left the trash");
+        log_warn("chunk", "the disk is full: data that an image lacks has left the trash");
     }
     if (rv != 0) {
         return rv == TSR_ENOENT || rv == TSR_EFORBIDDEN ? 1 : 0;
@@ -403,6 +421,7 @@ int aside_quarantine(struct chunk_store *s, enum chunk_kind kind, const struct c
     if (rv == 0 || rv == TSR_ENOENT) {
         return rv;
     }
+    log_warn("chunk", "the file %s cannot be read or moved: it stays, but does not count", path);
     shelf_add(&fs->aside.withheld, &(struct shelf_item){.id = *id, .kind = kind});
     return aside_withholds(s, kind, id) ? 0 : TSR_ENOMEM;
 }

@@ -28,6 +28,8 @@ struct aside {
     struct shelf withheld;
     int64_t serial;       /* with `moving`: of the next file in the quarantine */
     atomic_llong reserve; /* the trash leaves this much free */
+    _Atomic(chunk_store_need_cb) lacks;
+    _Atomic(void *) lacks_arg;
 };
 
 void aside_init(struct aside *a);
@@ -41,7 +43,9 @@ void aside_upkeep(struct chunk_store *s);
 /* These do not block. */
 struct shelf *aside_trash(struct chunk_store *s);
 int64_t aside_trash_bytes(struct chunk_store *s);
-void aside_set_reserve(struct chunk_store *s, int64_t bytes);
+/* The trash leaves @reserve bytes free, and what @lacks says that this host lacks goes last. */
+void aside_serve(struct chunk_store *s, int64_t reserve, chunk_store_need_cb lacks, void *arg);
+bool aside_withholds_any(struct chunk_store *s);
 bool aside_may_find(struct chunk_store *s, enum chunk_kind kind, const struct chunk_id *id);
 bool aside_withholds(struct chunk_store *s, enum chunk_kind kind, const struct chunk_id *id);
 /* The file under the final name is good, or gone. */

@@ -51,7 +51,7 @@ int disk_take(struct chunks *c, size_t size)
     if ((at == 0 || now - at >= SPACE_EVERY_MS) &&
         atomic_compare_exchange_strong(&c->space_at_ms, &at, now)) {
         struct chunk_store_stats st;
-        trash_set_reserve(c);
+        trash_serve(c);
         int rv = c->store->ops->stats(c->store, &st);
         if (rv != 0) {
             atomic_store(&c->space_at_ms, 0);

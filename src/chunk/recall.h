@@ -28,8 +28,8 @@ int recall_has(struct chunks *c, enum chunk_kind kind, const struct chunk_id *id
 void recall_if_due(struct chunks *c);
 
 /* trash.c */
-/* Tells the disks how much of their space the trash must leave free. */
-void trash_set_reserve(struct chunks *c);
+/* Tells the disks how much of their space the trash must leave free, and what must go last. */
+void trash_serve(struct chunks *c);
 /* Blocking, every few seconds: notices what others did to the folders, and keeps space free. */
 void trash_upkeep(struct chunks *c);
 

@@ -61,11 +61,18 @@ void chunks_trash_yield(struct chunks *c, uint64_t device, int64_t bytes)
     }
 }
 
-void trash_set_reserve(struct chunks *c)
+static bool is_lacked(void *arg, enum chunk_kind kind, const struct chunk_id *id)
+{
+    struct chunks *c = arg;
+    bool needed = kind == CHUNK_DATA ? chunk_is_needed(c, id, true) : chunk_manifest_here(c, id);
+    return needed && c->store->ops->has(c->store, kind, id) != 0;
+}
+
+void trash_serve(struct chunks *c)
 {
     struct chunk_store *stores[DISKS_MAX];
     for (size_t i = working(c, stores); i > 0; i--) {
-        aside_set_reserve(stores[i - 1], c->options.reserve_bytes);
+        aside_serve(stores[i - 1], c->options.reserve_bytes, is_lacked, c);
     }
 }
 
@@ -131,13 +138,6 @@ void chunk_trash_due(struct chunks *c, struct chunk_trash_due *req)
 
 REQ_TYPE(trash_purge)
 
-static bool is_lacked(struct chunks *c, const struct chunk_trash_entry *e)
-{
-    bool needed =
-        e->kind == CHUNK_DATA ? chunk_is_needed(c, &e->id, true) : chunk_manifest_here(c, &e->id);
-    return needed && recall_has(c, e->kind, &e->id) != 0;
-}
-
 static void purge_run(struct work *work)
 {
     struct chunk_req *req = req_of(work);
@@ -148,8 +148,10 @@ static void purge_run(struct work *work)
     int64_t now_s = chunks_trash_now_s(c);
     int status = 0;
     for (size_t k = 0; k < purge->count; k++) {
-        for (size_t i = is_lacked(c, &purge->entries[k]) ? 0 : count; i > 0; i--) {
-            int rv = aside_purge(stores[i - 1], &purge->entries[k], now_s, &purge->purged);
+        const struct chunk_trash_entry *e = &purge->entries[k];
+        bool stays = is_lacked(c, e->kind, &e->id) && recall_has(c, e->kind, &e->id) != 0;
+        for (size_t i = stays ? 0 : count; i > 0; i--) {
+            int rv = aside_purge(stores[i - 1], e, now_s, &purge->purged);
             status = rv != 0 ? rv : status;
         }
     }

@@ -161,7 +161,8 @@ int disks_find(struct chunk_store *s, enum chunk_kind kind, const struct chunk_i
 bool disks_may_find(struct chunk_store *s, enum chunk_kind kind, const struct chunk_id *id);
 /* A good copy was written, so the files that other disks withhold go to their quarantine. */
 void disks_give_up(struct disks *set, enum chunk_kind kind, const struct chunk_id *id);
-/* Moves one file out of the trash of a disk that is being drained. TSR_EEOF: there is none. */
+/* Moves one file out of the trash of a disk that is being drained. TSR_EEOF: there is none.
+ * TSR_EIO also if such a disk withholds a file, which may be a good and only copy. */
 int disks_drain_trash(struct disks *set);
 int disks_discard(struct disks *set, enum chunk_kind kind, const struct chunk_id *id,
                   int64_t due_s);

@@ -107,15 +107,19 @@ int disks_drain_trash(struct disks *set)
 {
     struct disk_group all;
     struct shelf_item item;
+    int rv = TSR_EEOF;
     disks_members(set, &all);
     for (size_t i = 0; i < all.count; i++) {
         struct disk *disk = all.at[i];
-        if (disk->health == DISK_OK && disk->draining &&
-            shelf_first(aside_trash(disk->store), &item)) {
+        if (disk->health != DISK_OK || !disk->draining) {
+            continue;
+        }
+        if (shelf_first(aside_trash(disk->store), &item)) {
             return drain_item(set, disk, &item);
         }
+        rv = aside_withholds_any(disk->store) ? TSR_EIO : rv;
     }
-    return TSR_EEOF;
+    return rv;
 }
 
 /* --- finding -------------------------------------------------------------------------------- */

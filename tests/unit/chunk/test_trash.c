@@ -303,6 +303,20 @@ static void room_takes_what_is_due_soonest_and_what_others_need_last(void **stat
     end();
 }
 
+static void room_spares_what_this_host_lacks(void **state)
+{
+    (void)state;
+    begin(1, 7);
+    upload(1);
+    throw_away(21, 300);
+    limit(0);
+    check_ok(discard(CHUNK_DATA, content_id(1), 0));
+    check_ok(env_put(&e, 2, 9));
+    check_ok(env_get(&e, 1));
+    check_whole();
+    end();
+}
+
 static void the_file_system_may_say_no_although_it_shows_room(void **state)
 {
     (void)state;
@@ -491,6 +505,26 @@ static void a_burst_of_read_errors_moves_no_file_and_passes(void **state)
     }
 }
 
+static void a_disk_that_withholds_a_file_is_not_drained(void **state)
+{
+    (void)state;
+    char path[PATH];
+    struct chunk_check req = {.id = content_id(2), .verify = true};
+    begin(2, 7);
+    upload(1);
+    unsigned disk = locate(2, path);
+    check(sim_fs_bad_sector(disks[disk], path));
+    check_code(wait_call(&e, chunk_check, &req), TSR_ECORRUPT);
+    check_ok(change(DISK_DRAIN, roots[disk]));
+    settle();
+    check_code(change(DISK_REMOVE, roots[disk]), TSR_ECONFLICT);
+    upload(2);
+    virtual_sleep(&v, 20 * 1000);
+    check_ok(change(DISK_REMOVE, roots[disk]));
+    check_whole();
+    end();
+}
+
 static void a_bad_sector_is_replaced_by_good_data(void **state)
 {
     (void)state;
@@ -637,6 +671,8 @@ int main(void)
         cmocka_unit_test(nothing_goes_by_time_alone_and_the_time_survives_a_restart),
         cmocka_unit_test(a_full_disk_takes_what_fits_without_its_trash),
         cmocka_unit_test(room_takes_what_is_due_soonest_and_what_others_need_last),
+        cmocka_unit_test(room_spares_what_this_host_lacks),
+        cmocka_unit_test(a_disk_that_withholds_a_file_is_not_drained),
         cmocka_unit_test(the_file_system_may_say_no_although_it_shows_room),
         cmocka_unit_test(the_trash_yields_to_others_on_its_disk),
         cmocka_unit_test(a_trash_that_somebody_empties_is_not_counted),

@@ -2490,6 +2490,7 @@ components:
         total_bytes: {type: integer, description: -1 means unknown.}
         free_bytes: {type: integer, description: -1 means unknown.}
         used_bytes: {type: integer, description: -1 means unknown.}
+        trash_bytes: {type: integer, description: A part of free_bytes. -1 means unknown.}
         chunks: {type: integer}
         errors: {type: integer}
         scrubbed_bytes: {type: integer}

@@ -90,6 +90,9 @@ void trash_upkeep(struct chunks *c)
         }
         c->recall.recount = true;
     }
+    if (chunks_several(c)) {
+        disks_mend_scratch(c->disks);
+    }
 }
 
 /* --- what is due ---------------------------------------------------------------------------- */

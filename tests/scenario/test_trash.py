@@ -124,7 +124,9 @@ def body(cluster, results):
         for words in (("add", faulty.path), ("drain", str(blobs))):
             done = remedy.on(cluster, HOST, "disk", *words)
             results.check(f"disk {words[0]}", done.returncode == 0, done.stderr)
+        shutil.rmtree(blobs.parent / "spill")
         deleted_folders(client, results, second)
+        results.check("spill/ is made again", lib.wait_until((blobs.parent / "spill").is_dir, 30))
         read_errors(cluster, client, results, faulty)
         full_of_trash(cluster, client, results, second)
         cluster.stop(HOST)

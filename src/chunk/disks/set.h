@@ -170,6 +170,8 @@ int disks_discard(struct disks *set, enum chunk_kind kind, const struct chunk_id
 int64_t disk_trash_bytes(struct disks *set, const struct disk *disk, uint64_t device);
 /* Purges these trashes until @bytes fit. */
 void disk_make_room(struct disks *set, struct disk *disk, int64_t bytes);
+/* Makes spill/ again if somebody has deleted it, unless all of data_dir is gone. */
+void disks_mend_scratch(struct disks *set);
 /* The stores of the disks that work. Returns their number. */
 size_t disks_working(struct disks *set, struct chunk_store *out[DISKS_MAX]);
 

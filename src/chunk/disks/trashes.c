@@ -14,6 +14,17 @@ size_t disks_working(struct disks *set, struct chunk_store *out[DISKS_MAX])
     return count;
 }
 
+void disks_mend_scratch(struct disks *set)
+{
+    struct fs *fs = set->options.fs;
+    struct fs_stat st;
+    char list[DISK_FILE_PATH];
+    if (fs_stat(fs, set->scratch, &st) == TSR_ENOENT &&
+        fs_stat(fs, disk_join(list, set->data_dir, "disks.json"), &st) == 0) {
+        (void)fs_mkdir(fs, set->scratch);
+    }
+}
+
 /* --- room ----------------------------------------------------------------------------------- */
 
 /* The store of @disk comes first. */

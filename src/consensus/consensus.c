@@ -94,12 +94,13 @@ void job_start(struct consensus *c, struct job *job, struct pool *pool,
 
 void host_send(struct consensus *c, uint64_t to, const struct message *m)
 {
-    if (c->fatal || to == c->options.self) {
+    struct message out = *m;
+    if (c->fatal || to == c->options.self || !rollback_outgoing(c, &out)) {
         return;
     }
     struct buf b;
     buf_init(&b);
-    if (message_encode(m, &b) == 0) {
+    if (message_encode(&out, &b) == 0) {
         const struct consensus_member *member = conf_find(core_conf(c->core), to);
         c->options.net->ops->send(c->options.net, to, member ? member->address : NULL, b.data,
                                   b.size);
@@ -169,8 +170,8 @@ void host_pump(struct consensus *c)
     do {
         c->pump_again = false;
         void (*const parts[])(struct consensus *) = {
-            writer_pump, host_leadership, applier_pump, install_pump, snapshot_pump,
-            export_pump, member_pump,     submit_pump,  read_pump,    writer_pump,
+            rollback_pump, writer_pump, host_leadership, applier_pump, install_pump, snapshot_pump,
+            export_pump,   member_pump, submit_pump,     read_pump,    writer_pump,
         };
         for (size_t i = 0; i < array_len(parts); i++) {
             if (c->fatal || c->closing) {
@@ -242,6 +243,7 @@ static void host_tick(struct timer *timer)
     submit_tick(c);
     export_tick(c);
     read_tick(c);
+    rollback_tick(c);
     host_pump(c);
 }
 
@@ -446,7 +448,7 @@ int consensus_receive(struct consensus *c, uint64_t from, const void *data, size
         /* the message is dropped, as if the network had lost it */
         return rv == TSR_ENOMEM ? 0 : rv;
     }
-    rv = host_message(c, from, &m);
+    rv = rollback_incoming(c, from, &m) ? host_message(c, from, &m) : 0;
     message_free(&m);
     host_pump(c);
     return rv;
@@ -460,6 +462,7 @@ void consensus_disconnected(struct consensus *c, uint64_t from)
     core_disconnected(c->core, from);
     submit_disconnected(c, from);
     read_disconnected(c, from);
+    rollback_disconnected(c, from);
     host_pump(c);
 }
 

@@ -12,6 +12,7 @@
  *   snapshot_install.c  receives the whole state from a leader
  *   disk_full.c         a full disk
  *   pair.c              one of two voters offers its vote
+ *   rollback.c          a host whose disk went back in time
  *
  * After every event host_pump() lets each part look at the core and do what is due. Parts never
  * call each other's pumps. Blocking work is a struct job on a pool. While the host closes, jobs
@@ -29,6 +30,7 @@
 #include "tessera/base/list.h"
 #include "tessera/base/map.h"
 #include "tessera/consensus.h"
+#include "tessera/consensus/rollback.h"
 
 enum {
     TICK_MS = 50,
@@ -58,9 +60,9 @@ struct job {
 struct writer {
     struct job log_job, vote_job, cut_job;
     struct core_write write;
-    bool offering; /* vote_job writes only an offer, for which the core does not wait */
-    bool spare;    /* preallocate another segment after the last write */
-    uint64_t cut;  /* the log on disk is cut up to here */
+    bool noting;  /* vote_job writes only an offer or a note, for which the core does not wait */
+    bool spare;   /* preallocate another segment after the last write */
+    uint64_t cut; /* the log on disk is cut up to here */
     uint64_t cut_wanted;
     /* times of log writes; took_ms is the duration of the last one, smoothed */
     uint64_t began_ms, ended_ms, took_ms;
@@ -208,6 +210,17 @@ struct installs {
     struct fsm_point point;
 };
 
+/* rollback.c */
+struct rollback {
+    void (*on_split)(void *arg, const struct rollback_split *s); /* NULL: nothing is checked */
+    void *arg;
+    uint64_t alone_after, stored; /* the note as it should be, and as it was last made durable */
+    bool met;                     /* the other member was heard on its present connection */
+    unsigned doubts;              /* appends that were refused on that connection */
+    uint64_t wanted;              /* the entry that the leader shall send again */
+    uint64_t called_ms;
+};
+
 struct consensus {
     struct consensus_options options;
     char *dir, *address;
@@ -246,6 +259,7 @@ struct consensus {
     struct exports exports;
     struct installs installs;
     struct space space;
+    struct rollback rollback;
     uint64_t ticks;
     uint64_t leader_ms; /* when a leader was last known, or when this host opened */
 };
@@ -281,6 +295,16 @@ void space_tick(struct consensus *c);
 int space_append(struct consensus *c, uint64_t from, const struct message *m);
 /* There has been no room for long, so requests are refused. */
 bool space_hopeless(const struct consensus *c);
+
+uint64_t pair_membership_index(const struct consensus *c); /* of the newest one */
+bool pair_offer_stands(const struct consensus *c);
+
+void rollback_pump(struct consensus *c);
+void rollback_tick(struct consensus *c);
+void rollback_disconnected(struct consensus *c, uint64_t from);
+/* Both may change the message. False: it is dropped. */
+bool rollback_incoming(struct consensus *c, uint64_t from, struct message *m);
+bool rollback_outgoing(struct consensus *c, struct message *m);
 
 void writer_pump(struct consensus *c);
 /* How long a durable write takes lately, or how long the present one has taken. */

@@ -4,17 +4,17 @@
 
 #include "consensus/host.h"
 
-static uint64_t membership_index(const struct consensus *c)
+uint64_t pair_membership_index(const struct consensus *c)
 {
     uint64_t index = 0;
     return core_conf_at(c->core, UINT64_MAX, &index) != NULL ? index : 0;
 }
 
 /* A log with a later term or membership contains whatever the leader made of the offer. */
-static bool offer_stands(const struct consensus *c)
+bool pair_offer_stands(const struct consensus *c)
 {
     return c->offer.term != 0 && consensus_last_term(c) <= c->offer.term &&
-           membership_index(c) <= c->offer.membership;
+           pair_membership_index(c) <= c->offer.membership;
 }
 
 void consensus_pair(const struct consensus *c, struct consensus_pair *out)
@@ -23,14 +23,14 @@ void consensus_pair(const struct consensus *c, struct consensus_pair *out)
     const struct consensus_member *self = conf_find(conf, c->options.self);
     *out = (struct consensus_pair){
         .votes = self != NULL && self->role == CONSENSUS_VOTER,
-        .changing = membership_index(c) > core_commit(c->core),
+        .changing = pair_membership_index(c) > core_commit(c->core),
         .current = !c->fatal && !space_full(c) && c->applied >= core_known_commit(c->core),
         .stopped = c->fatal != 0,
         .leader = c->fatal ? 0 : core_leader(c->core),
         .term = core_term(c->core),
-        .membership = membership_index(c),
+        .membership = pair_membership_index(c),
         .durable = core_durable(c->core),
-        .offered = offer_stands(c),
+        .offered = pair_offer_stands(c),
     };
     if (self != NULL && conf->count == 2) {
         const struct consensus_member *other = &conf->members[self == &conf->members[0]];
@@ -49,6 +49,9 @@ void consensus_offer_vote(struct consensus *c)
     consensus_pair(c, &p);
     if (c->closing || p.other == 0 || p.leader != p.other || !p.votes || p.changing) {
         return;
+    }
+    if (consensus_last_term(c) != p.term) {
+        return; /* the log may end with entries that the leader lacks: see rollback.c */
     }
     c->offer = (struct vote_offer){.term = p.term, .membership = p.membership};
     host_pump_later(c);

@@ -24,6 +24,7 @@ static int apply_next(struct consensus *c, const struct disklog_entry *in, int *
     }
     free(e.commands);
     c->applied = rv == 0 ? in->index : c->applied;
+    atomic_store(&c->applied_shared, c->applied);
     return rv;
 }
 
@@ -60,6 +61,7 @@ int consensus_recover(struct consensus *c)
     }
     if (rv == 0) {
         c->vote.term++;
+        c->vote.alone_after = 0; /* that was in another generation */
         c->vote.voted_for = c->options.self;
         rv = vote_store(c->options.fs, c->dir, &c->vote);
     }

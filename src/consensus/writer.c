@@ -57,12 +57,15 @@ static void vote_run(struct job *job)
 static void vote_done(struct job *job)
 {
     struct consensus *c = job->c;
+    if (job->rv == 0) {
+        c->rollback.stored = c->vote.alone_after;
+    }
     if (job->rv == TSR_ENOSPC) {
         c->writer.ended_ms = host_now(c);
         space_log(c, false);
     } else if (job->rv) {
         host_fatal(c, job->rv, "term and vote could not be made durable");
-    } else if (!c->closing && !c->fatal && !c->writer.offering) {
+    } else if (!c->closing && !c->fatal && !c->writer.noting) {
         host_ok(c, core_vote_done(c->core, host_now(c)));
     }
 }
@@ -100,11 +103,13 @@ static void vote_pump(struct consensus *c, bool again)
     } else if (!w->vote_job.busy && core_vote_wanted(c->core, &term, &voted_for)) {
         c->vote.term = term;
         c->vote.voted_for = voted_for;
-        w->offering = false;
+        w->noting = false;
         job_start(c, &w->vote_job, c->options.log_pool, vote_run, vote_done);
-    } else if (!w->vote_job.busy && offer_is_new(c)) {
+    } else if (!w->vote_job.busy &&
+               (offer_is_new(c) || c->rollback.alone_after != c->vote.alone_after)) {
         c->vote.offer = c->offer;
-        w->offering = true;
+        c->vote.alone_after = c->rollback.alone_after;
+        w->noting = true;
         job_start(c, &w->vote_job, c->options.log_pool, vote_run, vote_done);
     }
 }
@@ -129,9 +134,9 @@ void writer_pump(struct consensus *c)
     struct writer *w = &c->writer;
     bool again = host_now(c) - w->ended_ms >= ROOM_MS;
     /* Entries of a term wait until that term is written. One pool thread keeps the order, and no
-     * entry is written while a vote waits for room or behind an offer. */
+     * entry is written while a vote waits for room or behind an offer or a note. */
     vote_pump(c, again);
-    if (!wants_room(&w->vote_job) && !(w->vote_job.busy && w->offering)) {
+    if (!wants_room(&w->vote_job) && !(w->vote_job.busy && w->noting)) {
         log_pump(c, again);
     }
     uint64_t keep = core_first_index(c->core);

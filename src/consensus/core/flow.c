@@ -136,6 +136,8 @@ static unsigned flow_room(const struct core *core, const struct flow *flow, uint
     uint64_t flying = flow->next > from ? core_bytes(core, from, flow->next - 1) : 0;
     uint64_t size = 0;
     unsigned count = 0;
+    /* No commit waits for this, and rollback.c relies on it. */
+    bool only_durable = conf_sole_voter(&core->conf, core->options.self);
     for (uint64_t i = flow->next; i <= flow->end && count < FLOW_ENTRIES_MAX; i++) {
         const struct entry *e = entries_get(&core->log, i);
 #ifdef TSR_BREAK_GUARD_R11
@@ -143,7 +145,7 @@ static unsigned flow_room(const struct core *core, const struct flow *flow, uint
 #else
         bool hold = e && e->type == ENTRY_CHANGE && i > core->durable;
 #endif
-        if (!e || hold) {
+        if (!e || hold || (only_durable && i > core->durable)) {
             break;
         }
         uint64_t bytes = core_bytes(core, i, i);

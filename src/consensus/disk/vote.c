@@ -42,6 +42,7 @@ static void encode(const struct vote *v, uint8_t out[COPY_SIZE])
     le_put64(out + 32, v->voted_for);
     le_put64(out + 40, v->offer.term);
     le_put64(out + 48, v->offer.membership);
+    le_put64(out + 56, v->alone_after);
     le_put32(out + 4, crc32c(0, out + 8, COPY_SIZE - 8));
 }
 
@@ -59,6 +60,7 @@ static enum copy_state decode(const uint8_t *p, struct vote *v)
     v->term = le_get64(p + 24);
     v->voted_for = le_get64(p + 32);
     v->offer = (struct vote_offer){.term = le_get64(p + 40), .membership = le_get64(p + 48)};
+    v->alone_after = le_get64(p + 56);
     return v->generation > 0 ? COPY_VALID : COPY_BAD;
 }
 

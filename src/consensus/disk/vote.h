@@ -29,6 +29,9 @@ struct vote {
     uint64_t generation; /* counts the stores of this record */
     uint64_t term, voted_for, features;
     struct vote_offer offer;
+    /* This host was the only voter, and has sent no entry after this index; or 0. Older releases
+     * write 0. */
+    uint64_t alone_after;
 };
 /* In a new directory: 0 with all zero. Before this returns, it makes a damaged or older copy equal
  * to the newest one, so that the vote survives one more fault. */

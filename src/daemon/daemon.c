@@ -24,6 +24,7 @@
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
 #include "tessera/base/version.h"
+#include "tessera/consensus/rollback.h"
 #include "tessera/sys/cert.h"
 #include "tessera/sys/clock.h"
 #include "tessera/sys/scheduling.h"
@@ -107,7 +108,12 @@ static void on_clock(void *arg, int64_t ahead_us)
 
 static void on_rebuild(void *arg, const char *code, const char *reason)
 {
-    damage_rebuild(arg, code, reason, false);
+    struct daemon *d = arg;
+    if (rollback_alone_after(d->consensus) != 0) { /* no other host has its newest changes */
+        rollback_split(d->consensus, (struct rollback_split){.reason = reason});
+        return;
+    }
+    damage_rebuild(d, code, reason, false);
 }
 
 static void on_address(void *arg, uint64_t raft_id, const char *address)
@@ -447,7 +453,7 @@ static int noted_damage(struct daemon *d)
             d->damage.code, d->damage.reason);
         return EXIT_DAMAGED;
     }
-    if (d->damage.lineage.count > 0) {
+    if (d->damage.follows) {
         d->files.lineage = d->damage.lineage; /* host.json follows when the leader has agreed */
     }
     int rv = rejoin_possible(d) ? host_tls_open(d, &err) : TSR_ECORRUPT;

@@ -56,7 +56,9 @@ struct damage {
     char code[24], reason[ERR_MSG_SIZE]; /* code "" = none; LOG_DAMAGED, STATE_DAMAGED, ... */
     char nonce[33];                      /* of the request to rejoin; "" = not sent yet */
     bool index;                          /* the chunk index may be damaged too */
-    struct lineage lineage; /* of the recovered cluster that it rejoins; count 0: its own */
+    bool follows;                        /* it rejoins another generation */
+    struct lineage lineage;              /* of that one */
+    struct generation_contact contact;   /* whom to ask there */
 };
 void damage_set(struct damage *damage, const char *code, const char *reason);
 int damage_load(const char *data_dir, struct damage *out); /* TSR_ENOENT: none is noted */
@@ -321,9 +323,9 @@ void init_start(struct daemon *d);
  * Any thread. */
 void damage_rebuild(struct daemon *d, const char *code, const char *reason, bool index)
     __attribute__((noreturn));
-/* The same for a host that is not damaged, and rejoins the recovered cluster of @lineage. Returns
+/* The same for a host that is not damaged, and rejoins the recovered cluster of @other. Returns
  * only if that cannot be noted. */
-void damage_follow(struct daemon *d, const struct lineage *lineage, const char *reason);
+void damage_follow(struct daemon *d, const struct generation_statement *other, const char *reason);
 /* From now on this host has incarnation @raft_id, with a new log and store. It keeps its blobs. */
 int damage_finish(struct daemon *d, uint64_t raft_id);
 int damage_resume(struct daemon *d); /* host.json says discard: a crash came in between */
@@ -339,7 +341,7 @@ int rejoin_start(struct daemon *d, char *why, size_t why_size, void (*done)(void
                  struct rejoin **out);
 /* A host of another generation was heard, which @text explains. @follow: NULL, or the generation
  * that this host asks from now on. */
-void rejoin_heard_of(struct rejoin *r, const struct lineage *follow, const char *text);
+void rejoin_heard_of(struct rejoin *r, const struct generation_statement *follow, const char *text);
 void rejoin_stop(struct rejoin *r); /* NULL is fine */
 
 /* form.c: a host that is in no cluster yet, or (d->damage) must rejoin. Serves the local socket for

@@ -49,7 +49,9 @@ int damage_load(const char *data_dir, struct damage *out)
                    json_str_or(note, "reason", "damage.json cannot be read"));
     (void)str_copy(out->nonce, sizeof(out->nonce), json_str_or(note, "nonce", ""));
     out->index = json_bool(note, "index", false);
-    (void)lineage_parse(json_obj(note, "lineage"), &out->lineage); /* or it is found again */
+    const json_t *lineage = json_obj(note, "lineage"); /* one that is damaged is found again */
+    out->follows = lineage != NULL && lineage_parse(lineage, &out->lineage) == 0;
+    generation_contact_parse(json_obj(note, "contact"), &out->contact);
     json_decref(note);
     if (out->nonce[0] != '\0' || look_confirms(data_dir, out)) {
         return 0;
@@ -65,7 +67,8 @@ int damage_store(const char *data_dir, const struct damage *damage)
     size_t size = 0;
     json_t *note = json_pack("{s:s,s:s,s:s,s:b}", "code", damage->code, "reason", damage->reason,
                              "nonce", damage->nonce, "index", damage->index);
-    if (damage->lineage.count > 0) {
+    if (damage->follows) {
+        json_object_set_new(note, "contact", generation_contact_json(&damage->contact));
         json_object_set_new(note, "lineage", lineage_json(&damage->lineage));
     }
     char *text = note != NULL ? json_text(note, &size) : NULL;
@@ -106,11 +109,13 @@ void damage_rebuild(struct daemon *d, const char *code, const char *reason, bool
     _exit(EXIT_DAMAGED);
 }
 
-void damage_follow(struct daemon *d, const struct lineage *lineage, const char *reason)
+void damage_follow(struct daemon *d, const struct generation_statement *other, const char *reason)
 {
     struct damage note;
     damage_set(&note, "NEW_GENERATION", reason);
-    note.lineage = *lineage;
+    note.follows = true;
+    note.lineage = other->lineage;
+    note.contact = other->contact;
     int rv = damage_store(d->cfg.data_dir, &note);
     if (rv != 0) {
         log_warn("daemon", "this host cannot rejoin yet: damage.json cannot be written: %s",

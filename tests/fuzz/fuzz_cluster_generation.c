@@ -1,7 +1,7 @@
 /* Statements of generations, which anybody can send. Input: the text of the statement. */
 #include "fuzz.h"
 #include "tessera/base/str.h"
-#include "tessera/cluster/generation.h"
+#include "tessera/cluster/branch.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
@@ -19,8 +19,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         json_t *own = generation_statement_sign(&said, key);
         fuzz_check(generation_statement_parse(own, key, &again) == 0 && again.authentic);
         fuzz_check(lineage_compare(&said.lineage, &at, &again.lineage, &fork) == GENERATION_SAME);
+        time_format_seconds(said.branch.changed_us, when);
+        fuzz_check(!branch_follows(&said, &again));
         json_decref(own);
     }
+    (void)branch_command_matters((const char *)data, size);
     json_decref(json);
     free(text);
     return 0;

@@ -164,6 +164,12 @@ static void meet_often(void *arg)
     fault_later(w, MEET_MS, MEET_MS, meet_often, w);
 }
 
+static void on_split(void *arg, const struct rollback_split *split)
+{
+    struct sim_host *h = arg;
+    world_fail(h->w, "host %u finds a rollback that did not happen: %s", h->n, split->reason);
+}
+
 void pair_open(struct sim_host *h)
 {
     struct pair_options options = {.fence = has_hook(h) ? fence : NULL,
@@ -171,6 +177,7 @@ void pair_open(struct sim_host *h)
                                    .take_over = take_over,
                                    .arg = h};
     cluster_pair_setup(h->cluster, &options);
+    rollback_watch(h->consensus, on_split, h);
 }
 
 /* --- faults --------------------------------------------------------------------------------- */

@@ -13,7 +13,9 @@
 
 #include "tessera/base/json.h"
 
-enum { GENERATION_ID_TEXT = 33, LINEAGE_MAX = 16 };
+enum { GENERATION_ID_TEXT = 33, LINEAGE_MAX = 16, BRANCH_DIGEST_TEXT = 65 };
+/* The year 9999. A later time cannot be printed. */
+#define GENERATION_AT_MAX_US INT64_C(253402300799000000)
 
 struct generation {
     char id[GENERATION_ID_TEXT], parent[GENERATION_ID_TEXT];
@@ -22,6 +24,10 @@ struct generation {
     int64_t at_us;
     bool restored; /* it began with a restore, and not with a recovery */
     bool takeover; /* it is a recovery by one of two voters that had every acknowledged change */
+    /* It is a recovery by a host that found another history in its generation. Then index and term
+     * are 0, and the other history has had this log up to @shared, or 0 if that is unknown. */
+    bool rollback;
+    uint64_t shared;
 };
 
 /* A host's generation and its ancestors, newest first. All zeros: the first generation. */
@@ -64,10 +70,34 @@ enum generation_relation lineage_compare(const struct lineage *own, const struct
                                          const struct lineage *other,
                                          const struct generation **fork_out);
 
+/* What a host has (branch.h). All zeros: it does not say. */
+struct branch {
+    uint64_t host;
+    bool works; /* its side has a leader */
+    bool alone; /* it is the only voter, or one of two members without a leader */
+    /* No change that matters follows this index. Its time is 0 if it is unknown. */
+    uint64_t changed;
+    int64_t changed_us;
+    char digest[BRANCH_DIGEST_TEXT]; /* of its store at that index; "": unknown */
+    bool only_shared;                /* that index is in the part that the other history has */
+    char holds[BRANCH_DIGEST_TEXT];  /* of its store at the index that the reader has named */
+    uint64_t images;
+};
+
+/* The host to ask for permission to rejoin, at its present addresses. id 0: none is named. */
+struct generation_contact {
+    uint64_t id;
+    char name[64], api_url[320], peer_address[320];
+};
+json_t *generation_contact_json(const struct generation_contact *c); /* as in hosts.json */
+void generation_contact_parse(const json_t *json, struct generation_contact *out);
+
 /* What a host says about itself in POST /v1/generation, and in the reply. */
 struct generation_statement {
     char cluster_id[40], name[64];
     struct lineage lineage;
+    struct branch branch;
+    struct generation_contact contact;
     bool authentic; /* set by the parser: it was signed with the reader's own cluster key */
 };
 json_t *generation_statement_sign(const struct generation_statement *s, const uint8_t key[32]);

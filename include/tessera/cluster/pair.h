@@ -63,5 +63,9 @@ struct pair_options {
 };
 /* Call it before cluster_start. Without it a host hands its vote over, but never takes over. */
 void cluster_pair_setup(struct cluster *c, const struct pair_options *options);
+/* Begins a generation because of a rollback (generation.h), through take_over. */
+void pair_fork_apart(struct cluster *c, uint64_t shared);
+struct rollback_split;
+void pair_on_split(void *cluster, const struct rollback_split *split); /* for rollback_watch */
 
 #endif

@@ -10,9 +10,7 @@
 #include "tessera/base/id.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
-
-/* The year 9999. A later time cannot be printed. */
-static const int64_t at_max_us = INT64_C(253402300799000000);
+#include "tessera/cluster/branch.h"
 
 /* --- lineages ------------------------------------------------------------------------------- */
 
@@ -60,6 +58,9 @@ json_t *lineage_json(const struct lineage *l)
                                 "index", (json_int_t)g->index, "term", (json_int_t)g->term, "host",
                                 (json_int_t)g->host, "at", (json_int_t)g->at_us, "cause",
                                 generation_cause(g));
+        if (g->rollback) {
+            json_set_int(one, "rollback", (int64_t)g->shared);
+        }
         int rv = json_array_append_new(list, one);
         tsr_assert(rv == 0);
     }
@@ -78,16 +79,18 @@ static bool parse_generation(const json_t *json, struct generation *out)
 {
     const char *cause = json_str_or(json, "cause", "");
     int64_t index = json_int(json, "index", -1), term = json_int(json, "term", -1);
-    int64_t host = json_int(json, "host", 0);
+    int64_t host = json_int(json, "host", 0), shared = json_int(json, "rollback", -1);
     *out = (struct generation){.index = (uint64_t)index,
                                .term = (uint64_t)term,
                                .host = (uint64_t)host,
                                .at_us = json_int(json, "at", -1),
                                .restored = strcmp(cause, "restore") == 0,
-                               .takeover = strcmp(cause, "takeover") == 0};
+                               .takeover = strcmp(cause, "takeover") == 0,
+                               .rollback = shared >= 0,
+                               .shared = shared >= 0 ? (uint64_t)shared : 0};
     return parse_id(json_str(json, "id"), out->id) && out->id[0] != '\0' &&
            parse_id(json_str(json, "parent"), out->parent) && index >= 0 && term >= 0 && host > 0 &&
-           out->at_us >= 0 && out->at_us <= at_max_us &&
+           out->at_us >= 0 && out->at_us <= GENERATION_AT_MAX_US &&
            (out->restored || out->takeover || strcmp(cause, "recovery") == 0);
 }
 
@@ -129,7 +132,7 @@ static bool fork_has_all(const struct generation *fork, const struct log_positio
 {
     bool ahead =
         at->last_term > fork->term || (at->last_term == fork->term && at->last_index > fork->index);
-    return at->committed <= fork->index && (!ahead || at->partner == fork->host);
+    return !fork->rollback && at->committed <= fork->index && (!ahead || at->partner == fork->host);
 }
 
 enum generation_relation lineage_compare(const struct lineage *own, const struct log_position *at,
@@ -160,6 +163,24 @@ enum generation_relation lineage_compare(const struct lineage *own, const struct
 
 /* --- statements ----------------------------------------------------------------------------- */
 
+json_t *generation_contact_json(const struct generation_contact *c)
+{
+    return json_pack("{s:I,s:s,s:s,s:s}", "id", (json_int_t)c->id, "name", c->name, "peer_address",
+                     c->peer_address, "api_url", c->api_url);
+}
+
+void generation_contact_parse(const json_t *json, struct generation_contact *out)
+{
+    int64_t id = json_int(json, "id", 0);
+    out->id = (uint64_t)id;
+    if (id <= 0 || !str_copy(out->name, sizeof(out->name), json_str_or(json, "name", "")) ||
+        !str_copy(out->api_url, sizeof(out->api_url), json_str_or(json, "api_url", "")) ||
+        !str_copy(out->peer_address, sizeof(out->peer_address),
+                  json_str_or(json, "peer_address", ""))) {
+        *out = (struct generation_contact){0};
+    }
+}
+
 json_t *generation_statement_sign(const struct generation_statement *s, const uint8_t key[32])
 {
     uint8_t mac[32];
@@ -167,6 +188,12 @@ json_t *generation_statement_sign(const struct generation_statement *s, const ui
     size_t size = 0;
     json_t *inner = json_pack("{s:s,s:s,s:o}", "cluster_id", s->cluster_id, "name", s->name,
                               "lineage", lineage_json(&s->lineage));
+    if (s->branch.host != 0) {
+        (void)json_object_set_new(inner, "branch", branch_json(&s->branch));
+    }
+    if (s->contact.id != 0) {
+        (void)json_object_set_new(inner, "contact", generation_contact_json(&s->contact));
+    }
     char *text = tsr_need(inner != NULL ? json_text(inner, &size) : NULL);
     hmac_sha256(key, 32, text, size, mac);
     hex_encode(mac, sizeof(mac), hex);
@@ -196,6 +223,8 @@ int generation_statement_parse(const json_t *json, const uint8_t key[32],
         str_copy(out->cluster_id, sizeof(out->cluster_id), json_str_or(inner, "cluster_id", "")) &&
         str_copy(out->name, sizeof(out->name), json_str_or(inner, "name", "")) &&
         out->name[0] != '\0';
+    branch_parse(json_obj(inner, "branch"), &out->branch);
+    generation_contact_parse(json_obj(inner, "contact"), &out->contact);
     json_decref(inner);
     if (!good) {
         return TSR_EINVAL;

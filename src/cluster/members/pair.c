@@ -12,6 +12,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
+#include "tessera/consensus/rollback.h"
 
 enum {
     TICK_MS = 100,
@@ -233,8 +234,9 @@ struct voters_change pair_duty(struct cluster *c, json_t *hosts, struct voters_c
     if (gives_way(p, hosts)) {
         give_leadership(p);
     }
+    enum absence absence = absence_of(c, hosts, other >> 16);
     bool away =
-        p->other.hands_over && absence_of(c, hosts, other >> 16) > absence_of(c, hosts, c->o.self);
+        p->other.hands_over && (absence == STOPPING || absence > absence_of(c, hosts, c->o.self));
     /* Of two voters, only one that has offered its vote may lose it. */
     return change.step == VOTERS_PROMOTE && !away ? change : nothing;
 }
@@ -301,6 +303,47 @@ bool pair_holder_may_stay(struct cluster *c, uint64_t holder)
     bool older = report != NULL && s->report_ms != 0 && !json_bool(report, "hands_over", false);
     return !older && (p->paired ||
                       (p->unpaired_ms != 0 && cluster_now(c) - p->unpaired_ms < LEASE_EXPIRY_MS));
+}
+
+/* --- a host that went back in time ---------------------------------------------------------- */
+
+void pair_fork_apart(struct cluster *c, uint64_t shared)
+{
+    struct pair *p = c->pair;
+    consensus_halt(c->o.consensus);
+    p->o.take_over(p->o.arg, &(struct generation){.rollback = true, .shared = shared});
+}
+
+void pair_on_split(void *cluster, const struct rollback_split *split)
+{
+    if (split->only_behind) {
+        takeover_begin(cluster, false);
+    } else {
+        pair_fork_apart(cluster, split->shared);
+    }
+}
+
+/* That host has stopped its consensus for good. A release that notices rollbacks asks only if it
+ * has committed nothing alone. */
+bool pair_goes_on_without(struct cluster_op *op)
+{
+    struct cluster *c = op->c;
+    struct pair *p = pair_look(c);
+    if (strcmp(json_str_or(op->args, "code", ""), "HOST_TWICE") != 0 || p->o.take_over == NULL ||
+        p->now.other >> 16 != op->from ||
+        p->now.other != (uint64_t)json_int(op->args, "raft_id", 0) || p->now.stopped ||
+        p->now.leader == c->o.raft_id || c->stopping ||
+        cluster_now(c) - c->started_ms < LEADERLESS_MS ||
+        cluster_now(c) - atomic_load(&c->a_contact_ms) < LEADERLESS_MS) {
+        return false;
+    }
+    if (json_bool(op->args, "notices_rollbacks", false)) {
+        takeover_begin(c, pair_in_step(c));
+    } else {
+        pair_fork_apart(c, 0);
+    }
+    op_fail(op, TSR_EBUSY, "this host takes over first");
+    return true;
 }
 
 /* --- what others learn ---------------------------------------------------------------------- */

@@ -20,6 +20,7 @@
 #include <string.h>
 
 #include "cluster/members/hosts.h"
+#include "cluster/members/pair.h"
 #include "cluster/internal.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/digest.h"
@@ -198,6 +199,9 @@ void rejoin_op(struct cluster_op *op)
     struct cluster *c = op->c;
     struct meta_view *view = NULL;
     json_t *record = NULL;
+    if (pair_goes_on_without(op)) {
+        return;
+    }
     if (cluster_leader_host(c) == op->from) { /* it asks other hosts, not itself */
         op_fail(op, TSR_EEXIST, "another process of this host is alive, and leads");
         return;

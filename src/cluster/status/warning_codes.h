@@ -140,8 +140,8 @@
       "restore, run `tessera host reset` on each of them, which keeps its images, and then "       \
       "`tessera cluster join TOKEN`. Remove hosts that are gone for good.")                        \
     X(GENERATION_SPLIT, ERROR,                                                                     \
-      "After a restore, a recovery or a takeover, hosts run as two separate clusters. Neither "    \
-      "follows the other, and clients get different answers from them.",                           \
+      "After a restore, a recovery, a takeover or a rollback, hosts run as two separate "          \
+      "clusters. Neither follows the other, and clients get different answers from them.",         \
       "Both sides may have the virtual IP, and each may have images that the other lacks. "        \
       "Decide which cluster to keep: see docs/restore.md. On each host of the other one, run "     \
       "`tessera host reset`, which keeps its images, and then `tessera cluster join TOKEN`.")      \

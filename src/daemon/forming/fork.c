@@ -127,7 +127,7 @@ static int apply_batch(struct daemon *d)
     }
     if (rv == 0 && json_array_size(commands) > 0) {
         size_t size = 0;
-        json_set_int(batch, "born", (int64_t)d->files.lineage.list[0].index); /* as meta_submit */
+        json_set_int(batch, "born", (int64_t)consensus_applied(d->consensus)); /* as meta_submit */
         char *text = json_text(batch, &size);
         rv = text != NULL ? consensus_recover_submit(d->consensus, text, size, &code) : TSR_ENOMEM;
         free(text);
@@ -240,6 +240,7 @@ void fork_warn(const struct daemon *d, json_t *warnings)
     (void)snprintf(text, sizeof(text), "the cluster was %s at %s, and still waits for %s: %s",
                    l->list[0].restored   ? "restored from a backup"
                    : l->list[0].takeover ? "taken over by one host"
+                   : l->list[0].rollback ? "found to have two histories"
                                          : "recovered",
                    when, str_count(hosts, (int64_t)count, "host"), names);
     warn(warnings, "NEW_GENERATION", text);

@@ -1,6 +1,7 @@
 /* Hosts of different generations cannot connect to each other (host_tls.c), so a host that is
  * refused asks the other one's API why. Both send a statement of their lineage, and each of them
- * either rejoins the other's generation or warns.
+ * either rejoins the other's generation or warns. A statement also tells where to ask for that, and
+ * what the host has (side.c).
  *
  * After a restore without secrets the two have no key or authority in common. So the call accepts
  * any certificate, and a statement counts for what it can prove. Only one that is signed with the
@@ -12,10 +13,16 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "daemon/forming/side.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/log.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
 #include "tessera/cache/protocol.h"
+#include "tessera/cluster/branch.h"
+#include "tessera/cluster/pair.h"
+#include "tessera/consensus/pair.h"
+#include "tessera/consensus/rollback.h"
 #include "tessera/sys/http_client.h"
 
 enum {
@@ -43,6 +50,7 @@ struct stranger {
     char name[64];
     uint64_t first_ms, last_ms;
     char text[2 * ERR_MSG_SIZE];
+    struct branch branch;
 };
 
 struct meet {
@@ -58,34 +66,6 @@ static struct meet *meet_of(struct daemon *d)
 }
 
 /* --- what a statement means ----------------------------------------------------------------- */
-
-/* A host that waits to rejoin runs no consensus, but its store may be readable. */
-static struct log_position own_position(struct daemon *d)
-{
-    struct log_position at = {0};
-    struct fsm_point point;
-    if (d->rejoin != NULL) {
-        struct fsm *fsm =
-            d->meta != NULL && d->damage.lineage.count == 0 ? meta_fsm(d->meta) : NULL;
-        at.committed = fsm != NULL && fsm->ops->point(fsm, &point) == 0 ? point.index : 0;
-        return at;
-    }
-    struct consensus_status *st = tsr_need(malloc(sizeof(*st)));
-    consensus_status(d->consensus, st);
-    at.committed = st->commit_index > st->applied_index ? st->commit_index : st->applied_index;
-    at.last_index = st->last_index;
-    at.last_term = consensus_last_term(d->consensus);
-    unsigned voters = 0;
-    for (unsigned i = 0; i < st->member_count; i++) {
-        if (st->members[i].role == CONSENSUS_VOTER) {
-            voters++;
-            at.partner = st->members[i].id != st->self ? st->members[i].id >> 16 : at.partner;
-        }
-    }
-    at.partner = voters == 2 && st->role == CONSENSUS_VOTER ? at.partner : 0;
-    free(st);
-    return at;
-}
 
 static void explain(const char *own, const char *other, enum generation_relation relation,
                     const struct generation *fork, char *out, size_t size)
@@ -135,9 +115,91 @@ static struct stranger *stranger_of(struct meet *m, const char *name)
     return oldest;
 }
 
+static void say_branch(const char *name, const struct branch *b, char *out, size_t size)
+{
+    char when[TIME_TEXT], images[COUNT_TEXT];
+    size_t used = strlen(out);
+    time_format_seconds(b->changed_us, when);
+    if (b->host != 0) {
+        (void)snprintf(out + used, size - used, "; %s has %s%s%s%s", name,
+                       b->images >= SIDE_IMAGES_MAX ? "at least " : "",
+                       str_count(images, (int64_t)b->images, "image"),
+                       b->changed_us != 0 ? " and was last changed at " : "",
+                       b->changed_us != 0 ? when : "");
+    }
+}
+
+static bool began_with_rollback(const struct lineage *l)
+{
+    return l->count > 0 && l->list[0].rollback;
+}
+
+/* What the two statements mean, and what each side has if the operator must choose. */
+static void explain_all(const struct generation_statement *own,
+                        const struct generation_statement *said, enum generation_relation relation,
+                        const struct generation *fork, bool follows, struct stranger *s)
+{
+    bool rollback = fork != NULL
+                        ? fork->rollback
+                        : began_with_rollback(&own->lineage) || began_with_rollback(&said->lineage);
+    if (rollback && said->authentic) {
+        (void)snprintf(s->text, sizeof(s->text),
+                       follows ? "a host went back in time, and host %s rejoins host %s, which has "
+                                 "all of its changes"
+                               : "host %s and host %s have different histories, because one of "
+                                 "them went back in time, so they are two separate clusters",
+                       own->name, said->name);
+    } else {
+        explain(own->name, said->name, relation, fork, s->text, sizeof(s->text));
+    }
+    if (said->authentic && !follows) {
+        say_branch(own->name, &own->branch, s->text, sizeof(s->text));
+        say_branch(said->name, &said->branch, s->text, sizeof(s->text));
+    }
+}
+
+static void describe(const struct daemon *d, struct generation_statement *own)
+{
+    *own = (struct generation_statement){.lineage = d->files.lineage};
+    (void)str_copy(own->cluster_id, sizeof(own->cluster_id), d->files.me.cluster_id);
+    (void)str_copy(own->name, sizeof(own->name), d->files.me.name);
+}
+
+/* A sole voter that went back to a time before the other host's takeover reaches the same indexes
+ * with other changes. */
+static bool has_own_changes(struct daemon *d, const struct generation_statement *own,
+                            const struct generation_statement *said)
+{
+    uint64_t after = d->rejoin == NULL ? rollback_alone_after(d->consensus) : 0;
+    return after != 0 && own->branch.changed > after && !branch_is_held(own, said);
+}
+
+/* The only other member has left this generation, so no leader will come. The operator may want to
+ * keep this side, and the other host may want to rejoin it. */
+static void fork_too(struct daemon *d, const struct generation_statement *said)
+{
+    struct consensus_pair pair;
+    consensus_pair(d->consensus, &pair);
+    if (!pair.stopped && pair.other >> 16 == said->lineage.list[0].host && side_leaderless(d) &&
+        strcmp(said->lineage.list[0].parent, lineage_id(&d->files.lineage)) == 0) {
+        log_warn("daemon", "host %s has another history, so this host goes on alone", said->name);
+        pair_fork_apart(d->cluster, 0);
+    }
+}
+
+static struct stranger *note_stranger(struct daemon *d, const struct generation_statement *said)
+{
+    struct stranger *s = stranger_of(meet_of(d), said->name);
+    uint64_t now = loop_now_ms(d->control);
+    s->first_ms = s->last_ms != 0 && now - s->last_ms < FORGET_MS ? s->first_ms : now;
+    s->last_ms = now;
+    s->branch = said->branch;
+    return s;
+}
+
 /* @asked: it is the answer of the address at which this host expects another one. Returns whether
- * the statement counts. */
-static bool hear(struct daemon *d, const json_t *json, bool asked)
+ * the statement counts, and then @own is the answer to it. */
+static bool hear(struct daemon *d, const json_t *json, bool asked, struct generation_statement *own)
 {
     struct generation_statement said;
     const struct generation *fork = NULL;
@@ -147,47 +209,48 @@ static bool hear(struct daemon *d, const json_t *json, bool asked)
         !(said.authentic || asked || lineage_has_restore(&d->files.lineage))) {
         return false;
     }
-    struct log_position at = own_position(d);
+    struct log_position at = side_position(d);
     enum generation_relation relation =
         lineage_compare(&d->files.lineage, &at, &said.lineage, &fork);
     if (!said.authentic && (relation == GENERATION_REJOIN || relation == GENERATION_AHEAD)) {
         return false; /* a recovery keeps the cluster key */
     }
+    describe(d, own);
     if (relation == GENERATION_SAME) {
         return said.authentic;
     }
-    struct stranger *s = stranger_of(meet_of(d), said.name);
-    uint64_t now = loop_now_ms(d->control);
-    s->first_ms = s->last_ms != 0 && now - s->last_ms < FORGET_MS ? s->first_ms : now;
-    s->last_ms = now;
-    explain(d->files.me.name, said.name, relation, fork, s->text, sizeof(s->text));
+    if (said.authentic) {
+        side_describe(d, &said.branch, own);
+    }
+    if (relation == GENERATION_REJOIN && has_own_changes(d, own, &said)) {
+        relation = GENERATION_AHEAD;
+    }
+    struct stranger *s = note_stranger(d, &said);
+    bool follows = relation == GENERATION_REJOIN || (said.authentic && branch_follows(own, &said));
+    explain_all(own, &said, relation, fork, follows, s);
     if (d->rejoin != NULL) {
-        rejoin_heard_of(d->rejoin, relation == GENERATION_REJOIN ? &said.lineage : NULL, s->text);
-    } else if (relation == GENERATION_REJOIN) {
-        damage_follow(d, &said.lineage, s->text);
+        rejoin_heard_of(d->rejoin, follows ? &said : NULL, s->text);
+    } else if (follows) {
+        damage_follow(d, &said, s->text);
+    } else if (said.authentic && began_with_rollback(&said.lineage)) {
+        fork_too(d, &said);
     }
     return true;
-}
-
-static json_t *own_statement(const struct daemon *d, const uint8_t key[32])
-{
-    struct generation_statement own = {.lineage = d->files.lineage};
-    (void)str_copy(own.cluster_id, sizeof(own.cluster_id), d->files.me.cluster_id);
-    (void)str_copy(own.name, sizeof(own.name), d->files.me.name);
-    return generation_statement_sign(&own, key);
 }
 
 json_t *meet_answer(void *daemon, const json_t *statement)
 {
     struct daemon *d = daemon;
     struct cache_signer grants;
-    struct generation_statement said;
+    struct generation_statement said, own;
     if (cache_signer_init(&grants, d->files.cluster_key) == 0 &&
         generation_statement_parse(statement, grants.key, &said) == 0 &&
-        strcmp(said.name, MEET_CACHE_NAME) == 0) {
-        return said.authentic ? own_statement(d, grants.key) : NULL; /* see cache/generation.c */
+        strcmp(said.name, MEET_CACHE_NAME) == 0) { /* see cache/generation.c */
+        describe(d, &own);
+        return said.authentic ? generation_statement_sign(&own, grants.key) : NULL;
     }
-    return hear(d, statement, false) ? own_statement(d, d->files.cluster_key) : NULL;
+    return hear(d, statement, false, &own) ? generation_statement_sign(&own, d->files.cluster_key)
+                                           : NULL;
 }
 
 void meet_warn(const struct daemon *d, json_t *warnings)
@@ -238,7 +301,8 @@ static void ask_run(struct work *work)
 static void ask_done(struct work *work)
 {
     struct question *q = container_of(work, struct question, work);
-    (void)hear(q->d, q->answer, true);
+    struct generation_statement own;
+    (void)hear(q->d, q->answer, true, &own);
     json_decref(q->answer);
     free(q->text);
     q->answer = NULL;
@@ -259,6 +323,16 @@ static struct question *question_for(struct meet *m, uint64_t host, uint64_t now
     return free_one;
 }
 
+static const struct branch *branch_heard(const struct meet *m, uint64_t host)
+{
+    for (const struct stranger *s = m->strangers; s < m->strangers + CLUSTER_HOSTS_MAX; s++) {
+        if (s->branch.host == host) {
+            return &s->branch;
+        }
+    }
+    return NULL;
+}
+
 void meet_ask(void *daemon, const json_t *host)
 {
     struct daemon *d = daemon;
@@ -272,7 +346,13 @@ void meet_ask(void *daemon, const json_t *host)
     if (q == NULL || (m->pool == NULL && thread_pool_new("meet", ASK_THREADS, &m->pool) != 0)) {
         return; /* the next refusal leads here again */
     }
-    json_t *statement = own_statement(d, d->files.cluster_key);
+    struct generation_statement own;
+    describe(d, &own);
+    const struct branch *theirs = branch_heard(m, id);
+    if (d->files.lineage.count > 0 || theirs != NULL) { /* otherwise that host is only down */
+        side_describe(d, theirs, &own);
+    }
+    json_t *statement = generation_statement_sign(&own, d->files.cluster_key);
     *q = (struct question){.work = {.loop = d->control, .run = ask_run, .done = ask_done},
                            .d = d,
                            .host = id,

@@ -86,7 +86,7 @@ int recover_run(struct daemon *d, const char *index)
     }
     if (rv == 0 && (d->files.discard || damage_load(d->cfg.data_dir, &d->damage) == 0)) {
         rv = err_set(&err, TSR_ECORRUPT, "%s",
-                     d->damage.lineage.count > 0
+                     d->damage.follows
                          ? "this host is rejoining a recovered cluster: take a host of that one"
                          : "damage was noted here: take another host");
     }

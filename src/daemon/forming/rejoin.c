@@ -173,9 +173,36 @@ int64_t rejoin_contact(const struct daemon *d)
 bool rejoin_possible(const struct daemon *d)
 {
     json_t *file = read_hosts(d);
-    bool any = json_array_size(json_arr(file, "hosts")) > 0;
+    bool any = json_array_size(json_arr(file, "hosts")) > 0 || d->damage.contact.id != 0;
     json_decref(file);
     return any;
+}
+
+/* The host that the other generation has named may have moved, or may be unknown here. The next
+ * incarnation needs it too (arrive.c). */
+static void take_contact(struct rejoin *r)
+{
+    const struct generation_contact *contact = &r->d->damage.contact;
+    size_t i = 0;
+    if (contact->id == 0 || contact->id == r->d->files.me.host_id) {
+        return;
+    }
+    while (i < json_array_size(r->hosts) &&
+           (uint64_t)json_int(json_array_get(r->hosts, i), "id", 0) != contact->id) {
+        i++;
+    }
+    if (i < json_array_size(r->hosts)) {
+        (void)json_array_set_new(r->hosts, i, generation_contact_json(contact));
+    } else {
+        (void)json_array_append_new(r->hosts, generation_contact_json(contact));
+    }
+    json_t *file =
+        json_pack("{s:O,s:I}", "hosts", r->hosts, "contact_s", (json_int_t)rejoin_contact(r->d));
+    int rv = form_write_json(r->d->cfg.data_dir, "hosts.json", file);
+    if (rv != 0) {
+        log_warn("rejoin", "hosts.json cannot be written: %s", err_text(rv));
+    }
+    json_decref(file);
 }
 
 static bool address_of(void *arg, uint64_t host_id, char *out, size_t size)
@@ -278,7 +305,7 @@ static void ask_generation(struct rejoin *r)
     json_decref(record);
 }
 
-void rejoin_heard_of(struct rejoin *r, const struct lineage *follow, const char *text)
+void rejoin_heard_of(struct rejoin *r, const struct generation_statement *follow, const char *text)
 {
     struct daemon *d = r->d;
     struct err err = {0};
@@ -295,7 +322,10 @@ void rejoin_heard_of(struct rejoin *r, const struct lineage *follow, const char 
         return;
     }
     log_warn("rejoin", "%s", text);
-    d->files.lineage = d->damage.lineage = *follow;
+    d->files.lineage = d->damage.lineage = follow->lineage;
+    d->damage.follows = true;
+    d->damage.contact = follow->contact;
+    take_contact(r);
     d->damage.nonce[0] = '\0'; /* it named a request to the other generation */
     host_tls_close(d);
     if (host_tls_open(d, &err) != 0) {
@@ -339,10 +369,10 @@ static void ask(struct rejoin *r)
     struct daemon *d = r->d;
     size_t size = 0;
     const char *nonce = d->damage.nonce;
-    json_t *head = json_pack("{s:s,s:{s:s,s:s,s:I,s:s,s:s?}}", "method", "host.rejoin", "args",
+    json_t *head = json_pack("{s:s,s:{s:s,s:s,s:I,s:s,s:s?,s:b}}", "method", "host.rejoin", "args",
                              "code", d->damage.code, "reason", d->damage.reason, "raft_id",
                              (json_int_t)d->files.me.raft_id, "version", tsr_version, "nonce",
-                             nonce[0] != '\0' ? nonce : NULL);
+                             nonce[0] != '\0' ? nonce : NULL, "notices_rollbacks", true);
     r->text = tsr_need(head != NULL ? json_text(head, &size) : NULL);
     json_decref(head);
     r->call = (struct peer_call){
@@ -374,7 +404,9 @@ int rejoin_start(struct daemon *d, char *why, size_t why_size, void (*done)(void
     *r = (struct rejoin){.d = d, .why = why, .why_size = why_size, .done = done, .arg = arg};
     json_t *file = read_hosts(d);
     r->hosts = json_incref(json_arr(file, "hosts"));
+    r->hosts = r->hosts != NULL ? r->hosts : tsr_need(json_array());
     json_decref(file);
+    take_contact(r);
     int rv = json_array_size(r->hosts) > 0
                  ? peer_client_new(d->control, d->link_tls.peer_client, d->files.me.cluster_id,
                                    address_of, r, &r->peers)

@@ -11,6 +11,7 @@
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
 #include "tessera/cluster/pair.h"
+#include "tessera/consensus/rollback.h"
 #include "tessera/sys/interfaces.h"
 
 enum { FENCE_THREADS = 2, REPLY_MS = 100 /* for the reply to the operator's request */ };
@@ -117,6 +118,7 @@ int takeover_open(struct daemon *d, struct err *err)
                                    .take_over = take_over,
                                    .arg = t};
     cluster_pair_setup(d->cluster, &options);
+    rollback_watch(d->consensus, pair_on_split, d->cluster);
     return 0;
 }
 

@@ -3,6 +3,7 @@
  * the cluster service are played here. */
 #include "../meta/fixture.h"
 #include "cluster/internal.h"
+#include "cluster/members/pair.h"
 #include "tessera/base/id.h"
 #include "tessera/base/log.h"
 
@@ -23,6 +24,12 @@ static int64_t played_wall(struct loop *loop)
 
 static const struct loop_ops played_ops = {.wall_us = played_wall};
 static struct loop loop = {.ops = &played_ops};
+
+bool pair_goes_on_without(struct cluster_op *op)
+{
+    (void)op;
+    return false;
+}
 
 uint64_t cluster_now(struct cluster *cluster)
 {

@@ -1,0 +1,129 @@
+#include "tessera/cluster/branch.h"
+
+#include <string.h>
+
+#include "tessera/base/assert.h"
+#include "tessera/base/need.h"
+#include "tessera/base/str.h"
+
+/* --- commands --------------------------------------------------------------------------------- */
+
+static bool is_among(const char *word, const char *const *words)
+{
+    while (*words != NULL && strcmp(*words, word) != 0) {
+        words++;
+    }
+    return *words != NULL;
+}
+
+static bool sets_only_reported(const json_t *command)
+{
+    static const char *const reported[] = {"api_url",      "peer_address", "raft_address", "zone",
+                                           "certificates", "left_behind",  "version",      NULL};
+    const char *key;
+    json_t *value;
+    json_object_foreach(json_obj(command, "set"), key, value)
+    {
+        if (!is_among(key, reported)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Whatever is not listed matters, such as a command of a later release. */
+static bool is_routine(const json_t *command)
+{
+    static const char *const ops[] = {"host.state",  "endpoint.grant", "image.replica",
+                                      "image.place", "image.stored",   "image.abort",
+                                      "task.expire", "quota.check",    NULL};
+    static const char *const kinds[] = {"event", "generation", "scrub", NULL};
+    const char *op = json_str_or(command, "op", ""), *kind = json_str_or(command, "kind", "");
+    if (strcmp(op, "host.update") == 0) {
+        return sets_only_reported(command);
+    }
+    if (strcmp(op, "dir.put") == 0 && strcmp(kind, "orphans") == 0) {
+        return strcmp(json_str_or(command, "id", ""), "keep") == 0;
+    }
+    if (strcmp(op, "dir.put") == 0 || strcmp(op, "dir.delete") == 0) {
+        return is_among(kind, kinds);
+    }
+    return is_among(op, ops);
+}
+
+bool branch_command_matters(const char *data, size_t size)
+{
+    json_t *command = json_parse(data, size);
+    /* A batch may say so itself, if users give the same commands too. */
+    const json_t *parts =
+        json_bool(command, "routine", false) ? NULL : json_arr(command, "commands");
+    bool batch = strcmp(json_str_or(command, "op", ""), "batch") == 0;
+    bool matters = !batch && !is_routine(command);
+    for (size_t i = 0; batch && !matters && i < json_array_size(parts); i++) {
+        matters = !is_routine(json_array_get(parts, i));
+    }
+    json_decref(command);
+    return matters;
+}
+
+/* --- who follows ------------------------------------------------------------------------------ */
+
+/* A log that goes beyond a sole voter's note continues that voter's log, unless its own host voted
+ * alone too. Such a host has a leader, and so has not begun a generation. */
+bool branch_is_held(const struct generation_statement *of, const struct generation_statement *other)
+{
+    const struct branch *b = &of->branch;
+    return (b->only_shared && other->lineage.count > 0 && other->lineage.list[0].rollback) ||
+           (b->digest[0] != '\0' && strcmp(b->digest, other->branch.holds) == 0);
+}
+
+static const char *id_before_rollbacks(const struct lineage *l)
+{
+    size_t i = 0;
+    while (i < l->count && l->list[i].rollback) {
+        i++;
+    }
+    return i > 0 ? l->list[i - 1].parent : lineage_id(l);
+}
+
+bool branch_follows(const struct generation_statement *own,
+                    const struct generation_statement *other)
+{
+    const struct branch *mine = &own->branch, *theirs = &other->branch;
+    if (strcmp(lineage_id(&own->lineage), lineage_id(&other->lineage)) == 0 ||
+        strcmp(id_before_rollbacks(&own->lineage), id_before_rollbacks(&other->lineage)) != 0 ||
+        !mine->alone || !theirs->works || !branch_is_held(own, other)) {
+        return false;
+    }
+    return !theirs->alone || !branch_is_held(other, own) || theirs->host < mine->host;
+}
+
+/* --- in a statement --------------------------------------------------------------------------- */
+
+json_t *branch_json(const struct branch *b)
+{
+    return tsr_need(json_pack("{s:I,s:b,s:b,s:I,s:I,s:s,s:b,s:s,s:I}", "host", (json_int_t)b->host,
+                              "works", b->works, "alone", b->alone, "changed",
+                              (json_int_t)b->changed, "changed_at", (json_int_t)b->changed_us,
+                              "digest", b->digest, "only_shared", b->only_shared, "holds", b->holds,
+                              "images", (json_int_t)b->images));
+}
+
+void branch_parse(const json_t *json, struct branch *out)
+{
+    int64_t host = json_int(json, "host", 0), changed = json_int(json, "changed", 0);
+    int64_t images = json_int(json, "images", 0);
+    *out = (struct branch){.host = (uint64_t)host,
+                           .works = json_bool(json, "works", false),
+                           .alone = json_bool(json, "alone", false),
+                           .changed = (uint64_t)changed,
+                           .changed_us = json_int(json, "changed_at", 0),
+                           .only_shared = json_bool(json, "only_shared", false),
+                           .images = (uint64_t)images};
+    if (host <= 0 || changed < 0 || images < 0 || out->changed_us < 0 ||
+        out->changed_us > GENERATION_AT_MAX_US ||
+        !str_copy(out->digest, sizeof(out->digest), json_str_or(json, "digest", "")) ||
+        !str_copy(out->holds, sizeof(out->holds), json_str_or(json, "holds", ""))) {
+        *out = (struct branch){0};
+    }
+}

@@ -1,0 +1,136 @@
+#include "daemon/forming/side.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "tessera/base/assert.h"
+#include "tessera/base/id.h"
+#include "tessera/base/need.h"
+#include "tessera/base/str.h"
+#include "tessera/cluster/branch.h"
+#include "tessera/cluster/returning.h"
+#include "tessera/consensus/rollback.h"
+
+enum {
+    SEARCH_ENTRIES = 4000, /* the store has no digests of older ones */
+    LEADERLESS_MS = 1500,
+};
+
+static struct consensus_status *status_of(struct daemon *d)
+{
+    struct consensus_status *st = tsr_need(malloc(sizeof(*st)));
+    consensus_status(d->consensus, st);
+    return st;
+}
+
+static unsigned count_voters(const struct consensus_status *st, uint64_t *other_out)
+{
+    unsigned voters = 0;
+    *other_out = 0;
+    for (unsigned i = 0; i < st->member_count; i++) {
+        if (st->members[i].role == CONSENSUS_VOTER) {
+            voters++;
+            *other_out = st->members[i].id != st->self ? st->members[i].id >> 16 : *other_out;
+        }
+    }
+    return voters;
+}
+
+/* A host that waits to rejoin runs no consensus, but its store may be readable. */
+struct log_position side_position(struct daemon *d)
+{
+    struct log_position at = {0};
+    struct fsm_point point;
+    if (d->rejoin != NULL) {
+        struct fsm *fsm = d->meta != NULL && !d->damage.follows ? meta_fsm(d->meta) : NULL;
+        at.committed = fsm != NULL && fsm->ops->point(fsm, &point) == 0 ? point.index : 0;
+        return at;
+    }
+    struct consensus_status *st = status_of(d);
+    at.committed = st->commit_index > st->applied_index ? st->commit_index : st->applied_index;
+    at.last_index = st->last_index;
+    at.last_term = consensus_last_term(d->consensus);
+    if (count_voters(st, &at.partner) != 2 || st->role != CONSENSUS_VOTER) {
+        at.partner = 0;
+    }
+    free(st);
+    return at;
+}
+
+/* A standby does not forget its leader, so only the time of the last contact tells. */
+static bool is_leaderless(struct daemon *d, const struct consensus_status *st)
+{
+    return st->state != CONSENSUS_LEADER &&
+           loop_now_ms(d->control) - st->contact_ms >= LEADERLESS_MS;
+}
+
+bool side_leaderless(struct daemon *d)
+{
+    struct consensus_status *st = status_of(d);
+    bool leaderless = is_leaderless(d, st);
+    free(st);
+    return leaderless;
+}
+
+static void digest_text(struct daemon *d, uint64_t index, char out[BRANCH_DIGEST_TEXT])
+{
+    uint8_t digest[FSM_DIGEST_SIZE];
+    out[0] = '\0';
+    if (index != 0 && meta_digest_at(d->meta, index, digest) == 0) {
+        hex_encode(digest, sizeof(digest), out);
+    }
+}
+
+static bool count_image(void *arg, const struct meta_text *record)
+{
+    uint64_t *count = arg;
+    (void)record;
+    (*count)++;
+    return true;
+}
+
+static void read_store(struct daemon *d, uint64_t leader, struct generation_statement *own)
+{
+    struct meta_view *view = NULL;
+    json_t *record = NULL;
+    if (meta_view_open(d->meta, &view) != 0) {
+        return;
+    }
+    char after[64] = "";
+    size_t seen = 0;
+    (void)meta_image_scan(view, after, SIDE_IMAGES_MAX, count_image, &own->branch.images, &seen);
+    if (leader != d->files.me.host_id && meta_host_get(view, leader, &record) == 0) {
+        generation_contact_parse(record, &own->contact);
+    }
+    json_decref(record);
+    meta_view_close(view);
+}
+
+void side_describe(struct daemon *d, const struct branch *theirs, struct generation_statement *own)
+{
+    if (d->rejoin != NULL) {
+        return;
+    }
+    const struct generation *g = &d->files.lineage.list[0];
+    struct consensus_status *st = status_of(d);
+    struct branch *b = &own->branch;
+    uint64_t other = 0;
+    b->host = d->files.me.host_id;
+    /* The reader may have been its leader until a moment ago. */
+    b->works = st->ready && !is_leaderless(d, st) &&
+               (st->leader == st->self || (theirs != NULL && st->leader >> 16 != theirs->host));
+    b->alone = (count_voters(st, &other) == 1 && other == 0) ||
+               (st->member_count <= 2 && is_leaderless(d, st));
+    b->changed =
+        rollback_last_command(d->consensus, branch_command_matters, SEARCH_ENTRIES, &b->changed_us);
+    b->only_shared = g->rollback && b->changed <= g->shared;
+    digest_text(d, b->changed, b->digest);
+    digest_text(d, theirs != NULL ? theirs->changed : 0, b->holds);
+    own->contact.id = b->host;
+    (void)str_copy(own->contact.name, sizeof(own->contact.name), d->files.me.name);
+    (void)str_copy(own->contact.api_url, sizeof(own->contact.api_url), d->addresses.api_url);
+    (void)str_copy(own->contact.peer_address, sizeof(own->contact.peer_address),
+                   d->addresses.peer_address);
+    read_store(d, b->works ? st->leader >> 16 : b->host, own);
+    free(st);
+}

@@ -94,19 +94,55 @@ static unsigned race(struct racer *racers, unsigned count)
     return stored;
 }
 
+static void open_with_quota(void **state, unsigned seed)
+{
+    char text[160];
+    (void)site_open(state);
+    s.w.c.v.rng = seed * 0x9e3779b97f4a7c15ULL;
+    cluster_ledger_known_set(s.w.load, seed % 4 != 0);
+    (void)snprintf(text, sizeof(text),
+                   "{\"op\":\"dir.put\",\"kind\":\"quota\",\"id\":\"p1\",\"value\":"
+                   "{\"user_storage_quota\":%d}}",
+                   QUOTA);
+    world_submit(&s.w, text);
+}
+
+/* Each has a part of the quota when the rest of its body comes, with its end. The log is slow to
+ * take aborts, so a refused upload keeps its part for a while. */
+static void the_first_is_stored_if_all_bodies_end_at_the_limit(void **state)
+{
+    static uint8_t data[QUOTA];
+    for (unsigned seed = 1; seed <= 8; seed++) {
+        struct racer racers[2] = {0};
+        open_with_quota(state, seed);
+        memset(data, 7, sizeof(data));
+        for (unsigned n = 0; n < 2; n++) {
+            world_create(&s.w, raw_body, racers[n].id);
+            racer_step(&racers[n], 1 + n);
+            check_ok(world_wait(&s.w, &racers[n].o.ready));
+            (void)image_upload_write(racers[n].upload, data, QUOTA / 2);
+            cluster_settle(&s.w.c);
+        }
+        fake.match = "image.abort";
+        fake.refuse = 2;
+        for (unsigned n = 0; n < 2; n++) {
+            (void)image_upload_write(racers[n].upload, data, QUOTA / 4);
+            image_upload_finish(racers[n].upload, answer_cb, &racers[n].o.finished);
+        }
+        virtual_sleep(&s.w.c.v, 20000);
+        check(racers[0].o.finished.done);
+        check_ok(racers[0].o.finished.status);
+        check_code(racers[1].o.finished.status, TSR_ETOOBIG);
+        check_int(used(), QUOTA / 2 + QUOTA / 4);
+        (void)site_close(state);
+    }
+}
+
 static void one_of_those_that_fit_alone_is_stored(void **state)
 {
     for (unsigned seed = 1; seed <= SEEDS; seed++) {
         struct racer racers[RACERS_MAX] = {0};
-        char text[160];
-        (void)site_open(state);
-        s.w.c.v.rng = seed * 0x9e3779b97f4a7c15ULL;
-        cluster_ledger_known_set(s.w.load, seed % 4 != 0);
-        (void)snprintf(text, sizeof(text),
-                       "{\"op\":\"dir.put\",\"kind\":\"quota\",\"id\":\"p1\",\"value\":"
-                       "{\"user_storage_quota\":%d}}",
-                       QUOTA);
-        world_submit(&s.w, text);
+        open_with_quota(state, seed);
         unsigned count = 2 + draw(RACERS_MAX - 1);
         for (unsigned n = 0; n < count; n++) {
             world_create(&s.w, raw_body, racers[n].id);
@@ -125,4 +161,5 @@ static void one_of_those_that_fit_alone_is_stored(void **state)
     }
 }
 
-TEST_MAIN(cmocka_unit_test(one_of_those_that_fit_alone_is_stored))
+TEST_MAIN(cmocka_unit_test(the_first_is_stored_if_all_bodies_end_at_the_limit),
+          cmocka_unit_test(one_of_those_that_fit_alone_is_stored))

@@ -115,7 +115,7 @@ bool sim_fs_has(struct fs *fs, const char *path);
 /* The same, and the file can be read and has exactly these bytes; @durably: after a power cut, too.
  */
 bool sim_fs_holds(struct fs *fs, const char *path, const void *data, size_t size, bool durably);
-/* How many files at any depth below @dir hold these bytes in that sense. */
+/* How many files at any depth below @dir hold these bytes in that sense. @data NULL: all. */
 unsigned sim_fs_count(struct fs *fs, const char *dir, const void *data, size_t size);
 /* Calls @cb within each successful call of these kinds. @cb must not change the disk. */
 enum sim_fs_event {

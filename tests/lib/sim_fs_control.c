@@ -183,7 +183,7 @@ bool sim_fs_holds(struct fs *fs, const char *path, const void *data, size_t size
 static unsigned count_below(const struct sim_node *n, const void *data, size_t size)
 {
     if (!n->is_dir)
-        return !n->bad_sector && bytes_are(&n->live, data, size);
+        return !data || (!n->bad_sector && bytes_are(&n->live, data, size));
     unsigned count = 0;
     for (const struct sim_name *name = n->live_list; name; name = name->next)
         count += count_below(name->node, data, size);

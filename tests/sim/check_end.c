@@ -4,7 +4,13 @@
 
 #include "copies.h"
 
-enum { COLLECT_MS = 320000, NUDGE_MS = 10000, COLLECT_LOOK_MS = 2000, DOWNLOAD_MS = 20000 };
+enum {
+    COLLECT_MS = 320000,
+    NUDGE_MS = 10000,
+    COLLECT_LOOK_MS = 2000,
+    DOWNLOAD_MS = 20000,
+    PURGE_MS = 60000
+};
 
 /* --- the end: nothing left over ------------------------------------------------------------- */
 
@@ -122,6 +128,74 @@ static void check_collected(struct world *w)
         }
     }
     json_decref(images);
+}
+
+/* --- the end: after crashes alone there are no orphans, and the trash empties --- */
+
+struct census {
+    struct cluster_call call;
+    json_t *result;
+    bool done;
+};
+
+static void counted(struct cluster_call *call, int status, json_t *result, const struct err *err)
+{
+    struct census *census = call->arg;
+    (void)err;
+    census->result = status == 0 ? json_incref(result) : NULL;
+    census->done = true;
+}
+
+static void check_no_orphans(struct sim_host *h)
+{
+    struct census census = {.call = {.loop = h->worker,
+                                     .method = "orphans.list",
+                                     .args = json_pack("{s:i}", "host", (int)h->n),
+                                     .cb = counted,
+                                     .arg = &census}};
+    cluster_call(h->cluster, &census.call);
+    while (!census.done) {
+        world_step(h->w);
+    }
+    const json_t *found = census.result;
+    if (json_int(found, "count", -1) != 0 || json_int(found, "pieces", -1) != 0 ||
+        json_int(found, "chunks", -1) != 0) {
+        world_fail(h->w, "crashes have left orphans on host %u: %s", h->n,
+                   found != NULL ? json_dumps(found, JSON_COMPACT) : "they cannot be listed");
+    }
+    json_decref(census.result);
+}
+
+/* A disk with something in its trash. NULL: there is none. */
+static const struct sim_disk *find_trash(struct world *w)
+{
+    char path[SIM_DISK_PATH];
+    for (unsigned n = 1; n <= w->host_count; n++) {
+        each_disk(d, &w->hosts[n])
+        {
+            if (sim_fs_count(d->fs, sim_disk_path(d, "blobs/trash", path), NULL, 0) > 0) {
+                return d;
+            }
+        }
+    }
+    return NULL;
+}
+
+static bool trash_is_empty(struct world *w)
+{
+    return find_trash(w) == NULL;
+}
+
+static void check_nothing_left(struct world *w)
+{
+    check_collected(w);
+    if (w->trash_keep_ms < PURGE_MS && !world_wait(w, trash_is_empty, COLLECT_LOOK_MS, PURGE_MS)) {
+        world_fail(w, "the trash of %s on host %u does not empty", find_trash(w)->root,
+                   find_trash(w)->h->n);
+    }
+    for (unsigned n = 1; n <= w->host_count; n++) {
+        check_no_orphans(&w->hosts[n]);
+    }
 }
 
 /* --- the end: every host gives the same bytes ----------------------------------------------- */
@@ -274,7 +348,9 @@ void check_end(struct world *w)
     if (w->hosts[1].ip_pool != NULL && !world_wait(w, addressed, 50, 20000)) {
         world_fail(w, "nobody has the virtual IP 20 s after healing");
     }
-    if (w->seed % (w->pair ? 16 : 4) == 0) { /* takes as long as reservations last */
+    if (w->kind == RUN_CRASHES) {
+        check_nothing_left(w);
+    } else if (w->seed % (w->pair ? 16 : 4) == 0) { /* takes as long as reservations last */
         check_collected(w);
     }
     check_bytes(w);

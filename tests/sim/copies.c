@@ -13,6 +13,7 @@
 #include "owed.h"
 #include "replica/wire.h"
 #include "tessera/base/id.h"
+#include "tessera/base/log.h"
 
 /* One host has asked another to read its replica. Each bit is a place in content_blobs. */
 struct reading {
@@ -288,20 +289,31 @@ static void will_delete(struct sim_host *h, struct blob *b)
  * trash counts as a deletion. */
 static void will_move_away(struct sim_host *h, struct blob *b)
 {
-    if (!h->w->quarantining || (!h->io_error && !h->failing) || h->w->kind == RUN_BLIND_SPOTS) {
+    if (!h->w->quarantining || (!h->io_error && !h->failing)) {
         will_delete(h, b);
         return;
     }
     world_note(h->w, "host %u takes the good file %s for damaged", h->n, b->path);
+    if (h->w->kind == RUN_BLIND_SPOTS) { /* the file is still a copy for owed.c */
+        h->spoiled_ms = world_ms(h->w);
+        return;
+    }
     copies_damaged(h, b, false);
     b->excused = true;
 }
 
 static void on_disk_event(void *arg, enum sim_fs_event event, const char *path)
 {
+    static const char *const names[] = {
+        [SIM_FS_WAS_READ] = "reads",      [SIM_FS_WILL_UNLINK] = "unlinks",
+        [SIM_FS_WILL_CHANGE] = "changes", [SIM_FS_WILL_REPLACE] = "will make",
+        [SIM_FS_WILL_MOVE] = "moves",     [SIM_FS_WAS_MOVED] = "has made"};
     struct sim_disk *d = arg;
     struct sim_host *h = d->h;
     struct blob *b = blob_at(strstr(path, "blobs"));
+    if (h->w->traced_file != NULL && strstr(path, h->w->traced_file) != NULL) {
+        log_info("sim", "host %u %s %s", h->n, names[event], path);
+    }
     owed_disk_event(d, event, path);
     if (event == SIM_FS_WILL_REPLACE) {
         h->w->quarantining = strstr(path, "/quarantine/") != NULL;

@@ -95,7 +95,10 @@ bool sim_disk_move(struct sim_disk *d, struct sim_host *to)
     sim_fs_copy(moved->fs, d->fs);
     sim_fs_watch(moved->fs, NULL, NULL);
     (void)snprintf(mount, sizeof(mount), "%.*s", (int)moved->mount_size - 1, moved->root);
-    tsr_assert(fs_mkdirs(moved->fs, mount) == 0 && fs_rename(moved->fs, d->root, moved->root) == 0);
+    if (strcmp(d->root, moved->root) != 0) {
+        tsr_assert(fs_mkdirs(moved->fs, mount) == 0);
+        tsr_assert(fs_rename(moved->fs, d->root, moved->root) == 0);
+    }
     sim_fs_crash(moved->fs, 0, SIM_FS_KEEP);
     copies_watch_disk(moved);
     moved->adopted = true;

@@ -17,6 +17,7 @@ struct options {
     unsigned jobs, seconds;
     uint64_t chaos_ms;
     uint64_t only;
+    const char *file;
     enum sim_run kind;
     bool pair, trace, twice, single, keep_going, all_count, all_kinds;
 };
@@ -57,6 +58,7 @@ static void run(uint64_t seed, const struct options *o, bool other_memory, struc
     struct world *w = world_new(seed, o->trace);
     w->only = o->only;
     w->pair = o->pair;
+    w->traced_file = o->file;
     w->kind = o->kind;
     world_run(w, o->chaos_ms);
     *out = (struct result){.seed = seed,
@@ -299,6 +301,7 @@ static int usage(void)
             "  --all-count   fail unless every seed counts: 500 operations, 3 faults\n"
             "  --all-kinds   fail unless each kind of fault happens in one of 20 seeds\n"
             "  --only F,F..  these kinds of fault only, as named in the totals\n"
+            "  --file HEX    also trace what hosts do to the files with this in their names\n"
             "  --ms N        length of the part with faults, in virtual milliseconds\n");
     return 2;
 }
@@ -359,6 +362,8 @@ static bool parse(int argc, char **argv, struct options *o)
             if (!parse_only(argv[++i], &o->only)) {
                 return false;
             }
+        } else if (v != NULL && strcmp(a, "--file") == 0) {
+            o->file = argv[++i];
         } else if (v != NULL && strcmp(a, "--ms") == 0) {
             o->chaos_ms = strtoull(argv[++i], NULL, 10);
         } else {

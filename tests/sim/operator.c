@@ -248,10 +248,26 @@ static void remove_orphans(void *arg)
         {
             owed_release(via->w, json_str_or(orphan, "manifest", "?"), l->began_ms);
         }
-        (void)fault_order(via, "orphans.remove", json_object());
+        if (json_int(l->result, "chunks", 0) > 0) {
+            owed_release_loose(l->h);
+        }
+        (void)fault_order(via, "orphans.remove_listed",
+                          json_pack("{s:i,s:s}", "host", (int)l->h->n, "listing",
+                                    json_str_or(l->result, "listing", "")));
     }
     json_decref(l->result);
     free(l);
+}
+
+/* `orphans --remove --force` for a host that is off. */
+static bool order_removal(struct sim_host *h)
+{
+    struct sim_host *via = host_leader(h->w);
+    if (via == NULL || h->up) {
+        return false;
+    }
+    owed_release_all(h);
+    return fault_order(via, "orphans.remove", json_pack("{s:[i]}", "hosts", (int)h->n));
 }
 
 /* Some time passes, in which disks may return and the same bytes may be uploaded again. */
@@ -269,7 +285,7 @@ static void orphans_listed(void *arg, int status, json_t *result)
 bool fault_orphans(struct sim_host *h)
 {
     if (!host_runs(h)) {
-        return false;
+        return order_removal(h);
     }
     struct listing *l = malloc(sizeof(*l)); /* left behind if the host dies */
     tsr_assert(l != NULL);

@@ -5,6 +5,7 @@
  * as long as the cluster cannot know that it is the last. */
 #include "owed.h"
 
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -16,7 +17,8 @@ struct debt {
     struct list node; /* in world.debts */
     unsigned image;
     uint32_t content;
-    bool staged, released;
+    bool staged;
+    unsigned released; /* an operator has removed these as orphans */
     uint64_t told_ms;
     unsigned nameless;    /* damage has left a copy on a host without a good manifest */
     unsigned stray;       /* damage has left no copy on a host that has the manifest */
@@ -76,7 +78,7 @@ void owed_told(struct world *w, unsigned image, const struct sim_event *e)
 static bool is_open(const struct world *w, const struct debt *debt)
 {
     const struct sim_image *image = &w->images[debt->image];
-    return !debt->released && image->deletions == 0 && !(debt->staged && image->imports > 0);
+    return image->deletions == 0 && !(debt->staged && image->imports > 0);
 }
 
 /* The record of the image, if it names this data. */
@@ -97,13 +99,40 @@ static bool is_recorded(struct world *w, const struct debt *debt)
     return image != NULL;
 }
 
+static unsigned good_on(struct sim_host *h, uint32_t content)
+{
+    unsigned mask = 0;
+    for (unsigned at = 0; content_blobs(content)[at] != NULL; at++) {
+        mask |= (unsigned)copy_is_good(h, content_blobs(content)[at]) << at;
+    }
+    return mask;
+}
+
+void owed_release_loose(struct sim_host *h)
+{
+    each_debt(debt, h->w)
+    {
+        unsigned here = good_on(h, debt->content);
+        debt->released |= (here & 1) == 0 ? here : here & debt->nameless;
+    }
+}
+
+void owed_release_all(struct sim_host *h)
+{
+    owed_release_loose(h);
+    each_debt(debt, h->w)
+    {
+        debt->released |= is_recorded(h->w, debt) ? 0 : good_on(h, debt->content);
+    }
+}
+
 void owed_release(struct world *w, const char *manifest_hex, uint64_t listed_ms)
 {
     each_debt(debt, w)
     {
         if (debt->told_ms <= listed_ms &&
             strstr(content_blobs(debt->content)[0]->path, manifest_hex) && !is_recorded(w, debt)) {
-            debt->released = true;
+            debt->released = UINT_MAX;
         }
     }
 }
@@ -138,15 +167,6 @@ static bool more_copies_than(struct world *w, const struct blob *b, unsigned cou
 }
 
 /* --- damage --------------------------------------------------------------------------------- */
-
-static unsigned good_on(struct sim_host *h, uint32_t content)
-{
-    unsigned mask = 0;
-    for (unsigned at = 0; content_blobs(content)[at] != NULL; at++) {
-        mask |= (unsigned)copy_is_good(h, content_blobs(content)[at]) << at;
-    }
-    return mask;
-}
 
 void owed_damage_begin(struct world *w)
 {
@@ -210,12 +230,15 @@ void owed_look(struct world *w)
 
 /* --- the verdict ---------------------------------------------------------------------------- */
 
-/* The place of @b in what is owed, or -1 if the faults explain its loss or it is no part of it. */
+/* The place of @b in what is owed, or -1 if it is not, or if the faults explain its loss. */
 static int place_of(struct world *w, const struct debt *debt, const struct blob *b)
 {
     bool judged = is_open(w, debt) && !b->excused;
     int at = judged ? content_find(debt->content, b) : -1;
-    return at >= 0 && copies_spoiled_after_reading(w, debt->content, b) ? -1 : at;
+    if (at < 0 || (debt->released >> at & 1) != 0) {
+        return -1;
+    }
+    return copies_spoiled_after_reading(w, debt->content, b) ? -1 : at;
 }
 
 /* A chunk without its manifest can only have a reason to go if another upload has had it, too. */

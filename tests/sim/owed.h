@@ -13,6 +13,8 @@ void owed_refused(struct world *w, unsigned image, enum sim_op op); /* it has no
 void owed_told(struct world *w, unsigned image, const struct sim_event *e);
 /* An operator removes the orphan with this manifest, whose listing began at @listed_ms. */
 void owed_release(struct world *w, const char *manifest_hex, uint64_t listed_ms);
+void owed_release_loose(struct sim_host *h); /* and the chunks that @h has without a manifest */
+void owed_release_all(struct sim_host *h);   /* whatever orphans @h has, by a flag */
 
 /* --- what happens to the disks -------------------------------------------------------------- */
 

@@ -340,7 +340,8 @@ struct world {
     uint64_t seed;
     enum sim_run kind;
     bool trace, pair;
-    bool promising; /* pair_promises decides when hosts start */
+    const char *traced_file; /* a part of its path, or NULL */
+    bool promising;          /* pair_promises decides when hosts start */
     uint64_t pair_events[PAIR_COUNT];
     uint64_t steps, order;
     uint64_t hash; /* of everything that happened */

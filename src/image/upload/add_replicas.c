@@ -60,7 +60,7 @@ static void find_others(const struct pipeline *p, struct others *out)
     size_t known = cluster_load_get(p->ctx->load, hosts);
     out->count = out->full = out->target_count = 0;
     for (size_t n = 0; n < 2 * known; n++) {
-        const struct placement_host *h = &hosts[n % known];
+        const struct placement_host *h = &hosts[n < known ? n : n - known];
         if ((h->weight == 0) != (n >= known) || !lacks_replica(p, h) || is_diskless(p, h->id)) {
             continue;
         }

@@ -1400,6 +1400,11 @@ paths:
                 properties:
                   count: {type: integer}
                   bytes: {type: integer}
+                  pieces: {type: integer, description: Pieces of uploads that the cluster does not know.}
+                  chunks: {type: integer, description: Chunks that no manifest explains.}
+                  fragment_bytes: {type: integer, description: The size of these pieces and chunks.}
+                  unseen: {type: array, items: {type: string}, description: Disks that have failed and may have further orphans.}
+                  listing: {type: string, description: A digest of which orphans there are.}
                   stale: {type: boolean}
                   manifests:
                     type: array
@@ -1411,6 +1416,27 @@ paths:
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
         '404': {$ref: '#/components/responses/NotFound'}
+        default: {$ref: '#/components/responses/Failure'}
+    delete:
+      operationId: removeListedOrphans
+      tags: [Backups]
+      summary: Move the orphans that a host has listed to its trash
+      x-access: admin
+      security:
+      - {token: [admin]}
+      parameters:
+      - name: listing
+        in: query
+        required: true
+        description: As in the list. The answer is 409 if the host's orphans have changed since.
+        schema: {type: string}
+      responses:
+        '204': {description: No content}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        '404': {$ref: '#/components/responses/NotFound'}
+        '409': {$ref: '#/components/responses/Conflict'}
         default: {$ref: '#/components/responses/Failure'}
 
   /v1/orphans/{manifest}/recover:
@@ -1455,12 +1481,18 @@ paths:
     delete:
       operationId: removeOrphans
       tags: [Backups]
-      summary: Let all hosts delete their orphaned data
+      summary: Order the hosts to remove the orphans that they have now, listed or not
       x-access: admin
       security:
       - {token: [admin]}
+      parameters:
+      - name: hosts
+        in: query
+        description: Only the hosts with these ids, separated by commas. Hosts before version 0.4.0 follow the order in any case.
+        schema: {type: string}
       responses:
         '204': {description: No content}
+        '400': {$ref: '#/components/responses/BadRequest'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
         default: {$ref: '#/components/responses/Failure'}

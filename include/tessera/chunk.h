@@ -7,9 +7,9 @@
  *
  * A chunk lives like this. A put or "have" under a session reserves it in the index. The seal of a
  * manifest turns that into a reference. When the manifest is dropped and no reservation is left,
- * collection marks the chunk `deleting` in one index transaction, unlinks the file, and removes the
- * row; a put waits meanwhile. A file under its final name is always complete. No clock protects
- * anything. */
+ * collection marks the chunk `deleting` in one index transaction, moves the file to the trash, and
+ * removes the row; a put waits meanwhile. A file that the index cannot explain is an orphan, and
+ * stays. A file under its final name is always complete. No clock protects anything. */
 #ifndef TESSERA_CHUNK_H
 #define TESSERA_CHUNK_H
 
@@ -31,9 +31,6 @@ enum {
     CHUNK_BYTES_MAX = 4 * 1024 * 1024
 };
 enum { SESSION_ID_SIZE = 16 };
-/* When a start finds that a manifest is gone or damaged, nobody knows which chunks were its own.
- * This session then reserves all chunks that nothing refers to, until the replicator ends it. */
-extern const uint8_t chunk_rescue_session[SESSION_ID_SIZE];
 
 /* --- manifest (pure) ------------------------------------------------------------------------ */
 /* "TSRMAN01", version u32, chunk_bytes u32, size u64, count u32, zeros u32, then count x 32 bytes,
@@ -166,6 +163,24 @@ struct chunk_open {
 void chunk_open(struct chunks *c, struct chunk_open *req);
 void chunk_release(struct chunks *c, struct chunk_place *place); /* any thread */
 
+/* For whom a manifest is stored here (chunk/claims.h). The index stores these letters. */
+enum chunk_claim_kind {
+    CLAIM_NONE = 0,
+    CLAIM_SESSION = 's', /* it was sealed under the session `name`, in hexadecimal digits */
+    CLAIM_STAGED = 'g',  /* at `index` of the log, the image `name` had it as staged data */
+    CLAIM_IMAGE = 'i',   /* at `index` of the log, the image `name` was active with it */
+    CLAIM_PIECE = 'p',   /* it was sent as a piece, and is needed while a piece's row names it */
+    CLAIM_STRAY_PIECE = 'q', /* it is a piece of an upload that the log does not know */
+    CLAIM_UNKNOWN = 'u',     /* it was here without a claim when it got its first one */
+    CLAIM_REMOVED = 'r',     /* an operator has removed it as an orphan */
+};
+enum { CHUNK_CLAIM_NAME = 36 };
+struct chunk_claim {
+    enum chunk_claim_kind kind;
+    char name[CHUNK_CLAIM_NAME + 1];
+    uint64_t index;
+};
+
 /* Makes this host a holder of a manifest. All its chunks must be here, by the rule of chunk_have.
  * They are synced with their directories, the manifest is written and synced, and the references
  * are taken in one transaction. The session's reservations on these chunks end. It can be repeated.
@@ -176,7 +191,8 @@ struct chunk_seal {
     struct chunk_id id; /* the name of the manifest */
     const void *data;   /* the encoded manifest */
     size_t size;
-    bool incomplete; /* succeed although chunks are missing, and note these as lost */
+    bool incomplete;          /* succeed although chunks are missing, and note these as lost */
+    struct chunk_claim claim; /* of a repair; CLAIM_NONE: the session claims it */
     /* out */
     struct chunk_id *missing; /* malloc'ed */
     size_t missing_count;
@@ -244,11 +260,17 @@ struct chunk_manifest_mark {
 };
 void chunk_manifest_mark(struct chunks *c, struct chunk_manifest_mark *req);
 
+enum chunk_drop_reason {
+    DROP_SURPLUS, /* other hosts have verified their replicas */
+    DROP_ENDED,   /* all claims have ended */
+    DROP_DELETED, /* the same, and a user has deleted the image: the data is due in the trash */
+};
 /* The replica is no longer wanted here. Its references end, and its chunks are collected later.
  * TSR_EBUSY: a session or a download needs it. TSR_ENOENT. */
 struct chunk_manifest_drop {
     CHUNK_REQ_FIELDS(chunk_manifest_drop);
     struct chunk_id id;
+    enum chunk_drop_reason reason;
     bool if_marked; /* TSR_EBUSY also if its mark is no longer valid */
     /* private */
     bool begun;
@@ -268,7 +290,7 @@ void chunk_manifest_list(struct chunks *c, struct chunk_list *req);
  * repairs them. */
 void chunk_lost_list(struct chunks *c, struct chunk_list *req);
 
-/* Deletes chunks without references and reservations now, in slices. */
+/* Moves chunks without references and reservations to the trash now, in slices. */
 struct chunk_collect {
     CHUNK_REQ_FIELDS(chunk_collect);
     /* out */
@@ -313,7 +335,8 @@ struct chunks_stats {
     enum chunk_disk disk;
     uint64_t disk_bad_ms; /* since when the disk is in trouble (loop_now_ms); 0: it is fine */
     uint64_t chunk_count, manifest_count, bad_count, deleting_count, reserved_count, lost_count;
-    uint64_t bad_ms; /* when the last bad one was found (loop_now_ms) */
+    uint64_t orphan_count; /* chunks; chunk/orphans.h */
+    uint64_t bad_ms;       /* when the last bad one was found (loop_now_ms) */
 };
 void chunks_stats(struct chunks *c, struct chunks_stats *out); /* any thread, cached values */
 /* How many bytes puts may still store, as far as this is known; INT64_MAX if it is unknown. Any

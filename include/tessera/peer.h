@@ -41,7 +41,8 @@
     X(SOURCES, 18)      /* cache -> host: who has these chunks? */                    \
     X(CACHE_REPORT, 19) /* cache -> host: its state and its images */                 \
     X(RENEW, 20)        /* cache -> host: a new certificate */                        \
-    X(CACHE_CHUNK, 21)  /* cache -> host or cache: one chunk under a grant */
+    X(CACHE_CHUNK, 21)  /* cache -> host or cache: one chunk under a grant */         \
+    X(NEED, 22)         /* does anything on your host need what my trash has? */
 
 enum peer_call_type {
 #define X(name, number) PEER_##name = number,

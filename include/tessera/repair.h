@@ -12,12 +12,13 @@ struct replicator_stats {
     uint64_t wanted, present, missing, fetching, fetched_bytes, failed;
     uint64_t partial_bytes; /* of the images that are being fetched, how much is here */
     uint64_t no_room;       /* how many of the missing ones do not fit on the disk */
+    uint64_t orphans;       /* manifests that the log does not explain */
 };
 /* Runs on ctx->loop and watches the store. It fetches every image whose placement names this host
  * and that is not `present` here. It fetches only missing chunks, from several hosts, within
  * limits. Then it seals the image and reports it with image.replica. If a replica is recorded as
  * `present` but is not on the disk, the replicator reports it as `missing`, wanted or not. It drops
- * manifests that no image wants here any more, and their chunks are collected.
+ * manifests that are surplus or have ended (repair/reason.h), and empties the trash.
  *
  * The replicator checks everything after a start, and then reacts to changes. It retries after
  * growing pauses. It also fetches and keeps pinned images (chunk.h), within ctx->pin_limits and

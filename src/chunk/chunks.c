@@ -2,26 +2,25 @@
  *
  * These orders of steps make sure that no crash loses data that somebody relies on:
  *
- * put: The index gets a reservation and a row, and only then the file is synced and renamed. A
- * crash in between leaves a row without a file, which collection removes. So a file always has a
- * row, and "no row" means "no file". Only a power cut that loses the newest transactions of the
- * index can break this. The index was then not closed in order, so the next start rebuilds it from
- * the files.
+ * put: The index gets a durable reservation and row, and only then the file is synced and renamed.
+ * A crash in between leaves a row without a file, which collection removes. So a file that this
+ * host wrote always has a row. Any other file is unexplained, and stays as an orphan.
  *
- * seal: All chunks are reserved. Their files and directories are synced, then the manifest file is.
- * Then the references are taken and made durable, and only then the caller gets its answer. A crash
- * before the last step leaves a manifest that nobody knows of. The rebuild adopts it, and the
- * replicator drops it if no image has it. The session keeps a reservation on the manifest until the
- * session ends, so the replicator cannot drop it before the activation was decided.
+ * seal: All chunks are reserved, and the claim is durable. The chunks' files and directories are
+ * synced, then the manifest file is. Then the references are taken and made durable, and only then
+ * the caller gets its answer. A crash before the last step leaves a manifest without a row. The
+ * rebuild adopts it, and the replicator judges it by its claim. The session keeps a reservation on
+ * the manifest until the session ends, so the replicator cannot drop it before the activation was
+ * decided.
  *
- * drop: The row is marked, the manifest file is unlinked, its directory is synced, and then the
- * references are returned. After a crash behind the mark, the rebuild finds the file and the mark,
- * and drops the manifest again. Chunks lose their references only when the manifest is surely gone,
- * so no manifest on disk lacks chunks that were collected.
+ * drop: The row is marked, the manifest file goes to the trash, its directory is synced, and then
+ * the references are returned. After a crash behind the mark, the rebuild finds the file and the
+ * mark, and drops the manifest again. Chunks lose their references only when the manifest is surely
+ * gone, so no manifest on disk lacks chunks that were collected.
  *
- * collect: The row is marked `deleting`, the file is unlinked, and the row is removed. A put or
- * seal that meets the mark waits until the row is gone, and "have" answers no. After a crash in
- * between, the rebuild makes a new row without references if the file is still there.
+ * collect: The row is marked `deleting`, the file goes to the trash, its directory is synced, and
+ * the row is removed. A put or seal that meets the mark waits until the row is gone, and "have"
+ * answers no. After a crash in between, the file is still explained by its row.
  *
  * A flag in the index says that rows and files agree. Closing sets it, and the next open then skips
  * the rebuild. With several disks it is never set, because any of them may be away next time. */
@@ -58,6 +57,7 @@ void chunks_stats(struct chunks *c, struct chunks_stats *out)
         .deleting_count = atomic_load(&c->deleting_count),
         .reserved_count = atomic_load(&c->reserved_count),
         .lost_count = atomic_load(&c->lost_count),
+        .orphan_count = atomic_load(&c->orphan_count),
     };
 }
 
@@ -109,7 +109,7 @@ static void free_service(struct chunks *c)
 
 static void tear_down(struct chunks *c)
 {
-    int rv = atomic_load(&c->untidy) || chunks_several(c) ? 0 : set_clean(c, 1);
+    int rv = atomic_load(&c->untidy) || chunks_several(c) ? 0 : set_clean(c, INDEX_CLEAN);
     if (rv != 0) {
         log_warn("chunk", "index not closed cleanly error=%s", err_name(rv));
     }
@@ -148,10 +148,12 @@ static void on_timer(struct timer *timer)
     uint64_t now = loop_now_ms(c->loop);
     timer_start(&c->timer, LOOK_EVERY_MS);
     unsigned ends = atomic_load(&c->ends);
-    bool due = now >= c->collect_ms || (room_is_wanted(c, now) && ends != c->collected_ends);
+    bool due = now >= c->collect_ms || c->collect_wanted ||
+               (room_is_wanted(c, now) && ends != c->collected_ends);
     if (due && atomic_load(&c->holders) % HOLD_TURN == 1 && disk_is_fine(c)) {
         c->collect_ms = now + COLLECT_EVERY_MS;
         c->collected_ends = ends;
+        c->collect_wanted = false;
         chunks_start_collect(c, NULL);
     }
     chunks_follow_disks(c);

@@ -83,13 +83,14 @@ struct chunks {
     atomic_llong total, available;
     atomic_ullong space_at_ms; /* when the numbers were asked for; 0 = never */
     atomic_ullong chunk_count, manifest_count, bad_count, deleting_count, reserved_count,
-        lost_count, losses;
+        lost_count, orphan_count, losses;
     atomic_ullong bad_ms; /* when a damaged copy was last found */
 
     struct timer timer;
-    uint64_t collect_ms;      /* when the next collection begins */
-    unsigned collected_ends;  /* `ends` when the last one began */
-    atomic_ullong no_room_ms; /* when a put last found no room */
+    uint64_t collect_ms;        /* when the next collection begins */
+    unsigned collected_ends;    /* `ends` when the last one began */
+    atomic_bool collect_wanted; /* the operator has removed orphans */
+    atomic_ullong no_room_ms;   /* when a put last found no room */
     atomic_bool closing;
     /* A collection or drop stopped halfway, so the next open rebuilds the index. */
     atomic_bool untidy;
@@ -111,6 +112,8 @@ struct chunks {
 struct disks *disks_of(struct chunk_store *store);
 /* Whether the host has a list of disks. The store's `has` then answers from memory. */
 bool chunks_several(const struct chunks *c);
+/* Whether all disks work. */
+bool chunks_see_all_disks(struct chunks *c);
 /* Changes when a disk comes, fails or goes. */
 uint64_t chunks_epoch(const struct chunks *c);
 void chunks_watch_disks(struct chunks *c);  /* blocking: probes them */
@@ -158,7 +161,8 @@ int session_touch(struct chunks *c, const uint8_t *session);
 bool session_ended(const struct chunks *c, const uint8_t *session);
 static inline struct index index_of(struct chunks *c, void *txn)
 {
-    return (struct index){.kv = c->index, .txn = txn, .deleting = &c->deleting};
+    return (struct index){
+        .kv = c->index, .txn = txn, .deleting = &c->deleting, .sync_wanted = &c->sync_wanted};
 }
 /* Index thread: runs parked requests again. */
 void index_unpark(struct chunks *c);
@@ -184,6 +188,8 @@ void chunks_release_holder(struct chunks *c);
 /* The same for a queued turn, which must not keep a collection from beginning. */
 enum { HOLD_TURN = 1 << 16 };
 void chunks_release_turn(struct chunks *c);
+/* When something that goes to the trash now is due. With @erase, a user has deleted its image. */
+int64_t collect_due_s(struct chunks *c, bool erase);
 bool chunks_start_collect(struct chunks *c, struct chunk_collect *req);
 /* Blocking, at open. */
 int chunks_rebuild(struct chunks *c, struct err *err);

@@ -1,8 +1,8 @@
-/* Collection: deletes chunks that nothing refers to and no session reserves, a slice at a time.
+/* Collection: moves loose chunks to the trash, a slice at a time.
  *
- * A slice picks up to 64 loose rows and marks them `deleting` in one transaction. Then it unlinks
+ * A slice picks up to 64 loose rows and marks them `deleting` in one transaction. Then it moves
  * the files, removes the rows, and lets requests continue that waited for them. The next slice
- * begins after the last row, so that files that cannot be unlinked do not block others. Sessions
+ * begins after the last row, so that files that cannot be moved do not block others. Sessions
  * that were not used for reservation_ms end first.
  *
  * Collection runs from a timer of the service's loop, after drops, and on request. When the service
@@ -15,13 +15,19 @@
 
 #include "tessera/base/log.h"
 
-enum { SLICE = 64, EXPIRE_MAX = 64 };
+enum {
+    SLICE = 64,
+    EXPIRE_MAX = 64,
+    /* The other hosts drop a deleted image meanwhile. Asked earlier, they would hash all of it. */
+    ERASE_AFTER_S = 2,
+};
 
 struct collect {
     struct chunk_req req;             /* carries our own steps between the threads */
     struct chunk_collect *for_caller; /* NULL: the timer's */
     struct chunk_id ids[SLICE];
     int results[SLICE];
+    bool erase[SLICE];
     size_t count, removed;
     bool begun;            /* one slice is done, and idle sessions have ended */
     struct chunk_id after; /* the last row of the slice before */
@@ -110,6 +116,7 @@ static int mark_step(struct chunk_req *req, void *txn)
         struct chunk_row row;
         rv = index_chunk_get(&ix, &run->ids[i], &row);
         if (rv == 0) {
+            run->erase[i] = (row.flags & CHUNK_ERASE) != 0;
             row.state = ROW_DELETING;
             rv = index_chunk_put(&ix, &run->ids[i], &row);
         }
@@ -192,7 +199,13 @@ static void sweep_then(struct chunk_req *req)
     index_step(req, mark_step, mark_then);
 }
 
-static void unlink_run(struct work *work)
+int64_t collect_due_s(struct chunks *c, bool erase)
+{
+    int64_t soon = chunks_trash_now_s(c) + ERASE_AFTER_S, later = chunks_trash_later_s(c);
+    return erase && soon < later ? soon : later;
+}
+
+static void discard_run(struct work *work)
 {
     struct chunk_req *req = req_of(work);
     struct collect *run = run_of(req);
@@ -202,10 +215,12 @@ static void unlink_run(struct work *work)
         return;
     }
     for (size_t i = 0; i < run->count; i++) {
-        int rv =
-            store->ops->discard(store, CHUNK_DATA, &run->ids[i], chunks_trash_later_s(req->chunks));
+        int rv = store->ops->discard(store, CHUNK_DATA, &run->ids[i],
+                                     collect_due_s(req->chunks, run->erase[i]));
         run->results[i] = rv == TSR_ENOENT ? 0 : rv;
     }
+    /* A file that came back after a power cut would have no row, and be an orphan. */
+    (void)store->ops->sync(store, CHUNK_DATA, run->ids, run->count);
     if (atomic_load(&req->chunks->closing)) {
         leave_half_way(run); /* the index pool may be gone soon */
         return;
@@ -227,7 +242,7 @@ static void mark_then(struct chunk_req *req)
         leave_half_way(run);
         return;
     }
-    disk_step(req, unlink_run);
+    disk_step(req, discard_run);
 }
 
 bool chunks_start_collect(struct chunks *c, struct chunk_collect *req)

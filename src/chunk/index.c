@@ -4,8 +4,8 @@
 
 #include "tessera/base/assert.h"
 
-const char *const chunk_index_databases[] = {"meta",     "chunk",       "loose", "lost",
-                                             "manifest", "reservation", "pin",   "piece"};
+const char *const chunk_index_databases[] = {"meta",        "chunk", "loose", "lost",  "manifest",
+                                             "reservation", "pin",   "piece", "claim", "orphan"};
 const unsigned chunk_index_database_count = DB_COUNT;
 _Static_assert(sizeof chunk_index_databases / sizeof chunk_index_databases[0] == DB_COUNT,
                "one name a database");
@@ -49,10 +49,25 @@ static int mark(struct index *ix, enum index_db db, const struct chunk_id *id, u
     return rv;
 }
 
+static int mark_orphan(struct index *ix, const struct chunk_id *id, struct chunk_row *row,
+                       bool want)
+{
+    uint8_t have = (row->flags & CHUNK_ORPHAN) != 0;
+    row->flags = (uint8_t)(want ? row->flags | CHUNK_ORPHAN : row->flags & ~CHUNK_ORPHAN);
+    return mark(ix, DB_ORPHAN, id, &have, want);
+}
+
 int index_chunk_put(struct index *ix, const struct chunk_id *id, struct chunk_row *row)
 {
-    bool loose = row->refs == 0 && row->reserved == 0 && row->state == ROW_NORMAL;
-    int rv = mark(ix, DB_LOOSE, id, &row->loose, loose);
+    bool unused = row->refs == 0 && row->reserved == 0 && row->state == ROW_NORMAL;
+    bool orphan = unused && (row->flags & CHUNK_UNEXPLAINED) != 0;
+#ifdef TSR_BREAK_DELETE_REASON
+    orphan = false;
+#endif
+    int rv = mark(ix, DB_LOOSE, id, &row->loose, unused && !orphan);
+    if (rv == 0) {
+        rv = mark_orphan(ix, id, row, orphan);
+    }
     if (rv == 0 && row->lost && row->refs == 0) {
         rv = mark(ix, DB_LOST, id, &row->lost, false);
     }
@@ -66,6 +81,9 @@ int index_chunk_del(struct index *ix, const struct chunk_id *id)
     int rv = index_chunk_get(ix, id, &row);
     if (rv == 0) {
         rv = mark(ix, DB_LOOSE, id, &row.loose, false);
+    }
+    if (rv == 0) {
+        rv = mark_orphan(ix, id, &row, false);
     }
     if (rv == 0) {
         rv = mark(ix, DB_LOST, id, &row.lost, false);
@@ -138,6 +156,7 @@ int index_reserve_chunk(struct index *ix, const uint8_t *session, const struct c
     int rv = index_chunk_get(ix, id, &row);
     if (rv == TSR_ENOENT) {
         memset(&row, 0, sizeof row);
+        *ix->sync_wanted = true; /* after a power cut, a file without its row would be an orphan */
         rv = 0;
     }
     *deleting_out = rv == 0 && row.state == ROW_DELETING && ix->deleting != NULL &&
@@ -173,6 +192,14 @@ int index_reserve_manifest(struct index *ix, const uint8_t *session, const struc
     }
     row.reserved++;
     return index_manifest_put(ix, id, &row);
+}
+
+bool index_manifest_is_reserved(struct index *ix, const uint8_t *session, const struct chunk_id *id)
+{
+    uint8_t key[RESERVATION_KEY];
+    struct kv_val val;
+    reservation_key(session, CHUNK_MANIFEST, id, key);
+    return kv_get(ix->kv, ix->txn, DB_RESERVATION, kv_val_of(key, sizeof key), &val) == 0;
 }
 
 static int release(struct index *ix, enum chunk_kind kind, const struct chunk_id *id)
@@ -253,7 +280,8 @@ int index_session_end(struct index *ix, const uint8_t *session)
 
 /* --- references ----------------------------------------------------------------------------- */
 
-static int change_refs(struct index *ix, const struct manifest *m, int by)
+static int change_refs(struct index *ix, const struct manifest *m, int by, unsigned clear,
+                       unsigned set)
 {
     for (uint32_t i = 0; i < m->count; i++) {
         struct chunk_row row;
@@ -273,6 +301,7 @@ static int change_refs(struct index *ix, const struct manifest *m, int by)
         } else if (row.refs > 0) {
             row.refs--;
         }
+        row.flags = (uint8_t)((row.flags & ~clear) | set);
         rv = index_chunk_put(ix, &m->chunks[i], &row);
         if (rv != 0) {
             return rv;
@@ -281,14 +310,16 @@ static int change_refs(struct index *ix, const struct manifest *m, int by)
     return 0;
 }
 
-int index_ref_all(struct index *ix, const struct manifest *m)
+int index_ref_all(struct index *ix, const struct manifest *m, bool explains)
 {
-    return change_refs(ix, m, 1);
+    return change_refs(ix, m, 1, explains ? CHUNK_ERASE | CHUNK_UNEXPLAINED : CHUNK_ERASE, 0);
 }
 
-int index_unref_all(struct index *ix, const struct manifest *m)
+/* The pieces of a deleted image may go after it, so the end of a piece leaves CHUNK_ERASE. */
+int index_unref_all(struct index *ix, const struct manifest *m, enum chunk_drop_reason reason)
 {
-    return change_refs(ix, m, -1);
+    return change_refs(ix, m, -1, reason == DROP_ENDED ? 0 : CHUNK_ERASE,
+                       reason == DROP_DELETED ? CHUNK_ERASE : 0);
 }
 
 /* --- the rest ------------------------------------------------------------------------------- */

@@ -1,14 +1,13 @@
 /* The chunk index: who needs which chunk. It is a kv store. One thread (the index pool) changes it,
  * in transactions that the caller opens and commits.
  *
- *   meta         "clean" -> u8 (closed in order), "store" -> uuid of the store it describes
- *   chunk        id -> struct chunk_row; a file under a final name always has a row
- *   loose        id -> ""   chunks that nothing needs: candidates for collection
- *   lost         id -> ""   chunks that a manifest needs and whose file is not there
- *   manifest     id -> struct manifest_row
- *   reservation  session, kind, id -> ""
- *   pin          name -> struct pin_row
- *   piece        upload, number u32 (big endian) -> struct piece_row
+ *   meta         "clean" -> u8 (INDEX_CLEAN: closed in order), "store" -> uuid of the store it
+ * describes chunk        id -> struct chunk_row; a file under a final name always has a row loose
+ * id -> ""   chunks that nothing needs: candidates for collection orphan       id -> ""   chunks
+ * that nothing needs, and that are unexplained: they stay lost         id -> ""   chunks that a
+ * manifest needs and whose file is not there manifest     id -> struct manifest_row reservation
+ * session, kind, id -> "" claim        manifest, kind, name -> index u64 (claims.c) pin name ->
+ * struct pin_row piece        upload, number u32 (big endian) -> struct piece_row
  *
  * The index belongs to this host, so numbers are in host byte order. Functions return 0 or an error
  * of kv, and tell a logical outcome by an out parameter. Most can be repeated without harm. */
@@ -31,6 +30,8 @@ enum index_db {
     DB_RESERVATION,
     DB_PIN,
     DB_PIECE,
+    DB_CLAIM,
+    DB_ORPHAN,
     DB_COUNT
 };
 
@@ -39,12 +40,26 @@ enum row_state {
     ROW_DELETING, /* chunk: being unlinked; manifest: being dropped */
 };
 
+enum {
+    /* Versions before 0.4.0 write 1. They keep neither the flags nor `orphan` up to date. */
+    INDEX_CLEAN = 2,
+    INDEX_WALK_DONE = 1, /* a result with which a callback ends a walk early */
+};
+
+enum chunk_flag {
+    /* A manifest that this host cannot read may need it. Only a manifest that is found or fetched
+     * clears this, or the operator, so the end of an upload with the same bytes does not. */
+    CHUNK_UNEXPLAINED = 1,
+    CHUNK_ORPHAN = 2, /* it has a row in that database */
+    CHUNK_ERASE = 4,  /* a user has deleted its image, so it need not stay in the trash */
+};
+
 struct chunk_row {
     uint32_t refs;     /* occurrences in sealed manifests */
     uint32_t reserved; /* sessions */
     uint8_t state;
     uint8_t loose, lost; /* whether it has a row in that database */
-    uint8_t zero;
+    uint8_t flags;
 };
 
 struct manifest_row {
@@ -73,10 +88,11 @@ struct index {
     struct kv_txn *txn;
     const struct map
         *deleting; /* chunks that are being unlinked now; a mark on any other chunk is left over */
+    bool *sync_wanted; /* set if the transaction must be durable before its requests go on */
 };
 
 int index_chunk_get(struct index *ix, const struct chunk_id *id, struct chunk_row *row);
-/* Also updates the rows in `loose` and `lost`. */
+/* Also updates the rows in `loose`, `orphan` and `lost`. */
 int index_chunk_put(struct index *ix, const struct chunk_id *id, struct chunk_row *row);
 int index_chunk_del(struct index *ix, const struct chunk_id *id);
 
@@ -93,6 +109,8 @@ int index_reserve_chunk(struct index *ix, const uint8_t *session, const struct c
                         bool *deleting_out);
 /* The manifest's row must exist. */
 int index_reserve_manifest(struct index *ix, const uint8_t *session, const struct chunk_id *id);
+bool index_manifest_is_reserved(struct index *ix, const uint8_t *session,
+                                const struct chunk_id *id);
 int index_unreserve_chunk(struct index *ix, const uint8_t *session, const struct chunk_id *id);
 /* Ends all reservations of a session. */
 int index_session_end(struct index *ix, const uint8_t *session);
@@ -100,9 +118,9 @@ int index_session_end(struct index *ix, const uint8_t *session);
 int index_session_has(struct index *ix, const uint8_t *session);
 
 /* Adds or removes one reference for each occurrence of each chunk of the manifest, except zero
- * chunks. */
-int index_ref_all(struct index *ix, const struct manifest *m);
-int index_unref_all(struct index *ix, const struct manifest *m);
+ * chunks. With @explains, the chunks are no longer unexplained. */
+int index_ref_all(struct index *ix, const struct manifest *m, bool explains);
+int index_unref_all(struct index *ix, const struct manifest *m, enum chunk_drop_reason reason);
 
 /* Walks the rows of a database. A non-zero result of the callback ends the walk and is returned.
  * The callback must not change the database that is walked. */
@@ -117,6 +135,15 @@ int index_flag_put(struct index *ix, const char *name, const void *data, size_t 
 
 /* After the manifests' rows were made again, counts the pieces that need them (pieces.c). */
 int index_count_pieces(struct index *ix);
+
+/* claims.c. Adds one claim; removes all claims on a manifest; notes whose seal begins; notes that
+ * the manifest is a piece, also if an older host did not mark its session; removes the claims on
+ * manifests that have no row. */
+int claims_add(struct index *ix, const struct chunk_id *manifest, const struct chunk_claim *claim);
+int claims_clear(struct index *ix, const struct chunk_id *manifest);
+int claims_note_seal(struct index *ix, const struct chunk_seal *seal);
+int claims_note_piece(struct index *ix, const struct chunk_id *manifest);
+int claims_prune(struct index *ix);
 
 enum { RESERVATION_KEY = SESSION_ID_SIZE + 1 + 32, PIECE_KEY = SESSION_ID_SIZE + 4 };
 

@@ -46,11 +46,15 @@ static int count(struct index *ix, const struct chunk_id *id, int by)
 }
 
 /* Perhaps nobody needs the manifest any more, so the replicator checks it. */
-static int let_go(struct chunks *c, struct index *ix, const struct chunk_id *id)
+static int let_go(struct chunks *c, struct index *ix, const struct chunk_id *id, bool stray)
 {
     int rv = count(ix, id, -1);
     sealed_note(c, id);
-    return rv == TSR_ENOENT ? 0 : rv;
+    if (rv != 0) {
+        return rv == TSR_ENOENT ? 0 : rv;
+    }
+    return claims_add(ix, id,
+                      &(struct chunk_claim){.kind = stray ? CLAIM_STRAY_PIECE : CLAIM_PIECE});
 }
 
 static int row_get(struct index *ix, const uint8_t key[PIECE_KEY], struct piece_row *row)
@@ -93,8 +97,9 @@ static int keep_step(struct chunk_req *req, void *txn)
         return rv;
     }
     c->sync_wanted = true; /* this includes what another request wrote a moment ago */
-    if (known && !is_newer(piece, &old)) {
-        return 0;
+    rv = claims_note_piece(&ix, &piece->manifest);
+    if (rv != 0 || (known && !is_newer(piece, &old))) {
+        return rv;
     }
     rv = count(&ix, &piece->manifest, 1);
     if (rv == TSR_ENOENT) {
@@ -104,7 +109,7 @@ static int keep_step(struct chunk_req *req, void *txn)
     if (rv == 0 && known) {
         struct chunk_id before;
         memcpy(before.bytes, old.manifest, sizeof(before.bytes));
-        rv = let_go(c, &ix, &before);
+        rv = let_go(c, &ix, &before, false);
     }
     memcpy(row.manifest, piece->manifest.bytes, sizeof(row.manifest));
     memcpy(row.sha256, piece->sha256, sizeof(row.sha256));
@@ -163,7 +168,7 @@ static int drop_step(struct chunk_req *req, void *txn)
         }
         memcpy(manifest.bytes, row.manifest, sizeof(manifest.bytes));
         rv = rv == 0 ? kv_del(c->index, txn, DB_PIECE, key_val(key)) : rv;
-        rv = rv == 0 ? let_go(c, &ix, &manifest) : rv;
+        rv = rv == 0 ? let_go(c, &ix, &manifest, drop->stray) : rv;
         drop->dropped++;
     }
     return rv;

@@ -5,12 +5,12 @@
  * transaction: chunk rows from the names on disk, references from the manifests, and reservations
  * from what is left of them.
  *
- * A file that nothing needs becomes loose and is collected. A chunk that a manifest needs and that
- * is not there is lost, and will be repaired. A manifest whose drop had begun is dropped. An
- * unreadable manifest is moved aside. The chunks of a manifest that is unreadable or gone may be
- * the last good copies, so chunk_rescue_session then reserves all loose ones. If the index belongs
- * to another store, because the wrong disk or none is mounted, the result is an error and nothing
- * changes. */
+ * A file that nothing needs is collected only if its old row explains it. Otherwise it is an
+ * orphan. A chunk that a manifest needs and that is not there is lost, and will be repaired. A
+ * manifest whose drop had begun is dropped. An unreadable manifest is moved aside. The chunks of a
+ * manifest that is unreadable or gone may be the last good copies, so then all chunks that have
+ * lost a reference are unexplained. If the index belongs to another store, because the wrong disk
+ * or none is mounted, the result is an error and nothing changes. */
 #include "chunk/chunks.h"
 
 #include <stdlib.h>
@@ -20,7 +20,8 @@
 #include "tessera/base/log.h"
 #include "tessera/base/metric.h"
 
-const uint8_t chunk_rescue_session[SESSION_ID_SIZE] = "rescued chunks";
+/* Versions before 0.4.0 reserved the chunks of a lost manifest under this session. */
+static const uint8_t rescue_session[SESSION_ID_SIZE] = "rescued chunks";
 
 /* --- is it needed? -------------------------------------------------------------------------- */
 
@@ -29,7 +30,7 @@ struct compare {
     uint64_t found;
 };
 
-enum { WALK_DIFFERS = 1, WALK_DONE = 2 };
+enum { WALK_DIFFERS = INDEX_WALK_DONE + 1 };
 
 static int compare_one(void *arg, enum chunk_kind kind, const struct chunk_id *id, size_t size)
 {
@@ -37,7 +38,7 @@ static int compare_one(void *arg, enum chunk_kind kind, const struct chunk_id *i
     struct manifest_row row;
     (void)size;
     if (kind == CHUNK_DATA) {
-        return WALK_DONE; /* manifests come first */
+        return INDEX_WALK_DONE; /* manifests come first */
     }
     cmp->found++;
     int rv = index_manifest_get(cmp->ix, id, &row);
@@ -53,7 +54,7 @@ static int agrees(struct chunks *c, struct index *ix)
     uint8_t clean = 0;
     uint64_t count;
     int rv = index_flag_get(ix, "clean", &clean, sizeof clean);
-    if (rv != 0 || !clean || chunks_several(c)) {
+    if (rv != 0 || clean != INDEX_CLEAN || chunks_several(c)) {
         return rv == TSR_ENOENT || rv == TSR_ECORRUPT ? 0 : rv;
     }
     struct compare cmp = {.ix = ix};
@@ -61,7 +62,7 @@ static int agrees(struct chunks *c, struct index *ix)
     if (rv == WALK_DIFFERS) {
         return 0;
     }
-    if (rv == 0 || rv == WALK_DONE) {
+    if (rv == 0 || rv == INDEX_WALK_DONE) {
         rv = kv_count(ix->kv, ix->txn, DB_MANIFEST, &count);
     }
     return rv != 0 ? rv : count == cmp.found;
@@ -93,6 +94,7 @@ struct ids {
 struct rebuild {
     struct chunks *c;
     struct index ix;
+    struct index old;      /* a reading transaction, which shows the rows as they were */
     struct ids manifests;  /* on disk */
     struct map dropping;   /* manifests whose drop had begun */
     struct ids lost;       /* of the present manifest */
@@ -145,9 +147,15 @@ static int add_file(void *arg, enum chunk_kind kind, const struct chunk_id *id, 
     if (kind == CHUNK_MANIFEST) {
         return ids_add(&r->manifests, id->bytes);
     }
-    struct chunk_row row = {0};
+    struct chunk_row old = {0};
+    int rv = index_chunk_get(&r->old, id, &old);
+    if (rv != 0 && rv != TSR_ENOENT && rv != TSR_ECORRUPT) {
+        return rv;
+    }
+    struct chunk_row row = {.flags = rv == 0 ? old.flags & ~CHUNK_ORPHAN & UINT8_MAX
+                                             : CHUNK_UNEXPLAINED};
     r->chunk_count++;
-    return index_chunk_put(&r->ix, id, &row); /* loose until something needs it */
+    return index_chunk_put(&r->ix, id, &row);
 }
 
 /* A chunk that has no row by now has no file. */
@@ -206,10 +214,10 @@ static int add_manifest(struct rebuild *r, const struct chunk_id *id)
     if (rv != 0) {
         return rv;
     }
-    struct manifest_row row = {.size = m.size, .count = m.count};
+    struct manifest_row old, row = {.size = m.size, .count = m.count};
     rv = find_lost(r, &m);
     if (rv == 0) {
-        rv = index_ref_all(&r->ix, &m);
+        rv = index_ref_all(&r->ix, &m, index_manifest_get(&r->old, id, &old) != 0);
     }
     for (size_t i = 0; rv == 0 && i < r->lost.count; i++) {
         rv = index_chunk_lost(&r->ix, &r->lost.items[i], true);
@@ -238,6 +246,9 @@ static int count_reservation(struct rebuild *r, const uint8_t *key)
     if (key[SESSION_ID_SIZE] == CHUNK_DATA) {
         struct chunk_row row;
         rv = index_chunk_get(&r->ix, &id, &row);
+        if (rv == 0 && memcmp(key, rescue_session, SESSION_ID_SIZE) == 0) {
+            row.flags |= row.refs == 0 ? CHUNK_UNEXPLAINED : 0; /* that session ends by itself */
+        }
         if (rv == 0) {
             row.reserved++;
             return index_chunk_put(&r->ix, &id, &row);
@@ -269,29 +280,43 @@ static int count_reservations(struct rebuild *r)
     return rv;
 }
 
-static int gather_loose(void *arg, struct kv_val key, struct kv_val val)
+struct suspects {
+    struct index *old;
+    struct ids ids;
+};
+
+static int gather_suspect(void *arg, struct kv_val key, struct kv_val val)
 {
-    (void)val;
-    return key.size == 32 ? ids_add(arg, key.data) : TSR_ECORRUPT;
+    struct suspects *suspects = arg;
+    struct chunk_row row, old = {0};
+    tsr_assert(key.size == sizeof(struct chunk_id) && val.size == sizeof(row)); /* just written */
+    memcpy(&row, val.data, sizeof(row));
+    (void)index_chunk_get(suspects->old, key.data, &old); /* without it, add_file has decided */
+    return row.loose || row.refs < old.refs ? ids_add(&suspects->ids, key.data) : 0;
 }
 
-static int rescue_loose(struct rebuild *r)
+/* A manifest is lost, and nobody knows which chunks were its own. */
+static int mark_unexplained(struct rebuild *r)
 {
-    struct ids loose = {0};
-    bool deleting;
-    int rv = index_walk(&r->ix, DB_LOOSE, gather_loose, &loose);
-    for (size_t i = 0; rv == 0 && i < loose.count; i++) {
-        rv = index_reserve_chunk(&r->ix, chunk_rescue_session, &loose.items[i], &deleting);
+    struct suspects suspects = {.old = &r->old};
+    int rv = index_walk(&r->ix, DB_CHUNK, gather_suspect, &suspects);
+    for (size_t i = 0; rv == 0 && i < suspects.ids.count; i++) {
+        struct chunk_row row;
+        rv = index_chunk_get(&r->ix, &suspects.ids.items[i], &row);
+        if (rv == 0) {
+            row.flags |= CHUNK_UNEXPLAINED;
+            rv = index_chunk_put(&r->ix, &suspects.ids.items[i], &row);
+        }
     }
-    free(loose.items);
+    free(suspects.ids.items);
     return rv;
 }
 
 static int make_rows(struct rebuild *r)
 {
-    static const enum index_db anew[4] = {DB_CHUNK, DB_LOOSE, DB_LOST, DB_MANIFEST};
+    static const enum index_db anew[] = {DB_CHUNK, DB_LOOSE, DB_ORPHAN, DB_LOST, DB_MANIFEST};
     int rv = index_walk(&r->ix, DB_MANIFEST, note_dropping, r);
-    for (unsigned i = 0; rv == 0 && i < 4; i++) {
+    for (unsigned i = 0; rv == 0 && i < array_len(anew); i++) {
         rv = kv_drop(r->ix.kv, r->ix.txn, anew[i]);
     }
     if (rv == 0) {
@@ -308,21 +333,29 @@ static int make_rows(struct rebuild *r)
         rv = lose_manifest(r, &r->unreadable.items[i]);
     }
     rv = rv == 0 ? count_reservations(r) : rv;
-    rv = rv == 0 && r->manifest_lost ? rescue_loose(r) : rv;
+    rv = rv == 0 && r->manifest_lost ? mark_unexplained(r) : rv;
+    rv = rv == 0 && chunks_see_all_disks(r->c) ? claims_prune(&r->ix) : rv;
     return rv == 0 ? index_count_pieces(&r->ix) : rv;
 }
 
 static int rebuild(struct chunks *c)
 {
     struct rebuild r = {.c = c};
-    struct kv_txn *txn;
-    int rv = kv_begin(c->index, true, &txn);
+    struct kv_txn *txn, *old;
+    int rv = kv_begin(c->index, false, &old);
     if (rv != 0) {
         return rv;
     }
+    rv = kv_begin(c->index, true, &txn);
+    if (rv != 0) {
+        kv_abort(c->index, old);
+        return rv;
+    }
     r.ix = index_of(c, txn);
+    r.old = index_of(c, old);
     map_init(&r.dropping);
     rv = make_rows(&r);
+    kv_abort(c->index, old);
     if (rv == 0) {
         rv = kv_commit(c->index, txn);
     } else {

@@ -14,6 +14,7 @@
 #include "cluster/members/hosts.h"
 #include "cluster/members/pair.h"
 #include "cluster/origins.h"
+#include "cluster/orphans/orphans.h"
 #include "cluster/placement/orders.h"
 #include "cluster/scrub.h"
 #include "cluster/status/belongs.h"
@@ -94,6 +95,7 @@ static const struct method {
     {"host.belongs", belongs_op, 0},
     {"orphans.list", orphans_op_list, 0},
     {"orphans.remove", orphans_op_remove, 0},
+    {"orphans.remove_listed", orphans_op_remove_listed, 0},
     {"image.format", formats_op_set, ON_LEADER},
     {"links.check", abilities_op_links, ON_LEADER},
     {"image.replicas", image_replicas_op_set, ON_LEADER},

@@ -10,6 +10,7 @@
 #include "cluster/certificates/certificates.h"
 #include "cluster/members/hosts.h"
 #include "cluster/members/pair.h"
+#include "cluster/orphans/orphans.h"
 #include "cluster/internal.h"
 #include "cluster/leading.h"
 #include "cluster/placement/guard.h"
@@ -60,6 +61,7 @@ static void on_report_timer(struct timer *t)
     report_send(c);
     planner_own_sessions(c);
     backfill_tick(c);
+    orphans_tick(c);
     history_tick(c);
     caches_tick(c);
     timer_start(&c->report_timer, REPORT_EVERY_MS);

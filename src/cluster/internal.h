@@ -157,7 +157,8 @@ struct cluster {
 
     struct noted_job noted[NOTED_MAX];
     struct backfill backfill;
-    json_t *volume_warnings; /* disks/warnings.c; may be NULL */
+    uint64_t orphans_next_ms; /* the next look for an order to remove them */
+    json_t *volume_warnings;  /* disks/warnings.c; may be NULL */
 
     /* caches/ */
     json_t *cache_summaries; /* of their last reports, by id; may be NULL */

@@ -10,6 +10,7 @@
 #include "cluster/internal.h"
 #include "cluster/members/pair.h"
 #include "cluster/jobs/jobs.h"
+#include "cluster/orphans/orphans.h"
 #include "cluster/scrub.h"
 #include "cluster/status/notices.h"
 #include "cluster/members/directions.h"
@@ -74,6 +75,7 @@ static json_t *make_report(struct cluster *c)
     free(st);
     lost_report(c, r);
     scrub_report(c, r);
+    orphans_report(c, r);
     disks_report(c, r);
     job_report(c, r);
     history_report(r);

@@ -1,4 +1,4 @@
-/* What operators ask about stored data: scrub.c, orphans.c. */
+/* What operators ask about stored data. */
 #ifndef CLUSTER_SCRUB_H
 #define CLUSTER_SCRUB_H
 
@@ -10,8 +10,5 @@ void scrub_op_check(struct cluster_op *op);
 /* For a method that concerns one host, args.host (id). True: another host was asked, or the request
  * is refused. */
 bool scrub_ask_host(struct cluster_op *op, const char *method);
-
-void orphans_op_list(struct cluster_op *op);
-void orphans_op_remove(struct cluster_op *op);
 
 #endif

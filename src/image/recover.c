@@ -18,6 +18,7 @@
 #include "image/change.h"
 #include "image/upload/inspection.h"
 #include "tessera/base/need.h"
+#include "tessera/repair/reason.h"
 
 enum { CONFIRM_MS = 5000 };
 
@@ -322,17 +323,6 @@ static void decide(struct image_recovery *r, const json_t *user, const json_t *o
     }
 }
 
-static void derive_id(struct image_recovery *r, struct meta_view *view)
-{
-    struct chunk_id seed = r->o.manifest;
-    uuid_format(seed.bytes, r->id);
-    while (meta_image_deleted(view, r->id)) {
-        struct chunk_id before = seed;
-        digest_of(DIGEST_SHA256, before.bytes, sizeof(before.bytes), seed.bytes);
-        uuid_format(seed.bytes, r->id);
-    }
-}
-
 static void confirmed(struct meta_barrier *barrier, int status)
 {
     struct image_recovery *r = barrier->arg;
@@ -343,7 +333,7 @@ static void confirmed(struct meta_barrier *barrier, int status)
     rv = rv == 0 ? meta_manifest_scan(view, r->manifest, take_image, (void *)&user) : rv;
     rv = rv == 0 ? add_other_hosts(r, view) : rv;
     if (rv == 0) {
-        derive_id(r, view);
+        reason_recovered_id(view, &r->o.manifest, r->id);
         rv = meta_image_get(view, r->id, &own);
         rv = rv == TSR_ENOENT ? 0 : rv;
     }

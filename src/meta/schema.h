@@ -18,13 +18,14 @@ enum {
     META_FORMAT = 3,
     META_RING_SIZE = 4096,   /* (index, digest) pairs kept */
     META_IMAGE_ID_SIZE = 36, /* text of a UUID */
+    ENDING_KEY_MARK = 0,     /* the first byte of an ending's key in DB_TOMBSTONE */
 };
 
 /* The primary databases come first. Only they are in a snapshot. The others are derived from them,
  * or belong to this host, like META and RING. */
 enum meta_db {
     DB_IMAGE,     /* id -> image */
-    DB_TOMBSTONE, /* id -> {deleted_at} */
+    DB_TOMBSTONE, /* id -> {deleted_at}; and the endings (endings.c) */
     DB_MEMBER,    /* image id 00 project -> member */
     DB_HOST,      /* BE64 id -> host */
     DB_CLUSTER,   /* "cluster" -> cluster, "counters" -> {next_host} */

@@ -2,32 +2,10 @@
  * is needed. */
 #include "repair/private.h"
 
+#include "tessera/base/assert.h"
 #include "tessera/base/id.h"
 #include "tessera/base/log.h"
 #include "tessera/chunk/pieces.h"
-
-/* After a restore or a recovery the records may be older than the disks. Data of images that they
- * lack, and replicas that they do not place here, stay until an operator decides otherwise
- * (cluster/orphans.c). Only a replica that this host has just given up in the log is dropped. */
-bool replicator_keeps_orphans(struct replicator *r, struct meta_view *view)
-{
-    json_t *keep = NULL;
-    int rv = meta_dir_get(view, "orphans", "keep", &keep);
-    json_decref(keep);
-    r->dirty = r->dirty || (rv != 0 && rv != TSR_ENOENT);
-    return rv != TSR_ENOENT;
-}
-
-bool replicator_orphans_released(struct replicator *r)
-{
-    struct meta_view *view;
-    if (!r->orphans_kept || meta_view_open(r->meta, &view) != 0) {
-        return false;
-    }
-    r->orphans_kept = replicator_keeps_orphans(r, view);
-    meta_view_close(view);
-    return !r->orphans_kept;
-}
 
 /* This host is being drained. Its pinned data stays, too, but the record must not call it a replica
  * any more, because the drain waits for that. */
@@ -41,26 +19,20 @@ static bool is_leaving(struct replicator *r, struct meta_view *view)
     return leaving;
 }
 
-enum verdict replicator_verdict(struct replicator *r, struct meta_view *view,
-                                const struct chunk_id *id)
+/* Whether the images that have the data can do without the replica here. */
+static enum verdict surplus_verdict(struct replicator *r, struct meta_view *view,
+                                    const struct chunk_id *id)
 {
     json_t *pinned = NULL;
     enum verdict verdict;
-    if (map_get(&r->jobs, id->bytes, 32) != NULL) {
-        return VERDICT_KEEP; /* its end will be checked */
-    }
     bool in_piece = false;
     int rv = chunk_manifest_in_piece(r->ctx->chunks, id, &in_piece);
     if (in_piece) {
-        return VERDICT_KEEP; /* and so will the end of its upload */
+        return VERDICT_KEEP; /* the end of its upload will be checked */
     }
     if (rv != 0 || want_verdict_all(view, id, r->ctx->self, &verdict) != 0) {
         r->dirty = true; /* only a pass will ask again */
         return VERDICT_KEEP;
-    }
-    if (verdict == VERDICT_DROP && !r->given_up && replicator_keeps_orphans(r, view)) {
-        r->orphans_kept = r->doubted = true; /* it may be needed when another host goes down */
-        verdict = VERDICT_KEEP;
     }
     if (verdict != VERDICT_KEEP && replicator_pinned(r, view, id, &pinned) &&
         (verdict == VERDICT_DROP || !is_leaving(r, view))) {
@@ -79,7 +51,28 @@ enum verdict replicator_verdict(struct replicator *r, struct meta_view *view,
         replicator_keeper_forget(r, id);
         return verdict;
     }
-    return replicator_keeper_reads(r, view, id) ? VERDICT_KEEP : verdict;
+    if (replicator_keeper_reads(r, view, id)) {
+        r->doubted = true; /* it is needed again if one of those hosts goes down */
+        return VERDICT_KEEP;
+    }
+    return verdict;
+}
+
+enum verdict replicator_verdict(struct replicator *r, struct meta_view *view,
+                                const struct chunk_id *id)
+{
+    r->fate = fates_judge(r, view, id);
+    if (map_get(&r->jobs, id->bytes, 32) != NULL) {
+        return VERDICT_KEEP; /* its end will be checked */
+    }
+    if (r->fate == FATE_IN_USE) {
+        return surplus_verdict(r, view, id);
+    }
+    replicator_keeper_forget(r, id);
+    if (fate_is_orphan(r->fate) && !fates_knows_orphan(r, id)) {
+        return VERDICT_ORPHAN;
+    }
+    return fate_is_reason_to_delete(r->fate) ? VERDICT_DROP : VERDICT_KEEP;
 }
 
 static void drop_over(struct replicator *r, bool again)
@@ -102,7 +95,7 @@ static void dropped_cb(struct chunk_manifest_drop *req, int status)
     if (status == 0) {
         char hex[65];
         hex_encode(req->id.bytes, 32, hex);
-        log_info("replica", "replica dropped manifest=%s", hex);
+        log_info("replica", "replica dropped manifest=%s reason=%s", hex, r->drop_reason);
         replicator_keeper_forget(r, &req->id);
         r->checks_dropped = true;
     }
@@ -126,8 +119,23 @@ static enum verdict current_verdict(struct replicator *r)
 
 static void drop_marked(struct replicator *r)
 {
-    r->drop_req = (struct chunk_manifest_drop){
-        .loop = r->ctx->loop, .cb = dropped_cb, .arg = r, .id = r->id, .if_marked = true};
+    static const struct {
+        enum chunk_drop_reason reason;
+        const char *word;
+    } reasons[] = {
+        [FATE_IN_USE] = {DROP_SURPLUS, "surplus"},
+        [FATE_DELETED] = {DROP_DELETED, "deleted"},
+        [FATE_REMOVED] = {DROP_ENDED, "orphan-removed"},
+        [FATE_ENDED] = {DROP_ENDED, "ended"},
+    };
+    r->drop_reason = reasons[r->fate].word;
+    tsr_assert(r->drop_reason != NULL);
+    r->drop_req = (struct chunk_manifest_drop){.loop = r->ctx->loop,
+                                               .cb = dropped_cb,
+                                               .arg = r,
+                                               .id = r->id,
+                                               .reason = reasons[r->fate].reason,
+                                               .if_marked = true};
     chunk_manifest_drop(r->ctx->chunks, &r->drop_req);
 }
 
@@ -137,10 +145,7 @@ static void reported_cb(struct meta_submit *req, int status, json_t *result, con
     (void)result;
     (void)err;
     /* The answer came after this host had applied it, so check what is true now. */
-    r->given_up = true;
-    bool drops = status == 0 && current_verdict(r) == VERDICT_DROP;
-    r->given_up = false;
-    if (!drops) {
+    if (status != 0 || current_verdict(r) != VERDICT_DROP) {
         drop_over(r, status != 0);
         return;
     }
@@ -167,7 +172,7 @@ static void confirmed_cb(struct replicator *r, bool confirmed)
     } else if (verdict == VERDICT_TELL_THEN_DROP) {
         tell_missing(r);
     } else {
-        drop_over(r, !confirmed);
+        drop_over(r, !confirmed || verdict == VERDICT_ORPHAN);
     }
 }
 
@@ -175,10 +180,14 @@ static void barrier_cb(struct meta_barrier *req, int status)
 {
     struct replicator *r = req->arg;
     replicator_keeper_expire(r, &r->id);
-    if (status == 0 && current_verdict(r) != VERDICT_KEEP) {
-        replicator_confirm(r, confirmed_cb);
-    } else {
+    enum verdict verdict = status == 0 ? current_verdict(r) : VERDICT_KEEP;
+    if (verdict == VERDICT_ORPHAN) {
+        fates_note_orphan(r, &r->id);
+    }
+    if (verdict == VERDICT_ORPHAN || verdict == VERDICT_KEEP) {
         drop_over(r, status != 0);
+    } else {
+        replicator_confirm(r, confirmed_cb);
     }
 }
 
@@ -199,7 +208,7 @@ static void marked_cb(struct chunk_manifest_mark *req, int status)
     meta_barrier(r->meta, &r->barrier);
 }
 
-/* The replica looks unwanted. The remaining steps are asynchronous. */
+/* The replica looks unwanted, or like an orphan. The remaining steps are asynchronous. */
 void replicator_drop(struct replicator *r, const struct chunk_id *id)
 {
     r->busy++;

@@ -138,6 +138,7 @@ static void publish_stats(struct replicator *r)
         lost += b->lost;
         no_room += b->lacking > (uint64_t)chunks_room(r->ctx->chunks);
     }
+    atomic_store(&r->published.orphans, r->orphans.count);
     atomic_store(&r->published.no_room, no_room);
     atomic_store(&r->published.missing, missing);
     atomic_store(&r->published.lost, lost);
@@ -164,6 +165,7 @@ void replicator_stats(const struct replicator *r, struct replicator_stats *out)
                                      .partial_bytes = atomic_load(&r->published.partial_bytes),
                                      .failed = atomic_load(&r->published.failed),
                                      .no_room = atomic_load(&r->published.no_room),
+                                     .orphans = atomic_load(&r->published.orphans),
                                      .present = chunks.manifest_count};
     out->wanted = out->present + out->missing;
 }

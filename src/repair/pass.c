@@ -43,6 +43,9 @@ static bool audit_record(struct replicator *r, const struct meta_text *record, s
         return false;
     }
     *here_out = want->has_data && map_get(&r->local_set, want->manifest.bytes, 32) != NULL;
+    if (*here_out && want->recorded) { /* drop_slice looks for this value */
+        (void)map_put(&r->local_set, want->manifest.bytes, 32, r->local);
+    }
     if (want->has_data && want->recorded && (!*here_out || replicator_may_be_incomplete(r))) {
         replicator_audit(r, &want->manifest, true);
     }
@@ -88,7 +91,7 @@ static bool consider(void *arg, const struct meta_text *record)
     if (!want.recorded || !here || stats.lost_count > 0) {
         json_t *image = json_parse(record->text, record->size);
         if (image != NULL) {
-            replicator_add_job(r, &want.manifest, image, want.recorded);
+            replicator_add_job(r, &want.manifest, image, r->walk_index, want.recorded);
             json_decref(image);
         }
     }
@@ -101,6 +104,7 @@ static void walk_slice(struct replicator *r)
     size_t count = 0;
     int rv = meta_view_open(r->meta, &view);
     if (rv == 0) {
+        r->walk_index = meta_view_index(view);
         rv = meta_image_scan(view, r->after, WALK_SLICE, consider, r, &count);
         meta_view_close(view);
     }
@@ -133,11 +137,10 @@ static void drop_slice(struct replicator *r)
         return;
     }
     const struct chunk_id *found = NULL;
-    bool restored = r->drop_at < r->local_count && replicator_keeps_orphans(r, view);
     for (unsigned n = 0; n < DROP_SLICE && r->drop_at < r->local_count && found == NULL; n++) {
         const struct chunk_id *id = &r->local[r->drop_at++];
-        if (restored || chunks_have_adopted(r->ctx->chunks)) {
-            replicator_check(r, id, 1); /* the records may not know this replica */
+        if (map_get(&r->local_set, id->bytes, 32) != r->local) {
+            replicator_check(r, id, 1); /* the records do not know this replica */
         }
         found = replicator_verdict(r, view, id) != VERDICT_KEEP ? id : NULL;
     }
@@ -197,6 +200,7 @@ static void listed_cb(struct chunk_list *req, int status)
         pass_break(r, status);
         return;
     }
+    fates_forget_absent(r);
     r->pass = PASS_WALK;
     replicator_step_soon(r);
 }

@@ -14,6 +14,7 @@
 #include "tessera/chunk/disks.h"
 #include "tessera/chunk/verify.h"
 #include "tessera/repair.h"
+#include "tessera/repair/reason.h"
 
 enum {
     WALK_SLICE = 256,
@@ -22,6 +23,7 @@ enum {
     /* for a manifest that was busy, and for a seal, whose image is activated soon */
     AGAIN_AFTER_MS = 5000,
     QUEUE_MAX = 512,
+    SETTLING_MAX = 512, /* changes of claims that wait for the index */
     RUNNING_MAX = 2,
     TICK_MS = 1000,
     FULL_EVERY_MS = 10 * 60 * 1000,
@@ -51,6 +53,7 @@ struct job {
     struct pace *pace; /* while it runs */
     struct replicator *r;
     struct chunk_id manifest;
+    struct chunk_claim claim;
     uint64_t hosts[REPLICA_HOSTS_MAX];
     size_t host_count, others; /* others: how many of the last hosts the placement does not name */
     bool recorded, pinned, lost;
@@ -116,6 +119,12 @@ struct replicator {
     unsigned busy;      /* callbacks that are still to come, without those of repairs */
     bool dropping;      /* one of them belongs to a drop, so req, barrier and submit are in use */
     struct chunk_id id; /* of that drop */
+    const char *drop_reason;
+    enum fate fate;      /* behind the latest verdict */
+    unsigned settling;   /* changes of claims that are under way */
+    struct map orphans;  /* manifests */
+    struct purge *purge; /* the present round through the trash */
+    uint64_t purge_next_ms;
     struct replicator_confirm confirm;
     struct keepers keepers;
     struct audit audit;
@@ -132,13 +141,12 @@ struct replicator {
     size_t local_count, drop_at;
     struct map local_set;
     char after[64];
+    uint64_t walk_index; /* of the view through which the walk reads */
     /* While the walk rests, the audit continues behind it, from this image on. */
     enum { AHEAD_NOT_YET, AHEAD_RUNS, AHEAD_DONE } ahead;
     char ahead_after[64];
     bool resting;         /* the walk waits until the queue is shorter */
     bool doubted;         /* something was kept only because of the present state of the hosts */
-    bool given_up;        /* the log has just recorded that the replica being judged is gone */
-    bool orphans_kept;    /* something was kept only because the operator may want it back */
     bool disk_bad;        /* at the last check */
     uint64_t disks_seen;  /* chunks_disk_changes at the last check */
     uint64_t losses_seen; /* chunks_losses when a pass last checked all images for lost chunks */
@@ -166,7 +174,8 @@ struct replicator {
     struct replicator_stats stats;
     uint64_t claimed; /* by repairs */
     struct {
-        _Atomic uint64_t missing, fetching, fetched_bytes, partial_bytes, failed, lost, no_room;
+        _Atomic uint64_t missing, fetching, fetched_bytes, partial_bytes, failed, lost, no_room,
+            orphans;
         /* Names as words. A name that is read while it changes is wrong, until the next look. */
         _Atomic uint64_t lost_names[REPLICATOR_LOST_MAX][4];
         _Atomic uint64_t incomplete, incomplete_names[REPLICATOR_INCOMPLETE_MAX][4];
@@ -189,13 +198,14 @@ static inline uint64_t replicator_now(const struct replicator *r)
 }
 
 /* replicator.c: starts the next slice of work; starts repairs, two at a time; starts one more,
- * unless it is under way or has just failed; whether it is too early to repeat one that failed. */
+ * unless it is under way or has just failed; whether it is too early to repeat one that failed.
+ * @image has at least `id`, `status`, `placement` and `replicas`, as they were at @index. */
 void replicator_step_soon(struct replicator *r);
 void replicator_start_jobs(struct replicator *r);
 void replicator_add_job(struct replicator *r, const struct chunk_id *id, const json_t *image,
-                        bool recorded);
-void replicator_add_pinned_job(struct replicator *r, const struct chunk_id *id,
-                               const json_t *image);
+                        uint64_t index, bool recorded);
+void replicator_add_pinned_job(struct replicator *r, const struct chunk_id *id, const json_t *image,
+                               uint64_t index);
 bool replicator_waits(struct replicator *r, const struct backoff *b);
 /* No image wants the replica here any more. One that is being made ends with the next call of
  * replicator_end_useless, which must not be within a view of the store. */
@@ -222,9 +232,21 @@ enum verdict replicator_verdict(struct replicator *r, struct meta_view *view,
                                 const struct chunk_id *id);
 void replicator_drop(struct replicator *r, const struct chunk_id *id);
 void replicator_collect(struct replicator *r);
-bool replicator_keeps_orphans(struct replicator *r, struct meta_view *view);
-/* True once, after an operator has released the data that was kept after a restore. */
-bool replicator_orphans_released(struct replicator *r);
+
+/* fates.c. Finds the fate of a manifest, and brings its claims up to date. An error counts as
+ * FATE_PENDING. */
+enum fate fates_judge(struct replicator *r, struct meta_view *view, const struct chunk_id *id);
+/* The orphans that a linearizable read has confirmed. The last call forgets those that the present
+ * pass has not found on the disk. */
+bool fates_knows_orphan(const struct replicator *r, const struct chunk_id *id);
+void fates_note_orphan(struct replicator *r, const struct chunk_id *id);
+void fates_forget(struct replicator *r, const struct chunk_id *id);
+void fates_forget_absent(struct replicator *r);
+
+/* purge.c: empties the trash of what is due, and what no host lacks. */
+void purge_tick(struct replicator *r);
+void purge_close(struct replicator *r);
+void purge_free(struct replicator *r);
 
 /* confirm.c. Asks whether the hosts that should have the data of r->id have it. Calls
  * @cb once, perhaps within this call. */

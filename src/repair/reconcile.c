@@ -20,7 +20,7 @@ static bool check_pinned(struct replicator *r, struct meta_view *view, const str
     chunks_stats(r->ctx->chunks, &stats);
     if ((!here || failed || stats.lost_count > 0) &&
         (here || pin_has_room(r->ctx, json_int(image, "size", 0)))) {
-        replicator_add_pinned_job(r, id, image);
+        replicator_add_pinned_job(r, id, image, meta_view_index(view));
     }
     json_decref(image);
     return true;
@@ -33,14 +33,11 @@ static bool check_unrecorded(struct replicator *r, struct meta_view *view,
                              const struct chunk_id *id)
 {
     json_t *image = NULL;
-    if (!chunks_have_adopted(r->ctx->chunks) && !replicator_keeps_orphans(r, view)) {
-        return false;
-    }
     r->dirty = want_unrecorded(view, id, r->ctx->self, &image) != 0 || r->dirty;
     if (image == NULL) {
         return false;
     }
-    replicator_add_job(r, id, image, false);
+    replicator_add_job(r, id, image, meta_view_index(view), false);
     json_decref(image);
     return true;
 }
@@ -48,6 +45,7 @@ static bool check_unrecorded(struct replicator *r, struct meta_view *view,
 struct image_scan {
     struct replicator *r;
     const struct chunk_id *id;
+    uint64_t index;
     bool here, failed, wanted;
     bool suspect; /* a chunk on this host is lost, and it may be one of this replica */
     unsigned count;
@@ -58,7 +56,7 @@ struct image_scan {
  * records did not place the replica here yet. One job serves all images with the same data. */
 static bool check_image(void *arg, const struct meta_text *record)
 {
-    static const char *const members[] = {"placement", "replicas", NULL};
+    static const char *const members[] = {"id", "placement", "replicas", "status", NULL};
     struct image_scan *scan = arg;
     struct want want;
     scan->count++;
@@ -71,7 +69,7 @@ static bool check_image(void *arg, const struct meta_text *record)
     }
     json_t *image = json_parse_members(record->text, record->size, members);
     if (image != NULL) {
-        replicator_add_job(scan->r, scan->id, image, want.recorded);
+        replicator_add_job(scan->r, scan->id, image, scan->index, want.recorded);
     } else {
         scan->r->dirty = true;
     }
@@ -98,6 +96,7 @@ static int check_images(struct replicator *r, struct meta_view *view, const stru
     bool suspect = stats.lost_count > 0 && map_get(&r->found_whole, id->bytes, 32) == NULL;
     struct image_scan scan = {.r = r,
                               .id = id,
+                              .index = meta_view_index(view),
                               .suspect = suspect,
                               .here = chunk_manifest_here(r->ctx->chunks, id),
                               .failed = map_get(&r->backoffs, id->bytes, 32) != NULL};

@@ -237,7 +237,8 @@ static void seal(struct repair *r)
                                   .id = r->o.manifest,
                                   .data = r->encoded,
                                   .size = size,
-                                  .incomplete = r->gap != 0};
+                                  .incomplete = r->gap != 0,
+                                  .claim = r->o.claim};
     memcpy(r->seal.session, r->session, SESSION_ID_SIZE);
     chunk_seal(r->o.ctx->chunks, &r->seal);
 }

@@ -4,8 +4,8 @@
  * that were sealed here a while ago, because an upload that failed leaves no other trace; and,
  * again, those that failed before. If the placement names this host and the replica is not recorded
  * here, it becomes a job (repair.c), and two jobs run at a time. If a manifest is on disk and no
- * image wants it here, it is dropped. So the cost of a change depends on what it changed, however
- * large the library is.
+ * image wants it here, it is dropped if there is a reason. So the cost of a change depends on what
+ * it changed, however large the library is.
  *
  * From time to time a pass checks everything (pass.c).
  * A replica that is recorded and not here is reported at once, wanted or not (audit.c).
@@ -18,14 +18,15 @@
  *   activation is not decided, or a repair that is not yet reported.
  * - Then a linearizable read follows. So everything that was decided before the session ended is
  *   in our store.
- * - Now either no image wants the replica here, or all images that have this data can do without
- *   it: they are recorded as present on every host of their placement, all these hosts are
- *   recorded as up, each of them has just confirmed that it has the manifest, and the log was
- *   told that this host gives its replica up. Before that, two of these hosts (or the only one)
- *   have read and hashed all of the data.
+ * - Now either the log has an ending for each claim on the manifest (reason.c), or all images that
+ * have this data can do without it: they are recorded as present on every host of their placement,
+ * all these hosts are recorded as up, each of them has just confirmed that it has the manifest, and
+ * the log was told that this host gives its replica up. Before that, two of these hosts (or the
+ * only one) have read and hashed all of the data.
  * - The drop fails if the manifest was sealed or reserved again after it was marked.
  *
- * Without a quorum the read fails, and nothing is dropped.
+ * Without a quorum the read fails, and nothing is dropped. A manifest that no image has, and that
+ * has no such endings, is an orphan and stays. Dropped data goes to the trash first (purge.c).
  *
  * Closing cancels the repairs and waits until everything under way has called back. */
 #include "tessera/repair.h"
@@ -73,6 +74,8 @@ void replicator_maybe_free(struct replicator *r)
     map_free(&r->local_set);
     map_free(&r->found_whole);
     map_free(&r->jobs);
+    map_free(&r->orphans);
+    purge_free(r);
     check_set_free(&r->checks);
     check_set_free(&r->audit.suspects);
     free_backoffs(r);
@@ -246,6 +249,7 @@ void replicator_start_jobs(struct replicator *r)
             .ctx = r->ctx,
             .meta = r->meta,
             .manifest = job->manifest,
+            .claim = job->claim,
             .hosts = job->hosts,
             .host_count = job->host_count,
             .others = job->others,
@@ -300,7 +304,7 @@ static bool in_backoff(struct replicator *r, const struct chunk_id *id)
 }
 
 static void add_job(struct replicator *r, const struct chunk_id *id, const json_t *image,
-                    bool recorded, bool pinned)
+                    uint64_t index, bool recorded, bool pinned)
 {
     if (map_get(&r->jobs, id->bytes, 32) != NULL || in_backoff(r, id)) {
         return;
@@ -317,6 +321,7 @@ static void add_job(struct replicator *r, const struct chunk_id *id, const json_
     }
     job->r = r;
     job->manifest = *id;
+    job->claim = reason_claim_of(image, index);
     job->recorded = recorded;
     job->pinned = pinned;
     job->host_count = want_sources(image, job->hosts, REPLICA_HOSTS_MAX);
@@ -328,14 +333,15 @@ static void add_job(struct replicator *r, const struct chunk_id *id, const json_
 }
 
 void replicator_add_job(struct replicator *r, const struct chunk_id *id, const json_t *image,
-                        bool recorded)
+                        uint64_t index, bool recorded)
 {
-    add_job(r, id, image, recorded, false);
+    add_job(r, id, image, index, recorded, false);
 }
 
-void replicator_add_pinned_job(struct replicator *r, const struct chunk_id *id, const json_t *image)
+void replicator_add_pinned_job(struct replicator *r, const struct chunk_id *id, const json_t *image,
+                               uint64_t index)
 {
-    add_job(r, id, image, want_recorded(image, r->ctx->self), true);
+    add_job(r, id, image, index, want_recorded(image, r->ctx->self), true);
 }
 
 /* --- steps ---------------------------------------------------------------------------------- */
@@ -346,8 +352,8 @@ static void step_task(struct task *task)
     r->task_posted = false;
     if (r->closing) {
         replicator_maybe_free(r);
-    } else if (r->dropping) {
-        return; /* its end starts the next step */
+    } else if (r->dropping || r->settling >= SETTLING_MAX) {
+        return; /* their end starts the next step */
     } else if (check_set_has_due(&r->checks, replicator_now(r)) && r->queued < QUEUE_MAX) {
         replicator_check_slice(r);
     } else if (r->checks_dropped && r->pass != PASS_DROP && r->pass != PASS_LIST) {
@@ -397,6 +403,7 @@ static void tick(struct timer *timer)
     replicator_sessions_tick(r);
     replicator_keepers_tick(r);
     replicator_audit_next(r);
+    purge_tick(r);
     if (check_set_has_due(&r->checks, replicator_now(r))) {
         replicator_step_soon(r);
     }
@@ -419,9 +426,6 @@ static void changed_cb(struct meta_watch *watch, unsigned kinds)
     if ((kinds & META_HOSTS) != 0 && r->doubted) {
         r->doubted = false;
         r->dirty = true; /* the host may be up again */
-    }
-    if ((kinds & META_DIRECTORY) != 0 && replicator_orphans_released(r)) {
-        r->dirty = true;
     }
     if ((kinds & META_HOSTS) != 0 && r->backoffs.count > 0) {
         replicator_check_failed(r, true);
@@ -448,6 +452,7 @@ int replicator_new(struct replica_ctx *ctx, struct meta *meta, struct replicator
     map_init(&r->local_set);
     map_init(&r->found_whole);
     map_init(&r->jobs);
+    map_init(&r->orphans);
     map_init(&r->backoffs);
     check_set_init(&r->checks);
     check_set_init(&r->audit.suspects);
@@ -489,5 +494,6 @@ void replicator_close(struct replicator *r, void (*cb)(void *arg), void *arg)
         peer_call_cancel(r->ctx->peers, &r->confirm.call);
     }
     replicator_keepers_close(r);
+    purge_close(r);
     replicator_step_soon(r);
 }

@@ -5,12 +5,11 @@
  * host, because that host applies the command first, and once no image names a session, none ever
  * will again. So we list the sessions that are idle here. A linearizable read then makes sure that
  * this store knows everything that was decided before. Finally we end the sessions that no image
- * names, and their data is collected. Without a quorum nothing ends.
+ * names, and what they have not sealed is collected. Without a quorum nothing ends.
  *
  * No image names the sessions of repairs. These belong to this process, which ends its own sessions
  * itself. Nor does an image name those of pieces. Their host does not let them be idle
- * (writer_hosts.c). The session that rescues the chunks of a lost manifest (chunk.h) ends when this
- * host has every replica that it should have. */
+ * (writer_hosts.c). */
 #include "repair/private.h"
 
 #include <stdlib.h>
@@ -72,35 +71,16 @@ static void end_next(struct sessions_look *look)
 
 /* --- which ---------------------------------------------------------------------------------- */
 
-/* The session ids (as text) of all images that receive data. */
 static int named_sessions(struct replicator *r, struct map *out)
 {
-    static const char *const statuses[] = {"saving", "uploading", "importing"};
     struct meta_view *view;
-    json_t *images = json_array(), *image;
-    size_t i;
-    int rv = images == NULL ? TSR_ENOMEM : meta_view_open(r->meta, &view);
-    for (i = 0; rv == 0 && i < 3; i++) {
-        rv = meta_images_by_status(view, statuses[i], images);
+    int rv = meta_view_open(r->meta, &view);
+    if (rv != 0) {
+        return rv;
     }
-    if (images != NULL && i > 0) {
-        meta_view_close(view);
-    }
-    json_array_foreach(images, i, image)
-    {
-        const char *id = json_str(json_obj(image, "session"), "id");
-        if (rv == 0 && id != NULL) {
-            rv = map_put(out, id, strlen(id), r);
-        }
-    }
-    json_decref(images);
+    rv = reason_open_sessions(view, out);
+    meta_view_close(view);
     return rv;
-}
-
-static bool lacks_nothing(const struct replicator *r)
-{
-    return r->jobs.count == 0 && r->backoffs.count == 0 && r->pass == PASS_NONE && !r->dirty &&
-           !check_set_has_due(&r->checks, replicator_now(r));
 }
 
 static void keep_over(struct sessions_look *look, const struct map *named)
@@ -109,8 +89,7 @@ static void keep_over(struct sessions_look *look, const struct map *named)
     for (size_t i = 0; i < look->count; i++) {
         char hex[2 * SESSION_ID_SIZE + 1];
         hex_encode(look->ids[i], SESSION_ID_SIZE, hex);
-        bool rescue = memcmp(look->ids[i], chunk_rescue_session, SESSION_ID_SIZE) == 0;
-        if (rescue ? lacks_nothing(look->r) : map_get(named, hex, strlen(hex)) == NULL) {
+        if (map_get(named, hex, strlen(hex)) == NULL) {
             memmove(look->ids[kept++], look->ids[i], SESSION_ID_SIZE);
         }
     }

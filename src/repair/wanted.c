@@ -161,7 +161,7 @@ struct unrecorded_scan {
 
 static bool find_unrecorded(void *arg, const struct meta_text *record)
 {
-    static const char *const members[] = {"placement", "replicas", NULL};
+    static const char *const members[] = {"id", "placement", "replicas", "status", NULL};
     struct unrecorded_scan *scan = arg;
     json_t *image = json_parse_members(record->text, record->size, members), *value;
     size_t i;

@@ -26,7 +26,12 @@ struct want {
 bool want_of_text(const struct meta_text *record, uint64_t host, struct want *out);
 
 /* Whether this image can do without the replica on @host. */
-enum verdict { VERDICT_KEEP, VERDICT_DROP, VERDICT_TELL_THEN_DROP };
+enum verdict {
+    VERDICT_KEEP,
+    VERDICT_DROP,
+    VERDICT_TELL_THEN_DROP,
+    VERDICT_ORPHAN, /* keep it, and find out whether the store is only behind (drop.c) */
+};
 enum verdict want_verdict(const json_t *image, uint64_t host);
 /* Whether all images with the data of @id can. TSR_*. */
 int want_verdict_all(struct meta_view *view, const struct chunk_id *id, uint64_t host,

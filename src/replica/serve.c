@@ -10,6 +10,7 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 
+#include "replica/need_serve.h"
 #include "replica/sealing.h"
 #include "replica/trace.h"
 #include "replica/wire.h"
@@ -372,13 +373,14 @@ void replica_serve(struct peer_service *service, struct chunks *chunks, struct p
     peer_serve(service, PEER_SESSION_END, serve_session_end, serve);
     peer_serve(service, PEER_TRACE, trace_serve, serve);
     peer_serve(service, PEER_CHECK, serve_check, serve);
+    peer_serve(service, PEER_NEED, need_serve, chunks);
 }
 
 void replica_serve_end(struct peer_service *service)
 {
     static const enum peer_call_type types[] = {PEER_CHUNK_HAVE,   PEER_CHUNK_PUT, PEER_CHUNK_GET,
                                                 PEER_MANIFEST_GET, PEER_SEAL,      PEER_SESSION_END,
-                                                PEER_TRACE,        PEER_CHECK};
+                                                PEER_TRACE,        PEER_CHECK,     PEER_NEED};
     free(service->handlers[PEER_CHUNK_HAVE].arg);
     for (size_t i = 0; i < array_len(types); i++) {
         service->handlers[types[i]].fn = NULL;

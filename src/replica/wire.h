@@ -8,7 +8,9 @@
  *   SEAL          session 16, id 32; body: manifest  -> 0, or TSR_ENOENT with body: missing ids
  *   SESSION_END   session 16
  *   CHECK         id 32, next u32: the chunk to begin with
- *                 -> head: count u32, next u32, bytes u64, hurt 32; or TSR_ENOENT */
+ *                 -> head: count u32, next u32, bytes u64, hurt 32; or TSR_ENOENT
+ *   NEED          for each entry of a trash: kind u8, id 32
+ *                 -> head: partial u8, and one byte for each entry (enum chunk_need_answer) */
 #ifndef REPLICA_WIRE_H
 #define REPLICA_WIRE_H
 
@@ -20,6 +22,8 @@ enum {
     WIRE_SESSION_ID = SESSION_ID_SIZE + 32, /* head of CHUNK_PUT and SEAL */
     WIRE_HAVE_ONE = SESSION_ID_SIZE + 4 + 32,
     WIRE_HAVE_MAX = 16 * 1024, /* ids in one question */
+    WIRE_NEED_ENTRY = 1 + 32,
+    WIRE_NEED_MAX = 1024, /* entries in one question */
     WIRE_CHECK = 32 + 4,
     WIRE_CHECKED = 4 + 4 + 8 + 32,
 };

@@ -50,6 +50,7 @@ GET    /v1/hosts/none/drain          | cluster        | 404
 GET    /v1/hosts/host1/ok-to-stop    | cluster        | 200
 GET    /v1/ok-to-stop?hosts=host1    | cluster        | 200
 GET    /v1/hosts/host1/orphans       | cluster        | 200
+DELETE /v1/hosts/host1/orphans       | cluster        | 400
 DELETE /v1/orphans                   | cluster        | -
 POST   /v1/orphans/none/recover <empty> | cluster     | 400
 GET    /v1/history                   | cluster        | 200

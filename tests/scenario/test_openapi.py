@@ -170,7 +170,7 @@ def administration(api):
     api("moveAdminEndpoint")
     api("startScrub")
     api("checkHostsStop", hosts="host1,host2")
-    api("listOrphans", after="")
+    api("removeListedOrphans", listing=api("listOrphans", after="")["listing"])
     api("getOpenrc", format="json")
     api("rotateAuthority", {"step": "begin"})
     api("updateHost", {"maintenance": True})

@@ -88,8 +88,7 @@ def run(cluster, results):
         done = remedy.on(cluster, "host1", "image", "verify", "--all")
         results.check("all replicas are whole", done.returncode == 0, done.stdout + done.stderr)
         client.delete(image["id"])
-    results.equal("another run makes none twice, but one for data whose image was deleted", (recover(cluster)[1], len(images(cluster))),
-                  (["failed", "recovered"], 3))
+    results.equal("another run makes none twice, and none of a deleted image", (recover(cluster)[1], len(images(cluster))), (["failed"], 2))
     results.equal("the rest is removed", remedy.on(cluster, "host1", "orphans", "--remove").returncode, 0)
     results.check("and goes", lib.wait_until(lambda: [row["count"] for row in cluster.tessera("host2", "orphans")] == [0, 0], 60, 0.5))
     results.equal("the images stay", remedy.on(cluster, "host1", "image", "verify", "--all").returncode, 0)

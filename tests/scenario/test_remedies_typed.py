@@ -83,10 +83,13 @@ def one_host(site, results):
 
     backup, warning = f"{site.dir}/backup", refusal(host, "host", "reset")
     remedy.follow(site, results, "Make one first with", warning, "host1", only="tessera backup create", FILE=backup)
+    newer = host.upload(2)
     host.must("host", "reset", "--yes")
     remedy.follow(site, results, "nothing serves them until", warning, "host1", only="tessera restore", FILE=backup)
     well(results, "after the reset of the only voter", [host], image)
-    remedy.follow(site, results, "hosts keep data that belongs to no image", host.must("status"), "host1", only="tessera orphans")
+    lib.wait_until(lambda: keeps_orphans(host), 20)
+    remedy.follow(site, results, "belongs to no known image or upload", host.must("status"), "host1", only="tessera orphans")
+    results.check("the newer image is back", recovered(host, newer))
     orphans_gone(results, host, image)
 
 
@@ -432,7 +435,7 @@ def recovery_page(site, results):
     done = remedy.run(*words, remedy.run(*words).stdout.split("--recover ")[1].split()[0])
     one.start().ready(), two.start()
     machines.settle(one, two)
-    remedy.follow(site, results, "that you delete from now on", done.stdout, "host1")
+    remedy.follow(site, results, "keep the data of images that this log lacks", done.stdout, "host1")
     orphans_gone(results, one, image)
 
 

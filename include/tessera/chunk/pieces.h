@@ -30,6 +30,7 @@ void chunk_piece_keep(struct chunks *c, struct chunk_piece_keep *req);
 struct chunk_pieces_drop {
     CHUNK_REQ_FIELDS(chunk_pieces_drop);
     uint8_t upload[SESSION_ID_SIZE];
+    bool stray; /* the log knows neither the upload nor its end, so the pieces become orphans */
     /* private */
     size_t dropped; /* in this slice */
 };

@@ -1,4 +1,5 @@
 /* /v1/scrub, the check of one replica of an image, and data that no image has. */
+#include <stdlib.h>
 #include <string.h>
 
 #include "api/face.h"
@@ -67,18 +68,27 @@ static void replica_verify(struct api_req *r)
     json_decref(image);
 }
 
-/* GET /v1/hosts/{name}/orphans: how much orphaned data the host has. With ?after=MANIFEST,
- * which may be empty, the answer also names the next orphans. */
-static void orphans_show(struct api_req *r)
+/* The id of the host that the path names; 0: the request was answered. */
+static json_int_t host_of_path(struct api_req *r)
 {
     struct meta_view *view = api_view(r);
     if (view == NULL) {
-        return;
+        return 0;
     }
     json_int_t id = host_named(view, r->args[0]);
     meta_view_close(view);
     if (id == 0) {
         api_errorf(r, TSR_ENOENT, "No host is named %.200s.", r->args[0]);
+    }
+    return id;
+}
+
+/* GET /v1/hosts/{name}/orphans: how much orphaned data the host has. With ?after=MANIFEST,
+ * which may be empty, the answer also names the next orphans. */
+static void orphans_show(struct api_req *r)
+{
+    json_int_t id = host_of_path(r);
+    if (id == 0) {
         return;
     }
     const char *after = api_param(r, "after");
@@ -134,14 +144,54 @@ static void orphan_recover(struct api_req *r)
     r->on_dead = recover_dead;
 }
 
-/* DELETE /v1/orphans: deletes it on all hosts. */
+/* DELETE /v1/hosts/{name}/orphans?listing=DIGEST: removes the orphans that the host has listed. */
+static void orphans_remove_listed(struct api_req *r)
+{
+    json_int_t id = host_of_path(r);
+    const char *listing = api_param(r, "listing");
+    if (id == 0) {
+        return;
+    }
+    if (listing == NULL || strlen(listing) != 64 || strspn(listing, "0123456789abcdef") != 64) {
+        api_errorf(r, TSR_EINVAL,
+                   "The parameter listing must be the one from the list of orphans.");
+        return;
+    }
+    api_cluster_call(r, "orphans.remove_listed",
+                     json_pack("{s:I,s:s}", "host", id, "listing", listing), 204);
+}
+
+/* Reads numbers with commas between them. NULL: the text has something else. */
+static json_t *parse_ids(const char *text)
+{
+    json_auto_t *ids = json_array();
+    while (*text != '\0') {
+        size_t digits = strspn(text, "0123456789");
+        if (digits == 0 || digits > 9 || (text[digits] != ',' && text[digits] != '\0')) {
+            return NULL;
+        }
+        (void)json_array_append_new(ids, json_integer(strtoll(text, NULL, 10)));
+        text += digits + (text[digits] == ',');
+    }
+    return json_incref(ids);
+}
+
+/* DELETE /v1/orphans[?hosts=ID,ID]: orders all hosts, or these, to remove the orphans that they
+ * have, listed or not. */
 static void orphans_remove(struct api_req *r)
 {
-    api_cluster_call(r, "orphans.remove", NULL, 204);
+    const char *named = api_param(r, "hosts");
+    json_t *hosts = named != NULL ? parse_ids(named) : NULL;
+    if (named != NULL && hosts == NULL) {
+        api_errorf(r, TSR_EINVAL, "The parameter hosts must be ids of hosts, separated by commas.");
+        return;
+    }
+    api_cluster_call(r, "orphans.remove", json_pack("{s:o*}", "hosts", hosts), 204);
 }
 
 const struct api_route api_scrub_routes[] = {
     {HTTP_METHOD_GET, "/v1/hosts/{}/orphans", orphans_show, API_ADMIN | API_READ | API_NO_BODY},
+    {HTTP_METHOD_DELETE, "/v1/hosts/{}/orphans", orphans_remove_listed, API_ADMIN | API_NO_BODY},
     {HTTP_METHOD_DELETE, "/v1/orphans", orphans_remove, API_ADMIN | API_NO_BODY},
     {HTTP_METHOD_POST, "/v1/orphans/{}/recover", orphan_recover, API_ADMIN | API_JSON_OPTIONAL},
     {HTTP_METHOD_POST, "/v1/scrub", scrub_start, API_ADMIN | API_NO_BODY},

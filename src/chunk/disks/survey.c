@@ -1,16 +1,15 @@
 /* Makes the chunk index follow the disks, after one has come, failed or gone.
  *
  * A survey first gives rows and references to the manifests that have none. Then it goes through
- * the chunks: a row without a file is lost, and a file without a row gets one, so that it is
- * collected. In this order no chunk of an adopted disk is loose before its manifest refers to it.
- * If the disks change again meanwhile, no more rows are made, and the next survey does that. */
+ * the chunks: a row without a file is lost, and a file without a row is an orphan. If the disks
+ * change again meanwhile, no more rows are made, and the next survey does that. */
 #include <stdlib.h>
 #include <string.h>
 
 #include "chunk/chunks.h"
 #include "chunk/disks/set.h"
 
-enum { ROWS_AT_ONCE = 8192, WALK_DONE = 1 };
+enum { ROWS_AT_ONCE = 8192 };
 
 struct survey {
     struct chunk_req req;
@@ -19,7 +18,6 @@ struct survey {
     struct buf names;
     struct chunk_id id;
     struct manifest manifest;
-    bool unexplained; /* a manifest cannot be read, so files without a row may be needed */
     size_t rows;
 };
 
@@ -47,7 +45,7 @@ static int gather_row(void *arg, struct kv_val key, struct kv_val val)
         return TSR_ECORRUPT;
     }
     return *(const uint8_t *)key.data == s->next_shard ? buf_append(&s->names, key.data, key.size)
-                                                       : WALK_DONE;
+                                                       : INDEX_WALK_DONE;
 }
 
 static int survey_shard(struct survey *s, struct index *ix)
@@ -56,14 +54,16 @@ static int survey_shard(struct survey *s, struct index *ix)
     struct chunk_id id = {{(uint8_t)s->next_shard}};
     int rv = disks_names(set, CHUNK_DATA, s->next_shard, &s->names);
     rv = rv == 0 ? index_walk_from(ix, DB_CHUNK, &id, gather_row, s) : rv;
-    rv = rv == WALK_DONE ? 0 : rv;
+    rv = rv == INDEX_WALK_DONE ? 0 : rv;
     for (; rv == 0 && names_pop(&s->names, &id); s->rows++) {
         struct chunk_row row = {0};
         bool here = disks_have(set, CHUNK_DATA, &id);
         rv = index_chunk_get(ix, &id, &row);
         if (rv == TSR_ENOENT) {
-            rv = here && !s->unexplained && set->epoch == s->epoch ? index_chunk_put(ix, &id, &row)
-                                                                   : 0;
+            row.flags = CHUNK_UNEXPLAINED;
+            rv = here && set->epoch == s->epoch ? index_chunk_put(ix, &id, &row) : 0;
+        } else if (rv == 0 && !here && (row.flags & CHUNK_ORPHAN) != 0) {
+            rv = index_chunk_del(ix, &id); /* it is found again when its disk returns */
         } else if (rv == 0 && here == (row.lost != 0)) {
             rv = index_chunk_lost(ix, &id, !here);
         }
@@ -116,7 +116,7 @@ static int manifest_step(struct chunk_req *req, void *txn)
         }
     }
     row = (struct manifest_row){.size = s->manifest.size, .count = s->manifest.count};
-    rv = index_ref_all(&ix, &s->manifest);
+    rv = index_ref_all(&ix, &s->manifest, true);
     return rv == 0 ? index_manifest_put(&ix, &s->id, &row) : rv;
 }
 
@@ -148,7 +148,6 @@ static void manifests_run(struct work *work)
                 index_step(&s->req, manifest_step, manifest_then);
                 return;
             }
-            s->unexplained = s->unexplained || disks_have(c->disks, CHUNK_MANIFEST, &s->id);
         } else if (s->shard < SHARDS) {
             rv = disks_names(c->disks, CHUNK_MANIFEST, s->shard++, &s->names);
         } else {
@@ -158,6 +157,21 @@ static void manifests_run(struct work *work)
         }
     }
     survey_end(s);
+}
+
+bool chunks_see_all_disks(struct chunks *c)
+{
+    struct disk_group all = {0};
+    if (!chunks_several(c)) {
+        return disk_is_fine(c);
+    }
+    disks_members(c->disks, &all);
+    for (size_t i = 0; i < all.count; i++) {
+        if (all.at[i]->listed && all.at[i]->health != DISK_OK) {
+            return false;
+        }
+    }
+    return true;
 }
 
 void survey_if_due(struct chunks *c)

@@ -11,6 +11,7 @@
 #include "cli/replica/orphans.h"
 #include "cli/replica/commands.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/buf.h"
 #include "tessera/base/str.h"
 
 enum {
@@ -21,9 +22,12 @@ enum {
 
 struct survey {
     struct cli *cli;
-    json_t *rows;    /* {host, count, bytes} of each image host; -1: it did not answer */
-    json_t *unknown; /* {host, reason} of the hosts whose orphans are not known */
-    json_t *orphans; /* manifest -> {size, hosts}; NULL: only count them */
+    json_t *rows;      /* {host, count, bytes, ...} of each image host; -1: it did not answer */
+    json_t *unknown;   /* {host, reason} of the hosts whose orphans are not all known */
+    json_t *orphans;   /* manifest -> {size, hosts}; NULL: only count them */
+    json_t *listings;  /* host -> the digest of what it has listed */
+    struct buf absent; /* the ids of the hosts that listed nothing, with commas */
+    bool recovers;
 };
 
 static const char *reason_of(struct cli *cli, int status, const json_t *answer)
@@ -56,7 +60,30 @@ static bool note_page(struct survey *s, const char *host, const json_t *page, ch
     return more;
 }
 
-static void ask_host(struct survey *s, const char *host)
+static void note_unknown(struct survey *s, const char *host, const char *reason)
+{
+    (void)fprintf(stderr, "tessera: the orphans of host %s are not known: %s\n", host, reason);
+    (void)json_array_append_new(s->unknown, json_pack("{s:s,s:s}", "host", host, "reason", reason));
+}
+
+static void note_row(struct survey *s, const char *host, const json_t *answer)
+{
+    static const char *const figures[] = {"count", "bytes", "pieces", "chunks", "fragment_bytes"};
+    const json_t *unseen = json_arr(answer, "unseen");
+    json_t *row = json_pack("{s:s,s:O*}", "host", host, "unseen", unseen);
+    for (size_t i = 0; i < array_len(figures); i++) {
+        (void)json_set_int(row, figures[i], json_int(answer, figures[i], -1));
+    }
+    (void)json_array_append_new(s->rows, row);
+    for (size_t i = 0; i < json_array_size(unseen); i++) {
+        char reason[700];
+        (void)snprintf(reason, sizeof(reason), "its disk %.512s has failed or is not mounted",
+                       json_string_value(json_array_get(unseen, i)));
+        note_unknown(s, host, reason);
+    }
+}
+
+static void ask_host(struct survey *s, const char *host, int64_t id)
 {
     char path[900], after[65] = "", *name = cli_encode(host);
     json_t *answer = NULL;
@@ -70,21 +97,20 @@ static void ask_host(struct survey *s, const char *host)
             trouble = reason_of(s->cli, status, answer);
         } else if (json_bool(answer, "stale", false)) {
             trouble = "it is behind, or has no quorum";
-        } else if (s->orphans != NULL && json_arr(answer, "manifests") == NULL &&
+        } else if (s->recovers && json_arr(answer, "manifests") == NULL &&
                    json_int(answer, "count", 0) > 0) {
             trouble = "an older version cannot list them: upgrade all hosts first";
+        } else if (after[0] == '\0' && json_str(answer, "listing") != NULL) {
+            (void)json_set_str(s->listings, host, json_str(answer, "listing"));
         }
     } while (trouble == NULL && s->orphans != NULL &&
              note_page(s, host, json_arr(answer, "manifests"), after));
     if (trouble != NULL) {
-        (void)fprintf(stderr, "tessera: the orphans of host %s are not known: %s\n", host, trouble);
-        (void)json_array_append_new(s->unknown,
-                                    json_pack("{s:s,s:s}", "host", host, "reason", trouble));
+        note_unknown(s, host, trouble);
+        (void)json_object_del(s->listings, host);
+        (void)buf_printf(&s->absent, "%s%lld", s->absent.size > 0 ? "," : "", (long long)id);
     }
-    (void)json_array_append_new(s->rows,
-                                json_pack("{s:s,s:I,s:I}", "host", host, "count",
-                                          (json_int_t)json_int(answer, "count", -1), "bytes",
-                                          (json_int_t)json_int(answer, "bytes", -1)));
+    note_row(s, host, answer);
     json_decref(answer);
     free(name);
 }
@@ -97,7 +123,7 @@ static int ask_hosts(struct survey *s)
     json_array_foreach(json_arr(rv == CLI_OK ? answer : NULL, "hosts"), i, host)
     {
         if (host_stores_images(host)) {
-            ask_host(s, json_str_or(host, "name", "?"));
+            ask_host(s, json_str_or(host, "name", "?"), json_int(host, "id", 0));
         }
     }
     json_decref(answer);
@@ -106,16 +132,19 @@ static int ask_hosts(struct survey *s)
 
 static void print_rows(const json_t *rows)
 {
-    static const char *const titles[] = {"HOST", "DATA OF IMAGES", "SIZE"};
+    static const char *const titles[] = {"HOST", "DATA OF IMAGES", "SIZE", "FRAGMENTS"};
     struct table *t = table_new(titles, array_len(titles));
     for (size_t i = 0; i < json_array_size(rows); i++) {
         const json_t *row = json_array_get(rows, i);
-        char count[24] = "?", bytes[32] = "-";
+        char count[24] = "?", bytes[32] = "-", fragments[32] = "-";
         if (json_int(row, "count", -1) >= 0) {
             (void)snprintf(count, sizeof(count), "%lld", (long long)json_int(row, "count", 0));
             format_bytes(json_int(row, "bytes", 0), bytes);
         }
-        const char *cells[] = {json_str(row, "host"), count, bytes};
+        if (json_int(row, "fragment_bytes", 0) > 0) {
+            format_bytes(json_int(row, "fragment_bytes", 0), fragments);
+        }
+        const char *cells[] = {json_str(row, "host"), count, bytes, fragments};
         table_row(t, cells);
     }
     table_print(t);
@@ -141,12 +170,55 @@ bool print_sole_orphans(const json_t *answer)
 
 /* --- removing ------------------------------------------------------------------------------- */
 
+/* Each host refuses if its orphans are no longer those that it has listed. */
+static int remove_listed(struct survey *s)
+{
+    const char *host;
+    json_t *listing;
+    json_object_foreach(s->listings, host, listing)
+    {
+        char path[1000], *name = cli_encode(host);
+        json_auto_t *answer = NULL;
+        (void)snprintf(path, sizeof(path), "/v1/hosts/%.765s/orphans?listing=%.64s", name,
+                       json_string_value(listing));
+        free(name);
+        int status = cli_try(s->cli, "DELETE", path, NULL, &answer);
+        if (status != 204) {
+            (void)fprintf(stderr, "tessera: the orphans of host %s were not removed: %s\n", host,
+                          status == 405 ? "upgrade the host that this command talks to first"
+                                        : reason_of(s->cli, status, answer));
+            return status < 0 || status == 503 ? CLI_UNAVAILABLE : CLI_FAILED;
+        }
+    }
+    return CLI_OK;
+}
+
+static void print_removed(const struct survey *s)
+{
+    const char *manifest;
+    json_t *orphan;
+    if (s->cli->json || s->cli->quiet || json_object_size(s->orphans) == 0) {
+        return;
+    }
+    json_object_foreach(s->orphans, manifest, orphan)
+    {
+        char size[32];
+        format_bytes(json_int(orphan, "size", -1), size);
+        (void)printf("removed %s (%s)\n", manifest, size);
+    }
+    (void)puts(
+        "While such data is in the trash, `tessera orphans --recover` with its digest brings "
+        "it back.");
+}
+
 /* A host that is away follows the order when it is back, and deletes data that nobody has seen. */
 static int remove_all(struct survey *s, bool force, bool yes)
 {
+    char path[900];
     if (json_array_size(s->unknown) > 0 && !force) {
-        (void)fputs("tessera: nothing was deleted. Bring these hosts back first, or add --force to "
-                    "delete their orphans, too, when they return\n",
+        (void)fputs("tessera: nothing was deleted. Bring these hosts and disks back first, or add "
+                    "--force. Hosts then delete their orphans when they return, but a disk that "
+                    "returns keeps them\n",
                     stderr);
         return CLI_UNAVAILABLE;
     }
@@ -155,7 +227,13 @@ static int remove_all(struct survey *s, bool force, bool yes)
     }
     int rv = cli_confirm_loss(yes, "All hosts delete the image data to which no image refers. "
                                    "`tessera orphans --recover` would make images of it instead.");
-    return rv == CLI_OK ? cli_call(s->cli, "DELETE", "/v1/orphans", NULL, NULL) : rv;
+    if (rv != CLI_OK || (rv = remove_listed(s)) != CLI_OK) {
+        return rv;
+    }
+    print_removed(s);
+    (void)snprintf(path, sizeof(path), "/v1/orphans?hosts=%s",
+                   s->absent.size > 0 ? s->absent.data : "");
+    return cli_call(s->cli, "DELETE", path, NULL, NULL);
 }
 
 /* --- recovering ----------------------------------------------------------------------------- */
@@ -237,19 +315,40 @@ static int recover_all(struct survey *s)
                                                          : CLI_OK;
 }
 
+/* The operator names the data, which may be in the trash and so in no list. */
+static int take_named(struct survey *s)
+{
+    for (int i = 0; i < s->cli->argc; i++) {
+        const char *manifest = s->cli->argv[i];
+        if (strlen(manifest) != 64 || strspn(manifest, "0123456789abcdef") != 64) {
+            (void)fprintf(stderr, "tessera: %s is not a digest of 64 hexadecimal digits\n",
+                          manifest);
+            return CLI_USAGE;
+        }
+        (void)json_object_set_new(
+            s->orphans, manifest,
+            json_pack("{s:s,s:i,s:[]}", "manifest", manifest, "size", -1, "hosts"));
+    }
+    return cli_connect(s->cli);
+}
+
 int cmd_orphans(struct cli *cli)
 {
     bool recovers = cli_flag(cli, "--recover"), removes = cli_flag(cli, "--remove");
     bool force = cli_flag(cli, "--force"), yes = cli_flag(cli, "--yes");
-    if (cli->argc != 0 || (recovers && removes) || (force && !removes)) {
+    if ((cli->argc != 0 && !recovers) || (recovers && removes) || (force && !removes)) {
         return CLI_USAGE;
     }
     struct survey s = {.cli = cli,
                        .rows = json_array(),
                        .unknown = json_array(),
-                       .orphans = recovers ? json_object() : NULL};
-    int rv = cli_connect(cli);
-    rv = rv == CLI_OK ? ask_hosts(&s) : rv;
+                       .orphans = recovers || removes ? json_object() : NULL,
+                       .listings = json_object(),
+                       .recovers = recovers};
+    int rv = cli->argc > 0 ? take_named(&s) : cli_connect(cli);
+    if (rv == CLI_OK && cli->argc == 0) {
+        rv = ask_hosts(&s);
+    }
     if (rv == CLI_OK && recovers) {
         rv = recover_all(&s);
     } else if (rv == CLI_OK && removes) {
@@ -262,5 +361,7 @@ int cmd_orphans(struct cli *cli)
     json_decref(s.rows);
     json_decref(s.unknown);
     json_decref(s.orphans);
+    json_decref(s.listings);
+    buf_free(&s.absent);
     return rv;
 }

@@ -79,13 +79,15 @@ const struct cli_command cli_replica_commands[] = {
     },
     {
         .name = "orphans",
-        .args = "[--recover] [--remove] [--force] [--yes]",
+        .args = "[--recover] [--remove] [--force] [--yes] [DIGEST...]",
         .group = CLI_GROUP_STORAGE,
         .help = "List, recover or delete data that has no image",
-        .details = "A restore leaves orphans if images were uploaded after the backup was made.",
+        .details = "Hosts keep data that their records do not explain, such as images that were "
+                   "uploaded after a restored backup was made. Fragments are chunks and pieces of "
+                   "which no image can be made.",
         .options = CLI_OPTIONS(
-            {"--recover", "Create an image from each orphan"},
-            {"--remove", "Delete the orphans on all hosts"},
+            {"--recover", "Create an image from each orphan, or from the data with these digests"},
+            {"--remove", "Move the orphans of all hosts to the trash"},
             {"--force",
              "With --remove, include hosts that are down; they delete theirs when they return"},
             {"--yes", "Do not ask for confirmation"}),

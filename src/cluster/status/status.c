@@ -7,6 +7,7 @@
 #include "cluster/certificates/certificates.h"
 #include "cluster/disks/disks.h"
 #include "cluster/members/hosts.h"
+#include "cluster/orphans/orphans.h"
 #include "cluster/internal.h"
 #include "cluster/status/outlook.h"
 #include "tessera/base/assert.h"
@@ -200,16 +201,10 @@ static json_t *render_generation(const struct lineage *l)
 }
 
 /* What an operator should know, although nothing is wrong. Notes do not change the health. */
-static json_t *render_notes(struct meta_view *view)
+static json_t *render_notes(struct cluster *c, struct meta_view *view)
 {
-    json_t *notes = json_array(), *keep = NULL;
-    if (meta_dir_get(view, "orphans", "keep", &keep) == 0) {
-        status_warn(notes, "ORPHANS_KEPT",
-                    "since the restore or recovery, hosts keep data that belongs to no image, so "
-                    "deleted images free no space: see `tessera orphans`, and end that with "
-                    "`tessera orphans --remove`");
-    }
-    json_decref(keep);
+    json_t *notes = json_array();
+    orphans_note(c, view, notes);
     return notes;
 }
 
@@ -232,7 +227,7 @@ void status_op(struct cluster_op *op)
             json_set_int(endpoint, "host_id", (int64_t)holder);
             json_set_str(endpoint, "host", name_of(hosts, holder));
         }
-        json_object_set_new(out, "notes", render_notes(view));
+        json_object_set_new(out, "notes", render_notes(c, view));
         meta_view_close(view);
     }
     json_object_set_new(out, "admin_endpoint", endpoint != NULL ? endpoint : json_null());

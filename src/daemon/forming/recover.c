@@ -60,8 +60,7 @@ static int decide(struct daemon *d, const struct consensus_status *st, const cha
         return exit_code_of(rv);
     }
     (void)printf("host %s is the only voter now; start it\n"
-                 "The hosts keep data of images that this log lacks, and of images that you delete "
-                 "from now on,\nuntil you run `tessera orphans --remove`.\n",
+                 "The hosts keep the data of images that this log lacks: see `tessera orphans`.\n",
                  d->files.me.name);
     return 0;
 }

@@ -4,7 +4,8 @@
  *
  * The lowest host that is up is the coordinator. It ends uploads that have expired or whose image
  * is gone, and takes over checks whose host is down. A host drops pieces without an upload only
- * after a read barrier, so that it knows of every upload that began before.
+ * after a read barrier, so that it knows of every upload that began before. If the log has no
+ * ending for it either, the upload belongs to another history, and its pieces stay as orphans.
  *
  * The command that deletes an image has no version. So an upload whose image goes with it is first
  * marked as expired. From then on nobody can continue it, and its image gets no data. */
@@ -15,6 +16,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/meta/directory.h"
+#include "tessera/meta/endings.h"
 #include "tessera/meta/uploads.h"
 
 enum {
@@ -97,20 +99,14 @@ static bool refresh(struct pieces_supervisor *s, struct meta_view *view)
     return s->directory != 0;
 }
 
-/* --- orphaned pieces ------------------------------------------------------------------------- */
+/* --- pieces that are no longer needed -------------------------------------------------------- */
 
-/* Whether the pieces of an upload are no longer needed, because it is over (@u NULL) or complete,
- * or has given its room to others. */
-static bool is_orphan(struct meta_view *view, const struct pieces_upload *u)
+/* Whether an upload needs no pieces, because it has no record (@u NULL), is complete, or has given
+ * its room to others. */
+static bool needs_no_pieces(const struct pieces_upload *u)
 {
-    json_t *keep = NULL;
-    if (u != NULL) {
-        return u->state == PIECES_COMPLETE || (u->state < PIECES_UNKNOWN && u->dropped_at != 0);
-    }
-    /* After a restore or a recovery, an unknown upload may be newer than the records. */
-    int rv = meta_dir_get(view, "orphans", "keep", &keep);
-    json_decref(keep);
-    return rv == TSR_ENOENT;
+    return u == NULL || u->state == PIECES_COMPLETE ||
+           (u->state < PIECES_UNKNOWN && u->dropped_at != 0);
 }
 
 static void on_dropped(struct chunk_pieces_drop *req, int status)
@@ -132,7 +128,9 @@ static void on_barrier(struct meta_barrier *barrier, int status)
     if (status == 0 && s->close_cb == NULL && meta_view_open(s->ctx->meta, &view) == 0) {
         struct pieces_upload u;
         int rv = pieces_get(view, s->orphan, &u);
-        s->dropping = (rv == 0 || rv == TSR_ENOENT) && is_orphan(view, rv == 0 ? &u : NULL);
+        int ended = rv == TSR_ENOENT ? endings_of_upload(view, s->orphan) : rv;
+        s->dropping = (ended == 0 || ended == TSR_ENOENT) && needs_no_pieces(rv == 0 ? &u : NULL);
+        s->drop.stray = ended == TSR_ENOENT;
         pieces_release(&u);
     }
     meta_view_close(view);
@@ -142,14 +140,14 @@ static void on_barrier(struct meta_barrier *barrier, int status)
     maybe_closed(s);
 }
 
-static void collect_orphans(struct pieces_supervisor *s, struct meta_view *view)
+static void drop_unneeded(struct pieces_supervisor *s)
 {
     uint8_t key[SESSION_ID_SIZE] = {0};
     struct chunks *chunks = s->ctx->replica->chunks;
     while (chunks != NULL && !s->dropping && chunk_piece_next(chunks, key) == 0) {
         uuid_format(key, s->orphan);
         const struct tracked_upload *t = map_get(&s->uploads, s->orphan, UUID_TEXT);
-        if (is_orphan(view, t != NULL ? &t->upload : NULL)) {
+        if (needs_no_pieces(t != NULL ? &t->upload : NULL)) {
             s->dropping = true;
             s->drop = (struct chunk_pieces_drop){.loop = s->ctx->loop, .cb = on_dropped, .arg = s};
             memcpy(s->drop.upload, key, SESSION_ID_SIZE);
@@ -312,7 +310,7 @@ static void on_round(struct timer *timer)
     s->round_us = now;
     if (meta_view_open(s->ctx->meta, &view) == 0 && refresh(s, view)) {
         visit_uploads(s, view);
-        collect_orphans(s, view);
+        drop_unneeded(s);
     }
     meta_view_close(view);
     timer_start(&s->timer, ROUND_MS);

@@ -6,6 +6,7 @@
 #include "image/upload/pipeline_private.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/str.h"
+#include "tessera/chunk/claims.h"
 #include "tessera/replica/one_digest.h"
 #include "tessera/replica/spares.h"
 
@@ -359,6 +360,9 @@ struct pipeline *pipeline_new(struct image_ctx *ctx, const struct pipeline_optio
         memcpy(p->session, options->session, SESSION_ID_SIZE);
     } else {
         pipeline_session_id(ctx, p->session);
+    }
+    if (options->data == PIPELINE_PIECE) {
+        claims_mark_piece_session(p->session);
     }
     hex_encode(p->session, SESSION_ID_SIZE, p->session_hex);
     return p;

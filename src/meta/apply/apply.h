@@ -63,12 +63,19 @@ bool field_text_ok(const char *text, bool empty_ok, size_t max);
 int apply_image_store(struct apply *a, const json_t *old, json_t *next);
 /* Increases the version, and also sets updated_at if the change is @visible to users. */
 void apply_image_touch(struct apply *a, json_t *image, bool visible);
+/* Whether @image, which may be NULL, is `active` or `deactivated`. */
+bool apply_image_is_active(const json_t *image);
 /* All members of an image. apply/member.c */
 int apply_members(struct apply *a, const char *image_id, json_t **array_out);
 bool apply_location_ok(const json_t *location); /* {"url", "metadata"} */
 
 /* The image is being deleted. Notes its place in listings. deleted.c */
 void deleted_note(struct apply *a, const json_t *image, const json_t *members);
+
+/* An image changes from @old to @next, of which either may be NULL; the record of an upload in
+ * pieces is deleted. These note what ends by that. endings.c */
+void endings_note_image(struct apply *a, const json_t *old, const json_t *next);
+void endings_note_upload(struct apply *a, const char *upload_id);
 
 /* The life of an image's data. apply/data.c */
 /* whether this session runs on the image now */

@@ -85,6 +85,9 @@ static void dir_store(struct apply *a, const char *kind, const char *id, const j
     struct key key, name;
     if (strcmp(kind, "upload") == 0) {
         uploads_set(a, id, old, value);
+        if (value == NULL) {
+            endings_note_upload(a, id);
+        }
     }
     if (old != NULL && name_key(&name, kind, old)) {
         writeset_del(&a->w, DB_DIR_NAME, key_val(&name));

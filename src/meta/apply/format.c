@@ -1,15 +1,7 @@
 /* The disk format of an image that has its data already: for one that was declared `raw` and is
  * something else. Who sends the command has looked at the data. Hosts of the first release do not
  * know it: cluster/formats.c sees to it that there is none when it is sent. */
-#include <string.h>
-
 #include "meta/apply/apply.h"
-
-static bool has_data(const json_t *image)
-{
-    const char *status = json_str_or(image, "status", "");
-    return strcmp(status, "active") == 0 || strcmp(status, "deactivated") == 0;
-}
 
 int apply_image_format(struct apply *a, const json_t *cmd)
 {
@@ -21,7 +13,7 @@ int apply_image_format(struct apply *a, const json_t *cmd)
         return apply_refuse(a, TSR_EINVAL, "Invalid disk format.");
     }
     int rv = apply_image(a, json_str(cmd, "id"), &old);
-    if (rv == 0 && !has_data(old)) {
+    if (rv == 0 && !apply_image_is_active(old)) {
         rv = apply_refuse(a, TSR_ECONFLICT, "The image has no data yet.");
     }
     json_t *next = rv == 0 ? apply_copy(a, old) : NULL;

@@ -11,6 +11,12 @@
 
 /* --- storing -------------------------------------------------------------------------------- */
 
+bool apply_image_is_active(const json_t *image)
+{
+    const char *status = json_str_or(image, "status", "");
+    return strcmp(status, "active") == 0 || strcmp(status, "deactivated") == 0;
+}
+
 static void note_manifest(struct apply *a, const json_t *image)
 {
     const char *hex = json_str(image, "manifest");
@@ -27,7 +33,8 @@ static void note_manifest(struct apply *a, const json_t *image)
 static void note_data(struct apply *a, const json_t *old, const json_t *next)
 {
     static const char *const fields[] = {"manifest", "placement", "replicas"};
-    bool same = old != NULL && next != NULL;
+    bool same =
+        old != NULL && next != NULL && apply_image_is_active(old) == apply_image_is_active(next);
     for (size_t i = 0; i < array_len(fields) && same; i++) {
         same = json_equal(json_object_get(old, fields[i]), json_object_get(next, fields[i])) != 0;
     }
@@ -75,6 +82,7 @@ int apply_image_store(struct apply *a, const json_t *old, json_t *next)
     }
     index_change(&a->w, &before, &after);
     note_data(a, old, next);
+    endings_note_image(a, old, next);
     return 0;
 }
 

@@ -255,6 +255,12 @@ static void digest_effect(struct digest *digest, const struct write *i)
     }
 }
 
+static bool is_in_digest(const struct write *write)
+{
+    const uint8_t *key = write->key.data;
+    return write->db < DB_OWN_FIRST && !(write->db == DB_TOMBSTONE && key[0] == ENDING_KEY_MARK);
+}
+
 int writeset_flush(struct writeset *w, struct digest *digest)
 {
     for (size_t n = 0; n < w->count && w->error == 0; n++) {
@@ -265,7 +271,7 @@ int writeset_flush(struct writeset *w, struct digest *digest)
         if (rv != 0 && !(i->del && rv == TSR_ENOENT)) {
             return fail(w, rv);
         }
-        if (i->db < DB_OWN_FIRST) {
+        if (is_in_digest(i)) {
             digest_effect(digest, i);
         }
     }

@@ -176,7 +176,7 @@ static void tell_rebalance(const struct event_change *c)
 
 static void tell_orphans(const struct event_change *c)
 {
-    if (c->next == NULL) {
+    if (strcmp(c->id, c->next == NULL ? "keep" : "removed") == 0) {
         event_tell(c, "orphans.removed", &cluster_object,
                    "The hosts were told to delete orphaned data.");
     }

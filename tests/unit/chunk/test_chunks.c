@@ -342,7 +342,8 @@ static void a_lost_index_is_rebuilt_from_the_files(void **state)
     check_ok(kv_mem_open(chunk_index_database_count, &e.kv));
     e.kv->ops = &e.kv_ops;
     env_open(&e);
-    check_int(env_collect(&e), 1); /* 4 */
+    check_int(env_collect(&e), 0); /* nothing explains 4 any more */
+    check_int(stats().orphan_count, 1);
     check_ok(env_manifest_drop(&e, &a));
     check_int(env_collect(&e), 1); /* 1 */
     check_ok(env_get(&e, 2));

@@ -273,10 +273,6 @@ static void check_nothing_left(uint64_t seed)
     for (unsigned s = 1; s <= sessions; s++) {
         check_ok(over[s] ? 0 : env_session_end(&e, s));
     }
-    /* A power cut may keep a drop's change of the disk and lose its mark in the index. */
-    struct chunk_session_end rescue = {0};
-    memcpy(rescue.session, chunk_rescue_session, SESSION_ID_SIZE);
-    check_ok(wait_call(&e, chunk_session_end, &rescue));
     check_ok(wait_call(&e, chunk_manifest_list, &list));
     for (size_t i = 0; i < list.count; i++) {
         check_ok(env_manifest_drop(&e, &list.ids[i]));

@@ -2,6 +2,7 @@
  * its file and whichever call asks. */
 #include "chunk/chunks.h"
 #include "one_host.h"
+#include "tessera/chunk/orphans.h"
 #include "tessera/chunk/verify.h"
 
 static const unsigned old_image[] = {1, 2}, new_image[] = {1, 3};
@@ -240,7 +241,7 @@ static void a_read_error_that_passes_costs_nothing(void **state)
     }
 }
 
-static void the_chunks_of_a_lost_manifest_wait_for_the_replicator(void **state)
+static void the_chunks_of_a_lost_manifest_are_orphans(void **state)
 {
     (void)state;
     for (unsigned removed = 0; removed < 2; removed++) {
@@ -258,9 +259,15 @@ static void the_chunks_of_a_lost_manifest_wait_for_the_replicator(void **state)
         restart();
         restart();
         check_int(env_collect(&e), 0);
-        struct chunk_session_end req = {0};
-        memcpy(req.session, chunk_rescue_session, SESSION_ID_SIZE);
-        check_ok(wait_call(&e, chunk_session_end, &req));
+        check_ok(env_put(&e, 2, 1)); /* an upload with the same bytes, which fails */
+        check_ok(env_session_end(&e, 2));
+        check_int(env_collect(&e), 0);
+        struct chunk_orphans_list list = {0};
+        check_ok(wait_call(&e, chunk_orphans_list, &list));
+        check_int(list.count, 2);
+        struct chunk_orphans_remove remove = {.chunks = list.ids, .chunk_count = list.count};
+        check_ok(wait_call(&e, chunk_orphans_remove, &remove));
+        free(list.ids);
         check_int(env_collect(&e), 2);
         host_end(NULL);
     }
@@ -274,4 +281,4 @@ TEST_MAIN(cmocka_unit_test(a_quick_check_notices_all_but_rot),
           CASE(with_verify_always_a_seal_trusts_only_its_own_session),
           cmocka_unit_test(a_read_error_that_passes_costs_nothing),
           CASE(a_good_file_never_goes_to_the_quarantine),
-          cmocka_unit_test(the_chunks_of_a_lost_manifest_wait_for_the_replicator))
+          cmocka_unit_test(the_chunks_of_a_lost_manifest_are_orphans))

@@ -9,7 +9,9 @@
 #include "played_pair.h"
 #include "repair/lost.h"
 #include "sim_loop.h"
+#include "tessera/chunk/claims.h"
 #include "tessera/chunk/disks.h"
+#include "tessera/chunk/orphans.h"
 #include "tessera/chunk/verify.h"
 #include "tessera/chunk/pieces.h"
 #include "tessera/repair/scrubber.h"
@@ -77,6 +79,8 @@ static struct service {
     uint64_t repair_rate;
     struct chunk_id lost[REPLICATOR_LOST_MAX];
     uint64_t lost_count;
+    size_t orphans_removed; /* so far, and for which time at last */
+    int64_t orphans_before_us;
     /* leadership is handed over */
     uint64_t transfer_to;
     unsigned transfers;
@@ -396,6 +400,31 @@ size_t replicator_incomplete(const struct replicator *r,
     (void)r;
     (void)names;
     return 0;
+}
+
+/* No manifest has a claim, so each one without an image is an orphan. */
+int claims_read(struct chunks *chunks, const struct chunk_id *manifest, struct chunk_claim **out,
+                size_t *count_out)
+{
+    (void)chunks;
+    (void)manifest;
+    *out = NULL;
+    *count_out = 0;
+    return 0;
+}
+
+void chunk_orphans_list(struct chunks *chunks, struct chunk_orphans_list *req)
+{
+    (void)chunks;
+    req->cb(req, 0);
+}
+
+void chunk_orphans_remove(struct chunks *chunks, struct chunk_orphans_remove *req)
+{
+    (void)chunks;
+    w.orphans_removed += req->manifest_count;
+    w.orphans_before_us = req->written_before_us;
+    req->cb(req, 0);
 }
 
 /* What operators ask of the data itself: only test_scrub_calls.c plays that. */

@@ -310,11 +310,19 @@ static void kept_orphans_are_a_note_and_no_warning(void **state)
 {
     (void)state;
     service_open(3, 3);
-    check_ok(run(&w.s, "{'op':'dir.put','kind':'orphans','id':'keep','value':{}}"));
+    w.hosts[2].told = json_pack("{s:i}", "orphans", 1);
+    passes(2000);
     (void)warning("");
     check_str(json_str(json_array_get(json_arr(last.result, "notes"), 0), "code"), "ORPHANS_KEPT");
     check_str(json_str(last.result, "health"), "OK");
-    ask("orphans.remove", "{}");
+    json_object_clear(w.hosts[2].told);
+    passes(2000);
+    (void)warning("");
+    check_int(json_array_size(json_arr(last.result, "notes")), 0);
+    check_ok(run(&w.s, "{'op':'dir.put','kind':'orphans','id':'keep','value':{}}"));
+    (void)warning(""); /* the played hosts are of an older version */
+    check_int(json_array_size(json_arr(last.result, "notes")), 1);
+    ask("orphans.remove", "{'hosts':[]}");
     check_ok(answered(1000));
     (void)warning("");
     check_int(json_array_size(json_arr(last.result, "notes")), 0);

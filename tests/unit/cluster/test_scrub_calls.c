@@ -310,7 +310,7 @@ static void data_of_no_image_is_counted_and_given_up(void **state)
     }
     check_ok(run(&w.s, "{'op':'dir.put','kind':'orphans','id':'keep','value':{}}"));
     for (unsigned i = 0; i < 2; i++) { /* also when nothing is kept any more */
-        ask("orphans.remove", "{}");
+        ask("orphans.remove", "{'hosts':[2]}");
         check_ok(answered(1000));
         struct meta_view *v = view(&w.s);
         json_t *entry = NULL;
@@ -322,6 +322,45 @@ static void data_of_no_image_is_counted_and_given_up(void **state)
     check_code(answered(20000), TSR_ENOQUORUM);
     ask("scrub.start", "{}");
     check_code(answered(20000), TSR_ENOQUORUM);
+    service_close();
+}
+
+static void only_what_was_listed_is_removed(void **state)
+{
+    (void)state;
+    char listing[65];
+    begin();
+    disk.stored = 3;
+    ask("orphans.list", "{'host':1}");
+    check_ok(answered(1000));
+    snprintf(listing, sizeof(listing), "%s", json_str(last.result, "listing"));
+    disk.stored = 4; /* a disk was mounted */
+    ask("orphans.remove_listed", "{'host':1,'listing':'%s'}", listing);
+    check_code(answered(1000), TSR_ECONFLICT);
+    disk.stored = 3;
+    w.no_majority = true;
+    ask("orphans.remove_listed", "{'host':1,'listing':'%s'}", listing);
+    check_code(answered(20000), TSR_EUNAVAILABLE);
+    check_int(w.orphans_removed, 0);
+    w.no_majority = false;
+    ask("orphans.remove_listed", "{'host':1,'listing':'%s'}", listing);
+    check_ok(answered(1000));
+    check_int(w.orphans_removed, 3);
+    service_close();
+}
+
+static void an_order_is_followed_once_and_only_for_older_files(void **state)
+{
+    (void)state;
+    begin();
+    disk.stored = 3;
+    check_ok(run(&w.s, "{'op':'dir.put','kind':'orphans','id':'host-2','value':{'at':5}}"));
+    passes(20000);
+    check_int(w.orphans_removed, 0);
+    check_ok(run(&w.s, "{'op':'dir.put','kind':'orphans','id':'host-1','value':{'at':7}}"));
+    passes(20000);
+    check_int(w.orphans_removed, 3);
+    check_int(w.orphans_before_us, 7);
     service_close();
 }
 
@@ -448,6 +487,8 @@ TEST_MAIN(cmocka_unit_test(a_replica_is_checked_chunk_by_chunk),
           cmocka_unit_test(other_hosts_are_asked_for_their_data),
           cmocka_unit_test(a_host_answers_for_itself_only),
           cmocka_unit_test(data_of_no_image_is_counted_and_given_up),
+          cmocka_unit_test(only_what_was_listed_is_removed),
+          cmocka_unit_test(an_order_is_followed_once_and_only_for_older_files),
           cmocka_unit_test(a_status_has_the_passes_of_the_scrubber),
           cmocka_unit_test(older_hosts_are_never_sent_a_format),
           cmocka_unit_test(near_and_living_hosts_are_read_first))

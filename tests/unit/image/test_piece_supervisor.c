@@ -3,6 +3,7 @@
 #include "json_text.h"
 #include "site.h"
 #include "tessera/meta/usage.h"
+#include "tessera/repair/reason.h"
 
 static void dropped(struct chunk_pieces_drop *req, int status)
 {
@@ -128,24 +129,45 @@ static void entries_that_nobody_can_go_on_with_end(void **state)
     }
 }
 
-/* It counts there, and its users can go on with it or give it up. */
-/* After a restore or a recovery, the upload may be newer than the records. */
-static void pieces_without_an_entry_stay_while_orphans_are_kept(void **state)
+static enum fate fate_of(const struct chunk_id *manifest)
+{
+    struct meta_view *view;
+    struct reason reason;
+    check_ok(meta_view_open(s.w.meta, &view));
+    check_ok(reason_find(s.w.c.envs[1].chunks, view, manifest, &reason));
+    meta_view_close(view);
+    reason_free(&reason);
+    return reason.fate;
+}
+
+/* After a restore or a recovery, an upload may be newer than the records. */
+static void pieces_of_an_unknown_upload_become_orphans(void **state)
 {
     (void)state;
     struct upload_ids u = {0};
-    start(&u, PIECE);
-    check_ok(put(1, &u, 0, 1));
-    world_submit(&s.w, "{\"op\":\"dir.put\",\"kind\":\"orphans\",\"id\":\"keep\",\"value\":{}}");
-    change_entry(&u, "{\"expires_at\":1}");
-    virtual_sleep(&s.w.c.v, 5000);
-    check(!entry_exists(&u));
-    check_int(kept(), 2);
-    world_submit(&s.w, "{\"op\":\"dir.delete\",\"kind\":\"orphans\",\"id\":\"keep\"}");
-    virtual_sleep(&s.w.c.v, 5000);
-    check_int(kept(), 0);
+    struct chunk_piece *pieces;
+    struct chunk_piece_keep keep = {.upload = "of the future"};
+    uint8_t upload[SESSION_ID_SIZE] = {0};
+    size_t count;
+    for (unsigned unknown = 0; unknown < 2; unknown++) {
+        start(&u, PIECE);
+        check_ok(put(1, &u, 0, 1 + unknown));
+        memset(upload, 0, sizeof(upload));
+        check_ok(chunk_piece_next(s.w.c.envs[1].chunks, upload));
+        check_ok(chunk_pieces(s.w.c.envs[1].chunks, upload, &pieces, &count));
+        check_int(fate_of(&pieces[0].manifest), FATE_IN_USE);
+        keep.piece = &pieces[0];
+        check_ok(unknown ? wait_call(&s.w.c.envs[1], chunk_piece_keep, &keep) : 0);
+        change_entry(&u, "{\"expires_at\":1}");
+        virtual_sleep(&s.w.c.v, 5000);
+        check(!entry_exists(&u));
+        check_int(kept(), 0);
+        check_int(fate_of(&pieces[0].manifest), unknown ? FATE_STRAY_PIECE : FATE_ENDED);
+        free(pieces);
+    }
 }
 
+/* It counts there, and its users can go on with it or give it up. */
 static void an_upload_follows_its_image_to_another_project(void **state)
 {
     (void)state;
@@ -441,7 +463,7 @@ static void a_host_that_has_stopped_deletes_nothing(void **state)
 TEST_MAIN(CASE(pieces_that_no_host_has_any_more_are_asked_for_again),
           CASE(uploads_are_read_again_only_if_they_have_changed),
           CASE(entries_that_nobody_can_go_on_with_end),
-          CASE(pieces_without_an_entry_stay_while_orphans_are_kept),
+          CASE(pieces_of_an_unknown_upload_become_orphans),
           CASE(pieces_that_are_away_for_a_moment_twice_are_not_lost),
           CASE(a_host_that_has_stopped_deletes_nothing),
           CASE(an_upload_follows_its_image_to_another_project),

@@ -122,6 +122,16 @@ static inline const char *image_id(unsigned n)
     return id;
 }
 
+/* The id of a session that is all bytes @n. */
+static inline const char *session_text(unsigned n)
+{
+    static char hex[2 * SESSION_ID_SIZE + 1];
+    uint8_t id[SESSION_ID_SIZE];
+    memset(id, (int)n, sizeof(id));
+    hex_encode(id, sizeof(id), hex);
+    return hex;
+}
+
 /* Image @n, stored on @hosts and placed on @placement, such as "[1,2]". */
 static inline struct chunk_id stored(unsigned n, const uint64_t *hosts, size_t count,
                                      const char *placement)
@@ -139,12 +149,13 @@ static inline struct chunk_id stored(unsigned n, const uint64_t *hosts, size_t c
     check_ok(enters("{'op':'image.create','image':{'id':'%s','owner':'p1','disk_format':'raw',"
                     "'container_format':'bare'}}",
                     image_id(n)));
-    check_ok(enters("{'op':'image.saving','id':'%s','session':'s','host':1,'kind':'upload'}",
-                    image_id(n)));
-    check_ok(enters("{'op':'image.activate','id':'%s','session':'s','manifest':'%s','size':%d,"
+    check_ok(enters("{'op':'image.saving','id':'%s','session':'%s','host':1,'kind':'upload'}",
+                    image_id(n), session_text(100 + n)));
+    check_ok(enters("{'op':'image.activate','id':'%s','session':'%s','manifest':'%s','size':%d,"
                     "'virtual_size':null,'checksum':'%.32s','os_hash_algo':'sha512',"
                     "'os_hash_value':'%s','replicas':%s,'placement':%s,'write_replicas':1}",
-                    image_id(n), hex, IMAGE_SIZE, hash, hash, replicas, placement));
+                    image_id(n), session_text(100 + n), hex, IMAGE_SIZE, hash, hash, replicas,
+                    placement));
     return id;
 }
 
@@ -174,6 +185,17 @@ static inline bool is_whole(unsigned host, const struct chunk_id *id, unsigned n
 
 /* --- life ----------------------------------------------------------------------------------- */
 
+static inline void add_hosts(void)
+{
+    for (unsigned i = 1; i <= HOSTS; i++) {
+        check_ok(enters("{'op':'host.add','name':'host%u','zone':'z','roles':['image','voter'],"
+                        "'api_url':'https://h%u:9292','peer_address':'h%u:9293',"
+                        "'raft_address':'h%u:9294','version':'1'}",
+                        i, i, i, i));
+        check_ok(enters("{'op':'host.state','id':%u,'state':'up'}", i));
+    }
+}
+
 static inline int setup(void **state)
 {
     struct kv *kv;
@@ -185,13 +207,7 @@ static inline int setup(void **state)
     check_ok(meta_open(kv, &w.meta, &err));
     w.quorum = true;
     meta_attach(w.meta, (struct consensus *)(void *)&w, &w.c.v.loop);
-    for (unsigned i = 1; i <= HOSTS; i++) {
-        check_ok(enters("{'op':'host.add','name':'host%u','zone':'z','roles':['image','voter'],"
-                        "'api_url':'https://h%u:9292','peer_address':'h%u:9293',"
-                        "'raft_address':'h%u:9294','version':'1'}",
-                        i, i, i, i));
-        check_ok(enters("{'op':'host.state','id':%u,'state':'up'}", i));
-    }
+    add_hosts();
     return 0;
 }
 

@@ -126,12 +126,12 @@ static inline const char *image_id(unsigned n)
     return id;
 }
 
-/* Of an upload whose session is all bytes @n. */
+/* Of the upload of image @n, as cluster_store makes it. */
 static inline const char *session_text(unsigned n)
 {
     static char hex[2 * SESSION_ID_SIZE + 1];
     uint8_t id[SESSION_ID_SIZE];
-    memset(id, (int)n, sizeof id);
+    memset(id, (int)(100 + n), sizeof id);
     hex_encode(id, sizeof id, hex);
     return hex;
 }

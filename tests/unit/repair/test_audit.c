@@ -39,7 +39,9 @@ static void a_surplus_replica_that_is_gone_is_reported(void **state)
             check_code(env_manifest_get(&w.c.envs[3], &id), TSR_ECORRUPT);
             virtual_sleep(&w.c.v, 3000);
         }
-        check(!is_present(1, 3) && is_present(1, 2));
+        check(is_present(1, 2));
+        /* If only the manifest is gone, it is fetched again, because the image needs a replica. */
+        check(how == 0 ? !is_present(1, 3) : is_present(1, 3) && is_whole(3, &id, 1));
         teardown(NULL);
         setup(NULL);
     }
@@ -159,7 +161,7 @@ static void after_a_restore_a_replica_is_reported_once_the_image_needs_it(void *
         char hex[65];
         struct chunk_id id = stored(1, both, 2, "[1]");
         hex_encode(id.bytes, 32, hex);
-        check_ok(enters("{'op':'dir.put','kind':'orphans','id':'keep','value':{}}"));
+        sim_peers_down(w.c.peers, 1, true); /* it cannot verify its replica, so this one stays */
         check_ok(enters("{'op':'image.replica','manifest':'%s','host':3,'state':'missing'}", hex));
         if (how > 0) {
             starts(3);

@@ -122,7 +122,7 @@ static void a_replicator_with_all_images_rests(void **state)
 {
     (void)state;
     struct kv_ops counting = *fake.meta->kv->ops;
-    enum { FEW = 2, MANY = 20, ROUNDS = 9 * 6, LOOKS = 2 };
+    enum { FEW = 2, MANY = 20, ROUNDS = 9 * 6, LOOKS = 2, LOOKS_OF_A_PASS = 5 };
     unsigned counts[2], n = 0;
     fake_ops = fake.meta->kv->ops;
     counting.cursor_open = scan_counted;
@@ -143,7 +143,7 @@ static void a_replicator_with_all_images_rests(void **state)
         stop(3);
     }
     fake.meta->kv->ops = fake_ops;
-    check(counts[1] - counts[0] <= (MANY - FEW) * (ROUNDS + 1) * LOOKS);
+    check(counts[1] - counts[0] <= (MANY - FEW) * (ROUNDS * LOOKS + LOOKS_OF_A_PASS));
 }
 
 #define CASE(f) cmocka_unit_test_setup_teardown(f, setup, teardown)

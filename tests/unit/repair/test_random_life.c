@@ -130,11 +130,12 @@ static void activate(unsigned n, const struct replica_result *result)
         check(is_here((unsigned)result->sealed[i], image));
     }
     hex_encode(image->id.bytes, 32, hex);
-    check_ok(enters("{'op':'image.activate','id':'%s','session':'s','manifest':'%s','size':%llu,"
+    check_ok(enters("{'op':'image.activate','id':'%s','session':'%s','manifest':'%s','size':%llu,"
                     "'virtual_size':null,'checksum':'%s','os_hash_algo':'sha512',"
                     "'os_hash_value':'%s','replicas':%s,'placement':%s,'write_replicas':1}",
-                    image_id(names[n]), hex, (unsigned long long)image->size, result->checksum,
-                    result->sha512, list_of(sealed), list_of(image->placement)));
+                    image_id(names[n]), session_text(next_image), hex,
+                    (unsigned long long)image->size, result->checksum, result->sha512,
+                    list_of(sealed), list_of(image->placement)));
     image->there = true;
 }
 
@@ -156,8 +157,8 @@ static void upload(unsigned n)
     check_ok(enters("{'op':'image.create','image':{'id':'%s','owner':'p1','disk_format':'raw',"
                     "'container_format':'bare'}}",
                     image_id(names[n])));
-    check_ok(enters("{'op':'image.saving','id':'%s','session':'s','host':1,'kind':'upload'}",
-                    image_id(names[n])));
+    check_ok(enters("{'op':'image.saving','id':'%s','session':'%s','host':1,'kind':'upload'}",
+                    image_id(names[n]), session_text(next_image)));
     unsigned by = (unsigned)hosts[draw((unsigned)count)];
     upload_open(&u, &w.c, by, next_image, image->content, image->size, hosts, count, 1);
     while (upload_step(&u, by)) {

@@ -342,7 +342,7 @@ static void a_sealed_upload_that_is_not_active_yet_is_kept(void **state)
     start(1);
     start(2);
     saving(1);
-    upload_open(&u, &c, 1, 1, 1, image_size, two, 2, 2);
+    upload_open(&u, &c, 1, 101, 1, image_size, two, 2, 2);
     while (upload_step(&u, 1)) {
     }
     check_ok(upload_finish(&u));
@@ -370,7 +370,7 @@ static void a_sealed_upload_that_comes_to_nothing_is_dropped_soon(void **state)
     start(2);
     virtual_sleep(&c.v, 1000);
     saving(1);
-    upload_open(&u, &c, 1, 1, 1, image_size, two, 2, 2);
+    upload_open(&u, &c, 1, 101, 1, image_size, two, 2, 2);
     while (upload_step(&u, 1)) {
     }
     check_ok(upload_finish(&u));
@@ -792,7 +792,7 @@ static uint64_t chunks_on(unsigned host)
 static void half_an_upload(struct upload *u)
 {
     saving(1);
-    upload_open(u, &c, 1, 1, 1, image_size, two, 2, 2);
+    upload_open(u, &c, 1, 101, 1, image_size, two, 2, 2);
     while (u->at < image_size / 2) {
         check(upload_step(u, 1));
     }

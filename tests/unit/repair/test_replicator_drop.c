@@ -219,26 +219,14 @@ static void a_record_that_cannot_be_read_only_delays_it(void **state)
     }
 }
 
-/* After a restore; the next look at everything would be ten minutes later. */
-static void what_no_image_has_stays_until_the_operator_lets_it_go(void **state)
+/* Older hosts keep all unused data while the directory has this entry. */
+static void the_entry_for_older_hosts_keeps_nothing(void **state)
 {
     (void)state;
     open_library();
     check_ok(enters("{'op':'dir.put','kind':'orphans','id':'keep','value':{'at':1}}"));
     check_ok(enters("{'op':'image.delete','id':'%s'}", image_id(1)));
-    struct chunk_id other = stored(2, three, 3, "[1,2]"); /* has an image, but not here */
-    struct chunk_id unrecorded = stored(3, three, 3, "[1,2]");
-    char hex[65];
-    hex_encode(unrecorded.bytes, 32, hex);
-    check_ok(enters("{'op':'image.replica','manifest':'%s','host':3,'state':'missing'}", hex));
     starts(3);
-    virtual_sleep(&w.c.v, 20 * 60 * 1000);
-    check(is_whole(3, &id, 1) && is_whole(3, &unrecorded, 3));
-    check_code(env_manifest_has(&w.c.envs[3], &other), TSR_ENOENT);
-    check_ok(enters("{'op':'dir.put','kind':'project','id':'p9','value':{'name':'p9'}}"));
-    virtual_sleep(&w.c.v, 60 * 1000);
-    check(is_whole(3, &id, 1));
-    check_ok(enters("{'op':'dir.delete','kind':'orphans','id':'keep'}"));
     virtual_sleep(&w.c.v, 60 * 1000);
     check_code(env_manifest_has(&w.c.envs[3], &id), TSR_ENOENT);
 }
@@ -250,4 +238,4 @@ TEST_MAIN(with(a_replica_too_many_is_told_and_dropped),
           with(none_is_dropped_when_it_is_wanted_here_again),
           with(none_is_dropped_that_a_new_image_needs), with(a_call_that_fails_only_delays_it),
           with(a_record_that_cannot_be_read_only_delays_it),
-          with(what_no_image_has_stays_until_the_operator_lets_it_go))
+          with(the_entry_for_older_hosts_keeps_nothing))

@@ -67,7 +67,7 @@ static void begin(unsigned n, const char *kind, struct upload *u)
             image_id(n));
     command("{'op':'image.saving','id':'%s','session':'%s','host':1,'kind':'%s'}", image_id(n),
             session_text(n), kind);
-    upload_open(u, &c, 1, n, n, image_size, two, 2, 2);
+    upload_open(u, &c, 1, 100 + n, n, image_size, two, 2, 2);
     while (u->at < image_size / 2) {
         check(upload_step(u, 1));
     }

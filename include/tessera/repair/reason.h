@@ -1,0 +1,53 @@
+/* Why a manifest is stored on this host, or why it may go
+ * (docs/adr/0016-deleting-needs-a-reason.md).
+ *
+ * This compares the manifest's claims (chunk/claims.h) with the records and the endings
+ * (meta/endings.h), and changes nothing. A store that is behind makes data look like an orphan, but
+ * never like data that has ended. Thread: any that may read stores. */
+#ifndef TESSERA_REPAIR_REASON_H
+#define TESSERA_REPAIR_REASON_H
+
+#include "tessera/base/buf.h"
+#include "tessera/base/map.h"
+#include "tessera/chunk.h"
+#include "tessera/meta.h"
+
+/* If a manifest has several claims, the first of these fates that one of them has is its own. */
+enum fate {
+    FATE_IN_USE,      /* an image or an upload in pieces has it */
+    FATE_PENDING,     /* the upload that sealed it is not decided yet */
+    FATE_ORPHAN,      /* the log does not explain it */
+    FATE_STRAY_PIECE, /* the same, and it is only a part of some image's data */
+    FATE_DELETED,     /* a user has deleted its image */
+    FATE_REMOVED,     /* an operator has removed it as an orphan */
+    FATE_ENDED,       /* it was staged data, a piece, or a write that was never acknowledged */
+};
+static inline bool fate_is_orphan(enum fate fate)
+{
+    return fate == FATE_ORPHAN || fate == FATE_STRAY_PIECE;
+}
+static inline bool fate_is_reason_to_delete(enum fate fate)
+{
+    return fate >= FATE_DELETED;
+}
+
+struct reason {
+    enum fate fate;
+    /* Arrays of struct chunk_claim: the change after which the claims name the present images. */
+    struct buf removed, added;
+};
+/* After 0 the caller frees @out. */
+int reason_find(struct chunks *chunks, struct meta_view *view, const struct chunk_id *manifest,
+                struct reason *out);
+void reason_free(struct reason *reason);
+
+/* The claim of @image, of which `id` and `status` are read, as it is at @index of the log. */
+struct chunk_claim reason_claim_of(const json_t *image, uint64_t index);
+/* Adds the sessions of all images that receive data to @out, by their ids as text. */
+int reason_open_sessions(struct meta_view *view, struct map *out);
+/* The id of the image that `orphans --recover` makes of @manifest. Such an image takes over the
+ * claims that the log does not explain, so its deletion frees the data. */
+void reason_recovered_id(struct meta_view *view, const struct chunk_id *manifest,
+                         char out[UUID_TEXT + 1]);
+
+#endif

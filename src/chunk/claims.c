@@ -1,0 +1,225 @@
+/* A claim is a row of the index: manifest, kind, name -> index of the log. */
+#include "tessera/chunk/claims.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "chunk/chunks.h"
+#include "tessera/base/buf.h"
+
+enum { KEY_HEAD = sizeof(struct chunk_id) + 1, KEY_MAX = KEY_HEAD + CHUNK_CLAIM_NAME };
+
+static const uint8_t piece_mark[4] = {'p', 'i', 'e', 'c'};
+
+static struct kv_val key_of(const struct chunk_id *manifest, const struct chunk_claim *claim,
+                            uint8_t key[KEY_MAX])
+{
+    size_t size = strnlen(claim->name, CHUNK_CLAIM_NAME);
+    memcpy(key, manifest->bytes, sizeof(manifest->bytes));
+    key[KEY_HEAD - 1] = (uint8_t)claim->kind;
+    memcpy(key + KEY_HEAD, claim->name, size);
+    return kv_val_of(key, KEY_HEAD + size);
+}
+
+/* --- rows ----------------------------------------------------------------------------------- */
+
+int claims_add(struct index *ix, const struct chunk_id *manifest, const struct chunk_claim *claim)
+{
+    uint8_t key[KEY_MAX];
+    tsr_assert(claim->kind != CLAIM_NONE);
+    return kv_put(ix->kv, ix->txn, DB_CLAIM, key_of(manifest, claim, key),
+                  kv_val_of(&claim->index, sizeof(claim->index)));
+}
+
+static int remove_claim(struct index *ix, const struct chunk_id *manifest,
+                        const struct chunk_claim *claim)
+{
+    uint8_t key[KEY_MAX];
+    int rv = kv_del(ix->kv, ix->txn, DB_CLAIM, key_of(manifest, claim, key));
+    return rv == TSR_ENOENT ? 0 : rv;
+}
+
+struct gathering {
+    const struct chunk_id *manifest;
+    struct buf claims;
+};
+
+static int gather(void *arg, struct kv_val key, struct kv_val val)
+{
+    struct gathering *g = arg;
+    const uint8_t *bytes = key.data;
+    if (key.size < KEY_HEAD || memcmp(bytes, g->manifest->bytes, KEY_HEAD - 1) != 0) {
+        return INDEX_WALK_DONE;
+    }
+    struct chunk_claim claim = {.kind = (enum chunk_claim_kind)bytes[KEY_HEAD - 1]};
+    if (key.size > KEY_MAX || val.size != sizeof(claim.index)) {
+        return TSR_ECORRUPT;
+    }
+    memcpy(claim.name, bytes + KEY_HEAD, key.size - KEY_HEAD);
+    memcpy(&claim.index, val.data, sizeof(claim.index));
+    return buf_append(&g->claims, &claim, sizeof(claim));
+}
+
+static int list(struct index *ix, const struct chunk_id *manifest, struct chunk_claim **out,
+                size_t *count_out)
+{
+    struct gathering g = {.manifest = manifest};
+    int rv = index_walk_from(ix, DB_CLAIM, manifest, gather, &g);
+    if (rv != 0 && rv != INDEX_WALK_DONE) {
+        buf_free(&g.claims);
+        return rv;
+    }
+    *count_out = g.claims.size / sizeof(**out);
+    *out = (struct chunk_claim *)(void *)g.claims.data;
+    return 0;
+}
+
+int claims_clear(struct index *ix, const struct chunk_id *manifest)
+{
+    struct chunk_claim *claims = NULL;
+    size_t count = 0;
+    int rv = list(ix, manifest, &claims, &count);
+    for (size_t i = 0; rv == 0 && i < count; i++) {
+        rv = remove_claim(ix, manifest, &claims[i]);
+    }
+    free(claims);
+    return rv;
+}
+
+/* --- seals and pieces ----------------------------------------------------------------------- */
+
+void claims_mark_piece_session(uint8_t session[SESSION_ID_SIZE])
+{
+    memcpy(session + SESSION_ID_SIZE - sizeof(piece_mark), piece_mark, sizeof(piece_mark));
+}
+
+static struct chunk_claim claim_of_session(const uint8_t *session)
+{
+    struct chunk_claim claim = {.kind = CLAIM_SESSION};
+    if (memcmp(session + SESSION_ID_SIZE - sizeof(piece_mark), piece_mark, sizeof(piece_mark)) ==
+        0) {
+        return (struct chunk_claim){.kind = CLAIM_PIECE};
+    }
+    hex_encode(session, SESSION_ID_SIZE, claim.name);
+    return claim;
+}
+
+/* The end of an upload says nothing about the same data that was here before without a claim. */
+static int keep_unexplained(struct index *ix, const struct chunk_id *manifest)
+{
+    struct manifest_row row;
+    struct chunk_claim *claims = NULL;
+    size_t count = 0;
+    int rv = index_manifest_get(ix, manifest, &row);
+    if (rv != 0 || row.pieces > 0) {
+        return rv == TSR_ENOENT ? 0 : rv;
+    }
+    rv = list(ix, manifest, &claims, &count);
+    free(claims);
+    if (rv != 0 || count > 0) {
+        return rv;
+    }
+    return claims_add(ix, manifest, &(struct chunk_claim){.kind = CLAIM_UNKNOWN});
+}
+
+int claims_note_seal(struct index *ix, const struct chunk_seal *seal)
+{
+    if (seal->claim.kind != CLAIM_NONE) {
+        return claims_add(ix, &seal->id, &seal->claim);
+    }
+    struct chunk_claim claim = claim_of_session(seal->session);
+    int rv = keep_unexplained(ix, &seal->id);
+    return rv != 0 ? rv : claims_add(ix, &seal->id, &claim);
+}
+
+int claims_note_piece(struct index *ix, const struct chunk_id *manifest)
+{
+    struct chunk_claim *claims = NULL;
+    size_t count = 0;
+    int rv = list(ix, manifest, &claims, &count);
+    for (size_t i = 0; rv == 0 && i < count; i++) {
+        uint8_t session[SESSION_ID_SIZE];
+        const char *name = claims[i].name;
+        if (claims[i].kind == CLAIM_SESSION &&
+            hex_decode(name, strlen(name), session, sizeof(session)) == 0 &&
+            index_manifest_is_reserved(ix, session, manifest)) {
+            rv = remove_claim(ix, manifest, &claims[i]);
+        }
+    }
+    free(claims);
+    return rv != 0 ? rv : claims_add(ix, manifest, &(struct chunk_claim){.kind = CLAIM_PIECE});
+}
+
+struct pruning {
+    struct index *ix;
+    struct buf manifests;
+};
+
+static int gather_unused(void *arg, struct kv_val key, struct kv_val val)
+{
+    struct pruning *p = arg;
+    struct chunk_id manifest;
+    struct manifest_row row;
+    (void)val;
+    if (key.size < KEY_HEAD) {
+        return 0;
+    }
+    memcpy(manifest.bytes, key.data, sizeof(manifest.bytes));
+    int rv = index_manifest_get(p->ix, &manifest, &row);
+    return rv == TSR_ENOENT ? buf_append(&p->manifests, &manifest, sizeof(manifest)) : rv;
+}
+
+int claims_prune(struct index *ix)
+{
+    struct pruning p = {.ix = ix};
+    int rv = index_walk(ix, DB_CLAIM, gather_unused, &p);
+    for (size_t at = 0; rv == 0 && at < p.manifests.size; at += sizeof(struct chunk_id)) {
+        rv = claims_clear(ix, (const struct chunk_id *)(p.manifests.data + at));
+    }
+    buf_free(&p.manifests);
+    return rv;
+}
+
+/* --- for the replicator --------------------------------------------------------------------- */
+
+int claims_read(struct chunks *c, const struct chunk_id *manifest, struct chunk_claim **out,
+                size_t *count_out)
+{
+    struct kv_txn *txn;
+    int rv = kv_begin(c->index, false, &txn);
+    if (rv != 0) {
+        return rv;
+    }
+    struct index ix = index_of(c, txn);
+    rv = list(&ix, manifest, out, count_out);
+    kv_abort(c->index, txn);
+    return rv;
+}
+
+REQ_TYPE(claims_change)
+
+static int change_step(struct chunk_req *req, void *txn)
+{
+    struct chunk_claims_change *change = claims_change_of(req);
+    struct index ix = index_of(req->chunks, txn);
+    struct manifest_row row;
+    int rv = index_manifest_get(&ix, &change->manifest, &row);
+    if (rv == TSR_ENOENT) {
+        return 0; /* it was dropped meanwhile */
+    }
+    for (size_t i = 0; rv == 0 && i < change->removed_count; i++) {
+        rv = remove_claim(&ix, &change->manifest, &change->removed[i]);
+    }
+    for (size_t i = 0; rv == 0 && i < change->added_count; i++) {
+        rv = claims_add(&ix, &change->manifest, &change->added[i]);
+    }
+    req->chunks->sync_wanted = true;
+    return rv;
+}
+
+void claims_change(struct chunks *c, struct chunk_claims_change *req)
+{
+    if (claims_change_begin(c, req)) {
+        index_step(&req->base, change_step, req_finish_then);
+    }
+}

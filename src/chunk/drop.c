@@ -1,0 +1,195 @@
+/* Dropping a manifest. chunks.c explains the order of the steps, and why no crash loses data. */
+#include "chunk/chunks.h"
+
+#include "tessera/base/log.h"
+
+static atomic_uint *held(struct chunks *c, const struct chunk_id *id)
+{
+    return &c->held[(id->bytes[0] << 8 | id->bytes[1]) % CHUNK_HELD];
+}
+
+void chunk_manifest_hold(struct chunks *c, const struct chunk_id *id)
+{
+    atomic_fetch_add(held(c, id), 1);
+}
+
+void chunk_manifest_release(struct chunks *c, const struct chunk_id *id)
+{
+    atomic_fetch_sub(held(c, id), 1);
+}
+
+/* Whether a session, an upload in pieces, or a download needs the manifest. */
+static bool manifest_needed(struct chunks *c, const struct chunk_id *id,
+                            const struct manifest_row *row)
+{
+    return row->reserved > 0 || row->pieces > 0 || atomic_load(held(c, id)) > 0;
+}
+
+REQ_TYPE(manifest_mark)
+
+static int mark_step(struct chunk_req *req, void *txn)
+{
+    struct chunk_manifest_mark *mark = manifest_mark_of(req);
+    struct index ix = index_of(req->chunks, txn);
+    struct manifest_row row;
+    int rv = index_manifest_get(&ix, &mark->id, &row);
+    if (rv == TSR_ENOENT || (rv == 0 && row.state != ROW_NORMAL)) {
+        req->status = TSR_ENOENT;
+        return 0;
+    }
+    if (rv == 0 && manifest_needed(req->chunks, &mark->id, &row)) {
+        req->status = TSR_EBUSY;
+        return 0;
+    }
+    return rv != 0 ? rv : map_put(&req->chunks->marks, mark->id.bytes, 32, req->chunks);
+}
+
+void chunk_manifest_mark(struct chunks *c, struct chunk_manifest_mark *req)
+{
+    if (manifest_mark_begin(c, req)) {
+        index_step(&req->base, mark_step, req_finish_then);
+    }
+}
+
+REQ_TYPE(manifest_drop)
+
+static int drop_mark_step(struct chunk_req *req, void *txn)
+{
+    struct chunk_manifest_drop *drop = manifest_drop_of(req);
+    struct chunks *c = req->chunks;
+    struct index ix = index_of(c, txn);
+    struct manifest_row row;
+    int rv = index_manifest_get(&ix, &drop->id, &row);
+    if (rv == TSR_ENOENT || (rv == 0 && row.state != ROW_NORMAL)) {
+        req->status = TSR_ENOENT;
+        return 0;
+    }
+    if (rv == 0 && (manifest_needed(req->chunks, &drop->id, &row) ||
+                    (drop->if_marked && map_get(&c->marks, drop->id.bytes, 32) == NULL))) {
+        req->status = TSR_EBUSY;
+        return 0;
+    }
+    if (rv == 0) {
+        c->sync_wanted = true; /* a manifest that is gone without this mark counts as lost */
+        row.state = ROW_DELETING;
+        rv = index_manifest_put(&ix, &drop->id, &row);
+    }
+    rv = rv == 0 ? map_put(&c->dropping, drop->id.bytes, 32, c) : rv;
+    drop->begun = rv == 0;
+    return rv;
+}
+
+static int drop_commit_step(struct chunk_req *req, void *txn)
+{
+    struct chunk_manifest_drop *drop = manifest_drop_of(req);
+    struct chunks *c = req->chunks;
+    struct index ix = index_of(c, txn);
+    int rv = index_unref_all(&ix, &drop->manifest, drop->reason);
+    if (rv == 0) {
+        rv = index_manifest_del(&ix, &drop->id);
+    }
+    /* A disk that is away still has the manifest, and the claims explain it when it returns. */
+    if (rv == 0 && chunks_see_all_disks(c)) {
+        rv = claims_clear(&ix, &drop->id);
+    }
+    map_del(&c->marks, drop->id.bytes, 32);
+    return rv;
+}
+
+static void drop_over(struct chunk_req *req)
+{
+    struct chunk_manifest_drop *drop = manifest_drop_of(req);
+    map_del(&req->chunks->dropping, drop->id.bytes, 32);
+    index_unpark(req->chunks);
+}
+
+static void drop_end_then(struct chunk_req *req)
+{
+    struct chunk_manifest_drop *drop = manifest_drop_of(req);
+    if (req->status != 0) {
+        atomic_store(&req->chunks->untidy, true);
+    }
+    manifest_free(&drop->manifest);
+    drop_over(req);
+    req_finish(req, req->status);
+}
+
+/* The disk refused the drop, so the replica is as it was before. */
+static int drop_undo_step(struct chunk_req *req, void *txn)
+{
+    struct chunk_manifest_drop *drop = manifest_drop_of(req);
+    struct index ix = index_of(req->chunks, txn);
+    struct manifest_row row;
+    int rv = index_manifest_get(&ix, &drop->id, &row);
+    if (rv == 0) {
+        row.state = ROW_NORMAL;
+        rv = index_manifest_put(&ix, &drop->id, &row);
+    }
+    return rv;
+}
+
+static void drop_undo_then(struct chunk_req *req)
+{
+    if (req->status != 0) {
+        atomic_store(&req->chunks->untidy, true);
+    }
+    drop_over(req);
+    req_finish(req, req->cause);
+}
+
+/* A manifest that can no longer be read (ENOENT, ECORRUPT) does not tell its references. They stay
+ * until the next start counts them again from the remaining manifests. */
+static void drop_run(struct work *work)
+{
+    struct chunk_req *req = req_of(work);
+    struct chunk_manifest_drop *drop = manifest_drop_of(req);
+    struct chunk_store *store = req->chunks->store;
+    int rv = manifest_load(req->chunks, &drop->id, &drop->manifest);
+    if (rv == TSR_ENOENT || rv == TSR_ECORRUPT || rv == TSR_EIO) {
+        log_warn("chunk", "dropping an unreadable manifest: its chunks stay until the next start");
+        atomic_store(&req->chunks->untidy, true);
+        rv = 0;
+    }
+    if (rv == 0) {
+        rv = store->ops->discard(store, CHUNK_MANIFEST, &drop->id,
+                                 collect_due_s(req->chunks, drop->reason == DROP_DELETED));
+        rv = rv == TSR_ENOENT ? 0 : rv;
+    }
+    if (rv == 0) {
+        rv = store->ops->sync(store, CHUNK_MANIFEST, &drop->id, 1);
+        if (rv != 0) { /* the file may or may not come back, so the next start decides */
+            atomic_store(&req->chunks->untidy, true);
+            manifest_free(&drop->manifest);
+            rv = 0;
+        }
+    }
+    if (rv != 0) {
+        manifest_free(&drop->manifest);
+        req->cause = rv;
+        index_step(req, drop_undo_step, drop_undo_then);
+        return;
+    }
+    index_step(req, drop_commit_step, drop_end_then);
+}
+
+static void drop_then(struct chunk_req *req)
+{
+    struct chunk_manifest_drop *drop = manifest_drop_of(req);
+    if (req->status != 0) {
+        if (drop->begun) { /* the row was marked, but the commit failed */
+            drop_over(req);
+        }
+        req_finish(req, req->status);
+        return;
+    }
+    disk_step(req, drop_run);
+}
+
+void chunk_manifest_drop(struct chunks *c, struct chunk_manifest_drop *req)
+{
+    if (manifest_drop_begin(c, req)) {
+        req->manifest = (struct manifest){0};
+        req->begun = false;
+        index_step(&req->base, drop_mark_step, drop_then);
+    }
+}

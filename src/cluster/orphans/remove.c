@@ -1,0 +1,238 @@
+/* An operator removes orphans in one of two ways.
+ *
+ * A host that has listed its orphans removes exactly these, and refuses if they have changed.
+ *
+ * A host that is away gets an order in the directory, "orphans"/"host-ID". It follows the order
+ * once, for the disks that it can read then, and only for files that are older than the order. So
+ * an order that returns with a backup or a rolled-back log covers no newer data. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "cluster/members/hosts.h"
+#include "cluster/orphans/orphans.h"
+#include "cluster/scrub.h"
+#include "tessera/base/log.h"
+#include "tessera/base/need.h"
+#include "tessera/chunk/orphans.h"
+
+enum { ORDER_ID = 32, ORDER_AGAIN_MS = 5000 };
+
+static void order_id(uint64_t host, char out[ORDER_ID])
+{
+    (void)snprintf(out, ORDER_ID, "host-%llu", (unsigned long long)host);
+}
+
+/* --- on the host that has them -------------------------------------------------------------- */
+
+struct removal {
+    struct chunk_orphans_remove req;
+    struct cluster *c;
+    void (*cb)(struct cluster *c, void *arg, int status);
+};
+
+static void removed(struct chunk_orphans_remove *req, int status)
+{
+    struct removal *removal = container_of(req, struct removal, req);
+    struct cluster *c = removal->c;
+    if (status == 0 && req->manifest_count + req->chunk_count > 0) {
+        log_info("cluster", "an operator has removed orphans manifests=%zu chunks=%zu",
+                 req->manifest_count, req->chunk_count);
+    }
+    removal->cb(c, req->arg, status);
+    free(req->manifests);
+    free(removal);
+    cluster_unpend(c);
+}
+
+static struct chunk_id *append(struct chunk_id *to, const struct chunk_id *ids, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        *to++ = ids[i];
+    }
+    return to;
+}
+
+static void remove_found(struct cluster *c, const struct orphans *found, int64_t written_before_us,
+                         void (*cb)(struct cluster *c, void *arg, int status), void *arg)
+{
+    struct removal *removal = tsr_need(calloc(1, sizeof(*removal)));
+    size_t manifest_count = found->image_count + found->piece_count;
+    struct chunk_id *ids = tsr_need(calloc(manifest_count + found->chunk_count + 1, sizeof(*ids)));
+    struct chunk_id *end = append(ids, found->images, found->image_count);
+    end = append(end, found->pieces, found->piece_count);
+    (void)append(end, found->chunks, found->chunk_count);
+    removal->c = c;
+    removal->cb = cb;
+    removal->req = (struct chunk_orphans_remove){.loop = c->o.loop,
+                                                 .cb = removed,
+                                                 .arg = arg,
+                                                 .manifests = ids,
+                                                 .manifest_count = manifest_count,
+                                                 .chunks = end,
+                                                 .chunk_count = found->chunk_count,
+                                                 .written_before_us = written_before_us};
+    c->pending++;
+    chunk_orphans_remove(c->o.chunks, &removal->req);
+}
+
+/* --- those that were listed ----------------------------------------------------------------- */
+
+static void listed_are_removed(struct cluster *c, void *arg, int status)
+{
+    (void)c;
+    if (status != 0) {
+        op_fail(arg, status, "the orphans cannot be removed: %s", err_text(status));
+        return;
+    }
+    op_done(arg, 0, json_object(), NULL);
+}
+
+static void compare_listing(struct cluster *c, void *arg, int status, const struct orphans *found)
+{
+    struct cluster_op *op = arg;
+    if (status != 0) {
+        listed_are_removed(c, op, status);
+    } else if (found->stale) {
+        op_fail(op, TSR_EUNAVAILABLE, "that host is behind, or has no quorum");
+    } else if (strcmp(found->listing, json_str_or(op->args, "listing", "")) != 0) {
+        op_fail(op, TSR_ECONFLICT, "that host's orphans have changed since they were listed");
+    } else {
+        remove_found(c, found, 0, listed_are_removed, op);
+    }
+}
+
+/* Args: host (id), listing (from orphans.list). */
+void orphans_op_remove_listed(struct cluster_op *op)
+{
+    if (!scrub_ask_host(op, "orphans.remove_listed")) {
+        orphans_find(op->c, compare_listing, op);
+    }
+}
+
+/* --- following an order --------------------------------------------------------------------- */
+
+static void order_ends(struct cluster *c, void *arg, int status, json_t *result,
+                       const struct err *err)
+{
+    (void)arg;
+    (void)status; /* an order that is still there is followed again */
+    (void)result;
+    (void)err;
+    c->orphans_next_ms = cluster_now(c) + ORDER_AGAIN_MS;
+}
+
+/* The order also ends if it could not be followed, so that it never covers a disk that is mounted
+ * later. The orphans are then listed again. */
+static void order_followed(struct cluster *c, void *arg, int status)
+{
+    char id[ORDER_ID];
+    (void)arg;
+    if (status != 0) {
+        log_warn("cluster", "orphans could not be removed: %s", err_text(status));
+    }
+    if (c->closing) {
+        return;
+    }
+    order_id(c->o.self, id);
+    cluster_submit(c, json_pack("{s:s,s:s,s:s}", "op", "dir.delete", "kind", "orphans", "id", id),
+                   order_ends, NULL);
+}
+
+/* When the order for this host was given; 0: there is none. */
+static int64_t order_time(struct cluster *c)
+{
+    char id[ORDER_ID];
+    struct meta_view *view = NULL;
+    json_auto_t *order = NULL;
+    if (meta_view_open(c->o.meta, &view) != 0) {
+        return 0;
+    }
+    order_id(c->o.self, id);
+    (void)meta_dir_get(view, "orphans", id, &order);
+    meta_view_close(view);
+    return json_int(order, "at", 0);
+}
+
+static void follow_order(struct cluster *c, void *arg, int status, const struct orphans *found)
+{
+    int64_t at = c->closing ? 0 : order_time(c);
+    if (at == 0 || (status == 0 && found->stale)) {
+        order_ends(c, arg, 0, NULL, NULL);
+    } else if (status != 0) {
+        order_followed(c, arg, status);
+    } else {
+        remove_found(c, found, at, order_followed, arg);
+    }
+}
+
+void orphans_tick(struct cluster *c)
+{
+    if (c->o.chunks != NULL && cluster_now(c) >= c->orphans_next_ms && order_time(c) != 0) {
+        c->orphans_next_ms = UINT64_MAX;
+        orphans_find(c, follow_order, NULL);
+    }
+}
+
+/* --- giving orders -------------------------------------------------------------------------- */
+
+static void ordered(struct cluster *c, void *arg, int status, json_t *result, const struct err *err)
+{
+    (void)c;
+    (void)result;
+    op_done(arg, status, status == 0 ? json_object() : NULL, err);
+}
+
+static json_t *put_command(const char *id, int64_t at)
+{
+    return json_pack("{s:s,s:s,s:s,s:{s:I}}", "op", "dir.put", "kind", "orphans", "id", id, "value",
+                     "at", (json_int_t)at);
+}
+
+static bool is_named(const json_t *ids, json_int_t id)
+{
+    for (size_t i = 0; i < json_array_size(ids); i++) {
+        if (json_integer_value(json_array_get(ids, i)) == id) {
+            return true;
+        }
+    }
+    return ids == NULL;
+}
+
+/* Older hosts delete their orphans when "keep" goes. Either command makes the event. */
+static json_t *last_command(struct cluster *c, int64_t at)
+{
+    struct meta_view *view = NULL;
+    json_auto_t *keep = NULL;
+    if (meta_view_open(c->o.meta, &view) == 0) {
+        (void)meta_dir_get(view, "orphans", "keep", &keep);
+        meta_view_close(view);
+    }
+    return keep == NULL
+               ? put_command("removed", at)
+               : json_pack("{s:s,s:s,s:s}", "op", "dir.delete", "kind", "orphans", "id", "keep");
+}
+
+/* Args: hosts (ids of those that get an order; absent: all). */
+void orphans_op_remove(struct cluster_op *op)
+{
+    int64_t now = loop_wall_us(op->c->o.loop);
+    json_auto_t *hosts = hosts_read(op->c);
+    if (json_array_size(hosts) == 0) {
+        op_fail(op, TSR_EUNAVAILABLE, "The hosts' records cannot be read.");
+        return;
+    }
+    json_t *commands = tsr_need(json_array());
+    for (size_t i = 0; i < json_array_size(hosts); i++) {
+        const json_t *host = json_array_get(hosts, i);
+        char id[ORDER_ID];
+        order_id((uint64_t)json_int(host, "id", 0), id);
+        if (!hosts_left(host) && hosts_have_role(host, "image") &&
+            is_named(json_arr(op->args, "hosts"), json_int(host, "id", 0))) {
+            (void)json_array_append_new(commands, put_command(id, now));
+        }
+    }
+    (void)json_array_append_new(commands, last_command(op->c, now));
+    cluster_submit_for(op, json_pack("{s:s,s:o}", "op", "batch", "commands", commands), ordered,
+                       op);
+}

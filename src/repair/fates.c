@@ -1,0 +1,109 @@
+/* Keeps the claims on this host's manifests up to date, and knows which of them are orphans. */
+#include "repair/private.h"
+
+#include <stdlib.h>
+
+#include "tessera/base/assert.h"
+#include "tessera/base/log.h"
+#include "tessera/chunk/claims.h"
+
+struct settling {
+    struct chunk_claims_change change;
+    struct reason reason;
+};
+
+static void settled(struct chunk_claims_change *req, int status)
+{
+    struct settling *settling = container_of(req, struct settling, change);
+    struct replicator *r = req->arg;
+    r->busy--;
+    r->settling--;
+    if (status != 0) {
+        replicator_check_later(r, &req->manifest);
+    }
+    reason_free(&settling->reason);
+    free(settling);
+    if (r->closing) {
+        replicator_maybe_free(r);
+    } else if (r->settling == SETTLING_MAX / 2) {
+        replicator_step_soon(r);
+    }
+}
+
+/* Takes over @reason. */
+static void settle(struct replicator *r, const struct chunk_id *id, struct reason *reason)
+{
+    bool changes = reason->added.size + reason->removed.size > 0;
+    struct settling *settling = changes ? calloc(1, sizeof(*settling)) : NULL;
+    if (settling == NULL) {
+        r->dirty = r->dirty || changes;
+        reason_free(reason);
+        return;
+    }
+    settling->reason = *reason;
+    settling->change = (struct chunk_claims_change){
+        .loop = r->ctx->loop,
+        .cb = settled,
+        .arg = r,
+        .manifest = *id,
+        .removed = (const struct chunk_claim *)(void *)reason->removed.data,
+        .removed_count = reason->removed.size / sizeof(struct chunk_claim),
+        .added = (const struct chunk_claim *)(void *)reason->added.data,
+        .added_count = reason->added.size / sizeof(struct chunk_claim),
+    };
+    r->busy++;
+    r->settling++;
+    claims_change(r->ctx->chunks, &settling->change);
+}
+
+enum fate fates_judge(struct replicator *r, struct meta_view *view, const struct chunk_id *id)
+{
+    struct reason reason;
+    if (reason_find(r->ctx->chunks, view, id, &reason) != 0) {
+        r->dirty = true; /* only a pass will ask again */
+        return FATE_PENDING;
+    }
+    enum fate fate = reason.fate;
+    if (chunk_manifest_here(r->ctx->chunks, id)) {
+        settle(r, id, &reason);
+    } else {
+        reason_free(&reason);
+    }
+    if (!fate_is_orphan(fate)) {
+        fates_forget(r, id);
+    }
+    if (fate == FATE_PENDING) {
+        replicator_check_later(r, id);
+    }
+    return fate;
+}
+
+bool fates_knows_orphan(const struct replicator *r, const struct chunk_id *id)
+{
+    return map_get(&r->orphans, id->bytes, sizeof(id->bytes)) != NULL;
+}
+
+void fates_note_orphan(struct replicator *r, const struct chunk_id *id)
+{
+    char hex[65];
+    hex_encode(id->bytes, sizeof(id->bytes), hex);
+    log_warn("replica", "keeping data that the log does not explain manifest=%s", hex);
+    r->dirty = map_put(&r->orphans, id->bytes, sizeof(id->bytes), r) != 0 || r->dirty;
+}
+
+void fates_forget(struct replicator *r, const struct chunk_id *id)
+{
+    (void)map_del(&r->orphans, id->bytes, sizeof(id->bytes));
+}
+
+void fates_forget_absent(struct replicator *r)
+{
+    size_t at = 0, size;
+    const void *key;
+    void *value;
+    while (map_next(&r->orphans, &at, &key, &size, &value)) {
+        if (map_get(&r->local_set, key, size) == NULL) {
+            (void)map_del(&r->orphans, key, size);
+        }
+    }
+}

@@ -1,0 +1,390 @@
+/* Deletes what is due in the trash for good, unless an image may lack it.
+ *
+ * Images share chunks, and the log does not know which. So this host asks all image hosts, itself
+ * first, about each entry (chunk/need.h). An entry goes if one of them refers to it and has just
+ * hashed a good copy. That copy can only go in the same way, so the last one never does.
+ *
+ * An entry also goes if no host refers to it, provided that the hosts which answered have a replica
+ * of every image between them. Then no image has that chunk, and a host that is down delays
+ * nothing. All other entries stay, and a host that lacks one fetches it from here. */
+#include "repair/private.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "tessera/base/assert.h"
+#include "tessera/chunk/need.h"
+
+enum {
+    LOOK_EVERY_MS = 2000,
+    HELD_AGAIN_MS = 10 * 1000, /* after a round in which something had to stay */
+    READ_ON_MS = 1000,         /* so that a host hashes at most 256 MiB a second for this */
+    ASK_TIMEOUT_MS = 30 * 1000,
+};
+
+enum entry_state { ENTRY_UNUSED, ENTRY_LACKED, ENTRY_ELSEWHERE };
+enum coverage { COVERAGE_UNKNOWN, COVERAGE_ALL, COVERAGE_NOT_ALL };
+
+/* One round through the trash, in batches. */
+struct purge {
+    struct replicator *r;
+    struct timer timer;
+    void (*resume)(struct purge *p); /* what the timer continues with */
+    bool held;                       /* an entry had to stay */
+    uint64_t work_ns;
+
+    uint64_t hosts[CONFIRM_HOSTS_MAX]; /* this one, and the others that are not down */
+    bool unsure[CONFIRM_HOSTS_MAX];    /* it has failed to answer, or cannot see all of its disks */
+    bool silent[CONFIRM_HOSTS_MAX];    /* the first of these */
+    size_t host_count, host_at;
+    enum coverage coverage;
+    char after[64]; /* the walk that finds the coverage */
+
+    struct chunk_trash_entry entries[WIRE_NEED_MAX];
+    uint8_t states[WIRE_NEED_MAX];
+    bool open[WIRE_NEED_MAX]; /* the present host has yet to answer for it */
+    size_t count;
+
+    struct chunk_trash_entry asked[WIRE_NEED_MAX]; /* also those that go */
+    uint8_t answers[WIRE_NEED_MAX];
+    size_t asked_count;
+    struct buf question;
+
+    bool calling;
+    struct peer_call call;
+    struct meta_barrier barrier;
+    struct chunk_trash_due due;
+    struct chunk_need need;
+    struct chunk_trash_purge purge;
+};
+
+static void list_due(struct purge *p);
+static void ask(struct purge *p);
+
+void purge_free(struct replicator *r)
+{
+    if (r->purge != NULL) {
+        buf_free(&r->purge->question);
+        free(r->purge);
+        r->purge = NULL;
+    }
+}
+
+static void end_round(struct purge *p)
+{
+    struct replicator *r = p->r;
+    r->purge_next_ms = replicator_now(r) + (p->held ? HELD_AGAIN_MS : LOOK_EVERY_MS) +
+                       (PASS_SHARE - 1) * (p->work_ns / 1000000);
+    purge_free(r);
+}
+
+/* Each callback begins with this. False: the replicator closes, and @p may be gone. */
+static bool goes_on(struct purge *p)
+{
+    struct replicator *r = p->r;
+    r->busy--;
+    if (r->closing) {
+        replicator_maybe_free(r);
+        return false;
+    }
+    return true;
+}
+
+static void on_timer(struct timer *timer)
+{
+    struct purge *p = container_of(timer, struct purge, timer);
+    p->resume(p);
+}
+
+static void pause_for(struct purge *p, uint64_t ms, void (*resume)(struct purge *p))
+{
+    p->resume = resume;
+    timer_start(&p->timer, ms);
+}
+
+/* --- deleting ------------------------------------------------------------------------------- */
+
+static void purged(struct chunk_trash_purge *req, int status)
+{
+    struct purge *p = req->arg;
+    if (!goes_on(p)) {
+        return;
+    }
+    p->held = p->held || status != 0 || req->purged < req->count;
+    if (p->count < WIRE_NEED_MAX) {
+        end_round(p);
+        return;
+    }
+    p->due.after = p->entries[p->count - 1];
+    list_due(p);
+}
+
+static void purge_batch(struct purge *p)
+{
+    struct chunks *chunks = p->r->ctx->chunks;
+    size_t count = 0;
+    for (size_t i = 0; i < p->count; i++) {
+        bool goes = p->states[i] == ENTRY_ELSEWHERE ||
+                    (p->states[i] == ENTRY_UNUSED && p->coverage == COVERAGE_ALL);
+        chunks_trash_mark(chunks, &p->entries[i], 1, !goes);
+        if (goes) {
+            p->asked[count++] = p->entries[i];
+        }
+    }
+    p->held = p->held || count < p->count;
+    p->purge = (struct chunk_trash_purge){
+        .loop = p->r->ctx->loop, .cb = purged, .arg = p, .entries = p->asked, .count = count};
+    p->r->busy++;
+    chunk_trash_purge(chunks, &p->purge);
+}
+
+/* --- whether the answers cover all images --------------------------------------------------- */
+
+static bool check_covered(void *arg, const struct meta_text *record)
+{
+    struct purge *p = arg;
+    for (size_t i = 0; i < p->host_count; i++) {
+        struct want want;
+        if (want_of_text(record, p->hosts[i], &want) &&
+            (!want.has_data || (want.recorded && !p->unsure[i]))) {
+            return true;
+        }
+    }
+    p->coverage = COVERAGE_NOT_ALL;
+    return false;
+}
+
+static void walk_images(struct purge *p)
+{
+    struct meta_view *view = NULL;
+    uint64_t began = loop_now_ns(p->r->ctx->loop);
+    size_t count = 0;
+    int rv = meta_view_open(p->r->meta, &view);
+    if (rv == 0) {
+        rv = meta_image_scan(view, p->after, WALK_SLICE, check_covered, p, &count);
+        meta_view_close(view);
+    }
+    p->work_ns += loop_now_ns(p->r->ctx->loop) - began;
+    if (p->coverage == COVERAGE_UNKNOWN && (rv != 0 || count < WALK_SLICE)) {
+        p->coverage = rv == 0 ? COVERAGE_ALL : COVERAGE_NOT_ALL;
+    }
+    pause_for(p, 0, p->coverage == COVERAGE_UNKNOWN ? walk_images : purge_batch);
+}
+
+/* --- asking the hosts ----------------------------------------------------------------------- */
+
+static void ask_host(struct purge *p, size_t at)
+{
+    p->host_at = at;
+    if (at == p->host_count) {
+        p->after[0] = '\0';
+        pause_for(p, 0, p->coverage == COVERAGE_UNKNOWN ? walk_images : purge_batch);
+        return;
+    }
+    for (size_t i = 0; i < p->count; i++) {
+        p->open[i] = p->states[i] != ENTRY_ELSEWHERE && !p->silent[at];
+    }
+    ask(p);
+}
+
+static void doubt_host(struct purge *p)
+{
+    if (!p->unsure[p->host_at] && p->coverage == COVERAGE_ALL) {
+        p->coverage = COVERAGE_UNKNOWN;
+    }
+    p->unsure[p->host_at] = true;
+}
+
+/* @answers NULL: the host did not answer. */
+static void take_answers(struct purge *p, const uint8_t *answers, bool partial)
+{
+    bool unread = false;
+    if (answers == NULL || partial) {
+        doubt_host(p);
+    }
+    p->silent[p->host_at] = answers == NULL;
+    for (size_t i = 0; answers != NULL && i < p->count; i++) {
+        if (!p->open[i]) {
+            continue;
+        }
+        uint8_t answer = *answers++;
+        p->open[i] = answer == NEED_UNKNOWN;
+        unread = unread || p->open[i];
+        if (answer == NEED_HAS) {
+            p->states[i] = ENTRY_ELSEWHERE;
+        } else if (answer != NEED_NONE && answer != NEED_UNKNOWN) {
+            p->states[i] = ENTRY_LACKED;
+        }
+    }
+    if (unread) {
+        pause_for(p, READ_ON_MS, ask);
+    } else {
+        ask_host(p, p->host_at + 1);
+    }
+}
+
+static void answered_here(struct chunk_need *req, int status)
+{
+    if (goes_on(req->arg)) {
+        take_answers(req->arg, status == 0 ? req->answers : NULL, req->partial);
+    }
+}
+
+/* A host of an older version refuses the call, and so counts as silent. */
+static void answered(struct peer_call *call, int status, struct peer_bytes head,
+                     struct peer_bytes body)
+{
+    struct purge *p = call->arg;
+    const uint8_t *reply = head.data;
+    (void)body;
+    p->calling = false;
+    if (!goes_on(p)) {
+        return;
+    }
+    bool good = status == 0 && head.size == 1 + p->asked_count;
+    take_answers(p, good ? reply + 1 : NULL, good && reply[0] != 0);
+}
+
+static void ask_peer(struct purge *p)
+{
+    buf_free(&p->question);
+    for (size_t i = 0; i < p->asked_count; i++) {
+        (void)buf_put_u8(&p->question, (uint8_t)p->asked[i].kind);
+        (void)buf_append(&p->question, p->asked[i].id.bytes, sizeof(p->asked[i].id.bytes));
+    }
+    if (p->question.failed) {
+        take_answers(p, NULL, false);
+        return;
+    }
+    p->call = (struct peer_call){.host_id = p->hosts[p->host_at],
+                                 .type = PEER_NEED,
+                                 .head = {p->question.data, p->question.size},
+                                 .timeout_ms = ASK_TIMEOUT_MS,
+                                 .cb = answered,
+                                 .arg = p};
+    p->calling = true;
+    p->r->busy++;
+    peer_call_start(p->r->ctx->peers, &p->call);
+}
+
+static void ask(struct purge *p)
+{
+    p->asked_count = 0;
+    for (size_t i = 0; i < p->count; i++) {
+        if (p->open[i]) {
+            p->asked[p->asked_count++] = p->entries[i];
+        }
+    }
+    if (p->asked_count == 0) {
+        ask_host(p, p->host_at + 1);
+    } else if (p->host_at > 0) {
+        ask_peer(p);
+    } else {
+        p->need = (struct chunk_need){.loop = p->r->ctx->loop,
+                                      .cb = answered_here,
+                                      .arg = p,
+                                      .entries = p->asked,
+                                      .count = p->asked_count,
+                                      .answers = p->answers};
+        p->r->busy++;
+        chunk_need(p->r->ctx->chunks, &p->need);
+    }
+}
+
+/* --- a round -------------------------------------------------------------------------------- */
+
+static int find_hosts(struct purge *p)
+{
+    struct meta_view *view = NULL;
+    json_auto_t *hosts = NULL;
+    int rv = meta_view_open(p->r->meta, &view);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = meta_host_list(view, &hosts);
+    meta_view_close(view);
+    p->hosts[p->host_count++] = p->r->ctx->self;
+    for (size_t i = 0; i < json_array_size(hosts) && p->host_count < CONFIRM_HOSTS_MAX; i++) {
+        const json_t *host = json_array_get(hosts, i);
+        const char *state = json_str_or(host, "state", "");
+        uint64_t id = (uint64_t)json_int(host, "id", 0);
+        if (id != p->r->ctx->self && strcmp(state, "left") != 0 && strcmp(state, "down") != 0) {
+            p->hosts[p->host_count++] = id;
+        }
+    }
+    return rv;
+}
+
+static void caught_up(struct meta_barrier *barrier, int status)
+{
+    struct purge *p = barrier->arg;
+    if (!goes_on(p)) {
+        return;
+    }
+    if (status != 0 || find_hosts(p) != 0) {
+        p->held = true;
+        end_round(p);
+        return;
+    }
+    ask_host(p, 0);
+}
+
+static void listed(struct chunk_trash_due *req, int status)
+{
+    struct purge *p = req->arg;
+    if (!goes_on(p)) {
+        return;
+    }
+    p->count = req->count;
+    if (status != 0 || p->count == 0) {
+        end_round(p);
+        return;
+    }
+    memset(p->states, ENTRY_UNUSED, sizeof(p->states));
+    if (p->host_count > 0) {
+        ask_host(p, 0);
+        return;
+    }
+    p->barrier = (struct meta_barrier){
+        .loop = p->r->ctx->loop, .timeout_ms = 5000, .cb = caught_up, .arg = p};
+    p->r->busy++;
+    meta_barrier(p->r->meta, &p->barrier);
+}
+
+static void list_due(struct purge *p)
+{
+    p->due = (struct chunk_trash_due){.loop = p->r->ctx->loop,
+                                      .cb = listed,
+                                      .arg = p,
+                                      .after = p->due.after,
+                                      .entries = p->entries,
+                                      .capacity = WIRE_NEED_MAX};
+    p->r->busy++;
+    chunk_trash_due(p->r->ctx->chunks, &p->due);
+}
+
+void purge_tick(struct replicator *r)
+{
+    if (r->purge != NULL || replicator_now(r) < r->purge_next_ms ||
+        chunks_trash_bytes(r->ctx->chunks) == 0) {
+        return;
+    }
+    r->purge = calloc(1, sizeof(*r->purge));
+    if (r->purge == NULL) {
+        return;
+    }
+    r->purge->r = r;
+    timer_init(&r->purge->timer, r->ctx->loop, on_timer);
+    list_due(r->purge);
+}
+
+void purge_close(struct replicator *r)
+{
+    if (r->purge == NULL) {
+        return;
+    }
+    timer_stop(&r->purge->timer);
+    if (r->purge->calling) {
+        peer_call_cancel(r->ctx->peers, &r->purge->call);
+    }
+}

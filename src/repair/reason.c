@@ -1,0 +1,293 @@
+/* A rolled-back log lacks its newest entries. So if it has the ending of the newest image that had
+ * some data, it also knows all earlier ones, and the claims need only name the newest images. A
+ * claim that the log does not explain belongs to another history, and stays for good. */
+#include "tessera/repair/reason.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "tessera/base/assert.h"
+#include "tessera/base/str.h"
+#include "tessera/chunk/claims.h"
+#include "tessera/chunk/pieces.h"
+#include "tessera/meta/endings.h"
+
+enum { IMAGES_MAX = 8 }; /* that a manifest's claims name */
+
+struct inquiry {
+    struct meta_view *view;
+    const struct chunk_id *manifest;
+    char hex[65];
+    struct chunk_claim images[IMAGES_MAX]; /* the claims that the manifest should have */
+    size_t image_count;
+    int status;
+};
+
+void reason_free(struct reason *reason)
+{
+    buf_free(&reason->removed);
+    buf_free(&reason->added);
+}
+
+struct chunk_claim reason_claim_of(const json_t *image, uint64_t index)
+{
+    const char *status = json_str_or(image, "status", "");
+    bool active = strcmp(status, "active") == 0 || strcmp(status, "deactivated") == 0;
+    struct chunk_claim claim = {.kind = active ? CLAIM_IMAGE : CLAIM_STAGED, .index = index};
+    (void)str_copy(claim.name, sizeof(claim.name), json_str_or(image, "id", ""));
+    return claim;
+}
+
+int reason_open_sessions(struct meta_view *view, struct map *out)
+{
+    static const char *const statuses[] = {"saving", "uploading", "importing"};
+    json_auto_t *images = json_array();
+    int rv = images == NULL ? TSR_ENOMEM : 0;
+    for (size_t i = 0; rv == 0 && i < array_len(statuses); i++) {
+        rv = meta_images_by_status(view, statuses[i], images);
+    }
+    for (size_t i = 0; rv == 0 && i < json_array_size(images); i++) {
+        const char *id = json_str(json_obj(json_array_get(images, i), "session"), "id");
+        rv = id != NULL ? map_put(out, id, strlen(id), out) : 0;
+    }
+    return rv;
+}
+
+void reason_recovered_id(struct meta_view *view, const struct chunk_id *manifest,
+                         char out[UUID_TEXT + 1])
+{
+    struct chunk_id seed = *manifest;
+    uuid_format(seed.bytes, out);
+    while (meta_image_deleted(view, out)) {
+        struct chunk_id before = seed;
+        digest_of(DIGEST_SHA256, before.bytes, sizeof(before.bytes), seed.bytes);
+        uuid_format(seed.bytes, out);
+    }
+}
+
+/* --- the images that have the data ---------------------------------------------------------- */
+
+static int read_claim(struct inquiry *q, const struct meta_text *record, struct chunk_claim *out)
+{
+    static const char *const members[] = {"id", "manifest", "status", NULL};
+    json_auto_t *image = json_parse_members(record->text, record->size, members);
+    if (image == NULL) {
+        return TSR_ENOMEM;
+    }
+    *out = reason_claim_of(image, meta_view_index(q->view));
+    return strcmp(json_str_or(image, "manifest", ""), q->hex) == 0 ? 0 : TSR_ENOENT;
+}
+
+/* TSR_ENOENT: there is no such image, or it does not have the data. */
+static int find_image(struct inquiry *q, const char *id, struct chunk_claim *out)
+{
+    struct meta_text record;
+    int rv = meta_image_text(q->view, id, &record);
+    return rv != 0 ? rv : read_claim(q, &record, out);
+}
+
+static bool is_same(const struct chunk_claim *a, const struct chunk_claim *b)
+{
+    return a->kind == b->kind && strcmp(a->name, b->name) == 0;
+}
+
+static const struct chunk_claim *find_same(const struct chunk_claim *claims, size_t count,
+                                           const struct chunk_claim *claim)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (is_same(&claims[i], claim)) {
+            return &claims[i];
+        }
+    }
+    return NULL;
+}
+
+/* If there is no room, @claim replaces the oldest one, unless it is older still. */
+static void name_image(struct inquiry *q, const struct chunk_claim *claim)
+{
+    size_t oldest = 0;
+    if (find_same(q->images, q->image_count, claim) != NULL) {
+        return;
+    }
+    if (q->image_count < IMAGES_MAX) {
+        q->images[q->image_count++] = *claim;
+        return;
+    }
+    for (size_t i = 1; i < IMAGES_MAX; i++) {
+        oldest = q->images[i].index < q->images[oldest].index ? i : oldest;
+    }
+    if (claim->index > q->images[oldest].index) {
+        q->images[oldest] = *claim;
+    }
+}
+
+static bool name_recorded_image(void *arg, const struct meta_text *record)
+{
+    struct inquiry *q = arg;
+    struct chunk_claim claim;
+    q->status = read_claim(q, record, &claim);
+    if (q->status == 0) {
+        name_image(q, &claim);
+    }
+    return q->status == 0 && q->image_count < IMAGES_MAX;
+}
+
+/* --- one claim ------------------------------------------------------------------------------ */
+
+/* Only a deletion ends the data of an active image. If this history knows the data as merely
+ * staged, its expiry says nothing about the history in which it was imported. */
+static int judge_image(struct inquiry *q, const struct chunk_claim *claim, enum fate *out)
+{
+    struct chunk_claim now;
+    struct data_ending ending;
+    int rv = find_image(q, claim->name, &now);
+    if (rv == 0 && (now.kind == CLAIM_IMAGE || claim->kind == CLAIM_STAGED)) {
+        now.index = claim->index < now.index ? claim->index : now.index;
+        name_image(q, &now);
+        *out = FATE_IN_USE;
+        return 0;
+    }
+    *out = FATE_ORPHAN;
+    if (rv != TSR_ENOENT) {
+        return rv;
+    }
+    rv = endings_of_data(q->view, q->hex, claim->name, &ending);
+    if (rv == 0 && ending.deleted) {
+        *out = FATE_DELETED;
+    } else if (rv == 0 && claim->kind == CLAIM_STAGED && ending.index > claim->index) {
+        *out = FATE_ENDED;
+    }
+    return rv == TSR_ENOENT ? 0 : rv;
+}
+
+static int judge_open_session(struct inquiry *q, const char *session, enum fate *out)
+{
+    struct map open;
+    map_init(&open);
+    int rv = reason_open_sessions(q->view, &open);
+    *out = map_get(&open, session, strlen(session)) != NULL ? FATE_PENDING : FATE_ORPHAN;
+    map_free(&open);
+    return rv;
+}
+
+static int judge_session(struct inquiry *q, const char *session, enum fate *out)
+{
+    struct session_ending ending;
+    int rv = endings_of_session(q->view, session, &ending);
+    if (rv != 0) {
+        return rv == TSR_ENOENT ? judge_open_session(q, session, out) : rv;
+    }
+    if (strcmp(ending.manifest_hex, q->hex) != 0) {
+        *out = ending.deleted ? FATE_DELETED : FATE_ENDED;
+        return 0;
+    }
+    struct chunk_claim claim = {.kind = ending.active ? CLAIM_IMAGE : CLAIM_STAGED,
+                                .index = ending.index};
+    (void)str_copy(claim.name, sizeof(claim.name), ending.image_id);
+    return judge_image(q, &claim, out);
+}
+
+static int judge(struct inquiry *q, const struct chunk_claim *claim, enum fate *out)
+{
+    switch (claim->kind) {
+    case CLAIM_SESSION:
+        return judge_session(q, claim->name, out);
+    case CLAIM_STAGED:
+    case CLAIM_IMAGE:
+        return judge_image(q, claim, out);
+    case CLAIM_PIECE:
+        *out = FATE_ENDED;
+        return 0;
+    case CLAIM_STRAY_PIECE:
+        *out = FATE_STRAY_PIECE;
+        return 0;
+    case CLAIM_REMOVED:
+        *out = FATE_REMOVED;
+        return 0;
+    default:
+        *out = FATE_ORPHAN;
+        return 0;
+    }
+}
+
+/* --- all claims ----------------------------------------------------------------------------- */
+
+static bool was_recovered(struct inquiry *q)
+{
+    char id[UUID_TEXT + 1];
+    struct chunk_claim claim;
+    reason_recovered_id(q->view, q->manifest, id);
+    return find_image(q, id, &claim) == 0;
+}
+
+static int plan_change(struct inquiry *q, const struct chunk_claim *claims, const enum fate *fates,
+                       size_t count, struct reason *out)
+{
+    for (size_t i = 0; i < count; i++) {
+        bool stays = fates[i] == FATE_PENDING || (fate_is_orphan(fates[i]) && !was_recovered(q)) ||
+                     find_same(q->images, q->image_count, &claims[i]) != NULL;
+        if (!stays) {
+            (void)buf_append(&out->removed, &claims[i], sizeof(claims[i]));
+        }
+    }
+    for (size_t i = 0; i < q->image_count; i++) {
+        const struct chunk_claim *stored = find_same(claims, count, &q->images[i]);
+        if (stored == NULL || stored->index > q->images[i].index) {
+            (void)buf_append(&out->added, &q->images[i], sizeof(q->images[i]));
+        }
+    }
+    return out->removed.failed || out->added.failed ? TSR_ENOMEM : 0;
+}
+
+static int judge_all(struct inquiry *q, const struct chunk_claim *claims, enum fate *fates,
+                     size_t count, struct reason *out)
+{
+    out->fate = count == 0 ? FATE_ORPHAN : FATE_ENDED;
+    for (size_t i = 0; i < count; i++) {
+        int rv = judge(q, &claims[i], &fates[i]);
+        if (rv != 0) {
+            return rv;
+        }
+        out->fate = fates[i] < out->fate ? fates[i] : out->fate;
+    }
+    if (q->image_count < IMAGES_MAX) {
+        int rv = meta_manifest_scan(q->view, q->hex, name_recorded_image, q);
+        if (rv != 0 || q->status != 0) {
+            return rv != 0 ? rv : q->status;
+        }
+    }
+    if (q->image_count == 0) {
+        tsr_assert(out->fate != FATE_IN_USE);
+        return 0;
+    }
+    out->fate = FATE_IN_USE;
+    return plan_change(q, claims, fates, count, out);
+}
+
+int reason_find(struct chunks *chunks, struct meta_view *view, const struct chunk_id *manifest,
+                struct reason *out)
+{
+    struct inquiry q = {.view = view, .manifest = manifest};
+    struct chunk_claim *claims = NULL;
+    size_t count = 0;
+    bool in_piece = false;
+    *out = (struct reason){0};
+    hex_encode(manifest->bytes, sizeof(manifest->bytes), q.hex);
+    int rv = chunk_manifest_in_piece(chunks, manifest, &in_piece);
+    if (rv != 0 || (rv = claims_read(chunks, manifest, &claims, &count)) != 0) {
+        return rv;
+    }
+    enum fate *fates = calloc(count + 1, sizeof(*fates));
+    rv = fates != NULL ? judge_all(&q, claims, fates, count, out) : TSR_ENOMEM;
+    free(fates);
+    free(claims);
+    if (rv != 0) {
+        reason_free(out);
+        return rv;
+    }
+#ifdef TSR_BREAK_DELETE_REASON
+    out->fate = fate_is_orphan(out->fate) ? FATE_ENDED : out->fate;
+#endif
+    out->fate = in_piece ? FATE_IN_USE : out->fate;
+    return 0;
+}

@@ -19,9 +19,6 @@ void disks_show(struct cluster *c, json_t *host);
 
 /* warnings.c: of a @host of the status. Returns whether one of its disks is unusable. */
 bool disks_warn(json_t *list, const json_t *host);
-/* Whether @host has a disk that it cannot read, or not all of it. Appends a clause for each to
- * @text, unless that is NULL. */
-bool disks_hidden(const json_t *host, struct buf *text);
 /* Whether a disk of @host is full for another reason than its blocks. disks_warn names that. */
 bool disks_limited(const json_t *host);
 /* Whether @host has disks that work, but may put new chunks on none of them. */

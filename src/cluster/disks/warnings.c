@@ -88,27 +88,6 @@ bool disks_limited(const json_t *host)
     return false;
 }
 
-/* A read-only disk hides nothing, and one without an id was never used. */
-bool disks_hidden(const json_t *host, struct buf *text)
-{
-    const json_t *disks = json_arr(host, "disks");
-    bool any = false;
-    for (size_t i = 0; i < json_array_size(disks); i++) {
-        const json_t *disk = json_array_get(disks, i);
-        bool denied = has_text(disk, "obstacle", "permission");
-        bool failed = !json_bool(disk, "usable", true) && !has_text(disk, "state", "read-only") &&
-                      json_str(disk, "id") != NULL;
-        any = any || denied || failed;
-        if ((denied || failed) && text != NULL) {
-            (void)buf_printf(text, "%sdisk %s of host %s is %s", text->size > 0 ? "; " : "",
-                             json_str_or(disk, "path", "?"), json_str_or(host, "name", "?"),
-                             denied ? "partly closed to the service's user"
-                                    : json_str_or(disk, "state", "?"));
-        }
-    }
-    return any;
-}
-
 static void warn_unusable(json_t *list, const char *host, const json_t *disk)
 {
     const char *state = json_str_or(disk, "state", "?"), *cause = json_str_or(disk, "cause", "");

@@ -3,12 +3,36 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "cluster/disks/disks.h"
 #include "cluster/members/hosts.h"
 #include "cluster/placement/plan_walk.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/str.h"
 #include "tessera/cluster/tolerance.h"
+#include "tessera/base/buf.h"
+
+/* Whether @host has a disk that it cannot read, or not all of it. Appends a clause for each to
+ * @text, unless that is NULL. A read-only disk hides nothing, and one without an id was never used.
+ */
+static bool has_hidden_disk(const json_t *host, struct buf *text)
+{
+    const json_t *disks = json_arr(host, "disks");
+    bool any = false;
+    for (size_t i = 0; i < json_array_size(disks); i++) {
+        const json_t *disk = json_array_get(disks, i);
+        bool denied = strcmp(json_str_or(disk, "obstacle", ""), "permission") == 0;
+        bool failed = !json_bool(disk, "usable", true) &&
+                      strcmp(json_str_or(disk, "state", ""), "read-only") != 0 &&
+                      json_str(disk, "id") != NULL;
+        any = any || denied || failed;
+        if ((denied || failed) && text != NULL) {
+            (void)buf_printf(text, "%sdisk %s of host %s is %s", text->size > 0 ? "; " : "",
+                             json_str_or(disk, "path", "?"), json_str_or(host, "name", "?"),
+                             denied ? "partly closed to the service's user"
+                                    : json_str_or(disk, "state", "?"));
+        }
+    }
+    return any;
+}
 
 /* Within this time the leader gives a new host its vote and plans its replicas. */
 enum { JOINING_US = 6 * 1000 * 1000 };
@@ -41,7 +65,7 @@ static void read_host(struct tolerance *t, const json_t *host, bool led, int64_t
         {&t->writable,
          json_str(report, "disk_full") == NULL && !json_bool(report, "stopped", false)},
         {&t->serving, image && running && !has_text(report, "disk", "gone")},
-        {&t->hiding, image && running && disks_hidden(host, NULL)},
+        {&t->hiding, image && running && has_hidden_disk(host, NULL)},
         {&t->resting, hosts_resting(host)},
         {&t->leaving, hosts_leaving(host)},
         {&t->full, json_int(report, "replicas_no_room", 0) > 0},
@@ -80,7 +104,7 @@ json_t *tolerance_hiding_places(const struct tolerance *t, const json_t *hosts, 
     for (size_t i = 0; i < json_array_size(hosts); i++) {
         const json_t *host = json_array_get(hosts, i);
         uint64_t one = set & tolerance_host(t, (uint64_t)json_int(host, "id", 0));
-        if (one != 0 && !disks_hidden(host, &text) && (one & ~t->serving) != 0) {
+        if (one != 0 && !has_hidden_disk(host, &text) && (one & ~t->serving) != 0) {
             (void)buf_printf(&text, "%shost %s is %s", text.size > 0 ? "; " : "",
                              json_str_or(host, "name", "?"),
                              has_text(host, "state", "up") ? "without its disk"

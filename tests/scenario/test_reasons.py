@@ -18,9 +18,9 @@ def digests(data):
     return {hashlib.sha256(data[at:at + CHUNK]).hexdigest() for at in range(0, len(data), CHUNK)}
 
 
-def on_disk(folder, data):
+def on_disk(folder, data, pattern="*"):
     """The chunks of @data that are anywhere below @folder."""
-    names = " ".join(path.name for path in pathlib.Path(folder).rglob("*"))
+    names = " ".join(path.name for path in pathlib.Path(folder).rglob(pattern))
     return {digest for digest in digests(data) if digest in names}
 
 
@@ -46,10 +46,10 @@ def noted(host):
 
 
 def collects(host, folder):
-    """Returns when the host has deleted an image for good. Whatever else it meant to delete is gone by then."""
+    """Returns when a new image has gone to the trash. Whatever else the hosts meant to discard has gone there by then."""
     image, data = host.upload(99)
     host.call("DELETE", f"/v2/images/{image}")
-    assert lib.wait_until(lambda: not on_disk(folder, data), 60, 0.2)
+    assert lib.wait_until(lambda: not on_disk(folder, data, "chunks/*/*"), 60, 0.2)
 
 
 def add_disk(site, host, name, drain=True):
@@ -75,7 +75,7 @@ def rolled_back_data_dir(site, results):
     host.start().ready()
     collects(host, disk)
     results.check("a rolled-back host keeps newer images, also with the bytes of a deleted one",
-                  all(on_disk(disk, data) == digests(data) for _, data in newer))
+                  all(on_disk(disk, data, "chunks/*/*") == digests(data) for _, data in newer))
     results.check("the status says so", lib.wait_until(lambda: noted(host), 30, 0.2))
     removed = [word for word in host.must("orphans", "--remove", "--yes").split() if len(word) == 64]
     results.equal("the removal names them", len(removed), 2)
@@ -109,7 +109,7 @@ def disk_comes_later(site, results):
     pathlib.Path(site.dir, "away").rename(disk)
     results.check("the disk's data is an orphan when it returns", lib.wait_until(lambda: orphans(host)[0]["count"] == 1, 60, 0.2))
     collects(host, disk)
-    results.equal("and is kept", on_disk(disk, data), digests(data))
+    results.equal("and is kept", on_disk(disk, data, "chunks/*/*"), digests(data))
 
 
 def put_on(host, data):
@@ -133,7 +133,7 @@ def damaged_manifest_on_an_adopted_disk(site, results):
     assert had and lib.wait_until(lambda: one.command("disk", "adopt", str(first), "--host-is-off")[0] == 0, 60, 0.5)
     results.check("the chunks of a damaged manifest are shown", lib.wait_until(lambda: noted(two), 30, 0.2))
     collects(one, site.dir)
-    results.equal("and kept", on_disk(first, image[1]), had)
+    results.equal("and kept", on_disk(first, image[1], "chunks/*/*"), had)
     one.must("disk", "adopt", str(second), "--host-is-off")
     results.check("the other disk makes the image whole", one.serves(image))
     results.check("and then nothing is an orphan", lib.wait_until(lambda: not noted(two), 30, 0.2))

@@ -180,6 +180,26 @@ int claims_prune(struct index *ix)
     return rv;
 }
 
+static int gather_sealed_for_session(void *arg, struct kv_val key, struct kv_val val)
+{
+    const uint8_t *bytes = key.data;
+    (void)val;
+    bool session = key.size >= KEY_HEAD && bytes[KEY_HEAD - 1] == CLAIM_SESSION;
+    return session ? buf_append(arg, bytes, sizeof(struct chunk_id)) : 0;
+}
+
+int claims_doubt_sessions(struct index *ix)
+{
+    struct buf manifests = {0};
+    int rv = index_walk(ix, DB_CLAIM, gather_sealed_for_session, &manifests);
+    for (size_t at = 0; rv == 0 && at < manifests.size; at += sizeof(struct chunk_id)) {
+        rv = claims_add(ix, (const struct chunk_id *)(manifests.data + at),
+                        &(struct chunk_claim){.kind = CLAIM_UNKNOWN});
+    }
+    buf_free(&manifests);
+    return rv;
+}
+
 /* --- for the replicator --------------------------------------------------------------------- */
 
 int claims_read(struct chunks *c, const struct chunk_id *manifest, struct chunk_claim **out,

@@ -144,6 +144,9 @@ int claims_clear(struct index *ix, const struct chunk_id *manifest);
 int claims_note_seal(struct index *ix, const struct chunk_seal *seal);
 int claims_note_piece(struct index *ix, const struct chunk_id *manifest);
 int claims_prune(struct index *ix);
+/* The index may be older than the disks. An upload that it knows as undecided may then have been
+ * acknowledged, so the end of its session is no reason to delete. */
+int claims_doubt_sessions(struct index *ix);
 
 enum { RESERVATION_KEY = SESSION_ID_SIZE + 1 + 32, PIECE_KEY = SESSION_ID_SIZE + 4 };
 

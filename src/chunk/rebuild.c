@@ -101,6 +101,7 @@ struct rebuild {
     struct ids unreadable; /* manifests */
     uint64_t chunk_count, lost_count;
     bool manifest_lost;
+    bool outdated; /* a chunk has no old row, so the index may have been rolled back */
 };
 
 /* This many may be bad sectors. With more, the whole disk is in trouble, and its data may come
@@ -155,6 +156,7 @@ static int add_file(void *arg, enum chunk_kind kind, const struct chunk_id *id, 
     struct chunk_row row = {.flags = rv == 0 ? old.flags & ~CHUNK_ORPHAN & UINT8_MAX
                                              : CHUNK_UNEXPLAINED};
     r->chunk_count++;
+    r->outdated = r->outdated || rv == TSR_ENOENT;
     return index_chunk_put(&r->ix, id, &row);
 }
 
@@ -334,6 +336,7 @@ static int make_rows(struct rebuild *r)
     }
     rv = rv == 0 ? count_reservations(r) : rv;
     rv = rv == 0 && r->manifest_lost ? mark_unexplained(r) : rv;
+    rv = rv == 0 && r->outdated ? claims_doubt_sessions(&r->ix) : rv;
     rv = rv == 0 && chunks_see_all_disks(r->c) ? claims_prune(&r->ix) : rv;
     return rv == 0 ? index_count_pieces(&r->ix) : rv;
 }

@@ -2,6 +2,7 @@
  * its file and whichever call asks. */
 #include "chunk/chunks.h"
 #include "one_host.h"
+#include "tessera/chunk/claims.h"
 #include "tessera/chunk/orphans.h"
 #include "tessera/chunk/verify.h"
 
@@ -273,7 +274,42 @@ static void the_chunks_of_a_lost_manifest_are_orphans(void **state)
     }
 }
 
-TEST_MAIN(cmocka_unit_test(a_quick_check_notices_all_but_rot),
+/* Restarts as after a crash, with an index that does not know chunk @forgotten. */
+static bool is_doubted_after_start(const struct chunk_id *manifest, unsigned forgotten)
+{
+    struct chunk_id id = content_id(forgotten);
+    struct chunk_claim *claims = NULL;
+    struct kv_txn *txn;
+    size_t count = 0;
+    env_close(&e);
+    check_ok(kv_begin(e.kv, true, &txn));
+    (void)kv_del(e.kv, txn, DB_CHUNK, kv_val_of(id.bytes, sizeof(id.bytes)));
+    check_ok(kv_del(e.kv, txn, DB_META, kv_val_of("clean", 5)));
+    check_ok(kv_commit(e.kv, txn));
+    env_open(&e);
+    check_ok(claims_read(e.chunks, manifest, &claims, &count));
+    bool doubted = false;
+    for (size_t i = 0; i < count; i++) {
+        doubted = doubted || claims[i].kind == CLAIM_UNKNOWN;
+    }
+    free(claims);
+    return doubted;
+}
+
+static void an_index_that_is_older_than_the_disk_doubts_its_sessions(void **state)
+{
+    (void)state;
+    struct chunk_id manifest;
+    check_ok(env_put(&e, 1, 1));
+    check_ok(env_put(&e, 1, 2));
+    check_ok(env_seal(&e, 1, old_image, 2, &manifest));
+    check(!is_doubted_after_start(&manifest, 3)); /* there is no such file */
+    check_ok(env_put(&e, 2, 3));
+    check(is_doubted_after_start(&manifest, 3));
+}
+
+TEST_MAIN(CASE(an_index_that_is_older_than_the_disk_doubts_its_sessions),
+          cmocka_unit_test(a_quick_check_notices_all_but_rot),
           cmocka_unit_test(a_damaged_chunk_does_not_count_and_good_data_heals_it),
           cmocka_unit_test(a_chunk_that_could_not_be_healed_is_noted_as_lost),
           CASE(known_damage_does_not_count_when_the_quarantine_fails),

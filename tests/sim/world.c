@@ -273,7 +273,8 @@ static enum sim_run kind_of_run(const struct world *w)
     if (w->pair || w->only != 0) {
         return w->only >> FAULT_late_disk != 0 ? RUN_BLIND_SPOTS : RUN_ORDINARY;
     }
-    return RUN_ORDINARY;
+    /* Multiples of 4 wait for the collection anyway (check_end.c). */
+    return w->seed % 20 == 0 ? RUN_CRASHES : w->seed % 4 == 2 ? RUN_BLIND_SPOTS : RUN_ORDINARY;
 }
 
 static unsigned count_clients(struct world *w)

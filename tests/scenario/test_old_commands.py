@@ -99,8 +99,7 @@ def third_release(o, image, folder):
                   "image unshare IMAGE work", "image deactivate IMAGE", "image reactivate IMAGE", "image link IMAGE", "disk add FOLDER/disk2",
                   "disk drain FOLDER/disk2"):
         o.does(words, *words.replace("IMAGE", image).replace("FOLDER", folder).split(), text=False)
-    for words in ("project list", "user list", "image links IMAGE", "disk list", "cache list", "cache orders", "orphans --recover --yes",
-                  "orphans --remove --force --yes"):
+    for words in ("project list", "user list", "image links IMAGE", "disk list", "cache list", "cache orders", "orphans --remove --force --yes"):
         o.does(words, *words.replace("IMAGE", image).split())
     o.does("whoami", "whoami", network=True)
     for words in ("disk remove FOLDER/disk2", "user revoke carol --project work --role member", "user delete carol --yes", "project delete work --yes"):

@@ -17,7 +17,7 @@
 #include "cluster/orphans/orphans.h"
 #include "cluster/placement/orders.h"
 #include "cluster/scrub.h"
-#include "cluster/status/belongs.h"
+#include "cluster/status/removal_check.h"
 #include "cluster/status/roll_call.h"
 #include "cluster/status/history.h"
 #include "tessera/base/assert.h"
@@ -60,7 +60,7 @@ static const struct method {
     {"cache.admit", caches_op_admit, OWN},
     {"cache.renew", caches_op_renew, OWN},
     {"cache.report", caches_op_report, OWN},
-    {"cache.seen", caches_op_seen, 0},
+    {"cache.seen", caches_op_summary, 0},
     {"cache.list", caches_op_list, OWN},
     {"cache.remove", caches_op_remove, OWN},
     {"cache.order", caches_op_order, OWN},
@@ -92,7 +92,7 @@ static const struct method {
     {"disk.loss_check", disks_op_loss_check, ON_LEADER | HEARD},
     {"scrub.start", scrub_op_start, 0},
     {"replica.check", scrub_op_check, 0},
-    {"host.belongs", belongs_op, 0},
+    {"host.belongs", removal_check_op, 0},
     {"orphans.list", orphans_op_list, 0},
     {"orphans.remove", orphans_op_remove, 0},
     {"orphans.remove_listed", orphans_op_remove_listed, 0},
@@ -198,7 +198,8 @@ void calls_start(struct cluster_op *op, const char *name, bool may_pass)
         op_fail(op, TSR_ENOENT, "%s", abilities_unknown_method);
         return;
     }
-    if (op->from != c->o.self && (m->flags & REMOVED) == 0 && !watch_belongs(c, op->from, NULL)) {
+    if (op->from != c->o.self && (m->flags & REMOVED) == 0 &&
+        !symptoms_still_member(c, op->from, NULL)) {
         op_fail(op, TSR_EFORBIDDEN, "%s", removed_host);
         return;
     }

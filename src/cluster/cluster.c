@@ -57,9 +57,9 @@ static void on_report_timer(struct timer *t)
     json_decref(hosts);
     state_publish(c);
     reach_probe(c);
-    life_watch(c);
+    duplicate_process_watch(c);
     report_send(c);
-    planner_own_sessions(c);
+    upload_sessions_end_own(c);
     backfill_tick(c);
     orphans_tick(c);
     history_tick(c);
@@ -87,13 +87,13 @@ static void on_duty_timer(struct timer *t)
     health_duty(c);
     if (compares) {
         clock_duty(c);
-        watch_duty(c);
+        symptoms_duty(c);
         reach_duty(c);
     }
     lease_duty(c);
     members_duty(c);
     rejoin_duty(c);
-    room_duty(c);
+    metadata_space_duty(c);
     planner_duty(c);
     imports_duty(c);
     rotation_duty(c);

@@ -160,7 +160,7 @@ void health_duty(struct cluster *c)
         }
     }
     if (json_array_size(gone) > 0) {
-        planner_hosts_gone(c, gone);
+        upload_sessions_hosts_gone(c, gone);
     }
     json_decref(gone);
     json_decref(list);

@@ -100,7 +100,7 @@ static void lost_imports(struct cluster *c, struct meta_view *view)
     struct placement_host hosts[CLUSTER_HOSTS_MAX];
     json_t *images = json_array(), *image;
     size_t count = 0, i;
-    planner_images(view, "importing", images);
+    upload_sessions_images(view, "importing", images);
     json_array_foreach(images, i, image)
     {
         const json_t *session = json_obj(image, "session");
@@ -119,7 +119,7 @@ static void old_staged(struct cluster *c, struct meta_view *view)
 {
     json_t *images = json_array(), *image;
     size_t i;
-    planner_images(view, "uploading", images);
+    upload_sessions_images(view, "uploading", images);
     staged_ages_begin(&c->staged);
     json_array_foreach(images, i, image)
     {

@@ -72,7 +72,7 @@ struct leader_change {
     int64_t life;         /* of the process that led */
 };
 /* status/symptoms.c: what is remembered to recognize trouble. */
-struct watch {
+struct symptoms {
     uint64_t term, leader_ms; /* the term of the last known leader, and when there was one */
     uint64_t leader_host;
     struct leader_change changes[WATCH_CHANGES]; /* the last ones, in a ring */
@@ -124,7 +124,7 @@ struct cluster {
     uint64_t promoting; /* the member that is to get a vote now; 0: none */
     uint64_t handover_next_ms, slow_since_ms;
     struct pair *pair; /* members/pair.h */
-    struct watch watch;
+    struct symptoms watch;
     struct reach reach[CLUSTER_HOSTS_MAX * REACH_PORTS];
     size_t reach_count;
     uint64_t reach_ms, reach_ports_ms, assessed_ms;
@@ -300,10 +300,11 @@ void planner_duty(struct cluster *c);
 void planner_end(struct cluster *c); /* ends a running walk */
 
 /* upload_sessions.c */
-void planner_hosts_gone(struct cluster *c, const json_t *hosts); /* end their upload sessions */
-void planner_own_sessions(struct cluster *c);
+void upload_sessions_hosts_gone(struct cluster *c,
+                                const json_t *hosts); /* end their upload sessions */
+void upload_sessions_end_own(struct cluster *c);
 /* Appends all images with that status. */
-void planner_images(struct meta_view *view, const char *status, json_t *out);
+void upload_sessions_images(struct meta_view *view, const char *status, json_t *out);
 
 /* imports.c */
 void imports_duty(
@@ -331,16 +332,16 @@ void clock_answer(struct cluster *c, json_t *answer);         /* leader, to a re
 void clock_answered(struct cluster *c, const json_t *answer); /* the others */
 
 /* status/symptoms.c */
-void watch_publish(struct cluster *c, const struct consensus_status *st);
-void watch_report(struct cluster *c, json_t *report);
-uint64_t watch_ask(struct cluster *c);
-void watch_answered(struct cluster *c, int status);
-bool watch_belongs(struct cluster *c, uint64_t host, const json_t *report);
-void watch_note(struct cluster *c, const json_t *before, json_t *report);
-void watch_duty(struct cluster *c);
-void watch_warnings(struct cluster *c, json_t *list, const json_t *hosts);
+void symptoms_publish(struct cluster *c, const struct consensus_status *st);
+void symptoms_report(struct cluster *c, json_t *report);
+uint64_t symptoms_ask(struct cluster *c);
+void symptoms_answered(struct cluster *c, int status);
+bool symptoms_still_member(struct cluster *c, uint64_t host, const json_t *report);
+void symptoms_note(struct cluster *c, const json_t *before, json_t *report);
+void symptoms_duty(struct cluster *c);
+void symptoms_warnings(struct cluster *c, json_t *list, const json_t *hosts);
 /* Compares two hosts' cluster_options.settings. Returns the first name that differs; NULL: none. */
-const char *watch_setting_differs(json_t *a, json_t *b);
+const char *symptoms_setting_differs(json_t *a, json_t *b);
 
 /* warnings.c */
 /* Adds a warning: a code of warning_codes.h, and a sentence for people. */
@@ -375,11 +376,11 @@ void calls_start(struct cluster_op *op, const char *name, bool may_pass);
 void calls_control(void *arg, struct peer_request *req);
 
 /* status/metadata_space.c */
-bool room_short(const json_t *report);
-void room_report(struct cluster *c, const struct consensus_status *st, json_t *report);
-void room_duty(struct cluster *c);                   /* leader */
-void room_answer(struct cluster *c, json_t *answer); /* leader, to a report */
-void room_answered(struct cluster *c, const json_t *answer);
+bool metadata_space_short(const json_t *report);
+void metadata_space_report(struct cluster *c, const struct consensus_status *st, json_t *report);
+void metadata_space_duty(struct cluster *c);                   /* leader */
+void metadata_space_answer(struct cluster *c, json_t *answer); /* leader, to a report */
+void metadata_space_answered(struct cluster *c, const json_t *answer);
 
 /* rejoin.c */
 void generation_op_meet(struct cluster_op *op);
@@ -392,14 +393,17 @@ void rejoin_answered(struct cluster *c, json_t *answer); /* others */
 void rejoin_duty(struct cluster *c);                     /* leader */
 
 /* members/duplicate_process.c */
-void life_tell(struct cluster *c, json_t *args); /* added to what this host sends to the leader */
-bool life_refuses(struct cluster_op *op);        /* true: the request was answered */
+void duplicate_process_tell(struct cluster *c,
+                            json_t *args); /* added to what this host sends to the leader */
+bool duplicate_process_refuses(struct cluster_op *op); /* true: the request was answered */
 /* Learns from the leader's table. */
-void life_learn(struct cluster *c, uint64_t host, bool up, int64_t age_ms, const json_t *report);
-bool life_rejoin_refused(struct cluster *c, uint64_t host); /* leader */
-void life_report(struct cluster *c, json_t *report);
-void life_watch(struct cluster *c);                /* every REPORT_EVERY_MS */
-bool life_twice(struct cluster *c, uint64_t host); /* leader: some host saw two processes */
+void duplicate_process_learn(struct cluster *c, uint64_t host, bool up, int64_t age_ms,
+                             const json_t *report);
+bool duplicate_process_rejoin_refused(struct cluster *c, uint64_t host); /* leader */
+void duplicate_process_report(struct cluster *c, json_t *report);
+void duplicate_process_watch(struct cluster *c); /* every REPORT_EVERY_MS */
+bool duplicate_process_twice(struct cluster *c,
+                             uint64_t host); /* leader: some host saw two processes */
 
 /* join.c */
 void host_op_admit(struct cluster_op *op);

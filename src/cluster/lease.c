@@ -126,7 +126,7 @@ void lease_renew(struct cluster *c)
     struct renewal *r = tsr_need(malloc(sizeof(*r)));
     *r = now;
     json_t *args = json_pack("{s:I}", "epoch", (json_int_t)epoch);
-    life_tell(c, args);
+    duplicate_process_tell(c, args);
     c->lease_pending = true;
     if (leader != c->o.self) {
         cluster_peer(c, leader, PEER_LEASE, args, 1500, renewal_answered, r);
@@ -197,7 +197,7 @@ static void confirm_cb(struct consensus_read *read, int status)
 void lease_on_renew(struct cluster_op *op)
 {
     struct cluster *c = op->c;
-    if (life_refuses(op)) {
+    if (duplicate_process_refuses(op)) {
         return;
     }
     struct confirm *f = tsr_need(calloc(1, sizeof(*f)));

@@ -62,16 +62,16 @@ static json_t *make_report(struct cluster *c)
     json_set_bool(r, "metadef_entries", true);
     json_set_bool(r, "ledger", true); /* quota.check and image.stored */
     pair_report(c, r);
-    watch_report(c, r);
-    life_tell(c, r);
-    life_report(c, r);
+    symptoms_report(c, r);
+    duplicate_process_tell(c, r);
+    duplicate_process_report(c, r);
     rejoin_report(c, r);
     directions_ask(c, r);
     addresses_report(c, r);
     notices_report(c, r);
     struct consensus_status *st = tsr_need(malloc(sizeof(*st)));
     consensus_status(c->o.consensus, st);
-    room_report(c, st, r);
+    metadata_space_report(c, st, r);
     free(st);
     lost_report(c, r);
     scrub_report(c, r);
@@ -160,7 +160,8 @@ static void learn_lives(struct cluster *c, json_t *table)
         uint64_t id = (uint64_t)json_int(h, "id", 0);
         struct host_seen *s = health_seen(c, id);
         if (s != NULL && !c->leader) {
-            life_learn(c, id, json_bool(h, "up", false), json_int(h, "age_ms", 0), s->report);
+            duplicate_process_learn(c, id, json_bool(h, "up", false), json_int(h, "age_ms", 0),
+                                    s->report);
         }
     }
 }
@@ -206,14 +207,14 @@ static void take_answer(struct cluster *c, json_t *answer)
     take_reports(c, json_obj(answer, "reports"));
     learn_lives(c, answer);
     clock_answered(c, answer);
-    room_answered(c, answer);
+    metadata_space_answered(c, answer);
 }
 
 static void report_done(struct cluster *c, void *arg, int status, json_t *result)
 {
     (void)arg;
     c->report_pending = false;
-    watch_answered(c, status);
+    symptoms_answered(c, status);
     cluster_life_refused(c, status);
     if (status == 0 && json_arr(result, "addresses") != NULL) {
         directions_take(c, result); /* of a host that does not lead */
@@ -239,7 +240,7 @@ static void note_report(struct cluster *c, uint64_t from, json_t *report)
     uint64_t heard_ms = s->report_ms != 0 ? s->report_ms : s->first_ms;
     s->back_ms = cluster_now(c) - heard_ms >= c->o.suspect_ms ? cluster_now(c) : s->back_ms;
     s->report_ms = cluster_now(c);
-    watch_note(c, s->report, report);
+    symptoms_note(c, s->report, report);
     if (disks_all_failed(s->report) && !disks_all_failed(report)) {
         planner_want(c); /* its disk is back: it gets the images that it missed */
     }
@@ -277,7 +278,7 @@ void report_send(struct cluster *c)
         return;
     }
     uint64_t leader = cluster_leader_host(c);
-    leader = leader != 0 ? leader : watch_ask(c);
+    leader = leader != 0 ? leader : symptoms_ask(c);
     if (leader == 0 || leader == c->o.self) {
         json_decref(report);
         load_from_store(c);
@@ -300,7 +301,7 @@ static void pulled(struct cluster *c, void *arg, int status, json_t *report)
 {
     uint64_t id = (uint64_t)(uintptr_t)arg;
     if (status == 0 && c->leader && json_int(report, "raft_id", 0) != 0 &&
-        watch_belongs(c, id, report)) {
+        symptoms_still_member(c, id, report)) {
         note_report(c, id, report);
     }
 }
@@ -317,7 +318,7 @@ void report_pull(struct cluster *c)
         s->pulled_ms = now;
         json_t *table = make_table(c);
         clock_answer(c, table);
-        room_answer(c, table);
+        metadata_space_answer(c, table);
         json_set_bool(table, "pull", true);
         cluster_peer(c, s->id, PEER_REPORT, table, late_ms, pulled, (void *)(uintptr_t)s->id);
     }
@@ -341,11 +342,11 @@ void report_received(struct cluster_op *op)
     if (answer_pull(op)) {
         return;
     }
-    if (!watch_belongs(c, op->from, op->args)) {
+    if (!symptoms_still_member(c, op->from, op->args)) {
         op_fail(op, TSR_EFORBIDDEN, "that host does not belong to the cluster any more");
         return;
     }
-    if (life_refuses(op)) {
+    if (duplicate_process_refuses(op)) {
         return;
     }
     if (waits_to_lead(c)) {
@@ -367,7 +368,7 @@ void report_received(struct cluster_op *op)
     note_report(c, op->from, op->args);
     json_t *table = make_table(c);
     clock_answer(c, table);
-    room_answer(c, table);
+    metadata_space_answer(c, table);
     struct host_seen *s = health_seen(c, op->from);
     if (s != NULL) {
         rejoin_answer(c, s, table);

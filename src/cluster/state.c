@@ -38,7 +38,7 @@ void state_publish(struct cluster *c)
     atomic_store(&c->a_leader, c->leader);
     metric_set(METRIC_is_leader, c->leader);
     metric_set(METRIC_applied_index, (int64_t)st->applied_index);
-    watch_publish(c, st);
+    symptoms_publish(c, st);
     if (c->leader) {
         atomic_store(&c->a_cut, reach_cut(c, c->o.self));
     } else if (st->leader == 0) {

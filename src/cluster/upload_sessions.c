@@ -11,7 +11,7 @@ enum { SESSIONS_EVERY_MS = 10000 };
 
 /* --- images by status ----------------------------------------------------------------------- */
 
-void planner_images(struct meta_view *view, const char *status, json_t *out)
+void upload_sessions_images(struct meta_view *view, const char *status, json_t *out)
 {
     (void)meta_images_by_status(view, status, out); /* missing ones are found the next time */
 }
@@ -27,8 +27,8 @@ static json_t *saving_images(struct cluster *c)
         return NULL;
     }
     json_t *all = json_array();
-    planner_images(view, "saving", all);
-    planner_images(view, "uploading", all);
+    upload_sessions_images(view, "saving", all);
+    upload_sessions_images(view, "uploading", all);
     meta_view_close(view);
     return all;
 }
@@ -46,7 +46,7 @@ static void end_session(struct cluster *c, json_t *image, const char *why)
 
 /* Handles all hosts with one look at the images, because image records are long, and many hosts may
  * have left. */
-void planner_hosts_gone(struct cluster *c, const json_t *hosts)
+void upload_sessions_hosts_gone(struct cluster *c, const json_t *hosts)
 {
     json_t *images = saving_images(c), *image, *host;
     size_t i, k;
@@ -77,7 +77,7 @@ static void own_done(struct cluster *c, void *arg, int status, json_t *result,
 /* Ends sessions of the previous process, which have another boot tag. The host looks for them as
  * long as it runs, because a command of that process may still be on its way when this one starts,
  * and set an image to `saving` later. */
-void planner_own_sessions(struct cluster *c)
+void upload_sessions_end_own(struct cluster *c)
 {
     uint64_t now = cluster_now(c);
     if (now < c->sessions_next_ms || c->sessions_busy || !atomic_load(&c->a_ready)) {

@@ -51,7 +51,8 @@ static void applier_done(struct job *job)
                        ? "the log holds an entry of a newer version: install that version"
                        : "the state machine could not apply an entry");
     }
-    space_store(c, job->rv == TSR_ENOSPC); /* nothing of it was done, so try the same again later */
+    disk_full_store(c, job->rv ==
+                           TSR_ENOSPC); /* nothing of it was done, so try the same again later */
     if (c->closing || c->fatal || job->rv) {
         applier_clear(a);
         return;
@@ -74,7 +75,7 @@ void applier_pump(struct consensus *c)
 {
     struct applier *a = &c->applier;
     if (a->job.busy || core_installing(c->core) || c->installs.phase == INSTALL_IMPORTING ||
-        space_wait(c)) {
+        disk_full_wait(c)) {
         return;
     }
     uint64_t limit = core_commit(c->core);

@@ -170,8 +170,9 @@ void host_pump(struct consensus *c)
     do {
         c->pump_again = false;
         void (*const parts[])(struct consensus *) = {
-            rollback_pump, writer_pump, host_leadership, applier_pump, install_pump, snapshot_pump,
-            export_pump,   member_pump, submit_pump,     read_pump,    writer_pump,
+            rollback_pump, writer_pump,   host_leadership,    applier_pump,
+            install_pump,  snapshot_pump, snapshot_send_pump, member_pump,
+            submit_pump,   read_pump,     writer_pump,
         };
         for (size_t i = 0; i < array_len(parts); i++) {
             if (c->fatal || c->closing) {
@@ -239,9 +240,9 @@ static void host_tick(struct timer *timer)
     if (core_leader(c->core) != 0) {
         c->leader_ms = host_now(c);
     }
-    space_tick(c);
+    disk_full_tick(c);
     submit_tick(c);
-    export_tick(c);
+    snapshot_send_tick(c);
     read_tick(c);
     rollback_tick(c);
     host_pump(c);
@@ -255,7 +256,7 @@ static void host_free(struct consensus *c)
     applier_free(c);
     writer_free(c);
     snapshot_free(c);
-    export_free(c);
+    snapshot_send_free(c);
     install_free(c);
     core_free(c->core);
     marker_free(&c->marker);
@@ -315,7 +316,7 @@ int consensus_start(struct consensus *c)
     }
     c->started = true;
     c->leader_ms = host_now(c);
-    space_log(c, disklog_spare(c->log)); /* opening has tried to make one */
+    disk_full_log(c, disklog_spare(c->log)); /* opening has tried to make one */
     timer_start(&c->tick_timer, TICK_MS);
     host_pump_later(c);
     return 0;
@@ -402,7 +403,7 @@ static int host_message(struct consensus *c, uint64_t from, const struct message
         host_ok(c, core_receive(c->core, host_now(c), from, m));
         break;
     case MESSAGE_APPEND:
-        host_ok(c, space_append(c, from, m));
+        host_ok(c, disk_full_append(c, from, m));
         break;
     case MESSAGE_APPEND_RESULT:
     case MESSAGE_VOTE_RESULT:
@@ -428,7 +429,7 @@ static int host_message(struct consensus *c, uint64_t from, const struct message
         install_piece(c, from, m);
         break;
     case MESSAGE_SNAP_ACK:
-        export_ack(c, from, m);
+        snapshot_send_ack(c, from, m);
         break;
     }
     return 0;

@@ -24,7 +24,7 @@ enum {
     ROOM_AGAIN = ROOM_MIN + ROOM_MIN / 4, /* with more than this it is no longer full */
 };
 
-bool space_full(const struct consensus *c)
+bool disk_full_now(const struct consensus *c)
 {
     return c->space.since_ms != 0;
 }
@@ -47,7 +47,7 @@ static void space_changed(struct consensus *c)
     }
 }
 
-void space_log(struct consensus *c, bool spare)
+void disk_full_log(struct consensus *c, bool spare)
 {
     if (c->space.log_full == spare) {
         c->space.log_full = !spare;
@@ -56,7 +56,7 @@ void space_log(struct consensus *c, bool spare)
     }
 }
 
-void space_store(struct consensus *c, bool full)
+void disk_full_store(struct consensus *c, bool full)
 {
     if (full) {
         c->space.again_ms = host_now(c) + LOOK_MS;
@@ -67,22 +67,22 @@ void space_store(struct consensus *c, bool full)
     }
 }
 
-bool space_wait(struct consensus *c)
+bool disk_full_wait(struct consensus *c)
 {
     return c->space.store_full && host_now(c) < c->space.again_ms;
 }
 
-bool space_hopeless(const struct consensus *c)
+bool disk_full_hopeless(const struct consensus *c)
 {
-    return space_full(c) && loop_now_ms(c->options.loop) - c->space.since_ms >= HOPELESS_MS;
+    return disk_full_now(c) && loop_now_ms(c->options.loop) - c->space.since_ms >= HOPELESS_MS;
 }
 
 /* --- follower ------------------------------------------------------------------------------- */
 
-int space_append(struct consensus *c, uint64_t from, const struct message *m)
+int disk_full_append(struct consensus *c, uint64_t from, const struct message *m)
 {
     uint64_t now = host_now(c);
-    if (!space_full(c) || m->append.count == 0) {
+    if (!disk_full_now(c) || m->append.count == 0) {
         return core_receive(c->core, now, from, m);
     }
     if (now - c->space.passed_ms < c->options.heartbeat_ms) {
@@ -117,7 +117,7 @@ static void look_done(struct job *job)
     }
     s->without_inodes = s->no_inodes;
     if (s->log_full) {
-        space_log(c, s->found);
+        disk_full_log(c, s->found);
     }
     if (s->disk_full != s->low) {
         s->disk_full = s->low;
@@ -150,11 +150,11 @@ void consensus_keep_lead(struct consensus *c)
     c->space.keeps_lead = true;
 }
 
-void space_tick(struct consensus *c)
+void disk_full_tick(struct consensus *c)
 {
     struct space *s = &c->space;
     uint64_t now = host_now(c);
-    if (space_full(c)) {
+    if (disk_full_now(c)) {
         space_hand_over(c);
     }
     if (!s->job.busy && !c->writer.log_job.busy && now >= s->look_ms) {

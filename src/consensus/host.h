@@ -285,16 +285,16 @@ void job_start(struct consensus *c, struct job *job, struct pool *pool,
 void consensus_abandon(struct consensus *c);
 
 /* disk_full.c */
-bool space_full(const struct consensus *c);
-void space_log(struct consensus *c, bool spare);  /* what a write or a check found */
-void space_store(struct consensus *c, bool full); /* what an apply or an import found */
-bool space_wait(struct consensus *c);             /* the store was full a moment ago, so wait */
-void space_tick(struct consensus *c);
+bool disk_full_now(const struct consensus *c);
+void disk_full_log(struct consensus *c, bool spare);  /* what a write or a check found */
+void disk_full_store(struct consensus *c, bool full); /* what an apply or an import found */
+bool disk_full_wait(struct consensus *c);             /* the store was full a moment ago, so wait */
+void disk_full_tick(struct consensus *c);
 /* Decides what happens to an append that this host has no room for: it is dropped, or counts as a
  * heartbeat. */
-int space_append(struct consensus *c, uint64_t from, const struct message *m);
+int disk_full_append(struct consensus *c, uint64_t from, const struct message *m);
 /* There has been no room for long, so requests are refused. */
-bool space_hopeless(const struct consensus *c);
+bool disk_full_hopeless(const struct consensus *c);
 
 uint64_t pair_membership_index(const struct consensus *c); /* of the newest one */
 bool pair_offer_stands(const struct consensus *c);
@@ -345,17 +345,18 @@ void snapshot_pump(struct consensus *c);
 bool snapshot_idle(const struct consensus *c);
 void snapshot_free(struct consensus *c);
 
-void export_want(struct consensus *c, uint64_t to);
-bool export_wanted(const struct consensus *c);
+void snapshot_send_want(struct consensus *c, uint64_t to);
+bool snapshot_send_wanted(const struct consensus *c);
 /* Takes over the pinned read, and the marker that belongs to it. */
-void export_begin(struct consensus *c, struct fsm_export *export, const struct marker *marker);
-void export_pump(struct consensus *c);
-void export_tick(struct consensus *c);
-void export_ack(struct consensus *c, uint64_t from, const struct message *m);
+void snapshot_send_begin(struct consensus *c, struct fsm_export *export,
+                         const struct marker *marker);
+void snapshot_send_pump(struct consensus *c);
+void snapshot_send_tick(struct consensus *c);
+void snapshot_send_ack(struct consensus *c, uint64_t from, const struct message *m);
 /* A follower that receives the state, or received it, needs the log from this index on; 0 = none
  * does. */
-uint64_t export_keep_from(const struct consensus *c);
-void export_free(struct consensus *c);
+uint64_t snapshot_send_keep_from(const struct consensus *c);
+void snapshot_send_free(struct consensus *c);
 
 void install_init(struct consensus *c);
 void install_pump(struct consensus *c);

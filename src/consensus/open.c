@@ -19,7 +19,7 @@ static void core_send(void *arg, uint64_t to, const struct message *m)
 
 static void core_need_snapshot(void *arg, uint64_t to)
 {
-    export_want(arg, to);
+    snapshot_send_want(arg, to);
 }
 
 static int load_entry(void *arg, const struct disklog_entry *e)

@@ -50,7 +50,7 @@ static void snapshot_export(struct consensus *c)
     if (s->for_export && s->export && s->point.index == c->marker.index) {
         struct fsm_export *export = s->export;
         s->export = NULL;
-        export_begin(c, export, &c->marker);
+        snapshot_send_begin(c, export, &c->marker);
     }
     snapshot_end(c);
 }
@@ -71,7 +71,7 @@ static void store_done(struct job *job)
     marker_free(&c->marker);
     c->marker = s->marker;
     memset(&s->marker, 0, sizeof s->marker);
-    if (host_ok(c, core_snapshot(c->core, host_now(c), &c->marker, export_keep_from(c)))) {
+    if (host_ok(c, core_snapshot(c->core, host_now(c), &c->marker, snapshot_send_keep_from(c)))) {
         snapshot_export(c);
     } else {
         snapshot_end(c);
@@ -138,7 +138,7 @@ static bool snapshot_due(const struct consensus *c)
 void snapshot_pump(struct consensus *c)
 {
     struct snapshots *s = &c->snapshots;
-    bool wanted = export_wanted(c);
+    bool wanted = snapshot_send_wanted(c);
     if (s->phase != SNAPSHOT_IDLE || core_installing(c->core) || core_blocked(c->core) ||
         c->applied == 0 || c->applied < c->marker.index /* the store still catches up (open.c) */ ||
         !(wanted || snapshot_due(c)) || host_now(c) < c->space.marker_ms) {

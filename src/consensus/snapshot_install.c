@@ -266,7 +266,7 @@ static void switch_done(struct job *job)
         return;
     }
     if (job->rv) {
-        space_store(c, true);
+        disk_full_store(c, true);
         in->phase = INSTALL_DELIVERED; /* repeat all of it, as after a crash */
         return;
     }
@@ -295,7 +295,7 @@ static void import_done(struct job *job)
     if (c->closing || c->fatal) {
         return;
     }
-    space_store(c, job->rv == TSR_ENOSPC);
+    disk_full_store(c, job->rv == TSR_ENOSPC);
     if (job->rv) {
         c->installs.phase = INSTALL_DELIVERED; /* import it again from the start */
         return;
@@ -347,7 +347,8 @@ void install_pump(struct consensus *c)
         if (!core_installing(c->core)) {
             in->phase = INSTALL_REMOVING;
             job_start(c, &in->job, c->options.log_pool, remove_run, remove_done);
-        } else if (writer_idle(c) && snapshot_idle(c) && !c->applier.job.busy && !space_wait(c)) {
+        } else if (writer_idle(c) && snapshot_idle(c) && !c->applier.job.busy &&
+                   !disk_full_wait(c)) {
             in->phase = INSTALL_IMPORTING;
             job_start(c, &in->job, c->options.apply_pool, import_run, import_done);
         }

@@ -46,7 +46,7 @@ static void stream_end(struct stream *s)
     }
 }
 
-void export_want(struct consensus *c, uint64_t to)
+void snapshot_send_want(struct consensus *c, uint64_t to)
 {
     struct stream *s = stream_find(c, to);
     if (s && !s->follows) {
@@ -77,7 +77,7 @@ static bool export_any(const struct consensus *c, bool open)
     return false;
 }
 
-bool export_wanted(const struct consensus *c)
+bool snapshot_send_wanted(const struct consensus *c)
 {
     return c->exports.phase == EXPORT_WANTED;
 }
@@ -89,7 +89,7 @@ static bool export_keeps(const struct consensus *c, uint64_t from)
            core_bytes(c->core, from, core_last_index(c->core)) < 4 * (uint64_t)TRAILING_BYTES;
 }
 
-uint64_t export_keep_from(const struct consensus *c)
+uint64_t snapshot_send_keep_from(const struct consensus *c)
 {
     /* Includes the entry at which the stream stands, because an append tells its term. */
     const struct exports *e = &c->exports;
@@ -194,7 +194,8 @@ static void export_done(struct job *job)
     c->exports.phase = EXPORT_READY;
 }
 
-void export_begin(struct consensus *c, struct fsm_export *export, const struct marker *marker)
+void snapshot_send_begin(struct consensus *c, struct fsm_export *export,
+                         const struct marker *marker)
 {
     struct exports *e = &c->exports;
     e->export = export;
@@ -298,7 +299,7 @@ static void stream_follows(struct consensus *c, struct stream *s)
     }
 }
 
-void export_ack(struct consensus *c, uint64_t from, const struct message *m)
+void snapshot_send_ack(struct consensus *c, uint64_t from, const struct message *m)
 {
     struct stream *s = stream_find(c, from);
     if (!s || !s->open || s->id != m->snap_ack.stream ||
@@ -368,7 +369,7 @@ static void export_ready(struct consensus *c)
     }
 }
 
-void export_pump(struct consensus *c)
+void snapshot_send_pump(struct consensus *c)
 {
     struct exports *e = &c->exports;
     for (unsigned i = 0; i < STREAMS_MAX; i++) {
@@ -390,7 +391,7 @@ void export_pump(struct consensus *c)
     }
 }
 
-void export_tick(struct consensus *c)
+void snapshot_send_tick(struct consensus *c)
 {
     uint64_t now = host_now(c);
     for (unsigned i = 0; i < STREAMS_MAX && c->exports.phase == EXPORT_READY; i++) {
@@ -408,7 +409,7 @@ void export_tick(struct consensus *c)
     }
 }
 
-void export_free(struct consensus *c)
+void snapshot_send_free(struct consensus *c)
 {
     struct exports *e = &c->exports;
     for (unsigned i = 0; i < STREAMS_MAX; i++) {

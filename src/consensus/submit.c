@@ -442,10 +442,10 @@ void submit_pump(struct consensus *c)
 {
     refuse_deposed(c);
     uint64_t leader = core_leader(c->core);
-    if (space_full(c)) {
+    if (disk_full_now(c)) {
         /* a follower would not learn how it ended, so the client should ask another host */
         forwards_refuse(c);
-        if (space_hopeless(c)) {
+        if (disk_full_hopeless(c)) {
             submit_refuse(c, TSR_EUNAVAILABLE);
         }
     } else if (leader == c->options.self) {

@@ -33,7 +33,7 @@ static void log_done(struct job *job)
     w->ended_ms = host_now(c);
     w->took_ms = (3 * w->took_ms + (w->ended_ms - w->began_ms)) / 4;
     if (job->rv == TSR_ENOSPC && !c->closing && !c->fatal) {
-        space_log(c, false);
+        disk_full_log(c, false);
         return;
     }
     if (c->closing || c->fatal || job->rv) {
@@ -43,7 +43,7 @@ static void log_done(struct job *job)
         }
         return;
     }
-    space_log(c, c->writer.spare);
+    disk_full_log(c, c->writer.spare);
     host_ok(c, core_write_done(c->core, host_now(c), &c->writer.write));
 }
 
@@ -62,7 +62,7 @@ static void vote_done(struct job *job)
     }
     if (job->rv == TSR_ENOSPC) {
         c->writer.ended_ms = host_now(c);
-        space_log(c, false);
+        disk_full_log(c, false);
     } else if (job->rv) {
         host_fatal(c, job->rv, "term and vote could not be made durable");
     } else if (!c->closing && !c->fatal && !c->writer.noting) {

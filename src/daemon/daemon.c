@@ -13,13 +13,13 @@
 #include <unistd.h>
 
 #include "daemon/daemon.h"
-#include "daemon/data_dir.h"
-#include "daemon/disk_wait.h"
+#include "daemon/storage/data_dir.h"
+#include "daemon/storage/disk_wait.h"
 #include "daemon/forming/fork.h"
 #include "daemon/forming/meet.h"
 #include "daemon/forming/takeover.h"
-#include "daemon/image_store.h"
-#include "daemon/scrub.h"
+#include "daemon/storage/image_store.h"
+#include "daemon/storage/scrub.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"

@@ -7,11 +7,11 @@
 #include <unistd.h>
 
 #include "daemon/cache/run.h"
-#include "daemon/check_config.h"
+#include "daemon/config/check_config.h"
 #include "daemon/daemon.h"
-#include "daemon/data_dir.h"
-#include "daemon/image_store.h"
-#include "daemon/unit.h"
+#include "daemon/storage/data_dir.h"
+#include "daemon/storage/image_store.h"
+#include "daemon/config/unit.h"
 #include "tessera/base/buf.h"
 #include "tessera/base/fips.h"
 #include "tessera/base/log.h"

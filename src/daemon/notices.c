@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "daemon/daemon.h"
-#include "daemon/disk_wait.h"
+#include "daemon/storage/disk_wait.h"
 #include "daemon/forming/fork.h"
 #include "daemon/forming/meet.h"
 #include "tessera/base/log.h"

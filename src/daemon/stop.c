@@ -4,7 +4,7 @@
 #include <unistd.h>
 
 #include "daemon/daemon.h"
-#include "daemon/scrub.h"
+#include "daemon/storage/scrub.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"

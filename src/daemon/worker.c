@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "daemon/daemon.h"
-#include "daemon/reset.h"
+#include "daemon/storage/reset.h"
 #include "daemon/memory.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"

@@ -116,12 +116,12 @@ int identity_check(struct identity *id, struct meta_view *view, const char *toke
         return TSR_EUNAUTHORIZED;
     }
     digest_of(DIGEST_SHA256, token, size, digest);
-    if (checked_get(id, digest, state, now_us, out)) {
+    if (token_cache_get(id, digest, state, now_us, out)) {
         return 0;
     }
     int rv = check_fully(id, view, token, now_us, 0, out);
     if (rv == 0) {
-        checked_put(id, digest, state, out);
+        token_cache_put(id, digest, state, out);
     } else {
         memset(out, 0, sizeof(*out)); /* so that nobody uses parts of a refused token by mistake */
     }

@@ -76,17 +76,18 @@ int key_signing(struct identity *id, struct meta_view *view, int64_t now_us, uin
 /* --- token_cache.c: what identity_check found at a state of the directory -----------------------
  */
 
-bool checked_get(struct identity *id, const uint8_t digest[32], uint64_t state, int64_t now_us,
-                 struct caller *out);
-void checked_put(struct identity *id, const uint8_t digest[32], uint64_t state,
-                 const struct caller *caller);
+bool token_cache_get(struct identity *id, const uint8_t digest[32], uint64_t state, int64_t now_us,
+                     struct caller *out);
+void token_cache_put(struct identity *id, const uint8_t digest[32], uint64_t state,
+                     const struct caller *caller);
 
 /* --- secret_cache.c: secrets that were right a moment ago --------------------------------------
  */
 
 /* Whether password_verify found lately that @stored is of @secret. */
-bool proven_get(struct identity *id, const char *secret, const char *stored, uint64_t now_ms);
-void proven_put(struct identity *id, const char *secret, const char *stored, struct loop *loop);
+bool secret_cache_get(struct identity *id, const char *secret, const char *stored, uint64_t now_ms);
+void secret_cache_put(struct identity *id, const char *secret, const char *stored,
+                      struct loop *loop);
 
 /* --- failures.c: too many failed logins of one user ----------------------------------------- */
 

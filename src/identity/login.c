@@ -312,7 +312,7 @@ static void hash_done(struct work *work)
     hashing_done(l->req->identity, &l->turn);
     int status = l->status == 0 ? grant(l) : l->status;
     if (l->status == 0) {
-        proven_put(l->req->identity, l->ask.secret, l->stored, l->req->loop);
+        secret_cache_put(l->req->identity, l->ask.secret, l->stored, l->req->loop);
     } else if (l->status == TSR_EUNAUTHORIZED) {
         refused(l);
     } else {
@@ -347,7 +347,8 @@ static void later(struct identity_login *req, int status)
  * same. */
 static bool grant_proven(struct login *l)
 {
-    return proven_get(l->req->identity, l->ask.secret, l->stored, loop_now_ms(l->req->loop)) &&
+    return secret_cache_get(l->req->identity, l->ask.secret, l->stored,
+                            loop_now_ms(l->req->loop)) &&
            grant(l) == 0;
 }
 

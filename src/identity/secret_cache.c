@@ -21,7 +21,7 @@ static struct proven_slot *slot_of(struct identity *id, const char *secret, cons
     return &id->proven[(mac[0] | (size_t)mac[1] << 8) % PROVEN_SLOTS];
 }
 
-bool proven_get(struct identity *id, const char *secret, const char *stored, uint64_t now_ms)
+bool secret_cache_get(struct identity *id, const char *secret, const char *stored, uint64_t now_ms)
 {
     uint8_t mac[32];
     pthread_mutex_lock(&id->proven_lock);
@@ -35,7 +35,8 @@ bool proven_get(struct identity *id, const char *secret, const char *stored, uin
     return found;
 }
 
-void proven_put(struct identity *id, const char *secret, const char *stored, struct loop *loop)
+void secret_cache_put(struct identity *id, const char *secret, const char *stored,
+                      struct loop *loop)
 {
     uint8_t mac[32];
     pthread_mutex_lock(&id->proven_lock);

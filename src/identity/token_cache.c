@@ -12,8 +12,8 @@ static struct checked_slot *slot_of(struct identity *id, const uint8_t digest[32
     return &id->checked[(digest[0] | (size_t)digest[1] << 8) % CHECKED_SLOTS];
 }
 
-bool checked_get(struct identity *id, const uint8_t digest[32], uint64_t state, int64_t now_us,
-                 struct caller *out)
+bool token_cache_get(struct identity *id, const uint8_t digest[32], uint64_t state, int64_t now_us,
+                     struct caller *out)
 {
     pthread_mutex_lock(&id->checked_lock);
     const struct checked_slot *slot = slot_of(id, digest);
@@ -26,8 +26,8 @@ bool checked_get(struct identity *id, const uint8_t digest[32], uint64_t state, 
     return found;
 }
 
-void checked_put(struct identity *id, const uint8_t digest[32], uint64_t state,
-                 const struct caller *caller)
+void token_cache_put(struct identity *id, const uint8_t digest[32], uint64_t state,
+                     const struct caller *caller)
 {
     if (caller->appcred_id[0] != '\0') {
         return;

@@ -6,7 +6,7 @@
 #include "tessera/base/buf.h"
 #include "tessera/base/str.h"
 #include "tessera/identity/rules.h"
-#include "tessera/image/seen.h"
+#include "tessera/image/visible.h"
 
 enum {
     STEP_CANDIDATES = 128,  /* a step takes less than a millisecond, ... */
@@ -68,7 +68,7 @@ static bool has_rules(const struct image_listing *l)
     for (size_t i = 0; l->caller.properties != NULL && i < l->q.meta.filter_count; i++) {
         properties = properties || str_starts(l->q.meta.filters[i].field, "prop:");
     }
-    return properties || !image_seen_by_visibility(&l->caller);
+    return properties || !image_visible_without_policy(&l->caller);
 }
 
 /* Whether the marker is an image that a rule hides. */
@@ -77,7 +77,7 @@ static bool marker_hidden(const struct image_listing *l, struct meta_view *view)
     struct meta_text text;
     const char *id = l->meta.marker;
     return id != NULL && meta_image_text(view, id, &text) == 0 &&
-           image_seen(view, &l->caller, id) == 0;
+           image_visible(view, &l->caller, id) == 0;
 }
 
 /* --- opening ---------------------------------------------------------------------------------- */

@@ -12,7 +12,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
 #include "tessera/base/str.h"
-#include "tessera/image/seen.h"
+#include "tessera/image/visible.h"
 
 struct word {
     const char *text;

@@ -4,7 +4,7 @@
  * Each host notes this for itself when it applies a deletion. It is part of neither the digest nor
  * snapshots, and older versions do not write it. The last DELETED_MAX are kept.
  *
- *   'i', image id              the fields that orders and see_by_id need, and `members`
+ *   'i', image id              the fields that orders and visibility_by_id need, and `members`
  *   'o', BE64 index, image id  nothing; the oldest come first */
 #include <string.h>
 
@@ -121,8 +121,8 @@ int deleted_find(struct meta_view *v, const struct meta_image_query *q, const ch
     if (rv != 0) {
         return rv;
     }
-    struct see_image image = see_image_of(place);
-    rv = see_by_id(v, q, &image);
+    struct visibility_image image = visibility_image_of(place);
+    rv = visibility_by_id(v, q, &image);
     if (rv < 0 || (rv == 0 && !was_member(place, q->project))) {
         json_decref(place);
         return rv < 0 ? rv : TSR_ENOENT;

@@ -53,7 +53,7 @@ static void has_cb(struct chunk_manifest_has *req, int status)
         audit_end(r, status);
         return;
     }
-    json_t *command = want_report(&r->audit.id, r->ctx->self, false);
+    json_t *command = wanted_report(&r->audit.id, r->ctx->self, false);
     if (command == NULL) {
         audit_end(r, TSR_ENOMEM);
         return;
@@ -72,7 +72,7 @@ static bool find_record(void *arg, const struct meta_text *record)
 {
     struct record_scan *scan = arg;
     struct want want;
-    scan->recorded = want_of_text(record, scan->self, &want) && want.recorded;
+    scan->recorded = wanted_of_text(record, scan->self, &want) && want.recorded;
 #ifdef TSR_BREAK_PHANTOM
     scan->recorded = scan->recorded && want.placed;
 #endif

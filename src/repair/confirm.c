@@ -55,7 +55,7 @@ void replicator_confirm(struct replicator *r, void (*cb)(struct replicator *r, b
     c->at = c->count = 0;
     int rv = meta_view_open(r->meta, &view);
     if (rv == 0) {
-        rv = want_holders(view, &r->id, r->ctx->self, c->hosts, CONFIRM_HOSTS_MAX, &c->count);
+        rv = wanted_holders(view, &r->id, r->ctx->self, c->hosts, CONFIRM_HOSTS_MAX, &c->count);
         meta_view_close(view);
     }
     if (rv != 0) {

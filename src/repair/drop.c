@@ -30,7 +30,7 @@ static enum verdict surplus_verdict(struct replicator *r, struct meta_view *view
     if (in_piece) {
         return VERDICT_KEEP; /* the end of its upload will be checked */
     }
-    if (rv != 0 || want_verdict_all(view, id, r->ctx->self, &verdict) != 0) {
+    if (rv != 0 || wanted_verdict_all(view, id, r->ctx->self, &verdict) != 0) {
         r->dirty = true; /* only a pass will ask again */
         return VERDICT_KEEP;
     }
@@ -40,7 +40,7 @@ static enum verdict surplus_verdict(struct replicator *r, struct meta_view *view
     }
     json_decref(pinned);
     bool doubt = false;
-    if (verdict != VERDICT_KEEP && want_in_doubt(view, id, &doubt) != 0) {
+    if (verdict != VERDICT_KEEP && wanted_in_doubt(view, id, &doubt) != 0) {
         r->dirty = true;
     }
     if (doubt) {
@@ -154,7 +154,7 @@ static void reported_cb(struct meta_submit *req, int status, json_t *result, con
 
 static void tell_missing(struct replicator *r)
 {
-    json_t *command = want_report(&r->id, r->ctx->self, false);
+    json_t *command = wanted_report(&r->id, r->ctx->self, false);
     if (command == NULL) {
         drop_over(r, true);
         return;

@@ -290,7 +290,7 @@ bool replicator_keeper_reads(struct replicator *r, struct meta_view *view,
 #ifdef TSR_BREAK_LAST_REPLICA
     return false;
 #endif
-    int rv = want_holders(view, id, r->ctx->self, hosts, CONFIRM_HOSTS_MAX, &count);
+    int rv = wanted_holders(view, id, r->ctx->self, hosts, CONFIRM_HOSTS_MAX, &count);
 #ifdef TSR_BREAK_CONFIRM_READ
     count = count > 1 ? 0 : count;
 #endif

@@ -38,7 +38,7 @@ static void pass_break(struct replicator *r, int status)
 static bool audit_record(struct replicator *r, const struct meta_text *record, struct want *want,
                          bool *here_out)
 {
-    if (!want_of_text(record, r->ctx->self, want)) {
+    if (!wanted_of_text(record, r->ctx->self, want)) {
         r->dirty = true; /* impossible, because the store checks its records */
         return false;
     }

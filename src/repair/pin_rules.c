@@ -16,7 +16,7 @@ bool pin_stands(struct meta_view *view, const struct chunk_pin *pin, json_t **im
     json_t *image = NULL;
     *image_out = NULL;
     int rv = meta_image_get(view, pin->name, &image);
-    if (rv == 0 && want_manifest(image, &manifest) &&
+    if (rv == 0 && wanted_manifest(image, &manifest) &&
         memcmp(manifest.bytes, pin->manifest.bytes, sizeof(manifest.bytes)) == 0) {
         *image_out = image;
         return true;
@@ -71,7 +71,7 @@ static bool only_pinned(struct replica_ctx *ctx, struct meta_view *view,
     hex_encode(pin->manifest.bytes, 32, hex);
     return chunk_manifest_here(ctx->chunks, &pin->manifest) &&
            meta_manifest_scan(view, hex, take_size, bytes_out) == 0 && *bytes_out >= 0 &&
-           want_verdict_all(view, &pin->manifest, ctx->self, &verdict) == 0 &&
+           wanted_verdict_all(view, &pin->manifest, ctx->self, &verdict) == 0 &&
            verdict != VERDICT_KEEP;
 }
 

@@ -145,7 +145,7 @@ static bool check_covered(void *arg, const struct meta_text *record)
     struct purge *p = arg;
     for (size_t i = 0; i < p->host_count; i++) {
         struct want want;
-        if (want_of_text(record, p->hosts[i], &want) &&
+        if (wanted_of_text(record, p->hosts[i], &want) &&
             (!want.has_data || (want.recorded && !p->unsure[i]))) {
             return true;
         }

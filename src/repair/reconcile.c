@@ -33,7 +33,7 @@ static bool check_unrecorded(struct replicator *r, struct meta_view *view,
                              const struct chunk_id *id)
 {
     json_t *image = NULL;
-    r->dirty = want_unrecorded(view, id, r->ctx->self, &image) != 0 || r->dirty;
+    r->dirty = wanted_unrecorded(view, id, r->ctx->self, &image) != 0 || r->dirty;
     if (image == NULL) {
         return false;
     }
@@ -60,7 +60,7 @@ static bool check_image(void *arg, const struct meta_text *record)
     struct image_scan *scan = arg;
     struct want want;
     scan->count++;
-    if (!want_of_text(record, scan->r->ctx->self, &want) || !want.placed) {
+    if (!wanted_of_text(record, scan->r->ctx->self, &want) || !want.placed) {
         return true;
     }
     scan->wanted = true;

@@ -189,7 +189,7 @@ static void reported_cb(struct meta_submit *req, int status, json_t *result, con
 
 static void report(struct repair *r)
 {
-    json_t *command = want_report(&r->o.manifest, r->o.ctx->self, true);
+    json_t *command = wanted_report(&r->o.manifest, r->o.ctx->self, true);
     if (command == NULL) {
         end(r, TSR_ENOMEM);
         return;

@@ -324,7 +324,7 @@ static void add_job(struct replicator *r, const struct chunk_id *id, const json_
     job->claim = reason_claim_of(image, index);
     job->recorded = recorded;
     job->pinned = pinned;
-    job->host_count = want_sources(image, job->hosts, REPLICA_HOSTS_MAX);
+    job->host_count = wanted_sources(image, job->hosts, REPLICA_HOSTS_MAX);
     if (before != NULL) {
         replicator_other_hosts(r, job);
     }
@@ -341,7 +341,7 @@ void replicator_add_job(struct replicator *r, const struct chunk_id *id, const j
 void replicator_add_pinned_job(struct replicator *r, const struct chunk_id *id, const json_t *image,
                                uint64_t index)
 {
-    add_job(r, id, image, index, want_recorded(image, r->ctx->self), true);
+    add_job(r, id, image, index, wanted_recorded(image, r->ctx->self), true);
 }
 
 /* --- steps ---------------------------------------------------------------------------------- */

@@ -16,18 +16,18 @@ static bool has_number(const json_t *array, uint64_t number)
     return false;
 }
 
-bool want_manifest(const json_t *image, struct chunk_id *out)
+bool wanted_manifest(const json_t *image, struct chunk_id *out)
 {
     const char *hex = json_str(image, "manifest");
     return hex != NULL && hex_decode(hex, strlen(hex), out->bytes, sizeof out->bytes) == 0;
 }
 
-bool want_placed(const json_t *image, uint64_t host)
+bool wanted_placed(const json_t *image, uint64_t host)
 {
     return has_number(json_arr(image, "placement"), host);
 }
 
-bool want_recorded(const json_t *image, uint64_t host)
+bool wanted_recorded(const json_t *image, uint64_t host)
 {
     char key[24];
     snprintf(key, sizeof key, "%llu", (unsigned long long)host);
@@ -35,7 +35,7 @@ bool want_recorded(const json_t *image, uint64_t host)
     return state != NULL && strcmp(state, "present") == 0;
 }
 
-size_t want_sources(const json_t *image, uint64_t *out, size_t max)
+size_t wanted_sources(const json_t *image, uint64_t *out, size_t max)
 {
     json_t *replicas = json_obj(image, "replicas"), *placement = json_arr(image, "placement"), *v;
     const char *key;
@@ -43,21 +43,21 @@ size_t want_sources(const json_t *image, uint64_t *out, size_t max)
     json_object_foreach(replicas, key, v)
     {
         int64_t id;
-        if (str_to_i64(key, 1, INT64_MAX, &id) == 0 && want_recorded(image, (uint64_t)id) &&
+        if (str_to_i64(key, 1, INT64_MAX, &id) == 0 && wanted_recorded(image, (uint64_t)id) &&
             count < max) {
             out[count++] = (uint64_t)id;
         }
     }
     for (size_t i = 0; i < json_array_size(placement); i++) {
         uint64_t id = (uint64_t)json_integer_value(json_array_get(placement, i));
-        if (!want_recorded(image, id) && count < max) {
+        if (!wanted_recorded(image, id) && count < max) {
             out[count++] = id;
         }
     }
     return count;
 }
 
-json_t *want_report(const struct chunk_id *id, uint64_t host, bool present)
+json_t *wanted_report(const struct chunk_id *id, uint64_t host, bool present)
 {
     char hex[65];
     hex_encode(id->bytes, sizeof id->bytes, hex);
@@ -65,18 +65,18 @@ json_t *want_report(const struct chunk_id *id, uint64_t host, bool present)
                      (json_int_t)host, "state", present ? "present" : "missing");
 }
 
-enum verdict want_verdict(const json_t *image, uint64_t host)
+enum verdict wanted_verdict(const json_t *image, uint64_t host)
 {
     const json_t *placement = json_arr(image, "placement");
     if (json_array_size(placement) == 0 || has_number(placement, host)) {
         return VERDICT_KEEP; /* staged, not yet placed, or wanted here */
     }
     for (size_t i = 0; i < json_array_size(placement); i++) {
-        if (!want_recorded(image, (uint64_t)json_integer_value(json_array_get(placement, i)))) {
+        if (!wanted_recorded(image, (uint64_t)json_integer_value(json_array_get(placement, i)))) {
             return VERDICT_KEEP;
         }
     }
-    return want_recorded(image, host) ? VERDICT_TELL_THEN_DROP : VERDICT_DROP;
+    return wanted_recorded(image, host) ? VERDICT_TELL_THEN_DROP : VERDICT_DROP;
 }
 
 struct verdict_scan {
@@ -91,14 +91,14 @@ static bool add_verdict(void *arg, const struct meta_text *record)
     struct verdict_scan *scan = arg;
     json_t *image = json_parse_members(record->text, record->size, members);
     scan->failed = image == NULL;
-    enum verdict one = scan->failed ? VERDICT_KEEP : want_verdict(image, scan->host);
+    enum verdict one = scan->failed ? VERDICT_KEEP : wanted_verdict(image, scan->host);
     scan->verdict = one != VERDICT_DROP ? one : scan->verdict;
     json_decref(image);
     return scan->verdict != VERDICT_KEEP;
 }
 
-int want_verdict_all(struct meta_view *view, const struct chunk_id *id, uint64_t host,
-                     enum verdict *out)
+int wanted_verdict_all(struct meta_view *view, const struct chunk_id *id, uint64_t host,
+                       enum verdict *out)
 {
     char hex[65];
     struct verdict_scan scan = {.host = host, .verdict = VERDICT_DROP};
@@ -139,7 +139,7 @@ static bool look_for_doubt(void *arg, const struct meta_text *record)
     return !scan->doubt;
 }
 
-int want_in_doubt(struct meta_view *view, const struct chunk_id *id, bool *out)
+int wanted_in_doubt(struct meta_view *view, const struct chunk_id *id, bool *out)
 {
     char hex[65];
     struct doubt_scan scan = {.hosts = NULL};
@@ -169,18 +169,18 @@ static bool find_unrecorded(void *arg, const struct meta_text *record)
     json_array_foreach(json_arr(image, "placement"), i, value)
     {
         uint64_t id = (uint64_t)json_integer_value(value);
-        is_short = is_short || !want_recorded(image, id) || !is_up(scan->hosts, id);
+        is_short = is_short || !wanted_recorded(image, id) || !is_up(scan->hosts, id);
     }
     scan->failed = image == NULL;
-    if (is_short && !want_recorded(image, scan->self)) {
+    if (is_short && !wanted_recorded(image, scan->self)) {
         scan->image = json_incref(image);
     }
     json_decref(image);
     return scan->image == NULL && !scan->failed;
 }
 
-int want_unrecorded(struct meta_view *view, const struct chunk_id *id, uint64_t self,
-                    json_t **image_out)
+int wanted_unrecorded(struct meta_view *view, const struct chunk_id *id, uint64_t self,
+                      json_t **image_out)
 {
     char hex[65];
     struct unrecorded_scan scan = {.self = self};
@@ -225,8 +225,8 @@ static bool add_holders(void *arg, const struct meta_text *record)
     return scan->status == 0;
 }
 
-int want_holders(struct meta_view *view, const struct chunk_id *id, uint64_t self, uint64_t *out,
-                 size_t max, size_t *count_out)
+int wanted_holders(struct meta_view *view, const struct chunk_id *id, uint64_t self, uint64_t *out,
+                   size_t max, size_t *count_out)
 {
     char hex[65];
     struct holder_scan scan = {.self = self, .out = out, .max = max};
@@ -265,7 +265,7 @@ static bool text_is_present(const struct json_member *replicas, const char *host
     return false;
 }
 
-bool want_of_text(const struct meta_text *record, uint64_t host, struct want *out)
+bool wanted_of_text(const struct meta_text *record, uint64_t host, struct want *out)
 {
     char number[24];
     struct json_member m;

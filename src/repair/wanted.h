@@ -6,16 +6,16 @@
 #include "tessera/meta.h"
 
 /* The manifest of the image's data. False: it has no data. */
-bool want_manifest(const json_t *image, struct chunk_id *out);
+bool wanted_manifest(const json_t *image, struct chunk_id *out);
 /* Whether the placement names @host, and whether its replica is recorded. */
-bool want_placed(const json_t *image, uint64_t host);
-bool want_recorded(const json_t *image, uint64_t host);
+bool wanted_placed(const json_t *image, uint64_t host);
+bool wanted_recorded(const json_t *image, uint64_t host);
 /* Hosts that may have the data: first those with a recorded replica, and then the rest of the
  * placement, which may have it without having reported it. */
-size_t want_sources(const json_t *image, uint64_t *out, size_t max);
+size_t wanted_sources(const json_t *image, uint64_t *out, size_t max);
 
 /* The command that records whether @host has the replica of @id. NULL: out of memory. */
-json_t *want_report(const struct chunk_id *id, uint64_t host, bool present);
+json_t *wanted_report(const struct chunk_id *id, uint64_t host, bool present);
 
 /* What a record says about one host, from its text and without parsing it. */
 struct want {
@@ -23,7 +23,7 @@ struct want {
     struct chunk_id manifest;
 };
 /* False: the record must be parsed. */
-bool want_of_text(const struct meta_text *record, uint64_t host, struct want *out);
+bool wanted_of_text(const struct meta_text *record, uint64_t host, struct want *out);
 
 /* Whether this image can do without the replica on @host. */
 enum verdict {
@@ -32,20 +32,20 @@ enum verdict {
     VERDICT_TELL_THEN_DROP,
     VERDICT_ORPHAN, /* keep it, and find out whether the store is only behind (drop.c) */
 };
-enum verdict want_verdict(const json_t *image, uint64_t host);
+enum verdict wanted_verdict(const json_t *image, uint64_t host);
 /* Whether all images with the data of @id can. TSR_*. */
-int want_verdict_all(struct meta_view *view, const struct chunk_id *id, uint64_t host,
-                     enum verdict *out);
+int wanted_verdict_all(struct meta_view *view, const struct chunk_id *id, uint64_t host,
+                       enum verdict *out);
 /* Whether a host that should have the data of @id is not recorded as up. It may then lack what the
  * record says. TSR_*. */
-int want_in_doubt(struct meta_view *view, const struct chunk_id *id, bool *out);
+int wanted_in_doubt(struct meta_view *view, const struct chunk_id *id, bool *out);
 /* Finds an image with the data of @id that has no recorded replica on @self, although a host of its
  * placement is down or lacks the replica. *image_out: a new reference, or NULL. TSR_*. */
-int want_unrecorded(struct meta_view *view, const struct chunk_id *id, uint64_t self,
-                    json_t **image_out);
+int wanted_unrecorded(struct meta_view *view, const struct chunk_id *id, uint64_t self,
+                      json_t **image_out);
 /* The hosts except @self that should have the data of @id, for any image. TSR_ETOOBIG: more than
  * @max; TSR_*. */
-int want_holders(struct meta_view *view, const struct chunk_id *id, uint64_t self, uint64_t *out,
-                 size_t max, size_t *count_out);
+int wanted_holders(struct meta_view *view, const struct chunk_id *id, uint64_t self, uint64_t *out,
+                   size_t max, size_t *count_out);
 
 #endif

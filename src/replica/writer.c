@@ -33,21 +33,21 @@ static void report_failure(struct task *task)
 {
     struct replica_writer *w = container_of(task, struct replica_writer, task);
     w->task_posted = false;
-    if (w->phase == PUSH_OPEN) {
+    if (w->phase == WRITER_OPEN) {
         w->busy++; /* the callback may finish or abort, and must not free the writer under us */
         w->options.on_fail(w->options.arg, w->status, &w->err);
         w->busy--;
     }
-    push_advance(w);
+    writer_advance(w);
 }
 
-void push_fail(struct replica_writer *w, int status, const char *why)
+void writer_fail(struct replica_writer *w, int status, const char *why)
 {
     if (w->status != 0) {
         return;
     }
     w->status = err_set(&w->err, status, "%s", why);
-    push_cancel_sends(w, NULL);
+    writer_cancel_sends(w, NULL);
     if (!w->task_posted) {
         w->task_posted = true;
         w->task.run = report_failure;
@@ -57,7 +57,7 @@ void push_fail(struct replica_writer *w, int status, const char *why)
 
 /* --- a chunk is done ------------------------------------------------------------------------ */
 
-static void slot_unuse(struct push_slot *slot)
+static void slot_unuse(struct writer_slot *slot)
 {
     struct replica_writer *w = slot->w;
     tsr_assert(slot->uses > 0);
@@ -66,7 +66,7 @@ static void slot_unuse(struct push_slot *slot)
     }
     void *data = slot->data;
     if (slot->stored > 0) {
-        push_note_holders(w, slot->holders);
+        writer_note_holders(w, slot->holders);
     }
     list_remove(&slot->node);
     free(slot);
@@ -74,30 +74,30 @@ static void slot_unuse(struct push_slot *slot)
     bufpool_put(w->ctx->upload_buffers, data); /* may wake our own waiter */
 }
 
-static void offer(struct push_slot *slot);
+static void offer(struct writer_slot *slot);
 
 /* A host may have been woken while its earlier call for this chunk was still ending. */
-void push_slot_done(struct push_slot *slot)
+void writer_slot_done(struct writer_slot *slot)
 {
     struct replica_writer *w = slot->w;
     offer(slot);
     slot_unuse(slot);
     w->busy--;
-    push_advance(w);
+    writer_advance(w);
 }
 
 /* --- sending -------------------------------------------------------------------------------- */
 
-static void send_failed(struct push_send *send, int status)
+static void send_failed(struct writer_send *send, int status)
 {
     if (!send->withdrawn || status != TSR_ECANCELED) {
-        push_host_fail(send->host, status);
+        writer_host_fail(send->host, status);
     }
 }
 
-static void stored_on(struct push_slot *slot, struct push_host *host)
+static void stored_on(struct writer_slot *slot, struct writer_host *host)
 {
-    slot->holders |= push_host_bit(host);
+    slot->holders |= writer_host_bit(host);
     host->moved_ms = loop_now_ms(slot->w->ctx->loop);
     host->retried = false;
 }
@@ -105,10 +105,10 @@ static void stored_on(struct push_slot *slot, struct push_host *host)
 static void put_sent_cb(struct peer_call *call, int status, struct peer_bytes head,
                         struct peer_bytes body)
 {
-    struct push_send *send = call->arg;
+    struct writer_send *send = call->arg;
     (void)body;
     send->active = false;
-    send->waits = push_waits(send->host, status);
+    send->waits = writer_waits(send->host, status);
     if (send->waits) {
         return;
     }
@@ -118,12 +118,12 @@ static void put_sent_cb(struct peer_call *call, int status, struct peer_bytes he
         stored_on(send->slot, send->host);
         send->host->ask = send->host->ask || (head.size == 1 && *(const uint8_t *)head.data != 0);
     }
-    push_slot_done(send->slot);
+    writer_slot_done(send->slot);
 }
 
-void push_send_put(struct push_send *send)
+void writer_send_put(struct writer_send *send)
 {
-    struct push_slot *slot = send->slot;
+    struct writer_slot *slot = send->slot;
     wire_session_id(send->head, slot->w->options.session, &slot->id);
     send->call = (struct peer_call){
         .host_id = send->host->id,
@@ -142,7 +142,7 @@ void push_send_put(struct push_send *send)
 static void asked_cb(struct peer_call *call, int status, struct peer_bytes head,
                      struct peer_bytes body)
 {
-    struct push_send *send = call->arg;
+    struct writer_send *send = call->arg;
     struct replica_writer *w = send->slot->w;
     (void)body;
     send->active = false;
@@ -157,17 +157,17 @@ static void asked_cb(struct peer_call *call, int status, struct peer_bytes head,
         send->host->ask = has;
         if (has) {
             stored_on(send->slot, send->host);
-        } else if (push_host_takes(send->host) && w->status == 0 && !w->aborted) {
-            push_send_put(send);
+        } else if (writer_host_takes(send->host) && w->status == 0 && !w->aborted) {
+            writer_send_put(send);
             return;
         }
     }
-    push_slot_done(send->slot);
+    writer_slot_done(send->slot);
 }
 
-static void send_ask(struct push_send *send)
+static void send_ask(struct writer_send *send)
 {
-    struct push_slot *slot = send->slot;
+    struct writer_slot *slot = send->slot;
     wire_have_one(send->head, slot->w->options.session, &slot->id);
     send->call = (struct peer_call){
         .host_id = send->host->id,
@@ -183,27 +183,27 @@ static void send_ask(struct push_send *send)
 
 static void put_here_cb(struct chunk_put *req, int status)
 {
-    struct push_slot *slot = req->arg;
+    struct writer_slot *slot = req->arg;
     struct replica_writer *w = slot->w;
-    struct push_host *host = w->hosts;
+    struct writer_host *host = w->hosts;
     while (!host->self) {
         host++;
     }
     status = sealing_put_status(w->ctx->chunks, status);
     slot->putting = false;
-    slot->put_waits = push_waits(host, status);
+    slot->put_waits = writer_waits(host, status);
     if (slot->put_waits) {
         return;
     }
     if (status != 0) {
-        push_host_fail(host, status);
+        writer_host_fail(host, status);
     } else {
         stored_on(slot, host);
     }
-    push_slot_done(slot);
+    writer_slot_done(slot);
 }
 
-void push_put_here(struct push_slot *slot)
+void writer_put_here(struct writer_slot *slot)
 {
     struct replica_writer *w = slot->w;
     slot->put.loop = w->ctx->loop;
@@ -218,39 +218,39 @@ void push_put_here(struct push_slot *slot)
 }
 
 /* Starts to send the chunk to each working host that neither has it nor is getting it. */
-static void offer(struct push_slot *slot)
+static void offer(struct writer_slot *slot)
 {
     struct replica_writer *w = slot->w;
     if (!slot->named || slot->stored == 0 || w->status != 0 || w->aborted) {
         return;
     }
     for (size_t i = 0; i < w->host_count; i++) {
-        struct push_host *host = &w->hosts[i];
-        struct push_send *send = &slot->sends[i];
+        struct writer_host *host = &w->hosts[i];
+        struct writer_send *send = &slot->sends[i];
         bool gets = host->self ? slot->putting || slot->put_waits : send->active || send->waits;
-        if (gets || !push_host_takes(host) || (slot->holders & push_host_bit(host)) != 0) {
+        if (gets || !writer_host_takes(host) || (slot->holders & writer_host_bit(host)) != 0) {
             continue;
         }
         w->sent_ms = loop_now_ms(w->ctx->loop);
-        host->moved_ms = push_host_busy(host) ? host->moved_ms : w->sent_ms;
-        *send = (struct push_send){.slot = slot, .host = host, .began_ms = w->sent_ms};
+        host->moved_ms = writer_host_busy(host) ? host->moved_ms : w->sent_ms;
+        *send = (struct writer_send){.slot = slot, .host = host, .began_ms = w->sent_ms};
         slot->uses++;
         w->busy++;
         if (host->self) {
-            push_put_here(slot);
+            writer_put_here(slot);
         } else if (host->ask || slot->known) {
             send_ask(send);
         } else {
-            push_send_put(send);
+            writer_send_put(send);
         }
     }
 }
 
-void push_offer_all(struct replica_writer *w)
+void writer_offer_all(struct replica_writer *w)
 {
     list_each(node, &w->slots)
     {
-        offer(container_of(node, struct push_slot, node));
+        offer(container_of(node, struct writer_slot, node));
     }
 }
 
@@ -258,7 +258,7 @@ void push_offer_all(struct replica_writer *w)
 
 static void name_run(struct work *work)
 {
-    struct push_slot *slot = container_of(work, struct push_slot, work);
+    struct writer_slot *slot = container_of(work, struct writer_slot, work);
     slot->stored = slot->zero ? 0 : sparse_bytes(slot->data, slot->size);
     if (slot->stored == 0) {
         slot->id = (struct chunk_id){0};
@@ -269,12 +269,12 @@ static void name_run(struct work *work)
 
 static void name_done(struct work *work)
 {
-    struct push_slot *slot = container_of(work, struct push_slot, work);
+    struct writer_slot *slot = container_of(work, struct writer_slot, work);
     struct replica_writer *w = slot->w;
     w->manifest.chunks[slot->n] = slot->id; /* all zero for a zero chunk */
     w->stored += slot->stored;
     slot->named = true;
-    push_slot_done(slot);
+    writer_slot_done(slot);
 }
 
 /* --- cutting -------------------------------------------------------------------------------- */
@@ -296,13 +296,13 @@ static int add_id(struct replica_writer *w)
 }
 
 /* The buffer of the cutter is full, or has the last chunk. */
-void push_dispatch(struct replica_writer *w)
+void writer_dispatch(struct replica_writer *w)
 {
-    struct push_slot *slot = calloc(1, sizeof *slot + w->host_count * sizeof slot->sends[0]);
+    struct writer_slot *slot = calloc(1, sizeof *slot + w->host_count * sizeof slot->sends[0]);
     if (slot == NULL || add_id(w) != 0) {
         free(slot);
         w->cutter.fill = w->zeros = 0;
-        push_fail(w, TSR_ENOMEM, "out of memory");
+        writer_fail(w, TSR_ENOMEM, "out of memory");
         return;
     }
     slot->w = w;
@@ -322,7 +322,7 @@ void push_dispatch(struct replica_writer *w)
     list_push(&w->slots, &slot->node);
     slot->work = (struct work){.loop = w->ctx->loop, .run = name_run, .done = name_done};
     pool_submit(w->ctx->cpu_pool, &slot->work);
-    push_digests_more(w);
+    writer_digests_more(w);
 }
 
 /* --- time passes ---------------------------------------------------------------------------- */
@@ -330,42 +330,42 @@ void push_dispatch(struct replica_writer *w)
 static void tick(struct timer *timer)
 {
     struct replica_writer *w = container_of(timer, struct replica_writer, timer);
-    timer_start(&w->timer, PUSH_TICK_MS);
-    if (w->phase == PUSH_SEALING) {
-        push_seal_drop_stalled(w);
+    timer_start(&w->timer, WRITER_TICK_MS);
+    if (w->phase == WRITER_SEALING) {
+        writer_seal_drop_stalled(w);
     } else {
-        push_waits_tick(w);
-        push_spares_tick(w);
-        push_hosts_tick(w);
-        push_feed_tick(w);
+        writer_waits_tick(w);
+        writer_spares_tick(w);
+        writer_hosts_tick(w);
+        writer_feed_tick(w);
     }
-    push_advance(w);
+    writer_advance(w);
 }
 
 /* --- life ----------------------------------------------------------------------------------- */
 
-void push_advance(struct replica_writer *w)
+void writer_advance(struct replica_writer *w)
 {
-    if (w->phase == PUSH_OPEN || w->phase == PUSH_FLUSHING) {
+    if (w->phase == WRITER_OPEN || w->phase == WRITER_FLUSHING) {
         w->busy++;
-        push_feed_more(w);
-        push_pace(w);
+        writer_feed_more(w);
+        writer_pace_tick(w);
         w->busy--;
     }
-    if (w->phase == PUSH_FLUSHING && w->status == 0 && push_feed_empty(w) && !w->aborted) {
+    if (w->phase == WRITER_FLUSHING && w->status == 0 && writer_feed_empty(w) && !w->aborted) {
         if (w->cutter.fill > 0) {
-            push_dispatch(w); /* the last chunk, which may be short */
+            writer_dispatch(w); /* the last chunk, which may be short */
         }
-        push_drop_buffer(w);
+        writer_drop_buffer(w);
     }
-    if (w->busy > 0 || w->task_posted || push_feed_close(w)) {
+    if (w->busy > 0 || w->task_posted || writer_feed_close(w)) {
         return;
     }
-    if (w->aborted || (w->status != 0 && w->phase != PUSH_OPEN)) {
-        push_end(w);
-    } else if (w->phase == PUSH_FLUSHING && push_feed_empty(w) && list_empty(&w->slots) &&
-               !push_digests_end(w)) {
-        push_seal_start(w);
+    if (w->aborted || (w->status != 0 && w->phase != WRITER_OPEN)) {
+        writer_end(w);
+    } else if (w->phase == WRITER_FLUSHING && writer_feed_empty(w) && list_empty(&w->slots) &&
+               !writer_digests_end(w)) {
+        writer_seal_start(w);
     }
 }
 
@@ -396,23 +396,23 @@ int replica_writer_open(struct replica_ctx *ctx, const struct replica_writer_opt
     w->options.image = w->options.request = NULL;
     w->host_count = options->host_count;
     for (size_t i = 0; i < w->host_count; i++) {
-        w->hosts[i] = (struct push_host){
+        w->hosts[i] = (struct writer_host){
             .w = w, .id = options->hosts[i], .self = options->hosts[i] == ctx->self, .ask = true};
         if (w->hosts[i].self && ctx->chunks == NULL) {
             free(w);
             return TSR_EINVAL;
         }
     }
-    if (push_digests_init(w) != 0) {
+    if (writer_digests_init(w) != 0) {
         free(w);
         return TSR_ENOMEM;
     }
     cutter_init(&w->cutter, ctx->chunk_bytes);
     w->manifest.chunk_bytes = ctx->chunk_bytes;
     list_init(&w->slots);
-    push_feed_init(w);
+    writer_feed_init(w);
     timer_init(&w->timer, ctx->loop, tick);
-    timer_start(&w->timer, PUSH_TICK_MS);
+    timer_start(&w->timer, WRITER_TICK_MS);
     send_traces(w, options);
     *out = w;
     return 0;
@@ -423,8 +423,8 @@ static void advance_task(struct task *task)
 {
     struct replica_writer *w = container_of(task, struct replica_writer, task);
     w->task_posted = false;
-    push_waits_tick(w);
-    push_advance(w);
+    writer_waits_tick(w);
+    writer_advance(w);
 }
 
 static void advance_soon(struct replica_writer *w)
@@ -438,9 +438,9 @@ static void advance_soon(struct replica_writer *w)
 
 void replica_writer_finish(struct replica_writer *w, replica_writer_cb cb, void *arg)
 {
-    tsr_assert(w->phase == PUSH_OPEN && !w->aborted);
-    w->phase = PUSH_FLUSHING;
-    push_cancel_probes(w);
+    tsr_assert(w->phase == WRITER_OPEN && !w->aborted);
+    w->phase = WRITER_FLUSHING;
+    writer_cancel_probes(w);
     w->cb = cb;
     w->arg = arg;
     w->manifest.size = w->received;
@@ -454,8 +454,8 @@ void replica_writer_abort(struct replica_writer *w, void (*cb)(void *arg), void 
     w->cb = NULL;
     w->abort_cb = cb;
     w->arg = arg;
-    push_cancel_sends(w, NULL);
-    push_cancel_probes(w);
+    writer_cancel_sends(w, NULL);
+    writer_cancel_probes(w);
     for (size_t i = 0; i < w->host_count; i++) {
         if (w->hosts[i].sealing != NULL) {
             sealing_cancel(w->hosts[i].sealing);

@@ -12,13 +12,14 @@
 #include "tessera/replica/spares.h"
 
 enum {
-    PUSH_TICK_MS = 1000,
-    PUSH_STALL_MS = 15 * 1000,  /* how long the others wait for a host that makes no progress */
-    PUSH_LAG_MS = 2000,         /* how long they wait for one that write_replicas does not need */
-    PUSH_SILENT_MS = 30 * 1000, /* how long other uploads wait for the buffers of a silent source */
+    WRITER_TICK_MS = 1000,
+    WRITER_STALL_MS = 15 * 1000, /* how long the others wait for a host that makes no progress */
+    WRITER_LAG_MS = 2000,        /* how long they wait for one that write_replicas does not need */
+    WRITER_SILENT_MS =
+        30 * 1000, /* how long other uploads wait for the buffers of a silent source */
 };
 
-struct push_host {
+struct writer_host {
     struct replica_writer *w;
     uint64_t id;
     bool self;
@@ -48,10 +49,10 @@ struct push_host {
     bool sealed;
 };
 
-struct push_slot;
-struct push_send {
-    struct push_slot *slot;
-    struct push_host *host;
+struct writer_slot;
+struct writer_send {
+    struct writer_slot *slot;
+    struct writer_host *host;
     struct peer_call call;
     bool active;
     bool withdrawn; /* it was canceled, which says nothing about the host */
@@ -61,7 +62,7 @@ struct push_send {
 };
 
 /* One chunk on its way. */
-struct push_slot {
+struct writer_slot {
     struct list node; /* in order */
     struct replica_writer *w;
     uint32_t n;
@@ -78,29 +79,29 @@ struct push_slot {
     struct work work;
     struct chunk_put put;
     bool put_waits; /* for room on this host */
-    struct push_send sends[];
+    struct writer_send sends[];
 };
 
 /* A running digest. It takes one chunk after the other, each on some cpu thread. */
-struct push_chain {
+struct writer_chain {
     struct replica_writer *w;
     struct digest *digest;
-    struct push_slot *slot; /* being added */
+    struct writer_slot *slot; /* being added */
     uint32_t next;
     uint64_t zeros; /* leading zeros that the digest has not got yet */
     bool has_data;  /* a chunk other than zeros was added */
     struct work work;
 };
 
-enum push_phase { PUSH_OPEN, PUSH_FLUSHING, PUSH_SEALING, PUSH_ENDING };
+enum writer_phase { WRITER_OPEN, WRITER_FLUSHING, WRITER_SEALING, WRITER_ENDING };
 
 struct replica_writer {
     struct replica_ctx *ctx;
     struct replica_writer_options options;
-    struct push_host hosts[REPLICA_HOSTS_MAX];
+    struct writer_host hosts[REPLICA_HOSTS_MAX];
     size_t host_count;
     struct trace trace;
-    enum push_phase phase;
+    enum writer_phase phase;
     bool aborted;
     int status; /* why it failed */
     struct err err;
@@ -134,7 +135,7 @@ struct replica_writer {
     uint64_t away_ms; /* for how long no host of one of these sets has answered */
 
     struct list slots;
-    struct push_chain chains[2]; /* MD5 and SHA-512, or SHA-256 alone (one_digest.h) */
+    struct writer_chain chains[2]; /* MD5 and SHA-512, or SHA-256 alone (one_digest.h) */
     unsigned chain_count;
     uint8_t one_digest[32]; /* the result of SHA-256 alone */
     bool digests_ended;
@@ -158,77 +159,77 @@ struct replica_writer {
     void *arg;
 };
 
-void push_fail(struct replica_writer *w, int status, const char *why);
+void writer_fail(struct replica_writer *w, int status, const char *why);
 /* Drops a host from the set. The writer fails when too few are left. */
-void push_host_fail(struct push_host *host, int status);
+void writer_host_fail(struct writer_host *host, int status);
 /* Whether the writer would fail without the host. */
-bool push_host_needed(const struct push_host *host);
+bool writer_host_needed(const struct writer_host *host);
 /* A put failed with @status. True: it must be repeated later, because room may become free. */
-bool push_waits(struct push_host *host, int status);
+bool writer_waits(struct writer_host *host, int status);
 /* Called once a second, and when the writer ends: repeats the puts that wait, or ends them. */
-void push_waits_tick(struct replica_writer *w);
-void push_put_here(struct push_slot *slot);
-void push_send_put(struct push_send *send);
+void writer_waits_tick(struct replica_writer *w);
+void writer_put_here(struct writer_slot *slot);
+void writer_send_put(struct writer_send *send);
 /* One operation of a slot has ended. */
-void push_slot_done(struct push_slot *slot);
+void writer_slot_done(struct writer_slot *slot);
 /* Starts to send the chunks in memory to each working host that lacks them. */
-void push_offer_all(struct replica_writer *w);
-uint32_t push_host_bit(const struct push_host *host);
+void writer_offer_all(struct replica_writer *w);
+uint32_t writer_host_bit(const struct writer_host *host);
 /* Whether a put or a question about a chunk is under way. */
-bool push_host_busy(const struct push_host *host);
+bool writer_host_busy(const struct writer_host *host);
 /* Whether the host has been in the set since the beginning, so that it has everything. */
-bool push_host_whole(const struct push_host *host);
+bool writer_host_whole(const struct writer_host *host);
 /* Cancels the sends to one host, or to all with NULL. */
-void push_cancel_sends(struct replica_writer *w, const struct push_host *host);
-void push_cancel_probes(struct replica_writer *w);
+void writer_cancel_sends(struct replica_writer *w, const struct writer_host *host);
+void writer_cancel_probes(struct replica_writer *w);
 /* Called once a second while data arrives. Drops hosts that make no progress, and checks who is
  * back. */
-void push_hosts_tick(struct replica_writer *w);
+void writer_hosts_tick(struct replica_writer *w);
 /* How many hosts must have the data before the others may be left behind. */
-size_t push_quorum(const struct replica_writer *w);
+size_t writer_quorum(const struct replica_writer *w);
 /* Called after every completion. Stops waiting for hosts that slow the upload down. */
-void push_pace(struct replica_writer *w);
+void writer_pace_tick(struct replica_writer *w);
 /* The host rests from now on. */
-void push_leave_behind(struct push_host *host);
+void writer_leave_behind(struct writer_host *host);
 /* Whether the host works, so that the next chunk goes to it. */
-bool push_host_takes(const struct push_host *host);
-size_t push_working(const struct replica_writer *w);
+bool writer_host_takes(const struct writer_host *host);
+size_t writer_working(const struct replica_writer *w);
 /* How many replicas the upload needs as things are, and how many if more hosts fail. */
-size_t push_seals_needed(const struct replica_writer *w);
-size_t push_seals_least(const struct replica_writer *w);
+size_t writer_seals_needed(const struct replica_writer *w);
+size_t writer_seals_least(const struct replica_writer *w);
 /* Puts a resting host to work, or as a @last_resort one that has failed, other than @but. Returns
  * it, or NULL. */
-struct push_host *push_wake_one(struct replica_writer *w, bool last_resort,
-                                const struct push_host *but);
+struct writer_host *writer_wake_one(struct replica_writer *w, bool last_resort,
+                                    const struct writer_host *but);
 /* A chunk leaves the memory, and these hosts have stored it. */
-void push_note_holders(struct replica_writer *w, uint32_t holders);
+void writer_note_holders(struct replica_writer *w, uint32_t holders);
 /* Called once a second while data arrives. Replaces a host that hangs. */
-void push_spares_tick(struct replica_writer *w);
-void push_feed_init(struct replica_writer *w);
+void writer_spares_tick(struct replica_writer *w);
+void writer_feed_init(struct replica_writer *w);
 /* Takes as much data as there is memory for, and then lets the source continue. */
-void push_feed_more(struct replica_writer *w);
+void writer_feed_more(struct replica_writer *w);
 /* Whether the cutter's buffer has all the data that is left. */
-bool push_feed_empty(const struct replica_writer *w);
+bool writer_feed_empty(const struct replica_writer *w);
 /* Called once a second while data arrives. Slow sources give their buffers to others. */
-void push_feed_tick(struct replica_writer *w);
-/* The writer is ending. True while something must still be closed; push_advance follows. */
-bool push_feed_close(struct replica_writer *w);
+void writer_feed_tick(struct replica_writer *w);
+/* The writer is ending. True while something must still be closed; writer_advance follows. */
+bool writer_feed_close(struct replica_writer *w);
 /* The buffer of the cutter is full, or has the last chunk. */
-void push_dispatch(struct replica_writer *w);
+void writer_dispatch(struct replica_writer *w);
 /* Called after every completion to do what comes next. May free @w. */
-void push_advance(struct replica_writer *w);
+void writer_advance(struct replica_writer *w);
 /* Returns the buffer that the cutter fills, or withdraws the request for one. */
-void push_drop_buffer(struct replica_writer *w);
-void push_seal_start(struct replica_writer *w);
-void push_seal_drop_stalled(struct replica_writer *w);
-void push_end(struct replica_writer *w);
-int push_digests_init(struct replica_writer *w);
+void writer_drop_buffer(struct replica_writer *w);
+void writer_seal_start(struct replica_writer *w);
+void writer_seal_drop_stalled(struct replica_writer *w);
+void writer_end(struct replica_writer *w);
+int writer_digests_init(struct replica_writer *w);
 /* A slot was added. Each chain holds one of its uses. */
-void push_digests_more(struct replica_writer *w);
+void writer_digests_more(struct replica_writer *w);
 /* How many chunks the slowest chain has not finished. */
-uint32_t push_digests_backlog(const struct replica_writer *w);
-/* All chunks were added. True if something is left to compute; push_advance follows. */
-bool push_digests_end(struct replica_writer *w);
-void push_digests_free(struct replica_writer *w);
+uint32_t writer_digests_backlog(const struct replica_writer *w);
+/* All chunks were added. True if something is left to compute; writer_advance follows. */
+bool writer_digests_end(struct replica_writer *w);
+void writer_digests_free(struct replica_writer *w);
 
 #endif

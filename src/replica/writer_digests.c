@@ -9,12 +9,12 @@
 #include "tessera/base/assert.h"
 #include "tessera/replica/one_digest.h"
 
-static void chain_kick(struct push_chain *chain);
+static void chain_kick(struct writer_chain *chain);
 
 static void chain_run(struct work *work)
 {
-    struct push_chain *chain = container_of(work, struct push_chain, work);
-    const struct push_slot *slot = chain->slot;
+    struct writer_chain *chain = container_of(work, struct writer_chain, work);
+    const struct writer_slot *slot = chain->slot;
     chain->zeros += slot->zero ? slot->size : 0;
     chain->has_data = chain->has_data || !slot->zero;
     if (chain->has_data || chain->w->chain_count > 1) {
@@ -28,16 +28,16 @@ static void chain_run(struct work *work)
 
 static void chain_done(struct work *work)
 {
-    struct push_chain *chain = container_of(work, struct push_chain, work);
-    struct push_slot *slot = chain->slot;
+    struct writer_chain *chain = container_of(work, struct writer_chain, work);
+    struct writer_slot *slot = chain->slot;
     chain->slot = NULL;
     chain->next++;
     chain_kick(chain);
-    push_slot_done(slot);
+    writer_slot_done(slot);
 }
 
 /* Adds the next chunk in order, if it is there and no other is being added. */
-static void chain_kick(struct push_chain *chain)
+static void chain_kick(struct writer_chain *chain)
 {
     struct replica_writer *w = chain->w;
     if (chain->slot != NULL) {
@@ -45,7 +45,7 @@ static void chain_kick(struct push_chain *chain)
     }
     list_each(node, &w->slots)
     {
-        struct push_slot *slot = container_of(node, struct push_slot, node);
+        struct writer_slot *slot = container_of(node, struct writer_slot, node);
         if (slot->n == chain->next) {
             chain->slot = slot;
             chain->work = (struct work){.loop = w->ctx->loop, .run = chain_run, .done = chain_done};
@@ -55,14 +55,14 @@ static void chain_kick(struct push_chain *chain)
     }
 }
 
-void push_digests_more(struct replica_writer *w)
+void writer_digests_more(struct replica_writer *w)
 {
     for (unsigned i = 0; i < w->chain_count; i++) {
         chain_kick(&w->chains[i]);
     }
 }
 
-uint32_t push_digests_backlog(const struct replica_writer *w)
+uint32_t writer_digests_backlog(const struct replica_writer *w)
 {
     uint32_t slowest = w->manifest.count;
     for (unsigned i = 0; i < w->chain_count; i++) {
@@ -75,24 +75,24 @@ uint32_t push_digests_backlog(const struct replica_writer *w)
 
 static void zeros_run(struct work *work)
 {
-    struct push_chain *chain = container_of(work, struct push_chain, work);
+    struct writer_chain *chain = container_of(work, struct writer_chain, work);
     digest_add_zeros(chain->digest, chain->zeros);
     digest_final(chain->digest, chain->w->one_digest);
 }
 
 static void zeros_done(struct work *work)
 {
-    struct push_chain *chain = container_of(work, struct push_chain, work);
+    struct writer_chain *chain = container_of(work, struct writer_chain, work);
     struct replica_writer *w = chain->w;
     w->ctx->zero_piece.size = chain->zeros;
     memcpy(w->ctx->zero_piece.sha256, w->one_digest, sizeof(w->one_digest));
     w->busy--;
-    push_advance(w);
+    writer_advance(w);
 }
 
-bool push_digests_end(struct replica_writer *w)
+bool writer_digests_end(struct replica_writer *w)
 {
-    struct push_chain *chain = &w->chains[0];
+    struct writer_chain *chain = &w->chains[0];
     if (w->chain_count > 1 || w->digests_ended) {
         return false;
     }
@@ -113,21 +113,21 @@ bool push_digests_end(struct replica_writer *w)
 
 /* --- life ----------------------------------------------------------------------------------- */
 
-int push_digests_init(struct replica_writer *w)
+int writer_digests_init(struct replica_writer *w)
 {
     static const enum digest_kind kinds[] = {DIGEST_MD5, DIGEST_SHA512};
     w->chain_count = 2;
     for (unsigned i = 0; i < 2; i++) {
-        w->chains[i] = (struct push_chain){.w = w, .digest = digest_new(kinds[i])};
+        w->chains[i] = (struct writer_chain){.w = w, .digest = digest_new(kinds[i])};
     }
     if (w->chains[0].digest == NULL || w->chains[1].digest == NULL) {
-        push_digests_free(w);
+        writer_digests_free(w);
         return TSR_ENOMEM;
     }
     return 0;
 }
 
-void push_digests_free(struct replica_writer *w)
+void writer_digests_free(struct replica_writer *w)
 {
     for (unsigned i = 0; i < w->chain_count; i++) {
         digest_free(w->chains[i].digest);
@@ -141,7 +141,7 @@ int replica_writer_one_digest(struct replica_writer *w)
     if (one == NULL) {
         return TSR_ENOMEM;
     }
-    push_digests_free(w);
+    writer_digests_free(w);
     w->chain_count = 1;
     w->chains[0].digest = one;
     return 0;

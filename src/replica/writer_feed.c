@@ -1,10 +1,10 @@
 /* Takes the data of an upload from its source into buffers.
  *
  * The first bytes of a chunk gather in `rest`. Then the chunk gets a buffer, which is filled and
- * passed on (push_dispatch). Without a buffer the source pauses until one is free. Each writer may
- * always have two buffers, and more only while half of the class is free. Further buffers are for
- * hosts and disks, which work on several chunks at once. A digest takes one at a time, so a long
- * queue before it would only cost memory, and keep the loop from its requests while it fills.
+ * passed on (writer_dispatch). Without a buffer the source pauses until one is free. Each writer
+ * may always have two buffers, and more only while half of the class is free. Further buffers are
+ * for hosts and disks, which work on several chunks at once. A digest takes one at a time, so a
+ * long queue before it would only cost memory, and keep the loop from its requests while it fills.
  *
  * A chunk that arrives slowly would occupy its buffer for minutes, and some dozens of them would
  * occupy all buffers of the host. So while a quarter of the class is in use, the chunk of a slow
@@ -45,7 +45,7 @@ static bool has_room(const struct replica_writer *w)
 
 static bool can_spill(const struct replica_writer *w)
 {
-    return w->ctx->spill.fs != NULL && !w->spill_failed && w->phase == PUSH_OPEN &&
+    return w->ctx->spill.fs != NULL && !w->spill_failed && w->phase == WRITER_OPEN &&
            bufpool_crowded(w->ctx->upload_buffers, CROWDED_PART) && has_room(w);
 }
 
@@ -58,14 +58,14 @@ static void waiter_cb(struct bufpool_waiter *waiter, void *buffer)
     w->held++;
     w->cutter.buffer = buffer;
     w->chunk_ms = loop_now_ms(w->ctx->loop);
-    push_advance(w);
+    writer_advance(w);
 }
 
 /* Whether work on one of the writer's chunks must end before it may take another buffer. */
 static bool window_is_full(const struct replica_writer *w)
 {
     unsigned most = w->chain_count == 1 ? PIECE_BUFFERS_MAX : BUFFERS_MAX;
-    return w->held >= most || push_digests_backlog(w) >= DIGEST_BACKLOG_MAX ||
+    return w->held >= most || writer_digests_backlog(w) >= DIGEST_BACKLOG_MAX ||
            (w->held >= BUFFERS_MIN && bufpool_crowded(w->ctx->upload_buffers, 2));
 }
 
@@ -89,7 +89,7 @@ static bool take_buffer(struct replica_writer *w)
     return true;
 }
 
-void push_drop_buffer(struct replica_writer *w)
+void writer_drop_buffer(struct replica_writer *w)
 {
     struct bufpool *pool = w->ctx->upload_buffers;
     if (w->waiting) {
@@ -110,7 +110,7 @@ static void spill_done(struct replica_writer *w)
 {
     w->spill_busy = false;
     w->busy--;
-    push_advance(w);
+    writer_advance(w);
 }
 
 static void spill_begin(struct replica_writer *w)
@@ -128,7 +128,7 @@ static void moved_cb(void *arg, int status)
     w->slow = status == 0;
     if (status == 0) {
         w->cutter.fill = 0;
-        push_drop_buffer(w);
+        writer_drop_buffer(w);
     }
     spill_done(w);
 }
@@ -139,7 +139,7 @@ static void added_cb(void *arg, int status)
     if (status != 0) { /* put it back in front of newer data */
         w->spill_failed = true;
         if (buf_append(&w->leaving, w->rest.data, w->rest.size) != 0) {
-            push_fail(w, TSR_ENOMEM, "out of memory");
+            writer_fail(w, TSR_ENOMEM, "out of memory");
         }
         struct buf rest = w->rest;
         w->rest = w->leaving;
@@ -162,8 +162,8 @@ static void loaded_cb(void *arg, int status)
     struct replica_writer *w = arg;
     if (status != 0) {
         w->cutter.fill = 0;
-        push_fail(w, TSR_EIO,
-                  "The upload was aborted: this host cannot read the part that it had stored.");
+        writer_fail(w, TSR_EIO,
+                    "The upload was aborted: this host cannot read the part that it had stored.");
     }
     w->slow = false;
     spill_done(w);
@@ -182,7 +182,7 @@ static void closed_cb(void *arg, int status)
     spill_done(arg);
 }
 
-bool push_feed_close(struct replica_writer *w)
+bool writer_feed_close(struct replica_writer *w)
 {
     if (w->spill.file == NULL || (w->status == 0 && !w->aborted)) {
         return false;
@@ -198,7 +198,7 @@ bool push_feed_close(struct replica_writer *w)
 static bool wants_buffer(const struct replica_writer *w)
 {
     size_t have = w->spill.size + w->rest.size;
-    if (w->phase != PUSH_OPEN || w->spill_failed) {
+    if (w->phase != WRITER_OPEN || w->spill_failed) {
         return have > 0;
     }
     return have >= (w->slow ? w->cutter.chunk_bytes : gather_bytes(w));
@@ -231,7 +231,7 @@ static void fill(struct replica_writer *w, const uint8_t **data, size_t *size)
         (void)cutter_feed(&w->cutter, data, size);
     }
     if (w->cutter.fill == w->cutter.chunk_bytes) {
-        push_dispatch(w);
+        writer_dispatch(w);
         w->chunk_ms = loop_now_ms(w->ctx->loop);
     }
 }
@@ -269,13 +269,13 @@ static bool is_full(const struct replica_writer *w)
     return w->rest.size >= gather_bytes(w) * (w->spill_busy ? REST_PARTS : 1);
 }
 
-void push_feed_more(struct replica_writer *w)
+void writer_feed_more(struct replica_writer *w)
 {
     if (w->status != 0 || w->aborted) {
         buf_clear(&w->rest);
     }
     take_rest(w);
-    if (w->paused && w->phase == PUSH_OPEN && (w->status != 0 || !is_full(w))) {
+    if (w->paused && w->phase == WRITER_OPEN && (w->status != 0 || !is_full(w))) {
         w->paused = false;
         w->fed_ms = w->chunk_ms = loop_now_ms(w->ctx->loop);
         w->busy++;
@@ -295,21 +295,21 @@ static void note_pace(struct replica_writer *w, size_t before)
     }
 }
 
-bool push_feed_empty(const struct replica_writer *w)
+bool writer_feed_empty(const struct replica_writer *w)
 {
     return w->rest.size == 0 && w->spill.size == 0 && !w->spill_busy;
 }
 
 void replica_writer_next_is(struct replica_writer *w, const struct chunk_id *chunk)
 {
-    w->known = push_feed_empty(w) && w->cutter.fill == 0;
+    w->known = writer_feed_empty(w) && w->cutter.fill == 0;
     w->next = *chunk;
 }
 
 /* Copies whole chunks straight into buffers, as far as there are any. */
 static void take_chunks(struct replica_writer *w, const uint8_t **data, size_t *size)
 {
-    while (w->status == 0 && *size >= w->cutter.chunk_bytes && push_feed_empty(w) &&
+    while (w->status == 0 && *size >= w->cutter.chunk_bytes && writer_feed_empty(w) &&
            take_buffer(w)) {
         fill(w, data, size);
     }
@@ -318,7 +318,7 @@ static void take_chunks(struct replica_writer *w, const uint8_t **data, size_t *
 bool replica_writer_write(struct replica_writer *w, const void *data, size_t size)
 {
     const uint8_t *p = data;
-    tsr_assert(w->phase == PUSH_OPEN);
+    tsr_assert(w->phase == WRITER_OPEN);
     if (w->status != 0) {
         return true; /* thrown away; on_fail reports it */
     }
@@ -331,7 +331,7 @@ bool replica_writer_write(struct replica_writer *w, const void *data, size_t siz
     take_chunks(w, &p, &size);
     size_t before = w->rest.size;
     if (size > 0 && w->status == 0 && buf_append(&w->rest, p, size) != 0) {
-        push_fail(w, TSR_ENOMEM, "out of memory");
+        writer_fail(w, TSR_ENOMEM, "out of memory");
     }
     note_pace(w, before);
     take_rest(w);
@@ -348,24 +348,24 @@ static bool chunk_is_slow(const struct replica_writer *w, uint64_t now)
     return took >= ESTIMATE_MS && w->cutter.fill * CHUNK_SLOW_MS < w->cutter.chunk_bytes * took;
 }
 
-void push_feed_tick(struct replica_writer *w)
+void writer_feed_tick(struct replica_writer *w)
 {
     uint64_t now = loop_now_ms(w->ctx->loop);
-    if (w->phase != PUSH_OPEN || w->paused || w->cutter.buffer == NULL || w->spill_busy) {
+    if (w->phase != WRITER_OPEN || w->paused || w->cutter.buffer == NULL || w->spill_busy) {
         return;
     }
     if (chunk_is_slow(w, now) && can_spill(w)) {
         copy_zeros(w);
         spill_begin(w);
         spill_add(&w->spill, w->ctx, w->cutter.buffer, w->cutter.fill, moved_cb, w);
-    } else if (now - w->fed_ms >= PUSH_SILENT_MS && bufpool_wanted(w->ctx->upload_buffers)) {
-        push_fail(w, TSR_EUNAVAILABLE,
-                  "The upload was aborted: it sent no data for 30 seconds while other uploads "
-                  "waited for its memory.");
+    } else if (now - w->fed_ms >= WRITER_SILENT_MS && bufpool_wanted(w->ctx->upload_buffers)) {
+        writer_fail(w, TSR_EUNAVAILABLE,
+                    "The upload was aborted: it sent no data for 30 seconds while other uploads "
+                    "waited for its memory.");
     }
 }
 
-void push_feed_init(struct replica_writer *w)
+void writer_feed_init(struct replica_writer *w)
 {
     buf_init(&w->rest);
     w->waiter.cb = waiter_cb;

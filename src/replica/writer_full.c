@@ -8,52 +8,52 @@
 
 #include "tessera/base/assert.h"
 
-bool push_waits(struct push_host *host, int status)
+bool writer_waits(struct writer_host *host, int status)
 {
     const struct replica_writer *w = host->w;
     if (status == TSR_ENOSPC) {
         host->moved_ms = loop_now_ms(w->ctx->loop); /* it is full, but does not hang */
     }
     return status == TSR_ENOSPC && w->options.on_full != NULL && w->status == 0 && !w->aborted &&
-           host->failed == 0 && push_host_needed(host) && w->options.on_full(w->options.arg);
+           host->failed == 0 && writer_host_needed(host) && w->options.on_full(w->options.arg);
 }
 
-static void slot_tick(struct push_slot *slot, bool over)
+static void slot_tick(struct writer_slot *slot, bool over)
 {
     const struct replica_writer *w = slot->w;
     if (slot->put_waits) {
         slot->put_waits = false;
         if (over) {
-            push_slot_done(slot);
+            writer_slot_done(slot);
         } else {
-            push_put_here(slot);
+            writer_put_here(slot);
         }
     }
     for (size_t i = 0; i < w->host_count; i++) {
-        struct push_send *send = &slot->sends[i];
+        struct writer_send *send = &slot->sends[i];
         if (!send->waits) {
             continue;
         }
         send->waits = false;
         if (over || send->host->failed != 0) {
-            push_slot_done(slot);
+            writer_slot_done(slot);
         } else {
-            push_send_put(send);
+            writer_send_put(send);
         }
     }
 }
 
-void push_waits_tick(struct replica_writer *w)
+void writer_waits_tick(struct replica_writer *w)
 {
     bool over = w->status != 0 || w->aborted;
     w->busy++; /* nothing is freed meanwhile */
     list_each(node, &w->slots)
     {
-        struct push_slot *slot = container_of(node, struct push_slot, node);
+        struct writer_slot *slot = container_of(node, struct writer_slot, node);
         slot->uses++;
         w->busy++;
         slot_tick(slot, over);
-        push_slot_done(slot);
+        writer_slot_done(slot);
     }
     w->busy--;
 }

@@ -18,27 +18,27 @@
 
 enum { IDLE_MS = 5000 };
 
-bool push_host_whole(const struct push_host *host)
+bool writer_host_whole(const struct writer_host *host)
 {
-    return push_host_takes(host) && !host->gaps;
+    return writer_host_takes(host) && !host->gaps;
 }
 
-bool push_host_takes(const struct push_host *host)
+bool writer_host_takes(const struct writer_host *host)
 {
     return host->failed == 0 && !host->rests;
 }
 
-uint32_t push_host_bit(const struct push_host *host)
+uint32_t writer_host_bit(const struct writer_host *host)
 {
     return UINT32_C(1) << (host - host->w->hosts);
 }
 
-bool push_host_busy(const struct push_host *host)
+bool writer_host_busy(const struct writer_host *host)
 {
     struct replica_writer *w = host->w;
     list_each(node, &w->slots)
     {
-        const struct push_slot *slot = container_of(node, struct push_slot, node);
+        const struct writer_slot *slot = container_of(node, struct writer_slot, node);
         if (host->self ? slot->putting : slot->sends[host - w->hosts].active) {
             return true;
         }
@@ -51,26 +51,27 @@ static size_t hosts_left(const struct replica_writer *w, bool gaps)
 {
     size_t left = 0;
     for (size_t i = 0; i < w->host_count; i++) {
-        const struct push_host *host = &w->hosts[i];
+        const struct writer_host *host = &w->hosts[i];
         left += host->failed == 0 && !host->spare && (gaps || !host->gaps);
     }
     return left;
 }
 
-bool push_host_needed(const struct push_host *host)
+bool writer_host_needed(const struct writer_host *host)
 {
     const struct replica_writer *w = host->w;
     size_t without = hosts_left(w, true) - (host->failed == 0);
-    return without < push_seals_needed(w) || (push_host_whole(host) && hosts_left(w, false) == 1);
+    return without < writer_seals_needed(w) ||
+           (writer_host_whole(host) && hosts_left(w, false) == 1);
 }
 
-void push_cancel_sends(struct replica_writer *w, const struct push_host *host)
+void writer_cancel_sends(struct replica_writer *w, const struct writer_host *host)
 {
     list_each(node, &w->slots)
     {
-        struct push_slot *slot = container_of(node, struct push_slot, node);
+        struct writer_slot *slot = container_of(node, struct writer_slot, node);
         for (size_t i = 0; i < w->host_count; i++) {
-            struct push_send *send = &slot->sends[i];
+            struct writer_send *send = &slot->sends[i];
             if (send->active && (host == NULL || send->host == host)) {
                 send->withdrawn = true;
                 peer_call_cancel(w->ctx->peers, &send->call);
@@ -86,27 +87,27 @@ static void fail_for_hosts(struct replica_writer *w, int status)
         int failed = w->hosts[i].failed;
         full = full && (failed == 0 || failed == TSR_ENOSPC || replica_disk_failed(failed));
     }
-    push_fail(w, full ? TSR_ENOSPC : TSR_EUNAVAILABLE,
-              full ? "no host has room for the image" : "too few hosts can store the image");
+    writer_fail(w, full ? TSR_ENOSPC : TSR_EUNAVAILABLE,
+                full ? "no host has room for the image" : "too few hosts can store the image");
 }
 
 /* If a needed host is full, the owner of the writer has decided that the upload gives way. */
-void push_host_fail(struct push_host *host, int status)
+void writer_host_fail(struct writer_host *host, int status)
 {
     struct replica_writer *w = host->w;
     if (host->failed != 0 || w->aborted) {
         return;
     }
-    bool gives_way = status == TSR_ENOSPC && push_host_needed(host);
+    bool gives_way = status == TSR_ENOSPC && writer_host_needed(host);
     host->failed = status;
     host->gaps = true;
     log_warn("replica", "host dropped from an upload host=%llu error=%s",
              (unsigned long long)host->id, err_name(status));
-    push_cancel_sends(w, host);
-    while (!gives_way && w->status == 0 && push_working(w) < push_quorum(w) &&
-           push_wake_one(w, push_working(w) < push_seals_needed(w), host) != NULL) {
+    writer_cancel_sends(w, host);
+    while (!gives_way && w->status == 0 && writer_working(w) < writer_quorum(w) &&
+           writer_wake_one(w, writer_working(w) < writer_seals_needed(w), host) != NULL) {
     }
-    if (gives_way || push_working(w) < push_seals_needed(w)) {
+    if (gives_way || writer_working(w) < writer_seals_needed(w)) {
         fail_for_hosts(w, status);
     }
 }
@@ -120,16 +121,16 @@ static void drop_stalled(struct replica_writer *w)
     if (list_empty(&w->slots)) {
         return;
     }
-    const struct push_slot *slot = container_of(w->slots.next, struct push_slot, node);
+    const struct writer_slot *slot = container_of(w->slots.next, struct writer_slot, node);
     bool stored = false;
     for (size_t i = 0; i < w->host_count; i++) {
         stored = stored || (w->hosts[i].failed == 0 && (slot->holders >> i & 1) != 0);
     }
     for (size_t i = 0; stored && i < w->host_count; i++) {
-        const struct push_send *send = &slot->sends[i];
-        if (send->active && !send->withdrawn && now - send->began_ms >= PUSH_STALL_MS &&
-            hosts_left(w, true) > push_seals_least(w)) {
-            push_host_fail(&w->hosts[i], TSR_ETIMEOUT);
+        const struct writer_send *send = &slot->sends[i];
+        if (send->active && !send->withdrawn && now - send->began_ms >= WRITER_STALL_MS &&
+            hosts_left(w, true) > writer_seals_least(w)) {
+            writer_host_fail(&w->hosts[i], TSR_ETIMEOUT);
         }
     }
 }
@@ -139,21 +140,21 @@ static void drop_stalled(struct replica_writer *w)
 static void probe_cb(struct peer_call *call, int status, struct peer_bytes head,
                      struct peer_bytes body)
 {
-    struct push_host *host = call->arg;
+    struct writer_host *host = call->arg;
     struct replica_writer *w = host->w;
     (void)head;
     (void)body;
     host->probing = false;
-    if (status == 0 && host->failed != 0 && w->phase == PUSH_OPEN && w->status == 0 &&
+    if (status == 0 && host->failed != 0 && w->phase == WRITER_OPEN && w->status == 0 &&
         !w->aborted) {
         log_info("replica", "host is back in an upload host=%llu", (unsigned long long)host->id);
         host->failed = 0;
         host->gaps = true;
         host->ask = true;
-        push_offer_all(w);
+        writer_offer_all(w);
     }
     w->busy--;
-    push_advance(w);
+    writer_advance(w);
 }
 
 /* The newest chunk whose id is known; NULL: nothing was sent yet. */
@@ -168,7 +169,7 @@ static const struct chunk_id *newest_chunk(const struct replica_writer *w)
 }
 
 /* Asks "do you have this chunk?" An answer also shows that the host's store accepts the session. */
-static void probe(struct push_host *host, const struct chunk_id *id)
+static void probe(struct writer_host *host, const struct chunk_id *id)
 {
     struct replica_writer *w = host->w;
     wire_have_one(host->probe_head, w->options.session, id);
@@ -184,7 +185,7 @@ static void probe(struct push_host *host, const struct chunk_id *id)
     peer_call_start(w->ctx->peers, &host->probe);
 }
 
-void push_cancel_probes(struct replica_writer *w)
+void writer_cancel_probes(struct replica_writer *w)
 {
     for (size_t i = 0; i < w->host_count; i++) {
         if (w->hosts[i].probing) {
@@ -208,7 +209,7 @@ static void look_for_hosts(struct replica_writer *w)
     const struct chunk_id *id = NULL;
     bool idle = is_idle(w);
     for (size_t i = 0; i < w->host_count; i++) {
-        struct push_host *host = &w->hosts[i];
+        struct writer_host *host = &w->hosts[i];
         bool ask = host->failed == 0 ? idle : err_may_retry(host->failed);
         if (!ask || host->self || host->spare || host->probing) {
             continue;
@@ -220,10 +221,10 @@ static void look_for_hosts(struct replica_writer *w)
     }
 }
 
-void push_hosts_tick(struct replica_writer *w)
+void writer_hosts_tick(struct replica_writer *w)
 {
     drop_stalled(w);
-    if (w->phase == PUSH_OPEN && w->status == 0 && !w->aborted) {
+    if (w->phase == WRITER_OPEN && w->status == 0 && !w->aborted) {
         look_for_hosts(w);
     }
 }

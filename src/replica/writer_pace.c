@@ -3,7 +3,7 @@
  * A host is awaited while the source is paused, all other work on the chunks in memory is done, and
  * write_replicas other hosts have stored them. That time adds to the host's lag, and a quarter of
  * all other time is taken off again. So a host that is just the last of equals gathers none. A host
- * that slows the upload down by more than a fifth reaches PUSH_LAG_MS sooner or later.
+ * that slows the upload down by more than a fifth reaches WRITER_LAG_MS sooner or later.
  *
  * Such a host gets no more chunks, and its replicator fetches them after the upload. It stays in
  * the set, and is used again if another one fails (writer_spares.c). */
@@ -14,7 +14,7 @@
 
 enum { WRITE_REPLICAS_DEFAULT = 2, RECOVERY_PART = 4 };
 
-size_t push_quorum(const struct replica_writer *w)
+size_t writer_quorum(const struct replica_writer *w)
 {
     const int *setting = w->ctx->write_replicas;
     size_t wanted = setting != NULL && *setting > 0 ? (size_t)*setting : WRITE_REPLICAS_DEFAULT;
@@ -26,21 +26,21 @@ static bool has_quorum(const struct replica_writer *w, uint32_t without)
 {
     size_t count = 0;
     for (size_t i = 0; i < w->host_count; i++) {
-        count += (without >> i & 1) == 0 && push_host_whole(&w->hosts[i]);
+        count += (without >> i & 1) == 0 && writer_host_whole(&w->hosts[i]);
     }
-    return count >= push_quorum(w);
+    return count >= writer_quorum(w);
 }
 
 /* The hosts that are awaited now, as a set of bits. */
 static uint32_t awaited_hosts(struct replica_writer *w)
 {
     uint32_t hosts = 0;
-    if (w->status != 0 || w->aborted || (w->phase == PUSH_OPEN && !w->paused)) {
+    if (w->status != 0 || w->aborted || (w->phase == WRITER_OPEN && !w->paused)) {
         return 0;
     }
     list_each(node, &w->slots)
     {
-        const struct push_slot *slot = container_of(node, struct push_slot, node);
+        const struct writer_slot *slot = container_of(node, struct writer_slot, node);
         unsigned storing = 0;
         for (size_t i = 0; i < w->host_count; i++) {
             if (w->hosts[i].self ? slot->putting : slot->sends[i].active) {
@@ -56,30 +56,30 @@ static uint32_t awaited_hosts(struct replica_writer *w)
 }
 
 /* Puts on this host's own disk cannot be withdrawn, and end by themselves. */
-void push_leave_behind(struct push_host *host)
+void writer_leave_behind(struct writer_host *host)
 {
     log_warn("replica", "upload continues without a slow host host=%llu",
              (unsigned long long)host->id);
     host->rests = host->gaps = true;
-    push_cancel_sends(host->w, host);
+    writer_cancel_sends(host->w, host);
 }
 
-void push_pace(struct replica_writer *w)
+void writer_pace_tick(struct replica_writer *w)
 {
     uint64_t now = loop_now_ms(w->ctx->loop), passed = now - w->paced_ms;
     uint64_t recovered = now / RECOVERY_PART - w->paced_ms / RECOVERY_PART;
     uint32_t awaited = awaited_hosts(w);
     w->paced_ms = now;
     for (size_t i = 0; i < w->host_count; i++) {
-        struct push_host *host = &w->hosts[i];
+        struct writer_host *host = &w->hosts[i];
         if (host->awaited) {
             host->lag_ms += passed;
         } else {
             host->lag_ms -= recovered < host->lag_ms ? recovered : host->lag_ms;
         }
         host->awaited = (awaited >> i & 1) != 0;
-        if (host->awaited && host->lag_ms >= PUSH_LAG_MS && !host->rests) {
-            push_leave_behind(host);
+        if (host->awaited && host->lag_ms >= WRITER_LAG_MS && !host->rests) {
+            writer_leave_behind(host);
         }
     }
 }

@@ -18,7 +18,7 @@ enum { OVERDUE_MS = 5000 };
 
 /* --- one host ------------------------------------------------------------------------------- */
 
-static void seal_more(struct replica_writer *w, bool extra, const struct push_host *but);
+static void seal_more(struct replica_writer *w, bool extra, const struct writer_host *but);
 
 static size_t sealed_count(const struct replica_writer *w)
 {
@@ -29,7 +29,7 @@ static size_t sealed_count(const struct replica_writer *w)
     return count;
 }
 
-static void leave_out(struct push_host *host, int status)
+static void leave_out(struct writer_host *host, int status)
 {
     if (!host->w->aborted && host->failed == 0) {
         host->failed = status;
@@ -40,7 +40,7 @@ static void leave_out(struct push_host *host, int status)
 
 static void host_over(void *arg, int status)
 {
-    struct push_host *host = arg;
+    struct writer_host *host = arg;
     struct replica_writer *w = host->w;
     host->sealing = NULL;
     host->sealed = status == 0;
@@ -49,30 +49,30 @@ static void host_over(void *arg, int status)
         leave_out(host, status);
         seal_more(w, false, host);
     }
-    for (size_t i = 0; sealed_count(w) >= push_quorum(w) && i < w->host_count; i++) {
+    for (size_t i = 0; sealed_count(w) >= writer_quorum(w) && i < w->host_count; i++) {
         if (w->hosts[i].extra && w->hosts[i].sealing != NULL) {
             w->hosts[i].failed = TSR_ECANCELED;
             sealing_cancel(w->hosts[i].sealing);
         }
     }
     w->busy--;
-    push_end(w);
+    writer_end(w);
 }
 
 /* Lower is better: it has everything; it works; it is slow; it has failed. */
-static unsigned source_rank(const struct push_host *host)
+static unsigned source_rank(const struct writer_host *host)
 {
-    return push_host_whole(host) ? 0 : push_host_takes(host) ? 1 : host->failed == 0 ? 2 : 3;
+    return writer_host_whole(host) ? 0 : writer_host_takes(host) ? 1 : host->failed == 0 ? 2 : 3;
 }
 
-static void seal_host(struct push_host *host)
+static void seal_host(struct writer_host *host)
 {
     struct replica_writer *w = host->w;
     uint64_t from[REPLICA_HOSTS_MAX];
     size_t from_count = 0;
     for (unsigned rank = 0; rank <= 3; rank++) {
         for (size_t i = 0; i < w->host_count; i++) {
-            const struct push_host *other = &w->hosts[i];
+            const struct writer_host *other = &w->hosts[i];
             if (other != host && !other->spare && source_rank(other) == rank) {
                 from[from_count++] = other->id;
             }
@@ -101,21 +101,21 @@ static void seal_host(struct push_host *host)
 /* --- all of them ---------------------------------------------------------------------------- */
 
 /* Starts further hosts while too few are expected to seal. @but has just failed. */
-static void seal_more(struct replica_writer *w, bool extra, const struct push_host *but)
+static void seal_more(struct replica_writer *w, bool extra, const struct writer_host *but)
 {
     while (!w->aborted) {
-        struct push_host *next = NULL;
+        struct writer_host *next = NULL;
         size_t expected = 0;
         for (size_t i = 0; i < w->host_count; i++) {
-            struct push_host *host = &w->hosts[i];
+            struct writer_host *host = &w->hosts[i];
             bool begun = host->sealed || host->sealing != NULL;
             expected += host->sealed || (begun && host->failed == 0 && !host->overdue);
-            next = next == NULL && !begun && push_host_takes(host) ? host : next;
+            next = next == NULL && !begun && writer_host_takes(host) ? host : next;
         }
-        if (expected >= push_quorum(w)) {
+        if (expected >= writer_quorum(w)) {
             return;
         }
-        next = next != NULL ? next : push_wake_one(w, expected < push_seals_needed(w), but);
+        next = next != NULL ? next : writer_wake_one(w, expected < writer_seals_needed(w), but);
         if (next == NULL) {
             return;
         }
@@ -124,38 +124,38 @@ static void seal_more(struct replica_writer *w, bool extra, const struct push_ho
     }
 }
 
-void push_seal_start(struct replica_writer *w)
+void writer_seal_start(struct replica_writer *w)
 {
-    w->phase = PUSH_SEALING;
+    w->phase = WRITER_SEALING;
     int rv = manifest_encode(&w->manifest, &w->encoded, &w->encoded_size, &w->manifest_id);
     if (rv != 0) {
         w->status = err_set(&w->err, rv, "image cannot be described: %s", err_text(rv));
-        push_end(w);
+        writer_end(w);
         return;
     }
     for (size_t i = 0; i < w->host_count; i++) {
-        if (push_host_whole(&w->hosts[i])) {
+        if (writer_host_whole(&w->hosts[i])) {
             seal_host(&w->hosts[i]);
         }
     }
     seal_more(w, false, NULL);
-    push_end(w);
+    writer_end(w);
 }
 
 /* A seal on this host's own disk cannot be withdrawn. */
-void push_seal_drop_stalled(struct replica_writer *w)
+void writer_seal_drop_stalled(struct replica_writer *w)
 {
     uint64_t now = loop_now_ms(w->ctx->loop);
     size_t have = sealed_count(w);
-    uint64_t limit_ms = have >= push_quorum(w) ? PUSH_LAG_MS : PUSH_STALL_MS;
+    uint64_t limit_ms = have >= writer_quorum(w) ? WRITER_LAG_MS : WRITER_STALL_MS;
     for (size_t i = 0; have > 0 && i < w->host_count; i++) {
-        struct push_host *host = &w->hosts[i];
+        struct writer_host *host = &w->hosts[i];
         if (host->sealing == NULL || host->failed != 0 || host->self) {
             continue;
         }
         uint64_t moved_ms = sealing_moved_ms(host->sealing);
         uint64_t silent_ms = now - (moved_ms > w->over_ms ? moved_ms : w->over_ms);
-        if (silent_ms >= limit_ms && have >= push_seals_least(w)) {
+        if (silent_ms >= limit_ms && have >= writer_seals_least(w)) {
             leave_out(host, TSR_ETIMEOUT);
             sealing_cancel(host->sealing);
         } else if (silent_ms >= OVERDUE_MS && !host->overdue) {
@@ -190,9 +190,9 @@ static int fill_result(struct replica_writer *w, struct replica_result *out)
             out->sealed[out->sealed_count++] = w->hosts[i].id;
         }
     }
-    if (out->sealed_count < push_seals_needed(w)) {
+    if (out->sealed_count < writer_seals_needed(w)) {
         return err_set(&w->err, TSR_EUNAVAILABLE, "only %zu of %zu hosts stored the image",
-                       out->sealed_count, push_seals_needed(w));
+                       out->sealed_count, writer_seals_needed(w));
     }
     return 0;
 }
@@ -203,15 +203,15 @@ static void end_sessions(struct replica_writer *w)
     replica_session_end(w->ctx, w->options.session, ids, replica_writer_hosts(w, ids));
 }
 
-void push_end(struct replica_writer *w)
+void writer_end(struct replica_writer *w)
 {
     if (w->busy > 0 || w->task_posted) {
         return; /* the last of them calls this again */
     }
     tsr_assert(list_empty(&w->slots));
-    w->phase = PUSH_ENDING;
+    w->phase = WRITER_ENDING;
     timer_stop(&w->timer);
-    push_drop_buffer(w);
+    writer_drop_buffer(w);
     struct replica_result result;
     int status = w->aborted ? TSR_ECANCELED : fill_result(w, &result);
     if (status != 0) {
@@ -222,7 +222,7 @@ void push_end(struct replica_writer *w)
     } else if (w->abort_cb != NULL) {
         w->abort_cb(w->arg);
     }
-    push_digests_free(w);
+    writer_digests_free(w);
     manifest_free(&w->manifest);
     free(w->encoded);
     buf_free(&w->rest);

@@ -24,7 +24,7 @@ void replica_writer_spares(struct replica_writer *w, const uint64_t *hosts, size
     for (size_t i = 0; i < count && w->host_count < REPLICA_HOSTS_MAX; i++) {
         bool self = hosts[i] == w->ctx->self;
         if (!self || w->ctx->chunks != NULL) {
-            w->hosts[w->host_count++] = (struct push_host){
+            w->hosts[w->host_count++] = (struct writer_host){
                 .w = w, .id = hosts[i], .self = self, .ask = true, .spare = true, .rests = true};
         }
     }
@@ -46,7 +46,7 @@ size_t replica_writer_hosts(const struct replica_writer *w, uint64_t out[REPLICA
     return count;
 }
 
-size_t push_seals_needed(const struct replica_writer *w)
+size_t writer_seals_needed(const struct replica_writer *w)
 {
     size_t able = 0, least = w->options.seals_min;
     for (size_t i = 0; i < w->host_count; i++) {
@@ -56,28 +56,28 @@ size_t push_seals_needed(const struct replica_writer *w)
     return least > 0 ? least : 1;
 }
 
-size_t push_seals_least(const struct replica_writer *w)
+size_t writer_seals_least(const struct replica_writer *w)
 {
-    return w->may_settle ? 1 : push_seals_needed(w);
+    return w->may_settle ? 1 : writer_seals_needed(w);
 }
 
 /* --- waking ---------------------------------------------------------------------------------- */
 
-size_t push_working(const struct replica_writer *w)
+size_t writer_working(const struct replica_writer *w)
 {
     size_t count = 0;
     for (size_t i = 0; i < w->host_count; i++) {
-        count += push_host_takes(&w->hosts[i]);
+        count += writer_host_takes(&w->hosts[i]);
     }
     return count;
 }
 
 /* A spare comes before a host that is known to be slow. */
-static struct push_host *resting_host(struct replica_writer *w)
+static struct writer_host *resting_host(struct replica_writer *w)
 {
-    struct push_host *slow = NULL;
+    struct writer_host *slow = NULL;
     for (size_t i = 0; i < w->host_count; i++) {
-        struct push_host *host = &w->hosts[i];
+        struct writer_host *host = &w->hosts[i];
         if (host->failed == 0 && host->spare) {
             return host;
         }
@@ -88,10 +88,10 @@ static struct push_host *resting_host(struct replica_writer *w)
     return slow;
 }
 
-static struct push_host *failed_host(struct replica_writer *w, const struct push_host *but)
+static struct writer_host *failed_host(struct replica_writer *w, const struct writer_host *but)
 {
     for (size_t i = 0; i < w->host_count; i++) {
-        struct push_host *host = &w->hosts[i];
+        struct writer_host *host = &w->hosts[i];
         if (host != but && host->failed != 0 && host->failed != TSR_ENOSPC && !host->retried &&
             host->sealing == NULL) {
             return host;
@@ -100,7 +100,7 @@ static struct push_host *failed_host(struct replica_writer *w, const struct push
     return NULL;
 }
 
-static void wake(struct push_host *host)
+static void wake(struct writer_host *host)
 {
     log_info("replica", "host stands in for another in an upload host=%llu",
              (unsigned long long)host->id);
@@ -111,13 +111,13 @@ static void wake(struct push_host *host)
     host->failed = 0;
     host->spare = host->rests = false;
     host->lag_ms = 0;
-    push_offer_all(host->w);
+    writer_offer_all(host->w);
 }
 
-struct push_host *push_wake_one(struct replica_writer *w, bool last_resort,
-                                const struct push_host *but)
+struct writer_host *writer_wake_one(struct replica_writer *w, bool last_resort,
+                                    const struct writer_host *but)
 {
-    struct push_host *host = resting_host(w);
+    struct writer_host *host = resting_host(w);
     host = host == NULL && last_resort ? failed_host(w, but) : host;
     if (host != NULL) {
         wake(host);
@@ -130,37 +130,37 @@ struct push_host *push_wake_one(struct replica_writer *w, bool last_resort,
 /* A host that has nothing to do shows that the trouble is not this host's, or the network's. */
 static void replace_hanging(struct replica_writer *w)
 {
-    struct push_host *hanging = NULL, *next = resting_host(w);
-    uint64_t patience_ms = PUSH_STALL_MS;
+    struct writer_host *hanging = NULL, *next = resting_host(w);
+    uint64_t patience_ms = WRITER_STALL_MS;
     for (size_t i = 0; i < w->host_count; i++) {
-        struct push_host *host = &w->hosts[i];
-        if (push_host_takes(host) && !push_host_busy(host)) {
-            patience_ms = PUSH_LAG_MS;
-        } else if (push_host_takes(host) &&
+        struct writer_host *host = &w->hosts[i];
+        if (writer_host_takes(host) && !writer_host_busy(host)) {
+            patience_ms = WRITER_LAG_MS;
+        } else if (writer_host_takes(host) &&
                    (hanging == NULL || host->moved_ms < hanging->moved_ms)) {
             hanging = host;
         }
     }
-    if (next == NULL || push_host_busy(next) || hanging == NULL ||
+    if (next == NULL || writer_host_busy(next) || hanging == NULL ||
         loop_now_ms(w->ctx->loop) - hanging->moved_ms < patience_ms << w->replacements) {
         return;
     }
     w->replacements++;
-    if (push_working(w) <= push_quorum(w)) {
+    if (writer_working(w) <= writer_quorum(w)) {
         wake(next);
     }
-    push_leave_behind(hanging);
+    writer_leave_behind(hanging);
 }
 
 /* --- chunks that may be lost ----------------------------------------------------------------- */
 
 /* A set that contains another one says nothing new. One that does not fit is noticed at the seal.
  */
-void push_note_holders(struct replica_writer *w, uint32_t holders)
+void writer_note_holders(struct replica_writer *w, uint32_t holders)
 {
     bool news = w->holder_set_count < array_len(w->holder_sets);
     for (size_t i = 0; i < w->host_count; i++) {
-        w->hosts[i].gaps = w->hosts[i].gaps || (holders & push_host_bit(&w->hosts[i])) == 0;
+        w->hosts[i].gaps = w->hosts[i].gaps || (holders & writer_host_bit(&w->hosts[i])) == 0;
     }
     for (size_t i = 0; i < w->holder_set_count; i++) {
         news = news && (w->holder_sets[i] & ~holders) != 0;
@@ -176,18 +176,18 @@ static void watch_holders(struct replica_writer *w)
     uint32_t answering = 0;
     bool all = true;
     for (size_t i = 0; i < w->host_count; i++) {
-        answering |= err_may_retry(w->hosts[i].failed) ? 0 : push_host_bit(&w->hosts[i]);
+        answering |= err_may_retry(w->hosts[i].failed) ? 0 : writer_host_bit(&w->hosts[i]);
     }
     for (size_t i = 0; i < w->holder_set_count; i++) {
         all = all && (w->holder_sets[i] & answering) != 0;
     }
-    w->away_ms = all ? 0 : w->away_ms + PUSH_TICK_MS;
-    if (w->away_ms >= PUSH_STALL_MS) {
-        push_fail(w, TSR_EUNAVAILABLE, "the hosts that had a part of the image are gone");
+    w->away_ms = all ? 0 : w->away_ms + WRITER_TICK_MS;
+    if (w->away_ms >= WRITER_STALL_MS) {
+        writer_fail(w, TSR_EUNAVAILABLE, "the hosts that had a part of the image are gone");
     }
 }
 
-void push_spares_tick(struct replica_writer *w)
+void writer_spares_tick(struct replica_writer *w)
 {
     if (w->status == 0 && !w->aborted) {
         replace_hanging(w);

@@ -103,7 +103,7 @@ static _Noreturn void give_up(const char *why)
     _exit(NOT_FOUND - 1);
 }
 
-static void child(const struct process_options *o, int said, int output, pid_t parent)
+static void child(const struct process_options *o, int errors, int output, pid_t parent)
 {
     const char *environment[PROCESS_VARIABLES_MAX + 3] = {
         o->trusted ? "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
@@ -116,12 +116,12 @@ static void child(const struct process_options *o, int said, int output, pid_t p
         }
     }
     int input = input_open(o->input, o->trusted);
-    said = fcntl(said, F_DUPFD, STDERR_FILENO + 1); /* not one of those that are replaced */
-    output = output >= 0 ? fcntl(output, F_DUPFD, STDERR_FILENO + 1) : said;
+    errors = fcntl(errors, F_DUPFD, STDERR_FILENO + 1); /* not one of those that are replaced */
+    output = output >= 0 ? fcntl(output, F_DUPFD, STDERR_FILENO + 1) : errors;
     signals_default();
     bool ok = setpgid(0, 0) == 0 && prctl(PR_SET_PDEATHSIG, SIGKILL) == 0 && getppid() == parent &&
               (o->trusted || prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) == 0) && input >= 0 &&
-              dup2(input, 0) == 0 && dup2(output, 1) == 1 && dup2(said, 2) == 2;
+              dup2(input, 0) == 0 && dup2(output, 1) == 1 && dup2(errors, 2) == 2;
     close_others();
     ok = ok && (o->trusted || limits_set(o)) && chdir(o->dir) == 0;
     (void)umask(077);
@@ -142,12 +142,12 @@ static void child(const struct process_options *o, int said, int output, pid_t p
 /* --- the parent ----------------------------------------------------------------------------- */
 
 /* Its last words: the end of what it said, in one line. */
-struct said {
+struct last_words {
     char text[SAID_MAX + 1];
     size_t size;
 };
 
-static void hear(struct said *s, const char *data, size_t size)
+static void hear(struct last_words *s, const char *data, size_t size)
 {
     if (size >= SAID_MAX) {
         data += size - SAID_MAX;
@@ -163,7 +163,7 @@ static void hear(struct said *s, const char *data, size_t size)
 }
 
 /* Reads what there is; false at the end. */
-static bool listen_to(int fd, struct said *s)
+static bool listen_to(int fd, struct last_words *s)
 {
     char piece[4096];
     struct pollfd p = {.fd = fd, .events = POLLIN};
@@ -177,7 +177,7 @@ static bool listen_to(int fd, struct said *s)
     return n > 0 || (n < 0 && (errno == EINTR || errno == EAGAIN));
 }
 
-static int outcome(int status, const struct process_options *o, const struct said *s,
+static int outcome(int status, const struct process_options *o, const struct last_words *s,
                    struct err *err)
 {
     if (WIFEXITED(status) && o->code_out != NULL) {
@@ -210,7 +210,7 @@ static int no_status(const struct process_options *o, struct err *err)
 /* Waits for its end, or makes it. */
 static int attend(pid_t pid, int fd, const struct process_options *o, struct err *err)
 {
-    struct said s = {.size = 0};
+    struct last_words s = {.size = 0};
     uint64_t end = now_ms() + o->timeout_ms;
     int status = 0, rv = 0;
     bool talks = true;

@@ -7,7 +7,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/str.h"
 #include "tessera/image/import.h"
-#include "tessera/image/seen.h"
+#include "tessera/image/visible.h"
 
 /* --- import --------------------------------------------------------------------------------- */
 

@@ -3,7 +3,7 @@
 
 #include "api/image/face.h"
 #include "tessera/image/import.h"
-#include "tessera/image/seen.h"
+#include "tessera/image/visible.h"
 
 /* --- tasks of an image ---------------------------------------------------------------------- */
 
@@ -70,7 +70,7 @@ int image_task_find(const struct api_req *r, struct meta_view *view, const char 
 {
     json_t *record = NULL;
     int rv = meta_dir_get(view, "task", id, &record);
-    int seen = rv == 0 ? image_task_seen(view, &r->caller, record) : rv;
+    int seen = rv == 0 ? image_task_is_visible(view, &r->caller, record) : rv;
     if (seen != 1) {
         json_decref(record);
         return seen == 0 ? TSR_ENOENT : seen;

@@ -12,7 +12,7 @@
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
 #include "tessera/image/import.h"
-#include "tessera/image/seen.h"
+#include "tessera/image/visible.h"
 #include "tessera/meta/tasks.h"
 
 enum { SCAN_TASKS = 64, STEP_TASKS = 16 };
@@ -140,7 +140,7 @@ static bool look(void *arg, const struct meta_text *record)
         json_decref(task);
         return true;
     }
-    int seen = image_task_seen(job->steps.view, &job->steps.r->caller, task);
+    int seen = image_task_is_visible(job->steps.view, &job->steps.r->caller, task);
     if (seen != 1) {
         json_decref(task);
         job->status = seen;

@@ -3,7 +3,7 @@
 
 #include "api/v1/cluster.h"
 #include "tessera/base/str.h"
-#include "tessera/image/seen.h"
+#include "tessera/image/visible.h"
 
 enum { TEXT_MAX = 255 };
 
@@ -21,7 +21,7 @@ static int find_tagged(struct api_req *r, struct meta_view *view, const char *ta
                                            .limit = TAGGED_MAX};
     bool more = false;
     int rv = meta_image_list(view, &query, out, &more);
-    return rv != 0 ? rv : more ? TSR_ETOOBIG : image_seen_filter(view, &r->caller, *out);
+    return rv != 0 ? rv : more ? TSR_ETOOBIG : image_visible_filter(view, &r->caller, *out);
 }
 
 /* GET /v1/caches; with ?image= or ?tag= only those that hold such an image. */
@@ -66,9 +66,9 @@ static int order_seen(struct api_req *r, json_t *order)
     const char *image = json_str(order, "image");
     struct meta_view *view = NULL;
     int rv = meta_view_open(r->o->meta, &view);
-    rv = rv == 0 ? image_seen_filter(view, &r->caller, json_arr(order, "images")) : rv;
+    rv = rv == 0 ? image_visible_filter(view, &r->caller, json_arr(order, "images")) : rv;
     if (rv == 0) {
-        rv = image != NULL ? image_seen(view, &r->caller, image) : 1;
+        rv = image != NULL ? image_visible(view, &r->caller, image) : 1;
     }
     meta_view_close(view);
     return rv;

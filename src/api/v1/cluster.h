@@ -17,7 +17,7 @@ void api_cluster_ask(struct api_req *r, const char *method, json_t *args,
  * is of an older version, and has to be upgraded first. */
 void api_cluster_error(struct api_req *r, int status, const struct err *err);
 
-/* v1/seen.c: makes a copy of @answer that names only images which the caller sees. */
+/* v1/hide_images.c: makes a copy of @answer that names only images which the caller sees. */
 int api_hide_images(struct api_req *r, const json_t *answer, json_t **out);
 
 /* v1/placement.c */

@@ -11,7 +11,7 @@
 #include "tessera/base/buf.h"
 #include "tessera/base/redact.h"
 #include "tessera/base/str.h"
-#include "tessera/image/seen.h"
+#include "tessera/image/visible.h"
 #include "tessera/meta/events.h"
 
 enum { LIMIT_DEFAULT = 100, LIMIT_MAX = 1000, WAIT_MAX_S = 25, STEP_EVENTS = 20 };
@@ -28,7 +28,7 @@ struct following {
 
 static int is_seen(void *caller, struct meta_view *view, json_t *event)
 {
-    return image_event_seen(view, caller, event);
+    return image_event_visible(view, caller, event);
 }
 
 /* A project sees the events of its own images. It sees who did it only if that is one of its own

@@ -13,7 +13,7 @@
 #include "tessera/base/redact.h"
 #include "tessera/base/str.h"
 #include "tessera/image/import.h"
-#include "tessera/image/seen.h"
+#include "tessera/image/visible.h"
 #include "tessera/meta/tasks.h"
 
 enum { ENDED_MAX = 1000, SLICE = 32, SAME_MAX = 100 };
@@ -164,7 +164,7 @@ static void list_dead(struct api_req *r)
 static int take(struct job_list *l, const json_t *task)
 {
     json_t *job = NULL;
-    int rv = image_task_seen(l->view, &l->r->caller, task);
+    int rv = image_task_is_visible(l->view, &l->r->caller, task);
     if (rv == 1 && (rv = import_job(l->r, l->view, task, &job)) == 0) {
         (void)json_array_append_new(l->jobs, job);
     }
@@ -339,7 +339,7 @@ static bool find_import(struct api_req *r, struct meta_view *view, json_t **task
     int rv = meta_dir_list(view, "task", r->args[0], "", SAME_MAX, &list);
     json_array_foreach(list, i, task)
     {
-        int seen = rv == 0 ? image_task_seen(view, &r->caller, task) : rv;
+        int seen = rv == 0 ? image_task_is_visible(view, &r->caller, task) : rv;
         rv = seen < 0 ? seen : 0;
         if (seen == 1) {
             found = task;

@@ -5,7 +5,7 @@
 #include "api/v1/cluster.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/str.h"
-#include "tessera/image/seen.h"
+#include "tessera/image/visible.h"
 #include "tessera/image.h"
 
 /* --- would it be refused? ------------------------------------------------------------------- */
@@ -140,7 +140,7 @@ static void origins_list(struct api_req *r)
     (void)str_copy(after, sizeof(after), marker != NULL ? marker : "");
     int rv = meta_image_scan(view, after, LOOKED_AT, note_origin, &o, &looked);
     bool more = looked == LOOKED_AT || json_array_size(o.images) == PAGE;
-    rv = rv == 0 ? image_seen_filter(view, &r->caller, o.images) : rv;
+    rv = rv == 0 ? image_visible_filter(view, &r->caller, o.images) : rv;
     meta_view_close(view);
     if (rv != 0) {
         json_decref(o.images);

@@ -7,7 +7,7 @@
 #include "api/v1/cluster.h"
 #include "tessera/base/assert.h"
 #include "tessera/cluster/tolerance.h"
-#include "tessera/image/seen.h"
+#include "tessera/image/visible.h"
 
 enum { PAGE = 500, LOOKED_AT = 4000 /* takes a few milliseconds */ };
 
@@ -260,7 +260,7 @@ static void reply_page(struct listing *l, struct meta_view *view)
     l->images = json_array();
     int rv = known ? meta_image_scan(view, after, LOOKED_AT, list_image, l, &looked) : 0;
     bool more = looked == LOOKED_AT || json_array_size(l->images) == PAGE;
-    rv = rv == 0 ? image_seen_filter(view, &r->caller, l->images) : rv;
+    rv = rv == 0 ? image_visible_filter(view, &r->caller, l->images) : rv;
     meta_view_close(view);
     if (rv != 0 || !known) {
         json_decref(l->images);

@@ -11,7 +11,7 @@
 #include "cli/login/connect.h"
 #include "cli/image/exported.h"
 #include "cli/terminal/interrupt.h"
-#include "cli/migrate/said.h"
+#include "cli/migrate/metadata.h"
 #include "cli/transfer/pieces.h"
 #include "cli/transfer/transfer.h"
 #include "cli/image/commands.h"
@@ -143,10 +143,10 @@ static bool send_in_pieces(struct cli *cli, const char *id, const struct import_
                        .keeps = !from->new_id,
                        .undone = from->new_id};
     bool useless = false;
-    if (p.size <= PIECES_FROM || !patience_begin(&p.patience, NULL, cli->quiet)) {
+    if (p.size <= PIECES_FROM || !stall_begin(&p.stall, NULL, cli->quiet)) {
         return false;
     }
-    p.patience.undone = from->new_id;
+    p.stall.undone = from->new_id;
     enum pieces_found found = pieces_find(&p, from->record);
     if (found == PIECES_NOT_TAKEN) {
         return false;
@@ -173,7 +173,7 @@ static bool send_in_pieces(struct cli *cli, const char *id, const struct import_
 
 static bool has_data_of(const json_t *image, const json_t *record)
 {
-    return said_has_data(image) && json_int(record, "size", -1) >= 0 &&
+    return metadata_has_data(image) && json_int(record, "size", -1) >= 0 &&
            checksum_same(image, record);
 }
 
@@ -243,7 +243,7 @@ static int renew(struct cli *cli, const json_t *image, const json_t *body)
     static const char *const defaults[] = {"visibility", "min_disk", "min_ram", "os_hidden",
                                            "owner"};
     const char *id = json_str_or(image, "id", "");
-    json_t *have = said_of(image, NULL), *want = said_of(body, NULL), *old = NULL, *member;
+    json_t *have = metadata_of(image, NULL), *want = metadata_of(body, NULL), *old = NULL, *member;
     char path[700];
     size_t i;
     for (i = 0; i < array_len(defaults); i++) {
@@ -252,7 +252,7 @@ static int renew(struct cli *cli, const json_t *image, const json_t *body)
             (void)json_object_del(want, defaults[i]);
         }
     }
-    int rv = image_patch_send(cli, id, said_patch(have, want),
+    int rv = image_patch_send(cli, id, metadata_patch(have, want),
                               "the image of an earlier attempt cannot be changed");
     (void)snprintf(path, sizeof(path), "/v2/images/%.255s/members", id);
     if (rv == CLI_OK && strcmp(json_str_or(body, "visibility", ""), "shared") == 0) {
@@ -334,7 +334,7 @@ static void leave(struct cli *cli, const char *id, const struct import_source *f
         return;
     }
     read_status(cli, id, is, &image);
-    if (!said_has_data(image)) {
+    if (!metadata_has_data(image)) {
         (void)fprintf(stderr,
                       "tessera: image %s has no data yet. Run the same command again to continue, "
                       "or delete the image\n",
@@ -371,7 +371,7 @@ static int create(struct cli *cli, struct import_source *from, const json_t *bod
     } else if (strcmp(json_str_or(image, "status", ""), "queued") == 0) {
         from->again = true;
         rv = renew(cli, image, body);
-    } else if (said_has_data(image) && !has_data_of(image, record)) {
+    } else if (metadata_has_data(image) && !has_data_of(image, record)) {
         (void)fprintf(stderr,
                       "tessera: image %s already exists, and has different data from the export: "
                       "import it with --new-id\n",
@@ -414,7 +414,7 @@ static int import_image(struct cli *cli, struct import_source *from)
         return rv;
     }
     const char *id = json_str_or(image, "id", "");
-    rv = said_has_data(image) ? CLI_OK : fill(cli, id, from);
+    rv = metadata_has_data(image) ? CLI_OK : fill(cli, id, from);
     rv = rv == CLI_OK ? deactivate(cli, id, from->record) : rv;
     if (rv == CLI_OK) {
         (void)printf("%s\n", id);

@@ -48,7 +48,7 @@ struct source {
     off_t begin;           /* where the data begins in its file; -1: it cannot be read twice */
     struct digest *sha512; /* of what one request has sent */
     int64_t sent;
-    struct patience patience;
+    struct stall stall;
     struct meter meter;
 };
 
@@ -343,7 +343,7 @@ static int upload_pieces(struct pieces *p, const json_t *body, bool known)
 static int upload(struct cli *cli, const json_t *body, struct source *s, char *id, size_t id_size)
 {
     struct pieces p = {
-        .cli = cli, .fd = s->fd, .path = s->path, .size = s->size, .patience = s->patience};
+        .cli = cli, .fd = s->fd, .path = s->path, .size = s->size, .stall = s->stall};
     if (fstat(s->fd, &p.was) != 0) {
         (void)fprintf(stderr, "tessera: %s: %s\n", s->path, strerror(errno));
         return CLI_FAILED;
@@ -552,7 +552,7 @@ int cmd_image_upload(struct cli *cli)
     o.strict = cli_flag(cli, "--strict");
     struct source s = {.fd = -1, .strict = o.strict};
     int rv = CLI_USAGE;
-    if (good && cli->argc == 1 && patience_begin(&s.patience, minutes, cli->quiet)) {
+    if (good && cli->argc == 1 && stall_begin(&s.stall, minutes, cli->quiet)) {
         o.source = cli->argv[0];
         rv = is_web_url(o.source) ? import_from_url(cli, &o, fields, id)
                                   : upload_file(cli, &o, &s, fields, id);

@@ -77,7 +77,7 @@ static int bring_data(struct worker *w, const json_t *image, bool created, struc
 
 static int create(struct worker *w, const json_t *glance, json_t **out, struct err *err)
 {
-    json_t *body = said_of(glance, w->m->projects);
+    json_t *body = metadata_of(glance, w->m->projects);
     (void)json_object_set(body, "id", json_object_get(glance, "id"));
     (void)json_object_del(body, ""); /* a new image cannot have a nameless property: see change */
     int status = site_call(&w->tessera, "POST", "/v2/images", body, out, err);
@@ -92,8 +92,8 @@ static int create(struct worker *w, const json_t *glance, json_t **out, struct e
 static int change(struct worker *w, const json_t *glance, const json_t *tessera, struct err *err)
 {
     char path[128];
-    json_t *from = said_of(tessera, NULL), *to = said_of(glance, w->m->projects);
-    json_t *patch = said_patch(from, to);
+    json_t *from = metadata_of(tessera, NULL), *to = metadata_of(glance, w->m->projects);
+    json_t *patch = metadata_patch(from, to);
     int status = 200;
     if (json_array_size(patch) > 0) {
         (void)snprintf(path, sizeof(path), "/v2/images/%.64s", json_str_or(glance, "id", ""));
@@ -112,9 +112,9 @@ int migration_tell_changes(struct worker *w, struct item *i, struct err *err)
     int rv = migration_read(&w->glance, i->id, &glance, err);
     rv = rv == 0 ? migration_read(&w->tessera, i->id, &tessera, err) : rv;
     if (rv == 0 && glance != NULL && tessera != NULL) {
-        json_t *from = said_of(tessera, NULL), *to = said_of(glance, w->m->projects);
-        json_t *patch = said_patch(from, to);
-        said_differences(patch, names, sizeof(names));
+        json_t *from = metadata_of(tessera, NULL), *to = metadata_of(glance, w->m->projects);
+        json_t *patch = metadata_patch(from, to);
+        metadata_differences(patch, names, sizeof(names));
         rv = err_set(err, TSR_ECONFLICT, "it differs: %s",
                      names[0] != '\0' ? names : "its status, or when it was made or changed");
         json_decref(patch);
@@ -130,7 +130,7 @@ static int set_state(struct worker *w, const json_t *glance, const json_t *tesse
 {
     char path[128];
     const char *want = json_str_or(glance, "status", "");
-    if (!said_has_data(glance) || strcmp(want, json_str_or(tessera, "status", "")) == 0) {
+    if (!metadata_has_data(glance) || strcmp(want, json_str_or(tessera, "status", "")) == 0) {
         return 0;
     }
     (void)snprintf(path, sizeof(path), "/v2/images/%.64s/actions/%s", json_str_or(glance, "id", ""),
@@ -206,13 +206,13 @@ static int bring(struct worker *w, struct item *i, const json_t *glance, json_t 
             *err = why;
             return TSR_EEXIST;
         }
-        i->step = said_step(glance, *tessera, w->m->projects);
-        rv = rv == 0 ? said_refuse(i->step, err) : rv;
+        i->step = metadata_step(glance, *tessera, w->m->projects);
+        rv = rv == 0 ? metadata_refuse(i->step, err) : rv;
     }
-    if (rv == 0 && i->step == STEP_DATA && said_has_data(*tessera)) {
+    if (rv == 0 && i->step == STEP_DATA && metadata_has_data(*tessera)) {
         rv = requeue(w, i, tessera, err);
     }
-    bool data = said_has_data(glance) && *tessera != NULL && !said_has_data(*tessera);
+    bool data = metadata_has_data(glance) && *tessera != NULL && !metadata_has_data(*tessera);
     rv = rv == 0 && data ? bring_data(w, glance, created, err) : rv;
     if (rv == 0 && data) {
         json_decref(*tessera);
@@ -220,7 +220,8 @@ static int bring(struct worker *w, struct item *i, const json_t *glance, json_t 
     }
     if (rv == 0 && *tessera == NULL) {
         rv = err_set(err, TSR_ENOENT, "somebody deleted it in Tessera meanwhile");
-    } else if (rv == 0 && data && !(said_has_data(*tessera) && checksum_same(glance, *tessera))) {
+    } else if (rv == 0 && data &&
+               !(metadata_has_data(*tessera) && checksum_same(glance, *tessera))) {
         rv = err_set(err, TSR_ECONFLICT, "Tessera does not show the data that was sent");
     }
     return rv;
@@ -246,14 +247,14 @@ static int copy_once(struct worker *w, struct item *i, struct err *err)
     }
     rv = rv == 0 && i->step != STEP_NEW ? migration_read(&w->tessera, i->id, &tessera, err) : rv;
     if (rv == 0) {
-        i->step = said_step(glance, tessera, w->m->projects);
-        rv = said_refuse(i->step, err);
+        i->step = metadata_step(glance, tessera, w->m->projects);
+        rv = metadata_refuse(i->step, err);
     }
     if (rv == 0 && i->step != STEP_KEPT) {
         rv = bring(w, i, glance, &tessera, err);
         rv = rv == 0 ? complete(w, glance, tessera, err) : rv;
     }
-    if (rv != 0 && tessera != NULL && !said_has_data(tessera)) {
+    if (rv != 0 && tessera != NULL && !metadata_has_data(tessera)) {
         if (i->step == STEP_NEW && migration_remove(w, i->id, NULL) == 0) {
             rv = err_set(err, TSR_ENOENT, "it was deleted in Glance meanwhile");
         } else {

@@ -20,7 +20,7 @@ static int read_members(struct site_link *link, const char *id, const json_t *pr
     *out = json_object();
     json_array_foreach(status == 200 ? json_arr(answer, "members") : NULL, i, member)
     {
-        (void)json_set_str(*out, said_project(projects, json_str_or(member, "member_id", "")),
+        (void)json_set_str(*out, metadata_project(projects, json_str_or(member, "member_id", "")),
                            json_str_or(member, "status", "pending"));
     }
     json_decref(answer);

@@ -118,7 +118,8 @@ static int bring(struct worker *w, const char *name, bool look, enum step *step_
     rv = rv == 0 ? read_one(&w->tessera, path, &there, err) : rv;
     json_t *want = plain(here, &changed), *have = there != NULL ? plain(there, NULL) : NULL;
     if (json_str(here, "owner") != NULL) {
-        (void)json_set_str(want, "owner", said_project(w->m->projects, json_str(here, "owner")));
+        (void)json_set_str(want, "owner",
+                           metadata_project(w->m->projects, json_str(here, "owner")));
     } else { /* Tessera then gives it to the project that creates it */
         (void)json_object_del(have, "owner");
     }

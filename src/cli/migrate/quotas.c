@@ -133,7 +133,7 @@ int migration_quotas(struct migration *m, struct err *err)
     map_init(&rooms);
     for (size_t n = 0; n < m->count && rv == 0; n++) {
         struct item *i = &m->items[n];
-        const char *project = said_project(m->projects, i->owner);
+        const char *project = metadata_project(m->projects, i->owner);
         if (i->why != NULL || project[0] == '\0' || (i->step != STEP_NEW && i->step != STEP_DATA)) {
             continue;
         }

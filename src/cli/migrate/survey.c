@@ -29,7 +29,7 @@ static int note_there(void *arg, const json_t *image)
     struct survey *s = arg;
     const char *id = json_str_or(image, "id", "");
     uint8_t *mark = tsr_need(malloc(MARK));
-    said_mark(image, NULL, mark);
+    metadata_mark(image, NULL, mark);
     free(map_get(&s->there, id, strlen(id)));
     tsr_assert(map_put(&s->there, id, strlen(id), mark) == 0);
     return 0;
@@ -69,12 +69,12 @@ static int ask(struct survey *s)
 static int ask_about(struct survey *s, size_t item, const json_t *image)
 {
     const struct item *i = &s->m->items[item];
-    json_t *said = said_of(image, s->m->projects);
-    (void)json_set_str(said, "id", i->id);
-    (void)json_object_del(said, ""); /* it comes after the image was created */
+    json_t *metadata = metadata_of(image, s->m->projects);
+    (void)json_set_str(metadata, "id", i->id);
+    (void)json_object_del(metadata, ""); /* it comes after the image was created */
     s->items[json_array_size(s->asked)] = item;
     (void)json_array_append_new(s->asked,
-                                json_pack("{s:o,s:I}", "image", said, "size",
+                                json_pack("{s:o,s:I}", "image", metadata, "size",
                                           (json_int_t)(migration_to_copy(i) ? i->size : 0)));
     return json_array_size(s->asked) == CHECKED_AT_ONCE ? ask(s) : 0;
 }
@@ -87,7 +87,7 @@ static enum step compare(struct survey *s, const json_t *image, const char *id)
     char path[128];
     json_t *there = NULL;
     const uint8_t *known = map_get(&s->there, id, strlen(id));
-    said_mark(image, s->m->projects, mark);
+    metadata_mark(image, s->m->projects, mark);
     if (known != NULL && memcmp(known, mark, MARK) == 0) {
         return STEP_SAME;
     }
@@ -99,7 +99,7 @@ static enum step compare(struct survey *s, const json_t *image, const char *id)
             there = NULL;
         }
     }
-    enum step step = said_step(image, there, s->m->projects);
+    enum step step = metadata_step(image, there, s->m->projects);
     json_decref(there);
     return step;
 }
@@ -166,16 +166,16 @@ static int note_here(void *arg, const json_t *image)
     (void)str_copy(i->id, sizeof(i->id), id);
     i->name = tsr_need(strdup(json_str_or(image, "name", "")));
     (void)str_copy(i->owner, sizeof(i->owner), json_str_or(image, "owner", ""));
-    i->size = said_has_data(image) ? json_int(image, "size", 0) : 0;
+    i->size = metadata_has_data(image) ? json_int(image, "size", 0) : 0;
     i->shared = strcmp(json_str_or(image, "visibility", ""), "shared") == 0;
     i->step = compare(s, image, id);
-    if (said_refuse(i->step, &why) != 0) {
+    if (metadata_refuse(i->step, &why) != 0) {
         i->why = strdup(why.msg);
     }
     note_owner(m, i->owner);
     m->ceph = m->ceph || is_in_ceph(image);
     bool missing = i->step == STEP_NEW || i->step == STEP_DATA;
-    i->listed = missing && said_has_data(image) ? json_text(image, NULL) : NULL;
+    i->listed = missing && metadata_has_data(image) ? json_text(image, NULL) : NULL;
     return missing || i->step == STEP_CHANGED ? ask_about(s, m->count - 1, image) : 0;
 }
 

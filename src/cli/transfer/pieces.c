@@ -1,7 +1,7 @@
 /* The client's side of an upload in pieces. It asks what is missing, sends that in one round
  * (pieces_send.c), and asks again. When nothing is missing, it seals the upload, waits for the
  * check, and compares the result with the file (pieces_compare.c). While nothing gets through, it
- * tells the user and tries again (patience.h). When it gives up, its next run continues. */
+ * tells the user and tries again (stall.h). When it gives up, its next run continues. */
 #include "cli/transfer/pieces.h"
 
 #include <stdio.h>
@@ -83,22 +83,22 @@ int pieces_ask(struct pieces *p, const char *method, const char *more, const jso
 static bool look(void *arg)
 {
     struct pieces *p = arg;
-    (void)patience_look(&p->patience); /* the call ends by itself */
+    (void)stall_look(&p->stall); /* the call ends by itself */
     return interrupt_came();
 }
 
 /* Pauses before the next attempt. CLI_OK: there is one. */
 static int wait_for_hosts(struct pieces *p)
 {
-    unsigned pause = p->patience.kind != PATIENCE_FULL    ? PAUSE_MS
-                     : patience_full_unsure(&p->patience) ? FULL_SOON_MS
-                                                          : FULL_PAUSE_MS;
+    unsigned pause = p->stall.kind != STALL_FULL    ? PAUSE_MS
+                     : stall_full_unsure(&p->stall) ? FULL_SOON_MS
+                                                    : FULL_PAUSE_MS;
     for (unsigned ms = 0; ms < pause; ms += LOOK_MS) {
         if (interrupt_came()) {
             return CLI_FAILED;
         }
-        if (!patience_look(&p->patience)) {
-            return patience_end(&p->patience);
+        if (!stall_look(&p->stall)) {
+            return stall_end(&p->stall);
         }
         pieces_sleep(LOOK_MS);
     }
@@ -113,8 +113,8 @@ static bool is_trouble(int status)
 
 static void note_trouble(struct pieces *p, int status, const json_t *answer)
 {
-    patience_fails(&p->patience, status < 0 ? PATIENCE_SILENT : PATIENCE_REFUSED,
-                   cli_trouble(p->cli, status, answer));
+    stall_fails(&p->stall, status < 0 ? STALL_SILENT : STALL_REFUSED,
+                cli_trouble(p->cli, status, answer));
 }
 
 int pieces_refused(const struct pieces *p, int status, const json_t *answer)
@@ -310,7 +310,7 @@ int pieces_send(struct pieces *p, bool *useless_out)
         }
         rv = rv == CLI_OK ? refresh(p, &moved) : rv;
         if (rv == CLI_OK && moved) {
-            patience_arrived(&p->patience);
+            stall_arrived(&p->stall);
         } else if (rv == CLI_OK) {
             meter_end(&checking);
             rv = wait_for_hosts(p);
@@ -318,7 +318,7 @@ int pieces_send(struct pieces *p, bool *useless_out)
     }
     meter_end(&checking);
     rv = rv == CLI_OK ? compare_result(p) : rv;
-    if (rv == CLI_REFUSED && p->patience.kind == PATIENCE_FULL && nothing_arrived(p)) {
+    if (rv == CLI_REFUSED && p->stall.kind == STALL_FULL && nothing_arrived(p)) {
         *useless_out = true; /* there is nothing to continue */
     }
     *useless_out = is_useless(p, *useless_out);
@@ -347,8 +347,7 @@ int pieces_begin(struct pieces *p)
         if (status == 201) {
             rv = take_upload(p, answer);
         } else if (upload_lacks_room(status, answer)) {
-            patience_fails(&p->patience, PATIENCE_FULL,
-                           json_str(json_obj(answer, "error"), "message"));
+            stall_fails(&p->stall, STALL_FULL, json_str(json_obj(answer, "error"), "message"));
             rv = wait_for_hosts(p);
         } else if (status == 503 && left > 0) { /* the hosts choose a leader */
             pieces_sleep(LOOK_MS);

@@ -7,7 +7,7 @@
 #include <sys/stat.h>
 
 #include "cli/cli.h"
-#include "cli/transfer/patience.h"
+#include "cli/transfer/stall.h"
 #include "cli/transfer/pieces_sums.h"
 
 enum { PIECES_FROM = 32 * 1024 * 1024 };  /* smaller files are not worth continuing */
@@ -27,7 +27,7 @@ struct pieces {
                         signal (interrupt_catch) */
     unsigned looks;  /* at its check */
     struct stat was; /* the file, when this run began */
-    struct patience patience;
+    struct stall stall;
     struct piece_sums sums;
     int64_t confirmed; /* bytes of pieces whose digest a host has confirmed to this run */
     bool resumed;      /* another run began the upload */

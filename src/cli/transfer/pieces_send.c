@@ -322,7 +322,7 @@ static int64_t bytes_there(const struct round *r)
 /* Shows progress until all threads have ended. */
 static void watch(struct round *r, struct sender *senders, struct meter *meter)
 {
-    struct patience *patience = &r->p->patience;
+    struct stall *stall = &r->p->stall;
     int64_t there = bytes_there(r), before = there;
     while (atomic_load(&r->ended) < SENDERS) {
         int64_t done = there + atomic_load(&r->sent);
@@ -330,12 +330,12 @@ static void watch(struct round *r, struct sender *senders, struct meter *meter)
             done += atomic_load(&senders[i].sending);
         }
         if (done > before) {
-            patience_flows(patience);
+            stall_flows(stall);
         }
-        if (!patience_told(patience)) {
+        if (!stall_told(stall)) {
             meter_set(meter, done < r->p->size ? done : r->p->size, r->p->size);
         }
-        (void)patience_look(patience); /* a round ends by itself */
+        (void)stall_look(stall); /* a round ends by itself */
         if (pieces_file_changed(r->p)) {
             atomic_store(&r->changed, true);
         }
@@ -382,11 +382,11 @@ int pieces_round(struct pieces *p, bool *moved_out, bool *useless_out)
     *moved_out = atomic_load(&r.sent) > 0;
     p->confirmed += atomic_load(&r.sent);
     if (trouble != 0 && !*moved_out) {
-        patience_fails(&p->patience,
-                       trouble < 0      ? PATIENCE_SILENT
-                       : trouble == 413 ? PATIENCE_FULL
-                                        : PATIENCE_REFUSED,
-                       json_str(json_obj(atomic_load(&r.why), "error"), "message"));
+        stall_fails(&p->stall,
+                    trouble < 0      ? STALL_SILENT
+                    : trouble == 413 ? STALL_FULL
+                                     : STALL_REFUSED,
+                    json_str(json_obj(atomic_load(&r.why), "error"), "message"));
     }
     if (run != 0) {
         (void)fprintf(stderr, "tessera: %s\n", err_text(run));

@@ -53,7 +53,7 @@ static int grow(struct volume_host *h, const char *word, const char *size, struc
     }
     int64_t gib = volume_next_size(h, v);
     int rv = size != NULL ? volume_size_parse(size, &gib, err) : 0;
-    rv = rv != 0 ? rv : volume_tend(h, v, err);
+    rv = rv != 0 ? rv : reconcile_volume(h, v, err);
     if (rv != 0 || (size != NULL && gib == v->size_gib)) {
         return rv;
     }
@@ -75,7 +75,7 @@ static int add(struct volume_host *h, struct err *err)
     int rv = volumes_discover(h, err);
     for (struct volume *v = h->volumes; rv == 0 && v != NULL; v = v->next) {
         if (v->stage == VOLUME_NEW) { /* an earlier command was interrupted */
-            return volume_tend(h, v, err);
+            return reconcile_volume(h, v, err);
         }
         count += v->stage < VOLUME_DRAINING && volume_refresh(h, v, NULL) != TSR_EGONE;
     }
@@ -121,12 +121,12 @@ static int follow_retirement(struct volume_host *h, const char *id, struct err *
 }
 
 /* The command keeps waiting, because the timer or the operator may make room. */
-static void report_stall(const struct volume_host *h, const char *id, char said[ERR_MSG_SIZE])
+static void report_stall(const struct volume_host *h, const char *id, char output[ERR_MSG_SIZE])
 {
     const char *cause = json_str(host_disk(h, records_find(h->volumes, id)), "cause");
-    if (cause != NULL && strcmp(cause, said) != 0) {
+    if (cause != NULL && strcmp(cause, output) != 0) {
         (void)fprintf(stderr, "tessera: the drain of volume %s is waiting: %s\n", id, cause);
-        (void)str_copy(said, ERR_MSG_SIZE, cause);
+        (void)str_copy(output, ERR_MSG_SIZE, cause);
     }
 }
 
@@ -134,7 +134,7 @@ int cmd_volume_retire(struct cli *cli)
 {
     const char *config = cli_option(cli, "--config");
     bool accept_loss = cli_flag(cli, "--accept-data-loss"), yes = cli_flag(cli, "--yes");
-    char id[UUID_TEXT + 1], said[ERR_MSG_SIZE] = "";
+    char id[UUID_TEXT + 1], output[ERR_MSG_SIZE] = "";
     struct volume_host h;
     struct err err = {0};
     if (cli->argc != 1) {
@@ -156,7 +156,7 @@ int cmd_volume_retire(struct cli *cli)
         host_say(&h, v, "is being drained; `tessera disk list` shows what is left");
     }
     while (rv == TSR_EAGAIN) {
-        report_stall(&h, id, said);
+        report_stall(&h, id, output);
         host_close(&h); /* the timer must be able to grow the other volumes meanwhile */
         (void)sleep(1);
         rv = begin(&h, cli, config, &err);
@@ -217,11 +217,11 @@ static int adopt(struct volume_host *h, const char *id, bool is_off, struct err 
     if (rv == 0 && v->stage != VOLUME_NEW) {
         /* The claim comes before the fence, or the former owner could attach the volume again. */
         v->stage = VOLUME_ADOPTED;
-        rv = volume_claim(h, v, err);
+        rv = reconcile_claim(h, v, err);
         rv = rv != 0 ? rv : record_save(v, err);
     }
     rv = rv != 0 ? rv : volume_clear(h, v, true, err);
-    return rv != 0 ? rv : volume_tend(h, v, err);
+    return rv != 0 ? rv : reconcile_volume(h, v, err);
 }
 
 int cmd_volume_adopt(struct cli *cli)

@@ -79,7 +79,7 @@ static void sync_volumes(struct sync *s)
                    note(s, NULL, volumes_discover(h, &err), &err);
     }
     for (struct volume *v = h->volumes; v != NULL; v = v->next) {
-        if (!note(s, v, volume_tend(h, v, &err), &err) && v->stage == VOLUME_NEW) {
+        if (!note(s, v, reconcile_volume(h, v, &err), &err) && v->stage == VOLUME_NEW) {
             complete = false; /* another new one would fail in the same way */
         }
     }

@@ -97,14 +97,14 @@ static int program_call(const struct volume_settings *s, const char *action, jso
                         json_t **out, struct err *err)
 {
     char path[VOLUME_PATH];
-    struct buf said = {0};
+    struct buf output = {0};
     struct err why = {0};
     size_t size;
     program_path(s, path);
     (void)json_set_bool(request, "multipath", s->multipath);
     char *input = tsr_need(json_text(request, &size));
-    int rv = device_tool((const char *[]){path, action, NULL}, input, &said, &why);
-    json_t *answer = rv == 0 && said.size > 0 ? json_parse(said.data, said.size) : NULL;
+    int rv = device_tool((const char *[]){path, action, NULL}, input, &output, &why);
+    json_t *answer = rv == 0 && output.size > 0 ? json_parse(output.data, output.size) : NULL;
     if (rv == 0 && !json_is_object(answer)) {
         rv = err_set(&why, TSR_EPROTO, "%s printed no JSON object", path);
     } else if (json_str(answer, "error") != NULL) {
@@ -118,7 +118,7 @@ static int program_call(const struct volume_settings *s, const char *action, jso
     }
     json_decref(answer);
     json_decref(request);
-    buf_free(&said);
+    buf_free(&output);
     free(input);
     return rv;
 }

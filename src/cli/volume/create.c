@@ -195,7 +195,7 @@ static int create(struct volume_host *h, struct order *order, struct err *err)
         return rv;
     }
     order_close(order);
-    rv = volume_tend(h, v, err);
+    rv = reconcile_volume(h, v, err);
     return rv == 0 && repeated ? discover(h, order, err) : rv;
 }
 

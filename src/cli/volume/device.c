@@ -76,9 +76,9 @@ static int check_readable(const char *device, struct err *err)
     return readable ? 0 : err_set(err, TSR_EIO, "%s is not a readable block device", device);
 }
 
-static void take_field(const struct buf *said, const char *key, char out[64])
+static void take_field(const struct buf *output, const char *key, char out[64])
 {
-    const char *at = said->size > 0 ? strstr(said->data, key) : NULL;
+    const char *at = output->size > 0 ? strstr(output->data, key) : NULL;
     if (at != NULL) {
         at += strlen(key);
         size_t size = strcspn(at, "\n");
@@ -89,19 +89,19 @@ static void take_field(const struct buf *said, const char *key, char out[64])
 int device_probe(const char *device, struct device_content *out, struct err *err)
 {
     const char *argv[] = {"blkid", "-p", "-o", "export", device, NULL};
-    struct buf said = {0};
-    struct process_options options = tool(argv, &said);
+    struct buf output = {0};
+    struct process_options options = tool(argv, &output);
     int code = 0;
     options.code_out = &code;
     /* blkid has the same exit code for an empty device and for one that it cannot read. */
     int rv = check_readable(device, err);
     rv = rv != 0 ? rv : process_run(&options, err);
     *out = (struct device_content){.empty = code == BLKID_NOTHING, .type = "unknown"};
-    take_field(&said, "\nPTTYPE=", out->type);
-    take_field(&said, "\nTYPE=", out->type);
-    take_field(&said, "\nUUID=", out->uuid);
-    take_field(&said, "\nLABEL=", out->label);
-    buf_free(&said);
+    take_field(&output, "\nPTTYPE=", out->type);
+    take_field(&output, "\nTYPE=", out->type);
+    take_field(&output, "\nUUID=", out->uuid);
+    take_field(&output, "\nLABEL=", out->label);
+    buf_free(&output);
     return code == BLKID_NOTHING || code == BLKID_AMBIGUOUS ? 0 : rv;
 }
 
@@ -172,12 +172,12 @@ bool device_is_mounted(const char *dir)
 
 int device_of_mount(const char *dir, char out[VOLUME_PATH], struct err *err)
 {
-    struct buf said = {0};
+    struct buf output = {0};
     int rv = device_tool((const char *[]){"findmnt", "-nfo", "SOURCE", "-M", dir, NULL}, NULL,
-                         &said, err);
-    (void)str_copy(out, VOLUME_PATH, said.size > 0 ? said.data : "");
+                         &output, err);
+    (void)str_copy(out, VOLUME_PATH, output.size > 0 ? output.data : "");
     out[strcspn(out, "\n")] = '\0';
-    buf_free(&said);
+    buf_free(&output);
     return rv;
 }
 

@@ -71,10 +71,10 @@ int volumes_check_pause(const struct volume_host *h, struct err *err);
 /* Takes a new volume to the stage IN_USE, or deletes it if it cannot be used. */
 int volume_format(struct volume_host *h, struct volume *v, struct err *err);
 
-/* tend.c. Does whatever the volume needs next, as far as the service and the daemon answer. */
-int volume_tend(struct volume_host *h, struct volume *v, struct err *err);
+/* reconcile.c. Does whatever the volume needs next, as far as the service and the daemon answer. */
+int reconcile_volume(struct volume_host *h, struct volume *v, struct err *err);
 /* Writes this host's metadata to the volume. */
-int volume_claim(struct volume_host *h, struct volume *v, struct err *err);
+int reconcile_claim(struct volume_host *h, struct volume *v, struct err *err);
 
 /* grow.c. TSR_ENOTSUP: the back end cannot extend an attached volume. */
 int volume_extend(struct volume_host *h, struct volume *v, int64_t gib, struct err *err);

@@ -71,11 +71,11 @@ static int mount_share(const struct share *share, const char *options, struct er
 /* Runs losetup and takes the first device that it prints, or "". */
 static int loop_device(const char *const *argv, char out[VOLUME_PATH], struct err *err)
 {
-    struct buf said = {0};
-    int rv = device_tool(argv, NULL, &said, err);
-    (void)str_copy(out, VOLUME_PATH, said.size > 0 ? said.data : "");
+    struct buf output = {0};
+    int rv = device_tool(argv, NULL, &output, err);
+    (void)str_copy(out, VOLUME_PATH, output.size > 0 ? output.data : "");
     out[strcspn(out, " \n")] = '\0';
-    buf_free(&said);
+    buf_free(&output);
     return rv;
 }
 

@@ -32,13 +32,13 @@ void caches_op_renew(struct cluster_op *op);
 /* CLUSTER of cache/protocol.h, or NULL. */
 json_t *caches_describe_cluster(struct cluster *c);
 
-/* seen.c */
+/* reports.c */
 enum cache_presence { CACHE_UP, CACHE_DOWN, CACHE_UNHEARD };
 enum cache_presence caches_presence(struct cluster *c, const json_t *cache);
 /* The summary of its last report, or NULL. Borrowed. */
 const json_t *caches_summary(struct cluster *c, const json_t *cache);
 void caches_op_report(struct cluster_op *op);
-void caches_op_seen(struct cluster_op *op);
+void caches_op_summary(struct cluster_op *op);
 void caches_op_list(struct cluster_op *op);
 void caches_tick(struct cluster *c); /* every host */
 void caches_warnings(struct cluster *c, json_t *list);

@@ -1,6 +1,7 @@
 /* Which certificates there are. Each host's record has the certificates that the host uses and the
  * fingerprints of the authorities that it trusts. The host tells the leader when they change
- * (daemon/cert_report.c). So every host can list all of them, also those of hosts that are off. */
+ * (daemon/certs/cert_report.c). So every host can list all of them, also those of hosts that are
+ * off. */
 #include "cluster/certificates/certificates.h"
 
 #include <stdio.h>

@@ -116,7 +116,7 @@ static void pinged(struct cluster *c, void *arg, int status, json_t *result)
 
 /* Followers usually have nothing to say to each other. So this host keeps a connection to each
  * other host, whose end shows at once that the other process has ended. */
-void life_watch(struct cluster *c)
+void duplicate_process_watch(struct cluster *c)
 {
     json_t *hosts = hosts_read(c), *h;
     size_t i;
@@ -148,7 +148,7 @@ void cluster_disconnected(struct cluster *c, uint64_t raft_id)
 
 /* --- in reports and renewals ---------------------------------------------------------------- */
 
-void life_tell(struct cluster *c, json_t *args)
+void duplicate_process_tell(struct cluster *c, json_t *args)
 {
     if (c->o.life.mark != 0) {
         json_set_int(args, "raft_id", (int64_t)c->o.raft_id);
@@ -179,7 +179,7 @@ static void take(struct life *l, uint64_t raft_id, const json_t *report, uint64_
     l->heard_ms = heard_ms;
 }
 
-bool life_refuses(struct cluster_op *op)
+bool duplicate_process_refuses(struct cluster_op *op)
 {
     struct cluster *c = op->c;
     uint64_t raft_id = (uint64_t)json_int(op->args, "raft_id", 0);
@@ -213,7 +213,8 @@ static uint64_t heard_at(struct cluster *c, const struct life *l, int64_t age_ms
     return l->gone_ms != 0 && heard_ms <= l->gone_ms + ANSWER_MS ? 0 : heard_ms;
 }
 
-void life_learn(struct cluster *c, uint64_t host, bool up, int64_t age_ms, const json_t *report)
+void duplicate_process_learn(struct cluster *c, uint64_t host, bool up, int64_t age_ms,
+                             const json_t *report)
 {
     uint64_t raft_id = (uint64_t)json_int(report, "raft_id", 0);
     struct peer_life reported = life_in(report);
@@ -224,7 +225,7 @@ void life_learn(struct cluster *c, uint64_t host, bool up, int64_t age_ms, const
     }
 }
 
-bool life_rejoin_refused(struct cluster *c, uint64_t host)
+bool duplicate_process_rejoin_refused(struct cluster *c, uint64_t host)
 {
     struct life *l = life_of(c, host);
     struct host_seen *s = health_seen(c, host);
@@ -267,7 +268,7 @@ static bool seen_twice(struct cluster *c, const struct life *l)
     return l->twice_ms != 0 && cluster_now(c) - l->twice_ms < TELL_MS;
 }
 
-void life_report(struct cluster *c, json_t *report)
+void duplicate_process_report(struct cluster *c, json_t *report)
 {
     json_t *hosts = json_array();
     for (size_t i = 0; i < c->life_count; i++) {
@@ -281,7 +282,7 @@ void life_report(struct cluster *c, json_t *report)
     json_decref(hosts);
 }
 
-bool life_twice(struct cluster *c, uint64_t host)
+bool duplicate_process_twice(struct cluster *c, uint64_t host)
 {
     for (size_t i = 0; i < c->seen_count; i++) {
         const struct host_seen *s = &c->seen[i];

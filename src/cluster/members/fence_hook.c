@@ -92,7 +92,7 @@ static bool is_secret(const char *name, const char *value, size_t size)
 static void hide_secrets(char *options, const char *program, struct err *err)
 {
     size_t named = strlen(program);
-    char *said = err->msg + (strncmp(err->msg, program, named) == 0 ? named : 0), *rest = NULL;
+    char *output = err->msg + (strncmp(err->msg, program, named) == 0 ? named : 0), *rest = NULL;
     for (char *line = strtok_r(options, "\r\n", &rest); line != NULL;
          line = strtok_r(NULL, "\r\n", &rest)) {
         char *value = strchr(line, '=');
@@ -109,7 +109,7 @@ static void hide_secrets(char *options, const char *program, struct err *err)
             size--;
         }
         if (is_secret(line, value, size)) {
-            redact_secret(said, value, size);
+            redact_secret(output, value, size);
         }
     }
 }

@@ -357,7 +357,7 @@ static void guarded(void *arg, int status, const struct guard_result *result, co
 static void look_further(struct departure *d)
 {
     struct cluster *c = d->op->c;
-    int rv = sole_step(&d->sole, c->o.meta);
+    int rv = last_replica_step(&d->sole, c->o.meta);
     if (rv == TSR_EAGAIN && cluster_now(c) < d->deadline_ms) {
         timer_start(&d->timer, 1);
         return;
@@ -411,7 +411,7 @@ static void depart(struct cluster_op *op, uint64_t host, const char *method, con
     d->deadline_ms = cluster_now(op->c) + ROLE_DEADLINE_MS;
     d->looking =
         role == NULL ? !json_bool(op->args, "lose_images", false) : strcmp(role, "witness") == 0;
-    sole_begin(&d->sole, host);
+    last_replica_begin(&d->sole, host);
     timer_init(&d->timer, op->c->o.loop, on_depart_timer);
     op->c->pending++;
     step(d);

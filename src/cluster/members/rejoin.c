@@ -175,7 +175,7 @@ static void rejoin_decide(struct cluster_op *op, struct meta_view *view, const j
                 "clone or an old backup");
         return;
     }
-    if (life_rejoin_refused(c, op->from)) {
+    if (duplicate_process_rejoin_refused(c, op->from)) {
         op_fail(op, TSR_EEXIST,
                 "another process of this host is alive: the one that asks runs on a copy of its "
                 "data_dir, or has only just started");

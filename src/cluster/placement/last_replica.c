@@ -77,13 +77,13 @@ static bool look(void *arg, const struct meta_text *record)
     return true;
 }
 
-void sole_begin(struct sole *s, uint64_t host)
+void last_replica_begin(struct sole *s, uint64_t host)
 {
     *s = (struct sole){.count = 0};
     (void)snprintf(s->host, sizeof(s->host), "%llu", (unsigned long long)host);
 }
 
-int sole_step(struct sole *s, struct meta *meta)
+int last_replica_step(struct sole *s, struct meta *meta)
 {
     struct meta_view *view = NULL;
     size_t n = 0;

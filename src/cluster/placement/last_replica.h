@@ -12,9 +12,9 @@ struct sole {
     uint64_t count;
     char first[64]; /* id of one of them */
 };
-void sole_begin(struct sole *s, uint64_t host);
+void last_replica_begin(struct sole *s, uint64_t host);
 /* Checks a slice. 0: all images were checked; TSR_EAGAIN: there are more; otherwise an error of the
  * store. */
-int sole_step(struct sole *s, struct meta *meta);
+int last_replica_step(struct sole *s, struct meta *meta);
 
 #endif

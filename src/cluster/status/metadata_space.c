@@ -7,13 +7,13 @@
 
 enum { SPACE_EVERY_MS = 5000, MAP_PERCENT = 80 };
 
-bool room_short(const json_t *report)
+bool metadata_space_short(const json_t *report)
 {
     int64_t used = json_int(report, "map_used", 0), bytes = json_int(report, "map_bytes", 0);
     return bytes > 0 && used >= bytes / 100 * MAP_PERCENT;
 }
 
-void room_report(struct cluster *c, const struct consensus_status *st, json_t *report)
+void metadata_space_report(struct cluster *c, const struct consensus_status *st, json_t *report)
 {
     uint64_t now = cluster_now(c);
     if (now >= c->map_next_ms && meta_space(c->o.meta, &c->map) == 0) {
@@ -40,21 +40,22 @@ static void room_set(struct cluster *c, bool refuse)
     }
 }
 
-void room_duty(struct cluster *c)
+void metadata_space_duty(struct cluster *c)
 {
     bool refuse = false;
     for (size_t i = 0; i < c->seen_count; i++) {
-        refuse = refuse || (health_fresh(c, c->seen[i].id) && room_short(c->seen[i].report));
+        refuse =
+            refuse || (health_fresh(c, c->seen[i].id) && metadata_space_short(c->seen[i].report));
     }
     room_set(c, refuse);
 }
 
-void room_answer(struct cluster *c, json_t *answer)
+void metadata_space_answer(struct cluster *c, json_t *answer)
 {
     json_set_bool(answer, "no_creates", c->no_creates);
 }
 
-void room_answered(struct cluster *c, const json_t *answer)
+void metadata_space_answered(struct cluster *c, const json_t *answer)
 {
     room_set(c, json_bool(answer, "no_creates", false));
 }

@@ -136,7 +136,7 @@ static json_t *hosts_or_none(struct cluster *c, const struct consensus_status *s
     json_t *hosts = render_hosts(c, st), *self = hosts_by_id(hosts, c->o.self);
     if (self != NULL && (st->log_full || st->store_full) && json_obj(self, "report") == NULL) {
         json_object_set_new(self, "report", json_object());
-        room_report(c, st, json_obj(self, "report"));
+        metadata_space_report(c, st, json_obj(self, "report"));
     }
     return hosts != NULL ? hosts : json_array();
 }

@@ -2,8 +2,8 @@
  * moves back and forth, certificates that end, and removed hosts that still run.
  *
  * Each host puts what it knows about itself into its report. The leader adds what only it can
- * compare (watch_note, watch_duty), and passes the reports on. watch_warnings turns them into
- * sentences, on any host. */
+ * compare (symptoms_note, symptoms_duty), and passes the reports on. symptoms_warnings turns them
+ * into sentences, on any host. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -41,9 +41,9 @@ static int64_t life_of(struct cluster *c, uint64_t host)
                              : 0;
 }
 
-void watch_publish(struct cluster *c, const struct consensus_status *st)
+void symptoms_publish(struct cluster *c, const struct consensus_status *st)
 {
-    struct watch *w = &c->watch;
+    struct symptoms *w = &c->watch;
     if (st->leader != 0 && st->term != w->term) {
         w->term = st->term;
         if (!st->log_full && !st->store_full) {
@@ -73,7 +73,7 @@ static bool is_explained(struct cluster *c, const struct leader_change *change, 
 
 static bool flapping(struct cluster *c, const json_t *hosts)
 {
-    const struct watch *w = &c->watch;
+    const struct symptoms *w = &c->watch;
     unsigned count = 0;
     for (unsigned i = 0; i < WATCH_CHANGES && i < w->change; i++) {
         count += cluster_now(c) - w->changes[i].at_ms < FLAPPING_MS &&
@@ -82,7 +82,7 @@ static bool flapping(struct cluster *c, const json_t *hosts)
     return count > FLAPPING_CHANGES;
 }
 
-void watch_report(struct cluster *c, json_t *report)
+void symptoms_report(struct cluster *c, json_t *report)
 {
     struct consensus_status *st = tsr_need(malloc(sizeof(*st)));
     consensus_status(c->o.consensus, st);
@@ -101,9 +101,9 @@ void watch_report(struct cluster *c, json_t *report)
 
 /* The host that a host without a leader asks whether it belongs to the cluster. It is another one
  * each time. */
-uint64_t watch_ask(struct cluster *c)
+uint64_t symptoms_ask(struct cluster *c)
 {
-    struct watch *w = &c->watch;
+    struct symptoms *w = &c->watch;
     if (cluster_now(c) - w->leader_ms < LEADERLESS_ASK_MS) {
         return 0;
     }
@@ -118,7 +118,7 @@ uint64_t watch_ask(struct cluster *c)
     return id == c->o.self ? 0 : id;
 }
 
-void watch_answered(struct cluster *c, int status)
+void symptoms_answered(struct cluster *c, int status)
 {
     if (status == TSR_EFORBIDDEN && !c->watch.removed) {
         log_error("cluster",
@@ -133,7 +133,7 @@ void watch_answered(struct cluster *c, int status)
 /* --- the leader, of another ----------------------------------------------------------------- */
 
 /* A host that left, or an incarnation that was replaced, has no say. Any host can tell it so. */
-bool watch_belongs(struct cluster *c, uint64_t host, const json_t *report)
+bool symptoms_still_member(struct cluster *c, uint64_t host, const json_t *report)
 {
     uint64_t raft_id = (uint64_t)json_int(report, "raft_id", 0);
     json_t *hosts = hosts_read(c), *h;
@@ -150,7 +150,7 @@ bool watch_belongs(struct cluster *c, uint64_t host, const json_t *report)
     return good;
 }
 
-void watch_note(struct cluster *c, const json_t *before, json_t *report)
+void symptoms_note(struct cluster *c, const json_t *before, json_t *report)
 {
     static const char *const assessed[] = {"behind", "unreachable",
                                            "twice"}; /* until an operator has looked at it */
@@ -165,9 +165,9 @@ void watch_note(struct cluster *c, const json_t *before, json_t *report)
 }
 
 /* Finds hosts that answer but have not applied what was committed a while ago. */
-void watch_duty(struct cluster *c)
+void symptoms_duty(struct cluster *c)
 {
-    struct watch *w = &c->watch;
+    struct symptoms *w = &c->watch;
     uint64_t now = cluster_now(c);
     struct consensus_status *st = tsr_need(malloc(sizeof(*st)));
     consensus_status(c->o.consensus, st);
@@ -183,7 +183,7 @@ void watch_duty(struct cluster *c)
             json_set_bool(s->report, "behind",
                           health_fresh(c, s->id) &&
                               (uint64_t)json_int(s->report, "applied", 0) < w->commit_before);
-            json_set_bool(s->report, "twice", life_twice(c, s->id));
+            json_set_bool(s->report, "twice", duplicate_process_twice(c, s->id));
         }
     }
 }
@@ -233,7 +233,7 @@ static void warn_host(struct cluster *c, json_t *list, const json_t *hosts, cons
     }
 }
 
-const char *watch_setting_differs(json_t *a, json_t *b)
+const char *symptoms_setting_differs(json_t *a, json_t *b)
 {
     const char *name;
     json_t *value;
@@ -257,7 +257,7 @@ static void warn_settings(struct cluster *c, json_t *list, const json_t *host, c
 {
     json_t *own = json_obj(json_obj(host, "report"), "settings");
     json_t *wanted = json_obj(json_obj(leader, "report"), "settings");
-    const char *name = own != NULL && wanted != NULL ? watch_setting_differs(own, wanted) : NULL;
+    const char *name = own != NULL && wanted != NULL ? symptoms_setting_differs(own, wanted) : NULL;
     if (name != NULL && !setting_is_set(c, name)) { /* otherwise the settings files do not matter */
         status_warn(list, "SETTINGS_DIFFER",
                     "host %s and the leader, host %s, have different settings: %s",
@@ -276,7 +276,7 @@ static const json_t *leader_of(const json_t *hosts)
     return NULL;
 }
 
-void watch_warnings(struct cluster *c, json_t *list, const json_t *hosts)
+void symptoms_warnings(struct cluster *c, json_t *list, const json_t *hosts)
 {
     const json_t *leader = leader_of(hosts);
     for (size_t i = 0; i < json_array_size(hosts); i++) {

@@ -100,7 +100,7 @@ static void warn_disk(json_t *list, const json_t *host)
         status_warn(list, "DISK_FULL", "host %s has no room for its %s: it accepts no changes",
                     name_of(host), full);
     }
-    if (room_short(report)) {
+    if (metadata_space_short(report)) {
         status_warn(list, "DISK_FULL",
                     "the metadata store of host %s uses %lld of %lld MiB: no new images",
                     name_of(host), (long long)(json_int(report, "map_used", 0) >> 20),
@@ -284,7 +284,7 @@ void warnings_add(struct cluster *c, const struct consensus_status *st, const st
         }
         outlook_warnings(c, o, known, list);
     }
-    watch_warnings(c, list, hosts);
+    symptoms_warnings(c, list, hosts);
     if (c->o.warn != NULL) {
         c->o.warn(c->o.arg, list);
     }

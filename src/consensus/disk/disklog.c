@@ -39,7 +39,7 @@ void disklog_close(struct disklog *log)
     if (!log->failed && log->mark.file) {
         (void)highmark_force(&log->mark);
     }
-    dl_free(log);
+    disklog_free(log);
 }
 
 /* --- changes ---------------------------------------------------------------------------------- */
@@ -48,7 +48,7 @@ void disklog_close(struct disklog *log)
 static unsigned fitting(const struct disklog *log, const struct disklog_entry *entries, unsigned n,
                         size_t *bytes_out)
 {
-    size_t room = dl_last(log)->bytes - log->at.offset, bytes = 0;
+    size_t room = disklog_last(log)->bytes - log->at.offset, bytes = 0;
     unsigned k = 0;
     for (; k < n; k++) {
         size_t size = segment_record_size(entries[k].size);
@@ -90,7 +90,7 @@ static int write_run(struct disklog *log, const struct disklog_entry *entries, u
         return rv;
     }
     log->at = at;
-    dl_mark_here(log, HIGHMARK_IDLE);
+    disklog_mark_here(log, HIGHMARK_IDLE);
     return highmark_note(&log->mark);
 }
 
@@ -101,8 +101,9 @@ static int roll(struct disklog *log, const struct disklog_entry *next)
         return TSR_ETOOBIG;
     }
     int rv = highmark_force(&log->mark);
-    return rv != 0 ? rv
-                   : dl_add_segment(log, need > log->segment_bytes ? need : log->segment_bytes);
+    return rv != 0
+               ? rv
+               : disklog_add_segment(log, need > log->segment_bytes ? need : log->segment_bytes);
 }
 
 /* The last append found no room. What it made durable is not written twice. Its mark may be
@@ -113,10 +114,10 @@ static int append_again(struct disklog *log, const struct disklog_entry **entrie
     if (log->mark.file && log->mark.work == HIGHMARK_RESETTING) {
         rv = highmark_force(&log->mark); /* this allows the disk to say that it is done */
         if (rv == 0) {
-            rv = dl_finish_reset(log);
+            rv = disklog_finish_reset(log);
         }
     } else if (log->mark.file && !log->file) {
-        rv = dl_open_last(log);
+        rv = disklog_open_last(log);
     }
     for (; *n > 0 && (*entries)->index <= log->at.index; (*n)--) {
         (*entries)++;
@@ -131,7 +132,7 @@ int disklog_append(struct disklog *log, const struct disklog_entry *entries, uns
     }
     int rv = log->no_room ? append_again(log, &entries, &n) : 0;
     if (rv == 0 && n > 0 && !log->mark.file) {
-        rv = dl_reset_to(log, 0, 0);
+        rv = disklog_reset_to(log, 0, 0);
     }
     while (rv == 0 && n > 0) {
         size_t bytes;
@@ -152,7 +153,7 @@ static int locate(struct dl_loading *l, uint64_t index)
         i--;
     }
     struct segment_header h;
-    int rv = dl_read(l, &log->segments[i]);
+    int rv = disklog_read(l, &log->segments[i]);
     if (rv != 0) {
         return rv;
     }
@@ -174,26 +175,26 @@ static int truncate_here(struct dl_loading *l)
     struct disklog *log = l->log;
     size_t used = log->cutting ? l->size : segment_used(l->data, l->size);
     log->cutting = true;
-    dl_mark_here(log, HIGHMARK_CUTTING);
+    disklog_mark_here(log, HIGHMARK_CUTTING);
     int rv = highmark_force(&log->mark);
     size_t before = log->count;
-    while (rv == 0 && dl_last(log)->first > log->at.index + 1) {
-        rv = dl_pop(log);
+    while (rv == 0 && disklog_last(log)->first > log->at.index + 1) {
+        rv = disklog_pop(log);
     }
     if (rv == 0 && log->count < before) {
         rv = fs_sync_dir(log->fs, log->dir);
     }
     if (rv == 0) {
-        rv = dl_open_last(log);
+        rv = disklog_open_last(log);
     }
     if (rv == 0) {
-        rv = dl_write_zeros(log, log->at.offset, used);
+        rv = disklog_write_zeros(log, log->at.offset, used);
     }
     if (rv == 0) {
         rv = fs_sync(log->fs, log->file);
     }
     if (rv == 0) {
-        dl_mark_here(log, HIGHMARK_IDLE);
+        disklog_mark_here(log, HIGHMARK_IDLE);
         rv = highmark_force(&log->mark);
     }
     log->cutting = rv != 0;
@@ -228,7 +229,7 @@ int disklog_cut(struct disklog *log, uint64_t index)
     int rv = 0;
     while (rv == 0 && n + 1 < log->count && log->segments[n + 1].first <= index + 1) {
         char path[DISKLOG_PATH_SIZE];
-        rv = dl_segment_path(log, log->segments[n].first, path);
+        rv = disklog_segment_path(log, log->segments[n].first, path);
         if (rv == 0) {
             rv = fs_unlink(log->fs, path);
         }
@@ -256,7 +257,7 @@ int disklog_reset(struct disklog *log, uint64_t index, uint64_t term)
         return TSR_EIO;
     }
     log->cutting = false;
-    return ended(log, dl_reset_to(log, index, term));
+    return ended(log, disklog_reset_to(log, index, term));
 }
 
 void disklog_hold(struct disklog *log, bool hold)
@@ -298,7 +299,7 @@ bool disklog_spare(const struct disklog *log)
 bool disklog_has_spare(struct disklog *log)
 {
     if (!log->failed) {
-        dl_make_spare(log);
+        disklog_make_spare(log);
     }
     return log->spare && !log->failed && !log->no_room && !log->held;
 }

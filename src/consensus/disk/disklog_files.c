@@ -19,7 +19,7 @@ static void file_close(struct disklog *log)
 
 /* --- life ------------------------------------------------------------------------------------- */
 
-int dl_make_dir(struct fs *fs, const char *dir)
+int disklog_make_dir(struct fs *fs, const char *dir)
 {
     char parent[DISKLOG_PATH_SIZE];
     const char *slash = strrchr(dir, '/');
@@ -38,7 +38,7 @@ int dl_make_dir(struct fs *fs, const char *dir)
     return rv != 0 ? rv : fs_sync_dir(fs, dir);
 }
 
-int dl_new(struct fs *fs, const char *dir, uint64_t segment_bytes, struct disklog **out)
+int disklog_new(struct fs *fs, const char *dir, uint64_t segment_bytes, struct disklog **out)
 {
     tsr_assert(segment_bytes >= SEGMENT_BYTES_MIN && segment_bytes <= SEGMENT_BYTES_MAX &&
                segment_bytes % 8 == 0);
@@ -57,7 +57,7 @@ int dl_new(struct fs *fs, const char *dir, uint64_t segment_bytes, struct disklo
     return 0;
 }
 
-void dl_free(struct disklog *log)
+void disklog_free(struct disklog *log)
 {
     file_close(log);
     highmark_close(&log->mark);
@@ -67,17 +67,17 @@ void dl_free(struct disklog *log)
     free(log);
 }
 
-int dl_path(const struct disklog *log, const char *name, char out[DISKLOG_PATH_SIZE])
+int disklog_path(const struct disklog *log, const char *name, char out[DISKLOG_PATH_SIZE])
 {
     int n = snprintf(out, DISKLOG_PATH_SIZE, "%s/%s", log->dir, name);
     return n < 0 || n >= DISKLOG_PATH_SIZE ? TSR_EINVAL : 0;
 }
 
-int dl_segment_path(const struct disklog *log, uint64_t first, char out[DISKLOG_PATH_SIZE])
+int disklog_segment_path(const struct disklog *log, uint64_t first, char out[DISKLOG_PATH_SIZE])
 {
     char name[SEGMENT_NAME_SIZE];
     segment_name(first, name);
-    return dl_path(log, name, out);
+    return disklog_path(log, name, out);
 }
 
 /* --- the list of segments --------------------------------------------------------------------- */
@@ -109,7 +109,7 @@ static int by_first(const void *a, const void *b)
     return (x > y) - (x < y);
 }
 
-int dl_scan(struct disklog *log)
+int disklog_scan(struct disklog *log)
 {
     log->count = 0;
     int rv = fs_list(log->fs, log->dir, scan_cb, log);
@@ -120,10 +120,10 @@ int dl_scan(struct disklog *log)
 }
 
 /* Removes the last segment's file. */
-int dl_pop(struct disklog *log)
+int disklog_pop(struct disklog *log)
 {
     char path[DISKLOG_PATH_SIZE];
-    int rv = dl_segment_path(log, log->segments[log->count - 1].first, path);
+    int rv = disklog_segment_path(log, log->segments[log->count - 1].first, path);
     if (rv == 0) {
         rv = fs_unlink(log->fs, path);
     }
@@ -133,7 +133,7 @@ int dl_pop(struct disklog *log)
     return rv;
 }
 
-struct dl_segment *dl_last(const struct disklog *log)
+struct dl_segment *disklog_last(const struct disklog *log)
 {
     return &log->segments[log->count - 1];
 }
@@ -144,7 +144,7 @@ static int preallocate(struct disklog *log, const char *name, uint64_t bytes)
 {
     char path[DISKLOG_PATH_SIZE];
     struct fs_file *f;
-    int rv = dl_path(log, name, path);
+    int rv = disklog_path(log, name, path);
     if (rv == 0) {
         rv = fs_open(log->fs, path, FS_WRITE | FS_CREATE | FS_TRUNC, &f);
     }
@@ -161,7 +161,7 @@ static int preallocate(struct disklog *log, const char *name, uint64_t bytes)
 
 /* A log that was never written to has no mark yet. Room for it is reserved until the mark exists,
  * so that the first append needs no more than there is. */
-void dl_make_spare(struct disklog *log)
+void disklog_make_spare(struct disklog *log)
 {
     if (!log->spare && (log->mark.file || preallocate(log, NEW_NAME, MARK_ROOM) == 0)) {
         log->spare = preallocate(log, SPARE_NAME, log->segment_bytes) == 0;
@@ -183,9 +183,9 @@ static int show_segment(struct disklog *log, const char *name, uint64_t bytes)
             .prev_chain = log->at.chain,
         },
         head);
-    int rv = dl_path(log, name, from);
+    int rv = disklog_path(log, name, from);
     if (rv == 0) {
-        rv = dl_segment_path(log, log->at.index + 1, to);
+        rv = disklog_segment_path(log, log->at.index + 1, to);
     }
     if (rv == 0) {
         rv = fs_open(log->fs, from, FS_WRITE, &log->file);
@@ -206,7 +206,7 @@ static int show_segment(struct disklog *log, const char *name, uint64_t bytes)
     return rv == TSR_ENOSPC ? TSR_EIO : rv; /* the file has its name, but perhaps not durably */
 }
 
-int dl_add_segment(struct disklog *log, uint64_t bytes)
+int disklog_add_segment(struct disklog *log, uint64_t bytes)
 {
     int rv = 0;
     file_close(log);
@@ -223,24 +223,24 @@ int dl_add_segment(struct disklog *log, uint64_t bytes)
     if (rv != 0) {
         char path[DISKLOG_PATH_SIZE];
         file_close(log);
-        if (dl_path(log, name, path) == 0) {
+        if (disklog_path(log, name, path) == 0) {
             (void)fs_unlink(log->fs, path);
         }
         return rv; /* nothing has changed, and the next attempt makes the file again */
     }
     /* The rename replaced an empty last segment that was too small for the next record. */
-    if (log->count > 0 && dl_last(log)->first == log->at.index + 1) {
+    if (log->count > 0 && disklog_last(log)->first == log->at.index + 1) {
         log->count--;
     }
     rv = segments_push(log, log->at.index + 1, bytes);
     log->at.offset = SEGMENT_HEADER_SIZE;
     if (rv == 0) {
-        dl_make_spare(log);
+        disklog_make_spare(log);
     }
     return rv;
 }
 
-void dl_mark_here(struct disklog *log, enum highmark_work work)
+void disklog_mark_here(struct disklog *log, enum highmark_work work)
 {
     log->mark.index = log->at.index;
     log->mark.term = log->at.term;
@@ -249,12 +249,12 @@ void dl_mark_here(struct disklog *log, enum highmark_work work)
 }
 
 /* Carries out a reset that the mark announces. */
-int dl_finish_reset(struct disklog *log)
+int disklog_finish_reset(struct disklog *log)
 {
     file_close(log);
-    int rv = dl_scan(log);
+    int rv = disklog_scan(log);
     while (rv == 0 && log->count > 0) {
-        rv = dl_pop(log);
+        rv = disklog_pop(log);
     }
     if (rv == 0) {
         rv = fs_sync_dir(log->fs, log->dir);
@@ -266,11 +266,11 @@ int dl_finish_reset(struct disklog *log)
                                   .term = log->mark.term,
                                   .chain = log->mark.chain,
                                   .salt = (uint32_t)log->mark.log_id};
-    rv = dl_add_segment(log, log->segment_bytes);
+    rv = disklog_add_segment(log, log->segment_bytes);
     if (rv != 0) {
         return rv;
     }
-    dl_mark_here(log, HIGHMARK_IDLE);
+    disklog_mark_here(log, HIGHMARK_IDLE);
     rv = highmark_force(&log->mark);
     if (rv != 0) {
         log->mark.work = HIGHMARK_RESETTING; /* as on the disk: nothing may be appended */
@@ -291,14 +291,14 @@ static int draw_log_id(struct disklog *log)
     return rv;
 }
 
-int dl_reset_to(struct disklog *log, uint64_t index, uint64_t term)
+int disklog_reset_to(struct disklog *log, uint64_t index, uint64_t term)
 {
     int rv = log->mark.file ? 0 : draw_log_id(log);
     if (rv != 0) {
         return rv;
     }
     if (!log->mark.file) {
-        dl_remove_new(log); /* the room that was reserved for the mark */
+        disklog_remove_new(log); /* the room that was reserved for the mark */
     }
     log->mark.index = index;
     log->mark.term = term;
@@ -306,10 +306,10 @@ int dl_reset_to(struct disklog *log, uint64_t index, uint64_t term)
     log->mark.work = HIGHMARK_RESETTING;
     rv = log->mark.file ? highmark_force(&log->mark)
                         : highmark_create(&log->mark, log->fs, log->dir);
-    return rv != 0 ? rv : dl_finish_reset(log);
+    return rv != 0 ? rv : disklog_finish_reset(log);
 }
 
-int dl_write_zeros(struct disklog *log, size_t from, size_t to)
+int disklog_write_zeros(struct disklog *log, size_t from, size_t to)
 {
     static const uint8_t zeros[ZERO_STEP];
     int rv = 0;
@@ -320,18 +320,18 @@ int dl_write_zeros(struct disklog *log, size_t from, size_t to)
     return rv;
 }
 
-int dl_open_last(struct disklog *log)
+int disklog_open_last(struct disklog *log)
 {
     char path[DISKLOG_PATH_SIZE];
     file_close(log);
-    int rv = dl_segment_path(log, dl_last(log)->first, path);
+    int rv = disklog_segment_path(log, disklog_last(log)->first, path);
     return rv != 0 ? rv : fs_open(log->fs, path, FS_WRITE, &log->file);
 }
 
-void dl_remove_new(struct disklog *log)
+void disklog_remove_new(struct disklog *log)
 {
     char path[DISKLOG_PATH_SIZE];
-    if (dl_path(log, NEW_NAME, path) == 0) {
+    if (disklog_path(log, NEW_NAME, path) == 0) {
         (void)fs_unlink(log->fs, path);
     }
 }

@@ -46,7 +46,7 @@ static int load_cb(void *arg, const struct disklog_entry *entry)
     return rv != 0 ? rv : l->load ? l->load(l->arg, entry) : 0;
 }
 
-int dl_read(struct dl_loading *l, struct dl_segment *s)
+int disklog_read(struct dl_loading *l, struct dl_segment *s)
 {
     struct disklog *log = l->log;
     char path[DISKLOG_PATH_SIZE];
@@ -55,7 +55,7 @@ int dl_read(struct dl_loading *l, struct dl_segment *s)
     segment_name(s->first, l->name);
     free(l->data);
     l->data = NULL;
-    int rv = dl_path(log, l->name, path);
+    int rv = disklog_path(log, l->name, path);
     if (rv == 0) {
         rv = fs_open(log->fs, path, FS_READ, &f);
     }
@@ -140,7 +140,7 @@ static int load_segment(struct dl_loading *l, size_t i)
     struct disklog *log = l->log;
     bool last = i + 1 == log->count;
     uint64_t limit = last ? l->limit : log->segments[i + 1].first - 1;
-    int rv = dl_read(l, &log->segments[i]);
+    int rv = disklog_read(l, &log->segments[i]);
     if (rv == 0) {
         rv = check_header(l, &log->segments[i]);
     }
@@ -165,8 +165,8 @@ static int load_segments(struct dl_loading *l)
     l->limit = log->mark.work == HIGHMARK_CUTTING ? log->mark.index : UINT64_MAX;
     int rv = 0;
     size_t before = log->count;
-    while (rv == 0 && log->count > 0 && l->limit < dl_last(log)->first - 1) {
-        rv = dl_pop(log);
+    while (rv == 0 && log->count > 0 && l->limit < disklog_last(log)->first - 1) {
+        rv = disklog_pop(log);
     }
     if (rv == 0 && log->count < before) {
         rv = fs_sync_dir(log->fs, log->dir);
@@ -194,18 +194,18 @@ static int settle(struct dl_loading *l)
     size_t end = log->at.offset;
     /* A failed sync may have ended a truncation, so zeros in the page cache prove nothing. */
     size_t used = l->limit == UINT64_MAX ? segment_used(l->data, l->size) : l->size;
-    int rv = dl_open_last(log);
+    int rv = disklog_open_last(log);
     if (rv == 0 && l->synced < end) {
         rv =
             fs_pwrite(log->fs, log->file, l->data + l->synced, end - l->synced, (int64_t)l->synced);
     }
     if (rv == 0) {
-        rv = dl_write_zeros(log, end, used);
+        rv = disklog_write_zeros(log, end, used);
     }
     if (rv == 0 && (l->synced < end || end < used)) {
         rv = fs_sync(log->fs, log->file);
     }
-    dl_mark_here(log, HIGHMARK_IDLE);
+    disklog_mark_here(log, HIGHMARK_IDLE);
     return rv != 0 ? rv : highmark_force(&log->mark);
 }
 
@@ -220,7 +220,7 @@ static int open_unmarked(struct dl_loading *l)
                        "log damaged: it is missing although there is a snapshot at entry %llu",
                        (unsigned long long)l->start_index);
     }
-    dl_make_spare(l->log);
+    disklog_make_spare(l->log);
     return 0;
 }
 
@@ -237,7 +237,7 @@ static int open_marked(struct dl_loading *l)
     }
     if (log->mark.work == HIGHMARK_RESETTING) {
         snprintf(l->name, sizeof(l->name), "reset");
-        rv = dl_finish_reset(log);
+        rv = disklog_finish_reset(log);
         if (rv == 0) {
             rv = check_here(l);
         }
@@ -253,8 +253,8 @@ static int open_marked(struct dl_loading *l)
             rv = settle(l);
         }
         if (rv == 0) {
-            dl_remove_new(log);
-            dl_make_spare(log);
+            disklog_remove_new(log);
+            disklog_make_spare(log);
         }
     }
     if (rv == 0 && log->at.index < l->start_index) {
@@ -271,7 +271,7 @@ int disklog_open(struct fs *fs, const char *dir, uint64_t segment_bytes, uint64_
 {
     struct disklog *log;
     struct err local = {0};
-    int rv = dl_new(fs, dir, segment_bytes, &log);
+    int rv = disklog_new(fs, dir, segment_bytes, &log);
     if (rv != 0) {
         return err_set(err, rv, "log: %s", err_text(rv));
     }
@@ -281,9 +281,9 @@ int disklog_open(struct fs *fs, const char *dir, uint64_t segment_bytes, uint64_
                            .load = load,
                            .arg = arg,
                            .err = &local};
-    rv = dl_make_dir(fs, dir);
+    rv = disklog_make_dir(fs, dir);
     if (rv == 0) {
-        rv = dl_scan(log);
+        rv = disklog_scan(log);
     }
     if (rv == 0) {
         int marked = highmark_open(&log->mark, fs, dir);
@@ -302,7 +302,7 @@ int disklog_open(struct fs *fs, const char *dir, uint64_t segment_bytes, uint64_
     }
     free(l.data);
     if (rv != 0) {
-        dl_free(log);
+        disklog_free(log);
         return err_set(err, rv, "%s", local.code == rv ? local.msg : err_text(rv));
     }
     *out = log;
@@ -313,11 +313,11 @@ int disklog_recreate(struct fs *fs, const char *dir, uint64_t segment_bytes, uin
                      uint64_t term)
 {
     struct disklog *log;
-    int rv = dl_new(fs, dir, segment_bytes, &log);
+    int rv = disklog_new(fs, dir, segment_bytes, &log);
     if (rv != 0) {
         return rv;
     }
-    rv = dl_make_dir(fs, dir);
+    rv = disklog_make_dir(fs, dir);
     if (rv == 0) {
         rv = highmark_open(&log->mark, fs, dir);
         if (rv == TSR_ENOENT || rv == TSR_ECORRUPT) {
@@ -325,9 +325,9 @@ int disklog_recreate(struct fs *fs, const char *dir, uint64_t segment_bytes, uin
         }
     }
     if (rv == 0) {
-        rv = dl_reset_to(log, index, term);
+        rv = disklog_reset_to(log, index, term);
     }
-    dl_free(log);
+    disklog_free(log);
     return rv;
 }
 

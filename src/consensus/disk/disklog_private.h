@@ -45,31 +45,32 @@ struct dl_loading {
 };
 
 /* disklog_files.c: none of these sets `failed`. */
-int dl_new(struct fs *fs, const char *dir, uint64_t segment_bytes, struct disklog **out);
-void dl_free(struct disklog *log);
+int disklog_new(struct fs *fs, const char *dir, uint64_t segment_bytes, struct disklog **out);
+void disklog_free(struct disklog *log);
 /* Makes sure that the directory exists, and that its name and the names in it are durable. A killed
  * process may have left them in memory only. */
-int dl_make_dir(struct fs *fs, const char *dir);
-int dl_path(const struct disklog *log, const char *name, char out[DISKLOG_PATH_SIZE]);
-int dl_segment_path(const struct disklog *log, uint64_t first, char out[DISKLOG_PATH_SIZE]);
+int disklog_make_dir(struct fs *fs, const char *dir);
+int disklog_path(const struct disklog *log, const char *name, char out[DISKLOG_PATH_SIZE]);
+int disklog_segment_path(const struct disklog *log, uint64_t first, char out[DISKLOG_PATH_SIZE]);
 /* Lists the existing segments. */
-int dl_scan(struct disklog *log);
+int disklog_scan(struct disklog *log);
 /* Removes the last segment's file. */
-int dl_pop(struct disklog *log);
-struct dl_segment *dl_last(const struct disklog *log);
-int dl_open_last(struct disklog *log);
-int dl_write_zeros(struct disklog *log, size_t from, size_t to);
+int disklog_pop(struct disklog *log);
+struct dl_segment *disklog_last(const struct disklog *log);
+int disklog_open_last(struct disklog *log);
+int disklog_write_zeros(struct disklog *log, size_t from, size_t to);
 /* Adds a new last segment after log->at. */
-int dl_add_segment(struct disklog *log, uint64_t bytes);
-void dl_make_spare(struct disklog *log);
-void dl_remove_new(struct disklog *log); /* removes what a crash left while a segment was made */
+int disklog_add_segment(struct disklog *log, uint64_t bytes);
+void disklog_make_spare(struct disklog *log);
+void disklog_remove_new(
+    struct disklog *log); /* removes what a crash left while a segment was made */
 /* Sets the mark so that the log ends at log->at, without writing it yet. */
-void dl_mark_here(struct disklog *log, enum highmark_work work);
-int dl_reset_to(struct disklog *log, uint64_t index, uint64_t term);
+void disklog_mark_here(struct disklog *log, enum highmark_work work);
+int disklog_reset_to(struct disklog *log, uint64_t index, uint64_t term);
 /* Carries out a reset that the mark announces. */
-int dl_finish_reset(struct disklog *log);
+int disklog_finish_reset(struct disklog *log);
 
 /* disklog_open.c: reads one complete segment into l->data. */
-int dl_read(struct dl_loading *l, struct dl_segment *s);
+int disklog_read(struct dl_loading *l, struct dl_segment *s);
 
 #endif

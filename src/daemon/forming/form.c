@@ -20,10 +20,10 @@
 #include <unistd.h>
 
 #include "daemon/daemon.h"
-#include "daemon/data_dir.h"
+#include "daemon/storage/data_dir.h"
 #include "daemon/forming/fork.h"
 #include "daemon/forming/form.h"
-#include "daemon/reset.h"
+#include "daemon/storage/reset.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"

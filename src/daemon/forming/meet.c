@@ -136,25 +136,26 @@ static bool began_with_rollback(const struct lineage *l)
 
 /* What the two statements mean, and what each side has if the operator must choose. */
 static void explain_all(const struct generation_statement *own,
-                        const struct generation_statement *said, enum generation_relation relation,
-                        const struct generation *fork, bool follows, struct stranger *s)
+                        const struct generation_statement *received,
+                        enum generation_relation relation, const struct generation *fork,
+                        bool follows, struct stranger *s)
 {
-    bool rollback = fork != NULL
-                        ? fork->rollback
-                        : began_with_rollback(&own->lineage) || began_with_rollback(&said->lineage);
-    if (rollback && said->authentic) {
+    bool rollback = fork != NULL ? fork->rollback
+                                 : began_with_rollback(&own->lineage) ||
+                                       began_with_rollback(&received->lineage);
+    if (rollback && received->authentic) {
         (void)snprintf(s->text, sizeof(s->text),
                        follows ? "a host went back in time, and host %s rejoins host %s, which has "
                                  "all of its changes"
                                : "host %s and host %s have different histories, because one of "
                                  "them went back in time, so they are two separate clusters",
-                       own->name, said->name);
+                       own->name, received->name);
     } else {
-        explain(own->name, said->name, relation, fork, s->text, sizeof(s->text));
+        explain(own->name, received->name, relation, fork, s->text, sizeof(s->text));
     }
-    if (said->authentic && !follows) {
+    if (received->authentic && !follows) {
         say_branch(own->name, &own->branch, s->text, sizeof(s->text));
-        say_branch(said->name, &said->branch, s->text, sizeof(s->text));
+        say_branch(received->name, &received->branch, s->text, sizeof(s->text));
     }
 }
 
@@ -168,32 +169,33 @@ static void describe(const struct daemon *d, struct generation_statement *own)
 /* A sole voter that went back to a time before the other host's takeover reaches the same indexes
  * with other changes. */
 static bool has_own_changes(struct daemon *d, const struct generation_statement *own,
-                            const struct generation_statement *said)
+                            const struct generation_statement *received)
 {
     uint64_t after = d->rejoin == NULL ? rollback_alone_after(d->consensus) : 0;
-    return after != 0 && own->branch.changed > after && !branch_is_held(own, said);
+    return after != 0 && own->branch.changed > after && !branch_is_held(own, received);
 }
 
 /* The only other member has left this generation, so no leader will come. The operator may want to
  * keep this side, and the other host may want to rejoin it. */
-static void fork_too(struct daemon *d, const struct generation_statement *said)
+static void fork_too(struct daemon *d, const struct generation_statement *received)
 {
     struct consensus_pair pair;
     consensus_pair(d->consensus, &pair);
-    if (!pair.stopped && pair.other >> 16 == said->lineage.list[0].host && side_leaderless(d) &&
-        strcmp(said->lineage.list[0].parent, lineage_id(&d->files.lineage)) == 0) {
-        log_warn("daemon", "host %s has another history, so this host goes on alone", said->name);
+    if (!pair.stopped && pair.other >> 16 == received->lineage.list[0].host && side_leaderless(d) &&
+        strcmp(received->lineage.list[0].parent, lineage_id(&d->files.lineage)) == 0) {
+        log_warn("daemon", "host %s has another history, so this host goes on alone",
+                 received->name);
         pair_fork_apart(d->cluster, 0);
     }
 }
 
-static struct stranger *note_stranger(struct daemon *d, const struct generation_statement *said)
+static struct stranger *note_stranger(struct daemon *d, const struct generation_statement *received)
 {
-    struct stranger *s = stranger_of(meet_of(d), said->name);
+    struct stranger *s = stranger_of(meet_of(d), received->name);
     uint64_t now = loop_now_ms(d->control);
     s->first_ms = s->last_ms != 0 && now - s->last_ms < FORGET_MS ? s->first_ms : now;
     s->last_ms = now;
-    s->branch = said->branch;
+    s->branch = received->branch;
     return s;
 }
 
@@ -201,39 +203,40 @@ static struct stranger *note_stranger(struct daemon *d, const struct generation_
  * the statement counts, and then @own is the answer to it. */
 static bool hear(struct daemon *d, const json_t *json, bool asked, struct generation_statement *own)
 {
-    struct generation_statement said;
+    struct generation_statement received;
     const struct generation *fork = NULL;
     if (atomic_load(&d->stopping) ||
-        generation_statement_parse(json, d->files.cluster_key, &said) != 0 ||
-        strcmp(said.cluster_id, d->files.me.cluster_id) != 0 ||
-        !(said.authentic || asked || lineage_has_restore(&d->files.lineage))) {
+        generation_statement_parse(json, d->files.cluster_key, &received) != 0 ||
+        strcmp(received.cluster_id, d->files.me.cluster_id) != 0 ||
+        !(received.authentic || asked || lineage_has_restore(&d->files.lineage))) {
         return false;
     }
     struct log_position at = side_position(d);
     enum generation_relation relation =
-        lineage_compare(&d->files.lineage, &at, &said.lineage, &fork);
-    if (!said.authentic && (relation == GENERATION_REJOIN || relation == GENERATION_AHEAD)) {
+        lineage_compare(&d->files.lineage, &at, &received.lineage, &fork);
+    if (!received.authentic && (relation == GENERATION_REJOIN || relation == GENERATION_AHEAD)) {
         return false; /* a recovery keeps the cluster key */
     }
     describe(d, own);
     if (relation == GENERATION_SAME) {
-        return said.authentic;
+        return received.authentic;
     }
-    if (said.authentic) {
-        side_describe(d, &said.branch, own);
+    if (received.authentic) {
+        side_describe(d, &received.branch, own);
     }
-    if (relation == GENERATION_REJOIN && has_own_changes(d, own, &said)) {
+    if (relation == GENERATION_REJOIN && has_own_changes(d, own, &received)) {
         relation = GENERATION_AHEAD;
     }
-    struct stranger *s = note_stranger(d, &said);
-    bool follows = relation == GENERATION_REJOIN || (said.authentic && branch_follows(own, &said));
-    explain_all(own, &said, relation, fork, follows, s);
+    struct stranger *s = note_stranger(d, &received);
+    bool follows =
+        relation == GENERATION_REJOIN || (received.authentic && branch_follows(own, &received));
+    explain_all(own, &received, relation, fork, follows, s);
     if (d->rejoin != NULL) {
-        rejoin_heard_of(d->rejoin, follows ? &said : NULL, s->text);
+        rejoin_heard_of(d->rejoin, follows ? &received : NULL, s->text);
     } else if (follows) {
-        damage_follow(d, &said, s->text);
-    } else if (said.authentic && began_with_rollback(&said.lineage)) {
-        fork_too(d, &said);
+        damage_follow(d, &received, s->text);
+    } else if (received.authentic && began_with_rollback(&received.lineage)) {
+        fork_too(d, &received);
     }
     return true;
 }
@@ -242,12 +245,12 @@ json_t *meet_answer(void *daemon, const json_t *statement)
 {
     struct daemon *d = daemon;
     struct cache_signer grants;
-    struct generation_statement said, own;
+    struct generation_statement received, own;
     if (cache_signer_init(&grants, d->files.cluster_key) == 0 &&
-        generation_statement_parse(statement, grants.key, &said) == 0 &&
-        strcmp(said.name, MEET_CACHE_NAME) == 0) { /* see cache/generation.c */
+        generation_statement_parse(statement, grants.key, &received) == 0 &&
+        strcmp(received.name, MEET_CACHE_NAME) == 0) { /* see cache/generation.c */
         describe(d, &own);
-        return said.authentic ? generation_statement_sign(&own, grants.key) : NULL;
+        return received.authentic ? generation_statement_sign(&own, grants.key) : NULL;
     }
     return hear(d, statement, false, &own) ? generation_statement_sign(&own, d->files.cluster_key)
                                            : NULL;

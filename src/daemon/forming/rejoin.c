@@ -19,7 +19,7 @@
 
 #include "daemon/forming/form.h"
 #include "daemon/forming/meet.h"
-#include "daemon/second_look.h"
+#include "daemon/storage/recheck.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/id.h"
 #include "tessera/base/log.h"
@@ -417,7 +417,7 @@ int rejoin_start(struct daemon *d, char *why, size_t why_size, void (*done)(void
         return rv;
     }
     if (d->damage.nonce[0] == '\0') {
-        look_anew(d);
+        recheck_reset(d);
     }
     log_error("rejoin",
               "%s: %s: this host does not vote and asks the others to rejoin; or an operator joins "

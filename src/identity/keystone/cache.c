@@ -6,7 +6,7 @@
 #include "identity/keystone/internal.h"
 #include "tessera/base/assert.h"
 
-void known_token_free(struct known_token *token)
+void keystone_cache_token_free(struct known_token *token)
 {
     if (token != NULL) {
         access_rules_free(&token->rules);
@@ -15,7 +15,7 @@ void known_token_free(struct known_token *token)
     }
 }
 
-void known_init(struct known_tokens *known)
+void keystone_cache_init(struct known_tokens *known)
 {
     map_init(&known->map);
     list_init(&known->good);
@@ -28,10 +28,10 @@ static void drop(struct known_tokens *known, struct known_token *token)
     list_remove(&token->link);
     (void)map_del(&known->map, token->digest, sizeof(token->digest));
     *(token->good ? &known->good_count : &known->bad_count) -= 1;
-    known_token_free(token);
+    keystone_cache_token_free(token);
 }
 
-void known_free(struct known_tokens *known)
+void keystone_cache_free(struct known_tokens *known)
 {
     list_each(node, &known->good)
     {
@@ -44,8 +44,8 @@ void known_free(struct known_tokens *known)
     map_free(&known->map);
 }
 
-const struct known_token *known_get(struct known_tokens *known, const uint8_t digest[32],
-                                    uint64_t now_ms)
+const struct known_token *keystone_cache_get(struct known_tokens *known, const uint8_t digest[32],
+                                             uint64_t now_ms)
 {
     struct known_token *token = map_get(&known->map, digest, 32);
     if (token == NULL) {
@@ -60,7 +60,7 @@ const struct known_token *known_get(struct known_tokens *known, const uint8_t di
     return token;
 }
 
-void known_put(struct known_tokens *known, struct known_token *token)
+void keystone_cache_put(struct known_tokens *known, struct known_token *token)
 {
     struct known_token *old = map_get(&known->map, token->digest, sizeof(token->digest));
     struct list *list = token->good ? &known->good : &known->bad;
@@ -73,7 +73,7 @@ void known_put(struct known_tokens *known, struct known_token *token)
         drop(known, container_of(list->next, struct known_token, link));
     }
     if (map_put(&known->map, token->digest, sizeof(token->digest), token) != 0) {
-        known_token_free(token); /* Keystone will be asked again */
+        keystone_cache_token_free(token); /* Keystone will be asked again */
         return;
     }
     list_push(list, &token->link);

@@ -52,14 +52,14 @@ struct known_tokens {
     struct list good, bad; /* the least recently used comes first */
     size_t good_count, bad_count;
 };
-void known_init(struct known_tokens *known);
-void known_free(struct known_tokens *known);
+void keystone_cache_init(struct known_tokens *known);
+void keystone_cache_free(struct known_tokens *known);
 /* NULL if it is absent or has expired. */
-const struct known_token *known_get(struct known_tokens *known, const uint8_t digest[32],
-                                    uint64_t now_ms);
+const struct known_token *keystone_cache_get(struct known_tokens *known, const uint8_t digest[32],
+                                             uint64_t now_ms);
 /* Takes @token and frees it later. A token with the same digest is replaced. */
-void known_put(struct known_tokens *known, struct known_token *token);
-void known_token_free(struct known_token *token);
+void keystone_cache_put(struct known_tokens *known, struct known_token *token);
+void keystone_cache_token_free(struct known_token *token);
 
 /* --- keystone/client.c: calls with the service user's token. Blocking ----------------------- */
 

@@ -78,7 +78,7 @@ int keystone_new(const struct keystone_options *options, struct keystone **out, 
     }
     pthread_mutex_init(&k->lock, NULL);
     pthread_mutex_init(&k->login_lock, NULL);
-    known_init(&k->known);
+    keystone_cache_init(&k->known);
     map_init(&k->flights);
     *out = k;
     return 0;
@@ -98,7 +98,7 @@ void keystone_free(struct keystone *k)
     }
     tsr_assert(k->flights.count == 0);
     map_free(&k->flights);
-    known_free(&k->known);
+    keystone_cache_free(&k->known);
     keystone_client_free(k);
     pthread_mutex_destroy(&k->login_lock);
     pthread_mutex_destroy(&k->lock);
@@ -124,7 +124,7 @@ static const struct known_token *find(struct keystone *k, const char *token, boo
 {
     uint8_t digest[32];
     digest_token(token, expired, digest);
-    return known_get(&k->known, digest, loop_now_ms(k->o.loop));
+    return keystone_cache_get(&k->known, digest, loop_now_ms(k->o.loop));
 }
 
 static bool is_service(const struct known_token *token)
@@ -305,7 +305,7 @@ static struct known_token *ask(struct flight *f, int *status)
     }
     if (*status != 0) {
         metric_add(METRIC_keystone_failed_total, 1);
-        known_token_free(token);
+        keystone_cache_token_free(token);
         return NULL;
     }
     return token;
@@ -350,7 +350,7 @@ static void flight_run(struct work *work)
     pthread_mutex_lock(&k->lock);
     (void)map_del(&k->flights, f->digest, sizeof(f->digest));
     if (token != NULL) {
-        known_put(&k->known, token);
+        keystone_cache_put(&k->known, token);
     }
     struct list *node;
     while ((node = list_pop(&f->waiters)) != NULL) {

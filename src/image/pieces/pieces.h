@@ -185,7 +185,7 @@ void check_slot_release(struct check_slot *slot);
 /* The bytes that this host has read for the upload @key. Thread: any. */
 uint64_t check_progress(struct pieces_host *host, const uint8_t *key);
 
-/* --- assemble.c: the pieces become the image's data ------------------------------------------ */
+/* --- assembly.c: the pieces become the image's data ------------------------------------------ */
 
 struct assembly;
 /* Checks a sealed upload, or one ahead of its seal. *@handle is not NULL until that has ended. */

@@ -25,10 +25,10 @@ const struct meta_filter *filter_exact(const struct meta_image_query *q, const c
 static const struct {
     unsigned bit;
     const char *name;
-} visibilities[] = {{SEE_PUBLIC, "public"},
-                    {SEE_PRIVATE, "private"},
-                    {SEE_SHARED, "shared"},
-                    {SEE_COMMUNITY, "community"}};
+} visibilities[] = {{VISIBLE_PUBLIC, "public"},
+                    {VISIBLE_PRIVATE, "private"},
+                    {VISIBLE_SHARED, "shared"},
+                    {VISIBLE_COMMUNITY, "community"}};
 
 static void bucket_add(struct buckets *b, bool hidden, char letter, const char *arg,
                        const char *arg2)
@@ -54,35 +54,36 @@ static void buckets_owner(struct buckets *b, bool hidden, const char *owner, uns
     }
 }
 
-static void buckets_members(struct buckets *b, bool hidden, const struct see *see)
+static void buckets_members(struct buckets *b, bool hidden, const struct visibility_scope *scope)
 {
     static const char letters[] = {'m', 'p', 'r'}; /* in the order of the MEMBER_ bits */
     for (int i = 0; i < 3; i++) {
-        if ((see->members & 1u << i) != 0) {
-            bucket_add(b, hidden, letters[i], see->project, NULL);
+        if ((scope->members & 1u << i) != 0) {
+            bucket_add(b, hidden, letters[i], scope->project, NULL);
         }
     }
 }
 
-void buckets_of(const struct meta_image_query *q, const struct see *see, bool fine,
+void buckets_of(const struct meta_image_query *q, const struct visibility_scope *scope, bool fine,
                 struct buckets *b)
 {
     const struct meta_filter *f = filter_exact(q, "owner");
     bool hidden = q->hidden;
     b->count = 0;
     if (f != NULL && f->value_count == 1) {
-        unsigned mask = see->any | (is(see->project, f->values[0]) ? see->own : 0);
-        buckets_owner(b, hidden, f->values[0], mask, mask == SEE_ALL, fine);
-        buckets_members(b, hidden, see);
+        unsigned mask = scope->any | (is(scope->project, f->values[0]) ? scope->own : 0);
+        buckets_owner(b, hidden, f->values[0], mask, mask == VISIBLE_ALL, fine);
+        buckets_members(b, hidden, scope);
         return;
     }
     for (int i = 0; i < 4; i++) {
-        if ((see->any & visibilities[i].bit) != 0) {
+        if ((scope->any & visibilities[i].bit) != 0) {
             bucket_add(b, hidden, 'v', visibilities[i].name, NULL);
         }
     }
-    if (see->project != NULL) {
-        buckets_owner(b, hidden, see->project, see->own, (see->own | see->any) == SEE_ALL, fine);
-        buckets_members(b, hidden, see);
+    if (scope->project != NULL) {
+        buckets_owner(b, hidden, scope->project, scope->own,
+                      (scope->own | scope->any) == VISIBLE_ALL, fine);
+        buckets_members(b, hidden, scope);
     }
 }

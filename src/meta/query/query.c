@@ -30,7 +30,7 @@ enum way { WAY_DONE, WAY_PAGE, WAY_PICK, WAY_RUNS, WAY_IDS };
 struct meta_list {
     struct meta_view *v;
     const struct meta_image_query *q;
-    struct see see;
+    struct visibility_scope scope;
     struct order order;
     struct conditions conditions;
     json_t *marker; /* the marker's order fields, or NULL */
@@ -72,7 +72,7 @@ static int candidate(struct meta_list *r, const struct key *id, struct meta_text
     if (rv == TSR_ECORRUPT) {
         return meta_report_damage(v->meta, DB_IMAGE);
     }
-    rv = rv == 1 ? record_listed(v, &r->see, r->q->hidden, out) : rv;
+    rv = rv == 1 ? record_listed(v, &r->scope, r->q->hidden, out) : rv;
     return rv == 1 && r->q->also != NULL ? r->q->also(r->q->also_arg, v, out) : rv;
 }
 
@@ -128,7 +128,7 @@ static int open_streams(struct meta_list *r, enum meta_sort sort, const struct m
     struct buckets b;
     int rv = 0;
     streams_init(&r->streams, r->v, DB_INDEX + (unsigned)sort, r->order.keys[0].descending);
-    buckets_of(r->q, &r->see, sort == SORT_CREATED_AT, &b);
+    buckets_of(r->q, &r->scope, sort == SORT_CREATED_AT, &b);
     for (size_t i = 0; i < b.count && rv == 0; i++) {
         for (size_t n = 0; n < (f == NULL ? 1 : f->value_count) && rv == 0; n++) {
             struct key prefix = b.items[i];
@@ -360,8 +360,8 @@ static int marker_fields(struct meta_list *r, const char *id, json_t **out)
     if (fields == NULL) {
         return rv != 0 ? rv : meta_report_damage(r->v->meta, DB_IMAGE);
     }
-    struct see_image image = see_image_of(fields);
-    rv = see_by_id(r->v, r->q, &image);
+    struct visibility_image image = visibility_image_of(fields);
+    rv = visibility_by_id(r->v, r->q, &image);
     if (rv != 1) {
         json_decref(fields);
         return rv == 0 ? TSR_ENOENT : rv;
@@ -394,14 +394,14 @@ int meta_list_open(struct meta_view *v, const struct meta_image_query *query,
     r->q = query;
     r->want = query->limit == SIZE_MAX ? SIZE_MAX : query->limit + 1;
     order_of(query, &r->order);
-    int rv = see_of(query, &r->see);
+    int rv = visibility_scope_of(query, &r->scope);
     if (rv == 0) {
         rv = find_marker(r);
     }
     if (rv == 0) {
         rv = conditions_init(&r->conditions, query->filters, query->filter_count);
     }
-    bool nothing = (r->see.any | r->see.own | r->see.members) == 0;
+    bool nothing = (r->scope.any | r->scope.own | r->scope.members) == 0;
     if (rv == 0 && query->limit > 0 && !nothing) {
         rv = go(r);
     }

@@ -8,17 +8,17 @@
 /* --- visibility (query/see.c) --------------------------------------------------------------- */
 
 enum {
-    SEE_PUBLIC = 1,
-    SEE_PRIVATE = 2,
-    SEE_SHARED = 4,
-    SEE_COMMUNITY = 8,
-    SEE_ALL = 15,
+    VISIBLE_PUBLIC = 1,
+    VISIBLE_PRIVATE = 2,
+    VISIBLE_SHARED = 4,
+    VISIBLE_COMMUNITY = 8,
+    VISIBLE_ALL = 15,
     MEMBER_ACCEPTED = 1,
     MEMBER_PENDING = 2,
     MEMBER_REJECTED = 4,
 };
 
-struct see {
+struct visibility_scope {
     unsigned any;              /* visibilities that the caller sees for every owner */
     unsigned own;              /* visibilities that the caller sees for images of @project */
     unsigned members;          /* membership statuses with which the caller sees a shared image */
@@ -27,18 +27,20 @@ struct see {
 };
 
 /* The fields that decide whether an image is visible; @owner may be NULL. */
-struct see_image {
+struct visibility_image {
     const char *id, *visibility, *owner;
 };
-struct see_image see_image_of(const json_t *image);
+struct visibility_image visibility_image_of(const json_t *image);
 
 /* TSR_EINVAL: unknown visibility or member status. */
-int see_of(const struct meta_image_query *q, struct see *out);
-unsigned see_bit(const char *visibility);
+int visibility_scope_of(const struct meta_image_query *q, struct visibility_scope *out);
+unsigned visibility_bit(const char *visibility);
 /* Whether @image belongs to the listing, before filters. 1 or 0, or an error. */
-int see_listed(struct meta_view *v, const struct see *see, const struct see_image *image);
+int visibility_listed(struct meta_view *v, const struct visibility_scope *scope,
+                      const struct visibility_image *image);
 /* Whether the caller may get @image by its id. 1 or 0, or an error. */
-int see_by_id(struct meta_view *v, const struct meta_image_query *q, const struct see_image *image);
+int visibility_by_id(struct meta_view *v, const struct meta_image_query *q,
+                     const struct visibility_image *image);
 
 /* --- buckets (query/bucket.c) --------------------------------------------------------------- */
 
@@ -52,7 +54,7 @@ struct buckets {
 };
 /* Together these buckets have everything that the caller sees; there are at most 3 + 3 or 4 + 3.
  * Only idx_created_at (@fine) separates an owner's images by visibility. */
-void buckets_of(const struct meta_image_query *q, const struct see *see, bool fine,
+void buckets_of(const struct meta_image_query *q, const struct visibility_scope *scope, bool fine,
                 struct buckets *b);
 
 /* --- filters (query/filter.c) --------------------------------------------------------------- */
@@ -103,9 +105,9 @@ int place_compare(const struct order *o, const struct place *a, const struct pla
 /* --- records (query/record.c) --------------------------------------------------------------- */
 
 /* Whether the image belongs to the listing, before filters. 1 or 0, or an error. */
-int record_listed(struct meta_view *v, const struct see *see, bool hidden,
+int record_listed(struct meta_view *v, const struct visibility_scope *scope, bool hidden,
                   const struct meta_text *text);
-/* The fields of a record that an order and see_by_id need. NULL: the record is damaged. */
+/* The fields of a record that an order and visibility_by_id need. NULL: the record is damaged. */
 json_t *record_order_fields(const struct meta_text *text);
 extern const char *const record_order_names[]; /* their names, with a NULL at the end */
 

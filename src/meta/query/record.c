@@ -31,21 +31,22 @@ static bool brief_of(const struct meta_text *t, struct brief *out)
     return at != SIZE_MAX && found == 15;
 }
 
-int record_listed(struct meta_view *v, const struct see *see, bool hidden,
+int record_listed(struct meta_view *v, const struct visibility_scope *scope, bool hidden,
                   const struct meta_text *text)
 {
     static const char *const kept[] = {"id", "os_hidden", "owner", "visibility", NULL};
     struct brief b;
     if (brief_of(text, &b)) {
-        struct see_image image = {b.id, b.visibility, b.has_owner ? b.owner : NULL};
-        return b.hidden == hidden ? see_listed(v, see, &image) : 0;
+        struct visibility_image image = {b.id, b.visibility, b.has_owner ? b.owner : NULL};
+        return b.hidden == hidden ? visibility_listed(v, scope, &image) : 0;
     }
     json_t *record = json_parse_members(text->text, text->size, kept);
     if (record == NULL) {
         return meta_report_damage(v->meta, DB_IMAGE);
     }
-    struct see_image image = see_image_of(record);
-    int yes = json_bool(record, "os_hidden", false) == hidden ? see_listed(v, see, &image) : 0;
+    struct visibility_image image = visibility_image_of(record);
+    int yes =
+        json_bool(record, "os_hidden", false) == hidden ? visibility_listed(v, scope, &image) : 0;
     json_decref(record);
     return yes;
 }

@@ -70,7 +70,7 @@ static char *new_cert(const struct authority *a, const char *key, size_t host)
     return cert;
 }
 
-/* What a host does with the version that it has applied (daemon/certificate.c). */
+/* What a host does with the version that it has applied (daemon/certs/certificate.c). */
 static void take(size_t i)
 {
     struct host *h = &w.hosts[i];

@@ -22,8 +22,8 @@ static void add_image(struct store *s, unsigned n, const char *replicas)
 static uint64_t lost_with(struct store *s, uint64_t host)
 {
     struct sole sole;
-    sole_begin(&sole, host);
-    check_ok(sole_step(&sole, s->m));
+    last_replica_begin(&sole, host);
+    check_ok(last_replica_step(&sole, s->m));
     return sole.count;
 }
 
@@ -54,9 +54,9 @@ static void a_store_that_fails_is_no_clearance(void **state)
     add_image(&s, 1, "[1]");
     for (; failed; after++) {
         struct sole sole;
-        sole_begin(&sole, 1);
+        last_replica_begin(&sole, 1);
         (void)kv_mem_fail_after(s.kv, after);
-        int rv = sole_step(&sole, s.m);
+        int rv = last_replica_step(&sole, s.m);
         failed = kv_mem_failed(s.kv);
         (void)kv_mem_fail_after(s.kv, 0);
         check_code(rv, failed ? TSR_EIO : 0);

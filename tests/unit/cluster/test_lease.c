@@ -203,7 +203,7 @@ bool endpoint_unfit(struct cluster *cluster, uint64_t host)
     return hosts[host].unfit;
 }
 
-void life_tell(struct cluster *cluster, json_t *args)
+void duplicate_process_tell(struct cluster *cluster, json_t *args)
 {
     (void)cluster;
     (void)args;
@@ -223,7 +223,7 @@ bool pair_holder_may_stay(struct cluster *cluster, uint64_t holder)
     return false;
 }
 
-bool life_refuses(struct cluster_op *op)
+bool duplicate_process_refuses(struct cluster_op *op)
 {
     return op == NULL;
 }

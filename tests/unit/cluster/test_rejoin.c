@@ -53,7 +53,7 @@ void cluster_unpend(struct cluster *cluster)
     cluster->pending--;
 }
 
-bool life_rejoin_refused(struct cluster *cluster, uint64_t host)
+bool duplicate_process_rejoin_refused(struct cluster *cluster, uint64_t host)
 {
     (void)cluster;
     return host == 0;

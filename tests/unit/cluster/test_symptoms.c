@@ -6,7 +6,7 @@ static const char *differs(const char *a, const char *b)
 {
     static char name[64];
     json_t *left = json_parse(a, strlen(a)), *right = json_parse(b, strlen(b));
-    const char *found = watch_setting_differs(left, right);
+    const char *found = symptoms_setting_differs(left, right);
     (void)snprintf(name, sizeof(name), "%s", found != NULL ? found : "none");
     json_decref(left);
     json_decref(right);

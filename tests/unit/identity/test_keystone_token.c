@@ -298,21 +298,21 @@ static void put(struct known_tokens *known, uint32_t number, bool good, uint64_t
     memcpy(token->digest, &number, sizeof(number));
     token->good = good;
     token->until_ms = until_ms;
-    known_put(known, token);
+    keystone_cache_put(known, token);
 }
 
 static bool has(struct known_tokens *known, uint32_t number, uint64_t now_ms)
 {
     uint8_t digest[32] = {0};
     memcpy(digest, &number, sizeof(number));
-    return known_get(known, digest, now_ms) != NULL;
+    return keystone_cache_get(known, digest, now_ms) != NULL;
 }
 
 static void a_known_token_is_forgotten_at_its_time(void **state)
 {
     (void)state;
     struct known_tokens known;
-    known_init(&known);
+    keystone_cache_init(&known);
     put(&known, 1, true, 100);
     check(has(&known, 1, 99));
     check(!has(&known, 1, 100));
@@ -322,14 +322,14 @@ static void a_known_token_is_forgotten_at_its_time(void **state)
     check_int(known.good_count, 0);
     check_int(known.bad_count, 1);
     check(has(&known, 1, 250));
-    known_free(&known);
+    keystone_cache_free(&known);
 }
 
 static void a_flood_of_bad_tokens_evicts_no_good_one(void **state)
 {
     (void)state;
     struct known_tokens known;
-    known_init(&known);
+    keystone_cache_init(&known);
     put(&known, 1, true, 1000);
     for (uint32_t i = 0; i < 2 * KEYSTONE_BAD_MAX; i++) {
         put(&known, 1000000 + i, false, 1000);
@@ -343,7 +343,7 @@ static void a_flood_of_bad_tokens_evicts_no_good_one(void **state)
     check_int(known.good_count, KEYSTONE_GOOD_MAX);
     check(has(&known, 1, 0));
     check(!has(&known, 10, 0));
-    known_free(&known);
+    keystone_cache_free(&known);
 }
 
 TEST_MAIN(cmocka_unit_test(a_project_token_becomes_a_caller),

@@ -29,10 +29,10 @@ static void text_and_tree_say_the_same(void **state)
                 text.text = stored;
                 for (uint64_t host = 1; host <= 31; host++) {
                     struct want w;
-                    check(want_of_text(&text, host, &w));
-                    check(w.has_data == want_manifest(image, &got));
-                    check(w.placed == want_placed(image, host));
-                    check(w.recorded == want_recorded(image, host));
+                    check(wanted_of_text(&text, host, &w));
+                    check(w.has_data == wanted_manifest(image, &got));
+                    check(w.placed == wanted_placed(image, host));
+                    check(w.recorded == wanted_recorded(image, host));
                     check(!w.has_data || memcmp(w.manifest.bytes, id.bytes, 32) == 0);
                 }
                 free(stored);

@@ -112,10 +112,10 @@ static void wants_of_all_images_count(void **state)
             uint64_t holders[HOSTS];
             size_t count = 0;
             unsigned others = all & ~(1u << host), got = 0;
-            check_ok(want_verdict_all(v, &data, host, &verdict));
+            check_ok(wanted_verdict_all(v, &data, host, &verdict));
             check_int(verdict, model_verdict(host));
             kept += verdict == VERDICT_KEEP;
-            check_ok(want_holders(v, &data, host, holders, HOSTS, &count));
+            check_ok(wanted_holders(v, &data, host, holders, HOSTS, &count));
             for (size_t i = 0; i < count; i++) {
                 check((got >> holders[i] & 1) == 0); /* each once */
                 got |= 1u << holders[i];
@@ -123,17 +123,17 @@ static void wants_of_all_images_count(void **state)
             check_int(got, others);
             if (count > 0) { /* one place too few */
                 size_t few = 0;
-                check_code(want_holders(v, &data, host, holders, count - 1, &few), TSR_ETOOBIG);
-                check_ok(want_holders(v, &data, host, holders, count, &few));
+                check_code(wanted_holders(v, &data, host, holders, count - 1, &few), TSR_ETOOBIG);
+                check_ok(wanted_holders(v, &data, host, holders, count, &few));
             }
         }
-        check_ok(want_in_doubt(v, &data, &doubt));
+        check_ok(wanted_in_doubt(v, &data, &doubt));
         check_int(doubt, (all & ~up) != 0);
         doubts += doubt;
         for (unsigned i = 0; i < IMAGES; i++) {
             json_t *one = image(&s, uuid(i));
             uint64_t sources[HOSTS];
-            size_t count = want_sources(one, sources, HOSTS);
+            size_t count = wanted_sources(one, sources, HOSTS);
             unsigned recorded = 0, seen = 0;
             for (size_t k = 0; k < count; k++) {
                 bool is = (present[i] >> sources[k] & 1) != 0;
@@ -142,7 +142,7 @@ static void wants_of_all_images_count(void **state)
                 seen |= 1u << sources[k];
             }
             check_int(seen, present[i] | placed[i]);
-            check_int(want_sources(one, sources, count - 1), count - 1);
+            check_int(wanted_sources(one, sources, count - 1), count - 1);
             json_decref(one);
         }
         meta_view_close(v);
@@ -183,9 +183,9 @@ static int ask(unsigned question, struct meta_view *v, bool *kept_out)
     uint64_t holders[HOSTS];
     size_t count;
     bool doubt = false;
-    int rv = question == 0   ? want_verdict_all(v, &data, 1, &verdict)
-             : question == 1 ? want_in_doubt(v, &data, &doubt)
-                             : want_holders(v, &data, 1, holders, HOSTS, &count);
+    int rv = question == 0   ? wanted_verdict_all(v, &data, 1, &verdict)
+             : question == 1 ? wanted_in_doubt(v, &data, &doubt)
+                             : wanted_holders(v, &data, 1, holders, HOSTS, &count);
     *kept_out = rv != 0 || (question == 0 && verdict == VERDICT_KEEP) || doubt;
     check(question != 1 || doubt == *kept_out);
     return rv;

@@ -143,7 +143,7 @@ static void whole_chunks_wait_at_the_source_while_the_digests_are_behind(void **
         }
         u.paused = !replica_writer_write(u.w, chunk, TEST_CHUNK);
         check_int(u.w->rest.size, 0);
-        check(push_digests_backlog(u.w) <= 3);
+        check(writer_digests_backlog(u.w) <= 3);
         while (u.paused) {
             check(virtual_step(&c.v, UINT64_MAX));
         }

@@ -1,0 +1,290 @@
+/* What the caches have reported. A cache reports to any host, and that passes a summary on to the
+ * others. So every host can list the caches, also without a leader. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "cluster/caches/caches.h"
+#include "cluster/members/hosts.h"
+#include "tessera/base/metric.h"
+#include "tessera/base/need.h"
+#include "tessera/base/str.h"
+#include "tessera/meta/directory.h"
+
+enum {
+    MISSED_MAX = 3, /* reports in a row */
+    LATE_MS = 5000,
+    FIRST_REPORT_MS = 100000,
+    MOVE_EVERY_MS = 60000, /* a cache cannot fill the log with new addresses */
+    PASS_ON_MS = 2000,
+};
+
+const json_t *caches_summary(struct cluster *c, const json_t *cache)
+{
+    return json_obj(c->cache_summaries, json_str_or(cache, "id", ""));
+}
+
+static int64_t age_ms(struct cluster *c, const json_t *summary)
+{
+    return (int64_t)cluster_now(c) - json_int(summary, "seen_ms", 0);
+}
+
+enum cache_presence caches_presence(struct cluster *c, const json_t *cache)
+{
+    const json_t *summary = caches_summary(c, cache);
+    if (summary != NULL) {
+        int64_t allowed_ms = MISSED_MAX * json_int(summary, "every_ms", 0) + LATE_MS;
+        return age_ms(c, summary) <= allowed_ms ? CACHE_UP : CACHE_DOWN;
+    }
+    int64_t joined_ms = (loop_wall_us(c->o.loop) - json_int(cache, "joined_at", 0)) / 1000;
+    bool early = joined_ms < FIRST_REPORT_MS || cluster_now(c) - c->started_ms < FIRST_REPORT_MS;
+    return early ? CACHE_UNHEARD : CACHE_DOWN;
+}
+
+/* --- reports -------------------------------------------------------------------------------- */
+
+static void remember(struct cluster *c, json_t *summary)
+{
+    if (c->cache_summaries == NULL) {
+        c->cache_summaries = json_object();
+    }
+    json_set_int(summary, "seen_ms", (int64_t)cluster_now(c));
+    json_set_int(summary, "move_ms", json_int(caches_summary(c, summary), "move_ms", 0));
+    (void)json_object_set(c->cache_summaries, json_str_or(summary, "id", ""), summary);
+}
+
+static void follow_address(struct cluster *c, json_t *summary)
+{
+    const char *id = json_str_or(summary, "id", ""), *address = json_str(summary, "address");
+    int64_t now = (int64_t)cluster_now(c);
+    json_t *cache = NULL;
+    if (address != NULL && now >= json_int(summary, "move_ms", 0) &&
+        caches_entry(c, "cache", id, &cache) == 0 &&
+        strcmp(address, json_str_or(cache, "address", "")) != 0) {
+        json_set_int(summary, "move_ms", now + MOVE_EVERY_MS);
+        json_set_str(cache, "address", address);
+        cluster_submit(c,
+                       json_pack("{s:s,s:s,s:s,s:s,s:O}", "op", "dir.put", "kind", "cache", "id",
+                                 id, "if", "present", "value", cache),
+                       NULL, NULL);
+    }
+    json_decref(cache);
+}
+
+void caches_op_report(struct cluster_op *op)
+{
+    struct cluster *c = op->c;
+    json_t *hosts = hosts_read(c), *host;
+    size_t i;
+    json_array_foreach(hosts, i, host)
+    {
+        uint64_t id = (uint64_t)json_int(host, "id", 0);
+        if (id != c->o.self && !hosts_left(host)) {
+            cluster_peer(c, id, PEER_CONTROL,
+                         json_pack("{s:s,s:O}", "method", "cache.seen", "args", op->args),
+                         PASS_ON_MS, NULL, NULL);
+        }
+    }
+    json_decref(hosts);
+    remember(c, op->args);
+    follow_address(c, op->args);
+    json_t *reply = caches_describe_cluster(c);
+    op_done(op, reply != NULL ? 0 : TSR_EUNAVAILABLE, reply, NULL);
+}
+
+void caches_op_summary(struct cluster_op *op)
+{
+    remember(op->c, op->args);
+    op_done(op, 0, NULL, NULL);
+}
+
+/* Counts the caches, and forgets removed ones. */
+void caches_tick(struct cluster *c)
+{
+    struct meta_view *view = NULL;
+    size_t count = 0;
+    if (meta_view_open(c->o.meta, &view) != 0 ||
+        meta_dir_count(view, "cache", SIZE_MAX, &count) != 0) {
+        meta_view_close(view);
+        return;
+    }
+    metric_set(METRIC_caches, (int64_t)count);
+    if (json_object_size(c->cache_summaries) > count) {
+        const char *id;
+        json_t *summary;
+        void *next;
+        json_object_foreach_safe(c->cache_summaries, next, id, summary)
+        {
+            json_t *cache = NULL;
+            if (meta_dir_get(view, "cache", id, &cache) == TSR_ENOENT) {
+                (void)json_object_del(c->cache_summaries, id);
+            }
+            json_decref(cache);
+        }
+    }
+    meta_view_close(view);
+}
+
+/* --- the list ------------------------------------------------------------------------------- */
+
+static void add_trouble(json_t *troubles, const char *code, const char *message)
+{
+    for (size_t i = 0; i < json_array_size(troubles); i++) {
+        if (strcmp(json_str_or(json_array_get(troubles, i), "code", ""), code) == 0) {
+            return;
+        }
+    }
+    (void)json_array_append_new(troubles, json_pack("{s:s,s:s}", "code", code, "message", message));
+}
+
+static json_t *troubles_of(struct cluster *c, const json_t *cache, bool removed)
+{
+    const json_t *summary = caches_summary(c, cache);
+    json_t *out = json_array();
+    if (removed) {
+        add_trouble(out, "cache_removed", "It was removed from the cluster, and gets no grants.");
+        return out;
+    }
+    (void)json_array_extend(out, json_arr(summary, "troubles"));
+    if (caches_presence(c, cache) == CACHE_DOWN) {
+        add_trouble(out, "cache_silent",
+                    "It does not report: it is off, or reaches no image host.");
+    }
+    if (json_int(summary, "cert_until_s", INT64_MAX) < loop_wall_us(c->o.loop) / 1000000) {
+        add_trouble(out, "cache_certificate_expired", "Its certificate has expired.");
+    }
+    return out;
+}
+
+static json_t *render(struct cluster *c, const json_t *cache, bool removed)
+{
+    static const char *const states[] = {
+        [CACHE_UP] = "up", [CACHE_DOWN] = "down", [CACHE_UNHEARD] = "unknown"};
+    const json_t *summary = removed ? NULL : caches_summary(c, cache);
+    char time[TIME_TEXT];
+    json_t *out = json_pack("{s:n,s:n,s:o}", "last_seen", "last_seen_s", "troubles",
+                            troubles_of(c, cache, removed));
+    json_set_int(out, "id", strtoll(json_str_or(cache, "id", ""), NULL, 10));
+    json_set_str(out, "name", json_str_or(cache, "name", ""));
+    json_set_str(out, "zone", json_str_or(cache, "zone", ""));
+    json_set_str(out, "address", json_str_or(cache, "address", ""));
+    json_set_str(out, "state", removed ? "removed" : states[caches_presence(c, cache)]);
+    json_set_str(out, "version", json_str_or(summary, "version", ""));
+    json_set_int(out, "bytes", json_int(summary, "bytes", 0));
+    json_set_int(out, "limit_bytes", json_int(summary, "limit_bytes", 0));
+    json_set_int(out, "images", json_int(summary, "images", 0));
+    time_format_seconds(json_int(cache, "joined_at", 0), time);
+    json_set_str(out, "joined_at", time);
+    if (summary != NULL) {
+        time_format_seconds(loop_wall_us(c->o.loop) - age_ms(c, summary) * 1000, time);
+        json_set_str(out, "last_seen", time);
+        json_set_int(out, "last_seen_s", age_ms(c, summary) / 1000);
+    }
+    return out;
+}
+
+static int compare_keys(const void *a, const void *b)
+{
+    return strcmp(*(const char *const *)a, *(const char *const *)b);
+}
+
+static json_t *values_by_key(json_t *object)
+{
+    const char **keys = tsr_need(calloc(json_object_size(object) + 1, sizeof(*keys))), *key;
+    json_t *out = json_array(), *value;
+    size_t count = 0;
+    json_object_foreach(object, key, value)
+    {
+        keys[count++] = key;
+    }
+    qsort(keys, count, sizeof(*keys), compare_keys);
+    for (size_t i = 0; i < count; i++) {
+        (void)json_array_append(out, json_object_get(object, keys[i]));
+    }
+    free(keys);
+    return out;
+}
+
+static bool holds_any(const json_t *summary, const json_t *images)
+{
+    for (size_t i = 0; i < json_array_size(images); i++) {
+        if (json_bool(json_obj(summary, "complete"),
+                      json_str_or(json_array_get(images, i), "id", ""), false)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Args: holding, the records of images of which a cache must have one. A cache hides a removed one
+ * of the same name. */
+void caches_op_list(struct cluster_op *op)
+{
+    struct cluster *c = op->c;
+    json_t *notes = caches_entries(c, "cache_removed"), *caches = caches_entries(c, "cache");
+    const json_t *holding = json_arr(op->args, "holding");
+    json_t *rows = json_object(), *entry;
+    size_t i;
+    json_array_foreach(notes, i, entry)
+    {
+        const json_t *was = json_obj(entry, "was");
+        if (holding == NULL) {
+            (void)json_object_set_new(rows, json_str_or(was, "name", ""), render(c, was, true));
+        }
+    }
+    json_array_foreach(caches, i, entry)
+    {
+        if (holding == NULL || holds_any(caches_summary(c, entry), holding)) {
+            (void)json_object_set_new(rows, json_str_or(entry, "name", ""),
+                                      render(c, entry, false));
+        }
+    }
+    if (notes == NULL || caches == NULL) {
+        op_fail(op, TSR_EUNAVAILABLE, "the records of the caches cannot be read");
+    } else {
+        op_done(op, 0, json_pack("{s:o}", "caches", values_by_key(rows)), NULL);
+    }
+    json_decref(rows);
+    json_decref(notes);
+    json_decref(caches);
+}
+
+/* One line for all of them. Among many hypervisors some are always off, so that is no warning. */
+void caches_warnings(struct cluster *c, json_t *list)
+{
+    char name[80] = "", text[COUNT_TEXT];
+    const char *id, *code = "";
+    json_t *summary;
+    int64_t count = 0;
+    json_object_foreach(c->cache_summaries, id, summary)
+    {
+        const json_t *trouble = json_array_get(json_arr(summary, "troubles"), 0);
+        json_t *cache = NULL;
+        if (trouble != NULL && caches_entry(c, "cache", id, &cache) == 0 &&
+            caches_presence(c, cache) == CACHE_UP && count++ == 0) {
+            (void)str_copy(name, sizeof(name), json_str_or(cache, "name", "?"));
+            code = json_str_or(trouble, "code", "?");
+        }
+        json_decref(cache);
+    }
+    if (count > 0) {
+        status_warn(list, "CACHE_TROUBLE", "%s reported trouble: %s has %.40s",
+                    str_count(text, count, "cache"), name, code);
+    }
+}
+
+json_t *caches_behind(struct cluster *c, const json_t *authority)
+{
+    json_t *caches = caches_entries(c, "cache"), *cache;
+    json_t *names = caches != NULL ? json_array() : NULL;
+    size_t i;
+    json_array_foreach(caches, i, cache)
+    {
+        if (caches_presence(c, cache) != CACHE_DOWN &&
+            json_int(caches_summary(c, cache), "followed", -1) <
+                json_int(authority, "version", 0)) {
+            (void)json_array_append(names, json_object_get(cache, "name"));
+        }
+    }
+    json_decref(caches);
+    return names;
+}

@@ -2426,6 +2426,7 @@ components:
               state: {type: string, enum: [done, running, failed]}
               bytes: {type: integer}
               reason: {type: string}
+              report_age_ms: {type: integer, description: The age of the cache's report from which the state follows.}
     AdminEndpoint:
       type: object
       required: [host, host_id, epoch, address, reason, granted_at]

@@ -249,8 +249,8 @@ static int reply_check(const struct http_parse *p, struct http_head *head)
     head->status = p->parser.status_code;
     bool sized = (p->parser.flags & F_CONTENT_LENGTH) != 0
                      ? p->parser.content_length <= INT64_MAX
-                     : head->status == 204 || head->status == 304;
-    return sized && head->status >= 200 && names_valid(head) &&
+                     : head->status == 100 || head->status == 204 || head->status == 304;
+    return sized && (head->status == 100 || head->status >= 200) && names_valid(head) &&
                    count_of(head, "transfer-encoding") == 0
                ? 0
                : 502;

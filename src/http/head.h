@@ -44,7 +44,7 @@ struct http_head {
 struct http_parse;
 
 struct http_parse *http_parse_new(void);
-/* For the head of one reply. It is bad unless it is final and states the length of its body. */
+/* For the head of one reply. It must be 100 Continue, or be final and state its body's length. */
 struct http_parse *http_parse_new_reply(void);
 void http_parse_free(struct http_parse *p);
 /* Nothing of a next message has been seen. */

@@ -31,7 +31,9 @@ struct pass {
     uint64_t wait_ms, body_wait_ms, deadline_ms;
     size_t server, server_count, tried; /* @tried: in this round */
     bool refused;                       /* a server has sent a 5xx status in this round */
-    bool sent, sent_all, keep_alive, waited;
+    bool sent, sent_all, keep_alive;
+    bool uninvited;        /* the body waits for the server's 100 Continue */
+    bool probing;          /* HEAD is sent in place of GET */
     struct http_head head; /* of the reply that the client gets */
     int64_t left;          /* bytes of its body that have not arrived */
     struct buf filling, writing;
@@ -138,7 +140,9 @@ static void on_failed(void *arg, int status)
     }
     p->tried = 0;
     p->refused = false;
-    p->waited = true;
+    /* A server would count a GET whose reply is dropped as a download. */
+    p->probing = p->proxy->o.recovered != NULL && http_method(p->req) == HTTP_METHOD_GET &&
+                 !http_has_body(p->req) && !http_replied(p->req);
     metric_add(METRIC_cache_wait_seconds_total, PAUSE_MS);
     timer_start(&p->timer, PAUSE_MS);
 }
@@ -244,11 +248,16 @@ static bool tries_elsewhere(const struct pass *p, int status)
            (status == 500 || status == 502 || status == 504 || (status == 503 && !last));
 }
 
-static bool is_taken_back(const struct pass *p)
+static void end_probing(struct pass *p)
 {
     const struct http_proxy_options *o = &p->proxy->o;
-    return p->waited && p->head.status < 300 && http_method(p->req) == HTTP_METHOD_GET &&
-           o->recovered != NULL && o->recovered(o->arg, p->req);
+    release_upstream(p);
+    p->probing = false;
+    if (p->head.status < 300 && o->recovered(o->arg, p->req)) {
+        pass_free(p);
+    } else {
+        timer_start(&p->timer, 0);
+    }
 }
 
 static void on_head(void *arg, struct http_head *head)
@@ -273,8 +282,8 @@ static void on_head(void *arg, struct http_head *head)
     http_head_free(&p->head);
     buf_clear(&p->filling);
     p->head = *head;
-    if (is_taken_back(p)) {
-        pass_free(p);
+    if (p->probing) {
+        end_probing(p);
         return;
     }
     bool empty =
@@ -291,12 +300,12 @@ static void on_request_body(struct http_req *req, int status, const char *data, 
     if (status == TSR_EEOF || p->upstream == NULL || http_replied(req)) {
         return;
     }
-    if (status != 0) {
-        http_reply(req, 400, NULL, NULL, 0);
-        pass_free(p);
+    struct buf *out = upstream_output(p->upstream);
+    if (status != 0) { /* the server gets a bad chunk too, and refuses it in its own words */
+        (void)buf_append_str(out, "?\r\n");
+        upstream_flush(p->upstream);
         return;
     }
-    struct buf *out = upstream_output(p->upstream);
     bool chunked = http_content_length(req) < 0;
     if (chunked) {
         (void)buf_printf(out, "%zx\r\n", size);
@@ -313,23 +322,39 @@ static void on_request_body(struct http_req *req, int status, const char *data, 
 static void on_sent(void *arg)
 {
     struct pass *p = arg;
-    http_body_resume(p->req);
+    if (!p->uninvited) {
+        http_body_resume(p->req);
+    }
 }
 
-/* Host stays as it is, so that links in the reply lead back to the proxy. */
+static void on_invited(void *arg)
+{
+    struct pass *p = arg;
+    if (p->uninvited) {
+        p->uninvited = false;
+        http_body_stream(p->req, on_request_body);
+    }
+}
+
+/* Host names the proxy, so that links in the reply lead back to it. The version stays, because it
+ * decides what a request without a length means. */
 static void write_head(const struct pass *p, struct buf *out)
 {
     const struct http_req *req = p->req;
     const char *query = http_query(req), *name, *value;
-    (void)buf_printf(out, "%s %s%s%s HTTP/1.1\r\n", http_method_text(req), http_path(req),
-                     query[0] != '\0' ? "?" : "", query);
+    char origin[HTTP_PROXY_ADDRESS];
+    http_origin(req, origin, sizeof(origin));
+    (void)buf_printf(out, "%s %s%s%s HTTP/1.%d\r\nHost: %s\r\n",
+                     p->probing ? "HEAD" : http_method_text(req), http_path(req),
+                     query[0] != '\0' ? "?" : "", query, http_is_1_0(req) ? 0 : 1,
+                     origin + strcspn(origin, "/") + 2);
     for (size_t n = 0; http_header_at(req, n, &name, &value); n++) {
-        if (!is_own_header(name)) {
+        if (!is_own_header(name) && !str_ieq(name, "Host")) {
             (void)buf_printf(out, "%s: %s\r\n", name, value);
         }
     }
-    if (http_header(req, "Host") == NULL) {
-        (void)buf_printf(out, "Host: %s\r\n", conn_local_address(http_conn(req)));
+    if (p->uninvited) {
+        (void)buf_append_str(out, "Expect: 100-continue\r\n");
     }
     if (http_content_length(req) < 0) {
         (void)buf_append_str(out, "Transfer-Encoding: chunked\r\n");
@@ -345,11 +370,14 @@ static void write_head(const struct pass *p, struct buf *out)
 
 static void send_request(struct pass *p)
 {
+    const char *expect = http_header(p->req, "Expect");
+    p->uninvited = expect != NULL && str_ieq(expect, "100-continue") && !http_is_1_0(p->req) &&
+                   http_has_body(p->req);
     write_head(p, upstream_output(p->upstream));
     upstream_flush(p->upstream);
     p->sent = true;
     p->sent_all = !http_has_body(p->req);
-    if (!p->sent_all) {
+    if (!p->sent_all && !p->uninvited) {
         http_body_stream(p->req, on_request_body);
     }
 }
@@ -368,6 +396,7 @@ static void attempt(struct timer *timer)
 {
     static const struct upstream_events events = {.connected = on_connected,
                                                   .sent = on_sent,
+                                                  .invited = on_invited,
                                                   .head = on_head,
                                                   .data = on_data,
                                                   .silent = on_silent,

@@ -93,24 +93,39 @@ static void on_timer(struct timer *timer)
 
 /* --- reading -------------------------------------------------------------------------------- */
 
-static void read_head(struct upstream *u, const char *data, size_t size)
+/* Returns how many bytes it has used. */
+static size_t read_head(struct upstream *u, const char *data, size_t size)
 {
     struct http_head head;
     const char *body = NULL;
     size_t used = 0, body_size = 0;
     enum http_event event = http_parse_step(u->parse, data, size, &used, &body, &body_size);
     if (event == HTTP_EV_MORE) {
-        return;
+        return size;
     }
     if (event != HTTP_EV_HEAD) {
         u->events->failed(u->arg, TSR_EPROTO);
-        return;
+        return size;
     }
-    used++; /* the parser leaves the last byte of a head */
     http_parse_take_head(u->parse, &head);
     http_parse_free(u->parse);
-    u->parse = NULL;
-    u->events->head(u->arg, &head);
+    if (head.status == 100) {
+        http_head_free(&head);
+        u->parse = tsr_need(http_parse_new_reply());
+        u->events->invited(u->arg);
+    } else {
+        u->parse = NULL;
+        u->events->head(u->arg, &head);
+    }
+    return used + 1; /* the parser leaves the last byte of a head */
+}
+
+static void read_reply(struct upstream *u, const char *data, size_t size)
+{
+    size_t used = 0;
+    while (u->events != NULL && u->parse != NULL && used < size) {
+        used += read_head(u, data + used, size - used);
+    }
     if (u->events != NULL && used < size) {
         u->events->data(u->arg, data + used, size - used);
     }
@@ -125,10 +140,8 @@ static void on_read(struct conn *conn, void *arg, int status, const void *data, 
         upstream_close(u);
     } else if (status != 0) {
         u->events->failed(u->arg, status);
-    } else if (u->parse != NULL) {
-        read_head(u, data, size);
     } else {
-        u->events->data(u->arg, data, size);
+        read_reply(u, data, size);
     }
 }
 

@@ -13,6 +13,7 @@ struct upstream;
 struct upstream_events {
     void (*connected)(void *arg, const struct conn *conn);
     void (*sent)(void *arg);                         /* there is room in the output again */
+    void (*invited)(void *arg);                      /* 100 Continue */
     void (*head)(void *arg, struct http_head *head); /* the callback owns the head's memory */
     void (*data)(void *arg, const char *data, size_t size); /* whatever follows the head */
     /* The server has sent nothing and completed no handshake for so long. This repeats. */

@@ -22,7 +22,8 @@ static uint64_t run(const char *data, size_t size, size_t step)
         struct http_head head;
         http_parse_take_head(p, &head);
         fuzz_check(at < size && data[at] == '\n');
-        fuzz_check(head.status >= 200 && head.status <= 999 && head.content_length >= 0);
+        fuzz_check(head.status == 100 || (head.status >= 200 && head.status <= 999));
+        fuzz_check(head.content_length >= 0);
         hash = HASH_START;
         hash_number(&hash, at);
         for (size_t i = 0; i < head.field_count; i++) {

@@ -86,6 +86,7 @@ struct cache_holding {
     int64_t bytes, bytes_here;       /* without chunks of zeros */
     bool complete;
     bool warm;           /* it is ordered; that is done when it is complete */
+    const char *rights;  /* under which the tokens that it remembers were granted, or NULL */
     const char *failure; /* why the last attempt to warm it failed, or NULL */
 };
 /* Calls @cb for each image that is here, even in part, or is ordered. */
@@ -95,6 +96,8 @@ void cache_each_image(struct cache *c, void (*cb)(void *arg, const struct cache_
 void cache_drop(struct cache *c, const char *image);
 /* The image is no longer both public and active. */
 void cache_restrict(struct cache *c, const char *image);
+/* Those who were granted the image may have lost that right. */
+void cache_revoke(struct cache *c, const char *image);
 /* Replaces the list of images that are fetched without a download, and are evicted last. */
 void cache_warm(struct cache *c, const char *const *images, size_t count);
 

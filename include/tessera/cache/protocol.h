@@ -21,11 +21,13 @@
  *
  * CACHE_REPORT {version, zone, peer_address, bytes, limit_bytes, every_ms, cert: the one in use,
  *               authority: the version that is stored, troubles: [{code, message}],
- *               images: [{id, manifest: hex, state: "done" | "running" | "failed", bytes, error?}]}
- *   -> CLUSTER + {gone: [image id], closed: [image id], warm: [{id, manifest, size}],
- *                 removed: [cache id], renew: bool}
+ *               images: [{id, manifest: hex, state: "done" | "running" | "failed", bytes, error?,
+ *                         rights?: from its last GRANT, while it remembers tokens}]}
+ *   -> CLUSTER + {gone: [image id], closed: [image id], revoked: [image id],
+ *                 warm: [{id, manifest, size}], removed: [cache id], renew: bool}
  *   Any one host takes it. The data of `gone` is to be dropped. `closed` are not both public and
- *   active. `warm` is all that should be kept, and is absent if the host has no quorum. `renew`
+ *   active. `revoked` are not active, or have other `rights`, so their tokens are to be forgotten.
+ *   `warm` is all that should be kept, and is absent if the host has no quorum. `renew`
  *   asks for RENEW, because the certificate ends soon or the authority has changed.
  *
  * RENEW {csr} -> CLUSTER + {cert}. It also works with a certificate that has ended.
@@ -34,8 +36,9 @@
  *     | {image, warm: true}                          for an image in `warm`
  *     | {grant: hex}                                 extends a grant that has not ended
  *   each with have?: the hex id of a manifest that need not be sent
- *   -> {grant: hex, now_us, size, checksum, etag, public, stale, holders: [host id]}; body:
- * manifest TSR_ECONFLICT: the image has no data. Other codes are those of a download.
+ *   -> {grant: hex, now_us, size, checksum, etag, public, stale, holders: [host id], rights};
+ *      body: the manifest
+ *   TSR_ECONFLICT: the image has no data. Other codes are those of a download.
  *
  * CACHE_CHUNK grant, number u32 -> body: the chunk
  *   TSR_EFORBIDDEN, TSR_EUNAUTHORIZED: as cache_grant_check. TSR_ENOENT: it is not here. TSR_EBUSY:

@@ -150,6 +150,53 @@ static int read_grant(const struct peer_request *req, struct cache_grant *out, u
     return 0;
 }
 
+struct sources_call {
+    struct cache_service *service;
+    struct peer_request *req;
+    struct chunk_id manifest;
+    json_t *cache;
+    struct cluster_call cluster;
+};
+
+static void name_sources(const struct sources_call *call, const json_t *holders)
+{
+    const struct tracker_caller caller = {.manifest = call->manifest,
+                                          .address = json_str_or(call->cache, "address", ""),
+                                          .zone = json_str_or(call->cache, "zone", ""),
+                                          .holders = holders};
+    metric_add(METRIC_sources_total, 1);
+    tracker_serve(call->service->tracker, &caller, call->req);
+}
+
+static void holders_listed(struct cluster_call *cluster, int status, json_t *result,
+                           const struct err *err)
+{
+    struct sources_call *call = cluster->arg;
+    (void)err;
+    name_sources(call, status == 0 ? json_arr(result, "caches") : NULL);
+    json_decref(call->cache);
+    free(call);
+}
+
+/* A cache that has the whole image makes no such calls, so a host that has restarted, or that
+ * stands in as the tracker, knows it only from its reports. */
+static void serve_sources(struct sources_call now, const struct api *api, const char *image)
+{
+    if (!tracker_asks_for_holders(now.service->tracker, &now.manifest, now.req)) {
+        name_sources(&now, NULL);
+        return;
+    }
+    struct sources_call *call = tsr_need(malloc(sizeof(*call)));
+    *call = now;
+    json_incref(call->cache);
+    call->cluster = (struct cluster_call){.loop = call->req->loop,
+                                          .method = "cache.list",
+                                          .args = json_pack("{s:[{s:s}]}", "holding", "id", image),
+                                          .cb = holders_listed,
+                                          .arg = call};
+    cluster_call(api->o.cluster, &call->cluster);
+}
+
 static void serve_granted(void *arg, struct peer_request *req)
 {
     struct cache_service *s = arg;
@@ -169,11 +216,10 @@ static void serve_granted(void *arg, struct peer_request *req)
     } else if (req->type == PEER_CACHE_CHUNK) {
         chunk_sender_send(s->sender, req, &terms.manifest, number, api->o.cache_serve_rate);
     } else {
-        struct tracker_caller caller = {.manifest = terms.manifest,
-                                        .address = json_str_or(cache, "address", ""),
-                                        .zone = json_str_or(cache, "zone", "")};
-        metric_add(METRIC_sources_total, 1);
-        tracker_serve(s->tracker, &caller, req);
+        serve_sources(
+            (struct sources_call){
+                .service = s, .req = req, .manifest = terms.manifest, .cache = cache},
+            api, terms.image);
     }
     json_decref(cache);
 }

@@ -76,6 +76,19 @@ static bool open_to_all(const struct granting *g)
     return open;
 }
 
+static int add_rights(const struct granting *g)
+{
+    struct meta_view *view = NULL;
+    char rights[CACHES_RIGHTS_TEXT];
+    int rv = meta_view_open(g->o->meta, &view);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = caches_rights(view, g->record, rights);
+    meta_view_close(view);
+    return rv == 0 ? json_set_str(g->call->answer, "rights", rights) : rv;
+}
+
 static int sign(struct granting *g, const struct image_download_info *info)
 {
     struct cache_grant grant;
@@ -102,7 +115,7 @@ static int sign(struct granting *g, const struct image_download_info *info)
         json_set_bool(g->call->answer, "incomplete", true);
     }
     cache_grant_put(g->call->answer, &grant);
-    return 0;
+    return add_rights(g);
 }
 
 static void manifest_fetched(void *arg, int status, struct manifest *manifest, bool here)

@@ -104,6 +104,17 @@ static bool give_up(void *arg, size_t *again_out)
     return http_write_shorten(d->req, again_out) == 0;
 }
 
+static bool repeats_a_header(const struct http_req *req)
+{
+    const char *name, *value;
+    for (size_t n = 0; http_header_at(req, n, &name, &value); n++) {
+        if (http_header(req, name) != value) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Rare forms of the request are left to the image hosts. */
 static bool is_download(const struct http_req *req, char image_out[UUID_TEXT + 1])
 {
@@ -116,7 +127,8 @@ static bool is_download(const struct http_req *req, char image_out[UUID_TEXT + 1
     (void)str_copy(image_out, UUID_TEXT + 1, path);
     return uuid_valid(image_out) && strcmp(path + UUID_TEXT, "/file") == 0 &&
            http_query(req)[0] == '\0' && !http_has_body(req) &&
-           http_header(req, "If-None-Match") == NULL && http_header(req, "Content-Range") == NULL;
+           http_header(req, "If-None-Match") == NULL && http_header(req, "Content-Range") == NULL &&
+           http_header(req, "Origin") == NULL && !repeats_a_header(req);
 }
 
 static bool take(struct cache *c, struct http_req *req, bool offline)

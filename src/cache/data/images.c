@@ -31,10 +31,15 @@ struct image *images_add(struct cache *c, const char *id)
     return image;
 }
 
+static void forget_tokens(struct image *image)
+{
+    memset(image->tokens, 0, sizeof image->tokens);
+}
+
 static void revoke_all(struct cache *c, struct image *image)
 {
     image->is_public = false;
-    memset(image->tokens, 0, sizeof image->tokens);
+    forget_tokens(image);
     c->catalog_changed = true;
 }
 
@@ -96,6 +101,11 @@ struct image *images_granted(struct cache *c, const char *id, const char *token,
     (void)str_copy(image->checksum, sizeof image->checksum,
                    json_str_or(answer->head, "checksum", ""));
     (void)str_copy(image->etag, sizeof image->etag, json_str_or(answer->head, "etag", ""));
+    const char *rights = json_str(answer->head, "rights");
+    if (rights != NULL && strcmp(rights, image->rights) != 0) {
+        forget_tokens(image);
+        (void)str_copy(image->rights, sizeof image->rights, rights);
+    }
     image->is_public = json_bool(answer->head, "public", false);
     image->granted_ms = (int64_t)cache_now(c);
     if (token != NULL) {
@@ -145,6 +155,24 @@ void cache_restrict(struct cache *c, const char *id)
     }
 }
 
+void cache_revoke(struct cache *c, const char *id)
+{
+    struct image *image = images_find(c, id);
+    if (image != NULL) {
+        forget_tokens(image);
+    }
+}
+
+static bool has_tokens(const struct cache *c, const struct image *image)
+{
+    for (size_t i = 0; i < IMAGE_TOKENS; i++) {
+        if (cache_now(c) < image->tokens[i].until_ms) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void cache_drop(struct cache *c, const char *id)
 {
     struct image *image = images_find(c, id);
@@ -173,6 +201,7 @@ void cache_each_image(struct cache *c, void (*cb)(void *arg, const struct cache_
             h.complete = image->copy->manifest_stored && h.bytes_here == h.bytes &&
                          cache_disk_state(c) != CHUNK_DISK_GONE;
         }
+        h.rights = image->rights[0] != '\0' && has_tokens(c, image) ? image->rights : NULL;
         h.failure = h.warm && !h.complete && image->failure[0] != '\0' ? image->failure : NULL;
         cb(arg, &h);
     }

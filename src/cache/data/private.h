@@ -81,7 +81,7 @@ struct image {
     struct list node;
     char id[UUID_TEXT + 1];
     struct copy *copy; /* only an image that is ordered may have none */
-    char checksum[40], etag[132];
+    char checksum[40], etag[132], rights[40];
     bool is_public;
     int64_t granted_ms; /* on the loop's clock, so it may be negative after a restart */
     struct image_token {

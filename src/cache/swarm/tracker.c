@@ -32,6 +32,7 @@ enum {
     ACTIVE_MS = 3000,   /* a member that is silent for longer loses its seats */
     LONG_SEAT_MS = 250, /* after a shorter seed, waiting for another caller costs too much */
     SWEEP_MS = 250,
+    HOLDERS_MS = 10 * 1000,
     STRIKES = 3,
     SHUN_MS = 60 * 1000,
     SHUN_MAX_MS = 3600 * 1000,
@@ -66,7 +67,7 @@ struct crowd_key {
 struct crowd {
     struct crowd_key key;
     struct list node;
-    uint64_t asked_ms, swept_ms;
+    uint64_t asked_ms, swept_ms, holders_due_ms;
     struct map members; /* by id */
     struct group *groups[GROUPS_MAX];
     unsigned group_count;
@@ -224,14 +225,38 @@ static void take_verdict(struct visit *v, const struct sources_verdict *verdict)
     member_judge(m, v->now_ms);
 }
 
+static void member_place(struct member *m, const char *address, const char *zone)
+{
+    address = strlen(address) < sizeof m->address ? address : "";
+    memcpy(m->address, address, strlen(address) + 1);
+    m->zone = crc32c(0, zone, strlen(zone));
+}
+
+/* A cache that is fetching has told us something newer than its report. */
+static void take_holder(struct visit *v, const json_t *holder)
+{
+    uint64_t id = (uint64_t)json_int(holder, "id", 0);
+    if (id == v->caller->id || strcmp(json_str_or(holder, "state", ""), "up") != 0) {
+        return;
+    }
+    struct member *m = map_get(&v->crowd->members, &id, sizeof id);
+    m = m != NULL ? m : member_add(v, id);
+    if (m == NULL || v->now_ms < m->active_until_ms) {
+        return;
+    }
+    member_place(m, json_str_or(holder, "address", ""), json_str_or(holder, "zone", ""));
+    member_judge(m, v->now_ms);
+    for (uint32_t n = 0; n < v->query.chunks; n++) {
+        m->group->holders[n] |= m->bit;
+    }
+}
+
 /* Records what the caller says about itself and others. */
 static void take_news(struct visit *v, const struct tracker_caller *caller)
 {
     const struct sources_query *q = &v->query;
     struct member *m = v->caller;
-    const char *address = strlen(caller->address) < sizeof m->address ? caller->address : "";
-    memcpy(m->address, address, strlen(address) + 1);
-    m->zone = crc32c(0, caller->zone, strlen(caller->zone));
+    member_place(m, caller->address, caller->zone);
     m->active_until_ms = q->want_count + q->seeding_count > 0 ? v->now_ms + ACTIVE_MS : 0;
     if (q->fresh) {
         acquit(m);
@@ -432,12 +457,32 @@ static int answer(struct visit *v, uint64_t id, const struct tracker_caller *cal
         }
         return TSR_EBUSY;
     }
+    for (size_t i = 0; i < json_array_size(caller->holders); i++) {
+        take_holder(v, json_array_get(caller->holders, i));
+    }
     take_news(v, caller);
     survey(v);
     name_caches(v);
     review_seats(v);
     give_seats(v);
     return sources_answer_encode(&v->answer, out);
+}
+
+bool tracker_asks_for_holders(struct tracker *tracker, const struct chunk_id *manifest,
+                              const struct peer_request *req)
+{
+    struct visit v = {.tracker = tracker, .now_ms = loop_now_ms(req->loop)};
+    if (sources_query_decode(req->body, &v.query) != 0 || v.query.want_count == 0) {
+        return false;
+    }
+    pthread_mutex_lock(&tracker->lock);
+    struct crowd *crowd = crowd_get(&v, manifest);
+    bool due = crowd != NULL && v.now_ms >= crowd->holders_due_ms;
+    if (due) {
+        crowd->holders_due_ms = v.now_ms + HOLDERS_MS;
+    }
+    pthread_mutex_unlock(&tracker->lock);
+    return due;
 }
 
 void tracker_serve(struct tracker *tracker, const struct tracker_caller *caller,

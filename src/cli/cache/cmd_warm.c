@@ -59,6 +59,26 @@ static void warn_of_private_images(const json_t *order)
     }
 }
 
+/* A cache may have died since it last reported, so "done" counts only in a report of the last
+ * @waited_ms. Hosts before version 0.4.0 do not tell a report's age. */
+static void doubt_old_reports(json_t *order, uint64_t waited_ms)
+{
+    json_t *caches = json_arr(order, "caches"), *cache;
+    size_t i;
+    if (json_array_size(json_arr(order, "images")) == 0) {
+        return;
+    }
+    json_array_foreach(caches, i, cache)
+    {
+        if (strcmp(json_str_or(cache, "state", ""), "done") == 0 &&
+            json_int(cache, "report_age_ms", -1) >= (int64_t)waited_ms) {
+            (void)json_set_str(cache, "state", "running");
+            (void)json_set_int(order, "done", json_int(order, "done", 0) - 1);
+            (void)json_set_int(order, "running", json_int(order, "running", 0) + 1);
+        }
+    }
+}
+
 /* Replaces *order with newer states until no cache is running. */
 static int await_caches(struct cli *cli, json_t **order)
 {
@@ -66,7 +86,8 @@ static int await_caches(struct cli *cli, json_t **order)
     (void)snprintf(path, sizeof(path), "/v1/cache-orders/%.80s", json_str_or(*order, "id", ""));
     interrupt_say("The caches continue. Run the same command to wait again.");
     int64_t shown = 0;
-    uint64_t took_ms = 0;
+    uint64_t took_ms = 0, first = progress_now();
+    doubt_old_reports(*order, 0);
     for (int64_t running; (running = json_int(*order, "running", 0)) > 0; shown = running) {
         if (running != shown && !cli->json && !cli->quiet) {
             cache_print_order(*order, false);
@@ -81,6 +102,7 @@ static int await_caches(struct cli *cli, json_t **order)
         took_ms = progress_now() - began;
         json_decref(*order);
         *order = newer;
+        doubt_old_reports(*order, began - first);
     }
     return CLI_OK;
 }

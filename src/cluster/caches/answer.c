@@ -5,6 +5,8 @@
 #include <string.h>
 
 #include "cluster/caches/caches.h"
+#include "tessera/base/digest.h"
+#include "tessera/base/need.h"
 #include "tessera/base/str.h"
 #include "tessera/cache/protocol.h"
 #include "tessera/sys/cert.h"
@@ -77,11 +79,43 @@ static bool has(const json_t *object, const char *key, const char *value)
     return strcmp(json_str_or(object, key, ""), value) == 0;
 }
 
+int caches_rights(struct meta_view *view, const json_t *record, char out[CACHES_RIGHTS_TEXT])
+{
+    json_t *members = NULL;
+    int rv = meta_member_list(view, json_str_or(record, "id", ""), &members);
+    if (rv != 0) {
+        return rv;
+    }
+    json_t *facts =
+        json_pack("[s,s]", json_str_or(record, "visibility", ""), json_str_or(record, "owner", ""));
+    for (size_t i = 0; i < json_array_size(members); i++) {
+        (void)json_array_append(facts, json_object_get(json_array_get(members, i), "member_id"));
+    }
+    uint8_t digest[DIGEST_MAX];
+    size_t size = 0;
+    char *text = tsr_need(json_text(facts, &size));
+    digest_of(DIGEST_SHA256, text, size, digest);
+    hex_encode(digest, CACHES_RIGHTS_TEXT / 2, out);
+    free(text);
+    json_decref(facts);
+    json_decref(members);
+    return 0;
+}
+
+/* Whether those who were granted @image (NULL: there is none) would still get it. */
+static bool grants_hold(struct meta_view *view, const json_t *image, const json_t *held)
+{
+    char rights[CACHES_RIGHTS_TEXT];
+    return has(image, "status", "active") &&
+           (json_str(held, "rights") == NULL ||
+            (caches_rights(view, image, rights) == 0 && has(held, "rights", rights)));
+}
+
 /* Notes in @complete if the cache has all of it. */
 static int judge_image(struct meta_view *view, bool current, const json_t *held, json_t *answer,
                        json_t *complete)
 {
-    static const char *const keys[] = {"manifest", "status", "visibility", NULL};
+    static const char *const keys[] = {"id", "manifest", "owner", "status", "visibility", NULL};
     const char *id = json_str_or(held, "id", "");
     struct meta_text text;
     if (!uuid_valid(id)) {
@@ -100,7 +134,10 @@ static int judge_image(struct meta_view *view, bool current, const json_t *held,
     } else if (!has(image, "status", "active") || !has(image, "visibility", "public")) {
         (void)json_array_append_new(json_arr(answer, "closed"), json_string(id));
     }
-    if (image != NULL && has(held, "state", "done")) {
+    if (!grants_hold(view, image, held)) {
+        (void)json_array_append_new(json_arr(answer, "revoked"), json_string(id));
+    }
+    if (image != NULL && !replaced && has(held, "state", "done")) {
         json_set_bool(complete, id, true);
     }
     json_decref(image);
@@ -158,8 +195,8 @@ int caches_answer(struct meta_view *view, bool current, int64_t now_us, const js
     const json_t *images = json_arr(report, "images");
     json_t *warm = NULL;
     int rv = caches_warm(view, cache, &warm);
-    json_t *answer = json_pack("{s:[],s:[],s:[],s:o*}", "gone", "closed", "removed", "warm",
-                               current ? warm_list(warm) : NULL);
+    json_t *answer = json_pack("{s:[],s:[],s:[],s:[],s:o*}", "gone", "closed", "revoked", "removed",
+                               "warm", current ? warm_list(warm) : NULL);
     json_t *summary = summarize(cache, report, warm);
     for (size_t i = 0; rv == 0 && i < json_array_size(images) && i < CACHE_REPORT_IMAGES_MAX; i++) {
         rv = judge_image(view, current, json_array_get(images, i), answer,

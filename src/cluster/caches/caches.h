@@ -37,6 +37,7 @@ enum cache_presence { CACHE_UP, CACHE_DOWN, CACHE_UNHEARD };
 enum cache_presence caches_presence(struct cluster *c, const json_t *cache);
 /* The summary of its last report, or NULL. Borrowed. */
 const json_t *caches_summary(struct cluster *c, const json_t *cache);
+int64_t caches_age_ms(struct cluster *c, const json_t *summary);
 void caches_op_report(struct cluster_op *op);
 void caches_op_summary(struct cluster_op *op);
 void caches_op_list(struct cluster_op *op);

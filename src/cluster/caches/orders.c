@@ -124,6 +124,14 @@ static struct progress progress_of(struct cluster *c, const json_t *cache, json_
     return p;
 }
 
+static json_t *row_of(struct cluster *c, const json_t *cache, const struct progress *p)
+{
+    const json_t *summary = caches_summary(c, cache);
+    return json_pack("{s:s,s:s,s:I,s:s*,s:o*}", "name", json_str_or(cache, "name", ""), "state",
+                     p->state, "bytes", p->bytes, "reason", p->reason, "report_age_ms",
+                     summary != NULL ? json_integer(caches_age_ms(c, summary)) : NULL);
+}
+
 /* Turns the record into what the API shows. @rows gets one for each of its caches, unless NULL. */
 static int render(struct cluster *c, struct meta_view *view, const json_t *caches, json_t *order,
                   json_t *rows)
@@ -151,9 +159,7 @@ static int render(struct cluster *c, struct meta_view *view, const json_t *cache
                                   : progress_of(c, cache, images);
         json_set_int(order, p.state, json_int(order, p.state, 0) + 1);
         if (rows != NULL) {
-            (void)json_array_append_new(
-                rows, json_pack("{s:s,s:s,s:I,s:s*}", "name", json_str_or(cache, "name", ""),
-                                "state", p.state, "bytes", p.bytes, "reason", p.reason));
+            (void)json_array_append_new(rows, row_of(c, cache, &p));
         }
     }
     json_decref(images);

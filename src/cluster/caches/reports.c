@@ -23,7 +23,7 @@ const json_t *caches_summary(struct cluster *c, const json_t *cache)
     return json_obj(c->cache_summaries, json_str_or(cache, "id", ""));
 }
 
-static int64_t age_ms(struct cluster *c, const json_t *summary)
+int64_t caches_age_ms(struct cluster *c, const json_t *summary)
 {
     return (int64_t)cluster_now(c) - json_int(summary, "seen_ms", 0);
 }
@@ -33,7 +33,7 @@ enum cache_presence caches_presence(struct cluster *c, const json_t *cache)
     const json_t *summary = caches_summary(c, cache);
     if (summary != NULL) {
         int64_t allowed_ms = MISSED_MAX * json_int(summary, "every_ms", 0) + LATE_MS;
-        return age_ms(c, summary) <= allowed_ms ? CACHE_UP : CACHE_DOWN;
+        return caches_age_ms(c, summary) <= allowed_ms ? CACHE_UP : CACHE_DOWN;
     }
     int64_t joined_ms = (loop_wall_us(c->o.loop) - json_int(cache, "joined_at", 0)) / 1000;
     bool early = joined_ms < FIRST_REPORT_MS || cluster_now(c) - c->started_ms < FIRST_REPORT_MS;
@@ -175,9 +175,9 @@ static json_t *render(struct cluster *c, const json_t *cache, bool removed)
     time_format_seconds(json_int(cache, "joined_at", 0), time);
     json_set_str(out, "joined_at", time);
     if (summary != NULL) {
-        time_format_seconds(loop_wall_us(c->o.loop) - age_ms(c, summary) * 1000, time);
+        time_format_seconds(loop_wall_us(c->o.loop) - caches_age_ms(c, summary) * 1000, time);
         json_set_str(out, "last_seen", time);
-        json_set_int(out, "last_seen_s", age_ms(c, summary) / 1000);
+        json_set_int(out, "last_seen_s", caches_age_ms(c, summary) / 1000);
     }
     return out;
 }

@@ -46,7 +46,12 @@ static void on_replied(void *role, const struct http_req *req, int status, const
                        size_t size)
 {
     struct cache_role *r = role;
+    enum http_method method = http_method(req);
     records_note(&r->records, req, status, body, size);
+    if (status < 300 && method != HTTP_METHOD_GET && method != HTTP_METHOD_HEAD &&
+        str_starts(http_path(req), "/v2/images/")) {
+        role_report_soon(r); /* the change may have ended somebody's right to a cached image */
+    }
 }
 
 /* A boot makes several requests. Only the first one of an outage waits for its stale reply. */

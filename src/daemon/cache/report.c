@@ -105,6 +105,7 @@ static void follow_orders(struct cache *cache, const json_t *reply)
     const json_t *warm = json_arr(reply, "warm");
     each_id(cache, json_arr(reply, "gone"), cache_drop);
     each_id(cache, json_arr(reply, "closed"), cache_restrict);
+    each_id(cache, json_arr(reply, "revoked"), cache_revoke);
     if (warm != NULL) {
         size_t count = json_array_size(warm);
         const char **ids = tsr_need(calloc(count + 1, sizeof(*ids)));
@@ -176,10 +177,10 @@ static void add_image(void *images, const struct cache_holding *image)
         hex_encode(image->manifest, sizeof(*image->manifest), manifest);
     }
     if (json_array_size(images) < CACHE_REPORT_IMAGES_MAX) {
-        (void)json_array_append_new(images, json_pack("{s:s,s:s,s:s,s:I,s:s*}", "id", image->image,
-                                                      "manifest", manifest, "state", state, "bytes",
-                                                      (json_int_t)image->bytes_here, "error",
-                                                      image->failure));
+        (void)json_array_append_new(
+            images, json_pack("{s:s,s:s,s:s,s:I,s:s*,s:s*}", "id", image->image, "manifest",
+                              manifest, "state", state, "bytes", (json_int_t)image->bytes_here,
+                              "error", image->failure, "rights", image->rights));
     }
 }
 

@@ -317,6 +317,14 @@ static int restore(struct restore *r, json_t **result_out, struct err *err)
             r->notes, json_string("This backup may be stale: the host that wrote it had no quorum, "
                                   "so it can lack changes from before that time."));
     }
+    if (!r->drill && json_str(r->backup.header, "cluster_key") == NULL) {
+        (void)json_array_append_new(
+            r->notes,
+            json_string("The backup has no secrets, so all caches on hypervisors are cut off, and "
+                        "Nova gets no images through them. If you have any, run `tessera cluster "
+                        "token create --role cache --uses 500` here, and `tessera cluster join "
+                        "TOKEN` on each hypervisor."));
+    }
     form_password(d->control, password);
     if ((rv = form_remove_leftovers(d)) == 0 &&
         (rv = form_certificates(d, &r->files, &r->ca_key, err)) == 0 &&

@@ -178,10 +178,36 @@ static void damaged_queries_are_refused_or_get_a_valid_answer(void **state)
     buf_free(&body);
 }
 
+static void reported_holders_are_named_if_they_are_up(void **state)
+{
+    (void)state;
+    const struct sources_query query = {.chunks = 100, .hosts = 3, .want_count = 1};
+    struct buf body = {0};
+    check_ok(sources_query_encode(&query, &body));
+    struct peer_request req = {
+        .from_host = 1, .body = {body.data, body.size}, .loop = loop, .reply = replied};
+    json_t *holders = json_array();
+    for (int id = 1; id <= 3; id++) {
+        json_array_append_new(holders, json_pack("{si ss ss ss}", "id", id, "address", "a:1",
+                                                 "zone", "a", "state", id == 3 ? "down" : "up"));
+    }
+    const struct tracker_caller caller = {.address = "a:1", .zone = "a", .holders = holders};
+    check(tracker_asks_for_holders(tracker, &caller.manifest, &req));
+    check(!tracker_asks_for_holders(tracker, &caller.manifest, &req));
+    tracker_serve(tracker, &caller, &req);
+    check(status == 0 && answer.tell_again && answer.peer_count == 1 && answer.peers[0].id == 2);
+    check_int(names_for(4), 1);
+    sim_run_for(sim, 11000);
+    check(tracker_asks_for_holders(tracker, &caller.manifest, &req));
+    json_decref(holders);
+    buf_free(&body);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 TEST_MAIN(TEST(the_hosts_give_three_copies_unless_all_names_fail),
           TEST(a_seat_lasts_while_its_cache_mentions_it),
           TEST(three_strikes_hide_a_cache_for_a_while), TEST(the_own_zone_comes_first),
           TEST(a_fresh_start_replaces_what_was_told),
+          TEST(reported_holders_are_named_if_they_are_up),
           TEST(memory_is_bounded_and_idle_images_make_room),
           TEST(damaged_queries_are_refused_or_get_a_valid_answer))

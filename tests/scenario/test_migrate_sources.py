@@ -136,14 +136,14 @@ class Cloud:
 def recipe(cloud):
     """The commands at the top of the page, while Glance gets an image right before the switch."""
     images = [cloud.add()]
-    for step in manual.steps(line for line in manual.sections("migration.md")["Moving in from Glance"] if line.startswith("    ")):
+    for step in manual.steps(line for line in manual.sections("migration.md")["Migrating from Glance"] if line.startswith("    ")):
         if "register" in step.command:
             images.append(cloud.add())
         cloud.type(step.words())
     cloud.results.equal("the recipe brings the late image, too", [cloud.state(image) for image in images], ["active", "active"])
     late = cloud.add()
     cloud.expect("--check still compares with Glance", cloud.migrate("--check"), 1, late)
-    cloud.type(manual.section("migration.md", "The way back")[0].words())
+    cloud.type(manual.section("migration.md", "Rolling back")[0].words())
     cloud.results.equal("the way back leads to Glance", {e["url"] for e in cloud.endpoints()}, {cloud.glance.url})
 
 

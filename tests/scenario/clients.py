@@ -250,7 +250,7 @@ class Shell:
         service answers: then the result is None, and a line says so."""
         reply = self.call(*words, **options)
         if own_fault and reply["code"] != 0 and own_fault in reply["err"] + reply["out"]:
-            self.results.check(f"skipped: this version of {words[0]} cannot do it: {' '.join(words[1:6])}", True)
+            self.results.skip(f"this version of {words[0]} cannot do it: {' '.join(words[1:6])}")
             return None
         self.results.check(f"{self.title} {' '.join(words[1:6])}", reply["code"] == 0,
                            "" if reply["code"] == 0 else f"exit {reply['code']}: {(reply['err'] or reply['out'])[-600:]}")

@@ -46,6 +46,7 @@ class Results:
         self.name = name
         self.passed = 0
         self.failed = 0
+        self.skipped = 0
         self.began = time.monotonic()
         self.lock = threading.Lock()
 
@@ -58,6 +59,12 @@ class Results:
             print(f"{'ok  ' if good else 'FAIL'} {what}" + (f": {detail}" if detail else ""), flush=True)
         return bool(good)
 
+    def skip(self, what):
+        """Something was not tried. That is neither a pass nor a failure, and the summary names it."""
+        with self.lock:
+            self.skipped += 1
+            print(f"SKIP {what}", flush=True)
+
     def equal(self, what, got, expected):
         return self.check(what, got == expected, "" if got == expected else f"got {got!r}, expected {expected!r}")
 
@@ -66,9 +73,16 @@ class Results:
             print(f"     [{time.monotonic() - self.began:7.2f} s] {text}", flush=True)
 
     def close(self):
-        print(f"{self.name}: {self.passed} passed, {self.failed} failed ({time.monotonic() - self.began:.0f} s)",
-              flush=True)
-        return 1 if self.failed or not self.passed else 0
+        print(f"{self.name}: {self.passed} passed, {self.failed} failed, {self.skipped} skipped "
+              f"({time.monotonic() - self.began:.0f} s)", flush=True)
+        return 1 if self.failed or not (self.passed or self.skipped) else 0
+
+
+def skip_all(name, why):
+    """The exit code of a test program that cannot run here."""
+    results = Results(name)
+    results.skip(why)
+    return results.close()
 
 
 def run_test(name, body, **cluster_options):
@@ -124,6 +138,18 @@ def wait_until(check, seconds, pause=0.05):
         if time.monotonic() > end:
             return None
         time.sleep(pause)
+
+
+def wait_for(check, seconds, pause=0.05):
+    """As wait_until, for something without which the test cannot go on."""
+    if not wait_until(check, seconds, pause):
+        caller = sys._getframe(1)  # pylint: disable=protected-access
+        raise ClusterFailure(f"{os.path.basename(caller.f_code.co_filename)}:{caller.f_lineno} has waited {seconds} s in vain")
+
+
+def wait_at_most(check, seconds, pause=0.05):
+    """As wait_until, for something that need not happen, or that a check judges afterwards."""
+    _ = wait_until(check, seconds, pause)
 
 
 def trusting(authorities):

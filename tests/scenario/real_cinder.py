@@ -181,7 +181,7 @@ class RealCinder:
         for things in ("attachments", "volumes"):
             for thing in self.all(things):
                 self.call("DELETE", f"{things}/{thing['id']}")
-        lib.wait_until(lambda: not self.all("volumes"), 60, 0.2)
+        lib.wait_for(lambda: not self.all("volumes"), 60, 0.2)
 
 
 class Proxy(http.server.ThreadingHTTPServer):

@@ -84,7 +84,7 @@ def type_all(cluster, results, typed, name, other, values):
             nonlocal done
             done = type_command(cluster, at, command, values)
             return done.returncode == 0 or "try again" not in done.stderr
-        lib.wait_until(settled, 30, 0.5)
+        lib.wait_at_most(settled, 30, 0.5)
         results.check(f"`{command[:80]}` works as written", done.returncode == 0, done.stderr.strip() if done.returncode else "")
         if token:
             values["TOKEN"] = done.stdout.strip()

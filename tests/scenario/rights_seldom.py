@@ -65,4 +65,4 @@ def add(world):
     ruled = Ruled("ruled", with_credential(directory, owner, "ruled", access_rules=[RULE]), "member", "alpha")
     world.refused += [ended, ruled]
     with rights.Wire(next(iter(world.ports.values()))) as wire:
-        lib.wait_until(lambda: wire.call("GET", "/v2/images", token=ended.token)[0] == 401, 3 * LIFE)
+        lib.wait_for(lambda: wire.call("GET", "/v2/images", token=ended.token)[0] == 401, 3 * LIFE)

@@ -78,7 +78,7 @@ def interfaces(results, host):
         if name != "wan0":
             netlab.run("ip", "link", "set", name, "up")
     host.start()
-    lib.wait_until(lambda: os.path.exists(host.socket), 20)
+    lib.wait_for(lambda: os.path.exists(host.socket), 20)
     host.tessera("cluster", "init")
     results.equal("bridges of hypervisors and containers are not preferred", host.address(), "https://10.88.0.5:9292")
     results.check("the choice is logged, with what there was", "others reach this host at 10.88.0.5" in host.said() and
@@ -114,7 +114,7 @@ def no_ipv6(results, host):
         results.check("and with IPv6 disabled for all interfaces", host.ready() and answers("10.99.0.5"))
         host.stop()
     else:
-        results.check("skipped: IPv6 disabled for all interfaces, as /proc/sys cannot be written here", True)
+        results.skip("IPv6 disabled for all interfaces, as /proc/sys cannot be written here")
     for setting, value, prepare, code, words in (
             ("api_listen", "[::1]:9292", without_ipv6, 78, "IPv6 is off in this machine's kernel: set an IPv4 address"),
             ("raft_listen", "[2001:db8::7]:9294", without_ipv6, 78, "IPv6 is off in this machine's kernel: set an IPv4 address"),
@@ -141,7 +141,7 @@ def only_ipv6(results, folder):
             os.mkdir(place)
             hosts.append(Host(place).start(host_name=f"six{number}", api_listen=f"[{address}]:9292", peer_listen=f"[{address}]:9293",
                                            raft_listen=f"[{address}]:9294"))
-            lib.wait_until(lambda: os.path.exists(hosts[-1].socket), 20)
+            lib.wait_for(lambda: os.path.exists(hosts[-1].socket), 20)
         first, second = hosts
         password = first.tessera("cluster", "init")["admin_password"]
         second.tessera("cluster", "join", first.tessera("cluster", "token", "create")["token"])
@@ -168,8 +168,7 @@ def main():
     name = os.path.basename(__file__)
     why = netlab.unavailable()
     if why:
-        print(f"{name}: 0 passed, 0 failed (skipped: {why})")
-        return 0
+        return lib.skip_all(name, why)
     results = lib.Results(name)
     netlab.unshare_network()
     netlab.run("ip", "link", "set", "lo", "up")

@@ -72,7 +72,7 @@ class Sender:
     def run(self):
         for thread in self.threads:
             thread.start()
-        lib.wait_until(lambda: self.answered() >= ENOUGH, 60)
+        lib.wait_for(lambda: self.answered() >= ENOUGH, 60)
         self.cluster.kill(self.name)
         for thread in self.threads:
             thread.join()

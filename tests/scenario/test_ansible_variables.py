@@ -94,7 +94,7 @@ def refusals(results, hosts):
 
     hosts.variables["tessera_patience"] = 4
     two.run("systemctl", "stop", "tesserad")
-    lib.wait_until(lambda: "HOST_DOWN" in hosts.status(), 60, 0.5)
+    lib.wait_for(lambda: "HOST_DOWN" in hosts.status(), 60, 0.5)
     plays(results, hosts, "a cluster that is not healthy fails the run", *only, refusal="The cluster is not healthy")
     two.run("sh", "-ec", "find /srv/images -mindepth 1 -delete; systemctl start tesserad; tessera cluster init")
     plays(results, hosts, "so do two clusters", "--limit", f"{one.address},{two.address}", refusal="The hosts are in different clusters")

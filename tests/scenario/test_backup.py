@@ -42,7 +42,7 @@ def unformed(cluster):
         processes.append(subprocess.Popen([os.path.join(lib.BIN, "tesserad"), "--config", cluster.host(name)["config_file"]],
                                           stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL))
     try:
-        lib.wait_until(lambda: all(command(cluster, n, "status")[0] != 4 for n in cluster.names()), 20)
+        lib.wait_for(lambda: all(command(cluster, n, "status")[0] != 4 for n in cluster.names()), 20)
         yield
     finally:
         for process in processes:
@@ -129,13 +129,13 @@ def restored(cluster, results):
         records = {image_id: client.call("GET", f"/v2/images/{image_id}").json() for image_id, _ in images}
     thread = threading.Thread(target=upload, args=(cluster, during, stop))
     thread.start()
-    lib.wait_until(lambda: len(during) > 1, 60)
+    lib.wait_for(lambda: len(during) > 1, 60)
     code, out, err = command(cluster, "host3", "backup", "create", backup)
     results.check("a backup is made while uploads run", code == 0 and os.path.getsize(backup) > 5000, out + err)
     results.equal("only its owner can read it", os.stat(backup).st_mode & 0o777, 0o600)
     with open(backup, "rb") as f:
         results.check("there is no password in it", b"scrypt$" not in f.read())
-    lib.wait_until(lambda: len(during) > 4, 60)
+    lib.wait_for(lambda: len(during) > 4, 60)
     stop.set()
     thread.join()
     code, _, err = command(cluster, "host1", "restore", backup)

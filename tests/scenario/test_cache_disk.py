@@ -138,7 +138,7 @@ def body(cluster, results):
     disk.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
     disk.mkdir()
     if subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={DISK}", "none", disk], check=False).returncode != 0:
-        results.check("skipped: no mounts here", True)
+        results.skip("no mounts here")
         return
     try:
         with cache:

@@ -59,7 +59,7 @@ def removed(cluster, results, cache, image):
 def rotation(cluster, results, cache, image):
     old = cache.identity()
     cluster.tessera("host1", "cert", "rotate-ca", "--yes")
-    lib.wait_until(lambda: cache.identity()["authority"]["trusted"].count("BEGIN") == 2, 60)
+    lib.wait_for(lambda: cache.identity()["authority"]["trusted"].count("BEGIN") == 2, 60)
     cluster.tessera("host1", "cert", "rotate-ca", "--finish", "--yes", timeout=120)
     results.check("the cache forgets the old authority", lib.wait_until(
         lambda: old["authority"]["trusted"].strip() not in cache.identity()["authority"]["trusted"], 90))

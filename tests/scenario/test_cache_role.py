@@ -82,7 +82,7 @@ def mistakes(cluster, results, image):
         cache.join()
         results.equal("until it joins again", cache.codes(), [])
         results.check("a further join is explained", "joined already" in cache.tessera("cluster", "join", caches.join_token(cluster)).stderr)
-        lib.wait_until(cache.codes, 1)  # the reports that follow a start pass
+        lib.wait_at_most(cache.codes, 1)  # the reports that follow a start pass
         admin("cache", "remove", "clone")
         with cache.client() as client:
             client.download(image)

@@ -161,7 +161,7 @@ def fast_clock(results, folder):
         f.write(f"{5 * 3600}\n")
     host.start(api_listen=f"127.0.0.1:{base}", peer_listen=f"127.0.0.1:{base + 100}", raft_listen=f"127.0.0.1:{base + 200}")
     try:
-        lib.wait_until(lambda: os.path.exists(host.socket), 20)
+        lib.wait_for(lambda: os.path.exists(host.socket), 20)
         results.check("a cluster is formed with a clock that is five hours ahead", host.tessera("cluster", "init") and host.ready())
         os.unlink(os.path.join(folder, "bent-clock"))
         results.check("its clients trust it when the clock is right again", content(

@@ -95,9 +95,9 @@ class Command:
         @written: a file that must have data first, because a download writes in batches."""
         self.gate.close(after)
         process = self.start(*words)
-        lib.wait_until(lambda: self.gate.held.is_set() or process.poll() is not None, 60)
+        lib.wait_for(lambda: self.gate.held.is_set() or process.poll() is not None, 60)
         if written:
-            lib.wait_until(lambda: os.path.getsize(os.path.join(self.folder, written)) > 0, 20)
+            lib.wait_for(lambda: os.path.getsize(os.path.join(self.folder, written)) > 0, 20)
         process.send_signal(number)
         ends = lib.wait_until(lambda: process.poll() is not None, 20)
         self.gate.let_pass()

@@ -140,7 +140,7 @@ def a_whole_disk(results, client, folder, environment):
     os.truncate(path, 48 * lib.MIB)
     device = subprocess.run(["losetup", "--find", "--show", path], check=False, capture_output=True, text=True).stdout.strip()
     if not device:
-        results.check("skipped: no loop devices here", True)
+        results.skip("no loop devices here")
         return
     try:
         code, image, said = ended(command(environment, device))

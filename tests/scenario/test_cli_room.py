@@ -57,7 +57,7 @@ def body(cluster, results):
     beyond_the_limit(cluster, results, path)
     with SmallDisks(cluster) as disks:
         if os.geteuid() != 0 or not disks.move("host1"):
-            results.check("skipped: no loop mounts here", True)
+            results.skip("no loop mounts here")
             return
         cluster.await_ready(30)
         full_disk(cluster, results, disks.mounted["host1"], path, data)
@@ -72,7 +72,7 @@ def one_full_host(cluster, results):
         f.writelines(data.pieces())
     with SmallDisks(cluster) as disks:
         if os.geteuid() != 0 or not disks.move("host3"):
-            results.check("skipped: no loop mounts here", True)
+            results.skip("no loop mounts here")
             return
         cluster.await_ready(30)
         leave(cluster, "host3", disks.mounted["host3"], 64 + PIECE // lib.MIB + 24)

@@ -40,7 +40,7 @@ class Person:
                     if isinstance(answer, str):
                         os.write(ours, answer.encode() + b"\n")
                     else:
-                        lib.wait_until(lambda number=answer: process.send_signal(number) or process.poll() is not None, 60)
+                        lib.wait_for(lambda number=answer: process.send_signal(number) or process.poll() is not None, 60)
                 process.wait(60)
             finally:
                 process.kill()

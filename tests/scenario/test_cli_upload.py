@@ -65,7 +65,7 @@ def goes_on(cluster, results, environment, path, body):
     first.communicate()
     before = unfinished(cluster)
     second = command(environment, path)
-    lib.wait_until(lambda: len(unfinished(cluster)["missing"]) != len(before["missing"]), 30, 0.02)
+    lib.wait_for(lambda: len(unfinished(cluster)["missing"]) != len(before["missing"]), 30, 0.02)
     cluster.kill("host2")
     code, image_id, err = ended(second)
     results.check("killed, and run again with a host killed in the middle: it ends well", code == 0, err[-300:])
@@ -352,21 +352,21 @@ def interrupted(results, path):
     """Ctrl+C at each stage: the user knows what is left, and nothing useless is."""
     with served(holds="begin") as service:
         process = command(login(service), path)
-        lib.wait_until(lambda: service.size, 30)
+        lib.wait_for(lambda: service.size, 30)
         process.send_signal(signal.SIGINT)
         code, _, err = ended(process, 20)
         results.check("Ctrl+C while the upload begins: the new image is deleted", code == 1 and service.deleted.is_set() and
                       "interrupted, and the new image is deleted" in err, f"{code} {err}")
     with served(slow=2) as service:
         process = command(login(service), path)
-        lib.wait_until(lambda: service.data, 30)
+        lib.wait_for(lambda: service.data, 30)
         process.send_signal(signal.SIGINT)
         code, _, err = ended(process, 20)
         results.check("Ctrl+C while pieces are sent: the same command continues", code == -signal.SIGINT and "again within a day" in err and
                       not service.deleted.is_set(), f"{code} {err}")
     with served(holds="check") as service:
         process = command(login(service), path)
-        lib.wait_until(lambda: service.state == "checking", 30)
+        lib.wait_for(lambda: service.state == "checking", 30)
         wait_for_look(service)
         process.send_signal(signal.SIGINT)
         code, _, err = ended(process, 20)
@@ -377,7 +377,7 @@ def interrupted(results, path):
 def wait_for_look(service):
     """Until the client has asked twice more: it knows the state then."""
     before = service.looks
-    lib.wait_until(lambda: service.looks >= before + 2, 30)
+    lib.wait_for(lambda: service.looks >= before + 2, 30)
 
 
 def not_as_planned(results, path):
@@ -388,7 +388,7 @@ def not_as_planned(results, path):
     os.truncate(path, 10 * PIECE)
     with served(slow=1) as service:
         process = command(login(service), path)
-        lib.wait_until(lambda: service.data, 30)
+        lib.wait_for(lambda: service.data, 30)
         os.truncate(path, PIECE)
         code, _, err = ended(process)
         results.check("a file that shrinks is told before all is sent", code == 1 and "changed while it was sent" in err and

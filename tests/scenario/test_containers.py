@@ -80,7 +80,7 @@ def healthy(host):
 def cluster(results):
     code, said = run(*COMPOSE, "up", "-d")
     results.check("three containers start", code == 0, said[-3000:] if code else "")
-    lib.wait_until(lambda: tessera("host1", "status", "--check")[0] != 3, 30, 0.5)
+    lib.wait_for(lambda: tessera("host1", "status", "--check")[0] != 3, 30, 0.5)
     results.equal("a host that waits for a cluster is healthy", run("podman", "healthcheck", "run", "tessera-host1")[0], 0)
     code, said = tessera("host1", "cluster", "init")
     results.check("the first makes a cluster", code == 0, said if code else "")

@@ -138,7 +138,7 @@ def last_good_copy_outlasts_a_slow_repair(cluster, results):
     def settled():
         return [len(good(cluster, block)) == 2 and good(cluster, block) == holders(cluster, image) for block, image in zip(blocks, images)]
 
-    lib.wait_until(lambda: all(settled()), 120, 0.5)
+    lib.wait_for(lambda: all(settled()), 120, 0.5)
     results.equal("each image ends with two good copies, on the hosts that its record names", settled().count(False), 0)
 
 

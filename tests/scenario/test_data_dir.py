@@ -35,7 +35,7 @@ class Started:
         self.process = subprocess.Popen(  # pylint: disable=consider-using-with
             [os.path.join(lib.BIN, "tesserad"), "--config", self.config], cwd=folder, stdin=subprocess.DEVNULL,
             stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-        lib.wait_until(lambda: os.path.exists(self.socket), 10)
+        lib.wait_for(lambda: os.path.exists(self.socket), 10)
 
     def __enter__(self):
         return self
@@ -145,7 +145,7 @@ def full_log(cluster, results):
         with subprocess.Popen([os.path.join(lib.BIN, "tesserad"), "--config", config], stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL,
                               stderr=subprocess.PIPE, text=True) as process:
             try:
-                lib.wait_until(lambda: (cluster.status("host1") or {}).get("ready"), 30)
+                lib.wait_for(lambda: (cluster.status("host1") or {}).get("ready"), 30)
                 blame.only(cluster, results, "a full disk of the log file", ["host1"], "LOG_FILE_FAILS", besides={"FEW_IMAGE_HOSTS": "one host"})
             finally:
                 process.terminate()
@@ -160,7 +160,7 @@ def body(cluster, results):
     data = cluster.host("host1")["data_dir"]
     with SmallDisks(cluster) as disks:
         if os.geteuid() != 0 or not disks.move("host1"):
-            results.check("skipped: no loop mounts here", True)
+            results.skip("no loop mounts here")
             return
         results.check("a host has a disk of its own", cluster.await_ready(30) is not None)
         with lib.Client(cluster, "host1") as client:

@@ -148,7 +148,6 @@ def body(cluster, results):
 
 if __name__ == "__main__":
     if os.geteuid() != 0:
-        print("SKIPPED disk_causes: it needs root")
-        raise SystemExit(0)
+        raise SystemExit(lib.skip_all("disk_causes", "it needs root"))
     debian.own_mounts()
     raise SystemExit(lib.run_test("disk_causes", body, hosts=1, settings={"chunk_bytes": "1MiB", "disk_refetch_ms": "1s"}))

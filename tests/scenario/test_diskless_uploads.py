@@ -122,7 +122,7 @@ def test_diskless_uploads(cluster, results):
         if os.geteuid() == 0:
             site.lose("they are read-only", read_only(*(disk + "/mount" for disk in disks)), ("host2", stage_and_import))
         else:
-            results.note("read-only disks are skipped, because mounts need root")
+            results.skip("read-only disks, because mounts need root")
         cluster.stop("host1")
         with lib.Client(cluster, "host2") as client:
             results.equal("host2 serves each image alone",

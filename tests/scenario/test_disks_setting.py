@@ -66,7 +66,7 @@ def body(cluster, results):
     with lib.Client(cluster, "host1") as client:
         image = client.create("spread").json()["id"]
         results.equal("the upload", client.upload(image, data).status, 204)
-        lib.wait_until(lambda: all(glob.glob(f"{disk}/manifests/*/*") for disk in disks), 30)
+        lib.wait_for(lambda: all(glob.glob(f"{disk}/manifests/*/*") for disk in disks), 30)
         before, gone = chunks(*disks), max(disks, key=lambda disk: len(chunks(disk)))
         os.rename(gone, gone + ".away")
         os.mkdir(gone)

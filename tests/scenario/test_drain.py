@@ -80,7 +80,7 @@ def drains(cluster, results, images):
     answer = []
     drain = threading.Thread(target=lambda: answer.extend(tessera(cluster, "host4", "drain", "host4", "--yes", timeout=180)))
     drain.start()
-    lib.wait_until(lambda: next(h for h in cluster.status("host4")["hosts"] if h["name"] == "host4").get("drain"), 20)
+    lib.wait_for(lambda: next(h for h in cluster.status("host4")["hosts"] if h["name"] == "host4").get("drain"), 20)
     job = next(j["id"] for j in cluster.tessera("host4", "job", "list") if j["kind"] == "drain")
     results.equal("a drain is paused", tessera(cluster, "host4", "job", "pause", job)[0], 0)
     leader = cluster.leader()

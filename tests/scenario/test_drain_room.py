@@ -19,7 +19,7 @@ def no_room(cluster, results):
     """host1 has room, the two others little: what is on host1 does not fit on them twice."""
     with SmallDisks(cluster) as disks:
         if os.geteuid() != 0 or not disks.move("host2") or not disks.move("host3"):
-            results.check("skipped: no loop mounts here", True)
+            results.skip("no loop mounts here")
             cluster.expected_down.update(cluster.names())
             return
         cluster.await_ready(40)
@@ -59,7 +59,7 @@ def only_good(cluster, results):
     for host in ("host3", "host2"):
         code, out, error = tessera(cluster, "host1", "drain", host, "--yes")
         results.check(f"{host} is emptied", code == 0, f"{code} {out} {error}")
-    lib.wait_until(lambda: holders(cluster, "host1", image) == {"host1"}, 120, 0.5)  # a drain does not wait until surplus replicas are deleted
+    lib.wait_for(lambda: holders(cluster, "host1", image) == {"host1"}, 120, 0.5)  # a drain does not wait until surplus replicas are deleted
     results.equal("the last host has the only replica", holders(cluster, "host1", image), {"host1"})
     results.equal("which is whole again", [p for p in chunks if not os.path.exists(p) or not is_whole(p)], [])
     cluster.kill("host2")

@@ -95,7 +95,7 @@ def following(cluster, results):
         lines = []
         reader = threading.Thread(target=lambda: lines.extend(iter(process.stdout.readline, "")))
         reader.start()
-        lib.wait_until(lambda: len(lines) >= 2, 10)
+        lib.wait_for(lambda: len(lines) >= 2, 10)
         with lib.Client(cluster, "host1") as client:
             client.create("while it follows")
             started = time.monotonic()

@@ -52,7 +52,7 @@ def blobs(cluster, results):
         for seed in range(4):
             images.append((client.create("image").json()["id"], lib.Body(seed, 9 * lib.MIB)))
             assert client.upload(*images[-1]).status == 204
-    lib.wait_until(lambda: all(len(files(cluster, n, "chunks")) == 12 for n in cluster.names()), 20)
+    lib.wait_for(lambda: all(len(files(cluster, n, "chunks")) == 12 for n in cluster.names()), 20)
     chunks = files(cluster, "host1", "chunks")
     flip(chunks[0], 12345)
     flip(chunks[1], os.path.getsize(chunks[1]) - 1)
@@ -99,8 +99,8 @@ def attempt(cluster, name, seconds=60):
 
     with subprocess.Popen([os.path.join(lib.BIN, "tesserad"), "--config", host["config_file"]], stdin=subprocess.DEVNULL,
                           stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as process:
-        lib.wait_until(lambda: process.poll() is not None or any(" api=http" in line for line in lines()), seconds)
-        lib.wait_until(lambda: process.poll() is not None, 3)  # what is wrong with its log may show a moment after that
+        lib.wait_at_most(lambda: process.poll() is not None or any(" api=http" in line for line in lines()), seconds)
+        lib.wait_at_most(lambda: process.poll() is not None, 3)  # what is wrong with its log may show a moment after that
         code = process.poll()
         if code is None:
             process.kill()
@@ -164,7 +164,7 @@ def state(cluster, results):
         results.equal("an upload", client.upload(image_id, body).status, 204)
     data = cluster.host(victim)["data_dir"]
     raft, meta = os.path.join(data, "raft"), os.path.join(data, "meta", "data.mdb")
-    lib.wait_until(lambda: len(files(cluster, victim, "chunks")) == 3, 20)
+    lib.wait_for(lambda: len(files(cluster, victim, "chunks")) == 3, 20)
     chunk_times = {path: os.stat(path).st_mtime_ns for path in files(cluster, victim, "chunks")}
 
     def log():
@@ -340,7 +340,7 @@ def majority(cluster, results):
         ids = [client.create(f"image {n}").json()["id"] for n in range(12)]
         image_id, body = client.create("bytes").json()["id"], lib.Body(6, 9 * lib.MIB)
         results.equal("an upload", client.upload(image_id, body).status, 204)
-    lib.wait_until(lambda: len({cluster.status(n)["applied"] for n in cluster.names()}) == 1, 10)
+    lib.wait_for(lambda: len({cluster.status(n)["applied"] for n in cluster.names()}) == 1, 10)
     results.equal("of a host that runs nothing is recovered", recover(cluster, "host1")[0], 69)
     cluster.kill(*cluster.names())
     for name in ("host2", "host3"):

@@ -200,7 +200,7 @@ def one_full(cluster, results, client, disks, stored):
 def body(cluster, results):
     with SmallDisks(cluster) as disks:
         if os.geteuid() != 0 or not disks.move("host2"):
-            results.check("skipped: no loop mounts here", True)
+            results.skip("no loop mounts here")
             return
         results.check("a host moves to a small disk", cluster.await_ready(30) is not None)
         stored = []
@@ -241,7 +241,7 @@ def unmounted(cluster, results):
     os.rename(folder, disk)
     os.mkdir(folder, 0o700)
     if os.geteuid() != 0 or not run("mount", "--bind", disk, folder):
-        results.check("SKIPPED: no mounts here", True)
+        results.skip("no mounts here")
         return
     stored = []
     try:
@@ -281,7 +281,7 @@ def refuses_writes(cluster, results):
     with open(image, "wb") as f:
         f.truncate(DISK_MIB * lib.MIB)
     if os.geteuid() != 0 or not run("mkfs.ext4", "-q", "-m", "0", image) or not run("mount", "-o", "loop", image, folder):
-        results.check("SKIPPED: no mounts here", True)
+        results.skip("no mounts here")
         return
     try:
         run("cp", "-a", folder + ".old/.", folder)
@@ -289,7 +289,7 @@ def refuses_writes(cluster, results):
         cluster.start(name)
         results.check("a host has a disk for its images", cluster.await_ready(30) is not None)
         if not run("mount", "-o", "remount,abort", folder):  # as after an error (ext4(5))
-            results.check("SKIPPED: this kernel cannot do that", True)
+            results.skip("this kernel cannot do that")
             return
         with lib.Client(cluster, "host1") as client:
             replies = [upload(client, seed, 9)[2].status for seed in range(50, 53)]
@@ -308,7 +308,7 @@ def read_only(cluster, results):
     others = [n for n in cluster.names() if n != name]
     with SmallDisks(cluster) as disks:
         if os.geteuid() != 0 or not disks.move(name):
-            results.check("SKIPPED: no mounts here", True)
+            results.skip("no mounts here")
             return
         results.check("a host has a disk of its own", cluster.await_ready(30) is not None)
         with lib.Client(cluster, name) as client:
@@ -316,7 +316,7 @@ def read_only(cluster, results):
             results.equal("an image is stored", reply.status, 204)
         pid, disk = cluster.host(name)["pid"], disks.mounted[name]
         if not run("mount", "-o", "remount,abort", disk):
-            results.check("SKIPPED: this kernel cannot do that", True)
+            results.skip("this kernel cannot do that")
             return
 
         def blamed(host):

@@ -125,7 +125,7 @@ def start_without(cluster, library, kind, nth):
     environment = {**os.environ, "LD_PRELOAD": library, "FAIL_CALL": kind, "FAIL_NTH": str(nth), "FAIL_MARK": mark}
     with subprocess.Popen([os.path.join(lib.BIN, "tesserad"), "--config", host["config_file"]], stdin=subprocess.DEVNULL,
                           stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, env=environment) as process:
-        lib.wait_until(lambda: process.poll() is not None or (cluster.status("host1") or {}).get("leader"), 15, 0.02)
+        lib.wait_at_most(lambda: process.poll() is not None or (cluster.status("host1") or {}).get("leader"), 15, 0.02)
         code = process.poll()
         if code is None:
             process.send_signal(signal.SIGTERM)

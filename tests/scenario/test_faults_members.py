@@ -53,7 +53,7 @@ class Extra:
         self.process = subprocess.Popen(  # pylint: disable=consider-using-with
             [*self.wrapper, os.path.join(lib.BIN, "tesserad"), "--config", config], stdin=subprocess.DEVNULL,
             stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-        lib.wait_until(lambda: self.tessera("status")[0] in (0, 1, 3, 4) and os.path.exists(self.socket), 10)
+        lib.wait_for(lambda: self.tessera("status")[0] in (0, 1, 3, 4) and os.path.exists(self.socket), 10)
         return self
 
     def kill(self):
@@ -147,7 +147,7 @@ def joins(cluster, results):
             formed = os.path.exists(os.path.join(host.data, "host.json"))
             host.start()
             if not formed:
-                lib.wait_until(lambda: host.tessera("cluster", "join", token(cluster))[0] == 0, 20, 0.5)
+                lib.wait_for(lambda: host.tessera("cluster", "join", token(cluster))[0] == 0, 20, 0.5)
             results.check(f"killed {delay} s into the join ({'was' if formed else 'not'} admitted): it joins in the end",
                           lib.wait_until(lambda: roles(cluster) == ["voter"] * 3 and
                                          all(h["state"] == "up" for h in hosts_of(cluster).values()), 20))
@@ -157,7 +157,7 @@ def joins(cluster, results):
                     lambda: cluster.tessera("host1", "host", "remove", "host3") is not None or
                     "host3" not in hosts_of(cluster), 15, 0.5))
                 shutil.rmtree(host.folder)
-                lib.wait_until(lambda: roles(cluster) == ["voter"] * 2, 10)
+                lib.wait_for(lambda: roles(cluster) == ["voter"] * 2, 10)
                 host.start()
         for number, wanted in ((4, ["standby"] + ["voter"] * 3), (5, ["voter"] * 5)):
             extras[number].start().tessera("cluster", "join", token(cluster))
@@ -177,12 +177,12 @@ def joins(cluster, results):
                           lib.wait_until(lambda name=name: cluster.status("host1")["admin_endpoint"]["host"] != name, 10),
                           f"{time.monotonic() - began:.1f} s")
             extras[number].start()
-        lib.wait_until(lambda: all(h["state"] == "up" for h in hosts_of(cluster).values()), 15)
+        lib.wait_for(lambda: all(h["state"] == "up" for h in hosts_of(cluster).values()), 15)
         results.check("a host that is up is not removed without --force",
                       cluster.tessera("host1", "host", "remove", "host5") is None and "host5" in hosts_of(cluster))
         extras[5].kill()
-        lib.wait_until(lambda: cluster.tessera("host1", "host", "remove", "host5") is not None or
-                       "host5" not in hosts_of(cluster), 15, 0.5)
+        lib.wait_for(lambda: cluster.tessera("host1", "host", "remove", "host5") is not None or
+                     "host5" not in hosts_of(cluster), 15, 0.5)
         results.check("four hosts are left: three voters", lib.wait_until(
             lambda: roles(cluster) == ["standby"] + ["voter"] * 3, 15), str(roles(cluster)))
         downloads(cluster, results, "at the end", images, ["host1"])
@@ -259,7 +259,7 @@ def alone_from_the_start(cluster, results):
     """Two hosts that are down, of which one is started: it reads what it has, marked with an age that covers its rest."""
     image_id, body = upload(cluster, "host1", 62)
     with lib.Client(cluster, "host2") as client:
-        lib.wait_until(lambda: client.download(image_id)[1] == body.sha256, 20)
+        lib.wait_for(lambda: client.download(image_id)[1] == body.sha256, 20)
         kept = cluster.token("host2")
     cluster.kill("host1")
     cluster.stop("host2")  # after a kill it would not be sure of the newest changes
@@ -270,7 +270,7 @@ def alone_from_the_start(cluster, results):
         json.dump({**json.loads(noted), "contact_s": int(time.time()) + 3600}, f)
     cluster.start("host2")
     with lib.Client(cluster, "host2") as client:
-        lib.wait_until(lambda: client.call("GET", "/health/live", token=False).status == 200, 20)
+        lib.wait_for(lambda: client.call("GET", "/health/live", token=False).status == 200, 20)
         results.equal("by a clock that is wrong no age is told: 503", client.show(image_id).status, 503)
     cluster.kill("host2")
     with open(path, "w", encoding="utf-8") as f:
@@ -345,7 +345,7 @@ def witness(cluster, results):
         results.check("a host without which there is no majority is not removed, even with --force", not does(
             cluster, leader, "host", "remove", "host2" if leader == "host1" else "host1", "--force"))
         extra.start()
-        lib.wait_until(lambda: not codes(cluster, "host1") & {"WITNESS_DOWN"}, 15)
+        lib.wait_for(lambda: not codes(cluster, "host1") & {"WITNESS_DOWN"}, 15)
 
         other = "host2" if leader == "host1" else "host1"
         cluster.kill(leader)
@@ -442,7 +442,7 @@ def twins(cluster, results):
     old = Copy(cluster, follower, 6)
     with lib.Client(cluster, "host1") as client:
         made = [client.create(f"since {n}").json()["id"] for n in range(5)]
-    lib.wait_until(lambda: len({cluster.status(n)["applied"] for n in cluster.names()}) == 1, 10)
+    lib.wait_for(lambda: len({cluster.status(n)["applied"] for n in cluster.names()}) == 1, 10)
     time.sleep(1)  # a report and the leader's answer to others: what it has applied is known
     before = hosts_of(cluster)[follower]["incarnation"]
     cluster.kill(follower)
@@ -469,8 +469,8 @@ def replaced(cluster, results):
 
         def join(n):
             extras[n].start()
-            lib.wait_until(lambda: said.update({n: extras[n].tessera("cluster", "join", tokens[n])}) or
-                           said[n][0] == 0, 20, 0.3)
+            lib.wait_for(lambda: said.update({n: extras[n].tessera("cluster", "join", tokens[n])}) or
+                         said[n][0] == 0, 20, 0.3)
         threads = [threading.Thread(target=join, args=(n,)) for n in extras]
         for thread in threads:
             thread.start()
@@ -497,7 +497,7 @@ def replaced(cluster, results):
             hosts_of(cluster)[victim]["raft_role"] == "standby")
 
         results.check("leadership is handed to a host by name", does(cluster, "host1", "leader", "transfer", "host4"))
-        lib.wait_until(lambda: cluster.leader(["host1"]) == "host4", 10)
+        lib.wait_for(lambda: cluster.leader(["host1"]) == "host4", 10)
         began = time.monotonic()
         removed = does(cluster, "host1", "host", "remove", "host4", "--force")
         results.check("F44 the leader is removed: it hands over first", removed and lib.wait_until(
@@ -528,7 +528,7 @@ def replaced(cluster, results):
         os.rename(copy, extras[4].data)
         term = cluster.status("host1")["term"]
         extras[4].start()
-        lib.wait_until(lambda: hosts_of(cluster)["host4"]["state"] == "down", 15)
+        lib.wait_for(lambda: hosts_of(cluster)["host4"]["state"] == "down", 15)
         blame.only(extras[4], results, "F34 its own status", ["host4"], "HOST_REMOVED")
         results.equal("F34 the disk of its earlier incarnation is not let in",
                       (hosts_of(cluster)["host4"]["state"], cluster.status("host1")["term"]), ("down", term))

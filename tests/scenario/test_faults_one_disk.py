@@ -205,7 +205,7 @@ def main():
     name, why = os.path.basename(__file__), FaultyDisk.unavailable()
     if why:
         results = lib.Results(name)
-        results.check(f"skipped: {why}", True)
+        results.skip(why)
         return results.close()
     debian.own_mounts()
     return lib.run_test(name, body, settings=SETTINGS)

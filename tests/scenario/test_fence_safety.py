@@ -72,7 +72,7 @@ def false_off(lab, results):
     one, two = lab.members
     arm(lab)
     lab.cut(one.name, two.name)  # each still reaches the other one's API
-    lib.wait_until(lambda: any(takeovers(lab)) or "FENCE_FAILED" in log(one), 60, 0.3)
+    lib.wait_for(lambda: any(takeovers(lab)) or "FENCE_FAILED" in log(one), 60, 0.3)
     results.equal("no host takes over while the other one answers", takeovers(lab), [0, 0])
     results.check("the status says why", not any(takeovers(lab)) and "still answers" in warning(lab, one.name, "FENCE_FAILED"))
 
@@ -81,7 +81,7 @@ def cable_out(lab, results):
     one, two = lab.members
     arm(lab, one, two)
     cables(one, "down", "p", "c")
-    lib.wait_until(lambda: any(takeovers(lab)), 60, 0.2)
+    lib.wait_for(lambda: any(takeovers(lab)), 60, 0.2)
     results.equal("the healthy host switches the one without a link off, although it is second", (fenced(lab), takeovers(lab)), ([one.name], [0, 1]))
 
 
@@ -91,7 +91,7 @@ def direct_cable(lab, results):
     two.process.kill()
     cables(two, "down", "c")
     cables(one, "down", "p")
-    lib.wait_until(lambda: any(takeovers(lab)), 90, 0.2)
+    lib.wait_for(lambda: any(takeovers(lab)), 90, 0.2)
     results.equal("the survivor at a direct cable waits, and then takes over", ("lost a network link" in log(one), takeovers(lab)), (True, [1, 0]))
 
 
@@ -118,7 +118,7 @@ def main():
     results, why = lib.Results("fence_safety"), netlab.unavailable()
     agents(results)
     if why:
-        print(f"SKIPPED fence_safety: {why}")
+        results.skip(why)
         return results.close()
     children = []
     for case in (false_off, cable_out, direct_cable, fabric_agent):  # they mostly wait, each in its own namespace

@@ -62,7 +62,7 @@ def test(old, new, results):
             bodies[image] = data.sha256
     with SmallDisks(new) as disks:
         if os.geteuid() != 0 or not disks.move(name):
-            results.check("skipped: no loop mounts here", True)
+            results.skip("no loop mounts here")
             return
         folder = disks.mounted[name]
         new.await_ready(30)
@@ -83,7 +83,7 @@ def test(old, new, results):
             results.equal("the data is whole", {image: here.download(image)[1] for image in bodies}, bodies)
             results.check("the webhook got each image once", lib.wait_until(lambda: all(
                 messages()["image.activate", image] == 1 for image in bodies), 60), str(messages()))
-        lib.wait_until(lambda: uploaded(new, name, bodies) == [1] * IMAGES, 20)
+        lib.wait_for(lambda: uploaded(new, name, bodies) == [1] * IMAGES, 20)
         results.equal("and the events have it once", uploaded(new, name, bodies), [1] * IMAGES)
         new.expected_down.update(new.names())
 

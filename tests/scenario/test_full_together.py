@@ -81,7 +81,7 @@ def main():
     with lib.Cluster(hosts=1) as cluster, SmallDisks(cluster) as disks:
         name = cluster.names()[0]
         if os.geteuid() != 0 or not disks.move(name):
-            results.check("skipped: no loop mounts here", True)
+            results.skip("no loop mounts here")
             return results.close()
         cluster.await_ready(30)
         one_time(cluster, results, disks.mounted[name], "with a length", False)

@@ -77,7 +77,7 @@ def removing(cluster, results):
     image, (one, other), (chunk,) = store(cluster, 3, 100000)
     cluster.stop(one)
     flip(file_of(cluster, other, chunk))
-    lib.wait_until(lambda: cluster.leader() not in (None, one), 30)
+    lib.wait_for(lambda: cluster.leader() not in (None, one), 30)
     code, _, err = tessera(cluster, other, "host", "remove", one, "--yes", "--force")
     if not results.check("a host is not removed while the other replica has rotted unnoticed", code == 3 and image in err, err):
         return

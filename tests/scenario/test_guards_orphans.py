@@ -15,7 +15,7 @@ def restored(site, count=2):
     known, backup = one.upload(1), one.backup("backup", "--with-secrets")
     everywhere = one.upload(2)
     one.must("image", "set-replicas", everywhere[0], str(count))
-    lib.wait_until(lambda: all(len(host.files()) >= 2 for host in hosts), 30)
+    lib.wait_for(lambda: all(len(host.files()) >= 2 for host in hosts), 30)
     sole = two.upload(3)
     for host in hosts:
         host.reset().start()
@@ -82,7 +82,7 @@ def doubtful_copies(site, results):
                 path.write_bytes(bytes(path.stat().st_size))
     results.check("a removal hashes the other copies", "data of 2 images" in one.command("host", "remove", "host2", "--force", "--yes")[1])
     two.kill()
-    lib.wait_until(lambda: one.ready() and one.hosts()["host2"]["state"] == "down", 30, 0.2)
+    lib.wait_for(lambda: one.ready() and one.hosts()["host2"]["state"] == "down", 30, 0.2)
     code, said = one.command("host", "remove", "host2", "--yes")
     results.check("a host that is down is removed with a warning", code == 0 and "nobody knows whether its disk" in said, said)
 
@@ -92,7 +92,7 @@ def moved_since_the_backup(site, results):
     one, two = site.cluster(2, **ONE_COPY)
     image, backup = one.upload(1), one.backup("backup", "--with-secrets")
     one.must("drain", "host1", "--yes")
-    lib.wait_until(lambda: not one.files(), 60, 0.2)
+    lib.wait_for(lambda: not one.files(), 60, 0.2)
     two.reset().start()
     one.reset().start().must("restore", backup)
     two.join(one)

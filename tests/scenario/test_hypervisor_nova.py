@@ -57,7 +57,7 @@ class Hypervisor:
         return bool(select.select([self.nova.process.stdout], [], [], seconds)[0])
 
     def await_first_bytes(self):
-        lib.wait_until(lambda: self.answered() or any(map(os.path.getsize, glob.glob(f"{self.folder}/_base/*.part"))), 120, 0.005)
+        lib.wait_for(lambda: self.answered() or any(map(os.path.getsize, glob.glob(f"{self.folder}/_base/*.part"))), 120, 0.005)
 
     def host_in_use(self):
         """The host to which the cache passes requests."""

@@ -129,7 +129,7 @@ def without_root(cluster, results):
     leaf = pki.Certificate(folder, "leaf", middle, names=["DNS:localhost", "IP:127.0.0.1"])
     old = without_others(token_of(cluster, name))
     reload(cluster, name, api_cert_file=pki.chain(leaf.file + ".chain", leaf, middle), api_key_file=leaf.key)
-    lib.wait_until(lambda: served(cluster, name, root.file), 10)
+    lib.wait_for(lambda: served(cluster, name, root.file), 10)
     host = Extra(cluster, 9).start()
     try:
         code, text = host.tessera("cluster", "join", old)

@@ -224,7 +224,7 @@ def test_stop(stage):
     fake.validate = lambda request: time.sleep(TIMEOUT_S * 3)
     with concurrent.futures.ThreadPoolExecutor(12) as pool:
         waiting = [pool.submit(stage.status, stage.new()) for _ in range(12)]
-        lib.wait_until(lambda: len(fake.validations) and fake.asked("user-token-" + str(stage.made)), 10)
+        lib.wait_for(lambda: len(fake.validations) and fake.asked("user-token-" + str(stage.made)), 10)
         began = time.monotonic()
         stage.cluster.stop(stage.name)
         took = time.monotonic() - began

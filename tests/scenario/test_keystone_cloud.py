@@ -95,7 +95,7 @@ def test_stray(cluster, keystone, results):
     ours = next(e for e in entries.values() if e["enabled"] and e.get("interface") == "admin" and entries[e["service_id"]]["type"] == "image-cluster")
     keystone.call("PATCH", f"/v3/endpoints/{ours['id']}", {"endpoint": {"url": "https://library1.invalid:9494"}})
     restart(cluster)
-    lib.wait_until(lambda: "sends hypervisors" in warnings(cluster), 90, 0.5)
+    lib.wait_for(lambda: "sends hypervisors" in warnings(cluster), 90, 0.5)
     remedy.follow(cluster, results, "sends hypervisors", warnings(cluster), "host1", only="tessera keystone register")
     results.equal("hypervisors come to Tessera again", urls_for_clients(keystone), {cluster.host("host1")["api_url"]})
 
@@ -105,7 +105,7 @@ def test_limits(cluster, keystone, limits, results):
         quotas = {q["project_id"]: q["own"] for q in cluster.tessera("host1", "quota", "show") or []}
         return sum(quotas.get(project) != own for project, own in limits.items())
 
-    lib.wait_until(lambda: missing() == 0 or "not imported" in warnings(cluster), 300, 1)
+    lib.wait_for(lambda: missing() == 0 or "not imported" in warnings(cluster), 300, 1)
     results.check(f"{PROJECTS} projects have their limits", missing() == 0, warnings(cluster))
 
     token, body = keystone.login("glance", "glance-secret", "service")

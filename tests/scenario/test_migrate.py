@@ -146,13 +146,13 @@ def disk_full(old, new, results):
 
     with SmallDisks(new) as disks, lib.Client(old, old.names()[0]) as there, lib.Client(new, name) as here:
         if os.geteuid() != 0 or not disks.move(name):
-            results.check("skipped: no loop mounts here", True)
+            results.skip("no loop mounts here")
             return
         new.await_ready(40)
         filler = os.path.join(disks.mounted[name], "filler")
         with open(filler, "wb") as f:
             os.posix_fallocate(f.fileno(), 0, max(1, room() - 150 * lib.MIB))
-        lib.wait_until(lambda: room() < 160 * lib.MIB, 20, 0.2)
+        lib.wait_at_most(lambda: room() < 160 * lib.MIB, 20, 0.2)
         images = [there.create(f"large {seed}").json()["id"] for seed in range(3)]
         for seed, image in enumerate(images):
             there.upload(image, lib.Body(10 + seed, 40 * lib.MIB))
@@ -162,10 +162,10 @@ def disk_full(old, new, results):
         copied = sum(here.show(image).status == 200 and here.show(image).json()["status"] == "active" for image in images)
         results.check("begun all the same: what fits is copied, and the rest named", code == 1 and 0 < copied < 3 and f"Not copied: {3 - copied}\n" in out and
                       not err, f"{code} {out}{err}")
-        lib.wait_until(lambda: room() < (160 - 40 * copied) * lib.MIB, 20, 0.2)  # the host knows what was copied
+        lib.wait_at_most(lambda: room() < (160 - 40 * copied) * lib.MIB, 20, 0.2)  # the host knows what was copied
         before = room()
         os.unlink(filler)
-        lib.wait_until(lambda: room() > before + 40 * lib.MIB, 20, 0.2)
+        lib.wait_at_most(lambda: room() > before + 40 * lib.MIB, 20, 0.2)
         code, out, err = migrate(new, config)
         results.check("with more room, the next run goes on", code == 0 and f"{3 - copied} image" in out, f"{code} {out}{err}")
     new.expected_down.add(name)

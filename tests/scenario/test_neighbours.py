@@ -155,7 +155,7 @@ def many_logins(cluster, results):
     passed = {}
     for who, address in (("a user at another address", "127.0.0.2"), ("a user who logged in before", "127.0.0.1")):
         begin = len(done)
-        lib.wait_until(lambda: len(done) >= begin + 3, 60)
+        lib.wait_for(lambda: len(done) >= begin + 3, 60)
         before = len(done)
         statuses = [login(cluster, name, None, address) for _ in range(3)]
         passed[who] = len(done) - before

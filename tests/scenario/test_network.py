@@ -57,8 +57,8 @@ class Traffic:
             self.image_id = client.create("downloaded").json()["id"]
             if client.upload(self.image_id, self.body).status != 204:
                 raise lib.ClusterFailure("the first upload failed")
-        lib.wait_until(lambda: all(h["report"]["replicas_present"] == 1 for h in
-                                   self.cluster.status("host1")["hosts"]), 20)
+        lib.wait_for(lambda: all(h["report"]["replicas_present"] == 1 for h in
+                                 self.cluster.status("host1")["hosts"]), 20)
         for thread in self.threads:
             thread.start()
         return self
@@ -384,7 +384,7 @@ class Run:
     def paused(self):
         what, leader = f"F07 leader and admin endpoint paused for {PAUSE_S} s", self.leader()
         self.cluster.tessera(leader, "admin-endpoint", "move", leader)
-        lib.wait_until(lambda: self.cluster.status(leader)["admin_endpoint"]["host"] == leader, 5)
+        lib.wait_at_most(lambda: self.cluster.status(leader)["admin_endpoint"]["host"] == leader, 5)
         others = [name for name in self.cluster.names() if name != leader]
         pid = self.cluster.member(leader).process.pid
         lib.pause(pid)
@@ -521,9 +521,7 @@ def main():
     name = os.path.basename(__file__)
     why = netlab.unavailable()
     if why:
-        print(f"SKIPPED {name}: {why}")
-        print(f"{name}: 0 passed, 0 failed (skipped: {why})")
-        return 0
+        return lib.skip_all(name, why)
     results = lib.Results(name)
     try:
         with netlab.NetCluster() as cluster:

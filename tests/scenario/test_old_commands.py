@@ -141,7 +141,7 @@ def every_command(cluster, programs, version):
     o.does("admin-endpoint show", "admin-endpoint", "show")
     o.does("admin-endpoint move", "admin-endpoint", "move", text=False)
     o.does("leader transfer", "leader", "transfer", text=False)
-    lib.wait_until(cluster.leader, 20)
+    lib.wait_for(cluster.leader, 20)
     o.does("quota set", "quota", "set", "--default", "image_count_total=500")
     o.does("quota set of a project", "quota", "set", "demo", "image_count_total=7", "image_size_total=")
     o.does("quota show of a project", "quota", "show", "demo")

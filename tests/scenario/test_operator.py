@@ -98,7 +98,7 @@ def interrupted(cluster, results, name):
                                    stdin=subprocess.PIPE, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True)
         process.stdin.write("x" * 100)
         process.stdin.flush()
-        lib.wait_until(states, 20)
+        lib.wait_for(states, 20)
         return process
 
     def states():
@@ -121,7 +121,7 @@ def interrupted(cluster, results, name):
     ask = ["curl", "-s", "--unix-socket", cluster.host(name)["admin_socket"], "http://localhost/v1/uploads"]
     begun = lib.wait_until(lambda: json.loads(subprocess.check_output(ask))["uploads"], 20)
     process.kill()
-    lib.wait_until(lambda: states() == ["queued"], 30)
+    lib.wait_for(lambda: states() == ["queued"], 30)
     os.truncate(os.path.join(folder, "data"), 1000)
     with open(os.path.join(folder, "image.json"), "w", encoding="utf-8") as f:
         json.dump({**record, "size": 1000}, f)
@@ -282,7 +282,7 @@ def last_replicas(cluster, results):
     results.equal("with replicas = 1 they are on the host that took them", {where(cluster, i) for i in held}, {"host3"})
     socket_path = cluster.host("host1")["admin_socket"]
     cluster.stop("host3")
-    lib.wait_until(lambda: hosts_of(cluster)["host3"]["state"] == "down", 20)
+    lib.wait_for(lambda: hosts_of(cluster)["host3"]["state"] == "down", 20)
     code, _, error = tessera(socket_path, "host", "remove", "host3")
     results.check("removing the host of an only replica is refused, and says which", code == 3 and
                   "only replica of 2 images" in error and any(i in error for i in held), error)

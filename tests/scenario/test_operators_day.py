@@ -246,7 +246,7 @@ def lose(site, clients):
     setting = manual.command("settings.md", "tessera config set NAME VALUE")
     site.type("host3", setting, {"NAME": "replicas", "VALUE": "2"})  # else every host has every image, and nothing moves
     site.type("host3", setting, {"NAME": "repair_mib_per_second", "VALUE": "2"})
-    lib.wait_until(lambda: all(len(row["replicas"]) == 2 for row in site.tessera("host3", "replica", "list")), 30, 0.3)
+    lib.wait_for(lambda: all(len(row["replicas"]) == 2 for row in site.tessera("host3", "replica", "list")), 30, 0.3)
     before = images_left(site, "host3", "host2")
     drain = threading.Thread(target=retire, args=(site, "host3", "host2"))
     drain.start()
@@ -254,7 +254,7 @@ def lose(site, clients):
     clients.names, clients.excused = ["host3"], time.monotonic() + 10
     site.machines["host1"].kill()
     site.results.check("host1 dies in the middle of the drain", middle and drain.is_alive(), f"{before} images before")
-    lib.wait_until(lambda: any(h["name"] == "host1" and h["state"] == "down" for h in site.status("host3")["hosts"]), 20)
+    lib.wait_for(lambda: any(h["name"] == "host1" and h["state"] == "down" for h in site.status("host3")["hosts"]), 20)
     retire(site, "host3", "host1", leave=("drain",))  # it is dead
     add(site, "host3", 5, leave=("rebalance",))
     site.type("host3", setting, {"NAME": "repair_mib_per_second", "VALUE": "0"})

@@ -54,10 +54,10 @@ def killed(cluster):
     words = [os.path.join(lib.BIN, "tessera"), "--socket", cluster.host("host2")["admin_socket"], "orphans", "--recover"]
     with lib.Client(cluster, "host1") as client:
         with subprocess.Popen(words, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as command:
-            lib.wait_until(client.list, 30, 0.001)
+            lib.wait_for(client.list, 30, 0.001)
             command.kill()
         with subprocess.Popen(words, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL):
-            lib.wait_until(lambda: len(client.list()) > 1, 30, 0.001)
+            lib.wait_for(lambda: len(client.list()) > 1, 30, 0.001)
             cluster.kill("host2")
     cluster.start("host2")
     cluster.await_ready()

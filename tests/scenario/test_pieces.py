@@ -64,7 +64,7 @@ class Upload:
         def over():
             state.update(self.show())
             return state["state"] in ("complete", "failed")  # a host without a leader may show an older state
-        lib.wait_until(over, seconds, 0.2)
+        lib.wait_at_most(over, seconds, 0.2)
         return state
 
     def whole(self, results, what):

@@ -98,7 +98,7 @@ def failover(results, cluster, folder, body):
     results.check("openstack uploads through the leader", code == 0, why if code else "")
     cluster.kill(first)
     with lib.Client(cluster, second) as client:
-        lib.wait_until(lambda: cluster.leader() not in (None, first) and client.call("GET", "/health/write").status == 200, 120, 0.5)
+        lib.wait_for(lambda: cluster.leader() not in (None, first) and client.call("GET", "/health/write").status == 200, 120, 0.5)
         results.equal("another host serves the image after the leader was killed", client.download(image.strip())[:2], (200, body.sha256))
         missed, later = client.create("missed").json()["id"], lib.Body("later", lib.MIB)
         results.equal("it takes an upload", client.upload(missed, later).status, 204)
@@ -215,7 +215,7 @@ def main():
     for name in os.environ.get("PARTS", " ".join(parts)).split():
         lacks = lacking(name)
         if lacks and "PARTS" not in os.environ:
-            results.note(f"{name} is NOT RUN: it needs {lacks}")
+            results.skip(f"{name} needs {lacks}")
             continue
         results.note(name)
         with tempfile.TemporaryDirectory() as folder:

@@ -98,7 +98,7 @@ def long_images(cluster, results):
     busy.prefer_hosts(cluster)
     leader = cluster.leader()
     cluster.stop(next(n for n in reversed(cluster.names()) if n != leader))  # whose uploads are looked for again and again
-    lib.wait_until(lambda: "down" in [h["state"] for h in cluster.status(leader)["hosts"]], 20)
+    lib.wait_for(lambda: "down" in [h["state"] for h in cluster.status(leader)["hosts"]], 20)
     term, used = cluster.status(leader)["term"], control_seconds(cluster, leader)
     changed = lib.wait_until(lambda: cluster.status(leader)["term"] != term, LONG_SECONDS, 0.5)
     share = (control_seconds(cluster, leader) - used) / LONG_SECONDS

@@ -53,7 +53,7 @@ def hosts_are_ahead(site, results):
     three.start()
     results.check("it keeps its state and its data", two.ready() and two.serves(image) and not (two.data / "damaged").exists())
     two.reset().start()
-    lib.wait_until(lambda: one.hosts()["host2"]["state"] == "down", 30, 0.2)
+    lib.wait_for(lambda: one.hosts()["host2"]["state"] == "down", 30, 0.2)
     two.join(one)
     two.stop().start().ready()
     time.sleep(1.5)  # the first pass of its replicator
@@ -118,7 +118,7 @@ def admitted_among_older_hosts(site, results):
     machines.settle(*hosts[:2], three.stop().start())
     backup = three.backup("backup", "--with-secrets")
     for seed, leader in enumerate((three, one)):
-        lib.wait_until(lambda: three.status()["leader"] == leader.name or three.command("leader", "transfer", leader.name)[0] == 0, 30, 0.2)
+        lib.wait_for(lambda: three.status()["leader"] == leader.name or three.command("leader", "transfer", leader.name)[0] == 0, 30, 0.2)
         spare = site.machine(replicas=1, write_replicas=1).start()
         spare.must("restore", backup)
         image, files = spare.upload(seed), spare.files()
@@ -131,7 +131,7 @@ def admitted_among_older_hosts(site, results):
         own = spare.upload(10 + seed)
         files = spare.files()
         spare.reset().start()
-        lib.wait_until(lambda: three.hosts()[spare.name]["state"] == "down", 30, 0.2)
+        lib.wait_for(lambda: three.hosts()[spare.name]["state"] == "down", 30, 0.2)
         spare.join(three)
         time.sleep(2)
         results.check("after a reset it joins again, with the only replica of an image", one.serves(own) and files <= spare.files())

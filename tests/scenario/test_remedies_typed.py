@@ -39,7 +39,7 @@ def refusal(host, *words):
 
 
 def logged(host, words):
-    lib.wait_until(lambda: words in host.log(), 30, 0.1)
+    lib.wait_for(lambda: words in host.log(), 30, 0.1)
     return host.log()
 
 
@@ -87,7 +87,7 @@ def one_host(site, results):
     host.must("host", "reset", "--yes")
     remedy.follow(site, results, "nothing serves them until", warning, "host1", only="tessera restore", FILE=backup)
     well(results, "after the reset of the only voter", [host], image)
-    lib.wait_until(lambda: keeps_orphans(host), 20)
+    lib.wait_for(lambda: keeps_orphans(host), 20)
     remedy.follow(site, results, "belongs to no known image or upload", host.must("status"), "host1", only="tessera orphans")
     results.check("the newer image is back", recovered(host, newer))
     orphans_gone(results, host, image)
@@ -184,7 +184,7 @@ def authority_expires(site, results):
     done = remedy.follow(site, results, "replace the authority (", nearly_expire(), "host1")
     remedy.follow(site, results, "which has both. Then", done.stdout, "host1")
     results.check("the warning is gone", lib.wait_until(lambda: "CERT_EXPIRES" not in host.warnings(), 40, 0.2) and host.serves(image))
-    lib.wait_until(lambda: host.status()["authority_change"] is None, 40, 0.2)
+    lib.wait_for(lambda: host.status()["authority_change"] is None, 40, 0.2)
     nearly_expire()
     remedy.mend(site, results, "CERT_EXPIRES", "host1", HOST="host1")
     results.check("the image is whole", host.serves(image))
@@ -327,7 +327,7 @@ def older_disks(site, results):
 
     def rotate():
         one.must("cert", "rotate-ca", "--yes"), one.must("cert", "rotate-ca", "--finish", "--yes")
-        lib.wait_until(lambda: all(host.status()["authority_change"] is None for host in hosts), 40, 0.2)
+        lib.wait_for(lambda: all(host.status()["authority_change"] is None for host in hosts), 40, 0.2)
 
     go_back(rejoin, "HOST_REMOVED")
     remedy.follow_page(site, results, "Its disk went back to a time before", "host3")
@@ -470,7 +470,7 @@ def needed_voter(site, results):
     one, two = site.cluster(2, test_upgrade.release("0.2.0"), replicas=1, write_replicas=1)
     machines.settle(one, two.stop().start())
     image = two.upload(1)
-    lib.wait_until(lambda: two.status()["leader"] == "host2" or two.command("leader", "transfer", "host2")[0] == 0, 30, 0.2)
+    lib.wait_for(lambda: two.status()["leader"] == "host2" or two.command("leader", "transfer", "host2")[0] == 0, 30, 0.2)
     remedy.follow(site, results, "Remove it while it runs", two.must("drain", "host1", "--yes"), "host2")
     one.kill()
     well(results, "after the removal", [two], image)
@@ -502,7 +502,7 @@ def jobs(site, results):
             [os.path.join(lib.BIN, "tessera"), "--socket", one.socket, "drain", "host3", "--yes"], stdout=file, stderr=file) as drain:
         try:
             one.must("job", "pause", job("drain"))
-            lib.wait_until(lambda: "It is paused" in output.read_text(encoding="utf-8"), 30)
+            lib.wait_for(lambda: "It is paused" in output.read_text(encoding="utf-8"), 30)
             remedy.follow(site, results, "It is paused.", output.read_text(encoding="utf-8"), "host1", ID=job("drain"))
             one.must("config", "set", "repair_mib_per_second")
             results.equal("the drain ends", drain.wait(120), 0)
@@ -522,7 +522,7 @@ def interrupted_rebalance(site, results):
     one.must("config", "set", "repair_mib_per_second", "4")
     with subprocess.Popen([os.path.join(lib.BIN, "tessera"), "--socket", one.socket, "rebalance", "--yes"], stdout=subprocess.PIPE,
                           stderr=subprocess.STDOUT, text=True) as rebalance:
-        lib.wait_until(two.files, 30)
+        lib.wait_for(two.files, 30)
         rebalance.send_signal(signal.SIGINT)
         said = rebalance.communicate(timeout=60)[0]
     remedy.follow(site, results, "The rebalance continues", said, "host1")
@@ -537,7 +537,7 @@ def interrupted_verify(site, results):
     lib.pause(three.process.pid)
     with subprocess.Popen([os.path.join(lib.BIN, "tessera"), "--socket", one.socket, "image", "verify", "--all", "--after", first],
                           stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True) as verify:
-        lib.wait_until(lambda: any(j["id"].startswith("verify") for j in one.call("GET", "/v1/jobs").json()["jobs"]), 3)
+        lib.wait_at_most(lambda: any(j["id"].startswith("verify") for j in one.call("GET", "/v1/jobs").json()["jobs"]), 3)
         verify.send_signal(signal.SIGINT)
         three.process.send_signal(signal.SIGCONT)
         said = verify.communicate(timeout=60)[1]

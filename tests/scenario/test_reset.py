@@ -115,7 +115,7 @@ def without_majority(cluster, results):
 
 def two_hosts(cluster, results):
     removed(cluster, results)
-    lib.wait_until(lambda: [h["raft_role"] for h in cluster.status("host1")["hosts"]] == ["voter"] * 2, 30)
+    lib.wait_for(lambda: [h["raft_role"] for h in cluster.status("host1")["hosts"]] == ["voter"] * 2, 30)
     damaged_identity(cluster, results)
     results.equal("a backup is made", remedy.on(cluster, "host1", "backup", "create", f"{cluster.dir}/backup").returncode, 0)
     without_majority(cluster, results)

@@ -35,7 +35,7 @@ def killed_restore(host, library, nth, backup):
     host.reset().start(LD_PRELOAD=library, FAIL_CALL="kill", FAIL_NTH=str(nth), FAIL_MARK=str(mark))
     with contextlib.suppress(*lib.NETWORK_ERRORS):
         host.call("POST", "/v1/restore", pathlib.Path(backup).read_bytes())
-        lib.wait_until(lambda: host.process.poll() is not None or host.status().get("ready"), 40)
+        lib.wait_for(lambda: host.process.poll() is not None or host.status().get("ready"), 40)
     host.kill().start()
     if not (host.data / "host.json").exists():
         host.must("restore", backup)
@@ -153,7 +153,7 @@ def choices_stay(site, results):
     image = one.upload(1)
     for words in (("host", "rename", "host1", "alpha"), ("host", "rename", "host2", "beta"), ("config", "set", "replicas", "2"),
                   ("image", "set-replicas", image[0], "1"), ("host", "maintenance", "beta", "on")):
-        lib.wait_until(lambda words=words: one.command(*words)[0] == 0, 20, 0.2)
+        lib.wait_for(lambda words=words: one.command(*words)[0] == 0, 20, 0.2)
 
     def chosen(host):
         return ({name: (h["id"], h["roles"], h["zone"]) for name, h in host.hosts().items()}, host.must("config", "get", "replicas"),
@@ -169,7 +169,7 @@ def choices_stay(site, results):
         results.equal("names, roles, zones, settings and replica counts are as before", chosen(first), before)
     machines.settle(one, two, witness)
     witness.reset().configure(zone="d")
-    lib.wait_until(lambda: one.hosts()["host3"]["state"] == "down", 30, 0.2)
+    lib.wait_for(lambda: one.hosts()["host3"]["state"] == "down", 30, 0.2)
     said = witness.start().join(one, "--role", "image")
     results.check("a token and a settings file can change them, and the join says so",
                   "now has the role image" in said and 'now in zone "d"' in said and one.hosts()["host3"]["roles"] == ["image"], said)
@@ -231,7 +231,7 @@ def drill(site, results):
         results.check("the command says that it is a drill", "This is a drill" in first.must("restore", backup, "--drill"))
         second.join(first)
         first.stop().start().ready()
-        lib.wait_until(lambda: second.command("admin-endpoint", "move", second.name)[0] == 0, 30, 0.2)
+        lib.wait_for(lambda: second.command("admin-endpoint", "move", second.name)[0] == 0, 30, 0.2)
         second.process.send_signal(signal.SIGHUP)
         results.check("a reload does not end it", lib.wait_until(lambda: "settings reloaded" in second.log(), 20))
         second.call("POST", "/v2/images", {"name": "for the webhook", "owner": "p" * 32})

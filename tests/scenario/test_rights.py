@@ -191,7 +191,7 @@ def check_alone(results, world):
             results.equal(f"the local socket serves {path.replace(private.id, 'ID')}", over_the_socket(world.cluster, alone, path), 200)
         if table is rights_stale.KEPT:
             world.cluster.configure(alone, stale_rights_max="0")
-            lib.wait_until(lambda: world.cluster.status(alone)["stale_seconds"] > 10, 60)  # this is no election
+            lib.wait_for(lambda: world.cluster.status(alone)["stale_seconds"] > 10, 60)  # this is no election
     return count
 
 

@@ -48,7 +48,7 @@ def test(cluster, results, keystone):
     cluster.kill(cluster.names()[1])
     alone = cluster.names()[0]
     cluster.configure(alone, stale_rights_max="0")
-    lib.wait_until(lambda: cluster.status(alone)["stale_seconds"] > 10, 60)
+    lib.wait_for(lambda: cluster.status(alone)["stale_seconds"] > 10, 60)
     cells = rights_stale.SHARES_ENDED.cells([alone], world.everybody(), world.images, world.words)
     rights.check(results, "without a majority, when shares have ended", test_rights.drawn(world, cells, DRAWN_ALONE), world.ports,
                  threads=150, together=1)

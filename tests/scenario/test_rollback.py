@@ -72,7 +72,7 @@ def splits(site, results, keep, other, kept, lost):
     """@kept and @lost are images that only @keep and only @other have."""
     if not results.check("both hosts show the split", all(host.warns("GENERATION_SPLIT") for host in (keep, other)), str(keep.warnings())):
         return
-    lib.wait_until(lambda: all(voters(host) == [host.name] for host in (keep, other)), 30)
+    lib.wait_for(lambda: all(voters(host) == [host.name] for host in (keep, other)), 30)
     results.check("each side works with its own images", keep.ready() and other.ready() and keep.serves(kept) and other.serves(lost))
     results.equal("and has none of the other one's", [host.call("GET", f"/v2/images/{image[0]}").status
                                                       for host, image in ((keep, lost), (other, kept))], [404, 404])

@@ -118,7 +118,7 @@ def renames(cluster, results, names):
     if lib.LONG:
         cluster.stop(old)
         cluster.start(old)
-        lib.wait_until(lambda: cluster.status(old)["ready"], 20)
+        lib.wait_for(lambda: cluster.status(old)["ready"], 20)
         time.sleep(6)  # it compares its settings every five seconds
         results.check("it keeps it after a restart, though its settings have the old one",
                       "zulu" in [h["name"] for h in cluster.status(old)["hosts"]])

@@ -85,7 +85,7 @@ def main():
     results = lib.Results(os.path.basename(__file__))
     why = debian.unavailable() or LoopDisk.unavailable()
     if why:
-        results.check(f"skipped: {why}", True)
+        results.skip(why)
         return results.close()
     with debian.System(None) as system, LoopDisk(os.path.join(system.holder, "disk"), 1024) as disk:
         service = Service(system, results)

@@ -91,7 +91,7 @@ def early(host, results, what):
     for number in (*ENDINGS, signal.SIGHUP):
         for delay in (0, 0.02, 0.1):
             host.start(waits=False)
-            lib.wait_until(lambda: host.catches(signal.SIGTERM), 30, 0)
+            lib.wait_for(lambda: host.catches(signal.SIGTERM), 30, 0)
             time.sleep(delay)  # the moment is what is tried
             if number == signal.SIGHUP:
                 host.process.send_signal(number)

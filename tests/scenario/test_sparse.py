@@ -87,7 +87,7 @@ def scattered(cluster, results, names):
         status, got, size, _ = client.download(image_id, timeout=300)
         results.equal("download: every byte", (status, size, got), (200, SCATTERED, digest))
         results.equal("delete it", client.delete(image_id).status, 204)
-    lib.wait_until(lambda: max(cluster.chunk_bytes(n) - disk[n] for n in names) <= 0, 90, 0.5)
+    lib.wait_at_most(lambda: max(cluster.chunk_bytes(n) - disk[n] for n in names) <= 0, 90, 0.5)
 
 
 def test(cluster, results):

@@ -37,7 +37,7 @@ def expires(cluster, results, what, seed, action=None):
     with lib.Client(cluster, names[1]) as client:
         results.equal(f"{what}: the image takes data again", client.upload(image, lib.Body(seed, SIZE)).status, 204)
         client.delete(image)
-    lib.wait_until(lambda: all(cluster.chunk_bytes(n) == before[n] for n in names), 60, 0.5)
+    lib.wait_at_most(lambda: all(cluster.chunk_bytes(n) == before[n] for n in names), 60, 0.5)
 
 
 def body(cluster, results):

@@ -62,7 +62,7 @@ def own_disk_left_behind(cluster, results, disk):
         image = client.create("slow").json()["id"]
         disk.hang()
         upload = pool.submit(client.upload, image, body(), timeout=120)
-        lib.wait_until(lambda: left in log.read_text(encoding="utf-8"), 60)
+        lib.wait_for(lambda: left in log.read_text(encoding="utf-8"), 60)
         disk.heal()
         results.equal("the upload succeeds with the two hosts that are left", upload.result().status, 204)
         replicas = client.call("GET", f"/v1/images/{image}/replicas").json().get("replicas", [])
@@ -72,7 +72,7 @@ def own_disk_left_behind(cluster, results, disk):
 def test_stand_ins(cluster, results):
     piece_beside_idle_host(cluster, results)
     if why := loop_disk.FaultyDisk.unavailable():
-        results.note(f"the slow disk is skipped: {why}")
+        results.skip(f"the slow disk: {why}")
         return
     with loop_disk.FaultyDisk(os.path.realpath(cluster.dir) + "/slow", 200) as disk:
         own_disk_left_behind(cluster, results, disk)

@@ -138,7 +138,7 @@ def body(cluster, results):
     results.check("nobody answers", code == 3 and text.startswith("UNKNOWN: ") and text.count("\n") == 1, f"{code} {text}")
     with SmallDisks(cluster) as disks:
         if os.geteuid() != 0 or not all(disks.move(name) for name in cluster.names()):
-            results.check("skipped: no loop mounts here", True)
+            results.skip("no loop mounts here")
             return
         results.check("each host has a small disk", cluster.await_ready(30) is not None)
         results.check("and all is well", lib.wait_until(lambda: codes(cluster, "host1") == [], 20), str(codes(cluster, "host1")))

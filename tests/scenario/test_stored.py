@@ -72,7 +72,7 @@ def upload_continues(cluster, results, upload):
         results.equal("an unfinished upload lacks what it lacked", client.call("GET", path).json().get("missing"), [[0, 0]])
         results.equal("it takes that piece", stored.send_piece(client, upload, 0), 200)
         results.equal("and the seal", client.call("POST", path + "/seal", {}).status, 202)
-        lib.wait_until(lambda: client.call("GET", path).json()["state"] != "checking", 60)
+        lib.wait_for(lambda: client.call("GET", path).json()["state"] != "checking", 60)
         results.equal("and the image has the data", client.download(upload["image"])[:2],
                       (200, hashlib.sha256(stored.pattern(upload["size"])).hexdigest()))
 
@@ -93,7 +93,7 @@ def restore(cluster, results, name):
     cluster.started[-1].wait()
     results.equal("the host is reset", stored.command(cluster, "host", "reset", "--config", cluster.host("host1")["config_file"], "--yes")[0], 0)
     cluster.launch()
-    lib.wait_until(lambda: os.path.exists(cluster.host("host1")["admin_socket"]), 30)
+    lib.wait_for(lambda: os.path.exists(cluster.host("host1")["admin_socket"]), 30)
     code, said = stored.command(cluster, "restore", f"{cluster.dir}/{name}")
     return results.check(f"{name} is restored", code == 0, "" if code == 0 else said)
 
@@ -136,7 +136,7 @@ def cache_serves(cluster, results, expected):
 
 def disks(cluster, results, expected):
     for name, before in expected["disks"].items():
-        lib.wait_until(lambda name=name, before=before: stored.disks_of(cluster, name) == before, 30)
+        lib.wait_for(lambda name=name, before=before: stored.disks_of(cluster, name) == before, 30)
         results.equal(f"{name} has its disks, and each has its chunks", stored.disks_of(cluster, name), before)
     cache_serves(cluster, results, expected)
 

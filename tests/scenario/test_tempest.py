@@ -208,8 +208,10 @@ def judge(results, lines, skipped, different):
         known = [part for part in skipped if part in name]
         differs = [end for end in different if name.split("[")[0].endswith(f".{end}")]
         used.update(known, differs)
-        if line["outcome"] == "skip":
-            results.check(f"{short} is skipped", known, skipped[known[0]] if known else f"unexpected: {line['why']}")
+        if line["outcome"] == "skip" and known:
+            results.skip(f"{short}: {skipped[known[0]]}")
+        elif line["outcome"] == "skip":
+            results.check(short, False, f"it was skipped unexpectedly: {line['why']}")
         elif known:
             results.check(short, False, "runs, though it is listed as skipped")
         elif differs:

@@ -24,12 +24,15 @@ def join(cluster, stack, number, zone, role="image"):
 
 @contextlib.contextmanager
 def watched(cluster):
-    """Yields a set that collects the texts of all warnings meanwhile."""
+    """Yields a set that collects the texts of all warnings meanwhile. On a busy machine a host may really be away for a moment, and
+    then warnings about images are right. So a status counts only if it shows all hosts as up."""
     texts, over = set(), threading.Event()
 
     def watch():
         while not over.wait(0.03):
-            texts.update(w["text"] for w in (cluster.status("host1") or {"warnings": []})["warnings"])
+            status = cluster.status("host1")
+            if status and all(host["state"] == "up" for host in status["hosts"]):
+                texts.update(["(a status)"] + [w["text"] for w in status["warnings"]])
 
     thread = threading.Thread(target=watch)
     thread.start()
@@ -41,9 +44,7 @@ def watched(cluster):
 
 
 def images_blamed(texts):
-    """On a busy machine a host may really be away for a while, and then such warnings are right."""
-    away = any(text.endswith((" is suspect", " is down")) for text in texts)
-    return [] if away else [text for text in texts if "too few" in text or "downloaded" in text]
+    return [text for text in texts if "too few" in text or "downloaded" in text] if texts else ["no status showed all hosts as up"]
 
 
 def alone(cluster, results, stack):

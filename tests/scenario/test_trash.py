@@ -136,7 +136,7 @@ def main():
     name, why = os.path.basename(__file__), FaultyDisk.unavailable()
     if why:
         results = lib.Results(name)
-        results.check(f"skipped: {why}", True)
+        results.skip(why)
         return results.close()
     debian.own_mounts()
     return lib.run_test(name, body, hosts=1, settings={"workers": 1, "disk_threads": 2})

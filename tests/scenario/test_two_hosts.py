@@ -79,7 +79,7 @@ def planned_stops(site, results):
     results.check("the status says what the loss of the only voter would cost", "changes would be refused" in cost, cost)
     other.stop().start()
     results.check("the only voter can stop too, because the vote goes back first", other.ready())
-    lib.wait_until(lambda: voters(other) == [other.name] == voters(leader), 20)
+    lib.wait_for(lambda: voters(other) == [other.name] == voters(leader), 20)
     leader.kill()
     image = lib.wait_until(lambda: other.hosts()[leader.name]["state"] == "down", 30, 0.2) and other.upload(100)
     other.kill()
@@ -109,13 +109,13 @@ def only_voter_crashes(site, results):
     one.upload(1)
     in_step(one, two)
     two.must("host", "maintenance", one.name, "on")
-    lib.wait_until(lambda: voters(one) == [two.name], 20)
+    lib.wait_for(lambda: voters(one) == [two.name], 20)
     two.kill()
     results.check("a host without a vote notices that its leader is dead", two.name in one.warns("HOST_DOWN") and not one.status()["leader"],
                   str(one.warnings()))
     two.start().ready()
     one.stop()
-    lib.wait_until(lambda: two.hosts()[one.name]["state"] == "down", 30, 0.2)
+    lib.wait_for(lambda: two.hosts()[one.name]["state"] == "down", 30, 0.2)
     two.stop()
     one.start()
     time.sleep(11)  # a host believes for ten seconds that the leader has yet to record its start
@@ -132,7 +132,7 @@ def removal(site, results):
     code, said = one.command("host", "remove", two.name, "--yes")
     results.check("the refusal advises stopping the host first", code != 0 and "stop it first" in said, said)
     two.stop()
-    lib.wait_until(lambda: one.hosts()[two.name]["state"] == "down", 30, 0.2)
+    lib.wait_for(lambda: one.hosts()[two.name]["state"] == "down", 30, 0.2)
     code, said = one.command("host", "remove", two.name, "--yes")
     results.check("that advice works", code == 0 and one.serves(image) and one.serves(one.upload(2)), said)
 

@@ -134,12 +134,12 @@ def rebooted(_lab, holder):
 
 def planned_move(lab, results, cause):
     holder = lib.wait_until(lab.holder, 10)
-    lib.wait_until(lambda: all(h["raft_role"] == "voter" for h in lab.status(holder.name)["hosts"]), 20)
+    lib.wait_for(lambda: all(h["raft_role"] == "voter" for h in lab.status(holder.name)["hosts"]), 20)
     with contextlib.closing(Looping(lab)) as clients:
         clients.go_on()
         began = time.monotonic()
         with cause(lab, holder):
-            lib.wait_until(lambda: lab.holder() is not holder, 30, 0.01)
+            lib.wait_for(lambda: lab.holder() is not holder, 30, 0.01)
             seconds = time.monotonic() - began
             if cause is rebooted:
                 holder.process.wait(60)
@@ -161,9 +161,9 @@ def crash(lab, results, member, by_hand=False):
     other = next(m for m in lab.members if m is not member)
     if lib.wait_until(lab.holder, 10) is not member:
         lab.must(other.name, "admin-endpoint", "move", member.name)
-    lib.wait_until(lambda: lab.holder() is member and lab.reads(), 20)
+    lib.wait_for(lambda: lab.holder() is member and lab.reads(), 20)
     with contextlib.closing(Receivers(lab, lab.large, lab.token(member.name), [IP4])) as clients:
-        lib.wait_until(lambda: is_reported(lab, member, clients), 10)
+        lib.wait_for(lambda: is_reported(lab, member, clients), 10)
         lab.client_port(member.name, False)
         if by_hand:
             lab.write(".fails", "")
@@ -172,10 +172,10 @@ def crash(lab, results, member, by_hand=False):
         member.inside("ip", "addr", "flush", "dev", "clients", "to", IP4)
         early = sorted(name for name in clients.ended if "waits" not in name)  # an event of the last upload may end that one
         if by_hand:
-            lib.wait_until(lambda: not lab.status(other.name)["ready"], 20)
+            lib.wait_for(lambda: not lab.status(other.name)["ready"], 20)
             lab.must(other.name, "cluster", "takeover", "--yes")
             os.unlink(lab.agent + ".fails")
-        lib.wait_until(lambda: Watch.has(other)[0], 60)
+        lib.wait_for(lambda: Watch.has(other)[0], 60)
         hanging = clients.hanging(10)  # before an upload ends the wait for events
         results.check("no client of the dead holder hangs after the takeover", not early and not hanging, f"{early} {hanging}")
     check_service(lab, results, f"after a crash of {member.name}")
@@ -212,7 +212,7 @@ def third_voter(lab, results):
     third.start()
     lab.members.append(third)
     lab.must(third.name, "cluster", "join", lab.must("host1", "cluster", "token", "create")["token"])
-    lib.wait_until(lambda: [(h["raft_role"], h["state"]) for h in lab.status("host1")["hosts"]] == [("voter", "up")] * 3, 60, 0.2)
+    lib.wait_for(lambda: [(h["raft_role"], h["state"]) for h in lab.status("host1")["hosts"]] == [("voter", "up")] * 3, 60, 0.2)
     holder = lib.wait_until(lab.holder, 10)
     for member in lab.members:
         if member is not holder:
@@ -247,7 +247,7 @@ def broken_link(lab, results):
 def main():
     results, why = lib.Results("two_hosts_network"), netlab.unavailable()
     if why:
-        print(f"SKIPPED two_hosts_network: {why}")
+        results.skip(why)
         return results.close()
     with Lab(2) as lab:
         results.check("the pair forms", lab.whole() and lib.wait_until(lab.works, 20))

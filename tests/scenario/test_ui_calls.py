@@ -134,7 +134,7 @@ def run(cluster, results):
     with lib.Client(cluster, "host1") as client:
         image = client.create("a <b>/c", visibility="private").json()["id"]
         results.equal("an image", client.upload(image, body).status, 204)
-    lib.wait_until(lambda: len(cluster.tessera("host1", "image", "show", image)["replicas"]) == 3, 20)
+    lib.wait_for(lambda: len(cluster.tessera("host1", "image", "show", image)["replicas"]) == 3, 20)
     check_page(cluster, results)
     check_door(cluster, results)
     check_origins(cluster, results)

@@ -85,7 +85,7 @@ def is_refused(me, words):
 def changed_unnoticed(me, site):
     path = site.named_file("changing")
     hold(me, "last piece", path, "changing")
-    lib.wait_until(lambda: site.call("GET", f"/v1/uploads/{site.upload_of('changing')}")[1]["missing"] == [[1, 1]], 100)
+    lib.wait_for(lambda: site.call("GET", f"/v1/uploads/{site.upload_of('changing')}")[1]["missing"] == [[1, 1]], 100)
     poke(path, 9)
     is_refused(me, "The file changed while it was sent")
 

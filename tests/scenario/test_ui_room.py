@@ -64,7 +64,7 @@ def by_command(cluster, results, disk, path, checksum):
 def run(cluster, results):
     with SmallDisks(cluster) as disks, tempfile.TemporaryDirectory() as folder, browser.Browser() as b:
         if os.geteuid() != 0 or not disks.move("host1"):
-            results.check("skipped: no loop mounts here", True)
+            results.skip("no loop mounts here")
             return
         cluster.await_ready(30)
         path = os.path.join(folder, "crowded.raw")

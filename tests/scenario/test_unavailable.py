@@ -80,13 +80,13 @@ def body(cluster, results):
     name, away = f"disk {os.path.realpath(disk)} of host {HOLDER}", f"{root}/away"
 
     os.rename(disk, away)
-    lib.wait_until(lambda: [d.get("refetch_in_seconds") for h in cluster.status("host1")["hosts"] for d in h["disks"]].count(0), 30, 0.2)
+    lib.wait_for(lambda: [d.get("refetch_in_seconds") for h in cluster.status("host1")["hosts"] for d in h["disks"]].count(0), 30, 0.2)
     check_unavailable(cluster, results, "after disk_refetch_ms", image, name)
     with caches.Cache(cluster, "cache", cache_wait_ms="1s", cache_body_wait_ms="10s") as cache:
         results.equal("a download through a cache gets 503", status_of(cache.client(), image), 503)
 
     cluster.stop(HOLDER)
-    lib.wait_until(lambda: HOLDER not in [r["host"] for r in cluster.tessera("host1", "image", "locate", image)["replicas"]], 20, 0.3)
+    lib.wait_for(lambda: HOLDER not in [r["host"] for r in cluster.tessera("host1", "image", "locate", image)["replicas"]], 20, 0.3)
     check_unavailable(cluster, results, "the host is down, and replaced", image, f"host {HOLDER} is down")
     cluster.start(HOLDER)
     cluster.await_ready()

@@ -51,7 +51,7 @@ def all_up(cluster):
 
 def versions_apart(cluster):
     """What a host says of itself and of the others that only a different result of the log explains."""
-    lib.wait_until(lambda: all_up(cluster), 20)
+    lib.wait_for(lambda: all_up(cluster), 20)
     return [w["code"] for n in cluster.names() for w in (cluster.status(n) or {"warnings": [{"code": "no status"}]})["warnings"]
             if w["code"] in ("no status", "STATE_DIVERGED", "STATE_DAMAGED", "LOG_DAMAGED", "DATA_LOST", "HOST_DOWN")]
 
@@ -73,7 +73,7 @@ def definitions(cluster, results, when):
         with lib.Client(cluster, name, "admin") as client:
             reply = client.call("POST", f"{path}/tags/{when.replace(' ', '-')}-{name}")
             results.equal(f"{when}: {name} answers a new tag", reply.status, 201)
-    lib.wait_until(lambda: len({cluster.status(n)["applied"] for n in cluster.names()}) == 1, 10)
+    lib.wait_for(lambda: len({cluster.status(n)["applied"] for n in cluster.names()}) == 1, 10)
     for name in cluster.names():
         with lib.Client(cluster, name, "admin") as client:
             found.append(client.call("GET", path).json())

@@ -214,7 +214,7 @@ def replaced_piece(site, results):
         for number in (0, 1):
             site.put(upload, other, number)
         site.call("POST", f"/v1/uploads/{upload}/seal")
-        lib.wait_until(lambda: site.call("GET", f"/v1/uploads/{upload}")[1]["state"] == "complete", 120)
+        lib.wait_for(lambda: site.call("GET", f"/v1/uploads/{upload}")[1]["state"] == "complete", 120)
 
     site.has("another client completes the upload with its own data", site.upload("taken", path, once("PUT", "/pieces", finish_otherwise)), path)
 

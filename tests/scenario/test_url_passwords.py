@@ -73,7 +73,7 @@ def body(cluster, results):
         results.check("the webhook gets messages", lib.wait_until(lambda: any(images[-1] in m for m in Server.messages), 30))
         Server.full, count = True, len(Server.messages)
         client.create("waits for the webhook")
-        lib.wait_until(lambda: len(Server.messages) > count, 30)
+        lib.wait_for(lambda: len(Server.messages) > count, 30)
         routes = get_routes()
         results.check("the routes were found", {"/v1/events", "/v1/jobs", "/v2/tasks/{}"} <= set(routes), str(len(routes)))
         for route in routes:

@@ -92,14 +92,14 @@ class Routes:
             said += self.client.call("GET", path).data.decode()
             return "cut off" in said or self.stored(image, "")[0]
 
-        lib.wait_until(ended, 30)
+        lib.wait_at_most(ended, 30)
         return self.stored(image, said)
 
     def imported(self, image, path, body):
         reply = self.client.call("POST", f"/v2/images/{image}/{path}", body)
         if reply.status >= 400:
             return None, f"{reply.status} {reply.data.decode()}"
-        lib.wait_until(lambda: self.client.show(image).json()["status"] != "importing", 30, 0.01)
+        lib.wait_for(lambda: self.client.show(image).json()["status"] != "importing", 30, 0.01)
         return self.stored(image, self.client.call("GET", f"/v2/images/{image}/tasks").json()["tasks"][-1]["message"])
 
     def url(self, data, disk_format, fields=None, **method):

@@ -200,7 +200,7 @@ class Trials:
 
     def move(self, name):
         self.lab.must(self.lab.names()[0], "admin-endpoint", "move", name)
-        lib.wait_until(lambda: self.watch.now == (name,), 5, 0.01)
+        lib.wait_at_most(lambda: self.watch.now == (name,), 5, 0.01)
 
     def apart(self):
         """The holder, which does not lead."""
@@ -213,7 +213,7 @@ class Trials:
     def elsewhere(self, holder, began):
         """Seconds until another host answers at the address, and what Recovery measures."""
         recovery = Recovery(self.lab, holder, began, self.token)
-        lib.wait_until(lambda: self.watch.now and self.watch.now != (holder,) and answered(self.lab), 20, 0.01)
+        lib.wait_for(lambda: self.watch.now and self.watch.now != (holder,) and answered(self.lab), 20, 0.01)
         seconds = time.monotonic() - began
         return {"address": seconds, **recovery.finish()}
 
@@ -343,7 +343,7 @@ def upload(lab, results, watch):
 
     with subprocess.Popen([os.path.join(lib.BIN, "tessera"), "image", "upload", path], env=environment, text=True,
                           stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE) as process:
-        lib.wait_until(arrived, 30, 0.02)
+        lib.wait_for(arrived, 30, 0.02)
         first = watch.holder()
         lab.must("host1", "admin-endpoint", "move", next(n for n in lab.names() if n != first))
         second = watch.holder()
@@ -379,7 +379,7 @@ def left_over(lab, results, watch, trials):
     member = lab.member(holder)
     began = time.monotonic()
     member.process.terminate()
-    lib.wait_until(lambda: watch.now and watch.now != (holder,), 10, 0.01)
+    lib.wait_for(lambda: watch.now and watch.now != (holder,), 10, 0.01)
     time.sleep(0.2)
     gap, (allowed, why) = watch.gap(began), busy.allowed(1)
     move = lib.wait_until(lambda: moved_from(lab, holder), 15, 0.2) or "no event"
@@ -496,9 +496,7 @@ def main():
     name = os.path.basename(__file__)
     why = netlab.unavailable()
     if why:
-        print(f"SKIPPED {name}: {why}")
-        print(f"{name}: 0 passed, 0 failed (skipped: {why})")
-        return 0
+        return lib.skip_all(name, why)
     if sys.argv[1:] == ["second"]:
         return run(f"{name} second", second)
     with subprocess.Popen([sys.executable, "-u", __file__, "second"], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,

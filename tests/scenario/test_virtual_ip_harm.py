@@ -102,7 +102,7 @@ class Receivers:
         self.until(s, select.POLLRDHUP)
 
     def hanging(self, seconds):
-        lib.wait_until(lambda: len(self.ended) == len(self.threads), seconds)
+        lib.wait_at_most(lambda: len(self.ended) == len(self.threads), seconds)
         self.over.set()
         for s in self.sockets:
             with contextlib.suppress(OSError):
@@ -210,7 +210,7 @@ def notice(lab, results, image, fault):
         lab.must(holder.name, "leader", "transfer", holder.name)
     with contextlib.closing(Receivers(lab, image, lab.token("host1"))) as clients:
         if fault in (without_power, leader_without_power):
-            lib.wait_until(lambda: is_reported(lab, holder, clients), 10)
+            lib.wait_for(lambda: is_reported(lab, holder, clients), 10)
         early, began, others = sorted(clients.ended), time.monotonic(), busy.Busy()
         what = f"the holder is {fault.__name__.replace('_', ' ')}"
         try:
@@ -226,10 +226,10 @@ def clients_notice(lab, results):
         image, small = (client.create(name).json()["id"] for name in ("large", "small"))
         data = os.urandom(300_000)
         assert client.upload(image, bytes(32 * lib.MIB)).status == 204 and client.upload(small, data).status == 204
-        lib.wait_until(lambda: sum(e["kind"] == "image.uploaded" for e in client.call("GET", "/v1/events").json()["events"]) == 2, 20)
+        lib.wait_for(lambda: sum(e["kind"] == "image.uploaded" for e in client.call("GET", "/v1/events").json()["events"]) == 2, 20)
     lab.holder()
     with contextlib.closing(request(lab, IP4, f"/v2/images/{small}/file", token=lab.token("host1"))) as s:
-        lib.wait_until(lambda: not any("tesserad" in m.inside("ss", "-Htnp", "src", IP4) for m in lab.holders()), 10, 0.3)
+        lib.wait_for(lambda: not any("tesserad" in m.inside("ss", "-Htnp", "src", IP4) for m in lab.holders()), 10, 0.3)
         results.check("a reply that the host has closed still arrives whole", b"".join(iter(lambda: s.recv(1 << 20), b"")).endswith(data))
     firewall("-A")  # so that it is the previous holder that ends these connections
     for fault in (moved, stopped, killed, paused, *((in_maintenance, cut_off) if lib.LONG else ())):
@@ -276,7 +276,7 @@ def address_of_dhcp(lab, results):
     """`virtual_ip` names an address that a host has from elsewhere."""
     holder = lab.holder()
     with killed(lab, holder):
-        lib.wait_until(lambda: IP4 not in addresses(holder), 15)
+        lib.wait_for(lambda: IP4 not in addresses(holder), 15)
         holder.inside("ip", "addr", "add", f"{IP4}/24", "dev", "peers", "valid_lft", "3600", "preferred_lft", "3600")
 
     def warning():
@@ -306,9 +306,7 @@ def main():
     name = os.path.basename(__file__)
     why = netlab.unavailable()
     if why:
-        print(f"SKIPPED {name}: {why}")
-        print(f"{name}: 0 passed, 0 failed (skipped: {why})")
-        return 0
+        return lib.skip_all(name, why)
     results = lib.Results(name)
     try:
         with Lab() as lab:

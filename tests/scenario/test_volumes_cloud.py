@@ -52,7 +52,7 @@ def story(cluster, results, cinder):
         cluster.kill(second)
         volumes.unmount()
         cluster.start(second)
-        lib.wait_until(lambda: volumes.disk(volume), 60)
+        lib.wait_for(lambda: volumes.disk(volume), 60)
         code, said = volumes.run("sync")
         results.check("a host that reboots without the API mounts its volume", code == 4 and volumes.serves(volume), said)
         results.check("the cluster warns of the API", lib.wait_until(lambda: "VOLUME_API_DOWN" in str(cluster.status(first)), 60, 0.2))

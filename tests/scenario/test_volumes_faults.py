@@ -163,7 +163,7 @@ def remedies(site, results, cinder, proxy):
         cinder.call("POST", f"volumes/{volume}/metadata", {"metadata": {"tessera_host": "99", "tessera_host_name": "heir"}})
         cinder.call("DELETE", f"attachments/{cinder.all('attachments')[0]['id']}")
         said = volumes.run("sync")[1]
-        lib.wait_until(lambda: volumes.disk(volume)["state"] != "ok", 60, 0.2)
+        lib.wait_for(lambda: volumes.disk(volume)["state"] != "ok", 60, 0.2)
         remedy.follow(site, results, "forgets it here", said, host.name)
         results.equal("another host's volume is unmounted, and not deleted", (volumes.mounts(), len(cinder.all("volumes"))), ([], 1))
 
@@ -180,7 +180,7 @@ def without_extension(site, results, cinder, proxy):
         results.check("count_max ends the growth", "raise count_max" in volumes.run("sync")[1] and len(cinder.all("volumes")) == 2)
         (second,) = set(volumes.mounts()) - {first}
         volumes.fill(second, 99)
-        lib.wait_until(lambda: volumes.disk(second)["free_bytes"] < 20 * lib.MIB, 60, 0.2)
+        lib.wait_for(lambda: volumes.disk(second)["free_bytes"] < 20 * lib.MIB, 60, 0.2)
         with volumes.start("retire", first, "--quiet") as waiting:
             said = waiting.stdout.readline() if select.select([waiting.stdout], [], [], 90)[0] else ""
             waiting.kill()
@@ -214,15 +214,15 @@ def adoption(site, results, cinder, proxy):
         (volume,), images = old.mounts(), [dead.upload(seed) for seed in range(3)]
         chunks = old.chunks()
         heir.join(one)
-        lib.wait_until(lambda: heir.hosts()[dead.name]["state"] == "up", 60, 0.2)
+        lib.wait_for(lambda: heir.hosts()[dead.name]["state"] == "up", 60, 0.2)
         refused(results, "a living host keeps its volume", new.run("adopt", volume, "--host-is-off"), "which is up")
         dead.kill()
         old.unmount()
-        lib.wait_until(lambda: heir.hosts()[dead.name]["state"] != "up", 60, 0.1)
+        lib.wait_for(lambda: heir.hosts()[dead.name]["state"] != "up", 60, 0.1)
         early = new.run("adopt", volume)
         if heir.hosts()[dead.name]["state"] == "suspect":
             refused(results, "so does a host that is not down yet", early, f"belongs to host {dead.name}")
-        lib.wait_until(lambda: heir.hosts()[dead.name]["state"] == "down", 60, 0.2)
+        lib.wait_for(lambda: heir.hosts()[dead.name]["state"] == "down", 60, 0.2)
         refused(results, "adopting needs the operator's word", new.run("adopt", new.list("--all")[0]["id"]), "--host-is-off")
         new.must("adopt", volume, "--host-is-off")
         results.equal("the new host needs no other volume", (new.must("sync"), len(cinder.all("volumes")), len(cinder.all("attachments"))), ("", 1, 1))

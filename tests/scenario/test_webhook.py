@@ -62,7 +62,7 @@ def seen(image):
 
 
 def awaited(image, kind, count):
-    lib.wait_until(lambda: len(messages(image, kind)) >= count, 30)
+    lib.wait_at_most(lambda: len(messages(image, kind)) >= count, 30)
     return messages(image, kind)
 
 
@@ -135,7 +135,7 @@ def body(cluster, results):
         cluster.kill(leader)
         Receiver.works.set()
         results.check("another host leads", lib.wait_until(lambda: cluster.leader() not in (None, leader), 30))
-        lib.wait_until(lambda: client.delete(image).status == 204, 20)
+        lib.wait_for(lambda: client.delete(image).status == 204, 20)
         wanted = ["image.create", "image.prepare", "image.upload", "image.activate", "image.update", "image.delete"]
         results.check("all of it arrives in order", lib.wait_until(lambda: seen(image) == wanted, 40), str(seen(image)))
     last = [m for m in Receiver.got if m["event_type"] == "image.delete"][-1]["payload"]

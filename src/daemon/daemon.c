@@ -15,6 +15,7 @@
 #include "daemon/daemon.h"
 #include "daemon/storage/data_dir.h"
 #include "daemon/storage/disk_wait.h"
+#include "daemon/storage/lost_folder.h"
 #include "daemon/forming/fork.h"
 #include "daemon/forming/meet.h"
 #include "daemon/forming/takeover.h"
@@ -325,6 +326,7 @@ static void free_all(struct daemon *d)
 {
     timer_stop(&d->certificate_timer);
     disk_wait_end();
+    lost_folder_end();
     for (unsigned i = 0; i < d->worker_count; i++) {
         worker_join(&d->workers[i]); /* all of them first, because they post to each other */
     }
@@ -515,6 +517,7 @@ int daemon_run(struct daemon *d)
              (unsigned long long)d->files.me.host_id, d->addresses.api_url,
              d->addresses.peer_address, d->addresses.raft_address, tsr_version);
     manager_serving(d);
+    lost_folder_watch(d);
     uv_loop_run(d->control);
     free_all(d);
     fs_hold_end();

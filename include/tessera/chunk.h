@@ -17,6 +17,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "tessera/base/buf.h"
 #include "tessera/base/digest.h"
 #include "tessera/base/err.h"
 #include "tessera/base/id.h"
@@ -171,6 +172,7 @@ enum chunk_claim_kind {
     CLAIM_IMAGE = 'i',   /* at `index` of the log, the image `name` was active with it */
     CLAIM_PIECE = 'p',   /* it was sent as a piece, and is needed while a piece's row names it */
     CLAIM_STRAY_PIECE = 'q', /* it is a piece of an upload that the log does not know */
+    CLAIM_COPY = 'c',        /* a repair has sealed it, and the disks lack a copy of that claim */
     CLAIM_UNKNOWN = 'u',     /* it was here without a claim when it got its first one */
     CLAIM_REMOVED = 'r',     /* an operator has removed it as an orphan */
 };
@@ -253,10 +255,12 @@ int chunks_sealed_take(struct chunks *c, struct chunk_id **ids_out, size_t *coun
 /* The first step of a drop. Marks the manifest if no session and no download needs it now, else
  * TSR_EBUSY. Any seal of it makes the mark invalid. Before the drop, the caller waits for
  * meta_barrier and then checks that no image wants the manifest. This is safe because a session
- * ends only after its activation was decided. */
+ * ends only after its activation was decided. The mark adds the claims that only the disks have. */
 struct chunk_manifest_mark {
     CHUNK_REQ_FIELDS(chunk_manifest_mark);
     struct chunk_id id;
+    /* private */
+    struct buf on_disks;
 };
 void chunk_manifest_mark(struct chunks *c, struct chunk_manifest_mark *req);
 

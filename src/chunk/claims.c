@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "chunk/chunks.h"
+#include "chunk/claim_files.h"
 #include "tessera/base/buf.h"
 
 enum { KEY_HEAD = sizeof(struct chunk_id) + 1, KEY_MAX = KEY_HEAD + CHUNK_CLAIM_NAME };
@@ -86,6 +87,30 @@ int claims_clear(struct index *ix, const struct chunk_id *manifest)
     return rv;
 }
 
+int claims_take_over(struct index *ix, const struct chunk_id *manifest, const struct buf *on_disks,
+                     bool *any_out)
+{
+    const struct chunk_claim *found = (const struct chunk_claim *)(const void *)on_disks->data;
+    struct chunk_claim *claims = NULL;
+    size_t count = 0;
+    int rv = list(ix, manifest, &claims, &count);
+    bool closed = count == 0;
+    for (size_t i = 0; i < count; i++) {
+        closed = closed || claims[i].kind == CLAIM_REMOVED;
+    }
+    free(claims);
+    for (size_t i = 0; rv == 0 && !closed && i < on_disks->size / sizeof(*found); i++) {
+        uint8_t key[KEY_MAX];
+        struct kv_val val;
+        rv = kv_get(ix->kv, ix->txn, DB_CLAIM, key_of(manifest, &found[i], key), &val);
+        if (rv == TSR_ENOENT) {
+            *any_out = true;
+            rv = claims_add(ix, manifest, &found[i]);
+        }
+    }
+    return rv;
+}
+
 /* --- seals and pieces ----------------------------------------------------------------------- */
 
 void claims_mark_piece_session(uint8_t session[SESSION_ID_SIZE])
@@ -125,7 +150,8 @@ static int keep_unexplained(struct index *ix, const struct chunk_id *manifest)
 int claims_note_seal(struct index *ix, const struct chunk_seal *seal)
 {
     if (seal->claim.kind != CLAIM_NONE) {
-        return claims_add(ix, &seal->id, &seal->claim);
+        int rv = claims_add(ix, &seal->id, &seal->claim);
+        return rv != 0 ? rv : claims_add(ix, &seal->id, &(struct chunk_claim){.kind = CLAIM_COPY});
     }
     struct chunk_claim claim = claim_of_session(seal->session);
     int rv = keep_unexplained(ix, &seal->id);
@@ -225,7 +251,11 @@ static int change_step(struct chunk_req *req, void *txn)
     struct manifest_row row;
     int rv = index_manifest_get(&ix, &change->manifest, &row);
     if (rv == TSR_ENOENT) {
-        return 0; /* it was dropped meanwhile */
+        change->image_count = 0; /* it was dropped meanwhile */
+        return 0;
+    }
+    if (rv == 0) {
+        rv = claims_take_over(&ix, &change->manifest, &change->on_disks, &change->found_more);
     }
     for (size_t i = 0; rv == 0 && i < change->removed_count; i++) {
         rv = remove_claim(&ix, &change->manifest, &change->removed[i]);
@@ -237,9 +267,46 @@ static int change_step(struct chunk_req *req, void *txn)
     return rv;
 }
 
+static void write_run(struct work *work)
+{
+    struct chunk_req *req = req_of(work);
+    struct chunk_claims_change *change = claims_change_of(req);
+    claim_files_write(req->chunks, &change->manifest, change->images, change->image_count);
+    req_finish(req, 0);
+}
+
+static void change_then(struct chunk_req *req)
+{
+    struct chunk_claims_change *change = claims_change_of(req);
+    buf_free(&change->on_disks);
+    if (req->status == 0 && change->image_count > 0) {
+        disk_step(req, write_run);
+    } else {
+        req_finish(req, req->status);
+    }
+}
+
+/* What the files say must be in the index before they are replaced. */
+static void read_run(struct work *work)
+{
+    struct chunk_req *req = req_of(work);
+    struct chunk_claims_change *change = claims_change_of(req);
+    if (claim_files_read(req->chunks, &change->manifest, &change->on_disks) != 0) {
+        change->image_count = 0;
+    }
+    index_step(req, change_step, change_then);
+}
+
 void claims_change(struct chunks *c, struct chunk_claims_change *req)
 {
-    if (claims_change_begin(c, req)) {
-        index_step(&req->base, change_step, req_finish_then);
+    req->on_disks = (struct buf){0};
+    req->found_more = false;
+    if (!claims_change_begin(c, req)) {
+        return;
+    }
+    if (req->image_count > 0) {
+        disk_step(&req->base, read_run);
+    } else {
+        index_step(&req->base, change_step, change_then);
     }
 }

@@ -1,6 +1,7 @@
 /* Dropping a manifest. chunks.c explains the order of the steps, and why no crash loses data. */
 #include "chunk/chunks.h"
 
+#include "chunk/claim_files.h"
 #include "tessera/base/log.h"
 
 static atomic_uint *held(struct chunks *c, const struct chunk_id *id)
@@ -41,13 +42,36 @@ static int mark_step(struct chunk_req *req, void *txn)
         req->status = TSR_EBUSY;
         return 0;
     }
-    return rv != 0 ? rv : map_put(&req->chunks->marks, mark->id.bytes, 32, req->chunks);
+    bool any = false;
+    if (rv != 0 || (rv = claims_take_over(&ix, &mark->id, &mark->on_disks, &any)) != 0) {
+        return rv;
+    }
+    return map_put(&req->chunks->marks, mark->id.bytes, 32, req->chunks);
+}
+
+static void mark_then(struct chunk_req *req)
+{
+    buf_free(&manifest_mark_of(req)->on_disks);
+    req_finish(req, req->status);
+}
+
+static void mark_run(struct work *work)
+{
+    struct chunk_req *req = req_of(work);
+    struct chunk_manifest_mark *mark = manifest_mark_of(req);
+    mark->on_disks = (struct buf){0};
+    req->status = claim_files_read(req->chunks, &mark->id, &mark->on_disks);
+    if (req->status != 0) {
+        mark_then(req);
+        return;
+    }
+    index_step(req, mark_step, mark_then);
 }
 
 void chunk_manifest_mark(struct chunks *c, struct chunk_manifest_mark *req)
 {
     if (manifest_mark_begin(c, req)) {
-        index_step(&req->base, mark_step, req_finish_then);
+        disk_step(&req->base, mark_run);
     }
 }
 
@@ -169,6 +193,7 @@ static void drop_run(struct work *work)
         index_step(req, drop_undo_step, drop_undo_then);
         return;
     }
+    claim_files_remove(req->chunks, &drop->id);
     index_step(req, drop_commit_step, drop_end_then);
 }
 

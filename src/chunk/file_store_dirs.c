@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "chunk/claim_files.h"
 #include "chunk/file_store_parts.h"
 #include "tessera/base/str.h"
 
@@ -166,6 +167,9 @@ int file_store_erase(struct chunk_store *s)
                                         "trash",  "tmp",       "identity"};
     char path[PATH_MAX_BYTES];
     int rv = file_store_check(of(s));
+    if (rv == 0) {
+        rv = claim_files_erase(s);
+    }
     for (unsigned i = 0; rv == 0 && i < 2 * DIRS + array_len(names); i++) {
         if (i < 2 * DIRS) {
             file_store_dir_path(of(s), (enum chunk_kind)(i / DIRS), i % DIRS, path);

@@ -17,6 +17,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "tessera/base/buf.h"
 #include "tessera/base/map.h"
 #include "tessera/chunk.h"
 #include "tessera/sys/kv.h"
@@ -144,6 +145,10 @@ int claims_clear(struct index *ix, const struct chunk_id *manifest);
 int claims_note_seal(struct index *ix, const struct chunk_seal *seal);
 int claims_note_piece(struct index *ix, const struct chunk_id *manifest);
 int claims_prune(struct index *ix);
+/* Adds the claims of claim_files_read, and sets *any_out if one was new. A manifest without claims
+ * stays an orphan, and one that the operator has removed stays removed. */
+int claims_take_over(struct index *ix, const struct chunk_id *manifest, const struct buf *on_disks,
+                     bool *any_out);
 /* The index may be older than the disks. An upload that it knows as undecided may then have been
  * acknowledged, so the end of its session is no reason to delete. */
 int claims_doubt_sessions(struct index *ix);

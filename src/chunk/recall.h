@@ -28,6 +28,8 @@ int recall_has(struct chunks *c, enum chunk_kind kind, const struct chunk_id *id
 void recall_if_due(struct chunks *c);
 
 /* trash.c */
+/* The file stores of the disks that work. @out has room for DISKS_MAX. */
+size_t chunks_working_disks(struct chunks *c, struct chunk_store **out);
 /* Tells the disks how much of their space the trash must leave free, and what must go last. */
 void trash_serve(struct chunks *c);
 /* Blocking, every few seconds: notices what others did to the folders, and keeps space free. */

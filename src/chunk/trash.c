@@ -7,7 +7,7 @@
 #include "chunk/disks/set.h"
 #include "tessera/base/log.h"
 
-static size_t working(struct chunks *c, struct chunk_store *out[DISKS_MAX])
+size_t chunks_working_disks(struct chunks *c, struct chunk_store **out)
 {
     if (c->disks != NULL) {
         return disks_working(c->disks, out);
@@ -30,7 +30,7 @@ int64_t chunks_trash_bytes(struct chunks *c)
 {
     struct chunk_store *stores[DISKS_MAX];
     int64_t bytes = 0;
-    for (size_t i = working(c, stores); i > 0; i--) {
+    for (size_t i = chunks_working_disks(c, stores); i > 0; i--) {
         bytes += aside_trash_bytes(stores[i - 1]);
     }
     return bytes;
@@ -40,7 +40,7 @@ void chunks_trash_mark(struct chunks *c, const struct chunk_trash_entry *entries
                        bool needed)
 {
     struct chunk_store *stores[DISKS_MAX];
-    for (size_t i = working(c, stores); i > 0; i--) {
+    for (size_t i = chunks_working_disks(c, stores); i > 0; i--) {
         for (size_t k = 0; k < count; k++) {
             shelf_mark(aside_trash(stores[i - 1]), &entries[k], needed);
         }
@@ -50,7 +50,7 @@ void chunks_trash_mark(struct chunks *c, const struct chunk_trash_entry *entries
 void chunks_trash_yield(struct chunks *c, uint64_t device, int64_t bytes)
 {
     struct chunk_store *stores[DISKS_MAX];
-    size_t count = working(c, stores), same = 0;
+    size_t count = chunks_working_disks(c, stores), same = 0;
     for (size_t i = 0; i < count; i++) {
         if (aside_trash_bytes(stores[i]) > 0 && aside_is_on(stores[i], device)) {
             stores[same++] = stores[i];
@@ -71,7 +71,7 @@ static bool is_lacked(void *arg, enum chunk_kind kind, const struct chunk_id *id
 void trash_serve(struct chunks *c)
 {
     struct chunk_store *stores[DISKS_MAX];
-    for (size_t i = working(c, stores); i > 0; i--) {
+    for (size_t i = chunks_working_disks(c, stores); i > 0; i--) {
         aside_serve(stores[i - 1], c->options.reserve_bytes, is_lacked, c);
     }
 }
@@ -79,7 +79,7 @@ void trash_serve(struct chunks *c)
 void trash_upkeep(struct chunks *c)
 {
     struct chunk_store *stores[DISKS_MAX];
-    for (size_t i = working(c, stores); i > 0 && disk_is_fine(c) && !c->closing; i--) {
+    for (size_t i = chunks_working_disks(c, stores); i > 0 && disk_is_fine(c) && !c->closing; i--) {
         aside_upkeep(stores[i - 1]);
         if (!file_store_tend(stores[i - 1])) {
             continue;
@@ -111,7 +111,8 @@ static void due_run(struct work *work)
     struct chunk_store *stores[DISKS_MAX];
     struct buf found = {0};
     int64_t now_s = chunks_trash_now_s(req->chunks);
-    for (size_t i = disk_is_fine(req->chunks) ? working(req->chunks, stores) : 0; i > 0; i--) {
+    for (size_t i = disk_is_fine(req->chunks) ? chunks_working_disks(req->chunks, stores) : 0;
+         i > 0; i--) {
         shelf_due(aside_trash(stores[i - 1]), &due->after, now_s, due->capacity, &found);
     }
     struct chunk_trash_entry *all = (void *)found.data;
@@ -147,7 +148,7 @@ static void purge_run(struct work *work)
     struct chunk_trash_purge *purge = trash_purge_of(req);
     struct chunks *c = req->chunks;
     struct chunk_store *stores[DISKS_MAX];
-    size_t count = working(c, stores);
+    size_t count = chunks_working_disks(c, stores);
     int64_t now_s = chunks_trash_now_s(c);
     int status = 0;
     for (size_t k = 0; k < purge->count; k++) {

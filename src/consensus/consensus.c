@@ -17,7 +17,6 @@
 #include "tessera/base/buf.h"
 #include "tessera/base/log.h"
 #include "tessera/consensus/ended.h"
-#include "tessera/consensus/halt.h"
 
 /* --- small things that all parts use ---------------------------------------------------------- */
 
@@ -47,11 +46,6 @@ void host_fatal(struct consensus *c, int code, const char *reason)
         c->options.events.on_fatal(c->options.arg, code, reason);
     }
     host_stop(c, code);
-}
-
-void consensus_halt(struct consensus *c, int code, const char *reason)
-{
-    host_fatal(c, code, reason);
 }
 
 bool host_ok(struct consensus *c, int rv)

@@ -1,7 +1,7 @@
 /* Endings are rows of the tombstones' database, so snapshots and backups carry them. Their keys
  * begin with a zero, which no image's id has:
  *
- *   00 'd' manifest, image id   {index, deleted}
+ *   00 'd' manifest, image id   {index, active, deleted}
  *   00 's' session              {index, image, manifest, active, deleted}
  *   00 'u' upload id            {index}
  *
@@ -52,7 +52,9 @@ void endings_note_image(struct apply *a, const json_t *old, const json_t *next)
     struct key key;
     if (has_ended(manifest, json_str(next, "manifest"))) {
         key_of_ending(&key, 'd', manifest, id);
-        store(a, &key, json_pack("{s:b}", "deleted", next == NULL || apply_image_is_active(old)));
+        store(
+            a, &key,
+            json_pack("{s:b,s:b}", "active", apply_image_is_active(old), "deleted", next == NULL));
     }
     if (has_ended(session, json_str(json_obj(next, "session"), "id"))) {
         key_of_ending(&key, 's', session, "");
@@ -88,6 +90,7 @@ int endings_of_data(struct meta_view *view, const char *manifest_hex, const char
         return rv;
     }
     *out = (struct data_ending){.index = (uint64_t)json_int(ending, "index", 0),
+                                .active = json_bool(ending, "active", false),
                                 .deleted = json_bool(ending, "deleted", false)};
     return 0;
 }

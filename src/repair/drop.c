@@ -34,6 +34,9 @@ static enum verdict surplus_verdict(struct replicator *r, struct meta_view *view
         r->dirty = true; /* only a pass will ask again */
         return VERDICT_KEEP;
     }
+    if (verdict == VERDICT_DROP && r->forgotten) {
+        verdict = VERDICT_KEEP; /* only this host may know that another image had the same data */
+    }
     if (verdict != VERDICT_KEEP && replicator_pinned(r, view, id, &pinned) &&
         (verdict == VERDICT_DROP || !is_leaving(r, view))) {
         verdict = VERDICT_KEEP;

@@ -20,6 +20,8 @@ static void settled(struct chunk_claims_change *req, int status)
     r->settling--;
     if (status != 0) {
         replicator_check_later(r, &req->manifest);
+    } else if (req->found_more) {
+        replicator_check(r, &req->manifest, 1);
     }
     reason_free(&settling->reason);
     free(settling);
@@ -50,6 +52,8 @@ static void settle(struct replicator *r, const struct chunk_id *id, struct reaso
         .removed_count = reason->removed.size / sizeof(struct chunk_claim),
         .added = (const struct chunk_claim *)(void *)reason->added.data,
         .added_count = reason->added.size / sizeof(struct chunk_claim),
+        .images = (const struct chunk_claim *)(void *)reason->images.data,
+        .image_count = reason->images.size / sizeof(struct chunk_claim),
     };
     r->busy++;
     r->settling++;
@@ -64,6 +68,7 @@ enum fate fates_judge(struct replicator *r, struct meta_view *view, const struct
         return FATE_PENDING;
     }
     enum fate fate = reason.fate;
+    r->forgotten = reason.forgotten;
     if (chunk_manifest_here(r->ctx->chunks, id)) {
         settle(r, id, &reason);
     } else {

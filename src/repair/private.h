@@ -121,6 +121,7 @@ struct replicator {
     struct chunk_id id; /* of that drop */
     const char *drop_reason;
     enum fate fate;      /* behind the latest verdict */
+    bool forgotten;      /* likewise: struct reason */
     unsigned settling;   /* changes of claims that are under way */
     struct map orphans;  /* manifests */
     struct purge *purge; /* the present round through the trash */

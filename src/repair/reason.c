@@ -27,6 +27,7 @@ void reason_free(struct reason *reason)
 {
     buf_free(&reason->removed);
     buf_free(&reason->added);
+    buf_free(&reason->images);
 }
 
 struct chunk_claim reason_claim_of(const json_t *image, uint64_t index)
@@ -134,8 +135,8 @@ static bool name_recorded_image(void *arg, const struct meta_text *record)
 
 /* --- one claim ------------------------------------------------------------------------------ */
 
-/* Only a deletion ends the data of an active image. If this history knows the data as merely
- * staged, its expiry says nothing about the history in which it was imported. */
+/* If this history knows the data as merely staged, neither its expiry nor the deletion of that
+ * record says anything about the history in which it was imported. */
 static int judge_image(struct inquiry *q, const struct chunk_claim *claim, enum fate *out)
 {
     struct chunk_claim now;
@@ -152,10 +153,9 @@ static int judge_image(struct inquiry *q, const struct chunk_claim *claim, enum 
         return rv;
     }
     rv = endings_of_data(q->view, q->hex, claim->name, &ending);
-    if (rv == 0 && ending.deleted) {
-        *out = FATE_DELETED;
-    } else if (rv == 0 && claim->kind == CLAIM_STAGED && ending.index > claim->index) {
-        *out = FATE_ENDED;
+    bool staged = claim->kind == CLAIM_STAGED;
+    if (rv == 0 && (ending.active || (staged && (ending.deleted || ending.index > claim->index)))) {
+        *out = ending.deleted ? FATE_DELETED : FATE_ENDED;
     }
     return rv == TSR_ENOENT ? 0 : rv;
 }
@@ -196,6 +196,7 @@ static int judge(struct inquiry *q, const struct chunk_claim *claim, enum fate *
     case CLAIM_IMAGE:
         return judge_image(q, claim, out);
     case CLAIM_PIECE:
+    case CLAIM_COPY:
         *out = FATE_ENDED;
         return 0;
     case CLAIM_STRAY_PIECE:
@@ -224,7 +225,9 @@ static int plan_change(struct inquiry *q, const struct chunk_claim *claims, cons
                        size_t count, struct reason *out)
 {
     for (size_t i = 0; i < count; i++) {
-        bool stays = fates[i] == FATE_PENDING || (fate_is_orphan(fates[i]) && !was_recovered(q)) ||
+        bool unexplained = fate_is_orphan(fates[i]) && !was_recovered(q);
+        out->forgotten = out->forgotten || (unexplained && claims[i].kind == CLAIM_IMAGE);
+        bool stays = fates[i] == FATE_PENDING || unexplained ||
                      find_same(q->images, q->image_count, &claims[i]) != NULL;
         if (!stays) {
             (void)buf_append(&out->removed, &claims[i], sizeof(claims[i]));
@@ -236,7 +239,11 @@ static int plan_change(struct inquiry *q, const struct chunk_claim *claims, cons
             (void)buf_append(&out->added, &q->images[i], sizeof(q->images[i]));
         }
     }
-    return out->removed.failed || out->added.failed ? TSR_ENOMEM : 0;
+    /* After an upgrade all manifests get their first claims, and the disks are spared that. */
+    if (count > 0 && out->removed.size + out->added.size > 0) {
+        (void)buf_append(&out->images, q->images, q->image_count * sizeof(q->images[0]));
+    }
+    return out->removed.failed || out->added.failed || out->images.failed ? TSR_ENOMEM : 0;
 }
 
 static int judge_all(struct inquiry *q, const struct chunk_claim *claims, enum fate *fates,

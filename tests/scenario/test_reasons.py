@@ -67,18 +67,20 @@ def rolled_back_data_dir(site, results):
     again = host.upload(1)
     host.call("DELETE", f"/v2/images/{again[0]}")
     assert lib.wait_until(lambda: not on_disk(disk, again[1]), 60, 0.2)
+    known = host.upload(3)
     shutil.copytree(host.stop().data, f"{site.dir}/snapshot")
     host.start().ready()
-    newer = [host.upload(2), put(host, again[1])]
+    newer = [host.upload(2), put(host, again[1]), put(host, known[1])]
     shutil.rmtree(host.stop().data)
     shutil.copytree(f"{site.dir}/snapshot", host.data)
     host.start().ready()
+    host.call("DELETE", f"/v2/images/{known[0]}")
     collects(host, disk)
-    results.check("a rolled-back host keeps newer images, also with the bytes of a deleted one",
+    results.check("a rolled-back host keeps newer images, also with the bytes of one that was or is deleted",
                   all(on_disk(disk, data, "chunks/*/*") == digests(data) for _, data in newer))
     results.check("the status says so", lib.wait_until(lambda: noted(host), 30, 0.2))
     removed = [word for word in host.must("orphans", "--remove", "--yes").split() if len(word) == 64]
-    results.equal("the removal names them", len(removed), 2)
+    results.equal("the removal names them", len(removed), 3)
     results.check("and they go", lib.wait_until(lambda: not noted(host) and not any(on_disk(disk, data) for _, data in newer), 60, 0.2))
 
 

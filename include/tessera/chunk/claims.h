@@ -3,10 +3,12 @@
  * Each seal leaves a claim in the index before the manifest's file is written. The replicator
  * compares the claims with the log, and drops a manifest that no image has only when all of them
  * have ended. A manifest without claims, as after the loss of the index, is never dropped for that
- * reason. Functions without a request may run on any thread that may read stores. */
+ * reason. The image disks have a copy of the claims of images, which counts too. Functions without
+ * a request may run on any thread that may read stores. */
 #ifndef TESSERA_CHUNK_CLAIMS_H
 #define TESSERA_CHUNK_CLAIMS_H
 
+#include "tessera/base/buf.h"
 #include "tessera/chunk.h"
 
 /* Lists the claims on a manifest, malloc'ed. */
@@ -19,6 +21,12 @@ struct chunk_claims_change {
     struct chunk_id manifest;
     const struct chunk_claim *removed, *added;
     size_t removed_count, added_count;
+    const struct chunk_claim *images; /* what the disks shall note; none: they stay as they are */
+    size_t image_count;
+    /* out */
+    bool found_more; /* the disks had claims that the index did not know */
+    /* private */
+    struct buf on_disks;
 };
 void claims_change(struct chunks *c, struct chunk_claims_change *req);
 

@@ -13,7 +13,8 @@
 /* An image has ceased to have this data. */
 struct data_ending {
     uint64_t index;
-    bool deleted; /* false: the data was only staged, and the image lives on without it */
+    bool active;  /* false: the data was only staged */
+    bool deleted; /* false: the image lives on without it */
 };
 int endings_of_data(struct meta_view *view, const char *manifest_hex, const char *image_id,
                     struct data_ending *out);

@@ -4,7 +4,8 @@
  *
  * A host that is away gets an order in the directory, "orphans"/"host-ID". It follows the order
  * once, for the disks that it can read then, and only for files that are older than the order. So
- * an order that returns with a backup or a rolled-back log covers no newer data. */
+ * an order that returns with a backup or a rolled-back log covers no newer data. The order is void
+ * if the host has joined anew since, because its data may have been in use in another history. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -16,7 +17,7 @@
 #include "tessera/base/need.h"
 #include "tessera/chunk/orphans.h"
 
-enum { ORDER_ID = 32, ORDER_AGAIN_MS = 5000 };
+enum { ORDER_ID = 32, ORDER_AGAIN_MS = 5000, ORDER_VOID = -1 };
 
 static void order_id(uint64_t host, char out[ORDER_ID])
 {
@@ -139,19 +140,26 @@ static void order_followed(struct cluster *c, void *arg, int status)
                    order_ends, NULL);
 }
 
-/* When the order for this host was given; 0: there is none. */
+/* When the order for this host was given; 0: there is none; ORDER_VOID. */
 static int64_t order_time(struct cluster *c)
 {
     char id[ORDER_ID];
     struct meta_view *view = NULL;
-    json_auto_t *order = NULL;
+    json_auto_t *order = NULL, *host = NULL;
     if (meta_view_open(c->o.meta, &view) != 0) {
         return 0;
     }
     order_id(c->o.self, id);
     (void)meta_dir_get(view, "orphans", id, &order);
+    if (order != NULL) {
+        (void)meta_host_get(view, c->o.self, &host);
+    }
     meta_view_close(view);
-    return json_int(order, "at", 0);
+    if (host == NULL) {
+        return 0;
+    }
+    bool same = json_int(order, "incarnation", -1) == json_int(host, "incarnation", 0);
+    return same ? json_int(order, "at", 0) : ORDER_VOID;
 }
 
 static void follow_order(struct cluster *c, void *arg, int status, const struct orphans *found)
@@ -159,7 +167,7 @@ static void follow_order(struct cluster *c, void *arg, int status, const struct 
     int64_t at = c->closing ? 0 : order_time(c);
     if (at == 0 || (status == 0 && found->stale)) {
         order_ends(c, arg, 0, NULL, NULL);
-    } else if (status != 0) {
+    } else if (status != 0 || at == ORDER_VOID) {
         order_followed(c, arg, status);
     } else {
         remove_found(c, found, at, order_followed, arg);
@@ -183,10 +191,11 @@ static void ordered(struct cluster *c, void *arg, int status, json_t *result, co
     op_done(arg, status, status == 0 ? json_object() : NULL, err);
 }
 
-static json_t *put_command(const char *id, int64_t at)
+static json_t *put_command(const char *id, int64_t at, const json_t *host)
 {
-    return json_pack("{s:s,s:s,s:s,s:{s:I}}", "op", "dir.put", "kind", "orphans", "id", id, "value",
-                     "at", (json_int_t)at);
+    return json_pack("{s:s,s:s,s:s,s:{s:I,s:O*}}", "op", "dir.put", "kind", "orphans", "id", id,
+                     "value", "at", (json_int_t)at, "incarnation",
+                     json_object_get(host, "incarnation"));
 }
 
 static bool is_named(const json_t *ids, json_int_t id)
@@ -209,7 +218,7 @@ static json_t *last_command(struct cluster *c, int64_t at)
         meta_view_close(view);
     }
     return keep == NULL
-               ? put_command("removed", at)
+               ? put_command("removed", at, NULL)
                : json_pack("{s:s,s:s,s:s}", "op", "dir.delete", "kind", "orphans", "id", "keep");
 }
 
@@ -229,7 +238,7 @@ void orphans_op_remove(struct cluster_op *op)
         order_id((uint64_t)json_int(host, "id", 0), id);
         if (!hosts_left(host) && hosts_have_role(host, "image") &&
             is_named(json_arr(op->args, "hosts"), json_int(host, "id", 0))) {
-            (void)json_array_append_new(commands, put_command(id, now));
+            (void)json_array_append_new(commands, put_command(id, now, host));
         }
     }
     (void)json_array_append_new(commands, last_command(op->c, now));

@@ -9,7 +9,7 @@
 #include "daemon/daemon.h"
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
-#include "tessera/consensus/halt.h"
+#include "tessera/consensus/pair.h"
 #include "tessera/sys/usable.h"
 
 enum { LOOK_MS = 1000 };
@@ -53,14 +53,12 @@ static void due(struct timer *timer)
 void disk_wait_for_operator(struct daemon *d, const char *why)
 {
     (void)str_copy(the_wait.why, sizeof(the_wait.why), why);
-    consensus_halt(d->consensus, TSR_EIO, why);
+    log_error("daemon", "%s", why);
+    consensus_halt(d->consensus);
 }
 
 bool disk_wait_begin(struct daemon *d)
 {
-    if (the_wait.why[0] != '\0') {
-        return true; /* for the operator */
-    }
     if (usable_data_dir(d->cfg.data_dir, the_wait.why) != TSR_EIO) {
         the_wait.why[0] = '\0';
         return false;

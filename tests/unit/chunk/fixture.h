@@ -7,6 +7,7 @@
 #include "tessera/base/digest.h"
 #include "tessera/chunk.h"
 #include "tessera/chunk/verify.h"
+#include "tessera/chunk/claims.h"
 #include "tessera/chunk/orphans.h"
 #include "tessera/chunk/pieces.h"
 #include "virtual.h"
@@ -134,6 +135,7 @@ WAITING_CB(check)
 WAITING_CB(memo_put)
 WAITING_CB(piece_keep)
 WAITING_CB(pieces_drop)
+WAITING_CB(claims_change)
 WAITING_CB(orphans_list)
 WAITING_CB(orphans_remove)
 
@@ -155,6 +157,7 @@ WAITING_CB(orphans_remove)
     struct chunk_pin_change *: waiting_pin_change, \
     struct chunk_check *: waiting_check, \
     struct chunk_memo_put *: waiting_memo_put, \
+    struct chunk_claims_change *: waiting_claims_change, \
     struct chunk_orphans_list *: waiting_orphans_list, \
     struct chunk_orphans_remove *: waiting_orphans_remove, \
     struct chunk_piece_keep *: waiting_piece_keep, \

@@ -354,13 +354,17 @@ static void an_order_is_followed_once_and_only_for_older_files(void **state)
     (void)state;
     begin();
     disk.stored = 3;
-    check_ok(run(&w.s, "{'op':'dir.put','kind':'orphans','id':'host-2','value':{'at':5}}"));
+    ask("orphans.remove", "{'hosts':[2]}");
+    check_ok(answered(1000));
+    check_ok(run(&w.s, "{'op':'dir.put','kind':'orphans','id':'host-1',"
+                       "'value':{'at':7,'incarnation':99}}"));
     passes(20000);
     check_int(w.orphans_removed, 0);
-    check_ok(run(&w.s, "{'op':'dir.put','kind':'orphans','id':'host-1','value':{'at':7}}"));
+    ask("orphans.remove", "{}");
+    check_ok(answered(1000));
     passes(20000);
     check_int(w.orphans_removed, 3);
-    check_int(w.orphans_before_us, 7);
+    check(w.orphans_before_us > 7);
     service_close();
 }
 

@@ -200,24 +200,44 @@ static void an_older_ending_does_not_cover_the_same_bytes_again(void **state)
     check_int(orphans(), 0);
 }
 
-static void the_expiry_of_staged_data_does_not_cover_its_import(void **state)
+/* With @loses_index, only the disk knows of the import, as after `host reset`. */
+static void ends_staged_data_after_a_rollback(const char *op, bool loses_index)
 {
-    (void)state;
     begins();
     unsigned n = uploads(1, STAGED), backup = history.count;
     check_ok(logs("{'op':'image.saving','id':'%s','session':'%s','host':1,'kind':'import'}",
                   image_id(n), session_text(n + 1)));
     ends_with("image.activate", n);
     virtual_sleep(&w.c.v, 1000);
+    if (loses_index) {
+        struct chunk_claims_change forget = {.manifest = images[n].manifest};
+        struct chunk_claim *claims;
+        stops(1);
+        check_ok(claims_read(w.c.envs[1].chunks, &forget.manifest, &claims, &forget.removed_count));
+        forget.removed = claims;
+        check_ok(wait_call(&w.c.envs[1], claims_change, &forget));
+        free(claims);
+    }
     rolls_back(backup);
     virtual_sleep(&w.c.v, 1000);
     for (unsigned i = 0; i < 10; i++) { /* this log grows longer than the lost one */
         check_ok(enters("{'op':'host.state','id':2,'state':'up'}"));
     }
-    check_ok(enters("{'op':'image.unstage','id':'%s','at':1000}", image_id(n)));
+    check_ok(enters("{'op':'%s','id':'%s','at':1000}", op, image_id(n)));
     virtual_sleep(&w.c.v, MINUTE);
     check(is_whole(1, &images[n].manifest, 1));
     check_int(orphans(), 1);
+}
+
+static void the_end_of_staged_data_does_not_cover_its_import(void **state)
+{
+    (void)state;
+    for (unsigned how = 0; how < 4; how++) {
+        ends_staged_data_after_a_rollback(how % 2 == 0 ? "image.unstage" : "image.delete",
+                                          how >= 2);
+        teardown(NULL);
+        setup(NULL);
+    }
 }
 
 static void a_host_that_was_away_frees_its_space(void **state)
@@ -237,5 +257,5 @@ static void a_host_that_was_away_frees_its_space(void **state)
 
 TEST_MAIN(cmocka_unit_test(no_rollback_costs_an_image_and_without_one_all_space_returns),
           with(an_older_ending_does_not_cover_the_same_bytes_again),
-          with(the_expiry_of_staged_data_does_not_cover_its_import),
+          with(the_end_of_staged_data_does_not_cover_its_import),
           with(a_host_that_was_away_frees_its_space))

@@ -1,0 +1,130 @@
+/* A file has a line for each claim: its letter, the image's id, and the index of the log. */
+#include "chunk/claim_files.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "chunk/chunks.h"
+#include "chunk/file_store_parts.h"
+#include "tessera/base/str.h"
+#include "tessera/chunk/disks.h"
+
+enum { FILE_MAX = 4096, INDEX_AT = 2 + CHUNK_CLAIM_NAME + 1, INDEX_DIGITS = 19 };
+
+/* The path of the folder if @manifest is NULL. */
+static void path_of(struct chunk_store *disk, const struct chunk_id *manifest, char *out)
+{
+    char hex[65] = "";
+    if (manifest != NULL) {
+        hex_encode(manifest->bytes, sizeof(manifest->bytes), hex);
+    }
+    (void)snprintf(out, PATH_MAX_BYTES, "%s/claims%s%s", of(disk)->dir, manifest != NULL ? "/" : "",
+                   hex);
+}
+
+static bool parse_line(const char *line, size_t size, struct chunk_claim *out)
+{
+    char digits[INDEX_DIGITS + 1] = "";
+    int64_t index;
+    if (size <= INDEX_AT || size > INDEX_AT + INDEX_DIGITS ||
+        (line[0] != CLAIM_IMAGE && line[0] != CLAIM_STAGED)) {
+        return false;
+    }
+    *out = (struct chunk_claim){.kind = (enum chunk_claim_kind)line[0]};
+    memcpy(out->name, line + 2, CHUNK_CLAIM_NAME);
+    memcpy(digits, line + INDEX_AT, size - INDEX_AT);
+    if (!uuid_valid(out->name) || str_to_i64(digits, 0, INT64_MAX, &index) != 0) {
+        return false;
+    }
+    out->index = (uint64_t)index;
+    return true;
+}
+
+int claim_files_parse(const char *text, struct buf *out)
+{
+    for (const char *end; (end = strchr(text, '\n')) != NULL; text = end + 1) {
+        struct chunk_claim claim;
+        if (parse_line(text, (size_t)(end - text), &claim)) {
+            (void)buf_append(out, &claim, sizeof(claim));
+        }
+    }
+    return out->failed ? TSR_ENOMEM : 0;
+}
+
+int claim_files_read(struct chunks *c, const struct chunk_id *manifest, struct buf *out)
+{
+    struct chunk_store *disks[DISKS_MAX];
+    int rv = 0;
+    for (size_t i = chunks_working_disks(c, disks); rv == 0 && i > 0; i--) {
+        char path[PATH_MAX_BYTES], *text = NULL;
+        size_t size;
+        path_of(disks[i - 1], manifest, path);
+        rv = fs_read_file(of(disks[i - 1])->fs, path, FILE_MAX, &text, &size);
+        if (rv == 0) {
+            rv = claim_files_parse(text, out);
+            free(text);
+        } else if (rv == TSR_ENOENT || rv == TSR_ETOOBIG) {
+            rv = 0;
+        }
+    }
+    return rv;
+}
+
+static void write_to(struct chunk_store *disk, const struct chunk_id *manifest,
+                     const struct buf *text)
+{
+    char path[PATH_MAX_BYTES], folder[PATH_MAX_BYTES];
+    struct fs *fs = of(disk)->fs;
+    path_of(disk, manifest, path);
+    path_of(disk, NULL, folder);
+    if (fs_write_file(fs, path, text->data, text->size) == TSR_ENOENT &&
+        file_store_check(of(disk)) == 0 && fs_mkdir(fs, folder) == 0) {
+        (void)fs_sync_dir(fs, of(disk)->dir);
+        (void)fs_write_file(fs, path, text->data, text->size);
+    }
+}
+
+void claim_files_write(struct chunks *c, const struct chunk_id *manifest,
+                       const struct chunk_claim *claims, size_t count)
+{
+    struct chunk_store *disks[DISKS_MAX];
+    struct buf text = {0};
+    for (size_t i = 0; i < count; i++) {
+        (void)buf_printf(&text, "%c %s %llu\n", (char)claims[i].kind, claims[i].name,
+                         (unsigned long long)claims[i].index);
+    }
+    for (size_t i = text.failed ? 0 : chunks_working_disks(c, disks); i > 0; i--) {
+        write_to(disks[i - 1], manifest, &text);
+    }
+    buf_free(&text);
+}
+
+void claim_files_remove(struct chunks *c, const struct chunk_id *manifest)
+{
+    struct chunk_store *disks[DISKS_MAX];
+    for (size_t i = chunks_working_disks(c, disks); i > 0; i--) {
+        char path[PATH_MAX_BYTES];
+        path_of(disks[i - 1], manifest, path);
+        (void)fs_unlink(of(disks[i - 1])->fs, path);
+    }
+}
+
+static int erase_file(void *arg, const char *name, bool is_dir)
+{
+    char path[PATH_MAX_BYTES];
+    (void)is_dir;
+    (void)snprintf(path, sizeof(path), "%s/claims/%s", of(arg)->dir, name);
+    return fs_unlink(of(arg)->fs, path);
+}
+
+int claim_files_erase(struct chunk_store *disk)
+{
+    char folder[PATH_MAX_BYTES];
+    path_of(disk, NULL, folder);
+    int rv = fs_list(of(disk)->fs, folder, erase_file, disk);
+    if (rv != 0) {
+        return rv == TSR_ENOENT ? 0 : rv;
+    }
+    return fs_unlink(of(disk)->fs, folder);
+}

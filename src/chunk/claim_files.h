@@ -1,0 +1,23 @@
+/* Copies of a manifest's claims on the image disks, as claims/DIGEST.
+ *
+ * The index may be rolled back while the disks are not. These files then still name the images that
+ * it has forgotten. They only ever add reasons to keep data, so a file that is lost does no harm
+ * alone. The calls block. */
+#ifndef CHUNK_CLAIM_FILES_H
+#define CHUNK_CLAIM_FILES_H
+
+#include "tessera/base/buf.h"
+#include "tessera/chunk.h"
+
+/* Appends what all working disks have to @out, as struct chunk_claim. */
+int claim_files_read(struct chunks *c, const struct chunk_id *manifest, struct buf *out);
+/* Replaces the file on all working disks, as far as they let it. */
+void claim_files_write(struct chunks *c, const struct chunk_id *manifest,
+                       const struct chunk_claim *claims, size_t count);
+void claim_files_remove(struct chunks *c, const struct chunk_id *manifest);
+/* Removes the folder of one disk, with all files. */
+int claim_files_erase(struct chunk_store *disk);
+/* Appends the claims in a file's @text to @out, and skips lines that are damaged. TSR_ENOMEM. */
+int claim_files_parse(const char *text, struct buf *out);
+
+#endif

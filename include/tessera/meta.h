@@ -275,19 +275,6 @@ int meta_setting_get(struct meta_view *v, const char *name, json_t **out);
 /* Whether the project is in that domain, as far as the directory knows. */
 bool meta_project_in(struct meta_view *v, const char *project, const char *domain);
 
-/* The directory has the records of identity and cluster by kind and id. Records with a "name" are
- * unique by (kind, domain, name). Kinds: domain project user role assignment appcred token_key
- * revocation secret join_token metadef metadef_type; task (by its id), image_task ("<image
- * id>/<task id>"). */
-int meta_dir_get(struct meta_view *v, const char *kind, const char *id, json_t **out);
-/* Finds a record by name within a domain ("" if the kind has none; the user's id for "appcred"). */
-int meta_dir_find(struct meta_view *v, const char *kind, const char *domain, const char *name,
-                  json_t **out);
-/* Lists all records of a kind whose id starts with @prefix ("" = all), in order of id. after and
- * limit work as for meta_image_walk. */
-int meta_dir_list(struct meta_view *v, const char *kind, const char *prefix, const char *after,
-                  size_t limit, json_t **array_out);
-
 /* --- commands ------------------------------------------------------------------------------- */
 /* There are no constructors: a command is a JSON object {"op", ...}. docs/metadata.md lists the
  * commands with their arguments, results and refusals.

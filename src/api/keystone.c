@@ -8,6 +8,7 @@
 #include "api/face.h"
 #include "tessera/base/str.h"
 #include "tessera/sys/http_client.h"
+#include "tessera/meta/directory.h"
 
 /* --- who asks ------------------------------------------------------------------------------- */
 
@@ -180,7 +181,7 @@ static void start(struct registration *g)
 static int read_drill(struct meta_view *view, bool *drill_out)
 {
     json_t *lineage = NULL;
-    int rv = meta_dir_get(view, "generation", "current", &lineage);
+    int rv = meta_dir_get(view, DIR_GENERATION, "current", &lineage);
     *drill_out = json_bool(lineage, "drill", false);
     json_decref(lineage);
     return rv == TSR_ENOENT ? 0 : rv;

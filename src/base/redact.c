@@ -1,5 +1,6 @@
 #include "tessera/base/redact.h"
 
+#include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -100,6 +101,56 @@ bool redact_text(char *text)
     return redact_links(text) || changed;
 }
 
+/* Whether a server reads the segment of a path at @at as @word. */
+static bool segment_is(const char *at, const char *word)
+{
+    for (; *word != '\0'; word++, at++) {
+        long c = (unsigned char)*at;
+        if (c == '%' && isxdigit((unsigned char)at[1]) && isxdigit((unsigned char)at[2])) {
+            c = strtol((const char[]){at[1], at[2], '\0'}, NULL, 16);
+            at += 2;
+        }
+        if (c != *word) {
+            return false;
+        }
+    }
+    return *at == '/';
+}
+
+/* Hides queries, fragments, and what follows the paths of links and of download tickets. */
+static bool redact_tails(char *text)
+{
+    const char *in = strstr(text, "://");
+    char *out = in != NULL ? text + (in - text) : NULL;
+    bool changed = false, v1 = false, secret_follows = false;
+    while (in != NULL && *in != '\0') {
+        char c = *in++;
+        *out++ = c;
+        if (c == '?' || c == '#' || (c == '/' && secret_follows)) {
+            size_t size = strcspn(in, BLANKS), stars = size < STARS ? size : STARS;
+            changed = changed || size > stars || strspn(in, "*") < stars;
+            memset(out, '*', stars);
+            out += stars;
+            in += size;
+        } else if (c == '/') {
+            secret_follows = v1 && (segment_is(in, "links") || segment_is(in, "downloads"));
+            v1 = v1 || segment_is(in, "v1");
+        } else if (strchr(BLANKS, c) != NULL) {
+            v1 = secret_follows = false;
+        }
+    }
+    if (out != NULL) {
+        *out = '\0';
+    }
+    return changed;
+}
+
+bool redact_access(char *text)
+{
+    bool changed = redact_text(text);
+    return redact_tails(text) || changed;
+}
+
 void redact_secret(char *text, const char *secret, size_t size)
 {
     size_t part = size < SECRET_PART ? size : SECRET_PART, length = strlen(text);
@@ -143,15 +194,25 @@ static bool is_url(json_t *string)
     return true;
 }
 
-static bool redaction_fails(json_t *string)
+static bool fails(json_t *string, bool (*redact)(char *text))
 {
     char *text = strdup(json_string_value(string));
-    bool failed = text == NULL || (redact_text(text) && json_string_set(string, text) != 0);
+    bool failed = text == NULL || (redact(text) && json_string_set(string, text) != 0);
     free(text);
     return failed;
 }
 
-json_t *redact_json(json_t *value)
+static bool text_fails(json_t *string)
+{
+    return fails(string, redact_text);
+}
+
+static bool access_fails(json_t *string)
+{
+    return fails(string, redact_access);
+}
+
+static json_t *redact_strings(json_t *value, bool (*redaction_fails)(json_t *string))
 {
     if (!any_url(value, is_url)) {
         return value;
@@ -163,4 +224,14 @@ json_t *redact_json(json_t *value)
         return NULL;
     }
     return copy;
+}
+
+json_t *redact_json(json_t *value)
+{
+    return redact_strings(value, text_fails);
+}
+
+json_t *redact_json_access(json_t *value)
+{
+    return redact_strings(value, access_fails);
 }

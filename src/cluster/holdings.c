@@ -10,6 +10,7 @@
 #include "tessera/chunk/pieces.h"
 #include "tessera/chunk/verify.h"
 #include "tessera/replica/verify.h"
+#include "tessera/meta/directory.h"
 
 enum { BATCH_MS = 500 }; /* no further replica is begun after this time */
 
@@ -159,7 +160,7 @@ static int read_unfinished(struct cluster *c, const char *id, json_t **out)
     struct meta_view *view = NULL;
     int rv = meta_view_open(c->o.meta, &view);
     if (rv == 0) {
-        rv = meta_dir_get(view, "upload", id, out);
+        rv = meta_dir_get(view, DIR_UPLOAD, id, out);
         meta_view_close(view);
     }
     const char *state = json_str_or(*out, "state", "");

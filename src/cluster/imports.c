@@ -11,6 +11,7 @@
 #include "cluster/leading.h"
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
+#include "tessera/meta/directory.h"
 
 enum {
     IMPORT_EVERY_MS = 1000,
@@ -143,7 +144,7 @@ static void old_tasks(struct cluster *c, struct meta_view *view)
     int64_t now = loop_wall_us(c->o.loop);
     json_t *tasks = NULL, *task, *ids = json_array();
     size_t i;
-    if (meta_dir_list(view, "task", "", c->task_after, EXPIRE_BATCH, &tasks) != 0) {
+    if (meta_dir_list(view, DIR_TASK, "", c->task_after, EXPIRE_BATCH, &tasks) != 0) {
         json_decref(ids);
         return;
     }

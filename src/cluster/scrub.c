@@ -17,6 +17,7 @@
 #include "tessera/base/str.h"
 #include "tessera/replica/verify.h"
 #include "tessera/repair/scrubber.h"
+#include "tessera/meta/kinds.h"
 
 /* --- reports -------------------------------------------------------------------------------- */
 
@@ -81,8 +82,8 @@ static void scrub_asked(struct cluster *c, void *arg, int status, json_t *result
 void scrub_op_start(struct cluster_op *op)
 {
     cluster_submit_for(op,
-                       json_pack("{s:s,s:s,s:s,s:{s:I,s:s?}}", "op", "dir.put", "kind", "scrub",
-                                 "id", "request", "value", "asked_at",
+                       json_pack("{s:s,s:s,s:s,s:{s:I,s:s?}}", "op", "dir.put", "kind",
+                                 dir_kind_name(DIR_SCRUB), "id", "request", "value", "asked_at",
                                  (json_int_t)loop_wall_us(op->c->o.loop), "by", job_asker(op)),
                        scrub_asked, op);
 }

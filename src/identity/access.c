@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "identity/internal.h"
+#include "tessera/meta/directory.h"
 
 void access_rules_free(struct access_rules *rules)
 {
@@ -118,7 +119,7 @@ int identity_access_check(struct meta_view *view, const struct caller *caller, c
     if (!caller->ruled) {
         return 0;
     }
-    int rv = auth_code(meta_dir_get(view, "appcred", caller->appcred_id, &record));
+    int rv = auth_code(meta_dir_get(view, DIR_APPCRED, caller->appcred_id, &record));
     if (rv == 0 && access_rules_parse(record, &rules, &err) != 0) {
         rv = TSR_EUNAVAILABLE;
     }

@@ -11,6 +11,7 @@
 #include "identity/internal.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/str.h"
+#include "tessera/meta/directory.h"
 
 const struct identity_role identity_role_table[IDENTITY_ROLES] = {
     {ROLE_ADMIN, "admin", "46436dfc31c011182cc5ca46541c6f00"},
@@ -57,7 +58,7 @@ static int roles_of(struct meta_view *view, const char *user, enum caller_scope 
     json_t *list = NULL, *record;
     size_t i;
     identity_assignment_id(user, scope, target, NULL, prefix);
-    if (meta_dir_list(view, "assignment", prefix, "", IDENTITY_ROLES, &list) != 0) {
+    if (meta_dir_list(view, DIR_ASSIGNMENT, prefix, "", IDENTITY_ROLES, &list) != 0) {
         return TSR_EUNAVAILABLE;
     }
     json_array_foreach(list, i, record)
@@ -74,7 +75,7 @@ static int roles_of_admin_project(struct meta_view *view, const char *user, unsi
 {
     json_t *project = NULL;
     unsigned there = 0;
-    int rv = meta_dir_find(view, "project", "default", "admin", &project);
+    int rv = meta_dir_find(view, DIR_PROJECT, "default", "admin", &project);
     if (rv == TSR_ENOENT) {
         return 0;
     }
@@ -99,7 +100,7 @@ int identity_roles_assigned(struct meta_view *view, const char *user, enum calle
 
 /* --- user and scope ------------------------------------------------------------------------- */
 
-static int get_enabled(struct meta_view *view, const char *kind, const char *id, json_t **out)
+static int get_enabled(struct meta_view *view, enum dir_kind kind, const char *id, json_t **out)
 {
     int rv = auth_code(meta_dir_get(view, kind, id, out));
     if (rv == 0 && !json_bool(*out, "enabled", true)) {
@@ -121,7 +122,7 @@ static int fill_domain(struct meta_view *view, const char *domain_id,
                        int64_t *valid_from)
 {
     json_t *domain = NULL;
-    int rv = get_enabled(view, "domain", domain_id, &domain);
+    int rv = get_enabled(view, DIR_DOMAIN, domain_id, &domain);
     if (rv == 0) {
         (void)str_copy(id_out, IDENTITY_ID_MAX + 1, domain_id);
         (void)str_copy(name_out, IDENTITY_NAME_BYTES + 1, json_str_or(domain, "name", ""));
@@ -134,7 +135,7 @@ static int fill_domain(struct meta_view *view, const char *domain_id,
 static int fill_user(struct meta_view *view, const char *id, struct caller *c, int64_t *valid_from)
 {
     json_t *user = NULL;
-    int rv = get_enabled(view, "user", id, &user);
+    int rv = get_enabled(view, DIR_USER, id, &user);
     if (rv != 0) {
         return rv;
     }
@@ -151,7 +152,7 @@ static int fill_project(struct meta_view *view, const char *id, struct caller *c
                         int64_t *valid_from)
 {
     json_t *project = NULL;
-    int rv = get_enabled(view, "project", id, &project);
+    int rv = get_enabled(view, DIR_PROJECT, id, &project);
     if (rv != 0) {
         return rv;
     }
@@ -210,7 +211,7 @@ int appcred_apply(struct meta_view *view, int64_t now_us, struct caller *caller)
     json_t *record = NULL, *item;
     size_t i;
     unsigned roles = 0;
-    int rv = auth_code(meta_dir_get(view, "appcred", caller->appcred_id, &record));
+    int rv = auth_code(meta_dir_get(view, DIR_APPCRED, caller->appcred_id, &record));
     if (rv != 0) {
         return rv;
     }

@@ -8,6 +8,7 @@
 #include "identity/internal.h"
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
+#include "tessera/meta/directory.h"
 
 static const int64_t second_us = 1000000;
 enum { DAY_S = 24 * 3600, GRACE_S = 5 * 60, SWEEP_MAX = 500, SWEEP_READ = 1000 };
@@ -17,17 +18,17 @@ struct sweep {
     struct identity *identity;
 };
 
-static void add_put(json_t *commands, const char *kind, const char *id, json_t *value)
+static void add_put(json_t *commands, enum dir_kind kind, const char *id, json_t *value)
 {
-    (void)json_array_append_new(commands,
-                                json_pack("{s:s,s:s,s:s,s:o,s:s}", "op", "dir.put", "kind", kind,
-                                          "id", id, "value", value, "if", "absent"));
+    (void)json_array_append_new(commands, json_pack("{s:s,s:s,s:s,s:o,s:s}", "op", "dir.put",
+                                                    "kind", dir_kind_name(kind), "id", id, "value",
+                                                    value, "if", "absent"));
 }
 
-static void add_delete(json_t *commands, const char *kind, const char *id)
+static void add_delete(json_t *commands, enum dir_kind kind, const char *id)
 {
-    (void)json_array_append_new(
-        commands, json_pack("{s:s,s:s,s:s}", "op", "dir.delete", "kind", kind, "id", id));
+    (void)json_array_append_new(commands, json_pack("{s:s,s:s,s:s}", "op", "dir.delete", "kind",
+                                                    dir_kind_name(kind), "id", id));
 }
 
 /* The creation time of the first key after @created; INT64_MAX if there is none. */
@@ -52,7 +53,7 @@ static void sweep_keys(struct identity *id, struct meta_view *view, struct loop 
     int64_t keep = id->token_life_us + id->expired_window_us + GRACE_S * second_us;
     char name[9];
     size_t i;
-    if (meta_dir_list(view, "token_key", "", "", SWEEP_MAX, &keys) != 0) {
+    if (meta_dir_list(view, DIR_TOKEN_KEY, "", "", SWEEP_MAX, &keys) != 0) {
         return;
     }
     json_array_foreach(keys, i, key)
@@ -60,20 +61,20 @@ static void sweep_keys(struct identity *id, struct meta_view *view, struct loop 
         int64_t created = json_int(key, "created_at", 0), next = successor(keys, created);
         newest = created > newest ? created : newest;
         if (next != INT64_MAX && next < now - keep) {
-            add_delete(commands, "token_key", json_str_or(key, "id", ""));
+            add_delete(commands, DIR_TOKEN_KEY, json_str_or(key, "id", ""));
         }
     }
     json_decref(keys);
     if ((newest == INT64_MIN || newest < now - DAY_S * second_us) &&
         key_record_new(id->cluster_key, loop, now, name, &value) == 0) {
-        add_put(commands, "token_key", name, value);
+        add_put(commands, DIR_TOKEN_KEY, name, value);
         log_info("identity", "new token key %s", name);
     }
 }
 
 /* Reads on after the id @after, and moves it on up to the first entry that has ended, as the batch
  * may be refused. After the last entry it begins again. */
-static void sweep_expired(struct meta_view *view, const char *kind, int64_t before,
+static void sweep_expired(struct meta_view *view, enum dir_kind kind, int64_t before,
                           char after[SWEEP_ID_MAX], json_t *commands)
 {
     json_t *list = NULL, *record;
@@ -122,10 +123,15 @@ json_t *duties_commands(struct identity *id, struct loop *loop)
         return commands;
     }
     sweep_keys(id, view, loop, commands);
-    sweep_expired(view, "revocation", now - id->expired_window_us - GRACE_S * second_us,
-                  id->revoked_after, commands);
-    sweep_expired(view, "join_token", now, id->joining_after, commands);
-    sweep_expired(view, "link", now, id->links_after, commands);
+    for (enum dir_kind kind = 0; kind < DIR_UNKNOWN; kind++) {
+        enum dir_expiry expiry = dir_kind_row(kind)->expiry;
+        if (expiry == DIR_EXPIRES_AT_ONCE) {
+            sweep_expired(view, kind, now, id->swept_to[kind], commands);
+        } else if (expiry == DIR_EXPIRES_AFTER_TOKENS) {
+            sweep_expired(view, kind, now - id->expired_window_us - GRACE_S * second_us,
+                          id->swept_to[kind], commands);
+        }
+    }
     meta_view_close(view);
     return commands;
 }

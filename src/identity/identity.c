@@ -6,6 +6,7 @@
 #include "tessera/base/digest.h"
 #include "tessera/base/id.h"
 #include "tessera/base/str.h"
+#include "tessera/meta/directory.h"
 
 int identity_new(const struct identity_options *options, struct identity **out)
 {
@@ -60,7 +61,7 @@ static int key_of(void *arg, uint32_t key_id, uint8_t key_out[TOKEN_KEY_SIZE])
 static int check_revoked(struct meta_view *view, const char *audit_id)
 {
     json_t *record = NULL;
-    int rv = meta_dir_get(view, "revocation", audit_id, &record);
+    int rv = meta_dir_get(view, DIR_REVOCATION, audit_id, &record);
     if (rv == TSR_ENOENT) {
         return 0;
     }

@@ -7,6 +7,7 @@
 
 #include "tessera/base/list.h"
 #include "tessera/identity.h"
+#include "tessera/meta/kinds.h"
 
 enum { TOKEN_KEY_SIZE = 32, KEY_CACHE_SIZE = 16, FAILURE_SLOTS = 1024, CHECKED_SLOTS = 256 };
 enum { PROVEN_SLOTS = 1024 };
@@ -58,7 +59,7 @@ struct identity {
     struct list hashing_users, hashing_clients;
     atomic_bool duties_busy;
     /* control: up to where the leader has looked for what has ended */
-    char revoked_after[SWEEP_ID_MAX], joining_after[SWEEP_ID_MAX], links_after[SWEEP_ID_MAX];
+    char swept_to[DIR_UNKNOWN][SWEEP_ID_MAX];
 };
 
 /* --- keys.c: records token_key {id, key (sealed, base64url), created_at} -------------------- */

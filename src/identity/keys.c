@@ -14,6 +14,7 @@
 #include "tessera/base/id.h"
 #include "tessera/base/log.h"
 #include "tessera/sys/cert.h"
+#include "tessera/meta/directory.h"
 
 static const int64_t minute_us = 60 * INT64_C(1000000);
 enum { SEALED_MAX = 256, KEYS_MAX = 1000 };
@@ -135,7 +136,7 @@ int key_find(struct identity *id, struct meta_view *view, uint32_t key_id, int64
         return 0;
     }
     (void)snprintf(text, sizeof(text), "%08" PRIx32, key_id);
-    int rv = auth_code(meta_dir_get(view, "token_key", text, &record));
+    int rv = auth_code(meta_dir_get(view, DIR_TOKEN_KEY, text, &record));
     if (rv == 0) {
         rv = record_open(id, record, out);
         json_decref(record);
@@ -176,7 +177,7 @@ int key_signing(struct identity *id, struct meta_view *view, int64_t now_us, uin
 {
     json_t *records = NULL;
     uint8_t bytes[4];
-    int rv = meta_dir_list(view, "token_key", "", "", KEYS_MAX, &records);
+    int rv = meta_dir_list(view, DIR_TOKEN_KEY, "", "", KEYS_MAX, &records);
     if (rv != 0) {
         return TSR_EUNAVAILABLE;
     }

@@ -19,6 +19,7 @@
 #include "tessera/base/log.h"
 #include "tessera/base/quote.h"
 #include "tessera/base/str.h"
+#include "tessera/meta/directory.h"
 
 struct login {
     struct identity_login *req;
@@ -60,8 +61,8 @@ static int find_domain(struct meta_view *view, const struct login_name *n,
                        char out[IDENTITY_ID_MAX + 1])
 {
     json_t *record = NULL;
-    int rv = n->domain_id != NULL ? meta_dir_get(view, "domain", n->domain_id, &record)
-                                  : meta_dir_find(view, "domain", "", n->domain_name, &record);
+    int rv = n->domain_id != NULL ? meta_dir_get(view, DIR_DOMAIN, n->domain_id, &record)
+                                  : meta_dir_find(view, DIR_DOMAIN, "", n->domain_name, &record);
     rv = auth_code(rv);
     if (rv == 0) {
         (void)str_copy(out, IDENTITY_ID_MAX + 1, json_str_or(record, "id", ""));
@@ -70,7 +71,7 @@ static int find_domain(struct meta_view *view, const struct login_name *n,
     return rv;
 }
 
-static int find_named(struct meta_view *view, const char *kind, const struct login_name *n,
+static int find_named(struct meta_view *view, enum dir_kind kind, const struct login_name *n,
                       json_t **out)
 {
     char domain[IDENTITY_ID_MAX + 1];
@@ -88,11 +89,11 @@ static int find_appcred(struct meta_view *view, struct login *l)
     json_t *record = NULL, *user = NULL;
     int rv = 0;
     if (l->ask.appcred.id != NULL) {
-        rv = auth_code(meta_dir_get(view, "appcred", l->ask.appcred.id, &record));
+        rv = auth_code(meta_dir_get(view, DIR_APPCRED, l->ask.appcred.id, &record));
     } else {
-        rv = find_named(view, "user", &l->ask.user, &user);
+        rv = find_named(view, DIR_USER, &l->ask.user, &user);
         if (rv == 0) {
-            rv = auth_code(meta_dir_find(view, "appcred", json_str_or(user, "id", ""),
+            rv = auth_code(meta_dir_find(view, DIR_APPCRED, json_str_or(user, "id", ""),
                                          l->ask.appcred.name, &record));
         }
     }
@@ -111,7 +112,7 @@ static int find_appcred(struct meta_view *view, struct login *l)
 static int find_user(struct meta_view *view, struct login *l)
 {
     json_t *user = NULL;
-    int rv = find_named(view, "user", &l->ask.user, &user);
+    int rv = find_named(view, DIR_USER, &l->ask.user, &user);
     if (rv == 0) {
         (void)str_copy(l->user_id, sizeof(l->user_id), json_str_or(user, "id", ""));
         (void)str_copy(l->stored, sizeof(l->stored), json_str_or(user, "password", ""));
@@ -151,8 +152,8 @@ static int still_stored(struct meta_view *view, const struct login *l)
 {
     json_t *record = NULL;
     bool by_user = l->ask.method == LOGIN_PASSWORD;
-    int rv = auth_code(by_user ? meta_dir_get(view, "user", l->user_id, &record)
-                               : meta_dir_get(view, "appcred", l->appcred_id, &record));
+    int rv = auth_code(by_user ? meta_dir_get(view, DIR_USER, l->user_id, &record)
+                               : meta_dir_get(view, DIR_APPCRED, l->appcred_id, &record));
     if (rv == 0 &&
         strcmp(json_str_or(record, by_user ? "password" : "secret", ""), l->stored) != 0) {
         rv = TSR_EUNAUTHORIZED;
@@ -171,7 +172,7 @@ static int target_of(struct meta_view *view, const struct login_ask *ask,
     if (ask->scope != SCOPE_PROJECT) {
         return 0;
     }
-    int rv = find_named(view, "project", &ask->target, &record);
+    int rv = find_named(view, DIR_PROJECT, &ask->target, &record);
     if (rv == 0) {
         (void)str_copy(out, IDENTITY_ID_MAX + 1, json_str_or(record, "id", ""));
         json_decref(record);
@@ -184,7 +185,7 @@ static int fill_default(struct meta_view *view, const char *user, struct caller 
                         int64_t *valid_from)
 {
     json_t *record = NULL;
-    int rv = auth_code(meta_dir_get(view, "user", user, &record));
+    int rv = auth_code(meta_dir_get(view, DIR_USER, user, &record));
     if (rv != 0) {
         return rv;
     }

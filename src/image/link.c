@@ -11,6 +11,7 @@
 #include "tessera/base/id.h"
 #include "tessera/base/str.h"
 #include "tessera/identity/grant.h"
+#include "tessera/meta/directory.h"
 
 enum { USUAL_S = 3600, LONGEST_S = 365 * 24 * 3600, FILE_NAME_MAX = 100, ENTRY_ID = 160 };
 enum { PAGE_LINKS = 1000, PROJECT_LINKS_MAX = 1000 /* to one image */ };
@@ -25,7 +26,7 @@ static int last_restore(struct meta_view *view, int64_t *at_out)
 {
     json_t *restores = NULL, *restore;
     size_t i;
-    int rv = meta_dir_list(view, "restored", "", "", PAGE_LINKS, &restores);
+    int rv = meta_dir_list(view, DIR_RESTORED, "", "", PAGE_LINKS, &restores);
     *at_out = 0;
     json_array_foreach(restores, i, restore)
     {
@@ -47,7 +48,7 @@ int link_get(struct meta_view *view, const char *link_id, int64_t now_us, json_t
     json_t *link = NULL;
     int64_t restored_us = 0;
     int rv = strlen(link_id) == LINK_ID_TEXT ? last_restore(view, &restored_us) : TSR_ENOENT;
-    rv = rv == 0 ? meta_dir_find(view, "link", "", link_id, &link) : rv;
+    rv = rv == 0 ? meta_dir_find(view, DIR_LINK, "", link_id, &link) : rv;
     if (rv == 0 && !is_live(link, restored_us, now_us)) {
         json_decref(link);
         return TSR_ENOENT;
@@ -137,7 +138,7 @@ int link_list(struct meta_view *view, const struct caller *caller, const char *i
         rv = err_set(err, TSR_EINVAL, "The marker does not belong to this list.");
     }
     rv = rv == 0 ? last_restore(view, &restored_us) : rv;
-    rv = rv == 0 ? meta_dir_list(view, "link", prefix, marker, PAGE_LINKS, &entries) : rv;
+    rv = rv == 0 ? meta_dir_list(view, DIR_LINK, prefix, marker, PAGE_LINKS, &entries) : rv;
     if (rv != 0) {
         return rv;
     }
@@ -217,7 +218,7 @@ static int image_check(struct meta_view *view, const json_t *image, const char *
         return err_set(err, TSR_ECONFLICT,
                        "Only an active image can get a link, and this one is %s.", status);
     }
-    int rv = meta_dir_list(view, "link", prefix, "", PROJECT_LINKS_MAX, &entries);
+    int rv = meta_dir_list(view, DIR_LINK, prefix, "", PROJECT_LINKS_MAX, &entries);
     if (json_array_size(entries) == PROJECT_LINKS_MAX) {
         rv = err_set(err, TSR_ETOOBIG,
                      "Your project has %d links to this image. Revoke some of them.",
@@ -271,7 +272,7 @@ void link_store(struct image_ctx *ctx, const struct caller *caller, json_t *link
                 void *arg)
 {
     json_t *command =
-        json_pack("{s:s,s:s,s:s,s:o,s:s}", "op", "dir.put", "kind", "link", "id",
+        json_pack("{s:s,s:s,s:s,s:o,s:s}", "op", "dir.put", "kind", dir_kind_name(DIR_LINK), "id",
                   json_str(link, "id"), "value", json_deep_copy(link), "if", "absent");
     change_submit_keyed(ctx, caller, command, RESULT_NONE, cb, arg);
 }
@@ -314,8 +315,9 @@ void link_revoke(struct image_ctx *ctx, const struct caller *caller, const char 
     if (rv != 0) {
         change_answer(ctx, rv, NULL, &err, cb, arg);
     } else {
-        json_t *command = json_pack("{s:s,s:s,s:s,s:b}", "op", "dir.delete", "kind", "link", "id",
-                                    json_str(link, "id"), "revoked", true);
+        json_t *command =
+            json_pack("{s:s,s:s,s:s,s:b}", "op", "dir.delete", "kind", dir_kind_name(DIR_LINK),
+                      "id", json_str(link, "id"), "revoked", true);
         change_submit_keyed(ctx, caller, command, RESULT_NONE, cb, arg);
     }
     json_decref(link);

@@ -5,8 +5,8 @@
 #include "meta/view.h"
 
 /* Reads the entry to which one key of the name index points. */
-static int take_named(struct meta_view *v, const char *kind, struct kv_val key, struct kv_val value,
-                      json_t *out)
+static int take_named(struct meta_view *v, enum dir_kind kind, struct kv_val key,
+                      struct kv_val value, json_t *out)
 {
     char id[DIR_ID_MAX + 1];
     const char *text;
@@ -27,7 +27,7 @@ static int take_named(struct meta_view *v, const char *kind, struct kv_val key, 
     return rv;
 }
 
-int meta_dir_in_page(struct meta_view *v, const char *kind, const char *domain, const char *after,
+int meta_dir_in_page(struct meta_view *v, enum dir_kind kind, const char *domain, const char *after,
                      size_t limit, json_t **array_out)
 {
     struct kv_cursor *cursor;
@@ -37,8 +37,8 @@ int meta_dir_in_page(struct meta_view *v, const char *kind, const char *domain, 
     if (out == NULL) {
         return TSR_ENOMEM;
     }
-    key_of_dir_name(&prefix, kind, domain, "");
-    key_of_dir_name(&from, kind, domain, after);
+    key_of_dir_name(&prefix, dir_kind_name(kind), domain, "");
+    key_of_dir_name(&from, dir_kind_name(kind), domain, after);
     if (after[0] != '\0') {
         key_byte(&from, 0); /* the next possible key */
     }
@@ -62,7 +62,7 @@ int meta_dir_in_page(struct meta_view *v, const char *kind, const char *domain, 
     return 0;
 }
 
-int meta_dir_in(struct meta_view *v, const char *kind, const char *domain, json_t **array_out)
+int meta_dir_in(struct meta_view *v, enum dir_kind kind, const char *domain, json_t **array_out)
 {
     return meta_dir_in_page(v, kind, domain, "", SIZE_MAX, array_out);
 }
@@ -72,9 +72,9 @@ int meta_dir_in(struct meta_view *v, const char *kind, const char *domain, json_
 static void order_key(const struct meta_dir_order *order, const char *text, struct key *out)
 {
     if (order->by_name) {
-        key_of_dir_name(out, order->kind, "", text);
+        key_of_dir_name(out, dir_kind_name(order->kind), "", text);
     } else {
-        key_of_dir(out, order->kind, text);
+        key_of_dir(out, dir_kind_name(order->kind), text);
     }
 }
 
@@ -155,14 +155,14 @@ int meta_dir_page(struct meta_view *v, const struct meta_dir_order *order, const
 typedef int (*entry_fn)(struct meta_view *v, struct kv_val key, struct kv_val value, void *arg);
 
 /* The entries after the id @after; "": all. */
-static int each_entry(struct meta_view *v, const char *kind, const char *after, entry_fn fn,
+static int each_entry(struct meta_view *v, enum dir_kind kind, const char *after, entry_fn fn,
                       void *arg)
 {
     struct kv_cursor *cursor;
     struct kv_val key, value;
     struct key prefix, from;
-    key_of_dir(&prefix, kind, "");
-    key_of_dir(&from, kind, after);
+    key_of_dir(&prefix, dir_kind_name(kind), "");
+    key_of_dir(&from, dir_kind_name(kind), after);
     if (after[0] != '\0') {
         key_byte(&from, 0); /* the next possible key */
     }
@@ -187,7 +187,7 @@ static int count_one(struct meta_view *v, struct kv_val key, struct kv_val value
     return --*left == 0;
 }
 
-int meta_dir_count(struct meta_view *v, const char *kind, size_t max, size_t *count_out)
+int meta_dir_count(struct meta_view *v, enum dir_kind kind, size_t max, size_t *count_out)
 {
     size_t left = max;
     int rv = max > 0 ? each_entry(v, kind, "", count_one, &left) : 0;
@@ -230,7 +230,7 @@ static int take_with(struct meta_view *v, struct kv_val key, struct kv_val value
     return 1;
 }
 
-int meta_dir_with_some(struct meta_view *v, const char *kind, const char *part,
+int meta_dir_with_some(struct meta_view *v, enum dir_kind kind, const char *part,
                        char after[META_DIR_ID], size_t count, json_t *array)
 {
     struct with w = {part, array, count, after};
@@ -238,7 +238,7 @@ int meta_dir_with_some(struct meta_view *v, const char *kind, const char *part,
     return rv == 0 && w.left == 0 ? TSR_EAGAIN : rv;
 }
 
-int meta_dir_with(struct meta_view *v, const char *kind, const char *part, json_t **array_out)
+int meta_dir_with(struct meta_view *v, enum dir_kind kind, const char *part, json_t **array_out)
 {
     char after[META_DIR_ID] = "";
     json_t *out = json_array();

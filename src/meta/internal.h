@@ -64,8 +64,8 @@ int meta_export_open(struct fsm *fsm, struct fsm_export **out, struct fsm_point 
 long meta_export_read(struct fsm_export *e, void *data, size_t size);
 void meta_export_close(struct fsm_export *e);
 /* Call it before the first read: the stream is for a backup, without the outcomes of commands.
- * @edit (may be NULL) sees each entry of the directory. */
-void meta_export_edit(struct fsm_export *e, meta_backup_edit_fn edit, void *arg);
+ * @secrets: as for meta_backup_write. */
+void meta_export_as_backup(struct fsm_export *e, bool secrets);
 int meta_import_file(struct fsm *fsm, struct fs *fs, const char *path, struct fsm_point *out);
 
 static inline struct meta *meta_of(struct fsm *fsm)

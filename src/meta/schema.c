@@ -5,6 +5,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/digest.h"
 #include "tessera/base/id.h"
+#include "tessera/meta/kinds.h"
 
 const char *const meta_databases[] = {
     [DB_IMAGE] = "image",
@@ -182,7 +183,7 @@ void key_of_result_order(struct key *k, uint64_t index, const uint8_t id[COMMAND
 
 const char *dir_domain(const char *kind, const json_t *value)
 {
-    if (strcmp(kind, "appcred") == 0) {
+    if (dir_kind_find(kind) == DIR_APPCRED) {
         return json_str_or(value, "user_id", "");
     }
     const char *domain = json_str(value, "domain_id");

@@ -13,6 +13,7 @@
 #include "meta/task_order.h"
 #include "meta/view.h"
 #include "tessera/meta/tasks.h"
+#include "tessera/meta/kinds.h"
 
 enum { BUCKETS = 3 };
 
@@ -95,7 +96,7 @@ int task_order_build(struct kv *kv, struct kv_txn *txn, bool *any_out)
     if (rv != 0 || count != 0 || (rv = kv_cursor_open(kv, txn, DB_DIR, &cursor)) != 0) {
         return rv;
     }
-    key_of_dir(&prefix, "task", "");
+    key_of_dir(&prefix, dir_kind_name(DIR_TASK), "");
     key = key_val(&prefix);
     rv = kv_cursor_move(kv, cursor, KV_GE, &key, &value);
     while (rv == 0 && val_starts(key, &prefix)) {
@@ -121,7 +122,7 @@ static int task_text(struct meta_view *v, struct kv_val index_key, struct meta_t
     memcpy(place->id, at, META_IMAGE_ID_SIZE);
     place->id[META_IMAGE_ID_SIZE] = 0;
     place->created_at = (int64_t)(be64_read(at - 8) ^ (uint64_t)1 << 63);
-    key_of_dir(&key, "task", place->id);
+    key_of_dir(&key, dir_kind_name(DIR_TASK), place->id);
     int rv = kv_get(v->meta->kv, v->txn, DB_DIR, key_val(&key), &value);
     if (rv == 0 && record_decode(key_val(&key), value, &out->text, &out->size) != 0) {
         rv = meta_report_damage(v->meta, DB_DIR);

@@ -13,6 +13,7 @@
 #include "meta/apply/apply.h"
 #include "meta/view.h"
 #include "tessera/meta/uploads.h"
+#include "tessera/meta/kinds.h"
 
 enum { UPLOAD_ID_SIZE = 36 }; /* the text of a UUID; uploads with another id are not valid */
 
@@ -88,7 +89,7 @@ static int add_all(struct kv *kv, struct kv_txn *txn, uint64_t *count_out, bool 
     if (rv != 0) {
         return rv;
     }
-    key_of_dir(&prefix, "upload", "");
+    key_of_dir(&prefix, dir_kind_name(DIR_UPLOAD), "");
     key = key_val(&prefix);
     rv = kv_cursor_move(kv, cursor, KV_GE, &key, &value);
     while (rv == 0 && val_starts(key, &prefix)) {
@@ -125,7 +126,7 @@ static int upload_text(struct meta_view *v, struct kv_val place, struct meta_tex
         return meta_report_damage(v->meta, DB_UPLOADS);
     }
     memcpy(id, (const char *)place.data + place.size - UPLOAD_ID_SIZE, UPLOAD_ID_SIZE);
-    key_of_dir(&key, "upload", id);
+    key_of_dir(&key, dir_kind_name(DIR_UPLOAD), id);
     return view_text(v, DB_DIR, &key, out);
 }
 
@@ -148,7 +149,7 @@ int meta_upload_scan(struct meta_view *v, const char *project,
     if (project != NULL) {
         project_key(&prefix, project);
     } else {
-        key_of_dir(&prefix, "upload", "");
+        key_of_dir(&prefix, dir_kind_name(DIR_UPLOAD), "");
     }
     int rv = kv_cursor_open(v->meta->kv, v->txn, project != NULL ? DB_UPLOADS : DB_DIR, &cursor);
     if (rv != 0) {

@@ -11,6 +11,7 @@
 #include "meta/apply/apply.h"
 #include "meta/view.h"
 #include "tessera/base/assert.h"
+#include "tessera/meta/directory.h"
 
 enum { USAGE_NUMBERS = 4, USAGE_SIZE = USAGE_NUMBERS * 8, CRC = 4 };
 #define MIB (INT64_C(1) << 20)
@@ -185,7 +186,7 @@ int meta_quota_get(struct meta_view *v, const char *project, struct meta_quota *
     quota_none(out);
     for (size_t i = 0; i < array_len(ids) && rv == 0; i++) {
         json_t *entry = NULL;
-        rv = ids[i] == NULL ? TSR_ENOENT : meta_dir_get(v, "quota", ids[i], &entry);
+        rv = ids[i] == NULL ? TSR_ENOENT : meta_dir_get(v, DIR_QUOTA, ids[i], &entry);
         quota_over(entry, out);
         json_decref(entry);
         rv = rv == TSR_ENOENT ? 0 : rv;
@@ -204,7 +205,7 @@ static int apply_quota(struct apply *a, const char *project, struct meta_quota *
         if (strlen(ids[i]) > DIR_ID_MAX) {
             continue; /* no entry has such an id */
         }
-        key_of_dir(&key, "quota", ids[i]);
+        key_of_dir(&key, dir_kind_name(DIR_QUOTA), ids[i]);
         rv = writeset_get_json(&a->w, DB_DIR, &key, &entry);
         quota_over(entry, out);
         json_decref(entry);

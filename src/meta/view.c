@@ -5,6 +5,7 @@
 
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
+#include "tessera/meta/directory.h"
 
 int meta_report_damage(struct meta *m, unsigned db)
 {
@@ -330,17 +331,17 @@ int meta_setting_get(struct meta_view *v, const char *name, json_t **out)
 
 /* --- directory ------------------------------------------------------------------------------ */
 
-int meta_dir_get(struct meta_view *v, const char *kind, const char *id, json_t **out)
+int meta_dir_get(struct meta_view *v, enum dir_kind kind, const char *id, json_t **out)
 {
     struct key key;
-    if (!dir_kind_ok(kind) || id == NULL || strlen(id) > DIR_ID_MAX) {
+    if (kind == DIR_UNKNOWN || id == NULL || strlen(id) > DIR_ID_MAX) {
         return TSR_ENOENT;
     }
-    key_of_dir(&key, kind, id);
+    key_of_dir(&key, dir_kind_name(kind), id);
     return view_get(v, DB_DIR, &key, out);
 }
 
-int meta_dir_find(struct meta_view *v, const char *kind, const char *domain, const char *name,
+int meta_dir_find(struct meta_view *v, enum dir_kind kind, const char *domain, const char *name,
                   json_t **out)
 {
     struct key key;
@@ -348,10 +349,10 @@ int meta_dir_find(struct meta_view *v, const char *kind, const char *domain, con
     const char *text;
     size_t size;
     char id[DIR_ID_MAX + 1];
-    if (!dir_kind_ok(kind) || name == NULL) {
+    if (kind == DIR_UNKNOWN || name == NULL) {
         return TSR_ENOENT;
     }
-    key_of_dir_name(&key, kind, domain == NULL ? "" : domain, name);
+    key_of_dir_name(&key, dir_kind_name(kind), domain == NULL ? "" : domain, name);
     int rv = kv_get(v->meta->kv, v->txn, DB_DIR_NAME, key_val(&key), &value);
     if (rv != 0) {
         return rv;
@@ -366,19 +367,19 @@ int meta_dir_find(struct meta_view *v, const char *kind, const char *domain, con
     return rv == TSR_ENOENT ? meta_report_damage(v->meta, DB_DIR_NAME) : rv;
 }
 
-int meta_dir_list(struct meta_view *v, const char *kind, const char *prefix, const char *after,
+int meta_dir_list(struct meta_view *v, enum dir_kind kind, const char *prefix, const char *after,
                   size_t limit, json_t **array_out)
 {
     struct key start, from;
-    if (!dir_kind_ok(kind) || (prefix != NULL && strlen(prefix) > DIR_ID_MAX) ||
+    if (kind == DIR_UNKNOWN || (prefix != NULL && strlen(prefix) > DIR_ID_MAX) ||
         (after != NULL && strlen(after) > DIR_ID_MAX)) {
         return TSR_EINVAL;
     }
-    key_of_dir(&start, kind, prefix == NULL ? "" : prefix);
+    key_of_dir(&start, dir_kind_name(kind), prefix == NULL ? "" : prefix);
     from = start;
     if (after != NULL && *after != 0) {
         struct key next;
-        key_of_dir(&next, kind, after);
+        key_of_dir(&next, dir_kind_name(kind), after);
         key_byte(&next, 0);
         if (bytes_compare(next.data, next.size, from.data, from.size) > 0) {
             from = next;

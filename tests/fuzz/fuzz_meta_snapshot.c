@@ -9,6 +9,7 @@
 #include "tessera/base/buf.h"
 #include "tessera/base/digest.h"
 #include "tessera/base/log.h"
+#include "tessera/meta/directory.h"
 
 static void drop_line(void *arg, enum log_level level, const char *line)
 {
@@ -69,7 +70,7 @@ static void look_around(struct meta *m)
     bool more;
     char after[64] = "";
     for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++) {
-        if (meta_dir_list(v, kinds[i], "", "", 100, &out) == 0) {
+        if (meta_dir_list(v, dir_kind_find(kinds[i]), "", "", 100, &out) == 0) {
             json_decref(out);
         }
     }

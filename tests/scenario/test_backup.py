@@ -135,6 +135,8 @@ def restored(cluster, results):
     results.equal("only its owner can read it", os.stat(backup).st_mode & 0o777, 0o600)
     with open(backup, "rb") as f:
         results.check("there is no password in it", b"scrypt$" not in f.read())
+    with open(cluster.host("host3")["log_file"], encoding="utf-8") as f:
+        results.equal("the table of kinds knows all that it stored", [line for line in f if "leaves out records" in line], [])
     lib.wait_for(lambda: len(during) > 4, 60)
     stop.set()
     thread.join()

@@ -24,4 +24,10 @@ void redact_secret(char *text, const char *secret, size_t size);
  * stay as they are. NULL: @value was NULL, or there is no memory. */
 json_t *redact_json(json_t *value);
 
+/* As redact_text and redact_json, for what leaves the cluster. They also hide what else may grant
+ * access: the query, which has the signature of a signed URL, the fragment, and download tickets.
+ */
+bool redact_access(char *text);
+json_t *redact_json_access(json_t *value);
+
 #endif

@@ -6,15 +6,12 @@
 #include "tessera/meta.h"
 #include "tessera/sys/fs.h"
 
-/* Called with each entry of the directory before it goes into a backup. It may change the entry.
- * False: leave it out. */
-typedef bool (*meta_backup_edit_fn)(void *arg, const char *kind, json_t *entry);
-
-/* Writes the whole file. @header is added to the head (borrowed; NULL: nothing). *size_out: the
- * number of bytes written. TSR_ENOSPC, TSR_EIO, TSR_ECORRUPT (a record of the store is damaged),
- * ... */
-int meta_backup_write(struct meta *m, const json_t *header, meta_backup_edit_fn edit, void *arg,
-                      struct fs *fs, struct fs_file *file, int64_t *size_out);
+/* Writes the whole file. @header is added to the head (borrowed; NULL: nothing). Without @secrets
+ * it has only what meta/kinds.h allows of the directory, and no credentials in the URLs from which
+ * images came. *size_out: the number of bytes written. TSR_ENOSPC, TSR_EIO, TSR_ECORRUPT (a record
+ * of the store is damaged), ... */
+int meta_backup_write(struct meta *m, const json_t *header, bool secrets, struct fs *fs,
+                      struct fs_file *file, int64_t *size_out);
 
 struct meta_backup {
     json_t *header;         /* {cluster_id, name, chunk_bytes, made_at, ...} and what was added */

@@ -6,9 +6,6 @@
 
 #include <stdbool.h>
 
-#define METADEF_KIND "metadef"             /* directory kind of namespaces */
-#define METADEF_ENTRY_KIND "metadef_entry" /* of what is in them: {id, entry{...}} */
-
 enum metadef_list {
     METADEF_PROPERTIES,
     METADEF_OBJECTS,

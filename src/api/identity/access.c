@@ -56,7 +56,7 @@ void ident_access_list(struct api_req *r)
     if (ident_self(r, r->args[0]) || ident_system_reader(r, "identity:list_access_rules")) {
         ident_long_list(
             r, "access_rules",
-            &(struct ident_source){.kind = "access_rule", .part = r->args[0], .in_order = true},
+            &(struct ident_source){.kind = DIR_ACCESS_RULE, .part = r->args[0], .in_order = true},
             rule_listed);
     }
 }
@@ -64,7 +64,7 @@ void ident_access_list(struct api_req *r)
 /* Returns the record if it belongs to that user. Otherwise replies and returns NULL. */
 static json_t *read_own(struct api_req *r)
 {
-    json_t *record = ident_read(r, "access_rule", r->args[1]);
+    json_t *record = ident_read(r, DIR_ACCESS_RULE, r->args[1]);
     if (record != NULL && !is_of(record, r->args[0])) {
         json_decref(record);
         ident_not_found(r, "access rule", r->args[1]);
@@ -143,7 +143,7 @@ static void rule_id(const char *user, const json_t *rule, char out[ID_HEX + 1])
 static json_t *rule_named(struct api_req *r, struct meta_view *view, const char *id)
 {
     json_t *record = NULL;
-    if (id != NULL && meta_dir_get(view, "access_rule", id, &record) == 0 &&
+    if (id != NULL && meta_dir_get(view, DIR_ACCESS_RULE, id, &record) == 0 &&
         !is_of(record, r->caller.user_id)) {
         json_decref(record);
         record = NULL;
@@ -167,7 +167,7 @@ static bool rule_take(struct api_req *r, struct meta_view *view, const json_t *r
     json_t *record = json_copy(kept);
     (void)json_set_str(record, "user_id", r->caller.user_id);
     (void)json_array_append_new(rules, kept);
-    (void)json_array_append_new(puts, ident_put("access_rule", id, record, "any"));
+    (void)json_array_append_new(puts, ident_put(DIR_ACCESS_RULE, id, record, "any"));
     json_decref(found);
     return true;
 }
@@ -231,7 +231,7 @@ static int in_use(struct api_req *r, const char *user, const char *id)
     if (rv != 0) {
         return rv;
     }
-    rv = meta_dir_in(view, "appcred", user, &all);
+    rv = meta_dir_in(view, DIR_APPCRED, user, &all);
     meta_view_close(view);
     json_array_foreach(all, i, record)
     {
@@ -264,7 +264,7 @@ void ident_access_delete(struct api_req *r)
                    "You are not authorized to perform the requested action: the access rule is in "
                    "use by an application credential.");
     } else {
-        ident_submit(r, &(struct ident_change){.command = ident_delete("access_rule", r->args[1]),
+        ident_submit(r, &(struct ident_change){.command = ident_delete(DIR_ACCESS_RULE, r->args[1]),
                                                .status = 204});
     }
 }

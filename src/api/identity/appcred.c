@@ -61,7 +61,7 @@ void ident_appcred_list(struct api_req *r)
     if (ident_self(r, r->args[0]) ||
         ident_system_reader(r, "identity:list_application_credentials")) {
         ident_long_list(r, "application_credentials",
-                        &(struct ident_source){.kind = "appcred", .owner = r->args[0]},
+                        &(struct ident_source){.kind = DIR_APPCRED, .owner = r->args[0]},
                         appcred_listed);
     }
 }
@@ -69,7 +69,7 @@ void ident_appcred_list(struct api_req *r)
 /* Returns the record if it belongs to that user. Otherwise replies and returns NULL. */
 static json_t *read_own(struct api_req *r)
 {
-    json_t *record = ident_read(r, "appcred", r->args[1]);
+    json_t *record = ident_read(r, DIR_APPCRED, r->args[1]);
     if (record != NULL && strcmp(json_str_or(record, "user_id", ""), r->args[0]) != 0) {
         json_decref(record);
         ident_not_found(r, "application credential", r->args[1]);
@@ -196,7 +196,7 @@ static void create_with(struct api_req *r, const char *hash)
                    "Conflict occurred attempting to store application credential - Duplicate entry "
                    "found with name %.64s.",
                    name);
-    json_t *command = ident_put("appcred", id, record, "absent");
+    json_t *command = ident_put(DIR_APPCRED, id, record, "absent");
     if (puts != NULL) {
         (void)json_array_append_new(puts, command);
         command = json_pack("{s:s,s:o}", "op", "batch", "commands", puts);
@@ -248,7 +248,7 @@ void ident_appcred_delete(struct api_req *r)
     }
     json_decref(record);
     ident_submit(
-        r, &(struct ident_change){.command = ident_delete("appcred", r->args[1]), .status = 204});
+        r, &(struct ident_change){.command = ident_delete(DIR_APPCRED, r->args[1]), .status = 204});
 }
 
 /* --- their end with a role ------------------------------------------------------------------ */
@@ -271,13 +271,13 @@ int ident_appcred_end(struct meta_view *view, const char *user, const char *proj
 {
     json_t *own = NULL, *record;
     size_t i;
-    int rv = meta_dir_in(view, "appcred", user, &own);
+    int rv = meta_dir_in(view, DIR_APPCRED, user, &own);
     json_array_foreach(own, i, record)
     {
         bool there = project == NULL || strcmp(json_str_or(record, "project_id", ""), project) == 0;
         if (there && (roles == 0 || (roles_named(record) & ~roles) != 0)) {
             (void)json_array_append_new(commands,
-                                        ident_delete("appcred", json_str_or(record, "id", "")));
+                                        ident_delete(DIR_APPCRED, json_str_or(record, "id", "")));
         }
     }
     json_decref(own);

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "tessera/base/str.h"
+#include "tessera/meta/directory.h"
 
 /* --- the body ------------------------------------------------------------------------------- */
 
@@ -53,7 +54,7 @@ static int add_scope(struct meta_view *view, const struct caller *c, json_t *tok
                                              c->project_domain_name));
         break;
     case SCOPE_DOMAIN:
-        rv = meta_dir_get(view, "domain", c->domain_id, &record);
+        rv = meta_dir_get(view, DIR_DOMAIN, c->domain_id, &record);
         (void)json_object_set_new(
             token, "domain",
             json_pack("{s:s,s:s}", "id", c->domain_id, "name", json_str_or(record, "name", "")));
@@ -72,7 +73,7 @@ static int add_scope(struct meta_view *view, const struct caller *c, json_t *tok
 static int add_appcred(struct meta_view *view, const struct caller *c, json_t *token)
 {
     json_t *record = NULL;
-    int rv = c->appcred_id[0] != '\0' ? meta_dir_get(view, "appcred", c->appcred_id, &record)
+    int rv = c->appcred_id[0] != '\0' ? meta_dir_get(view, DIR_APPCRED, c->appcred_id, &record)
                                       : TSR_ENOENT;
     if (rv != 0) {
         return rv == TSR_ENOENT ? 0 : rv;
@@ -268,9 +269,9 @@ void ident_token_delete(struct api_req *r)
     }
     json_t *value = json_pack("{s:s,s:I}", "id", subject.audit_id, "expires_at",
                               (json_int_t)subject.expires_us);
-    ident_submit(
-        r, &(struct ident_change){
-               .command = ident_put("revocation", subject.audit_id, value, "any"), .status = 204});
+    ident_submit(r, &(struct ident_change){
+                        .command = ident_put(DIR_REVOCATION, subject.audit_id, value, "any"),
+                        .status = 204});
 }
 
 /* --- what the user may ask a scope for ------------------------------------------------------ */
@@ -300,7 +301,7 @@ static int domains_of(struct api_req *r, struct meta_view *view, json_t *list)
     json_t *grants = NULL, *grant;
     size_t i;
     (void)snprintf(prefix, sizeof(prefix), "u:%.64s:d:", r->caller.user_id);
-    int rv = meta_dir_list(view, "assignment", prefix, "", IDENT_LIST_MAX, &grants);
+    int rv = meta_dir_list(view, DIR_ASSIGNMENT, prefix, "", IDENT_LIST_MAX, &grants);
     json_array_foreach(grants, i, grant)
     {
         const char *id = json_str_or(grant, "domain_id", "");
@@ -308,7 +309,7 @@ static int domains_of(struct api_req *r, struct meta_view *view, json_t *list)
         if (rv != 0 || strcmp(id, last) == 0) {
             continue;
         }
-        rv = meta_dir_get(view, "domain", id, &record);
+        rv = meta_dir_get(view, DIR_DOMAIN, id, &record);
         if (rv != 0) {
             rv = rv == TSR_ENOENT ? 0 : rv; /* deleted, and its grants are about to go */
             continue;

@@ -10,6 +10,7 @@
 #include "tessera/base/str.h"
 #include "tessera/identity/asker.h"
 #include "tessera/identity/repeat.h"
+#include "tessera/meta/directory.h"
 
 /* --- rendering ------------------------------------------------------------------------------ */
 
@@ -36,23 +37,23 @@ void ident_reply_one(struct api_req *r, int status, const char *kind, json_t *ob
 
 void ident_not_found(struct api_req *r, const char *kind, const char *id)
 {
-    const char *shown = strcmp(kind, "appcred") == 0 ? "application credential" : kind;
+    const char *shown = dir_kind_find(kind) == DIR_APPCRED ? "application credential" : kind;
     api_errorf(r, TSR_ENOENT, "Could not find %s: %.64s.", shown, id);
 }
 
-json_t *ident_get(struct api_req *r, struct meta_view *view, const char *kind, const char *id)
+json_t *ident_get(struct api_req *r, struct meta_view *view, enum dir_kind kind, const char *id)
 {
     json_t *record = NULL;
     int rv = meta_dir_get(view, kind, id, &record);
     if (rv == TSR_ENOENT) {
-        ident_not_found(r, kind, id);
+        ident_not_found(r, dir_kind_name(kind), id);
     } else if (rv != 0) {
         api_error(r, rv, NULL);
     }
     return rv == 0 ? record : NULL;
 }
 
-json_t *ident_read(struct api_req *r, const char *kind, const char *id)
+json_t *ident_read(struct api_req *r, enum dir_kind kind, const char *id)
 {
     struct meta_view *view = api_view(r);
     if (view == NULL) {
@@ -62,7 +63,7 @@ json_t *ident_read(struct api_req *r, const char *kind, const char *id)
     int rv = meta_dir_get(view, kind, id, &record);
     meta_view_close(view);
     if (rv == TSR_ENOENT) {
-        ident_not_found(r, kind, id);
+        ident_not_found(r, dir_kind_name(kind), id);
     } else if (rv != 0) {
         api_error(r, rv, NULL);
     }
@@ -181,10 +182,10 @@ bool ident_bool_field(struct api_req *r, const json_t *object, const char *key)
 
 /* --- changes -------------------------------------------------------------------------------- */
 
-json_t *ident_put(const char *kind, const char *id, json_t *value, const char *condition)
+json_t *ident_put(enum dir_kind kind, const char *id, json_t *value, const char *condition)
 {
-    json_t *command = json_pack("{s:s,s:s,s:s,s:o,s:s}", "op", "dir.put", "kind", kind, "id", id,
-                                "value", value, "if", condition);
+    json_t *command = json_pack("{s:s,s:s,s:s,s:o,s:s}", "op", "dir.put", "kind",
+                                dir_kind_name(kind), "id", id, "value", value, "if", condition);
     if (command != NULL && strcmp(condition, "present") == 0) {
         /* It was made from a record that was read, so it applies only to that version
          * (docs/adr/0002). */
@@ -195,9 +196,9 @@ json_t *ident_put(const char *kind, const char *id, json_t *value, const char *c
     return command;
 }
 
-json_t *ident_delete(const char *kind, const char *id)
+json_t *ident_delete(enum dir_kind kind, const char *id)
 {
-    return json_pack("{s:s,s:s,s:s}", "op", "dir.delete", "kind", kind, "id", id);
+    return json_pack("{s:s,s:s,s:s}", "op", "dir.delete", "kind", dir_kind_name(kind), "id", id);
 }
 
 json_t *ident_batch(json_t *commands)

@@ -36,7 +36,7 @@ static int domain_listed(struct api_req *r, struct meta_view *view, const json_t
 void ident_domain_list(struct api_req *r)
 {
     if (ident_may_somewhere(r, IDENT_READ, "identity:list_domains")) {
-        ident_list_named(r, "domain", "domains", domain_listed);
+        ident_list_named(r, DIR_DOMAIN, "domains", domain_listed);
     }
 }
 
@@ -51,7 +51,7 @@ void ident_domain_get(struct api_req *r)
     if (!is_own_domain(&r->caller, r->args[0]) && !ident_system_reader(r, "identity:get_domain")) {
         return;
     }
-    json_t *record = ident_read(r, "domain", r->args[0]);
+    json_t *record = ident_read(r, DIR_DOMAIN, r->args[0]);
     if (record != NULL) {
         json_t *domain = ident_domain_json(r, record);
         json_decref(record);
@@ -104,7 +104,7 @@ static void put_domain(struct api_req *r, json_t *record, const char *condition,
                                       json_pack("{s:o}", "domain", ident_domain_json(r, record)),
                                   .conflict = conflict,
                                   .missing = missing};
-    change.command = ident_put("domain", id, record, condition);
+    change.command = ident_put(DIR_DOMAIN, id, record, condition);
     ident_submit(r, &change);
 }
 
@@ -138,7 +138,7 @@ void ident_domain_update(struct api_req *r)
     const json_t *given;
     json_t *record;
     if (!ident_admin(r, "identity:update_domain") || (given = ident_body(r, "domain")) == NULL ||
-        !fields_ok(r, given) || (record = ident_read(r, "domain", r->args[0])) == NULL) {
+        !fields_ok(r, given) || (record = ident_read(r, DIR_DOMAIN, r->args[0])) == NULL) {
         return;
     }
     if (!ident_name_fresh(r, given, record)) {
@@ -165,7 +165,7 @@ void ident_domain_delete(struct api_req *r)
     char missing[ERR_MSG_SIZE];
     json_t *record;
     if (!ident_admin(r, "identity:delete_domain") ||
-        (record = ident_read(r, "domain", r->args[0])) == NULL) {
+        (record = ident_read(r, DIR_DOMAIN, r->args[0])) == NULL) {
         return;
     }
     bool enabled = json_bool(record, "enabled", true);
@@ -176,7 +176,7 @@ void ident_domain_delete(struct api_req *r)
         return;
     }
     (void)snprintf(missing, sizeof(missing), "Could not find domain: %.64s.", r->args[0]);
-    ident_submit(r, &(struct ident_change){.command = ident_delete("domain", r->args[0]),
+    ident_submit(r, &(struct ident_change){.command = ident_delete(DIR_DOMAIN, r->args[0]),
                                            .status = 204,
                                            .missing = missing});
 }

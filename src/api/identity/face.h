@@ -4,6 +4,7 @@
 
 #include "api/face.h"
 #include "tessera/base/id.h"
+#include "tessera/meta/kinds.h"
 
 enum { IDENT_URL_MAX = 640, IDENT_LIST_MAX = 100000, IDENT_PROJECT_MAX = 256 };
 enum { IDENT_SHORT_NAME_MAX = 64 }; /* of domains and projects, as in Keystone */
@@ -21,15 +22,14 @@ void ident_reply_read(struct api_req *r, int status, const char *kinds, json_t *
 /* The records of a list that may be long. All texts but the prefix must live as long as the
  * request. */
 struct ident_source {
-    const char *kind;
+    enum dir_kind kind;
     char prefix[IDENTITY_ID_MAX + 8]; /* of the ids */
     const char *owner; /* not NULL: the named ones that belong to it, in order of name */
     const char *part;  /* not NULL: those whose text has this part (meta_dir_with) */
     /* Each record is shown as one item at most, which has the record's id. */
     bool in_order;
-    /* not NULL: the records are domains, and shown is the entry of this kind in each that has the
-     * query's name */
-    const char *named;
+    /* The domains are read, and shown is the entry of `kind` in each that has the query's name. */
+    bool by_domain;
 };
 /* Adds what the caller sees of @record to @items: nothing, or one item or several. 0 or TSR_E*. */
 typedef int (*ident_show)(struct api_req *r, struct meta_view *view, const json_t *record,
@@ -42,7 +42,7 @@ void ident_long_list(struct api_req *r, const char *kinds, const struct ident_so
                      ident_show show);
 /* The same for all things of a kind that belongs to domains. Uses the index if the query has a
  * name. */
-void ident_list_named(struct api_req *r, const char *kind, const char *kinds, ident_show show);
+void ident_list_named(struct api_req *r, enum dir_kind kind, const char *kinds, ident_show show);
 /* {"<kind>": object}. Takes @object. */
 void ident_reply_one(struct api_req *r, int status, const char *kind, json_t *object);
 
@@ -63,18 +63,18 @@ bool ident_may_somewhere(struct api_req *r, enum ident_right right, const char *
 /* Returns a record of @kind in a domain where the caller may do that. Otherwise the reply was made,
  * and the result is NULL. Records in other domains get 404, as if they did not exist. */
 json_t *ident_get_for(struct api_req *r, struct meta_view *view, enum ident_right right,
-                      const char *kind, const char *id);
+                      enum dir_kind kind, const char *id);
 /* The same with its own view. Callers who have no such right anywhere get 403. */
 json_t *ident_read_for(struct api_req *r, enum ident_right right, const char *action,
-                       const char *kind, const char *id);
+                       enum dir_kind kind, const char *id);
 bool ident_self(const struct api_req *r, const char *user_id);
 /* 404 "Could not find project: X." */
 void ident_not_found(struct api_req *r, const char *kind, const char *id);
 /* Returns a record of the directory. After a failure the reply (404, 503) was made, and the result
  * is NULL. */
-json_t *ident_get(struct api_req *r, struct meta_view *view, const char *kind, const char *id);
+json_t *ident_get(struct api_req *r, struct meta_view *view, enum dir_kind kind, const char *id);
 /* The same with its own view. */
-json_t *ident_read(struct api_req *r, const char *kind, const char *id);
+json_t *ident_read(struct api_req *r, enum dir_kind kind, const char *id);
 
 /* identity/filter.c */
 /* A filter like "enabled": absent, true or false. */
@@ -89,8 +89,8 @@ const char *ident_default_domain(const struct api_req *r);
 void ident_new_id(struct api_req *r, char out[ID_HEX + 1]);
 
 /* One directory command. Takes @value. */
-json_t *ident_put(const char *kind, const char *id, json_t *value, const char *condition);
-json_t *ident_delete(const char *kind, const char *id);
+json_t *ident_put(enum dir_kind kind, const char *id, json_t *value, const char *condition);
+json_t *ident_delete(enum dir_kind kind, const char *id);
 /* Makes one command of an array, which is taken. The command that the reply is about must be the
  * last one. */
 json_t *ident_batch(json_t *commands);

@@ -169,15 +169,15 @@ static int read_records(struct long_list *l, json_t **out)
     const struct ident_source *from = &l->from;
     struct meta_view *view = l->steps.view;
     size_t most = l->page.limit < STEP_RECORDS ? l->page.limit + 1 : STEP_RECORDS;
+    enum dir_kind kind = from->by_domain ? DIR_DOMAIN : from->kind;
     if (from->part != NULL) {
         *out = json_array();
-        int rv = meta_dir_with_some(view, from->kind, from->part, l->after, STEP_SEARCHED, *out);
+        int rv = meta_dir_with_some(view, kind, from->part, l->after, STEP_SEARCHED, *out);
         l->all_read = rv == 0;
         return rv == TSR_EAGAIN ? 0 : rv;
     }
-    int rv = from->owner != NULL
-                 ? meta_dir_in_page(view, from->kind, from->owner, l->after, most, out)
-                 : meta_dir_list(view, from->kind, from->prefix, l->after, most, out);
+    int rv = from->owner != NULL ? meta_dir_in_page(view, kind, from->owner, l->after, most, out)
+                                 : meta_dir_list(view, kind, from->prefix, l->after, most, out);
     size_t count = json_array_size(*out);
     const json_t *last = json_array_get(*out, count - 1);
     l->all_read = count < most;
@@ -192,10 +192,10 @@ static int take(struct long_list *l, const json_t *record)
     struct api_req *r = l->steps.r;
     struct meta_view *view = l->steps.view;
     json_t *found = NULL;
-    if (l->from.named == NULL) {
+    if (!l->from.by_domain) {
         return l->show(r, view, record, l->items);
     }
-    int rv = meta_dir_find(view, l->from.named, id_of(record), api_param(r, "name"), &found);
+    int rv = meta_dir_find(view, l->from.kind, id_of(record), api_param(r, "name"), &found);
     rv = rv == 0 ? l->show(r, view, found, l->items) : rv;
     json_decref(found);
     return rv == TSR_ENOENT ? 0 : rv;
@@ -322,16 +322,16 @@ void ident_long_list(struct api_req *r, const char *kinds, const struct ident_so
     api_steps_start(&l->steps);
 }
 
-void ident_list_named(struct api_req *r, const char *kind, const char *kinds, ident_show show)
+void ident_list_named(struct api_req *r, enum dir_kind kind, const char *kinds, ident_show show)
 {
     const char *name = api_param(r, "name");
-    const char *domain = strcmp(kind, "domain") == 0 ? "" : api_param(r, "domain_id");
+    const char *domain = kind == DIR_DOMAIN ? "" : api_param(r, "domain_id");
     if (name == NULL) {
         ident_long_list(r, kinds, &(struct ident_source){.kind = kind, .in_order = true}, show);
         return;
     }
     if (domain == NULL) {
-        ident_long_list(r, kinds, &(struct ident_source){.kind = "domain", .named = kind}, show);
+        ident_long_list(r, kinds, &(struct ident_source){.kind = kind, .by_domain = true}, show);
         return;
     }
     struct meta_view *view = api_view(r);

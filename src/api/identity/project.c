@@ -93,7 +93,7 @@ static int project_listed(struct api_req *r, struct meta_view *view, const json_
 void ident_project_list(struct api_req *r)
 {
     if (ident_may_somewhere(r, IDENT_READ, "identity:list_projects")) {
-        ident_list_named(r, "project", "projects", project_listed);
+        ident_list_named(r, DIR_PROJECT, "projects", project_listed);
     }
 }
 
@@ -116,7 +116,7 @@ static int check_shown(struct api_req *r, struct meta_view *view, const json_t *
 int ident_project_shown(struct api_req *r, struct meta_view *view, const char *id, json_t **out)
 {
     json_t *project = NULL;
-    int rv = meta_dir_get(view, "project", id, &project);
+    int rv = meta_dir_get(view, DIR_PROJECT, id, &project);
     rv = rv == 0 ? check_shown(r, view, project) : rv;
     if (rv != 0) {
         json_decref(project);
@@ -175,7 +175,7 @@ void ident_project_get(struct api_req *r)
 
 struct ident_source ident_grants_on_projects(const char *user)
 {
-    struct ident_source from = {.kind = "assignment"};
+    struct ident_source from = {.kind = DIR_ASSIGNMENT};
     (void)snprintf(from.prefix, sizeof(from.prefix), "u:%.64s:p:", user);
     return from;
 }
@@ -187,7 +187,7 @@ static int is_first(struct meta_view *view, const json_t *grant, bool *out)
     json_t *first = NULL;
     identity_assignment_id(json_str_or(grant, "user_id", ""), SCOPE_PROJECT,
                            json_str_or(grant, "project_id", ""), NULL, same);
-    int rv = meta_dir_list(view, "assignment", same, "", 1, &first);
+    int rv = meta_dir_list(view, DIR_ASSIGNMENT, same, "", 1, &first);
     *out =
         strcmp(json_str_or(json_array_get(first, 0), "id", ""), json_str_or(grant, "id", "")) == 0;
     json_decref(first);
@@ -203,7 +203,7 @@ int ident_granted_project(struct api_req *r, struct meta_view *view, const json_
     if (rv != 0 || !first) {
         return rv;
     }
-    rv = meta_dir_get(view, "project", json_str_or(grant, "project_id", ""), &project);
+    rv = meta_dir_get(view, DIR_PROJECT, json_str_or(grant, "project_id", ""), &project);
     if (rv == 0 && wanted(r, project)) {
         rv = ident_add(items, ident_project_json(r, project));
     }
@@ -223,14 +223,14 @@ static int find_by_name(struct api_req *r, struct meta_view *view, const char *n
 {
     json_t *domains = NULL, *domain, *project;
     size_t i;
-    int rv = meta_dir_list(view, "domain", "", "", IDENT_LIST_MAX, &domains);
+    int rv = meta_dir_list(view, DIR_DOMAIN, "", "", IDENT_LIST_MAX, &domains);
     json_array_foreach(domains, i, domain)
     {
         if (rv != 0) {
             break;
         }
         project = NULL;
-        rv = meta_dir_find(view, "project", json_str_or(domain, "id", ""), name, &project);
+        rv = meta_dir_find(view, DIR_PROJECT, json_str_or(domain, "id", ""), name, &project);
         rv = rv == 0 ? check_shown(r, view, project) : rv;
         if (rv == 0) {
             (void)str_copy(out, IDENT_PROJECT_MAX, json_str_or(project, "id", ""));
@@ -344,7 +344,7 @@ void ident_project_put(struct api_req *r, json_t *record, const char *condition,
                                   .bare = reply == NULL,
                                   .conflict = conflict,
                                   .missing = missing};
-    change.command = ident_put("project", id, record, condition);
+    change.command = ident_put(DIR_PROJECT, id, record, condition);
     ident_submit(r, &change);
 }
 
@@ -383,7 +383,7 @@ void ident_project_create(struct api_req *r)
         api_errorf(r, TSR_EINVAL, "Projects within projects are not supported.");
         return;
     }
-    json_t *found = ident_read(r, "domain", domain);
+    json_t *found = ident_read(r, DIR_DOMAIN, domain);
     if (found == NULL) {
         return;
     }
@@ -403,7 +403,7 @@ static bool is_mighty(struct api_req *r, const char *project)
     bool mighty = true; /* if it is unknown */
     size_t i;
     if (meta_view_open(r->o->meta, &view) == 0) {
-        mighty = meta_dir_with(view, "assignment", project, &grants) != 0;
+        mighty = meta_dir_with(view, DIR_ASSIGNMENT, project, &grants) != 0;
         meta_view_close(view);
     }
     json_array_foreach(grants, i, grant)
@@ -418,7 +418,7 @@ static bool is_mighty(struct api_req *r, const char *project)
 
 json_t *ident_project_to_change(struct api_req *r, const char *action)
 {
-    json_t *record = ident_read_for(r, IDENT_CHANGE, action, "project", r->args[0]);
+    json_t *record = ident_read_for(r, IDENT_CHANGE, action, DIR_PROJECT, r->args[0]);
     if (record != NULL && !ident_may(r, IDENT_CHANGE, NULL) && is_mighty(r, r->args[0])) {
         json_decref(record);
         ident_forbidden(r, action);
@@ -458,7 +458,7 @@ void ident_project_delete(struct api_req *r)
     }
     json_decref(record);
     (void)snprintf(missing, sizeof(missing), "Could not find project: %.64s.", r->args[0]);
-    ident_submit(r, &(struct ident_change){.command = ident_delete("project", r->args[0]),
+    ident_submit(r, &(struct ident_change){.command = ident_delete(DIR_PROJECT, r->args[0]),
                                            .status = 204,
                                            .missing = missing});
 }

@@ -9,6 +9,7 @@
  * A caller with rights in one domain gets the same reply for an id in another domain as for an
  * unknown id. All other callers get 403, whatever the id. */
 #include "api/identity/face.h"
+#include "tessera/meta/directory.h"
 
 #include <string.h>
 
@@ -71,26 +72,26 @@ bool ident_self(const struct api_req *r, const char *user_id)
     return r->caller.user_id[0] != '\0' && strcmp(r->caller.user_id, user_id) == 0;
 }
 
-static const char *domain_of(const char *kind, const json_t *record)
+static const char *domain_of(enum dir_kind kind, const json_t *record)
 {
-    return strcmp(kind, "domain") == 0 ? json_str_or(record, "id", "")
-                                       : json_str_or(record, "domain_id", "default");
+    return kind == DIR_DOMAIN ? json_str_or(record, "id", "")
+                              : json_str_or(record, "domain_id", "default");
 }
 
 json_t *ident_get_for(struct api_req *r, struct meta_view *view, enum ident_right right,
-                      const char *kind, const char *id)
+                      enum dir_kind kind, const char *id)
 {
     json_t *record = ident_get(r, view, kind, id);
     if (record != NULL && !ident_may(r, right, domain_of(kind, record))) {
         json_decref(record);
-        ident_not_found(r, kind, id);
+        ident_not_found(r, dir_kind_name(kind), id);
         return NULL;
     }
     return record;
 }
 
 json_t *ident_read_for(struct api_req *r, enum ident_right right, const char *action,
-                       const char *kind, const char *id)
+                       enum dir_kind kind, const char *id)
 {
     struct meta_view *view = ident_may_somewhere(r, right, action) ? api_view(r) : NULL;
     if (view == NULL) {
@@ -110,7 +111,7 @@ bool ident_appcred_bound(struct api_req *r)
         return false;
     }
     if (meta_view_open(r->o->meta, &view) == 0) {
-        (void)meta_dir_get(view, "appcred", r->caller.appcred_id, &record);
+        (void)meta_dir_get(view, DIR_APPCRED, r->caller.appcred_id, &record);
         meta_view_close(view);
     }
     bool restricted = !json_bool(record, "unrestricted", false);

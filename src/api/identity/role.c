@@ -115,13 +115,13 @@ static bool ends_known(struct api_req *r, struct meta_view *view, enum ident_rig
 {
     json_t *target = NULL, *user = NULL;
     if (g->scope != SCOPE_SYSTEM) {
-        const char *kind = g->scope == SCOPE_PROJECT ? "project" : "domain";
+        enum dir_kind kind = g->scope == SCOPE_PROJECT ? DIR_PROJECT : DIR_DOMAIN;
         if ((target = ident_get_for(r, view, right, kind, g->target)) == NULL) {
             return false;
         }
         json_decref(target);
     }
-    user = ident_get_for(r, view, right, "user", g->user);
+    user = ident_get_for(r, view, right, DIR_USER, g->user);
     json_decref(user);
     return user != NULL;
 }
@@ -192,7 +192,7 @@ void ident_grant_put(struct api_req *r)
                       : g.scope == SCOPE_DOMAIN ? "domain_id"
                                                 : "system";
     json_t *value = json_pack("{s:s,s:s,s:s}", "user_id", g.user, key, g.target, "role_id", g.role);
-    (void)json_array_append_new(commands, ident_put("assignment", id, value, "any"));
+    (void)json_array_append_new(commands, ident_put(DIR_ASSIGNMENT, id, value, "any"));
     ident_submit(r, &(struct ident_change){
                         .command = ident_batch(commands), .status = 204, .several = true});
 }
@@ -215,7 +215,7 @@ void ident_grant_head(struct api_req *r)
         return;
     }
     identity_assignment_id(g.user, g.scope, g.target, g.role, id);
-    int rv = meta_dir_get(view, "assignment", id, &record);
+    int rv = meta_dir_get(view, DIR_ASSIGNMENT, id, &record);
     meta_view_close(view);
     json_decref(record);
     if (rv == TSR_ENOENT) {
@@ -244,7 +244,7 @@ void ident_grant_delete(struct api_req *r)
     identity_assignment_id(g.user, g.scope, g.target, g.role, id);
     /* If there is no such grant, the log knows whether an earlier copy of this request deleted
      * it. */
-    int rv = meta_dir_get(view, "assignment", id, &record);
+    int rv = meta_dir_get(view, DIR_ASSIGNMENT, id, &record);
     bool there = rv == 0;
     if (there && g.scope == SCOPE_PROJECT) {
         rv = ident_appcred_end(view, g.user, g.target, 0, commands);
@@ -257,7 +257,7 @@ void ident_grant_delete(struct api_req *r)
         return;
     }
     grant_missing(&g, missing);
-    (void)json_array_append_new(commands, ident_delete("assignment", id));
+    (void)json_array_append_new(commands, ident_delete(DIR_ASSIGNMENT, id));
     ident_submit(r, &(struct ident_change){.command = ident_batch(commands),
                                            .status = 204,
                                            .missing = missing,
@@ -275,7 +275,7 @@ void ident_grant_list(struct api_req *r)
         return;
     }
     identity_assignment_id(g.user, g.scope, g.target, NULL, id);
-    int rv = meta_dir_list(view, "assignment", id, "", IDENT_LIST_MAX, &grants);
+    int rv = meta_dir_list(view, DIR_ASSIGNMENT, id, "", IDENT_LIST_MAX, &grants);
     meta_view_close(view);
     if (rv != 0) {
         api_error(r, rv, NULL);
@@ -309,11 +309,11 @@ static bool ends_seen(const struct api_req *r, struct meta_view *view, const jso
     if (ident_may(r, IDENT_READ, NULL)) {
         return true;
     }
-    if (id != NULL && meta_dir_get(view, "project", id, &project) == 0) {
+    if (id != NULL && meta_dir_get(view, DIR_PROJECT, id, &project) == 0) {
         domain = json_str_or(project, "domain_id", "default");
     }
     bool seen = ident_may(r, IDENT_READ, domain) &&
-                meta_dir_get(view, "user", json_str_or(grant, "user_id", ""), &user) == 0 &&
+                meta_dir_get(view, DIR_USER, json_str_or(grant, "user_id", ""), &user) == 0 &&
                 ident_may(r, IDENT_READ, json_str_or(user, "domain_id", "default"));
     json_decref(user);
     json_decref(project);
@@ -332,7 +332,7 @@ static bool scope_wanted(const struct api_req *r, const json_t *grant)
 }
 
 /* {"id"[, "name", "domain": {"id", "name"}]} */
-static json_t *named(struct meta_view *view, const char *kind, const char *id, bool names)
+static json_t *named(struct meta_view *view, enum dir_kind kind, const char *id, bool names)
 {
     json_t *out = json_pack("{s:s}", "id", id), *record = NULL, *domain = NULL;
     if (!names || meta_dir_get(view, kind, id, &record) != 0) {
@@ -340,7 +340,7 @@ static json_t *named(struct meta_view *view, const char *kind, const char *id, b
     }
     (void)json_set_str(out, "name", json_str_or(record, "name", ""));
     const char *domain_id = json_str(record, "domain_id");
-    if (domain_id != NULL && meta_dir_get(view, "domain", domain_id, &domain) == 0) {
+    if (domain_id != NULL && meta_dir_get(view, DIR_DOMAIN, domain_id, &domain) == 0) {
         (void)json_object_set_new(
             out, "domain",
             json_pack("{s:s,s:s}", "id", domain_id, "name", json_str_or(domain, "name", "")));
@@ -359,8 +359,8 @@ static json_t *assignment_json(struct api_req *r, struct meta_view *view, const 
     const char *user = json_str_or(grant, "user_id", ""), *project = json_str(grant, "project_id");
     const char *domain = json_str(grant, "domain_id");
     json_t *scope =
-        project != NULL  ? json_pack("{s:o}", "project", named(view, "project", project, names))
-        : domain != NULL ? json_pack("{s:o}", "domain", named(view, "domain", domain, names))
+        project != NULL  ? json_pack("{s:o}", "project", named(view, DIR_PROJECT, project, names))
+        : domain != NULL ? json_pack("{s:o}", "domain", named(view, DIR_DOMAIN, domain, names))
                          : json_pack("{s:{s:b}}", "system", "all", 1);
     json_t *role_value = json_pack("{s:s}", "id", role->id);
     if (names) {
@@ -381,7 +381,8 @@ static json_t *assignment_json(struct api_req *r, struct meta_view *view, const 
                                     : "",
                    user, role->id);
     return json_pack("{s:s,s:o,s:o,s:o,s:{s:s}}", "id", id, "role", role_value, "user",
-                     named(view, "user", user, names), "scope", scope, "links", "assignment", link);
+                     named(view, DIR_USER, user, names), "scope", scope, "links", "assignment",
+                     link);
 }
 
 /* Whether the caller asks for its own roles: "role assignment list --auth-user". */
@@ -414,7 +415,7 @@ static int assignment_listed(struct api_req *r, struct meta_view *view, const js
 void ident_assignment_list(struct api_req *r)
 {
     const char *user = api_param(r, "user.id");
-    struct ident_source from = {.kind = "assignment"};
+    struct ident_source from = {.kind = DIR_ASSIGNMENT};
     if (!asks_for_own(r) && !ident_may_somewhere(r, IDENT_READ, "identity:list_role_assignments")) {
         return;
     }

@@ -1,6 +1,7 @@
 /* Users. A user sees itself and its projects and may change its own password. The rest is for
  * administrators and readers. Passwords are hashed before they are submitted. */
 #include "api/identity/face.h"
+#include "tessera/meta/directory.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -56,15 +57,15 @@ static int user_listed(struct api_req *r, struct meta_view *view, const json_t *
 void ident_user_list(struct api_req *r)
 {
     if (ident_may_somewhere(r, IDENT_READ, "identity:list_users")) {
-        ident_list_named(r, "user", "users", user_listed);
+        ident_list_named(r, DIR_USER, "users", user_listed);
     }
 }
 
 /* For the user itself, and for callers who may read it. */
 static json_t *read_shown(struct api_req *r, const char *action)
 {
-    return ident_self(r, r->args[0]) ? ident_read(r, "user", r->args[0])
-                                     : ident_read_for(r, IDENT_READ, action, "user", r->args[0]);
+    return ident_self(r, r->args[0]) ? ident_read(r, DIR_USER, r->args[0])
+                                     : ident_read_for(r, IDENT_READ, action, DIR_USER, r->args[0]);
 }
 
 void ident_user_get(struct api_req *r)
@@ -187,7 +188,7 @@ static void put_user(struct api_req *r, json_t *record, const char *condition, i
         api_error(r, rv, NULL);
         return;
     }
-    (void)json_array_append_new(commands, ident_put("user", id, record, condition));
+    (void)json_array_append_new(commands, ident_put(DIR_USER, id, record, condition));
     change.command = ident_batch(commands);
     ident_submit(r, &change);
 }
@@ -204,7 +205,7 @@ static void create_with(struct api_req *r, const char *hash)
         ident_forbidden(r, "identity:create_user");
         return;
     }
-    json_t *found = ident_read(r, "domain", domain);
+    json_t *found = ident_read(r, DIR_DOMAIN, domain);
     if (found == NULL) {
         return;
     }
@@ -252,7 +253,7 @@ static bool is_mighty(struct api_req *r, const char *user)
     size_t i;
     (void)snprintf(prefix, sizeof(prefix), "u:%.64s:", user);
     if (meta_view_open(r->o->meta, &view) == 0) {
-        mighty = meta_dir_list(view, "assignment", prefix, "", IDENT_LIST_MAX, &grants) != 0;
+        mighty = meta_dir_list(view, DIR_ASSIGNMENT, prefix, "", IDENT_LIST_MAX, &grants) != 0;
         meta_view_close(view);
     }
     json_array_foreach(grants, i, grant)
@@ -271,7 +272,7 @@ static bool is_mighty(struct api_req *r, const char *user)
  * who administer more than that. */
 static json_t *read_to_change(struct api_req *r, const char *action)
 {
-    json_t *record = ident_read_for(r, IDENT_CHANGE, action, "user", r->args[0]);
+    json_t *record = ident_read_for(r, IDENT_CHANGE, action, DIR_USER, r->args[0]);
     if (record != NULL && !ident_may(r, IDENT_CHANGE, NULL) && is_mighty(r, r->args[0])) {
         json_decref(record);
         ident_forbidden(r, action);
@@ -336,7 +337,7 @@ void ident_user_delete(struct api_req *r)
     }
     json_decref(record);
     (void)snprintf(missing, sizeof(missing), "Could not find user: %.64s.", r->args[0]);
-    ident_submit(r, &(struct ident_change){.command = ident_delete("user", r->args[0]),
+    ident_submit(r, &(struct ident_change){.command = ident_delete(DIR_USER, r->args[0]),
                                            .status = 204,
                                            .missing = missing});
 }
@@ -353,7 +354,7 @@ struct password_op {
 
 static void store_password(struct api_req *r, const char *hash)
 {
-    json_t *record = ident_read(r, "user", r->args[0]);
+    json_t *record = ident_read(r, DIR_USER, r->args[0]);
     if (record == NULL) {
         return;
     }

@@ -4,6 +4,7 @@
 #include "api/image/face.h"
 #include "tessera/image/import.h"
 #include "tessera/image/visible.h"
+#include "tessera/meta/directory.h"
 
 /* --- tasks of an image ---------------------------------------------------------------------- */
 
@@ -69,7 +70,7 @@ json_t *image_task_full(const json_t *record, bool full)
 int image_task_find(const struct api_req *r, struct meta_view *view, const char *id, json_t **out)
 {
     json_t *record = NULL;
-    int rv = meta_dir_get(view, "task", id, &record);
+    int rv = meta_dir_get(view, DIR_TASK, id, &record);
     int seen = rv == 0 ? image_task_is_visible(view, &r->caller, record) : rv;
     if (seen != 1) {
         json_decref(record);
@@ -88,7 +89,8 @@ static json_t *task_get(struct api_req *r, const char *id, bool made)
     if (view == NULL) {
         return NULL;
     }
-    int rv = made ? meta_dir_get(view, "task", id, &record) : image_task_find(r, view, id, &record);
+    int rv =
+        made ? meta_dir_get(view, DIR_TASK, id, &record) : image_task_find(r, view, id, &record);
     json_t *task = rv == 0 ? image_task_full(record, true) : NULL;
     if (rv == 0) {
         rv = task != NULL ? image_task_protect(view, &r->caller, task) : TSR_ENOMEM;

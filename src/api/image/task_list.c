@@ -14,6 +14,7 @@
 #include "tessera/image/import.h"
 #include "tessera/image/visible.h"
 #include "tessera/meta/tasks.h"
+#include "tessera/meta/directory.h"
 
 enum { SCAN_TASKS = 64, STEP_TASKS = 16 };
 
@@ -183,7 +184,7 @@ static int write_tasks(struct task_job *job)
     for (size_t i = 0; i < STEP_TASKS && job->shown < count; i++) {
         json_t *record = NULL;
         const char *id = json_str_or(job->items[job->shown], "id", "");
-        int rv = meta_dir_get(job->steps.view, "task", id, &record);
+        int rv = meta_dir_get(job->steps.view, DIR_TASK, id, &record);
         if (rv != 0) {
             return rv;
         }

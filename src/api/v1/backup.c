@@ -14,6 +14,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/identity/asker.h"
 #include "tessera/identity/backup.h"
+#include "tessera/meta/kinds.h"
 
 enum { SEND_PIECE = 256 * 1024 };
 
@@ -153,8 +154,8 @@ static void note_backup(struct backup *b)
 {
     enum { NOTE_MS = 2000 };
     json_t *command =
-        json_pack("{s:s,s:s,s:s,s:{s:I,s:b}}", "op", "dir.put", "kind", "backup", "id", "last",
-                  "value", "at", (json_int_t)b->made_at, "secrets", b->secrets);
+        json_pack("{s:s,s:s,s:s,s:{s:I,s:b}}", "op", "dir.put", "kind", dir_kind_name(DIR_BACKUP),
+                  "id", "last", "value", "at", (json_int_t)b->made_at, "secrets", b->secrets);
     asker_sign(&b->r->caller, command);
     b->note = (struct meta_submit){
         .loop = b->r->o->loop, .command = command, .timeout_ms = NOTE_MS, .cb = noted, .arg = b};

@@ -15,6 +15,7 @@
 #include "tessera/image/import.h"
 #include "tessera/image/visible.h"
 #include "tessera/meta/tasks.h"
+#include "tessera/meta/directory.h"
 
 enum { ENDED_MAX = 1000, SLICE = 32, SAME_MAX = 100 };
 
@@ -69,7 +70,7 @@ static int name_of(struct meta_view *view, const json_t *task, json_t **out)
 {
     json_t *user = NULL;
     const char *id = json_str(task, "user_id");
-    int rv = id != NULL ? meta_dir_get(view, "user", id, &user) : TSR_ENOENT;
+    int rv = id != NULL ? meta_dir_get(view, DIR_USER, id, &user) : TSR_ENOENT;
     json_t *name = json_object_get(user, "name");
     *out = name != NULL ? json_incref(name) : id != NULL ? json_string(id) : NULL;
     json_decref(user);
@@ -175,7 +176,7 @@ static int take_running(struct job_list *l, const json_t *image)
 {
     const char *id = json_str(json_obj(image, "session"), "task");
     json_t *task = NULL;
-    int rv = id != NULL ? meta_dir_get(l->view, "task", id, &task) : TSR_ENOENT;
+    int rv = id != NULL ? meta_dir_get(l->view, DIR_TASK, id, &task) : TSR_ENOENT;
     if (rv == 0) {
         rv = take(l, task);
     }
@@ -336,7 +337,7 @@ static bool find_import(struct api_req *r, struct meta_view *view, json_t **task
 {
     json_t *list = NULL, *task, *found = NULL;
     size_t i, count = 0;
-    int rv = meta_dir_list(view, "task", r->args[0], "", SAME_MAX, &list);
+    int rv = meta_dir_list(view, DIR_TASK, r->args[0], "", SAME_MAX, &list);
     json_array_foreach(list, i, task)
     {
         int seen = rv == 0 ? image_task_is_visible(view, &r->caller, task) : rv;

@@ -9,12 +9,13 @@
 #include "tessera/base/quote.h"
 #include "tessera/base/str.h"
 #include "tessera/cluster/authority.h"
+#include "tessera/meta/directory.h"
 
 static int put_domain(struct buf *out, struct meta_view *view, const char *variable,
                       const char *domain_id)
 {
     json_t *domain = NULL;
-    int rv = meta_dir_get(view, "domain", domain_id, &domain);
+    int rv = meta_dir_get(view, DIR_DOMAIN, domain_id, &domain);
     (void)quote_export(out, variable, json_str_or(domain, "name", "Default"));
     json_decref(domain);
     return rv == TSR_ENOENT ? 0 : rv;
@@ -71,7 +72,7 @@ static int project_of_admins(struct api_req *r, struct meta_view *view, char out
     json_t *project = NULL;
     unsigned roles = 0;
     int rv = ident_may(r, IDENT_CHANGE, NULL)
-                 ? meta_dir_find(view, "project", "default", "admin", &project)
+                 ? meta_dir_find(view, DIR_PROJECT, "default", "admin", &project)
                  : TSR_ENOENT;
     const char *id = json_str_or(project, "id", "");
     bool sure = user[0] == '\0' || (other != NULL && other[0] != '\0');
@@ -93,7 +94,7 @@ static int project_usual(struct api_req *r, struct meta_view *view, char out[IDE
     if (rv == 0 && out[0] == '\0' && r->caller.user_id[0] != '\0' &&
         r->caller.scope != SCOPE_DOMAIN) {
         (void)snprintf(prefix, sizeof(prefix), "u:%.64s:p:", r->caller.user_id);
-        rv = meta_dir_list(view, "assignment", prefix, "", 1, &grants);
+        rv = meta_dir_list(view, DIR_ASSIGNMENT, prefix, "", 1, &grants);
         (void)str_copy(out, IDENT_PROJECT_MAX,
                        json_str_or(json_array_get(grants, 0), "project_id", ""));
     }
@@ -133,7 +134,7 @@ static int look_in(struct api_req *r, struct meta_view *view, const char *domain
     json_t *user = NULL;
     unsigned roles = 0;
     int rv = ident_may(r, IDENT_READ, domain)
-                 ? meta_dir_find(view, "user", domain, out->name, &user)
+                 ? meta_dir_find(view, DIR_USER, domain, out->name, &user)
                  : TSR_ENOENT;
     if (rv == 0) {
         rv = identity_roles_assigned(view, json_str_or(user, "id", ""), SCOPE_PROJECT, project,
@@ -164,7 +165,7 @@ static int user_wanted(struct api_req *r, struct meta_view *view, const char *pr
         return 0;
     }
     (void)str_copy(out->name, sizeof(out->name), asked);
-    int rv = meta_dir_get(view, "user", asked, &record);
+    int rv = meta_dir_get(view, DIR_USER, asked, &record);
     const char *domain = json_str_or(record, "domain_id", "default");
     if (rv == 0 && ident_may(r, IDENT_READ, domain)) {
         (void)str_copy(out->name, sizeof(out->name), json_str_or(record, "name", ""));
@@ -189,7 +190,7 @@ static int user_wanted(struct api_req *r, struct meta_view *view, const char *pr
 static void put_authority_change(struct buf *out, struct meta_view *view)
 {
     json_t *record = NULL;
-    if (meta_dir_get(view, "secret", "ca", &record) == 0 &&
+    if (meta_dir_get(view, DIR_SECRET, "ca", &record) == 0 &&
         authority_step(record) != AUTHORITY_STEADY) {
         buf_printf(out, "# The cluster's authority is being replaced: copy certs/ca.pem of a host "
                         "to the\n# file that OS_CACERT names. It has both certificates now.\n");

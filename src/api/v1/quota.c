@@ -10,6 +10,7 @@
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
 #include "tessera/meta/usage.h"
+#include "tessera/meta/directory.h"
 
 static const char all_projects[] = "default";
 
@@ -97,7 +98,7 @@ static int add_quota(struct quota_list *l, const char *id, const json_t *entry)
 static int add_built_in(struct quota_list *l)
 {
     json_t *entry = NULL;
-    int rv = meta_dir_get(l->steps.view, "quota", meta_quota_all, &entry);
+    int rv = meta_dir_get(l->steps.view, DIR_QUOTA, meta_quota_all, &entry);
     json_decref(entry);
     return rv == TSR_ENOENT ? add_quota(l, meta_quota_all, NULL) : rv;
 }
@@ -108,7 +109,7 @@ static int quota_step(struct api_steps *steps)
     json_t *entries = NULL, *entry;
     size_t i;
     int rv = l->after[0] == '\0' ? add_built_in(l) : 0;
-    rv = rv == 0 ? meta_dir_list(steps->view, "quota", "", l->after, STEP_QUOTAS, &entries) : rv;
+    rv = rv == 0 ? meta_dir_list(steps->view, DIR_QUOTA, "", l->after, STEP_QUOTAS, &entries) : rv;
     json_array_foreach(entries, i, entry)
     {
         (void)str_copy(l->after, sizeof(l->after), json_str_or(entry, "id", ""));
@@ -148,7 +149,7 @@ static void quota_list(struct api_req *r)
 static void reply_quota(struct api_req *r, struct meta_view *view, const char *id)
 {
     json_t *entry = NULL;
-    int rv = meta_dir_get(view, "quota", id, &entry);
+    int rv = meta_dir_get(view, DIR_QUOTA, id, &entry);
     json_t *shown = rv == 0 || rv == TSR_ENOENT ? quota_json(view, id, entry) : NULL;
     if (shown != NULL) {
         api_json(r, 200, json_pack("{s:o}", "quota", shown));
@@ -222,7 +223,7 @@ static void quota_set(struct api_req *r)
         return;
     }
     bool found = entry_of(r, view, id) == 0;
-    int rv = found ? meta_dir_get(view, "quota", id, &entry) : 0;
+    int rv = found ? meta_dir_get(view, DIR_QUOTA, id, &entry) : 0;
     meta_view_close(view);
     if (rv == TSR_ENOENT) {
         entry = json_pack("{s:s}", "id", id);
@@ -239,7 +240,7 @@ static void quota_set(struct api_req *r)
     shown =
         json_pack("{s:{s:s, s:o}}", "quota", "project_id", r->args[0], "own", own_limits(entry));
     struct ident_change change = {.status = 200, .reply = shown};
-    change.command = ident_put("quota", id, entry, "any");
+    change.command = ident_put(DIR_QUOTA, id, entry, "any");
     (void)json_set_int(change.command, "version", version);
     ident_submit(r, &change);
 }
@@ -254,7 +255,7 @@ static void quota_delete(struct api_req *r)
     bool found = entry_of(r, view, id) == 0;
     meta_view_close(view);
     if (found) {
-        ident_submit(r, &(struct ident_change){.command = ident_delete("quota", id),
+        ident_submit(r, &(struct ident_change){.command = ident_delete(DIR_QUOTA, id),
                                                .status = 204,
                                                .missing = "No limits are set there."});
     }

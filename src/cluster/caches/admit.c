@@ -125,7 +125,7 @@ static int use_token(const struct cluster_op *op, json_t *commands, struct err *
     char id[65];
     json_t *token = NULL;
     token_secret_id(json_str_or(op->args, "cache_secret", ""), id);
-    int rv = caches_entry(op->c, "cache_token", id, &token);
+    int rv = caches_entry(op->c, DIR_CACHE_TOKEN, id, &token);
     int64_t uses = json_int(token, "uses", 0), version = json_int(token, "version", 0);
     if (rv == TSR_ENOENT) {
         rv =
@@ -138,10 +138,10 @@ static int use_token(const struct cluster_op *op, json_t *commands, struct err *
     } else if (rv == 0) {
         json_set_int(token, "uses", uses - 1);
         json_set_int(token, "version", version + 1);
-        (void)json_array_append_new(commands,
-                                    json_pack("{s:s,s:s,s:s,s:O,s:s,s:I}", "op", "dir.put", "kind",
-                                              "cache_token", "id", id, "value", token, "if",
-                                              "present", "version", (json_int_t)version));
+        (void)json_array_append_new(
+            commands, json_pack("{s:s,s:s,s:s,s:O,s:s,s:I}", "op", "dir.put", "kind",
+                                dir_kind_name(DIR_CACHE_TOKEN), "id", id, "value", token, "if",
+                                "present", "version", (json_int_t)version));
     }
     json_decref(token);
     return rv;
@@ -181,13 +181,14 @@ static int add_record(struct admission *a, json_t *commands, struct err *err)
     json_set_int(a->reply, "cache_id", (int64_t)id);
     json_set_str(a->reply, "name", json_str(args, "name"));
     (void)json_array_append_new(
-        commands,
-        json_pack("{s:s,s:s,s:s,s:s,s:{s:s,s:s,s:s,s:I}}", "op", "dir.put", "kind", "cache", "id",
-                  text, "if", "absent", "value", "name", json_str(args, "name"), "zone",
-                  json_str_or(args, "zone", ""), "address", json_str_or(args, "peer_address", ""),
-                  "joined_at", (json_int_t)loop_wall_us(c->o.loop)));
+        commands, json_pack("{s:s,s:s,s:s,s:s,s:{s:s,s:s,s:s,s:I}}", "op", "dir.put", "kind",
+                            dir_kind_name(DIR_CACHE), "id", text, "if", "absent", "value", "name",
+                            json_str(args, "name"), "zone", json_str_or(args, "zone", ""),
+                            "address", json_str_or(args, "peer_address", ""), "joined_at",
+                            (json_int_t)loop_wall_us(c->o.loop)));
     (void)json_array_append_new(commands, json_pack("{s:s,s:s,s:s,s:{}}", "op", "dir.put", "kind",
-                                                    "cache_mark", "id", "certified", "value"));
+                                                    dir_kind_name(DIR_CACHE_MARK), "id",
+                                                    "certified", "value"));
     return 0;
 }
 

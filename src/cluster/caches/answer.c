@@ -11,6 +11,7 @@
 #include "tessera/cache/protocol.h"
 #include "tessera/sys/cert.h"
 #include "tessera/sys/cert_about.h"
+#include "tessera/meta/directory.h"
 
 enum {
     TROUBLES_MAX = 8,
@@ -147,7 +148,7 @@ static int judge_image(struct meta_view *view, bool current, const json_t *held,
 static int add_removed(struct meta_view *view, json_t *ids)
 {
     json_t *notes = NULL;
-    int rv = meta_dir_list(view, "cache_removed", "", "", SIZE_MAX, &notes);
+    int rv = meta_dir_list(view, DIR_CACHE_REMOVED, "", "", SIZE_MAX, &notes);
     for (size_t i = 0; i < json_array_size(notes); i++) {
         const char *id = json_str_or(json_array_get(notes, i), "id", "");
         (void)json_array_append_new(ids, json_integer(strtoll(id, NULL, 10)));
@@ -162,7 +163,7 @@ static int judge_certificate(struct meta_view *view, int64_t now_us, const json_
     const char *cert = json_str_or(report, "cert", "");
     json_t *authority = NULL;
     int64_t until_s = 0;
-    int rv = meta_dir_get(view, "secret", "ca", &authority);
+    int rv = meta_dir_get(view, DIR_SECRET, "ca", &authority);
     int64_t version = json_int(authority, "version", 0);
     bool ours = rv == 0 && cert_issued_by(cert, json_str_or(authority, "cert", ""));
     if (cert_not_after(cert, &until_s) == 0) {

@@ -5,15 +5,16 @@
 
 #include "cluster/internal.h"
 #include "tessera/cluster/caches.h"
+#include "tessera/meta/kinds.h"
 
 enum { CACHE_ID_TEXT = 24, CACHE_TEXT_MAX = 255 };
 
 /* records.c */
 /* An entry of the directory, one by its name, or all of a kind. TSR_ENOENT, or the store's error.
  */
-int caches_entry(struct cluster *c, const char *kind, const char *id, json_t **out);
+int caches_entry(struct cluster *c, enum dir_kind kind, const char *id, json_t **out);
 int caches_named(struct cluster *c, const char *name, json_t **out);
-json_t *caches_entries(struct cluster *c, const char *kind); /* NULL: they cannot be read */
+json_t *caches_entries(struct cluster *c, enum dir_kind kind); /* NULL: they cannot be read */
 /* Whether @text may be the name or the address of a cache. */
 bool caches_word_ok(const char *text);
 /* Appends the commands that remove @cache. */

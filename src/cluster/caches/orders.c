@@ -81,7 +81,7 @@ static int add_images(struct meta_view *view, const json_t *order, json_t *image
 int caches_warm(struct meta_view *view, const json_t *cache, json_t **out)
 {
     json_t *orders = NULL, *images = json_object();
-    int rv = meta_dir_list(view, "cache_order", "", "", SIZE_MAX, &orders);
+    int rv = meta_dir_list(view, DIR_CACHE_ORDER, "", "", SIZE_MAX, &orders);
     for (size_t i = 0; rv == 0 && i < json_array_size(orders); i++) {
         const json_t *order = json_array_get(orders, i);
         rv = covers(order, cache) ? add_images(view, order, images) : 0;
@@ -171,8 +171,8 @@ void caches_op_order_list(struct cluster_op *op)
     struct meta_view *view = NULL;
     json_t *orders = NULL, *caches = NULL;
     int rv = meta_view_open(op->c->o.meta, &view);
-    rv = rv == 0 ? meta_dir_list(view, "cache_order", "", "", SIZE_MAX, &orders) : rv;
-    rv = rv == 0 ? meta_dir_in(view, "cache", "", &caches) : rv;
+    rv = rv == 0 ? meta_dir_list(view, DIR_CACHE_ORDER, "", "", SIZE_MAX, &orders) : rv;
+    rv = rv == 0 ? meta_dir_in(view, DIR_CACHE, "", &caches) : rv;
     for (size_t i = 0; rv == 0 && i < json_array_size(orders); i++) {
         rv = render(op->c, view, caches, json_array_get(orders, i), NULL);
     }
@@ -186,7 +186,7 @@ static json_t *order_of(struct cluster_op *op)
 {
     json_t *order = NULL;
     const char *id = json_str_or(op->args, "id", "");
-    int rv = caches_entry(op->c, "cache_order", id, &order);
+    int rv = caches_entry(op->c, DIR_CACHE_ORDER, id, &order);
     if (rv != 0) {
         op_fail(op, rv, "the order %.64s cannot be read: %s", id, err_text(rv));
     }
@@ -202,7 +202,7 @@ void caches_op_order_show(struct cluster_op *op)
     }
     (void)json_object_set_new(order, "caches", json_array());
     int rv = meta_view_open(op->c->o.meta, &view);
-    rv = rv == 0 ? meta_dir_in(view, "cache", "", &caches) : rv;
+    rv = rv == 0 ? meta_dir_in(view, DIR_CACHE, "", &caches) : rv;
     rv = rv == 0 ? render(op->c, view, caches, order, json_arr(order, "caches")) : rv;
     meta_view_close(view);
     json_decref(caches);
@@ -225,7 +225,7 @@ static int check_targets(struct cluster *c, const json_t *order, struct err *err
         }
     }
     const char *zone = json_str(order, "zone");
-    json_t *caches = zone != NULL ? caches_entries(c, "cache") : NULL;
+    json_t *caches = zone != NULL ? caches_entries(c, DIR_CACHE) : NULL;
     bool found = zone == NULL;
     for (size_t i = 0; i < json_array_size(caches) && !found; i++) {
         found = covers(order, json_array_get(caches, i));
@@ -236,7 +236,7 @@ static int check_targets(struct cluster *c, const json_t *order, struct err *err
 
 static int check_room(struct cluster *c, struct err *err)
 {
-    json_t *orders = caches_entries(c, "cache_order");
+    json_t *orders = caches_entries(c, DIR_CACHE_ORDER);
     size_t count = json_array_size(orders);
     json_decref(orders);
     return count < ORDERS_MAX ? 0
@@ -273,7 +273,7 @@ void caches_op_order(struct cluster_op *op)
     json_set_str(op->args, "id", id);
     (void)json_object_del(op->args, "key"); /* repeating it is harmless, and shows the progress */
     int rv = check_targets(op->c, order, &err);
-    if (rv == 0 && caches_entry(op->c, "cache_order", id, &old) == 0) {
+    if (rv == 0 && caches_entry(op->c, DIR_CACHE_ORDER, id, &old) == 0) {
         json_decref(old);
         caches_op_order_show(op);
         return;
@@ -285,8 +285,8 @@ void caches_op_order(struct cluster_op *op)
     }
     json_set_int(order, "created_at", loop_wall_us(op->c->o.loop));
     cluster_submit_for(op,
-                       json_pack("{s:s,s:s,s:s,s:O}", "op", "dir.put", "kind", "cache_order", "id",
-                                 id, "value", order),
+                       json_pack("{s:s,s:s,s:s,s:O}", "op", "dir.put", "kind",
+                                 dir_kind_name(DIR_CACHE_ORDER), "id", id, "value", order),
                        ordered, op);
 }
 
@@ -295,8 +295,9 @@ void caches_op_order_delete(struct cluster_op *op)
     json_t *order = order_of(op);
     if (order != NULL) {
         cluster_submit_for(op,
-                           json_pack("{s:s,s:s,s:s}", "op", "dir.delete", "kind", "cache_order",
-                                     "id", json_str_or(order, "id", "")),
+                           json_pack("{s:s,s:s,s:s}", "op", "dir.delete", "kind",
+                                     dir_kind_name(DIR_CACHE_ORDER), "id",
+                                     json_str_or(order, "id", "")),
                            caches_submitted, op);
     }
     json_decref(order);

@@ -7,6 +7,7 @@
 #include "cluster/caches/caches.h"
 #include "tessera/base/assert.h"
 #include "tessera/cache/protocol.h"
+#include "tessera/meta/directory.h"
 
 enum { SWEEP_MAX = 100 };
 
@@ -15,15 +16,15 @@ int caches_find(struct meta_view *view, uint64_t id, json_t **out)
     char text[CACHE_ID_TEXT];
     json_t *note = NULL;
     (void)snprintf(text, sizeof(text), "%" PRIu64, id);
-    int rv = meta_dir_get(view, "cache", text, out);
-    if (rv == TSR_ENOENT && meta_dir_get(view, "cache_removed", text, &note) == 0) {
+    int rv = meta_dir_get(view, DIR_CACHE, text, out);
+    if (rv == TSR_ENOENT && meta_dir_get(view, DIR_CACHE_REMOVED, text, &note) == 0) {
         json_decref(note);
         return TSR_EGONE;
     }
     return rv;
 }
 
-int caches_entry(struct cluster *c, const char *kind, const char *id, json_t **out)
+int caches_entry(struct cluster *c, enum dir_kind kind, const char *id, json_t **out)
 {
     struct meta_view *view = NULL;
     int rv = strlen(id) <= CACHE_TEXT_MAX ? meta_view_open(c->o.meta, &view) : TSR_ENOENT;
@@ -36,12 +37,12 @@ int caches_named(struct cluster *c, const char *name, json_t **out)
 {
     struct meta_view *view = NULL;
     int rv = caches_word_ok(name) ? meta_view_open(c->o.meta, &view) : TSR_ENOENT;
-    rv = rv == 0 ? meta_dir_find(view, "cache", "", name, out) : rv;
+    rv = rv == 0 ? meta_dir_find(view, DIR_CACHE, "", name, out) : rv;
     meta_view_close(view);
     return rv;
 }
 
-json_t *caches_entries(struct cluster *c, const char *kind)
+json_t *caches_entries(struct cluster *c, enum dir_kind kind)
 {
     struct meta_view *view = NULL;
     json_t *all = NULL;
@@ -63,23 +64,23 @@ bool caches_word_ok(const char *text)
 bool caches_certified(struct cluster *c)
 {
     json_t *mark = NULL;
-    int rv = caches_entry(c, "cache_mark", "certified", &mark);
+    int rv = caches_entry(c, DIR_CACHE_MARK, "certified", &mark);
     json_decref(mark);
     return rv != TSR_ENOENT;
 }
 
-static json_t *deletion(const char *kind, const json_t *entry)
+static json_t *deletion(enum dir_kind kind, const json_t *entry)
 {
-    return json_pack("{s:s,s:s,s:s}", "op", "dir.delete", "kind", kind, "id",
+    return json_pack("{s:s,s:s,s:s}", "op", "dir.delete", "kind", dir_kind_name(kind), "id",
                      json_str_or(entry, "id", ""));
 }
 
 void caches_removal(struct cluster *c, const json_t *cache, json_t *commands)
 {
     json_int_t expires = loop_wall_us(c->o.loop) + CACHE_GRANT_EXTEND_S * INT64_C(1000000);
-    (void)json_array_append_new(commands, deletion("cache", cache));
+    (void)json_array_append_new(commands, deletion(DIR_CACHE, cache));
     (void)json_array_append_new(commands, json_pack("{s:s,s:s,s:s,s:{s:o,s:I}}", "op", "dir.put",
-                                                    "kind", "cache_removed", "id",
+                                                    "kind", dir_kind_name(DIR_CACHE_REMOVED), "id",
                                                     json_str_or(cache, "id", ""), "value", "was",
                                                     json_deep_copy(cache), "expires_at", expires));
 }
@@ -110,21 +111,23 @@ void caches_op_remove(struct cluster_op *op)
 /* Deletes tokens and notes that have expired, and orders for deleted images. */
 void caches_sweep(struct cluster *c)
 {
-    static const char *const kinds[] = {"cache_token", "cache_removed", "cache_order"};
     struct meta_view *view = NULL;
     if (meta_view_open(c->o.meta, &view) != 0) {
         return;
     }
     json_t *commands = json_array();
-    for (size_t k = 0; k < array_len(kinds); k++) {
+    for (enum dir_kind kind = 0; kind < DIR_UNKNOWN; kind++) {
+        if (dir_kind_row(kind)->expiry != DIR_EXPIRES_BY_CACHES) {
+            continue;
+        }
         json_t *all = NULL;
-        (void)meta_dir_list(view, kinds[k], "", "", SIZE_MAX, &all); /* or in a minute */
+        (void)meta_dir_list(view, kind, "", "", SIZE_MAX, &all); /* or in a minute */
         for (size_t i = 0; i < json_array_size(all) && json_array_size(commands) < SWEEP_MAX; i++) {
             const json_t *entry = json_array_get(all, i);
             const char *image = json_str(entry, "image");
             if (json_int(entry, "expires_at", INT64_MAX) < loop_wall_us(c->o.loop) ||
                 (image != NULL && meta_image_deleted(view, image))) {
-                (void)json_array_append_new(commands, deletion(kinds[k], entry));
+                (void)json_array_append_new(commands, deletion(kind, entry));
             }
         }
         json_decref(all);

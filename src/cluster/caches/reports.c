@@ -58,13 +58,14 @@ static void follow_address(struct cluster *c, json_t *summary)
     int64_t now = (int64_t)cluster_now(c);
     json_t *cache = NULL;
     if (address != NULL && now >= json_int(summary, "move_ms", 0) &&
-        caches_entry(c, "cache", id, &cache) == 0 &&
+        caches_entry(c, DIR_CACHE, id, &cache) == 0 &&
         strcmp(address, json_str_or(cache, "address", "")) != 0) {
         json_set_int(summary, "move_ms", now + MOVE_EVERY_MS);
         json_set_str(cache, "address", address);
         cluster_submit(c,
-                       json_pack("{s:s,s:s,s:s,s:s,s:O}", "op", "dir.put", "kind", "cache", "id",
-                                 id, "if", "present", "value", cache),
+                       json_pack("{s:s,s:s,s:s,s:s,s:O}", "op", "dir.put", "kind",
+                                 dir_kind_name(DIR_CACHE), "id", id, "if", "present", "value",
+                                 cache),
                        NULL, NULL);
     }
     json_decref(cache);
@@ -103,7 +104,7 @@ void caches_tick(struct cluster *c)
     struct meta_view *view = NULL;
     size_t count = 0;
     if (meta_view_open(c->o.meta, &view) != 0 ||
-        meta_dir_count(view, "cache", SIZE_MAX, &count) != 0) {
+        meta_dir_count(view, DIR_CACHE, SIZE_MAX, &count) != 0) {
         meta_view_close(view);
         return;
     }
@@ -115,7 +116,7 @@ void caches_tick(struct cluster *c)
         json_object_foreach_safe(c->cache_summaries, next, id, summary)
         {
             json_t *cache = NULL;
-            if (meta_dir_get(view, "cache", id, &cache) == TSR_ENOENT) {
+            if (meta_dir_get(view, DIR_CACHE, id, &cache) == TSR_ENOENT) {
                 (void)json_object_del(c->cache_summaries, id);
             }
             json_decref(cache);
@@ -220,7 +221,7 @@ static bool holds_any(const json_t *summary, const json_t *images)
 void caches_op_list(struct cluster_op *op)
 {
     struct cluster *c = op->c;
-    json_t *notes = caches_entries(c, "cache_removed"), *caches = caches_entries(c, "cache");
+    json_t *notes = caches_entries(c, DIR_CACHE_REMOVED), *caches = caches_entries(c, DIR_CACHE);
     const json_t *holding = json_arr(op->args, "holding");
     json_t *rows = json_object(), *entry;
     size_t i;
@@ -259,7 +260,7 @@ void caches_warnings(struct cluster *c, json_t *list)
     {
         const json_t *trouble = json_array_get(json_arr(summary, "troubles"), 0);
         json_t *cache = NULL;
-        if (trouble != NULL && caches_entry(c, "cache", id, &cache) == 0 &&
+        if (trouble != NULL && caches_entry(c, DIR_CACHE, id, &cache) == 0 &&
             caches_presence(c, cache) == CACHE_UP && count++ == 0) {
             (void)str_copy(name, sizeof(name), json_str_or(cache, "name", "?"));
             code = json_str_or(trouble, "code", "?");
@@ -274,7 +275,7 @@ void caches_warnings(struct cluster *c, json_t *list)
 
 json_t *caches_behind(struct cluster *c, const json_t *authority)
 {
-    json_t *caches = caches_entries(c, "cache"), *cache;
+    json_t *caches = caches_entries(c, DIR_CACHE), *cache;
     json_t *names = caches != NULL ? json_array() : NULL;
     size_t i;
     json_array_foreach(caches, i, cache)

@@ -17,6 +17,7 @@
 #include "tessera/meta.h"
 #include "tessera/sys/cert.h"
 #include "tessera/sys/cert_about.h"
+#include "tessera/meta/directory.h"
 
 /* --- reading -------------------------------------------------------------------------------- */
 
@@ -128,7 +129,7 @@ json_t *authority_stored(struct meta *meta)
     struct meta_view *view = NULL;
     json_t *record = NULL;
     if (meta_view_open(meta, &view) == 0) {
-        if (meta_dir_get(view, "secret", "ca", &record) != 0) {
+        if (meta_dir_get(view, DIR_SECRET, "ca", &record) != 0) {
             record = NULL;
         }
         meta_view_close(view);
@@ -145,7 +146,7 @@ int authority_read(struct meta *meta, const uint8_t cluster_key[32], struct auth
     if (rv != 0) {
         return rv;
     }
-    rv = meta_dir_get(view, "secret", "ca", &record);
+    rv = meta_dir_get(view, DIR_SECRET, "ca", &record);
     meta_view_close(view);
     rv = rv == 0 ? authority_open(record, cluster_key, out) : rv;
     json_decref(record);

@@ -18,9 +18,9 @@ enum { LOOK_MS = 500 };
 /* Takes the reference to @next. */
 static json_t *command(const json_t *record, json_t *next)
 {
-    return json_pack("{s:s,s:s,s:s,s:o,s:s,s:I}", "op", "dir.put", "kind", "secret", "id", "ca",
-                     "value", next, "if", "present", "version",
-                     (json_int_t)json_int(record, "version", 0));
+    return json_pack("{s:s,s:s,s:s,s:o,s:s,s:I}", "op", "dir.put", "kind",
+                     dir_kind_name(DIR_SECRET), "id", "ca", "value", next, "if", "present",
+                     "version", (json_int_t)json_int(record, "version", 0));
 }
 
 /* Whether the next step would lock out a running cache, whose name is then in @name. */

@@ -11,6 +11,7 @@
 #include "cluster/placement/failed_disks.h"
 #include "tessera/base/need.h"
 #include "tessera/chunk/disks.h"
+#include "tessera/meta/kinds.h"
 
 struct change {
     struct chunk_disk_change req;
@@ -78,8 +79,9 @@ static void record_event(struct cluster_op *op, const char *event)
     json_t *value = json_pack("{s:s,s:s,s:s?,s:I}", "event", event, "path", path_of(op), "host",
                               json_str(self, "name"), "at", (json_int_t)loop_wall_us(c->o.loop));
     cluster_submit(c,
-                   json_pack("{s:s,s:s,s:s,s:o,s:O*}", "op", "dir.put", "kind", "disk", "id", id,
-                             "value", value, "who", json_obj(op->args, "who")),
+                   json_pack("{s:s,s:s,s:s,s:o,s:O*}", "op", "dir.put", "kind",
+                             dir_kind_name(DIR_DISK), "id", id, "value", value, "who",
+                             json_obj(op->args, "who")),
                    NULL, NULL);
     json_decref(self);
 }

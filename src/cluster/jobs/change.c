@@ -9,6 +9,7 @@
 #include "cluster/placement/planner.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/str.h"
+#include "tessera/meta/kinds.h"
 
 enum action { CANCEL, PAUSE, RESUME, ACTIONS };
 
@@ -82,8 +83,8 @@ static void change_scrub(struct cluster_op *op, const json_t *host, enum action 
     }
     (void)snprintf(id, sizeof(id), "%lld", (long long)json_int(host, "id", 0));
     cluster_submit_for(op,
-                       json_pack("{s:s,s:s,s:s,s:o}", "op", "dir.put", "kind", "scrub_order", "id",
-                                 id, "value", value),
+                       json_pack("{s:s,s:s,s:s,s:o}", "op", "dir.put", "kind",
+                                 dir_kind_name(DIR_SCRUB_ORDER), "id", id, "value", value),
                        ordered, op);
 }
 

@@ -12,6 +12,7 @@
 #include "tessera/base/buf.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
+#include "tessera/meta/directory.h"
 
 static const char no_source_text[] = "The hosts that have the data are down.";
 
@@ -545,7 +546,7 @@ static json_t *read_scrub(struct cluster *c)
     struct meta_view *view = NULL;
     json_t *request = NULL;
     if (meta_view_open(c->o.meta, &view) == 0) {
-        (void)meta_dir_get(view, "scrub", "request", &request);
+        (void)meta_dir_get(view, DIR_SCRUB, "request", &request);
         meta_view_close(view);
     }
     return request;

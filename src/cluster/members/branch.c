@@ -5,6 +5,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
+#include "tessera/meta/kinds.h"
 
 /* --- commands --------------------------------------------------------------------------------- */
 
@@ -37,16 +38,16 @@ static bool is_routine(const json_t *command)
     static const char *const ops[] = {"host.state",  "endpoint.grant", "image.replica",
                                       "image.place", "image.stored",   "image.abort",
                                       "task.expire", "quota.check",    NULL};
-    static const char *const kinds[] = {"event", "generation", "scrub", NULL};
-    const char *op = json_str_or(command, "op", ""), *kind = json_str_or(command, "kind", "");
+    const char *op = json_str_or(command, "op", "");
+    enum dir_kind kind = dir_kind_find(json_str(command, "kind"));
     if (strcmp(op, "host.update") == 0) {
         return sets_only_reported(command);
     }
-    if (strcmp(op, "dir.put") == 0 && strcmp(kind, "orphans") == 0) {
+    if (strcmp(op, "dir.put") == 0 && kind == DIR_ORPHANS) {
         return strcmp(json_str_or(command, "id", ""), "keep") == 0;
     }
     if (strcmp(op, "dir.put") == 0 || strcmp(op, "dir.delete") == 0) {
-        return is_among(kind, kinds);
+        return dir_kind_row(kind)->routine;
     }
     return is_among(op, ops);
 }

@@ -11,6 +11,7 @@
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
 #include "tessera/cluster/branch.h"
+#include "tessera/meta/kinds.h"
 
 /* --- lineages ------------------------------------------------------------------------------- */
 
@@ -252,8 +253,8 @@ json_t *generation_leave_behind(const json_t *host)
 
 json_t *generation_keep_data(int64_t now_us)
 {
-    return json_pack("{s:s,s:s,s:s,s:{s:I}}", "op", "dir.put", "kind", "orphans", "id", "keep",
-                     "value", "at", (json_int_t)now_us);
+    return json_pack("{s:s,s:s,s:s,s:{s:I}}", "op", "dir.put", "kind", dir_kind_name(DIR_ORPHANS),
+                     "id", "keep", "value", "at", (json_int_t)now_us);
 }
 
 const struct lineage *cluster_lineage(const struct cluster *c)

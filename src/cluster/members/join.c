@@ -28,6 +28,7 @@
 #include "tessera/cluster/returning.h"
 #include "tessera/cluster/token.h"
 #include "tessera/sys/cert.h"
+#include "tessera/meta/directory.h"
 
 enum {
     SECRET_BYTES = 24,
@@ -208,7 +209,7 @@ static json_t *other_addresses(struct cluster *c)
 }
 
 /* Takes the reference to @value. */
-static void token_store(struct cluster_op *op, const char *kind, json_t *value)
+static void token_store(struct cluster_op *op, enum dir_kind kind, json_t *value)
 {
     struct cluster *c = op->c;
     char secret[SECRET_BYTES * 2 + 1], id[65];
@@ -221,8 +222,9 @@ static void token_store(struct cluster_op *op, const char *kind, json_t *value)
                                other_addresses(c), "role", json_str(value, "role"), "expires_at",
                                expires, "uses", json_object_get(value, "uses"));
     cluster_submit_for(op,
-                       json_pack("{s:s,s:s,s:s,s:o,s:s,s:o}", "op", "dir.put", "kind", kind, "id",
-                                 id, "value", value, "if", "absent", "answer", answer),
+                       json_pack("{s:s,s:s,s:s,s:o,s:s,s:o}", "op", "dir.put", "kind",
+                                 dir_kind_name(kind), "id", id, "value", value, "if", "absent",
+                                 "answer", answer),
                        token_stored, op);
 }
 
@@ -236,7 +238,7 @@ void token_op_create(struct cluster_op *op)
         return;
     }
     token_store(
-        op, "join_token",
+        op, DIR_JOIN_TOKEN,
         json_pack("{s:s,s:b}", "role", role, "role_chosen", json_str(op->args, "role") != NULL));
 }
 
@@ -244,7 +246,7 @@ void token_op_create(struct cluster_op *op)
 void token_op_create_cache(struct cluster_op *op)
 {
     if (caches_certified(op->c) || abilities_check(op, "caches", "does not serve caches")) {
-        token_store(op, "cache_token",
+        token_store(op, DIR_CACHE_TOKEN,
                     json_pack("{s:s,s:I}", "role", "cache", "uses",
                               (json_int_t)json_int(op->args, "uses", 1)));
     }
@@ -409,8 +411,8 @@ static json_t *admission(const json_t *args, const char *id, const char *role, c
     if (known != NULL) {
         json_set_int(add, "rejoin", json_int(known, "id", 0));
     }
-    json_t *commands =
-        json_pack("[{s:s,s:s,s:s},o]", "op", "dir.delete", "kind", "join_token", "id", id, add);
+    json_t *commands = json_pack("[{s:s,s:s,s:s},o]", "op", "dir.delete", "kind",
+                                 dir_kind_name(DIR_JOIN_TOKEN), "id", id, add);
     json_t *end = known != NULL ? host_orders_end(known, false) : NULL;
     if (end != NULL) {
         (void)json_array_append_new(commands, end);
@@ -516,8 +518,8 @@ void host_op_admit(struct cluster_op *op)
     json_t *token = NULL, *hosts = NULL, *for_caches = NULL;
     int rv = meta_view_open(c->o.meta, &view);
     if (rv == 0) {
-        (void)meta_dir_get(view, "join_token", id, &token); /* otherwise it stays NULL */
-        (void)meta_dir_get(view, "cache_token", id, &for_caches);
+        (void)meta_dir_get(view, DIR_JOIN_TOKEN, id, &token); /* otherwise it stays NULL */
+        (void)meta_dir_get(view, DIR_CACHE_TOKEN, id, &for_caches);
         rv = meta_host_list(view, &hosts);
         meta_view_close(view);
     }

@@ -12,6 +12,7 @@
 #include "tessera/chunk/disks.h"
 #include "tessera/chunk/verify.h"
 #include "tessera/repair.h"
+#include "tessera/meta/directory.h"
 
 enum { PAGE_MAX = 1000 };
 
@@ -135,7 +136,7 @@ void orphans_report(struct cluster *c, json_t *report)
 static bool older_hosts_keep(struct cluster *c, struct meta_view *view)
 {
     json_auto_t *keep = NULL;
-    return meta_dir_get(view, "orphans", "keep", &keep) == 0 &&
+    return meta_dir_get(view, DIR_ORPHANS, "keep", &keep) == 0 &&
            abilities_known(c, "reasons") == HOSTS_LACK;
 }
 

@@ -16,6 +16,7 @@
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
 #include "tessera/chunk/orphans.h"
+#include "tessera/meta/directory.h"
 
 enum { ORDER_ID = 32, ORDER_AGAIN_MS = 5000, ORDER_VOID = -1 };
 
@@ -136,7 +137,9 @@ static void order_followed(struct cluster *c, void *arg, int status)
         return;
     }
     order_id(c->o.self, id);
-    cluster_submit(c, json_pack("{s:s,s:s,s:s}", "op", "dir.delete", "kind", "orphans", "id", id),
+    cluster_submit(c,
+                   json_pack("{s:s,s:s,s:s}", "op", "dir.delete", "kind",
+                             dir_kind_name(DIR_ORPHANS), "id", id),
                    order_ends, NULL);
 }
 
@@ -150,7 +153,7 @@ static int64_t order_time(struct cluster *c)
         return 0;
     }
     order_id(c->o.self, id);
-    (void)meta_dir_get(view, "orphans", id, &order);
+    (void)meta_dir_get(view, DIR_ORPHANS, id, &order);
     if (order != NULL) {
         (void)meta_host_get(view, c->o.self, &host);
     }
@@ -193,9 +196,9 @@ static void ordered(struct cluster *c, void *arg, int status, json_t *result, co
 
 static json_t *put_command(const char *id, int64_t at, const json_t *host)
 {
-    return json_pack("{s:s,s:s,s:s,s:{s:I,s:O*}}", "op", "dir.put", "kind", "orphans", "id", id,
-                     "value", "at", (json_int_t)at, "incarnation",
-                     json_object_get(host, "incarnation"));
+    return json_pack("{s:s,s:s,s:s,s:{s:I,s:O*}}", "op", "dir.put", "kind",
+                     dir_kind_name(DIR_ORPHANS), "id", id, "value", "at", (json_int_t)at,
+                     "incarnation", json_object_get(host, "incarnation"));
 }
 
 static bool is_named(const json_t *ids, json_int_t id)
@@ -214,12 +217,12 @@ static json_t *last_command(struct cluster *c, int64_t at)
     struct meta_view *view = NULL;
     json_auto_t *keep = NULL;
     if (meta_view_open(c->o.meta, &view) == 0) {
-        (void)meta_dir_get(view, "orphans", "keep", &keep);
+        (void)meta_dir_get(view, DIR_ORPHANS, "keep", &keep);
         meta_view_close(view);
     }
-    return keep == NULL
-               ? put_command("removed", at, NULL)
-               : json_pack("{s:s,s:s,s:s}", "op", "dir.delete", "kind", "orphans", "id", "keep");
+    return keep == NULL ? put_command("removed", at, NULL)
+                        : json_pack("{s:s,s:s,s:s}", "op", "dir.delete", "kind",
+                                    dir_kind_name(DIR_ORPHANS), "id", "keep");
 }
 
 /* Args: hosts (ids of those that get an order; absent: all). */

@@ -8,6 +8,7 @@
 #include "cluster/placement/planner.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
+#include "tessera/meta/directory.h"
 
 enum {
     SLICE = 1024, /* takes much less than a millisecond, if no replica must move */
@@ -75,7 +76,7 @@ json_t *planner_order(struct cluster *c)
     struct meta_view *view = NULL;
     json_t *order = NULL;
     if (meta_view_open(c->o.meta, &view) == 0) {
-        (void)meta_dir_get(view, "job", "rebalance", &order);
+        (void)meta_dir_get(view, DIR_JOB, "rebalance", &order);
         meta_view_close(view);
     }
     return order;
@@ -101,8 +102,9 @@ static void end_order(struct cluster *c)
         json_set_str(order, "state", "done");
         cluster_submit_verdict(c,
                                json_pack("{s:s,s:s,s:s,s:O,s:s,s:I}", "op", "dir.put", "kind",
-                                         "job", "id", "rebalance", "value", order, "if", "present",
-                                         "version", (json_int_t)json_int(order, "version", 0)),
+                                         dir_kind_name(DIR_JOB), "id", "rebalance", "value", order,
+                                         "if", "present", "version",
+                                         (json_int_t)json_int(order, "version", 0)),
                                NULL, NULL);
     }
     json_decref(outdated);

@@ -15,6 +15,7 @@
 #include "tessera/base/id.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
+#include "tessera/meta/kinds.h"
 
 enum { VERSION_BYTES = 6 };
 /* How fast a host fetches data without a limit. This is only used to estimate the time. */
@@ -123,9 +124,9 @@ static void put_order(struct cluster_op *op, const json_t *old, const char *stat
     json_set_int(value, "version", version + 1);
     json_set_int(value, "at", loop_wall_us(op->c->o.loop));
     cluster_submit_for(op,
-                       json_pack("{s:s,s:s,s:s,s:o,s:s,s:I}", "op", "dir.put", "kind", "job", "id",
-                                 "rebalance", "value", value, "if", "any", "version",
-                                 (json_int_t)version),
+                       json_pack("{s:s,s:s,s:s,s:o,s:s,s:I}", "op", "dir.put", "kind",
+                                 dir_kind_name(DIR_JOB), "id", "rebalance", "value", value, "if",
+                                 "any", "version", (json_int_t)version),
                        ordered, op);
 }
 

@@ -18,6 +18,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
+#include "tessera/meta/directory.h"
 
 /* --- beginning ------------------------------------------------------------------------------ */
 
@@ -99,15 +100,15 @@ static int make_commands(const struct daemon *d, struct meta_view *view, json_t 
     const struct lineage *own = &d->files.lineage;
     struct lineage recorded = {0};
     json_t *entry = NULL;
-    int rv = meta_dir_get(view, "generation", "current", &entry);
+    int rv = meta_dir_get(view, DIR_GENERATION, "current", &entry);
     (void)lineage_parse(entry, &recorded); /* otherwise it is replaced */
     json_decref(entry);
     if ((rv != 0 && rv != TSR_ENOENT) || strcmp(lineage_id(&recorded), lineage_id(own)) == 0) {
         return rv;
     }
     (void)json_array_append_new(commands, json_pack("{s:s,s:s,s:s,s:o}", "op", "dir.put", "kind",
-                                                    "generation", "id", "current", "value",
-                                                    lineage_json(own)));
+                                                    dir_kind_name(DIR_GENERATION), "id", "current",
+                                                    "value", lineage_json(own)));
     if (!own->list[0].takeover) { /* otherwise the records explain all data */
         (void)json_array_append_new(commands, generation_keep_data(own->list[0].at_us));
     }

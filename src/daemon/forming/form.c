@@ -36,6 +36,7 @@
 #include "tessera/sys/cert.h"
 #include "tessera/sys/http_client.h"
 #include "tessera/sys/signal.h"
+#include "tessera/meta/kinds.h"
 
 enum { JOIN_TIMEOUT_MS = 30000, CONNECT_TIMEOUT_MS = 5000, RESTART_DELAY_MS = 50 };
 enum { JSON_FILE_MAX = 1024 * 1024 };
@@ -120,9 +121,10 @@ static int first_commands(struct daemon *d, const struct host_files *f, const ch
         (json_int_t)f->me.chunk_bytes, /**/
         "op", "host.add", "name", f->me.name, "zone", d->cfg.zone, "roles", "image", "api_url",
         d->addresses.api_url, "peer_address", d->addresses.peer_address, "raft_address",
-        d->addresses.raft_address, "version", tsr_version,                                 /**/
-        "op", "host.state", "id", (json_int_t)f->me.host_id, "state", "up",                /**/
-        "op", "dir.put", "kind", "secret", "id", "ca", "value", authority, "if", "absent", /**/
+        d->addresses.raft_address, "version", tsr_version,                  /**/
+        "op", "host.state", "id", (json_int_t)f->me.host_id, "state", "up", /**/
+        "op", "dir.put", "kind", dir_kind_name(DIR_SECRET), "id", "ca", "value", authority, "if",
+        "absent", /**/
         "op", "endpoint.grant", "host", (json_int_t)f->me.host_id, "epoch", (json_int_t)1,
         "address", d->addresses.api_url, "reason", "cluster formed");
     if (list == NULL) {

@@ -24,6 +24,7 @@
 #include "tessera/consensus/restore.h"
 #include "tessera/meta/backup.h"
 #include "tessera/sys/cert.h"
+#include "tessera/meta/kinds.h"
 
 struct restore {
     struct daemon *d;
@@ -56,29 +57,30 @@ static void note_image(struct restore *r, const struct meta_text *record)
     json_decref(image);
 }
 
-static bool note_record(void *arg, const char *database, const char *kind,
+static bool note_record(void *arg, const char *database, const char *kind_name,
                         const struct meta_text *record)
 {
     struct restore *r = arg;
+    enum dir_kind kind = dir_kind_find(kind_name);
     if (strcmp(database, "image") == 0) {
         note_image(r, record);
         return true;
     }
     bool wanted = strcmp(database, "host") == 0 || strcmp(database, "endpoint") == 0 ||
-                  strcmp(database, "cluster") == 0 || strcmp(kind, "secret") == 0 ||
-                  strcmp(kind, "user") == 0 || strcmp(kind, "generation") == 0;
+                  strcmp(database, "cluster") == 0 || kind == DIR_SECRET || kind == DIR_USER ||
+                  kind == DIR_GENERATION;
     json_t *value = wanted ? json_parse(record->text, record->size) : NULL;
     if (strcmp(database, "host") == 0) {
         (void)json_array_append(r->hosts, value);
     } else if (strcmp(database, "endpoint") == 0) {
         keep(&r->endpoint, value);
-    } else if (strcmp(kind, "generation") == 0) {
+    } else if (kind == DIR_GENERATION) {
         keep(&r->lineage, value);
     } else if (json_object_get(value, "next_host") != NULL) {
         keep(&r->counters, value);
-    } else if (strcmp(kind, "secret") == 0 && strcmp(json_str_or(value, "id", ""), "ca") == 0) {
+    } else if (kind == DIR_SECRET && strcmp(json_str_or(value, "id", ""), "ca") == 0) {
         keep(&r->authority, value);
-    } else if (strcmp(kind, "user") == 0 && strcmp(json_str_or(value, "name", ""), "admin") == 0 &&
+    } else if (kind == DIR_USER && strcmp(json_str_or(value, "name", ""), "admin") == 0 &&
                strcmp(json_str_or(value, "domain_id", ""), "default") == 0) {
         keep(&r->admin, value);
     }
@@ -235,18 +237,20 @@ static int add_secrets(struct restore *r, const char *password, json_t *commands
         return rv;
     }
     (void)json_array_append_new(commands, json_pack("{s:s,s:s,s:s,s:o}", "op", "dir.put", "kind",
-                                                    "secret", "id", "ca", "value", authority));
+                                                    dir_kind_name(DIR_SECRET), "id", "ca", "value",
+                                                    authority));
     json_array_foreach(first, i, command)
     {
-        const char *kind = json_str_or(command, "kind", "");
+        enum dir_kind kind = dir_kind_find(json_str(command, "kind"));
         json_t *value = json_obj(command, "value");
-        if (strcmp(kind, "token_key") == 0) {
+        if (kind == DIR_TOKEN_KEY) {
             (void)json_array_append(commands, command);
-        } else if (strcmp(kind, "user") == 0 && r->admin != NULL) {
+        } else if (kind == DIR_USER && r->admin != NULL) {
             json_object_set(r->admin, "password", json_object_get(value, "password"));
-            (void)json_array_append_new(
-                commands, json_pack("{s:s,s:s,s:s,s:O}", "op", "dir.put", "kind", "user", "id",
-                                    json_str_or(r->admin, "id", ""), "value", r->admin));
+            (void)json_array_append_new(commands, json_pack("{s:s,s:s,s:s,s:O}", "op", "dir.put",
+                                                            "kind", dir_kind_name(DIR_USER), "id",
+                                                            json_str_or(r->admin, "id", ""),
+                                                            "value", r->admin));
         }
     }
     json_decref(first);
@@ -261,9 +265,10 @@ static int make_batch(struct restore *r, const char *password, json_t **out)
     loop_random(r->d->control, random, sizeof(random));
     hex_encode(random, sizeof(random), id);
     int64_t now = loop_wall_us(r->d->control);
-    (void)json_array_append_new(commands, json_pack("{s:s,s:s,s:s,s:{s:I},s:s}", "op", "dir.put",
-                                                    "kind", "restored", "id", id, "value", "at",
-                                                    (json_int_t)now, "if", "absent"));
+    (void)json_array_append_new(commands,
+                                json_pack("{s:s,s:s,s:s,s:{s:I},s:s}", "op", "dir.put", "kind",
+                                          dir_kind_name(DIR_RESTORED), "id", id, "value", "at",
+                                          (json_int_t)now, "if", "absent"));
     add_host(r, commands);
     end_orders(r, commands);
     (void)json_array_append_new(

@@ -9,6 +9,7 @@
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
 #include "tessera/meta/usage.h"
+#include "tessera/meta/directory.h"
 
 enum {
     TICK_MS = 1000,
@@ -253,9 +254,10 @@ static void add_command(const struct keystone_limits *l, json_t *commands, const
     if (next != NULL) {
         int64_t version = json_int(entry, "version", 0);
         (void)json_set_int(next, "version", version + 1);
-        (void)json_array_append_new(
-            commands, json_pack("{s:s,s:s,s:s,s:o,s:s,s:I}", "op", "dir.put", "kind", "quota", "id",
-                                id, "value", next, "if", "any", "version", (json_int_t)version));
+        (void)json_array_append_new(commands,
+                                    json_pack("{s:s,s:s,s:s,s:o,s:s,s:I}", "op", "dir.put", "kind",
+                                              dir_kind_name(DIR_QUOTA), "id", id, "value", next,
+                                              "if", "any", "version", (json_int_t)version));
     }
 }
 
@@ -269,7 +271,7 @@ static int find_commands(struct keystone_limits *l, json_t *commands)
     size_t i, count = PAGE;
     int rv = meta_view_open(l->o.meta, &view);
     while (rv == 0 && count == PAGE) {
-        rv = meta_dir_list(view, "quota", "", after, PAGE, &page);
+        rv = meta_dir_list(view, DIR_QUOTA, "", after, PAGE, &page);
         count = rv == 0 ? json_array_size(page) : 0;
         json_array_foreach(page, i, entry)
         {

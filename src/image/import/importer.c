@@ -13,6 +13,7 @@
 #include "image/import/job.h"
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
+#include "tessera/meta/directory.h"
 
 enum { SCAN_MS = 1000, EPOCHS_MAX = 2 };
 
@@ -100,7 +101,7 @@ static bool has_job(const struct image_importer *i, const char *id)
 static int read_task(struct import_job *job, struct meta_view *view, const struct import_session *s)
 {
     json_t *task = NULL;
-    int rv = meta_dir_get(view, "task", s->task, &task);
+    int rv = meta_dir_get(view, DIR_TASK, s->task, &task);
     if (rv != 0 && rv != TSR_ENOENT) {
         return rv; /* it may have a checksum, so the import must not run without it */
     }

@@ -10,6 +10,7 @@
 
 #include "image/metadef/metadef.h"
 #include "tessera/base/assert.h"
+#include "tessera/meta/directory.h"
 
 bool metadef_is_divided(const json_t *record)
 {
@@ -44,7 +45,7 @@ static int load_one(struct meta_view *view, json_t *record, enum metadef_list li
     if (name[0] == '\0' || !metadef_entry_id(json_str_or(record, "id", ""), list, name, id)) {
         return 0; /* nothing has this name */
     }
-    int rv = to != NULL ? meta_dir_get(view, METADEF_ENTRY_KIND, id, &row) : TSR_ENOMEM;
+    int rv = to != NULL ? meta_dir_get(view, DIR_METADEF_ENTRY, id, &row) : TSR_ENOMEM;
     json_t *entry = json_obj(row, "entry");
     bool there = json_is_array(to) && metadef_find(to, json_str_or(entry, "name", "")) != NULL;
     if (rv == 0 && !there) {
@@ -69,7 +70,7 @@ static int load_all(struct meta_view *view, json_t *record, enum metadef_list li
     if (!metadef_entry_id(json_str_or(record, "id", ""), list, NULL, prefix)) {
         return TSR_ECORRUPT;
     }
-    int rv = to != NULL ? meta_dir_list(view, METADEF_ENTRY_KIND, prefix, "", SIZE_MAX, &rows)
+    int rv = to != NULL ? meta_dir_list(view, DIR_METADEF_ENTRY, prefix, "", SIZE_MAX, &rows)
                         : TSR_ENOMEM;
     size_t n = json_array_size(rows);
     json_t **sorted = rv == 0 ? calloc(n + 1, sizeof(*sorted)) : NULL;

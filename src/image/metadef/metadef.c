@@ -17,6 +17,7 @@
 #include "tessera/base/id.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
+#include "tessera/meta/directory.h"
 
 enum { TRIES = IMAGE_ATTEMPTS, ANSWER_MAX = 32 * 1024 };
 
@@ -87,10 +88,10 @@ static int type_commands(struct meta_view *view, const json_t *record, int64_t n
         bool exists = true;
         rv = rv == 0 ? metadef_type_exists(view, name, &exists) : rv;
         if (rv == 0 && !exists) {
-            rv = json_array_append_new(commands, json_pack("{s:s, s:s, s:s, s:{s:I}, s:s}", "op",
-                                                           "dir.put", "kind", METADEF_TYPE_KIND,
-                                                           "id", name, "value", "created_at",
-                                                           (json_int_t)now, "if", "absent")) == 0
+            rv = json_array_append_new(
+                     commands, json_pack("{s:s, s:s, s:s, s:{s:I}, s:s}", "op", "dir.put", "kind",
+                                         dir_kind_name(DIR_METADEF_TYPE), "id", name, "value",
+                                         "created_at", (json_int_t)now, "if", "absent")) == 0
                      ? 0
                      : TSR_ENOMEM;
         }
@@ -118,11 +119,11 @@ static json_t *record_command(const struct run *r, const json_t *record, json_t 
     if (next == NULL) {
         return json_pack("{s:s, s:s, s:O, s:O}", "op",
                          metadef_is_divided(record) ? "metadef.delete" : "dir.delete", "kind",
-                         METADEF_KIND, "id", id, "version", version);
+                         dir_kind_name(DIR_METADEF), "id", id, "version", version);
     }
     json_t *command =
         json_pack("{s:s, s:s, s:O, s:O}", "op", divided ? "metadef.put" : "dir.put", "kind",
-                  METADEF_KIND, "id", json_object_get(next, "id"), "value", next);
+                  dir_kind_name(DIR_METADEF), "id", json_object_get(next, "id"), "value", next);
     bool made = command != NULL &&
                 json_set_str(command, "if", record == NULL ? "absent" : "present") == 0 &&
                 (record == NULL || json_object_set(command, "version", version) == 0) &&
@@ -214,7 +215,7 @@ static void run_key(struct run *r, json_t *command, uint8_t id[COMMAND_ID_SIZE])
 static int name_free(struct meta_view *view, const char *name, const char *but_id, struct err *err)
 {
     json_t *other = NULL;
-    int rv = meta_dir_find(view, METADEF_KIND, "", name, &other);
+    int rv = meta_dir_find(view, DIR_METADEF, "", name, &other);
     bool own = rv == 0 && strcmp(json_str_or(other, "id", ""), but_id) == 0;
     json_decref(other);
     if (rv == 0 && !own) {

@@ -16,8 +16,6 @@
 #include "tessera/meta/directory.h"
 #include "tessera/meta/metadef.h"
 
-#define METADEF_TYPE_KIND "metadef_type" /* of resource types: id = name, {created_at} */
-
 /* --- metadef/validate.c ------------------------------------------------------------------------
  */
 

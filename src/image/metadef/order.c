@@ -92,7 +92,7 @@ static int read_step(struct meta_view *view, const struct meta_dir_order *index,
 static int old_read(struct metadef_order *o, const json_t *marker)
 {
     /* their ids are before those that tell the age */
-    const struct meta_dir_order index = {.kind = METADEF_KIND, .prefix = "", .descending = true};
+    const struct meta_dir_order index = {.kind = DIR_METADEF, .prefix = "", .descending = true};
     char after[METADEF_NAME_BYTES + 1];
     size_t n = STEP;
     int rv = 0;
@@ -141,7 +141,7 @@ int metadef_order_open(struct meta_view *view, const struct metadef_page *page,
 {
     bool aged = strcmp(page->field, "created_at") == 0;
     *o = (struct metadef_order){.view = view,
-                                .index = {.kind = METADEF_KIND,
+                                .index = {.kind = DIR_METADEF,
                                           .by_name = strcmp(page->field, "name") == 0,
                                           .prefix = aged ? by_age : "",
                                           .descending = page->descending},

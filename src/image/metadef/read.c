@@ -6,6 +6,7 @@
 #include "image/metadef/metadef.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/str.h"
+#include "tessera/meta/directory.h"
 
 enum { WALK = 32 }; /* how many complete namespaces are in memory at once */
 
@@ -33,7 +34,7 @@ int metadef_record(struct meta_view *view, const struct caller *caller, const ch
 {
     char shown[IMAGE_SHORT];
     json_t *record = NULL;
-    int rv = metadef_name_ok(ns) ? meta_dir_find(view, METADEF_KIND, "", ns, &record) : TSR_ENOENT;
+    int rv = metadef_name_ok(ns) ? meta_dir_find(view, DIR_METADEF, "", ns, &record) : TSR_ENOENT;
     if (rv == 0 && !visible(caller, record)) {
         json_decref(record);
         rv = TSR_ENOENT;
@@ -104,7 +105,7 @@ static int walk_visible(struct meta_view *view, const struct caller *caller, jso
     int rv = 0;
     while (rv == 0 && n == WALK) {
         json_t *records = NULL;
-        rv = meta_dir_list(view, METADEF_KIND, "", after, WALK, &records);
+        rv = meta_dir_list(view, DIR_METADEF, "", after, WALK, &records);
         n = json_array_size(records);
         if (rv == 0 && n > 0) {
             const char *last = json_str_or(json_array_get(records, n - 1), "id", "");
@@ -454,7 +455,7 @@ int metadef_type_exists(struct meta_view *view, const char *name, bool *out)
             return 0;
         }
     }
-    int rv = meta_dir_get(view, METADEF_TYPE_KIND, name, &record);
+    int rv = meta_dir_get(view, DIR_METADEF_TYPE, name, &record);
     json_decref(record);
     *out = rv == 0;
     return rv == TSR_ENOENT ? 0 : rv;
@@ -479,7 +480,7 @@ static int made_types_list(struct meta_view *view, json_t *list)
 {
     json_t *records = NULL, *record;
     size_t i;
-    int rv = meta_dir_list(view, METADEF_TYPE_KIND, "", "", SIZE_MAX, &records);
+    int rv = meta_dir_list(view, DIR_METADEF_TYPE, "", "", SIZE_MAX, &records);
     json_array_foreach(records, i, record)
     {
         if (rv == 0 && json_array_append_new(

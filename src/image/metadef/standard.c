@@ -8,6 +8,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/id.h"
 #include "tessera/base/str.h"
+#include "tessera/meta/kinds.h"
 
 struct property {
     const char *name, *type, *title, *description;
@@ -163,8 +164,8 @@ static int add_command(const struct set *s, const char *id, int64_t now, json_t 
     }
     if (rv == 0 &&
         json_array_append_new(commands, json_pack("{s:s, s:s, s:s, s:O, s:s}", "op", "dir.put",
-                                                  "kind", METADEF_KIND, "id", id, "value", record,
-                                                  "if", "absent")) != 0) {
+                                                  "kind", dir_kind_name(DIR_METADEF), "id", id,
+                                                  "value", record, "if", "absent")) != 0) {
         rv = TSR_ENOMEM;
     }
     json_decref(shown);

@@ -7,6 +7,7 @@
 #include "image/upload/ledger.h"
 #include "tessera/base/need.h"
 #include "tessera/meta/usage.h"
+#include "tessera/meta/kinds.h"
 
 /* One call, from its checks to its answer. */
 struct call {
@@ -335,8 +336,8 @@ void image_pieces_end(struct image_ctx *ctx, const struct caller *caller, const 
     struct pieces_upload u;
     int rv = pieces_find(ctx, caller, id, &u, &err);
     if (u.id != NULL) { /* in whatever state */
-        json_t *command =
-            json_pack("{s:s, s:s, s:s}", "op", "dir.delete", "kind", "upload", "id", id);
+        json_t *command = json_pack("{s:s, s:s, s:s}", "op", "dir.delete", "kind",
+                                    dir_kind_name(DIR_UPLOAD), "id", id);
         change_submit_keyed(ctx, caller, command, RESULT_NONE, cb, arg);
     } else {
         change_answer(ctx, rv, NULL, &err, cb, arg);

@@ -18,6 +18,7 @@
 #include "tessera/base/str.h"
 #include "tessera/identity/asker.h"
 #include "tessera/meta/uploads.h"
+#include "tessera/meta/directory.h"
 
 enum { COMPLETE_PART = 24 }; /* of its life is left to an upload, so that clients see its end */
 enum { NUMBER_TEXT = 16 };
@@ -169,7 +170,7 @@ json_t *pieces_render(const struct pieces_upload *u)
 int pieces_get(struct meta_view *view, const char *id, struct pieces_upload *out)
 {
     json_t *record = NULL;
-    int rv = uuid_valid(id) ? meta_dir_get(view, "upload", id, &record) : TSR_ENOENT;
+    int rv = uuid_valid(id) ? meta_dir_get(view, DIR_UPLOAD, id, &record) : TSR_ENOENT;
     *out = pieces_parse(record);
     return rv;
 }
@@ -177,7 +178,7 @@ int pieces_get(struct meta_view *view, const char *id, struct pieces_upload *out
 int pieces_of_image(struct meta_view *view, const char *image_id, struct pieces_upload *out)
 {
     json_t *record = NULL;
-    int rv = meta_dir_find(view, "upload", "", image_id, &record);
+    int rv = meta_dir_find(view, DIR_UPLOAD, "", image_id, &record);
     *out = pieces_parse(record);
     return rv;
 }
@@ -251,9 +252,9 @@ int64_t pieces_expiry(const struct image_ctx *ctx, unsigned part)
 
 json_t *pieces_create(const struct pieces_upload *u, json_t *reply)
 {
-    return json_pack("{s:s, s:s, s:s, s:s, s:O, s:{s:i, s:o}}", "op", "dir.put", "kind", "upload",
-                     "id", u->id, "if", "absent", "value", u->record, "answer", "status", 201,
-                     "body", reply);
+    return json_pack("{s:s, s:s, s:s, s:s, s:O, s:{s:i, s:o}}", "op", "dir.put", "kind",
+                     dir_kind_name(DIR_UPLOAD), "id", u->id, "if", "absent", "value", u->record,
+                     "answer", "status", 201, "body", reply);
 }
 
 /* Takes @value, which has the members that change. */
@@ -261,8 +262,9 @@ static json_t *update(const struct pieces_upload *u, json_t *value)
 {
     (void)json_set_int(value, "version", u->version + 1);
     (void)json_object_update_missing(value, u->record);
-    return json_pack("{s:s, s:s, s:s, s:s, s:I, s:o}", "op", "dir.put", "kind", "upload", "id",
-                     u->id, "if", "present", "version", (json_int_t)u->version, "value", value);
+    return json_pack("{s:s, s:s, s:s, s:s, s:I, s:o}", "op", "dir.put", "kind",
+                     dir_kind_name(DIR_UPLOAD), "id", u->id, "if", "present", "version",
+                     (json_int_t)u->version, "value", value);
 }
 
 static json_t *unreadable_with(const struct pieces_upload *u, const struct chunk_piece *piece)
@@ -321,8 +323,8 @@ json_t *pieces_expire(const struct pieces_upload *u)
 
 json_t *pieces_delete(const struct pieces_upload *u)
 {
-    return json_pack("{s:s, s:s, s:s, s:I}", "op", "dir.delete", "kind", "upload", "id", u->id,
-                     "version", (json_int_t)u->version);
+    return json_pack("{s:s, s:s, s:s, s:I}", "op", "dir.delete", "kind", dir_kind_name(DIR_UPLOAD),
+                     "id", u->id, "version", (json_int_t)u->version);
 }
 
 static void ignore(void *arg, int status, json_t *result, const struct err *err)

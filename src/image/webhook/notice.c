@@ -174,7 +174,7 @@ static json_t *failure_payload(struct meta_view *view, const json_t *record, con
 {
     const char *id = json_str(json_obj(record, "session"), "task");
     json_t *task = NULL;
-    if (id == NULL || meta_dir_get(view, "task", id, &task) != 0) {
+    if (id == NULL || meta_dir_get(view, DIR_TASK, id, &task) != 0) {
         return NULL;
     }
     json_t *payload =
@@ -193,7 +193,7 @@ bool notice_confirm(struct meta_view *view, json_t *notice)
 {
     json_t *payload = json_obj(notice, "payload"), *task = NULL;
     if (strcmp(json_str_or(notice, "type", ""), "task.failure") != 0 ||
-        meta_dir_get(view, "task", json_str_or(payload, "id", ""), &task) != 0) {
+        meta_dir_get(view, DIR_TASK, json_str_or(payload, "id", ""), &task) != 0) {
         return true;
     }
     bool happened =
@@ -248,8 +248,8 @@ json_t *notice_put(struct loop *loop, json_t *value, unsigned n)
     loop_random(loop, &random, sizeof(random));
     (void)snprintf(id, sizeof(id), "%016llx%u%015llx", (unsigned long long)json_int(value, "at", 0),
                    n, (unsigned long long)(random >> 4));
-    return json_pack("{s:s, s:s, s:s, s:o, s:s}", "op", "dir.put", "kind", NOTICE_KIND, "id", id,
-                     "value", value, "if", "any");
+    return json_pack("{s:s, s:s, s:s, s:o, s:s}", "op", "dir.put", "kind",
+                     dir_kind_name(DIR_NOTICE), "id", id, "value", value, "if", "any");
 }
 
 /* What a batch is about: its first command that is neither a check nor bookkeeping. Notices go
@@ -314,7 +314,7 @@ size_t notice_count(struct meta *meta, size_t max)
     struct meta_view *view = NULL;
     size_t count = 0;
     if (meta_view_open(meta, &view) == 0) {
-        (void)meta_dir_count(view, NOTICE_KIND, max, &count);
+        (void)meta_dir_count(view, DIR_NOTICE, max, &count);
         meta_view_close(view);
     }
     return count;

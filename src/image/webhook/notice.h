@@ -4,8 +4,6 @@
 
 #include "tessera/image.h"
 
-#define NOTICE_KIND "notice"
-
 /* A meta_amend_fn. A change of an image or of its members becomes a batch with its notices in
  * front, and any other command stays as it is. */
 json_t *notice_with(struct meta *meta, struct loop *loop, json_t *command);

@@ -20,6 +20,7 @@
 #include "tessera/image/webhook.h"
 #include "tessera/meta/amend.h"
 #include "tessera/sys/http_client.h"
+#include "tessera/meta/directory.h"
 
 enum {
     TICK_MS = 1000,
@@ -210,9 +211,10 @@ static void forget(struct webhook *w, const json_t *list, size_t count)
 {
     json_t *commands = json_array();
     for (size_t i = 0; i < count; i++) {
-        (void)json_array_append_new(
-            commands, json_pack("{s:s, s:s, s:s}", "op", "dir.delete", "kind", NOTICE_KIND, "id",
-                                json_str_or(json_array_get(list, i), "id", "")));
+        (void)json_array_append_new(commands,
+                                    json_pack("{s:s, s:s, s:s}", "op", "dir.delete", "kind",
+                                              dir_kind_name(DIR_NOTICE), "id",
+                                              json_str_or(json_array_get(list, i), "id", "")));
     }
     w->submit = (struct meta_submit){
         .loop = w->o.loop,
@@ -238,7 +240,7 @@ static json_t *read_oldest(struct webhook *w, size_t count)
     struct meta_view *view = NULL;
     json_t *list = NULL;
     if (meta_view_open(w->o.meta, &view) == 0) {
-        if (meta_dir_list(view, NOTICE_KIND, "", "", count, &list) != 0) {
+        if (meta_dir_list(view, DIR_NOTICE, "", "", count, &list) != 0) {
             list = NULL;
         }
         for (size_t i = 0; i < json_array_size(list); i++) {

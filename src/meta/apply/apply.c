@@ -18,6 +18,7 @@
 #include "tessera/base/digest.h"
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
+#include "tessera/meta/kinds.h"
 
 /* --- the table ------------------------------------------------------------------------------ */
 
@@ -209,22 +210,6 @@ int apply_batch(struct apply *a, const json_t *cmd)
     return 0;
 }
 
-static bool is_kind(const struct write *w, const char *kind)
-{
-    struct key key;
-    key_of_dir(&key, kind, "");
-    return val_starts(w->key, &key);
-}
-
-/* Tasks and events are kept in the directory, but change nothing about who may do what. */
-static unsigned kind_of_entry(const struct write *w)
-{
-    return is_kind(w, "event") ? META_EVENTS
-           : is_kind(w, "task") || is_kind(w, "image_task") || is_kind(w, "notice")
-               ? META_TASKS
-               : META_DIRECTORY;
-}
-
 static unsigned kinds_of(const struct writeset *w)
 {
     unsigned kinds = 0;
@@ -242,7 +227,7 @@ static unsigned kinds_of(const struct writeset *w)
             kinds |= META_ENDPOINT;
             break;
         case DB_DIR:
-            kinds |= kind_of_entry(&w->items[i]);
+            kinds |= dir_kind_row(dir_kind_find(w->items[i].key.data))->wakes;
             break;
         case DB_SETTING:
         case DB_CLUSTER:

@@ -5,6 +5,7 @@
 #include "meta/apply/apply.h"
 #include "meta/uploads.h"
 #include "tessera/base/map.h"
+#include "tessera/meta/kinds.h"
 
 /* The key in the name index, if @value has a name. False if it has none. */
 static bool name_key(struct key *key, const char *kind, const json_t *value)
@@ -83,7 +84,7 @@ static void dir_store(struct apply *a, const char *kind, const char *id, const j
                       const json_t *value)
 {
     struct key key, name;
-    if (strcmp(kind, "upload") == 0) {
+    if (dir_kind_find(kind) == DIR_UPLOAD) {
         uploads_set(a, id, old, value);
         if (value == NULL) {
             endings_note_upload(a, id);
@@ -189,16 +190,33 @@ static int belongings_match(void *arg, struct kv_val key, struct kv_val value)
     return rv;
 }
 
-static int quota_delete(struct apply *a, const char *project)
+static int drop_with_id(struct apply *a, enum dir_kind kind, const struct map *ids)
 {
-    struct key key;
-    struct kv_val value;
-    key_of_dir(&key, "quota", project);
-    int rv = writeset_get(&a->w, DB_DIR, key_val(&key), &value);
-    if (rv == 0) {
-        writeset_del(&a->w, DB_DIR, key_val(&key));
+    const void *id;
+    size_t at = 0, size;
+    void *unused;
+    while (map_next(ids, &at, &id, &size, &unused) != 0) {
+        struct key key;
+        struct kv_val value;
+        key_of_dir(&key, dir_kind_name(kind), "");
+        key_bytes(&key, id, size);
+        int rv = writeset_get(&a->w, DB_DIR, key_val(&key), &value);
+        if (rv == 0) {
+            writeset_del(&a->w, DB_DIR, key_val(&key));
+        } else if (rv != TSR_ENOENT) {
+            return rv;
+        }
     }
-    return rv == TSR_ENOENT ? 0 : rv;
+    return 0;
+}
+
+/* Where the ids of deleted entries of @kind are noted. NULL: nothing belongs to them. */
+static struct map *ids_of(struct gone *gone, enum dir_kind kind)
+{
+    return kind == DIR_USER      ? &gone->users
+           : kind == DIR_PROJECT ? &gone->projects
+           : kind == DIR_DOMAIN  ? &gone->domains
+                                 : NULL;
 }
 
 static int remember(struct map *ids, const char *id)
@@ -233,25 +251,37 @@ static int drop_belongings(struct apply *a, const char *kind, const struct gone 
     return rv;
 }
 
-/* Adds the users and projects of a domain to @gone. */
-static int drop_domain(struct apply *a, const char *id, struct gone *gone)
+/* Deletes what belongs to the domains of @gone, and adds their users and projects to it. */
+static int drop_of_domains(struct apply *a, struct gone *gone)
 {
-    struct gone domain = {.only = gone->only};
-    const void *project;
-    size_t at = 0, size;
-    void *unused;
-    int rv = remember(&domain.domains, id);
-    rv = rv == 0 ? drop_belongings(a, "assignment", &domain, NULL) : rv;
-    rv = rv == 0 ? drop_belongings(a, "user", &domain, &gone->users) : rv;
-    rv = rv == 0 ? drop_belongings(a, "project", &domain, &gone->projects) : rv;
-    while (rv == 0 && map_next(&gone->projects, &at, &project, &size, &unused) != 0) {
-        char text[DIR_ID_MAX + 1];
-        memcpy(text, project, size);
-        text[size] = '\0';
-        rv = quota_delete(a, text);
+    const struct gone domains = {.domains = gone->domains, .only = gone->only};
+    int rv = 0;
+    for (enum dir_kind kind = 0; rv == 0 && kind < DIR_UNKNOWN; kind++) {
+        if ((dir_kind_row(kind)->goes_with & DIR_WITH_DOMAIN) != 0) {
+            rv = drop_belongings(a, dir_kind_name(kind), &domains, ids_of(gone, kind));
+        }
     }
-    map_free(&domain.domains);
+    gone->only = NULL;
     return rv;
+}
+
+/* Deletes the entries of @kind that go with the users and projects of @gone. */
+static int drop_of_owners(struct apply *a, enum dir_kind kind, const struct gone *gone)
+{
+    unsigned with = dir_kind_row(kind)->goes_with;
+    struct gone owners = {.only = gone->only};
+    if ((with & DIR_WITH_PROJECT_OF_ID) != 0) {
+        return drop_with_id(a, kind, &gone->projects);
+    }
+    if ((with & DIR_WITH_USER) != 0) {
+        owners.users = gone->users;
+    }
+    if ((with & DIR_WITH_PROJECT) != 0) {
+        owners.projects = gone->projects;
+    }
+    return owners.users.count + owners.projects.count > 0
+               ? drop_belongings(a, dir_kind_name(kind), &owners, NULL)
+               : 0;
 }
 
 static bool is_plain(const char *id)
@@ -267,25 +297,19 @@ static bool is_plain(const char *id)
 static int dir_drop(struct apply *a, const char *kind, const char *id, const json_t *old)
 {
     struct gone gone = {.only = is_plain(id) ? id : NULL};
-    int rv = 0;
+    struct map *ids = ids_of(&gone, dir_kind_find(kind));
     dir_store(a, kind, id, old, NULL);
-    if (strcmp(kind, "user") == 0) {
-        rv = remember(&gone.users, id);
-    } else if (strcmp(kind, "project") == 0) {
-        rv = remember(&gone.projects, id);
-        rv = rv == 0 ? quota_delete(a, id) : rv;
-    } else if (strcmp(kind, "domain") == 0) {
-        rv = drop_domain(a, id, &gone);
-        gone.only = NULL;
+    if (ids == NULL) {
+        return 0;
     }
-    if (rv == 0 && gone.users.count + gone.projects.count > 0) {
-        rv = drop_belongings(a, "assignment", &gone, NULL);
+    int rv = remember(ids, id);
+    if (rv == 0 && gone.domains.count > 0) {
+        rv = drop_of_domains(a, &gone);
     }
-    if (rv == 0 && gone.users.count > 0) { /* only users have these */
-        struct gone users = {.users = gone.users, .only = gone.only};
-        rv = drop_belongings(a, "appcred", &users, NULL);
-        rv = rv == 0 ? drop_belongings(a, "access_rule", &users, NULL) : rv;
+    for (enum dir_kind other = 0; rv == 0 && other < DIR_UNKNOWN; other++) {
+        rv = drop_of_owners(a, other, &gone);
     }
+    map_free(&gone.domains);
     map_free(&gone.users);
     map_free(&gone.projects);
     if (rv != 0) {

@@ -14,6 +14,7 @@
 #include "meta/apply/apply.h"
 #include "meta/task_order.h"
 #include "tessera/base/id.h"
+#include "tessera/meta/kinds.h"
 
 enum { MESSAGE_MAX = 500 };
 static const int64_t task_life_us = 48 * 3600 * INT64_C(1000000);
@@ -85,7 +86,7 @@ static void task_index_key(struct key *key, const char *image, const char *task)
 {
     char id[2 * META_IMAGE_ID_SIZE + 2];
     snprintf(id, sizeof(id), "%s/%s", image, task);
-    key_of_dir(key, "image_task", id);
+    key_of_dir(key, dir_kind_name(DIR_IMAGE_TASK), id);
 }
 
 static bool task_ok(const json_t *task)
@@ -109,7 +110,7 @@ static int task_new(struct apply *a, const json_t *given, const char *image)
     struct key key;
     struct kv_val value;
     json_t *task = json_object(), *entry = json_object();
-    key_of_dir(&key, "task", id);
+    key_of_dir(&key, dir_kind_name(DIR_TASK), id);
     int rv = writeset_get(&a->w, DB_DIR, key_val(&key), &value);
     if (rv == 0) {
         rv = apply_refuse(a, TSR_EEXIST, "The task exists already.");
@@ -149,7 +150,7 @@ static void task_end(struct apply *a, const char *id, const char *image, const c
     if (id == NULL) {
         return;
     }
-    key_of_dir(&key, "task", id);
+    key_of_dir(&key, dir_kind_name(DIR_TASK), id);
     if (writeset_get_json(&a->w, DB_DIR, &key, &task) != 0) {
         return; /* an error of the store is sticky */
     }
@@ -175,7 +176,7 @@ static int task_progress(struct apply *a, const char *id, int64_t done, int64_t 
 {
     json_t *task = NULL;
     struct key key;
-    key_of_dir(&key, "task", id);
+    key_of_dir(&key, dir_kind_name(DIR_TASK), id);
     int rv = writeset_get_json(&a->w, DB_DIR, &key, &task);
     if (rv != 0) {
         return rv == TSR_ENOENT ? 0 : rv;
@@ -198,7 +199,7 @@ static int task_expire(struct apply *a, const char *id)
 {
     json_t *task = NULL;
     struct key key, index;
-    key_of_dir(&key, "task", id);
+    key_of_dir(&key, dir_kind_name(DIR_TASK), id);
     int rv = writeset_get_json(&a->w, DB_DIR, &key, &task);
     if (rv != 0) {
         return rv == TSR_ENOENT ? 0 : rv;

@@ -7,11 +7,12 @@
 #include "meta/apply/apply.h"
 #include "tessera/base/buf.h"
 #include "tessera/meta/metadef.h"
+#include "tessera/meta/kinds.h"
 
 static int note_id(void *arg, struct kv_val key, struct kv_val value)
 {
     struct buf *ids = arg;
-    size_t kind = sizeof(METADEF_ENTRY_KIND); /* with the 0 byte */
+    size_t kind = strlen(dir_kind_name(DIR_METADEF_ENTRY)) + 1; /* with the 0 byte */
     (void)value;
     (void)buf_append(ids, (const char *)key.data + kind, key.size - kind);
     return buf_append(ids, "", 1);
@@ -22,10 +23,10 @@ static int drop_all(struct apply *a, const char *prefix)
 {
     struct key key;
     struct buf ids = {0};
-    key_of_dir(&key, METADEF_ENTRY_KIND, prefix);
+    key_of_dir(&key, dir_kind_name(DIR_METADEF_ENTRY), prefix);
     int rv = writeset_scan(&a->w, DB_DIR, &key, note_id, &ids);
     for (size_t at = 0; rv == 0 && at < ids.size; at += strlen(ids.data + at) + 1) {
-        key_of_dir(&key, METADEF_ENTRY_KIND, ids.data + at);
+        key_of_dir(&key, dir_kind_name(DIR_METADEF_ENTRY), ids.data + at);
         writeset_del(&a->w, DB_DIR, key_val(&key));
     }
     buf_free(&ids);
@@ -48,7 +49,7 @@ static int entry_drop(struct apply *a, const json_t *cmd, enum metadef_list list
     struct kv_val old;
     int rv = entry_id(a, cmd, list, name, id);
     if (rv == 0) {
-        key_of_dir(&key, METADEF_ENTRY_KIND, id);
+        key_of_dir(&key, dir_kind_name(DIR_METADEF_ENTRY), id);
         rv = writeset_get(&a->w, DB_DIR, key_val(&key), &old);
         if (rv == 0) {
             writeset_del(&a->w, DB_DIR, key_val(&key));
@@ -68,7 +69,7 @@ static int entry_put(struct apply *a, const json_t *cmd, enum metadef_list list,
     }
     if (rv == 0) {
         json_t *record = json_pack("{s:s, s:O}", "id", id, "entry", entry);
-        key_of_dir(&key, METADEF_ENTRY_KIND, id);
+        key_of_dir(&key, dir_kind_name(DIR_METADEF_ENTRY), id);
         writeset_put_json(&a->w, DB_DIR, &key, record);
         json_decref(record);
     }
@@ -106,7 +107,7 @@ static int list_change(struct apply *a, const json_t *cmd, enum metadef_list lis
 static int kind_check(struct apply *a, const json_t *cmd)
 {
     const char *id = json_str_or(cmd, "id", "");
-    return strcmp(json_str_or(cmd, "kind", ""), METADEF_KIND) == 0 &&
+    return dir_kind_find(json_str(cmd, "kind")) == DIR_METADEF &&
                    strlen(id) == META_IMAGE_ID_SIZE && strchr(id, '/') == NULL
                ? 0
                : apply_refuse(a, TSR_EINVAL, "Not a namespace of metadata definitions.");

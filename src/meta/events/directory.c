@@ -6,37 +6,21 @@
 #include "meta/events/events.h"
 #include "tessera/base/assert.h"
 
-static const struct kind {
-    const char *kind, *word, *event; /* the name of the event begins with this */
-} kinds[] = {
-    {"user", "User", "user"},
-    {"project", "Project", "project"},
-    {"domain", "Domain", "domain"},
-    {"role", "Role", "role"},
-    {"metadef", "The namespace of metadata definitions", "metadef"},
-    {"appcred", "The application credential", "credential"},
-    {"cache", "Cache", "cache"},
+/* The column `events` of meta/kinds.h. */
+struct telling {
+    void (*tell)(const struct event_change *c);
+    const char *word, *event; /* for tell_named; the name of the event begins with `event` */
 };
 
 static const struct event_object cluster_object = {.ring = EVENTS_CLUSTER, .type = "cluster"};
 
 /* --- users, projects and the like ------------------------------------------------------------ */
 
-static const struct kind *kind_find(const char *kind)
-{
-    for (size_t i = 0; i < array_len(kinds); i++) {
-        if (strcmp(kinds[i].kind, kind) == 0) {
-            return &kinds[i];
-        }
-    }
-    return NULL;
-}
-
 /* Is it deleted together with something else? Then the event of that is enough. */
-static bool goes_along(const struct event_change *c, const char *kind)
+static bool goes_along(const struct event_change *c, enum dir_kind kind)
 {
     return c->next == NULL && strcmp(c->op, "dir.delete") == 0 &&
-           strcmp(json_str_or(c->cmd, "kind", ""), kind) != 0;
+           dir_kind_find(json_str(c->cmd, "kind")) != kind;
 }
 
 static bool differs(const struct event_change *c, const char *key)
@@ -45,12 +29,12 @@ static bool differs(const struct event_change *c, const char *key)
     return old != next && !json_equal(old, next); /* NULL is equal to nothing */
 }
 
-static void tell_named(const struct event_change *c, const struct kind *k)
+static void tell_named(const struct event_change *c, const char *kind, const struct telling *k)
 {
     char name[NOTE_NAME], event[48];
     const json_t *entry = c->next != NULL ? c->next : c->old;
     struct event_object o = {
-        .ring = EVENTS_CLUSTER, .type = k->kind, .id = c->id, .name = json_str(entry, "name")};
+        .ring = EVENTS_CLUSTER, .type = kind, .id = c->id, .name = json_str(entry, "name")};
     const char *what = "changed";
     event_name(o.name != NULL ? o.name : c->id, name);
     if (c->old == NULL || c->next == NULL) {
@@ -71,7 +55,7 @@ static void tell_named(const struct event_change *c, const struct kind *k)
 }
 
 /* Returns the name of another entry, or its id if it has no name, as with an external Keystone. */
-static const char *name_of(const struct event_change *c, const char *kind, const char *id,
+static const char *name_of(const struct event_change *c, enum dir_kind kind, const char *id,
                            char out[NOTE_NAME])
 {
     json_t *entry = event_entry(c->a, kind, id);
@@ -92,11 +76,11 @@ static void tell_assignment(const struct event_change *c)
         return;
     }
     if (project != NULL || domain != NULL) {
-        name_of(c, project != NULL ? "project" : "domain", project != NULL ? project : domain,
+        name_of(c, project != NULL ? DIR_PROJECT : DIR_DOMAIN, project != NULL ? project : domain,
                 where);
     }
-    name_of(c, "user", user_id, user);
-    name_of(c, "role", json_str(entry, "role_id"), role);
+    name_of(c, DIR_USER, user_id, user);
+    name_of(c, DIR_ROLE, json_str(entry, "role_id"), role);
     struct event_object o = {.ring = EVENTS_CLUSTER, .type = "user", .id = user_id, .name = user};
     if (c->next != NULL) {
         event_tell(c, "role.assigned", &o, "User %s got the role %s on %s%s.", user, role, word,
@@ -114,7 +98,7 @@ static void tell_quota(const struct event_change *c)
     if (strcmp(c->id, "*") == 0) {
         event_tell(c, "quota.changed", &o, "The quotas of all projects were changed.");
     } else {
-        o.name = name_of(c, "project", c->id, name);
+        o.name = name_of(c, DIR_PROJECT, c->id, name);
         event_tell(c, "quota.changed", &o, "The quotas of project %s were changed.", name);
     }
 }
@@ -219,41 +203,30 @@ static void tell_authority(const struct event_change *c)
 
 /* --- by kind --------------------------------------------------------------------------------- */
 
-static const struct {
-    const char *kind;
-    void (*tell)(const struct event_change *c);
-} others[] = {
-    {"assignment", tell_assignment}, {"quota", tell_quota},
-    {"join_token", tell_token},      {"scrub", tell_scrub},
-    {"job", tell_rebalance},         {"orphans", tell_orphans},
-    {"restored", tell_restored},     {"backup", tell_backup},
-    {"secret", tell_authority},      {"disk", tell_disk},
-    {"link", event_of_link},         {"cache_token", tell_token},
+#define SILENT NULL, NULL, NULL
+#define NAMED(word, event) NULL, word, event
+#define TOLD(function) function, NULL, NULL
+
+static const struct telling tellings[] = {
+#define X(constant, name, wakes, expiry, goes_with, if_lost, events, backup) {events},
+    DIR_KIND_TABLE(X)
+#undef X
 };
 
-bool event_covers_kind(const char *kind)
+bool event_covers_kind(enum dir_kind kind)
 {
-    for (size_t i = 0; i < array_len(others); i++) {
-        if (strcmp(others[i].kind, kind) == 0) {
-            return true;
-        }
-    }
-    return kind_find(kind) != NULL;
+    return tellings[kind].tell != NULL || tellings[kind].word != NULL;
 }
 
-void event_of_entry(const struct event_change *c, const char *kind)
+void event_of_entry(const struct event_change *c, enum dir_kind kind)
 {
-    const struct kind *k = kind_find(kind);
+    const struct telling *k = &tellings[kind];
     if (goes_along(c, kind)) {
         return;
     }
-    if (k != NULL) {
-        tell_named(c, k);
-        return;
-    }
-    for (size_t i = 0; i < array_len(others); i++) {
-        if (strcmp(others[i].kind, kind) == 0) {
-            others[i].tell(c);
-        }
+    if (k->word != NULL) {
+        tell_named(c, dir_kind_name(kind), k);
+    } else if (k->tell != NULL) {
+        k->tell(c);
     }
 }

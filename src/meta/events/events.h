@@ -6,6 +6,7 @@
 
 #include "meta/schema.h"
 #include "tessera/meta/events.h"
+#include "tessera/meta/kinds.h"
 
 struct apply;
 
@@ -64,7 +65,7 @@ const char *event_name(const char *name, char out[NOTE_NAME]);
 /* Returns a record as it was before the command, as a new reference. NULL: there was none. */
 json_t *event_record(struct apply *a, unsigned db, const struct key *key);
 /* The same for the directory. @id comes from a command, so it may be anything, or NULL. */
-json_t *event_entry(struct apply *a, const char *kind, const char *id);
+json_t *event_entry(struct apply *a, enum dir_kind kind, const char *id);
 
 /* Adds to the note of @image what the rights to read the note depend on. */
 void event_put_rights(const struct event_change *c, const json_t *image, json_t *note);
@@ -75,7 +76,7 @@ void event_of_host(const struct event_change *c);
 void event_of_endpoint(const struct event_change *c);
 void event_of_setting(const struct event_change *c, const char *name);
 /* False: there are no events about entries of that kind. */
-bool event_covers_kind(const char *kind);
-void event_of_entry(const struct event_change *c, const char *kind);
+bool event_covers_kind(enum dir_kind kind);
+void event_of_entry(const struct event_change *c, enum dir_kind kind);
 
 #endif

@@ -164,7 +164,7 @@ void event_of_member(const struct event_change *c)
                              .owner = json_str(image, "owner"),
                              .image = image};
     event_name(o.name != NULL && o.name[0] != '\0' ? o.name : o.id, name);
-    json_t *with = event_entry(c->a, "project", json_str(member, "member_id"));
+    json_t *with = event_entry(c->a, DIR_PROJECT, json_str(member, "member_id"));
     event_name(json_str_or(with, "name", json_str(member, "member_id")), project);
     json_decref(with);
     if (c->old == NULL) {

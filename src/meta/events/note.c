@@ -69,13 +69,13 @@ json_t *event_record(struct apply *a, unsigned db, const struct key *key)
     return rv == 0 && record_parse(key_val(key), value, &record) == 0 ? record : NULL;
 }
 
-json_t *event_entry(struct apply *a, const char *kind, const char *id)
+json_t *event_entry(struct apply *a, enum dir_kind kind, const char *id)
 {
     struct key key;
     if (id == NULL || strlen(id) > DIR_ID_MAX) {
         return NULL;
     }
-    key_of_dir(&key, kind, id);
+    key_of_dir(&key, dir_kind_name(kind), id);
     return event_record(a, DB_DIR, &key);
 }
 
@@ -98,7 +98,7 @@ static void put_who(const struct event_change *c, json_t *note)
     const char *task = json_str(json_obj(c->old, "session"), "task");
     json_t *record = NULL;
     if (who == NULL) {
-        who = record = event_entry(c->a, "task", task);
+        who = record = event_entry(c->a, DIR_TASK, task);
     }
     if (record != NULL) {
         (void)json_object_set_new(note, "task",
@@ -115,7 +115,7 @@ static void put_who(const struct event_change *c, json_t *note)
     }
     json_decref(record);
     if (json_str(note, "user") == NULL && json_str(note, "user_id") != NULL) { /* tasks have ids */
-        json_t *user = event_entry(c->a, "user", json_str(note, "user_id"));
+        json_t *user = event_entry(c->a, DIR_USER, json_str(note, "user_id"));
         if (user != NULL) {
             (void)json_set_str(note, "user", json_str(user, "name"));
         }
@@ -196,7 +196,7 @@ static bool is_all_upkeep(const json_t *cmd)
     const json_t *batch = json_arr(cmd, "commands");
     for (size_t i = 0; i < json_array_size(batch); i++) {
         const json_t *one = json_array_get(batch, i);
-        bool for_webhook = strcmp(json_str_or(one, "kind", ""), "notice") == 0;
+        bool for_webhook = dir_kind_find(json_str(one, "kind")) == DIR_NOTICE;
         if (!for_webhook && !is_upkeep(json_str_or(one, "op", ""))) {
             return false;
         }
@@ -253,7 +253,7 @@ static void tell_change(struct event_change *c, const struct write *w, const str
         event_of_setting(c, (const char *)key->data);
         break;
     default:
-        event_of_entry(c, (const char *)key->data);
+        event_of_entry(c, dir_kind_find((const char *)key->data));
         break;
     }
     json_decref(old);
@@ -271,11 +271,11 @@ static void note_write(struct event_change *c, const struct write *w)
         return;
     }
     key.data[key.size] = 0; /* keys of text are read as text */
-    if (w->db == DB_DIR && strcmp((const char *)key.data, "event") == 0) {
+    if (w->db == DB_DIR && dir_kind_find((const char *)key.data) == DIR_EVENT) {
         note_stored(a, w, &key);
     } else if (image && is_all_upkeep(c->cmd)) {
         return;
-    } else if (w->db == DB_DIR && !event_covers_kind((const char *)key.data)) {
+    } else if (w->db == DB_DIR && !event_covers_kind(dir_kind_find((const char *)key.data))) {
         return;
     } else if (image && !is_allowed(a, EVENTS_IMAGES)) {
         a->meta->events.notes.more[EVENTS_IMAGES]++; /* the old value is not read for that */

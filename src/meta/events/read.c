@@ -10,6 +10,7 @@
 #include "meta/events/events.h"
 #include "meta/view.h"
 #include "tessera/base/assert.h"
+#include "tessera/meta/directory.h"
 
 enum {
     LOOKED_AT = 4000,  /* rows read for a page, which takes a few milliseconds */
@@ -25,7 +26,7 @@ void event_row_id(enum event_ring ring, uint64_t place, char out[16])
 
 int event_head(struct meta_view *v, json_t **out)
 {
-    return meta_dir_get(v, "event", "head", out);
+    return meta_dir_get(v, DIR_EVENT, "head", out);
 }
 
 json_t *meta_events_memory(struct meta_view *v)
@@ -74,7 +75,7 @@ static uint64_t row_read(struct page *p, enum event_ring ring, uint64_t place,
     size_t at = 0;
     int64_t event = 0;
     event_row_id(ring, place, id);
-    key_of_dir(&key, "event", id);
+    key_of_dir(&key, dir_kind_name(DIR_EVENT), id);
     if (kv_get(p->v->meta->kv, p->v->txn, DB_DIR, key_val(&key), &value) != 0 ||
         record_decode(key_val(&key), value, &row->text, &row->size) != 0) {
         return 0;

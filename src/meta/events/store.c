@@ -25,8 +25,9 @@ static void add_row(struct storing *s, enum event_ring ring, const json_t *note)
     (void)json_object_del(row, "index");
     (void)json_object_del(row, "ring");
     (void)json_set_int(row, "event", next);
-    (void)json_array_append_new(s->commands, json_pack("{s:s,s:s,s:s,s:o}", "op", "dir.put", "kind",
-                                                       "event", "id", id, "value", row));
+    (void)json_array_append_new(s->commands,
+                                json_pack("{s:s,s:s,s:s,s:o}", "op", "dir.put", "kind",
+                                          dir_kind_name(DIR_EVENT), "id", id, "value", row));
     (void)json_set_int(s->head, "next", next + 1);
     (void)json_set_int(s->head, event_counts[ring], place + 1);
 }
@@ -126,8 +127,8 @@ int meta_events_command(struct meta *m, struct meta_view *v, const json_t *own,
         (void)json_object_set_new(s.head, "memory", json_deep_copy(memory));
         (void)json_array_insert_new(s.commands, 0,
                                     json_pack("{s:s,s:s,s:s,s:O,s:I}", "op", "dir.put", "kind",
-                                              "event", "id", "head", "value", s.head, "version",
-                                              (json_int_t)version));
+                                              dir_kind_name(DIR_EVENT), "id", "head", "value",
+                                              s.head, "version", (json_int_t)version));
         *out = json_pack("{s:s,s:o}", "op", "batch", "commands", s.commands);
         rv = *out != NULL ? 0 : TSR_ENOMEM;
     }

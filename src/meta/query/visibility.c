@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "meta/query/query.h"
+#include "tessera/meta/directory.h"
 
 static bool is(const char *a, const char *b)
 {
@@ -82,7 +83,7 @@ static int member_bit(struct meta_view *v, const struct visibility_image *image,
 static int project_in(struct meta_view *v, const char *project, const char *domain)
 {
     json_t *record = NULL;
-    int rv = project != NULL ? meta_dir_get(v, "project", project, &record) : TSR_ENOENT;
+    int rv = project != NULL ? meta_dir_get(v, DIR_PROJECT, project, &record) : TSR_ENOENT;
     if (rv != 0) {
         return rv == TSR_ENOENT ? 0 : rv;
     }

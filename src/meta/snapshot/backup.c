@@ -39,15 +39,15 @@ static long read_export(void *arg, void *out, size_t size)
     return meta_export_read(arg, out, size);
 }
 
-int meta_backup_write(struct meta *m, const json_t *header, meta_backup_edit_fn edit, void *arg,
-                      struct fs *fs, struct fs_file *file, int64_t *size_out)
+int meta_backup_write(struct meta *m, const json_t *header, bool secrets, struct fs *fs,
+                      struct fs_file *file, int64_t *size_out)
 {
     struct fsm_export *e = NULL;
     struct fsm_point at;
     json_t *head = NULL;
     int rv = meta_export_open(&m->fsm, &e, &at);
     if (rv == 0) {
-        meta_export_edit(e, edit, arg);
+        meta_export_as_backup(e, secrets);
         rv = head_json(m, &at, header, &head);
     }
     rv = rv == 0 ? backup_file_write(fs, file, head, read_export, e, size_out) : rv;

@@ -4,8 +4,10 @@
 #include <string.h>
 
 #include "meta/internal.h"
+#include "meta/snapshot/plain.h"
 #include "tessera/base/buf.h"
 #include "tessera/base/digest.h"
+#include "tessera/base/log.h"
 
 struct fsm_export {
     struct meta *meta;
@@ -17,9 +19,8 @@ struct fsm_export {
     uint64_t count;
     bool ended;
     int error;
-    bool backup;
-    meta_backup_edit_fn edit;
-    void *edit_arg;
+    bool backup, plain;               /* plain: without secrets */
+    char unknown[PLAIN_UNKNOWN_TEXT]; /* a kind or field that was left out, or "" */
 };
 
 void meta_export_close(struct fsm_export *e)
@@ -80,6 +81,12 @@ static int export_end(struct fsm_export *e)
 {
     uint8_t sum[32];
     size_t from = e->out.size;
+    if (e->unknown[0] != '\0') {
+        log_warn("meta",
+                 "the backup without secrets leaves out records that this version does not know, "
+                 "such as %s",
+                 e->unknown);
+    }
     buf_put_u8(&e->out, STREAM_END);
     buf_put_u64(&e->out, e->count);
     if (e->out.failed) {
@@ -92,11 +99,10 @@ static int export_end(struct fsm_export *e)
     return e->out.failed ? TSR_ENOMEM : 0;
 }
 
-void meta_export_edit(struct fsm_export *e, meta_backup_edit_fn edit, void *arg)
+void meta_export_as_backup(struct fsm_export *e, bool secrets)
 {
     e->backup = true;
-    e->edit = edit;
-    e->edit_arg = arg;
+    e->plain = !secrets;
 }
 
 static int export_append(struct fsm_export *e, struct kv_val key, struct kv_val value)
@@ -116,27 +122,27 @@ static int export_append(struct fsm_export *e, struct kv_val key, struct kv_val 
     return 0;
 }
 
-/* The entry as the editor leaves it. */
-static int export_edited(struct fsm_export *e, struct kv_val key, const char *text, size_t size)
+/* An image or a directory entry, without its secrets. */
+static int export_plain(struct fsm_export *e, struct kv_val key, const char *text, size_t size)
 {
-    json_t *entry = json_parse(text, size);
-    int rv = 0;
-    if (entry == NULL) {
+    json_auto_t *record = json_parse(text, size);
+    if (record == NULL) {
         return meta_report_damage(e->meta, e->db);
     }
-    if (e->edit(e->edit_arg, key.data, entry)) { /* the kind ends with a zero */
-        char *edited = json_text(entry, &size);
-        uint8_t *value = malloc(size + 4);
-        if (edited != NULL && value != NULL) {
-            record_encode(key, edited, size, value);
-            rv = export_append(e, key, kv_val_of(value, size + 4));
-        } else {
-            rv = TSR_ENOMEM;
-        }
-        free(edited);
-        free(value);
+    /* the kind in a key ends with a zero */
+    int rv = e->db == DB_DIR ? plain_entry(key.data, record, e->unknown) : plain_image(record);
+    if (rv != 0) {
+        return rv == TSR_ENOENT ? 0 : rv;
     }
-    json_decref(entry);
+    char *edited = json_text(record, &size);
+    uint8_t *value = malloc(size + RECORD_CRC_SIZE);
+    rv = TSR_ENOMEM;
+    if (edited != NULL && value != NULL) {
+        record_encode(key, edited, size, value);
+        rv = export_append(e, key, kv_val_of(value, size + RECORD_CRC_SIZE));
+    }
+    free(edited);
+    free(value);
     return rv;
 }
 
@@ -147,8 +153,10 @@ static int export_record(struct fsm_export *e, struct kv_val key, struct kv_val 
     if (record_decode(key, value, &text, &size) != 0) {
         return meta_report_damage(e->meta, e->db);
     }
-    return e->edit != NULL && e->db == DB_DIR ? export_edited(e, key, text, size)
-                                              : export_append(e, key, value);
+    if (e->plain && (e->db == DB_DIR || (e->db == DB_IMAGE && plain_image_has_urls(text, size)))) {
+        return export_plain(e, key, text, size);
+    }
+    return export_append(e, key, value);
 }
 
 /* Adds the next record, or the end. */

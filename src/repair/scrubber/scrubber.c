@@ -20,6 +20,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/chunk/verify.h"
+#include "tessera/meta/directory.h"
 
 enum {
     MEMO_VERSION = 1,
@@ -320,8 +321,8 @@ static void look_for_orders(struct scrubber *s)
         return; /* at the next change */
     }
     (void)snprintf(self, sizeof(self), "%llu", (unsigned long long)s->self);
-    (void)meta_dir_get(view, "scrub", "request", &request);
-    (void)meta_dir_get(view, "scrub_order", self, &order);
+    (void)meta_dir_get(view, DIR_SCRUB, "request", &request);
+    (void)meta_dir_get(view, DIR_SCRUB_ORDER, self, &order);
     (void)meta_setting_get(view, "scrub_days", &days);
     meta_view_close(view);
     struct scrub_memo before = s->memo;

@@ -1,6 +1,8 @@
 /* Changes of projects, users and domains: what they keep, and what they refuse. */
 #include "site.h"
 
+#include "tessera/meta/directory.h"
+
 static const char *const kinds[] = {"project", "user", "domain"};
 enum { KINDS = sizeof(kinds) / sizeof(kinds[0]) };
 
@@ -10,7 +12,7 @@ static int64_t version_of(const char *kind, const char *id)
     struct meta_view *view;
     json_t *record = NULL;
     check_ok(meta_view_open(s.meta, &view));
-    check_ok(meta_dir_get(view, kind, id, &record));
+    check_ok(meta_dir_get(view, dir_kind_find(kind), id, &record));
     meta_view_close(view);
     int64_t version = json_int(record, "version", 0);
     json_decref(record);

@@ -1,6 +1,8 @@
 /* Administrators set limits of projects, projects can read their own, and the limits hold. */
 #include "site.h"
 
+#include "tessera/meta/directory.h"
+
 static struct member one, two;
 
 static int open_projects(void **state)
@@ -44,7 +46,7 @@ static void limits_are_set_for_all_and_for_one(void **state)
     struct meta_view *view;
     json_t *record = NULL;
     check_ok(meta_view_open(s.meta, &view));
-    check_ok(meta_dir_get(view, "quota", two.project, &record));
+    check_ok(meta_dir_get(view, DIR_QUOTA, two.project, &record));
     meta_view_close(view);
     check_int(json_int(record, "version", 0), 2); /* so that two changes at once do not mix */
     json_decref(record);

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "tessera/base/digest.h"
+#include "tessera/meta/directory.h"
 
 enum { SIZE = 5 * PIECE + 77 };
 
@@ -251,7 +252,7 @@ static void expire(const char *id)
     struct meta_view *view;
     json_t *entry = NULL;
     check_ok(meta_view_open(s.meta, &view));
-    check_ok(meta_dir_get(view, "upload", id, &entry));
+    check_ok(meta_dir_get(view, DIR_UPLOAD, id, &entry));
     meta_view_close(view);
     check_ok(json_set_int(entry, "expires_at", 1));
     store_command(NULL, json_pack("{s:s,s:s,s:s,s:s,s:o}", "op", "dir.put", "kind", "upload", "id",
@@ -259,7 +260,7 @@ static void expire(const char *id)
     do {
         (void)usleep(10000);
         check_ok(meta_view_open(s.meta, &view));
-        int rv = meta_dir_get(view, "upload", id, &entry);
+        int rv = meta_dir_get(view, DIR_UPLOAD, id, &entry);
         meta_view_close(view);
         id = rv == TSR_ENOENT ? NULL : id;
         if (rv == 0) {
@@ -465,7 +466,7 @@ static void a_backup_comes_whole(void **state)
     struct meta_view *view;
     json_t *note = NULL;
     check_ok(meta_view_open(s.meta, &view));
-    check_ok(meta_dir_get(view, "backup", "last", &note));
+    check_ok(meta_dir_get(view, DIR_BACKUP, "last", &note));
     meta_view_close(view);
     check(!json_bool(note, "secrets", true) && json_int(note, "at", 0) > 0);
     json_decref(note);

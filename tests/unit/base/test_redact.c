@@ -141,7 +141,32 @@ static void a_secret_is_hidden_even_if_it_is_cut_or_quoted(void **state)
     }
 }
 
-TEST_MAIN(cmocka_unit_test(a_secret_is_hidden_even_if_it_is_cut_or_quoted),
+static void what_leaves_the_cluster_grants_no_access(void **state)
+{
+    static const char *const rows[][2] = {
+        {"https://ci:sesame@h/x.img?sig=sesame#sesame", "https://***@h/x.img?***"},
+        {"http://h/x#sesame", "http://h/x#***"},
+        {"http://h/x?a b?sesame", "http://h/x?* b?***"},
+        {"http://h/v1/links/0123456789abcdef/x.img", "http://h/v1/links/***"},
+        {"http://h/p/%761//%6Cinks/%30sesame/x", "http://h/p/%761//%6Cinks/***"},
+        {"Why? http://h/v1/downloads/sesame/x is gone/so",
+         "Why? http://h/v1/downloads/*** is gone/so"},
+        {"http://h/v1/x http://h/links/a@b.img", "http://h/v1/x http://h/links/a@b.img"},
+        {"http://h/v1/%", "http://h/v1/%"},
+        {"no URL? #1", "no URL? #1"},
+    };
+    (void)state;
+    for (size_t i = 0; i < array_len(rows); i++) {
+        char text[80];
+        (void)snprintf(text, sizeof(text), "%s", rows[i][0]);
+        check(redact_access(text) == (strcmp(rows[i][0], rows[i][1]) != 0));
+        check_str(text, rows[i][1]);
+        check(!redact_access(text));
+    }
+}
+
+TEST_MAIN(cmocka_unit_test(what_leaves_the_cluster_grants_no_access),
+          cmocka_unit_test(a_secret_is_hidden_even_if_it_is_cut_or_quoted),
           cmocka_unit_test(a_url_loses_its_login_however_malformed_it_is),
           cmocka_unit_test(a_text_loses_only_logins), cmocka_unit_test(no_password_survives),
           cmocka_unit_test(json_is_redacted_in_a_copy),

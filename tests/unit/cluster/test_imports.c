@@ -2,6 +2,8 @@
  */
 #include "service.h"
 
+#include "tessera/meta/directory.h"
+
 static void import(unsigned n, unsigned host)
 {
     create(&w.s, uuid(n));
@@ -233,7 +235,7 @@ static void tasks_go_when_their_time_is_over_however_many_there_are(void **state
     check_ok(run(&w.s, "{'op':'import.fail','id':'%s','session':'im','message':'no'}", uuid(1)));
     json_t *task = NULL;
     struct meta_view *v = view(&w.s);
-    check_ok(meta_dir_get(v, "task", uuid(50), &task));
+    check_ok(meta_dir_get(v, DIR_TASK, uuid(50), &task));
     meta_view_close(v);
     int64_t left_ms = (json_int(task, "expires_at", 0) - loop_wall_us(w.loop)) / 1000;
     json_decref(task);

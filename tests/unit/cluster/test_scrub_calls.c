@@ -3,6 +3,8 @@
 #define PLAYED_OWN_DATA
 #include "service.h"
 
+#include "tessera/meta/directory.h"
+
 enum { CHUNKS_MAX = 64 };
 
 static struct {
@@ -314,7 +316,7 @@ static void data_of_no_image_is_counted_and_given_up(void **state)
         check_ok(answered(1000));
         struct meta_view *v = view(&w.s);
         json_t *entry = NULL;
-        check_code(meta_dir_get(v, "orphans", "keep", &entry), TSR_ENOENT);
+        check_code(meta_dir_get(v, DIR_ORPHANS, "keep", &entry), TSR_ENOENT);
         meta_view_close(v);
     }
     w.no_majority = true;

@@ -9,6 +9,7 @@
 
 #include "tessera/base/id.h"
 #include "tessera/identity.h"
+#include "tessera/meta/directory.h"
 
 #define PASSWORD "correct horse"
 #define SECOND INT64_C(1000000)
@@ -152,7 +153,7 @@ static inline void set_field(struct world *w, const char *kind, const char *id, 
 {
     json_t *record = NULL;
     struct meta_view *v = open_view(w);
-    check_ok(meta_dir_get(v, kind, id, &record));
+    check_ok(meta_dir_get(v, dir_kind_find(kind), id, &record));
     meta_view_close(v);
     json_object_set_new(record, key, value);
     check_ok(put(w, kind, id, record));
@@ -180,7 +181,7 @@ static inline void find_id(struct world *w, const char *kind, const char *name, 
 {
     json_t *record = NULL;
     struct meta_view *v = open_view(w);
-    check_ok(meta_dir_find(v, kind, "default", name, &record));
+    check_ok(meta_dir_find(v, dir_kind_find(kind), "default", name, &record));
     meta_view_close(v);
     snprintf(out, 33, "%s", json_str_or(record, "id", ""));
     json_decref(record);

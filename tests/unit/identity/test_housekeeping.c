@@ -2,6 +2,7 @@
 #include "fixture.h"
 
 #include "identity/internal.h"
+#include "tessera/meta/directory.h"
 
 static struct world w;
 
@@ -35,7 +36,7 @@ static size_t count_of(const char *kind)
 {
     json_t *list = NULL;
     struct meta_view *v = open_view(&w);
-    check_ok(meta_dir_list(v, kind, "", "", 1000, &list));
+    check_ok(meta_dir_list(v, dir_kind_find(kind), "", "", 1000, &list));
     meta_view_close(v);
     size_t count = json_array_size(list);
     json_decref(list);
@@ -97,7 +98,7 @@ static void a_cluster_without_key_gets_one(void **state)
     struct caller c;
     char text[512];
     struct meta_view *v = open_view(&w);
-    check_ok(meta_dir_list(v, "token_key", "", "", 10, &list));
+    check_ok(meta_dir_list(v, DIR_TOKEN_KEY, "", "", 10, &list));
     meta_view_close(v);
     check_ok(remove_record(&w, "token_key", json_str(json_array_get(list, 0), "id")));
     json_decref(list);
@@ -154,8 +155,8 @@ static void many_revocations_are_looked_through_in_parts(void **state)
     }
     struct meta_view *v = open_view(&w);
     json_t *left = NULL;
-    check_code(meta_dir_get(v, "revocation", "s", &left), TSR_ENOENT);
-    check_ok(meta_dir_get(v, "revocation", "r3000", &left));
+    check_code(meta_dir_get(v, DIR_REVOCATION, "s", &left), TSR_ENOENT);
+    check_ok(meta_dir_get(v, DIR_REVOCATION, "r3000", &left));
     meta_view_close(v);
     json_decref(left);
 }

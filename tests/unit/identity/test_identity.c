@@ -2,6 +2,7 @@
 #include "fixture.h"
 
 #include "identity/internal.h"
+#include "tessera/meta/directory.h"
 
 static struct world w;
 
@@ -534,10 +535,10 @@ static void the_first_directory_is_complete(void **state)
     check_int(strlen(service), 32);
     check_int(strlen(w.admin), 32);
     struct meta_view *v = open_view(&w);
-    check_ok(meta_dir_list(v, "role", "", "", 100, &list));
+    check_ok(meta_dir_list(v, DIR_ROLE, "", "", 100, &list));
     check_int(json_array_size(list), IDENTITY_ROLES);
     json_decref(list);
-    check_ok(meta_dir_list(v, "token_key", "", "", 100, &list));
+    check_ok(meta_dir_list(v, DIR_TOKEN_KEY, "", "", 100, &list));
     check_int(json_array_size(list), 1);
     json_decref(list);
     meta_view_close(v);
@@ -566,7 +567,8 @@ static void the_first_records_are_enabled_and_described(void **state)
     struct meta_view *v = open_view(&w);
     for (size_t i = 0; i < array_len(records); i++) {
         json_t *record = NULL;
-        check_ok(meta_dir_find(v, records[i].kind, records[i].domain, records[i].name, &record));
+        check_ok(meta_dir_find(v, dir_kind_find(records[i].kind), records[i].domain,
+                               records[i].name, &record));
         check(json_str(record, "id") != NULL);
         (void)json_object_del(record, "id");
         (void)json_object_del(record, "password");

@@ -5,6 +5,7 @@
 #include "../meta/fixture.h"
 #include "tessera/base/log.h"
 #include "tessera/identity/keystone_limits.h"
+#include "tessera/meta/directory.h"
 #include <sys/stat.h>
 
 enum { TICK_MS = 1000, LOOK_AGAIN_MS = 60000, TRY_AGAIN_MS = 10000, BATCH_MAX = 100 };
@@ -179,7 +180,7 @@ static const char *quota(const char *project)
     static char text[512];
     json_t *entry = NULL;
     struct meta_view *v = view(&s);
-    int rv = meta_dir_get(v, "quota", project, &entry);
+    int rv = meta_dir_get(v, DIR_QUOTA, project, &entry);
     meta_view_close(v);
     if (rv != 0) {
         check_code(rv, TSR_ENOENT);

@@ -8,6 +8,7 @@
 #include "tessera/identity/asker.h"
 #include "tessera/identity/backup.h"
 #include "tessera/meta/backup.h"
+#include "tessera/meta/directory.h"
 
 static struct world w;
 
@@ -193,7 +194,7 @@ static size_t count_of(const char *kind)
 {
     json_t *list = NULL;
     struct meta_view *v = open_view(&w);
-    check_ok(meta_dir_list(v, kind, "", "", 10000, &list));
+    check_ok(meta_dir_list(v, dir_kind_find(kind), "", "", 10000, &list));
     meta_view_close(v);
     size_t count = json_array_size(list);
     json_decref(list);

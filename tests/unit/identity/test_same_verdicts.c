@@ -8,6 +8,7 @@
 #include "identity/keystone/internal.h"
 #include "identity/login.h"
 #include "tessera/base/log.h"
+#include "tessera/meta/directory.h"
 
 static struct golden g;
 static struct world w;
@@ -229,7 +230,7 @@ static void logins_and_tokens_are_judged_as_ever(void **state)
         struct entry e = entries[i];
         json_t *record = NULL;
         struct meta_view *v = open_view(&w);
-        check_ok(meta_dir_get(v, e.kind, e.id, &record));
+        check_ok(meta_dir_get(v, dir_kind_find(e.kind), e.id, &record));
         meta_view_close(v);
         check_int(judged(), 'f');
         golden_spoil(&g, record, e.kind, "id", changed, &e);

@@ -4,6 +4,7 @@
 #include "world.h"
 
 #include "image/metadef/metadef.h"
+#include "tessera/meta/directory.h"
 
 static void send(struct world *w, const struct caller *caller, enum metadef_op op, const char *ns,
                  const char *item, const char *body_text, struct answer *a)
@@ -205,7 +206,7 @@ static size_t entries_stored(struct world *w)
     struct meta_view *view;
     json_t *list = NULL;
     check_ok(meta_view_open(w->meta, &view));
-    check_ok(meta_dir_list(view, METADEF_ENTRY_KIND, "", "", SIZE_MAX, &list));
+    check_ok(meta_dir_list(view, DIR_METADEF_ENTRY, "", "", SIZE_MAX, &list));
     meta_view_close(view);
     size_t n = json_array_size(list);
     json_decref(list);

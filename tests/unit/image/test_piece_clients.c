@@ -4,6 +4,7 @@
 
 #include "tessera/base/digest.h"
 #include "tessera/base/metric.h"
+#include "tessera/meta/directory.h"
 
 static void digest_text(const struct upload_ids *u, uint32_t number, unsigned n, char out[65])
 {
@@ -219,7 +220,7 @@ static void an_upload_that_gave_up_its_room_can_be_sent_again(void **state)
     start(&u, PIECE);
     check_ok(put(1, &u, 0, 2));
     check_ok(meta_view_open(s.w.meta, &view));
-    check_ok(meta_dir_get(view, "upload", u.id, &entry));
+    check_ok(meta_dir_get(view, DIR_UPLOAD, u.id, &entry));
     meta_view_close(view);
     struct pieces_upload upload = pieces_parse(entry);
     char *command = text_of(pieces_evict(&s.ctx[1], &upload));
@@ -250,7 +251,7 @@ static void a_state_that_is_not_known_here_is_left_alone(void **state)
     start(&u, PIECE);
     check_ok(put(1, &u, 0, 1));
     check_ok(meta_view_open(s.w.meta, &view));
-    check_ok(meta_dir_get(view, "upload", u.id, &entry));
+    check_ok(meta_dir_get(view, DIR_UPLOAD, u.id, &entry));
     meta_view_close(view);
     check_ok(json_set_str(entry, "state", "resting"));
     check_ok(json_set_int(entry, "version", json_int(entry, "version", 0) + 1));

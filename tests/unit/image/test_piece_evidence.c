@@ -1,6 +1,8 @@
 /* An upload in pieces becomes an image, counts a piece, or expires only on evidence. */
 #include "site.h"
 
+#include "tessera/meta/directory.h"
+
 static void piece_digest(const struct upload_ids *u, uint32_t number, unsigned n, uint8_t out[32])
 {
     static uint8_t data[PIECE];
@@ -103,7 +105,7 @@ static json_t *entry_of(const struct upload_ids *u)
     struct meta_view *view;
     json_t *entry = NULL;
     check_ok(meta_view_open(s.w.meta, &view));
-    (void)meta_dir_get(view, "upload", u->id, &entry);
+    (void)meta_dir_get(view, DIR_UPLOAD, u->id, &entry);
     meta_view_close(view);
     return entry;
 }

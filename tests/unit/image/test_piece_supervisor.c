@@ -4,6 +4,7 @@
 #include "site.h"
 #include "tessera/meta/usage.h"
 #include "tessera/repair/reason.h"
+#include "tessera/meta/directory.h"
 
 static void dropped(struct chunk_pieces_drop *req, int status)
 {
@@ -55,7 +56,7 @@ static void change_entry(const struct upload_ids *u, const char *changes)
     struct meta_view *view;
     json_t *entry = NULL, *more = json_parse(changes, strlen(changes));
     check_ok(meta_view_open(s.w.meta, &view));
-    check_ok(meta_dir_get(view, "upload", u->id, &entry));
+    check_ok(meta_dir_get(view, DIR_UPLOAD, u->id, &entry));
     meta_view_close(view);
     check_ok(json_object_update(entry, more));
     char *text = text_of(json_pack("{s:s, s:s, s:s, s:s, s:o}", "op", "dir.put", "kind", "upload",
@@ -70,7 +71,7 @@ static bool entry_exists(const struct upload_ids *u)
     struct meta_view *view;
     json_t *entry = NULL;
     check_ok(meta_view_open(s.w.meta, &view));
-    int rv = meta_dir_get(view, "upload", u->id, &entry);
+    int rv = meta_dir_get(view, DIR_UPLOAD, u->id, &entry);
     meta_view_close(view);
     json_decref(entry);
     return rv == 0;

@@ -4,6 +4,7 @@
 #include "tessera/base/log.h"
 #include "tessera/base/metric.h"
 #include "tessera/base/str.h"
+#include "tessera/meta/directory.h"
 
 /* --- tests ---------------------------------------------------------------------------------- */
 
@@ -503,7 +504,7 @@ static int64_t entry_number(const struct upload_ids *u, const char *name)
     struct meta_view *view;
     json_t *entry = NULL;
     check_ok(meta_view_open(s.w.meta, &view));
-    check_ok(meta_dir_get(view, "upload", u->id, &entry));
+    check_ok(meta_dir_get(view, DIR_UPLOAD, u->id, &entry));
     meta_view_close(view);
     int64_t number = json_int(entry, name, -1);
     json_decref(entry);

@@ -3,6 +3,7 @@
 
 #include "image/upload/ledger.h"
 #include "tessera/image/pieces.h"
+#include "tessera/meta/directory.h"
 
 static void upload_begin(struct world *w, const char *session, char id[40])
 {
@@ -76,7 +77,7 @@ static bool has_yielded(struct world *w, const char *id)
     struct meta_view *view = NULL;
     json_t *entry = NULL;
     check_ok(meta_view_open(w->meta, &view));
-    check_ok(meta_dir_get(view, "upload", id, &entry));
+    check_ok(meta_dir_get(view, DIR_UPLOAD, id, &entry));
     bool yielded = json_int(entry, "dropped_at", 0) > 0;
     check_str(json_str(entry, "state"), yielded ? "failed" : "uploading");
     json_decref(entry);

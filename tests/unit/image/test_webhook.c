@@ -97,7 +97,7 @@ static size_t stored(void)
     struct meta_view *view;
     json_t *list = NULL;
     check_ok(meta_view_open(w.meta, &view));
-    check_ok(meta_dir_list(view, NOTICE_KIND, "", "", 100, &list));
+    check_ok(meta_dir_list(view, DIR_NOTICE, "", "", 100, &list));
     meta_view_close(view);
     size_t count = json_array_size(list);
     json_decref(list);
@@ -337,7 +337,7 @@ static size_t stored_in_all(void)
     struct meta_view *view;
     size_t count = 0;
     check_ok(meta_view_open(w.meta, &view));
-    check_ok(meta_dir_count(view, NOTICE_KIND, SIZE_MAX, &count));
+    check_ok(meta_dir_count(view, DIR_NOTICE, SIZE_MAX, &count));
     meta_view_close(view);
     return count;
 }
@@ -350,7 +350,7 @@ static void store_notices(unsigned from, unsigned count)
         (void)snprintf(id, sizeof(id), "%016u", n);
         json_array_append_new(commands,
                               json_pack("{s:s, s:s, s:s, s:{s:s, s:I, s:{}}}", "op", "dir.put",
-                                        "kind", NOTICE_KIND, "id", id, "value", "type", "t", "at",
+                                        "kind", "notice", "id", id, "value", "type", "t", "at",
                                         (json_int_t)loop_wall_us(w.ctx.loop), "payload"));
     }
     json_t *batch = json_pack("{s:s, s:o}", "op", "batch", "commands", commands);
@@ -485,7 +485,7 @@ static void downloads_count_exactly_in_few_notices(void **state)
     stop();
     check_ok(webhook_new(&options, &webhook));
     check_ok(meta_view_open(w.meta, &view));
-    check_ok(meta_dir_list(view, NOTICE_KIND, "", "", 1000, &list));
+    check_ok(meta_dir_list(view, DIR_NOTICE, "", "", 1000, &list));
     meta_view_close(view);
     check(json_array_size(list) <= (ROUNDS + 1) * (50 + 2 * IMAGES));
     for (size_t i = 0; i < json_array_size(list); i++) {

@@ -79,15 +79,15 @@ static inline int read_record(struct meta_view *v, unsigned arg, json_t **out)
     case 7:
         return meta_setting_get(v, "b", out);
     case 8:
-        return meta_dir_get(v, "user", "u1", out);
+        return meta_dir_get(v, DIR_USER, "u1", out);
     case 9:
-        return meta_dir_find(v, "user", "d1", "ann", out);
+        return meta_dir_find(v, DIR_USER, "d1", "ann", out);
     case 10:
-        return meta_dir_find(v, "domain", NULL, "D", out);
+        return meta_dir_find(v, DIR_DOMAIN, NULL, "D", out);
     case 11:
-        return meta_dir_list(v, "assignment", "", "a1", 5, out);
+        return meta_dir_list(v, DIR_ASSIGNMENT, "", "a1", 5, out);
     default:
-        return meta_dir_in(v, "project", "d1", out);
+        return meta_dir_in(v, DIR_PROJECT, "d1", out);
     }
 }
 enum { READ_RECORDS = 13 };

@@ -4,6 +4,7 @@
 
 #include "tessera/base/digest.h"
 #include "tessera/base/log.h"
+#include "tessera/meta/directory.h"
 
 static void a_new_store_is_at_index_zero(void **state)
 {
@@ -168,7 +169,7 @@ static void a_batch_is_all_or_nothing(void **state)
     check_str(json_string_value(out), "1");
     json_decref(out);
     check_code(meta_setting_get(v, "y", &out), TSR_ENOENT);
-    check_ok(meta_dir_get(v, "assignment", "u:p", &out));
+    check_ok(meta_dir_get(v, DIR_ASSIGNMENT, "u:p", &out));
     json_decref(out);
     meta_view_close(v);
     check_code(run(&s, "{'op':'batch','commands':[{'op':'batch','commands':[]}]}"), TSR_EINVAL);
@@ -193,7 +194,7 @@ static void commands_of_a_batch_see_each_other(void **state)
                  "{'op':'image.delete','id':'%s'}]}",
                  uuid(1), uuid(1), uuid(1)));
     struct meta_view *v = view(&s);
-    check_ok(meta_dir_list(v, "assignment", "", "", 10, &out));
+    check_ok(meta_dir_list(v, DIR_ASSIGNMENT, "", "", 10, &out));
     check_int(json_array_size(out), 1);
     json_decref(out);
     check_ok(meta_member_list(v, uuid(1), &out));

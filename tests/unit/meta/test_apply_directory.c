@@ -1,10 +1,12 @@
 #include "fixture.h"
 
+#include "tessera/meta/directory.h"
+
 static bool has(struct store *s, const char *kind, const char *id)
 {
     struct meta_view *v = view(s);
     json_t *out = NULL;
-    int rv = meta_dir_get(v, kind, id, &out);
+    int rv = meta_dir_get(v, dir_kind_find(kind), id, &out);
     json_decref(out);
     meta_view_close(v);
     check(rv == 0 || rv == TSR_ENOENT);
@@ -17,7 +19,7 @@ static const char *named(struct store *s, const char *kind, const char *domain, 
     static char id[64];
     struct meta_view *v = view(s);
     json_t *out = NULL;
-    int rv = meta_dir_find(v, kind, domain, name, &out);
+    int rv = meta_dir_find(v, dir_kind_find(kind), domain, name, &out);
     snprintf(id, sizeof(id), "%s", json_str_or(out, "id", ""));
     json_decref(out);
     meta_view_close(v);
@@ -179,7 +181,7 @@ static unsigned steps_to_delete(unsigned users)
     for (size_t k = 0; k < array_len(kinds); k++) {
         json_t *left = NULL;
         struct meta_view *v = view(&s);
-        check_ok(meta_dir_list(v, kinds[k], "", "", 10, &left));
+        check_ok(meta_dir_list(v, dir_kind_find(kinds[k]), "", "", 10, &left));
         meta_view_close(v);
         check_int(json_array_size(left), k == 0 || k == 3 ? 1 : 0); /* those that stay */
         json_decref(left);
@@ -207,17 +209,17 @@ static void entries_of_a_kind_are_listed_by_prefix_in_pages(void **state)
     }
     check_ok(run(&s, "{'op':'dir.put','kind':'role','id':'a:9','value':{}}"));
     struct meta_view *v = view(&s);
-    check_ok(meta_dir_list(v, "assignment", "a:", "", 3, &out));
+    check_ok(meta_dir_list(v, DIR_ASSIGNMENT, "a:", "", 3, &out));
     check_int(json_array_size(out), 3);
     check_str(json_str(json_array_get(out, 2), "id"), "a:2");
     json_decref(out);
-    check_ok(meta_dir_list(v, "assignment", "a:", "a:2", 3, &out));
+    check_ok(meta_dir_list(v, DIR_ASSIGNMENT, "a:", "a:2", 3, &out));
     check_int(json_array_size(out), 1);
     json_decref(out);
-    check_ok(meta_dir_list(v, "assignment", "", NULL, 100, &out));
+    check_ok(meta_dir_list(v, DIR_ASSIGNMENT, "", NULL, 100, &out));
     check_int(json_array_size(out), 6);
     json_decref(out);
-    check_ok(meta_dir_list(v, "assignment", "b:", "a:1", 100, &out));
+    check_ok(meta_dir_list(v, DIR_ASSIGNMENT, "b:", "a:1", 100, &out));
     check_int(json_array_size(out), 2);
     json_decref(out);
     meta_view_close(v);
@@ -232,7 +234,7 @@ static const char *entries(struct store *s)
     json_t *list = NULL, *entry;
     size_t i;
     out[0] = '\0';
-    check_ok(meta_dir_list(v, "metadef_entry", "", "", SIZE_MAX, &list));
+    check_ok(meta_dir_list(v, DIR_METADEF_ENTRY, "", "", SIZE_MAX, &list));
     json_array_foreach(list, i, entry)
     {
         check(json_obj(entry, "entry") != NULL);

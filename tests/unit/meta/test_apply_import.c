@@ -1,6 +1,8 @@
 /* Staged data, imports and their tasks in the store. */
 #include "fixture.h"
 
+#include "tessera/meta/directory.h"
+
 #define HASHES \
     "'checksum':'0123456789abcdef0123456789abcdef','os_hash_algo':'sha512','os_hash_value':'ab'"
 #define SEALED                                                         \
@@ -27,7 +29,7 @@ static json_t *task(struct store *s, const char *id)
 {
     struct meta_view *v = view(s);
     json_t *out = NULL;
-    int rv = meta_dir_get(v, "task", id, &out);
+    int rv = meta_dir_get(v, DIR_TASK, id, &out);
     meta_view_close(v);
     check(rv == 0 || rv == TSR_ENOENT);
     return out;
@@ -323,7 +325,7 @@ static void tasks_are_forgotten_two_days_after_their_end(void **state)
     check_task(&s, uuid(51), "processing", "");
     struct meta_view *v = view(&s);
     json_t *list = NULL;
-    check_ok(meta_dir_list(v, "image_task", "", NULL, 10, &list));
+    check_ok(meta_dir_list(v, DIR_IMAGE_TASK, "", NULL, 10, &list));
     meta_view_close(v);
     check_int(json_array_size(list), 1);
     json_decref(list);

@@ -27,20 +27,13 @@ static void fill(struct store *s, unsigned images)
     }
 }
 
-static bool edit(void *arg, const char *kind, json_t *entry)
-{
-    ++*(unsigned *)arg;
-    (void)json_object_del(entry, "password");
-    return strcmp(kind, "token_key") != 0;
-}
-
-static int write_to(struct store *s, struct fs *fs, unsigned *edits)
+static int write_to(struct store *s, struct fs *fs, bool secrets)
 {
     struct fs_file *f;
     int64_t size = 0;
     json_t *header = json_pack("{s:s}", "version", "0.1");
     check_ok(fs_open(fs, path, FS_WRITE | FS_CREATE | FS_TRUNC, &f));
-    int rv = meta_backup_write(s->m, header, edits != NULL ? edit : NULL, edits, fs, f, &size);
+    int rv = meta_backup_write(s->m, header, secrets, fs, f, &size);
     if (rv == 0) {
         struct fs_stat st;
         check_ok(fs_fstat(fs, f, &st));
@@ -72,7 +65,7 @@ static void a_backup_becomes_the_same_store(void **state)
     store_open(&a);
     store_open(&b);
     fill(&a, 50);
-    check_ok(write_to(&a, fs, NULL));
+    check_ok(write_to(&a, fs, true));
     check_ok(meta_point(a.m, &was));
     create(&a, uuid(900)); /* later */
     check_ok(meta_backup_open(fs, path, &backup, &err));
@@ -121,13 +114,12 @@ static void what_is_left_out_is_not_in_the_file(void **state)
     struct meta_backup backup;
     struct err err = {0};
     struct fs *fs = sim_fs_new(1);
-    unsigned edits = 0;
     (void)state;
     store_open(&s);
     fill(&s, 3);
     for (int secrets = 0; secrets < 2; secrets++) {
         struct seen seen = {0};
-        check_ok(write_to(&s, fs, secrets ? NULL : &edits));
+        check_ok(write_to(&s, fs, secrets != 0));
         check_ok(meta_backup_open(fs, path, &backup, &err));
         check_ok(meta_backup_scan(fs, path, &backup, see, &seen));
         check_int(seen.images, 3);
@@ -138,7 +130,6 @@ static void what_is_left_out_is_not_in_the_file(void **state)
         check_int(seen.password, secrets);
         meta_backup_close(&backup);
     }
-    check_int(edits, 2);
     store_close(&s);
     sim_fs_free(fs);
 }
@@ -163,7 +154,7 @@ static void a_damaged_cut_or_foreign_file_is_refused(void **state)
     (void)state;
     store_open(&s);
     fill(&s, 6);
-    check_ok(write_to(&s, fs, NULL));
+    check_ok(write_to(&s, fs, true));
     check_ok(fs_read_file(fs, path, 1 << 20, &data, &size));
     log_set_sink(quiet, NULL);
     check_ok(try_open(fs, data, size));
@@ -199,7 +190,7 @@ static void a_stream_that_cannot_be_restored_is_refused(void **state)
     (void)state;
     store_open(&s);
     fill(&s, 6);
-    check_ok(write_to(&s, fs, NULL));
+    check_ok(write_to(&s, fs, true));
     check_ok(meta_backup_open(fs, path, &backup, &err));
     check_ok(fs_read_file(fs, path, 1 << 20, &data, &size));
     log_set_sink(quiet, NULL);
@@ -226,11 +217,11 @@ static void a_full_disk_and_each_failing_call_are_told(void **state)
     store_open(&s);
     fill(&s, 20);
     sim_fs_limit(fs, 3000);
-    check_code(write_to(&s, fs, NULL), TSR_ENOSPC);
+    check_code(write_to(&s, fs, true), TSR_ENOSPC);
     sim_fs_limit(fs, 0);
     for (unsigned n = 1;; n++) {
         kv_mem_fail_after(s.kv, n);
-        int rv = write_to(&s, fs, NULL);
+        int rv = write_to(&s, fs, true);
         bool hit = kv_mem_failed(s.kv);
         kv_mem_fail_after(s.kv, 0);
         check_int(rv != 0, hit);
@@ -254,7 +245,7 @@ static void without_memory_no_backup_counts_as_whole(void **state)
     }
     store_open(&s);
     fill(&s, 3);
-    check_ok(write_to(&s, fs, NULL));
+    check_ok(write_to(&s, fs, true));
     bool hit = true;
     for (unsigned n = 0; hit; n++) {
         struct meta_backup backup = {0};

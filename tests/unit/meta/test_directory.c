@@ -35,31 +35,32 @@ static void pages_follow_each_other_in_both_directions(void **state)
     (void)state;
     static const struct {
         const char *kind, *id, *name;
-    } entries[] = {{"k", "a1", "z"}, {"k", "b1", "y"}, {"k", "b2", "x"}, {"k", "b3", "w"},
-                   {"k", "c1", "v"}, {"j", "b9", "x"}, {"ka", "b0", "x"}};
+    } entries[] = {{"scrub", "a1", "z"},      {"scrub", "b1", "y"}, {"scrub", "b2", "x"},
+                   {"scrub", "b3", "w"},      {"scrub", "c1", "v"}, {"role", "b9", "x"},
+                   {"scrub_order", "b0", "x"}};
     static const struct {
         struct meta_dir_order order;
         const char *after, *want;
     } rows[] = {
-        {{"k", false, "", false}, "", "a1 b1 b2 b3 c1"},
-        {{"k", false, "", true}, "", "c1 b3 b2 b1 a1"},
-        {{"k", false, "b", false}, "", "b1 b2 b3"},
-        {{"k", false, "b", true}, "", "b3 b2 b1"},
-        {{"k", false, "b", false}, "b1", "b2 b3"},
-        {{"k", false, "b", true}, "b3", "b2 b1"},
-        {{"k", false, "b", false}, "b15", "b2 b3"}, /* nothing has this id */
-        {{"k", false, "b", true}, "b25", "b2 b1"},
-        {{"k", false, "b", false}, "a", "b1 b2 b3"}, /* nor is it within the prefix */
-        {{"k", false, "b", true}, "c5", "b3 b2 b1"},
-        {{"k", false, "b", false}, "c", ""},
-        {{"k", false, "b", true}, "a", ""},
-        {{"k", true, "", false}, "", "v w x y z"},
-        {{"k", true, "", true}, "", "z y x w v"},
-        {{"k", true, "", false}, "w", "x y z"},
-        {{"k", true, "", true}, "w", "v"},
-        {{"ka", false, "", true}, "", "b0"}, /* the last entry of all */
-        {{"i", false, "", true}, "", ""},
-        {{"l", false, "", false}, "", ""},
+        {{DIR_SCRUB, false, "", false}, "", "a1 b1 b2 b3 c1"},
+        {{DIR_SCRUB, false, "", true}, "", "c1 b3 b2 b1 a1"},
+        {{DIR_SCRUB, false, "b", false}, "", "b1 b2 b3"},
+        {{DIR_SCRUB, false, "b", true}, "", "b3 b2 b1"},
+        {{DIR_SCRUB, false, "b", false}, "b1", "b2 b3"},
+        {{DIR_SCRUB, false, "b", true}, "b3", "b2 b1"},
+        {{DIR_SCRUB, false, "b", false}, "b15", "b2 b3"}, /* nothing has this id */
+        {{DIR_SCRUB, false, "b", true}, "b25", "b2 b1"},
+        {{DIR_SCRUB, false, "b", false}, "a", "b1 b2 b3"}, /* nor is it within the prefix */
+        {{DIR_SCRUB, false, "b", true}, "c5", "b3 b2 b1"},
+        {{DIR_SCRUB, false, "b", false}, "c", ""},
+        {{DIR_SCRUB, false, "b", true}, "a", ""},
+        {{DIR_SCRUB, true, "", false}, "", "v w x y z"},
+        {{DIR_SCRUB, true, "", true}, "", "z y x w v"},
+        {{DIR_SCRUB, true, "", false}, "w", "x y z"},
+        {{DIR_SCRUB, true, "", true}, "w", "v"},
+        {{DIR_SCRUB_ORDER, false, "", true}, "", "b0"}, /* the last entry of all */
+        {{DIR_CACHE, false, "", true}, "", ""},
+        {{DIR_USER, false, "", false}, "", ""},
     };
     struct store s;
     store_open(&s);
@@ -83,7 +84,7 @@ static const char *found_in_steps(struct meta_view *v, const char *part, size_t 
     json_t *found = json_array(), *entry;
     size_t i, steps = 1;
     int rv;
-    while ((rv = meta_dir_with_some(v, "k", part, after, count, found)) == TSR_EAGAIN) {
+    while ((rv = meta_dir_with_some(v, DIR_SCRUB, part, after, count, found)) == TSR_EAGAIN) {
         check(++steps < 10);
     }
     check_ok(rv);
@@ -104,10 +105,10 @@ static void entries_are_found_in_steps(void **state)
     struct store s;
     store_open(&s);
     for (size_t i = 0; i < array_len(ids); i++) {
-        check_ok(run(&s, "{'op':'dir.put','kind':'k','id':'%s','value':{'of':'p%u'}}", ids[i],
+        check_ok(run(&s, "{'op':'dir.put','kind':'scrub','id':'%s','value':{'of':'p%u'}}", ids[i],
                      (unsigned)(i % 2)));
     }
-    check_ok(run(&s, "{'op':'dir.put','kind':'l','id':'e','value':{'of':'p0'}}"));
+    check_ok(run(&s, "{'op':'dir.put','kind':'user','id':'e','value':{'of':'p0'}}"));
     struct meta_view *v = view(&s);
     for (size_t count = 1; count < 7; count++) {
         check_str(found_in_steps(v, "p0", count), "a b d");
@@ -128,7 +129,7 @@ static const char *names_in(struct meta_view *v, const char *domain, size_t limi
     while (count == limit) {
         json_t *page = NULL, *entry;
         size_t i;
-        check_ok(meta_dir_in_page(v, "project", domain, last, limit, &page));
+        check_ok(meta_dir_in_page(v, DIR_PROJECT, domain, last, limit, &page));
         json_array_foreach(page, i, entry)
         {
             snprintf(last, sizeof(last), "%s", json_str_or(entry, "name", ""));
@@ -170,8 +171,9 @@ static void entries_are_counted_and_found_by_a_text_in_them(void **state)
     static const struct {
         const char *kind, *part;
         size_t found;
-    } rows[] = {{"assignment", "p1", 3}, {"assignment", "u2", 4},  {"assignment", "u", 12},
-                {"assignment", "p9", 0}, {"assignments", "p1", 1}, {"role", "p1", 0}};
+    } rows[] = {{"assignment", "p1", 3}, {"assignment", "u2", 4}, {"assignment", "u", 12},
+                {"assignment", "p9", 0}, {"scrub", "p1", 0},      {"scrub_order", "p1", 1},
+                {"role", "p1", 0}};
     struct store s;
     store_open(&s);
     for (int i = 0; i < 12; i++) {
@@ -180,17 +182,17 @@ static void entries_are_counted_and_found_by_a_text_in_them(void **state)
                      "'project_id':'p%d'}}",
                      i, i % 3, i % 4));
     }
-    check_ok(run(&s, "{'op':'dir.put','kind':'assignments','id':'p1','value':{}}"));
+    check_ok(run(&s, "{'op':'dir.put','kind':'scrub_order','id':'p1','value':{}}"));
     struct meta_view *v = view(&s);
     for (size_t n = 0; n < array_len(rows); n++) {
         json_t *found = NULL;
-        check_ok(meta_dir_with(v, rows[n].kind, rows[n].part, &found));
+        check_ok(meta_dir_with(v, dir_kind_find(rows[n].kind), rows[n].part, &found));
         check_int(json_array_size(found), rows[n].found);
         json_decref(found);
     }
     for (size_t max = 0; max < 15; max++) {
         size_t count = 99;
-        check_ok(meta_dir_count(v, "assignment", max, &count));
+        check_ok(meta_dir_count(v, DIR_ASSIGNMENT, max, &count));
         check_int(count, max < 12 ? max : 12);
     }
     meta_view_close(v);

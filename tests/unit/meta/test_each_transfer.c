@@ -55,19 +55,13 @@ static int export_to(struct store *s, struct fs *fs)
     return rv;
 }
 
-static bool leave(void *arg, const char *kind, json_t *entry)
-{
-    (void)arg, (void)entry;
-    return strcmp(kind, "appcred") != 0;
-}
-
 static int back_up(struct store *s, struct fs *fs)
 {
     struct fs_file *f;
     int64_t size;
     int rv = fs_open(fs, backup_path, FS_WRITE | FS_CREATE | FS_TRUNC, &f);
     if (rv == 0) {
-        rv = meta_backup_write(s->m, NULL, leave, NULL, fs, f, &size);
+        rv = meta_backup_write(s->m, NULL, false, fs, f, &size);
         fs_close(fs, f);
     }
     return rv;

@@ -2,6 +2,7 @@
  */
 #include "fixture.h"
 #include "meta/schema.h"
+#include "tessera/meta/directory.h"
 
 static struct store s;
 
@@ -45,17 +46,17 @@ static void the_id_of_a_directory_entry(void **state)
                TSR_EINVAL);
     check_code(run(&s, "{'op':'dir.delete','kind':'project','id':'%s'}", more), TSR_EINVAL);
     struct meta_view *v = view(&s);
-    check_ok(meta_dir_get(v, "project", longest, &entry));
+    check_ok(meta_dir_get(v, DIR_PROJECT, longest, &entry));
     json_decref(entry);
-    check_code(meta_dir_get(v, "project", more, &entry), TSR_ENOENT);
-    check_ok(meta_dir_list(v, "project", longest, NULL, 10, &list));
+    check_code(meta_dir_get(v, DIR_PROJECT, more, &entry), TSR_ENOENT);
+    check_ok(meta_dir_list(v, DIR_PROJECT, longest, NULL, 10, &list));
     check_int(json_array_size(list), 1);
     json_decref(list);
-    check_ok(meta_dir_list(v, "project", NULL, longest, 10, &list)); /* after it */
+    check_ok(meta_dir_list(v, DIR_PROJECT, NULL, longest, 10, &list)); /* after it */
     check_int(json_array_size(list), 0);
     json_decref(list);
-    check_code(meta_dir_list(v, "project", more, NULL, 10, &list), TSR_EINVAL);
-    check_code(meta_dir_list(v, "project", NULL, more, 10, &list), TSR_EINVAL);
+    check_code(meta_dir_list(v, DIR_PROJECT, more, NULL, 10, &list), TSR_EINVAL);
+    check_code(meta_dir_list(v, DIR_PROJECT, NULL, more, 10, &list), TSR_EINVAL);
     meta_view_close(v);
     check_ok(run(&s, "{'op':'dir.delete','kind':'project','id':'%s'}", longest));
     store_close(&s);

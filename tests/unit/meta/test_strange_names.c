@@ -3,6 +3,7 @@
 #include "fixture.h"
 
 #include "meta/internal.h"
+#include "tessera/meta/directory.h"
 
 static struct store s;
 
@@ -75,22 +76,22 @@ static void the_longest_names_are_found(void **state)
     json_decref(out);
     check_code(meta_setting_get(v, letters(SETTING_NAME_MAX + 1), &out), TSR_ENOENT);
     check_code(meta_setting_get(v, NULL, &out), TSR_ENOENT);
-    check_ok(meta_dir_get(v, "user", letters(DIR_ID_MAX), &out));
+    check_ok(meta_dir_get(v, DIR_USER, letters(DIR_ID_MAX), &out));
     json_decref(out);
-    check_ok(meta_dir_find(v, "user", NULL, "n", &out));
+    check_ok(meta_dir_find(v, DIR_USER, NULL, "n", &out));
     json_decref(out);
-    check_code(meta_dir_find(v, "user", NULL, NULL, &out), TSR_ENOENT);
-    check_code(meta_dir_get(v, "user", letters(DIR_ID_MAX + 1), &out), TSR_ENOENT);
-    check_code(meta_dir_get(v, "user", NULL, &out), TSR_ENOENT);
-    check_code(meta_dir_get(v, NULL, "x", &out), TSR_ENOENT);
-    check_ok(meta_dir_list(v, "user", letters(DIR_ID_MAX), NULL, 9, &out));
+    check_code(meta_dir_find(v, DIR_USER, NULL, NULL, &out), TSR_ENOENT);
+    check_code(meta_dir_get(v, DIR_USER, letters(DIR_ID_MAX + 1), &out), TSR_ENOENT);
+    check_code(meta_dir_get(v, DIR_USER, NULL, &out), TSR_ENOENT);
+    check_code(meta_dir_get(v, DIR_UNKNOWN, "x", &out), TSR_ENOENT);
+    check_ok(meta_dir_list(v, DIR_USER, letters(DIR_ID_MAX), NULL, 9, &out));
     check_int(json_array_size(out), 1);
     json_decref(out);
-    check_ok(meta_dir_list(v, "user", NULL, letters(DIR_ID_MAX), 9, &out));
+    check_ok(meta_dir_list(v, DIR_USER, NULL, letters(DIR_ID_MAX), 9, &out));
     check_int(json_array_size(out), 0); /* it comes after that one */
     json_decref(out);
-    check_code(meta_dir_list(v, "user", letters(DIR_ID_MAX + 1), NULL, 9, &out), TSR_EINVAL);
-    check_code(meta_dir_list(v, "user", NULL, letters(DIR_ID_MAX + 1), 9, &out), TSR_EINVAL);
+    check_code(meta_dir_list(v, DIR_USER, letters(DIR_ID_MAX + 1), NULL, 9, &out), TSR_EINVAL);
+    check_code(meta_dir_list(v, DIR_USER, NULL, letters(DIR_ID_MAX + 1), 9, &out), TSR_EINVAL);
     meta_view_close(v);
     store_close(&s);
 }

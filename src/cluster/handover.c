@@ -10,6 +10,7 @@
 #include "cluster/internal.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
+#include "tessera/base/raft_id.h"
 
 enum {
     HANDOVER_PAUSE_MS = 5000,       /* after an attempt */
@@ -39,7 +40,8 @@ static bool majority_has_room(struct cluster *c, const struct voters_member *mem
     for (size_t i = 0; i < count; i++) {
         if (members[i].role == CONSENSUS_VOTER) {
             voters++;
-            with_room += members[i].fresh && !members[i].self && has_room(c, members[i].id >> 16);
+            with_room +=
+                members[i].fresh && !members[i].self && has_room(c, raft_id_host(members[i].id));
         }
     }
     return with_room > voters / 2;
@@ -56,12 +58,12 @@ static uint64_t successor(struct cluster *c, const struct consensus_status *st,
             st->match[i] < st->commit_index) {
             continue;
         }
-        if (faster_ms > 0 && sync_ms_of(c, m->id >> 16) * SLOWER_TIMES > faster_ms) {
+        if (faster_ms > 0 && sync_ms_of(c, raft_id_host(m->id)) * SLOWER_TIMES > faster_ms) {
             continue;
         }
-        struct host_seen *seen = health_seen(c, m->id >> 16);
+        struct host_seen *seen = health_seen(c, raft_id_host(m->id));
         if ((seen != NULL && json_bool(seen->report, "draining", false)) ||
-            !has_room(c, m->id >> 16)) {
+            !has_room(c, raft_id_host(m->id))) {
             continue;
         }
         if (best == 0 || st->match[i] > best_index) {
@@ -91,7 +93,8 @@ static void hand_over(struct cluster *c, uint64_t to, const char *why)
         cluster_unpend(c);
         return;
     }
-    log_info("cluster", "leadership moved to host %llu: %s", (unsigned long long)(to >> 16), why);
+    log_info("cluster", "leadership moved to host %llu: %s", (unsigned long long)raft_id_host(to),
+             why);
 }
 
 void handover_duty(struct cluster *c, const struct consensus_status *st,

@@ -9,6 +9,7 @@
 #include "cluster/leading.h"
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
+#include "tessera/base/hosts.h"
 
 struct host_seen *health_seen(struct cluster *c, uint64_t id)
 {
@@ -67,7 +68,7 @@ size_t health_hosts(struct cluster *c, struct placement_host out[CLUSTER_HOSTS_M
     json_array_foreach(list, i, h)
     {
         const char *state = json_str_or(h, "state", "down");
-        if (n == CLUSTER_HOSTS_MAX || strcmp(state, "left") == 0) {
+        if (n == CLUSTER_HOSTS_MAX || hosts_left(h)) {
             continue;
         }
         struct placement_host *p = &out[n++];

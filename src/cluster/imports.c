@@ -12,6 +12,7 @@
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
 #include "tessera/meta/directory.h"
+#include "tessera/base/hosts.h"
 
 enum {
     IMPORT_EVERY_MS = 1000,
@@ -67,8 +68,8 @@ static bool host_gone(struct meta_view *view, uint64_t id)
 {
     json_t *host = NULL;
     int rv = meta_host_get(view, id, &host);
-    bool gone = rv == TSR_ENOENT || strcmp(json_str_or(host, "state", ""), "down") == 0 ||
-                strcmp(json_str_or(host, "state", ""), "left") == 0;
+    bool gone =
+        rv == TSR_ENOENT || strcmp(json_str_or(host, "state", ""), "down") == 0 || hosts_left(host);
     json_decref(host);
     return gone;
 }

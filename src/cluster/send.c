@@ -11,6 +11,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
+#include "tessera/base/raft_id.h"
 
 struct submit {
     struct meta_submit req;
@@ -163,7 +164,7 @@ uint64_t cluster_leader_host(struct cluster *c)
 {
     struct consensus_status *st = tsr_need(malloc(sizeof(*st)));
     consensus_status(c->o.consensus, st);
-    uint64_t leader = st->leader >> 16;
+    uint64_t leader = raft_id_host(st->leader);
     free(st);
     return leader;
 }

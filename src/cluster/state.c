@@ -11,6 +11,7 @@
 #include "tessera/base/metric.h"
 #include "tessera/base/need.h"
 #include "tessera/cluster/ledger.h"
+#include "tessera/base/raft_id.h"
 
 enum {
     /* Answers wait until the host has caught up. It applies as many entries in a fraction of a
@@ -24,7 +25,7 @@ void state_publish(struct cluster *c)
     consensus_status(c->o.consensus, st);
     uint64_t now = cluster_now(c);
     bool contact = st->contact_ms != 0 && now - st->contact_ms < CONTACT_LOST_MS;
-    uint64_t leader = st->leader >> 16;
+    uint64_t leader = raft_id_host(st->leader);
     if (leader != 0 && leader != c->seen_leader) {
         metric_add(METRIC_leader_changes_total, c->seen_leader != 0);
         c->seen_leader = leader;

@@ -17,6 +17,7 @@
 #include "tessera/base/buf.h"
 #include "tessera/base/log.h"
 #include "tessera/consensus/ended.h"
+#include "tessera/base/raft_id.h"
 
 /* --- small things that all parts use ---------------------------------------------------------- */
 
@@ -126,8 +127,8 @@ static void host_leadership(struct consensus *c)
     if (leader != c->seen_leader || term != c->seen_term) {
         if (leader && leader != c->seen_leader) {
             c->leader_changes++;
-            log_info("consensus", "leader host=%llu term=%llu", (unsigned long long)(leader >> 16),
-                     (unsigned long long)term);
+            log_info("consensus", "leader host=%llu term=%llu",
+                     (unsigned long long)raft_id_host(leader), (unsigned long long)term);
         }
         c->seen_leader = leader;
         c->seen_term = term;

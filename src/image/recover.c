@@ -19,6 +19,7 @@
 #include "image/upload/inspection.h"
 #include "tessera/base/need.h"
 #include "tessera/repair/reason.h"
+#include "tessera/base/hosts.h"
 
 enum { CONFIRM_MS = 5000 };
 
@@ -291,8 +292,7 @@ static int add_other_hosts(struct image_recovery *r, struct meta_view *view)
         const json_t *host = json_array_get(hosts, i);
         const char *role = json_string_value(json_array_get(json_arr(host, "roles"), 0));
         uint64_t id = (uint64_t)json_int(host, "id", 0);
-        bool skip = strcmp(json_str_or(host, "state", ""), "left") == 0 || role == NULL ||
-                    strcmp(role, "image") != 0;
+        bool skip = hosts_left(host) || role == NULL || strcmp(role, "image") != 0;
         for (size_t k = 0; k < r->o.host_count; k++) {
             skip = skip || r->o.hosts[k] == id;
         }

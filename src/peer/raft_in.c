@@ -7,6 +7,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/metric.h"
 #include "tessera/base/str.h"
+#include "tessera/base/raft_id.h"
 
 enum { HELLO_MS = 5000, LIVE_MS = 2000, IN_MAX = 256, BUFFER_KEPT = 1024 * 1024 };
 
@@ -111,7 +112,7 @@ static void in_hello(struct raft_in *in)
         in_drop(in, METRIC_peer_bad_frames_total);
         return;
     }
-    if (hello.raft_id >> 16 != in->host_id || hello.raft_id == links->hello.raft_id ||
+    if (raft_id_host(hello.raft_id) != in->host_id || hello.raft_id == links->hello.raft_id ||
         strcmp(hello.cluster_id, links->hello.cluster_id) != 0) {
         in_drop(in, METRIC_peer_bad_names_total);
         return;

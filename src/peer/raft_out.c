@@ -11,6 +11,7 @@
 #include "tessera/base/str.h"
 #include "tessera/peer/distrust.h"
 #include "tessera/sys/refused.h"
+#include "tessera/base/raft_id.h"
 
 enum {
     QUEUE_MAX = 16 * 1024 * 1024,
@@ -112,7 +113,7 @@ static void out_missed(struct raft_out *o, int status)
     o->missed = status;
     if (++o->misses == MISSES_TOLD) {
         log_warn("peer", "host %llu is unreachable at %s, for consensus: %s",
-                 (unsigned long long)(o->to >> 16), out_address(o), missed_why(status));
+                 (unsigned long long)raft_id_host(o->to), out_address(o), missed_why(status));
     }
     o->moved_away = !o->moved_away; /* try the other address next; one that works is kept */
 }
@@ -120,8 +121,8 @@ static void out_missed(struct raft_out *o, int status)
 static void out_reached(struct raft_out *o)
 {
     if (o->misses >= MISSES_TOLD) {
-        log_info("peer", "host %llu is reachable again at %s", (unsigned long long)(o->to >> 16),
-                 out_address(o));
+        log_info("peer", "host %llu is reachable again at %s",
+                 (unsigned long long)raft_id_host(o->to), out_address(o));
     }
     o->misses = 0;
 }
@@ -212,7 +213,7 @@ static bool out_name_is_right(const struct raft_out *o)
 {
     uint64_t id = 0;
     return peer_cert_parse(conn_peer_name(o->conn), o->links->hello.cluster_id, &id) &&
-           id == o->to >> 16;
+           id == raft_id_host(o->to);
 }
 
 static bool is_heard(const struct raft_out *o)

@@ -14,6 +14,7 @@
 #include "repair/private.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
+#include "tessera/base/hosts.h"
 
 void replicator_note_lost(struct backoff *b, const struct job *job)
 {
@@ -49,7 +50,7 @@ static bool stores_images(const json_t *host)
     for (size_t i = 0; i < json_array_size(roles); i++) {
         const char *role = json_string_value(json_array_get(roles, i));
         if (role != NULL && strcmp(role, "image") == 0) {
-            return strcmp(json_str_or(host, "state", ""), "left") != 0;
+            return !hosts_left(host);
         }
     }
     return false;

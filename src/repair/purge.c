@@ -14,6 +14,7 @@
 
 #include "tessera/base/assert.h"
 #include "tessera/chunk/need.h"
+#include "tessera/base/hosts.h"
 
 enum {
     LOOK_EVERY_MS = 2000,
@@ -306,9 +307,8 @@ static int find_hosts(struct purge *p)
     p->hosts[p->host_count++] = p->r->ctx->self;
     for (size_t i = 0; i < json_array_size(hosts) && p->host_count < CONFIRM_HOSTS_MAX; i++) {
         const json_t *host = json_array_get(hosts, i);
-        const char *state = json_str_or(host, "state", "");
         uint64_t id = (uint64_t)json_int(host, "id", 0);
-        if (id != p->r->ctx->self && strcmp(state, "left") != 0 && strcmp(state, "down") != 0) {
+        if (id != p->r->ctx->self && !hosts_down_or_left(host)) {
             p->hosts[p->host_count++] = id;
         }
     }

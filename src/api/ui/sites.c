@@ -10,6 +10,7 @@
 #include "tessera/base/buf.h"
 #include "tessera/base/str.h"
 #include "tessera/sys/http_client.h"
+#include "tessera/base/hosts.h"
 
 enum { ORIGIN_SIZE = 300 };
 
@@ -78,8 +79,7 @@ static bool sites_find(const struct api_req *r,
     json_array_foreach(hosts, i, h)
     {
         const char *state = json_str_or(h, "state", "");
-        if (!found && strcmp(state, "left") != 0 &&
-            origin_of(json_str_or(h, "api_url", ""), origin)) {
+        if (!found && !hosts_left(h) && origin_of(json_str_or(h, "api_url", ""), origin)) {
             found = each(arg, origin, state);
         }
     }

@@ -10,6 +10,7 @@
 #include "tessera/base/id.h"
 #include "tessera/identity/asker.h"
 #include "tessera/image/examine.h"
+#include "tessera/base/hosts.h"
 
 static void status(struct api_req *r)
 {
@@ -171,7 +172,7 @@ static void refuse_formed(struct api_req *r)
     }
     json_array_foreach(hosts, i, h)
     {
-        count += strcmp(json_str_or(h, "state", ""), "left") != 0;
+        count += !hosts_left(h);
     }
     if (cluster == NULL) {
         api_errorf(r, TSR_EEXIST,

@@ -4,6 +4,7 @@
 
 #include "api/face.h"
 #include "tessera/image/recover.h"
+#include "tessera/base/hosts.h"
 
 /* POST /v1/scrub: makes all hosts read and hash everything that they store, beginning now. */
 static void scrub_start(struct api_req *r)
@@ -20,8 +21,7 @@ static json_int_t host_named(struct meta_view *view, const char *name)
     if (meta_host_list(view, &list) == 0) {
         json_array_foreach(list, i, h)
         {
-            if (strcmp(json_str_or(h, "name", ""), name) == 0 &&
-                strcmp(json_str_or(h, "state", ""), "left") != 0) {
+            if (strcmp(json_str_or(h, "name", ""), name) == 0 && !hosts_left(h)) {
                 id = (json_int_t)json_int(h, "id", 0);
             }
         }

@@ -7,6 +7,7 @@
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
 #include "tessera/sys/backup_file.h"
+#include "tessera/base/hosts.h"
 
 struct counts {
     int64_t images, image_bytes, hosts, users, projects;
@@ -25,7 +26,7 @@ static bool count_record(void *arg, const struct backup_record *record)
             n->images++;
             n->image_bytes += size > 0 && size <= INT64_MAX - n->image_bytes ? size : 0;
         } else {
-            n->hosts += strcmp(json_str_or(value, "state", ""), "left") != 0;
+            n->hosts += !hosts_left(value);
         }
         json_decref(value);
     }

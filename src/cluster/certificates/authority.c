@@ -18,6 +18,7 @@
 #include "tessera/sys/cert.h"
 #include "tessera/sys/cert_about.h"
 #include "tessera/meta/directory.h"
+#include "tessera/base/hosts.h"
 
 /* --- reading -------------------------------------------------------------------------------- */
 
@@ -294,7 +295,7 @@ json_t *authority_advance(const json_t *record, const json_t *hosts)
         char id[24];
         (void)snprintf(id, sizeof(id), "%lld", (long long)json_int(host, "id", 0));
         const char *cert = issuing ? cert_of(host) : json_str(before, id);
-        if (is(host, "left") || (cert == NULL && !issuing) || has_new_one(record, host)) {
+        if (hosts_left(host) || (cert == NULL && !issuing) || has_new_one(record, host)) {
             continue;
         }
         wait = wait || (issuing && (cert == NULL || !is(host, "down")));

@@ -10,6 +10,7 @@
 #include "cluster/internal.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
+#include "tessera/base/raft_id.h"
 
 void directions_ask(struct cluster *c, json_t *report)
 {
@@ -50,7 +51,7 @@ void directions_take(struct cluster *c, const json_t *answer)
         const json_t *host = json_array_get(list, i);
         uint64_t raft_id = (uint64_t)json_int(host, "raft_id", 0);
         const char *address = json_str(host, "raft_address");
-        if (address != NULL && raft_id != 0 && raft_id >> 16 != c->o.self) {
+        if (address != NULL && raft_id != 0 && raft_id_host(raft_id) != c->o.self) {
             c->o.on_address(c->o.arg, raft_id, address);
         }
     }

@@ -30,6 +30,7 @@
 #include "cluster/internal.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
+#include "tessera/base/raft_id.h"
 
 enum {
     ALIVE_MS = 2000,   /* a process counts as alive for at most this long after it was heard */
@@ -45,7 +46,7 @@ enum {
 static struct life *life_of(struct cluster *c, uint64_t host)
 {
     for (size_t i = 0; i < c->life_count; i++) {
-        if (c->lives[i].raft_id >> 16 == host) {
+        if (raft_id_host(c->lives[i].raft_id) == host) {
             return &c->lives[i];
         }
     }
@@ -53,7 +54,7 @@ static struct life *life_of(struct cluster *c, uint64_t host)
         return NULL;
     }
     struct life *l = &c->lives[c->life_count++];
-    *l = (struct life){.raft_id = host << 16};
+    *l = (struct life){.raft_id = raft_id_of(host, 0)};
     return l;
 }
 
@@ -62,8 +63,8 @@ static void tell(struct cluster *c, struct life *l, const char *what)
     uint64_t now = cluster_now(c);
     if (l->twice_ms == 0 || now - l->twice_ms > TELL_MS) {
         log_error("cluster", "HOST_TWICE: a second process of host=%llu incarnation=%llu: %s",
-                  (unsigned long long)(l->raft_id >> 16), (unsigned long long)(l->raft_id & 0xffff),
-                  what);
+                  (unsigned long long)raft_id_host(l->raft_id),
+                  (unsigned long long)raft_id_incarnation(l->raft_id), what);
     }
     l->twice_ms = now;
 }
@@ -97,7 +98,7 @@ static int assess(struct cluster *c, struct life *l, uint64_t raft_id,
 
 int cluster_admit(struct cluster *c, uint64_t raft_id, const struct peer_life *life, bool live)
 {
-    struct life *l = life->mark != 0 ? life_of(c, raft_id >> 16) : NULL;
+    struct life *l = life->mark != 0 ? life_of(c, raft_id_host(raft_id)) : NULL;
     return l != NULL ? assess(c, l, raft_id, life, live) : 0;
 }
 
@@ -138,7 +139,7 @@ void cluster_parted(struct cluster *c)
 /* A process that ends closes its connections, so its successor need not wait. */
 void cluster_disconnected(struct cluster *c, uint64_t raft_id)
 {
-    struct life *l = life_of(c, raft_id >> 16);
+    struct life *l = life_of(c, raft_id_host(raft_id));
     cluster_parted(c);
     if (l != NULL && l->raft_id == raft_id) {
         l->heard_ms = 0;
@@ -184,10 +185,10 @@ bool duplicate_process_refuses(struct cluster_op *op)
     struct cluster *c = op->c;
     uint64_t raft_id = (uint64_t)json_int(op->args, "raft_id", 0);
     struct peer_life reported = life_in(op->args);
-    struct life *l =
-        reported.mark != 0 && c->leader && op->from != c->o.self && raft_id >> 16 == op->from
-            ? life_of(c, op->from)
-            : NULL;
+    struct life *l = reported.mark != 0 && c->leader && op->from != c->o.self &&
+                             raft_id_host(raft_id) == op->from
+                         ? life_of(c, op->from)
+                         : NULL;
     if (l == NULL || raft_id < l->raft_id) {
         return false;
     }
@@ -219,7 +220,7 @@ void duplicate_process_learn(struct cluster *c, uint64_t host, bool up, int64_t 
     uint64_t raft_id = (uint64_t)json_int(report, "raft_id", 0);
     struct peer_life reported = life_in(report);
     struct life *l = reported.mark != 0 && host != c->o.self && up ? life_of(c, host) : NULL;
-    if (l != NULL && raft_id >> 16 == host && raft_id >= l->raft_id &&
+    if (l != NULL && raft_id_host(raft_id) == host && raft_id >= l->raft_id &&
         (raft_id > l->raft_id || reported.starts >= l->starts)) {
         take(l, raft_id, report, heard_at(c, l, age_ms));
     }
@@ -273,7 +274,8 @@ void duplicate_process_report(struct cluster *c, json_t *report)
     json_t *hosts = json_array();
     for (size_t i = 0; i < c->life_count; i++) {
         if (seen_twice(c, &c->lives[i])) {
-            json_array_append_new(hosts, json_integer((json_int_t)(c->lives[i].raft_id >> 16)));
+            json_array_append_new(hosts,
+                                  json_integer((json_int_t)raft_id_host(c->lives[i].raft_id)));
         }
     }
     if (json_array_size(hosts) > 0) {

@@ -17,6 +17,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
+#include "tessera/base/raft_id.h"
 
 enum {
     FIRST_MS = 4000,     /* a process that has crashed is usually back sooner */
@@ -39,7 +40,7 @@ static uint64_t turn_ms(const struct pair *p)
 
 static bool is_first(const struct pair *p)
 {
-    return !p->other.fences || p->c->o.self < p->now.other >> 16;
+    return !p->other.fences || p->c->o.self < raft_id_host(p->now.other);
 }
 
 /* After how much silence this host's next turn begins. */
@@ -64,7 +65,7 @@ static bool still_alone(struct pair *p)
 /* @failure NULL: the call has worked. */
 static void note_outcome(struct pair *p, const struct fence_call *call, const char *failure)
 {
-    p->fencing.tried_for = p->now.other >> 16;
+    p->fencing.tried_for = raft_id_host(p->now.other);
     p->fencing.stamp = call->stamp;
     p->fencing.broken = failure != NULL;
     p->fencing.called_ms = cluster_now(p->c);
@@ -87,7 +88,7 @@ static void note_failed_off(struct pair *p, const char *cause)
 static bool is_silent(const struct pair *p)
 {
     return p->fencing.unanswered >= UNANSWERED_MIN &&
-           (p->c->o.probe == NULL || reach_missed(p->c, p->now.other >> 16));
+           (p->c->o.probe == NULL || reach_missed(p->c, raft_id_host(p->now.other)));
 }
 
 /* The hook has ended. After its "off", this runs again at each tick until it has decided. */
@@ -215,7 +216,7 @@ static void try_hook(struct pair *p)
     if (p->o.fence == NULL || p->now.other == 0 || !other_answers(p) || p->c->stopping) {
         return;
     }
-    if (f->tried_for != p->now.other >> 16 ||
+    if (f->tried_for != raft_id_host(p->now.other) ||
         now - f->called_ms >= (f->broken ? RETRY_MS : RECHECK_MS)) {
         ask_status(p, 0);
     } else if (f->stamp != 0 && now - f->watch_ms >= WATCH_MS) {
@@ -272,7 +273,8 @@ static void look_around(struct pair *p)
     if (!f->looking) {
         f->looking = true;
         p->c->pending++;
-        cluster_peer(p->c, p->now.other >> 16, PEER_PING, json_object(), PING_MS, pinged, p);
+        cluster_peer(p->c, raft_id_host(p->now.other), PEER_PING, json_object(), PING_MS, pinged,
+                     p);
     }
 }
 

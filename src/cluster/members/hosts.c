@@ -4,6 +4,7 @@
 
 #include "cluster/internal.h"
 #include "tessera/cluster/orders.h"
+#include "tessera/base/raft_id.h"
 
 json_t *hosts_read(struct cluster *c)
 {
@@ -17,11 +18,6 @@ json_t *hosts_read(struct cluster *c)
     }
     meta_view_close(view);
     return list;
-}
-
-bool hosts_left(const json_t *host)
-{
-    return strcmp(json_str_or(host, "state", ""), "left") == 0;
 }
 
 static void forget(struct cluster *c, uint64_t id)
@@ -38,7 +34,7 @@ static void forget(struct cluster *c, uint64_t id)
         }
     }
     for (size_t i = c->life_count; i-- > 0;) {
-        if (c->lives[i].raft_id >> 16 == id) {
+        if (raft_id_host(c->lives[i].raft_id) == id) {
             c->lives[i] = c->lives[--c->life_count];
         }
     }

@@ -6,12 +6,12 @@
 #include <stdint.h>
 
 #include "tessera/base/json.h"
+#include "tessera/base/hosts.h"
 
 struct cluster;
 
 /* All records, including those of hosts that left; NULL if the store cannot be read. */
 json_t *hosts_read(struct cluster *c);
-bool hosts_left(const json_t *host);
 bool hosts_have_role(const json_t *host, const char *role);
 bool hosts_leaving(const json_t *host); /* its replicas must move elsewhere: tessera drain */
 /* its drain is paused, so its replicas stay, but it takes no new ones */

@@ -29,6 +29,7 @@
 #include "tessera/cluster/token.h"
 #include "tessera/sys/cert.h"
 #include "tessera/meta/directory.h"
+#include "tessera/base/raft_id.h"
 
 enum {
     SECRET_BYTES = 24,
@@ -366,7 +367,7 @@ static char *address_taken(struct cluster *c, const char *address, uint64_t rejo
     consensus_status(c->o.consensus, st);
     json_t *hosts = hosts_read(c);
     for (unsigned i = 0; i < st->member_count && name == NULL; i++) {
-        uint64_t id = st->members[i].id >> 16;
+        uint64_t id = raft_id_host(st->members[i].id);
         if (id != rejoin && strcmp(st->members[i].address, address) == 0) {
             name = strdup(json_str_or(hosts_by_id(hosts, id), "name", "?"));
         }

@@ -12,6 +12,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
+#include "tessera/base/raft_id.h"
 
 struct change {
     struct cluster *c;
@@ -25,7 +26,8 @@ static void changed(void *arg, int status)
     struct cluster *c = ch->c;
     log_write(status == 0 ? LOG_INFO : LOG_WARN, "cluster",
               "member %s host=%llu incarnation=%llu status=%s", ch->what,
-              (unsigned long long)(ch->id >> 16), (unsigned long long)(ch->id & 0xffff),
+              (unsigned long long)raft_id_host(ch->id),
+              (unsigned long long)raft_id_incarnation(ch->id),
               status == 0 ? "done" : err_name(status));
     c->changing_members = false;
     c->promoting = 0;
@@ -71,10 +73,10 @@ size_t members_view(struct cluster *c, const struct consensus_status *st, json_t
     for (unsigned i = 0; i < st->member_count; i++) {
         uint64_t id = st->members[i].id;
         json_t *host = hosts_by_raft_id(hosts, id);
-        struct host_seen *seen = health_seen(c, id >> 16);
-        bool self = id == st->self, fresh = host != NULL && health_fresh(c, id >> 16);
+        struct host_seen *seen = health_seen(c, raft_id_host(id));
+        bool self = id == st->self, fresh = host != NULL && health_fresh(c, raft_id_host(id));
         bool down = host != NULL && strcmp(json_str_or(host, "state", ""), "down") == 0;
-        bool early = host != NULL && health_awaited(c, id >> 16) &&
+        bool early = host != NULL && health_awaited(c, raft_id_host(id)) &&
                      strcmp(json_str_or(host, "state", ""), "up") == 0;
         out[i] = (struct voters_member){
             .id = id,
@@ -85,7 +87,7 @@ size_t members_view(struct cluster *c, const struct consensus_status *st, json_t
             .fresh = fresh,
             .resting = hosts_resting(host) || hosts_leaving(host),
             .zone = zone_of(hosts, host),
-            .likely = (fresh || early) && !health_stops(c, id >> 16),
+            .likely = (fresh || early) && !health_stops(c, raft_id_host(id)),
             .lost =
                 !self && down && seen != NULL && leading_silence_ms(c, seen) > c->o.repair_after_ms,
         };
@@ -145,7 +147,7 @@ static void check_promotion(struct cluster *c)
     }
     json_t *hosts = hosts_read(c);
     bool gone = hosts != NULL && hosts_by_raft_id(hosts, c->promoting) == NULL;
-    if (gone || !health_fresh(c, c->promoting >> 16)) {
+    if (gone || !health_fresh(c, raft_id_host(c->promoting))) {
         consensus_member_give_up(c->o.consensus, c->promoting);
     }
     json_decref(hosts);

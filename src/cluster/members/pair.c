@@ -13,6 +13,7 @@
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
 #include "tessera/consensus/rollback.h"
+#include "tessera/base/raft_id.h"
 
 enum {
     TICK_MS = 100,
@@ -34,7 +35,7 @@ static bool both_vote(const struct pair *p)
 
 static const json_t *other_report(struct pair *p)
 {
-    return abilities_report(p->c, p->now.other >> 16);
+    return abilities_report(p->c, raft_id_host(p->now.other));
 }
 
 static void note_other(struct pair *p)
@@ -129,7 +130,8 @@ static void get_in_step(struct pair *p)
 void pair_other_name(struct cluster *c, char out[64])
 {
     json_t *hosts = hosts_read(c);
-    (void)str_copy(out, 64, json_str_or(hosts_by_id(hosts, c->pair->now.other >> 16), "name", "?"));
+    (void)str_copy(out, 64,
+                   json_str_or(hosts_by_id(hosts, raft_id_host(c->pair->now.other)), "name", "?"));
     json_decref(hosts);
 }
 
@@ -148,7 +150,7 @@ static bool other_is_better(struct pair *p, json_t *hosts)
     struct cluster *c = p->c;
     const json_t *other = hosts_by_raft_id(hosts, p->now.other);
     return p->other.hands_over && hosts_have_role(other, "image") &&
-           absence_of(c, hosts, c->o.self) > absence_of(c, hosts, p->now.other >> 16);
+           absence_of(c, hosts, c->o.self) > absence_of(c, hosts, raft_id_host(p->now.other));
 }
 
 /* A change of leader would interrupt the move of the admin endpoint, which comes first. */
@@ -186,7 +188,7 @@ static void give_leadership(struct pair *p)
 {
     struct cluster *c = p->c;
     if (c->granting || cluster_now(c) < p->transfer_next_ms ||
-        !health_fresh(c, p->now.other >> 16)) {
+        !health_fresh(c, raft_id_host(p->now.other))) {
         return;
     }
     if (consensus_transfer(c->o.consensus, p->now.other, transferred, c) == 0) {
@@ -234,7 +236,7 @@ struct voters_change pair_duty(struct cluster *c, json_t *hosts, struct voters_c
     if (gives_way(p, hosts)) {
         give_leadership(p);
     }
-    enum absence absence = absence_of(c, hosts, other >> 16);
+    enum absence absence = absence_of(c, hosts, raft_id_host(other));
     bool away =
         p->other.hands_over && (absence == STOPPING || absence > absence_of(c, hosts, c->o.self));
     /* Of two voters, only one that has offered its vote may lose it. */
@@ -248,13 +250,13 @@ bool pair_host_leaves(struct cluster *c, uint64_t host)
     }
     struct pair *p = pair_look(c);
     return p->other.hands_over &&
-           (host == c->o.self ? both_vote(p) : host == p->now.other >> 16 && !c->stopping);
+           (host == c->o.self ? both_vote(p) : host == raft_id_host(p->now.other) && !c->stopping);
 }
 
 static bool can_hand_over(struct pair *p, json_t *hosts)
 {
     struct cluster *c = p->c;
-    uint64_t other = p->now.other >> 16;
+    uint64_t other = raft_id_host(p->now.other);
     return other_is_better(p, hosts) && cluster_now(c) - p->led_ms < LEADERLESS_MS &&
            (!c->leader || health_fresh(c, other) || health_awaited(c, other));
 }
@@ -268,8 +270,9 @@ bool pair_awaits_return(struct cluster *c)
 {
     struct pair *p = pair_look(c);
     json_t *hosts = hosts_read(c);
-    bool waits = c->leader && can_hand_over(p, hosts) &&
-                 (!p->now.other_votes || p->now.changing || !is_up(hosts, p->now.other >> 16));
+    bool waits =
+        c->leader && can_hand_over(p, hosts) &&
+        (!p->now.other_votes || p->now.changing || !is_up(hosts, raft_id_host(p->now.other)));
     json_decref(hosts);
     return waits;
 }
@@ -330,7 +333,7 @@ bool pair_goes_on_without(struct cluster_op *op)
     struct cluster *c = op->c;
     struct pair *p = pair_look(c);
     if (strcmp(json_str_or(op->args, "code", ""), "HOST_TWICE") != 0 || p->o.take_over == NULL ||
-        p->now.other >> 16 != op->from ||
+        raft_id_host(p->now.other) != op->from ||
         p->now.other != (uint64_t)json_int(op->args, "raft_id", 0) || p->now.stopped ||
         p->now.leader == c->o.raft_id || c->stopping ||
         cluster_now(c) - c->started_ms < LEADERLESS_MS ||
@@ -360,7 +363,7 @@ void pair_report(struct cluster *c, json_t *report)
     if (p->fencing.broken) {
         json_set_str(report, "fence_error", p->fencing.failure);
     } else if (p->o.fence != NULL && p->now.other != 0 &&
-               p->fencing.tried_for != p->now.other >> 16) {
+               p->fencing.tried_for != raft_id_host(p->now.other)) {
         json_set_str(report, "fence_error", "it has not been tried yet");
     }
     if (p->now.offer_term != 0) {
@@ -377,7 +380,7 @@ void pair_warnings(struct cluster *c, json_t *list)
         return;
     }
     json_t *hosts = hosts_read(c);
-    uint64_t other = p->now.other >> 16;
+    uint64_t other = raft_id_host(p->now.other);
     uint64_t away = p->now.votes ? other : c->o.self, voter = p->now.votes ? c->o.self : other;
     const json_t *record = hosts_by_id(hosts, away);
     if (!both_vote(p) && record != NULL && !generation_left_behind(record) &&

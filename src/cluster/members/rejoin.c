@@ -28,6 +28,7 @@
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
 #include "tessera/cluster/generation.h"
+#include "tessera/base/raft_id.h"
 
 enum {
     CHECK_EVERY_MS = 5000,
@@ -59,7 +60,7 @@ static bool has_quorum_without(struct cluster *c, uint64_t host, char *why, size
     json_t *hosts = hosts_read(c);
     unsigned voters = 0, there = 0;
     for (unsigned i = 0; i < st->member_count; i++) {
-        uint64_t id = st->members[i].id >> 16;
+        uint64_t id = raft_id_host(st->members[i].id);
         if (st->members[i].role == CONSENSUS_VOTER) {
             voters++;
             there += id != host && hosts_by_raft_id(hosts, st->members[i].id) != NULL &&
@@ -214,7 +215,7 @@ void rejoin_op(struct cluster_op *op)
     rv = rv == 0 ? meta_host_get(view, op->from, &record) : rv;
     if (rv != 0 && rv != TSR_ENOENT) { /* it may well be in the cluster */
         op_fail(op, TSR_EUNAVAILABLE, "the leader cannot read its store: %s", err_text(rv));
-    } else if (rv != 0 || strcmp(json_str_or(record, "state", ""), "left") == 0) {
+    } else if (rv != 0 || hosts_left(record)) {
         op_fail(
             op, TSR_EFORBIDDEN,
             "this host was removed from the cluster: run `tessera host reset` on it, which keeps "

@@ -11,6 +11,7 @@
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
+#include "tessera/base/raft_id.h"
 
 enum {
     /* By then the kernel of a killed host has dropped the address, and a paused host knows that it
@@ -102,7 +103,7 @@ static bool is_silent(struct cluster *c)
     return cluster_now(c) - c->started_ms >= SILENT_MS &&
            cluster_now(c) - atomic_load(&c->a_contact_ms) >= SILENT_MS &&
            (p->now.leader == 0 || !p->now.votes) &&
-           (c->o.probe == NULL || reach_missed(c, p->now.other >> 16));
+           (c->o.probe == NULL || reach_missed(c, raft_id_host(p->now.other)));
 }
 
 static void decide(struct takeover_request *t)
@@ -168,7 +169,8 @@ static void ping(struct timer *timer)
     struct takeover_request *t = container_of(timer, struct takeover_request, timer);
     struct cluster *c = t->op->c;
     if (is_possible(t)) {
-        cluster_peer(c, c->pair->now.other >> 16, PEER_PING, json_object(), PING_MS, pinged, t);
+        cluster_peer(c, raft_id_host(c->pair->now.other), PEER_PING, json_object(), PING_MS, pinged,
+                     t);
     }
 }
 

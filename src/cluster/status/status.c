@@ -14,6 +14,7 @@
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
 #include "tessera/cluster/generation.h"
+#include "tessera/base/raft_id.h"
 
 static const char *role_name(enum consensus_role role)
 {
@@ -121,7 +122,7 @@ static json_t *render_hosts(struct cluster *c, const struct consensus_status *st
     size_t i;
     json_array_foreach(records, i, record)
     {
-        if (strcmp(json_str_or(record, "state", ""), "left") != 0) {
+        if (!hosts_left(record)) {
             json_array_append_new(out, render_host(c, st, record));
         }
     }
@@ -232,7 +233,7 @@ void status_op(struct cluster_op *op)
     }
     json_object_set_new(out, "admin_endpoint", endpoint != NULL ? endpoint : json_null());
     json_set_str(out, "answered_by", name_of(hosts, c->o.self));
-    json_set_str(out, "leader", st->leader != 0 ? name_of(hosts, st->leader >> 16) : NULL);
+    json_set_str(out, "leader", st->leader != 0 ? name_of(hosts, raft_id_host(st->leader)) : NULL);
     json_set_int(out, "term", (int64_t)st->term);
     json_set_int(out, "applied", (int64_t)st->applied_index);
     json_set_int(out, "committed", (int64_t)st->commit_index);

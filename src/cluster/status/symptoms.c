@@ -16,6 +16,7 @@
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
+#include "tessera/base/raft_id.h"
 
 enum {
     BEHIND_MS = 3000, /* every host should have applied what was committed this long ago */
@@ -51,7 +52,7 @@ void symptoms_publish(struct cluster *c, const struct consensus_status *st)
             w->changes[w->change++ % WATCH_CHANGES] =
                 (struct leader_change){cluster_now(c), w->leader_host, life_of(c, w->leader_host)};
         }
-        w->leader_host = st->leader >> 16;
+        w->leader_host = raft_id_host(st->leader);
     }
     if (st->leader != 0 || w->leader_ms == 0) {
         w->leader_ms = cluster_now(c);

@@ -19,6 +19,7 @@
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
 #include "tessera/meta/directory.h"
+#include "tessera/base/hosts.h"
 
 /* --- beginning ------------------------------------------------------------------------------ */
 
@@ -55,8 +56,7 @@ static int leave_hosts(const struct daemon *d, struct meta_view *view, json_t *c
             (void)json_array_append_new(commands, generation_leave_behind(host));
         }
         /* Uploads would otherwise wait for a second replica until the host has been silent. */
-        if (!d->files.lineage.list[0].restored &&
-            strcmp(json_str_or(host, "state", ""), "left") != 0) {
+        if (!d->files.lineage.list[0].restored && !hosts_left(host)) {
             (void)json_array_append_new(
                 commands, json_pack("{s:s,s:I,s:s}", "op", "host.state", "id", (json_int_t)id,
                                     "state", id == d->files.me.host_id ? "up" : "down"));

@@ -37,6 +37,7 @@
 #include "tessera/sys/http_client.h"
 #include "tessera/sys/signal.h"
 #include "tessera/meta/kinds.h"
+#include "tessera/base/raft_id.h"
 
 enum { JOIN_TIMEOUT_MS = 30000, CONNECT_TIMEOUT_MS = 5000, RESTART_DELAY_MS = 50 };
 enum { JSON_FILE_MAX = 1024 * 1024 };
@@ -201,7 +202,7 @@ int form_remove_leftovers(struct daemon *d)
 static int do_init(struct form *form, const json_t *args, json_t **result_out, struct err *err)
 {
     struct daemon *d = form->d;
-    struct host_files files = {.me = {.host_id = 1, .raft_id = 1 << 16 | 1}};
+    struct host_files files = {.me = {.host_id = 1, .raft_id = raft_id_of(1, 1)}};
     char given[25], path[PATH_BYTES], *ca_key = NULL;
     uint8_t random[16];
     json_t *batch = NULL;

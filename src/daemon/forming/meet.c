@@ -24,6 +24,7 @@
 #include "tessera/consensus/pair.h"
 #include "tessera/consensus/rollback.h"
 #include "tessera/sys/http_client.h"
+#include "tessera/base/raft_id.h"
 
 enum {
     ASK_EVERY_MS = 1000,
@@ -181,7 +182,8 @@ static void fork_too(struct daemon *d, const struct generation_statement *receiv
 {
     struct consensus_pair pair;
     consensus_pair(d->consensus, &pair);
-    if (!pair.stopped && pair.other >> 16 == received->lineage.list[0].host && side_leaderless(d) &&
+    if (!pair.stopped && raft_id_host(pair.other) == received->lineage.list[0].host &&
+        side_leaderless(d) &&
         strcmp(received->lineage.list[0].parent, lineage_id(&d->files.lineage)) == 0) {
         log_warn("daemon", "host %s has another history, so this host goes on alone",
                  received->name);

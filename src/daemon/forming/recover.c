@@ -17,6 +17,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
+#include "tessera/base/raft_id.h"
 
 static int refuse(int code, const char *reason)
 {
@@ -31,7 +32,7 @@ static void tell(struct daemon *d, const struct consensus_status *st, uint64_t t
                  d->files.me.name, term, st->last_index);
     for (unsigned i = 0; i < st->member_count; i++) {
         if (st->members[i].role == CONSENSUS_VOTER) {
-            (void)printf(" %" PRIu64 "%s", st->members[i].id >> 16,
+            (void)printf(" %" PRIu64 "%s", raft_id_host(st->members[i].id),
                          st->members[i].id == st->self ? " (this host)" : "");
         }
     }

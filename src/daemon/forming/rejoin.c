@@ -28,6 +28,8 @@
 #include "tessera/base/version.h"
 #include "tessera/cluster/returning.h"
 #include "tessera/sys/fs.h"
+#include "tessera/base/raft_id.h"
+#include "tessera/base/hosts.h"
 
 enum {
     ASK_TIMEOUT_MS = 12000, /* a command may take 10 s */
@@ -116,8 +118,7 @@ static char *others(struct daemon *d, size_t *size_out)
     }
     json_array_foreach(list, i, h)
     {
-        if ((uint64_t)json_int(h, "id", 0) != d->files.me.host_id &&
-            strcmp(json_str_or(h, "state", ""), "left") != 0) {
+        if ((uint64_t)json_int(h, "id", 0) != d->files.me.host_id && !hosts_left(h)) {
             json_array_append_new(out, host_contact(h));
         }
     }
@@ -245,7 +246,7 @@ static void say(struct rejoin *r, int status, const char *text)
 static void finish(struct rejoin *r, uint64_t raft_id)
 {
     struct daemon *d = r->d;
-    int rv = raft_id >> 16 == d->files.me.host_id && raft_id > d->files.me.raft_id
+    int rv = raft_id_host(raft_id) == d->files.me.host_id && raft_id > d->files.me.raft_id
                  ? damage_finish(d, raft_id)
                  : TSR_EPROTO;
     if (rv != 0) {
@@ -256,7 +257,7 @@ static void finish(struct rejoin *r, uint64_t raft_id)
     log_warn("rejoin",
              "confirmed by %s: a new log and store as incarnation %llu; the old files are"
              " in damaged/, blobs stay",
-             name_at(r), (unsigned long long)(raft_id & 0xffff));
+             name_at(r), (unsigned long long)raft_id_incarnation(raft_id));
     r->stopped = true;
     r->done(r->arg);
 }

@@ -25,6 +25,8 @@
 #include "tessera/meta/backup.h"
 #include "tessera/sys/cert.h"
 #include "tessera/meta/kinds.h"
+#include "tessera/base/raft_id.h"
+#include "tessera/base/hosts.h"
 
 struct restore {
     struct daemon *d;
@@ -148,11 +150,11 @@ static int identify(struct restore *r, struct err *err)
     struct authority a = {0};
     int64_t incarnation = r->host != NULL ? json_int(r->host, "incarnation", 0) + 1 : 1;
     me->host_id = (uint64_t)id;
-    me->raft_id = (uint64_t)(id << 16 | incarnation);
+    me->raft_id = raft_id_of((uint64_t)id, (uint64_t)incarnation);
     me->chunk_bytes = (uint32_t)json_int(header, "chunk_bytes", 0);
     if (!str_copy(me->cluster_id, sizeof(me->cluster_id), json_str_or(header, "cluster_id", "")) ||
         me->cluster_id[0] == '\0' || me->chunk_bytes < CHUNK_BYTES_MIN ||
-        me->chunk_bytes > CHUNK_BYTES_MAX || id <= 0 || incarnation > UINT16_MAX) {
+        me->chunk_bytes > CHUNK_BYTES_MAX || id <= 0 || incarnation > RAFT_ID_INCARNATION_MAX) {
         return err_set(err, TSR_ECORRUPT, "the backup does not say which cluster it is from");
     }
     if (lineage_parse(r->lineage, &r->files.lineage) != 0) {
@@ -204,7 +206,7 @@ static void add_host(struct restore *r, json_t *commands)
     (void)json_array_append_new(commands, add);
     for (size_t i = 0; i < json_array_size(r->hosts); i++) {
         const json_t *h = json_array_get(r->hosts, i);
-        if (h != r->host && strcmp(json_str_or(h, "state", ""), "left") != 0) {
+        if (h != r->host && !hosts_left(h)) {
             add_other(h, commands);
         }
     }
@@ -215,7 +217,7 @@ static void end_orders(const struct restore *r, json_t *commands)
 {
     for (size_t i = 0; i < json_array_size(r->hosts); i++) {
         const json_t *h = json_array_get(r->hosts, i);
-        bool there = h == r->host || strcmp(json_str_or(h, "state", ""), "left") != 0;
+        bool there = h == r->host || !hosts_left(h);
         json_t *end = there ? host_orders_end(h, true) : NULL;
         if (end != NULL) {
             (void)json_array_append_new(commands, end);

@@ -10,6 +10,7 @@
 #include "tessera/cluster/branch.h"
 #include "tessera/cluster/returning.h"
 #include "tessera/consensus/rollback.h"
+#include "tessera/base/raft_id.h"
 
 enum {
     SEARCH_ENTRIES = 4000, /* the store has no digests of older ones */
@@ -30,7 +31,8 @@ static unsigned count_voters(const struct consensus_status *st, uint64_t *other_
     for (unsigned i = 0; i < st->member_count; i++) {
         if (st->members[i].role == CONSENSUS_VOTER) {
             voters++;
-            *other_out = st->members[i].id != st->self ? st->members[i].id >> 16 : *other_out;
+            *other_out =
+                st->members[i].id != st->self ? raft_id_host(st->members[i].id) : *other_out;
         }
     }
     return voters;
@@ -117,8 +119,9 @@ void side_describe(struct daemon *d, const struct branch *theirs, struct generat
     uint64_t other = 0;
     b->host = d->files.me.host_id;
     /* The reader may have been its leader until a moment ago. */
-    b->works = st->ready && !is_leaderless(d, st) &&
-               (st->leader == st->self || (theirs != NULL && st->leader >> 16 != theirs->host));
+    b->works =
+        st->ready && !is_leaderless(d, st) &&
+        (st->leader == st->self || (theirs != NULL && raft_id_host(st->leader) != theirs->host));
     b->alone = (count_voters(st, &other) == 1 && other == 0) ||
                (st->member_count <= 2 && is_leaderless(d, st));
     b->changed =
@@ -131,6 +134,6 @@ void side_describe(struct daemon *d, const struct branch *theirs, struct generat
     (void)str_copy(own->contact.api_url, sizeof(own->contact.api_url), d->addresses.api_url);
     (void)str_copy(own->contact.peer_address, sizeof(own->contact.peer_address),
                    d->addresses.peer_address);
-    read_store(d, b->works ? st->leader >> 16 : b->host, own);
+    read_store(d, b->works ? raft_id_host(st->leader) : b->host, own);
     free(st);
 }

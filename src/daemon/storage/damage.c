@@ -26,6 +26,7 @@
 #include "tessera/base/str.h"
 #include "tessera/sys/fs.h"
 #include "tessera/sys/signal.h"
+#include "tessera/base/raft_id.h"
 
 enum { KEPT = 3, NOTE_MAX = 16 * 1024, NAME_BYTES = 64 };
 
@@ -202,7 +203,8 @@ int damage_quarantine(const char *data_dir, uint64_t raft_id, const char *const 
     time_t now = time(NULL);
     (void)gmtime_r(&now, &tm);
     size_t n = strftime(folder, sizeof(folder), "%Y%m%dT%H%M%SZ", &tm);
-    (void)snprintf(folder + n, sizeof(folder) - n, "-%llu", (unsigned long long)(raft_id & 0xffff));
+    (void)snprintf(folder + n, sizeof(folder) - n, "-%llu",
+                   (unsigned long long)raft_id_incarnation(raft_id));
     path_join(damaged, data_dir, "damaged");
     path_join(target, damaged, folder);
     int rv = 0;

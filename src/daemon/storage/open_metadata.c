@@ -8,6 +8,7 @@
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
 #include "tessera/consensus/ended.h"
+#include "tessera/base/raft_id.h"
 
 enum {
     META_RESERVE = 16 * 1024 * 1024 /* with less free space, changes wait until there is more */
@@ -85,7 +86,7 @@ static void link_refused(void *arg, uint64_t to, int code)
         }
         return;
     }
-    log_warn("daemon", "host=%llu refuses this process: %s", (unsigned long long)(to >> 16),
+    log_warn("daemon", "host=%llu refuses this process: %s", (unsigned long long)raft_id_host(to),
              code == TSR_EEXIST ? "another one of this host is alive"
                                 : "its disk is a copy or old");
     if (d->cluster != NULL) {

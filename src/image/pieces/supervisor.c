@@ -18,6 +18,7 @@
 #include "tessera/meta/directory.h"
 #include "tessera/meta/endings.h"
 #include "tessera/meta/uploads.h"
+#include "tessera/base/hosts.h"
 
 enum {
     ROUND_MS = 250,
@@ -194,9 +195,7 @@ static bool host_down(struct meta_view *view, uint64_t id)
 {
     json_t *host = NULL;
     int rv = meta_host_get(view, id, &host);
-    const char *state = json_str_or(host, "state", "");
-    bool down =
-        rv == TSR_ENOENT || (rv == 0 && (strcmp(state, "down") == 0 || strcmp(state, "left") == 0));
+    bool down = rv == TSR_ENOENT || (rv == 0 && hosts_down_or_left(host));
     json_decref(host);
     return down;
 }

@@ -3,6 +3,8 @@
 
 #include "meta/apply/apply.h"
 #include "tessera/base/str.h"
+#include "tessera/base/raft_id.h"
+#include "tessera/base/hosts.h"
 
 static bool is(const char *a, const char *b)
 {
@@ -204,14 +206,14 @@ static int host_join(struct apply *a, const json_t *cmd, json_t *host, int64_t i
     put_copy(a, host, "roles", json_object_get(cmd, "roles"));
     put_int(a, host, "id", id);
     put_int(a, host, "incarnation", incarnation);
-    put_int(a, host, "raft_id", id << 16 | incarnation);
+    put_int(a, host, "raft_id", (int64_t)raft_id_of((uint64_t)id, (uint64_t)incarnation));
     put_str(a, host, "state", "up");
     put_str(a, host, "raft_role", NULL);
     put_int(a, host, "state_since", apply_time(a, json_int(host, "state_since", 0)));
     put_int(a, host, "joined_at", apply_time(a, json_int(host, "joined_at", 0)));
     put_int(a, a->result, "id", id);
     put_int(a, a->result, "incarnation", incarnation);
-    put_int(a, a->result, "raft_id", id << 16 | incarnation);
+    put_int(a, a->result, "raft_id", (int64_t)raft_id_of((uint64_t)id, (uint64_t)incarnation));
     struct key key;
     key_of_number(&key, (uint64_t)id);
     writeset_put_json(&a->w, DB_HOST, &key, host);
@@ -232,7 +234,7 @@ static int host_take_over(struct apply *a, const json_t *cmd, json_t **out)
         json_decref(same);
         return rv;
     }
-    if (same != NULL && !is(json_str(same, "state"), "left")) {
+    if (same != NULL && !hosts_left(same)) {
         json_decref(same);
         return apply_refuse(a, TSR_EEXIST, "Another host has this name.");
     }
@@ -251,7 +253,7 @@ int apply_host_add(struct apply *a, const json_t *cmd)
     if (rv == 0 && host != NULL) {
         id = json_int(host, "id", 0);
         incarnation = json_int(host, "incarnation", 0) + 1;
-        if (incarnation > UINT16_MAX) {
+        if (incarnation > RAFT_ID_INCARNATION_MAX) {
             rv = apply_refuse(a, TSR_ETOOBIG, "The host has joined too often under this id.");
         }
     } else if (rv == 0) {
@@ -351,7 +353,7 @@ int apply_host_state(struct apply *a, const json_t *cmd)
         return apply_refuse(a, TSR_EINVAL, "Invalid state of a host.");
     }
     int rv = host_of_command(a, cmd, &host);
-    if (rv == 0 && is(json_str(host, "state"), "left")) {
+    if (rv == 0 && hosts_left(host)) {
         rv = apply_refuse(a, TSR_ECONFLICT, "The host left the cluster.");
     }
     if (rv == 0 && !is(json_str(host, "state"), state)) {
@@ -382,9 +384,9 @@ int apply_host_remove(struct apply *a, const json_t *cmd)
         rv = apply_refuse(a, TSR_ECONFLICT,
                           "The host holds the admin endpoint; move the endpoint first.");
     }
-    if (rv == 0 && !is(json_str(host, "state"), "left")) {
+    if (rv == 0 && !hosts_left(host)) {
         put_str(a, host, "raft_role", NULL);
-        host_state_set(a, host, "left");
+        host_state_set(a, host, HOSTS_STATE_LEFT);
     }
     json_decref(endpoint);
     json_decref(host);
@@ -409,7 +411,7 @@ static int grant_check(struct apply *a, const json_t *cmd, const json_t *current
                             (long long)next - 1);
     }
     int rv = apply_host(a, id < 0 ? 0 : (uint64_t)id, &host);
-    if (rv == 0 && is(json_str(host, "state"), "left")) {
+    if (rv == 0 && hosts_left(host)) {
         rv = apply_refuse(a, TSR_ECONFLICT, "The host left the cluster.");
     }
     json_decref(host);

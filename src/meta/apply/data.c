@@ -6,6 +6,7 @@
 #include "meta/apply/apply.h"
 #include "meta/usage.h"
 #include "tessera/base/id.h"
+#include "tessera/base/hosts.h"
 
 enum { HASH_HEX = 64, HOST_TEXT = 24 };
 
@@ -218,7 +219,7 @@ static int hosts_of(struct apply *a, const json_t *given, const char *what, json
                                  : apply_refuse(a, TSR_EINVAL, "Unknown host in '%s'.", what);
             break;
         }
-        if (!is(json_str(host, "state"), "left") && !array_has_int(ids, json_integer_value(v))) {
+        if (!hosts_left(host) && !array_has_int(ids, json_integer_value(v))) {
             *images_out += host_has_role(host, "image") ? 1 : 0;
             if (json_array_append(ids, v) != 0) {
                 rv = a->w.error = TSR_ENOMEM;
@@ -488,7 +489,7 @@ int apply_image_status(struct apply *a, const json_t *cmd)
 static bool has_left(struct apply *a, int64_t id)
 {
     json_t *host = NULL;
-    bool left = apply_host(a, (uint64_t)id, &host) == 0 && is(json_str(host, "state"), "left");
+    bool left = apply_host(a, (uint64_t)id, &host) == 0 && hosts_left(host);
     json_decref(host);
     return left;
 }
@@ -623,7 +624,7 @@ int apply_image_replica(struct apply *a, const json_t *cmd)
         return apply_refuse(a, TSR_EINVAL, "Invalid replica report.");
     }
     int rv = apply_host(a, (uint64_t)json_int(cmd, "host", 0), &host);
-    if (rv == 0 && is(state, "present") && is(json_str(host, "state"), "left")) {
+    if (rv == 0 && is(state, "present") && hosts_left(host)) {
         rv = apply_refuse(a, TSR_ECONFLICT, "The host left the cluster.");
     }
     json_decref(host);

@@ -15,6 +15,7 @@
 #include "meta/task_order.h"
 #include "tessera/base/id.h"
 #include "tessera/meta/kinds.h"
+#include "tessera/base/hosts.h"
 
 enum { MESSAGE_MAX = 500 };
 static const int64_t task_life_us = 48 * 3600 * INT64_C(1000000);
@@ -293,7 +294,7 @@ static int host_check(struct apply *a, int64_t id)
 {
     json_t *host = NULL;
     int rv = id > 0 ? apply_host(a, (uint64_t)id, &host) : TSR_ENOENT;
-    if (a->w.error == 0 && (rv != 0 || is(json_str(host, "state"), "left"))) {
+    if (a->w.error == 0 && (rv != 0 || hosts_left(host))) {
         rv = apply_refuse(a, TSR_EINVAL, "Unknown host.");
     }
     json_decref(host);

@@ -6,6 +6,7 @@
 #include "meta/apply/apply.h"
 #include "meta/events/events.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/hosts.h"
 
 /* --- hosts ---------------------------------------------------------------------------------- */
 
@@ -22,7 +23,7 @@ static void tell_state(const struct event_change *c, const struct event_object *
         event_tell(c, "host.joined", o, "Host %s joined the cluster%s%s.", name,
                    host_has_role(c->next, "image") ? "" : " as a witness",
                    c->old != NULL ? " again" : "");
-    } else if (strcmp(state, "left") == 0) {
+    } else if (hosts_left(c->next)) {
         event_tell(c, "host.removed", o, "Host %s was removed from the cluster.", name);
     } else if (strcmp(state, "down") == 0) {
         event_tell(c, "host.down", o, "Host %s does not answer, and is marked down.", name);

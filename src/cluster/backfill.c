@@ -19,7 +19,7 @@ static void walk(struct cluster *c);
 static void restart_later(struct cluster *c)
 {
     c->backfill.begin_ms = cluster_now(c) + DELAY_MS;
-    c->backfill.after[0] = '\0';
+    meta_walk_begin(&c->backfill.walk);
     c->backfill.done = false;
 }
 
@@ -90,16 +90,12 @@ static bool visit(void *arg, const struct meta_text *text)
 static void walk(struct cluster *c)
 {
     struct backfill *b = &c->backfill;
-    struct meta_view *view = NULL;
-    size_t seen = 0;
     if (c->closing || b->busy || b->done || b->budget == 0 || cluster_now(c) < b->begin_ms) {
         return;
     }
-    int rv = meta_view_open(c->o.meta, &view);
-    rv = rv == 0 ? meta_image_scan(view, b->after, b->budget, visit, c, &seen) : rv;
-    meta_view_close(view);
-    b->budget -= seen;
-    b->done = seen == 0;
+    int rv = meta_walk_step(&b->walk, c->o.meta, b->budget, visit, c);
+    b->budget -= b->walk.looked;
+    b->done = b->walk.looked == 0;
     if (rv != 0) {
         restart_later(c);
     }

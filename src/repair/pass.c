@@ -64,14 +64,8 @@ static bool consider_ahead(void *arg, const struct meta_text *record)
  * that time that it has the images which the walk has not reached. */
 static void ahead_slice(struct replicator *r)
 {
-    struct meta_view *view;
-    size_t count = 0;
-    int rv = meta_view_open(r->meta, &view);
-    if (rv == 0) {
-        rv = meta_image_scan(view, r->ahead_after, WALK_SLICE, consider_ahead, r, &count);
-        meta_view_close(view);
-    }
-    if (rv != 0 || count < WALK_SLICE) {
+    int rv = meta_walk_step(&r->ahead_walk, r->meta, WALK_SLICE, consider_ahead, r);
+    if (rv != 0 || r->ahead_walk.ended) {
         r->ahead = rv != 0 ? AHEAD_NOT_YET : AHEAD_DONE;
     }
     replicator_audit_next(r);
@@ -91,7 +85,7 @@ static bool consider(void *arg, const struct meta_text *record)
     if (!want.recorded || !here || stats.lost_count > 0) {
         json_t *image = json_parse(record->text, record->size);
         if (image != NULL) {
-            replicator_add_job(r, &want.manifest, image, r->walk_index, want.recorded);
+            replicator_add_job(r, &want.manifest, image, r->walk.index, want.recorded);
             json_decref(image);
         }
     }
@@ -100,19 +94,12 @@ static bool consider(void *arg, const struct meta_text *record)
 
 static void walk_slice(struct replicator *r)
 {
-    struct meta_view *view;
-    size_t count = 0;
-    int rv = meta_view_open(r->meta, &view);
-    if (rv == 0) {
-        r->walk_index = meta_view_index(view);
-        rv = meta_image_scan(view, r->after, WALK_SLICE, consider, r, &count);
-        meta_view_close(view);
-    }
+    int rv = meta_walk_step(&r->walk, r->meta, WALK_SLICE, consider, r);
     if (rv != 0) {
         pass_break(r, rv);
         return;
     }
-    if (count < WALK_SLICE && r->queued < QUEUE_MAX) {
+    if (r->walk.ended && r->queued < QUEUE_MAX) {
         r->pass = PASS_DROP;
     }
     replicator_audit_next(r);
@@ -120,7 +107,7 @@ static void walk_slice(struct replicator *r)
     r->resting = r->pass == PASS_WALK && r->queued >= QUEUE_MAX;
     if (r->resting && r->ahead == AHEAD_NOT_YET) {
         r->ahead = AHEAD_RUNS;
-        memcpy(r->ahead_after, r->after, sizeof r->after);
+        r->ahead_walk = r->walk;
     }
     replicator_step_soon(r);
 }
@@ -213,7 +200,7 @@ static void start_pass(struct replicator *r)
     r->pass = PASS_LIST;
     r->pass_work_ns = 0;
     r->next_full_ms = now + FULL_EVERY_MS;
-    r->after[0] = '\0';
+    meta_walk_begin(&r->walk);
     r->drop_at = 0;
     r->busy++;
     r->list_req = (struct chunk_list){.loop = r->ctx->loop, .cb = listed_cb, .arg = r};

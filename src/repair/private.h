@@ -15,6 +15,7 @@
 #include "tessera/chunk/verify.h"
 #include "tessera/repair.h"
 #include "tessera/repair/reason.h"
+#include "tessera/meta/walk.h"
 
 enum {
     WALK_SLICE = 256,
@@ -141,11 +142,10 @@ struct replicator {
     struct chunk_id *local;              /* manifests on disk when the pass began */
     size_t local_count, drop_at;
     struct map local_set;
-    char after[64];
-    uint64_t walk_index; /* of the view through which the walk reads */
+    struct meta_walk walk;
     /* While the walk rests, the audit continues behind it, from this image on. */
     enum { AHEAD_NOT_YET, AHEAD_RUNS, AHEAD_DONE } ahead;
-    char ahead_after[64];
+    struct meta_walk ahead_walk;
     bool resting;         /* the walk waits until the queue is shorter */
     bool doubted;         /* something was kept only because of the present state of the hosts */
     bool disk_bad;        /* at the last check */

@@ -39,7 +39,7 @@ struct purge {
     bool silent[CONFIRM_HOSTS_MAX];    /* the first of these */
     size_t host_count, host_at;
     enum coverage coverage;
-    char after[64]; /* the walk that finds the coverage */
+    struct meta_walk walk; /* finds the coverage */
 
     struct chunk_trash_entry entries[WIRE_NEED_MAX];
     uint8_t states[WIRE_NEED_MAX];
@@ -157,16 +157,10 @@ static bool check_covered(void *arg, const struct meta_text *record)
 
 static void walk_images(struct purge *p)
 {
-    struct meta_view *view = NULL;
     uint64_t began = loop_now_ns(p->r->ctx->loop);
-    size_t count = 0;
-    int rv = meta_view_open(p->r->meta, &view);
-    if (rv == 0) {
-        rv = meta_image_scan(view, p->after, WALK_SLICE, check_covered, p, &count);
-        meta_view_close(view);
-    }
+    int rv = meta_walk_step(&p->walk, p->r->meta, WALK_SLICE, check_covered, p);
     p->work_ns += loop_now_ns(p->r->ctx->loop) - began;
-    if (p->coverage == COVERAGE_UNKNOWN && (rv != 0 || count < WALK_SLICE)) {
+    if (p->coverage == COVERAGE_UNKNOWN && (rv != 0 || p->walk.ended)) {
         p->coverage = rv == 0 ? COVERAGE_ALL : COVERAGE_NOT_ALL;
     }
     pause_for(p, 0, p->coverage == COVERAGE_UNKNOWN ? walk_images : purge_batch);
@@ -178,7 +172,7 @@ static void ask_host(struct purge *p, size_t at)
 {
     p->host_at = at;
     if (at == p->host_count) {
-        p->after[0] = '\0';
+        meta_walk_begin(&p->walk);
         pause_for(p, 0, p->coverage == COVERAGE_UNKNOWN ? walk_images : purge_batch);
         return;
     }

@@ -7,6 +7,7 @@
 #include "tessera/base/str.h"
 #include "tessera/image/visible.h"
 #include "tessera/image.h"
+#include "tessera/meta/walk.h"
 
 /* --- would it be refused? ------------------------------------------------------------------- */
 
@@ -128,8 +129,7 @@ static void origins_list(struct api_req *r)
 {
     const char *marker = api_param(r, "marker"), *from = api_param(r, "from");
     const char *all = api_param(r, "all");
-    char after[64] = "";
-    size_t looked = 0;
+    struct meta_walk walk = {0};
     struct meta_view *view = api_view(r);
     if (view == NULL) {
         return;
@@ -137,9 +137,8 @@ static void origins_list(struct api_req *r)
     struct origins o = {.from = from != NULL ? from : "",
                         .all = all != NULL && str_ieq(all, "true"),
                         .images = json_array()};
-    (void)str_copy(after, sizeof(after), marker != NULL ? marker : "");
-    int rv = meta_image_scan(view, after, LOOKED_AT, note_origin, &o, &looked);
-    bool more = looked == LOOKED_AT || json_array_size(o.images) == PAGE;
+    (void)str_copy(walk.after, sizeof(walk.after), marker != NULL ? marker : "");
+    int rv = meta_walk_step_in(&walk, view, LOOKED_AT, note_origin, &o);
     rv = rv == 0 ? image_visible_filter(view, &r->caller, o.images) : rv;
     meta_view_close(view);
     if (rv != 0) {
@@ -147,7 +146,8 @@ static void origins_list(struct api_req *r)
         api_errorf(r, rv, "The images could not be read.");
         return;
     }
-    api_json(r, 200, json_pack("{s:o,s:s?}", "images", o.images, "next", more ? after : NULL));
+    api_json(r, 200,
+             json_pack("{s:o,s:s?}", "images", o.images, "next", walk.ended ? NULL : walk.after));
 }
 
 const struct api_route api_migrate_routes[] = {

@@ -8,6 +8,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/cluster/tolerance.h"
 #include "tessera/image/visible.h"
+#include "tessera/meta/walk.h"
 
 enum { PAGE = 500, LOOKED_AT = 4000 /* takes a few milliseconds */ };
 
@@ -252,14 +253,12 @@ static void reply_page(struct listing *l, struct meta_view *view)
 {
     struct api_req *r = l->r;
     const char *marker = api_param(r, "marker"), *missing = api_param(r, "missing");
-    char after[64];
-    size_t looked = 0;
-    (void)snprintf(after, sizeof(after), "%s", marker != NULL ? marker : "");
+    struct meta_walk walk = {0};
+    (void)snprintf(walk.after, sizeof(walk.after), "%s", marker != NULL ? marker : "");
     bool known = find_host(l, api_param(r, "host"));
     l->missing = missing != NULL && strcmp(missing, "true") == 0;
     l->images = json_array();
-    int rv = known ? meta_image_scan(view, after, LOOKED_AT, list_image, l, &looked) : 0;
-    bool more = looked == LOOKED_AT || json_array_size(l->images) == PAGE;
+    int rv = known ? meta_walk_step_in(&walk, view, LOOKED_AT, list_image, l) : 0;
     rv = rv == 0 ? image_visible_filter(view, &r->caller, l->images) : rv;
     meta_view_close(view);
     if (rv != 0 || !known) {
@@ -268,7 +267,8 @@ static void reply_page(struct listing *l, struct meta_view *view)
                    known ? "The images could not be read." : "No host has that name.");
         return;
     }
-    api_json(r, 200, json_pack("{s:o,s:s?}", "images", l->images, "next", more ? after : NULL));
+    api_json(r, 200,
+             json_pack("{s:o,s:s?}", "images", l->images, "next", walk.ended ? NULL : walk.after));
 }
 
 /* GET /v1/replicas[?host=NAME][&missing=true][&marker=ID]: {images, next}. A page may be short or

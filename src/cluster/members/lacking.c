@@ -29,16 +29,8 @@ static bool add_image(void *arg, const struct meta_text *text)
 
 static int read_page(struct lacking_search *s)
 {
-    struct meta_view *view = NULL;
-    size_t read = 0;
     s->count = s->checked = 0;
-    int rv = meta_view_open(s->c->o.meta, &view);
-    if (rv == 0) {
-        rv = meta_image_scan(view, s->after, SLICE, add_image, s, &read);
-        meta_view_close(view);
-    }
-    s->last_page = read < SLICE && s->count < HOLDINGS_MAX;
-    return rv;
+    return meta_walk_step(&s->walk, s->c->o.meta, SLICE, add_image, s);
 }
 
 static void skip_page(struct lacking_search *s)
@@ -87,7 +79,7 @@ static void on_step(struct timer *timer)
     }
     skip_page(s);
     int rv = s->c->closing ? TSR_ECANCELED : 0;
-    if (rv != 0 || s->last_page || (rv = read_page(s)) != 0) {
+    if (rv != 0 || s->walk.ended || (rv = read_page(s)) != 0) {
         s->done(s, rv);
     } else {
         timer_start(&s->timer, 1);

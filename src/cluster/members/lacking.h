@@ -7,6 +7,7 @@
 #include "cluster/holdings.h"
 #include "cluster/placement/image_list.h"
 #include "cluster/placement/plan_walk.h"
+#include "tessera/meta/walk.h"
 
 /* The caller zeroes it, keeps the service open, and does not free it before the callback. */
 struct lacking_search {
@@ -18,8 +19,7 @@ struct lacking_search {
     /* private */
     struct timer timer;
     uint64_t until_ms;
-    char after[64];
-    bool last_page;
+    struct meta_walk walk;
     size_t count, checked;
     int64_t from;
     struct plan_record page[HOLDINGS_MAX];

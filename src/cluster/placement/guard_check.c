@@ -94,7 +94,8 @@ void guard_check_walk_again(struct guard_check *k)
     k->pieces = (struct guard_pieces){0};
     k->result = (struct guard_result){0};
     k->missed = 0;
-    k->after[0] = k->last_upload[0] = '\0';
+    meta_walk_begin(&k->walk);
+    k->last_upload[0] = '\0';
     k->image_count = k->settled = 0;
     k->last_page = host_set_size(k->idle) == k->subjects.count;
     k->walk_index = consensus_applied(k->c->o.consensus);

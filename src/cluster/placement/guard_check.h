@@ -8,6 +8,7 @@
 #include "cluster/placement/guard.h"
 #include "cluster/placement/planner.h"
 #include "tessera/base/map.h"
+#include "tessera/meta/walk.h"
 
 enum { GUARD_PAGE = 1024, GUARD_QUICK_MS = 4000, GUARD_READ_MS = 20000 };
 
@@ -77,7 +78,8 @@ struct guard_check {
      */
     uint64_t walk_index, walk_ms;
     bool learned;
-    char after[64], last_upload[UUID_TEXT + 1];
+    struct meta_walk walk;
+    char last_upload[UUID_TEXT + 1];
     bool last_page;
     size_t image_count, settled;
     struct guard_image images[GUARD_PAGE];

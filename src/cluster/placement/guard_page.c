@@ -132,15 +132,9 @@ static void look_up(struct guard_check *k, size_t *at)
 
 int guard_page_read(struct guard_check *k)
 {
-    struct meta_view *view = NULL;
-    size_t count = 0;
     k->image_count = k->settled = 0;
-    int rv = meta_view_open(k->c->o.meta, &view);
-    if (rv == 0) {
-        rv = meta_image_scan(view, k->after, SLICE, add_image, k, &count);
-        meta_view_close(view);
-    }
-    k->last_page = count < SLICE && k->image_count < GUARD_PAGE;
+    int rv = meta_walk_step(&k->walk, k->c->o.meta, SLICE, add_image, k);
+    k->last_page = k->walk.ended;
     for (size_t at = 0; rv == 0 && !k->away && at < k->image_count;) {
         look_up(k, &at);
     }

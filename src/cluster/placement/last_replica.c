@@ -86,13 +86,12 @@ void last_replica_begin(struct sole *s, uint64_t host)
 int last_replica_step(struct sole *s, struct meta *meta)
 {
     struct meta_view *view = NULL;
-    size_t n = 0;
     int rv = meta_view_open(meta, &view);
     if (rv != 0) {
         return rv;
     }
     rv = read_others(s, view);
-    rv = rv == 0 ? meta_image_scan(view, s->after, SOLE_SLICE, look, s, &n) : rv;
+    rv = rv == 0 ? meta_walk_step_in(&s->walk, view, SOLE_SLICE, look, s) : rv;
     meta_view_close(view);
-    return rv == 0 && n == SOLE_SLICE ? TSR_EAGAIN : rv;
+    return rv == 0 && !s->walk.ended ? TSR_EAGAIN : rv;
 }

@@ -4,9 +4,11 @@
 
 #include "tessera/cluster.h"
 #include "tessera/meta.h"
+#include "tessera/meta/walk.h"
 
 struct sole {
-    char host[24], after[64];
+    char host[24];
+    struct meta_walk walk;
     char others[CLUSTER_HOSTS_MAX][24]; /* ids of those that belong to the cluster */
     size_t other_count;
     uint64_t count;

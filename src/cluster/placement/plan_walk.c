@@ -110,7 +110,6 @@ struct slice {
     struct plan_walk *w;
     plan_each_fn each;
     void *arg;
-    bool paused;
 };
 
 static bool look(void *arg, const struct meta_text *text)
@@ -126,8 +125,7 @@ static bool look(void *arg, const struct meta_text *text)
         return true;
     }
     plan_next(&s->w->plan, &record.image, &change);
-    s->paused = !s->each(s->arg, &record, &change);
-    return !s->paused;
+    return s->each(s->arg, &record, &change);
 }
 
 void plan_walk_begin(struct plan_walk *w, const struct plan_host *hosts, size_t count,
@@ -135,28 +133,23 @@ void plan_walk_begin(struct plan_walk *w, const struct plan_host *hosts, size_t 
 {
     plan_begin(&w->plan, hosts, count, replicas, least, balance);
     w->second = w->needed = w->whole = false;
-    w->after[0] = '\0';
+    meta_walk_begin(&w->walk);
 }
 
 int plan_walk_step(struct plan_walk *w, struct meta *meta, size_t max, plan_each_fn each, void *arg)
 {
     struct slice s = {.w = w, .each = each, .arg = arg};
-    struct meta_view *view = NULL;
-    size_t count = 0;
-    int rv = meta_view_open(meta, &view);
-    if (rv == 0) {
-        rv = meta_image_scan(view, w->after, max, look, &s, &count);
-        meta_view_close(view);
-    }
-    if (rv != 0 || count == max || s.paused) {
+    int rv = meta_walk_step(&w->walk, meta, max, look, &s);
+    if (rv != 0 || !w->walk.ended) {
         return rv != 0 ? rv : TSR_EAGAIN;
     }
     if (w->second) {
         return 0;
     }
+    size_t count = w->walk.looked;
     plan_counted(&w->plan);
     w->second = true;
-    w->after[0] = '\0';
+    meta_walk_begin(&w->walk);
     w->needed = w->needed || (w->plan.balance && w->plan.uneven);
     if (!w->needed && !w->whole) {
         return 0;

@@ -7,6 +7,7 @@
 
 #include "cluster/placement/plan.h"
 #include "tessera/meta.h"
+#include "tessera/meta/walk.h"
 
 /* An image that has data. */
 struct plan_record {
@@ -24,7 +25,7 @@ struct plan_walk {
     bool second; /* round */
     bool needed; /* the first round found something to do */
     bool whole;  /* run the second round anyway */
-    char after[64];
+    struct meta_walk walk;
 };
 
 void plan_walk_begin(struct plan_walk *w, const struct plan_host *hosts, size_t count,

@@ -7,6 +7,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/map.h"
 #include "tessera/base/need.h"
+#include "tessera/meta/walk.h"
 
 enum {
     SLICE = 4096, /* records in one step: a few milliseconds */
@@ -22,7 +23,7 @@ struct count {
     json_t *damage;
     uint64_t index; /* of the store when the count began */
     uint64_t work_ns;
-    char after[64];
+    struct meta_walk walk;
     bool large, failed;
 };
 
@@ -97,12 +98,11 @@ static void count_slice(struct census *s, struct meta_view *view)
 {
     struct count *n = s->running;
     uint64_t began_ns = loop_now_ns(s->c->o.loop);
-    size_t records = 0;
-    int rv = meta_image_scan(view, n->after, SLICE, count_image, n, &records);
+    int rv = meta_walk_step_in(&n->walk, view, SLICE, count_image, n);
     n->work_ns += loop_now_ns(s->c->o.loop) - began_ns;
     if (rv != 0 || n->failed) {
         count_free(n);
-    } else if (records == SLICE) {
+    } else if (!n->walk.ended) {
         n->large = true;
         timer_start(&s->timer, STEP_MS);
         return;

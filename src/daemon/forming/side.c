@@ -11,6 +11,7 @@
 #include "tessera/cluster/returning.h"
 #include "tessera/consensus/rollback.h"
 #include "tessera/base/raft_id.h"
+#include "tessera/meta/walk.h"
 
 enum {
     SEARCH_ENTRIES = 4000, /* the store has no digests of older ones */
@@ -98,9 +99,8 @@ static void read_store(struct daemon *d, uint64_t leader, struct generation_stat
     if (meta_view_open(d->meta, &view) != 0) {
         return;
     }
-    char after[64] = "";
-    size_t seen = 0;
-    (void)meta_image_scan(view, after, SIDE_IMAGES_MAX, count_image, &own->branch.images, &seen);
+    struct meta_walk walk = {0};
+    (void)meta_walk_step_in(&walk, view, SIDE_IMAGES_MAX, count_image, &own->branch.images);
     if (leader != d->files.me.host_id && meta_host_get(view, leader, &record) == 0) {
         generation_contact_parse(record, &own->contact);
     }

@@ -45,13 +45,14 @@ static const json_t *find_unaware(struct cluster *c, const json_t *hosts, const 
 
 bool abilities_check(struct cluster_op *op, const char *ability, const char *lacking)
 {
-    json_t *hosts = hosts_read(op->c);
+    json_t *hosts = hosts_read_for(op);
+    if (hosts == NULL) {
+        return false;
+    }
     bool heard = false;
     const json_t *unaware = find_unaware(op->c, hosts, ability, &heard);
-    bool good = hosts != NULL && unaware == NULL;
-    if (hosts == NULL) {
-        op_fail(op, TSR_EUNAVAILABLE, "The hosts' records cannot be read.");
-    } else if (unaware != NULL && heard) {
+    bool good = unaware == NULL;
+    if (unaware != NULL && heard) {
         op_fail(op, TSR_ECONFLICT, "Host %s runs an older version, which %s: upgrade it first.",
                 json_str_or(unaware, "name", "?"), lacking);
     } else if (unaware != NULL) {

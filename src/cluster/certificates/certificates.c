@@ -229,7 +229,10 @@ void certificates_op_renew(struct cluster_op *op)
         renew_here(op);
         return;
     }
-    json_t *hosts = hosts_read(c);
+    json_t *hosts = hosts_read_for(op);
+    if (hosts == NULL) {
+        return;
+    }
     uint64_t id = (uint64_t)json_int(hosts_by_name(hosts, name != NULL ? name : ""), "id", 0);
     json_decref(hosts);
     if (id == 0) {

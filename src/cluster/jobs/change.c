@@ -210,7 +210,10 @@ void job_op_change(struct cluster_op *op)
     for (size_t i = 0; i < array_len(kinds) && number == 0; i++) {
         number = host_in(id, kinds[i]);
     }
-    json_t *hosts = hosts_read(op->c);
+    json_t *hosts = hosts_read_for(op);
+    if (hosts == NULL) {
+        return;
+    }
     const json_t *host = hosts_by_id(hosts, (uint64_t)number); /* no host has the id 0 */
     if (host != NULL) {
         change_of_host(op, id, host, action);

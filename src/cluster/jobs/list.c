@@ -554,10 +554,14 @@ static json_t *read_scrub(struct cluster *c)
 
 void job_op_list(struct cluster_op *op)
 {
+    json_t *hosts = hosts_read_for(op);
+    if (hosts == NULL) {
+        return;
+    }
     struct listing *l = tsr_need(calloc(1, sizeof(*l)));
     l->op = op;
     l->all = json_bool(op->args, "all", false);
-    l->hosts = hosts_read(op->c);
+    l->hosts = hosts;
     l->order = planner_order(op->c);
     l->scrub = read_scrub(op->c);
     l->jobs = json_array();

@@ -78,7 +78,11 @@ void addresses_op_moved(struct cluster_op *op)
     struct cluster *c = op->c;
     uint64_t raft_id = (uint64_t)json_int(op->args, "raft_id", 0);
     const char *address = json_str(op->args, "raft_address");
-    json_t *hosts = hosts_read(c), *record = hosts_by_id(hosts, op->from);
+    json_t *hosts = hosts_read_for(op);
+    if (hosts == NULL) {
+        return;
+    }
+    json_t *record = hosts_by_id(hosts, op->from);
     if (record == NULL || address == NULL || (uint64_t)json_int(record, "raft_id", 0) != raft_id) {
         op_fail(op, TSR_EFORBIDDEN, "that host does not belong to the cluster any more");
     } else {
@@ -156,7 +160,10 @@ void addresses_op_name(struct cluster_op *op)
 {
     struct cluster *c = op->c;
     const char *old = json_str_or(op->args, "host", ""), *name = json_str_or(op->args, "name", "");
-    json_t *hosts = hosts_read(c);
+    json_t *hosts = hosts_read_for(op);
+    if (hosts == NULL) {
+        return;
+    }
     const json_t *host = hosts_by_name(hosts, old), *other = any_named(hosts, name);
     if (host == NULL) {
         op_fail(op, TSR_ENOENT, "there is no host named %.64s", old);

@@ -65,7 +65,11 @@ void host_op_transfer(struct cluster_op *op)
     const char *name = json_str(op->args, "host");
     uint64_t to = 0;
     if (name != NULL) {
-        json_t *hosts = hosts_read(c), *host = hosts_by_name(hosts, name);
+        json_t *hosts = hosts_read_for(op);
+        if (hosts == NULL) {
+            return;
+        }
+        json_t *host = hosts_by_name(hosts, name);
         uint64_t id = (uint64_t)json_int(host, "id", 0);
         to = (uint64_t)json_int(host, "raft_id", 0);
         json_decref(hosts);
@@ -490,7 +494,11 @@ void host_op_remove(struct cluster_op *op)
     struct cluster *c = op->c;
     const char *name = json_str_or(op->args, "host", "");
     bool force = json_bool(op->args, "force", false);
-    json_t *hosts = hosts_read(c), *host = hosts_by_name(hosts, name);
+    json_t *hosts = hosts_read_for(op);
+    if (hosts == NULL) {
+        return;
+    }
+    json_t *host = hosts_by_name(hosts, name);
     uint64_t id = (uint64_t)json_int(host, "id", 0);
     bool last_image = hosts_have_role(host, "image") && hosts_with_role(hosts, "image") == 1;
     int majority = majority_without(c, id, LOSS_REMOVE);
@@ -527,7 +535,11 @@ void host_op_role(struct cluster_op *op)
     const char *name = json_str_or(op->args, "host", ""),
                *asked = json_str_or(op->args, "role", "");
     const char *role = hosts_role_known(asked);
-    json_t *hosts = hosts_read(c), *host = hosts_by_name(hosts, name);
+    json_t *hosts = hosts_read_for(op);
+    if (hosts == NULL) {
+        return;
+    }
+    json_t *host = hosts_by_name(hosts, name);
     uint64_t id = (uint64_t)json_int(host, "id", 0);
     bool same = role != NULL && hosts_have_role(host, role);
     bool last_image = hosts_have_role(host, "image") && hosts_with_role(hosts, "image") == 1;

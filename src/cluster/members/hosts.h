@@ -9,9 +9,14 @@
 #include "tessera/base/hosts.h"
 
 struct cluster;
+struct cluster_op;
 
-/* All records, including those of hosts that left; NULL if the store cannot be read. */
+/* All records, including those of hosts that left. NULL if the store cannot be read, which the
+ * functions below take for no hosts: a caller must not conclude from it that a host is gone. */
 json_t *hosts_read(struct cluster *c);
+/* The same for a call whose answer depends on them. NULL: @op has failed, and the caller returns.
+ */
+json_t *hosts_read_for(struct cluster_op *op);
 bool hosts_have_role(const json_t *host, const char *role);
 bool hosts_leaving(const json_t *host); /* its replicas must move elsewhere: tessera drain */
 /* its drain is paused, so its replicas stay, but it takes no new ones */

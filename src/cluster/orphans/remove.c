@@ -229,9 +229,8 @@ static json_t *last_command(struct cluster *c, int64_t at)
 void orphans_op_remove(struct cluster_op *op)
 {
     int64_t now = loop_wall_us(op->c->o.loop);
-    json_auto_t *hosts = hosts_read(op->c);
-    if (json_array_size(hosts) == 0) {
-        op_fail(op, TSR_EUNAVAILABLE, "The hosts' records cannot be read.");
+    json_auto_t *hosts = hosts_read_for(op);
+    if (hosts == NULL) {
         return;
     }
     json_t *commands = tsr_need(json_array());

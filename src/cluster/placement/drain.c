@@ -32,7 +32,11 @@ struct subject {
 static bool find_subject(struct cluster_op *op, struct subject *out)
 {
     size_t i;
-    json_t *hosts = hosts_read(op->c), *h;
+    json_t *h;
+    json_t *hosts = hosts_read_for(op);
+    if (hosts == NULL) {
+        return false;
+    }
     *out = (struct subject){.name = json_str_or(op->args, "host", "")};
     const json_t *record = hosts_by_name(hosts, out->name);
     out->id = (uint64_t)json_int(record, "id", 0);

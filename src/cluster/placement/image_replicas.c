@@ -17,7 +17,11 @@ static void replicas_set(struct cluster *c, void *arg, int status, json_t *resul
 /* Args: id (of an image), replicas (null: as many as the others have). */
 void image_replicas_op_set(struct cluster_op *op)
 {
-    json_t *count = json_object_get(op->args, "replicas"), *hosts = hosts_read(op->c);
+    json_t *hosts = hosts_read_for(op);
+    if (hosts == NULL) {
+        return;
+    }
+    json_t *count = json_object_get(op->args, "replicas");
     const char *id = json_str_or(op->args, "id", "");
     int64_t most = hosts_with_role(hosts, "image"), number = 0;
     json_decref(hosts);

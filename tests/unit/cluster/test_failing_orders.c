@@ -62,4 +62,32 @@ static void what_is_answered_as_done_was_done(void **state)
     check(failed > 20);
 }
 
-TEST_MAIN(cmocka_unit_test(what_is_answered_as_done_was_done))
+static void hosts_that_cannot_be_read_are_not_absent(void **state)
+{
+    static const char *const calls[][2] = {
+        {"host.drain.show", "{'host':'host2'}"},
+        {"host.name", "{'host':'host1','name':'host1'}"},
+        {"host.role", "{'host':'host2','role':'image'}"},
+        {"host.remove", "{'host':'host2'}"},
+        {"job.change", "{'id':'scrub-2','action':'pause'}"},
+        {"image.replicas", "{'id':'00000000-0000-4000-8000-000000000001','replicas':2}"},
+    };
+    (void)state;
+    for (size_t i = 0; i < array_len(calls); i++) {
+        unsigned unreadable = 0;
+        begin();
+        for (unsigned after = 1; after < 12; after++) {
+            (void)kv_mem_fail_after(w.s.kv, after);
+            ask(calls[i][0], "%s", calls[i][1]);
+            int code = answered(9000);
+            (void)kv_mem_fail_after(w.s.kv, 0);
+            check(code != TSR_ENOENT && code != TSR_EINVAL);
+            unreadable += code != 0 && strcmp(last.why, "The hosts' records cannot be read.") == 0;
+        }
+        check(unreadable > 0);
+        service_close();
+    }
+}
+
+TEST_MAIN(cmocka_unit_test(what_is_answered_as_done_was_done),
+          cmocka_unit_test(hosts_that_cannot_be_read_are_not_absent))

@@ -13,6 +13,7 @@
 #include "tessera/base/str.h"
 #include "tessera/meta/directory.h"
 #include "tessera/base/hosts.h"
+#include "tessera/meta/image_status.h"
 
 enum {
     IMPORT_EVERY_MS = 1000,
@@ -102,7 +103,7 @@ static void lost_imports(struct cluster *c, struct meta_view *view)
     struct placement_host hosts[CLUSTER_HOSTS_MAX];
     json_t *images = json_array(), *image;
     size_t count = 0, i;
-    upload_sessions_images(view, "importing", images);
+    upload_sessions_images(view, image_status_name(IMAGE_IMPORTING), images);
     json_array_foreach(images, i, image)
     {
         const json_t *session = json_obj(image, "session");
@@ -121,7 +122,7 @@ static void old_staged(struct cluster *c, struct meta_view *view)
 {
     json_t *images = json_array(), *image;
     size_t i;
-    upload_sessions_images(view, "uploading", images);
+    upload_sessions_images(view, image_status_name(IMAGE_UPLOADING), images);
     staged_ages_begin(&c->staged);
     json_array_foreach(images, i, image)
     {

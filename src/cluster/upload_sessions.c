@@ -6,6 +6,7 @@
 #include "cluster/leading.h"
 #include "tessera/base/id.h"
 #include "tessera/base/log.h"
+#include "tessera/meta/image_status.h"
 
 enum { SESSIONS_EVERY_MS = 10000 };
 
@@ -27,8 +28,8 @@ static json_t *saving_images(struct cluster *c)
         return NULL;
     }
     json_t *all = json_array();
-    upload_sessions_images(view, "saving", all);
-    upload_sessions_images(view, "uploading", all);
+    upload_sessions_images(view, image_status_name(IMAGE_SAVING), all);
+    upload_sessions_images(view, image_status_name(IMAGE_UPLOADING), all);
     meta_view_close(view);
     return all;
 }

@@ -9,6 +9,7 @@
 
 #include "identity/rule.h"
 #include "tessera/base/assert.h"
+#include "tessera/meta/image_status.h"
 
 /* Who may do it besides administrators. */
 enum rule {
@@ -118,7 +119,7 @@ static int check_deactivated(const struct caller *caller, enum image_action acti
                              const json_t *image, struct err *err)
 {
     if (action != ACT_DOWNLOAD || is_admin(caller) || image == NULL ||
-        strcmp(json_str_or(image, "status", ""), "deactivated") != 0) {
+        !image_status_in(image, IMAGE_DEACTIVATED)) {
         return 0;
     }
     return err_set(err, TSR_EFORBIDDEN,

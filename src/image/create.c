@@ -8,6 +8,7 @@
 #include "tessera/base/id.h"
 #include "tessera/identity/asker.h"
 #include "tessera/identity/rules.h"
+#include "tessera/meta/image_status.h"
 
 static int check_shapes(const json_t *body, struct err *err)
 {
@@ -90,9 +91,9 @@ static int check_properties(const json_t *image, const struct caller *caller, st
  * rule by leaving a field out. NULL: out of memory. */
 static json_t *as_stored(json_t *given)
 {
-    json_t *image =
-        json_pack("{s:s,s:s,s:b,s:b,s:i,s:i}", "status", "queued", "visibility", "shared",
-                  "protected", false, "os_hidden", false, "min_disk", 0, "min_ram", 0);
+    json_t *image = json_pack("{s:s,s:s,s:b,s:b,s:i,s:i}", "status",
+                              image_status_name(IMAGE_QUEUED), "visibility", "shared", "protected",
+                              false, "os_hidden", false, "min_disk", 0, "min_ram", 0);
     if (image != NULL && json_object_update(image, given) != 0) {
         json_decref(image);
         return NULL;

@@ -21,6 +21,7 @@
 #include "tessera/base/metric.h"
 #include "tessera/base/str.h"
 #include "tessera/http.h"
+#include "tessera/meta/image_status.h"
 
 enum { TRIAL_MS = 2000 };
 
@@ -57,9 +58,7 @@ struct image_download {
 
 static bool has_data(const json_t *record)
 {
-    const char *status = json_str_or(record, "status", "");
-    return (strcmp(status, "active") == 0 || strcmp(status, "deactivated") == 0) &&
-           json_str(record, "manifest") != NULL;
+    return image_status_in(record, IMAGE_COMPLETE) && json_str(record, "manifest") != NULL;
 }
 
 static void set_names(const json_t *record, struct image_download_info *info)
@@ -79,7 +78,7 @@ int image_download_plan(const struct caller *caller, const json_t *record, const
         out->empty = true;
         return 0;
     }
-    if (strcmp(json_str_or(record, "status", ""), "deactivated") == 0 && !caller_is_admin(caller)) {
+    if (image_status_in(record, IMAGE_DEACTIVATED) && !caller_is_admin(caller)) {
         return err_set(err, TSR_EFORBIDDEN,
                        "The requested image has been deactivated. "
                        "Image data download is forbidden.");

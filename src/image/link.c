@@ -12,6 +12,7 @@
 #include "tessera/base/str.h"
 #include "tessera/identity/grant.h"
 #include "tessera/meta/directory.h"
+#include "tessera/meta/image_status.h"
 
 enum { USUAL_S = 3600, LONGEST_S = 365 * 24 * 3600, FILE_NAME_MAX = 100, ENTRY_ID = 160 };
 enum { PAGE_LINKS = 1000, PROJECT_LINKS_MAX = 1000 /* to one image */ };
@@ -214,7 +215,7 @@ static int image_check(struct meta_view *view, const json_t *image, const char *
 {
     const char *status = json_str_or(image, "status", "");
     json_t *entries = NULL;
-    if (strcmp(status, "active") != 0) {
+    if (!image_status_in(image, IMAGE_ACTIVE)) {
         return err_set(err, TSR_ECONFLICT,
                        "Only an active image can get a link, and this one is %s.", status);
     }

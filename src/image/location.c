@@ -17,6 +17,7 @@
 #include "tessera/base/str.h"
 #include "tessera/image/import.h"
 #include "tessera/sys/http_client.h"
+#include "tessera/meta/image_status.h"
 
 /* Longer than a connection may take (import_connect_ms), and shorter than the half minute after
  * which some clients and proxies give up. */
@@ -39,10 +40,9 @@ static void own_url(const struct image_shown *shown, const json_t *image, char o
 
 json_t *image_locations(const struct image_shown *shown, const json_t *image)
 {
-    const char *status = json_str_or(image, "status", "");
     json_t *list = json_arr(image, "locations");
     char url[URL_MAX];
-    if (!is(status, "active") && !is(status, "deactivated")) {
+    if (!image_status_in(image, IMAGE_COMPLETE)) {
         return json_array();
     }
     if (list != NULL) {
@@ -241,7 +241,8 @@ static int check_change(const json_t *image, const char *verb, const char *place
     size_t i;
     json_t *value;
     int rv = 0;
-    if (!is(status, "active") && (!is(status, "queued") || is(verb, "remove"))) {
+    if (!image_status_in(image, IMAGE_ACTIVE) &&
+        (!image_status_in(image, IMAGE_QUEUED) || is(verb, "remove"))) {
         return err_set(err, TSR_ECONFLICT,
                        "It's not allowed to %s locations if image status is %s.", verb, status);
     }
@@ -284,7 +285,7 @@ int location_change(const struct image_limits *limits, const json_t *image, cons
         rv = err_set(err, TSR_EFORBIDDEN, "Cannot set locations to empty list.");
     }
     rv = rv != 0 ? rv : check_change(image, verb, place, values, err);
-    if (rv == 0 && is(json_str_or(image, "status", ""), "queued")) {
+    if (rv == 0 && image_status_in(image, IMAGE_QUEUED)) {
         rv = check_source(image, values, err);
         *source_out = rv == 0 ? json_incref(json_array_get(values, 0)) : NULL;
     } else if (rv == 0) {

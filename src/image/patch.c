@@ -9,6 +9,7 @@
 #include "image/location.h"
 #include "tessera/base/str.h"
 #include "tessera/identity/rules.h"
+#include "tessera/meta/image_status.h"
 
 struct patch {
     const json_t *record;
@@ -148,8 +149,7 @@ static int tags_settle(struct patch *p)
 
 static int set_format(struct patch *p, const char *name, const json_t *value)
 {
-    const char *status = json_str_or(p->record, "status", "");
-    if (!is(status, "queued") && !is(status, "importing")) {
+    if (!image_status_in(p->record, IMAGE_QUEUED | IMAGE_IMPORTING)) {
         return err_set(p->err, TSR_EFORBIDDEN,
                        "Attribute %s can be only replaced for a queued image.", name);
     }

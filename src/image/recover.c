@@ -20,6 +20,7 @@
 #include "tessera/base/need.h"
 #include "tessera/repair/reason.h"
 #include "tessera/base/hosts.h"
+#include "tessera/meta/image_status.h"
 
 enum { CONFIRM_MS = 5000 };
 
@@ -307,12 +308,13 @@ static int add_other_hosts(struct image_recovery *r, struct meta_view *view)
 static void decide(struct image_recovery *r, const json_t *user, const json_t *own)
 {
     static const struct declared any_disk = {.container_format = "bare"};
-    const char *status = json_str_or(own, "status", "queued");
+    const char *name = json_str_or(own, "status", image_status_name(IMAGE_QUEUED));
+    enum image_status status = image_status_find(name);
     if (user != NULL) {
         succeed(r, "in_use", user);
-    } else if (strcmp(status, "saving") == 0) {
+    } else if (status == IMAGE_SAVING) {
         fail(r, TSR_EBUSY, "Another recovery of this data is running.");
-    } else if (strcmp(status, "queued") != 0) {
+    } else if (status != IMAGE_QUEUED) {
         fail(r, TSR_ECONFLICT, "The image that was made for this data has different data now.");
     } else if (inspection_begin(&r->inspection, r->ctx, &any_disk) != 0) {
         finish(r, TSR_ENOMEM, NULL, NULL);

@@ -13,6 +13,7 @@
 #include "tessera/base/buf.h"
 #include "tessera/base/str.h"
 #include "tessera/image/visible.h"
+#include "tessera/meta/image_status.h"
 
 struct word {
     const char *text;
@@ -117,7 +118,7 @@ static bool holds_data(const struct json_member *status)
 {
     char text[16];
     return json_member_plain(status, text, sizeof(text)) &&
-           (strcmp(text, "active") == 0 || strcmp(text, "deactivated") == 0);
+           ((unsigned)image_status_find(text) & IMAGE_COMPLETE) != 0;
 }
 
 static void time_copy(struct buf *out, const struct json_member *m)
@@ -219,8 +220,7 @@ void image_show(const struct image_shown *shown, const struct caller *caller, js
     if (rendered == NULL) {
         return;
     }
-    const char *status = json_str_or(rendered, "status", "");
-    if (strcmp(status, "active") == 0 || strcmp(status, "deactivated") == 0) {
+    if (image_status_in(rendered, IMAGE_COMPLETE)) {
         (void)json_set_str(rendered, "stores", shown->store_id);
     }
     if (shown->locations || shown->direct_url) {

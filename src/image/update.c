@@ -16,6 +16,7 @@
 #include "tessera/base/id.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
+#include "tessera/meta/image_status.h"
 
 enum { PATCH_TRIES = IMAGE_ATTEMPTS };
 
@@ -78,7 +79,7 @@ int image_fetched(struct image_ctx *ctx, const struct caller *caller, const char
 {
     json_t *record = NULL;
     int rv = change_find(ctx, caller, id, ACT_SHOW, &record, err);
-    if (rv == 0 && strcmp(json_str_or(record, "status", ""), "queued") == 0) {
+    if (rv == 0 && image_status_in(record, IMAGE_QUEUED)) {
         rv = err_set(err, TSR_EINVAL,
                      "Invalid location: its data did not arrive; the image's tasks say why.");
     }
@@ -201,6 +202,6 @@ void image_set_active(struct image_ctx *ctx, const struct caller *caller, const 
 {
     checked_submit(ctx, caller, id, active ? ACT_REACTIVATE : ACT_DEACTIVATE,
                    json_pack("{s:s, s:s, s:s}", "op", "image.status", "id", id, "to",
-                             active ? "active" : "deactivated"),
+                             image_status_name(active ? IMAGE_ACTIVE : IMAGE_DEACTIVATED)),
                    cb, arg);
 }

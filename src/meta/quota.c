@@ -9,6 +9,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/meta/uploads.h"
 #include "tessera/meta/usage.h"
+#include "tessera/meta/image_status.h"
 
 static const enum meta_limit limits[] = {LIMIT_SIZE, LIMIT_STORAGE, LIMIT_UPLOADING};
 
@@ -28,7 +29,7 @@ static bool is_reserving(struct sum *s, const json_t *entry)
         return strcmp(state, "complete") != 0;
     }
     int rv = meta_image_get(s->view, json_str_or(entry, "name", ""), &image);
-    bool waits = rv == 0 && strcmp(json_str_or(image, "status", ""), "queued") == 0;
+    bool waits = rv == 0 && image_status_in(image, IMAGE_QUEUED);
     s->rv = rv == TSR_ENOENT ? 0 : rv;
     json_decref(image);
     return waits;

@@ -12,6 +12,7 @@
 #include "meta/view.h"
 #include "tessera/base/assert.h"
 #include "tessera/meta/directory.h"
+#include "tessera/meta/image_status.h"
 
 enum { USAGE_NUMBERS = 4, USAGE_SIZE = USAGE_NUMBERS * 8, CRC = 4 };
 #define MIB (INT64_C(1) << 20)
@@ -57,21 +58,15 @@ int64_t meta_usage_counter(const struct meta_usage *usage, enum meta_limit limit
 
 /* --- one image ------------------------------------------------------------------------------ */
 
-static bool is(const char *a, const char *b)
-{
-    return strcmp(a, b) == 0;
-}
-
 void meta_usage_of(const json_t *image, struct meta_usage *out)
 {
-    const char *status = json_str_or(image, "status", "");
     int64_t size = json_int(image, "size", 0);
     int64_t reserved = json_int(json_obj(image, "session"), "reserved", 0);
     *out = (struct meta_usage){.count = 1};
-    if (is(status, "uploading")) {
+    if (image_status_in(image, IMAGE_UPLOADING)) {
         out->stage = json_obj(image, "staged") != NULL ? size : reserved;
         out->uploading = 1;
-    } else if (is(status, "saving") || is(status, "importing")) {
+    } else if (image_status_in(image, IMAGE_SAVING | IMAGE_IMPORTING)) {
         out->size = size > reserved ? size : reserved;
         out->uploading = 1;
     } else {
@@ -321,7 +316,7 @@ int apply_usage_room(struct apply *a, const json_t *image, int64_t *out)
     struct meta_usage usage;
     struct meta_quota quota;
     struct key key;
-    bool stage = is(json_str_or(image, "status", ""), "uploading");
+    bool stage = image_status_in(image, IMAGE_UPLOADING);
     *out = INT64_MAX;
     if (owner == NULL) {
         return 0;

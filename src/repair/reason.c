@@ -11,6 +11,7 @@
 #include "tessera/chunk/claims.h"
 #include "tessera/chunk/pieces.h"
 #include "tessera/meta/endings.h"
+#include "tessera/meta/image_status.h"
 
 enum { IMAGES_MAX = 8 }; /* that a manifest's claims name */
 
@@ -32,8 +33,7 @@ void reason_free(struct reason *reason)
 
 struct chunk_claim reason_claim_of(const json_t *image, uint64_t index)
 {
-    const char *status = json_str_or(image, "status", "");
-    bool active = strcmp(status, "active") == 0 || strcmp(status, "deactivated") == 0;
+    bool active = image_status_in(image, IMAGE_COMPLETE);
     struct chunk_claim claim = {.kind = active ? CLAIM_IMAGE : CLAIM_STAGED, .index = index};
     (void)str_copy(claim.name, sizeof(claim.name), json_str_or(image, "id", ""));
     return claim;
@@ -41,11 +41,11 @@ struct chunk_claim reason_claim_of(const json_t *image, uint64_t index)
 
 int reason_open_sessions(struct meta_view *view, struct map *out)
 {
-    static const char *const statuses[] = {"saving", "uploading", "importing"};
+    static const enum image_status statuses[] = {IMAGE_SAVING, IMAGE_UPLOADING, IMAGE_IMPORTING};
     json_auto_t *images = json_array();
     int rv = images == NULL ? TSR_ENOMEM : 0;
     for (size_t i = 0; rv == 0 && i < array_len(statuses); i++) {
-        rv = meta_images_by_status(view, statuses[i], images);
+        rv = meta_images_by_status(view, image_status_name(statuses[i]), images);
     }
     for (size_t i = 0; rv == 0 && i < json_array_size(images); i++) {
         const char *id = json_str(json_obj(json_array_get(images, i), "session"), "id");

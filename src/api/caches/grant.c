@@ -13,6 +13,7 @@
 #include "tessera/base/metric.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
+#include "tessera/meta/image_status.h"
 
 struct granting {
     struct cache_call *call;
@@ -70,7 +71,7 @@ static bool open_to_all(const struct granting *g)
     bool open = meta_view_open(g->o->meta, &view) == 0 &&
                 image_find(view, &stranger, g->terms.image, ACT_DOWNLOAD, &record, NULL) == 0 &&
                 strcmp(json_str_or(record, "visibility", ""), "public") == 0 &&
-                strcmp(json_str_or(record, "status", ""), "active") == 0;
+                image_status_in(record, IMAGE_ACTIVE);
     meta_view_close(view);
     json_decref(record);
     return open;

@@ -8,6 +8,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/str.h"
 #include "tessera/repair.h"
+#include "tessera/meta/image_status.h"
 
 /* Whether the caller may do this, and this host stores images. False: the reply was made. */
 static bool may(struct api_req *r, enum image_action action)
@@ -115,7 +116,7 @@ void image_cache_queue(struct api_req *r)
     }
     const char *hex = json_str_or(image, "manifest", "");
     struct chunk_id manifest;
-    if (strcmp(json_str_or(image, "status", ""), "active") != 0 ||
+    if (!image_status_in(image, IMAGE_ACTIVE) ||
         hex_decode(hex, strlen(hex), manifest.bytes, sizeof(manifest.bytes)) != 0) {
         api_errorf(r, TSR_EINVAL, "Only images with status active can be targeted for queueing.");
     } else {

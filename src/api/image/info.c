@@ -6,6 +6,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/image/import.h"
 #include "tessera/meta/usage.h"
+#include "tessera/meta/image_status.h"
 
 void image_info_import(struct api_req *r)
 {
@@ -133,7 +134,7 @@ void image_store_delete(struct api_req *r)
     if (image == NULL) {
         return;
     }
-    bool active = strcmp(json_str_or(image, "status", ""), "active") == 0;
+    bool active = image_status_in(image, IMAGE_ACTIVE);
     json_decref(image);
     if (!active) {
         api_errorf(r, TSR_ECONFLICT, "Only data of active images can be deleted from a store.");

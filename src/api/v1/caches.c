@@ -4,6 +4,7 @@
 #include "api/v1/cluster.h"
 #include "tessera/base/str.h"
 #include "tessera/image/visible.h"
+#include "tessera/meta/image_status.h"
 
 enum { TEXT_MAX = 255 };
 
@@ -129,7 +130,7 @@ static int check_image(struct api_req *r, const char *id, struct err *err)
     rv = rv == 0 ? image_find(view, &r->caller, id, ACT_DOWNLOAD, &record, err) : rv;
     meta_view_close(view);
     const char *status = json_str_or(record, "status", "");
-    if (rv == 0 && strcmp(status, "active") != 0) {
+    if (rv == 0 && !image_status_in(record, IMAGE_ACTIVE)) {
         rv = err_set(err, TSR_ECONFLICT, "Only active images can be warmed, and this one is %s.",
                      status);
     }

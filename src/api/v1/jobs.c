@@ -16,6 +16,7 @@
 #include "tessera/image/visible.h"
 #include "tessera/meta/tasks.h"
 #include "tessera/meta/directory.h"
+#include "tessera/meta/image_status.h"
 
 enum { ENDED_MAX = 1000, SLICE = 32, SAME_MAX = 100 };
 
@@ -261,7 +262,8 @@ static void list_imports(struct job_list *l)
 {
     struct api_req *r = l->r;
     int rv = meta_view_open(r->o->meta, &l->view);
-    rv = rv != 0 ? rv : meta_images_by_status(l->view, "importing", l->importing);
+    rv = rv != 0 ? rv
+                 : meta_images_by_status(l->view, image_status_name(IMAGE_IMPORTING), l->importing);
     if (rv != 0) {
         r->state = NULL;
         r->on_dead = NULL;

@@ -12,6 +12,7 @@
 #include "tessera/base/str.h"
 #include "tessera/identity/grant.h"
 #include "tessera/image/link.h"
+#include "tessera/meta/image_status.h"
 
 /* --- asking Keystone about the maker of r->link --------------------------------------------- */
 
@@ -83,8 +84,7 @@ static int find_image(struct api_req *r, struct caller *maker, json_t **image_ou
                               image_out, NULL)
                  : rv;
     meta_view_close(view);
-    return rv == 0 && strcmp(json_str_or(*image_out, "status", ""), "active") != 0 ? TSR_EFORBIDDEN
-                                                                                   : rv;
+    return rv == 0 && !image_status_in(*image_out, IMAGE_ACTIVE) ? TSR_EFORBIDDEN : rv;
 }
 
 /* --- GET /v1/links/{secret}/{file name} ----------------------------------------------------- */

@@ -12,6 +12,7 @@
 #include "tessera/sys/cert.h"
 #include "tessera/sys/cert_about.h"
 #include "tessera/meta/directory.h"
+#include "tessera/meta/image_status.h"
 
 enum {
     TROUBLES_MAX = 8,
@@ -132,7 +133,7 @@ static int judge_image(struct meta_view *view, bool current, const json_t *held,
     bool replaced = manifest[0] != '\0' && !has(image, "manifest", manifest);
     if (current && (image == NULL || replaced)) {
         (void)json_array_append_new(json_arr(answer, "gone"), json_string(id));
-    } else if (!has(image, "status", "active") || !has(image, "visibility", "public")) {
+    } else if (!image_status_in(image, IMAGE_ACTIVE) || !has(image, "visibility", "public")) {
         (void)json_array_append_new(json_arr(answer, "closed"), json_string(id));
     }
     if (!grants_hold(view, image, held)) {

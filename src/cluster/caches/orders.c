@@ -13,6 +13,7 @@
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
 #include "tessera/meta/directory.h"
+#include "tessera/meta/image_status.h"
 
 enum { ORDERS_MAX = 256, TAGGED_MAX = 1000, ORDER_ID_BYTES = 8 };
 
@@ -33,7 +34,7 @@ static bool covers(const json_t *order, const json_t *cache)
 static void add_image(json_t *images, const json_t *record)
 {
     const char *id = json_str_or(record, "id", ""), *manifest = json_str(record, "manifest");
-    if (manifest != NULL && strcmp(json_str_or(record, "status", ""), "active") == 0) {
+    if (manifest != NULL && image_status_in(record, IMAGE_ACTIVE)) {
         (void)json_object_set_new(images, id,
                                   json_pack("{s:s,s:s?,s:s,s:I,s:s}", "id", id, "name",
                                             json_str(record, "name"), "manifest", manifest, "size",

@@ -20,6 +20,7 @@
 #include "tessera/base/str.h"
 #include "tessera/meta/directory.h"
 #include "tessera/base/hosts.h"
+#include "tessera/meta/image_status.h"
 
 /* --- beginning ------------------------------------------------------------------------------ */
 
@@ -71,7 +72,7 @@ static int end_imports(struct meta_view *view, json_t *commands)
 {
     json_t *images = json_array(), *image;
     size_t i;
-    int rv = meta_images_by_status(view, "importing", images);
+    int rv = meta_images_by_status(view, image_status_name(IMAGE_IMPORTING), images);
     json_array_foreach(images, i, image)
     {
         const json_t *session = json_obj(image, "session");

@@ -14,6 +14,7 @@
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
 #include "tessera/meta/directory.h"
+#include "tessera/meta/image_status.h"
 
 enum { SCAN_MS = 1000, EPOCHS_MAX = 2 };
 
@@ -147,7 +148,8 @@ static void scan(struct timer *timer)
         return;
     }
     json_t *records = json_array();
-    (void)meta_images_by_status(view, "importing", records); /* or the next round finds them */
+    (void)meta_images_by_status(view, image_status_name(IMAGE_IMPORTING),
+                                records); /* or the next round finds them */
     hex_encode(i->ctx->boot, sizeof(i->ctx->boot), boot);
     for (size_t n = 0; n < json_array_size(records); n++) {
         struct import_session s = import_session_of(json_array_get(records, n));

@@ -4,6 +4,7 @@
 
 #include "image/import/job.h"
 #include "tessera/base/str.h"
+#include "tessera/meta/image_status.h"
 
 static int flag_check(const json_t *body, const char *name, struct err *err)
 {
@@ -44,11 +45,11 @@ static int stores_check(const json_t *body, const char *header_store, const char
 
 static const struct {
     const char *name;
-    const char *status; /* the status that the image must have */
-} methods[] = {[IMPORT_DIRECT] = {"glance-direct", "uploading"},
-               [IMPORT_WEB] = {"web-download", "queued"},
-               [IMPORT_COPY] = {"copy-image", "active"},
-               [IMPORT_REMOTE] = {"glance-download", "queued"}};
+    enum image_status status; /* the status that the image must have */
+} methods[] = {[IMPORT_DIRECT] = {"glance-direct", IMAGE_UPLOADING},
+               [IMPORT_WEB] = {"web-download", IMAGE_QUEUED},
+               [IMPORT_COPY] = {"copy-image", IMAGE_ACTIVE},
+               [IMPORT_REMOTE] = {"glance-download", IMAGE_QUEUED}};
 
 const char *import_method_name(enum import_kind kind)
 {
@@ -178,14 +179,15 @@ int import_request_parse(const struct import_rules *rules, const json_t *body,
 
 int import_request_check(const struct import_request *q, const json_t *image, struct err *err)
 {
-    const char *status = json_str_or(image, "status", ""), *want = methods[q->kind].status;
-    if (strcmp(status, "importing") == 0) {
+    const char *status = json_str_or(image, "status", "");
+    enum image_status want = methods[q->kind].status;
+    if (image_status_in(image, IMAGE_IMPORTING)) {
         return err_set(err, TSR_ECONFLICT, "Another import of this image is running.");
     }
-    if (strcmp(status, want) != 0) {
+    if (!image_status_in(image, want)) {
         return err_set(err, TSR_ECONFLICT,
-                       "Image needs to be in '%s' state to use %s method, it is '%s'.", want,
-                       q->method, status);
+                       "Image needs to be in '%s' state to use %s method, it is '%s'.",
+                       image_status_name(want), q->method, status);
     }
     if (q->kind == IMPORT_DIRECT && json_obj(image, "staged") == NULL) {
         return err_set(err, TSR_ECONFLICT, "The data of the image is still being staged.");

@@ -30,6 +30,7 @@
 #include "tessera/base/log.h"
 #include "tessera/base/metric.h"
 #include "tessera/base/str.h"
+#include "tessera/meta/image_status.h"
 
 enum {
     POLL_MS = 300,
@@ -151,7 +152,7 @@ static bool has_stale_session(const struct assembly *a)
 {
     json_t *image = NULL;
     int rv = change_read(a->ctx, a->upload.image, &image);
-    bool saving = strcmp(json_str_or(image, "status", ""), "saving") == 0;
+    bool saving = image_status_in(image, IMAGE_SAVING);
     json_decref(image);
     return rv == 0 ? saving : rv != TSR_ENOENT;
 }

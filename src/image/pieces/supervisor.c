@@ -19,6 +19,7 @@
 #include "tessera/meta/endings.h"
 #include "tessera/meta/uploads.h"
 #include "tessera/base/hosts.h"
+#include "tessera/meta/image_status.h"
 
 enum {
     ROUND_MS = 250,
@@ -218,8 +219,7 @@ static bool image_unwanted(struct meta_view *view, const struct pieces_upload *u
 {
     json_t *image = NULL;
     bool unwanted = !u->keep_image && meta_image_get(view, u->image, &image) == 0 &&
-                    strcmp(json_str_or(image, "status", ""), "queued") == 0 &&
-                    !json_bool(image, "protected", false);
+                    image_status_in(image, IMAGE_QUEUED) && !json_bool(image, "protected", false);
     json_decref(image);
     return unwanted;
 }

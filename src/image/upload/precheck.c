@@ -4,6 +4,7 @@
 #include "image/upload/ledger.h"
 #include "tessera/base/json.h"
 #include "tessera/image/pieces.h"
+#include "tessera/meta/image_status.h"
 
 int upload_check_record(const json_t *image, bool stage, struct err *err)
 {
@@ -19,9 +20,9 @@ int upload_check_record(const json_t *image, bool stage, struct err *err)
         return err_set(err, TSR_EINVAL, "Property %s must be set prior to saving data.",
                        disk ? "container_format" : "disk_format");
     }
-    if (strcmp(status, "queued") != 0) {
+    if (!image_status_in(image, IMAGE_QUEUED)) {
         return err_set(err, TSR_ECONFLICT, "Image status transition from %s to %s is not allowed",
-                       status, stage ? "uploading" : "saving");
+                       status, image_status_name(stage ? IMAGE_UPLOADING : IMAGE_SAVING));
     }
     return 0;
 }

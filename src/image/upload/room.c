@@ -13,6 +13,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/meta/uploads.h"
+#include "tessera/meta/image_status.h"
 
 enum {
     MIB = 1024 * 1024,
@@ -109,10 +110,10 @@ static struct rank rank_of(struct meta_view *view, const char *image_id)
 
 json_t *ledger_sessions(struct meta_view *view)
 {
-    static const char *const statuses[] = {"saving", "uploading", "importing"};
+    static const enum image_status statuses[] = {IMAGE_SAVING, IMAGE_UPLOADING, IMAGE_IMPORTING};
     json_t *images = json_array();
     for (size_t i = 0; images != NULL && i < array_len(statuses); i++) {
-        (void)meta_images_by_status(view, statuses[i], images);
+        (void)meta_images_by_status(view, image_status_name(statuses[i]), images);
     }
     return images;
 }

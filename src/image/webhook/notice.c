@@ -10,6 +10,7 @@
 #include "tessera/base/json.h"
 #include "tessera/base/str.h"
 #include "tessera/meta/directory.h"
+#include "tessera/meta/image_status.h"
 
 enum { PAYLOAD_MAX = 128 * 1024 }; /* beside a command of up to 1.5 MiB */
 
@@ -41,10 +42,10 @@ static bool is(const json_t *command, const char *op)
 
 static json_t *created(const json_t *given, int64_t now_us)
 {
-    json_t *image =
-        json_pack("{s:s, s:i, s:i, s:b, s:s, s:[], s:{}, s:I, s:I}", "status", "queued", "min_disk",
-                  0, "min_ram", 0, "protected", 0, "visibility", "shared", "tags", "props",
-                  "created_at", (json_int_t)now_us, "updated_at", (json_int_t)now_us);
+    json_t *image = json_pack("{s:s, s:i, s:i, s:b, s:s, s:[], s:{}, s:I, s:I}", "status",
+                              image_status_name(IMAGE_QUEUED), "min_disk", 0, "min_ram", 0,
+                              "protected", 0, "visibility", "shared", "tags", "props", "created_at",
+                              (json_int_t)now_us, "updated_at", (json_int_t)now_us);
     (void)json_object_update(image, (json_t *)(uintptr_t)given);
     return image;
 }
@@ -89,7 +90,7 @@ static void take_data(json_t *image, const json_t *command)
             (void)json_object_set(image, fields[i], value);
         }
     }
-    (void)json_set_str(image, "status", "active");
+    (void)json_set_str(image, "status", image_status_name(IMAGE_ACTIVE));
 }
 
 json_t *notice_image(const json_t *record, const json_t *command, int64_t now_us)
@@ -108,9 +109,9 @@ json_t *notice_image(const json_t *record, const json_t *command, int64_t now_us
     } else if (is(command, "image.status")) {
         (void)json_set_str(image, "status", json_str_or(command, "to", ""));
     } else if (is(command, "image.saving")) {
-        (void)json_set_str(image, "status", "saving");
+        (void)json_set_str(image, "status", image_status_name(IMAGE_SAVING));
     } else if (is(command, "import.start")) {
-        (void)json_set_str(image, "status", "importing");
+        (void)json_set_str(image, "status", image_status_name(IMAGE_IMPORTING));
     } else if (!is(command, "image.delete")) {
         take_data(image, command);
     }

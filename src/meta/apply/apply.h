@@ -82,8 +82,7 @@ void endings_note_upload(struct apply *a, const char *upload_id);
 bool apply_session_is(const json_t *image, const char *session);
 /* The image whose present session is the command's, in one of these states. TSR_EGONE: it was
  * deleted; TSR_ECONFLICT: it has another session. */
-int apply_data_find(struct apply *a, const json_t *cmd, const char *const statuses[3],
-                    json_t **out);
+int apply_data_find(struct apply *a, const json_t *cmd, unsigned statuses, json_t **out);
 /* Puts the sealed data that @cmd describes into @image and ends its session. Refuses unless enough
  * hosts have the data. */
 int apply_data_seal(struct apply *a, const json_t *cmd, json_t *image);

@@ -7,6 +7,7 @@
 #include "meta/usage.h"
 #include "tessera/base/id.h"
 #include "tessera/base/hosts.h"
+#include "tessera/meta/image_status.h"
 
 enum { HASH_HEX = 64, HOST_TEXT = 24 };
 
@@ -23,12 +24,14 @@ static bool is(const char *a, const char *b)
 
 /* What each kind of session requires, and which status it leads to. */
 static const struct session_kind {
-    const char *kind, *from[2], *to;
+    const char *kind;
+    unsigned from;
+    enum image_status to;
     bool formats;
 } session_kinds[] = {
-    {"upload", {"queued", NULL}, "saving", true},
-    {"stage", {"queued", NULL}, "uploading", false},
-    {"import", {"queued", "uploading"}, "importing", true},
+    {"upload", IMAGE_QUEUED, IMAGE_SAVING, true},
+    {"stage", IMAGE_QUEUED, IMAGE_UPLOADING, false},
+    {"import", IMAGE_QUEUED | IMAGE_UPLOADING, IMAGE_IMPORTING, true},
 };
 
 static const struct session_kind *session_kind_find(const char *kind)
@@ -44,10 +47,10 @@ static const struct session_kind *session_kind_find(const char *kind)
 static int saving_check(struct apply *a, const json_t *image, const struct session_kind *kind)
 {
     const char *status = json_str_or(image, "status", "");
-    if (!is(kind->from[0], status) && !is(kind->from[1], status)) {
+    if (!image_status_in(image, kind->from)) {
         return apply_refuse(a, TSR_ECONFLICT,
                             "Image status transition from %s to %s is not allowed", status,
-                            kind->to);
+                            image_status_name(kind->to));
     }
     if (kind->formats &&
         (json_str(image, "disk_format") == NULL || json_str(image, "container_format") == NULL)) {
@@ -119,7 +122,7 @@ int apply_image_saving(struct apply *a, const json_t *cmd)
         return apply_refuse(a, TSR_EINVAL, "Invalid upload session.");
     }
     int rv = apply_image(a, json_str(cmd, "id"), &old);
-    if (rv == 0 && apply_session_is(old, session) && is(json_str(old, "status"), kind->to)) {
+    if (rv == 0 && apply_session_is(old, session) && image_status_in(old, kind->to)) {
         apply_result(a, "image", old); /* the command was repeated */
         return 0;
     }
@@ -133,7 +136,7 @@ int apply_image_saving(struct apply *a, const json_t *cmd)
         rv = a->w.error != 0 ? a->w.error : apply_refuse(a, TSR_EINVAL, "Unknown host.");
     }
     if (rv == 0 && (next = apply_copy(a, old)) != NULL) {
-        put_str(a, next, "status", kind->to);
+        put_str(a, next, "status", image_status_name(kind->to));
         session_set(a, next, cmd, kind->kind);
         rv = finish(a, old, next, true);
     }
@@ -142,8 +145,6 @@ int apply_image_saving(struct apply *a, const json_t *cmd)
     json_decref(old);
     return rv;
 }
-
-static const char *const reserving[3] = {"saving", "uploading", "importing"};
 
 /* The running session will bring at least "bytes". Up to "want" are reserved for it, as far as the
  * quota allows. A reservation never shrinks. */
@@ -154,7 +155,7 @@ int apply_image_reserve(struct apply *a, const json_t *cmd)
     if (bytes < 0 || want < bytes) {
         return apply_refuse(a, TSR_EINVAL, "Invalid size of an upload.");
     }
-    int rv = apply_data_find(a, cmd, reserving, &old);
+    int rv = apply_data_find(a, cmd, IMAGE_RECEIVING, &old);
     int64_t reserved = json_int(json_obj(old, "session"), "reserved", 0);
     if (rv == 0) {
         rv = apply_usage_room(a, old, &room);
@@ -301,7 +302,7 @@ static int require_replicas(struct apply *a, const json_t *cmd, int64_t present)
     return 0;
 }
 
-int apply_data_find(struct apply *a, const json_t *cmd, const char *const statuses[3], json_t **out)
+int apply_data_find(struct apply *a, const json_t *cmd, unsigned statuses, json_t **out)
 {
     const char *id = json_str(cmd, "id"), *session = json_str(cmd, "session");
     struct key key;
@@ -317,9 +318,7 @@ int apply_data_find(struct apply *a, const json_t *cmd, const char *const status
     if (rv != 0) {
         return rv;
     }
-    const char *status = json_str_or(*out, "status", "");
-    if (!apply_session_is(*out, session) ||
-        (!is(statuses[0], status) && !is(statuses[1], status) && !is(statuses[2], status))) {
+    if (!apply_session_is(*out, session) || !image_status_in(*out, statuses)) {
         return apply_refuse(a, TSR_ECONFLICT,
                             "The upload session of image %s is no longer the current one.", id);
     }
@@ -395,13 +394,12 @@ int apply_data_require_replicas(struct apply *a, const json_t *cmd, const json_t
 
 int apply_image_activate(struct apply *a, const json_t *cmd)
 {
-    static const char *const statuses[3] = {"saving", "importing"};
     json_t *old = NULL, *next = NULL;
-    int rv = apply_data_find(a, cmd, statuses, &old);
+    int rv = apply_data_find(a, cmd, IMAGE_SAVING | IMAGE_IMPORTING, &old);
     if (rv == 0 && (next = apply_copy(a, old)) != NULL) {
         rv = apply_data_seal(a, cmd, next);
         if (rv == 0) {
-            put_str(a, next, "status", "active");
+            put_str(a, next, "status", image_status_name(IMAGE_ACTIVE));
             rv = finish(a, old, next, true);
         }
     }
@@ -421,7 +419,7 @@ void apply_data_drop(struct apply *a, json_t *image)
     put_value(a, image, "replicas", json_object());
     json_object_del(image, "staged");
     json_object_del(image, "stored");
-    put_str(a, image, "status", "queued");
+    put_str(a, image, "status", image_status_name(IMAGE_QUEUED));
 }
 
 /* For a later repeat_check. */
@@ -462,21 +460,21 @@ int apply_image_abort(struct apply *a, const json_t *cmd)
 
 int apply_image_status(struct apply *a, const json_t *cmd)
 {
-    const char *to = json_str(cmd, "to");
+    enum image_status to = image_status_find(json_str(cmd, "to"));
     json_t *old = NULL, *next = NULL;
-    if (!is(to, "active") && !is(to, "deactivated")) {
+    if (to != IMAGE_ACTIVE && to != IMAGE_DEACTIVATED) {
         return apply_refuse(a, TSR_EINVAL, "Invalid status.");
     }
     int rv = apply_image(a, json_str(cmd, "id"), &old);
     const char *status = json_str_or(old, "status", "");
-    if (rv == 0 && !is(status, "active") && !is(status, "deactivated")) {
+    if (rv == 0 && !image_status_in(old, IMAGE_COMPLETE)) {
         rv = apply_refuse(a, TSR_EFORBIDDEN, "Not allowed to %s image in status '%s'",
-                          is(to, "active") ? "reactivate" : "deactivate", status);
+                          to == IMAGE_ACTIVE ? "reactivate" : "deactivate", status);
     }
-    if (rv == 0 && is(status, to)) {
+    if (rv == 0 && image_status_in(old, to)) {
         apply_result(a, "image", json_incref(old));
     } else if (rv == 0 && (next = apply_copy(a, old)) != NULL) {
-        put_str(a, next, "status", to);
+        put_str(a, next, "status", image_status_name(to));
         rv = finish(a, old, next, true);
     }
     json_decref(next);

@@ -8,13 +8,13 @@
 #include "meta/usage.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/id.h"
+#include "tessera/meta/image_status.h"
 
 /* --- storing -------------------------------------------------------------------------------- */
 
 bool apply_image_is_active(const json_t *image)
 {
-    const char *status = json_str_or(image, "status", "");
-    return strcmp(status, "active") == 0 || strcmp(status, "deactivated") == 0;
+    return image_status_in(image, IMAGE_COMPLETE);
 }
 
 static void note_manifest(struct apply *a, const json_t *image)
@@ -320,7 +320,7 @@ static json_t *image_new(struct apply *a, const char *id)
     put_value(a, image, "replicas", json_object());
     put_str(a, image, "session", NULL);
     put_str(a, image, "size", NULL);
-    put_str(a, image, "status", "queued");
+    put_str(a, image, "status", image_status_name(IMAGE_QUEUED));
     put_value(a, image, "tags", json_array());
     put_int(a, image, "updated_at", a->now);
     put_int(a, image, "version", 1);
@@ -400,8 +400,7 @@ static int check_version(struct apply *a, const json_t *cmd, const json_t *image
 static int check_formats(struct apply *a, const json_t *old, const json_t *next)
 {
     static const char *const names[] = {"disk_format", "container_format"};
-    const char *status = json_str_or(old, "status", "");
-    if (strcmp(status, "queued") == 0 || strcmp(status, "importing") == 0) {
+    if (image_status_in(old, IMAGE_QUEUED | IMAGE_IMPORTING)) {
         return 0;
     }
     for (int i = 0; i < 2; i++) {

@@ -16,6 +16,7 @@
 #include "tessera/base/id.h"
 #include "tessera/meta/kinds.h"
 #include "tessera/base/hosts.h"
+#include "tessera/meta/image_status.h"
 
 enum { MESSAGE_MAX = 500 };
 static const int64_t task_life_us = 48 * 3600 * INT64_C(1000000);
@@ -39,10 +40,10 @@ static int store(struct apply *a, const json_t *old, json_t *next)
 
 int apply_image_stage(struct apply *a, const json_t *cmd)
 {
-    static const char *const statuses[3] = {"uploading", NULL, NULL};
     static const char *const hashes[] = {"checksum", "os_hash_algo", "os_hash_value"};
     json_t *old = NULL, *next = NULL, *staged = json_object();
-    int rv = staged == NULL ? (a->w.error = TSR_ENOMEM) : apply_data_find(a, cmd, statuses, &old);
+    int rv =
+        staged == NULL ? (a->w.error = TSR_ENOMEM) : apply_data_find(a, cmd, IMAGE_UPLOADING, &old);
     if (rv == 0 && (next = apply_copy(a, old)) != NULL) {
         rv = apply_data_seal(a, cmd, next);
     }
@@ -70,7 +71,7 @@ int apply_image_unstage(struct apply *a, const json_t *cmd)
         return rv;
     }
     int64_t at = json_int(json_obj(old, "staged"), "at", -1);
-    if (!is(json_str(old, "status"), "uploading") || at < 0 || json_int(cmd, "at", -2) != at) {
+    if (!image_status_in(old, IMAGE_UPLOADING) || at < 0 || json_int(cmd, "at", -2) != at) {
         rv = apply_refuse(a, TSR_ECONFLICT, "The image has no data that was staged then.");
     } else if ((next = apply_copy(a, old)) != NULL) {
         apply_data_drop(a, next);
@@ -240,15 +241,14 @@ int apply_task_expire(struct apply *a, const json_t *cmd)
 
 static int start_check(struct apply *a, const json_t *image, const char *method)
 {
-    const char *status = json_str_or(image, "status", "");
     bool direct = is(method, "glance-direct");
     if (!direct && !is(method, "web-download")) {
         return apply_refuse(a, TSR_EINVAL, "Unknown import method.");
     }
-    if (is(status, "importing")) {
+    if (image_status_in(image, IMAGE_IMPORTING)) {
         return apply_refuse(a, TSR_ECONFLICT, "Another import of this image is running.");
     }
-    if (!is(status, direct ? "uploading" : "queued")) {
+    if (!image_status_in(image, direct ? IMAGE_UPLOADING : IMAGE_QUEUED)) {
         return apply_refuse(a, TSR_ECONFLICT, "Image needs to be in %s state to use %s method",
                             direct ? "'uploading'" : "'queued'", method);
     }
@@ -284,7 +284,7 @@ static void start_set(struct apply *a, const json_t *cmd, json_t *image)
         put_copy(a, session, "location", json_obj(cmd, "location"));
     }
     put_value(a, image, "session", session);
-    put_str(a, image, "status", "importing");
+    put_str(a, image, "status", image_status_name(IMAGE_IMPORTING));
     put_str(a, props, "os_glance_import_task", task);
     put_str(a, props, "os_glance_importing_to_stores", json_str_or(cmd, "store", ""));
     put_str(a, props, "os_glance_failed_import", "");
@@ -337,7 +337,7 @@ static int runner_find(struct apply *a, const json_t *cmd, int64_t epoch, json_t
 {
     int rv = apply_image(a, json_str(cmd, "id"), out);
     const json_t *session = json_obj(*out, "session");
-    if (rv == 0 && (!is(json_str(*out, "status"), "importing") ||
+    if (rv == 0 && (!image_status_in(*out, IMAGE_IMPORTING) ||
                     !is(json_str(session, "task"), json_str(cmd, "task")) ||
                     json_int(session, "epoch", 0) != epoch)) {
         rv = apply_refuse(a, TSR_ECONFLICT, "The import is no longer the current one.");
@@ -399,7 +399,7 @@ int apply_import_progress(struct apply *a, const json_t *cmd)
         return apply_refuse(a, TSR_EINVAL, "Invalid progress.");
     }
     int rv = apply_image(a, json_str(cmd, "id"), &image);
-    if (rv == 0 && !(is(json_str(image, "status"), "importing") &&
+    if (rv == 0 && !(image_status_in(image, IMAGE_IMPORTING) &&
                      apply_session_is(image, json_str(cmd, "session")))) {
         rv = apply_refuse(a, TSR_ECONFLICT, "The import is no longer the current one.");
     }
@@ -474,9 +474,8 @@ static int formats_check(struct apply *a, const json_t *cmd, const json_t *image
 
 int apply_import_finish(struct apply *a, const json_t *cmd)
 {
-    static const char *const statuses[3] = {"importing", NULL, NULL};
     json_t *old = NULL, *next = NULL;
-    int rv = apply_data_find(a, cmd, statuses, &old);
+    int rv = apply_data_find(a, cmd, IMAGE_IMPORTING, &old);
     const json_t *session = json_obj(old, "session");
     if (rv == 0) {
         rv = formats_check(a, cmd, old);
@@ -486,7 +485,7 @@ int apply_import_finish(struct apply *a, const json_t *cmd)
                                              : apply_data_seal(a, cmd, next);
     }
     if (rv == 0 && next != NULL) {
-        put_str(a, next, "status", "active");
+        put_str(a, next, "status", image_status_name(IMAGE_ACTIVE));
         json_object_del(next, "staged");
         if (json_obj(session, "location") != NULL) {
             put_value(a, next, "locations", json_pack("[O]", json_object_get(session, "location")));
@@ -518,7 +517,7 @@ int apply_import_fail(struct apply *a, const json_t *cmd)
     bool ours = session != NULL ? apply_session_is(old, session)
                                 : is(json_str(now, "task"), json_str(cmd, "task")) &&
                                       json_int(now, "epoch", 0) == json_int(cmd, "epoch", -1);
-    if (rv == 0 && ours && is(json_str(old, "status"), "importing") &&
+    if (rv == 0 && ours && image_status_in(old, IMAGE_IMPORTING) &&
         (next = apply_copy(a, old)) != NULL) {
         apply_import_end(a, next, message);
         apply_data_drop(a, next);

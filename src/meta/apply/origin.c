@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "meta/apply/apply.h"
+#include "tessera/meta/image_status.h"
 
 static int64_t not_later(int64_t time, int64_t now)
 {
@@ -40,8 +41,7 @@ int apply_image_requeue(struct apply *a, const json_t *cmd)
 {
     json_t *old = NULL, *next = NULL;
     int rv = apply_image(a, json_str(cmd, "id"), &old);
-    const char *status = json_str_or(old, "status", "");
-    bool complete = strcmp(status, "active") == 0 || strcmp(status, "deactivated") == 0;
+    bool complete = image_status_in(old, IMAGE_COMPLETE);
     if (rv == 0 && (!complete || json_int(old, "size", -1) != 0)) {
         rv = apply_refuse(a, TSR_ECONFLICT, "Only an image of 0 bytes can be queued again.");
     }

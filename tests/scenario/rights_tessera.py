@@ -115,6 +115,7 @@ PUT    /v1/images/{{id}}/origin <empty>    | cluster!       | 400
 POST   /v1/images/{{id}}/requeue <empty>   | cluster!       | 400
 PUT    /v1/images/{{id}}/format <raw>      | modify_image   | 409 not data; -
 POST   /v1/images/{{id}}/ticket            | download_image | 403 deactivated and not admin; 201
+GET    /v1/images/{{id}}/about             | get_image      | 200
 GET    /v1/downloads/none/image.raw        | anybody        | 404
 POST   /v1/images/{{id}}/links             | download_image | 403 deactivated and not admin; 409 deactivated or not data; -
 GET    /v1/images/{{id}}/links             | get_image      | 200

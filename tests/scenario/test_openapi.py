@@ -140,6 +140,7 @@ def images(api):
     api("getRights", images=image)
     api.words["manifest"] = api("getReplicas")["manifest"]
     api("recoverOrphan")
+    api("getAboutImage")
     api.words["ticket"] = api("createTicket")["url"].split("/")[3]
     api("downloadByTicket", headers={"Range": "bytes=2-3"}, token=False)
     link = api("createLink", {"seconds": 600})

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "api/face.h"
+#include "api/ui/about.h"
 #include "tessera/base/id.h"
 #include "tessera/image.h"
 
@@ -62,5 +63,6 @@ static void rights(struct api_req *r)
 
 const struct api_route api_rights_routes[] = {
     {HTTP_METHOD_GET, "/v1/rights", rights, API_READ | API_NO_BODY},
+    {HTTP_METHOD_GET, "/v1/images/{}/about", about_image, API_READ | API_NO_BODY},
     {0},
 };

@@ -84,6 +84,7 @@ static int open_things(void **state)
     add("/v2/info/usage");
     add("/v1/uploads");
     add("/v1/rights?images=%s", image);
+    add("/v1/images/%s/about", image);
     add("/v1/jobs?all=true");
     add("/v1/events");
     add("/v1/openrc?format=json");

@@ -1,0 +1,83 @@
+/* A project may not look up other projects, nor read their tasks. But it must know who offers it an
+ * image, and why an operator's import into its own image has failed. */
+#include "api/ui/about.h"
+
+#include <string.h>
+
+#include "api/image/face.h"
+#include "api/ui/reason.h"
+#include "tessera/image/import.h"
+
+static bool is(const char *a, const char *b)
+{
+    return a != NULL && strcmp(a, b) == 0;
+}
+
+/* Sharing tells the members who the owner is. Publishing does not tell everybody. */
+static int add_owner_name(struct meta_view *view, const json_t *image, json_t *out)
+{
+    json_auto_t *project = NULL;
+    const char *owner = json_str(image, "owner");
+    if (owner == NULL || !is(json_str(image, "visibility"), "shared")) {
+        return 0;
+    }
+    int rv = meta_dir_get(view, "project", owner, &project);
+    if (rv != 0) {
+        return rv == TSR_ENOENT ? 0 : rv; /* it was deleted, or an external Keystone has it */
+    }
+    return json_set_str(out, "owner_name", json_str(project, "name"));
+}
+
+static int add_import_failure(struct meta_view *view, const struct caller *caller,
+                              const json_t *image, json_t *out)
+{
+    json_auto_t *tasks = NULL;
+    const char *status = json_str(image, "status");
+    if (!is(status, "queued") && !is(status, "uploading")) {
+        return 0;
+    }
+    int rv = image_task_list(view, json_str_or(image, "id", ""), &tasks);
+    if (rv != 0 || json_array_size(tasks) == 0) {
+        return rv;
+    }
+    const json_t *last = json_array_get(tasks, json_array_size(tasks) - 1);
+    bool whole = image_task_visible(caller, last);
+    bool owns = caller->project_id[0] != '\0' && is(json_str(image, "owner"), caller->project_id);
+    if (!is(json_str(last, "status"), "failure") || (!whole && !owns)) {
+        return 0;
+    }
+    json_auto_t *task = image_task_render(last, true);
+    if (task == NULL) {
+        return TSR_ENOMEM;
+    }
+    json_t *reason =
+        whole ? json_string(json_str_or(task, "message", "")) : reason_without_source(task);
+    return json_object_set_new(out, "import_failure", reason) == 0 ? 0 : TSR_ENOMEM;
+}
+
+static int describe(const struct api_req *r, struct meta_view *view, json_t *out, struct err *err)
+{
+    json_auto_t *image = NULL;
+    int rv = image_read(r, view, r->args[0], ACT_SHOW, &image, err);
+    if (rv != 0 || (rv = add_owner_name(view, image, out)) != 0) {
+        return rv;
+    }
+    return add_import_failure(view, &r->caller, image, out);
+}
+
+void about_image(struct api_req *r)
+{
+    struct err err = {0};
+    json_auto_t *out = json_pack("{s:n,s:n}", "owner_name", "import_failure");
+    struct meta_view *view = api_view(r);
+    if (view == NULL) {
+        return;
+    }
+    int rv = out != NULL ? describe(r, view, out, &err) : TSR_ENOMEM;
+    meta_view_close(view);
+    if (rv != 0) {
+        api_error(r, rv, &err);
+        return;
+    }
+    api_json(r, 200, json_incref(out));
+}

@@ -85,12 +85,33 @@ size_t text_width(const char *text)
     return width;
 }
 
+/* The offset of the longest end of @text that takes at most @columns. It does not begin with an
+ * accent. */
+static size_t text_end(const char *text, size_t columns)
+{
+    size_t at = 0, size, left = text_width(text);
+    if (!utf8_valid(text, strlen(text))) {
+        return left > columns ? left - columns : 0;
+    }
+    for (; text[at] != '\0'; at += size) {
+        size_t width = width_of(character(text + at, &size));
+        if (left <= columns && width > 0) {
+            break;
+        }
+        left -= width;
+    }
+    return at;
+}
+
 void text_cut(char *text, size_t columns)
 {
-    if (text_width(text) > columns) {
-        size_t at = text_start(text, columns - 3);
-        size_t room = strlen(text) - at; /* more than three columns follow, so at least two bytes */
-        memcpy(text + at, "...", room < 3 ? room : 3);
-        text[at + (room < 3 ? room : 3)] = '\0';
+    enum { DOTS = 3 };
+    if (text_width(text) <= columns) {
+        return;
     }
+    size_t room = columns > DOTS ? columns - DOTS : 0;
+    size_t head = text_start(text, room / 2), tail = text_end(text, room - room / 2);
+    size_t dots = tail - head < DOTS ? tail - head : DOTS; /* the text must not grow */
+    memset(text + head, '.', dots);
+    memmove(text + head + dots, text + tail, strlen(text + tail) + 1);
 }

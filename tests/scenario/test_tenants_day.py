@@ -66,7 +66,7 @@ def first_hour(results, ann, bob):
     results.equal("the upload", ann.fields(image, "disk_format", "min_disk", "os_distro", "tags"), ["qcow2", 10, "debian", ["testing"]])
     results.equal("the import finds the format", ann.fields(ann.types("Import from").strip(), "status", "disk_format"), ["active", "qcow2"])
     found = ann.types("Find images")
-    results.equal("the filters", (found.count("ubuntu-24.04"), found.count("debian-13")), (2, 3))
+    results.equal("the filters", (found.count("ubuntu-24.04"), found.count("debian-13")), (3, 4))
     ann.types("Change an image")
     results.equal("the changes", ann.fields(image[:13], "min_ram", "hw_qemu_guest_agent", "tags"), [2048, "yes", ["stable"]])
     ann.refused("tessera image delete debian-13", 3, "protected")
@@ -98,7 +98,7 @@ def mistakes(results, ann):
                                ("unset rescue --tag ..", 2, "cannot be a tag"), ("delete rescue resque", 3, "resque"),
                                ("link rescue --for 5000", 2, "duration"), ("link rescue --for 400d", 3, "365"), ("unlink rescue ''", 3, "no such")):
         ann.refused(f"tessera image {line}", code, reason)
-    ann.refused("tessera image list --status failed", 2, "queued")
+    ann.refused("tessera image list --status broken", 2, "queued")
     ann.refused('tessera image unshare rescue "$PROJECT"', 3, "It keeps them")
     url = ann("tessera image link rescue").strip()
     said = ann.refused(f"tessera image unlink {url} rescue", 2, "not a link") + ann.refused(f"tessera image show {url}", 3, "No image")

@@ -9,7 +9,8 @@
 size_t text_width(const char *text);
 /* The number of bytes at the start of @text that take at most @columns. */
 size_t text_start(const char *text, size_t columns);
-/* Cuts @text to at most @columns, of which the last three are then "...". @columns: at least 4. */
+/* Cuts @text to at most @columns by replacing its middle with "...", because names differ at their
+ * ends, where versions and dates are. @columns: at least 4. */
 void text_cut(char *text, size_t columns);
 
 #endif

@@ -8,6 +8,7 @@
 #include "cli/health/doctor.h"
 #include "cli/cluster/two_hosts.h"
 #include "cli/health/commands.h"
+#include "cli/login/clouds.h"
 #include "cli/volume/commands.h"
 #include "tessera/base/str.h"
 
@@ -203,6 +204,9 @@ int cmd_doctor(struct cli *cli)
     struct doctor d = {.cli = cli, .config_path = cli_option(cli, "--config")};
     if (cli->argc != 0) {
         return CLI_USAGE;
+    }
+    if (cli->socket == NULL && cli->url == NULL && d.config_path == NULL) {
+        cli->socket = clouds_getenv("TESSERA_SOCKET"); /* options go before the environment */
     }
     if (d.config_path == NULL && access(local_settings, F_OK) == 0) {
         d.config_path = local_settings;

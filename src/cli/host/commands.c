@@ -10,6 +10,15 @@ const struct cli_command cli_host_commands[] = {
         .run = cmd_host_list,
     },
     {
+        .name = "host show",
+        .args = "HOST",
+        .group = CLI_GROUP_HOSTS,
+        .help = "Show a host's state, addresses and disks",
+        .details = "HOST is a name, or an ID from the list of hosts.",
+        .examples = CLI_EXAMPLES("tessera host show host2"),
+        .run = cmd_host_show,
+    },
+    {
         .name = "ok-to-stop",
         .args = "HOST... [--zone ZONE]",
         .group = CLI_GROUP_HOSTS,

@@ -7,6 +7,7 @@
 extern const struct cli_command cli_host_commands[];
 
 int cmd_host_list(struct cli *cli);
+int cmd_host_show(struct cli *cli);
 int cmd_ok_to_stop(struct cli *cli);
 int cmd_host_maintenance(struct cli *cli);
 int cmd_drain(struct cli *cli);

@@ -1,9 +1,10 @@
-/* tessera project list | create | delete */
+/* tessera project list | show | create | delete */
 #include <stdio.h>
 #include <string.h>
 
 #include "cli/identity/commands.h"
 #include "cli/identity/directory.h"
+#include "cli/terminal/table.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/str.h"
 
@@ -50,6 +51,144 @@ int cmd_project_list(struct cli *cli)
     json_decref(answer);
     return rv;
 }
+
+/* --- showing -------------------------------------------------------------------------------- */
+
+/* Users may not search all projects, so theirs is looked up among those that they have roles on. */
+static int find_project(struct directory *d, const char *word, bool in_domain,
+                        char id_out[DIRECTORY_ID])
+{
+    json_auto_t *own = NULL;
+    json_t *project;
+    size_t i;
+    const char *id = NULL, *logged_in = json_str_or(json_obj(d->cli->login, "project"), "id", "");
+    if (cli_try(d->cli, "GET", "/identity/v3/projects?limit=1", NULL, NULL) == 403) {
+        (void)cli_try(d->cli, "GET", "/identity/v3/auth/projects", NULL, &own);
+    }
+    json_array_foreach(json_arr(own, "projects"), i, project)
+    {
+        bool near = strcmp(json_str_or(project, "domain_id", ""), d->domain) == 0;
+        bool current = !in_domain && strcmp(json_str_or(project, "id", ""), logged_in) == 0;
+        if (str_ieq(json_str_or(project, "name", ""), word) && (current || (near && id == NULL))) {
+            id = json_str(project, "id");
+        }
+    }
+    if (id == NULL) {
+        return directory_find(d, "project", word, id_out);
+    }
+    (void)str_copy(id_out, DIRECTORY_ID, id);
+    return CLI_OK;
+}
+
+/* Reads @key of a reply that not every caller may get. *@out stays NULL for those. */
+static int read_if_allowed(struct cli *cli, const char *path, const char *key, json_t **out)
+{
+    json_auto_t *first = NULL;
+    json_auto_t *second = NULL;
+    int status = cli_try(cli, "GET", path, NULL, &first);
+    int rv = status == 200 || status == 403 ? CLI_OK : cli_call(cli, "GET", path, NULL, &second);
+    *out = json_incref(json_object_get(status == 200 ? first : second, key));
+    return rv;
+}
+
+static void print_usage(const json_t *quota)
+{
+    const json_t *usage = json_obj(quota, "usage"), *limits = json_obj(quota, "limits");
+    int64_t count = json_int(limits, "image_count_total", -1);
+    int64_t mib = json_int(limits, "image_size_total", -1);
+    int64_t bytes = json_int(limits, "user_storage_quota", -1);
+    char used[32], limit[32];
+    if (usage == NULL) {
+        return;
+    }
+    if (mib >= 0 && mib < INT64_MAX >> 20 && (bytes < 0 || mib << 20 < bytes)) {
+        bytes = mib << 20; /* the lower limit counts */
+    }
+    (void)snprintf(limit, sizeof(limit), "%lld", (long long)count);
+    print_fact_format("Images", "%lld%s%s", (long long)json_int(usage, "images", 0),
+                      count >= 0 ? " of " : "", count >= 0 ? limit : "");
+    format_bytes(json_int(usage, "size_bytes", -1), used);
+    format_bytes(bytes, limit);
+    print_fact_format("Size", "%s%s%s", used, bytes >= 0 ? " of " : "", bytes >= 0 ? limit : "");
+}
+
+static void print_project(struct directory *d, const json_t *project, const json_t *quota,
+                          const json_t *grants)
+{
+    static const char *const titles[] = {"USER", "ROLE"};
+    json_auto_t *domains = directory_domain_names(d);
+    const char *domain = json_str_or(project, "domain_id", "");
+    print_fact("Name", json_str(project, "name"));
+    print_fact("ID", json_str(project, "id"));
+    print_fact("Domain", json_str_or(domains, domain, domain));
+    print_fact("Description", json_str(project, "description"));
+    print_fact("Enabled", json_bool(project, "enabled", true) ? "yes" : "no");
+    print_usage(quota);
+    if (json_array_size(grants) == 0) {
+        return;
+    }
+    struct table *t = table_new(titles, array_len(titles));
+    for (size_t i = 0; i < json_array_size(grants); i++) {
+        const json_t *grant = json_array_get(grants, i);
+        const char *cells[] = {json_str(json_obj(grant, "user"), "name"),
+                               json_str(json_obj(grant, "role"), "name")};
+        table_row(t, cells);
+    }
+    (void)putchar('\n');
+    table_print(t);
+}
+
+static int show_project(struct directory *d, const char *id, bool own)
+{
+    char path[DIRECTORY_PATH];
+    json_auto_t *answer = NULL;
+    json_auto_t *quota = NULL;
+    json_auto_t *grants = NULL;
+    (void)snprintf(path, sizeof(path), "/identity/v3/projects/%s", id);
+    int rv = cli_call(d->cli, "GET", path, NULL, &answer);
+    if (rv != CLI_OK) {
+        return rv;
+    }
+    (void)snprintf(path, sizeof(path), "/v1/quotas/%s", id);
+    if ((rv = read_if_allowed(d->cli, own ? "/v1/quota" : path, "quota", &quota)) != CLI_OK) {
+        return rv;
+    }
+    (void)snprintf(path, sizeof(path),
+                   "/identity/v3/role_assignments?include_names=true&scope.project.id=%s", id);
+    if ((rv = read_if_allowed(d->cli, path, "role_assignments", &grants)) != CLI_OK) {
+        return rv;
+    }
+    json_t *project = json_obj(answer, "project");
+    if (d->cli->json) {
+        (void)json_object_set(project, "quota", quota);
+        (void)json_object_set(project, "role_assignments", grants);
+        print_json(project);
+    } else {
+        print_project(d, project, quota, grants);
+    }
+    return CLI_OK;
+}
+
+int cmd_project_show(struct cli *cli)
+{
+    char id[DIRECTORY_ID];
+    struct directory d;
+    const char *domain = cli_option(cli, "--domain");
+    int rv = cli->argc <= 1 ? directory_open(&d, cli, domain) : CLI_USAGE;
+    if (rv != CLI_OK) {
+        return rv;
+    }
+    const char *own = json_str(json_obj(cli->login, "project"), "id");
+    if (cli->argc == 0) {
+        return own != NULL ? show_project(&d, own, true) : CLI_USAGE;
+    }
+    if ((rv = find_project(&d, cli->argv[0], domain != NULL, id)) != CLI_OK) {
+        return rv;
+    }
+    return show_project(&d, id, own != NULL && strcmp(own, id) == 0);
+}
+
+/* --- creating and deleting ------------------------------------------------------------------ */
 
 int cmd_project_create(struct cli *cli)
 {

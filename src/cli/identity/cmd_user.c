@@ -1,10 +1,11 @@
-/* tessera user list | create | delete | grant | revoke */
+/* tessera user list | create | delete | disable | enable | grant | revoke */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "cli/identity/commands.h"
 #include "cli/identity/directory.h"
+#include "cli/terminal/confirm.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
 #include "tessera/base/need.h"
@@ -237,4 +238,55 @@ int cmd_user_delete(struct cli *cli)
     int rv = cli->argc == 1 ? directory_open(&d, cli, domain) : CLI_USAGE;
     rv = rv == CLI_OK ? directory_find(&d, "user", cli->argv[0], id) : rv;
     return rv == CLI_OK ? directory_delete(&d, "user", id, cli->argv[0], yes) : rv;
+}
+
+/* --- disabling and enabling ----------------------------------------------------------------- */
+
+static int confirm_disabling(const struct cli *cli, const char *id, bool yes)
+{
+    if (strcmp(json_str_or(json_obj(cli->login, "user"), "id", ""), id) == 0) {
+        (void)fprintf(
+            stderr, "tessera: %s is the user of your own login; use another login to disable it\n",
+            cli->argv[0]);
+        return CLI_REFUSED;
+    }
+    return cli_confirm_loss(yes, "This ends the user's logins, and deletes the user's application "
+                                 "credentials for good.");
+}
+
+static int set_enabled(struct cli *cli, bool enabled)
+{
+    char id[DIRECTORY_ID], path[DIRECTORY_PATH];
+    struct directory d;
+    json_auto_t *answer = NULL;
+    const char *domain = cli_option(cli, "--domain");
+    bool yes = cli_flag(cli, "--yes");
+    int rv = cli->argc == 1 ? directory_open(&d, cli, domain) : CLI_USAGE;
+    if (rv != CLI_OK || (rv = directory_find(&d, "user", cli->argv[0], id)) != CLI_OK) {
+        return rv;
+    }
+    if (!enabled && (rv = confirm_disabling(cli, id, yes)) != CLI_OK) {
+        return rv;
+    }
+    json_auto_t *body = json_pack("{s:{s:b}}", "user", "enabled", enabled);
+    (void)snprintf(path, sizeof(path), "/identity/v3/users/%s", id);
+    if ((rv = cli_call(cli, "PATCH", path, body, &answer)) != CLI_OK) {
+        return rv;
+    }
+    if (cli->json) {
+        print_json(json_obj(answer, "user"));
+    } else if (!cli->quiet) {
+        (void)printf("User %s is %s.\n", cli->argv[0], enabled ? "enabled" : "disabled");
+    }
+    return CLI_OK;
+}
+
+int cmd_user_disable(struct cli *cli)
+{
+    return set_enabled(cli, false);
+}
+
+int cmd_user_enable(struct cli *cli)
+{
+    return set_enabled(cli, true);
 }

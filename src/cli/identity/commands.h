@@ -7,11 +7,14 @@
 extern const struct cli_command cli_identity_commands[];
 
 int cmd_project_list(struct cli *cli);
+int cmd_project_show(struct cli *cli);
 int cmd_project_create(struct cli *cli);
 int cmd_project_delete(struct cli *cli);
 int cmd_user_list(struct cli *cli);
 int cmd_user_create(struct cli *cli);
 int cmd_user_delete(struct cli *cli);
+int cmd_user_disable(struct cli *cli);
+int cmd_user_enable(struct cli *cli);
 int cmd_user_grant(struct cli *cli);
 int cmd_user_revoke(struct cli *cli);
 int cmd_password(struct cli *cli);

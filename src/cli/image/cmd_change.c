@@ -101,16 +101,17 @@ int cmd_image_unset(struct cli *cli)
 struct verb {
     const char *method, *path; /* the path follows that of the image */
     const char *done;
+    int (*read)(struct cli *cli, const char *word, json_t **image_out);
     bool asks;
 };
 
 /* Finds all images first, so that a mistyped name changes nothing. @images: by id. */
-static int read_all(struct cli *cli, json_t *images)
+static int read_all(struct cli *cli, const struct verb *verb, json_t *images)
 {
     int rv = cli->argc > 0 ? cli_connect_image(cli) : CLI_USAGE;
     for (int i = 0; i < cli->argc && rv == CLI_OK; i++) {
         json_t *image = NULL;
-        rv = read_image(cli, cli->argv[i], &image);
+        rv = verb->read(cli, cli->argv[i], &image);
         (void)json_object_set_new(images, json_str(image, "id"), image);
     }
     return rv;
@@ -163,25 +164,28 @@ static int apply_to_each(struct cli *cli, const struct verb *verb, json_t *image
 
 static int run_verb(struct cli *cli, const struct verb *verb)
 {
-    json_t *images = json_object();
-    int rv = read_all(cli, images);
-    rv = rv == CLI_OK && verb->asks ? confirm_deletion(images) : rv;
-    rv = rv == CLI_OK ? apply_to_each(cli, verb, images) : rv;
-    json_decref(images);
-    return rv;
+    json_auto_t *images = json_object();
+    int rv = read_all(cli, verb, images);
+    if (rv == CLI_OK && verb->asks) {
+        rv = confirm_deletion(images);
+    }
+    return rv == CLI_OK ? apply_to_each(cli, verb, images) : rv;
 }
 
 int cmd_image_delete(struct cli *cli)
 {
-    return run_verb(cli, &(struct verb){"DELETE", "", "was deleted", !cli_flag(cli, "--yes")});
+    return run_verb(cli, &(struct verb){"DELETE", "", "was deleted", images_read_to_delete,
+                                        !cli_flag(cli, "--yes")});
 }
 
 int cmd_image_deactivate(struct cli *cli)
 {
-    return run_verb(cli, &(struct verb){"POST", "/actions/deactivate", "is deactivated", false});
+    return run_verb(
+        cli, &(struct verb){"POST", "/actions/deactivate", "is deactivated", read_image, false});
 }
 
 int cmd_image_reactivate(struct cli *cli)
 {
-    return run_verb(cli, &(struct verb){"POST", "/actions/reactivate", "is active", false});
+    return run_verb(cli,
+                    &(struct verb){"POST", "/actions/reactivate", "is active", read_image, false});
 }

@@ -11,6 +11,7 @@
 
 #include "cli/transfer/download.h"
 #include "cli/image/commands.h"
+#include "cli/image/images.h"
 #include "tessera/sys/fs.h"
 
 enum { PATH_ROOM = 4096 };
@@ -71,54 +72,63 @@ static int write_record(const char *dir, json_t *image)
     return rv == 0 ? CLI_OK : CLI_FAILED;
 }
 
-/* Makes the directory. One in which an interrupted export left only a part of the data will do. */
-static bool open_directory(const char *dir)
+/* Whether the directory is empty, or has only the part of the data that an interrupted export left.
+ * A new file system has lost+found. Prints why not. */
+static bool is_usable(const char *dir)
 {
-    char part[PATH_ROOM];
-    struct dirent *entry;
-    unsigned others = 0;
-    if (mkdir(dir, 0777) == 0) {
-        return true;
+    DIR *list = access(dir, W_OK) == 0 ? opendir(dir) : NULL;
+    const struct dirent *entry;
+    bool empty = true;
+    if (list == NULL) {
+        (void)fprintf(stderr, "tessera: %s: %s\n", dir, strerror(errno));
+        return false;
     }
-    int error = errno;
-    (void)snprintf(part, sizeof(part), "%.4000s/data.part", dir);
-    DIR *list = error == EEXIST && access(part, W_OK) == 0 ? opendir(dir) : NULL;
-    while (list != NULL && (entry = readdir(list)) != NULL) {
-        others += entry->d_name[0] != '.' && strcmp(entry->d_name, "data.part") != 0;
+    while (empty && (entry = readdir(list)) != NULL) {
+        empty = entry->d_name[0] == '.' || strcmp(entry->d_name, "data.part") == 0 ||
+                strcmp(entry->d_name, "lost+found") == 0;
     }
-    if (list == NULL || others > 0) {
-        (void)fprintf(stderr, "tessera: %s: %s\n", dir, strerror(error));
+    (void)closedir(list);
+    if (!empty) {
+        (void)fprintf(stderr, "tessera: %s exists, and is not empty\n", dir);
     }
-    if (list != NULL) {
-        (void)closedir(list);
+    return empty;
+}
+
+static int export_to(struct cli *cli, const char *dir)
+{
+    json_auto_t *image = NULL;
+    int rv = cli_connect(cli);
+    if (rv != CLI_OK || (rv = read_image(cli, cli->argv[0], &image)) != CLI_OK) {
+        return rv;
     }
-    return list != NULL && others == 0;
+    const char *id = json_str_or(image, "id", "");
+    if ((rv = read_members(cli, id, image)) != CLI_OK) {
+        return rv;
+    }
+    read_replicas(cli, id, image);
+    bool has_data = json_is_integer(json_object_get(image, "size"));
+    if (has_data && (rv = write_data(cli, dir, image)) != CLI_OK) {
+        return rv;
+    }
+    return write_record(dir, image);
 }
 
 int cmd_image_export(struct cli *cli)
 {
-    char path[600];
-    json_t *image = NULL;
     if (cli->argc != 2) {
         return CLI_USAGE;
     }
     const char *dir = cli->argv[1];
-    if (!open_directory(dir)) {
+    bool made = mkdir(dir, 0777) == 0;
+    if (!made && errno != EEXIST) {
+        (void)fprintf(stderr, "tessera: %s: %s\n", dir, strerror(errno));
         return CLI_FAILED;
     }
-    int rv = cli_connect(cli);
-    rv = rv == CLI_OK ? cli_take_image(cli) : rv;
-    const char *id = cli->argv[0];
-    (void)snprintf(path, sizeof(path), "/v2/images/%.255s", id);
-    if (rv == CLI_OK && (rv = cli_call(cli, "GET", path, NULL, &image)) == CLI_OK &&
-        (rv = read_members(cli, id, image)) == CLI_OK) {
-        bool has_data = json_is_integer(json_object_get(image, "size"));
-        read_replicas(cli, id, image);
-        rv = has_data ? write_data(cli, dir, image) : CLI_OK;
-        rv = rv == CLI_OK ? write_record(dir, image) : rv;
+    if (!made && !is_usable(dir)) {
+        return CLI_FAILED;
     }
-    json_decref(image);
-    if (rv != CLI_OK) {
+    int rv = export_to(cli, dir);
+    if (rv != CLI_OK && made) {
         (void)rmdir(dir); /* if nothing is in it */
     }
     return rv;

@@ -211,8 +211,8 @@ int cmd_image_inspect(struct cli *cli)
     const char *format = cli_option(cli, "--disk-format");
     bool all = cli_flag(cli, "--all"), mark = cli_flag(cli, "--mark");
     const char *word = cli->argc == 1 ? cli->argv[0] : "";
-    bool prefix = may_be_prefix(word) && access(word, F_OK) != 0;
-    bool is_file = !all && !prefix && !uuid_valid(word);
+    bool id_part = images_may_be_id_part(word) && access(word, F_OK) != 0;
+    bool is_file = !all && !id_part && !uuid_valid(word);
     if (cli->argc != (all ? 0 : 1) || (mark && is_file)) {
         return CLI_USAGE;
     }
@@ -220,8 +220,11 @@ int cmd_image_inspect(struct cli *cli)
         return inspect_file(cli, cli->argv[0], format);
     }
     int rv = cli_connect(cli);
-    rv = rv == CLI_OK && prefix ? cli_take_image(cli) : rv;
-    return rv != CLI_OK ? rv
-           : all        ? inspect_all(cli, mark)
-                        : inspect_stored(cli, cli->argv[0], mark, NULL);
+    if (rv == CLI_OK && id_part) {
+        rv = cli_take_image(cli);
+    }
+    if (rv != CLI_OK) {
+        return rv;
+    }
+    return all ? inspect_all(cli, mark) : inspect_stored(cli, cli->argv[0], mark, NULL);
 }

@@ -5,6 +5,7 @@
 #include "cli/image/commands.h"
 #include "cli/image/fields.h"
 #include "cli/image/images.h"
+#include "cli/image/order.h"
 #include "cli/image/project.h"
 #include "cli/image/wrong_format.h"
 #include "cli/login/connect.h"
@@ -20,6 +21,17 @@ struct filter {
     const char *text, *status, *format; /* NULL: any */
     json_t *fields;                     /* as of fields_take */
     bool all, pending, wrong;
+    bool failed; /* of the queued images, only those whose import has failed */
+    struct order order;
+    int64_t limit;
+};
+
+/* The images that were chosen so far. */
+struct choice {
+    const struct filter *filter;
+    char project[PROJECT_ID_TEXT]; /* the own one, for pending images */
+    json_t *images;
+    int64_t wanted; /* so many more may come from the list that is being read */
 };
 
 /* --- choosing ------------------------------------------------------------------------------- */
@@ -30,28 +42,6 @@ static void add_parameter(struct buf *path, const char *name, const char *value)
         (void)buf_printf(path, "&%s=", name);
         (void)percent_encode(path, value, false);
     }
-}
-
-static int read_list(struct cli *cli, const struct filter *f, bool hidden, json_t *images)
-{
-    const char *usual = f->pending ? "shared" : f->all ? "all" : NULL;
-    struct buf path = {0};
-    json_t *tag;
-    size_t i;
-    (void)buf_append_str(&path, "/v2/images?limit=1000");
-    add_parameter(&path, "visibility", json_str_or(f->fields, "visibility", usual));
-    add_parameter(&path, "member_status", f->pending ? "pending" : NULL);
-    add_parameter(&path, "os_hidden", hidden ? "true" : NULL);
-    add_parameter(&path, "owner", json_str(f->fields, "owner"));
-    add_parameter(&path, "status", f->status);
-    add_parameter(&path, "disk_format", f->format);
-    json_array_foreach(json_arr(f->fields, "tags"), i, tag)
-    {
-        add_parameter(&path, "tag", json_string_value(tag));
-    }
-    int rv = read_pages(cli, tsr_need(path.failed ? NULL : path.data), "images", images);
-    buf_free(&path);
-    return rv;
 }
 
 /* The API has no filter for a part of a name, and would take a property such as "limit" for a
@@ -67,6 +57,7 @@ static bool matches(const struct filter *f, const json_t *image)
         }
     }
     return (f->text == NULL || strcasestr(json_str_or(image, "name", ""), f->text) != NULL) &&
+           (!f->failed || strcmp(images_condition(image), "failed") == 0) &&
            (!f->wrong || wrong_format(image) != NULL || missing_bytes(image) > 0);
 }
 
@@ -85,24 +76,54 @@ static int check_pending(struct cli *cli, const json_t *image, const char *proje
     return rv;
 }
 
-static int choose(struct cli *cli, const struct filter *f, json_t *chosen)
+static int consider(struct cli *cli, json_t *image, void *arg)
 {
-    char project[PROJECT_ID_TEXT] = "";
-    bool hidden = json_bool(f->fields, "os_hidden", false);
-    json_t *images = json_array();
-    int rv = f->pending ? project_own(cli, project) : CLI_OK;
-    rv = rv == CLI_OK && !hidden ? read_list(cli, f, false, images) : rv;
-    rv = rv == CLI_OK && (hidden || f->all) ? read_list(cli, f, true, images) : rv;
-    for (size_t i = 0; i < json_array_size(images) && rv == CLI_OK; i++) {
-        json_t *image = json_array_get(images, i);
-        bool wanted = matches(f, image);
-        rv = wanted && f->pending ? check_pending(cli, image, project, &wanted) : CLI_OK;
-        if (wanted) {
-            (void)json_array_append(chosen, image);
-        }
+    struct choice *c = arg;
+    bool wanted = matches(c->filter, image);
+    int rv = wanted && c->filter->pending ? check_pending(cli, image, c->project, &wanted) : CLI_OK;
+    if (rv != CLI_OK || !wanted) {
+        return rv;
     }
-    json_decref(images);
+    (void)json_array_append(c->images, image);
+    return --c->wanted > 0 ? CLI_OK : IMAGES_ENOUGH;
+}
+
+static int read_list(struct cli *cli, struct choice *c, bool hidden)
+{
+    const struct filter *f = c->filter;
+    const char *usual = f->pending ? "shared" : f->all ? "all" : NULL;
+    struct buf path = {0};
+    json_t *tag;
+    size_t i;
+    (void)buf_append_str(&path, "/v2/images?limit=1000");
+    add_parameter(&path, "visibility", json_str_or(f->fields, "visibility", usual));
+    add_parameter(&path, "member_status", f->pending ? "pending" : NULL);
+    add_parameter(&path, "os_hidden", hidden ? "true" : NULL);
+    add_parameter(&path, "owner", json_str(f->fields, "owner"));
+    add_parameter(&path, "status", f->failed ? "queued" : f->status);
+    add_parameter(&path, "disk_format", f->format);
+    json_array_foreach(json_arr(f->fields, "tags"), i, tag)
+    {
+        add_parameter(&path, "tag", json_string_value(tag));
+    }
+    c->wanted = f->order.count == 0 ? f->limit : INT64_MAX; /* the API sends the newest first */
+    int rv = images_walk(cli, tsr_need(path.failed ? NULL : path.data), "images", consider, c);
+    buf_free(&path);
     return rv;
+}
+
+static int choose(struct cli *cli, const struct filter *f, json_t *images)
+{
+    struct choice c = {.filter = f, .images = images};
+    bool hidden = json_bool(f->fields, "os_hidden", false);
+    int rv = fields_resolve(cli, f->fields);
+    if (rv == CLI_OK && f->pending) {
+        rv = project_own(cli, c.project);
+    }
+    if (rv == CLI_OK && !hidden) {
+        rv = read_list(cli, &c, false);
+    }
+    return rv == CLI_OK && (hidden || f->all) ? read_list(cli, &c, true) : rv;
 }
 
 /* --- printing ------------------------------------------------------------------------------- */
@@ -127,91 +148,163 @@ static void print_wrong(const json_t *list)
     table_print(t);
 }
 
-static bool prefixes_differ(const json_t *images, size_t length)
+static const char *id_end(const json_t *image, size_t length)
 {
-    json_t *seen = json_object();
-    for (size_t i = 0; i < json_array_size(images); i++) {
-        char prefix[UUID_TEXT + 1];
-        (void)str_copy(prefix, length + 1, json_str_or(json_array_get(images, i), "id", ""));
-        (void)json_set_bool(seen, prefix, true);
-    }
-    bool differ = json_object_size(seen) == json_array_size(images);
-    json_decref(seen);
-    return differ;
+    const char *id = json_str_or(image, "id", "");
+    return strlen(id) > length ? id + strlen(id) - length : id;
 }
 
-/* Every command takes a prefix of an id, so ids yield their room to names on a narrow terminal. The
- * first two groups of an id are the millisecond in which it was made. */
+/* The shortest end of the ids that tells the images apart. Their start would not, because it is the
+ * time at which they were made. Each length begins behind a hyphen, or within the last group. */
+static size_t short_id_length(const json_t *images)
+{
+    static const size_t lengths[] = {8, 12, 17, 22, 27};
+    for (size_t n = 0; n < array_len(lengths); n++) {
+        json_auto_t *seen = json_object();
+        for (size_t i = 0; i < json_array_size(images); i++) {
+            (void)json_set_bool(seen, id_end(json_array_get(images, i), lengths[n]), true);
+        }
+        if (json_object_size(seen) == json_array_size(images)) {
+            return lengths[n];
+        }
+    }
+    return UUID_TEXT;
+}
+
+/* Every command takes the end of an id, so ids yield their room on a narrow terminal. */
 static size_t id_length(const json_t *images)
 {
-    enum { OTHER_COLUMNS = 47, TWO_GROUPS = 13, GROUP = 5 };
-    size_t screen = screen_width(), widest = 0, length = TWO_GROUPS;
+    enum { OTHER_COLUMNS = 73 };
+    size_t screen = screen_width(), widest = 0;
     for (size_t i = 0; i < json_array_size(images); i++) {
         size_t width = text_width(json_str_or(json_array_get(images, i), "name", ""));
         widest = width > widest ? width : widest;
     }
-    if (screen == 0 || UUID_TEXT + widest + OTHER_COLUMNS <= screen) {
-        return UUID_TEXT;
-    }
-    while (length < UUID_TEXT && !prefixes_differ(images, length)) {
-        length += GROUP;
-    }
-    return length < UUID_TEXT ? length : UUID_TEXT;
+    bool fits = screen == 0 || UUID_TEXT + widest + OTHER_COLUMNS <= screen;
+    return fits ? UUID_TEXT : short_id_length(images);
 }
 
-static void print_images(const json_t *images)
+/* A terminal gets the day alone, and at most a few columns of the owner. */
+static void print_images(const json_t *images, const json_t *names)
 {
-    static const char *const titles[] = {"ID", "NAME", "STATUS", "SIZE", "FORMAT?", "VISIBILITY?"};
+    enum { DAY = 10, OWNER_WIDTH = 15 };
+    static const char *const titles[] = {"ID",        "NAME",          "STATUS",   "SIZE",
+                                         "FORMAT?\?", "VISIBILITY?\?", "CREATED?", "OWNER?"};
     struct table *t = table_new(titles, array_len(titles));
     size_t length = id_length(images);
+    bool brief = screen_width() > 0;
     for (size_t i = 0; i < json_array_size(images); i++) {
         const json_t *image = json_array_get(images, i);
-        char size[32], id[UUID_TEXT + 1];
-        (void)str_copy(id, length + 1, json_str_or(image, "id", ""));
+        const char *owner_id = json_str_or(image, "owner", "-");
+        char size[32], created[TIME_TEXT];
+        char *owner = tsr_need(strdup(json_str_or(names, owner_id, owner_id)));
         format_bytes(json_int(image, "size", -1), size);
-        const char *cells[] = {id,   json_str(image, "name"),        json_str(image, "status"),
-                               size, json_str(image, "disk_format"), json_str(image, "visibility")};
+        (void)str_copy(created, brief ? DAY + 1 : sizeof(created),
+                       json_str_or(image, "created_at", "-"));
+        text_cut(owner, brief ? OWNER_WIDTH : SIZE_MAX);
+        const char *cells[] = {id_end(image, length),
+                               json_str(image, "name"),
+                               images_condition(image),
+                               size,
+                               json_str(image, "disk_format"),
+                               json_str(image, "visibility"),
+                               created,
+                               owner};
         table_row(t, cells);
+        free(owner);
     }
     table_print(t);
 }
 
+/* A project may not look up another one, but learns the name of one that offers an image. */
+static void add_offerers(struct cli *cli, const json_t *images, json_t *names)
+{
+    for (size_t i = 0; i < json_array_size(images); i++) {
+        const json_t *image = json_array_get(images, i);
+        const char *owner = json_str(image, "owner");
+        if (owner != NULL && json_object_get(names, owner) == NULL &&
+            strcmp(json_str_or(image, "visibility", ""), "shared") == 0) {
+            json_auto_t *about = images_about(cli, image);
+            (void)json_set_str(names, owner, json_str(about, "owner_name"));
+        }
+    }
+}
+
+static void print_list(struct cli *cli, const struct filter *f, json_t *images)
+{
+    static const struct order newest = {.count = 1, .keys = {{ORDER_CREATED, true}}};
+    json_auto_t *names = NULL;
+    if ((!cli->json && !f->wrong) || order_uses(&f->order, ORDER_OWNER)) {
+        names = project_names(cli, images);
+        add_offerers(cli, images, names);
+    }
+    if (f->order.count > 0 || (f->limit < INT64_MAX && f->all)) { /* hidden images came last */
+        order_sort(f->order.count > 0 ? &f->order : &newest, names, images);
+    }
+    while ((int64_t)json_array_size(images) > f->limit) {
+        (void)json_array_remove(images, json_array_size(images) - 1);
+    }
+    if (cli->json) {
+        print_json(images);
+    } else if (f->wrong) {
+        print_wrong(images);
+    } else {
+        print_images(images, names);
+    }
+}
+
+/* --- the command ---------------------------------------------------------------------------- */
+
 /* The API answers a misspelled status with an empty list. It parses "in:a,b" itself. */
 static bool check_status(const char *status)
 {
-    static const char *const known[] = {"queued",    "saving",  "uploading",
-                                        "importing", "active",  "deactivated",
-                                        "killed",    "deleted", "pending_delete"};
+    static const char *const known[] = {"queued",         "saving",      "uploading", "importing",
+                                        "active",         "deactivated", "killed",    "deleted",
+                                        "pending_delete", "failed"};
     bool good = status == NULL || strchr(status, ':') != NULL;
     for (size_t i = 0; i < array_len(known) && !good; i++) {
         good = strcmp(status, known[i]) == 0;
     }
     if (!good) {
-        (void)fputs("tessera: --status takes queued, saving, uploading, importing, active or "
-                    "deactivated. An image whose import failed is queued\n",
+        (void)fputs("tessera: --status takes queued, saving, uploading, importing, active, "
+                    "deactivated or failed\n",
                     stderr);
     }
     return good;
 }
 
+static bool take_filter(struct cli *cli, struct filter *f)
+{
+    f->text = cli_option(cli, "--search");
+    f->status = cli_option(cli, "--status");
+    f->format = cli_option(cli, "--disk-format");
+    if (!fields_take(cli, f->fields) || !check_status(f->status)) {
+        return false;
+    }
+    const char *sort = cli_option(cli, "--sort"), *limit = cli_option(cli, "--limit");
+    if (limit != NULL && str_to_i64(limit, 1, INT64_MAX, &f->limit) != 0) {
+        (void)fputs("tessera: --limit takes a whole number from 1 on\n", stderr);
+        return false;
+    }
+    f->failed = f->status != NULL && strcmp(f->status, "failed") == 0;
+    f->pending = cli_flag(cli, "--pending");
+    f->wrong = cli_flag(cli, "--wrong-format");
+    f->all = cli_flag(cli, "--all") || f->wrong; /* guests are still started from hidden images */
+    return (sort == NULL || order_parse(sort, &f->order)) && cli->argc == 0;
+}
+
 int cmd_image_list(struct cli *cli)
 {
-    struct filter f = {.fields = json_object()};
-    json_t *images = json_array();
-    f.text = cli_option(cli, "--search");
-    f.status = cli_option(cli, "--status");
-    f.format = cli_option(cli, "--disk-format");
-    bool good = fields_take(cli, f.fields) && check_status(f.status);
-    f.pending = cli_flag(cli, "--pending");
-    f.wrong = cli_flag(cli, "--wrong-format");
-    f.all = cli_flag(cli, "--all") || f.wrong; /* guests are still started from hidden images */
-    int rv = good && cli->argc == 0 ? cli_connect_image(cli) : CLI_USAGE;
-    rv = rv == CLI_OK ? fields_resolve(cli, f.fields) : rv;
-    rv = rv == CLI_OK ? choose(cli, &f, images) : rv;
-    if (rv == CLI_OK) {
-        (cli->json ? print_json : f.wrong ? print_wrong : print_images)(images);
+    json_auto_t *fields = json_object();
+    json_auto_t *images = json_array();
+    struct filter f = {.fields = fields, .limit = INT64_MAX};
+    if (!take_filter(cli, &f)) {
+        return CLI_USAGE;
     }
-    json_decref(images);
-    json_decref(f.fields);
-    return rv;
+    int rv = cli_connect_image(cli);
+    if (rv != CLI_OK || (rv = choose(cli, &f, images)) != CLI_OK) {
+        return rv;
+    }
+    print_list(cli, &f, images);
+    return CLI_OK;
 }

@@ -4,43 +4,154 @@
 
 #include "cli/image/commands.h"
 #include "cli/image/images.h"
+#include "cli/image/project.h"
 #include "cli/image/wrong_format.h"
 #include "cli/login/connect.h"
 #include "cli/terminal/table.h"
+#include "tessera/base/assert.h"
+#include "tessera/base/buf.h"
+#include "tessera/base/str.h"
 
-static void print_fields(const json_t *object)
+/* --- the record ----------------------------------------------------------------------------- */
+
+static void print_size(const char *label, int64_t bytes)
 {
-    static const char *const titles[] = {"FIELD", "VALUE!"};
-    struct table *t = table_new(titles, 2);
-    const char *key;
-    json_t *value;
-    json_object_foreach((json_t *)(uintptr_t)object, key, value)
-    {
-        char *text =
-            json_is_string(value) ? strdup(json_string_value(value)) : json_text(value, NULL);
-        const char *cells[] = {key, text};
-        table_row(t, cells);
-        free(text);
+    char text[32];
+    format_bytes(bytes, text);
+    if (bytes >= 1024) {
+        print_fact_format(label, "%s (%lld bytes)", text, (long long)bytes);
+    } else if (bytes >= 0) {
+        print_fact(label, text);
     }
-    table_print(t);
 }
 
-/* The newest task of the image that has the status @status, if there is one. */
-static json_t *newest_task(struct cli *cli, const char *id, const char *status)
+static void print_project(const char *label, const char *id, const char *name)
 {
-    char path[600];
-    json_t *reply = NULL, *task, *found = NULL;
-    size_t i;
-    (void)snprintf(path, sizeof(path), "/v2/images/%.255s/tasks", id);
-    if (cli_try(cli, "GET", path, NULL, &reply) == 200) {
-        json_array_foreach(json_arr(reply, "tasks"), i, task)
-        {
-            found = strcmp(json_str_or(task, "status", ""), status) == 0 ? task : found;
+    if (id != NULL && name != NULL) {
+        print_fact_format(label, "%s (%s)", name, id);
+    } else {
+        print_fact(label, id);
+    }
+}
+
+static void print_tags(const json_t *tags)
+{
+    struct buf text = {0};
+    for (size_t i = 0; i < json_array_size(tags); i++) {
+        const char *tag = json_string_value(json_array_get(tags, i));
+        (void)buf_printf(&text, "%s%s", i > 0 ? ", " : "", tag != NULL ? tag : "?");
+    }
+    print_fact("Tags", text.data);
+    buf_free(&text);
+}
+
+static void print_facts(const json_t *image, const char *owner_name)
+{
+    const char *container = json_str_or(image, "container_format", "bare");
+    bool failed = strcmp(images_condition(image), "failed") == 0;
+    print_fact("Name", json_str(image, "name"));
+    print_fact("ID", json_str(image, "id"));
+    print_fact("Status", failed ? "failed (queued for another import)" : json_str(image, "status"));
+    print_project("Owner", json_str(image, "owner"), owner_name);
+    print_fact_format("Visibility", "%s%s", json_str_or(image, "visibility", "?"),
+                      json_bool(image, "os_hidden", false) ? ", hidden from lists" : "");
+    print_fact("Protected", json_bool(image, "protected", false) ? "yes" : "no");
+    print_fact("Format", json_str(image, "disk_format"));
+    print_fact("Container", strcmp(container, "bare") != 0 ? container : NULL);
+    print_size("Size", json_int(image, "size", -1));
+    print_size("Virtual size", json_int(image, "virtual_size", -1));
+    if (json_int(image, "min_disk", 0) > 0) {
+        print_fact_format("Minimum disk", "%lld GiB", (long long)json_int(image, "min_disk", 0));
+    }
+    if (json_int(image, "min_ram", 0) > 0) {
+        print_fact_format("Minimum RAM", "%lld MiB", (long long)json_int(image, "min_ram", 0));
+    }
+    print_fact("Created", json_str(image, "created_at"));
+    print_fact("Updated", json_str(image, "updated_at"));
+    print_tags(json_arr(image, "tags"));
+    print_fact("MD5", json_str(image, "checksum"));
+    if (json_str(image, "os_hash_value") != NULL) {
+        print_fact_format("Hash", "%s:%s", json_str_or(image, "os_hash_algo", "?"),
+                          json_str(image, "os_hash_value"));
+    }
+    print_fact("Direct URL", json_str(image, "direct_url"));
+}
+
+/* Whether the key is neither among the facts, nor bookkeeping of the API. */
+static bool is_property(const char *key)
+{
+    static const char *const fields[] = {"name",          "id",           "status",
+                                         "owner",         "visibility",   "os_hidden",
+                                         "protected",     "disk_format",  "container_format",
+                                         "size",          "virtual_size", "min_disk",
+                                         "min_ram",       "created_at",   "updated_at",
+                                         "tags",          "checksum",     "os_hash_algo",
+                                         "os_hash_value", "direct_url",   "self",
+                                         "file",          "schema",       "stores",
+                                         "locations"};
+    for (size_t i = 0; i < array_len(fields); i++) {
+        if (strcmp(key, fields[i]) == 0) {
+            return false;
         }
     }
-    json_incref(found);
-    json_decref(reply);
-    return found;
+    return !str_starts(key, "os_glance_");
+}
+
+static void print_properties(json_t *image)
+{
+    const char *key, *heading = "\nProperties\n";
+    json_t *value;
+    json_object_foreach(image, key, value)
+    {
+        if (is_property(key)) {
+            char *text = json_is_string(value) ? NULL : json_text(value, NULL);
+            (void)printf("%s  ", heading);
+            print_text(key);
+            (void)putchar('=');
+            print_text(json_is_string(value) ? json_string_value(value) : text);
+            (void)putchar('\n');
+            free(text);
+            heading = "";
+        }
+    }
+}
+
+/* --- what other calls tell ------------------------------------------------------------------ */
+
+/* The newest task that tells why the image has no data yet, if the caller sees one. */
+static json_t *read_task(struct cli *cli, const json_t *image)
+{
+    const char *status = json_str_or(image, "status", "");
+    bool importing = strcmp(status, "importing") == 0;
+    char path[128];
+    json_auto_t *reply = NULL;
+    json_t *task, *found = NULL;
+    size_t i;
+    if (!importing && strcmp(status, "queued") != 0 && strcmp(status, "uploading") != 0) {
+        return NULL;
+    }
+    (void)snprintf(path, sizeof(path), "/v2/images/%.64s/tasks", json_str_or(image, "id", ""));
+    (void)cli_try(cli, "GET", path, NULL, &reply);
+    json_array_foreach(json_arr(reply, "tasks"), i, task)
+    {
+        if (strcmp(json_str_or(task, "status", ""), importing ? "processing" : "failure") == 0) {
+            found = task;
+        }
+    }
+    return json_incref(found);
+}
+
+/* The last import may be an operator's, whose task the owner does not see. */
+static void print_import(const json_t *image, const json_t *task, const json_t *about)
+{
+    const char *condition = images_condition(image), *reason = json_str(about, "import_failure");
+    if (task == NULL && reason == NULL && strcmp(condition, "failed") != 0) {
+        return;
+    }
+    (void)printf("\nimport: %s", strcmp(condition, "importing") == 0 ? "" : "failed: ");
+    print_text(reason != NULL ? reason
+                              : json_str_or(task, "message", "An administrator can see why."));
+    (void)putchar('\n');
 }
 
 static void print_advice(const json_t *image)
@@ -59,7 +170,7 @@ static void print_advice(const json_t *image)
     }
 }
 
-static void print_members(struct cli *cli, const char *id)
+static void print_members(struct cli *cli, const char *id, const json_t *names)
 {
     char path[128];
     json_t *reply = NULL, *member;
@@ -69,58 +180,58 @@ static void print_members(struct cli *cli, const char *id)
     json_array_foreach(json_arr(reply, "members"), i, member)
     {
         (void)printf("%sshared with project ", i == 0 ? "\n" : "");
-        print_text(json_str_or(member, "member_id", "?"));
+        const char *project = json_str_or(member, "member_id", "?");
+        print_text(project);
+        if (json_str(names, project) != NULL) {
+            (void)fputs(" (", stdout);
+            print_text(json_str(names, project));
+            (void)putchar(')');
+        }
         (void)printf(": %s\n", json_str_or(member, "status", "?"));
     }
     json_decref(reply);
 }
 
+static void print_image(struct cli *cli, json_t *image, const json_t *task, const json_t *replicas)
+{
+    json_auto_t *alone = json_pack("[O]", image);
+    json_auto_t *names = project_names(cli, alone);
+    json_auto_t *about = images_about(cli, image);
+    print_facts(image,
+                json_str_or(names, json_str_or(image, "owner", ""), json_str(about, "owner_name")));
+    print_properties(image);
+    print_advice(image);
+    print_import(image, task, about);
+    print_members(cli, json_str_or(image, "id", ""), names);
+    for (size_t i = 0; i < json_array_size(replicas); i++) {
+        const json_t *r = json_array_get(replicas, i);
+        (void)printf("%sreplica on %s: %s\n", i == 0 ? "\n" : "", json_str_or(r, "host", "?"),
+                     json_str_or(r, "state", "?"));
+    }
+}
+
 int cmd_image_show(struct cli *cli)
 {
-    char path[600];
-    json_t *image = NULL, *replicas = NULL, *task = NULL, *r;
+    char path[128];
+    json_auto_t *image = NULL;
+    json_auto_t *placed = NULL;
     if (cli->argc != 1) {
         return CLI_USAGE;
     }
     int rv = cli_connect_image(cli);
-    rv = rv == CLI_OK ? read_image(cli, cli->argv[0], &image) : rv;
-    if (rv != CLI_OK) {
+    if (rv != CLI_OK || (rv = read_image(cli, cli->argv[0], &image)) != CLI_OK) {
         return rv;
     }
-    const char *id = json_str_or(image, "id", ""), *status = json_str_or(image, "status", "");
     /* Only administrators see which hosts hold the image. */
-    (void)snprintf(path, sizeof(path), "/v1/images/%.255s/replicas", id);
-    if (cli_try(cli, "GET", path, NULL, &replicas) == 200) {
-        json_object_set(image, "replicas", json_arr(replicas, "replicas"));
-    }
-    bool importing = strcmp(status, "importing") == 0;
-    if (importing || strcmp(status, "queued") == 0 || strcmp(status, "uploading") == 0) {
-        task = newest_task(cli, id, importing ? "processing" : "failure");
-    }
+    (void)snprintf(path, sizeof(path), "/v1/images/%.64s/replicas", json_str_or(image, "id", ""));
+    (void)cli_try(cli, "GET", path, NULL, &placed);
+    json_auto_t *task = read_task(cli, image);
     if (cli->json) {
-        json_object_set(image, "task", task);
+        (void)json_object_set(image, "replicas", json_arr(placed, "replicas"));
+        (void)json_object_set(image, "task", task);
         print_json(image);
     } else {
-        json_t *list = json_incref(json_arr(image, "replicas"));
-        json_object_del(image, "replicas");
-        print_fields(image);
-        print_advice(image);
-        if (task != NULL) {
-            (void)printf("\nimport: %s", importing ? "" : "failed: ");
-            print_text(json_str_or(task, "message", ""));
-            (void)putchar('\n');
-        }
-        print_members(cli, id);
-        size_t i;
-        json_array_foreach(list, i, r)
-        {
-            (void)printf("%sreplica on %s: %s\n", i == 0 ? "\n" : "", json_str_or(r, "host", "?"),
-                         json_str_or(r, "state", "?"));
-        }
-        json_decref(list);
+        print_image(cli, image, task, json_arr(placed, "replicas"));
     }
-    json_decref(task);
-    json_decref(replicas);
-    json_decref(image);
     return CLI_OK;
 }

@@ -3,17 +3,19 @@
 const struct cli_command cli_image_commands[] = {
     {
         .name = "image list",
-        .args = "[--search TEXT] [--name NAME] [--status STATUS] [--disk-format F] [--tag TAG] "
-                "[--property KEY=VALUE] [--owner PROJECT] [--public] [--community] [--shared] "
-                "[--private] [--hidden] [--pending] [--all] [--wrong-format]",
+        .args =
+            "[--search TEXT] [--name NAME] [--status STATUS] [--disk-format F] [--tag TAG] "
+            "[--property KEY=VALUE] [--owner PROJECT] [--public] [--community] [--shared] "
+            "[--private] [--hidden] [--pending] [--all] [--wrong-format] [--sort KEYS] [--limit N]",
         .group = CLI_GROUP_IMAGES,
         .help = "List images",
-        .details = "An image must match all filters. A narrow terminal shows the start of each ID, "
-                   "which all commands accept.",
+        .details = "An image must match all filters. A narrow terminal shows the end of each ID, "
+                   "which all commands accept. The newest images come first. You can sort by name, "
+                   "created, updated, size, status, owner, format, visibility and id.",
         .options = CLI_OPTIONS(
             {"--search TEXT", "Match a part of the name, in any letter case"},
             {"--name NAME", "Match the whole name"},
-            {"--status STATUS", "Match a status, such as active or queued"},
+            {"--status STATUS", "Match a status, such as active, queued or failed"},
             {"--disk-format F", "Match a disk format"},
             {"--tag TAG", "Match a tag; can be repeated"},
             {"--property KEY=VALUE", "Match a property; can be repeated"},
@@ -23,8 +25,11 @@ const struct cli_command cli_image_commands[] = {
             {"--hidden", "List only hidden images"},
             {"--pending", "List images that wait for you to accept them"},
             {"--all", "Include hidden and community images"},
-            {"--wrong-format", "List images that no guest can boot, with the remedy"}),
+            {"--wrong-format", "List images that no guest can boot, with the remedy"},
+            {"--sort KEYS", "Sort by these keys, such as name or owner,size:desc"},
+            {"--limit N", "List only the first N images"}),
         .examples = CLI_EXAMPLES("tessera image list --search ubuntu",
+                                 "tessera image list --sort size:desc --limit 10",
                                  "tessera image list --tag stable --property os_distro=debian"),
         .run = cmd_image_list,
     },
@@ -33,7 +38,7 @@ const struct cli_command cli_image_commands[] = {
         .args = "IMAGE",
         .group = CLI_GROUP_IMAGES,
         .help = "Show an image, its members and its replicas",
-        .details = "IMAGE is a name, an ID, or at least six characters from the start of an ID. "
+        .details = "IMAGE is a name, an ID, or the last or first six or more characters of an ID. "
                    "The command also shows the progress of an import, or why it failed.",
         .examples = CLI_EXAMPLES("tessera image show debian-13"),
         .run = cmd_image_show,
@@ -92,7 +97,7 @@ const struct cli_command cli_image_commands[] = {
                 "PROJECT] [--protected] [--unprotected] [--hidden] [--unhidden]",
         .group = CLI_GROUP_IMAGES,
         .help = "Change an image's name, properties or visibility",
-        .details = "IMAGE is a name, an ID, or at least six characters from the start of an ID.",
+        .details = "IMAGE is a name, an ID, or the last or first six or more characters of an ID.",
         .options = CLI_OPTIONS(
             {"--name NAME", "Rename the image"},
             {"--property KEY=VALUE", "Set a property; can be repeated"},
@@ -125,7 +130,7 @@ const struct cli_command cli_image_commands[] = {
         .args = "IMAGE... [--yes]",
         .group = CLI_GROUP_IMAGES,
         .help = "Delete images",
-        .details = "IMAGE is a name, an ID, or at least six characters from the start of an ID. "
+        .details = "IMAGE is a name, an ID, or the last or first six or more characters of an ID. "
                    "Nothing is deleted unless all images are found.",
         .options = CLI_OPTIONS({"--yes", "Do not ask on a terminal"}),
         .examples = CLI_EXAMPLES("tessera image delete debian-11 debian-12"),
@@ -240,6 +245,7 @@ const struct cli_command cli_image_commands[] = {
         .args = "IMAGE DIRECTORY",
         .group = CLI_GROUP_IMAGES,
         .help = "Write an image and its metadata to a directory",
+        .details = "The command creates the directory. One that exists must be empty.",
         .examples = CLI_EXAMPLES("tessera image export debian-13 debian-export"),
         .run = cmd_image_export,
     },

@@ -13,65 +13,82 @@
 
 enum { MATCHES_SHOWN = 5 };
 
-int read_pages(struct cli *cli, const char *first, const char *key, json_t *all)
+int images_walk(struct cli *cli, const char *first, const char *key, images_visit *visit, void *arg)
 {
-    char *path = strdup(first);
-    int rv = CLI_OK;
-    while (path != NULL) {
-        json_t *page = NULL;
-        rv = cli_call(cli, "GET", path, NULL, &page);
-        free(path);
-        path = NULL;
-        if (rv != CLI_OK) {
-            break;
+    json_auto_t *path = tsr_need(json_string(first));
+    while (json_is_string(path)) {
+        json_auto_t *page = NULL;
+        int rv = cli_call(cli, "GET", json_string_value(path), NULL, &page);
+        const json_t *items = json_arr(page, key);
+        for (size_t i = 0; i < json_array_size(items) && rv == CLI_OK; i++) {
+            rv = visit(cli, json_array_get(items, i), arg);
         }
-        json_array_extend(all, json_arr(page, key));
-        const char *next = json_str(page, "next");
-        path = next != NULL ? strdup(next) : NULL;
-        json_decref(page);
+        if (rv != CLI_OK) {
+            return rv == IMAGES_ENOUGH ? CLI_OK : rv;
+        }
+        json_decref(path);
+        path = json_incref(json_object_get(page, "next"));
     }
-    return rv;
+    return CLI_OK;
 }
 
-static int each_of_page(struct cli *cli, const json_t *images,
-                        int (*fn)(struct cli *cli, const json_t *image, void *arg), void *arg)
+static int append(struct cli *cli, json_t *item, void *all)
 {
-    json_t *image;
-    size_t n;
-    int rv = CLI_OK;
-    json_array_foreach(images, n, image)
-    {
-        const char *status = json_str_or(image, "status", "");
-        if (rv == CLI_OK && (strcmp(status, "active") == 0 || strcmp(status, "deactivated") == 0)) {
-            rv = fn(cli, image, arg);
-        }
+    (void)cli;
+    (void)json_array_append(all, item);
+    return CLI_OK;
+}
+
+int read_pages(struct cli *cli, const char *first, const char *key, json_t *all)
+{
+    return images_walk(cli, first, key, append, all);
+}
+
+/* Visits the images of the list with these parameters, and then the hidden ones. */
+static int walk_both(struct cli *cli, const char *parameters, images_visit *visit, void *arg)
+{
+    char path[256];
+    (void)snprintf(path, sizeof(path), "/v2/images?%s&limit=1000", parameters);
+    int rv = images_walk(cli, path, "images", visit, arg);
+    if (rv != CLI_OK) {
+        return rv;
     }
-    return rv;
+    (void)snprintf(path, sizeof(path), "/v2/images?%s&os_hidden=true&limit=1000", parameters);
+    return images_walk(cli, path, "images", visit, arg);
+}
+
+struct each {
+    int (*fn)(struct cli *cli, const json_t *image, void *arg);
+    void *arg;
+};
+
+static int visit_with_data(struct cli *cli, json_t *image, void *arg)
+{
+    const struct each *each = arg;
+    const char *status = json_str_or(image, "status", "");
+    bool has_data = strcmp(status, "active") == 0 || strcmp(status, "deactivated") == 0;
+    return has_data ? each->fn(cli, image, each->arg) : CLI_OK;
 }
 
 int cli_each_image(struct cli *cli, int (*fn)(struct cli *cli, const json_t *image, void *arg),
                    void *arg)
 {
-    static const char *const lists[] = {"/v2/images?visibility=all&limit=1000",
-                                        "/v2/images?visibility=all&os_hidden=true&limit=1000"};
-    int rv = CLI_OK;
-    for (size_t n = 0; n < array_len(lists) && rv == CLI_OK; n++) {
-        char *path = strdup(lists[n]);
-        while (path != NULL && rv == CLI_OK) {
-            json_t *page = NULL;
-            rv = cli_call(cli, "GET", path, NULL, &page);
-            free(path);
-            path = NULL;
-            if (rv == CLI_OK) {
-                rv = each_of_page(cli, json_arr(page, "images"), fn, arg);
-                const char *next = json_str(page, "next");
-                path = next != NULL ? strdup(next) : NULL;
-                json_decref(page);
-            }
-        }
-        free(path);
-    }
-    return rv;
+    return walk_both(cli, "visibility=all", visit_with_data, &(struct each){fn, arg});
+}
+
+const char *images_condition(const json_t *image)
+{
+    const char *status = json_str_or(image, "status", "?");
+    bool failed = json_str_or(image, "os_glance_failed_import", "")[0] != '\0';
+    return failed && strcmp(status, "queued") == 0 ? "failed" : status;
+}
+
+json_t *images_about(struct cli *cli, const json_t *image)
+{
+    char path[128];
+    json_auto_t *about = NULL;
+    (void)snprintf(path, sizeof(path), "/v1/images/%.64s/about", json_str_or(image, "id", ""));
+    return cli_try(cli, "GET", path, NULL, &about) == 200 ? json_incref(about) : NULL;
 }
 
 /* Whether there is an image with this id, or nobody can say. */
@@ -101,60 +118,85 @@ static int find_by_name(struct cli *cli, const char *scope, const char *word, js
     return rv;
 }
 
-/* A shorter word is more likely the name of an image that is gone. */
-bool may_be_prefix(const char *word)
+/* Whether @word has the form of an id's characters from @offset on. A shorter word is more likely
+ * the name of an image that is gone. */
+static bool fits_id(const char *word, size_t offset)
 {
-    enum { PREFIX_MIN = 6 };
+    enum { PART_MIN = 6 };
     char id[] = "00000000-0000-0000-0000-000000000000";
     size_t size = strlen(word);
-    for (size_t i = 0; i < size && i < UUID_TEXT; i++) {
-        id[i] = word[i];
+    if (size < PART_MIN || size >= UUID_TEXT) {
+        return false;
     }
-    return size >= PREFIX_MIN && size < UUID_TEXT && uuid_valid(id);
+    for (size_t i = 0; i < size; i++) {
+        id[offset + i] = word[i];
+    }
+    return uuid_valid(id);
 }
 
-/* The API has no filter for this. Ids grow with time, so we read down from the highest one. */
-static int find_by_prefix(struct cli *cli, const char *prefix, bool hidden, json_t *found)
+static bool may_be_end(const char *word)
 {
-    char path[512];
-    int rv = CLI_OK;
-    (void)snprintf(path, sizeof(path),
-                   "/v2/images?visibility=all&member_status=all&sort=id:desc&limit=1000%s",
-                   hidden ? "&os_hidden=true" : "");
-    while (rv == CLI_OK && path[0] != '\0' && json_array_size(found) <= MATCHES_SHOWN) {
-        json_t *page = NULL, *image;
-        size_t i;
-        int order = 1;
-        rv = cli_call(cli, "GET", path, NULL, &page);
-        json_array_foreach(json_arr(page, "images"), i, image)
-        {
-            order = strncmp(json_str_or(image, "id", ""), prefix, strlen(prefix));
-            if (order == 0) {
-                (void)json_array_append(found, image);
-            }
-        }
-        (void)str_copy(path, sizeof(path), order >= 0 ? json_str_or(page, "next", "") : "");
-        json_decref(page);
-    }
-    return rv;
+    return fits_id(word, UUID_TEXT - strnlen(word, UUID_TEXT));
 }
 
-/* @word matches no image, or several. */
-static void explain_mismatch(const char *word, const json_t *found, bool by_prefix)
+bool images_may_be_id_part(const char *word)
+{
+    return fits_id(word, 0) || may_be_end(word);
+}
+
+struct search {
+    const char *part;
+    json_t *found;
+};
+
+static bool has_image(const json_t *images, const char *id)
+{
+    for (size_t i = 0; i < json_array_size(images); i++) {
+        if (strcmp(json_str_or(json_array_get(images, i), "id", ""), id) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The API has no filter for a part of an id. The images come from the highest id down, so the
+ * search for a start can end early. */
+static int visit_by_part(struct cli *cli, json_t *image, void *arg)
+{
+    const struct search *s = arg;
+    const char *id = json_str_or(image, "id", "");
+    size_t size = strlen(s->part), all = strlen(id);
+    int order = strncmp(id, s->part, size);
+    (void)cli;
+    if ((order == 0 || (all > size && strcmp(id + all - size, s->part) == 0)) &&
+        !has_image(s->found, id)) {
+        (void)json_array_append(s->found, image);
+    }
+    bool passed = order < 0 && !may_be_end(s->part);
+    return passed || json_array_size(s->found) > MATCHES_SHOWN ? IMAGES_ENOUGH : CLI_OK;
+}
+
+/* @word matches no image, or several. @named of them have it as their name. */
+static void explain_mismatch(const char *word, const json_t *found, size_t named)
 {
     size_t count = json_array_size(found);
     char *shown = tsr_need(strdup(word));
     (void)redact_text(shown);
     (void)fprintf(stderr,
-                  count == 0  ? "tessera: No image found with ID or name \"%s\"\n"
-                  : by_prefix ? "tessera: the IDs of several images begin with %s:\n"
-                              : "tessera: several images have the name \"%s\". Use an ID:\n",
+                  count == 0       ? "tessera: No image found with ID or name \"%s\"\n"
+                  : named == count ? "tessera: several images have the name \"%s\". Use an ID:\n"
+                  : named == 0     ? "tessera: the IDs of several images begin or end with %s:\n"
+                               : "tessera: several images have %s as their name or in their ID:\n",
                   shown);
     free(shown);
     for (size_t i = 0; i < count && i < MATCHES_SHOWN; i++) {
         const json_t *image = json_array_get(found, i);
-        (void)fprintf(stderr, "  %s  %s, created %s\n", json_str_or(image, "id", ""),
-                      json_str_or(image, "visibility", ""), json_str_or(image, "created_at", ""));
+        /* As JSON, a name cannot move the cursor. */
+        char *name = json_dumps(json_object_get(image, "name"), JSON_ENCODE_ANY);
+        (void)fprintf(stderr, "  %s  %s, created %s  %s\n", json_str_or(image, "id", ""),
+                      json_str_or(image, "visibility", ""), json_str_or(image, "created_at", ""),
+                      name != NULL ? name : "");
+        free(name);
     }
     if (count > MATCHES_SHOWN) {
         (void)fputs("  and more\n", stderr);
@@ -162,47 +204,65 @@ static void explain_mismatch(const char *word, const json_t *found, bool by_pref
 }
 
 /* An image may be called like the id of another one, say of the one that it was copied from. So an
- * id comes first, then a name, and then a prefix. */
-static int find_image(struct cli *cli, const char *scope, const char *word,
+ * id comes first, then a name, and then a part of an id. With @only, a name must not be a part of
+ * another image's id either. */
+static int find_image(struct cli *cli, const char *scope, const char *word, bool only,
                       char id_out[CLI_IMAGE_ID])
 {
+    id_out[0] = '\0';
     if (is_id(cli, word)) {
         (void)str_copy(id_out, CLI_IMAGE_ID, word);
         return CLI_OK;
     }
-    json_t *found = json_array();
+    json_auto_t *found = json_array();
     int rv = find_by_name(cli, scope, word, found);
-    bool by_prefix = json_array_size(found) == 0 && may_be_prefix(word);
-    rv = rv == CLI_OK && by_prefix ? find_by_prefix(cli, word, false, found) : rv;
-    rv = rv == CLI_OK && by_prefix ? find_by_prefix(cli, word, true, found) : rv;
-    size_t count = json_array_size(found);
-    (void)str_copy(id_out, CLI_IMAGE_ID, json_str_or(json_array_get(found, 0), "id", ""));
-    if (rv == CLI_OK && count == 0 && uuid_valid(word)) {
-        (void)str_copy(id_out, CLI_IMAGE_ID, word); /* the caller's next call says what is wrong */
-    } else if (rv == CLI_OK && count != 1) {
-        explain_mismatch(word, found, by_prefix);
-        rv = CLI_REFUSED;
+    size_t named = json_array_size(found);
+    if (rv == CLI_OK && (named == 0 || only) && images_may_be_id_part(word)) {
+        rv = walk_both(cli, "visibility=all&member_status=all&sort=id:desc", visit_by_part,
+                       &(struct search){word, found});
     }
-    json_decref(found);
-    return rv;
+    if (rv != CLI_OK) {
+        return rv;
+    }
+    size_t count = json_array_size(found);
+    if (count > 1 || (count == 0 && !uuid_valid(word))) {
+        explain_mismatch(word, found, named);
+        return CLI_REFUSED;
+    }
+    /* For an unknown id, the caller's next call says what is wrong. */
+    (void)str_copy(id_out, CLI_IMAGE_ID, json_str_or(json_array_get(found, 0), "id", word));
+    return CLI_OK;
 }
 
 int cli_find_image(struct cli *cli, const char *word, char id_out[CLI_IMAGE_ID])
 {
-    return find_image(cli, "visibility=all", word, id_out);
+    return find_image(cli, "visibility=all", word, false, id_out);
 }
 
 int find_offered_image(struct cli *cli, const char *word, char id_out[CLI_IMAGE_ID])
 {
-    return find_image(cli, "visibility=shared&member_status=all", word, id_out);
+    return find_image(cli, "visibility=shared&member_status=all", word, false, id_out);
+}
+
+static int find_and_read(struct cli *cli, const char *word, bool only, json_t **image_out)
+{
+    char id[CLI_IMAGE_ID], path[64];
+    int rv = find_image(cli, "visibility=all", word, only, id);
+    if (rv != CLI_OK) {
+        return rv;
+    }
+    (void)snprintf(path, sizeof(path), "/v2/images/%s", id);
+    return cli_call(cli, "GET", path, NULL, image_out);
 }
 
 int read_image(struct cli *cli, const char *word, json_t **image_out)
 {
-    char id[CLI_IMAGE_ID], path[64];
-    int rv = cli_find_image(cli, word, id);
-    (void)snprintf(path, sizeof(path), "/v2/images/%s", id);
-    return rv == CLI_OK ? cli_call(cli, "GET", path, NULL, image_out) : rv;
+    return find_and_read(cli, word, false, image_out);
+}
+
+int images_read_to_delete(struct cli *cli, const char *word, json_t **image_out)
+{
+    return find_and_read(cli, word, true, image_out);
 }
 
 void tell_image(const json_t *image, const char *what)

@@ -5,12 +5,25 @@
 
 #include "cli/cli.h"
 
-/* Appends the array @key of the page @first, and of all pages after it, to @all. */
+/* Returns CLI_OK to go on, IMAGES_ENOUGH to end the walk with success, or an exit code. */
+typedef int images_visit(struct cli *cli, json_t *item, void *arg);
+enum { IMAGES_ENOUGH = -1 };
+
+/* Visits the items of the array @key of the page @first, and of all pages after it. */
+int images_walk(struct cli *cli, const char *first, const char *key, images_visit *visit,
+                void *arg);
+/* Appends all those items to @all. */
 int read_pages(struct cli *cli, const char *first, const char *key, json_t *all);
-/* Whether @word could be the start of an id. */
-bool may_be_prefix(const char *word);
-/* Reads the image with this id, name or prefix of an id. */
+/* The status, or "failed" for an image that is queued because its import has failed. */
+const char *images_condition(const json_t *image);
+/* The reply to GET /v1/images/ID/about, or NULL. It prints nothing. A new reference. */
+json_t *images_about(struct cli *cli, const json_t *image);
+/* Whether @word could be the start or the end of an id. */
+bool images_may_be_id_part(const char *word);
+/* Reads the image with this id, name, or start or end of an id. */
 int read_image(struct cli *cli, const char *word, json_t **image_out);
+/* The same, but it refuses the name of one image that is also a part of another one's id. */
+int images_read_to_delete(struct cli *cli, const char *word, json_t **image_out);
 /* As cli_find_image, but a name means a shared image, even if it was not accepted. */
 int find_offered_image(struct cli *cli, const char *word, char id_out[CLI_IMAGE_ID]);
 /* Reports a change: prints the image with -o json, and otherwise `Image "NAME" @what.` */

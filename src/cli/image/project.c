@@ -6,6 +6,7 @@
 #include "cli/login/clouds.h"
 #include "cli/login/login.h"
 #include "tessera/base/id.h"
+#include "tessera/base/need.h"
 #include "tessera/base/str.h"
 
 static bool has_form_of_id(const char *word)
@@ -35,17 +36,24 @@ static int collect(struct cli *identity, const char *path, const char *word, jso
     return status;
 }
 
-/* Returns 200 if all projects were searched, and otherwise the status of that attempt. */
-static int search(const struct cli *cli, const char *word, json_t *found)
+/* The same connection, but to the identity service. */
+static struct cli identity_of(const struct cli *cli)
 {
     struct cli identity = *cli;
     const char *auth_url = cli->socket == NULL ? clouds_text(cli->cloud, "auth_url") : NULL;
-    char path[3 * PROJECT_ID_TEXT + 32], *encoded = cli_encode(word);
     if (auth_url != NULL && !cli->knows_users) {
         login_root(auth_url, identity.base, sizeof(identity.base));
     } else {
         (void)snprintf(identity.base, sizeof(identity.base), "%.500s/identity", cli->base);
     }
+    return identity;
+}
+
+/* Returns 200 if all projects were searched, and otherwise the status of that attempt. */
+static int search(const struct cli *cli, const char *word, json_t *found)
+{
+    struct cli identity = identity_of(cli);
+    char path[3 * PROJECT_ID_TEXT + 32], *encoded = cli_encode(word);
     (void)snprintf(path, sizeof(path), "/v3/projects/%s", encoded);
     int by_id = collect(&identity, path, word, found), status = 200;
     if (json_object_size(found) == 0) {
@@ -101,6 +109,46 @@ int project_resolve(struct cli *cli, const char *word, char id_out[PROJECT_ID_TE
 int project_resolve_member(struct cli *cli, const char *word, char id_out[PROJECT_ID_TEXT])
 {
     return resolve(cli, word, !cli->quiet, id_out);
+}
+
+static bool names_all_owners(const json_t *names, const json_t *images)
+{
+    for (size_t i = 0; i < json_array_size(images); i++) {
+        const char *owner = json_str(json_array_get(images, i), "owner");
+        if (owner != NULL && json_str(names, owner) == NULL) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static void add_name(json_t *names, const json_t *project)
+{
+    if (json_str(project, "id") != NULL) {
+        (void)json_set_str(names, json_str(project, "id"), json_str(project, "name"));
+    }
+}
+
+json_t *project_names(const struct cli *cli, const json_t *images)
+{
+    enum { NAMES_MS = 3000 }; /* ids will do, so nobody waits long for names */
+    json_t *names = tsr_need(json_object());
+    json_auto_t *all = NULL;
+    json_auto_t *own = NULL;
+    add_name(names, json_obj(cli->login, "project"));
+    if (names_all_owners(names, images)) {
+        return names;
+    }
+    struct cli identity = identity_of(cli);
+    identity.timeout_ms = NAMES_MS;
+    if (cli_try(&identity, "GET", "/v3/projects", NULL, &all) == 403) {
+        (void)cli_try(&identity, "GET", "/v3/auth/projects", NULL, &own);
+    }
+    const json_t *projects = json_arr(own != NULL ? own : all, "projects");
+    for (size_t i = 0; i < json_array_size(projects); i++) {
+        add_name(names, json_array_get(projects, i));
+    }
+    return names;
 }
 
 int project_own(const struct cli *cli, char id_out[PROJECT_ID_TEXT])

@@ -1,3 +1,4 @@
+#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -92,15 +93,23 @@ static bool has_mark(const struct table *t, size_t column, char mark)
     return size > 0 && t->cells[column][size - 1] == mark;
 }
 
+/* How many question marks the title of the column ends with (table.h). */
+static size_t question_marks(const struct table *t, size_t column)
+{
+    return strlen(t->cells[column]) - strcspn(t->cells[column], "?");
+}
+
 /* Leaves out the columns that matter least, from the last one on, if there is no room for them. A
  * program gets all of them. */
 static void drop_columns(const struct table *t, size_t *width, size_t screen)
 {
-    for (size_t i = t->columns; i-- > 0;) {
-        if (has_mark(t, i, '?')) {
-            bool fits = screen == 0 || sum_of(t, width) <= screen;
-            width[i] = fits ? width[i] : 0;
-            t->cells[i][strlen(t->cells[i]) - 1] = '\0';
+    for (size_t marks = 2; marks > 0; marks--) {
+        for (size_t i = t->columns; i-- > 0;) {
+            if (question_marks(t, i) == marks) {
+                bool fits = screen == 0 || sum_of(t, width) <= screen;
+                width[i] = fits ? width[i] : 0;
+                t->cells[i][strlen(t->cells[i]) - marks] = '\0';
+            }
         }
     }
 }
@@ -134,8 +143,8 @@ static void cut_texts(struct table *t, size_t *width, size_t screen)
 static void measure(const struct table *t, size_t *width)
 {
     for (size_t i = 0; i < t->rows * t->columns; i++) {
-        bool marked = i < t->columns && (has_mark(t, i, '?') || has_mark(t, i, '!'));
-        size_t n = text_width(t->cells[i]) - marked;
+        size_t marks = i < t->columns ? question_marks(t, i) + has_mark(t, i, '!') : 0;
+        size_t n = text_width(t->cells[i]) - marks;
         width[i % t->columns] = n > width[i % t->columns] ? n : width[i % t->columns];
     }
 }
@@ -206,6 +215,27 @@ void print_column(const char *text, size_t width)
     text_cut(shown, width);
     (void)printf("%s%*s", shown, (int)(width - text_width(shown)), "");
     free(shown);
+}
+
+void print_fact(const char *label, const char *text)
+{
+    enum { LABEL_WIDTH = 14 };
+    if (text != NULL && text[0] != '\0') {
+        (void)printf("%-*s ", LABEL_WIDTH, label);
+        print_text(text);
+        (void)putchar('\n');
+    }
+}
+
+void print_fact_format(const char *label, const char *format, ...)
+{
+    char *text = NULL;
+    va_list args;
+    va_start(args, format);
+    int size = vasprintf(&text, format, args);
+    va_end(args);
+    print_fact(label, tsr_need(size >= 0 ? text : NULL));
+    free(text);
 }
 
 void print_json(const json_t *value)

@@ -1,8 +1,8 @@
 /* Text of other people on a terminal. Private to cli/. table_new and its companions are in cli.h.
  *
- * On a terminal each row of a table has one line, so long texts are cut. A title that ends with '?'
- * is that of a column that a terminal only shows if there is room for it. The last title may
- * end with '!': its texts are never cut. */
+ * On a terminal each row of a table has one line, so long texts are cut in the middle. A title that
+ * ends with '?' is that of a column that a terminal only shows if there is room for it. Those with
+ * two question marks give way first. The last title may end with '!': its texts are never cut. */
 #ifndef CLI_TERMINAL_TABLE_H
 #define CLI_TERMINAL_TABLE_H
 
@@ -15,5 +15,9 @@ size_t screen_width(void);
 void print_text(const char *text);
 /* The same, cut or filled up to @width columns. */
 void print_column(const char *text, size_t width);
+/* Prints a line of a `show` command: a label and its value. Prints nothing for NULL or "". */
+void print_fact(const char *label, const char *text);
+void print_fact_format(const char *label, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
 
 #endif

@@ -1,5 +1,6 @@
 #include "test.h"
 
+#include "tessera/base/str.h"
 #include "tessera/base/width.h"
 
 static void text_takes_as_many_columns_as_a_terminal_gives_it(void **state)
@@ -34,11 +35,15 @@ static void text_is_cut_between_characters(void **state)
         const char *want;
     } texts[] = {
         {"ubuntu-22.04", 12, "ubuntu-22.04"},
-        {"ubuntu-22.04", 8, "ubunt..."},
-        {"\xe6\x97\xa5\xe6\x9c\xac\xe8\xaa\x9e", 5, "\xe6\x97\xa5..."},
+        {"ubuntu-22.04", 8, "ub....04"},
+        {"\xe6\x97\xa5\xe6\x9c\xac\xe8\xaa\x9e", 5, "..."},
+        {"\xe6\x97\xa5\xe6\x9c\xac\xe8\xaa\x9e\xe6\x97\xa5\xe6\x9c\xac", 7,
+         "\xe6\x97\xa5...\xe6\x9c\xac"},
+        {"Windows Server 2022 Datacenter - 2026-11", 18, "Windows... 2026-11"},
+        {"abcdefo\xcc\x88xy", 6, "a...xy"}, /* the accent goes with its letter */
         {"\xe6\x97\xa5\xe6\x9c\xac\xe8\xaa\x9e", 4, "..."},
-        {"\xff\xfe\xfd\xfc\xfb", 4, "\xff..."},
-        {"Größere", 6, "Grö..."},
+        {"\xff\xfe\xfd\xfc\xfb", 4, "...\xfb"},
+        {"Größere", 6, "G...re"},
     };
     for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
         char text[64];
@@ -49,5 +54,33 @@ static void text_is_cut_between_characters(void **state)
     }
 }
 
-TEST_MAIN(cmocka_unit_test(text_takes_as_many_columns_as_a_terminal_gives_it),
+static void a_cut_text_fits_and_keeps_both_ends(void **state)
+{
+    (void)state;
+    static const char *const parts[] = {
+        "a", "-", "\xc3\xb6", "o\xcc\x88", "\xe6\x97\xa5", "\xf0\x9f\x90\xa7"};
+    uint32_t seed = 1;
+    for (int round = 0; round < 2000; round++) {
+        char whole[200] = "", text[200];
+        size_t size = 0, columns = 4 + (size_t)round % 30;
+        for (int n = 0; n < round % 41; n++) {
+            seed = seed * 1664525 + 1013904223;
+            size +=
+                (size_t)snprintf(whole + size, sizeof(whole) - size, "%s", parts[(seed >> 16) % 6]);
+        }
+        memcpy(text, whole, sizeof(text));
+        text_cut(text, columns);
+        const char *dots = strstr(text, "...");
+        check(text_width(text) <= columns && utf8_valid(text, strlen(text)));
+        check((dots == NULL) == (text_width(whole) <= columns));
+        if (dots != NULL) {
+            check(memcmp(text, whole, (size_t)(dots - text)) == 0);
+            check_str(dots + 3, whole + size - strlen(dots + 3));
+            check(text_width(text) + 2 >= columns);
+        }
+    }
+}
+
+TEST_MAIN(cmocka_unit_test(a_cut_text_fits_and_keeps_both_ends),
+          cmocka_unit_test(text_takes_as_many_columns_as_a_terminal_gives_it),
           cmocka_unit_test(text_is_cut_between_characters))

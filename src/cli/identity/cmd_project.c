@@ -31,7 +31,7 @@ int cmd_project_list(struct cli *cli)
 {
     char path[DIRECTORY_PATH] = "/identity/v3/projects";
     struct directory d;
-    json_t *answer = NULL;
+    json_auto_t *answer = NULL;
     const char *domain = cli_option(cli, "--domain");
     int rv = cli->argc == 0 ? directory_open(&d, cli, domain) : CLI_USAGE;
     if (rv != CLI_OK) {
@@ -48,7 +48,6 @@ int cmd_project_list(struct cli *cli)
     } else if (rv == CLI_OK) {
         print_projects(&d, json_arr(answer, "projects"));
     }
-    json_decref(answer);
     return rv;
 }
 
@@ -193,7 +192,7 @@ int cmd_project_show(struct cli *cli)
 int cmd_project_create(struct cli *cli)
 {
     struct directory d;
-    json_t *project = NULL;
+    json_auto_t *project = NULL;
     const char *domain = cli_option(cli, "--domain"),
                *description = cli_option(cli, "--description");
     int rv = cli->argc == 1 ? directory_open(&d, cli, domain) : CLI_USAGE;
@@ -207,7 +206,6 @@ int cmd_project_create(struct cli *cli)
     } else if (rv == CLI_OK) {
         (void)printf("Created project %s with id %s.\n", cli->argv[0], json_str(project, "id"));
     }
-    json_decref(project);
     return rv;
 }
 
@@ -215,11 +213,10 @@ int cmd_project_create(struct cli *cli)
 static int check_empty(struct cli *cli, const char *id, const char *name)
 {
     char path[DIRECTORY_PATH], count[COUNT_TEXT];
-    json_t *answer = NULL;
+    json_auto_t *answer = NULL;
     (void)snprintf(path, sizeof(path), "/v1/quotas/%s", id);
     int rv = cli_call(cli, "GET", path, NULL, &answer);
     int64_t images = json_int(json_obj(json_obj(answer, "quota"), "usage"), "images", -1);
-    json_decref(answer);
     if (images < 0) {
         (void)fprintf(stderr,
                       "tessera: it is unknown whether project %s owns images; --keep-images skips "
@@ -241,7 +238,11 @@ int cmd_project_delete(struct cli *cli)
     const char *domain = cli_option(cli, "--domain");
     bool yes = cli_flag(cli, "--yes"), keep_images = cli_flag(cli, "--keep-images");
     int rv = cli->argc == 1 ? directory_open(&d, cli, domain) : CLI_USAGE;
-    rv = rv == CLI_OK ? directory_find(&d, "project", cli->argv[0], id) : rv;
-    rv = rv == CLI_OK && !keep_images ? check_empty(cli, id, cli->argv[0]) : rv;
-    return rv == CLI_OK ? directory_delete(&d, "project", id, cli->argv[0], yes) : rv;
+    if (rv != CLI_OK || (rv = directory_find(&d, "project", cli->argv[0], id)) != CLI_OK) {
+        return rv;
+    }
+    if (!keep_images && (rv = check_empty(cli, id, cli->argv[0])) != CLI_OK) {
+        return rv;
+    }
+    return directory_delete(&d, "project", id, cli->argv[0], yes);
 }

@@ -76,26 +76,27 @@ int cmd_user_list(struct cli *cli)
 {
     char path[DIRECTORY_PATH] = "/identity/v3/users";
     struct directory d;
-    json_t *answer = NULL, *grants = NULL;
+    json_auto_t *answer = NULL, *grants = NULL;
     const char *domain = cli_option(cli, "--domain");
     int rv = cli->argc == 0 ? directory_open(&d, cli, domain) : CLI_USAGE;
-    if (rv == CLI_OK && domain != NULL) {
+    if (rv != CLI_OK) {
+        return rv;
+    }
+    if (domain != NULL) {
         (void)snprintf(path, sizeof(path), "/identity/v3/users?domain_id=%s", d.domain);
     }
-    rv = rv == CLI_OK ? cli_call(cli, "GET", path, NULL, &answer) : rv;
-    if (rv == CLI_OK) {
-        rv =
-            cli_call(cli, "GET", "/identity/v3/role_assignments?include_names=true", NULL, &grants);
+    if ((rv = cli_call(cli, "GET", path, NULL, &answer)) != CLI_OK ||
+        (rv = cli_call(cli, "GET", "/identity/v3/role_assignments?include_names=true", NULL,
+                       &grants)) != CLI_OK) {
+        return rv;
     }
     add_roles(json_arr(answer, "users"), json_arr(grants, "role_assignments"));
-    if (rv == CLI_OK && cli->json) {
+    if (cli->json) {
         print_json(json_arr(answer, "users"));
-    } else if (rv == CLI_OK) {
+    } else {
         print_users(&d, json_arr(answer, "users"));
     }
-    json_decref(grants);
-    json_decref(answer);
-    return rv;
+    return CLI_OK;
 }
 
 /* --- roles ---------------------------------------------------------------------------------- */
@@ -138,19 +139,19 @@ static int change_grant(struct cli *cli, bool give)
     struct grant g = {.project = cli_option(cli, "--project")};
     g.role = cli_option(cli, "--role");
     int rv = cli->argc == 1 && g.project != NULL ? directory_open(&d, cli, domain) : CLI_USAGE;
-    rv = rv == CLI_OK ? directory_find(&d, "user", cli->argv[0], g.user_id) : rv;
-    rv = rv == CLI_OK ? find_grant(&d, &g) : rv;
-    rv = rv == CLI_OK ? send_grant(cli, &g, give) : rv;
-    if (rv == CLI_OK && cli->json) {
-        json_t *answer = json_pack("{s:s,s:s,s:s,s:b}", "user_id", g.user_id, "project_id",
-                                   g.project_id, "role_id", g.role_id, "granted", give);
+    if (rv != CLI_OK || (rv = directory_find(&d, "user", cli->argv[0], g.user_id)) != CLI_OK ||
+        (rv = find_grant(&d, &g)) != CLI_OK || (rv = send_grant(cli, &g, give)) != CLI_OK) {
+        return rv;
+    }
+    if (cli->json) {
+        json_auto_t *answer = json_pack("{s:s,s:s,s:s,s:b}", "user_id", g.user_id, "project_id",
+                                        g.project_id, "role_id", g.role_id, "granted", give);
         print_json(answer);
-        json_decref(answer);
-    } else if (rv == CLI_OK && !cli->quiet) {
+    } else if (!cli->quiet) {
         (void)printf("User %s %s has the role %s on project %s.\n", cli->argv[0],
                      give ? "now" : "no longer", g.role, g.project);
     }
-    return rv;
+    return CLI_OK;
 }
 
 int cmd_user_grant(struct cli *cli)
@@ -236,8 +237,10 @@ int cmd_user_delete(struct cli *cli)
     const char *domain = cli_option(cli, "--domain");
     bool yes = cli_flag(cli, "--yes");
     int rv = cli->argc == 1 ? directory_open(&d, cli, domain) : CLI_USAGE;
-    rv = rv == CLI_OK ? directory_find(&d, "user", cli->argv[0], id) : rv;
-    return rv == CLI_OK ? directory_delete(&d, "user", id, cli->argv[0], yes) : rv;
+    if (rv != CLI_OK || (rv = directory_find(&d, "user", cli->argv[0], id)) != CLI_OK) {
+        return rv;
+    }
+    return directory_delete(&d, "user", id, cli->argv[0], yes);
 }
 
 /* --- disabling and enabling ----------------------------------------------------------------- */

@@ -117,15 +117,16 @@ int directory_delete(struct directory *d, const char *kind, const char *id, cons
     }
     (void)snprintf(path, sizeof(path), "/identity/v3/%ss/%s", kind, id);
     int rv = cli_confirm(yes);
-    rv = rv == CLI_OK ? cli_call(d->cli, "DELETE", path, NULL, NULL) : rv;
-    if (rv == CLI_OK && d->cli->json) {
-        json_t *answer = json_pack("{s:s,s:b}", "id", id, "deleted", true);
+    if (rv != CLI_OK || (rv = cli_call(d->cli, "DELETE", path, NULL, NULL)) != CLI_OK) {
+        return rv;
+    }
+    if (d->cli->json) {
+        json_auto_t *answer = json_pack("{s:s,s:b}", "id", id, "deleted", true);
         print_json(answer);
-        json_decref(answer);
-    } else if (rv == CLI_OK && !d->cli->quiet) {
+    } else if (!d->cli->quiet) {
         (void)printf("Deleted %s %s.\n", kind, name);
     }
-    return rv;
+    return CLI_OK;
 }
 
 json_t *directory_domain_names(struct directory *d)

@@ -41,14 +41,15 @@ static bool tags_fit_path(const json_t *tags)
     return true;
 }
 
-/* Applies @patch, which it takes, and the tags to the image that the first word names. */
-static int change(struct cli *cli, json_t *patch, const char *tag_method, const json_t *tags)
+/* Applies @patch and the tags to the image that the first word names. */
+static int change(struct cli *cli, const json_t *patch, const char *tag_method, const json_t *tags)
 {
-    bool several = (json_array_size(patch) > 0) + json_array_size(tags) > 1;
     int rv = cli_take_image(cli);
-    rv = rv == CLI_OK ? image_patch_call(cli, cli->image_id, patch) : rv;
-    json_decref(patch);
-    if (rv == CLI_OK && (rv = send_tags(cli, tag_method, tags)) != CLI_OK && several) {
+    if (rv != CLI_OK || (rv = image_patch_call(cli, cli->image_id, patch)) != CLI_OK) {
+        return rv;
+    }
+    rv = send_tags(cli, tag_method, tags);
+    if (rv != CLI_OK && (json_array_size(patch) > 0) + json_array_size(tags) > 1) {
         (void)fputs("tessera: the changes before that tag were made\n", stderr);
     }
     return rv == CLI_OK ? report_image(cli, cli->image_id, "was changed") : rv;
@@ -56,29 +57,29 @@ static int change(struct cli *cli, json_t *patch, const char *tag_method, const 
 
 int cmd_image_set(struct cli *cli)
 {
-    json_t *fields = json_object(), *value;
+    json_auto_t *fields = json_object();
+    json_auto_t *patch = json_array();
+    json_t *value;
     const char *key;
     bool good = fields_take(cli, fields) && tags_fit_path(json_arr(fields, "tags")) &&
                 json_object_size(fields) > 0 && cli->argc == 1;
     int rv = good ? cli_connect_image(cli) : CLI_USAGE;
-    rv = rv == CLI_OK ? fields_resolve(cli, fields) : rv;
-    if (rv == CLI_OK) {
-        json_t *patch = json_array();
-        json_object_foreach(fields, key, value)
-        {
-            if (strcmp(key, "tags") != 0) {
-                image_patch_add(patch, "add", key, value);
-            }
-        }
-        rv = change(cli, patch, "PUT", json_arr(fields, "tags"));
+    if (rv != CLI_OK || (rv = fields_resolve(cli, fields)) != CLI_OK) {
+        return rv;
     }
-    json_decref(fields);
-    return rv;
+    json_object_foreach(fields, key, value)
+    {
+        if (strcmp(key, "tags") != 0) {
+            image_patch_add(patch, "add", key, value);
+        }
+    }
+    return change(cli, patch, "PUT", json_arr(fields, "tags"));
 }
 
 int cmd_image_unset(struct cli *cli)
 {
-    json_t *keys = json_array(), *tags = json_array(), *patch = json_array(), *key;
+    json_auto_t *keys = json_array(), *tags = json_array(), *patch = json_array();
+    json_t *key;
     size_t i;
     bool good = fields_take_all(cli, "--property", keys) && fields_take_all(cli, "--tag", tags) &&
                 tags_fit_path(tags) && json_array_size(keys) + json_array_size(tags) > 0 &&
@@ -89,11 +90,7 @@ int cmd_image_unset(struct cli *cli)
         image_patch_add(patch, "remove", json_string_value(key), NULL);
     }
     int rv = good ? cli_connect_image(cli) : CLI_USAGE;
-    rv = rv == CLI_OK ? change(cli, json_incref(patch), "DELETE", tags) : rv;
-    json_decref(patch);
-    json_decref(tags);
-    json_decref(keys);
-    return rv;
+    return rv == CLI_OK ? change(cli, patch, "DELETE", tags) : rv;
 }
 
 /* --- verbs for several images --------------------------------------------------------------- */

@@ -138,20 +138,18 @@ int cmd_image_download(struct cli *cli)
 {
     const char *file = cli_option(cli, "--file");
     bool yes = cli_flag(cli, "--yes");
-    json_t *image = NULL;
+    json_auto_t *image = NULL;
     struct output to;
     int rv = cli->argc == 1 ? cli_connect_image(cli) : CLI_USAGE;
-    rv = rv == CLI_OK ? read_image(cli, cli->argv[0], &image) : rv;
-    if (rv == CLI_OK && json_int(image, "size", -1) < 0) {
+    if (rv != CLI_OK || (rv = read_image(cli, cli->argv[0], &image)) != CLI_OK) {
+        return rv;
+    }
+    if (json_int(image, "size", -1) < 0) {
         (void)fprintf(stderr, "tessera: the image has no data\n");
-        rv = CLI_REFUSED;
+        return CLI_REFUSED;
     }
-    if (rv == CLI_OK && !output_find(&to, file != NULL ? file : "-")) {
-        rv = CLI_FAILED;
+    if (!output_find(&to, file != NULL ? file : "-")) {
+        return CLI_FAILED;
     }
-    if (rv == CLI_OK) {
-        rv = to.direct ? into_stream(cli, image, &to, yes) : into_file(cli, image, &to);
-    }
-    json_decref(image);
-    return rv;
+    return to.direct ? into_stream(cli, image, &to, yes) : into_file(cli, image, &to);
 }

@@ -20,9 +20,11 @@ static int find_links(struct cli *cli, char path[LINK_PATH])
         return CLI_USAGE;
     }
     int rv = cli_connect_image(cli);
-    rv = rv == CLI_OK ? cli_take_image(cli) : rv;
+    if (rv != CLI_OK || (rv = cli_take_image(cli)) != CLI_OK) {
+        return rv;
+    }
     (void)snprintf(path, LINK_PATH, "/v1/images/%s/links", cli->image_id);
-    return rv;
+    return CLI_OK;
 }
 
 /* Only the URL goes to standard output, so that a script can take it from there. */
@@ -58,40 +60,39 @@ int cmd_image_link(struct cli *cli)
         (void)fputs("tessera: --for takes a duration such as 90s, 30m, 12h or 7d\n", stderr);
         return CLI_USAGE;
     }
-    json_t *link = NULL, *body = json_pack("{s:I,s:s*}", "seconds", (json_int_t)(ms / 1000),
-                                           "file_name", file_name);
+    json_auto_t *link = NULL;
+    json_auto_t *body =
+        json_pack("{s:I,s:s*}", "seconds", (json_int_t)(ms / 1000), "file_name", file_name);
     int rv = cli->argc == 1 && body != NULL ? find_links(cli, path) : CLI_USAGE;
-    rv = rv == CLI_OK ? cli_call(cli, "POST", path, body, &link) : rv;
-    if (rv == CLI_OK) {
-        print_link(cli, link, ms / 1000);
+    if (rv != CLI_OK || (rv = cli_call(cli, "POST", path, body, &link)) != CLI_OK) {
+        return rv;
     }
-    json_decref(link);
-    json_decref(body);
-    return rv;
+    print_link(cli, link, ms / 1000);
+    return CLI_OK;
 }
 
 int cmd_image_links(struct cli *cli)
 {
     static const char *const titles[] = {"ID", "USER", "EXPIRES", "FILE?"};
     char path[LINK_PATH];
-    json_t *links = json_array(), *link;
-    size_t i;
+    json_auto_t *links = json_array();
     int rv = cli->argc == 1 ? find_links(cli, path) : CLI_USAGE;
-    rv = rv == CLI_OK ? read_pages(cli, path, "links", links) : rv;
-    if (rv == CLI_OK && cli->json) {
-        print_json(links);
-    } else if (rv == CLI_OK) {
-        struct table *t = table_new(titles, array_len(titles));
-        json_array_foreach(links, i, link)
-        {
-            const char *cells[] = {json_str(link, "id"), json_str(link, "user_name"),
-                                   json_str(link, "expires_at"), json_str(link, "file_name")};
-            table_row(t, cells);
-        }
-        table_print(t);
+    if (rv != CLI_OK || (rv = read_pages(cli, path, "links", links)) != CLI_OK) {
+        return rv;
     }
-    json_decref(links);
-    return rv;
+    if (cli->json) {
+        print_json(links);
+        return CLI_OK;
+    }
+    struct table *t = table_new(titles, array_len(titles));
+    for (size_t i = 0; i < json_array_size(links); i++) {
+        const json_t *link = json_array_get(links, i);
+        const char *cells[] = {json_str(link, "id"), json_str(link, "user_name"),
+                               json_str(link, "expires_at"), json_str(link, "file_name")};
+        table_row(t, cells);
+    }
+    table_print(t);
+    return CLI_OK;
 }
 
 /* Keeps the one link that @word means: its URL, its id, or a prefix of that. */
@@ -119,24 +120,29 @@ int cmd_image_unlink(struct cli *cli)
 {
     char path[LINK_PATH], one[2 * LINK_PATH], count[COUNT_TEXT];
     bool all = cli_flag(cli, "--all");
-    json_t *links = json_array();
+    json_auto_t *links = json_array();
     int rv = cli->argc == (all ? 1 : 2) ? find_links(cli, path) : CLI_USAGE;
-    rv = rv == CLI_OK ? read_pages(cli, path, "links", links) : rv;
-    if (rv == CLI_OK && cli->stale) { /* the list may lack links that work on other hosts */
-        (void)fputs("tessera: nothing was revoked, because this host has no quorum\n", stderr);
-        rv = CLI_UNAVAILABLE;
+    if (rv != CLI_OK || (rv = read_pages(cli, path, "links", links)) != CLI_OK) {
+        return rv;
     }
-    rv = rv == CLI_OK && !all ? keep_named(links, cli->argv[1]) : rv;
-    for (size_t i = 0; i < json_array_size(links) && rv == CLI_OK; i++) {
+    if (cli->stale) { /* the list may lack links that work on other hosts */
+        (void)fputs("tessera: nothing was revoked, because this host has no quorum\n", stderr);
+        return CLI_UNAVAILABLE;
+    }
+    if (!all && (rv = keep_named(links, cli->argv[1])) != CLI_OK) {
+        return rv;
+    }
+    for (size_t i = 0; i < json_array_size(links); i++) {
         (void)snprintf(one, sizeof(one), "%s/%.64s", path,
                        json_str_or(json_array_get(links, i), "id", ""));
-        rv = cli_call(cli, "DELETE", one, NULL, NULL);
+        if ((rv = cli_call(cli, "DELETE", one, NULL, NULL)) != CLI_OK) {
+            return rv;
+        }
     }
-    if (rv == CLI_OK && cli->json) {
+    if (cli->json) {
         print_json(links);
-    } else if (rv == CLI_OK) {
+    } else {
         (void)printf("Revoked %s.\n", str_count(count, (int64_t)json_array_size(links), "link"));
     }
-    json_decref(links);
-    return rv;
+    return CLI_OK;
 }

@@ -49,13 +49,11 @@ static json_t *read_namespace(struct load *l, const char *path)
 static int remove_old(struct load *l, const char *name)
 {
     char *word = cli_encode(name), path[PATH_MAX_BYTES];
-    json_t *open = json_pack("{s:s, s:b}", "namespace", name, "protected", 0);
+    json_auto_t *open = json_pack("{s:s, s:b}", "namespace", name, "protected", 0);
     (void)snprintf(path, sizeof(path), NAMESPACES "/%s", word);
-    int rv = cli_call(l->cli, "PUT", path, open, NULL);
-    rv = rv == CLI_OK ? cli_call(l->cli, "DELETE", path, NULL, NULL) : rv;
-    json_decref(open);
     free(word);
-    return rv;
+    int rv = cli_call(l->cli, "PUT", path, open, NULL);
+    return rv == CLI_OK ? cli_call(l->cli, "DELETE", path, NULL, NULL) : rv;
 }
 
 static int load_file(struct load *l, const char *path)

@@ -76,14 +76,14 @@ static int share(struct cli *cli, const json_t *image, const char *project)
 int cmd_image_share(struct cli *cli)
 {
     char project[PROJECT_ID_TEXT];
-    json_t *image = NULL;
+    json_auto_t *image = NULL;
     int rv = cli->argc == 2 ? cli_connect_image(cli) : CLI_USAGE;
-    rv = rv == CLI_OK ? read_image(cli, cli->argv[0], &image) : rv;
-    rv = rv == CLI_OK ? project_resolve_member(cli, cli->argv[1], project) : rv;
-    rv = rv == CLI_OK ? check_shareable(image, project) : rv;
-    rv = rv == CLI_OK ? share(cli, image, project) : rv;
-    json_decref(image);
-    return rv;
+    if (rv != CLI_OK || (rv = read_image(cli, cli->argv[0], &image)) != CLI_OK ||
+        (rv = project_resolve_member(cli, cli->argv[1], project)) != CLI_OK ||
+        (rv = check_shareable(image, project)) != CLI_OK) {
+        return rv;
+    }
+    return share(cli, image, project);
 }
 
 /* The API says that the project is no member of an image with another visibility, although the
@@ -108,18 +108,18 @@ int cmd_image_unshare(struct cli *cli)
 {
     char project[PROJECT_ID_TEXT], text[MEMBER_PATH];
     int rv = cli->argc == 2 ? cli_connect_image(cli) : CLI_USAGE;
-    rv = rv == CLI_OK ? cli_take_image(cli) : rv;
-    rv = rv == CLI_OK ? check_members_apply(cli) : rv;
-    if (rv != CLI_OK) {
+    if (rv != CLI_OK || (rv = cli_take_image(cli)) != CLI_OK ||
+        (rv = check_members_apply(cli)) != CLI_OK) {
         return rv;
     }
     /* A member may be a deleted project, or any text that another client has sent. */
-    json_t *member = find_member(cli, cli->image_id, cli->argv[1]);
+    json_auto_t *member = find_member(cli, cli->image_id, cli->argv[1]);
     (void)str_copy(project, sizeof(project), json_str_or(member, "member_id", ""));
-    rv = member == NULL ? project_resolve(cli, cli->argv[1], project) : CLI_OK;
-    json_decref(member);
+    if (member == NULL && (rv = project_resolve(cli, cli->argv[1], project)) != CLI_OK) {
+        return rv;
+    }
     member_path(cli->image_id, project, text);
-    rv = rv == CLI_OK ? cli_call(cli, "DELETE", text, NULL, NULL) : rv;
+    rv = cli_call(cli, "DELETE", text, NULL, NULL);
     (void)snprintf(text, sizeof(text), "is no longer shared with project %s", project);
     return rv == CLI_OK ? report_image(cli, cli->image_id, text) : rv;
 }
@@ -132,14 +132,12 @@ static int answer(struct cli *cli, const char *status, const char *done)
     if (rv == CLI_OK) {
         rv = other != NULL ? project_resolve(cli, other, project) : project_own(cli, project);
     }
-    rv = rv == CLI_OK ? find_offered_image(cli, cli->argv[0], cli->image_id) : rv;
-    if (rv != CLI_OK) {
+    if (rv != CLI_OK || (rv = find_offered_image(cli, cli->argv[0], cli->image_id)) != CLI_OK) {
         return rv;
     }
-    json_t *body = json_pack("{s:s}", "status", status);
+    json_auto_t *body = json_pack("{s:s}", "status", status);
     member_path(cli->image_id, project, path);
     rv = cli_call(cli, "PUT", path, body, NULL);
-    json_decref(body);
     return rv == CLI_OK ? report_image(cli, cli->image_id, done) : rv;
 }
 

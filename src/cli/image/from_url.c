@@ -62,8 +62,8 @@ static int create(struct cli *cli, const struct upload_options *import, json_t *
                   char id[CLI_IMAGE_ID])
 {
     char *file = file_name(import->source);
-    json_t *image = NULL;
-    json_t *body =
+    json_auto_t *image = NULL;
+    json_auto_t *body =
         json_pack("{s:s,s:s,s:s}", "name", import->name != NULL ? import->name : file,
                   "disk_format", import->format != NULL ? import->format : format_of_name(file),
                   "container_format", import->container != NULL ? import->container : "bare");
@@ -71,8 +71,6 @@ static int create(struct cli *cli, const struct upload_options *import, json_t *
                  ? cli_call(cli, "POST", "/v2/images", body, &image)
                  : CLI_USAGE;
     (void)str_copy(id, CLI_IMAGE_ID, json_str_or(image, "id", ""));
-    json_decref(image);
-    json_decref(body);
     free(file);
     return rv;
 }
@@ -98,14 +96,12 @@ static int check_service(struct cli *cli, const char *id)
 static int begin(struct cli *cli, const struct upload_options *import, const char *id)
 {
     char path[PATH_TEXT];
-    json_t *body = json_pack("{s:{s:s,s:s,s:s*,s:o*}}", "method", "name", "web-download", "uri",
-                             import->source, "checksum", import->sha256, "unpack",
-                             import->unpack ? json_true() : NULL);
+    json_auto_t *body = json_pack("{s:{s:s,s:s,s:s*,s:o*}}", "method", "name", "web-download",
+                                  "uri", import->source, "checksum", import->sha256, "unpack",
+                                  import->unpack ? json_true() : NULL);
     int rv = import->sha256 != NULL || import->unpack ? check_service(cli, id) : CLI_OK;
     (void)snprintf(path, sizeof(path), "/v2/images/%s/import", id);
-    rv = rv == CLI_OK ? cli_call(cli, "POST", path, body, NULL) : rv;
-    json_decref(body);
-    return rv;
+    return rv == CLI_OK ? cli_call(cli, "POST", path, body, NULL) : rv;
 }
 
 /* An import may outlast both the login and a restart of the host. */
@@ -197,7 +193,7 @@ int import_from_url(struct cli *cli, const struct upload_options *import, json_t
                     char id_out[CLI_IMAGE_ID])
 {
     uint8_t sum[32];
-    json_t *image = NULL;
+    json_auto_t *image = NULL;
     if (import->sha256 != NULL &&
         hex_decode(import->sha256, strlen(import->sha256), sum, sizeof(sum)) != 0) {
         (void)fputs("tessera: --sha256 takes 64 hexadecimal digits\n", stderr);
@@ -205,15 +201,19 @@ int import_from_url(struct cli *cli, const struct upload_options *import, json_t
     }
     int rv =
         utf8_valid(import->source, strlen(import->source)) ? cli_connect_image(cli) : CLI_USAGE;
-    rv = rv == CLI_OK ? fields_resolve(cli, fields) : rv;
-    interrupt_catch();
-    rv = rv == CLI_OK ? create(cli, import, fields, id_out) : rv;
-    if (rv == CLI_OK && (rv = begin(cli, import, id_out)) != CLI_OK) {
-        cli_discard_image(cli, id_out);
+    if (rv != CLI_OK || (rv = fields_resolve(cli, fields)) != CLI_OK) {
+        return rv;
     }
-    rv = rv == CLI_OK ? await(cli, id_out) : rv;
-    rv = rv == CLI_OK ? read_image(cli, id_out, &image) : rv;
-    rv = rv == CLI_OK ? settle_format(cli, import, image) : rv;
-    json_decref(image);
-    return rv;
+    interrupt_catch();
+    if ((rv = create(cli, import, fields, id_out)) != CLI_OK) {
+        return rv;
+    }
+    if ((rv = begin(cli, import, id_out)) != CLI_OK) {
+        cli_discard_image(cli, id_out);
+        return rv;
+    }
+    if ((rv = await(cli, id_out)) != CLI_OK || (rv = read_image(cli, id_out, &image)) != CLI_OK) {
+        return rv;
+    }
+    return settle_format(cli, import, image);
 }

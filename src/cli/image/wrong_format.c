@@ -99,29 +99,30 @@ int cmd_image_set_format(struct cli *cli)
         return CLI_USAGE;
     }
     int rv = cli_connect(cli);
-    rv = rv == CLI_OK ? cli_take_image(cli) : rv;
-    const char *id = cli->argv[0];
-    if (rv == CLI_OK && cli->argc == 2) {
-        (void)str_copy(format, sizeof(format), cli->argv[1]);
-    } else if (rv == CLI_OK) {
-        rv = find_format(cli, id, format, sizeof(format));
-    }
-    if (rv != CLI_OK) {
+    if (rv != CLI_OK || (rv = cli_take_image(cli)) != CLI_OK) {
         return rv;
     }
-    json_t *body = json_pack("{s:s}", "disk_format", format), *image = NULL;
+    const char *id = cli->argv[0];
+    if (cli->argc == 2) {
+        (void)str_copy(format, sizeof(format), cli->argv[1]);
+    } else if ((rv = find_format(cli, id, format, sizeof(format))) != CLI_OK) {
+        return rv;
+    }
+    json_auto_t *body = json_pack("{s:s}", "disk_format", format), *image = NULL;
     (void)snprintf(path, sizeof(path), "/v1/images/%.255s/format", id);
-    rv = cli_call(cli, "PUT", path, body, NULL);
+    if ((rv = cli_call(cli, "PUT", path, body, NULL)) != CLI_OK) {
+        return rv;
+    }
     (void)snprintf(path, sizeof(path), "/v2/images/%.255s", id);
-    rv = rv == CLI_OK ? cli_call(cli, "GET", path, NULL, &image) : rv;
-    if (rv == CLI_OK && cli->json) {
+    if ((rv = cli_call(cli, "GET", path, NULL, &image)) != CLI_OK) {
+        return rv;
+    }
+    if (cli->json) {
         print_json(image);
-    } else if (rv == CLI_OK) {
+    } else {
         char size[32];
         format_bytes(json_int(image, "virtual_size", -1), size);
         (void)printf("%s has the format %s now, with a virtual size of %s\n", id, format, size);
     }
-    json_decref(image);
-    json_decref(body);
-    return rv;
+    return CLI_OK;
 }

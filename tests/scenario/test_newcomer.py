@@ -128,6 +128,7 @@ def hosts(cluster, results, ann):
     host = json.loads(operator("tessera host show host1 --json"))
     said = operator(f"tessera host show {host['id']}")
     results.check("host show", all(words in said for words in ("host1", "leader", host["api_url"], host["disks"][0]["path"])), said)
+    operator.refused("tessera project show", 3, "name a project")
     operator.refused("tessera host show host9", 3, "no host host9")
     ann.refused("tessera host show host1", 3, "403")
     results.check("doctor follows TESSERA_SOCKET", json.loads(operator.run("tessera doctor --json").stdout)["running"])

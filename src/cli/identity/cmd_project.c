@@ -178,8 +178,12 @@ int cmd_project_show(struct cli *cli)
         return rv;
     }
     const char *own = json_str(json_obj(cli->login, "project"), "id");
+    if (cli->argc == 0 && own == NULL) {
+        (void)fputs("tessera: name a project, because you are not logged in to one\n", stderr);
+        return CLI_REFUSED;
+    }
     if (cli->argc == 0) {
-        return own != NULL ? show_project(&d, own, true) : CLI_USAGE;
+        return show_project(&d, own, true);
     }
     if ((rv = find_project(&d, cli->argv[0], domain != NULL, id)) != CLI_OK) {
         return rv;

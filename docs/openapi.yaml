@@ -1724,6 +1724,38 @@ paths:
         '403': {$ref: '#/components/responses/Forbidden'}
         default: {$ref: '#/components/responses/Failure'}
 
+  /v1/images/{image}/about:
+    parameters:
+    - name: image
+      in: path
+      required: true
+      schema: {type: string}
+      description: The image's id.
+    get:
+      operationId: getAboutImage
+      tags: [Images]
+      summary: Show who shares an image, and why its import failed
+      description: The caller needs the right get_image.
+      x-access: user
+      responses:
+        '200':
+          description: OK
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [owner_name, import_failure]
+                properties:
+                  owner_name:
+                    type: [string, 'null']
+                    description: The name of the project that owns a shared image. It is null for other images, and with an external Keystone.
+                  import_failure:
+                    type: [string, 'null']
+                    description: Why the last import failed. An owner who may not read the task gets it without URLs and addresses. Other projects get null.
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '404': {$ref: '#/components/responses/NotFound'}
+        default: {$ref: '#/components/responses/Failure'}
+
   /v1/images/{image}/ticket:
     parameters:
     - name: image

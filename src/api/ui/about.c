@@ -7,6 +7,7 @@
 #include "api/image/face.h"
 #include "api/ui/reason.h"
 #include "tessera/image/import.h"
+#include "tessera/meta/directory.h"
 
 static bool is(const char *a, const char *b)
 {
@@ -21,7 +22,7 @@ static int add_owner_name(struct meta_view *view, const json_t *image, json_t *o
     if (owner == NULL || !is(json_str(image, "visibility"), "shared")) {
         return 0;
     }
-    int rv = meta_dir_get(view, "project", owner, &project);
+    int rv = meta_dir_get(view, DIR_PROJECT, owner, &project);
     if (rv != 0) {
         return rv == TSR_ENOENT ? 0 : rv; /* it was deleted, or an external Keystone has it */
     }

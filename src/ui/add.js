@@ -129,12 +129,26 @@ export function openUpload(file) {
 
 // ---- a URL ------------------------------------------------------------------------------------
 
-const url = { address: '', name: '', format: 'qcow2', visibility: 'private', named: false };
+const url = { address: '', name: '', format: 'qcow2', visibility: 'private', named: false, checksum: '', unpack: false };
+
+const PACKED = /\.(tar\.)?(gz|xz|bz2|zst)$|\.(tar|tgz|txz|zip|ova)$/i;
+
+/** The request's `method`. The checksum is digits, perhaps with their algorithm or as a line of a list, or the URL of such a list. */
+function methodOf(form) {
+  const typed = form.checksum.trim();
+  const check = /^https?:\/\//i.test(typed) ? { checksum_url: typed } : typed && { checksum: /\b(\w+:)?[\da-f]{32,}\b/i.exec(typed)?.[0] ?? typed };
+  return { name: 'web-download', uri: form.address.trim(), ...check, ...((form.unpack || form.decided) && { unpack: form.unpack }) };
+}
+
+const checks = (form) => html`${labelled('Checksum', html`<input name="checksum" spellcheck="false" autocomplete="off" placeholder="Optional" .value=${form.checksum} @input=${(e) => (form.checksum = e.target.value)} />`, 'The SHA-256 or SHA-512 of the published file, or the URL of a list such as SHA256SUMS')}
+  <label class="tick"><input name="unpack" type="checkbox" .checked=${form.unpack} @change=${(e) => ((form.unpack = e.target.checked), (form.decided = true), update())} /> Unpack a compressed file or an archive</label>`;
 
 function typed(event) {
   url.address = event.target.value;
-  const file = url.address.split(/[?#]/)[0];
-  const ending = file.split('.').pop().toLowerCase();
+  const whole = url.address.trim().split(/[?#]/)[0];
+  const file = whole.replace(PACKED, '');
+  const ending = /\.ova$/i.test(whole) ? 'vmdk' : file.split('.').pop().toLowerCase();
+  url.unpack = url.decided ? url.unpack : file !== whole;
   if (!url.named) {
     url.name = plainName(decoded(file));
   }
@@ -150,14 +164,14 @@ async function importUrl(form) {
     if (failed) {
       await patch(failed, Object.entries(fields).map(([key, value]) => ({ op: 'replace', path: `/${key}`, value })));
     }
-    await call('POST', `/v2/images/${form.image}/import`, { body: { method: { name: 'web-download', uri: form.address.trim() } } });
+    await call('POST', `/v2/images/${form.image}/import`, { body: { method: methodOf(form) } });
   } catch (error) {
     await call('DELETE', `/v2/images/${form.image}`).catch(() => {});
     form.image = null;
     throw error;
   }
   watch({ ...form });
-  Object.assign(form, { address: '', name: '', named: false, image: null, failed: '' });
+  Object.assign(form, { address: '', name: '', named: false, checksum: '', unpack: false, decided: false, image: null, failed: '' });
   refresh();
 }
 
@@ -192,7 +206,7 @@ export function openUrl(form = { image: null, error: null }) {
     url,
     () => html`<p>The library downloads the image by itself; this page may be closed meanwhile.</p>
       ${labelled('URL', html`<input name="url" type="url" required placeholder="https://" .value=${url.address} @input=${typed} />`)}
-      <div @input=${(e) => (url.named ||= e.target.name === 'name')}>${common(url)}</div>`,
+      <div @input=${(e) => (url.named ||= e.target.name === 'name')}>${common(url)}</div>${checks(url)}`,
     'Import',
     importUrl,
   );
@@ -203,15 +217,13 @@ export const retryImport = (image) =>
   attempt(async () => {
     const task = await lastTask(image.id);
     const before = task?.input?.import_req?.method;
-    const form = { address: before?.uri ?? '', format: image.disk_format ?? 'qcow2' };
+    const form = { address: before?.uri ?? '', format: image.disk_format ?? 'qcow2', checksum: before?.checksum ?? before?.checksum_url ?? '', unpack: !!before?.unpack, decided: before?.unpack !== undefined };
     const fields = () => html`${task?.message ? html`<p>The last import failed: ${task.message}</p>` : nothing}
       ${labelled('URL', html`<input name="url" type="url" required .value=${form.address} @input=${(e) => (form.address = e.target.value)} />`, 'If the URL had a password or a signature, enter that again.')}
-      ${labelled('Format', html`<select @change=${(e) => (form.format = e.target.value)}>${options([...new Set([...FORMATS, form.format])].map((f) => [f, f]), form.format)}</select>`)}`;
+      ${labelled('Format', html`<select @change=${(e) => (form.format = e.target.value)}>${options([...new Set([...FORMATS, form.format])].map((f) => [f, f]), form.format)}</select>`)}${checks(form)}`;
     openForm(`Retry the import of ${nameOf(image)}`, form, fields, 'Import', async () => {
       await patch(image.id, [{ op: 'replace', path: '/disk_format', value: form.format }]);
-      // A checksum that the first request demanded applies again.
-      const method = { ...(before?.name === 'web-download' && before), name: 'web-download', uri: form.address.trim() };
-      await call('POST', `/v2/images/${image.id}/import`, { body: { method } });
+      await call('POST', `/v2/images/${image.id}/import`, { body: { method: methodOf(form) } });
       say('The import has started');
       refresh();
     });

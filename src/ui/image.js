@@ -2,7 +2,7 @@
 import { Failure, call, each, lastTask, patch, projectName, session, site } from './api.js';
 import { ask, attempt, bytes, copyButton, count, day, fail, html, labelled, menu, nothing, open, problem, say, update } from './ui.js';
 import { actions, copiesOf, mayRetry, states, tiles } from './images.js';
-import { conditionOf, find, forget, nameOf, refresh } from './list.js';
+import { conditionOf, filter, find, forget, nameOf, ownerOf, readAbout, refresh } from './list.js';
 import { may, mayBe, mayNow } from './rights.js';
 import { FORMATS, retryImport } from './add.js';
 import { links, share } from './share.js';
@@ -92,6 +92,8 @@ export function visibility(images, then = () => {}) {
   });
 }
 
+export const unhide = (image) => simply(() => set(image.id, 'os_hidden', false).then(() => filter.list === 'hidden' && forget([image.id])), `${nameOf(image)} is no longer hidden`);
+
 export async function download(image) {
   await simply(async () => {
     // The browser's own download: it writes to disk, and can go on after a break.
@@ -166,18 +168,24 @@ function edit(image) {
 
 // ---- the panel --------------------------------------------------------------------------------
 
-const shown = { id: '', stamp: undefined, image: null, error: null, members: [], task: null };
+const shown = { id: '', stamp: undefined, image: null, error: null, members: [], failure: null };
+
+/** Why the last import failed. A host of an older version only has the tasks. */
+const failureOf = (image) =>
+  readAbout(image)
+    .then((about) => about.import_failure, () => lastTask(image.id).then((task) => (task?.status === 'failure' ? task.message : null)))
+    .catch(() => null);
 
 async function load(id) {
   Object.assign(shown, { id, image: find(id) ?? (shown.image?.id === id ? shown.image : null), error: null });
   try {
     const image = await call('GET', `/v2/images/${id}`);
-    const [members, task] = await Promise.all([
+    const [members, failure] = await Promise.all([
       image.visibility === 'shared' && image.owner === session.project?.id ? call('GET', `/v2/images/${id}/members`).then((m) => m.members) : [],
-      lastTask(id).catch(() => null),
+      failureOf(image),
     ]);
     if (shown.id === id) {
-      Object.assign(shown, { image, members, task });
+      Object.assign(shown, { image, members, failure });
     }
   } catch (error) {
     shown.error = error.status === 404 ? Object.assign(error, { message: 'This image does not exist any more, or you may not see it.', help: 'The list shows what is there.' }) : error;
@@ -199,15 +207,15 @@ const code = (value, what) => html`<span class="mono">${value}</span> ${copyButt
 
 const facts = (i) => html`<dl class="facts">
   ${fact('Status', states[conditionOf(i)]?.[0] ?? i.status)}${fact('Visible to', audiences[i.visibility])} ${fact('ID', code(i.id, 'ID'))}
-  ${fact('Owner', projectName(i.owner))}
+  ${fact('Owner', ownerOf(i))}
   ${fact('Format', [i.disk_format, i.container_format !== 'bare' && i.container_format].filter(Boolean).join(' in '))} ${fact('Size', i.size !== null && bytes(i.size))}
   ${fact('Virtual size', i.virtual_size && bytes(i.virtual_size))}${fact('Minimum disk', i.min_disk ? `${i.min_disk} GiB` : '')}${fact('Minimum RAM', i.min_ram ? `${i.min_ram} MiB` : '')}
   ${fact('Replicas', copiesOf(i.id) && html`${tiles(i.id)} ${Object.keys(copiesOf(i.id)).join(', ')}`)} ${fact('VM', i.instance_uuid && html`<span class="mono">${i.instance_uuid}</span>`)}
-  ${fact('Created', day(i.created_at))}${fact('Changed', day(i.updated_at))}${fact('Protected', i.protected && 'It cannot be deleted')} ${fact('MD5', i.checksum && code(i.checksum, 'MD5'))}
+  ${fact('Created', day(i.created_at))}${fact('Changed', day(i.updated_at))}${fact('Hidden', i.os_hidden && 'Lists leave it out')}${fact('Protected', i.protected && 'It cannot be deleted')} ${fact('MD5', i.checksum && code(i.checksum, 'MD5'))}
   ${fact(i.os_hash_algo?.toUpperCase() ?? '', i.os_hash_value && code(i.os_hash_value, 'hash'))}
 </dl>`;
 
-const failedTask = (t) => html`<div class="note er"><p>The import of ${day(t.updated_at ?? t.created_at)} failed: ${t.message}</p></div>`;
+const failedImport = (why) => html`<div class="note er"><p>The import failed: ${why}</p></div>`;
 
 /** The host checks the data before it accepts the format. */
 function formatButton(i) {
@@ -234,7 +242,7 @@ function details(i) {
       ${mayNow('modify_image', i) ? html`<button class="btn" @click=${() => edit(i)}>Edit…</button>` : nothing}
       ${more(i).length ? menu('More actions', () => more(i)) : nothing}
     </div>
-    ${i.status === 'queued' && shown.task?.status === 'failure' ? failedTask(shown.task) : nothing}${flaws(i)}${facts(i)}
+    ${i.status === 'queued' && shown.failure ? failedImport(shown.failure) : nothing}${flaws(i)}${facts(i)}
     ${i.tags.length ? html`<section><h2>Tags</h2>${i.tags.map((t) => html`<span class="tag">${t}</span>`)}</section>` : nothing}
     ${properties.length ? html`<section><h2>Properties</h2><dl class="facts props">${properties.map(([k, v]) => html`<dt>${k}</dt><dd>${asText(v)}</dd>`)}</dl></section>` : nothing}
     ${shown.members.length ? html`<section><h2>Shared with</h2>${shown.members.map((m) => html`<span class="tag">${projectName(m.member_id)}: ${m.status}</span>`)}</section>` : nothing}`;

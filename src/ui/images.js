@@ -1,6 +1,6 @@
 // The list of images: search, filters, marked rows, and the uploads above it.
 import { call, every, frozen, health, isAdmin, places, projectName, session } from './api.js';
-import { about, conditionOf, filter, filtered, find, found, isSnapshot, marked, nameOf, now, order, refresh, searchAll, sums } from './list.js';
+import { about, conditionOf, filter, filtered, find, found, isSnapshot, marked, nameOf, now, order, ownerOf, refresh, searchAll, setFilter, sums } from './list.js';
 import { ask, bones, bytes, count, day, html, menu, nothing, number, of, options, problem, render, update } from './ui.js';
 import { may, mayAny, mayNow } from './rights.js';
 import { findBroken, jobs, onDone, uploads } from './upload.js';
@@ -13,6 +13,7 @@ let panel = null; // image.js, once it was asked for
 let panelId = '';
 let stops = [];
 
+const lists = { '': 'Usual list', hidden: 'Hidden images', community: 'Community images' };
 const kinds = { all: 'All', images: 'Images', snapshots: 'Snapshots' };
 
 /** Status, as everybody understands it: a word and the shape of its tile. */
@@ -59,9 +60,8 @@ export const copiesOf = (id) => places.get(id);
 // ---- what is shown ----------------------------------------------------------------------------
 
 function clear() {
-  Object.assign(filter, { text: '', kind: 'all', visibility: '', status: '', owner: '' });
   document.getElementById('find')?.focus(); // the button goes away
-  update();
+  setFilter({ text: '', kind: 'all', visibility: '', status: '', owner: '' });
 }
 
 // ---- actions ----------------------------------------------------------------------------------
@@ -82,6 +82,7 @@ export const actions = (image) =>
     image.status === 'active' && mayNow('deactivate', image) && ['Deactivate…', () => act('deactivate', [image])],
     image.status === 'deactivated' && mayNow('reactivate', image) && ['Reactivate', () => act('activate', image)],
     mayNow('modify_image', image) && [image.protected ? 'Remove protection' : 'Protect from deletion', () => act('protect', image)],
+    image.os_hidden && mayNow('modify_image', image) && ['Unhide', () => act('unhide', image)],
     !image.protected && mayNow('delete_image', image) && ['Delete…', () => act('remove', [image])],
   ].filter(Boolean);
 
@@ -109,7 +110,7 @@ function accept(image, status) {
   const run = () => call('PUT', `/v2/images/${image.id}/members/${session.project.id}`, { body: { status } }).then(refresh);
   ask({
     title: status === 'accepted' ? 'Accept the image' : 'Hide the image',
-    text: html`<p>${nameOf(image)} ${status === 'accepted' ? 'will be in your list, and VMs can start from it.' : 'will not be in your list.'}</p>`,
+    text: html`<p>${nameOf(image)} of project ${ownerOf(image)} ${status === 'accepted' ? 'will be in your list, and VMs can start from it.' : 'will not be in your list.'}</p>`,
     yes: status === 'accepted' ? 'Accept' : 'Hide',
     run,
   });
@@ -117,7 +118,7 @@ function accept(image, status) {
 
 const sharedNotes = () =>
   now.shared.map(
-    (i) => html`<div class="note"><p>Another project shares <b>${nameOf(i)}</b> with you.</p>
+    (i) => html`<div class="note"><p>Project <b dir="auto">${ownerOf(i)}</b> ${ownerOf(i) === i.owner ? nothing : html`<span class="mut">(${i.owner})</span> `}shares <b>${nameOf(i)}</b> with you.</p>
       ${mayNow('modify_member', i) ? html`<button class="btn sm" @click=${() => accept(i, 'accepted')}>Accept</button><button class="btn sm" @click=${() => accept(i, 'rejected')}>Hide</button>` : nothing}</div>`,
   );
 
@@ -151,12 +152,26 @@ function toggle(id, on) {
   update();
 }
 
+const letters = Intl.Segmenter && new Intl.Segmenter();
+
+/** A name that is too long loses its middle, because versions and dates are at its end. */
+function cutInMiddle(name) {
+  const END = 14;
+  if (name.length <= 2 * END) {
+    return name;
+  }
+  const parts = letters ? Array.from(letters.segment(name), (s) => s.segment) : [...name];
+  const end = parts.slice(-END);
+  const ems = end.reduce((sum, c) => sum + (c > '\u2e7f' ? 1.3 : /[mwMW@%]/.test(c) ? 1 : /\p{Lu}/u.test(c) ? 0.78 : 0.64), 0); // at most
+  return html`<span class="start" .style=${`--end:${ems}em`}>${parts.slice(0, -END).join('')}</span><span class="end">${end.join('')}</span>`;
+}
+
 function row(image, n) {
   const [word, shape] = stateOf(image);
   const name = nameOf(image);
   return html`<tr class=${image.id === panelId ? 'sel' : ''} aria-rowindex=${n + 2}>
     <td class="ck">${mayMark() && markable(image) ? html`<input type="checkbox" aria-label=${`Select ${name}`} .checked=${marked.has(image.id)} @change=${(e) => toggle(image.id, e.target.checked)} />` : nothing}</td>
-    <th scope="row"><a href=${`#/images/${image.id}`} title=${name} dir="auto">${name}</a><small><span class=${`st phone ${shape}`}>${word}</span>${about(image)}</small></th>
+    <th scope="row"><a href=${`#/images/${image.id}`} title=${name} aria-label=${name} dir="auto">${cutInMiddle(name)}</a><small><span class=${`st phone ${shape}`}>${word}</span>${about(image)}</small></th>
     <td class="few"><span class=${`st ${shape}`}>${word}</span> ${progress(image)}</td>
     ${isAdmin() ? html`<td class="less cut" title=${projectName(image.owner)}>${projectName(image.owner)}</td>` : nothing}
     <td class="less">${visibilities[image.visibility] ?? image.visibility}</td>
@@ -279,35 +294,41 @@ const nothingFound = () => html`<section class="card none">
   <button class="btn" @click=${clear}>Clear filters</button>
 </section>`;
 
-const choice = (key, label, words) => html`<select aria-label=${label} .value=${filter[key]} @change=${(e) => ((filter[key] = e.target.value), update())}>
+const choice = (key, label, words) => html`<select aria-label=${label} .value=${filter[key]} @change=${(e) => setFilter({ [key]: e.target.value })}>
   <option value="">${`Any ${key}`}</option>
   ${options(Object.entries(words), filter[key])}
 </select>`;
 
-function filters() {
+const listChoice = () => html`<select aria-label="List" .value=${filter.list} @change=${(e) => setFilter({ list: e.target.value })}>${options(Object.entries(lists), filter.list)}</select>`;
+
+const noneInList = () => html`<section class="card none">
+  <h2>${`No ${lists[filter.list].toLowerCase()}`}</h2>
+  <p>${filter.list === 'hidden' ? 'A hidden image is left out of lists. It can still be used, and counts toward the quota.' : 'Every project can use a community image, but only its owner has it in the usual list.'}</p>
+</section>`;
+
+function narrowing() {
   const numbers = sums();
-  return html`<div class="flt">
-    <label class="find"
+  return html`<label class="find"
       ><svg viewBox="0 0 16 16" width="13" height="13" aria-hidden="true" fill="none" stroke="currentColor" stroke-width="1.6"><circle cx="6.5" cy="6.5" r="4.5" /><path d="m10 10 4 4" /></svg
-      ><input id="find" type="search" placeholder="Name, ID, tag or system" aria-label="Search images" .value=${filter.text} @input=${(e) => ((filter.text = e.target.value), update())} /><kbd>/</kbd></label
+      ><input id="find" type="search" placeholder="Name, ID, tag or system" aria-label="Search images" .value=${filter.text} @input=${(e) => setFilter({ text: e.target.value })} /><kbd>/</kbd></label
     >
     <div class="seg" role="group" aria-label="Kind">
-      ${Object.entries(kinds).map(([k, word]) => html`<button aria-pressed=${filter.kind === k} @click=${() => ((filter.kind = k), update())}>${word} ${now.list ? number(numbers[k]) : ''}</button>`)}
+      ${Object.entries(kinds).map(([k, word]) => html`<button aria-pressed=${filter.kind === k} @click=${() => setFilter({ kind: k })}>${word} ${now.list ? number(numbers[k]) : ''}</button>`)}
     </div>
     ${choice('visibility', 'Visibility', visibilities)}${choice('status', 'Status', Object.fromEntries(Object.entries(states).map(([k, v]) => [k, v[0]])))}
-    ${isAdmin() ? choice('owner', 'Owner', Object.fromEntries(numbers.owners.map((id) => [id, projectName(id)]).sort((a, b) => (a[1] < b[1] ? -1 : 1)))) : nothing}
-    ${filtered() ? html`<button class="link" @click=${clear}>Clear filters</button>` : nothing}
-  </div>`;
+    ${isAdmin() ? choice('owner', 'Owner', Object.fromEntries(numbers.owners.map((id) => [id, projectName(id)]).sort((a, b) => (a[1] < b[1] ? -1 : 1)))) : nothing}`;
 }
+
+/** An empty list has nothing to filter, but another list may have images. */
+const filters = (none) => html`<div class="flt">${none ? nothing : narrowing()}${listChoice()}${filtered() && !none ? html`<button class="link" @click=${clear}>Clear filters</button>` : nothing}</div>`;
 
 function body() {
   const list = found();
-  if (now.list?.length === 0 && !now.error) {
-    return mayAdd() ? empty() : emptyForReaders();
-  }
-  return html`${filters()}${marked.size ? markedBar() : nothing}${now.list && !list.length ? nothingFound() : table(list)}
+  const none = now.list?.length === 0 && !now.error;
+  const instead = () => (!none ? nothingFound() : filter.list ? noneInList() : mayAdd() ? empty() : emptyForReaders());
+  return html`${filters(none)}${marked.size ? markedBar() : nothing}${now.list && !list.length ? instead() : table(list)}
     <div class="foot">
-      <span role="status">${now.list ? `${filtered() ? `${number(list.length)} of ` : ''}${count(now.list.length, 'image')}${now.reading ? ', and more are being read' : now.more ? ', the newest ones' : ''}` : ''}</span>
+      <span role="status">${now.list && !none ? `${filtered() ? `${number(list.length)} of ` : ''}${count(now.list.length, 'image')}${now.reading ? ', and more are being read' : now.more ? ', the newest ones' : ''}` : ''}</span>
       ${now.more && filter.text.trim() ? html`<button class="link" @click=${() => searchAll(filter.text.trim())}>Look among the others for exactly this name or ID</button>` : nothing}
     </div>`;
 }
@@ -336,7 +357,7 @@ function side(id) {
 function summary() {
   const { all, mine, bytes: sum } = sums();
   const own = mine < all && session.project ? `; ${number(mine)} in project ${session.project.name}` : '';
-  return `${now.more || now.reading ? 'More than ' : ''}${count(all, 'image')}, ${bytes(sum)}${own}`;
+  return `${now.more || now.reading ? 'More than ' : ''}${count(all, `${filter.list} image`.trim())}, ${bytes(sum)}${own}`;
 }
 
 function quotaLine() {

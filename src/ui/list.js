@@ -9,13 +9,17 @@ const MOST = 20000; // beyond that, the service looks for names and ids
 const WHOLE = 60000; // ms after which all is read again, for each 2,000 images
 const SOON = 20000; // ms after which it is, when so much happened that deletions were not heard of
 
-/** list: null before the first data; more: there are more than are held here; reading: the rest of the list is on its way. */
-export const now = { list: null, more: false, reading: false, error: null, shared: [], tasks: {}, usage: null };
+/** list: null before the first data; owners: names of projects that share images with this one; more: there are more than are held here; reading: the rest of the list is on its way. */
+export const now = { list: null, more: false, reading: false, error: null, shared: [], owners: new Map(), tasks: {}, usage: null };
 export const marked = new Set();
 
 let dueAt = 0; // when all is to be read again
 let event = null; // the newest event that was heard of; null: this host tells none
 let version = 0; // of the list
+
+/** The API has three lists. The page holds one of them at a time. */
+const LISTS = { '': '', hidden: '&visibility=all&os_hidden=true', community: '&visibility=community' };
+const listPath = () => `/v2/images?limit=${FIRST}${LISTS[filter.list]}`;
 
 /** The status, with two cases that the API only tells by properties: an import has failed, or no guest can boot the data. */
 export function conditionOf(image) {
@@ -33,6 +37,9 @@ export const isSnapshot = (image) => image.image_type === 'snapshot';
 export const nameOf = (image) => (/[\p{L}\p{N}\p{P}\p{S}]/u.test(image.name ?? '') ? image.name.replace(/[\u202a-\u202e\u2066-\u2069]/g, '\ufffd') : image.id);
 export const find = (id) => now.list?.find((i) => i.id === id) ?? now.shared.find((i) => i.id === id);
 
+/** The name of the image's owner if the user may know it, and otherwise its ID. */
+export const ownerOf = (image) => (projectName(image.owner) === image.owner && now.owners.get(image.owner)) || projectName(image.owner);
+
 let arrive = () => {};
 /** Resolves with the first images. */
 export const arrived = new Promise((resolve) => (arrive = () => resolve(null)));
@@ -42,7 +49,7 @@ function setList(list) {
   arrive();
   version++;
   if (marked.size) {
-    const there = new Set(list.map((i) => i.id));
+    const there = new Set(found().map((i) => i.id)); // only rows of the table are selected
     marked.forEach((id) => there.has(id) || marked.delete(id));
   }
 }
@@ -50,16 +57,31 @@ function setList(list) {
 /** What was deleted here leaves the list at once. */
 export function forget(ids) {
   const gone = new Set(ids);
-  setList(now.list.filter((i) => !gone.has(i.id)));
+  setList((now.list ?? []).filter((i) => !gone.has(i.id)));
   update();
 }
 
 // ---- reading ----------------------------------------------------------------------------------
 
+/** What is being read is no longer wanted, because the user has chosen another list. */
+class Outdated extends Error {}
+
+let choices = 0; // how often another list was chosen
+
+/** Waits for a reply that belongs to the present list. */
+async function current(reply) {
+  const before = choices;
+  const value = await reply;
+  if (before !== choices) {
+    throw new Outdated();
+  }
+  return value;
+}
+
 async function pages(path, each = (_) => {}) {
   const found = [];
   while (path && found.length < MOST) {
-    const page = await call('GET', path);
+    const page = await current(call('GET', path));
     found.push(...page.images);
     path = page.next?.replace(`limit=${FIRST}`, `limit=${PAGE}`);
     each(found);
@@ -75,8 +97,8 @@ async function readAll() {
   const first = !now.list;
   now.reading = first;
   try {
-    const { found, more } = await pages(`/v2/images?limit=${FIRST}`, (some) => first && (setList([...some]), update()));
-    const heard = await hearing;
+    const { found, more } = await pages(listPath(), (some) => first && (setList([...some]), update()));
+    const heard = await current(hearing);
     const gone = deletedIn(heard);
     setList(found.filter((i) => !gone.has(i.id)));
     event = heard && (heard.events[0]?.id ?? 0);
@@ -98,9 +120,9 @@ async function readDeleted() {
 
 /** What changed since the newest change that is known here. */
 async function readChanges() {
-  const gone = await readDeleted();
+  const gone = await current(readDeleted());
   const newest = now.list.reduce((a, i) => (i.updated_at > a ? i.updated_at : a), '');
-  const { found } = await pages(`/v2/images?limit=${FIRST}&updated_at=gte:${newest}`);
+  const { found } = await pages(`${listPath()}&updated_at=gte:${newest}`);
   const known = new Map(now.list.map((i) => [i.id, i]));
   if (gone.size || found.some((i) => known.get(i.id)?.updated_at !== i.updated_at)) {
     const fresh = found.filter((i) => !gone.has(i.id));
@@ -110,7 +132,7 @@ async function readChanges() {
 }
 
 async function readTasks() {
-  const busy = now.list.filter((i) => i.status === 'importing').slice(0, 8);
+  const busy = (now.list ?? []).filter((i) => i.status === 'importing').slice(0, 8);
   const tasks = await Promise.all(busy.map((i) => lastTask(i.id)));
   now.tasks = Object.fromEntries(busy.map((image, n) => [image.id, tasks[n]]));
 }
@@ -118,7 +140,18 @@ async function readTasks() {
 /** What other projects offer to this one. Administrators get all images from this request, whether offered or not, and see them anyway. */
 async function readShared() {
   const offered = isAdmin() ? [] : (await call('GET', '/v2/images?visibility=shared&member_status=pending')).images;
-  return offered.filter((i) => i.owner !== session?.project?.id);
+  const foreign = offered.filter((i) => i.owner !== session?.project?.id);
+  await Promise.allSettled([...new Map(foreign.filter((i) => !now.owners.has(i.owner)).map((i) => [i.owner, i])).values()].map(readAbout));
+  return foreign;
+}
+
+/** What the image's record does not say: the name of a project that shares it, and why its import has failed. */
+export async function readAbout(image) {
+  const reply = await call('GET', `/v1/images/${image.id}/about`, { quiet: true });
+  if (image.visibility === 'shared') {
+    now.owners.set(image.owner, reply.owner_name);
+  }
+  return reply;
 }
 
 /** The quota and the owners' names. The list works without them, so a failure keeps what was read before. */
@@ -139,7 +172,7 @@ export async function refresh() {
       await readTasks();
       await readPlaces();
     } catch (error) {
-      now.error = error;
+      now.error = error instanceof Outdated ? null : error;
     }
     update();
   })();
@@ -149,18 +182,32 @@ export async function refresh() {
 /** Looks for an exact name or an id among those that are not held here. */
 export async function searchAll(text) {
   const byId = await call('GET', `/v2/images/${encodeURIComponent(text)}`).catch(() => null);
-  const { images } = await call('GET', `/v2/images?limit=${FIRST}&name=eq:${encodeURIComponent(text)}`);
+  const { images } = await call('GET', `${listPath()}&name=eq:${encodeURIComponent(text)}`);
   const fresh = [byId, ...images].filter((i) => i && !find(i.id));
-  setList([...now.list, ...fresh]);
+  setList([...(now.list ?? []), ...fresh]);
   say(fresh.length ? `${count(fresh.length, 'image')} found` : `No other image has exactly this name or ID: ${text}`);
   update();
 }
 
 // ---- searching --------------------------------------------------------------------------------
 
-export const filter = { text: '', kind: 'all', visibility: '', status: '', owner: '' };
+export const filter = { list: '', text: '', kind: 'all', visibility: '', status: '', owner: '' };
 export const order = { key: 'created_at', down: true };
 export const filtered = () => filter.text || filter.visibility || filter.status || filter.owner || filter.kind !== 'all';
+
+/** Changes what is shown. That ends the selection, so that no action meets an image that the user does not see. */
+export function setFilter(changes) {
+  const other = (changes.list ?? filter.list) !== filter.list;
+  Object.assign(filter, changes);
+  marked.clear();
+  if (other) {
+    Object.assign(now, { list: null, more: false });
+    choices++;
+    version++;
+    refresh();
+  }
+  update();
+}
 
 const system = (i) => [i.os_distro, i.os_version].filter((x) => typeof x === 'string').join(' ');
 

@@ -2622,7 +2622,20 @@ components:
             code: {type: integer}
             title: {type: string}
             message: {type: string}
-            reason: {type: string, enum: [no_room, limit]}
+            reason:
+              type: string
+              description: >-
+                Programs read this, and never the message. Most errors have none, and later versions may add more.
+                no_room (413) may pass, and limit (413) stays until somebody acts.
+                After no_leader and checking (503) nothing was changed, and the request may be repeated.
+                unknown_request (404) means that this version has no such route.
+                no_cluster and new_host (503) come from a host that is in no cluster; new_host has found no data either.
+                job_canceled (409) refuses a request that belongs to a canceled job.
+                upload_exists (409) has the upload's id in `id`. piece_checksum (400) means that a piece arrived damaged.
+                ova, vmdk_part, incomplete, unsafe and wrong_format (415) say why an image's data is refused.
+              enum: [no_room, limit, no_leader, checking, unknown_request, no_cluster, new_host, job_canceled,
+                     upload_exists, piece_checksum, ova, vmdk_part, incomplete, unsafe, wrong_format]
+            id: {type: string, description: What the reason refers to.}
     Event:
       type: object
       required: [id, at, kind, text, object, user, user_id, project, project_id, request_id, host]
@@ -2641,6 +2654,11 @@ components:
         project_id: {type: [string, 'null']}
         request_id: {type: [string, 'null']}
         host: {type: [string, 'null']}
+        changed: {type: array, items: {type: string}, description: The fields that image.updated is about.}
+        images: {type: array, items: {type: string}, description: As in the warning of warning.raised.}
+        disk: {type: string, description: As in the warning of warning.raised.}
+        reason: {type: string, description: As in the warning of warning.raised.}
+        detail: {type: string, description: 'Why an upload has failed, or as in the warning of warning.raised.'}
     Host:
       type: object
       required: [id, raft_id, name, state, raft_role, zone, version, api_url, peer_address, raft_address, roles, leader]
@@ -2755,6 +2773,7 @@ components:
         host_id: {type: integer}
         placed: {type: boolean}
         damaged: {type: boolean}
+        host_state: {type: string, description: 'The state of the host, unless it is up. `state` then says what the host had before.'}
         unavailable: {type: string, description: 'Why the host cannot tell whether it has the replica.'}
     Report:
       type: object
@@ -2942,6 +2961,10 @@ components:
         code: {type: string, description: monitoring.md lists the codes.}
         text: {type: string}
         remedy: {type: string}
+        host: {type: string, description: The name of the host that the warning is about.}
+        disk: {type: string, description: The path of that host's disk.}
+        reason: {type: string, description: Tells the causes of one code apart. monitoring.md lists the reasons.}
+        detail: {type: string, description: The cause in the words of whoever found it.}
         separate_host: {type: string}
         severity: {type: string, enum: [ok, warning, error]}
         count: {type: integer}

@@ -18,6 +18,7 @@ struct api_options {
     struct meta *meta; /* NULL: this host is not part of a cluster yet (only /v1/init, /v1/join) */
     /* the error message in that case; NULL or "": the host is in no cluster */
     const char *unformed;
+    const unsigned *unformed_reason; /* the enum reason of that message, or NULL */
     struct identity *identity;
     struct keystone *keystone; /* for the tokens of an external Keystone; NULL: embedded identity */
     const char *keystone_uri;  /* the URL in replies to clients without a valid token */

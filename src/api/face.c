@@ -21,6 +21,7 @@
 
 #include "tessera/base/assert.h"
 #include "tessera/base/metric.h"
+#include "tessera/base/reason.h"
 #include "tessera/base/str.h"
 
 int api_new(const struct api_options *options, struct api **out)
@@ -311,6 +312,21 @@ static void hear_out(const struct api_req *r)
     }
 }
 
+static void refuse_unformed(struct api_req *r)
+{
+    const struct api_options *o = r->o;
+    struct err err;
+    if (o->unformed == NULL || o->unformed[0] == '\0') {
+        (void)reason_set(&err, TSR_EUNAVAILABLE, REASON_NO_CLUSTER,
+                         "This host is not part of a cluster yet.");
+    } else {
+        (void)reason_set(&err, TSR_EUNAVAILABLE,
+                         o->unformed_reason != NULL ? *o->unformed_reason : REASON_NONE, "%s",
+                         o->unformed);
+    }
+    api_error(r, TSR_EUNAVAILABLE, &err);
+}
+
 void api_handle(void *arg, struct http_req *http)
 {
     struct api *api = arg;
@@ -363,9 +379,7 @@ void api_handle(void *arg, struct http_req *http)
         return;
     }
     if (r->o->meta == NULL && (m.route->flags & API_UNFORMED) == 0) {
-        bool given = r->o->unformed != NULL && r->o->unformed[0] != '\0';
-        api_errorf(r, TSR_EUNAVAILABLE, "%s",
-                   given ? r->o->unformed : "This host is not part of a cluster yet.");
+        refuse_unformed(r);
         return;
     }
     if (api_may_change(r) && ((m.route->flags & API_TICKET) == 0 || api_ticket_open(r))) {

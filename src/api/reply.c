@@ -10,6 +10,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/quote.h"
+#include "tessera/base/reason.h"
 #include "tessera/base/redact.h"
 
 /* All replies of the identity service depend on the token, even those for unknown paths. */
@@ -134,8 +135,9 @@ static bool reply_page(struct api_req *r, int status, const char *message)
     return whole;
 }
 
-/* @reason: for programs (err_reason), or NULL. */
-static void reply_error(struct api_req *r, int status, const char *reason, const char *message)
+/* @reason and @id are for programs, and may be NULL. */
+static void reply_error(struct api_req *r, int status, const char *reason, const char *id,
+                        const char *message)
 {
     if (r->route != NULL && (r->route->flags & API_DATA) != 0 && status == 503 &&
         api_client_repeats(r)) {
@@ -155,8 +157,8 @@ static void reply_error(struct api_req *r, int status, const char *reason, const
     if (reply_page(r, status, message)) {
         return;
     }
-    json_t *body = json_pack("{s:{s:i,s:s,s:s,s:s*}}", "error", "code", status, "title",
-                             status_title(status), "message", message, "reason", reason);
+    json_t *body = json_pack("{s:{s:i,s:s,s:s,s:s*,s:s*}}", "error", "code", status, "title",
+                             status_title(status), "message", message, "reason", reason, "id", id);
     if (body == NULL) {
         /* The message is not valid UTF-8, or there is no memory. The status alone still tells the
          * truth. */
@@ -169,14 +171,16 @@ static void reply_error(struct api_req *r, int status, const char *reason, const
 
 void api_error_status(struct api_req *r, int status, const char *message)
 {
-    reply_error(r, status, NULL, message);
+    reply_error(r, status, NULL, NULL, message);
 }
 
 void api_error(struct api_req *r, int code, const struct err *err)
 {
     const char *message = err != NULL && err->msg[0] != '\0' ? err->msg : err_text(code);
     int status = err_http_status(code);
+    enum reason reason = reason_of(code, err);
     if (code == TSR_ENOQUORUM && is_removed(r)) {
+        reason = REASON_NONE; /* no leader will come */
         message = "This host was removed from the cluster: use another one. To use this one again, "
                   "run `tessera host reset` on it and join it again.";
     }
@@ -192,7 +196,8 @@ void api_error(struct api_req *r, int code, const struct err *err)
                   err_name(code), quote_log(message, detail, sizeof(detail)));
         message = err_text(code); /* internal text never reaches a client */
     }
-    reply_error(r, status, err_reason(code), message);
+    bool names = reason != REASON_NONE && err != NULL && err->id[0] != '\0';
+    reply_error(r, status, reason_name(reason), names ? err->id : NULL, message);
 }
 
 void api_errorf(struct api_req *r, int code, const char *fmt, ...)

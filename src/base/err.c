@@ -127,6 +127,8 @@ int err_set(struct err *err, int code, const char *fmt, ...)
     va_list args;
     va_start(args, fmt);
     err->code = code;
+    err->reason = 0;
+    err->id[0] = '\0';
     if (vsnprintf(err->msg, sizeof(err->msg), fmt, args) < 0) {
         err->msg[0] = 0;
     }
@@ -143,7 +145,9 @@ int err_wrap(struct err *err, int code, const char *prefix)
     if (err->code == 0) { /* nothing said below: say what the code says */
         return err_set(err, code, "%s: %s", prefix, err_text(code));
     }
-    char old[ERR_MSG_SIZE];
-    memcpy(old, err->msg, sizeof(old));
-    return err_set(err, err->code, "%s: %s", prefix, old);
+    struct err old = *err;
+    (void)err_set(err, old.code, "%s: %s", prefix, old.msg);
+    err->reason = old.reason;
+    memcpy(err->id, old.id, sizeof(err->id));
+    return old.code;
 }

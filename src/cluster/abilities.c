@@ -1,15 +1,11 @@
 #include "cluster/abilities.h"
 
-#include <string.h>
-
 #include "cluster/members/hosts.h"
-
-const char abilities_unknown_method[] = "no such method";
+#include "tessera/base/reason.h"
 
 bool abilities_method_unknown(int status, const json_t *result)
 {
-    return status == TSR_ENOENT &&
-           strcmp(json_str_or(result, "error", ""), abilities_unknown_method) == 0;
+    return status == TSR_ENOENT && reason_of_peer(status, result) == REASON_UNKNOWN_REQUEST;
 }
 
 const json_t *abilities_report(struct cluster *c, uint64_t host)

@@ -8,9 +8,7 @@
 /* The last report that @host itself has sent, or NULL. The leader's note about a host that rejoins
  * is no such report, and says nothing about its version. */
 const json_t *abilities_report(struct cluster *c, uint64_t host);
-/* What every version answers, with TSR_ENOENT, to a method that it does not know. */
-extern const char abilities_unknown_method[];
-/* Whether a host has answered a call in that way. */
+/* Whether a host has answered that it does not know the method of a call. */
 bool abilities_method_unknown(int status, const json_t *result);
 
 /* Answers @op with a refusal, and returns false, unless all hosts have reported @ability.

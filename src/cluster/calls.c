@@ -10,6 +10,7 @@
 #include "cluster/disks/disks.h"
 #include "cluster/formats.h"
 #include "cluster/internal.h"
+#include "cluster/refusal.h"
 #include "cluster/jobs/jobs.h"
 #include "cluster/members/hosts.h"
 #include "cluster/members/pair.h"
@@ -123,7 +124,7 @@ static void passed_on(struct cluster *c, void *arg, int status, json_t *result)
         (void)err_set(&err, TSR_ENOTSUP,
                       "the leader runs an older version, which cannot do that: upgrade it first");
     } else if (message != NULL) {
-        (void)err_set(&err, status, "%s", message);
+        (void)reason_set(&err, status, reason_of_peer(status, result), "%s", message);
     }
     op_done(op, err.code, json_incref(result), &err);
 }
@@ -195,7 +196,8 @@ void calls_start(struct cluster_op *op, const char *name, bool may_pass)
     struct cluster *c = op->c;
     const struct method *m = find(name);
     if (m == NULL || ((m->flags & OWN) != 0 && op->from != c->o.self)) {
-        op_fail(op, TSR_ENOENT, "%s", abilities_unknown_method);
+        /* older versions know this refusal by its words */
+        refusal_answer(op, TSR_ENOENT, REASON_UNKNOWN_REQUEST, "no such method");
         return;
     }
     if (op->from != c->o.self && (m->flags & REMOVED) == 0 &&
@@ -217,9 +219,10 @@ void calls_start(struct cluster_op *op, const char *name, bool may_pass)
         return;
     }
     if (!may_pass || leader == 0 || leader == c->o.self) {
-        op_fail(op, leader == 0 ? TSR_ENOQUORUM : TSR_ENOTLEADER,
-                "there is no leader at the moment%s",
-                leader == 0 ? ": if that lasts, follow the advice of `tessera status`" : "");
+        refusal_answer(op, leader == 0 ? TSR_ENOQUORUM : TSR_ENOTLEADER, REASON_NO_LEADER,
+                       leader != 0 ? "there is no leader at the moment"
+                                   : "there is no leader at the moment: if that lasts, follow the "
+                                     "advice of `tessera status`");
         return;
     }
     cluster_peer(c, leader, PEER_CONTROL, json_pack("{s:s,s:O}", "method", name, "args", op->args),
@@ -295,7 +298,7 @@ static void hop_return(struct task *task)
 static void hop_done(struct cluster_op *op, int status, json_t *result, const struct err *err)
 {
     struct hop *hop = op->arg;
-    json_t *body = status == 0 ? json_incref(result) : json_pack("{s:s}", "error", err->msg);
+    json_t *body = status == 0 ? json_incref(result) : reason_to_peer(err);
     hop->status = status;
     hop->out = body != NULL ? json_text(body, &hop->out_size) : NULL;
     json_decref(body);

@@ -11,6 +11,7 @@
 #include "cluster/leading.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
+#include "tessera/base/warning.h"
 #include "tessera/meta/events.h"
 
 enum {
@@ -20,12 +21,13 @@ enum {
     WARNINGS_MAX = 64,
 };
 
-static void add_event(json_t *own, const char *kind, const char *type, const char *id,
-                      const char *name, json_t *text)
+/* Returns the event (borrowed), or NULL. Takes the reference to @text. */
+static json_t *add_event(json_t *own, const char *kind, const char *type, const char *id,
+                         const char *name, json_t *text)
 {
-    (void)json_array_append_new(own,
-                                json_pack("{s:s,s:o,s:{s:s,s:s?,s:s?}}", "kind", kind, "text", text,
-                                          "object", "type", type, "id", id, "name", name));
+    json_t *event = json_pack("{s:s,s:o,s:{s:s,s:s?,s:s?}}", "kind", kind, "text", text, "object",
+                              "type", type, "id", id, "name", name);
+    return json_array_append_new(own, event) == 0 ? event : NULL;
 }
 
 /* --- who leads ------------------------------------------------------------------------------- */
@@ -67,25 +69,8 @@ static bool has_own_event(const char *code)
     return false;
 }
 
-/* Returns the host that @text is about, as "host NAME", or "". */
-static const char *host_in(const char *text, const json_t *hosts)
-{
-    size_t i;
-    json_t *host;
-    json_array_foreach((json_t *)(uintptr_t)hosts, i, host)
-    {
-        const char *name = json_str_or(host, "name", ""), *at = strstr(text, "host ");
-        size_t size = strlen(name);
-        if (at != NULL && size > 0 && strncmp(at + 5, name, size) == 0 &&
-            strchr(" :,.", at[5 + size]) != NULL) {
-            return name;
-        }
-    }
-    return "";
-}
-
-/* Notes which warnings there are, and since when this leader sees them: {"CODE host": {code, host,
- * text, first, last}}. If a warning that was not reported yet disappears for a while, its time
+/* Notes which warnings there are, and since when this leader sees them: {"CODE host": {warning,
+ * first, last}}. If a warning that was not reported yet disappears for a while, its time
  * starts over. */
 static void look(struct cluster *c, const json_t *reported)
 {
@@ -96,17 +81,16 @@ static void look(struct cluster *c, const json_t *reported)
     void *next;
     json_array_foreach(list, i, warning)
     {
-        const char *code = json_str_or(warning, "code", ""),
-                   *text = json_str_or(warning, "text", "");
-        const char *host = host_in(text, hosts);
+        const char *code = json_str_or(warning, "code", "");
+        const char *host = json_str_or(warning, "host", "");
         json_t *name = json_sprintf("%s %s", code, host);
         seen = json_obj(c->warned, json_string_value(name));
         if (seen == NULL && !has_own_event(code) && json_object_size(c->warned) < WARNINGS_MAX) {
-            seen = json_pack("{s:s,s:s,s:I}", "code", code, "host", host, "first", (json_int_t)now);
+            seen = json_pack("{s:I}", "first", (json_int_t)now);
             (void)json_object_set_new(c->warned, json_string_value(name), seen);
         }
         (void)json_set_int(seen, "last", now);
-        (void)json_set_str(seen, "text", text);
+        (void)json_object_set(seen, "warning", warning);
         json_decref(name);
     }
     json_object_foreach_safe(c->warned, next, key, seen)
@@ -119,6 +103,31 @@ static void look(struct cluster *c, const json_t *reported)
     json_decref(list);
 }
 
+/* The event has the fields of the warning. It always has `images`, by which readers know that it
+ * names no others (image/visible.c). */
+static void add_raised(json_t *own, json_t *warning)
+{
+    static const char *const fields[] = {"disk", "reason", "detail"};
+    const char *code = json_str_or(warning, "code", "?");
+    json_t *event = add_event(own, "warning.raised", "warning", code, json_str(warning, "host"),
+                              json_string(""));
+    json_t *parts = json_pack("[s++]", "Warning ", code, ": ");
+    if (json_array_extend(parts, json_arr(warning, "parts")) != 0) {
+        (void)json_array_append_new(parts, json_string(json_str_or(warning, "text", "")));
+    }
+    (void)json_array_append_new(parts, json_string("."));
+    (void)warning_join(event, parts);
+    if (json_array_size(json_arr(event, "images")) > 0) {
+        (void)json_object_set(event, "parts", parts);
+    }
+    json_decref(parts);
+    for (size_t i = 0; i < array_len(fields); i++) {
+        if (json_str(warning, fields[i]) != NULL) {
+            (void)json_set_str(event, fields[i], json_str(warning, fields[i]));
+        }
+    }
+}
+
 static void tell_new(struct cluster *c, json_t *reported, json_t *own)
 {
     const char *key;
@@ -126,11 +135,10 @@ static void tell_new(struct cluster *c, json_t *reported, json_t *own)
     json_object_foreach(c->warned, key, seen)
     {
         int64_t lasted = json_int(seen, "last", 0) - json_int(seen, "first", 0);
-        const char *code = json_str_or(seen, "code", "?"), *host = json_str_or(seen, "host", "");
         if (json_object_get(reported, key) == NULL && lasted >= WARNING_BEGINS_MS) {
-            (void)json_object_set_new(reported, key, json_string(json_str_or(seen, "text", "")));
-            add_event(own, "warning.raised", "warning", code, host[0] != '\0' ? host : NULL,
-                      json_sprintf("Warning %s: %s.", code, json_str_or(seen, "text", "")));
+            json_t *warning = json_obj(seen, "warning");
+            (void)json_set_str(reported, key, json_str_or(warning, "text", ""));
+            add_raised(own, warning);
         }
     }
 }
@@ -149,9 +157,11 @@ static void tell_ended(struct cluster *c, json_t *reported, json_t *own)
         }
         (void)snprintf(code, sizeof(code), "%.*s", (int)strcspn(key, " "), key);
         const char *host = key + strlen(code) + (key[strlen(code)] == ' ');
-        add_event(own, "warning.ended", "warning", code, host[0] != '\0' ? host : NULL,
-                  json_sprintf("Warning %s%s%s has cleared.", code,
-                               host[0] != '\0' ? " of host " : "", host));
+        json_t *event =
+            add_event(own, "warning.ended", "warning", code, host[0] != '\0' ? host : NULL,
+                      json_sprintf("Warning %s%s%s has cleared.", code,
+                                   host[0] != '\0' ? " of host " : "", host));
+        (void)json_object_set_new(event, "images", json_array());
         (void)json_object_del(c->warned, key);
         (void)json_object_del(reported, key);
     }

@@ -11,6 +11,7 @@
 #include "cluster/jobs/jobs.h"
 #include "cluster/members/hosts.h"
 #include "cluster/scrub.h"
+#include "cluster/refusal.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/id.h"
 #include "tessera/base/need.h"
@@ -119,8 +120,8 @@ static void passed_back(struct cluster *c, void *arg, int status, json_t *result
     if (abilities_method_unknown(status, result)) {
         op_fail(arg, TSR_ENOTSUP, "that host runs an older version, which cannot do that");
     } else if (status != 0) {
-        op_fail(arg, status, "%s",
-                json_str_or(result, "error", "that host does not answer at the moment"));
+        refusal_answer(arg, status, reason_of_peer(status, result),
+                       json_str_or(result, "error", "that host does not answer at the moment"));
     } else {
         op_done(arg, 0, json_incref(result), NULL);
     }
@@ -157,7 +158,7 @@ void scrub_op_check(struct cluster_op *op)
         return;
     }
     if (op->from == c->o.self && !job_note(op, json_obj(op->args, "job"))) {
-        op_fail(op, TSR_ECONFLICT, "the verification was canceled");
+        refusal_answer(op, TSR_ECONFLICT, REASON_JOB_CANCELED, "the verification was canceled");
         return;
     }
     if (scrub_ask_host(op, "replica.check") || holdings_serve(op, &id, (uint32_t)from)) {

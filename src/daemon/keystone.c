@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "daemon/daemon.h"
+#include "tessera/base/warning.h"
 
 bool daemon_leads(void *arg)
 {
@@ -60,29 +61,22 @@ void keystone_reconfigure(struct daemon *d, const struct config *cfg)
     }
 }
 
-static void warn(json_t *warnings, const char *text)
-{
-    (void)json_array_append_new(
-        warnings, json_pack("{s:s,s:s}", "code", "KEYSTONE_UNREACHABLE", "text", text));
-}
-
 void keystone_warn(void *daemon, json_t *warnings)
 {
     struct daemon *d = daemon;
-    char text[ERR_MSG_SIZE], line[ERR_MSG_SIZE + 128];
+    char text[ERR_MSG_SIZE];
+    struct warning w = {.code = "KEYSTONE_UNREACHABLE", .detail = text};
     if (d->keystone != NULL && !keystone_works(d->keystone, text, sizeof(text))) {
-        (void)snprintf(line, sizeof(line), "host %s: %s", d->files.me.name, text);
-        warn(warnings, line);
+        warning_add_detail(
+            warnings, (struct warning){.code = w.code, .host = d->files.me.name, .detail = text});
     }
     if (d->keystone_limits != NULL &&
         keystone_limits_trouble(d->keystone_limits, text, sizeof(text))) {
-        (void)snprintf(line, sizeof(line), "Keystone's limits of projects are not imported: %s",
-                       text);
-        warn(warnings, line);
+        w.reason = "limits";
+        warning_add(warnings, w, "Keystone's limits of projects are not imported: %s", text);
     }
     if (d->keeper != NULL && keystone_keeper_trouble(d->keeper, text, sizeof(text))) {
-        (void)snprintf(line, sizeof(line), "the admin endpoint in Keystone is not kept current: %s",
-                       text);
-        warn(warnings, line);
+        w.reason = "admin_endpoint";
+        warning_add(warnings, w, "the admin endpoint in Keystone is not kept current: %s", text);
     }
 }

@@ -8,6 +8,7 @@
 #include "daemon/forming/meet.h"
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
+#include "tessera/base/warning.h"
 #include "tessera/peer/distrust.h"
 #include "tessera/sys/built.h"
 
@@ -15,9 +16,8 @@ enum { REBUILT_TOLD_MS = 70 * 1000 };
 
 static void add(const struct daemon *d, json_t *list, const char *code, const char *text)
 {
-    char line[3 * ERR_MSG_SIZE];
-    (void)snprintf(line, sizeof(line), "host %s: %s", d->files.me.name, text);
-    (void)json_array_append_new(list, json_pack("{s:s,s:s}", "code", code, "text", line));
+    warning_add_detail(list,
+                       (struct warning){.code = code, .host = d->files.me.name, .detail = text});
 }
 
 static void warn_clock(const struct daemon *d, json_t *list)

@@ -1,16 +1,16 @@
 #include "tessera/image/visible.h"
 
-#include <stdio.h>
 #include <string.h>
 
 #include "image/fields.h"
 #include "image/metadef/metadef.h"
-#include "tessera/base/buf.h"
-#include "tessera/base/id.h"
+#include "tessera/base/old_text.h"
 #include "tessera/base/str.h"
+#include "tessera/base/warning.h"
 #include "tessera/identity/rules.h"
 #include "tessera/image.h"
 #include "tessera/image/import.h"
+#include "tessera/meta/event_text.h"
 
 static bool is(const char *a, const char *b)
 {
@@ -120,49 +120,45 @@ static int may_trace(struct meta_view *view, const struct caller *caller, const 
 
 /* --- texts ---------------------------------------------------------------------------------- */
 
-/* Whether an image's id begins at @at in @text. A cluster's id has the same form. */
-static bool id_at(const char *text, const char *at, char id[UUID_TEXT + 1])
+/* Makes the text of @object again, without the images among @parts that the caller does not see. */
+static int hide_parts(struct meta_view *view, const struct caller *caller, json_t *object,
+                      json_t *parts)
 {
-    static const char cluster[] = "cluster ";
-    size_t size = strlen(cluster);
-    (void)snprintf(id, UUID_TEXT + 1, "%.*s", UUID_TEXT, at);
-    return uuid_valid(id) && ((size_t)(at - text) < size || !str_starts(at - size, cluster));
+    for (size_t i = 0; i < json_array_size(parts); i++) {
+        const json_t *part = json_array_get(parts, i);
+        struct trace t = {.id = json_str_or(part, "image", "")};
+        int seen = json_is_string(part) ? 1 : may_trace(view, caller, &t, ACT_SHOW);
+        if (seen < 0) {
+            return seen;
+        }
+        if (seen == 0 && json_array_set_new(parts, i, json_string("[hidden]")) != 0) {
+            return TSR_ENOMEM;
+        }
+    }
+    return warning_join(object, parts);
 }
 
-/* Skips " (name)". The parentheses within a name come in pairs (cluster/status/image_name.h). */
-static const char *behind_name(const char *at)
+int image_warning_protect(struct meta_view *view, const struct caller *caller, json_t *warning)
 {
-    if (!str_starts(at, " (")) {
-        return at;
+    json_t *parts = json_arr(warning, "parts");
+    if (parts == NULL || image_all_visible(caller)) {
+        return 0;
     }
-    at += 2;
-    for (int open = 1; open > 0 && *at != '\0'; at++) {
-        open += (*at == '(') - (*at == ')');
-    }
-    return at;
+    return hide_parts(view, caller, warning, parts);
 }
 
 int image_text_protect(struct meta_view *view, const struct caller *caller, json_t *object)
 {
     const char *text = json_str(object, "text");
-    struct buf out = {0};
-    int seen = 1;
-    if (text == NULL || text[0] == '\0' || image_all_visible(caller)) {
+    if (text == NULL || image_all_visible(caller)) {
         return 0;
     }
-    for (const char *at = text; *at != '\0' && seen >= 0;) {
-        char id[UUID_TEXT + 1];
-        seen =
-            id_at(text, at, id) ? may_trace(view, caller, &(struct trace){.id = id}, ACT_SHOW) : 1;
-        (void)(seen == 1 ? buf_append(&out, at, 1) : buf_append_str(&out, "[hidden]"));
-        at = seen == 1 ? at + 1 : behind_name(at + UUID_TEXT);
+    json_auto_t *parts = old_text_parts(text), *shown = json_object();
+    int rv = parts != NULL ? hide_parts(view, caller, shown, parts) : TSR_ENOMEM;
+    if (rv != 0) {
+        return rv;
     }
-    int rv = seen < 0 ? seen : out.failed ? TSR_ENOMEM : 0;
-    if (rv == 0 && json_object_set_new(object, "text", json_stringn(out.data, out.size)) != 0) {
-        rv = TSR_ENOMEM;
-    }
-    buf_free(&out);
-    return rv;
+    return json_object_set(object, "text", json_object_get(shown, "text")) == 0 ? 0 : TSR_ENOMEM;
 }
 
 /* --- tasks ---------------------------------------------------------------------------------- */
@@ -226,43 +222,55 @@ static bool reads_changed(const struct caller *caller, const json_t *names, cons
     return names == NULL;
 }
 
-/* The text ends like `was changed: name, properties, locations.`, so the last colon is ours. */
+/* Takes @field out of the list @changed, and returns whether it was in there. */
+static bool take_out(json_t *changed, const char *field)
+{
+    size_t before = json_array_size(changed);
+    for (size_t i = before; i-- > 0;) {
+        if (is(json_string_value(json_array_get(changed, i)), field)) {
+            (void)json_array_remove(changed, i);
+        }
+    }
+    return json_array_size(changed) < before;
+}
+
+/* That properties were changed is hidden from a caller who may read none of them. */
 static int protect_update(struct meta_view *view, const struct caller *caller, json_t *event,
                           const char *id)
 {
-    static const char word[] = " properties";
-    const char *text = json_str_or(event, "text", ""), *list = strrchr(text, ':');
-    const char *at = list != NULL ? strstr(list, word) : NULL;
     json_t *image = NULL;
-    if (at == NULL) {
-        return 1;
-    }
     int rv = record_or(view, id, json_obj(event, "fields"), &image);
     bool reads = rv == 0 && reads_changed(caller, json_arr(event, "properties"), image);
     json_decref(image);
     if (rv != 0 || reads) {
         return rv != 0 ? rv : 1;
     }
-    const char *rest = at + strlen(word);
-    bool last = *rest != ',';
-    if (last && at == list + 1) {
-        return 0; /* nothing else was changed */
+    if (json_arr(event, "changed") == NULL &&
+        json_object_set_new(event, "changed", old_text_changed(json_str_or(event, "text", ""))) !=
+            0) {
+        return 0; /* nobody knows what the text reveals */
     }
-    json_t *shorter = json_pack("s#+", text, (int)(at - text) - last, last ? rest : rest + 1);
-    return json_object_set_new(event, "text", shorter) == 0 ? 1 : TSR_ENOMEM;
-}
-
-/* The reason of a failed import is the message of its task, and may contain a URL. */
-static int protect_failure(const struct caller *caller, json_t *event)
-{
-    static const char words[] = "\" got no data";
-    const char *text = json_str_or(event, "text", ""), *at = strstr(text, words);
-    const json_t *task = json_obj(event, "task");
-    if (at == NULL || task == NULL || image_task_visible(caller, task)) {
+    json_t *changed = json_arr(event, "changed");
+    if (!take_out(changed, "properties")) {
         return 1;
     }
-    json_t *shorter = json_pack("s#+", text, (int)(at + strlen(words) - text), ".");
-    return json_object_set_new(event, "text", shorter) == 0 ? 1 : TSR_ENOMEM;
+    if (json_array_size(changed) == 0) {
+        return 0;
+    }
+    json_t *text = event_text_updated(json_obj(event, "object"), changed);
+    return json_object_set_new(event, "text", text) == 0 ? 1 : TSR_ENOMEM;
+}
+
+/* The detail of a failed import is the message of its task, and may contain a URL. */
+static int protect_failure(const struct caller *caller, json_t *event)
+{
+    const json_t *task = json_obj(event, "task");
+    if (task == NULL || image_task_visible(caller, task)) {
+        return 1;
+    }
+    (void)json_object_del(event, "detail");
+    json_t *text = event_text_no_data(json_obj(event, "object"));
+    return json_object_set_new(event, "text", text) == 0 ? 1 : TSR_ENOMEM;
 }
 
 /* The event names a member, and only the present owner sees all members. */
@@ -305,7 +313,8 @@ int image_event_visible(struct meta_view *view, const struct caller *caller, jso
         return namespace_seen(view, caller, json_str_or(object, "name", ""));
     }
     if (is(json_str(object, "type"), "warning") && is_admin(caller)) {
-        int rv = image_text_protect(view, caller, event);
+        int rv = json_arr(event, "images") != NULL ? image_warning_protect(view, caller, event)
+                                                   : image_text_protect(view, caller, event);
         return rv != 0 ? rv : 1;
     }
     if (!is(json_str(object, "type"), "image") || t.id == NULL) {

@@ -76,9 +76,14 @@ const char *inspect_nova(const struct inspect *i)
     return i->nova;
 }
 
+int inspect_unsafe_as(struct err *err, enum reason reason, const char *why)
+{
+    return reason_set(err, TSR_EMEDIA, reason, "Image failed safety checks: %s", why);
+}
+
 int inspect_unsafe(struct err *err, const char *why)
 {
-    return err_set(err, TSR_EMEDIA, "Image failed safety checks: %s", why);
+    return inspect_unsafe_as(err, REASON_UNSAFE, why);
 }
 
 /* --- what was found ------------------------------------------------------------------------- */
@@ -139,18 +144,20 @@ const char *inspect_found_other(const struct inspect *i)
                                                    : NULL;
 }
 
-static int mismatch(const struct inspect *i, const char *found, struct err *err)
+static int mismatch(const struct inspect *i, enum reason reason, const char *found, struct err *err)
 {
     const char *other = inspect_found_other(i);
     if (i->declared[0] == 0) {
         return inspect_unsafe(err, "the data is in several formats at once");
     }
     if (other != NULL) {
-        return err_set(err, TSR_EMEDIA, "Image disk_format %s does not match stream data: it is %s",
-                       i->declared, other);
+        return reason_set(err, TSR_EMEDIA,
+                          inspect_is_ova(i->head, i->head_size) ? REASON_OVA : REASON_WRONG_FORMAT,
+                          "Image disk_format %s does not match stream data: it is %s", i->declared,
+                          other);
     }
-    return err_set(err, TSR_EMEDIA, "Image disk_format %s does not match stream data %s",
-                   i->declared, found);
+    return reason_set(err, TSR_EMEDIA, reason, "Image disk_format %s does not match stream data %s",
+                      i->declared, found);
 }
 
 static bool declared_is(const struct inspect *i, const char *format)
@@ -213,13 +220,13 @@ const char *inspect_wrong_raw(const struct inspect *i)
 static int check_declared(const struct inspect *i, bool all, struct err *err)
 {
     if (found_several(i)) {
-        return mismatch(i, "of several formats", err);
+        return mismatch(i, REASON_WRONG_FORMAT, "of several formats", err);
     }
     enum inspect_format found = found_format(i);
     bool same = strcmp(format_names[found], i->declared) == 0;
     bool other = inspect_found_other(i) != NULL;
     if (declared_is(i, "raw") && i->raw_strict && (!raw_holds(found) || other)) {
-        return mismatch(i, format_names[found], err);
+        return mismatch(i, REASON_WRONG_FORMAT, format_names[found], err);
     }
     if (same || declared_is(i, "raw") || i->declared[0] == 0) {
         return 0;
@@ -234,7 +241,7 @@ static int check_declared(const struct inspect *i, bool all, struct err *err)
         return 0; /* it may be an ISO image, whose descriptor is still to come */
     }
     bool certain = all || declared_plain(i) || declared_in_sector(i);
-    return certain ? mismatch(i, format_names[found], err) : 0;
+    return certain ? mismatch(i, REASON_WRONG_FORMAT, format_names[found], err) : 0;
 }
 
 /* --- the steps ------------------------------------------------------------------------------ */
@@ -472,7 +479,8 @@ int inspect_write(struct inspect *i, const void *data, size_t size, struct err *
 static int finish_vmdk(struct inspect *i, struct err *err)
 {
     if (capturing(i)) {
-        return inspect_unsafe(err, "the data ends inside its vmdk descriptor");
+        return inspect_unsafe_as(err, REASON_INCOMPLETE,
+                                 "the data ends inside its vmdk descriptor");
     }
     return i->want_footer ? inspect_vmdk_footer(i, err) : 0;
 }
@@ -486,7 +494,9 @@ static int finish_vhd(struct inspect *i, uint64_t size, struct err *err)
         i->fixed_vhd = inspect_vhd_fixed(footer, size, &i->virtual_size);
     }
     bool good = inspect_found(i, INSPECT_VHD) || i->fixed_vhd;
-    return good || !declared_is(i, "vhd") ? 0 : mismatch(i, inspect_found_name(i), err);
+    return good || !declared_is(i, "vhd")
+               ? 0
+               : mismatch(i, REASON_WRONG_FORMAT, inspect_found_name(i), err);
 }
 
 static int finish_verdict(struct inspect *i, uint64_t size, struct err *err)
@@ -506,10 +516,11 @@ static int finish_verdict(struct inspect *i, uint64_t size, struct err *err)
     if (!v->cut_off || !i->refuse_cut_off) {
         return 0;
     }
-    return err_set(err, TSR_EMEDIA,
-                   "The %s image is cut off: at least %llu bytes are missing at its end, as after "
-                   "an interrupted download",
-                   inspect_found_name(i), (unsigned long long)v->missing_bytes);
+    return reason_set(
+        err, TSR_EMEDIA, REASON_INCOMPLETE,
+        "The %s image is cut off: at least %llu bytes are missing at its end, as after "
+        "an interrupted download",
+        inspect_found_name(i), (unsigned long long)v->missing_bytes);
 }
 
 int inspect_finish(struct inspect *i, uint64_t size, int64_t *virtual_size_out, struct err *err)
@@ -541,7 +552,7 @@ int inspect_finish(struct inspect *i, uint64_t size, int64_t *virtual_size_out, 
         (i->declared[0] == 0 && plain)) {
         i->virtual_size = size <= INT64_MAX ? (int64_t)size : -1;
     } else if (declared_is(i, "vhdx") && i->virtual_size < 0) {
-        return mismatch(i, "whose metadata is missing or damaged", err);
+        return mismatch(i, REASON_INCOMPLETE, "whose metadata is missing or damaged", err);
     }
     rv = finish_verdict(i, size, err);
     *virtual_size_out = rv == 0 ? i->virtual_size : -1;

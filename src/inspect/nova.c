@@ -18,8 +18,9 @@ static int note(struct inspect *i, const char *why, struct err *err)
     if (why == NULL || !i->nova_strict) {
         return 0;
     }
-    return err_set(err, TSR_EMEDIA,
-                   "Image failed safety checks: %s, so Nova does not boot it (nova_strict)", why);
+    return reason_set(err, TSR_EMEDIA, REASON_UNSAFE,
+                      "Image failed safety checks: %s, so Nova does not boot it (nova_strict)",
+                      why);
 }
 
 int inspect_nova_sector(struct inspect *i, struct err *err)

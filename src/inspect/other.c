@@ -77,14 +77,21 @@ static bool is_lzma(const uint8_t *head, size_t size)
 }
 
 /* An OVA is a tar archive whose first file is the descriptor. */
+bool inspect_is_ova(const uint8_t *head, size_t size)
+{
+    if (size < INSPECT_SECTOR || !is_tar(head)) {
+        return false;
+    }
+    size_t name = strnlen((const char *)head, TAR_NAME);
+    return name > 4 && strncasecmp((const char *)head + name - 4, ".ovf", 4) == 0;
+}
+
 static const char *archive_name(const uint8_t *head, size_t size)
 {
     if (size < INSPECT_SECTOR || !is_tar(head)) {
         return NULL;
     }
-    size_t name = strnlen((const char *)head, TAR_NAME);
-    bool ova = name > 4 && strncasecmp((const char *)head + name - 4, ".ovf", 4) == 0;
-    return ova ? "an OVA: import the disk that is in it" : "a tar archive";
+    return inspect_is_ova(head, size) ? "an OVA: import the disk that is in it" : "a tar archive";
 }
 
 /* A server may answer a download that needs a login with an HTML page. */

@@ -9,6 +9,7 @@
 #define INSPECT_PRIVATE_H
 
 #include "tessera/inspect.h"
+#include "tessera/base/reason.h"
 
 enum {
     INSPECT_SECTOR = 512,
@@ -104,6 +105,10 @@ static inline bool inspect_found(const struct inspect *i, enum inspect_format fo
 bool inspect_capture_start(struct inspect *i, uint64_t offset, size_t size);
 /* Sets the message "Image failed safety checks: @why". */
 int inspect_unsafe(struct err *err, const char *why);
+/* The same with a more precise reason than REASON_UNSAFE. */
+int inspect_unsafe_as(struct err *err, enum reason reason, const char *why);
+/* Whether the data is an OVA. @head is its start. */
+bool inspect_is_ova(const uint8_t *head, size_t size);
 
 /* --- little- and big-endian numbers of kept bytes ------------------------------------------- */
 static inline uint64_t inspect_le(const uint8_t *p, size_t size)

@@ -27,7 +27,8 @@ enum {
 /* Split disks have parts without a descriptor, such as disk-s001.vmdk. */
 static int a_part(struct err *err)
 {
-    return inspect_unsafe(err, "this is one part of a vmdk, whose descriptor is another file");
+    return inspect_unsafe_as(err, REASON_VMDK_PART,
+                             "this is one part of a vmdk, whose descriptor is another file");
 }
 
 int inspect_vmdk_header(struct inspect *i, struct err *err)
@@ -230,7 +231,7 @@ int inspect_vmdk_footer(const struct inspect *i, struct err *err)
     const uint8_t *footer = i->tail + INSPECT_SECTOR;
     if (i->tail_size != INSPECT_TAIL || !is_marker(i->tail, 1, MARKER_FOOTER) ||
         !is_marker(footer + INSPECT_SECTOR, 0, MARKER_END)) {
-        return inspect_unsafe(err, "the vmdk has no footer where it must be");
+        return inspect_unsafe_as(err, REASON_INCOMPLETE, "the vmdk has no footer where it must be");
     }
     if (memcmp(footer, i->head, HEADER_SAME) != 0 ||
         inspect_le(footer + AT_DIRECTORY, 8) == UINT64_MAX) {

@@ -3,11 +3,12 @@
 
 /** What went wrong, in a sentence, what helps, and the id that the host's log has. */
 export class Failure extends Error {
-  constructor(message, { help = '', status = 0, id = '' } = {}) {
+  constructor(message, { help = '', status = 0, id = '', reason = '' } = {}) {
     super(message);
     this.help = help;
     this.status = status;
     this.id = id;
+    this.reason = reason; // the service's word for programs, which never read the message
   }
 }
 
@@ -156,17 +157,19 @@ const UNSAFE = 'Make one ordinary file of the disk, say with “qemu-img convert
 
 /** From {status, text, headers}: what the service said, and what helps. */
 export function failure(reply) {
-  let said = '';
+  let [said, reason] = ['', ''];
   try {
     const body = JSON.parse(reply.text);
     said = body.error?.message ?? body.message ?? '';
+    reason = body.error?.reason ?? '';
   } catch {
     said = reply.status === 413 ? 'A proxy between this browser and the library refuses so large a request.' : ''; // not our host's own words
   }
   const wait = reply.headers.get('Retry-After');
-  const unsafe = reply.status === 415 && said.includes('safety checks');
+  const unsafe = ['unsafe', 'vmdk_part'].includes(reason);
   return new Failure(said || `The service answered with ${reply.status}.`, {
     status: reply.status,
+    reason,
     help: unsafe ? UNSAFE : reply.status === 429 && wait > 1 ? `Try again in ${wait} s.` : help[reply.status],
     id: reply.headers.get('x-openstack-request-id') ?? '',
   });

@@ -13,12 +13,7 @@ const kernel = 'journalctl -k --since -1h';
 const log = 'journalctl -u tesserad --since -1h';
 const clock = 'timedatectl set-ntp true';
 /** A host's own certificate, that of the authority, or one in a file of the settings. */
-const renew = (text) =>
-  /^host [^:]*: its certificate/.test(text)
-    ? `tessera cert renew ${/^host ([\w.-]+): /.exec(text)?.[1] ?? '--all'}`
-    : /cluster's authority/.test(text)
-      ? 'tessera cert rotate-ca'
-      : reload;
+const renew = (w) => ({ host_certificate: `tessera cert renew ${w.host}`, ca_certificate: 'tessera cert rotate-ca' })[w.reason] ?? (w.host ? reload : doctor);
 const invite = ['Make a join token', joinToken];
 
 /**
@@ -63,7 +58,7 @@ const table = {
   REPLICAS_LOW: ['Let the images get their replicas', 'tessera replica list --missing'],
   FEW_ZONES: ['Let another zone take replicas', 'tessera replica list --missing'],
   IMAGES_UNAVAILABLE: ['Bring back a host that has these images', 'tessera replica list --missing'],
-  DATA_LOST: ['Bring back a host that has the data, or upload it again', (text) => `tessera image verify ${/[\da-f]{8}-[\da-f-]{27}/.exec(text)?.[0] ?? '--all --quick'}`],
+  DATA_LOST: ['Bring back a host that has the data, or upload it again', (w) => `tessera image verify ${w.images?.[0] ?? '--all --quick'}`],
   FEW_IMAGE_HOSTS: ['Add a host', '', () => invite],
   ONE_REPLICA: ['Keep more than one replica of each image', 'tessera config set replicas 2'],
   KEYSTONE_UNREACHABLE: ['Check Keystone', doctor],
@@ -83,18 +78,11 @@ const table = {
 };
 export const codes = Object.keys(table);
 
-/** The host that a warning is about. */
-function hostOf(w, s) {
-  const name = /\bthis host\b/.test(w.text) ? s.answered_by : /\bhost (\S+?)(?=[\s,:]|$)/.exec(w.text)?.[1];
-  return s.hosts.find((h) => h.name === name);
-}
-
 export function card(w, s) {
-  const host = hostOf(w, s);
+  const host = s.hosts.find((h) => h.name === w.host); // hosts of older versions name none
   const split = /_DOWN$/.test(w.code) && host && runsSeparately(host, s); // it needs no start, and cannot be removed
-  const [title, command, button] = split ? [(h) => `End the split with ${h}`, doctor] : (table[w.code] ?? ['', doctor]); // a code of a later version
-  const [first, ...more] = (w.remedy ?? 'Look at the log of the host.').split(/(?<=\.) /);
-  const own = typeof title === 'string' ? title : title(host?.name ?? 'the host');
+  const [title, command, button] = split ? [(h) => `End the split with ${h}`, doctor] : (table[w.code] ?? ['Look into this warning', doctor]); // a code of a later version
+  const own = typeof title === 'string' ? title : title(w.host ?? 'the host');
   const away = !split && /_DOWN$/.test(w.code) && host;
   const text = !away
     ? `${cap(w.text)}.`
@@ -102,12 +90,12 @@ export function card(w, s) {
       ? `It has not reported since ${moment(host.state_since)}, for ${span((Date.now() - Date.parse(host.state_since)) / 1000)}.`
       : 'It does not answer at the moment.';
   const after = away && s.warnings.find((x) => x.code === 'QUORUM_AT_RISK');
-  const line = typeof command === 'function' ? command(w.text) : command;
-  const [word, run] = (takesChanges() && button?.(host?.name)) || [];
+  const line = typeof command === 'function' ? command(w) : command;
+  const [word, run] = (takesChanges() && (host || !button?.length) && button?.(w.host)) || []; // some buttons need the host
   return html`<article class=${`card iss ${w.severity === 'error' ? 'er' : host?.state === 'up' ? 'lo' : ''}`}>
     <span class="code">${w.code}</span>
-    <h3>${own || first.replace(/\.$/, '')}</h3>
-    <p>${text} ${`${own ? w.remedy : more.join(' ')}`.split('`').map((part, n) => (n % 2 ? html`<code>${part}</code>` : part))}</p>
+    <h3>${own}</h3>
+    <p>${text} ${(w.remedy ?? 'Look at the log of the host.').split('`').map((part, n) => (n % 2 ? html`<code>${part}</code>` : part))}</p>
     ${after ? html`<p class="mut">Until then, ${after.text}.</p>` : nothing}
     <div class="do">
       ${line ? html`<code class="cmd">${line}</code>${copyButton(line, 'command')}` : nothing}

@@ -87,10 +87,25 @@ const strangers = () =>
 
 // ---- what happened ----------------------------------------------------------------------------
 
+/** What becomes of the replicas of a host that is down. A new one needs a source, and a host with room that has none. */
+export function prospect(down, s, images) {
+  const takers = s.hosts.filter((h) => up(h) && h.roles?.includes('image') && !h.drain && !h.maintenance && h.available_bytes !== 0);
+  const held = images.filter((i) => i[down.name]);
+  const copied = held.filter((i) => s.hosts.some((h) => up(h) && i[h.name] === 'present') && takers.some((h) => i[h.name] !== 'present'));
+  if (!held.length || down.maintenance) {
+    return '';
+  }
+  if (!copied.length) {
+    return `No other host can take over the replicas of ${down.name}, so its images lack one until it is back`;
+  }
+  return `If ${down.name} stays away, the other hosts make new replicas of ${copied.length < held.length ? 'a part of ' : ''}what it held`;
+}
+
 function events(s) {
-  const down = s.hosts.find((h) => !up(h));
+  const down = s.ready ? s.hosts.filter((h) => !up(h)) : [];
+  const next = down.map((h) => prospect(h, s, [...places.values()])).filter(Boolean);
   return html`<ol class="ev">
-    ${down && s.ready ? html`<li class="next"><span>Next</span><span>If ${down.name} stays away, the other hosts make new replicas of what it held</span></li>` : nothing}
+    ${next.map((text) => html`<li class="next"><span>Next</span><span>${text}</span></li>`)}
     ${newest?.map(row)}
   </ol>`;
 }

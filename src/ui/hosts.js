@@ -14,7 +14,7 @@ async function removeWhenChecked(name, more, now) {
     try {
       return await call('DELETE', path(name, more), { ms: 20000 });
     } catch (error) {
-      now.checking = error.status === 503 && /still checking/.test(error.message);
+      now.checking = error.reason === 'checking';
       if (!now.checking) {
         throw error;
       }

@@ -127,7 +127,10 @@ async function deliver(job, n, first) {
     }
     if (reply.status === 401) {
       await waitForLogin(token);
-    } else if (reply.status === 0 || reply.status >= 500 || reply.status === 429 || (reply.status === 404 && !reply.text.includes(job.upload))) {
+    } else if (reply.status === 0 || reply.status >= 500 || reply.status === 429 || reply.status === 404) {
+      if (reply.status === 404) {
+        await patiently(job, 'GET', `/v1/uploads/${job.upload}`); // fails if the upload is gone; otherwise only that host does not know it
+      }
       await read(job.file.slice(0, 1));
       job.resting[host] = Date.now() + REST;
     } else if (reply.status === 413 && reply.headers.get('x-openstack-request-id')) {

@@ -300,7 +300,7 @@ def flow_cards(me):
     loader = importlib.machinery.SourceFileLoader("warning_codes", os.path.join(lib.ROOT, "tools", "warning-codes"))
     table = importlib.util.module_from_spec(importlib.util.spec_from_loader("warning_codes", loader))
     loader.exec_module(table)
-    warnings = [{"code": code, "severity": severity.lower(), "text": f"host host2 {BAD_NAME}", "remedy": remedy} for code, severity, _, remedy in table.codes()]
+    warnings = [{"code": code, "severity": severity.lower(), "host": "host2", "text": f"host host2 {BAD_NAME}", "remedy": remedy} for code, severity, _, remedy in table.codes()]
     drawn = me.page.js(f"""(async () => {{
       const [app, cards] = await Promise.all(['app', 'cards'].map((name) => import(document.querySelector('script').src.replace('app.js', `${{name}}.js`))));
       const box = document.createElement('div');
@@ -318,13 +318,30 @@ def flow_cards(me):
             me.check(f"the card of {warning['code']}", False, repr((code, title, text, command, button)))
 
 
+def flow_fields(me):
+    """A card goes by the fields of its warning, and the page promises only replicas that have a place to go."""
+    titles, prospects = me.page.js("""(async () => {
+      const [app, cards, health] = await Promise.all(['app', 'cards', 'health'].map((name) => import(document.querySelector('script').src.replace('app.js', `${name}.js`))));
+      const box = document.createElement('div');
+      const hosts = ['a', 'b', 'c'].map((name) => ({name, state: name === 'c' ? 'down' : 'up', roles: ['image']}));
+      const warnings = [{code: 'CLOCK_WRONG', host: 'b', text: 'host b: its clock shows 1970, but this host runs a version built later'}, {code: 'HOST_DOWN', text: 'host c is down'}];
+      app.render(warnings.map((w) => cards.card(w, {hosts, warnings, answered_by: 'a'})), box);
+      const on = (names) => Object.fromEntries([...names].map((name) => [name, 'present']));
+      return [[...box.querySelectorAll('h3, .do .btn.sm')].map((e) => e.textContent).filter((text) => !text.startsWith('Copy')),
+              [['abc'], ['c'], ['ac'], ['ac', 'abc'], ['ab']].map((images) => health.prospect(hosts[2], {hosts}, images.map(on)))];
+    })()""")
+    me.results.equal("the cards name the host of the field, or none", titles, ["Set the clock of b", "Start the host"])
+    none, some = "No other host can take over the replicas of c, so its images lack one until it is back", "If c stays away, the other hosts make new replicas of "
+    me.results.equal("what becomes of the replicas", prospects, [none, none, some + "what it held", some + "a part of what it held", ""])
+
+
 def flow_split(me):
     """The hosts refuse to remove one that runs in a separate cluster, so neither its card nor its menu offers that."""
     for separate, offered in ((None, True), ("host3", True), ("host2", False)):
         found = me.page.js(f"""(async () => {{
           const [app, cards, hosts] = await Promise.all(['app', 'cards', 'hosts'].map((name) => import(document.querySelector('script').src.replace('app.js', `${{name}}.js`))));
           const [box, host] = [document.createElement('div'), {{name: 'host2', state: 'down'}}];
-          const status = {{hosts: [host], warnings: [{{code: 'HOST_DOWN', text: 'host host2 is down', separate_host: {json.dumps(separate)}, remedy: ''}}]}};
+          const status = {{hosts: [host], warnings: [{{code: 'HOST_DOWN', host: 'host2', text: 'host host2 is down', separate_host: {json.dumps(separate)}, remedy: ''}}]}};
           app.render(cards.cards(status), box);
           return [box.textContent.includes('Remove host2'), hosts.actions(host, status).some((a) => a?.[0] === 'Remove…')];
         }})()""")
@@ -391,6 +408,7 @@ def flow_screens(me):
     me.page.press("Health")
     me.sees("Everything works.")
     flow_cards(me)
+    flow_fields(me)
     flow_split(me)
     me.check("the map shows where the images are", me.page.wait("document.querySelectorAll('.cells .yes').length >= 3"))
     me.picture("health", narrow=True)

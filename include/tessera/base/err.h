@@ -50,12 +50,15 @@ enum {
 #undef X
 };
 
-enum { ERR_MSG_SIZE = 256 };
+enum { ERR_MSG_SIZE = 256, ERR_ID_SIZE = 40 };
 
-/* A code with one sentence for a person; no secrets, paths or peer names in it. */
+/* A code with one sentence for a person; no secrets, paths or peer names in it. Programs never read
+ * the sentence. If the code does not tell them enough, they get a reason (base/reason.h). */
 struct err {
     int code;
     char msg[ERR_MSG_SIZE];
+    unsigned reason;      /* an enum reason, or 0 */
+    char id[ERR_ID_SIZE]; /* what the reason refers to, or "" */
 };
 
 /* "TSR_EINVAL" and "invalid request"; never NULL. */
@@ -75,7 +78,7 @@ bool err_may_retry(int code);
 /* Map a positive errno value (ENOSPC, EIO, ...) to a code of ours. */
 int err_from_errno(int errnum);
 
-/* Fill @err (may be NULL) and return @code. */
+/* Fill @err (may be NULL) and return @code. It has no reason afterwards. */
 int err_set(struct err *err, int code, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
 
 /* Puts "prefix: " in front of the message. Returns err->code, or @code if @err is NULL. */

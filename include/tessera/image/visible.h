@@ -23,8 +23,10 @@ int image_visible_filter(struct meta_view *view, const struct caller *caller, js
 /* Removes the members of @fields that are properties which the caller may not read. @image is a
  * record or rendered, and may be @fields itself. */
 void image_protect(const struct caller *caller, const json_t *image, json_t *fields);
-/* The member "text" of @object is a message of the cluster, which names images as "ID" or "ID
- * (name)". Replaces those that the caller does not see by "[hidden]". Returns 0 or an error. */
+/* Replaces the images that the caller does not see by "[hidden]" in the text of a warning or of its
+ * event, and takes them out of its `images`. Returns 0 or an error. */
+int image_warning_protect(struct meta_view *view, const struct caller *caller, json_t *warning);
+/* The same for a `text` that comes without fields, such as a refusal that another host has made. */
 int image_text_protect(struct meta_view *view, const struct caller *caller, json_t *object);
 
 /* Tasks and events outlast their image. The caller sees those of a deleted image if the rules

@@ -8,6 +8,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
 #include "tessera/base/id.h"
+#include "tessera/base/reason.h"
 #include "tessera/base/str.h"
 
 static void reply_image(struct api_req *r, int status, json_t *image)
@@ -77,7 +78,9 @@ static bool has_token(struct api_req *r)
 
 static void reply_not_found(struct api_req *r)
 {
-    api_errorf(r, TSR_ENOENT, "The resource could not be found.");
+    struct err err;
+    (void)reason_set(&err, TSR_ENOENT, REASON_UNKNOWN_REQUEST, "The resource could not be found.");
+    api_error(r, TSR_ENOENT, &err);
 }
 
 void api_route_unknown(struct api_req *r)

@@ -3,6 +3,7 @@
 
 #include "api/v1/cluster.h"
 #include "tessera/base/id.h"
+#include "tessera/base/reason.h"
 #include "tessera/identity/asker.h"
 
 struct v1_call {
@@ -38,7 +39,7 @@ static void refuse_seen(struct api_req *r, int status, const struct err *err)
     struct err seen = {0};
     json_t *said = json_pack("{s:s}", "text", err->msg), *out = NULL;
     if (api_hide_images(r, said, &out) == 0) {
-        (void)err_set(&seen, status, "%s", json_str_or(out, "text", ""));
+        (void)reason_set(&seen, status, reason_of(status, err), "%s", json_str_or(out, "text", ""));
     }
     json_decref(said);
     json_decref(out);

@@ -37,6 +37,7 @@ static json_t *event_shown(const json_t *event, const char *project)
 {
     static const char *const texts[] = {"user",       "user_id",    "project",
                                         "project_id", "request_id", "host"};
+    static const char *const optional[] = {"changed", "images", "disk", "reason", "detail"};
     char at[TIME_TEXT];
     time_format_micros(json_int(event, "at", 0), at);
     bool own = project == NULL || strcmp(json_str_or(event, "project_id", ""), project) == 0;
@@ -47,6 +48,12 @@ static json_t *event_shown(const json_t *event, const char *project)
     for (size_t i = 0; i < array_len(texts); i++) {
         bool hidden = !own || (project != NULL && strcmp(texts[i], "host") == 0);
         (void)json_set_str(out, texts[i], hidden ? NULL : json_str(event, texts[i]));
+    }
+    for (size_t i = 0; i < array_len(optional); i++) {
+        json_t *value = json_object_get(event, optional[i]);
+        if (value != NULL) {
+            (void)json_object_set(out, optional[i], value);
+        }
     }
     return redact_json(out); /* older versions stored passwords in texts */
 }

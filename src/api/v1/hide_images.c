@@ -20,7 +20,7 @@ static int hide_ids(struct meta_view *view, const struct caller *caller, json_t 
     return 0;
 }
 
-/* @object is an answer, one of its warnings, or an error. */
+/* @object is an answer or one of its warnings. */
 static int hide(struct meta_view *view, const struct caller *caller, json_t *object)
 {
     static const char *const lists[] = {"unavailable_images",
@@ -30,7 +30,7 @@ static int hide(struct meta_view *view, const struct caller *caller, json_t *obj
                                         "unseen_images",
                                         "upload_images",
                                         "images"};
-    int rv = image_text_protect(view, caller, object);
+    int rv = 0;
     for (size_t i = 0; rv == 0 && i < array_len(lists); i++) {
         rv = hide_ids(view, caller, json_arr(object, lists[i]));
     }
@@ -42,6 +42,21 @@ static int hide(struct meta_view *view, const struct caller *caller, json_t *obj
     return rv;
 }
 
+static int hide_all(struct meta_view *view, const struct caller *caller, json_t *answer)
+{
+    size_t i;
+    json_t *warning;
+    json_array_foreach(json_arr(answer, "warnings"), i, warning)
+    {
+        int rv = image_warning_protect(view, caller, warning);
+        if (rv != 0 || (rv = hide(view, caller, warning)) != 0) {
+            return rv;
+        }
+    }
+    int rv = hide(view, caller, answer);
+    return rv != 0 ? rv : image_text_protect(view, caller, answer);
+}
+
 /* An administrator whom no rule restricts gets a status even if the store cannot be read. */
 int api_hide_images(struct api_req *r, const json_t *answer, json_t **out)
 {
@@ -50,11 +65,11 @@ int api_hide_images(struct api_req *r, const json_t *answer, json_t **out)
     int rv = copy != NULL ? 0 : TSR_ENOMEM;
     if (rv == 0 && !image_all_visible(&r->caller) &&
         (rv = meta_view_open(r->o->meta, &view)) == 0) {
-        rv = hide(view, &r->caller, copy);
-        for (size_t i = 0; rv == 0 && i < json_array_size(warnings); i++) {
-            rv = hide(view, &r->caller, json_array_get(warnings, i));
-        }
+        rv = hide_all(view, &r->caller, copy);
         meta_view_close(view);
+    }
+    for (size_t i = 0; i < json_array_size(warnings); i++) {
+        (void)json_object_del(json_array_get(warnings, i), "parts");
     }
     if (rv != 0) {
         json_decref(copy);

@@ -10,6 +10,7 @@
 #include "api/v1/cluster.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
+#include "tessera/base/old_text.h"
 #include "tessera/base/redact.h"
 #include "tessera/base/str.h"
 #include "tessera/image/import.h"
@@ -60,8 +61,7 @@ static const char *state_of(const json_t *task, const json_t *session)
         return "done";
     }
     if (strcmp(status, "failure") == 0) {
-        return message != NULL && strcmp(message, IMAGE_IMPORT_CANCELED) == 0 ? "canceled"
-                                                                              : "failed";
+        return old_text_import_canceled(message) ? "canceled" : "failed";
     }
     return json_str(session, "id") != NULL ? "running" : "waiting"; /* for another host */
 }

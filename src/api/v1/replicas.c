@@ -94,6 +94,18 @@ static void note_unavailable(const struct listing *l, uint64_t set, json_t *out)
     }
 }
 
+/* `state` says what the host had when it last reported. So a host that is not up is pointed out. */
+static void note_host_state(const struct listing *l, int64_t id, json_t *out)
+{
+    for (size_t i = 0; i < json_array_size(l->hosts); i++) {
+        const json_t *host = json_array_get(l->hosts, i);
+        const char *state = json_str_or(host, "state", "up");
+        if (json_int(host, "id", 0) == id && strcmp(state, "up") != 0) {
+            json_set_str(out, "host_state", state);
+        }
+    }
+}
+
 /* A replica that its host cannot complete is shown as missing, whatever the record says. */
 static json_t *render_replica(const struct listing *l, const json_t *image, const char *host)
 {
@@ -106,6 +118,7 @@ static json_t *render_replica(const struct listing *l, const json_t *image, cons
     if (damaged) {
         json_set_bool(out, "damaged", true);
     }
+    note_host_state(l, strtoll(host, NULL, 10), out);
     if (damaged || strcmp(state, "present") != 0) {
         note_unavailable(l, tolerance_host(&l->tolerance, strtoull(host, NULL, 10)), out);
     }

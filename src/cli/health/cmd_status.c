@@ -7,6 +7,7 @@
 #include "cli/disk/commands.h"
 #include "cli/host/hosts.h"
 #include "cli/health/commands.h"
+#include "tessera/base/reason.h"
 #include "tessera/base/str.h"
 
 bool status_is_cache(const json_t *status)
@@ -114,14 +115,49 @@ static int check(struct cli *cli)
 
 /* -------------------------------------------------------------------------------------------- */
 
-/* Hosts of older versions do not say this. */
-static void print_tolerance(const json_t *tolerance)
+static bool is_up(const json_t *s, const char *name)
 {
+    size_t i;
+    json_t *host;
+    json_array_foreach(json_arr(s, "hosts"), i, host)
+    {
+        if (strcmp(json_str_or(host, "name", ""), name) == 0) {
+            return strcmp(json_str_or(host, "state", ""), "up") == 0;
+        }
+    }
+    return false;
+}
+
+/* The loss of some host would do harm. Hosts that are down already cannot be lost any more. */
+static const char *hosts_to_spare(const json_t *s)
+{
+    const json_t *tolerance = json_obj(s, "tolerance");
+    bool down = false, unknown = false;
+    size_t i;
+    json_t *host;
+    json_array_foreach(json_arr(tolerance, "hosts"), i, host)
+    {
+        const json_t *crash = json_obj(host, "crash");
+        if (!is_up(s, json_str_or(host, "host", ""))) {
+            down = true;
+        } else if (json_bool(crash, "ok", false)) {
+            return "not every host";
+        } else if (json_bool(crash, "majority", false) && json_bool(crash, "address", false)) {
+            unknown = json_obj(tolerance, "images") == NULL;
+        }
+    }
+    return unknown ? "not known yet" : down ? "no further host" : "no host";
+}
+
+/* Hosts of older versions do not say this. */
+static void print_tolerance(const json_t *s)
+{
+    const json_t *tolerance = json_obj(s, "tolerance");
     bool host = json_bool(tolerance, "any_host", false),
          zone = json_bool(tolerance, "any_zone", false);
     if (tolerance != NULL) {
         (void)printf("Can lose        %s\n", host && zone ? "any one host, or any one zone"
-                                             : !host      ? "not every host"
+                                             : !host      ? hosts_to_spare(s)
                                              : json_array_size(json_arr(tolerance, "zones")) > 0
                                                  ? "any one host, but not every zone"
                                                  : "any one host");
@@ -171,8 +207,8 @@ static void advise_new_host(struct cli *cli)
 {
     json_t *answer = NULL;
     cli->timeout_ms = 1000;
-    if (cli_try(cli, "GET", "/v1/status", NULL, &answer) == 503 &&
-        strstr(json_str_or(json_obj(answer, "error"), "message", ""), "holds no data.") != NULL) {
+    int status = cli_try(cli, "GET", "/v1/status", NULL, &answer);
+    if (reason_of_reply(status, answer) == REASON_NEW_HOST) {
         (void)fputs("\nIf this host is new, do one of these:\n"
                     "  Form a new cluster with `tessera cluster init`.\n"
                     "  Or run `tessera cluster token create` on a host of an existing cluster,\n"
@@ -189,7 +225,7 @@ static void print_cluster(const json_t *s)
     (void)printf("Cluster         %s (%s)\n", json_str_or(s, "name", "?"),
                  json_str_or(s, "cluster_id", "?"));
     (void)printf("Health          %s\n", json_str_or(s, "health", "?"));
-    print_tolerance(json_obj(s, "tolerance"));
+    print_tolerance(s);
     (void)printf("Leader          %s, term %lld\n", json_str_or(s, "leader", "none"),
                  (long long)json_int(s, "term", 0));
     (void)printf("Admin endpoint  %s, epoch %lld\n", json_str_or(endpoint, "host", "none"),

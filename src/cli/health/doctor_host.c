@@ -13,6 +13,7 @@
 
 #include "cli/health/doctor.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/old_text.h"
 #include "tessera/base/str.h"
 #include "tessera/sys/built.h"
 #include "tessera/sys/cert.h"
@@ -244,7 +245,7 @@ static void tell_last_error(struct doctor *d)
     long n = end != NULL ? fs_pread(fs_real(), f, end, LOG_END, from) : 0;
     fs_close(fs_real(), f);
     for (char *line = n > 0 ? strtok(end, "\n") : NULL; line != NULL; line = strtok(NULL, "\n")) {
-        last = strstr(line, " ERROR ") != NULL ? line : last;
+        last = old_text_log_is_error(line) ? line : last;
     }
     if (last != NULL) {
         doctor_find(d, "LAST_ERROR", "Do what the line says; docs/debugging.md has more.", "%.400s",

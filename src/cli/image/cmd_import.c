@@ -16,6 +16,7 @@
 #include "cli/transfer/transfer.h"
 #include "cli/image/commands.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/reason.h"
 #include "tessera/base/str.h"
 
 #define GOES_ON "tessera: interrupted. Run the same command again to continue\n"
@@ -82,16 +83,16 @@ static void give_up(struct cli *cli, const char *upload)
  * But it names the upload that keeps a new one from beginning. */
 static void give_up_unlisted(struct cli *cli, const char *id)
 {
-    static const char before[] = "(upload ";
+    char upload[ERR_ID_SIZE];
     json_t *body = json_pack("{s:s, s:i}", "image", id, "size", 1), *answer = NULL;
     int status = cli_try(cli, "POST", "/v1/uploads", body, &answer);
-    const char *named = strstr(json_str_or(json_obj(answer, "error"), "message", ""), before);
     if (status == 201) {
         give_up(cli, json_str_or(answer, "id", ""));
-    } else if (status == 409 && named != NULL) {
+    } else if (reason_of_reply(status, answer) == REASON_UPLOAD_EXISTS &&
+               reason_upload_of_reply(answer, upload)) {
         (void)fputs("tessera: an earlier import of this image cannot be continued: starting over\n",
                     stderr);
-        give_up(cli, named + strlen(before));
+        give_up(cli, upload);
     }
     json_decref(answer);
     json_decref(body);

@@ -10,22 +10,16 @@
 #include "cli/terminal/meter.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
+#include "tessera/base/reason.h"
 #include "tessera/base/redact.h"
 #include "tessera/base/str.h"
-
-/* What a host answers to a request that came with a later version than its own. */
-static bool is_unknown_request(const char *message)
-{
-    return strcmp(message, "The resource could not be found.") == 0 ||
-           strcmp(message, "The request body must be an object with a role.") == 0;
-}
 
 int cli_fail(int status, const json_t *answer)
 {
     const char *message = json_str(json_obj(answer, "error"), "message");
     if (message == NULL) {
         message = status == 204 ? "the image has no data yet" : "the service refused";
-    } else if (is_unknown_request(message)) {
+    } else if (reason_of_reply(status, answer) == REASON_UNKNOWN_REQUEST) {
         message = "the host does not know this request, because it runs an older version of "
                   "tesserad than this command: upgrade the host, and restart tesserad there";
     }
@@ -159,20 +153,16 @@ const char *cli_trouble(const struct cli *cli, int status, const json_t *answer)
 /* The hosts choose a leader within a second or two. Such a refusal changed nothing. */
 static bool awaits_leader(int status, const json_t *answer)
 {
-    static const char refusal[] = "there is no leader at the moment";
-    const char *message = json_str_or(json_obj(answer, "error"), "message", "");
-    return status == 503 && strncmp(message, refusal, sizeof(refusal) - 1) == 0;
+    return reason_of_reply(status, answer) == REASON_NO_LEADER;
 }
 
 /* The hosts check their replicas before one of them may stop or leave. The request has waited for a
  * few seconds and changed nothing, and the check goes on. */
 static bool awaits_check(const struct cli *cli, int status, const json_t *answer, unsigned round)
 {
-    static const char refusal[] = "the other hosts are still checking";
-    const char *message = json_str_or(json_obj(answer, "error"), "message", "");
-    bool awaits = status == 503 && strncmp(message, refusal, sizeof(refusal) - 1) == 0;
+    bool awaits = reason_of_reply(status, answer) == REASON_CHECKING;
     if (awaits && !cli->quiet && round % 10 == 0) {
-        (void)fprintf(stderr, "tessera: %.*s\n", (int)strcspn(message, ":"), message);
+        (void)fprintf(stderr, "tessera: the other hosts are still checking their replicas\n");
     }
     return awaits;
 }

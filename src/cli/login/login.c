@@ -6,6 +6,7 @@
 
 #include "cli/login/clouds.h"
 #include "tessera/base/need.h"
+#include "tessera/base/old_text.h"
 #include "tessera/base/str.h"
 
 enum { LOGIN_MS = 60000, TOKEN_ROOM = 8192 };
@@ -299,14 +300,14 @@ int login_service_url(const struct login *l, const char *const *types, char *out
 
 static const char *certificate_advice(const char *message)
 {
-    if (strstr(message, "subject name") != NULL) {
+    if (old_text_curl_says(message, CAUSE_CERTIFICATE_NAME)) {
         return "Its certificate is for other names: use one of them in OS_AUTH_URL.";
     }
-    if (strstr(message, "expired") != NULL || strstr(message, "not yet valid") != NULL) {
+    if (old_text_curl_says(message, CAUSE_CERTIFICATE_TIME)) {
         return "Check the clock of this computer, or ask an administrator to renew the "
                "certificate.";
     }
-    return strstr(message, "certificate file") != NULL
+    return old_text_curl_says(message, CAUSE_CA_FILE)
                ? "OS_CACERT or --ca-file must name a readable file with certificates (PEM)."
                : "This computer does not know the authority of that certificate: name its file "
                  "with --ca-file or OS_CACERT. A cluster's own authority is in the ca.pem that its "
@@ -329,8 +330,7 @@ const char *login_advice(int status, const char *message)
     if (status == TSR_EUNAUTHORIZED) {
         return certificate_advice(message);
     }
-    if (status < 0 &&
-        (strstr(message, "client certificate") != NULL || strstr(message, "private key") != NULL)) {
+    if (status < 0 && old_text_curl_says(message, CAUSE_CLIENT_FILES)) {
         return "The settings cert and key (OS_CERT, OS_KEY) must name readable PEM files.";
     }
     if (status < 0 && has_proxy()) {
@@ -338,7 +338,7 @@ const char *login_advice(int status, const char *message)
                "(https_proxy and the like). Hosts in no_proxy are reached directly.";
     }
     if (status < 0) {
-        return strstr(message, "resolve") != NULL
+        return old_text_curl_says(message, CAUSE_UNKNOWN_NAME)
                    ? "Check the name in OS_AUTH_URL, and the network."
                    : "Check the network and the address in OS_AUTH_URL. If only that host is down, "
                      "name another one there.";

@@ -11,6 +11,7 @@
 #include "cli/migrate/retry.h"
 #include "cli/terminal/progress.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/old_text.h"
 #include "tessera/sys/http_resume.h"
 
 enum {
@@ -51,7 +52,7 @@ static int get_from(const struct site_link *glance, size_t server, const char *i
     link.server = server;
     (void)snprintf(path, sizeof(path), "/v2/images/%.64s/file", id);
     int status = site_transfer(&link, path, request, &reply, &why);
-    if (status == TSR_EPROTO && strstr(why.msg, "Content-Length") != NULL) {
+    if (status == TSR_EPROTO && old_text_curl_says(why.msg, CAUSE_CONTENT_LENGTH)) {
         struct http_client_request again = *request;
         again.until_close = true; /* Glance sends "Content-Length: None" if it knows no size */
         status = site_transfer(&link, path, &again, &reply, &why);

@@ -10,20 +10,35 @@
 #include "tessera/base/str.h"
 #include "tessera/base/width.h"
 
-/* "a b (missing) c (to go)", and "(2 wanted)" if the image has a number of its own */
+/* Nobody can see what a host has that is not up, so its replica is not called present. */
+static const char *state_of(const json_t *replica)
+{
+    const char *state = json_str_or(replica, "state", "?"), *host = json_str(replica, "host_state");
+    if (json_str(replica, "unavailable") != NULL) {
+        return "unavailable";
+    }
+    if (json_bool(replica, "damaged", false)) {
+        return "damaged";
+    }
+    if (host != NULL && strcmp(state, "present") == 0) {
+        return strcmp(host, "down") == 0 ? "host down" : "host silent";
+    }
+    return state;
+}
+
+/* "a b (missing) c (to go)" */
 static void name_hosts(const json_t *replicas, struct buf *out)
 {
     size_t i;
     json_t *r;
     json_array_foreach((json_t *)(uintptr_t)replicas, i, r)
     {
-        bool here = strcmp(json_str_or(r, "state", ""), "present") == 0;
-        (void)buf_printf(out, "%s%s%s", i > 0 ? " " : "", json_str_or(r, "host", "?"),
-                         json_str(r, "unavailable") != NULL ? " (unavailable)"
-                         : json_bool(r, "damaged", false)   ? " (damaged)"
-                         : !here                            ? " (missing)"
-                         : json_bool(r, "placed", true)     ? ""
-                                                            : " (to go)");
+        (void)buf_printf(out, "%s%s", i > 0 ? " " : "", json_str_or(r, "host", "?"));
+        if (strcmp(state_of(r), "present") != 0) {
+            (void)buf_printf(out, " (%s)", state_of(r));
+        } else if (!json_bool(r, "placed", true)) {
+            (void)buf_printf(out, " (to go)");
+        }
     }
 }
 
@@ -62,10 +77,7 @@ int cmd_image_locate(struct cli *cli)
         {
             char number[24];
             (void)snprintf(number, sizeof(number), "%lld", (long long)json_int(r, "host_id", 0));
-            const char *cells[] = {json_str(r, "host"), number,
-                                   json_str(r, "unavailable") != NULL ? "unavailable"
-                                   : json_bool(r, "damaged", false)   ? "damaged"
-                                                                      : json_str(r, "state")};
+            const char *cells[] = {json_str(r, "host"), number, state_of(r)};
             table_row(t, cells);
         }
         table_print(t);

@@ -13,11 +13,10 @@
 #include "cli/terminal/progress.h"
 #include "cli/replica/commands.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/reason.h"
 #include "tessera/base/str.h"
 
 enum { HEAL_WAIT_MS = 120000, HEAL_STALL_MS = 10000, HEAL_LOOK_S = 2 };
-/* The answer after `tessera job cancel` (cluster/scrub.c). */
-#define VERIFY_CANCELED "the verification was canceled"
 
 struct verify {
     bool quick, quiet;
@@ -117,7 +116,7 @@ static int64_t verify_replica(struct cli *cli, struct verify *v, const char *id,
                           count > 0 ? (double)next / (double)count : 1);
         } else {
             const char *why = cli_trouble(cli, status, answer);
-            v->canceled = v->canceled || strstr(why, VERIFY_CANCELED) != NULL;
+            v->canceled = v->canceled || reason_of_reply(status, answer) == REASON_JOB_CANCELED;
             *why_out = json_string(why);
             damaged = -1;
             count = 0;

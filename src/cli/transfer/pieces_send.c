@@ -17,6 +17,7 @@
 #include "cli/transfer/pieces_hosts.h"
 #include "cli/terminal/progress.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/reason.h"
 #include "tessera/sys/loop.h"
 
 enum { SENDERS = 3, CONNECT_MS = 5000, LOOK_MS = 200 };
@@ -135,9 +136,8 @@ static bool is_full(const struct http_client_reply *reply)
 /* Whether the host got other bytes than the file had when it was hashed. */
 static bool arrived_changed(const struct sender *s, int status, const json_t *answer)
 {
-    const char *message = json_str_or(json_obj(answer, "error"), "message", "");
     return status == 200 ? strcmp(json_str_or(answer, "sha256", ""), s->sha256) != 0
-                         : status == 400 && strstr(message, "X-Tessera-SHA256") != NULL;
+                         : reason_of_reply(status, answer) == REASON_PIECE_CHECKSUM;
 }
 
 /* The file has changed, or the piece was damaged on the way and is sent again, elsewhere. */

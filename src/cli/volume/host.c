@@ -8,6 +8,7 @@
 
 #include "cli/disk/host.h"
 #include "tessera/base/need.h"
+#include "tessera/base/reason.h"
 #include "tessera/base/str.h"
 
 /* --- the daemon ----------------------------------------------------------------------------- */
@@ -24,7 +25,7 @@ static int call(struct volume_host *h, const char *method, const char *path, jso
                      cli_trouble(h->cli, status, answer));
     } else if (status != 200) {
         int code = status == 404 ? TSR_ENOENT : status >= 500 ? TSR_EUNAVAILABLE : TSR_ECONFLICT;
-        rv = err_set(err, code, "%s", message);
+        rv = reason_set(err, code, reason_of_reply(status, answer), "%s", message);
     } else {
         json_decref(*out);
         *out = json_incref(answer);
@@ -39,7 +40,8 @@ static void greet_daemon(struct volume_host *h)
 {
     (void)disk_host_connect(h->cli); /* it cannot fail for a socket */
     int rv = call(h, "GET", "/v1/host/disks", NULL, &h->daemon, &h->silent);
-    if (rv != 0 && strstr(h->silent.msg, "not part of a cluster") != NULL) {
+    enum reason reason = reason_of(rv, &h->silent);
+    if (reason == REASON_NO_CLUSTER || reason == REASON_NEW_HOST) {
         h->silent.code = TSR_EAGAIN;
     } else if (rv == TSR_ENOENT) {
         (void)err_set(&h->silent, TSR_ENOTSUP,

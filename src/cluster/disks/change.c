@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "cluster/disks/disks.h"
+#include "cluster/refusal.h"
 #include "cluster/disks/lost_pieces.h"
 #include "cluster/members/hosts.h"
 #include "cluster/placement/failed_disks.h"
@@ -219,9 +220,10 @@ static void pieces_forgotten(void *arg, int status)
         op_fail(r->op, TSR_EUNAVAILABLE, "the pieces of unfinished uploads cannot be checked: %s",
                 err_text(status));
     } else if (!r->accepted && stamp_now(r->op->c) != r->stamp) {
-        op_fail(r->op, TSR_EAGAIN,
-                "the other hosts are still checking their replicas, because the disks of this host "
-                "have changed: ask again");
+        refusal_answer(
+            r->op, TSR_EAGAIN, REASON_CHECKING,
+            "the other hosts are still checking their replicas, because the disks of this host "
+            "have changed: ask again");
     } else {
         start(r->op, DISK_REMOVE, r->accepted ? "disk.abandoned" : "disk.removed");
     }

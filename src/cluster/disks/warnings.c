@@ -5,24 +5,30 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/quote.h"
 #include "tessera/base/str.h"
+#include "tessera/base/warning.h"
 
 enum { VOLUME_WARNINGS_MAX = 8, VOLUME_MESSAGE_MAX = 400 };
-
-/* Takes the reference to @text. status_warn would cut a long path. */
-static void warn(json_t *list, const char *code, json_t *text)
-{
-    (void)json_array_append_new(list, json_pack("{s:s,s:o}", "code", code, "text", text));
-}
 
 static bool has_text(const json_t *object, const char *key, const char *text)
 {
     return strcmp(json_str_or(object, key, ""), text) == 0;
 }
 
-/* Gives the last warning a remedy of its own, and takes the reference to @text. */
-static void advise(json_t *list, json_t *text)
+static struct warning of_disk(const char *code, const char *host, const json_t *disk)
 {
-    (void)json_object_set_new(json_array_get(list, json_array_size(list) - 1), "remedy", text);
+    const char *cause = json_str_or(disk, "cause", "");
+    return (struct warning){.code = code,
+                            .host = host,
+                            .disk = json_str_or(disk, "path", "?"),
+                            .detail = cause[0] != '\0' ? cause : NULL};
+}
+
+/* Gives the last warning a reason and a remedy of its own, and takes the reference to @remedy. */
+static void advise(json_t *list, const char *reason, json_t *remedy)
+{
+    json_t *warning = json_array_get(list, json_array_size(list) - 1);
+    (void)json_set_str(warning, "reason", reason);
+    (void)json_object_set_new(warning, "remedy", remedy);
 }
 
 /* Returns whether the disk has an obstacle, which then explains its state and its lack of room. */
@@ -33,43 +39,40 @@ static bool warn_obstacle(json_t *list, const json_t *host, const json_t *disk)
     struct buf quoted = {0};
     const char *word = quote_word(&quoted, path) == 0 ? quoted.data : "DIR";
     if (has_text(disk, "obstacle", "permission")) {
-        warn(list, "DISK_ERRORS",
-             json_sprintf(
-                 "host %s: disk %s has files with the wrong owner or permissions, such as "
-                 "%s: their data is unavailable, because the service's user may not use them",
-                 name, path, json_str_or(disk, "denied", "?")));
-        advise(list, json_sprintf("On that host, make sure that the disk is mounted. Then run "
-                                  "`chown -R %s %s/` and `chmod -R u+rwX %s/` "
-                                  "as root. The host continues automatically.",
-                                  json_str_or(disk, "user", "tessera:"), word, word));
+        warning_add(list, of_disk("DISK_ERRORS", name, disk),
+                    "host %s: disk %s has files with the wrong owner or permissions, such as "
+                    "%s: their data is unavailable, because the service's user may not use them",
+                    name, path, json_str_or(disk, "denied", "?"));
+        advise(list, "permission",
+               json_sprintf("On that host, make sure that the disk is mounted. Then run "
+                            "`chown -R %s %s/` and `chmod -R u+rwX %s/` "
+                            "as root. The host continues automatically.",
+                            json_str_or(disk, "user", "tessera:"), word, word));
     } else if (has_text(disk, "obstacle", "swapped")) {
-        warn(list, "DISK_GONE",
-             json_sprintf("host %s: disk %s is refused: %s", name, path,
-                          json_str_or(disk, "cause", "")));
-        advise(list,
+        warning_add(list, of_disk("DISK_GONE", name, disk), "host %s: disk %s is refused: %s", name,
+                    path, json_str_or(disk, "cause", ""));
+        advise(list, "swapped",
                json_sprintf("Mount each disk in its own place. Or run `tessera disk add %s` on "
                             "that host, which then uses the disk where it is.",
                             word));
     } else if (has_text(disk, "obstacle", "open-files")) {
-        warn(
-            list, "DISK_ERRORS",
-            json_sprintf("host %s: disk %s could not be used within the last minute, because there "
-                         "were too many open files",
-                         name, path));
-        advise(list,
+        warning_add(list, of_disk("DISK_ERRORS", name, disk),
+                    "host %s: disk %s could not be used within the last minute, because there "
+                    "were too many open files",
+                    name, path);
+        advise(list, "open_files",
                json_string("Raise LimitNOFILE in the unit of tesserad, or the kernel's "
                            "fs.file-max, and restart the service. The disk is not at fault."));
     } else if (has_text(disk, "obstacle", "inodes")) {
-        warn(list, "DISK_NEARFULL",
-             json_sprintf("host %s: disk %s is full, because it has no free inodes (df -i)", name,
-                          path));
-        advise(list, json_string("Delete other files on that file system, or add a disk."));
+        warning_add(list, of_disk("DISK_NEARFULL", name, disk),
+                    "host %s: disk %s is full, because it has no free inodes (df -i)", name, path);
+        advise(list, "inodes",
+               json_string("Delete other files on that file system, or add a disk."));
     } else if (has_text(disk, "obstacle", "quota")) {
-        warn(
-            list, "DISK_NEARFULL",
-            json_sprintf("host %s: disk %s is full, because a quota of its file system is exceeded",
-                         name, path));
-        advise(list,
+        warning_add(list, of_disk("DISK_NEARFULL", name, disk),
+                    "host %s: disk %s is full, because a quota of its file system is exceeded",
+                    name, path);
+        advise(list, "quota",
                json_string("Raise the disk quota of the service's user or group, or add a disk."));
     }
     buf_free(&quoted);
@@ -92,9 +95,9 @@ static void warn_unusable(json_t *list, const char *host, const json_t *disk)
 {
     const char *state = json_str_or(disk, "state", "?"), *cause = json_str_or(disk, "cause", "");
     bool gone = strcmp(state, "missing") == 0 || strcmp(state, "refused") == 0;
-    warn(list, gone ? "DISK_GONE" : "DISK_ERRORS",
-         json_sprintf("host %s: disk %s is %s%s%s", host, json_str_or(disk, "path", "?"), state,
-                      cause[0] != '\0' ? ": " : "", cause));
+    warning_add(list, of_disk(gone ? "DISK_GONE" : "DISK_ERRORS", host, disk),
+                "host %s: disk %s is %s%s%s", host, json_str_or(disk, "path", "?"), state,
+                cause[0] != '\0' ? ": " : "", cause);
 }
 
 static void warn_nearly_full(json_t *list, const char *host, const json_t *disk)
@@ -102,9 +105,9 @@ static void warn_nearly_full(json_t *list, const char *host, const json_t *disk)
     long long available = json_int(disk, "free_bytes", -1),
               total = json_int(disk, "total_bytes", -1);
     if (available >= 0 && available < total / 10 && json_bool(disk, "takes_chunks", true)) {
-        warn(list, "DISK_NEARFULL",
-             json_sprintf("host %s: disk %s has %lld of %lld MiB left", host,
-                          json_str_or(disk, "path", "?"), available >> 20, total >> 20));
+        warning_add(list, of_disk("DISK_NEARFULL", host, disk),
+                    "host %s: disk %s has %lld of %lld MiB left", host,
+                    json_str_or(disk, "path", "?"), available >> 20, total >> 20);
     }
 }
 
@@ -154,8 +157,9 @@ bool disks_warn(json_t *list, const json_t *host)
     }
     for (size_t i = 0; i < json_array_size(volumes); i++) {
         const json_t *w = json_array_get(volumes, i);
-        warn(list, json_str_or(w, "code", "VOLUME_FAILED"),
-             json_sprintf("host %s: %s", name, json_str_or(w, "message", "")));
+        warning_add_detail(list, (struct warning){.code = json_str_or(w, "code", "VOLUME_FAILED"),
+                                                  .host = name,
+                                                  .detail = json_str_or(w, "message", "")});
     }
     return unusable;
 }

@@ -3,6 +3,7 @@
 #include "cluster/endpoint/endpoint.h"
 #include "cluster/internal.h"
 #include "cluster/members/hosts.h"
+#include "tessera/base/warning.h"
 
 void endpoint_report(struct cluster *c, json_t *report)
 {
@@ -29,16 +30,19 @@ void endpoint_warnings(struct cluster *c, json_t *list, const json_t *hosts)
         const json_t *host = json_array_get(hosts, i);
         const json_t *reported = json_obj(json_obj(host, "report"), "endpoint");
         const char *text = json_str(reported, "text"), *hook = json_str(reported, "hook");
+        const char *name = json_str_or(host, "name", "?");
         if (!hosts_have_role(host, "image") || !json_is_object(reported)) {
             continue;
         }
         if (text != NULL) {
-            status_warn(list, "VIRTUAL_IP_FAILS", "host %s cannot take the virtual IP %s",
-                        json_str_or(host, "name", "?"), text);
+            warning_add(list,
+                        (struct warning){.code = "VIRTUAL_IP_FAILS", .host = name, .detail = text},
+                        "host %s cannot take the virtual IP %s", name, text);
         }
         if (hook != NULL) {
-            status_warn(list, "ENDPOINT_HOOK_FAILS", "host %s: %s", json_str_or(host, "name", "?"),
-                        hook);
+            warning_add_detail(
+                list,
+                (struct warning){.code = "ENDPOINT_HOOK_FAILS", .host = name, .detail = hook});
         }
     }
 }

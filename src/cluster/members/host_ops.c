@@ -18,6 +18,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
+#include "tessera/base/reason.h"
 #include "tessera/base/str.h"
 #include "tessera/cluster/orders.h"
 
@@ -133,13 +134,19 @@ static void depart_fail(struct departure *d, int status, const char *text)
 }
 
 /* Tries again, or ends when the time is over. */
-static void again(struct departure *d, int status, const char *why)
+static void again_for(struct departure *d, int status, enum reason reason, const char *why)
 {
+    struct err err;
     if (cluster_now(d->op->c) >= d->deadline_ms || d->op->c->closing) {
-        depart_fail(d, status, why);
+        depart_end(d, reason_set(&err, status, reason, "%s", why), NULL, &err);
         return;
     }
     timer_start(&d->timer, RETRY_MS);
+}
+
+static void again(struct departure *d, int status, const char *why)
+{
+    again_for(d, status, REASON_NONE, why);
 }
 
 static void on_depart_timer(struct timer *t)
@@ -213,12 +220,15 @@ static void passed_on(struct cluster *c, void *arg, int status, json_t *result)
     struct departure *d = arg;
     (void)c;
     if (status == TSR_ENOTLEADER) { /* elected, but not ready yet */
-        again(d, status, "there is no leader at the moment");
+        again_for(d, status, REASON_NO_LEADER, "there is no leader at the moment");
         return;
     }
     const char *message = json_str(result, "error");
     if (status != 0) {
-        depart_fail(d, status, message != NULL ? message : "the new leader did not answer");
+        struct err err;
+        (void)reason_set(&err, status, reason_of_peer(status, result), "%s",
+                         message != NULL ? message : "the new leader did not answer");
+        depart_end(d, status, NULL, &err);
     } else {
         depart_end(d, 0, json_incref(result), NULL);
     }
@@ -230,7 +240,7 @@ static void pass_on(struct departure *d)
     struct cluster *c = d->op->c;
     uint64_t leader = cluster_leader_host(c);
     if (leader == 0 || leader == c->o.self) {
-        again(d, TSR_ENOTLEADER, "there is no leader at the moment");
+        again_for(d, TSR_ENOTLEADER, REASON_NO_LEADER, "there is no leader at the moment");
         return;
     }
     cluster_peer(c, leader, PEER_CONTROL,

@@ -12,6 +12,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
+#include "tessera/base/warning.h"
 #include "tessera/consensus/rollback.h"
 #include "tessera/base/raft_id.h"
 
@@ -385,14 +386,18 @@ void pair_warnings(struct cluster *c, json_t *list)
     const json_t *record = hosts_by_id(hosts, away);
     if (!both_vote(p) && record != NULL && !generation_left_behind(record) &&
         (hosts_resting(record) || !is_up(hosts, away))) {
-        status_warn(list, "ONE_VOTER", "host %s has no vote, so all changes depend on host %s%s",
+        warning_add(list, (struct warning){.code = "ONE_VOTER", .host = json_str(record, "name")},
+                    "host %s has no vote, so all changes depend on host %s%s",
                     json_str_or(record, "name", "?"),
                     json_str_or(hosts_by_id(hosts, voter), "name", "?"),
                     is_up(hosts, away) ? "" : ", and new data has only one copy");
     }
     if (p->fencing.failed) {
-        status_warn(list, "FENCE_FAILED", "host %s was not switched off: %s", p->fencing.call.host,
-                    p->fencing.failure);
+        warning_add(list,
+                    (struct warning){.code = "FENCE_FAILED",
+                                     .host = p->fencing.call.host,
+                                     .detail = p->fencing.failure},
+                    "host %s was not switched off: %s", p->fencing.call.host, p->fencing.failure);
     }
     json_decref(hosts);
 }

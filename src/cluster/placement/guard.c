@@ -14,6 +14,7 @@
 #include "cluster/placement/guard_check.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
+#include "tessera/base/reason.h"
 #include "tessera/base/str.h"
 
 enum {
@@ -51,9 +52,9 @@ static void answer(struct waiter *w, int status)
     struct err err = {0};
     char images[COUNT_TEXT];
     if (status == TSR_EAGAIN) {
-        (void)err_set(&err, status,
-                      "the other hosts are still checking their replicas (%s so far): ask again",
-                      str_count(images, (int64_t)result->images, "image"));
+        (void)reason_set(&err, status, REASON_CHECKING,
+                         "the other hosts are still checking their replicas (%s so far): ask again",
+                         str_count(images, (int64_t)result->images, "image"));
     } else if (status != 0) {
         (void)err_set(&err, status, "%s",
                       status == TSR_ETIMEOUT ? planner_unheard

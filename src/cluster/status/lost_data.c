@@ -10,6 +10,7 @@
 #include "cluster/status/image_name.h"
 #include "repair/lost.h"
 #include "tessera/base/str.h"
+#include "tessera/base/warning.h"
 #include "tessera/cluster/tolerance.h"
 #include "tessera/repair.h"
 
@@ -123,8 +124,10 @@ static bool tell_image(void *arg, const struct meta_text *record)
     }
     json_t *image = json_parse_members(record->text, record->size, members);
     image_name_shown(record, name);
-    status_warn(t->list, "DATA_LOST", "image %s (%s) is damaged: no host has all of its data",
-                json_str_or(image, "id", "?"), name);
+    warning_add_parts(t->list, (struct warning){.code = "DATA_LOST"},
+                      json_pack("[s,o,s]", "image ",
+                                warning_image_part(json_str_or(image, "id", "?"), name),
+                                " is damaged: no host has all of its data"));
     t->images++;
     json_decref(image);
     return true;

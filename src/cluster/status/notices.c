@@ -7,6 +7,8 @@
 #include "cluster/internal.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
+#include "tessera/base/old_text.h"
+#include "tessera/base/warning.h"
 
 static json_t *own_notices(struct cluster *c)
 {
@@ -38,14 +40,27 @@ void notices_report(struct cluster *c, json_t *report)
     json_decref(list);
 }
 
-static bool already_listed(const json_t *list, const char *text)
+/* Several hosts may tell the same about the whole cluster. */
+static void add_notice(json_t *list, const json_t *notice, const char *reporter)
 {
+    struct warning w = {.code = json_str(notice, "code"),
+                        .host = json_str(notice, "host"),
+                        .disk = json_str(notice, "disk"),
+                        .reason = json_str(notice, "reason"),
+                        .detail = json_str(notice, "detail")};
+    const json_t *text = json_object_get(notice, "text");
+    if (w.code == NULL || !json_is_string(text)) {
+        return;
+    }
     for (size_t i = 0; i < json_array_size(list); i++) {
-        if (strcmp(json_str_or(json_array_get(list, i), "text", ""), text) == 0) {
-            return true;
+        if (json_equal(json_object_get(json_array_get(list, i), "text"), text)) {
+            return;
         }
     }
-    return false;
+    json_t *warning = warning_add(list, w, "%s", json_string_value(text));
+    if (w.host == NULL && w.reason == NULL && w.detail == NULL) {
+        old_text_warning(warning, reporter);
+    }
 }
 
 void notices_warnings(struct cluster *c, json_t *list, const json_t *hosts)
@@ -60,11 +75,7 @@ void notices_warnings(struct cluster *c, json_t *list, const json_t *hosts)
             continue;
         }
         for (size_t k = 0; k < json_array_size(reported); k++) {
-            const json_t *notice = json_array_get(reported, k);
-            const char *code = json_str(notice, "code"), *text = json_str(notice, "text");
-            if (code != NULL && text != NULL && !already_listed(list, text)) {
-                status_warn(list, code, "%s", text);
-            }
+            add_notice(list, json_array_get(reported, k), json_str_or(host, "name", "?"));
         }
     }
 }

@@ -10,6 +10,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
 #include "tessera/base/str.h"
+#include "tessera/base/warning.h"
 
 struct lacking {
     uint64_t count;
@@ -66,7 +67,7 @@ static void add_hosts(struct buf *text, const char *before, const struct toleran
     }
 }
 
-static void add_images(struct cluster *c, struct lacking *l, struct buf *text, json_t *ids)
+static void add_images(struct cluster *c, struct lacking *l, json_t *parts)
 {
     struct meta_view *view = NULL;
     (void)meta_view_open(c->o.meta, &view); /* without it, the images have no names */
@@ -80,12 +81,13 @@ static void add_images(struct cluster *c, struct lacking *l, struct buf *text, j
                 l->largest = planned.image.size;
             }
         }
-        (void)buf_printf(text, "%s%s (%s)", i == 0 ? ": " : ", ", l->ids[i], name);
-        (void)json_array_append_new(ids, json_string(l->ids[i]));
+        (void)json_array_append_new(parts, json_string(i == 0 ? ": " : ", "));
+        (void)json_array_append_new(parts, warning_image_part(l->ids[i], name));
     }
     meta_view_close(view);
     if (l->count > l->named) {
-        (void)buf_printf(text, " and %llu more", (unsigned long long)(l->count - l->named));
+        (void)json_array_append_new(
+            parts, json_sprintf(" and %llu more", (unsigned long long)(l->count - l->named)));
     }
 }
 
@@ -137,20 +139,19 @@ static void warn_images(struct cluster *c, const struct tolerance *t, json_t *li
     };
     for (size_t i = 0; i < array_len(rows); i++) {
         struct lacking l = find_lacking(t, rows[i].lack);
-        struct buf text = {0};
+        struct buf cause = {0};
         char images[COUNT_TEXT];
         if (l.count == 0) {
             continue;
         }
-        json_t *ids = json_array();
-        (void)buf_printf(&text, "%s %s", str_count(images, (int64_t)l.count, "image"),
-                         l.count == 1 ? rows[i].one : rows[i].many);
-        add_images(c, &l, &text, ids);
-        add_cause(c, t, rows[i].lack, &l, &text);
-        (void)json_array_append_new(list, json_pack("{s:s,s:s,s:I,s:o}", "code", rows[i].code,
-                                                    "text", text.data != NULL ? text.data : "",
-                                                    "count", (json_int_t)l.count, "images", ids));
-        buf_free(&text);
+        json_t *parts = json_pack("[s++]", str_count(images, (int64_t)l.count, "image"), " ",
+                                  l.count == 1 ? rows[i].one : rows[i].many);
+        add_images(c, &l, parts);
+        add_cause(c, t, rows[i].lack, &l, &cause);
+        (void)json_array_append_new(parts, json_string(cause.data != NULL ? cause.data : ""));
+        json_t *warning = warning_add_parts(list, (struct warning){.code = rows[i].code}, parts);
+        (void)json_set_int(warning, "count", (int64_t)l.count);
+        buf_free(&cause);
     }
 }
 
@@ -172,8 +173,9 @@ static void warn_two_voters(struct cluster *c, const struct tolerance *t, json_t
         const struct host_seen *seen = health_seen(c, t->hosts[i].id);
         const char *error = seen != NULL ? json_str(seen->report, "fence_error") : NULL;
         if (error != NULL && t->count == 2) {
-            status_warn(
-                list, "EVEN_VOTERS",
+            warning_add(
+                list,
+                (struct warning){.code = "EVEN_VOTERS", .host = t->hosts[i].name, .detail = error},
                 "2 voters: host %s cannot take over automatically until its fence_hook works: %s",
                 t->hosts[i].name, error);
             return;

@@ -18,6 +18,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
+#include "tessera/base/warning.h"
 
 enum {
     PROBE_EVERY_MS = 1000,
@@ -264,7 +265,8 @@ static void warn_port(struct cluster *c, json_t *list, const json_t *hosts, cons
         used = str_copy(by, sizeof(by), "the others"); /* without a leader, no reports come */
     }
     if (used > 0) {
-        status_warn(list, "PORT_BLOCKED", "host %s runs, but %s cannot connect to it at %s",
+        warning_add(list, (struct warning){.code = "PORT_BLOCKED", .host = json_str(host, "name")},
+                    "host %s runs, but %s cannot connect to it at %s",
                     json_str_or(host, "name", "?"), by, address);
     }
 }

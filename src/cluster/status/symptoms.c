@@ -17,6 +17,7 @@
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
 #include "tessera/base/raft_id.h"
+#include "tessera/base/warning.h"
 
 enum {
     BEHIND_MS = 3000, /* every host should have applied what was committed this long ago */
@@ -197,27 +198,28 @@ static void warn_host(struct cluster *c, json_t *list, const json_t *hosts, cons
     const char *name = json_str_or(host, "name", "?");
     int64_t sync_ms = json_int(report, "sync_ms", 0);
     if (sync_ms >= SYNC_SLOW_MS) {
-        status_warn(list, "FSYNC_SLOW", "writes to the log of host %s take %lld ms", name,
-                    (long long)sync_ms);
+        warning_add(list, (struct warning){.code = "FSYNC_SLOW", .host = name},
+                    "writes to the log of host %s take %lld ms", name, (long long)sync_ms);
     }
     if (json_bool(report, "behind", false) && json_str(report, "disk_full") == NULL &&
         !reach_blocked(c, hosts, (uint64_t)json_int(host, "id", 0))) {
-        status_warn(list, "HOST_SLOW", "host %s answers, but is more than %d s behind", name,
-                    BEHIND_MS / 1000);
+        warning_add(list, (struct warning){.code = "HOST_SLOW", .host = name},
+                    "host %s answers, but is more than %d s behind", name, BEHIND_MS / 1000);
     }
     int64_t skew_ms = json_int(report, "clock_skew_ms", 0);
     if (skew_ms != 0) {
-        status_warn(list, "CLOCK_SKEW", "the clock of host %s is %lld.%lld s %s the others'", name,
+        warning_add(list, (struct warning){.code = "CLOCK_SKEW", .host = name},
+                    "the clock of host %s is %lld.%lld s %s the others'", name,
                     llabs(skew_ms) / 1000, llabs(skew_ms) % 1000 / 100,
                     skew_ms > 0 ? "ahead of" : "behind");
     }
     if (json_bool(report, "unreachable", false)) {
-        status_warn(list, "API_UNREACHABLE", "the other hosts cannot connect to the API of host %s",
-                    name);
+        warning_add(list, (struct warning){.code = "API_UNREACHABLE", .host = name},
+                    "the other hosts cannot connect to the API of host %s", name);
     }
     if (json_bool(report, "twice", false)) {
-        status_warn(
-            list, "HOST_TWICE",
+        warning_add(
+            list, (struct warning){.code = "HOST_TWICE", .host = name},
             "a second process runs, or ran just now, with the identity of host %s: a copy of"
             " its data_dir was started; it is refused",
             name);
@@ -226,11 +228,13 @@ static void warn_host(struct cluster *c, json_t *list, const json_t *hosts, cons
     int64_t days = (expires - loop_wall_us(c->o.loop) / 1000000) / DAY_S;
     if (expires > 0 && days < CERT_SOON_DAYS) {
         char text[COUNT_TEXT];
-        status_warn(list, "CERT_EXPIRES",
-                    "host %s: its certificate %s %s%s, and could not be renewed: its log "
-                    "says why",
-                    name, days < 0 ? "expired" : "expires in", str_count(text, llabs(days), "day"),
-                    days < 0 ? " ago" : "");
+        warning_add(
+            list,
+            (struct warning){.code = "CERT_EXPIRES", .host = name, .reason = "host_certificate"},
+            "host %s: its certificate %s %s%s, and could not be renewed: its log "
+            "says why",
+            name, days < 0 ? "expired" : "expires in", str_count(text, llabs(days), "day"),
+            days < 0 ? " ago" : "");
     }
 }
 
@@ -260,7 +264,9 @@ static void warn_settings(struct cluster *c, json_t *list, const json_t *host, c
     json_t *wanted = json_obj(json_obj(leader, "report"), "settings");
     const char *name = own != NULL && wanted != NULL ? symptoms_setting_differs(own, wanted) : NULL;
     if (name != NULL && !setting_is_set(c, name)) { /* otherwise the settings files do not matter */
-        status_warn(list, "SETTINGS_DIFFER",
+        warning_add(list,
+                    (struct warning){
+                        .code = "SETTINGS_DIFFER", .host = json_str(host, "name"), .detail = name},
                     "host %s and the leader, host %s, have different settings: %s",
                     json_str_or(host, "name", "?"), json_str_or(leader, "name", "?"), name);
     }

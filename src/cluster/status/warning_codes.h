@@ -1,6 +1,6 @@
 /* The warnings of a status. `tessera status`, the API and docs/monitoring.md use this one table.
  *
- * To add a warning, write a row here, call status_warn where the cause is found, and run
+ * To add a warning, write a row here, call warning_add where the cause is found, and run
  * `tools/warning-codes`, which updates the docs. Add a scenario that produces the real cause and
  * checks that no other warning is shown (tests/scenario/blame.py). A code never changes its name,
  * because programs look for it. An ERROR means that requests fail or data is lost now. After a

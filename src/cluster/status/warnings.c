@@ -1,4 +1,4 @@
-/* The warnings of a status. Each has a code of warning_codes.h and a sentence that names the host.
+/* The warnings of a status. Each has a code of warning_codes.h and fields (base/warning.h).
  * Each group of warnings has a function here, and status/symptoms.c adds those that the leader
  * judges. One cause gives one warning, and mere consequences are left out. */
 #include <stdarg.h>
@@ -15,6 +15,7 @@
 #include "cluster/status/outlook.h"
 #include "cluster/status/warning_codes.h"
 #include "tessera/base/str.h"
+#include "tessera/base/warning.h"
 
 enum {
     MAINTENANCE_LONG = 4, /* times repair_after, which is an hour by default */
@@ -40,8 +41,7 @@ void status_warn(json_t *list, const char *code, const char *fmt, ...)
     va_start(args, fmt);
     (void)vsnprintf(text, sizeof(text), fmt, args);
     va_end(args);
-    text_end_whole(text);
-    json_array_append_new(list, json_pack("{s:s,s:s}", "code", code, "text", text));
+    warning_add(list, (struct warning){.code = code}, "%s", text);
 }
 
 static const char *name_of(const json_t *host)
@@ -69,42 +69,48 @@ static void warn_disk(json_t *list, const json_t *host)
     int64_t available = json_int(host, "available_bytes", -1);
     int64_t total = json_int(host, "total_bytes", -1);
     if (full == NULL && available == 0 && disks_all_closed(host)) {
-        status_warn(list, "DISK_NEARFULL",
-                    "host %s has no disk for new data: it waits for a volume (see "
-                    "docs/volumes.md), or its disks are drained",
-                    name_of(host));
+        warning_add(
+            list,
+            (struct warning){.code = "DISK_NEARFULL", .host = name_of(host), .reason = "no_disk"},
+            "host %s has no disk for new data: it waits for a volume (see "
+            "docs/volumes.md), or its disks are drained",
+            name_of(host));
     } else if (full == NULL && available >= 0 && available < total / 10 && !disks_limited(host)) {
-        status_warn(list, "DISK_NEARFULL", "host %s has %lld of %lld MiB left", name_of(host),
+        warning_add(list, (struct warning){.code = "DISK_NEARFULL", .host = name_of(host)},
+                    "host %s has %lld of %lld MiB left", name_of(host),
                     (long long)(available >> 20), (long long)(total >> 20));
     }
     if (disks_warn(list, host)) {
         disk = NULL; /* the summary is all that a host of an older version reports */
     }
     if (disk != NULL && strcmp(disk, "gone") == 0) {
-        status_warn(list, "DISK_GONE",
+        warning_add(list, (struct warning){.code = "DISK_GONE", .host = name_of(host)},
                     "host %s: its image directory is not there, or another disk is in its place: "
                     "it stores nothing until it is back",
                     name_of(host));
     } else if (disk != NULL && !json_bool(report, "stopped", false)) { /* else a notice says more */
-        status_warn(list, "DISK_ERRORS",
+        warning_add(list, (struct warning){.code = "DISK_ERRORS", .host = name_of(host)},
                     "host %s: its image directory is read-only, or its disk fails: it stores "
                     "nothing",
                     name_of(host));
     }
     if (full != NULL && json_bool(report, "no_inodes", false)) {
-        status_warn(list, "DISK_FULL",
-                    "the disk of host %s has no free inodes (df -i): too many files are on it, and "
-                    "the host accepts no changes",
-                    name_of(host));
+        warning_add(
+            list, (struct warning){.code = "DISK_FULL", .host = name_of(host), .reason = "inodes"},
+            "the disk of host %s has no free inodes (df -i): too many files are on it, and "
+            "the host accepts no changes",
+            name_of(host));
     } else if (full != NULL) {
-        status_warn(list, "DISK_FULL", "host %s has no room for its %s: it accepts no changes",
-                    name_of(host), full);
+        warning_add(list, (struct warning){.code = "DISK_FULL", .host = name_of(host)},
+                    "host %s has no room for its %s: it accepts no changes", name_of(host), full);
     }
     if (metadata_space_short(report)) {
-        status_warn(list, "DISK_FULL",
-                    "the metadata store of host %s uses %lld of %lld MiB: no new images",
-                    name_of(host), (long long)(json_int(report, "map_used", 0) >> 20),
-                    (long long)(json_int(report, "map_bytes", 0) >> 20));
+        warning_add(
+            list,
+            (struct warning){.code = "DISK_FULL", .host = name_of(host), .reason = "metadata_map"},
+            "the metadata store of host %s uses %lld of %lld MiB: no new images", name_of(host),
+            (long long)(json_int(report, "map_used", 0) >> 20),
+            (long long)(json_int(report, "map_bytes", 0) >> 20));
     }
 }
 
@@ -116,25 +122,28 @@ static void warn_data(json_t *list, const json_t *host)
     bool can_fetch = json_str(report, "disk") == NULL && json_str(report, "disk_full") == NULL;
     if (missing > 0 && can_fetch && !disks_awaited(report)) {
         char replicas[COUNT_TEXT];
-        status_warn(list, "REPLICAS_LOW", "host %s is still fetching %s", name_of(host),
+        warning_add(list, (struct warning){.code = "REPLICAS_LOW", .host = name_of(host)},
+                    "host %s is still fetching %s", name_of(host),
                     str_count(replicas, missing, "replica"));
     }
     if (damage != NULL) {
-        status_warn(list, damage, "host %s: %s", name_of(host),
-                    json_str_or(report, "damage_reason", "rebuilt"));
+        warning_add_detail(
+            list, (struct warning){.code = damage,
+                                   .host = name_of(host),
+                                   .detail = json_str_or(report, "damage_reason", "rebuilt")});
     }
     if (json_int(report, "damaged_records", 0) > 0) {
-        status_warn(list, "STATE_DAMAGED", "host %s found damaged records in its metadata store",
-                    name_of(host));
+        warning_add(list, (struct warning){.code = "STATE_DAMAGED", .host = name_of(host)},
+                    "host %s found damaged records in its metadata store", name_of(host));
     }
     if (json_bool(report, "diverged", false)) {
-        status_warn(list, "STATE_DIVERGED",
+        warning_add(list, (struct warning){.code = "STATE_DIVERGED", .host = name_of(host)},
                     "the metadata of host %s differs from the leader's at the same index",
                     name_of(host));
     }
     int64_t bad = json_int(report, "bad_chunks", 0);
     if (bad > 0 && !json_bool(report, "bad_chunks_old", false)) {
-        status_warn(list, "CHUNK_BAD",
+        warning_add(list, (struct warning){.code = "CHUNK_BAD", .host = name_of(host)},
                     "host %s has quarantined damaged chunks: %lld since its start, the last one "
                     "within a day",
                     name_of(host), (long long)bad);
@@ -151,8 +160,9 @@ static void warn_maintenance(struct cluster *c, json_t *list, const json_t *host
     }
     int64_t ms = (loop_wall_us(c->o.loop) - since) / 1000;
     if (ms >= (int64_t)c->o.repair_after_ms * MAINTENANCE_LONG) {
-        status_warn(list, "MAINTENANCE_LONG", "host %s has been in maintenance since %s",
-                    name_of(host), json_str_or(host, "maintenance_since", "?"));
+        warning_add(list, (struct warning){.code = "MAINTENANCE_LONG", .host = name_of(host)},
+                    "host %s has been in maintenance since %s", name_of(host),
+                    json_str_or(host, "maintenance_since", "?"));
     }
 }
 
@@ -161,13 +171,15 @@ static void warn_host(struct cluster *c, json_t *list, const json_t *host, bool 
 {
     const char *code = hosts_have_role(host, "image") ? "HOST_DOWN" : "WITNESS_DOWN";
     if (known && !is_up(host) && notices_runs_separately(c, name_of(host))) {
-        status_warn(list, code, "host %s runs, but as part of a separate cluster", name_of(host));
-        json_t *warning = json_array_get(list, json_array_size(list) - 1);
+        json_t *warning =
+            warning_add(list, (struct warning){.code = code, .host = name_of(host)},
+                        "host %s runs, but as part of a separate cluster", name_of(host));
         json_set_str(warning, "separate_host", name_of(host));
         json_set_str(warning, "remedy",
                      "Do not remove it. Follow the advice for GENERATION_SPLIT.");
     } else if (known && !is_up(host)) {
-        status_warn(list, code, "host %s is %s", name_of(host), json_str_or(host, "state", "?"));
+        warning_add(list, (struct warning){.code = code, .host = name_of(host)}, "host %s is %s",
+                    name_of(host), json_str_or(host, "state", "?"));
     }
     warn_disk(list, host);
     warn_data(list, host);

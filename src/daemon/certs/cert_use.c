@@ -8,6 +8,7 @@
 #include "daemon/daemon.h"
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
+#include "tessera/base/warning.h"
 #include "tessera/sys/fs.h"
 
 enum { PEM_MAX = 1024 * 1024, DAY_S = 86400, SOON_DAYS = 30, NOW_DAYS = 7, TEXT = 480 };
@@ -188,14 +189,14 @@ void cert_uses_warn(const struct daemon *d, json_t *warnings)
     int64_t now_s = loop_wall_us(d->control) / 1000000;
     for (size_t i = 0; i < d->certs.count && clock_plausible(d, now_s); i++) {
         const struct cert_use *u = &d->certs.list[i];
-        char text[TEXT], line[TEXT + 80];
+        char text[TEXT];
         const char *code = assess(u, now_s, text);
-        if (code != NULL) {
-            (void)snprintf(line, sizeof(line), "%s%s%s%s", u->setting != NULL ? "host " : "",
-                           u->setting != NULL ? d->files.me.name : "",
-                           u->setting != NULL ? ": " : "", text);
-            (void)json_array_append_new(warnings,
-                                        json_pack("{s:s,s:s}", "code", code, "text", line));
+        if (code != NULL && u->setting != NULL) {
+            warning_add_detail(
+                warnings, (struct warning){.code = code, .host = d->files.me.name, .detail = text});
+        } else if (code != NULL) {
+            warning_add(warnings, (struct warning){.code = code, .reason = "ca_certificate"}, "%s",
+                        text);
         }
     }
 }

@@ -27,6 +27,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
+#include "tessera/base/reason.h"
 #include "tessera/base/str.h"
 #include "tessera/base/version.h"
 #include "tessera/chunk/owner.h"
@@ -53,6 +54,7 @@ struct form {
     /* the disk of data_dir is not mounted, so no new cluster may be made here */
     bool away;
     char why[2 * ERR_MSG_SIZE + 64]; /* what requests to this host are told */
+    unsigned why_reason;
 };
 
 /* The answer to one call, on its way back. */
@@ -323,12 +325,12 @@ static int ask(const struct join_token *token, const char *address, const json_t
     }
     json_t *answer = json_parse(reply.body.data, reply.body.size);
     if (reply.status != 200 || !json_is_object(answer)) {
-        rv = err_set(err,
-                     reply.status == 403   ? TSR_EFORBIDDEN
-                     : reply.status == 409 ? TSR_EEXIST
-                                           : TSR_EUNAVAILABLE,
-                     "the cluster refused: %s",
-                     json_str_or(json_obj(answer, "error"), "message", "no reason given"));
+        rv = reason_set(err,
+                        reply.status == 403   ? TSR_EFORBIDDEN
+                        : reply.status == 409 ? TSR_EEXIST
+                                              : TSR_EUNAVAILABLE,
+                        reason_of_reply(reply.status, answer), "the cluster refused: %s",
+                        json_str_or(json_obj(answer, "error"), "message", "no reason given"));
         json_decref(answer);
     } else {
         *answer_out = answer;
@@ -358,7 +360,7 @@ int form_ask_hosts(struct loop *loop, const struct join_token *token, const char
         if (rv == TSR_EFORBIDDEN || rv == TSR_EEXIST) {
             (void)err_set(err, rv, "%s", last.msg);
         } else if (rv != 0) {
-            (void)err_set(err, rv, "%.80s: %.160s", address, last.msg);
+            (void)reason_set(err, rv, reason_of(rv, &last), "%.80s: %.160s", address, last.msg);
             log_warn("form", "%s does not admit this host: %s", address, last.msg);
         }
         if (rv == TSR_EUNAVAILABLE) {
@@ -410,7 +412,7 @@ static int ask_to_join(struct daemon *d, const struct join_token *token, const c
         (void)json_object_del(request, "secret");
     }
     int rv = form_ask_hosts(d->control, token, text, request, answer_out, err);
-    if (rv != 0 && forked && strstr(err->msg, "lacks secret") != NULL) {
+    if (rv != 0 && forked && reason_of(rv, err) == REASON_NO_SECRET) {
         return err_set(err, TSR_ECONFLICT,
                        "this host has images from a restored or recovered cluster, which an older "
                        "version would delete: upgrade the cluster first. The token is still valid");
@@ -561,6 +563,7 @@ int form_run(struct daemon *d)
                               .reset = reset_requested,
                               .data_dir = d->cfg.data_dir,
                               .unformed = form.why,
+                              .unformed_reason = &form.why_reason,
                               .arg = &form,
                               .draining = &d->draining};
     char path[PATH_BYTES + 16];
@@ -589,7 +592,7 @@ int form_run(struct daemon *d)
             log_error("daemon", "cannot ask to rejoin: %s", err_text(rv));
             return EXIT_DAMAGED;
         }
-    } else if (data_dir_look(d, form.why, ERR_MSG_SIZE)) {
+    } else if (data_dir_look(d, form.why, ERR_MSG_SIZE, &form.why_reason)) {
         form.away = true;
     } else {
         (void)host_addresses_keep(d, &err);

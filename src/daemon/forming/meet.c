@@ -18,6 +18,7 @@
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
+#include "tessera/base/warning.h"
 #include "tessera/cache/protocol.h"
 #include "tessera/cluster/branch.h"
 #include "tessera/cluster/pair.h"
@@ -266,9 +267,9 @@ void meet_warn(const struct daemon *d, json_t *warnings)
         if (s->last_ms - s->first_ms >= WARN_AFTER_MS && now - s->last_ms < FORGET_MS) {
             const char *address =
                 d->cfg.virtual_ip.count > 0 ? "; both may have the virtual IP" : "";
-            (void)json_array_append_new(warnings, json_pack("{s:s,s:s+,s:s}", "code",
-                                                            "GENERATION_SPLIT", "text", s->text,
-                                                            address, "separate_host", s->name));
+            struct warning w = {.code = "GENERATION_SPLIT", .host = d->files.me.name};
+            (void)json_set_str(warning_add(warnings, w, "%s%s", s->text, address), "separate_host",
+                               s->name);
         }
     }
 }

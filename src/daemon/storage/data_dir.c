@@ -14,6 +14,7 @@
 #include "daemon/storage/reset.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
+#include "tessera/base/old_text.h"
 #include "tessera/base/str.h"
 #include "tessera/sys/mounts.h"
 #include "tessera/sys/usable.h"
@@ -69,10 +70,7 @@ const char *data_dir_explain(const struct daemon *d, int rv, const char *reason,
                              char out[DATA_DIR_WHY])
 {
     char why[USABLE_WHY];
-    const char *general = err_text(rv);
-    size_t size = strlen(reason), end = strlen(general);
-    bool vague = size >= end && strcmp(reason + size - end, general) == 0;
-    if (!vague || (rv != TSR_EFORBIDDEN && rv != TSR_EIO) ||
+    if (!old_text_is_vague(reason, rv) || (rv != TSR_EFORBIDDEN && rv != TSR_EIO) ||
         usable_data_dir(d->cfg.data_dir, why) != rv) {
         return reason;
     }
@@ -196,7 +194,7 @@ static void end_whole(char *text)
     }
 }
 
-static void describe_new(const struct daemon *d, const char *dir, char *why, size_t why_size)
+static enum reason describe_new(const struct daemon *d, const char *dir, char *why, size_t why_size)
 {
     char neighbour[PATH_BYTES];
     struct mount m;
@@ -221,10 +219,12 @@ static void describe_new(const struct daemon *d, const char *dir, char *why, siz
             "This host is not part of a cluster yet. Its data_dir %s, on the disk at %s, "
             "holds no data. If it was in one, check data_dir and mounts.",
             dir, m.path);
+        return REASON_NEW_HOST;
     }
+    return REASON_NO_CLUSTER;
 }
 
-bool data_dir_look(struct daemon *d, char *why, size_t why_size)
+bool data_dir_look(struct daemon *d, char *why, size_t why_size, unsigned *reason_out)
 {
     char dir[PATH_BYTES];
     struct mount_mark mark;
@@ -243,7 +243,7 @@ bool data_dir_look(struct daemon *d, char *why, size_t why_size)
         timer_init(&away.timer, d->control, on_look);
         timer_start(&away.timer, LOOK_MS);
     } else {
-        describe_new(d, dir, why, why_size);
+        *reason_out = describe_new(d, dir, why, why_size);
     }
     end_whole(why);
     if (missing) {

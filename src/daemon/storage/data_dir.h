@@ -15,8 +15,8 @@ const char *data_dir_explain(const struct daemon *d, int rv, const char *reason,
 void data_dir_remember(const struct daemon *d);
 /* data_dir contains no host. @why: the explanation for users and operators. True: its disk is not
  * mounted. The program then restarts as soon as the disk is there, and no new cluster may be made
- * here. */
-bool data_dir_look(struct daemon *d, char *why, size_t why_size);
+ * here. Otherwise it sets *reason_out to the enum reason of the explanation. */
+bool data_dir_look(struct daemon *d, char *why, size_t why_size, unsigned *reason_out);
 /* The host stops, so it no longer waits for its disk. */
 void data_dir_look_end(void);
 

@@ -6,6 +6,8 @@
 #include "image/pieces/pieces.h"
 #include "image/upload/ledger.h"
 #include "tessera/base/need.h"
+#include "tessera/base/reason.h"
+#include "tessera/base/str.h"
 #include "tessera/meta/usage.h"
 #include "tessera/meta/kinds.h"
 
@@ -170,10 +172,13 @@ int image_pieces_free(struct meta_view *view, const char *image_id, struct err *
     struct pieces_upload u;
     int rv = pieces_of_image(view, image_id, &u);
     if (rv == 0 && u.state != PIECES_COMPLETE) {
-        rv = err_set(err, TSR_ECONFLICT,
-                     "The image's data is being uploaded in pieces (upload %s). Continue that "
-                     "upload, or cancel it first.",
-                     u.id);
+        rv = reason_set(err, TSR_ECONFLICT, REASON_UPLOAD_EXISTS,
+                        "The image's data is being uploaded in pieces (upload %s). Continue that "
+                        "upload, or cancel it first.",
+                        u.id);
+        if (err != NULL) {
+            (void)str_copy(err->id, sizeof(err->id), u.id);
+        }
     }
     pieces_release(&u);
     return rv == TSR_ENOENT ? 0 : rv;

@@ -17,6 +17,7 @@
 #include "image/upload/pipeline.h"
 #include "tessera/base/metric.h"
 #include "tessera/base/need.h"
+#include "tessera/base/reason.h"
 #include "tessera/base/str.h"
 
 enum { RENEW_PART = 24, ROOM_MS = 1000, REOPEN_AFTER_US = 15 * 1000 * 1000 };
@@ -166,9 +167,9 @@ static void on_sealed(void *arg)
     p->piece.manifest = result->sealed.manifest;
     memcpy(p->piece.sha256, result->sha256, sizeof(p->piece.sha256));
     if (p->has_digest && memcmp(p->digest, p->piece.sha256, sizeof(p->digest)) != 0) {
-        rv = err_set(&p->err, TSR_EINVAL,
-                     "Piece %u does not have the checksum of X-Tessera-SHA256. Send it again.",
-                     p->piece.number);
+        rv = reason_set(&p->err, TSR_EINVAL, REASON_PIECE_CHECKSUM,
+                        "Piece %u does not have the checksum of X-Tessera-SHA256. Send it again.",
+                        p->piece.number);
     } else { /* the upload may have been sealed or canceled while the body came */
         struct pieces_upload now;
         rv = find_open(p, NULL, p->upload.id, &now);

@@ -15,6 +15,7 @@
 
 #include "image/change.h"
 #include "image/pieces/pieces.h"
+#include "tessera/base/reason.h"
 #include "tessera/base/str.h"
 #include "tessera/identity/asker.h"
 #include "tessera/meta/uploads.h"
@@ -285,7 +286,7 @@ json_t *pieces_change(struct image_ctx *ctx, const struct pieces_upload *u,
         "{s:s, s:I, s:s?, s:o?, s:s?, s:o?, s:I, s:s*, s:o*}", "state", names[to.state], "host",
         (json_int_t)to.host, "error", e != NULL ? e->msg : NULL, "error_status",
         e != NULL ? json_integer(err_http_status(e->code)) : NULL, "error_reason",
-        e != NULL ? err_reason(e->code) : NULL, "dropped_at",
+        e != NULL ? reason_name(reason_of(e->code, e)) : NULL, "dropped_at",
         to.drop ? json_integer(loop_wall_us(ctx->loop)) : NULL, "expires_at",
         (json_int_t)pieces_expiry(ctx, life_part), complete ? "digest" : "seal_digest", to.digest,
         "unreadable", to.unreadable != NULL ? unreadable_with(u, to.unreadable) : NULL);

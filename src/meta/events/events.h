@@ -57,6 +57,7 @@ struct event_object {
     enum event_ring ring;
     const char *type, *id, *name, *owner; /* owner: the project that may see it, or NULL */
     const json_t *image;                  /* its record, if the object is one */
+    json_t *fields;                       /* further members of the event, or NULL; borrowed */
 };
 void event_tell(const struct event_change *c, const char *kind, const struct event_object *object,
                 const char *fmt, ...) __attribute__((format(printf, 4, 5)));

@@ -1,42 +1,14 @@
 /* Events of images: what projects do with them. */
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "meta/events/events.h"
 #include "tessera/base/assert.h"
+#include "tessera/meta/event_text.h"
 
 static bool is_status(const json_t *image, const char *status)
 {
     return strcmp(json_str_or(image, "status", ""), status) == 0;
-}
-
-/* Returns ": name, tags", or "" if nothing that users set has changed. */
-static void changed_fields(const struct event_change *c, char out[256])
-{
-    static const char *const fields[][2] = {
-        {"name", "name"},
-        {"visibility", "visibility"},
-        {"owner", "owner"},
-        {"protected", "protection"},
-        {"os_hidden", "whether it is listed"},
-        {"tags", "tags"},
-        {"props", "properties"},
-        {"disk_format", "disk format"},
-        {"container_format", "container format"},
-        {"min_disk", "disk needed"},
-        {"min_ram", "memory needed"},
-        {"locations", "locations"},
-    };
-    size_t at = 0;
-    out[0] = '\0';
-    for (size_t i = 0; i < array_len(fields); i++) {
-        const json_t *old = json_object_get(c->old, fields[i][0]);
-        const json_t *next = json_object_get(c->next, fields[i][0]);
-        if (old != next && !json_equal(old, next)) {
-            at += (size_t)snprintf(out + at, 256 - at, "%s%s", at == 0 ? ": " : ", ", fields[i][1]);
-        }
-    }
 }
 
 /* --- what decides who sees an event ---------------------------------------------------------- */
@@ -102,12 +74,27 @@ void event_put_rights(const struct event_change *c, const json_t *image, json_t 
 
 /* --- the events ------------------------------------------------------------------------------ */
 
+static void tell_changed(const struct event_change *c, const struct event_object *o)
+{
+    json_t *changed = event_text_changed(c->old, c->next);
+    json_t *object = json_pack("{s:s?,s:s?}", "id", o->id, "name", o->name);
+    json_t *text = event_text_updated(object, changed);
+    if (json_array_size(changed) > 0 && text != NULL) {
+        (void)json_object_set(o->fields, "changed", changed);
+        event_tell(c, "image.updated", o, "%s", json_string_value(text));
+    }
+    json_decref(text);
+    json_decref(object);
+    json_decref(changed);
+}
+
 /* The state of the image's data has changed. */
 static void tell_status(const struct event_change *c, const struct event_object *o,
                         const char *name)
 {
     const char *why = json_str(c->cmd, "message");
     if (strcmp(c->op, "image.requeue") == 0) {
+        (void)json_object_set_new(o->fields, "changed", json_pack("[s]", "status"));
         event_tell(c, "image.updated", o, "Image \"%s\" was empty, and is queued again.", name);
     } else if (is_status(c->next, "deactivated")) {
         event_tell(c, "image.deactivated", o, "Image \"%s\" was deactivated.", name);
@@ -116,6 +103,9 @@ static void tell_status(const struct event_change *c, const struct event_object 
     } else if (is_status(c->next, "active")) {
         event_tell(c, "image.uploaded", o, "Image \"%s\" has its data and can be used.", name);
     } else if (is_status(c->next, "queued")) {
+        if (why != NULL && strlen(why) < NOTE_TEXT) {
+            (void)json_set_str(o->fields, "detail", why);
+        }
         event_tell(c, "image.upload_failed", o, "Image \"%s\" got no data%s%s", name,
                    why != NULL ? ": " : ", as its upload ended early.", why != NULL ? why : "");
     }
@@ -123,14 +113,15 @@ static void tell_status(const struct event_change *c, const struct event_object 
 
 void event_of_image(const struct event_change *c)
 {
-    char name[NOTE_NAME], fields[256];
+    char name[NOTE_NAME];
     const json_t *image = c->next != NULL ? c->next : c->old;
     struct event_object o = {.ring = EVENTS_IMAGES,
                              .type = "image",
                              .id = json_str(image, "id"),
                              .name = json_str(image, "name"),
                              .owner = json_str(image, "owner"),
-                             .image = image};
+                             .image = image,
+                             .fields = json_object()};
     event_name(o.name != NULL && o.name[0] != '\0' ? o.name : o.id, name);
     if (c->old == NULL) {
         event_tell(c, "image.created", &o, "Image \"%s\" was created.", name);
@@ -139,11 +130,9 @@ void event_of_image(const struct event_change *c)
     } else if (strcmp(json_str_or(c->old, "status", ""), json_str_or(c->next, "status", "")) != 0) {
         tell_status(c, &o, name);
     } else {
-        changed_fields(c, fields);
-        if (fields[0] != '\0') {
-            event_tell(c, "image.updated", &o, "Image \"%s\" was changed%s.", name, fields);
-        }
+        tell_changed(c, &o);
     }
+    json_decref(o.fields);
 }
 
 void event_of_member(const struct event_change *c)

@@ -161,6 +161,9 @@ void event_tell(const struct event_change *c, const char *kind, const struct eve
     if (note == NULL) {
         return;
     }
+    if (object->fields != NULL) {
+        (void)json_object_update(note, object->fields);
+    }
     if (object->owner != NULL) {
         (void)json_set_str(note, "owner", object->owner);
     }

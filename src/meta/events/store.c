@@ -82,6 +82,7 @@ static void add_notes(struct storing *s, const json_t *notes)
         if (json_array_size(notes) > NOTES_WHOLE) {
             (void)json_object_del(note, "fields");
             (void)json_object_del(note, "properties");
+            (void)json_object_del(note, "detail");
         }
         if (more == 0) {
             add_row(s, ring, note);

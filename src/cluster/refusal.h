@@ -1,0 +1,17 @@
+/* Calls that fail with a reason (base/reason.h). Private to cluster/. */
+#ifndef CLUSTER_REFUSAL_H
+#define CLUSTER_REFUSAL_H
+
+#include "cluster/internal.h"
+#include "tessera/base/reason.h"
+
+/* As op_fail. */
+static inline void refusal_answer(struct cluster_op *op, int status, enum reason reason,
+                                  const char *message)
+{
+    struct err err;
+    (void)reason_set(&err, status, reason, "%s", message);
+    op_done(op, status, NULL, &err);
+}
+
+#endif

@@ -487,11 +487,11 @@ class Cluster:
                     total += os.lstat(os.path.join(where, file)).st_blocks * 512
         return total
 
-    def chunk_bytes(self, name):
-        """Bytes on disk below the host's folders named `chunks`: image data alone."""
+    def chunk_bytes(self, name, below="chunks"):
+        """Bytes on disk below the host's folders of that name: image data alone."""
         total = 0
         for where, _, files in os.walk(self.host(name)["data_dir"]):
-            if "chunks" not in where[len(self.dir):].split(os.sep):
+            if below not in where[len(self.dir):].split(os.sep):
                 continue
             for file in files:
                 with contextlib.suppress(FileNotFoundError):

@@ -42,7 +42,7 @@ def unformed(cluster):
         processes.append(subprocess.Popen([os.path.join(lib.BIN, "tesserad"), "--config", cluster.host(name)["config_file"]],
                                           stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL))
     try:
-        lib.wait_for(lambda: all(command(cluster, n, "status")[0] != 4 for n in cluster.names()), 20)
+        lib.wait_for(lambda: all("not part of a cluster" in "".join(command(cluster, n, "status")[1:]) for n in cluster.names()), 20)
         yield
     finally:
         for process in processes:

@@ -2,9 +2,11 @@
 """What hosts and caches believe of each other stays true when hosts restart, caches die, rights end, and a backup is restored."""
 import os
 import subprocess
+import types
 
 import caches
 import lib
+import remedy
 from test_cache_role import upload
 
 BODY = lib.Body(3, 40 * lib.MIB)
@@ -80,7 +82,8 @@ def restored(cluster, results, cache):
     said = " ".join((done.stdout + done.stderr).split())
     results.check("a restore without secrets says that it cuts off the caches", "caches on hypervisors are cut off" in said, said)
     results.check("as it does", lib.wait_until(lambda: cache.codes() == ["cache_hosts_unknown"], 60), str(cache.codes()))
-    cache.join()
+    both = types.SimpleNamespace(host=lambda name: {"admin_socket": cache.socket} if name == cache.name else cluster.host(name))
+    remedy.follow(both, results, "The backup has no secrets, so all caches", said, cache.name, "host1")
     results.check("and joining again helps", lib.wait_until(lambda: listed(cluster) == {cache.name} and not cache.codes(), 60))
 
 

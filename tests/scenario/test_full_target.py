@@ -22,8 +22,9 @@ IMAGES, IMAGE_MIB = 4, 25
 def leave(cluster, name, folder, mib):
     """Another program takes all but so much of the host's disk, and the host has noticed: it looks twice a second."""
     def free():
+        """The trash counts as free."""
         disk = os.statvfs(folder)
-        return disk.f_bavail * disk.f_frsize
+        return disk.f_bavail * disk.f_frsize + cluster.chunk_bytes(name, "trash")
 
     def known():
         told = next(h for h in cluster.status(name)["hosts"] if h["name"] == name)["available_bytes"]

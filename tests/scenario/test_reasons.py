@@ -8,6 +8,7 @@ import socket
 
 import lib
 import machines
+import remedy
 
 CHUNK = 64 * 1024
 ONE = {"replicas": 1, "write_replicas": 1, "chunk_bytes": CHUNK, "trash_keep_ms": "1s"}
@@ -47,7 +48,9 @@ def noted(host):
 
 def collects(host, folder):
     """Returns when a new image has gone to the trash. Whatever else the hosts meant to discard has gone there by then."""
-    image, data = host.upload(99)
+    image, data = host.create("collected"), bytes(lib.Body(99, 100_000))
+    # The room on a disk that has just returned counts from the host's next report.
+    lib.wait_for(lambda: host.call("PUT", f"/v2/images/{image}/file", data, {"Content-Type": "application/octet-stream"}).status == 204, 30, 0.5)
     host.call("DELETE", f"/v2/images/{image}")
     assert lib.wait_until(lambda: not on_disk(folder, data, "chunks/*/*"), 60, 0.2)
 
@@ -88,9 +91,10 @@ def removal_is_undone(site, results):
     host, = site.cluster(1, **{**ONE, "trash_keep_ms": "1h"})
     backup, newer = host.backup("backup"), host.upload(1)
     host.reset().start().must("restore", backup)
-    digest = next(word for word in host.must("orphans", "--remove", "--yes").split() if len(word) == 64)
+    said = host.must("orphans", "--remove", "--yes")
+    digest = next(word for word in said.split() if len(word) == 64)
     assert lib.wait_until(lambda: not host.files(), 60, 0.2)
-    image = host.must("orphans", "--recover", digest).split()[0]
+    image = remedy.follow(site, results, "While such data is in the trash", said, "host1", DIGEST=digest).stdout.split()[0]
     results.check("a removed orphan comes back from the trash", host.serves((image, newer[1])))
     host.call("DELETE", f"/v2/images/{image}")
     results.check("and goes with its new image", lib.wait_until(lambda: not on_disk(host.data, newer[1]), 60, 0.2) and not noted(host))

@@ -88,7 +88,7 @@ def one_host(site, results):
     remedy.follow(site, results, "nothing serves them until", warning, "host1", only="tessera restore", FILE=backup)
     well(results, "after the reset of the only voter", [host], image)
     lib.wait_for(lambda: keeps_orphans(host), 20)
-    remedy.follow(site, results, "belongs to no known image or upload", host.must("status"), "host1", only="tessera orphans")
+    remedy.follow(site, results, "see `tessera orphans`, and then run", host.must("status"), "host1", only="tessera orphans")
     results.check("the newer image is back", recovered(host, newer))
     orphans_gone(results, host, image)
 

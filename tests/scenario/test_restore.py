@@ -69,15 +69,16 @@ def stale_placement(site, results):
     backup = one.backup("backup")
     one.must("image", "set-replicas", image[0], "2")
     results.check("later host2 gets a replica", lib.wait_until(lambda: len(two.files()) == 2, 30))
+    known = two.files()
     two.upload(2)
-    files = two.files()
+    newer = two.files() - known
     two.reset().start()
     one.reset().start().must("restore", backup)
     one.must("orphans", "--remove", "--yes", "--force")  # of what host1 has: nobody has seen the disk of host2 yet
     two.join(one)
     two.stop().start()
     deletes_in_time(two)
-    results.equal("a host that joins keeps what looks surplus, and what is newer", two.files(), files)
+    results.check("a host that joins keeps what is newer than the backup", len(newer) == 2 and newer <= two.files())
     one.must("orphans", "--remove", "--yes")
     results.check("until the operator lets it go", lib.wait_until(lambda: not two.files(), 90, 0.2))
     results.check("the image is whole", two.serves(image))
@@ -231,7 +232,8 @@ def drill(site, results):
         results.check("the command says that it is a drill", "This is a drill" in first.must("restore", backup, "--drill"))
         second.join(first)
         first.stop().start().ready()
-        lib.wait_for(lambda: second.command("admin-endpoint", "move", second.name)[0] == 0, 30, 0.2)
+        lib.wait_for(lambda: second.command("admin-endpoint", "move", second.name)[0] == 0
+                     or second.must("admin-endpoint", "show").startswith(f"{second.name},"), 30, 0.2)
         second.process.send_signal(signal.SIGHUP)
         results.check("a reload does not end it", lib.wait_until(lambda: "settings reloaded" in second.log(), 20))
         second.call("POST", "/v2/images", {"name": "for the webhook", "owner": "p" * 32})

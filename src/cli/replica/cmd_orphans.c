@@ -207,7 +207,7 @@ static void print_removed(const struct survey *s)
         (void)printf("removed %s (%s)\n", manifest, size);
     }
     (void)puts(json_object_size(s->listings) == json_array_size(s->rows)
-                   ? "While such data is in the trash, `tessera orphans --recover` with its digest "
+                   ? "While such data is in the trash, `tessera orphans --recover DIGEST` "
                      "brings it back."
                    : "Hosts of version 0.4.0 and later keep such data in the trash, and older ones "
                      "delete it at once.");

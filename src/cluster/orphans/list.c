@@ -145,7 +145,7 @@ void orphans_note(struct cluster *c, struct meta_view *view, json_t *notes)
     json_auto_t *hosts = hosts_read(c);
     const char *first = NULL;
     int64_t count = 0;
-    char others[COUNT_TEXT];
+    char others[COUNT_TEXT], kept[256];
     for (size_t i = 0; i < json_array_size(hosts); i++) {
         const json_t *host = json_array_get(hosts, i);
         const json_t *report = abilities_report(c, (uint64_t)json_int(host, "id", 0));
@@ -154,16 +154,17 @@ void orphans_note(struct cluster *c, struct meta_view *view, json_t *notes)
         }
     }
     if (count > 0) {
-        status_warn(notes, "ORPHANS_KEPT",
-                    "data that belongs to no known image or upload is kept on %s%s%s: see `tessera "
-                    "orphans`, and then run `tessera orphans --recover` or `tessera orphans "
-                    "--remove`",
-                    first, count > 1 ? " and " : "",
-                    count > 1 ? str_count(others, count - 1, "other host") : "");
-    } else if (older_hosts_keep(c, view)) {
-        status_warn(notes, "ORPHANS_KEPT",
-                    "since the restore or recovery, hosts of older versions keep data that belongs "
-                    "to no image, so deleted images free no space there: see `tessera orphans`, "
-                    "and end that with `tessera orphans --remove`");
+        (void)snprintf(kept, sizeof(kept),
+                       "data that belongs to no known image or upload is kept on %s%s%s", first,
+                       count > 1 ? " and " : "",
+                       count > 1 ? str_count(others, count - 1, "other host") : "");
+    } else if (!older_hosts_keep(c, view)) {
+        return;
     }
+    status_warn(notes, "ORPHANS_KEPT",
+                "%s: see `tessera orphans`, and then run `tessera orphans --recover` or `tessera "
+                "orphans --remove`",
+                count > 0 ? kept
+                          : "since the restore or recovery, hosts of older versions keep data that "
+                            "belongs to no image, so deleted images free no space there");
 }

@@ -16,8 +16,8 @@ from test_faults_disk import SmallDisks, empty
 
 def fill(folder, leave=0):
     """Another program's file takes all but `leave` bytes."""
-    with open(os.path.join(folder, "filler"), "wb") as f:
-        step, size = lib.MIB, 0
+    with open(os.path.join(folder, "filler"), "ab") as f:
+        step, size = lib.MIB, f.tell()
         while step >= 4096:
             free = os.statvfs(folder)
             try:
@@ -27,6 +27,15 @@ def fill(folder, leave=0):
                 size += step
             except OSError:
                 step //= 4
+
+
+def fill_for_good(cluster, name, folder):
+    """A host makes room by emptying its trash, so the other program takes that room too."""
+    def trash_is_gone():
+        fill(folder)
+        return cluster.chunk_bytes(name, "trash") == 0
+    lib.wait_for(trash_is_gone, 30, 0.5)
+    fill(folder)
 
 
 def codes(cluster, name):
@@ -56,7 +65,7 @@ def health(cluster, name, what):
 def one_full(cluster, results, disks):
     full = cluster.leader()
     others = [n for n in cluster.names() if n != full]
-    fill(disks.mounted[full])
+    fill_for_good(cluster, full, disks.mounted[full])
     results.check("another program fills the leader's disk: every host says so, and nothing else", lib.wait_until(
         lambda: all(codes(cluster, n) == ["DISK_FULL"] and blamed(cluster, n, "DISK_FULL") == {full}
                     for n in cluster.names()), 15), str([codes(cluster, n) for n in cluster.names()]))
@@ -115,12 +124,13 @@ def no_room_for_a_replica(cluster, results, disks):
         empty(disks.mounted["host3"])
         results.check("until there is room", lib.wait_until(lambda: codes(cluster, "host1") == [], 30), str(codes(cluster, "host1")))
         client.delete(image_id)
+    lib.wait_for(lambda: not any(cluster.chunk_bytes(name) for name in cluster.names()), 60, 0.5)
 
 
 def all_full(cluster, results, disks, first):
     for name in cluster.names():
         if name != first:
-            fill(disks.mounted[name])
+            fill_for_good(cluster, name, disks.mounted[name])
     results.check("all disks are full: that is what every host says", lib.wait_until(
         lambda: all(codes(cluster, n) == ["DISK_FULL", "NO_ROOM"] and blamed(cluster, n, "DISK_FULL") == set(cluster.names())
                     for n in cluster.names()), 15), str([codes(cluster, n) for n in cluster.names()]))

@@ -7,7 +7,7 @@
  *
  * Thread: everything runs on the control loop that was given at open, unless a function says
  * otherwise. The store (struct fsm) is called on the apply pool, which has one thread, and the log
- * on the log pool, which also has one. The control thread never touches a disk. */
+ * on the log pool, which also has one. Consensus does no file I/O on the control thread. */
 #ifndef TESSERA_CONSENSUS_H
 #define TESSERA_CONSENSUS_H
 

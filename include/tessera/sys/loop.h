@@ -4,8 +4,8 @@
  * workers), and in the simulator a queue on a virtual clock. Code above sys/ never calls libuv. A
  * `struct pool` runs blocking functions on threads of its own (log, apply, index, disk, cpu, auth).
  * A pool with one thread keeps the order of submission. In the simulator a pool is a queue with a
- * delay. There are no other threads, and no locks above sys/.
- *
+ * delay. There are no other threads. Consensus, replication, repair and the cluster logic take no
+ * locks. Elsewhere, mutexes guard the few structures that threads share (ADR 0005).
  * The daemon (or the simulator) makes the loops and pools, and they outlive all their users. */
 #ifndef TESSERA_SYS_LOOP_H
 #define TESSERA_SYS_LOOP_H

@@ -423,6 +423,9 @@ static size_t listen_addresses(const struct config *cfg, const char *out[], size
     for (size_t i = 0; i < cfg->api_listen_plain.count && n < max; i++) {
         out[n++] = cfg->api_listen_plain.items[i];
     }
+    for (size_t i = 0; i < cfg->metrics_listen.count && n < max; i++) {
+        out[n++] = cfg->metrics_listen.items[i];
+    }
     return n;
 }
 

@@ -233,6 +233,8 @@ struct err;
       "With role = cache, how long a running download waits for a chunk before it is cut.") \
     X(cache_report_ms, DURATION, "30s", 100, 10 * CONFIG_MINUTE, "time", HOST, LIVE, \
       "With role = cache, the time between two reports to the image hosts. The reply tells it what to warm and what to drop.") \
+    X(metrics_listen, LIST, "", 0, 4, "addresses", HOST, RESTART, \
+      "With role = cache, where Prometheus reads /metrics, without TLS and without a token. Empty: nowhere.") \
     X(cache_serve_rate, SIZE, "0", 0, CONFIG_TIB, "bytes", HOST, LIVE, \
       "How much image data this image host sends to all caches together in a second at most. 0: no limit.") \
     X(cache_grant_ms, DURATION, "1h", CONFIG_SECOND, CONFIG_DAY, "time", HOST, LIVE, \

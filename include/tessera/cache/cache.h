@@ -9,6 +9,7 @@
 #ifndef TESSERA_CACHE_CACHE_H
 #define TESSERA_CACHE_CACHE_H
 
+#include "tessera/base/json.h"
 #include "tessera/chunk.h"
 #include "tessera/http.h"
 #include "tessera/peer.h"
@@ -45,7 +46,8 @@ struct cache_options {
     /* Takes over an unanswered download, and passes it to an image host like any other request. So
      * refusals are always in an image host's own words. */
     void (*pass)(void *arg, struct http_req *req);
-    /* An image's warming has ended, or a host says that this cache was removed. May be NULL. */
+    /* An image's warming or a download has ended, or a host says that this cache was removed. May
+     * be NULL. */
     void (*report_soon)(void *arg);
     void *arg;
 };
@@ -100,5 +102,12 @@ void cache_restrict(struct cache *c, const char *image);
 void cache_revoke(struct cache *c, const char *image);
 /* Replaces the list of images that are fetched without a download, and are evicted last. */
 void cache_warm(struct cache *c, const char *const *images, size_t count);
+
+/* The `sent` of a report, or NULL. It is borrowed, and stays the same until a host has stored it.
+ */
+json_t *cache_sent_batch(struct cache *c, int64_t hosts_now_us);
+/* Takes the report's reply. False: the batch was not stored. */
+bool cache_sent_answered(struct cache *c, const json_t *reply);
+size_t cache_sent_waiting(const struct cache *c);
 
 #endif

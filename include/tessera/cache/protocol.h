@@ -22,13 +22,16 @@
  * CACHE_REPORT {version, zone, peer_address, bytes, limit_bytes, every_ms, cert: the one in use,
  *               authority: the version that is stored, troubles: [{code, message}],
  *               images: [{id, manifest: hex, state: "done" | "running" | "failed", bytes, error?,
- *                         rights?: from its last GRANT, while it remembers tokens}]}
+ *                         rights?: from its last GRANT, while it remembers tokens}],
+ *               sent?: {name: random, readings: [as in base/readings.h]}}
  *   -> CLUSTER + {gone: [image id], closed: [image id], revoked: [image id],
- *                 warm: [{id, manifest, size}], removed: [cache id], renew: bool}
+ *                 warm: [{id, manifest, size}], removed: [cache id], renew: bool,
+ *                 metered: whether downloads are reported, sent_stored: bool}
  *   Any one host takes it. The data of `gone` is to be dropped. `closed` are not both public and
  *   active. `revoked` are not active, or have other `rights`, so their tokens are to be forgotten.
  *   `warm` is all that should be kept, and is absent if the host has no quorum. `renew`
  *   asks for RENEW, because the certificate ends soon or the authority has changed.
+ *   `sent` are downloads for image.send. The cache repeats them unchanged until `sent_stored`.
  *
  * RENEW {csr} -> CLUSTER + {cert}. It also works with a certificate that has ended.
  *
@@ -36,7 +39,8 @@
  *     | {image, warm: true}                          for an image in `warm`
  *     | {grant: hex}                                 extends a grant that has not ended
  *   each with have?: the hex id of a manifest that need not be sent
- *   -> {grant: hex, now_us, size, checksum, etag, public, stale, holders: [host id], rights};
+ *   -> {grant: hex, now_us, size, checksum, etag, public, stale, holders: [host id], rights,
+ *       subject?: who gets which image, with a proof; for the download's reading};
  *      body: the manifest
  *   TSR_ECONFLICT: the image has no data. Other codes are those of a download.
  *

@@ -58,7 +58,11 @@ static void cluster_answered(struct cluster_call *cluster, int status, json_t *r
 {
     struct cache_call *call = cluster->arg;
     (void)json_object_update(call->answer, result);
-    cache_call_end(call, status, nothing, err);
+    if (status == 0 && call->req->type == PEER_CACHE_REPORT) {
+        cache_call_store_sent(call);
+    } else {
+        cache_call_end(call, status, nothing, err);
+    }
 }
 
 /* Adds the method's result to the answer, and replies. */

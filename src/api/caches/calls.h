@@ -18,6 +18,7 @@ struct cache_call {
     /* private */
     struct meta_barrier barrier;
     struct cluster_call cluster;
+    struct meta_submit submit;
 };
 /* Replies, and frees the call. @err may be NULL. */
 void cache_call_end(struct cache_call *call, int status, struct peer_bytes body,
@@ -25,6 +26,12 @@ void cache_call_end(struct cache_call *call, int status, struct peer_bytes body,
 
 /* grant.c */
 void cache_call_grant(struct cache_call *call);
+
+/* sent.c: the `subject` of a user's grant. NULL: this host reports no downloads. */
+json_t *cache_call_subject(const struct cache_call *call, const struct caller *caller,
+                           const json_t *record);
+/* Stores the `sent` of a report whose answer is complete otherwise, and replies. */
+void cache_call_store_sent(struct cache_call *call);
 
 /* sender.c: sends chunks under grants that were checked. All loops share it. */
 struct chunk_sender;

@@ -115,6 +115,10 @@ static int sign(struct granting *g, const struct image_download_info *info)
     if (!download_has_replica(g->record)) {
         json_set_bool(g->call->answer, "incomplete", true);
     }
+    if (g->check.token != NULL) {
+        (void)json_object_set_new(g->call->answer, "subject",
+                                  cache_call_subject(g->call, &g->check.caller, g->record));
+    }
     cache_grant_put(g->call->answer, &grant);
     return add_rights(g);
 }

@@ -11,6 +11,8 @@ enum {
     SEND_BUFFERS = 6,
     TICK_MS = 500,
     TICKS_PER_SHRINK = 10,
+    TICKS_PER_SENT = 2,
+    READINGS_MAX = 5000,
     CLOSING_TICK_MS = 5,
 };
 
@@ -18,8 +20,12 @@ static void cache_free(struct cache *c)
 {
     list_each(node, &c->images)
     {
-        free(container_of(node, struct image, node));
+        struct image *image = container_of(node, struct image, node);
+        images_forget_tokens(image);
+        free(image);
     }
+    readings_free(&c->sent.readings);
+    json_decref(c->sent.batch);
     copies_free(c);
     buf_free(&c->disk.removals);
     if (c->disk.store != NULL) {
@@ -80,6 +86,9 @@ static void tick(struct timer *timer)
         bufpool_shrink(c->readers.relay_buffers);
         bufpool_shrink(c->send_buffers);
     }
+    if (c->ticks % TICKS_PER_SENT == 0) {
+        sent_tick(c);
+    }
 }
 
 static int new_buffers(size_t count, struct bufpool **out)
@@ -118,6 +127,7 @@ int cache_open(const struct cache_options *options, struct cache **out, struct e
     c->o = *options;
     c->readers.loop = options->loop;
     (void)str_copy(c->cluster_id, sizeof c->cluster_id, options->cluster_id);
+    c->sent.readings.max = READINGS_MAX;
     map_init(&c->blobs);
     list_init(&c->copies);
     list_init(&c->images);

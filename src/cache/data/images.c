@@ -31,15 +31,18 @@ struct image *images_add(struct cache *c, const char *id)
     return image;
 }
 
-static void forget_tokens(struct image *image)
+void images_forget_tokens(struct image *image)
 {
+    for (size_t i = 0; i < IMAGE_TOKENS; i++) {
+        json_decref(image->tokens[i].subject);
+    }
     memset(image->tokens, 0, sizeof image->tokens);
 }
 
 static void revoke_all(struct cache *c, struct image *image)
 {
     image->is_public = false;
-    forget_tokens(image);
+    images_forget_tokens(image);
     c->catalog_changed = true;
 }
 
@@ -103,16 +106,25 @@ struct image *images_granted(struct cache *c, const char *id, const char *token,
     (void)str_copy(image->etag, sizeof image->etag, json_str_or(answer->head, "etag", ""));
     const char *rights = json_str(answer->head, "rights");
     if (rights != NULL && strcmp(rights, image->rights) != 0) {
-        forget_tokens(image);
+        images_forget_tokens(image);
         (void)str_copy(image->rights, sizeof image->rights, rights);
     }
     image->is_public = json_bool(answer->head, "public", false);
     image->granted_ms = (int64_t)cache_now(c);
     if (token != NULL) {
-        token_of(image, token, true)->until_ms = cache_now(c) + TOKEN_MS;
+        struct image_token *granted = token_of(image, token, true);
+        granted->until_ms = cache_now(c) + TOKEN_MS;
+        json_decref(granted->subject);
+        granted->subject = json_incref(json_obj(answer->head, "subject"));
     }
     c->catalog_changed = true;
     return image;
+}
+
+json_t *images_subject(struct image *image, const char *token)
+{
+    const struct image_token *known = token_of(image, token, false);
+    return known != NULL ? known->subject : NULL;
 }
 
 void images_refused(struct cache *c, const char *id, const char *token, int status)
@@ -159,7 +171,7 @@ void cache_revoke(struct cache *c, const char *id)
 {
     struct image *image = images_find(c, id);
     if (image != NULL) {
-        forget_tokens(image);
+        images_forget_tokens(image);
     }
 }
 

@@ -13,6 +13,7 @@
 #include "tessera/base/buf.h"
 #include "tessera/base/map.h"
 #include "tessera/base/metric.h"
+#include "tessera/base/readings.h"
 #include "tessera/cache/cache.h"
 #include "tessera/cache/protocol.h"
 #include "tessera/cache/swarm.h"
@@ -87,6 +88,7 @@ struct image {
     struct image_token {
         uint8_t hash[32];
         uint64_t until_ms;
+        json_t *subject; /* of its last grant, or NULL */
     } tokens[IMAGE_TOKENS];
     bool warm;
     uint64_t warm_after_ms;
@@ -113,6 +115,13 @@ struct warming {
     struct timer timer;
 };
 
+struct sent {
+    struct readings readings;
+    json_t *batch; /* which reports repeat, or NULL */
+    bool news;     /* a report should follow soon */
+    bool unwanted; /* the host that answered last reports no downloads */
+};
+
 struct cache {
     struct cache_options o;
     char dir[SCRATCH_DIR_MAX], cluster_id[128];
@@ -129,6 +138,7 @@ struct cache {
     size_t downloads;
     uint64_t granting_host; /* the last one that answered */
     struct warming warming;
+    struct sent sent;
     struct timer tick;
     unsigned ticks;
     unsigned busy; /* callbacks that are still to come */
@@ -212,6 +222,12 @@ void renew_if_due(struct copy *copy);
 /* Whether the image hosts have refused every way to a new grant. */
 bool renew_refused(const struct copy *copy);
 
+/* --- sent.c --------------------------------------------------------------------------------- */
+/* Counts a download that has ended. @subject is from its grant, or NULL. */
+void sent_note(struct cache *c, const char *image, const json_t *subject, int64_t bytes,
+               bool complete);
+void sent_tick(struct cache *c);
+
 /* --- images.c, catalog.c, warm.c ------------------------------------------------------------ */
 struct image *images_find(struct cache *c, const char *id);
 /* Finds or adds it. NULL: @id is no id, or there is no memory. */
@@ -220,6 +236,9 @@ struct image *images_add(struct cache *c, const char *id);
 struct image *images_granted(struct cache *c, const char *id, const char *token,
                              const struct answer *answer);
 void images_refused(struct cache *c, const char *id, const char *token, int status);
+/* The subject of the last grant for @token, or NULL. Borrowed. */
+json_t *images_subject(struct image *image, const char *token);
+void images_forget_tokens(struct image *image);
 /* The image has no data here any more. It is freed unless it is ordered. */
 void images_forget(struct cache *c, struct image *image);
 

@@ -24,6 +24,9 @@ struct cache_transfer {
     struct timer timer;
     uint64_t since_ms; /* of the present wait */
     uint64_t given;
+    uint64_t sent;   /* of what was given */
+    json_t *subject; /* or NULL */
+    bool counts;     /* the reply has begun here, and not at an image host */
     bool begun, reopened;
 };
 
@@ -38,6 +41,7 @@ static void deliver(void *arg, int status, const struct replica_piece *piece)
     timer_stop(&t->timer);
     metric_add(METRIC_cache_wait_seconds_total, (int64_t)waited_ms(t));
     t->begun = true;
+    t->counts = t->counts || status == 0;
     t->reopened = false;
     t->given += status == 0 ? piece->size : 0;
     t->o.piece(t->o.arg, status, piece);
@@ -53,6 +57,7 @@ static bool give_up(void *arg, size_t *again_out)
 
 void transfer_next(struct cache_transfer *t)
 {
+    t->sent = t->given;
     t->since_ms = cache_now(t->cache);
     timer_start(&t->timer, LOOK_MS);
     replica_reader_next(t->reader, deliver, t);
@@ -72,7 +77,7 @@ static void read_rest(struct cache_transfer *t)
     transfer_next(t);
 }
 
-static void begin(struct cache_transfer *t, const struct image *image)
+static void begin(struct cache_transfer *t, struct image *image)
 {
     struct transfer_head *h = &t->head;
     bool changed =
@@ -86,6 +91,7 @@ static void begin(struct cache_transfer *t, const struct image *image)
         deliver(t, TSR_ERANGE, NULL);
         return;
     }
+    t->subject = json_incref(images_subject(image, t->o.token));
     h->partial = range == HTTP_RANGE_ONE;
     claim_begin(&t->claim, image->copy, (uint64_t)h->offset, (uint64_t)h->length);
     read_rest(t);
@@ -97,7 +103,7 @@ static void granted(void *arg, const struct answer *answer)
     struct cache *c = t->cache;
     t->ask = NULL;
     if (answer->status == 0) {
-        const struct image *image = images_granted(c, t->o.image, t->o.token, answer);
+        struct image *image = images_granted(c, t->o.image, t->o.token, answer);
         t->head.stale_s = json_bool(answer->head, "stale", false) ? 0 : -1;
         if (image == NULL) {
             deliver(t, TSR_ENOMEM, NULL);
@@ -119,7 +125,7 @@ static void granted(void *arg, const struct answer *answer)
 
 static void get_permission(struct cache_transfer *t)
 {
-    const struct image *image = images_find(t->cache, t->o.image);
+    struct image *image = images_find(t->cache, t->o.image);
     uint64_t age_ms;
     if (!t->o.offline) {
         t->ask = cache_ask_start(t->cache, t->claim.request, image != NULL ? image->copy : NULL,
@@ -193,6 +199,11 @@ const struct transfer_head *transfer_head(const struct cache_transfer *t)
 void transfer_close(struct cache_transfer *t)
 {
     timer_stop(&t->timer);
+    if (t->counts) {
+        sent_note(t->cache, t->o.image, t->subject, (int64_t)t->sent,
+                  (int64_t)t->sent == t->head.length);
+    }
+    json_decref(t->subject);
     cache_ask_cancel(t->ask);
     replica_reader_close(t->reader);
     claim_end(&t->claim);

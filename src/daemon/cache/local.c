@@ -39,7 +39,6 @@ static json_t *hosts_of(const struct cache_role *r)
 
 static json_t *status_of(const struct cache_role *r)
 {
-    const struct reporter *p = &r->reporter;
     json_t *status = json_object(), *warnings = warnings_of(r);
     struct cache_usage usage;
     cache_usage(r->cache, &usage);
@@ -48,7 +47,7 @@ static json_t *status_of(const struct cache_role *r)
     (void)json_set_str(status, "answered_by", json_str(r->identity, "name"));
     (void)json_set_int(status, "cache_id", json_int(r->identity, "cache_id", 0));
     (void)json_set_str(status, "version", tsr_version);
-    (void)json_set_bool(status, "ready", p->heard && !p->removed && p->failure == 0);
+    (void)json_set_bool(status, "ready", role_is_ready(r));
     (void)json_set_str(status, "health", json_array_size(warnings) == 0 ? "OK" : "WARNING");
     (void)json_set_int(status, "bytes", usage.bytes);
     (void)json_set_int(status, "limit_bytes", usage.limit_bytes);

@@ -31,6 +31,43 @@ static void call_host(struct cache_role *r, uint64_t host, enum peer_call_type t
     peer_call_start(peer_client_net(r->peers), &p->call);
 }
 
+static void report(struct timer *timer);
+
+/* While the cache stops, it reports only to hand over its last downloads. */
+static void finish_reports(struct cache_role *r)
+{
+    struct reporter *p = &r->reporter;
+    size_t waiting = cache_sent_waiting(r->cache);
+    if (p->finished == NULL) {
+        return; /* requests still run */
+    }
+    if (waiting > 0 && p->tried < json_array_size(json_arr(r->identity, "hosts")) &&
+        loop_now_ms(r->loop) < p->finish_by_ms) {
+        report(&p->timer);
+        return;
+    }
+    if (waiting > 0) {
+        log_warn("webhook",
+                 "%zu reports of downloads may be lost, because this cache stops while no image "
+                 "host stores them",
+                 waiting);
+    }
+    p->finished(r);
+}
+
+void role_report_finish(struct cache_role *r, void (*cb)(struct cache_role *r))
+{
+    struct reporter *p = &r->reporter;
+    p->finished = cb;
+    p->finish_by_ms = loop_now_ms(r->loop) + CALL_MS;
+    p->tried = 0;
+    if (p->head == NULL) {
+        finish_reports(r);
+    } else if (cache_sent_waiting(r->cache) == 0) {
+        peer_call_cancel(peer_client_net(r->peers), &p->call);
+    }
+}
+
 /* The random part keeps caches that started together from reporting together. */
 static void end_round(struct cache_role *r)
 {
@@ -55,6 +92,7 @@ static void on_renewed(struct peer_call *call, int status, struct peer_bytes hea
     free(p->head);
     p->head = NULL;
     if (r->stopping) {
+        finish_reports(r);
         return;
     }
     json_t *reply = head.size > 0 ? json_parse(head.data, head.size) : NULL;
@@ -142,10 +180,15 @@ static void on_reported(struct peer_call *call, int status, struct peer_bytes he
     (void)body;
     free(p->head);
     p->head = NULL;
+    json_t *reply = status == 0 ? json_parse(head.data, head.size) : NULL;
+    bool stored = reply != NULL && cache_sent_answered(r->cache, reply);
     if (r->stopping) {
+        json_decref(reply);
+        p->host += !stored;
+        p->tried += !stored;
+        finish_reports(r);
         return;
     }
-    json_t *reply = status == 0 ? json_parse(head.data, head.size) : NULL;
     int rv = status != 0     ? status
              : reply == NULL ? TSR_EPROTO
                              : role_identity_update(r, reply, NULL);
@@ -159,7 +202,7 @@ static void on_reported(struct peer_call *call, int status, struct peer_bytes he
     p->failure = 0;
     p->heard_ms = loop_now_ms(r->loop);
     p->hosts_us = json_int(reply, "now_us", 0);
-    p->host += json_arr(reply, "warm") == NULL; /* this one has no quorum */
+    p->host += json_arr(reply, "warm") == NULL || !stored; /* it has no quorum, or is older */
     follow_orders(r->cache, reply);
     if (!json_bool(reply, "renew", false) || !renew(r, call->host_id)) {
         end_round(r);
@@ -203,6 +246,7 @@ static void report(struct timer *timer)
     (void)json_set_int(head, "authority", json_int(json_obj(r->stored, "authority"), "version", 0));
     (void)json_object_set_new(head, "troubles", role_troubles(r, true));
     (void)json_object_set_new(head, "images", images);
+    (void)json_object_set(head, "sent", cache_sent_batch(r->cache, role_now_us(r)));
     r->reporter.began_ms = loop_now_ms(r->loop);
     call_host(r, hosts[r->reporter.host % count], PEER_CACHE_REPORT, head, on_reported);
 }
@@ -217,6 +261,11 @@ void role_report_soon(void *role)
     } else if (p->tried == 0) {
         timer_start(&p->timer, since_ms < GAP_MS ? GAP_MS - since_ms : 0);
     }
+}
+
+bool role_is_ready(const struct cache_role *r)
+{
+    return r->reporter.heard && !r->reporter.removed && r->reporter.failure == 0;
 }
 
 void role_report_start(struct cache_role *r)

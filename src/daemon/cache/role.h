@@ -10,6 +10,8 @@
 #include "tessera/cache/swarm.h"
 #include "tessera/http/proxy.h"
 
+struct cache_role;
+
 /* The calls to the image hosts, one at a time, and what they have shown. */
 struct reporter {
     struct timer timer;
@@ -27,6 +29,8 @@ struct reporter {
     size_t asked;     /* questions about the generation so far */
     uint64_t ask_after_ms;
     bool hinted; /* the TLS contexts try a later generation */
+    void (*finished)(struct cache_role *r);
+    uint64_t finish_by_ms;
 };
 
 /* Replies that a boot needs while no image host answers, the oldest first. */
@@ -49,7 +53,7 @@ struct cache_role {
     char cluster_id[UUID_TEXT + 1];
     struct tls *api_tls, *proxy_tls, *server_tls, *client_tls;
 
-    struct http_server *local, *front;
+    struct http_server *local, *front, *metrics;
     struct http_proxy *proxy;
     struct records records;
     struct peer_client *peers;
@@ -92,6 +96,9 @@ int role_admit(void *role, const struct peer_request *req, struct chunk_id *mani
 /* report.c */
 void role_report_start(struct cache_role *r);
 void role_report_soon(void *role);
+bool role_is_ready(const struct cache_role *r);
+/* After the last request: tells a host of the remaining downloads. @cb may run within this call. */
+void role_report_finish(struct cache_role *r, void (*cb)(struct cache_role *r));
 /* generation.c: no host has answered a report. */
 void role_generation_ask(struct cache_role *r);
 
@@ -116,6 +123,8 @@ void records_free(struct records *records);
 
 /* local.c: the local socket. */
 int role_local_open(struct cache_role *r, struct err *err);
+/* metrics.c: metrics_listen. */
+int role_metrics_open(struct cache_role *r, struct err *err);
 /* join.c: POST /v1/join-cluster. */
 void role_join(struct cache_role *r, struct http_req *req);
 /* run.c: lets requests finish, and then ends the process or starts it again. */

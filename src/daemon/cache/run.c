@@ -81,10 +81,16 @@ static void local_closed(void *role)
     uv_loop_stop(r->loop);
 }
 
-static void peers_closed(void *role)
+static void metrics_closed(void *role)
 {
     struct cache_role *r = role;
     http_server_close(r->local, LOCAL_DRAIN_MS, local_closed, r);
+}
+
+static void peers_closed(void *role)
+{
+    struct cache_role *r = role;
+    http_server_close(r->metrics, LOCAL_DRAIN_MS, metrics_closed, r);
 }
 
 static void cache_closed(void *role)
@@ -101,11 +107,16 @@ static void peer_server_closed(void *role)
     cache_close(r->cache, cache_closed, r);
 }
 
+static void reports_finished(struct cache_role *r)
+{
+    peer_server_close(r->peer_server, peer_server_closed, r);
+}
+
 static void front_closed(void *role)
 {
     struct cache_role *r = role;
     http_proxy_free(r->proxy);
-    peer_server_close(r->peer_server, peer_server_closed, r);
+    role_report_finish(r, reports_finished);
 }
 
 void role_stop(struct cache_role *r, bool restart)
@@ -225,6 +236,7 @@ static int open_all(struct cache_role *r, struct err *err)
     rv = host_addresses_keep(r->d, err);
     rv = rv == 0 ? thread_pool_new("identity", 1, &r->identity_pool) : rv;
     rv = rv == 0 && r->identity != NULL ? open_joined(r, err) : rv;
+    rv = rv == 0 ? role_metrics_open(r, err) : rv;
     rv = rv == 0 ? role_local_open(r, err) : rv;
     return rv == 0 ? signals_start(r->loop, on_stop, on_reload, r) : rv;
 }

@@ -11,15 +11,12 @@
 
 #include "image/webhook/notice.h"
 #include "tessera/base/assert.h"
-#include "tessera/base/buf.h"
 #include "tessera/base/log.h"
+#include "tessera/base/readings.h"
 
 enum {
     TICK_MS = 1000,
-    SUBMIT_MS = 2000, /* a host that stops waits for it */
-    SINGLE_MAX = 50,  /* readings that wait, before further ones are added up */
     READINGS_MAX = 50000,
-    BATCH_MAX = 500,
     BACKLOG_MAX = 10000, /* stored notices */
 };
 
@@ -35,9 +32,7 @@ struct download_meter {
     void *close_arg;
 
     pthread_mutex_t lock; /* of the rest; held for memory accesses only */
-    json_t *readings;     /* key -> the value of a notice, oldest first */
-    uint64_t serial;
-    size_t lost;
+    struct readings readings;
 };
 
 /* --- on the workers --------------------------------------------------------------------------- */
@@ -54,40 +49,17 @@ json_t *download_meter_subject(const struct caller *caller, const json_t *record
                      "receiver_user_id", or_null(caller->user_id));
 }
 
-/* The payload to which a download is added. NULL: there is no room. */
-static json_t *reading_for(struct download_meter *m, const json_t *subject, bool complete)
-{
-    size_t count = json_object_size(m->readings);
-    unsigned long long serial = count < SINGLE_MAX ? ++m->serial : 0;
-    char *text = subject != NULL ? json_text(subject, NULL) : NULL;
-    struct buf key = {0};
-    json_t *payload = NULL;
-    if (text != NULL && buf_printf(&key, "%llu %d %s", serial, complete, text) == 0) {
-        if (count < READINGS_MAX && json_object_get(m->readings, key.data) == NULL) {
-            (void)json_object_set_new(m->readings, key.data,
-                                      json_pack("{s:s, s:I, s:o, s:s*}", "type", "image.send", "at",
-                                                (json_int_t)loop_wall_us(m->loop), "payload",
-                                                json_deep_copy(subject), "priority",
-                                                complete ? NULL : "ERROR"));
-        }
-        payload = json_obj(json_object_get(m->readings, key.data), "payload");
-    }
-    buf_free(&key);
-    free(text);
-    return payload;
-}
-
 void download_meter_add(struct download_meter *m, const json_t *subject, int64_t bytes,
                         bool complete)
 {
     pthread_mutex_lock(&m->lock);
-    json_t *sum = reading_for(m, subject, complete);
-    if (sum == NULL ||
-        json_set_int(sum, "bytes_sent", json_int(sum, "bytes_sent", 0) + bytes) != 0 ||
-        json_set_int(sum, "requests", json_int(sum, "requests", 0) + 1) != 0) {
-        m->lost++;
-    }
+    readings_add(&m->readings, subject, loop_wall_us(m->loop), bytes, complete);
     pthread_mutex_unlock(&m->lock);
+}
+
+bool download_meter_has_room(const struct download_meter *m)
+{
+    return notice_count(m->meta, BACKLOG_MAX) < BACKLOG_MAX;
 }
 
 /* --- on the loop ------------------------------------------------------------------------------ */
@@ -95,13 +67,9 @@ void download_meter_add(struct download_meter *m, const json_t *subject, int64_t
 static void fill_batch(struct download_meter *m)
 {
     pthread_mutex_lock(&m->lock);
-    while (json_array_size(m->batch) < BATCH_MAX && json_object_size(m->readings) > 0) {
-        void *oldest = json_object_iter(m->readings);
-        json_t *put = notice_put(m->loop, json_incref(json_object_iter_value(oldest)), 0);
-        if (json_array_append_new(m->batch, put) != 0) {
-            break;
-        }
-        (void)json_object_del(m->readings, json_object_iter_key(oldest));
+    while (json_array_size(m->batch) < READINGS_BATCH_MAX && readings_count(&m->readings) > 0) {
+        json_t *put = notice_put(m->loop, readings_take(&m->readings), 0);
+        m->readings.lost += json_array_append_new(m->batch, put) != 0;
     }
     pthread_mutex_unlock(&m->lock);
 }
@@ -110,7 +78,7 @@ static void end(struct download_meter *m)
 {
     void (*cb)(void *) = m->close_cb;
     void *arg = m->close_arg;
-    size_t left = json_array_size(m->batch) + json_object_size(m->readings);
+    size_t left = json_array_size(m->batch) + readings_count(&m->readings);
     if (left > 0) {
         log_warn("webhook",
                  "%zu reports of downloads may be lost, because this host stops while the cluster "
@@ -118,7 +86,7 @@ static void end(struct download_meter *m)
                  left);
     }
     json_decref(m->batch);
-    json_decref(m->readings);
+    readings_free(&m->readings);
     pthread_mutex_destroy(&m->lock);
     free(m);
     cb(arg);
@@ -152,7 +120,7 @@ static void store(struct download_meter *m)
         m->submit = (struct meta_submit){
             .loop = m->loop,
             .command = json_pack("{s:s, s:O}", "op", "batch", "commands", m->batch),
-            .timeout_ms = SUBMIT_MS,
+            .timeout_ms = READINGS_STORE_MS,
             .cb = stored,
             .arg = m};
         meta_submit(m->meta, &m->submit);
@@ -166,13 +134,14 @@ static void tick(struct timer *timer)
     struct download_meter *m = container_of(timer, struct download_meter, timer);
     timer_start(&m->timer, TICK_MS);
     pthread_mutex_lock(&m->lock);
-    size_t waiting = json_object_size(m->readings) + json_array_size(m->batch), lost = m->lost;
-    m->lost = 0;
+    size_t waiting = readings_count(&m->readings) + json_array_size(m->batch),
+           lost = m->readings.lost;
+    m->readings.lost = 0;
     pthread_mutex_unlock(&m->lock);
     if (lost > 0) {
         log_warn("webhook", "%zu downloads are not reported, because too many reports wait", lost);
     }
-    if (waiting > 0 && !m->busy && notice_count(m->meta, BACKLOG_MAX) < BACKLOG_MAX) {
+    if (waiting > 0 && !m->busy && download_meter_has_room(m)) {
         store(m);
     }
 }
@@ -180,14 +149,14 @@ static void tick(struct timer *timer)
 struct download_meter *download_meter_new(struct loop *loop, struct meta *meta)
 {
     struct download_meter *m = malloc(sizeof(*m));
-    json_t *batch = json_array(), *readings = json_object();
-    if (m == NULL || batch == NULL || readings == NULL) {
-        json_decref(readings);
+    json_t *batch = json_array();
+    if (m == NULL || batch == NULL) {
         json_decref(batch);
         free(m);
         return NULL;
     }
-    *m = (struct download_meter){.loop = loop, .meta = meta, .batch = batch, .readings = readings};
+    *m = (struct download_meter){
+        .loop = loop, .meta = meta, .batch = batch, .readings.max = READINGS_MAX};
     pthread_mutex_init(&m->lock, NULL);
     timer_init(&m->timer, loop, tick);
     timer_start(&m->timer, TICK_MS);

@@ -15,5 +15,7 @@ json_t *download_meter_subject(const struct caller *caller, const json_t *record
 /* Counts a download that has ended. Thread: any. */
 void download_meter_add(struct download_meter *m, const json_t *subject, int64_t bytes,
                         bool complete);
+/* False while the receiver is far behind. Thread: any. */
+bool download_meter_has_room(const struct download_meter *m);
 
 #endif

@@ -242,15 +242,20 @@ static json_t *payload_of(struct meta_view *view, const json_t *change, int64_t 
 }
 
 /* Ids grow with the time, so that the oldest come first. */
-json_t *notice_put(struct loop *loop, json_t *value, unsigned n)
+json_t *notice_put_named(json_t *value, unsigned n, uint64_t name)
 {
     char id[48];
-    uint64_t random;
-    loop_random(loop, &random, sizeof(random));
     (void)snprintf(id, sizeof(id), "%016llx%u%015llx", (unsigned long long)json_int(value, "at", 0),
-                   n, (unsigned long long)(random >> 4));
+                   n, (unsigned long long)(name & (UINT64_MAX >> 4)));
     return json_pack("{s:s, s:s, s:s, s:o, s:s}", "op", "dir.put", "kind",
                      dir_kind_name(DIR_NOTICE), "id", id, "value", value, "if", "any");
+}
+
+json_t *notice_put(struct loop *loop, json_t *value, unsigned n)
+{
+    uint64_t random;
+    loop_random(loop, &random, sizeof(random));
+    return notice_put_named(value, n, random >> 4);
 }
 
 /* What a batch is about: its first command that is neither a check nor bookkeeping. Notices go

@@ -1,4 +1,4 @@
-/* What a change of an image tells others, stored together with it. Private to image/. */
+/* What a change of an image tells others, stored together with it. */
 #ifndef IMAGE_WEBHOOK_NOTICE_H
 #define IMAGE_WEBHOOK_NOTICE_H
 
@@ -10,6 +10,8 @@ json_t *notice_with(struct meta *meta, struct loop *loop, json_t *command);
 /* Takes @value, {type, at, payload, priority?}, and returns the command that stores it. @n orders
  * notices of the same time. NULL: out of memory. */
 json_t *notice_put(struct loop *loop, json_t *value, unsigned n);
+/* The same with a message id that follows from `at`, @n and the low 60 bits of @name. */
+json_t *notice_put_named(json_t *value, unsigned n, uint64_t name);
 /* Completes a stored notice before it is sent. False: what it tells of has not happened. */
 bool notice_confirm(struct meta_view *view, json_t *notice);
 /* How many are stored, but at most @max. */

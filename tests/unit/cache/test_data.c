@@ -201,6 +201,38 @@ static void without_hosts_only_recent_grants_count(void **state)
     world_end();
 }
 
+static void readings_are_bounded_and_wait_until_they_are_stored(void **state)
+{
+    (void)state;
+    enum { USERS = 6000, KEPT = 5000 };
+    three_images(0, 0);
+    check_ok(GET(0));
+    json_t *first = json_deep_copy(cache_sent_batch(w.cache, loop_wall_us(w.o.loop)));
+    const json_t *payload = json_obj(json_array_get(json_arr(first, "readings"), 0), "payload");
+    check_int(json_int(payload, "bytes_sent", 0), w.images[0].manifest.size);
+    for (int user = 0; user < USERS; user++) {
+        json_t *subject = json_pack("{si}", "receiver_user_id", user);
+        sent_note(w.cache, w.images[0].id, subject, 1, true);
+        json_decref(subject);
+    }
+    check_int(cache_sent_waiting(w.cache), 1 + KEPT);
+    json_t *reply = json_pack("{sb}", "metered", true);
+    check(!cache_sent_answered(w.cache, reply) && json_equal(first, cache_sent_batch(w.cache, 1)));
+    check_ok(json_set_bool(reply, "sent_stored", true));
+    size_t stored = 0;
+    for (const json_t *batch; (batch = cache_sent_batch(w.cache, 1)) != NULL;) {
+        stored += json_array_size(json_arr(batch, "readings"));
+        check(cache_sent_answered(w.cache, reply));
+    }
+    check_int(stored, 1 + KEPT);
+    check_ok(json_set_bool(reply, "metered", false));
+    check(cache_sent_answered(w.cache, reply) && GET(0) == 0);
+    check_int(cache_sent_waiting(w.cache), 0);
+    json_decref(reply);
+    json_decref(first);
+    world_end();
+}
+
 static void a_refusal_also_holds_without_hosts(void **state)
 {
     (void)state;
@@ -435,6 +467,7 @@ TEST_MAIN(cmocka_unit_test(downloads_share_one_fetch_and_a_restart_keeps_it),
           cmocka_unit_test(a_disk_that_hangs_does_not_stop_downloads),
           cmocka_unit_test(without_hosts_only_recent_grants_count),
           cmocka_unit_test(a_refusal_also_holds_without_hosts),
+          cmocka_unit_test(readings_are_bounded_and_wait_until_they_are_stored),
           cmocka_unit_test(a_download_outlives_its_token_or_its_grant),
           cmocka_unit_test(a_download_waits_for_busy_hosts_but_not_for_lost_data),
           cmocka_unit_test(orders_that_do_not_fit_fail_and_do_not_evict_each_other),

@@ -1,0 +1,76 @@
+/* The port from which Prometheus reads a cache's metrics. It needs no token, because a cache cannot
+ * check one, and so it serves nothing else. */
+#include <string.h>
+
+#include "daemon/cache/role.h"
+#include "tessera/base/assert.h"
+#include "tessera/base/buf.h"
+#include "tessera/base/metric.h"
+#include "tessera/base/str.h"
+
+enum { CONNECTIONS_MAX = 16, HEAD_MS = 5000 };
+
+/* The metrics of hosts are left out, because their alerts would take a cache for a host. */
+static bool is_of_a_cache(const char *line)
+{
+    static const char *const prefixes[] = {"tessera_cache_",    "tessera_downloads_",
+                                           "tessera_requests_", "tessera_connections",
+                                           "tessera_client_",   "tessera_peer_"};
+    const char *name = line[0] == '#' ? line + strlen("# HELP ") : line;
+    for (size_t i = 0; i < array_len(prefixes); i++) {
+        if (str_starts(name, prefixes[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static int render(const struct cache_role *r, struct buf *out)
+{
+    struct buf all = {0};
+    int rv = metric_render(&all);
+    for (size_t at = 0, size; rv == 0 && at < all.size; at += size) {
+        size = strcspn(all.data + at, "\n") + 1;
+        rv = is_of_a_cache(all.data + at) ? buf_append(out, all.data + at, size) : 0;
+    }
+    buf_free(&all);
+    if (rv != 0) {
+        return rv;
+    }
+    json_t *troubles = r->cache != NULL && !r->stopping ? role_troubles(r, false) : NULL;
+    rv = buf_printf(out,
+                    "# HELP tessera_cache_ready 1 while an image host takes this cache's reports\n"
+                    "# TYPE tessera_cache_ready gauge\ntessera_cache_ready %d\n"
+                    "# HELP tessera_cache_troubles Troubles that this cache has\n"
+                    "# TYPE tessera_cache_troubles gauge\ntessera_cache_troubles %zu\n",
+                    role_is_ready(r), json_array_size(troubles));
+    json_decref(troubles);
+    return rv;
+}
+
+static void handle(void *role, struct http_req *req)
+{
+    if (http_method(req) != HTTP_METHOD_GET || strcmp(http_path(req), "/metrics") != 0) {
+        role_reply_error(req, TSR_ENOENT, "This port serves only GET /metrics.");
+        return;
+    }
+    struct buf text = {0};
+    int rv = render(role, &text);
+    if (rv == 0) {
+        http_reply(req, 200, "text/plain; version=0.0.4", text.data, text.size);
+    } else {
+        role_reply_error(req, rv, err_text(rv));
+    }
+    buf_free(&text);
+}
+
+int role_metrics_open(struct cache_role *r, struct err *err)
+{
+    const struct http_options options = {.head_timeout_ms = HEAD_MS,
+                                         .connections_max = CONNECTIONS_MAX};
+    int rv = http_server_new(r->loop, &options, handle, r, &r->metrics);
+    for (size_t i = 0; rv == 0 && i < r->cfg->metrics_listen.count; i++) {
+        rv = http_server_listen(r->metrics, r->cfg->metrics_listen.items[i], NULL, NULL, err);
+    }
+    return rv;
+}

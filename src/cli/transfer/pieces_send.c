@@ -1,4 +1,4 @@
-/* One round of sending pieces. Three threads send what is missing, to the hosts that pieces_hosts.c
+/* One round of sending pieces. Three threads send what is missing, to the hosts that send_hosts.h
  * chooses. A thread only repeats a piece that it has taken back from a slow host. A host that does
  * not answer is left out for the rest of the round, a piece that did not arrive is missing in the
  * next round, and an expired token ends the round for a new login. */
@@ -14,7 +14,7 @@
 #include "cli/transfer/pieces.h"
 #include "cli/terminal/interrupt.h"
 #include "cli/transfer/pieces_data.h"
-#include "cli/transfer/pieces_hosts.h"
+#include "tessera/http/send_hosts.h"
 #include "cli/terminal/progress.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/reason.h"

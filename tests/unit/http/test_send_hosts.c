@@ -1,5 +1,5 @@
 /* The choice of a host for each piece, with three senders on a virtual clock. */
-#include "cli/transfer/pieces_hosts.h"
+#include "tessera/http/send_hosts.h"
 #include "test.h"
 
 enum { HOSTS = 3, SENDERS = 3, PIECE = 32 << 20, STEP_MS = 100, NEVER = 1 << 30 };

@@ -1,4 +1,4 @@
-#include "cli/transfer/pieces_hosts.h"
+#include "tessera/http/send_hosts.h"
 
 #include "tessera/base/assert.h"
 

@@ -3,8 +3,8 @@
  * A piece goes to the host that has the fewest under way, so a slow host gets fewer. If it takes
  * several times as long as another host would, its sender takes it back, and the host is avoided
  * for a minute. Hosts are numbered from 0. Thread: any. */
-#ifndef CLI_TRANSFER_PIECES_HOSTS_H
-#define CLI_TRANSFER_PIECES_HOSTS_H
+#ifndef TESSERA_HTTP_SEND_HOSTS_H
+#define TESSERA_HTTP_SEND_HOSTS_H
 
 #include <pthread.h>
 #include <stdbool.h>

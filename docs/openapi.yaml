@@ -2078,6 +2078,121 @@ paths:
         '413': {$ref: '#/components/responses/TooLarge'}
         default: {$ref: '#/components/responses/Failure'}
 
+  /v1/images/{image}/stream:
+    parameters:
+    - {name: image, in: path, required: true, schema: {type: string}}
+    post:
+      operationId: startStream
+      tags: [Uploads]
+      summary: Begin a stream, which stands for one PUT of the image's data
+      description: The grant is a secret of 64 hexadecimal digits that the caller chooses. The other calls need only that.
+      x-access: user
+      parameters:
+      - {name: X-Tessera-Grant, in: header, required: true, schema: {type: string}}
+      - {name: length, in: query, description: The Content-Length of the PUT., schema: {type: integer}}
+      - {name: X-OpenStack-Image-Size, in: header, schema: {type: integer}}
+      - {name: X-Image-Meta-Store, in: header, schema: {type: string}}
+      responses:
+        '201':
+          description: Created
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [id, piece_bytes, repeats]
+                properties:
+                  id: {type: string}
+                  piece_bytes: {type: integer}
+                  repeats: {type: boolean, description: The User-Agent is that of a client that repeats broken requests.}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        '404': {$ref: '#/components/responses/NotFound'}
+        '409': {$ref: '#/components/responses/Conflict'}
+        '413': {$ref: '#/components/responses/TooLarge'}
+        default: {$ref: '#/components/responses/Failure'}
+    put:
+      operationId: putStreamPiece
+      tags: [Uploads]
+      summary: Send the next piece of a stream
+      x-access: open
+      security: []
+      parameters:
+      - {name: X-Tessera-Grant, in: header, required: true, schema: {type: string}}
+      - {name: X-Tessera-Piece, in: header, required: true, schema: {type: integer, minimum: 0}}
+      requestBody: {required: true, content: {application/octet-stream: {}}}
+      responses:
+        '200':
+          description: OK
+          content:
+            application/json: {schema: {type: object, required: [sha256], properties: {sha256: {type: string}}}}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        '409': {$ref: '#/components/responses/Conflict'}
+        '410': {description: The image was deleted.}
+        '413': {$ref: '#/components/responses/TooLarge'}
+        '415': {$ref: '#/components/responses/WrongFormat'}
+        default: {$ref: '#/components/responses/Failure'}
+    delete:
+      operationId: cancelStream
+      tags: [Uploads]
+      summary: Cancel a stream, if there is one
+      x-access: open
+      security: []
+      parameters:
+      - {name: X-Tessera-Grant, in: header, required: true, schema: {type: string}}
+      - {name: cut, in: query, description: The client of the PUT left without an answer., schema: {type: boolean}}
+      responses:
+        '204': {description: No content}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        default: {$ref: '#/components/responses/Failure'}
+
+  /v1/images/{image}/stream/renew:
+    parameters:
+    - {name: image, in: path, required: true, schema: {type: string}}
+    post:
+      operationId: renewStream
+      tags: [Uploads]
+      summary: Keep a stream from expiring
+      x-access: open
+      security: []
+      parameters:
+      - {name: X-Tessera-Grant, in: header, required: true, schema: {type: string}}
+      responses:
+        '204': {description: No content}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        '409': {$ref: '#/components/responses/Conflict'}
+        '410': {description: The image was deleted.}
+        '413': {$ref: '#/components/responses/TooLarge'}
+        default: {$ref: '#/components/responses/Failure'}
+
+  /v1/images/{image}/stream/seal:
+    parameters:
+    - {name: image, in: path, required: true, schema: {type: string}}
+    post:
+      operationId: sealStream
+      tags: [Uploads]
+      summary: Finish a stream
+      description: Repeat it until the state is complete. A failed check gives its error.
+      x-access: open
+      security: []
+      parameters:
+      - {name: X-Tessera-Grant, in: header, required: true, schema: {type: string}}
+      - {name: size, in: query, required: true, schema: {type: integer}}
+      - {name: digest, in: query, required: true, schema: {type: string}}
+      responses:
+        '202':
+          description: Accepted
+          content: {application/json: {schema: {$ref: '#/components/schemas/Upload'}}}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        '409': {$ref: '#/components/responses/Conflict'}
+        '410': {description: The image was deleted.}
+        '413': {$ref: '#/components/responses/TooLarge'}
+        '415': {$ref: '#/components/responses/WrongFormat'}
+        default: {$ref: '#/components/responses/Failure'}
+
   /v1/events:
     get:
       operationId: listEvents

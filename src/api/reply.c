@@ -115,8 +115,9 @@ static const char *status_title(int status)
 /* Errors of the Image API have the form that Glance's would have. false: that is JSON. */
 static bool reply_page(struct api_req *r, int status, const char *message)
 {
-    bool image_api =
-        r->segments.count > 0 && strcmp(r->segments.segment[0], "v2") == 0 && r->http != NULL;
+    bool data = r->route != NULL && (r->route->flags & API_DATA) != 0;
+    bool image_api = r->segments.count > 0 && (data || strcmp(r->segments.segment[0], "v2") == 0) &&
+                     r->http != NULL;
     enum error_form form = image_api ? error_form_of(http_header(r->http, "Accept"),
                                                      http_header(r->http, "User-Agent"))
                                      : ERROR_JSON;

@@ -7,6 +7,7 @@
 #include "tessera/base/need.h"
 #include "tessera/cluster.h"
 #include "tessera/cluster/ledger.h"
+#include "tessera/cluster/streams.h"
 #include "tessera/cluster/unanswered.h"
 
 /* An entry of `unanswered` is a time, followed by the id of its host in this many bits. */
@@ -15,7 +16,7 @@ enum { HOST_BITS = 16 };
 struct cluster_load {
     atomic_uint sequence; /* odd while being written */
     atomic_size_t count;
-    atomic_int divides; /* enum hosts_know */
+    atomic_int divides, streams; /* enum hosts_know */
     atomic_bool ledger_known;
     atomic_llong claimed;
     _Atomic uint64_t
@@ -110,6 +111,16 @@ enum hosts_know cluster_load_divides(struct cluster_load *load)
 void cluster_load_divides_set(struct cluster_load *load, enum hosts_know know)
 {
     atomic_store(&load->divides, know);
+}
+
+enum hosts_know cluster_load_streams(struct cluster_load *load)
+{
+    return (enum hosts_know)atomic_load(&load->streams);
+}
+
+void cluster_load_streams_set(struct cluster_load *load, enum hosts_know know)
+{
+    atomic_store(&load->streams, (int)know);
 }
 
 bool cluster_ledger_known(struct cluster_load *load)

@@ -60,6 +60,7 @@ static json_t *make_report(struct cluster *c)
     json_set_bool(r, "caches", true);
     json_set_bool(r, "image_replicas", true);
     json_set_bool(r, "metadef_entries", true);
+    json_set_bool(r, "streams", true);
     json_set_bool(r, "ledger", true); /* quota.check and image.stored */
     pair_report(c, r);
     symptoms_report(c, r);

@@ -12,6 +12,7 @@
 #include "tessera/base/need.h"
 #include "tessera/cluster/ledger.h"
 #include "tessera/base/raft_id.h"
+#include "tessera/cluster/streams.h"
 
 enum {
     /* Answers wait until the host has caught up. It applies as many entries in a fraction of a
@@ -46,6 +47,7 @@ void state_publish(struct cluster *c)
         atomic_store(&c->a_cut, false); /* nobody judges */
     }
     cluster_load_divides_set(c->o.load, abilities_known(c, "metadef_entries"));
+    cluster_load_streams_set(c->o.load, abilities_known(c, "streams"));
     cluster_ledger_known_set(c->o.load, abilities_known(c, "ledger") == HOSTS_KNOW);
     struct placement_host hosts[CLUSTER_HOSTS_MAX];
     /* the host knows where an upload could go */

@@ -19,10 +19,14 @@ BODIES = {
     "<raw>": {"disk_format": "raw"},
     "<upload>": {"image": "{id}", "size": 10},
     "<data>": b"0123456789",
+    "<piece>": b"0123456789",
+    "<grant>": None,
 }
-HEADERS = {"<data>": {"X-Tessera-Piece": "0"}}
+GRANT = {"X-Tessera-Grant": "01" * 32}
+HEADERS = {"<data>": {"X-Tessera-Piece": "0"}, "<piece>": {"X-Tessera-Piece": "0", **GRANT}, "<grant>": GRANT}
 
 UPLOAD = "/v1/uploads/{upload}"  # into a private image of project alpha
+STREAM = "/v1/images/{streamed}/stream"  # under another grant
 ITS = "admin or writer and project == 'alpha'"
 ROWS = f"""
 # request                            | right          | answers of those who have it
@@ -140,12 +144,21 @@ GET    {UPLOAD}/pieces               | token          | 200 {ITS}; 404
 PUT    {UPLOAD}/pieces <data>        | token          | - {ITS}; 404
 POST   {UPLOAD}/seal                 | token          | 409 {ITS}; 404
 DELETE {UPLOAD}                      | token          | - {ITS}; 404
+
+# Only its grant opens a stream, and no token does.
+POST   /v1/images/{{id}}/stream <grant>      | upload_image | - queued; 409
+PUT    {STREAM} <piece>                      | anybody      | 403
+POST   {STREAM}/renew <grant>                | anybody      | 403
+POST   {STREAM}/seal?size=10&digest=0 <grant> | anybody     | 403
+DELETE {STREAM} <grant>                      | anybody      | 204
 """
 
 TABLE = Table(RIGHTS, ROWS, bodies=BODIES, headers=HEADERS)
 
 
 def add_words(world):
-    """The upload that the paths name."""
+    """The upload and the stream that the paths name."""
+    streamed = world.words["streamed"] = world.ask("member", "POST", "/v2/images", {"name": "streamed", "disk_format": "raw", "container_format": "bare"})["id"]
+    world.ask("member", "POST", f"/v1/images/{streamed}/stream", None, {"X-Tessera-Grant": "02" * 32})
     image = world.ask("member", "POST", "/v2/images", {"name": "in pieces", "disk_format": "raw", "container_format": "bare"})["id"]
     world.words["upload"] = world.ask("member", "POST", "/v1/uploads", {"image": image, "size": 10})["id"]

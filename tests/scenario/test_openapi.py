@@ -3,6 +3,7 @@
 
 The document lets replies grow, for the sake of generated clients. Here, a field that it does not describe fails."""
 import contextlib
+import hashlib
 import json
 import pathlib
 import re
@@ -157,6 +158,17 @@ def images(api):
     api.words["job"] = next(job["id"] for job in api("listJobs", all="true")["jobs"] if job["kind"] == "import")
 
 
+def streams(api):
+    described, api.words["image"] = api.words["image"], api.client.create("streamed").json()["id"]
+    grant = {"X-Tessera-Grant": "01" * 32}
+    api("startStream", headers=grant, length=4)
+    api("renewStream", headers=grant, token=False)
+    piece = api("putStreamPiece", b"data", {**grant, "X-Tessera-Piece": "0"}, token=False)
+    api("sealStream", headers=grant, token=False, size=4, digest=hashlib.sha256(bytes.fromhex(piece["sha256"])).hexdigest())
+    api("cancelStream", headers=grant, token=False, cut="false")
+    api.words["image"] = described
+
+
 def administration(api):
     api.words.update(host="host2", project="admin", setting="replicas")
     api("setQuota", {"limits": {"image_count_total": 50}})
@@ -201,7 +213,7 @@ def run(cluster, results):
         grown["hosts"][0]["surprise"] = 1
         results.check("an undescribed field is noticed",
                       "surprise" in str(violations(operations["getStatus"]["responses"]["200"]["content"][JSON]["schema"], grown)))
-        for part in (refusals, disks, images, administration, restore):
+        for part in (refusals, disks, images, streams, administration, restore):
             try:
                 part(api)
             finally:

@@ -74,6 +74,7 @@ struct image_piece;
 struct image_piece_options {
     const struct caller *caller;
     const char *id; /* of the upload */
+    bool granted;   /* image_stream_extend has allowed it, so the caller needs no rights */
     uint32_t number;
     const char *sha256;     /* 64 hex digits that the piece's digest must have, or NULL */
     const char *data;       /* which parts of the piece the body has (X-Tessera-Data); NULL: all */

@@ -1,5 +1,8 @@
 /* /v1/uploads: an image's data in pieces (docs/uploads.md). A piece flows into the service like the
- * body of PUT file (image/file.c). */
+ * body of PUT file (image/file.c).
+ *
+ * /v1/images/{id}/stream: the same for a cache that stands in for one PUT. These routes are
+ * API_DATA, so their errors have the form in which the cache can pass them on. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -7,6 +10,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/str.h"
 #include "tessera/image/pieces.h"
+#include "tessera/image/stream.h"
 
 /* --- JSON calls ----------------------------------------------------------------------------- */
 
@@ -177,7 +181,8 @@ static void piece_ready(void *arg, int status, json_t *result, const struct err 
     http_body_stream(r->http, piece_body_cb);
 }
 
-static void put_piece(struct api_req *r)
+/* False: the head was refused. */
+static bool piece_number(struct api_req *r, uint32_t *out)
 {
     const char *number = http_header(r->http, "X-Tessera-Piece");
     const char *coding = http_header(r->http, "Content-Encoding");
@@ -185,15 +190,26 @@ static void put_piece(struct api_req *r)
     if (number == NULL || str_to_i64(number, 0, UINT32_MAX, &n) != 0) {
         api_errorf(r, TSR_EINVAL,
                    "X-Tessera-Piece must be the number of the piece, counting from 0.");
-        return;
+        return false;
     }
     if (coding != NULL && coding[0] != '\0' && !str_ieq(coding, "identity")) {
         api_errorf(r, TSR_EMEDIA, "Image data must not have a Content-Encoding.");
+        return false;
+    }
+    *out = (uint32_t)n;
+    return true;
+}
+
+static void piece_begin(struct api_req *r, const char *id, bool granted)
+{
+    uint32_t number;
+    if (!piece_number(r, &number)) {
         return;
     }
     struct image_piece_options options = {.caller = &r->caller,
-                                          .id = r->args[0],
-                                          .number = (uint32_t)n,
+                                          .id = id,
+                                          .granted = granted,
+                                          .number = number,
                                           .sha256 = http_header(r->http, "X-Tessera-SHA256"),
                                           .data = http_header(r->http, "X-Tessera-Data"),
                                           .content_length = http_content_length(r->http),
@@ -207,6 +223,141 @@ static void put_piece(struct api_req *r)
     r->on_dead = piece_dead;
 }
 
+static void put_piece(struct api_req *r)
+{
+    piece_begin(r, r->args[0], false);
+}
+
+/* --- streams -------------------------------------------------------------------------------- */
+
+/* False: the request was refused. */
+static bool stream_of(struct api_req *r, struct image_stream *out)
+{
+    struct err err = {0};
+    int rv = image_stream_init(out, r->args[0], http_header(r->http, "X-Tessera-Grant"), &err);
+    if (rv != 0) {
+        api_error(r, rv, &err);
+    }
+    return rv == 0;
+}
+
+/* -1 if @text is NULL. False: it is no size. */
+static bool size_of(const char *text, int64_t *out)
+{
+    *out = -1;
+    return text == NULL || str_to_i64(text, 0, INT64_MAX, out) == 0;
+}
+
+static void stream_begin(struct api_req *r)
+{
+    struct image_stream s;
+    struct image_upload_options put = {.caller = &r->caller, .repeats = api_client_repeats(r)};
+    const char *store = http_header(r->http, "X-Image-Meta-Store");
+    if (!size_of(api_param(r, "length"), &put.content_length) ||
+        !size_of(http_header(r->http, "x-openstack-image-size"), &put.size_header)) {
+        api_errorf(r, TSR_EINVAL, "length and x-openstack-image-size must be numbers of bytes.");
+    } else if (store != NULL && strcmp(store, r->o->store_id) != 0) {
+        api_errorf(r, TSR_EINVAL, "The store named by X-Image-Meta-Store does not exist.");
+    } else if (stream_of(r, &s)) {
+        api_hold(r);
+        image_stream_begin(r->o->image, &s, &put, started_cb, r);
+    }
+}
+
+static void stream_extended(void *arg, int status, json_t *result, const struct err *err)
+{
+    struct api_req *r = arg;
+    struct image_stream s;
+    (void)result;
+    if (api_release(r)) {
+        return;
+    }
+    if (status != 0) {
+        api_error(r, status, err);
+    } else if (stream_of(r, &s)) {
+        piece_begin(r, s.id, true);
+    }
+}
+
+static void stream_piece(struct api_req *r)
+{
+    struct image_stream s;
+    uint32_t number;
+    int64_t size = http_content_length(r->http);
+    if (size <= 0 || http_header(r->http, "X-Tessera-Data") != NULL) {
+        api_errorf(r, TSR_EINVAL, "A piece of a stream comes whole, with a Content-Length.");
+    } else if (stream_of(r, &s) && piece_number(r, &number)) {
+        api_hold(r);
+        image_stream_extend(r->o->image, &s, number, size, stream_extended, r);
+    }
+}
+
+static void stream_renew(struct api_req *r)
+{
+    struct image_stream s;
+    if (stream_of(r, &s)) {
+        api_hold(r);
+        image_stream_extend(r->o->image, &s, 0, 0, image_empty_cb, r);
+    }
+}
+
+static void stream_seal(struct api_req *r)
+{
+    struct image_stream s;
+    const char *digest = api_param(r, "digest");
+    int64_t size;
+    if (digest == NULL || !size_of(api_param(r, "size"), &size) || size < 0) {
+        api_errorf(r, TSR_EINVAL, "The seal of a stream needs its size and its digest.");
+    } else if (stream_of(r, &s)) {
+        api_hold(r);
+        image_stream_seal(r->o->image, &s, size, digest, sealed_cb, r);
+    }
+}
+
+static void stream_end(struct api_req *r)
+{
+    struct image_stream s;
+    const char *cut = api_param(r, "cut");
+    if (cut != NULL && strcmp(cut, "true") != 0 && strcmp(cut, "false") != 0) {
+        api_errorf(r, TSR_EINVAL, "cut must be true or false.");
+    } else if (stream_of(r, &s)) {
+        api_hold(r);
+        image_stream_end(r->o->image, &s, cut != NULL && strcmp(cut, "true") == 0, image_empty_cb,
+                         r);
+    }
+}
+
+/* Each call follows a barrier, even with read_local, because its sender changes hosts. */
+static void stream_post(struct api_req *r)
+{
+    static const struct image_step step = {stream_begin};
+    image_change(r, &step);
+}
+
+static void stream_put(struct api_req *r)
+{
+    static const struct image_step step = {stream_piece};
+    image_change(r, &step);
+}
+
+static void stream_post_renew(struct api_req *r)
+{
+    static const struct image_step step = {stream_renew};
+    image_change(r, &step);
+}
+
+static void stream_post_seal(struct api_req *r)
+{
+    static const struct image_step step = {stream_seal};
+    image_change(r, &step);
+}
+
+static void stream_delete(struct api_req *r)
+{
+    static const struct image_step step = {stream_end};
+    image_change(r, &step);
+}
+
 const struct api_route api_uploads_routes[] = {
     {HTTP_METHOD_GET, "/v1/uploads", list, API_READ | API_NO_BODY},
     {HTTP_METHOD_POST, "/v1/uploads", start, API_READ | API_JSON},
@@ -215,5 +366,12 @@ const struct api_route api_uploads_routes[] = {
     {HTTP_METHOD_GET, "/v1/uploads/{}/pieces", digests, API_READ | API_NO_BODY},
     {HTTP_METHOD_PUT, "/v1/uploads/{}/pieces", put_piece, API_READ | API_HEAR_OUT},
     {HTTP_METHOD_POST, "/v1/uploads/{}/seal", seal, API_READ | API_JSON_OPTIONAL},
+    {HTTP_METHOD_POST, "/v1/images/{}/stream", stream_post, API_DATA | API_NO_BODY},
+    {HTTP_METHOD_PUT, "/v1/images/{}/stream", stream_put, API_DATA | API_OPEN | API_HEAR_OUT},
+    {HTTP_METHOD_DELETE, "/v1/images/{}/stream", stream_delete, API_DATA | API_OPEN | API_NO_BODY},
+    {HTTP_METHOD_POST, "/v1/images/{}/stream/renew", stream_post_renew,
+     API_DATA | API_OPEN | API_NO_BODY},
+    {HTTP_METHOD_POST, "/v1/images/{}/stream/seal", stream_post_seal,
+     API_DATA | API_OPEN | API_NO_BODY},
     {0},
 };

@@ -364,7 +364,8 @@ static void on_polled(void *arg, int status, struct piece_set *set)
     } else if (!is_sealed(a)) {
         /* The next pass reads everything again. So it begins when there is more than twice as much,
          * or all, and a slow client does not make this host read the beginning for each piece. */
-        a->min_pieces = next == count ? UINT32_MAX : next < count / 2 ? 2 * next + 1 : count;
+        uint32_t most = a->upload.open || next == count ? UINT32_MAX : count;
+        a->min_pieces = next < most / 2 && (a->upload.open || next < count) ? 2 * next + 1 : most;
         a->backoff_ms = RETRY_MAX_MS;
         retry(a);
     } else if (next == count) {
@@ -516,6 +517,9 @@ void assembly_update(struct assembly *a, const struct pieces_upload *u)
             pieces_list_cancel(&a->pass.listing);
             timer_start(&a->timer, 0);
         }
+    } else if (still_ahead) { /* a stream grows */
+        pieces_release(&a->upload);
+        a->upload = pieces_retain(u);
     }
 }
 

@@ -171,7 +171,12 @@ int image_pieces_free(struct meta_view *view, const char *image_id, struct err *
 {
     struct pieces_upload u;
     int rv = pieces_of_image(view, image_id, &u);
-    if (rv == 0 && u.state != PIECES_COMPLETE) {
+    if (rv == 0 && u.state != PIECES_COMPLETE && u.streamed) {
+        rv = err_set(err, TSR_ECONFLICT,
+                     "Image status transition from saving to saving is not allowed: a cache is "
+                     "uploading the data (upload %s).",
+                     u.id);
+    } else if (rv == 0 && u.state != PIECES_COMPLETE) {
         rv = reason_set(err, TSR_ECONFLICT, REASON_UPLOAD_EXISTS,
                         "The image's data is being uploaded in pieces (upload %s). Continue that "
                         "upload, or cancel it first.",
@@ -187,8 +192,11 @@ int image_pieces_free(struct meta_view *view, const char *image_id, struct err *
 /* --- starting -------------------------------------------------------------------------------- */
 
 /* The number of a project's uploads is limited, because every host watches over all of them. */
-static int check_count(struct image_ctx *ctx, const char *project, struct err *err)
+int pieces_check_count(struct image_ctx *ctx, const char *project, struct err *err)
 {
+    if (project[0] == '\0') {
+        return 0;
+    }
     struct meta_view *view = NULL;
     struct meta_usage open = {0};
     int rv = meta_view_open(ctx->meta, &view);
@@ -248,7 +256,7 @@ void image_pieces_start(struct image_ctx *ctx, const struct caller *caller, cons
             err_set(&c->err, TSR_EINVAL, "'size' must be the number of bytes to come, at least 1.");
     }
     const char *owner = json_str_or(image, "owner", "");
-    rv = rv == 0 && owner[0] != '\0' ? check_count(ctx, owner, &c->err) : rv;
+    rv = rv == 0 ? pieces_check_count(ctx, owner, &c->err) : rv;
     rv = rv == 0 ? upload_hosts_choose(ctx, image_id, size, &hosts, &c->err) : rv;
     rv = rv == 0 ? upload_hosts_suffice(ctx, &hosts, &c->err) : rv;
     if (rv == 0) {
@@ -327,9 +335,26 @@ void image_pieces_seal(struct image_ctx *ctx, const struct caller *caller, const
 {
     struct call *c = call_new(ctx, caller, cb, arg);
     int rv = pieces_find(ctx, caller, id, &c->upload, &c->err);
+    rv = rv == 0 ? pieces_refuse_stream(&c->upload, &c->err) : rv;
     rv = rv == 0 ? parse_digest("digest", digest, c->digest, &c->err) : rv;
     c->hidden = rv == 0 && may_read_image(c) != 0;
     seal(c, rv);
+}
+
+void pieces_seal_found(struct image_ctx *ctx, const struct pieces_upload *u, const char *digest,
+                       image_cb cb, void *arg)
+{
+    static const struct caller nobody;
+    struct call *c = call_new(ctx, &nobody, cb, arg);
+    c->upload = pieces_retain(u);
+    seal(c, parse_digest("digest", digest, c->digest, &c->err));
+}
+
+int pieces_refuse_stream(const struct pieces_upload *u, struct err *err)
+{
+    return u->streamed ? err_set(err, TSR_ECONFLICT,
+                                 "The upload is a stream, which only its sender can continue.")
+                       : 0;
 }
 
 /* --- canceling ------------------------------------------------------------------------------- */

@@ -41,6 +41,10 @@ struct pieces_upload {
     bool expired;       /* it only waits until its image is deleted */
     const char *error;  /* may be NULL */
     const char *digest; /* while checking, of the seal; when complete, of the pieces; or NULL */
+    const char *fingerprint; /* may be NULL */
+    bool streamed;           /* stream.c */
+    bool open;               /* a stream whose size may grow */
+    int64_t length;          /* the Content-Length that a stream stands for, or -1 */
 };
 /* Takes @record. */
 struct pieces_upload pieces_parse(json_t *record);
@@ -50,6 +54,11 @@ void pieces_release(struct pieces_upload *u);
 int pieces_new(struct image_ctx *ctx, const struct caller *caller, const char *image_id,
                const char *project, int64_t size, bool keep_image, const char *fingerprint,
                struct pieces_upload *out);
+/* Turns an upload that is not stored yet into a stream. */
+int pieces_make_stream(struct image_ctx *ctx, struct pieces_upload *u, const char *id,
+                       int64_t length, bool open);
+/* Returns the error of a failed upload. */
+int pieces_failure(const struct pieces_upload *u, struct err *err);
 uint32_t pieces_size(const struct pieces_upload *u, uint32_t number);
 const char *pieces_state_name(enum pieces_state state);
 /* Whether the hosts list this piece, but a check has found that they cannot deliver it. */
@@ -76,6 +85,8 @@ int pieces_each(struct meta_view *view, const char *project, pieces_each_cb cb, 
 
 /* When an upload expires that has 1/@part of its life left. 0: never. */
 int64_t pieces_expiry(const struct image_ctx *ctx, unsigned part);
+/* The same for a stream, whose whole life is short because nobody can resume it. */
+int64_t pieces_stream_expiry(const struct image_ctx *ctx);
 
 /* A change of state, which also restarts the upload's life. Only `state` is required. */
 struct pieces_transition {
@@ -93,11 +104,22 @@ json_t *pieces_change(struct image_ctx *ctx, const struct pieces_upload *u,
                       struct pieces_transition to);
 json_t *pieces_evict(struct image_ctx *ctx, const struct pieces_upload *u);
 json_t *pieces_set_expiry(const struct pieces_upload *u, int64_t expires_at);
+json_t *pieces_grow(struct image_ctx *ctx, const struct pieces_upload *u, int64_t size);
 json_t *pieces_set_project(const struct pieces_upload *u, const char *project);
 json_t *pieces_expire(const struct pieces_upload *u);
 json_t *pieces_delete(const struct pieces_upload *u);
 /* Sends such a command and ignores its outcome. */
 void pieces_submit(struct image_ctx *ctx, json_t *command);
+
+/* --- calls.c --------------------------------------------------------------------------------- */
+
+/* TSR_ETOOBIG if @project ("": none) cannot begin another upload. */
+int pieces_check_count(struct image_ctx *ctx, const char *project, struct err *err);
+/* As image_pieces_seal, for a caller whose rights were checked. */
+void pieces_seal_found(struct image_ctx *ctx, const struct pieces_upload *u, const char *digest,
+                       image_cb cb, void *arg);
+/* TSR_ECONFLICT for a stream, which takes data only under its grant. */
+int pieces_refuse_stream(const struct pieces_upload *u, struct err *err);
 
 /* --- set.c: which hosts have which pieces ---------------------------------------------------- */
 

@@ -97,7 +97,8 @@ static void put_end(struct image_piece *p, int status)
     if (status != 0 && p->err.code != status) {
         (void)err_set(&p->err, status, "%s", err_text(status));
     }
-    if (status == 0 || (status == TSR_ENOSPC && p->upload.dropped_at == 0)) {
+    bool renews = status == 0 || (status == TSR_ENOSPC && p->upload.dropped_at == 0);
+    if (renews && !p->upload.streamed) {
         update_expiry(p, status == 0);
     }
     time_hosts(p, false);
@@ -371,7 +372,7 @@ static void on_timer(struct timer *timer)
 /* The upload gave its room to another one (upload/room.c). After a rest it takes pieces again. */
 static int reopen_upload(struct image_piece *p, struct err *err)
 {
-    if (loop_wall_us(p->ctx->loop) - p->upload.dropped_at < REOPEN_AFTER_US) {
+    if (p->upload.streamed || loop_wall_us(p->ctx->loop) - p->upload.dropped_at < REOPEN_AFTER_US) {
         return err_set(err, TSR_ENOSPC, "%s",
                        p->upload.error != NULL ? p->upload.error : "There is no room.");
     }
@@ -419,7 +420,8 @@ void image_piece_start(struct image_ctx *ctx, const struct image_piece_options *
     p->o = *options;
     *out = p;
     timer_init(&p->timer, ctx->loop, on_timer);
-    int rv = find_open(p, options->caller, options->id, &p->upload);
+    int rv = find_open(p, options->granted ? NULL : options->caller, options->id, &p->upload);
+    rv = rv == 0 && !options->granted ? pieces_refuse_stream(&p->upload, &p->err) : rv;
     rv = rv == 0 ? check_request(p, &p->err) : rv;
     const struct pipeline_options o = {.data = PIPELINE_PIECE,
                                        .image_id = rv == 0 ? p->upload.image : "",

@@ -8,6 +8,7 @@
  *   seal_digest  the digest that the pieces must have, from the last seal
  *   digest       the digest of the pieces that became the image, from the check that read them
  *   unreadable   {number: at_us} of pieces that hosts list and cannot deliver
+ *   stream       see stream.c
  *   expired      the version with which the upload expired. The mark ends with any later change,
  *                which only an older version makes. */
 #include <stdio.h>
@@ -15,14 +16,17 @@
 
 #include "image/change.h"
 #include "image/pieces/pieces.h"
+#include "tessera/base/assert.h"
 #include "tessera/base/reason.h"
 #include "tessera/base/str.h"
 #include "tessera/identity/asker.h"
+#include "tessera/image/stream.h"
 #include "tessera/meta/uploads.h"
 #include "tessera/meta/directory.h"
 
 enum { COMPLETE_PART = 24 }; /* of its life is left to an upload, so that clients see its end */
 enum { NUMBER_TEXT = 16 };
+enum { STREAM_LIFE_MS = 15 * 60 * 1000 }; /* as long as the mark of a broken PUT (ADR 0009) */
 
 static const char *const names[] = {[PIECES_UPLOADING] = "uploading",
                                     [PIECES_CHECKING] = "checking",
@@ -53,6 +57,7 @@ static int key_of(const char *id, uint8_t out[SESSION_ID_SIZE])
 struct pieces_upload pieces_parse(json_t *record)
 {
     int64_t bytes = json_int(record, "piece_bytes", 0), version = json_int(record, "version", 0);
+    const json_t *stream = json_obj(record, "stream");
     struct pieces_upload u = {.record = record,
                               .id = json_str_or(record, "id", ""),
                               .image = json_str_or(record, "name", ""),
@@ -65,6 +70,10 @@ struct pieces_upload pieces_parse(json_t *record)
                               .host = (uint64_t)json_int(record, "host", 0),
                               .keep_image = json_bool(record, "keep_image", true),
                               .expired = json_int(record, "expired", -1) == version,
+                              .fingerprint = json_str(record, "fingerprint"),
+                              .streamed = stream != NULL,
+                              .open = json_bool(stream, "open", false),
+                              .length = json_int(stream, "length", -1),
                               .error = json_str(record, "error")};
     if (u.size <= 0 || bytes <= 0 || bytes > UINT32_MAX || (u.size - 1) / bytes >= UINT32_MAX ||
         key_of(u.id, u.key) != 0) {
@@ -117,6 +126,38 @@ int pieces_new(struct image_ctx *ctx, const struct caller *caller, const char *i
     return record == NULL ? TSR_ENOMEM : out->state == PIECES_DAMAGED ? TSR_ECORRUPT : 0;
 }
 
+/* Its pieces are smaller, because their sender keeps them in memory. */
+int pieces_make_stream(struct image_ctx *ctx, struct pieces_upload *u, const char *id,
+                       int64_t length, bool open)
+{
+    uint32_t most = IMAGE_STREAM_PIECE_BYTES - IMAGE_STREAM_PIECE_BYTES % ctx->replica->chunk_bytes;
+    json_t *record = json_pack("{s:s, s:I, s:I, s:{s:I, s:b}}", "id", id, "piece_bytes",
+                               (json_int_t)(u->piece_bytes < most ? u->piece_bytes : most),
+                               "expires_at", (json_int_t)pieces_stream_expiry(ctx), "stream",
+                               "length", (json_int_t)length, "open", open);
+    int rv = json_object_update_missing(record, u->record) == 0 ? 0 : TSR_ENOMEM;
+    pieces_release(u);
+    *u = pieces_parse(record);
+    return rv == 0 && u->state == PIECES_DAMAGED ? TSR_ECORRUPT : rv;
+}
+
+/* The record has the status and the reason, which is all that a client sees of a code. */
+int pieces_failure(const struct pieces_upload *u, struct err *err)
+{
+    static const int codes[] = {TSR_EINVAL,  TSR_EFORBIDDEN, TSR_ECONFLICT, TSR_EGONE,
+                                TSR_ETOOBIG, TSR_ENOSPC,     TSR_EMEDIA,    TSR_EUNAVAILABLE};
+    const char *reason = json_str_or(u->record, "error_reason", "");
+    bool no_room = strcmp(reason, reason_name(reason_of(TSR_ENOSPC, NULL))) == 0;
+    int code = TSR_EINTERNAL;
+    for (size_t i = 0; i < array_len(codes); i++) {
+        if (err_http_status(codes[i]) == json_int(u->record, "error_status", 0) &&
+            (codes[i] != TSR_ENOSPC || no_room)) {
+            code = codes[i];
+        }
+    }
+    return err_set(err, code, "%s", u->error != NULL ? u->error : err_text(code));
+}
+
 uint32_t pieces_size(const struct pieces_upload *u, uint32_t number)
 {
     int64_t left = u->size - (int64_t)number * u->piece_bytes;
@@ -162,8 +203,8 @@ json_t *pieces_render(const struct pieces_upload *u)
                      names[u->state], "error", u->error, "error_status",
                      json_object_get(u->record, "error_status"), "error_reason",
                      json_str(u->record, "error_reason"), "created_at", time_json(u->created_at),
-                     "expires_at", time_json(u->expires_at), "fingerprint",
-                     json_str(u->record, "fingerprint"), "digest", json_str(u->record, "digest"));
+                     "expires_at", time_json(u->expires_at), "fingerprint", u->fingerprint,
+                     "digest", json_str(u->record, "digest"));
 }
 
 /* --- lookups --------------------------------------------------------------------------------- */
@@ -251,6 +292,13 @@ int64_t pieces_expiry(const struct image_ctx *ctx, unsigned part)
     return life_us == 0 ? 0 : loop_wall_us(ctx->loop) + life_us / (int64_t)part;
 }
 
+int64_t pieces_stream_expiry(const struct image_ctx *ctx)
+{
+    int64_t life_ms = ctx->pieces->life_ms;
+    return loop_wall_us(ctx->loop) +
+           (life_ms > 0 && life_ms < STREAM_LIFE_MS ? life_ms : STREAM_LIFE_MS) * 1000;
+}
+
 json_t *pieces_create(const struct pieces_upload *u, json_t *reply)
 {
     return json_pack("{s:s, s:s, s:s, s:s, s:O, s:{s:i, s:o}}", "op", "dir.put", "kind",
@@ -282,14 +330,16 @@ json_t *pieces_change(struct image_ctx *ctx, const struct pieces_upload *u,
     const struct err *e = to.error;
     bool complete = to.state == PIECES_COMPLETE;
     unsigned life_part = to.drop ? PIECES_NO_ROOM_PART : complete ? COMPLETE_PART : 1;
-    json_t *value = json_pack(
-        "{s:s, s:I, s:s?, s:o?, s:s?, s:o?, s:I, s:s*, s:o*}", "state", names[to.state], "host",
-        (json_int_t)to.host, "error", e != NULL ? e->msg : NULL, "error_status",
-        e != NULL ? json_integer(err_http_status(e->code)) : NULL, "error_reason",
-        e != NULL ? reason_name(reason_of(e->code, e)) : NULL, "dropped_at",
-        to.drop ? json_integer(loop_wall_us(ctx->loop)) : NULL, "expires_at",
-        (json_int_t)pieces_expiry(ctx, life_part), complete ? "digest" : "seal_digest", to.digest,
-        "unreadable", to.unreadable != NULL ? unreadable_with(u, to.unreadable) : NULL);
+    bool brief = u->streamed && to.state != PIECES_CHECKING;
+    int64_t expiry = brief ? pieces_stream_expiry(ctx) : pieces_expiry(ctx, life_part);
+    json_t *value =
+        json_pack("{s:s, s:I, s:s?, s:o?, s:s?, s:o?, s:I, s:s*, s:o*}", "state", names[to.state],
+                  "host", (json_int_t)to.host, "error", e != NULL ? e->msg : NULL, "error_status",
+                  e != NULL ? json_integer(err_http_status(e->code)) : NULL, "error_reason",
+                  e != NULL ? reason_name(reason_of(e->code, e)) : NULL, "dropped_at",
+                  to.drop ? json_integer(loop_wall_us(ctx->loop)) : NULL, "expires_at",
+                  (json_int_t)expiry, complete ? "digest" : "seal_digest", to.digest, "unreadable",
+                  to.unreadable != NULL ? unreadable_with(u, to.unreadable) : NULL);
     json_t *command = update(u, value);
     if (complete || to.digest == NULL) {
         (void)json_object_del(json_obj(command, "value"), "seal_digest");
@@ -310,6 +360,12 @@ json_t *pieces_evict(struct image_ctx *ctx, const struct pieces_upload *u)
 json_t *pieces_set_expiry(const struct pieces_upload *u, int64_t expires_at)
 {
     return update(u, json_pack("{s:I}", "expires_at", (json_int_t)expires_at));
+}
+
+json_t *pieces_grow(struct image_ctx *ctx, const struct pieces_upload *u, int64_t size)
+{
+    return update(u, json_pack("{s:I, s:I}", "size", (json_int_t)size, "expires_at",
+                               (json_int_t)pieces_stream_expiry(ctx)));
 }
 
 json_t *pieces_set_project(const struct pieces_upload *u, const char *project)

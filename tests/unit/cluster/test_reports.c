@@ -122,7 +122,7 @@ static void what_a_host_tells_of_itself(void **state)
     /* Newer commands are only used when all hosts know them. */
     static const char *const abilities[] = {"confirms",        "verified_drops", "formats",
                                             "origins",         "certificates",   "image_replicas",
-                                            "metadef_entries", "ledger"};
+                                            "metadef_entries", "ledger",         "streams"};
     for (size_t i = 0; i < array_len(abilities); i++) {
         check(json_bool(w.report, abilities[i], false));
     }

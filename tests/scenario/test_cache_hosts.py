@@ -36,10 +36,11 @@ def abandoned(cluster, results, cache):
         client.connect(30).request("PUT", f"/v2/images/{image}/file", headers={
             **client.headers(None), "Content-Type": "application/octet-stream", "Transfer-Encoding": "chunked"})
         client.connection.send(b"4\r\ndata\r\n")
-        began = lib.wait_until(lambda: direct.show(image).json()["status"] == "saving", 30)
+        began = lib.wait_until(lambda: direct.call("GET", "/v1/uploads").json()["uploads"], 30)
         client.close()
         results.check("an upload whose client leaves is not completed",
-                      began and lib.wait_until(lambda: direct.show(image).json()["status"] == "queued", 30))
+                      began and lib.wait_until(lambda: not direct.call("GET", "/v1/uploads").json()["uploads"], 30)
+                      and direct.show(image).json()["status"] == "queued")
 
 
 def removed(cluster, results, cache, image):

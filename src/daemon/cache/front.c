@@ -1,11 +1,13 @@
-/* The port that Nova uses. Downloads go to the cache, and all other requests to an image host. Nova
- * has no read timeout and repeats only after 503, so requests wait, and fail with no other status.
+/* The port that Nova uses. Downloads go to the cache, uploads to upload.c, and all other requests
+ * to an image host. Nova has no read timeout and repeats only after 503, so requests wait, and fail
+ * with no other status.
  */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "daemon/cache/role.h"
+#include "daemon/cache/upload.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
@@ -34,7 +36,7 @@ void role_reply_error(struct http_req *req, int code, const char *message)
 }
 
 /* The authority also signs for other caches, which must never see this machine's tokens. */
-static bool accepts(void *role, const struct conn *conn)
+bool role_accepts(void *role, const struct conn *conn)
 {
     const struct cache_role *r = role;
     const char *name = conn_peer_name(conn);
@@ -93,7 +95,7 @@ static bool take_download(void *role, struct http_req *req)
 
 static void handle(void *role, struct http_req *req)
 {
-    if (!take_download(role, req)) {
+    if (!take_download(role, req) && !upload_take(role, req)) {
         role_pass(role, req);
     }
 }
@@ -122,7 +124,7 @@ int role_front_open(struct cache_role *r, struct err *err)
 {
     struct http_proxy_options proxy = {.loop = r->loop,
                                        .server = role_api_address,
-                                       .accepts = accepts,
+                                       .accepts = role_accepts,
                                        .replied = on_replied,
                                        .failed = on_failed,
                                        .recovered = take_download,
@@ -134,6 +136,7 @@ int role_front_open(struct cache_role *r, struct err *err)
         .connections_max =
             r->d->connections_max < CONNECTIONS_MAX ? r->d->connections_max : CONNECTIONS_MAX,
     };
+    list_init(&r->uploads.list);
     int rv = http_proxy_new(&proxy, &r->proxy);
     if (rv != 0) {
         return rv;

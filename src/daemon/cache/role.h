@@ -39,6 +39,13 @@ struct records {
     size_t bytes;
 };
 
+/* upload.c */
+struct uploads {
+    struct list list;
+    struct timer timer;
+    void (*closed)(void *role); /* not NULL: the cache waits for their end */
+};
+
 struct cache_role {
     struct daemon *d;
     struct loop *loop;
@@ -56,6 +63,7 @@ struct cache_role {
     struct http_server *local, *front, *metrics;
     struct http_proxy *proxy;
     struct records records;
+    struct uploads uploads;
     struct peer_client *peers;
     struct peer_service service;
     struct peer_server *peer_server;
@@ -109,6 +117,8 @@ void role_troubles_log(struct cache_role *r);
 
 /* front.c: the port for the clients on this machine. */
 int role_front_open(struct cache_role *r, struct err *err);
+/* Whether a server may see this machine's requests. */
+bool role_accepts(void *role, const struct conn *conn);
 void role_pass(void *role, struct http_req *req);
 /* Takes the reference to @body. */
 void role_reply_json(struct http_req *req, int status, json_t *body);

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "daemon/cache/role.h"
+#include "daemon/cache/upload.h"
 #include "daemon/memory.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
@@ -112,11 +113,16 @@ static void reports_finished(struct cache_role *r)
     peer_server_close(r->peer_server, peer_server_closed, r);
 }
 
-static void front_closed(void *role)
+static void uploads_closed(void *role)
 {
     struct cache_role *r = role;
     http_proxy_free(r->proxy);
     role_report_finish(r, reports_finished);
+}
+
+static void front_closed(void *role)
+{
+    upload_close_all(role, uploads_closed);
 }
 
 void role_stop(struct cache_role *r, bool restart)

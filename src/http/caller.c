@@ -1,0 +1,302 @@
+#include "tessera/http/caller.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "http/upstream.h"
+#include "tessera/base/assert.h"
+#include "tessera/base/need.h"
+#include "tessera/http/send_hosts.h"
+
+enum { WRITE_BYTES = 256 << 10, REPLY_MAX = 1 << 20 };
+enum { PAUSE_MS = 500, TICK_MS = 1000, ATTEMPT_MIN_MS = 15000 };
+
+struct http_kept_reply {
+    struct http_head head;
+    struct buf body;
+};
+
+struct http_caller {
+    struct http_caller_options o;
+    struct list idle;
+    struct send_hosts choice;
+    char addresses[SEND_HOSTS_MAX][HTTP_PROXY_ADDRESS]; /* of this round */
+    struct timer timer; /* until the next attempt, or it watches the running one */
+
+    struct http_call call;
+    struct buf head;
+    uint64_t deadline_ms;
+    unsigned sent;
+    bool tried_all; /* no server of this round had failed before the call */
+    struct http_kept_reply *reply;
+
+    struct upstream *upstream; /* NULL: no attempt runs */
+    struct send_attempt attempt;
+    size_t offset; /* in the body */
+    struct http_kept_reply *arriving;
+};
+
+static uint64_t now_ms(const struct http_caller *c)
+{
+    return loop_now_ms(c->o.loop);
+}
+
+/* --- replies -------------------------------------------------------------------------------- */
+
+void http_kept_free(struct http_kept_reply *reply)
+{
+    if (reply != NULL) {
+        http_head_free(&reply->head);
+        buf_free(&reply->body);
+        free(reply);
+    }
+}
+
+const char *http_kept_body(const struct http_kept_reply *reply, size_t *size_out)
+{
+    *size_out = reply->body.size;
+    return reply->body.data != NULL ? reply->body.data : "";
+}
+
+void http_kept_pass(const struct http_kept_reply *reply, struct http_req *req)
+{
+    static const char *const names[] = {"Retry-After", "Vary", "WWW-Authenticate"};
+    for (size_t i = 0; i < array_len(names); i++) {
+        const char *value = http_head_get(&reply->head, names[i]);
+        if (value != NULL) {
+            http_set_header(req, names[i], value);
+        }
+    }
+    http_reply(req, reply->head.status, http_head_get(&reply->head, "Content-Type"),
+               reply->body.data, reply->body.size);
+}
+
+struct http_kept_reply *http_caller_take(struct http_caller *c)
+{
+    struct http_kept_reply *reply = c->reply;
+    c->reply = NULL;
+    return reply;
+}
+
+/* --- the end of an attempt ------------------------------------------------------------------ */
+
+static void end_attempt(struct http_caller *c, bool good)
+{
+    timer_stop(&c->timer);
+    if (c->upstream == NULL) {
+        return;
+    }
+    send_hosts_end(&c->choice, &c->attempt, good && c->call.size > 0, now_ms(c));
+    if (good && c->offset == c->call.size && c->reply->head.keep_alive) {
+        upstream_keep(c->upstream, &c->idle);
+    } else {
+        upstream_close(c->upstream);
+    }
+    c->upstream = NULL;
+    http_kept_free(c->arriving);
+    c->arriving = NULL;
+}
+
+static void finish(struct http_caller *c)
+{
+    c->call.cb(c->call.arg, c->reply != NULL ? c->reply->head.status : 0);
+}
+
+static void on_failed(void *arg, int status)
+{
+    struct http_caller *c = arg;
+    (void)status;
+    end_attempt(c, false);
+    send_hosts_fail(&c->choice, c->attempt.host);
+    if (c->call.once && c->sent > 0) {
+        finish(c);
+    } else {
+        timer_start(&c->timer, 0);
+    }
+}
+
+static void on_silent(void *arg, uint64_t ms)
+{
+    (void)ms;
+    on_failed(arg, TSR_ETIMEOUT);
+}
+
+static void on_data(void *arg, const char *data, size_t size)
+{
+    struct http_caller *c = arg;
+    struct http_kept_reply *reply = c->arriving;
+    int status = reply->head.status;
+    uint64_t length = status == 204 ? 0 : (uint64_t)reply->head.content_length;
+    if (length > REPLY_MAX || size > length - reply->body.size ||
+        buf_append(&reply->body, data, size) != 0) {
+        on_failed(c, TSR_EPROTO);
+        return;
+    }
+    if (reply->body.size < length) {
+        return;
+    }
+    c->arriving = NULL;
+    if ((status == 401 || status == 404) &&
+        c->call.new_route) { /* it says nothing about the call */
+        http_kept_free(reply);
+        on_failed(c, TSR_ENOTSUP);
+        return;
+    }
+    http_kept_free(c->reply);
+    c->reply = reply;
+    if (status >= 500) {
+        on_failed(c, TSR_EUNAVAILABLE);
+        return;
+    }
+    end_attempt(c, true);
+    finish(c);
+}
+
+static void on_head(void *arg, struct http_head *head)
+{
+    struct http_caller *c = arg;
+    c->arriving = tsr_need(calloc(1, sizeof(*c->arriving)));
+    c->arriving->head = *head;
+    on_data(c, "", 0);
+}
+
+/* --- an attempt ----------------------------------------------------------------------------- */
+
+static void send_more(void *arg)
+{
+    struct http_caller *c = arg;
+    size_t left = c->call.size - c->offset, n = left < WRITE_BYTES ? left : WRITE_BYTES;
+    if (n > 0) {
+        (void)buf_append(upstream_output(c->upstream), (const char *)c->call.body + c->offset, n);
+        c->offset += n;
+    }
+    upstream_flush(c->upstream);
+}
+
+static void send_request(struct http_caller *c)
+{
+    c->sent++;
+    (void)buf_append(upstream_output(c->upstream), c->head.data, c->head.size);
+    send_more(c);
+}
+
+static void on_connected(void *arg, const struct conn *conn)
+{
+    struct http_caller *c = arg;
+    if (c->o.accepts(c->o.arg, conn)) {
+        send_request(c);
+    } else {
+        on_failed(c, TSR_EUNAUTHORIZED);
+    }
+}
+
+/* The servers may have changed. The list is read once, so that their numbers hold for a round. */
+static void begin_round(struct http_caller *c)
+{
+    size_t count = c->o.server(c->o.arg, 0, c->addresses[0]);
+    count = count < SEND_HOSTS_MAX ? count : SEND_HOSTS_MAX;
+    for (size_t i = 1; i < count; i++) {
+        (void)c->o.server(c->o.arg, i, c->addresses[i]);
+    }
+    send_hosts_init(&c->choice, (unsigned)count);
+}
+
+static void attempt(struct http_caller *c)
+{
+    static const struct upstream_events events = {.connected = on_connected,
+                                                  .sent = send_more,
+                                                  .head = on_head,
+                                                  .data = on_data,
+                                                  .silent = on_silent,
+                                                  .failed = on_failed};
+    if (!send_hosts_begin(&c->choice, now_ms(c), &c->attempt)) {
+        send_hosts_close(&c->choice);
+        begin_round(c);
+        if (c->tried_all && now_ms(c) >= c->deadline_ms) {
+            finish(c);
+            return;
+        }
+        timer_start(&c->timer, c->tried_all ? PAUSE_MS : 0);
+        c->tried_all = true;
+        return;
+    }
+    const char *address = c->addresses[c->attempt.host];
+    c->attempt.bytes = (int64_t)c->call.size;
+    c->offset = 0;
+    timer_start(&c->timer, TICK_MS);
+    c->upstream = upstream_reuse(&c->idle, address, &events, c);
+    if (c->upstream != NULL) {
+        send_request(c);
+    } else if (upstream_open(c->o.loop, address, c->o.tls(c->o.arg), &events, c, &c->upstream) !=
+               0) {
+        send_hosts_end(&c->choice, &c->attempt, false, now_ms(c));
+        on_failed(c, TSR_ECONNECT);
+    }
+}
+
+static void on_timer(struct timer *timer)
+{
+    struct http_caller *c = container_of(timer, struct http_caller, timer);
+    uint64_t now = now_ms(c);
+    if (c->upstream == NULL) {
+        attempt(c);
+    } else if (now >= c->deadline_ms && now - c->attempt.began_ms >= ATTEMPT_MIN_MS) {
+        on_failed(c, TSR_ETIMEOUT);
+    } else if (!c->call.once && c->call.size > 0 &&
+               send_hosts_overdue(&c->choice, &c->attempt, now)) {
+        end_attempt(c, false);
+        attempt(c);
+    } else {
+        timer_start(timer, TICK_MS);
+    }
+}
+
+/* --- calls ---------------------------------------------------------------------------------- */
+
+void http_caller_cancel(struct http_caller *c)
+{
+    end_attempt(c, false);
+}
+
+void http_caller_start(struct http_caller *c, const struct http_call *call)
+{
+    http_caller_cancel(c);
+    http_kept_free(http_caller_take(c));
+    buf_clear(&c->head);
+    if (buf_append_str(&c->head, call->head) != 0) {
+        tsr_out_of_memory();
+    }
+    c->call = *call;
+    c->sent = 0;
+    c->tried_all = true;
+    for (unsigned i = 0; i < c->choice.count; i++) {
+        c->tried_all = c->tried_all && !c->choice.hosts[i].failed;
+    }
+    c->deadline_ms = now_ms(c) + call->wait_ms;
+    timer_start(&c->timer, 0);
+}
+
+unsigned http_caller_sent(const struct http_caller *c)
+{
+    return c->sent;
+}
+
+struct http_caller *http_caller_new(const struct http_caller_options *options)
+{
+    struct http_caller *c = tsr_need(calloc(1, sizeof(*c)));
+    c->o = *options;
+    list_init(&c->idle);
+    timer_init(&c->timer, options->loop, on_timer);
+    begin_round(c);
+    return c;
+}
+
+void http_caller_free(struct http_caller *c)
+{
+    http_caller_cancel(c);
+    upstream_close_idle(&c->idle);
+    send_hosts_close(&c->choice);
+    http_kept_free(c->reply);
+    buf_free(&c->head);
+    free(c);
+}

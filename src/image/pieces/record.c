@@ -146,16 +146,19 @@ int pieces_failure(const struct pieces_upload *u, struct err *err)
 {
     static const int codes[] = {TSR_EINVAL,  TSR_EFORBIDDEN, TSR_ECONFLICT, TSR_EGONE,
                                 TSR_ETOOBIG, TSR_ENOSPC,     TSR_EMEDIA,    TSR_EUNAVAILABLE};
-    const char *reason = json_str_or(u->record, "error_reason", "");
-    bool no_room = strcmp(reason, reason_name(reason_of(TSR_ENOSPC, NULL))) == 0;
+    const char *name = json_str_or(u->record, "error_reason", "");
+    enum reason reason = REASON_COUNT - 1;
+    while (reason != REASON_NONE && strcmp(name, reason_name(reason)) != 0) {
+        reason--;
+    }
     int code = TSR_EINTERNAL;
     for (size_t i = 0; i < array_len(codes); i++) {
         if (err_http_status(codes[i]) == json_int(u->record, "error_status", 0) &&
-            (codes[i] != TSR_ENOSPC || no_room)) {
+            (codes[i] != TSR_ENOSPC || reason == REASON_NO_ROOM)) {
             code = codes[i];
         }
     }
-    return err_set(err, code, "%s", u->error != NULL ? u->error : err_text(code));
+    return reason_set(err, code, reason, "%s", u->error != NULL ? u->error : err_text(code));
 }
 
 uint32_t pieces_size(const struct pieces_upload *u, uint32_t number)

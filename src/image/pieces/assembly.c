@@ -29,6 +29,7 @@
 #include "tessera/base/backoff.h"
 #include "tessera/base/log.h"
 #include "tessera/base/metric.h"
+#include "tessera/base/reason.h"
 #include "tessera/base/str.h"
 #include "tessera/meta/image_status.h"
 
@@ -164,11 +165,13 @@ static bool waits_for_room(void *arg)
     return is_sealed(a) && room_wait_more(&a->room, a->ctx, a->upload.image);
 }
 
-static void fail(struct assembly *a, int status, const char *message)
+static void fail(struct assembly *a, int status, const struct err *err)
 {
     struct err why = {0};
+    const char *message = err != NULL ? err->msg : "";
     bool has_text = message[0] != '\0' && utf8_valid(message, strlen(message));
-    (void)err_set(&why, status, "%s", has_text ? message : err_text(status));
+    (void)reason_set(&why, status, reason_of(status, err), "%s",
+                     has_text ? message : err_text(status));
     if (status == TSR_ECONFLICT && was_activated(a)) { /* by a host that was taken for dead */
         record(a, (struct pieces_transition){.state = PIECES_COMPLETE});
     } else if (!is_sealed(a)) { /* the client hears of it after the seal, if it is still so */
@@ -187,7 +190,7 @@ static void fail(struct assembly *a, int status, const char *message)
 static void on_fail(void *arg, int status, const struct err *err)
 {
     metric_add(METRIC_uploads_failed_total, 1);
-    fail(arg, status, err->msg);
+    fail(arg, status, err);
 }
 
 /* --- FINISHING ------------------------------------------------------------------------------- */
@@ -246,7 +249,7 @@ static void read_failed(struct assembly *a, int status)
         a->unreadable = *piece;
     }
     if (a->read_failures < READ_ATTEMPTS) {
-        fail(a, err_may_retry(status) ? status : TSR_EUNAVAILABLE, "");
+        fail(a, err_may_retry(status) ? status : TSR_EUNAVAILABLE, NULL);
         return;
     }
     (void)err_set(&why, TSR_EUNAVAILABLE,
@@ -310,7 +313,7 @@ static void read_piece(struct assembly *a)
     a->active_ms = loop_now_ms(a->ctx->loop);
     if (replica_reader_open(a->ctx->replica, &f->piece.manifest, 0, UINT64_MAX, hosts, count, false,
                             on_opened, a, &p->reader) != 0) {
-        fail(a, TSR_EUNAVAILABLE, "");
+        fail(a, TSR_EUNAVAILABLE, NULL);
         return;
     }
     replica_reader_in_memory(p->reader);

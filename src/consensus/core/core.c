@@ -188,6 +188,23 @@ void core_disconnected(struct core *core, uint64_t from)
     }
 }
 
+/* Followers do not talk to each other, and opening their connections takes about as long as the
+ * wait below. A refused pre-vote that nobody has asked for opens one, and changes nothing. */
+static void connect_voters(struct core *core, uint64_t ended)
+{
+    const struct conf *conf = core_conf(core);
+    struct message m = {.kind = MESSAGE_VOTE_RESULT};
+    m.vote_result.version = 2; /* of libraft's message; the first with pre_vote */
+    m.vote_result.term = core_term(core);
+    m.vote_result.pre_vote = true;
+    for (unsigned i = 0; i < conf->count; i++) {
+        const struct consensus_member *to = &conf->members[i];
+        if (to->role == CONSENSUS_VOTER && to->id != ended && to->id != core->options.self) {
+            core_emit(core, to->id, &m);
+        }
+    }
+}
+
 /* The voters stand one after the other, so that they do not split the vote. Each waits for more
  * than a heartbeat, which would show that the leader lives. One of two voters cannot win alone. */
 void core_leader_ended(struct core *core, uint64_t now_ms, uint64_t id)
@@ -203,6 +220,7 @@ void core_leader_ended(struct core *core, uint64_t now_ms, uint64_t id)
             conf->members[i].role == CONSENSUS_VOTER && conf->members[i].id != id ? step_ms : 0;
     }
     guard_forget_leader(&core->raft, due_ms);
+    connect_voters(core, id);
 }
 
 int core_timeout(struct core *core, uint64_t now_ms)

@@ -87,6 +87,17 @@ static bool take_result(struct core *core, uint64_t from, struct raft_append_ent
     return !late;
 }
 
+/* R19. A host that does not vote cannot win, so nobody yields to it. */
+static void note_rival(struct core *core, const struct raft_request_vote *vote)
+{
+    const struct consensus_member *rival = conf_find(core_conf(core), vote->candidate_id);
+    uint64_t last = entries_last(&core->log);
+    if (rival != NULL && rival->role == CONSENSUS_VOTER &&
+        guard_yields(&core->raft, vote, last, core_term_of(core, last))) {
+        core->yields = true;
+    }
+}
+
 /* Converts the message to libraft's form. False: it is not for libraft, or it was handled here. */
 static bool message_to_raft(struct core *core, struct core_event *ev, struct raft_message *rm,
                             struct core_step *step)
@@ -122,6 +133,7 @@ static bool message_to_raft(struct core *core, struct core_event *ev, struct raf
                                                       .last_log_term = m->vote.last_term,
                                                       .disrupt_leader = m->vote.disrupt,
                                                       .pre_vote = m->vote.pre_vote};
+        note_rival(core, &rm->request_vote);
         return true;
     case MESSAGE_VOTE_RESULT:
         rm->type = RAFT_REQUEST_VOTE_RESULT;
@@ -132,7 +144,8 @@ static bool message_to_raft(struct core *core, struct core_event *ev, struct raf
                                               .pre_vote = m->vote_result.pre_vote,
                                               .features = m->vote_result.features,
                                               .capacity = m->vote_result.capacity};
-        return guard_vote_result(r); /* R14 */
+        return guard_vote_result(r) && /* R14 */
+               !(core->yields && m->vote_result.pre_vote && m->vote_result.granted);
     case MESSAGE_TIMEOUT_NOW:
         rm->type = RAFT_TIMEOUT_NOW;
         rm->timeout_now = (struct raft_timeout_now){.version = m->timeout_now.version,
@@ -175,6 +188,7 @@ static void give_timeout(struct core *core)
         core->voted_for = core->options.self;
         return;
     }
+    core->yields = core->yields && core->now_ms < raft_timeout(&core->raft);
     guard_next_election(&core->raft, core->now_ms); /* R18 */
     struct raft_event re = {.type = RAFT_TIMEOUT};
     struct core_step step = {0};

@@ -246,6 +246,22 @@ void guard_next_election(struct raft *r, uint64_t now_ms)
     }
 }
 
+bool guard_yields(const struct raft *r, const struct raft_request_vote *vote, uint64_t last_index,
+                  uint64_t last_term)
+{
+    if (r->state != RAFT_CANDIDATE || !r->candidate_state.in_pre_vote || !vote->pre_vote ||
+        vote->term != r->current_term + 1) {
+        return false;
+    }
+    if (vote->last_log_term != last_term) {
+        return vote->last_log_term > last_term;
+    }
+    if (vote->last_log_index != last_index) {
+        return vote->last_log_index > last_index;
+    }
+    return vote->candidate_id < r->id;
+}
+
 void guard_forget_leader(struct raft *r, uint64_t due_ms)
 {
     uint64_t sooner_ms = raft_timeout(r) > due_ms ? raft_timeout(r) - due_ms : 0;

@@ -1,5 +1,5 @@
 /* Guards against the known defects of libraft's core, as far as they are pure. Each one has a
- * number (R1 to R18). Guards that need the running core are in core.c and its neighbours. Only
+ * number (R1 to R19). Guards that need the running core are in core.c and its neighbours. Only
  * these files use fields of struct raft. */
 #ifndef CONSENSUS_CORE_GUARD_H
 #define CONSENSUS_CORE_GUARD_H
@@ -53,6 +53,11 @@ bool guard_installing(const struct raft *r);
 /* R18: a candidate that was not elected in time must ask first (pre-vote) before it raises its term
  * again. Otherwise several candidates on slow links end each other's elections for ever. */
 void guard_next_election(struct raft *r, uint64_t now_ms);
+/* R19: two hosts whose pre-votes cross grant them to each other, and then split the vote, which
+ * costs an election time-out. So one gives up its round. Returns whether this host is that one: the
+ * other has the better log, or the same and a lower id. */
+bool guard_yields(const struct raft *r, const struct raft_request_vote *vote, uint64_t last_index,
+                  uint64_t last_term);
 
 /* No defect, but it needs the fields: a follower votes for others from now on, and its time-out
  * ends at @due_ms at the latest. The next message of a leader undoes both. */

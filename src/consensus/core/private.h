@@ -51,6 +51,7 @@ struct core {
     uint64_t leader_index;
     uint64_t heard_ms, heard_commit; /* when a leader spoke last, and what it has committed */
     bool installing;
+    bool yields; /* R19: to another candidate, for the present round of pre-votes */
 
     /* The vote that must be durable before anything else happens. */
     bool vote_wanted, vote_solo;

@@ -90,6 +90,71 @@ static void a_leader_that_has_ended_is_replaced_before_the_time_out(void **state
     }
 }
 
+/* Followers have no connections to each other, so the first message in each direction is late. */
+static uint64_t opening_ms;
+static bool opened[HOSTS_MAX + 1][HOSTS_MAX + 1];
+
+static bool opens(struct cluster *w, struct host *from, struct host *to, const struct message *m)
+{
+    (void)m;
+    if (!opened[from->n][to->n]) {
+        opened[from->n][to->n] = true;
+        w->arrives[from->n][to->n] = (sim_now_ms(w->sim) + opening_ms) * 1000;
+    }
+    return false;
+}
+
+/* How long three hosts need for a new leader, from when the second survivor has noticed. The host
+ * that stands first notices @late_ms after the other one. @behind: the survivor that lacks an
+ * entry, 1 or 2, or 0. */
+static uint64_t replacement_ms(uint64_t seed, uint64_t late_ms, unsigned behind)
+{
+    struct cluster *w = cluster_new(seed, 3);
+    cluster_form(w, 3);
+    sim_run_for(w->sim, 1000 + seed % 50);
+    unsigned dead = cluster_leader(w)->n, first = dead == 1 ? 2 : 1, second = 6 - dead - first;
+    struct consensus_status before = status_of(&w->hosts[dead]);
+    if (behind != 0) {
+        target = behind == 1 ? first : second;
+        w->drop = loses;
+        (void)submit(w, dead);
+        check(cluster_wait(w, all_ended, 100));
+    }
+    host_crash(w, dead, SIM_FS_KILL);
+    memset(opened, 0, sizeof(opened));
+    w->drop = opens;
+    sim_run_for(w->sim, 5);
+    consensus_peer_ended(w->hosts[second].c, before.self);
+    sim_run_for(w->sim, late_ms);
+    consensus_peer_ended(w->hosts[first].c, before.self);
+    uint64_t start = sim_now_ms(w->sim);
+    check(cluster_wait(w, has_leader, 5000));
+    uint64_t took = sim_now_ms(w->sim) - start;
+    check_int(status_of(cluster_leader(w)).term, before.term + 1);
+    cluster_free(w);
+    return took;
+}
+
+static void survivors_that_stand_at_once_do_not_split_the_vote(void **state)
+{
+    (void)state;
+    uint64_t seed = 0;
+    for (opening_ms = 0; opening_ms <= 150; opening_ms += 50) {
+        for (uint64_t late_ms = 0; late_ms <= 125; late_ms += 25) {
+            for (unsigned behind = 0; behind <= 2; behind++) {
+                check(replacement_ms(++seed, late_ms, behind) < 170);
+            }
+        }
+    }
+}
+
+static void survivors_connect_while_they_wait(void **state)
+{
+    (void)state;
+    opening_ms = 60;
+    check(replacement_ms(1, 0, 0) < 90);
+}
+
 static void a_wrong_report_of_its_end_causes_no_election(void **state)
 {
     (void)state;
@@ -118,6 +183,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(entries_that_were_lost_are_sent_again_at_once),
         cmocka_unit_test(a_leader_that_has_ended_is_replaced_before_the_time_out),
+        cmocka_unit_test(survivors_that_stand_at_once_do_not_split_the_vote),
+        cmocka_unit_test(survivors_connect_while_they_wait),
         cmocka_unit_test(a_wrong_report_of_its_end_causes_no_election),
     };
     log_set_sink(no_log, NULL);

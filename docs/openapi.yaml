@@ -115,7 +115,9 @@ paths:
       operationId: moveAdminEndpoint
       tags: [Cluster]
       summary: Move the admin endpoint
-      description: Without a host, the cluster chooses one.
+      description: >-
+        Without a host, the cluster chooses one. With `wait`, it moves only when no transfer runs at the virtual IP, or after the holder's
+        `drain_timeout_ms`. Until then the reply has `transfers`, and the caller repeats the request at once.
       x-access: admin
       security:
       - {token: [admin]}
@@ -125,10 +127,16 @@ paths:
           application/json:
             schema:
               type: object
-              properties: {host: {type: [string, 'null']}}
+              properties: {host: {type: [string, 'null']}, wait: {type: boolean}}
               additionalProperties: false
       responses:
-        '200': {description: OK, content: {application/json: {schema: {type: object, properties: {}}}}}
+        '200':
+          description: OK
+          content:
+            application/json:
+              schema:
+                type: object
+                properties: {transfers: {type: integer, description: It has not moved because so many transfers are running.}}
         '400': {$ref: '#/components/responses/BadRequest'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
@@ -3000,6 +3008,22 @@ components:
         unavailable_image: {type: [string, 'null']}
         hosts: {type: array, items: {type: string}}
         separate_hosts: {type: array, items: {type: string}}
+        stopping_hosts: {type: array, items: {type: string}, description: Other hosts that wait for their transfers and then stop.}
+        transfers_running: {type: integer}
+        transfers_unknown: {type: array, items: {type: string}, description: Hosts that did not list their transfers.}
+        transfers:
+          type: array
+          description: The oldest 100 downloads and uploads of each host.
+          items:
+            type: object
+            required: [host, kind, image, client, virtual_ip, seconds]
+            properties:
+              host: {type: string}
+              kind: {type: string, enum: [download, upload]}
+              image: {type: [string, 'null']}
+              client: {type: string}
+              virtual_ip: {type: boolean}
+              seconds: {type: integer}
         not_counted_on: {type: array, items: {type: string}}
         unanswered_hosts: {type: array, items: {type: string}}
         unavailable_images: {type: array, items: {type: string}}

@@ -29,6 +29,7 @@ struct api_options {
     const char *region;
     const struct config_list *cors_origins; /* may be NULL */
     bool ui;                                /* the web UI is served */
+    const char *redirect;                   /* virtual_ip_redirect; NULL: no */
     bool own_authority; /* clients need the certificate of the cluster's authority */
     const struct config_list *trusted_proxies; /* may be NULL */
     const struct policy_rules *rules;          /* the operator's own rules; NULL: none */

@@ -44,6 +44,7 @@ void api_reconfigure(struct api *api, const struct api_options *options)
     o->region = options->region;
     o->cors_origins = options->cors_origins;
     o->ui = options->ui;
+    o->redirect = options->redirect;
     o->own_authority = options->own_authority;
     o->trusted_proxies = options->trusted_proxies;
     o->rules = options->rules;

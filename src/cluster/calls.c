@@ -9,6 +9,7 @@
 #include "cluster/members/addresses.h"
 #include "cluster/disks/disks.h"
 #include "cluster/formats.h"
+#include "cluster/endpoint/finish.h"
 #include "cluster/internal.h"
 #include "cluster/refusal.h"
 #include "cluster/jobs/jobs.h"
@@ -43,6 +44,9 @@ static const struct method {
     {"endpoint.show", lease_op_show, 0},
     {"endpoint.move", lease_op_move, ON_LEADER | HEARD},
     {"endpoint.release", lease_on_release, 0},
+    {"endpoint.move_waiting", finish_op_move, ON_LEADER | HEARD},
+    {"endpoint.finish", finish_op_wait, 0},
+    {"host.transfers", finish_op_list, 0},
     {"leader.transfer", host_op_transfer, ON_LEADER | HEARD},
     {"host.admit", host_op_admit, 0},
     {"host.rejoin", rejoin_op, REMOVED},

@@ -111,6 +111,7 @@ struct cluster {
     struct timer report_timer, lease_timer, duty_timer;
     struct meta_watch records; /* of the hosts */
     bool started, closing, stopping;
+    bool stops_soon; /* it was told to stop, but first waits for its transfers as a full member */
     void (*close_cb)(void *arg);
     void *close_arg;
     size_t pending; /* calls in flight that use our memory */

@@ -476,14 +476,10 @@ static void released_self(void *arg)
     timer_start(&m->timer, 1);
 }
 
-void lease_op_move(struct cluster_op *op)
+uint64_t lease_move_target(struct cluster_op *op, uint64_t holder)
 {
     struct cluster *c = op->c;
     const char *name = json_str(op->args, "host");
-    json_t *endpoint = read_endpoint(c);
-    uint64_t holder = endpoint != NULL ? (uint64_t)json_int(endpoint, "host", 0) : 0;
-    uint64_t epoch = endpoint != NULL ? (uint64_t)json_int(endpoint, "epoch", 0) : 0;
-    json_decref(endpoint);
     json_t *hosts = name != NULL ? hosts_read(c) : NULL, *named = NULL;
     bool witness = false;
     uint64_t to = 0;
@@ -500,22 +496,36 @@ void lease_op_move(struct cluster_op *op)
                 name != NULL ? "there is no host named %s"
                              : "no other host can take the admin endpoint%s",
                 name != NULL ? name : "");
-        return;
+        return 0;
     }
     if (witness) {
         op_fail(op, TSR_ECONFLICT, "host %s is a witness", name);
-        return;
+        return 0;
     }
     if (to == holder) {
         op_fail(op, TSR_ECONFLICT, "that host holds the admin endpoint already");
-        return;
+        return 0;
     }
     if (!health_fresh(c, to)) {
         op_fail(op, TSR_EUNAVAILABLE, "that host does not answer");
-        return;
+        return 0;
     }
     if (health_stops(c, to)) {
         op_fail(op, TSR_EUNAVAILABLE, "that host is about to stop");
+        return 0;
+    }
+    return to;
+}
+
+void lease_op_move(struct cluster_op *op)
+{
+    struct cluster *c = op->c;
+    json_t *endpoint = read_endpoint(c);
+    uint64_t holder = endpoint != NULL ? (uint64_t)json_int(endpoint, "host", 0) : 0;
+    uint64_t epoch = endpoint != NULL ? (uint64_t)json_int(endpoint, "epoch", 0) : 0;
+    json_decref(endpoint);
+    uint64_t to = lease_move_target(op, holder);
+    if (to == 0) {
         return;
     }
     if (c->granting) {

@@ -1,5 +1,6 @@
 /* How a host of a cluster stops. Its parts are closed one after the other, in reverse order, each
- * on its own loop. The control loop ends last. */
+ * on its own loop. The control loop ends last. Before that, the transfers at the virtual IP may
+ * finish. They and the requests at the host's own addresses share drain_timeout_ms. */
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -8,15 +9,26 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
+#include "tessera/cluster/finish.h"
 #include "tessera/sys/signal.h"
 #include "tessera/repair.h"
 
-enum { CLOSE_GRACE_MS = 15000 /* closing the parts takes less than this */ };
+enum {
+    CLOSE_GRACE_MS = 15000, /* closing the parts takes less than this */
+    NAME_EARLY_MS = 20,
+    REQUESTS_MIN_MS = 2000, /* short requests get this even if the transfers have used all time */
+};
+
+static struct {
+    uint64_t began_ms;
+    struct timer cut_timer; /* fires just before the workers cut their requests */
+} stop;
 
 static void links_closed(void *arg)
 {
     struct daemon *d = arg;
     timer_stop(&d->stop_timer);
+    timer_stop(&stop.cut_timer);
     timer_stop(&d->init_timer);
     timer_stop(&d->hosts_timer);
     signals_stop();
@@ -113,6 +125,8 @@ static void replicator_closed_run(struct task *task)
     struct closed_task *t = container_of(task, struct closed_task, task);
     struct daemon *d = t->d;
     free(t);
+    uint64_t drain_ms = (uint64_t)d->cfg.drain_timeout_ms;
+    timer_start(&stop.cut_timer, drain_ms > NAME_EARLY_MS ? drain_ms - NAME_EARLY_MS : 0);
     for (unsigned i = 0; i < d->worker_count; i++) {
         worker_close(&d->workers[i]);
     }
@@ -170,6 +184,23 @@ void stop_announce(struct daemon *d)
     timer_start(&d->stop_timer, (uint64_t)d->cfg.drain_timeout_ms + CLOSE_GRACE_MS);
 }
 
+static void on_cut(struct timer *timer)
+{
+    (void)timer;
+    finish_log_cut(false);
+}
+
+/* No reload changes the setting any more, so from here on it is the time that is left. */
+static void transfers_finished(void *arg)
+{
+    struct daemon *d = arg;
+    int64_t all_ms = d->cfg.drain_timeout_ms;
+    int64_t left_ms = all_ms - (int64_t)(loop_now_ms(d->control) - stop.began_ms);
+    int64_t least_ms = all_ms < REQUESTS_MIN_MS ? all_ms : REQUESTS_MIN_MS;
+    d->cfg.drain_timeout_ms = left_ms > least_ms ? left_ms : least_ms;
+    cluster_step_down(d->cluster, drained, d);
+}
+
 void stop_begin(void *arg)
 {
     struct daemon *d = arg;
@@ -177,10 +208,12 @@ void stop_begin(void *arg)
         return;
     }
     stop_announce(d);
-    cluster_step_down(d->cluster, drained, d);
+    stop.began_ms = loop_now_ms(d->control);
+    finish_before_stop(d->cluster, transfers_finished, d);
 }
 
 void stop_init(struct daemon *d)
 {
     timer_init(&d->stop_timer, d->control, on_time_out);
+    timer_init(&stop.cut_timer, d->control, on_cut);
 }

@@ -88,6 +88,10 @@ class Looping:
             reply = client.call(*request, token=self.token)
             if not keeps:
                 client.close()
+            if reply.status == 307:  # a holder that stops may send a download to the other host
+                other = next(m for m in self.lab.members if f"//{m.client_ip}:" in reply.headers["Location"])
+                with lib.Client(self.lab, other.name) as there:
+                    reply = there.call(*request, token=self.token)
             if reply.status != status:
                 raise ValueError(f"{request[:2]}: {reply.status}")
             return reply

@@ -28,7 +28,7 @@ class Lab(netlab.NetCluster):
     """The hosts have no IPv6 address of their own in the clients' network."""
 
     def form(self):
-        self.settings = {"virtual_ip": f"{IP4}/24, {IP6}/64", "virtual_ip_interface": "clients"}
+        self.settings = {"virtual_ip": f"{IP4}/24, {IP6}/64", "virtual_ip_interface": "clients", "drain_timeout_ms": "2s"}
         netlab.run("ip", "addr", "add", "fd77::fe/64", "dev", "clients", "nodad")
         for member in self.members:
             member.inside("sysctl", "-qw", "net.ipv4.conf.all.promote_secondaries=0", "net.ipv4.conf.clients.promote_secondaries=0")
@@ -141,7 +141,7 @@ def stopped(_lab, holder):
     holder.process.terminate()
     yield
     try:
-        holder.process.wait(30)  # drain_timeout is 300 s, and the clients are still there
+        holder.process.wait(30)  # it cuts the clients at drain_timeout_ms
     finally:
         holder.process.kill()
         holder.process.wait()

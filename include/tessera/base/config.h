@@ -77,6 +77,8 @@ struct err;
       "Address by which clients always reach the host that is the admin endpoint, with the prefix length of its network, like 10.0.0.10/24. It moves with the role (docs/endpoint.md). Several addresses move together, such as an IPv4 and an IPv6 address. It has to be the same on all hosts. Empty: none.") \
     X(virtual_ip_interface, STRING, "", 0, 15, "", HOST, RESTART, \
       "Network interface for virtual_ip. Empty: the one that has another address of the same network. none: this host never takes the address, for example as a witness outside that network.") \
+    X(virtual_ip_redirect, CHOICE, "auto", 0, 16, "auto|yes|no", HOST, LIVE, \
+      "Whether this host redirects new downloads to other hosts' own addresses while it waits to give up the virtual IP (docs/endpoint.md). auto: only clients that surely reach and trust those addresses.") \
     X(endpoint_hook, STRING, "", 0, 1024, "", HOST, RESTART, \
       "Program that runs when this host becomes the admin endpoint, and when it no longer is. It may move a cloud's floating IP or change a DNS name (docs/endpoint.md). Empty: none.") \
     X(fence_hook, STRING, "", 0, 1024, "", HOST, RESTART, \

@@ -32,6 +32,8 @@ struct endpoint_options {
     const char *interface; /* "": the network determines it */
     /* this host does not have that network, and leaves the address to others */
     bool never;
+    /* how long a planned stop waits for transfers; a reload changes it. NULL: not at all */
+    const int64_t *drain_timeout_ms;
     const char *url;                               /* the URL of the virtual IP; "" without one */
     const char *hook;                              /* the operator's program; "": none */
     struct pool *hook_pool;                        /* has one thread; NULL without a program */

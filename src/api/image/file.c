@@ -12,11 +12,13 @@
 #include <string.h>
 
 #include "api/image/face.h"
+#include "api/image/redirect.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/digest.h"
 #include "tessera/base/id.h"
 #include "tessera/base/str.h"
 #include "tessera/image/import.h"
+#include "tessera/sys/transfers.h"
 
 /* A lost host may have received the request before without telling anybody. */
 static bool host_lost(const struct api_req *r)
@@ -122,6 +124,7 @@ static void upload_begin(struct api_req *r, bool stage)
                                            .arg = r};
     struct image_upload *u = NULL;
     (void)size_header(r, &options.size_header);
+    transfers_begin(http_conn(r->http), true, r->args[0]);
     image_upload_start(r->o->image, &options, &u);
     r->state = u;
     r->on_dead = upload_dead;
@@ -450,9 +453,10 @@ void api_image_send(struct api_req *r, const json_t *record)
         api_errorf(r, TSR_ENOENT, "This link has expired: start the download again from the page.");
         return;
     }
-    if (download_without_data(r, record, range)) {
+    if (download_without_data(r, record, range) || redirect_download(r, record)) {
         return;
     }
+    transfers_begin(http_conn(r->http), false, json_str_or(record, "id", ""));
     bool plain = !conn_is_tls(http_conn(r->http));
     int rv =
         image_download_open(r->o->image, &r->caller, record, range, plain, download_opened, r, &d);

@@ -100,8 +100,15 @@ static void endpoint_show(struct api_req *r)
 static void endpoint_move(struct api_req *r)
 {
     json_t *args;
+    const json_t *wait = json_object_get(r->body, "wait");
+    const char *method = json_is_true(wait) ? "endpoint.move_waiting" : "endpoint.move";
+    if (wait != NULL && !json_is_boolean(wait)) {
+        api_errorf(r, TSR_EINVAL, "wait must be true or false.");
+        return;
+    }
+    (void)json_object_del(r->body, "wait");
     if (optional_text(r, "host", &args)) {
-        api_cluster_call(r, "endpoint.move", args, 200);
+        api_cluster_call(r, method, args, 200);
     }
 }
 

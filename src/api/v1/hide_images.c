@@ -20,6 +20,17 @@ static int hide_ids(struct meta_view *view, const struct caller *caller, json_t 
     return 0;
 }
 
+/* A transfer stays in the list without its image. */
+static void hide_transfers(struct meta_view *view, const struct caller *caller, json_t *transfers)
+{
+    for (size_t i = 0; i < json_array_size(transfers); i++) {
+        json_t *transfer = json_array_get(transfers, i);
+        if (image_visible(view, caller, json_str_or(transfer, "image", "")) != 1) {
+            json_set_str(transfer, "image", NULL);
+        }
+    }
+}
+
 /* @object is an answer or one of its warnings. */
 static int hide(struct meta_view *view, const struct caller *caller, json_t *object)
 {
@@ -34,6 +45,7 @@ static int hide(struct meta_view *view, const struct caller *caller, json_t *obj
     for (size_t i = 0; rv == 0 && i < array_len(lists); i++) {
         rv = hide_ids(view, caller, json_arr(object, lists[i]));
     }
+    hide_transfers(view, caller, json_arr(object, "transfers"));
     const char *first = json_str(object, "unavailable_image");
     if (rv == 0 && first != NULL && image_visible(view, caller, first) != 1) {
         json_set_str(object, "unavailable_image",

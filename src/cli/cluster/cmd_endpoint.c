@@ -1,10 +1,11 @@
-/* tessera admin-endpoint show | move [HOST], and tessera leader transfer [HOST] */
+/* tessera admin-endpoint show | move [HOST] [--wait], and tessera leader transfer [HOST] */
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "cli/cluster/commands.h"
 #include "cli/cli.h"
+#include "tessera/base/str.h"
 
 static void print_endpoint(struct cli *cli, const json_t *e)
 {
@@ -47,9 +48,46 @@ static bool has_moved(struct cli *cli, const json_t *before, const char *wanted)
     return moved;
 }
 
-int cmd_endpoint_move(struct cli *cli)
+/* With "wait", each request waits for a moment, and says so if transfers still run. */
+static int ask_until_moved(struct cli *cli, const json_t *body)
+{
+    char text[COUNT_TEXT];
+    int64_t told = 0;
+    for (;;) {
+        json_t *answer = NULL;
+        int rv = cli_call(cli, "POST", "/v1/admin-endpoint", body, &answer);
+        int64_t running = rv == CLI_OK ? json_int(answer, "transfers", 0) : 0;
+        json_decref(answer);
+        if (running <= 0) {
+            return rv;
+        }
+        if (running != told && !cli->quiet) {
+            (void)fprintf(stderr, "tessera: waiting for %s at the virtual IP\n",
+                          str_count(text, running, "transfer"));
+        }
+        told = running;
+    }
+}
+
+int cmd_endpoint_move_to(struct cli *cli, const char *wanted, bool wait)
 {
     json_t *before = NULL;
+    bool may_break =
+        cli->socket == NULL && cli_try(cli, "GET", "/v1/admin-endpoint", NULL, &before) == 200;
+    json_t *body = json_pack("{s:s*,s:o*}", "host", wanted, "wait", wait ? json_true() : NULL);
+    int rv = body != NULL ? ask_until_moved(cli, body) : CLI_USAGE;
+    if (rv == CLI_UNAVAILABLE && may_break && has_moved(cli, before, wanted)) {
+        (void)fprintf(stderr, "tessera: the answer was lost, but the admin endpoint has moved\n");
+        rv = CLI_OK;
+    }
+    json_decref(body);
+    json_decref(before);
+    return rv;
+}
+
+int cmd_endpoint_move(struct cli *cli)
+{
+    bool wait = cli_flag(cli, "--wait");
     if (cli->argc > 1) {
         return CLI_USAGE;
     }
@@ -57,17 +95,7 @@ int cmd_endpoint_move(struct cli *cli)
     if (rv != CLI_OK) {
         return rv;
     }
-    const char *wanted = cli->argc == 1 ? cli->argv[0] : NULL;
-    bool may_break =
-        cli->socket == NULL && cli_try(cli, "GET", "/v1/admin-endpoint", NULL, &before) == 200;
-    json_t *body = json_pack("{s:s*}", "host", wanted);
-    rv = body != NULL ? cli_call(cli, "POST", "/v1/admin-endpoint", body, NULL) : CLI_USAGE;
-    if (rv == CLI_UNAVAILABLE && may_break && has_moved(cli, before, wanted)) {
-        (void)fprintf(stderr, "tessera: the answer was lost, but the admin endpoint has moved\n");
-        rv = CLI_OK;
-    }
-    json_decref(body);
-    json_decref(before);
+    rv = cmd_endpoint_move_to(cli, cli->argc == 1 ? cli->argv[0] : NULL, wait);
     return rv == CLI_OK ? cmd_endpoint_show(cli) : rv;
 }
 

@@ -120,10 +120,11 @@ const struct cli_command cli_cluster_commands[] = {
     },
     {
         .name = "admin-endpoint move",
-        .args = "[HOST]",
+        .args = "[HOST] [--wait]",
         .group = CLI_GROUP_CLUSTER,
         .help = "Move the admin endpoint to another host",
         .details = "The virtual IP moves with it. Without HOST, the cluster chooses one.",
+        .options = CLI_OPTIONS({"--wait", "Let the transfers at the virtual IP finish first"}),
         .examples = CLI_EXAMPLES("tessera admin-endpoint move host2"),
         .run = cmd_endpoint_move,
     },

@@ -18,6 +18,8 @@ int cmd_cert_renew(struct cli *cli);
 int cmd_cert_rotate(struct cli *cli);
 int cmd_endpoint_show(struct cli *cli);
 int cmd_endpoint_move(struct cli *cli);
+/* Moves it to @wanted, or with NULL to any host. @wait: after the transfers at the virtual IP. */
+int cmd_endpoint_move_to(struct cli *cli, const char *wanted, bool wait);
 int cmd_leader_transfer(struct cli *cli);
 
 #endif

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cli/cluster/commands.h"
 #include "cli/host/hosts.h"
 #include "cli/host/commands.h"
 #include "tessera/base/assert.h"
@@ -27,13 +28,27 @@ static void warn_of_cost(struct cli *cli, const char *name)
     json_decref(status);
 }
 
+/* Maintenance would move the admin endpoint at once, so it has to leave the host before. */
+static int move_endpoint_away(struct cli *cli, const char *name)
+{
+    json_t *endpoint = NULL;
+    int rv = cli_call(cli, "GET", "/v1/admin-endpoint", NULL, &endpoint);
+    bool holds = rv == CLI_OK && strcmp(json_str_or(endpoint, "host", ""), name) == 0;
+    json_decref(endpoint);
+    return holds ? cmd_endpoint_move_to(cli, NULL, true) : rv;
+}
+
 int cmd_host_maintenance(struct cli *cli)
 {
+    bool wait = cli_flag(cli, "--wait");
     bool on = cli->argc == 2 && strcmp(cli->argv[1], "on") == 0;
     if (cli->argc != 2 || (!on && strcmp(cli->argv[1], "off") != 0)) {
         return CLI_USAGE;
     }
     int rv = cli_connect(cli);
+    if (rv == CLI_OK && on && wait) {
+        rv = move_endpoint_away(cli, cli->argv[0]);
+    }
     rv = rv == CLI_OK ? host_set_flag(cli, cli->argv[0], "maintenance", on) : rv;
     if (rv == CLI_OK && on && !cli->quiet) {
         warn_of_cost(cli, cli->argv[0]);
@@ -54,6 +69,33 @@ static void print_verdict(const json_t *answer)
                  json_array_size(hosts) > 1 ? " together" : "");
 }
 
+static void print_transfers(const json_t *answer)
+{
+    char text[COUNT_TEXT];
+    const json_t *list = json_arr(answer, "transfers");
+    int64_t count = json_int(answer, "transfers_running", 0);
+    if (count > 0) {
+        (void)printf("  A stop waits for %s, for drain_timeout_ms at most:\n",
+                     str_count(text, count, "running transfer"));
+    }
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        const json_t *t = json_array_get(list, i);
+        const char *client = json_str_or(t, "client", "");
+        (void)printf("    %s of %s by %s at %s%s, for %lld s\n", json_str_or(t, "kind", "?"),
+                     json_str_or(t, "image", "an image"),
+                     client[0] != '\0' ? client : "a local client",
+                     json_bool(t, "virtual_ip", false) ? "the virtual IP on " : "",
+                     json_str_or(t, "host", "?"), (long long)json_int(t, "seconds", 0));
+    }
+    if (count > (int64_t)json_array_size(list)) {
+        (void)printf("    and %lld more\n", (long long)count - (long long)json_array_size(list));
+    }
+    if (json_array_size(json_arr(answer, "transfers_unknown")) > 0) {
+        (void)puts("  These hosts are down or too old to list their transfers:");
+        print_names(json_arr(answer, "transfers_unknown"), 0);
+    }
+}
+
 static void print_stop(const json_t *answer)
 {
     char images[COUNT_TEXT];
@@ -68,6 +110,10 @@ static void print_stop(const json_t *answer)
             "  These hosts run as a separate cluster (GENERATION_SPLIT), and may have images "
             "that this one lacks:");
         print_names(json_arr(answer, "separate_hosts"), 0);
+    }
+    if (json_array_size(json_arr(answer, "stopping_hosts")) > 0) {
+        (void)puts("  These hosts are stopping already, and count as stopped:");
+        print_names(json_arr(answer, "stopping_hosts"), 0);
     }
     if (!majority) {
         (void)puts("  The cluster would lose its quorum, and refuse changes until it is restored.");
@@ -98,6 +144,7 @@ static void print_stop(const json_t *answer)
         (void)printf("  %s would be on one host only.\n", str_count(images, risk, "image"));
     }
     (void)print_unrecorded(answer);
+    print_transfers(answer);
 }
 
 static void add_encoded(struct buf *path, const char *before, const char *text)

@@ -31,10 +31,11 @@ const struct cli_command cli_host_commands[] = {
     },
     {
         .name = "host maintenance",
-        .args = "HOST on|off",
+        .args = "HOST on|off [--wait]",
         .group = CLI_GROUP_HOSTS,
         .help = "Begin or end a short planned stop of a host",
         .details = "The cluster does not rebuild the replicas of a host in maintenance elsewhere.",
+        .options = CLI_OPTIONS({"--wait", "Let the transfers at the virtual IP finish first"}),
         .examples =
             CLI_EXAMPLES("tessera host maintenance host2 on", "tessera host maintenance host2 off"),
         .run = cmd_host_maintenance,

@@ -30,6 +30,7 @@ struct download {
     struct http_resume body;
     struct sources sources;
     struct meter meter;
+    bool redirected;  /* it offers to follow only once */
     bool renewed;     /* the login, since data last arrived */
     int status;       /* of the last attempt: the HTTP status, or a negative code */
     int first_status; /* the same of the first address, which the user knows */
@@ -71,10 +72,26 @@ static bool is_silent(void *arg)
     return http_resume_possible(&d->body) && sources_silent(&d->sources, progress_now());
 }
 
+/* Chooses the address of the next attempt. The token goes only to a host that the service has named
+ * as its own; otherwise the command asks the first address again. */
+static void follow(struct download *d, const struct http_client_reply *reply)
+{
+    char location[SOURCE_URL + 300];
+    if (!http_client_header(reply, "Location", location, sizeof(location))) {
+        return;
+    }
+    for (size_t i = 1; i < d->sources.count; i++) {
+        const char *url = d->sources.all[i].url;
+        if (str_starts(location, url) && location[strlen(url)] == '/') {
+            d->sources.now = i;
+        }
+    }
+}
+
 static void attempt(struct download *d)
 {
     char url[SOURCE_URL + 300], token[8300];
-    const char *headers[1 + HTTP_RESUME_HEADERS];
+    const char *headers[2 + HTTP_RESUME_HEADERS];
     struct http_client_request req;
     struct http_client_reply reply = {0};
     struct err err = {0};
@@ -87,6 +104,9 @@ static void attempt(struct download *d)
                    sources_begin(&d->sources, progress_now()), d->id);
     cli_request(d->cli, &req, headers, token, sizeof(token));
     req.header_count += http_resume_ask(&d->body, headers + req.header_count);
+    if (d->sources.now == 0 && d->sources.count > 1 && !d->redirected) {
+        headers[req.header_count++] = "X-Tessera-Redirect: yes";
+    }
     req.headers = headers;
     req.url = url;
     req.head = take_head;
@@ -109,6 +129,9 @@ static void attempt(struct download *d)
         json_decref(d->answer);
         d->answer = rv != 0 ? json_pack("{s:{s:s}}", "error", "message", err.msg)
                             : json_parse(reply.body.data, reply.body.size);
+        if (d->status == 307 && !d->redirected) {
+            follow(d, &reply);
+        }
     }
     http_client_reply_free(&reply);
 }
@@ -163,6 +186,11 @@ static bool has_ended(const struct download *d)
 /* Prepares the next attempt. Returns false if there is none. */
 static bool continues(struct download *d)
 {
+    if (d->status == 307 && !d->redirected && !has_ended(d)) {
+        d->redirected = true;
+        d->first_status = TSR_EUNAVAILABLE;
+        return true;
+    }
     /* The user chose only the first address, so only its refusal is final. */
     if (has_ended(d) || !http_resume_possible(&d->body) || !may_pass(d->first_status)) {
         return false;

@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "cluster/endpoint/clients.h"
+#include "cluster/endpoint/finish.h"
 #include "cluster/endpoint/holding.h"
 #include "cluster/endpoint/hook.h"
 #include "cluster/internal.h"
@@ -40,6 +41,7 @@ struct endpoint {
     void (*changed)(void *arg);
     void *changed_arg;
     struct endpoint_record record;
+    struct finish finish;
     atomic_uint_fast64_t a_kept_ms; /* the address is on the interface until then; 0: it is not */
     bool was_on, ran_out, closing;
     void (*close_cb)(void *arg);
@@ -254,6 +256,7 @@ int endpoint_new(const struct endpoint_options *options, struct endpoint **out)
         return TSR_ENOMEM;
     }
     e->o = *options;
+    e->finish.timeout_ms = options->drain_timeout_ms;
     timer_init(&e->timer, e->o.loop, on_timer);
     hook_init(&e->hook, &e->o, hook_ended, e);
     *out = e;
@@ -352,6 +355,9 @@ void endpoint_close(struct endpoint *e, void (*cb)(void *arg), void *arg)
         meta_watch_remove(e->record.meta, &e->record.watch);
         timer_stop(&e->record.again);
     }
+    if (e->finish.c != NULL) {
+        timer_stop(&e->finish.timer);
+    }
     e->closing = true;
     e->close_cb = cb;
     e->close_arg = arg;
@@ -362,6 +368,11 @@ void endpoint_close(struct endpoint *e, void (*cb)(void *arg), void *arg)
 struct endpoint_record *endpoint_record(struct endpoint *e)
 {
     return &e->record;
+}
+
+struct finish *endpoint_finish(struct endpoint *e)
+{
+    return &e->finish;
 }
 
 void endpoint_heard(struct endpoint *e, uint64_t host, const json_t *report)

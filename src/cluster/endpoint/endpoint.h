@@ -8,6 +8,10 @@
 #include "tessera/meta.h"
 
 struct cluster;
+struct cluster_op;
+
+/* lease.c: the host that a move with the arguments of @op would choose. 0: @op has failed. */
+uint64_t lease_move_target(struct cluster_op *op, uint64_t holder);
 
 /* follow.c: from @c's first renewal on, the virtual IP follows the host's lease and its record. */
 void endpoint_follow(struct cluster *c);
@@ -38,12 +42,14 @@ void endpoint_probe(struct endpoint *e, void (*cb)(void *arg, int status), void 
 /* Another host's report has arrived, directly or through the leader. */
 void endpoint_heard(struct endpoint *e, uint64_t host, const json_t *report);
 
-/* report.c: {unfit, text, hook, clients}, for the host's report to the leader. The texts say what
- * is wrong. */
+/* report.c: {unfit, text, hook, clients}, for the host's report to the leader. The
+ * texts say what is wrong. */
 json_t *endpoint_trouble(const struct endpoint *e); /* NULL without a virtual IP */
 void endpoint_report(struct cluster *c, json_t *report);
 /* For the leader: clients would not find @host at the virtual IP. */
 bool endpoint_unfit(struct cluster *c, uint64_t host);
+/* It was told to stop, and waits for its transfers at the virtual IP. */
+bool endpoint_stops_soon(struct cluster *c, uint64_t host);
 void endpoint_warnings(struct cluster *c, json_t *list, const json_t *hosts);
 
 #endif

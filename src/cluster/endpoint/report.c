@@ -8,6 +8,10 @@
 void endpoint_report(struct cluster *c, json_t *report)
 {
     json_t *trouble = endpoint_trouble(c->o.endpoint);
+    json_set_bool(report, "lists_transfers", true);
+    if (c->stops_soon) {
+        json_set_bool(report, "stops_soon", true);
+    }
     if (trouble != NULL) {
         json_object_set_new(report, "endpoint", trouble);
     }
@@ -21,6 +25,12 @@ bool endpoint_unfit(struct cluster *c, uint64_t host)
     }
     /* A host that does not report this does not have the setting yet, or has an older version. */
     return json_bool(json_obj(s->report, "endpoint"), "unfit", true);
+}
+
+bool endpoint_stops_soon(struct cluster *c, uint64_t host)
+{
+    const struct host_seen *s = health_seen(c, host);
+    return s != NULL && health_fresh(c, host) && json_bool(s->report, "stops_soon", false);
 }
 
 void endpoint_warnings(struct cluster *c, json_t *list, const json_t *hosts)

@@ -52,7 +52,7 @@ static uint64_t due_ms(const struct pair *p)
 
 static bool may_fence(struct cluster *c)
 {
-    return !c->stopping && pair_in_step(c) && c->pair->now.leader == 0;
+    return !c->stopping && !c->stops_soon && pair_in_step(c) && c->pair->now.leader == 0;
 }
 
 /* If the hosts have met since the call began, the other one may have been started again. */

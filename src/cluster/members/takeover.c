@@ -64,7 +64,7 @@ static bool is_possible(struct takeover_request *t)
 {
     struct cluster *c = t->op->c;
     const struct pair *p = pair_look(c);
-    if (c->stopping || c->closing || p->now.stopped || p->o.take_over == NULL) {
+    if (c->stopping || c->stops_soon || c->closing || p->now.stopped || p->o.take_over == NULL) {
         refuse(t, TSR_EUNAVAILABLE, "This host is stopping, or is taking over already.");
     } else if (p->now.other == 0 ? p->now.leader != 0 : p->now.votes && !p->now.other_votes) {
         refuse(t, TSR_ECONFLICT, "This host accepts changes already, so it need not take over.");

@@ -1,8 +1,11 @@
 /* May these hosts stop now? The tolerance answers for votes and address, and the hosts that stay
- * are asked for the replicas. */
+ * are asked for the replicas. The hosts themselves are asked for their transfers. */
 #include <stdlib.h>
 #include <string.h>
 
+#include "cluster/abilities.h"
+#include "cluster/endpoint/endpoint.h"
+#include "cluster/endpoint/finish.h"
 #include "cluster/members/hosts.h"
 #include "cluster/placement/guard.h"
 #include "cluster/placement/orders.h"
@@ -11,11 +14,26 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 
-enum { STOP_WAIT_MS = 6500 /* the host that passed the request on waits for 8 s */ };
+enum {
+    STOP_WAIT_MS = 6500, /* the host that passed the request on waits for 8 s */
+    TRANSFERS_WAIT_MS = 2000,
+};
 
 struct stop_check {
     struct cluster_op *op;
-    struct guard_hosts hosts;
+    struct guard_hosts hosts; /* the named ones, and after them those that will stop anyway */
+    size_t named;
+    unsigned awaited; /* answers */
+    int status;
+    struct err err;
+    json_t *verdict;
+    json_t *transfers, *untold; /* the second has the hosts that did not list theirs */
+    int64_t transfer_count;
+};
+
+struct transfers_call {
+    struct stop_check *s;
+    json_t *name;
 };
 
 /* Nobody here knows what the stop of such a host would cost. */
@@ -34,17 +52,19 @@ static json_t *render(struct stop_check *s, const struct guard_result *result)
 {
     const struct image_list *needed = &result->needed;
     struct outlook o;
-    uint64_t stopped = 0;
+    uint64_t stopped = 0, named = 0;
     outlook_read(s->op->c, NULL, &o);
     for (size_t i = 0; i < s->hosts.count; i++) {
         stopped |= tolerance_host(&o.t, s->hosts.ids[i]);
+        named = i < s->named ? stopped : named;
     }
     struct loss_cost cost = tolerance_cost(&o.t, stopped, LOSS_STOP);
     cost.unavailable = needed->count; /* what the hosts have just said overrides the records */
     uint64_t separate = separate_hosts(s->op->c, &o.t, stopped);
     json_t *out = json_object();
     json_set_str(out, "host", json_str(s->op->args, "host"));
-    json_object_set_new(out, "hosts", outlook_names(&o.t, stopped));
+    json_object_set_new(out, "hosts", outlook_names(&o.t, named));
+    json_object_set_new(out, "stopping_hosts", outlook_names(&o.t, stopped & ~named));
     json_set_bool(out, "ok", loss_is_harmless(&cost) && separate == 0);
     json_object_set_new(out, "separate_hosts", outlook_names(&o.t, separate));
     json_set_bool(out, "majority", cost.majority);
@@ -62,11 +82,109 @@ static json_t *render(struct stop_check *s, const struct guard_result *result)
     return out;
 }
 
+static void answered(struct stop_check *s)
+{
+    if (--s->awaited > 0) {
+        return;
+    }
+    if (s->status == 0) {
+        json_object_set(s->verdict, "transfers", s->transfers);
+        json_set_int(s->verdict, "transfers_running", s->transfer_count);
+        json_object_set(s->verdict, "transfers_unknown", s->untold);
+    }
+    op_done(s->op, s->status, s->verdict, s->status == 0 ? NULL : &s->err);
+    json_decref(s->transfers);
+    json_decref(s->untold);
+    free(s);
+}
+
 static void guarded(void *arg, int status, const struct guard_result *result, const struct err *err)
 {
     struct stop_check *s = arg;
-    op_done(s->op, status, status == 0 ? render(s, result) : NULL, status == 0 ? NULL : err);
-    free(s);
+    s->status = status;
+    if (status == 0) {
+        s->verdict = render(s, result);
+    } else {
+        s->err = *err;
+    }
+    answered(s);
+}
+
+static void transfers_told(struct cluster *c, void *arg, int status, json_t *result)
+{
+    struct transfers_call *call = arg;
+    struct stop_check *s = call->s;
+    const json_t *list = status == 0 ? json_arr(result, "transfers") : NULL;
+    (void)c;
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        json_t *transfer = json_deep_copy(json_array_get(list, i));
+        json_object_set(transfer, "host", call->name);
+        json_array_append_new(s->transfers, transfer);
+    }
+    if (list != NULL) {
+        s->transfer_count += json_int(result, "count", 0);
+    } else {
+        json_array_append(s->untold, call->name);
+    }
+    json_decref(call->name);
+    free(call);
+    answered(s);
+}
+
+static void own_transfers_told(struct cluster_op *op, int status, json_t *result,
+                               const struct err *err)
+{
+    (void)err;
+    transfers_told(op->c, op->arg, status, result);
+}
+
+static void ask_transfers(struct stop_check *s, json_t *records, uint64_t host)
+{
+    struct cluster *c = s->op->c;
+    struct transfers_call *call = tsr_need(malloc(sizeof(*call)));
+    *call = (struct transfers_call){
+        .s = s, .name = json_string(json_str_or(hosts_by_id(records, host), "name", "?"))};
+    s->awaited++;
+    if (host == c->o.self) {
+        struct cluster_op *op = tsr_need(malloc(sizeof(*op)));
+        *op = (struct cluster_op){
+            .c = c, .args = json_object(), .from = host, .done = own_transfers_told, .arg = call};
+        finish_op_list(op);
+    } else if (health_fresh(c, host) &&
+               json_bool(abilities_report(c, host), "lists_transfers", false)) {
+        cluster_peer(c, host, PEER_CONTROL, json_pack("{s:s}", "method", "host.transfers"),
+                     TRANSFERS_WAIT_MS, transfers_told, call);
+    } else {
+        transfers_told(c, call, TSR_EUNAVAILABLE, NULL);
+    }
+}
+
+/* A host that waits for its transfers still works, but nobody may count on it. */
+static void add_stopping(struct stop_check *s, const json_t *records)
+{
+    for (size_t i = 0; i < json_array_size(records); i++) {
+        uint64_t id = (uint64_t)json_int(json_array_get(records, i), "id", 0);
+        bool wanted = !hosts_left(json_array_get(records, i)) && endpoint_stops_soon(s->op->c, id);
+        for (size_t k = 0; k < s->named; k++) {
+            wanted = wanted && s->hosts.ids[k] != id;
+        }
+        if (wanted && s->hosts.count < CLUSTER_HOSTS_MAX) {
+            s->hosts.ids[s->hosts.count++] = id;
+        }
+    }
+}
+
+static void ask(struct stop_check *s, json_t *records)
+{
+    s->named = s->hosts.count;
+    s->transfers = json_array();
+    s->untold = json_array();
+    s->awaited = 1;
+    for (size_t i = 0; i < s->named; i++) {
+        ask_transfers(s, records, s->hosts.ids[i]);
+    }
+    add_stopping(s, records);
+    guard_ask_stop(s->op->c, &s->hosts, STOP_WAIT_MS, guarded, s);
 }
 
 static bool is_named(const json_t *names, const json_t *name)
@@ -119,7 +237,7 @@ void stop_op_check(struct cluster_op *op)
     json_t *names = one != NULL ? json_pack("[s]", one) : json_incref(json_arr(op->args, "hosts"));
     s->op = op;
     if (find_hosts(op, records, names, &s->hosts)) {
-        guard_ask_stop(op->c, &s->hosts, STOP_WAIT_MS, guarded, s);
+        ask(s, records);
     } else {
         free(s);
     }

@@ -134,6 +134,7 @@ void settings_api(const struct config *cfg, struct api_options *out)
     out->region = cfg->region;
     out->cors_origins = &cfg->cors_origins;
     out->ui = cfg->ui;
+    out->redirect = cfg->virtual_ip_redirect;
     out->own_authority = cfg->api_cert_file[0] == '\0';
     out->trusted_proxies = &cfg->trusted_proxies;
     out->public_in_domain = strcmp(cfg->public_scope, "domain") == 0;

@@ -89,6 +89,7 @@ int virtual_ip_open(struct daemon *d, struct err *err)
                                  .interface = cfg->virtual_ip_interface,
                                  .never = strcmp(cfg->virtual_ip_interface, never) == 0,
                                  .url = d->addresses.virtual_url,
+                                 .drain_timeout_ms = &cfg->drain_timeout_ms,
                                  .hook = cfg->endpoint_hook,
                                  .host_name = d->files.me.name,
                                  .host_url = d->addresses.api_url,

@@ -33,6 +33,7 @@ enum presence { ADDRESS_FOREIGN, ADDRESS_HERE, ADDRESS_GONE };
 
 struct moving_address {
     uint8_t bytes[NETWORK_ADDRESS];
+    unsigned bits;
     enum presence presence;
     atomic_bool a_leaving; /* from the start of a planned move until the address returns */
 };
@@ -67,7 +68,7 @@ static bool bytes_of(const union conn_address *a, uint8_t out[NETWORK_ADDRESS])
 }
 
 /* This clock keeps running while the machine sleeps, like that of the lease. */
-static uint64_t now_ms(void)
+uint64_t moving_now_ms(void)
 {
     struct timespec t;
     (void)clock_gettime(CLOCK_BOOTTIME, &t);
@@ -108,6 +109,15 @@ static void leaving_set(struct moving_address *a, bool leaving)
     {
         syn_filter_set(container_of(node, struct moving_listener, link)->fd, ips, count);
     }
+}
+
+void moving_shut_out(bool shut)
+{
+    pthread_mutex_lock(&lock);
+    for (size_t i = 0; i < address_count; i++) {
+        leaving_set(addresses[i].presence == ADDRESS_HERE ? &addresses[i] : NULL, shut);
+    }
+    pthread_mutex_unlock(&lock);
 }
 
 /* --- sockets -------------------------------------------------------------------------------- */
@@ -151,7 +161,7 @@ void moving_accepted(struct moving_socket *s, int fd)
         prepare(fd);
         s->address = a;
         s->fd = fd;
-        atomic_store(&s->a_awaited_ms, now_ms() + SHORT_REQUEST_MS);
+        atomic_store(&s->a_awaited_ms, moving_now_ms() + SHORT_REQUEST_MS);
         list_push(&sockets, &s->link);
     } else if (a != NULL && a->presence == ADDRESS_GONE) { /* it waited in the listener's queue */
         prepare(fd);
@@ -162,6 +172,7 @@ void moving_accepted(struct moving_socket *s, int fd)
 
 void moving_closes(struct moving_socket *s)
 {
+    transfers_closes(s);
     if (s->address != NULL) {
         pthread_mutex_lock(&lock);
         list_remove(&s->link);
@@ -172,16 +183,24 @@ void moving_closes(struct moving_socket *s)
 
 void conn_set_busy(struct conn *c, bool busy)
 {
-    if (c->poll != NULL && c->poll->moving.address != NULL) {
+    if (c->poll == NULL) {
+        return;
+    }
+    if (busy) {
+        transfers_forget(&c->poll->moving);
+    } else {
+        transfers_replied(&c->poll->moving);
+    }
+    if (c->poll->moving.address != NULL) {
         atomic_store(&c->poll->moving.a_awaited_ms,
-                     now_ms() + (busy ? SHORT_REQUEST_MS : NEXT_REQUEST_MS));
+                     moving_now_ms() + (busy ? SHORT_REQUEST_MS : NEXT_REQUEST_MS));
     }
 }
 
 bool conn_is_leaving(const struct conn *c)
 {
     struct moving_address *a = c->poll != NULL ? c->poll->moving.address : NULL;
-    return a != NULL && atomic_load(&a->a_leaving);
+    return a != NULL && (atomic_load(&a->a_leaving) || transfers_diverting());
 }
 
 /* --- addresses ------------------------------------------------------------------------------ */
@@ -195,6 +214,7 @@ static const struct moving_address *presence_set(const struct network *ip, enum 
         tsr_assert(address_count < VIRTUAL_IPS_MAX);
         a = &addresses[address_count++];
         memcpy(a->bytes, ip->bytes, NETWORK_ADDRESS);
+        a->bits = ip->bits;
     }
     if (a != NULL) {
         a->presence = presence;
@@ -206,6 +226,13 @@ static const struct moving_address *presence_set(const struct network *ip, enum 
     return a;
 }
 
+struct network moving_network(const struct moving_address *a)
+{
+    struct network n = {.bits = a->bits};
+    memcpy(n.bytes, a->bytes, NETWORK_ADDRESS);
+    return n;
+}
+
 void moving_arrives(const struct network *ip)
 {
     (void)presence_set(ip, ADDRESS_HERE);
@@ -214,6 +241,7 @@ void moving_arrives(const struct network *ip)
 void moving_leaves(const struct network *ip)
 {
     const struct moving_address *a = presence_set(ip, ADDRESS_GONE);
+    transfers_reset();
     pthread_mutex_lock(&lock);
     list_each(node, &sockets)
     {
@@ -245,9 +273,9 @@ static bool is_awaited(struct moving_socket *s, uint64_t now)
     return now < until || (now < until + VIRTUAL_IP_GRACE_MS && is_sending(s->fd));
 }
 
-static bool any_awaited(void)
+bool moving_any_awaited(void)
 {
-    uint64_t now = now_ms();
+    uint64_t now = moving_now_ms();
     bool found = false;
     pthread_mutex_lock(&lock);
     list_each(node, &listeners)
@@ -266,14 +294,15 @@ static bool any_awaited(void)
 
 void moving_finish(const struct network *ips, size_t count, uint64_t limit_ms)
 {
-    uint64_t until = now_ms() + limit_ms;
+    uint64_t until = moving_now_ms() + limit_ms;
     pthread_mutex_lock(&lock);
     for (size_t i = 0; i < count; i++) {
         leaving_set(address_find(ips[i].bytes), true);
     }
     pthread_mutex_unlock(&lock);
     /* It looks twice, because a connection is in no list while it is being set up or accepted. */
-    for (int quiet = 0; quiet < 2 && now_ms() < until; quiet = any_awaited() ? 0 : quiet + 1) {
+    for (int quiet = 0; quiet < 2 && moving_now_ms() < until;
+         quiet = moving_any_awaited() ? 0 : quiet + 1) {
         (void)nanosleep(&(struct timespec){.tv_nsec = FINISH_LOOK_NS}, NULL);
     }
 }

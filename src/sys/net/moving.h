@@ -23,6 +23,7 @@ struct moving_socket {
     struct list link;
     int fd;
     atomic_uint_fast64_t a_awaited_ms; /* a planned move waits for it until then */
+    struct transfer_entry *transfer;   /* of its last request; NULL: that was none */
 };
 
 /* A part of each listener. */
@@ -50,5 +51,18 @@ void moving_stays(const struct network *ip);
 void moving_finish(const struct network *ips, size_t count, uint64_t limit_ms);
 size_t moving_clients(struct virtual_ip_client *out, size_t room);
 void moving_remind(const struct network *ip, const struct virtual_ip_client *clients, size_t count);
+
+/* For transfers.c. */
+uint64_t moving_now_ms(void);
+struct network moving_network(const struct moving_address *a);
+void moving_shut_out(bool shut);
+bool moving_any_awaited(void);
+
+/* transfers.c: the socket's request was answered; another one begins; the socket is closed. */
+void transfers_replied(struct moving_socket *s);
+void transfers_forget(struct moving_socket *s);
+void transfers_closes(struct moving_socket *s);
+void transfers_reset(void); /* the virtual IP is gone */
+bool transfers_diverting(void);
 
 #endif

@@ -1,0 +1,277 @@
+/* Before a planned move, the holder keeps the virtual IP until no transfer runs there. Meanwhile it
+ * names the hosts to which the API redirects new downloads (api/image/redirect.c).
+ *
+ * A transfer could begin between the last look and the move. So the holder then stops accepting
+ * connections, and looks for a moment longer. If a transfer appears, it accepts them again.
+ *
+ * An operator's wait consists of short calls. It ends by itself when they stop coming. */
+#include "cluster/endpoint/finish.h"
+
+#include <stdlib.h>
+
+#include "cluster/abilities.h"
+#include "cluster/endpoint/endpoint.h"
+#include "cluster/internal.h"
+#include "tessera/base/log.h"
+#include "tessera/base/need.h"
+#include "tessera/sys/transfers.h"
+
+enum {
+    LOOK_MS = 50,
+    SHUT_LOOK_MS = 10,
+    SHUT_MS =
+        100, /* with VIRTUAL_IP_GRACE_MS, less than the second after which a SYN is repeated */
+    LONG_WAIT_MS = 1000,
+    CALL_MS = 1000,
+    ABANDONED_MS = 5000,
+    LISTED_MAX = 100,
+};
+
+struct waiter {
+    struct list link;
+    uint64_t until_ms;
+    void (*cb)(void *arg);
+    void *arg;
+};
+
+/* --- naming transfers ----------------------------------------------------------------------- */
+
+void finish_log_cut(bool virtual_ip_only)
+{
+    struct transfer list[LISTED_MAX];
+    size_t count = transfers_list(virtual_ip_only, list, LISTED_MAX);
+    for (size_t i = 0; i < count && i < LISTED_MAX; i++) {
+        log_warn("cluster",
+                 "drain_timeout_ms has passed, so this %s is cut: image=%s client=%s seconds=%llu",
+                 list[i].upload ? "upload" : "download", list[i].image, list[i].client,
+                 (unsigned long long)list[i].age_ms / 1000);
+    }
+    if (count > LISTED_MAX) {
+        log_warn("cluster", "further transfers are cut too: count=%zu", count - LISTED_MAX);
+    }
+}
+
+void finish_op_list(struct cluster_op *op)
+{
+    struct transfer list[LISTED_MAX];
+    size_t count = transfers_list(false, list, LISTED_MAX);
+    json_t *all = json_array();
+    for (size_t i = 0; i < count && i < LISTED_MAX; i++) {
+        const struct transfer *t = &list[i];
+        (void)json_array_append_new(
+            all, json_pack("{s:s,s:s,s:s,s:b,s:I}", "kind", t->upload ? "upload" : "download",
+                           "image", t->image, "client", t->client, "virtual_ip", t->virtual_ip,
+                           "seconds", (json_int_t)(t->age_ms / 1000)));
+    }
+    op_done(op, 0, json_pack("{s:o,s:I}", "transfers", all, "count", (json_int_t)count), NULL);
+}
+
+/* --- the holder ----------------------------------------------------------------------------- */
+
+/* One miss is enough, because a download that stays here loses nothing. */
+static bool api_answered(const struct cluster *c, uint64_t host)
+{
+    for (size_t i = 0; i < c->reach_count; i++) {
+        if (c->reach[i].host == host && c->reach[i].port == REACH_API) {
+            return c->reach[i].misses == 0;
+        }
+    }
+    return false;
+}
+
+/* Short transfers end by themselves, and not every client follows a redirect. */
+static bool takes_long(const struct finish *f, uint64_t now)
+{
+    struct transfer oldest;
+    return now - f->since_ms >= LONG_WAIT_MS ||
+           (transfers_list(true, &oldest, 1) > 0 && oldest.age_ms >= VIRTUAL_IP_GRACE_MS);
+}
+
+static void divert(struct cluster *c, bool redirects)
+{
+    struct placement_host hosts[CLUSTER_HOSTS_MAX];
+    uint64_t targets[CLUSTER_HOSTS_MAX];
+    size_t count = cluster_load_get(c->o.load, hosts), found = 0;
+    for (size_t i = 0; i < count; i++) {
+        const struct placement_host *h = &hosts[i];
+        if (h->id != c->o.self && h->up && h->image_role && h->weight != 0 &&
+            h->weight != PLACEMENT_LAST_CHOICE && !health_stops(c, h->id) && !reach_cut(c, h->id) &&
+            api_answered(c, h->id)) {
+            targets[found++] = h->id;
+        }
+    }
+    transfers_divert(targets, redirects ? found : 0);
+}
+
+/* Whether the address may move now. */
+static bool is_over(struct finish *f, uint64_t now)
+{
+    size_t running = transfers_list(true, NULL, 0);
+    if (now - f->since_ms >= (uint64_t)*f->timeout_ms) {
+        finish_log_cut(true);
+        return true;
+    }
+    if (running == 0) {
+        transfers_shut_out(true);
+        f->shut_ms = f->shut_ms != 0 ? f->shut_ms : now;
+        return now - f->shut_ms >= (transfers_may_begin() ? SHUT_MS : SHUT_LOOK_MS);
+    }
+    if (f->shut_ms != 0) {
+        transfers_shut_out(false);
+        f->shut_ms = 0;
+    }
+    if (!f->told) {
+        f->told = true;
+        log_info("cluster",
+                 "this host keeps the virtual IP until its transfers have ended count=%zu",
+                 running);
+    }
+    return false;
+}
+
+static void on_look(struct timer *timer)
+{
+    struct finish *f = container_of(timer, struct finish, timer);
+    struct cluster *c = f->c;
+    uint64_t now = cluster_now(c);
+    if (list_empty(&f->waiters) && now - f->asked_ms >= ABANDONED_MS) {
+        f->waiting = false;
+        transfers_divert_end();
+        return;
+    }
+    f->redirects = f->redirects || takes_long(f, now);
+    divert(c, f->redirects);
+    if (!list_empty(&f->waiters)) {
+        f->asked_ms = now;
+        f->waiting = !is_over(f, now);
+    }
+    bool shut = f->waiting && f->shut_ms != 0;
+    timer_start(&f->timer, shut ? SHUT_LOOK_MS : LOOK_MS);
+    c->pending++;
+    list_each(node, &f->waiters)
+    {
+        struct waiter *w = container_of(node, struct waiter, link);
+        if (!f->waiting || (now >= w->until_ms && !shut)) {
+            list_remove(node);
+            w->cb(w->arg);
+            free(w);
+            cluster_unpend(c);
+        }
+    }
+    cluster_unpend(c); /* it may free @f */
+}
+
+/* Returns NULL if there is nothing to wait for. */
+static struct finish *finish_of(struct cluster *c)
+{
+    if (c->o.endpoint == NULL || endpoint_url(c->o.endpoint)[0] == '\0' ||
+        !endpoint_on(c->o.endpoint) || c->stopping) {
+        return NULL;
+    }
+    struct finish *f = endpoint_finish(c->o.endpoint);
+    return f->timeout_ms != NULL ? f : NULL;
+}
+
+static void wait_until(struct cluster *c, struct finish *f, uint64_t until_ms,
+                       void (*cb)(void *arg), void *arg)
+{
+    struct waiter *w = tsr_need(malloc(sizeof(*w)));
+    if (f->c == NULL) {
+        f->c = c;
+        list_init(&f->waiters);
+        timer_init(&f->timer, c->o.loop, on_look);
+    }
+    if (!f->waiting) {
+        f->waiting = true;
+        f->told = f->redirects = false;
+        f->since_ms = cluster_now(c);
+        f->shut_ms = 0;
+    }
+    *w = (struct waiter){.until_ms = until_ms, .cb = cb, .arg = arg};
+    list_push(&f->waiters, &w->link);
+    c->pending++;
+    timer_start(&f->timer, 0);
+}
+
+void finish_before_stop(struct cluster *c, void (*cb)(void *arg), void *arg)
+{
+    struct finish *f = finish_of(c);
+    if (f == NULL) {
+        cb(arg);
+        return;
+    }
+    c->stops_soon = true;
+    f->waiting = false; /* a stop gets the full time, also after an operator's wait */
+    wait_until(c, f, UINT64_MAX, cb, arg);
+    report_send(c);
+}
+
+static void answer_count(struct cluster_op *op, size_t count)
+{
+    op_done(op, 0, json_pack("{s:I}", "transfers", (json_int_t)count), NULL);
+}
+
+static void call_waited(void *arg)
+{
+    struct cluster_op *op = arg;
+    size_t running = transfers_list(true, NULL, 0);
+    /* If the last one has only just ended, the next call makes sure that no other begins. */
+    answer_count(op, !endpoint_finish(op->c->o.endpoint)->waiting ? 0 : running > 0 ? running : 1);
+}
+
+void finish_op_wait(struct cluster_op *op)
+{
+    struct finish *f = finish_of(op->c);
+    if (f == NULL) {
+        answer_count(op, 0);
+        return;
+    }
+    wait_until(op->c, f, cluster_now(op->c) + CALL_MS, call_waited, op);
+}
+
+/* --- the leader ----------------------------------------------------------------------------- */
+
+static void holder_answered(struct cluster *c, void *arg, int status, json_t *result)
+{
+    struct cluster_op *op = arg;
+    if (abilities_method_unknown(status, result)) {
+        op_fail(op, TSR_ECONFLICT,
+                "the holder runs an older version, which cannot wait for its transfers");
+    } else if (status != 0) {
+        op_fail(op, TSR_EUNAVAILABLE, "the holder does not say whether transfers are running");
+    } else if (json_int(result, "transfers", 0) > 0) {
+        op_done(op, 0, json_incref(result), NULL);
+    } else if (!c->leader) {
+        op_fail(op, TSR_ENOTLEADER, "leadership changed meanwhile");
+    } else {
+        lease_op_move(op);
+    }
+}
+
+static void self_answered(struct cluster_op *op, int status, json_t *result, const struct err *err)
+{
+    (void)err;
+    holder_answered(op->c, op->arg, status, result);
+}
+
+void finish_op_move(struct cluster_op *op)
+{
+    struct cluster *c = op->c;
+    uint64_t holder = atomic_load(&c->a_endpoint_host);
+    if (lease_move_target(op, holder) == 0) {
+        return;
+    }
+    if (holder == 0 || !health_fresh(c, holder)) {
+        lease_op_move(op);
+        return;
+    }
+    if (holder != c->o.self) {
+        cluster_peer(c, holder, PEER_CONTROL, json_pack("{s:s}", "method", "endpoint.finish"),
+                     (uint64_t)4 * CALL_MS, holder_answered, op);
+        return;
+    }
+    struct cluster_op *own = tsr_need(malloc(sizeof(*own)));
+    *own = (struct cluster_op){
+        .c = c, .args = json_object(), .from = c->o.self, .done = self_answered, .arg = op};
+    finish_op_wait(own);
+}

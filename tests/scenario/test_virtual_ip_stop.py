@@ -1,0 +1,340 @@
+#!/usr/bin/env python3
+"""A planned stop cuts no transfer at the virtual IP. Hosts run in network namespaces, as in test_virtual_ip.py.
+
+The holder keeps the address until its transfers have ended, and redirects new downloads meanwhile. LONG=1 adds Debian's Nova, Cinder,
+glanceclient, openstacksdk and openstack command, which must follow the redirect, and the death of the other of two hosts."""
+import contextlib
+import hashlib
+import http.client
+import json
+import os
+import signal
+import socket
+import subprocess
+import threading
+import time
+
+import lib
+import netlab
+from real_keystone import PYTHON
+from test_services import CONFIGS, Service
+
+SLOW = True
+IP4 = "10.77.2.100"
+URL = f"https://{IP4}:9292"
+SIZE = 12 * lib.MIB
+DATA = bytes(lib.Body("stop", SIZE))
+PAST_GRACE_S = 3  # longer than the grace for short requests, and than the host waits for a client to close
+WAITS = "keeps the virtual IP until"
+
+AGENT = """#!/bin/sh
+[ "$TESSERA_EVENT" != off ] || touch "$0.called"
+"""
+FENCES_WITHIN_S = 12
+
+
+class Lab(netlab.NetCluster):
+    def form(self):
+        self.agent = os.path.join(self.dir, "agent")
+        with open(self.agent, "w", encoding="utf-8") as f:
+            f.write(AGENT)
+        os.chmod(self.agent, 0o755)
+        self.settings = {"virtual_ip": f"{IP4}/24", "fence_hook": self.agent, "fence_timeout_ms": "2s"} if self.count == 2 else {"virtual_ip": f"{IP4}/24"}
+        super().form()
+        self.key = self.token("host1")
+        with lib.Client(self, "host1") as client:
+            self.image = client.create("large").json()["id"]
+            assert client.upload(self.image, DATA).status == 204
+        self.path = f"/v2/images/{self.image}/file"
+
+    def holders(self):
+        return [member for member in self.members if IP4 in member.inside("ip", "-o", "addr", "show", "dev", "clients")]
+
+    def holder(self):
+        """Waits until all hosts are full members, and one answers at the address."""
+        def whole():
+            hosts = self.status("host1")["hosts"]
+            return all(h["state"] == "up" and h["raft_role"] == "voter" for h in hosts) and self.ask("/health/admin", timeout=2).status == 200
+        if self.await_ready(60) is None or not lib.wait_until(lambda: self.status("host1") and whole(), 60):
+            raise lib.ClusterFailure("no host answers at the virtual IP")
+        return self.holders()[0]
+
+    def ask(self, path, headers=None, method="GET", address=IP4, timeout=30):
+        with contextlib.closing(http.client.HTTPSConnection(address, 9292, timeout=timeout, context=self.tls())) as connection:
+            connection.request(method, path, headers={"X-Auth-Token": self.key, **(headers or {})})
+            reply = connection.getresponse()
+            return lib.Reply(reply.status, reply.headers, reply.read())
+
+    def first_bytes(self, headers=None, **more):
+        return self.ask(self.path, {"Range": "bytes=0-9", **(headers or {})}, **more)
+
+    def command(self, *words, member=None):
+        """Through the local socket of a host, or else at the virtual IP."""
+        where = ["--socket", member.socket] if member else []
+        return subprocess.Popen([os.path.join(lib.BIN, "tessera"), *where, *words], env=None if member else self.variables(), text=True,
+                                stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+
+    def variables(self):
+        return {**self.rc("admin"), "OS_AUTH_URL": f"{URL}/identity/v3", "OS_CACERT": os.path.join(self.dir, "ca.pem"), "HOME": self.dir,
+                "OS_USER_DOMAIN_NAME": "Default", "OS_PROJECT_DOMAIN_NAME": "Default", "PATH": os.environ["PATH"]}
+
+
+def log_of(member):
+    with open(member.log_file, encoding="utf-8") as f:
+        return f.read()
+
+
+def reload(member, **settings):
+    config, before = os.path.join(member.folder, "tesserad.conf"), log_of(member).count("settings reloaded")
+    with open(config, encoding="utf-8") as f:
+        kept = [line for line in f if line.split()[0] not in settings]
+    with open(config, "w", encoding="utf-8") as f:
+        f.writelines(kept + [f"{name} = {value}\n" for name, value in settings.items()])
+    member.process.send_signal(signal.SIGHUP)
+    assert lib.wait_until(lambda: log_of(member).count("settings reloaded") > before, 30)
+
+
+def ends(process):
+    return bool(lib.wait_until(lambda: process.poll() is not None, 60)) and process.returncode == 0
+
+
+class Transfer:
+    """It creeps along until finish(), which returns whether it succeeded."""
+
+    def __init__(self, lab, head):
+        with socket.socket() as s:
+            s.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 16 << 10)
+            s.settimeout(60)
+            s.connect((IP4, 9292))
+            self.socket = lab.tls().wrap_socket(s, server_hostname=IP4)
+        self.socket.sendall(f"{head}\r\nHost: {IP4}:9292\r\nX-Auth-Token: {lab.key}\r\nConnection: close\r\n\r\n".encode())
+        self.client = "%s:%d" % self.socket.getsockname()
+        self.hurry, self.good = threading.Event(), False
+        self.thread = threading.Thread(target=self.watch, daemon=True)
+
+    def watch(self):
+        with contextlib.suppress(OSError), self.socket:
+            self.good = self.run()
+
+    def finish(self):
+        self.hurry.set()
+        self.thread.join(90)
+        return self.good
+
+
+class Download(Transfer):
+    def __init__(self, lab, size=SIZE):
+        super().__init__(lab, f"GET {lab.path} HTTP/1.1\r\nRange: bytes=0-{size - 1}")
+        self.size, self.got = size, bytearray(self.socket.recv(20))
+        assert b" 307 " not in self.got
+        self.thread.start()
+
+    def run(self):
+        while piece := self.socket.recv(1 << 20 if self.hurry.is_set() else 1024):
+            self.got += piece
+            self.hurry.wait(0.25)
+        return self.got.endswith(DATA[:self.size])
+
+
+class Upload(Transfer):
+    def __init__(self, lab):
+        with lib.Client(lab, "host1") as client:
+            self.image = client.create("snapshot").json()["id"]
+            super().__init__(lab, f"PUT /v2/images/{self.image}/file HTTP/1.1\r\nContent-Type: application/octet-stream\r\nContent-Length: {lib.MIB}")
+            self.thread.start()
+            assert lib.wait_until(lambda: client.show(self.image).json()["status"] == "saving", 30)
+
+    def run(self):
+        sent = 0
+        while not self.hurry.wait(0.25):
+            self.socket.sendall(DATA[sent:sent + 100])
+            sent += 100
+        self.socket.sendall(DATA[sent:lib.MIB])
+        return b" 204 " in self.socket.recv(20)
+
+
+def stop(holder):
+    before = log_of(holder).count(WAITS)
+    holder.process.terminate()
+    return lib.wait_until(lambda: log_of(holder).count(WAITS) > before or holder.process.poll() is not None, 30)
+
+
+# ---- who is redirected -------------------------------------------------------------------------------
+
+def redirects(lab, results, holder, resting):
+    other = next(m for m in lab.members if m not in (holder, resting))
+    target = f"https://{other.client_ip}:9292{lab.path}"
+    lib.wait_until(lambda: lab.first_bytes().status == 307, 30)
+    results.equal("new downloads go to another host, but not to one in maintenance",
+                  {(r.status, r.headers["Location"]) for r in (lab.first_bytes() for _ in range(4))}, {(307, target)})
+    results.equal("the query is kept", lab.ask(lab.path + "?prefer=").headers["Location"], target + "?prefer=")
+    results.equal("that host sends the range", lab.first_bytes(address=other.client_ip).data, DATA[:10])
+    results.equal("the holder's own address does not redirect", lab.first_bytes(address=holder.client_ip).status, 206)
+    results.equal("a wrong token is refused here", lab.first_bytes({"X-Auth-Token": "wrong"}).status, 401)
+    results.equal("HEAD is answered here", lab.ask(lab.path, method="HEAD").status, 200)
+    for who, headers in (("a script in a browser", {"Origin": "https://horizon.example"}), ("a proxy", {"X-Forwarded-For": "192.0.2.1"}),
+                         ("a client that uses a name", {"Host": "images.example:9292"}), ("a client behind NAT", {"Host": "192.0.2.1:9292"}),
+                         ("an older tessera command", {"Accept": "*/*"}), ("an import", {"User-Agent": "Tessera/0.3.0"})):
+        results.equal(f"{who} is served here", lab.first_bytes(headers).data, DATA[:10])
+    with lib.Client(lab, other.name) as client:
+        link = client.call("POST", f"/v1/images/{lab.image}/links", {}).json()["url"]
+    results.equal("a link is served here", lab.ask(link[link.index("/v1/"):], {"Range": "bytes=0-9"}).data, DATA[:10])
+
+
+def bytes_from_virtual_ip():
+    return int(netlab.run("iptables", "-w", "-nvxL", "INPUT").splitlines()[2].split()[1])
+
+
+def real_clients(lab, stack, path):
+    """{name: a function that downloads the image to path}"""
+    def program(*words):
+        return lambda: subprocess.run(words, env=lab.variables(), stdin=subprocess.DEVNULL, timeout=200, check=False)
+
+    def service(name):
+        driver = Service(name, CONFIGS[name].format(folder=lab.dir, urls=URL, ca=os.path.join(lab.dir, "ca.pem")), lab.dir)
+        stack.callback(driver.close)
+        driver.result()
+        driver("context", user_id="user", project_id="project", token=lab.key)
+        return lambda: driver("download", image_id=lab.image, path=path)
+    clients = {"tessera image download": program(os.path.join(lib.BIN, "tessera"), "image", "download", lab.image, "--file", path, "--quiet")}
+    if lib.LONG:
+        sdk = f"import openstack; openstack.connect().image.download_image('{lab.image}', output='{path}')"
+        legacy = (f"import glanceclient, os; c = glanceclient.Client('2', '{URL}', token='{lab.key}', cacert=os.environ['OS_CACERT']); "
+                  f"open('{path}', 'wb').writelines(c.images.data('{lab.image}'))")
+        clients.update({"Nova": service("nova"), "Cinder": service("cinder"), "openstacksdk": program(PYTHON, "-W", "ignore", "-c", sdk),
+                        "glanceclient without a session": program(PYTHON, "-W", "ignore", "-c", legacy),
+                        "glance image-download": program("glance", "image-download", "--file", path, lab.image),
+                        "openstack image save": program("openstack", "image", "save", "--file", path, lab.image)})
+    return clients
+
+
+def clients_follow(lab, results):
+    path = os.path.join(lab.dir, "downloaded")
+    netlab.run("iptables", "-w", "-A", "INPUT", "-s", IP4, "-j", "ACCEPT")
+    with contextlib.ExitStack() as stack:
+        for name, download in real_clients(lab, stack, path).items():
+            before, digest = bytes_from_virtual_ip(), None
+            download()
+            with contextlib.suppress(FileNotFoundError), open(path, "rb") as f:
+                digest = hashlib.sha256(f.read()).digest()
+                os.unlink(path)
+            here = bytes_from_virtual_ip() - before
+            results.check(f"{name} follows with its token", digest == hashlib.sha256(DATA).digest() and 0 < here < SIZE // 4,
+                          f"{here} bytes came from the virtual IP")
+
+
+# ---- stops and moves ---------------------------------------------------------------------------------
+
+def stop_waits(lab, results):
+    holder = lab.holder()
+    resting, other = (m for m in lab.members if m is not holder)
+    download, upload = Download(lab), Upload(lab)
+    answer = lab.must(other.name, "ok-to-stop", holder.name)
+    results.equal("ok-to-stop lists the transfers", [(t["kind"], t["image"], t["client"], t["host"], t["virtual_ip"]) for t in answer.get("transfers", [])],
+                  [("download", lab.image, download.client, holder.name, True), ("upload", upload.image, upload.client, holder.name, True)])
+    text = lab.command("ok-to-stop", holder.name, member=other).communicate(timeout=60)[0]
+    results.check("and prints them", "2 running transfers" in text and f"upload of {upload.image} by {upload.client}" in text, text)
+    stop(holder)
+
+    def second_stop():
+        return json.loads(lab.command("ok-to-stop", other.name, "-o", "json", member=other).communicate(timeout=60)[0])
+    results.check("no second host may stop meanwhile", lib.wait_until(
+        lambda: (a := second_stop()).get("stopping_hosts") == [holder.name] and not a["ok"], 20))
+    results.check("the download ends well", download.finish())
+    with lib.Client(lab, other.name) as client:
+        assert client.call("PATCH", f"/v1/hosts/{resting.name}", {"maintenance": True}).status == 204
+        lib.wait_until(lambda: all(other.client_ip in lab.first_bytes().headers.get("Location", "") for _ in range(2)), 20)
+        redirects(lab, results, holder, resting)
+        client.call("PATCH", f"/v1/hosts/{resting.name}", {"maintenance": False})
+    clients_follow(lab, results)
+    results.check("the holder still has the address", lab.holders() == [holder])
+    results.check("the upload ends well", upload.finish())
+    results.check("then the host stops, and has cut nothing", ends(holder.process) and " is cut" not in log_of(holder))
+    results.check("the next holder serves downloads itself", lib.wait_until(lambda: lab.first_bytes(timeout=2).status == 206, 30))
+    holder.start()
+
+
+def commands_wait(lab, results):
+    holder = lab.holder()
+    download = Download(lab)
+    command = lab.command("admin-endpoint", "move", "--wait", member=holder)
+    results.check("move --wait says what it waits for", "waiting for 1 transfer" in command.stdout.readline())
+    named = {"Host": "images.example:9292"}
+    for value, expected in (("no", (206, 206)), ("yes", (307, 307)), ("auto", (307, 206))):
+        reload(holder, virtual_ip_redirect=value)
+        results.check(f"virtual_ip_redirect = {value}", lib.wait_until(
+            lambda want=expected: (lab.first_bytes().status, lab.first_bytes(named).status) == want, 20))
+    command.terminate()
+    command.communicate()
+    results.check("an interrupted wait ends, and moves nothing", lib.wait_until(lambda: lab.first_bytes().status == 206, 30) and lab.holders() == [holder])
+    for words in (("admin-endpoint", "move"), ("host", "maintenance", "{}", "on")):
+        download = download if download.thread.is_alive() else Download(lab)
+        command = lab.command(*(word.format(holder.name) for word in words), "--wait")
+        waits = "waiting for 1 transfer" in command.stdout.readline() and lab.holders() == [holder]
+        results.check(f"{words[1]} --wait lets a download end", waits and download.finish() and ends(command), command.communicate()[0])
+        before, holder = holder, lab.holder()
+        results.check("and then moves the address", holder is not before)
+    lab.command("host", "maintenance", before.name, "off", member=holder).communicate(timeout=60)
+
+
+def deadline_cuts(lab, results):
+    holder = lab.holder()
+    reload(holder, drain_timeout_ms="1s")
+    download = Download(lab)
+    stop(holder)
+    results.check("at drain_timeout_ms the host stops, and the download is cut", ends(holder.process) and not download.finish())
+    results.equal("the log names it once", log_of(holder).count(f"this download is cut: image={lab.image} client={download.client}"), 1)
+
+
+def two_hosts(lab, results):
+    """The second reply is so short that the holder has closed the connection long before the client has it."""
+    for size in (SIZE, 300_000):
+        holder = lab.holder()
+        other = next(m for m in lab.members if m is not holder)
+        holder.inside("sysctl", "-qw", "net.ipv4.tcp_wmem=4096 1048576 4194304")
+        download = Download(lab, size)
+        stop(holder)
+        time.sleep(PAST_GRACE_S)
+        results.check(f"two hosts, {size} bytes: the holder keeps the address, and redirects",
+                      lab.holders() == [holder] and lib.wait_until(lambda: lab.first_bytes().status == 307, 20))
+        results.check("the download ends well, and the host stops", download.finish() and ends(holder.process))
+        with lib.Client(lab, other.name) as client:
+            results.check("the other host has the only vote and the address",
+                          client.create("alone").status == 201 and lib.wait_until(lambda o=other: lab.holders() == [o], 20))
+        holder.start()
+
+
+def other_host_dies(lab, results):
+    """A host that is about to stop must not switch the other one off, or none would be left."""
+    holder = lab.holder()
+    other = next(m for m in lab.members if m is not holder)
+    lib.wait_until(lambda: all(h.get("report", {}).get("in_step") for h in lab.status(holder.name)["hosts"]), 30)
+    download = Download(lab)
+    stop(holder)
+    other.process.kill()
+    fenced = lib.wait_until(lambda: os.path.exists(lab.agent + ".called"), FENCES_WITHIN_S)
+    results.check("a holder that waits does not fence, and finishes its download alone", not fenced and download.finish() and ends(holder.process))
+
+
+def main():
+    name = os.path.basename(__file__)
+    why = netlab.unavailable()
+    if why:
+        print(f"SKIPPED {name}: {why}")
+        print(f"{name}: 0 passed, 0 failed (skipped: {why})")
+        return 0
+    results = lib.Results(name)
+    for hosts, parts in ((3, (stop_waits, commands_wait, deadline_cuts)), (2, (two_hosts, other_host_dies) if lib.LONG else (two_hosts,))):
+        try:
+            with Lab(hosts) as lab:
+                for part in parts:
+                    part(lab, results)
+                if results.failed:
+                    lab.keep_logs()
+        except lib.ClusterFailure as failure:
+            results.check("cluster", False, str(failure))
+    return results.close()
+
+
+if __name__ == "__main__":
+    raise SystemExit(main())

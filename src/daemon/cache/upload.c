@@ -137,7 +137,9 @@ static void answer(struct upload *u)
     } else if (u->outcome == OUTCOME_PASS) {
         role_pass(u->role, req);
     } else if (u->outcome == OUTCOME_BAD_BODY) {
-        role_reply_error(req, TSR_EINVAL, "The request body could not be read.");
+        role_reply_json(req, 400, /* word for word what a host answers */
+                        json_pack("{s:{s:i,s:s,s:s}}", "error", "code", 400, "title", "Bad Request",
+                                  "message", "The request body could not be read."));
     } else {
         const char *why = u->outcome == OUTCOME_UNKNOWN
                               ? "The image hosts did not confirm the image in time. Look at its "

@@ -32,7 +32,7 @@ def sent(image, requests=0):
     """The messages about downloads of @image, each once, when they stand for at least so many."""
     def found():
         return list({m["message_id"]: m for m in Receiver.got if m["event_type"] == "image.send" and m["payload"]["image_id"] == image}.values())
-    lib.wait_until(lambda: total(found(), "requests") >= requests, 60)
+    lib.wait_at_most(lambda: total(found(), "requests") >= requests, 60)
     return found()
 
 
@@ -83,7 +83,7 @@ def without_hosts(cluster, results, cache, direct):
         cache.configure(cache_wait_ms="2min")
         waited = cache.metrics()["tessera_cache_wait_seconds_total"]
         late = pool.submit(patient.download, waiting, 120)
-        lib.wait_until(lambda: cache.metrics()["tessera_cache_wait_seconds_total"] > waited + 3, 60)
+        lib.wait_for(lambda: cache.metrics()["tessera_cache_wait_seconds_total"] > waited + 3, 60)
         cluster.start("host1")
         late.result()
         cluster.await_ready()

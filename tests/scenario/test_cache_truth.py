@@ -32,7 +32,7 @@ def sources(cluster, results, warm, cold, image):
     results.equal("a cache is warmed", tessera(cluster, "cache", "warm", image, "--on", warm.name, "--wait").returncode, 0)
     cluster.stop("host1")
     restart(cluster)
-    lib.wait_until(lambda: listed(cluster, "--image", image) == {warm.name}, 60)
+    lib.wait_at_most(lambda: listed(cluster, "--image", image) == {warm.name}, 60)
     with cold.client() as client:
         results.equal("another one downloads the image after the host's restart", client.download(image)[1], BODY.sha256)
     moved = cold.metrics()['tessera_cache_read_bytes_total{from="cache"}']
@@ -61,7 +61,7 @@ def ended_rights(cluster, results, cache):
             client.download(image)
         marker = upload(direct, lib.Body(5, lib.MIB))
         client.download(marker)
-        lib.wait_until(lambda: listed(cluster, "--image", marker), 30)
+        lib.wait_for(lambda: listed(cluster, "--image", marker), 30)
         for what, change in changes.items():
             results.check(f"an image is {what}", change(images[what]).status < 300)
         before = cache.status()["bytes"]

@@ -164,7 +164,7 @@ def stop(holder):
 def redirects(lab, results, holder, resting):
     other = next(m for m in lab.members if m not in (holder, resting))
     target = f"https://{other.client_ip}:9292{lab.path}"
-    lib.wait_until(lambda: lab.first_bytes().status == 307, 30)
+    lib.wait_at_most(lambda: lab.first_bytes().status == 307, 30)
     results.equal("new downloads go to another host, but not to one in maintenance",
                   {(r.status, r.headers["Location"]) for r in (lab.first_bytes() for _ in range(4))}, {(307, target)})
     results.equal("the query is kept", lab.ask(lab.path + "?prefer=").headers["Location"], target + "?prefer=")
@@ -243,7 +243,7 @@ def stop_waits(lab, results):
     results.check("the download ends well", download.finish())
     with lib.Client(lab, other.name) as client:
         assert client.call("PATCH", f"/v1/hosts/{resting.name}", {"maintenance": True}).status == 204
-        lib.wait_until(lambda: all(other.client_ip in lab.first_bytes().headers.get("Location", "") for _ in range(2)), 20)
+        lib.wait_at_most(lambda: all(other.client_ip in lab.first_bytes().headers.get("Location", "") for _ in range(2)), 20)
         redirects(lab, results, holder, resting)
         client.call("PATCH", f"/v1/hosts/{resting.name}", {"maintenance": False})
     clients_follow(lab, results)
@@ -308,7 +308,7 @@ def other_host_dies(lab, results):
     """A host that is about to stop must not switch the other one off, or none would be left."""
     holder = lab.holder()
     other = next(m for m in lab.members if m is not holder)
-    lib.wait_until(lambda: all(h.get("report", {}).get("in_step") for h in lab.status(holder.name)["hosts"]), 30)
+    lib.wait_for(lambda: all(h.get("report", {}).get("in_step") for h in lab.status(holder.name)["hosts"]), 30)
     download = Download(lab)
     stop(holder)
     other.process.kill()

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "http/session.h"
 #include "http/upstream.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/metric.h"
@@ -115,6 +116,16 @@ static void avoid_server(struct pass *p)
     }
 }
 
+/* The next attempt is then a HEAD, because a server would count a GET whose reply is dropped as a
+ * download. Servers may accept HEAD and refuse GET, so a request that was taken back may be passed
+ * on again. That must not go on for ever. */
+static bool may_be_taken_back(const struct pass *p)
+{
+    return p->proxy->o.recovered != NULL && http_method(p->req) == HTTP_METHOD_GET &&
+           !http_has_body(p->req) && !http_replied(p->req) &&
+           (!p->refused || now_ms(p) < p->req->first_deadline_ms);
+}
+
 static void on_failed(void *arg, int status)
 {
     struct pass *p = arg;
@@ -138,11 +149,9 @@ static void on_failed(void *arg, int status)
         pass_free(p);
         return;
     }
+    p->probing = may_be_taken_back(p);
     p->tried = 0;
     p->refused = false;
-    /* A server would count a GET whose reply is dropped as a download. */
-    p->probing = p->proxy->o.recovered != NULL && http_method(p->req) == HTTP_METHOD_GET &&
-                 !http_has_body(p->req) && !http_replied(p->req);
     metric_add(METRIC_cache_wait_seconds_total, PAUSE_MS);
     timer_start(&p->timer, PAUSE_MS);
 }
@@ -432,6 +441,9 @@ void http_proxy_pass(struct http_proxy *proxy, struct http_req *req, uint64_t wa
                        .wait_ms = wait_ms,
                        .body_wait_ms = body_wait_ms,
                        .deadline_ms = loop_now_ms(proxy->o.loop) + wait_ms};
+    if (req->first_deadline_ms == 0) {
+        req->first_deadline_ms = p->deadline_ms;
+    }
     timer_init(&p->timer, proxy->o.loop, attempt);
     http_set_data(req, p);
     http_on_abort(req, on_abort);

@@ -68,6 +68,7 @@ struct http_req {
     char id[HTTP_REQUEST_ID];
     void *data;
     void (*on_abort)(struct http_req *req);
+    uint64_t first_deadline_ms; /* proxy.c: that of its first pass, or 0 */
 
     /* its body */
     enum body_mode mode;

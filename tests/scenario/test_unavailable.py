@@ -86,7 +86,7 @@ def body(cluster, results):
         results.equal("a download through a cache gets 503", status_of(cache.client(), image), 503)
 
     cluster.stop(HOLDER)
-    lib.wait_for(lambda: HOLDER not in [r["host"] for r in cluster.tessera("host1", "image", "locate", image)["replicas"]], 20, 0.3)
+    lib.wait_for(lambda: any(r["host"] != HOLDER for r in cluster.tessera("host1", "image", "locate", image)["replicas"]), 20, 0.3)
     check_unavailable(cluster, results, "the host is down, and replaced", image, f"host {HOLDER} is down")
     cluster.start(HOLDER)
     cluster.await_ready()

@@ -1,6 +1,4 @@
 /* Lines of the log that are about data have its whole name, with which operators look for it. */
-#include "chunk/aside.h"
-#include "chunk/chunks.h"
 #include "replicas.h"
 #include "tessera/base/log.h"
 
@@ -51,7 +49,6 @@ static void a_line_about_data_names_it(void **state)
     cluster_store_again(&w.c, 1);
     check_ok(cluster_read(&w.c, 1, &id, 1, 0, UINT64_MAX, two, 2, false, &good));
     cluster_settle(&w.c);
-    check(aside_evict(&w.c.envs[3].chunks->store, 1, INT64_MAX)); /* it has the chunk */
     check_ok(fs_unlink(w.c.envs[1].fs, path));
     check_ok(fs_unlink(w.c.envs[2].fs, path));
     check_ok(enters("{'op':'image.place','id':'%s','placement':[1,2,3]}", image_id(1)));

@@ -124,6 +124,7 @@ class Transfer:
 
 class Download(Transfer):
     def __init__(self, lab, size=SIZE):
+        lib.wait_for(lambda: lab.first_bytes().status == 206, 30)  # the redirects of an earlier wait last for some seconds
         super().__init__(lab, f"GET {lab.path} HTTP/1.1\r\nRange: bytes=0-{size - 1}")
         self.size, self.got = size, bytearray(self.socket.recv(20))
         assert b" 307 " not in self.got
@@ -319,11 +320,10 @@ def other_host_dies(lab, results):
 def main():
     name = os.path.basename(__file__)
     why = netlab.unavailable()
-    if why:
-        print(f"SKIPPED {name}: {why}")
-        print(f"{name}: 0 passed, 0 failed (skipped: {why})")
-        return 0
     results = lib.Results(name)
+    if why:
+        results.skip(why)
+        return results.close()
     for hosts, parts in ((3, (stop_waits, commands_wait, deadline_cuts)), (2, (two_hosts, other_host_dies) if lib.LONG else (two_hosts,))):
         try:
             with Lab(hosts) as lab:

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "copies.h"
+#include "fault.h"
 
 enum {
     COLLECT_MS = 320000,
@@ -108,6 +109,17 @@ static void nudge(struct world *w)
     json_decref(body);
 }
 
+/* What a returning disk brings may be an orphan. It must then be listed, and go when it is removed.
+ */
+static void remove_expected_orphans(struct world *w)
+{
+    for (unsigned n = 1; n <= w->host_count; n++) {
+        if (!w->hosts[n].gone && w->hosts[n].missed_a_disk) {
+            (void)fault_orphans(&w->hosts[n]);
+        }
+    }
+}
+
 static void check_collected(struct world *w)
 {
     for (unsigned i = 0; i < COLLECT_MS / NUDGE_MS; i++) {
@@ -115,6 +127,9 @@ static void check_collected(struct world *w)
             return;
         }
         nudge(w);
+        if (i == COLLECT_MS / NUDGE_MS / 2) {
+            remove_expected_orphans(w);
+        }
     }
     json_t *images = records_images(host_leader(w));
     for (unsigned n = 1; n <= w->host_count; n++) {

@@ -181,6 +181,7 @@ bool fault_blob_away(struct sim_host *h)
     struct sim_disk *d = sim_disk_any(h);
     world_note(h->w, "host %u: %s is unmounted", h->n, d->root);
     h->io_error = true;
+    d->h->missed_a_disk = true;
     sim_fs_away(d->fs, true);
     fault_later(h->w, 500, 10000, blobs_back, d);
     return true;

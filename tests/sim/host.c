@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "chunk/chunks.h"
 #include "consensus/host.h"
 #include "tessera/image/import.h"
 #include "tessera/repair/scrubber.h"
@@ -407,6 +408,7 @@ void host_start(struct sim_host *h)
     h->up = true;
     h->failing = h->stopping;
     h->io_error = sim_disks_away(h);
+    h->missed_a_disk = h->missed_a_disk || !chunks_see_all_disks(h->chunks);
     net_started(h->w, h->n);
     rv = consensus_start(h->consensus);
     if (rv != 0) {

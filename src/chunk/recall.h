@@ -10,7 +10,7 @@ struct recall {
     atomic_bool running;
     atomic_bool wanted;  /* something has come back, and the index must learn of it */
     atomic_bool recount; /* files may be gone that the index does not know as lost */
-    /* These belong to whoever has set `running`. */
+    /* Only the caller that has set `running` may use these fields. */
     bool waiting; /* the last pass left a manifest that may still come back */
     uint64_t due_ms, pause_ms, losses_seen;
 };

@@ -54,7 +54,7 @@ def run(cluster, results):
     asked = cluster.leader()
     with lib.Client(cluster, asked) as client:
         errors(client, results)
-        results.check("the event of a failed upload is told", event(client, "image.upload_failed"))
+        results.check("a failed upload causes an event", event(client, "image.upload_failed"))
         image = client.create("whole").json()["id"]
         assert client.upload(image, b"data").status == 204
         client.patch(image, [{"op": "replace", "path": "/protected", "value": True}, {"op": "add", "path": "/a", "value": "b"}])

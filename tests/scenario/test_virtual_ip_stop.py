@@ -160,7 +160,7 @@ def stop(holder):
     return lib.wait_until(lambda: log_of(holder).count(WAITS) > before or holder.process.poll() is not None, 30)
 
 
-# ---- who is redirected -------------------------------------------------------------------------------
+# ---- which clients the host redirects ----------------------------------------------------------------
 
 def redirects(lab, results, holder, resting):
     other = next(m for m in lab.members if m not in (holder, resting))

@@ -17,7 +17,7 @@ const struct cli_command cli_identity_commands[] = {
         .group = CLI_GROUP_ACCESS,
         .help = "Show a project, its usage and its users",
         .details = "Without PROJECT, the command shows the project of your login. Only "
-                   "administrators see who has roles on it.",
+                   "administrators see its users and their roles.",
         .options = CLI_OPTIONS({"--domain D", "Use this domain instead of Default"}),
         .examples = CLI_EXAMPLES("tessera project show web"),
         .run = cmd_project_show,

@@ -10,7 +10,7 @@
 #include "tessera/base/str.h"
 #include "tessera/chunk/disks.h"
 
-enum { FILE_MAX = 4096, INDEX_AT = 2 + CHUNK_CLAIM_NAME + 1, INDEX_DIGITS = 19 };
+enum { FILE_MAX = 1 << 20, INDEX_AT = 2 + CHUNK_CLAIM_NAME + 1, INDEX_DIGITS = 19 };
 
 /* The path of the folder if @manifest is NULL. */
 static void path_of(struct chunk_store *disk, const struct chunk_id *manifest, char *out)
@@ -71,31 +71,46 @@ int claim_files_read(struct chunks *c, const struct chunk_id *manifest, struct b
     return rv;
 }
 
-static void write_to(struct chunk_store *disk, const struct chunk_id *manifest,
-                     const struct buf *text)
+static void write_to(struct chunk_store *disk, const struct chunk_id *manifest, const void *text,
+                     size_t size)
 {
     char path[PATH_MAX_BYTES], folder[PATH_MAX_BYTES];
     struct fs *fs = of(disk)->fs;
     path_of(disk, manifest, path);
     path_of(disk, NULL, folder);
-    if (fs_write_file(fs, path, text->data, text->size) == TSR_ENOENT &&
-        file_store_check(of(disk)) == 0 && fs_mkdir(fs, folder) == 0) {
+    if (fs_write_file(fs, path, text, size) == TSR_ENOENT && file_store_check(of(disk)) == 0 &&
+        fs_mkdir(fs, folder) == 0) {
         (void)fs_sync_dir(fs, of(disk)->dir);
-        (void)fs_write_file(fs, path, text->data, text->size);
+        (void)fs_write_file(fs, path, text, size);
     }
 }
 
-void claim_files_write(struct chunks *c, const struct chunk_id *manifest,
-                       const struct chunk_claim *claims, size_t count)
+void claim_files_copy(struct chunk_store *from, struct chunk_store *to,
+                      const struct chunk_id *manifest)
 {
+    char path[PATH_MAX_BYTES], *text = NULL;
+    size_t size;
+    path_of(to, manifest, path);
+    if (fs_read_file(of(to)->fs, path, FILE_MAX, &text, &size) == TSR_ENOENT) {
+        path_of(from, manifest, path);
+        if (fs_read_file(of(from)->fs, path, FILE_MAX, &text, &size) == 0) {
+            write_to(to, manifest, text, size);
+        }
+    }
+    free(text);
+}
+
+void claim_files_write(struct chunks *c, const struct chunk_id *manifest, const struct buf *list)
+{
+    const struct chunk_claim *claims = (const struct chunk_claim *)(const void *)list->data;
     struct chunk_store *disks[DISKS_MAX];
     struct buf text = {0};
-    for (size_t i = 0; i < count; i++) {
+    for (size_t i = 0; i < list->size / sizeof(*claims); i++) {
         (void)buf_printf(&text, "%c %s %llu\n", (char)claims[i].kind, claims[i].name,
                          (unsigned long long)claims[i].index);
     }
     for (size_t i = text.failed ? 0 : chunks_working_disks(c, disks); i > 0; i--) {
-        write_to(disks[i - 1], manifest, &text);
+        write_to(disks[i - 1], manifest, text.data, text.size);
     }
     buf_free(&text);
 }

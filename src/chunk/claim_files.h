@@ -11,9 +11,11 @@
 
 /* Appends what all working disks have to @out, as struct chunk_claim. */
 int claim_files_read(struct chunks *c, const struct chunk_id *manifest, struct buf *out);
-/* Replaces the file on all working disks, as far as they let it. */
-void claim_files_write(struct chunks *c, const struct chunk_id *manifest,
-                       const struct chunk_claim *claims, size_t count);
+/* Replaces the file on all working disks, as far as they let it. @list has struct chunk_claim. */
+void claim_files_write(struct chunks *c, const struct chunk_id *manifest, const struct buf *list);
+/* Gives the file of the disk @from to the disk @to, unless that has one. */
+void claim_files_copy(struct chunk_store *from, struct chunk_store *to,
+                      const struct chunk_id *manifest);
 void claim_files_remove(struct chunks *c, const struct chunk_id *manifest);
 /* Removes the folder of one disk, with all files. */
 int claim_files_erase(struct chunk_store *disk);

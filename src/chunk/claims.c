@@ -244,6 +244,22 @@ int claims_read(struct chunks *c, const struct chunk_id *manifest, struct chunk_
 
 REQ_TYPE(claims_change)
 
+/* Replaces what the disks had by what they shall have. */
+static int list_for_disks(struct index *ix, struct chunk_claims_change *change)
+{
+    struct chunk_claim *claims = NULL;
+    size_t count = 0;
+    int rv = list(ix, &change->manifest, &claims, &count);
+    buf_free(&change->on_disks);
+    for (size_t i = 0; rv == 0 && i < count; i++) {
+        if (claims[i].kind == CLAIM_IMAGE || claims[i].kind == CLAIM_STAGED) {
+            rv = buf_append(&change->on_disks, &claims[i], sizeof(claims[i]));
+        }
+    }
+    free(claims);
+    return rv;
+}
+
 static int change_step(struct chunk_req *req, void *txn)
 {
     struct chunk_claims_change *change = claims_change_of(req);
@@ -251,7 +267,7 @@ static int change_step(struct chunk_req *req, void *txn)
     struct manifest_row row;
     int rv = index_manifest_get(&ix, &change->manifest, &row);
     if (rv == TSR_ENOENT) {
-        change->image_count = 0; /* it was dropped meanwhile */
+        change->to_disks = false; /* it was dropped meanwhile */
         return 0;
     }
     if (rv == 0) {
@@ -264,26 +280,27 @@ static int change_step(struct chunk_req *req, void *txn)
         rv = claims_add(&ix, &change->manifest, &change->added[i]);
     }
     req->chunks->sync_wanted = true;
-    return rv;
+    return rv == 0 && change->to_disks ? list_for_disks(&ix, change) : rv;
 }
 
 static void write_run(struct work *work)
 {
     struct chunk_req *req = req_of(work);
     struct chunk_claims_change *change = claims_change_of(req);
-    claim_files_write(req->chunks, &change->manifest, change->images, change->image_count);
+    claim_files_write(req->chunks, &change->manifest, &change->on_disks);
+    buf_free(&change->on_disks);
     req_finish(req, 0);
 }
 
 static void change_then(struct chunk_req *req)
 {
     struct chunk_claims_change *change = claims_change_of(req);
-    buf_free(&change->on_disks);
-    if (req->status == 0 && change->image_count > 0) {
+    if (req->status == 0 && change->to_disks) {
         disk_step(req, write_run);
-    } else {
-        req_finish(req, req->status);
+        return;
     }
+    buf_free(&change->on_disks);
+    req_finish(req, req->status);
 }
 
 /* What the files say must be in the index before they are replaced. */
@@ -292,7 +309,7 @@ static void read_run(struct work *work)
     struct chunk_req *req = req_of(work);
     struct chunk_claims_change *change = claims_change_of(req);
     if (claim_files_read(req->chunks, &change->manifest, &change->on_disks) != 0) {
-        change->image_count = 0;
+        change->to_disks = false;
     }
     index_step(req, change_step, change_then);
 }
@@ -304,7 +321,7 @@ void claims_change(struct chunks *c, struct chunk_claims_change *req)
     if (!claims_change_begin(c, req)) {
         return;
     }
-    if (req->image_count > 0) {
+    if (req->to_disks) {
         disk_step(&req->base, read_run);
     } else {
         index_step(&req->base, change_step, change_then);

@@ -28,7 +28,6 @@ void reason_free(struct reason *reason)
 {
     buf_free(&reason->removed);
     buf_free(&reason->added);
-    buf_free(&reason->images);
 }
 
 struct chunk_claim reason_claim_of(const json_t *image, uint64_t index)
@@ -240,10 +239,8 @@ static int plan_change(struct inquiry *q, const struct chunk_claim *claims, cons
         }
     }
     /* After an upgrade all manifests get their first claims, and the disks are spared that. */
-    if (count > 0 && out->removed.size + out->added.size > 0) {
-        (void)buf_append(&out->images, q->images, q->image_count * sizeof(q->images[0]));
-    }
-    return out->removed.failed || out->added.failed || out->images.failed ? TSR_ENOMEM : 0;
+    out->to_disks = count > 0;
+    return out->removed.failed || out->added.failed ? TSR_ENOMEM : 0;
 }
 
 static int judge_all(struct inquiry *q, const struct chunk_claim *claims, enum fate *fates,

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "chunk/chunks.h"
 #include "tessera/base/id.h"
 #include "tessera/meta/usage.h"
 #include "fault.h"
@@ -81,6 +82,14 @@ static void check_states(struct world *w)
     }
 }
 
+static void note_unseen_disks(struct world *w)
+{
+    for (unsigned n = 1; n <= w->host_count; n++) {
+        struct sim_host *h = &w->hosts[n];
+        h->missed_a_disk = h->missed_a_disk || (h->up && !chunks_see_all_disks(h->chunks));
+    }
+}
+
 void check_step(struct world *w)
 {
     uint64_t now = world_ms(w);
@@ -90,6 +99,7 @@ void check_step(struct world *w)
     check_holder(w);
     check_address(w);
     reach_note(w);
+    note_unseen_disks(w);
     check_deletions(w);
     if (now / OWED_EVERY_MS != w->last_check_ms / OWED_EVERY_MS) {
         owed_look(w);

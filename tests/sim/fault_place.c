@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "fault.h"
+#include "tessera/base/hosts.h"
 
 static void end_flag(struct sim_host *h, const char *method, const char *flag)
 {
@@ -77,8 +78,9 @@ bool fault_place_healed(struct world *w)
     }
     json_array_foreach(hosts, i, host)
     {
-        flagged =
-            flagged || json_bool(host, "drain", false) || json_bool(host, "maintenance", false);
+        /* An order can reach the log behind the host's removal, and then means nothing. */
+        bool ordered = json_bool(host, "drain", false) || json_bool(host, "maintenance", false);
+        flagged = flagged || (ordered && !hosts_left(host));
     }
     json_decref(setting);
     json_decref(hosts);

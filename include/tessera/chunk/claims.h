@@ -21,8 +21,7 @@ struct chunk_claims_change {
     struct chunk_id manifest;
     const struct chunk_claim *removed, *added;
     size_t removed_count, added_count;
-    const struct chunk_claim *images; /* what the disks shall note; none: they stay as they are */
-    size_t image_count;
+    bool to_disks; /* the disks then get a copy of all claims of images, forgotten ones too */
     /* out */
     bool found_more; /* the disks had claims that the index did not know */
     /* private */

@@ -35,8 +35,8 @@ struct reason {
     enum fate fate;
     /* Arrays of struct chunk_claim: the change after which the claims name the present images. */
     struct buf removed, added;
-    struct buf images; /* with a change: these claims, if the disks shall note them */
-    bool forgotten;    /* it is in use, but also has a claim that the log does not explain */
+    bool to_disks;  /* the disks shall note that change too */
+    bool forgotten; /* it is in use, but also has a claim that the log does not explain */
 };
 /* After 0 the caller frees @out. */
 int reason_find(struct chunks *chunks, struct meta_view *view, const struct chunk_id *manifest,

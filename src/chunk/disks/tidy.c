@@ -1,12 +1,12 @@
 /* Brings the objects to where they belong, after any change of the disks.
  *
- * A pass copies manifests to the disks that lack them. Then it moves chunks off disks that are
- * drained or given up, and deletes duplicates. Last it deletes the manifests of drained disks, and
- * moves their trash. A
- * copy is deleted only after another one was hashed or written, and synced. So a crash leaves at
- * most a duplicate, and a pass needs no durable state. */
+ * A pass copies manifests and their claims to the disks that lack them. Then it moves chunks off
+ * disks that are drained or given up, and deletes duplicates. Last it deletes the manifests of
+ * drained disks, and moves their trash. A copy is deleted only after another one was hashed or
+ * written, and synced. So a crash leaves at most a duplicate, and a pass needs no durable state. */
 #include <stdio.h>
 
+#include "chunk/claim_files.h"
 #include "chunk/disks/set.h"
 
 enum { SLICE = 8, AGAIN_MS = 10 * 1000 };
@@ -67,6 +67,17 @@ static int secure(struct disks *set, enum phase phase, const struct chunk_id *id
     return rv == 0 && ((*keeper)->health != DISK_OK || set->epoch != epoch) ? TSR_EBUSY : rv;
 }
 
+static void spread_claims(struct disks *set, const struct chunk_id *manifest,
+                          const struct disk_group *holders)
+{
+    struct chunk_store *working[DISKS_MAX];
+    for (size_t to = disks_working(set, working); to > 0; to--) {
+        for (size_t i = 0; i < holders->count; i++) {
+            claim_files_copy(holders->at[i]->store, working[to - 1], manifest);
+        }
+    }
+}
+
 static int tidy_object(struct disks *set, enum phase phase, const struct chunk_id *id,
                        const struct disk_group *holders)
 {
@@ -75,6 +86,9 @@ static int tidy_object(struct disks *set, enum phase phase, const struct chunk_i
     struct claim claim;
     disks_claim(set, &claim, id);
     int rv = secure(set, phase, id, &keeper);
+    if (rv == 0 && kind == CHUNK_MANIFEST) {
+        spread_claims(set, id, holders);
+    }
     for (size_t i = 0; rv == 0 && phase != SPREAD_MANIFESTS && i < holders->count; i++) {
         struct disk *disk = holders->at[i];
         if (disk != keeper && (kind == CHUNK_DATA || !disk_takes(set, disk, kind))) {

@@ -284,6 +284,23 @@ static void a_drain_moves_files_that_the_host_did_not_know(void **state)
     check_whole();
 }
 
+static void claims_follow_their_manifest_to_a_new_disk(void **state)
+{
+    (void)state;
+    char hex[65], path[128];
+    struct chunk_claim claim = {.kind = CLAIM_IMAGE,
+                                .name = "82929ede-c6a0-451f-83c4-b2873e733414"};
+    store_image(1);
+    struct chunk_claims_change note = {
+        .manifest = image, .added = &claim, .added_count = 1, .to_disks = true};
+    check_ok(wait_call(&e, claims_change, &note));
+    check_ok(change(DISK_ADD, "/d1"));
+    settle();
+    hex_encode(image.bytes, sizeof(image.bytes), hex);
+    (void)snprintf(path, sizeof(path), "/d1/claims/%s", hex);
+    check(sim_fs_has(disks[1], path));
+}
+
 static void a_drained_disk_that_has_files_again_is_not_removed(void **state)
 {
     (void)state;
@@ -396,6 +413,8 @@ static void a_disk_over_its_quota_is_full_until_that_ends(void **state)
 #define WITH(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 TEST_MAIN(cmocka_unit_test_setup_teardown(what_is_deleted_after_the_first_scan_does_not_count,
                                           setup_one, teardown),
+          cmocka_unit_test_setup_teardown(claims_follow_their_manifest_to_a_new_disk, setup_one,
+                                          teardown),
           WITH(a_missing_disk_costs_its_own_chunks_until_it_returns),
           WITH(a_disk_that_takes_no_writes_is_read_and_copied),
           WITH(chunks_avoid_full_disks_and_blobs_if_volumes_are_wanted),

@@ -200,7 +200,35 @@ static void an_older_ending_does_not_cover_the_same_bytes_again(void **state)
     check_int(orphans(), 0);
 }
 
-/* With @loses_index, only the disk knows of the import, as after `host reset`. */
+/* Only the disk then knows whose data it is, as after `host reset`. */
+static void stops_and_loses_claims(const struct chunk_id *manifest)
+{
+    struct chunk_claims_change forget = {.manifest = *manifest};
+    struct chunk_claim *claims;
+    stops(1);
+    check_ok(claims_read(w.c.envs[1].chunks, manifest, &claims, &forget.removed_count));
+    forget.removed = claims;
+    check_ok(wait_call(&w.c.envs[1], claims_change, &forget));
+    free(claims);
+}
+
+static void the_disk_remembers_a_forgotten_image_when_its_bytes_come_again(void **state)
+{
+    (void)state;
+    begins();
+    unsigned forgotten = uploads(1, ACTIVATED);
+    rolls_back(0);
+    unsigned again = uploads(1, ACTIVATED);
+    virtual_sleep(&w.c.v, 1000);
+    stops_and_loses_claims(&images[again].manifest);
+    starts(1);
+    virtual_sleep(&w.c.v, MINUTE);
+    deletes(again);
+    virtual_sleep(&w.c.v, MINUTE);
+    check(is_whole(1, &images[forgotten].manifest, 1));
+    check_int(orphans(), 1);
+}
+
 static void ends_staged_data_after_a_rollback(const char *op, bool loses_index)
 {
     begins();
@@ -210,13 +238,7 @@ static void ends_staged_data_after_a_rollback(const char *op, bool loses_index)
     ends_with("image.activate", n);
     virtual_sleep(&w.c.v, 1000);
     if (loses_index) {
-        struct chunk_claims_change forget = {.manifest = images[n].manifest};
-        struct chunk_claim *claims;
-        stops(1);
-        check_ok(claims_read(w.c.envs[1].chunks, &forget.manifest, &claims, &forget.removed_count));
-        forget.removed = claims;
-        check_ok(wait_call(&w.c.envs[1], claims_change, &forget));
-        free(claims);
+        stops_and_loses_claims(&images[n].manifest);
     }
     rolls_back(backup);
     virtual_sleep(&w.c.v, 1000);
@@ -257,5 +279,6 @@ static void a_host_that_was_away_frees_its_space(void **state)
 
 TEST_MAIN(cmocka_unit_test(no_rollback_costs_an_image_and_without_one_all_space_returns),
           with(an_older_ending_does_not_cover_the_same_bytes_again),
+          with(the_disk_remembers_a_forgotten_image_when_its_bytes_come_again),
           with(the_end_of_staged_data_does_not_cover_its_import),
           with(a_host_that_was_away_frees_its_space))

@@ -85,11 +85,11 @@ def skip_all(name, why):
     return results.close()
 
 
-def run_test(name, body, **cluster_options):
-    """Runs body(cluster, results) on a new cluster; a Python exception is a failed check."""
+def run_test(name, body, kind=None, **cluster_options):
+    """Runs body(cluster, results) on a new Cluster, or one of the subclass @kind; a Python exception is a failed check."""
     results = Results(name)
     try:
-        with Cluster(**cluster_options) as cluster:
+        with (kind or Cluster)(**cluster_options) as cluster:
             try:
                 body(cluster, results)
             except Exception as error:  # pylint: disable=broad-except

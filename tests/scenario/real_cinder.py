@@ -37,6 +37,7 @@ resource_query_filters_file = {dir}/filters
 enabled_backends = loop1,nfs1
 scheduler_driver_init_wait_time = 3
 service_down_time = 86400
+{settings}
 [database]
 connection = sqlite:///{dir}/cinder.sqlite
 sqlite_synchronous = false
@@ -45,6 +46,8 @@ lock_path = {dir}/lock
 [coordination]
 backend_url = file://{dir}/lock
 [cinder_sys_admin]
+helper_command = privsep-helper
+[privsep_osbrick]
 helper_command = privsep-helper
 [key_manager]
 backend = cinder.keymgr.conf_key_mgr.ConfKeyManager
@@ -85,7 +88,9 @@ def exchange(port, method, path, body, headers):
 class RealCinder:
     """Use it as a context, before any host starts: it gives this process mounts of its own."""
 
-    def __init__(self, keystone=None):
+    def __init__(self, keystone=None, settings="", project="volumes"):
+        """@settings: more lines for its [DEFAULT]. @project: the name of the one in which call() acts, with a Keystone."""
+        self.settings, self.project_name = settings, project
         self.keystone, self.port, self.process = keystone, real_keystone.free_port(), None
         self.project = uuid.uuid4().hex
         self.token = f"admin:{self.project}"
@@ -122,17 +127,15 @@ class RealCinder:
         (self.dir / "shares").write_text(SHARE + "\n")
         (self.dir / "filters").write_text('{"volume": [], "attachment": [], "message": []}')
         (self.dir / "cinder.conf").write_text(CONFIG.format(dir=self.dir, port=self.port, strategy="keystone" if self.keystone else "noauth",
-                                                            keystone=self.keystone.url if self.keystone else ""))
+                                                            keystone=self.keystone.url if self.keystone else "", settings=self.settings))
 
     def register(self):
         keystone = self.keystone
-        self.project = keystone.project("volumes")
+        self.project = keystone.project(self.project_name)
         keystone.grant(keystone.user("tessera", "volume-secret"), self.project, "member")
         keystone.grant(keystone.service_user("cinder", "cinder"), self.project, "admin")
-        keystone.call("POST", "/v3/endpoints", {"endpoint": {
-            "service_id": keystone.ensure("services", "service", "cinder", type="volumev3")["id"], "interface": "public",
-            "region_id": real_keystone.REGION, "url": f"http://127.0.0.1:{self.port}/v3/%(project_id)s"}})
-        self.token = keystone.login("cinder", "cinder", "volumes")[0]
+        keystone.endpoint("cinder", "volumev3", f"http://127.0.0.1:{self.port}/v3/%(project_id)s")
+        self.token = keystone.login("cinder", "cinder", self.project_name)[0]
 
     def start(self):
         with open(self.dir / "cinder.log", "ab") as log:
@@ -152,7 +155,7 @@ class RealCinder:
     def cloud(self, port=None):
         """The entry of clouds.yaml."""
         if self.keystone:
-            return {"auth": {"auth_url": self.keystone.url, "username": "tessera", "password": "volume-secret", "project_name": "volumes",
+            return {"auth": {"auth_url": self.keystone.url, "username": "tessera", "password": "volume-secret", "project_name": self.project_name,
                              "user_domain_id": "default", "project_domain_id": "default"}}
         return {"auth_type": "admin_token", "auth": {"token": self.token, "endpoint": f"http://127.0.0.1:{port or self.port}/v3/{self.project}"}}
 

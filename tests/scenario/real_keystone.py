@@ -39,7 +39,7 @@ import contextlib, sys, threading, traceback
 import flask
 from werkzeug import serving
 from keystone.server.wsgi import initialize_public_application
-port = int(sys.argv.pop(1))
+address, port = sys.argv.pop(1), int(sys.argv.pop(1))
 class Handler(serving.WSGIRequestHandler):
     protocol_version = "HTTP/1.1"
     def log(self, type, message, *args):
@@ -50,7 +50,7 @@ def application(environ, start_response):
     # SQLite refuses the second of two writers that have both read before. Logins write, too.
     with contextlib.nullcontext() if environ["REQUEST_METHOD"] in ("GET", "HEAD") else writing:
         return keystone(environ, start_response)
-serving.make_server("127.0.0.1", port, application, threaded=True, request_handler=Handler).serve_forever()
+serving.make_server(address, port, application, threaded=True, request_handler=Handler).serve_forever()
 """
 
 # Loading Keystone takes seconds, which this pays once for all commands.
@@ -97,10 +97,31 @@ def free_port():
         return s.getsockname()[1]
 
 
+def made_once(service, make, *sources):
+    """A folder that make(folder) has filled with the databases of a new service. That takes seconds, so the first test does it for all,
+    as long as the service's version and the files @sources stay the same."""
+    mark = hashlib.sha256(f"{clients.version_of('python3-' + service)} {os.getuid()}".encode())
+    for path in sources:
+        with open(path, "rb") as f:
+            mark.update(f.read())
+    ready = os.path.join(lib.ROOT, "build", service, mark.hexdigest()[:16])
+    begun = ready + ".begun"
+    os.makedirs(os.path.dirname(ready), exist_ok=True)
+    with open(ready + ".lock", "w", encoding="utf-8") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if not os.path.exists(ready):
+            shutil.rmtree(begun, ignore_errors=True)
+            os.mkdir(begun)
+            make(begun)
+            os.rename(begun, ready)
+    return ready
+
+
 class RealKeystone:
     """Use it as a context."""
 
-    def __init__(self, expiration=3600):
+    def __init__(self, expiration=3600, address="127.0.0.1"):
+        self.address = address
         self.expiration = expiration  # seconds that a token lives; a change counts from the next start on
         self.dir = None
         self.port = None
@@ -109,7 +130,7 @@ class RealKeystone:
 
     @property
     def base(self):
-        return f"http://127.0.0.1:{self.port}"
+        return f"http://{self.address}:{self.port}"
 
     @property
     def url(self):
@@ -120,7 +141,7 @@ class RealKeystone:
         try:
             began = time.monotonic()
             self.port = free_port()
-            shutil.copytree(self.new_one(), self.dir, dirs_exist_ok=True)
+            shutil.copytree(made_once("keystone", self.make_files, __file__), self.dir, dirs_exist_ok=True)
             with contextlib.closing(sqlite3.connect(os.path.join(self.dir, "keystone.db"))) as database, database:
                 database.execute("UPDATE endpoint SET url = ?", (self.url + "/",))
             self.start()
@@ -138,24 +159,6 @@ class RealKeystone:
         shutil.rmtree(self.dir, ignore_errors=True)
 
     # ---- the files of a new Keystone ----
-
-    @classmethod
-    def new_one(cls):
-        """A folder with the database and the keys of a new Keystone. To make them takes seconds, so the first test does it for all:
-        as long as Keystone's version and this file stay the same."""
-        with open(__file__, "rb") as f:
-            mark = hashlib.sha256(f"{clients.version_of('python3-keystone')} {os.getuid()}".encode() + f.read()).hexdigest()[:16]
-        folder = os.path.join(lib.ROOT, "build", "keystone")
-        ready, begun = os.path.join(folder, mark), os.path.join(folder, mark + ".begun")
-        os.makedirs(folder, exist_ok=True)
-        with open(ready + ".lock", "w", encoding="utf-8") as lock:
-            fcntl.flock(lock, fcntl.LOCK_EX)
-            if not os.path.exists(ready):
-                shutil.rmtree(begun, ignore_errors=True)
-                os.mkdir(begun)
-                cls.make_files(begun)
-                os.rename(begun, ready)
-        return ready
 
     @classmethod
     def make_files(cls, folder):
@@ -189,7 +192,7 @@ class RealKeystone:
         self.write_config()
         environment = {**os.environ, "OS_KEYSTONE_CONFIG_FILES": os.path.join(self.dir, "keystone.conf")}
         with open(os.path.join(self.dir, "stderr.log"), "ab") as log:
-            self.process = subprocess.Popen([PYTHON, "-c", SERVE, str(self.port)], stdin=subprocess.DEVNULL,
+            self.process = subprocess.Popen([PYTHON, "-c", SERVE, self.address, str(self.port)], stdin=subprocess.DEVNULL,
                                             stdout=log, stderr=log, env=environment)
         end = time.monotonic() + START_SECONDS
         while True:
@@ -281,6 +284,11 @@ class RealKeystone:
         user = self.user(name, password)
         self.grant(user, self.project("service"), *roles)
         return user
+
+    def endpoint(self, name, kind, url):
+        """Adds a service with a public endpoint to the catalog."""
+        self.call("POST", "/v3/endpoints", {"endpoint": {
+            "service_id": self.ensure("services", "service", name, type=kind)["id"], "interface": "public", "region_id": REGION, "url": url}})
 
     def settings(self, **more):
         """Settings of hosts that check tokens here, as service user glance (service_user)."""

@@ -1,0 +1,51 @@
+"""A guest that needs no operating system and no network: a boot sector that counts its boots on its disk.
+
+Each MiB of the disk has a copy of the counter. The guest increments all of them, and prints "boot 01", "boot 02" and so on up to 99 to its
+serial console, or "boot 00" if the copies differ. So a snapshot that prints the next number has the guest's state in each of its chunks."""
+import random
+import re
+import struct
+import subprocess
+
+import lib
+
+SECTOR = 512
+CODE = bytes.fromhex(
+    "31c0 8ed8 8ed0 bc007c"    # 00  ds = ss = 0, sp = 7c00h
+    "be007d"                   # 09  mov si, 7d00h         the disk address packet
+    "b442 cd13 7247"           # 0c  read its sector to 8000h; jc 59
+    "a10080"                   # 12  mov ax, [8000h]
+    "66837c0801 7502 89c7"     # 15  if this is sector 1: mov di, ax
+    "39c7 7537"                # 1e  cmp di, ax; jne 59
+    "ff060080"                 # 22  inc word [8000h]
+    "b80043 cd13 722c"         # 26  write the sector; jc 59
+    "6681440800080000"         # 2d  add dword [si+8], 2048
+    "ff4c10 75d2"              # 35  dec word [si+16]; jnz 0c
+    "be127d baf803 b90500 f36e"  # 3a  print "boot "
+    "8d4501 d40a 053030"       # 45  ax = the two digits of di + 1
+    "86c4 ee 88e0 ee b00a ee"  # 4d  print them and a newline
+    "f4 ebfd"                  # 56  halt
+    "83cfff ebdc")             # 59  di = -1; jmp 3a
+
+
+def boot_sector(mebibytes):
+    packet = struct.pack("<HHHHQH", 16, 1, 0x8000, 0, 1, mebibytes) + b"boot "
+    partition = struct.pack("<8BII", 0x80, 0, 3, 0, 0x83, 0, 4, 0, 2, 2)  # newer releases of Nova refuse a table without any
+    return ((CODE.ljust(256, b"\0") + packet).ljust(446, b"\0") + partition).ljust(510, b"\0") + b"\x55\xaa"
+
+
+def write_disk(path, mebibytes=1, disk_format="raw"):
+    """The rest of the disk is random, so that it shares no chunk with another one."""
+    disk = bytearray(random.randbytes(mebibytes * lib.MIB))
+    disk[:SECTOR] = boot_sector(mebibytes)
+    for at in range(SECTOR, len(disk), lib.MIB):
+        disk[at:at + 2] = bytes(2)
+    raw = path.with_suffix(".plain")
+    raw.write_bytes(disk)
+    subprocess.run(["qemu-img", "convert", "-f", "raw", "-O", disk_format, raw, path], check=True)
+    raw.unlink()
+
+
+def boots(console):
+    """The numbers that the guest has printed."""
+    return [int(number) for number in re.findall(r"boot (\d\d)\s", console)]

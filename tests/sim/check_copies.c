@@ -85,10 +85,12 @@ static const struct blob *first_bad(struct sim_host *h, uint32_t content, uint64
     return *b;
 }
 
-/* The host that answered may be behind. NULL: the image or its data was deleted meanwhile. */
+/* The host that answered may be behind, and after a rollback the longest log may be that of a lost
+ * history. NULL: the image or its data was deleted meanwhile. */
 static json_t *acknowledged(struct sim_host *h, const char *id)
 {
-    json_t *image = records_image(host_ahead(h->w), id);
+    struct sim_host *leader = h->w->rolled_back ? host_leader(h->w) : NULL;
+    json_t *image = records_image(leader != NULL ? leader : host_ahead(h->w), id);
     if (image != NULL && !record_has_data(image)) {
         json_decref(image);
         return NULL;

@@ -8,25 +8,21 @@ bool abilities_method_unknown(int status, const json_t *result)
     return status == TSR_ENOENT && reason_of_peer(status, result) == REASON_UNKNOWN_REQUEST;
 }
 
-const json_t *abilities_report(struct cluster *c, uint64_t host)
+const struct host_report *abilities_report(struct cluster *c, uint64_t host)
 {
-    const struct host_seen *seen = health_seen(c, host);
-    return seen != NULL && json_object_get(seen->report, "applied") != NULL ? seen->report : NULL;
+    const struct host_report *report = health_report(c, host);
+    return report->own ? report : NULL;
 }
 
 /* A host that has reported without the ability, or else one that may lack it, or NULL. *heard_out:
  * whether it has reported. */
-static const json_t *find_unaware(struct cluster *c, const json_t *hosts, const char *ability,
-                                  bool *heard_out)
+static const struct host *find_unaware(struct cluster *c, const struct hosts *hosts,
+                                       enum ability ability, bool *heard_out)
 {
-    const json_t *unheard = NULL;
-    json_t *host;
-    size_t i;
-    json_array_foreach((json_t *)(uintptr_t)hosts, i, host)
-    {
-        uint64_t id = (uint64_t)json_int(host, "id", 0);
-        const json_t *report = abilities_report(c, id);
-        if (hosts_left(host) || id == c->o.self || json_bool(report, ability, false)) {
+    const struct host *unheard = NULL;
+    hosts_each(host, hosts) {
+        const struct host_report *report = abilities_report(c, host->id);
+        if (host->id == c->o.self || (report != NULL && report->able[ability])) {
             continue;
         }
         if (report != NULL) {
@@ -39,42 +35,52 @@ static const json_t *find_unaware(struct cluster *c, const json_t *hosts, const 
     return unheard;
 }
 
-bool abilities_check(struct cluster_op *op, const char *ability, const char *lacking)
+static void refuse_older(struct cluster_op *op, const struct host *host, const char *lacking)
 {
-    json_t *hosts = hosts_read_for(op);
+    op_fail(op, TSR_ECONFLICT, "Host %s runs an older version, which %s: upgrade it first.",
+            host->name, lacking);
+}
+
+bool abilities_check(struct cluster_op *op, enum ability ability, const char *lacking)
+{
+    hosts_auto_t *hosts = hosts_read_for(op);
     if (hosts == NULL) {
         return false;
     }
     bool heard = false;
-    const json_t *unaware = find_unaware(op->c, hosts, ability, &heard);
-    bool good = unaware == NULL;
+    const struct host *unaware = find_unaware(op->c, hosts, ability, &heard);
     if (unaware != NULL && heard) {
-        op_fail(op, TSR_ECONFLICT, "Host %s runs an older version, which %s: upgrade it first.",
-                json_str_or(unaware, "name", "?"), lacking);
+        refuse_older(op, unaware, lacking);
     } else if (unaware != NULL) {
         op_fail(op, TSR_EUNAVAILABLE,
                 "Host %s must be running for this, because its version is not known yet.",
-                json_str_or(unaware, "name", "?"));
+                unaware->name);
     }
-    json_decref(hosts);
-    return good;
+    return unaware == NULL;
 }
 
-enum hosts_know abilities_known(struct cluster *c, const char *ability)
+enum hosts_know abilities_known(struct cluster *c, enum ability ability)
 {
-    json_t *hosts = hosts_read(c);
+    hosts_auto_t *hosts = NULL;
+    if (hosts_read(c, &hosts) != 0 || hosts->record_count == 0) {
+        return HOSTS_UNHEARD;
+    }
     bool heard = false;
-    const json_t *unaware = find_unaware(c, hosts, ability, &heard);
-    enum hosts_know know = unaware == NULL ? HOSTS_KNOW : heard ? HOSTS_LACK : HOSTS_UNHEARD;
-    know = json_array_size(hosts) > 0 ? know : HOSTS_UNHEARD;
-    json_decref(hosts);
-    return know;
+    const struct host *unaware = find_unaware(c, hosts, ability, &heard);
+    return unaware == NULL ? HOSTS_KNOW : heard ? HOSTS_LACK : HOSTS_UNHEARD;
 }
 
 void abilities_op_links(struct cluster_op *op)
 {
-    if (abilities_known(op->c, "links") != HOSTS_LACK ||
-        abilities_check(op, "links", "does not serve links")) {
-        op_done(op, 0, json_object(), NULL);
+    hosts_auto_t *hosts = hosts_read_for(op);
+    if (hosts == NULL) {
+        return;
     }
+    bool heard = false;
+    const struct host *unaware = find_unaware(op->c, hosts, ABILITY_LINKS, &heard);
+    if (unaware != NULL && heard) {
+        refuse_older(op, unaware, "does not serve links");
+        return;
+    }
+    op_done(op, 0, json_object(), NULL);
 }

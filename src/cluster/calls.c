@@ -142,18 +142,14 @@ struct waiting {
 };
 
 /* Ends soon, because a host that is silent for long does not count. */
-static bool awaits_reports(struct cluster *c)
+static bool awaits_reports(struct cluster *c, const struct hosts *hosts)
 {
-    json_t *hosts = hosts_read(c), *host;
-    size_t i;
-    bool awaits = false;
-    json_array_foreach(hosts, i, host)
-    {
-        awaits = awaits || (strcmp(json_str_or(host, "state", ""), "up") == 0 &&
-                            health_awaited(c, (uint64_t)json_int(host, "id", 0)));
+    hosts_each(host, hosts) {
+        if (host->state == HOST_UP && health_awaited(c, host->id)) {
+            return true;
+        }
     }
-    json_decref(hosts);
-    return awaits;
+    return false;
 }
 
 static void run(struct cluster_op *op, const struct method *m)
@@ -165,16 +161,13 @@ static void run(struct cluster_op *op, const struct method *m)
     }
 }
 
+static void run_on_leader(struct cluster_op *op, const struct method *m);
+
 static void waited(struct timer *timer)
 {
     struct waiting *w = container_of(timer, struct waiting, timer);
-    struct cluster *c = w->op->c;
-    if (c->leader && awaits_reports(c)) {
-        timer_start(&w->timer, HEARD_PAUSE_MS);
-        return;
-    }
-    if (c->leader) {
-        run(w->op, w->method);
+    if (w->op->c->leader) {
+        run_on_leader(w->op, w->method);
     } else {
         op_fail(w->op, TSR_ENOTLEADER, "leadership changed meanwhile");
     }
@@ -183,12 +176,16 @@ static void waited(struct timer *timer)
 
 static void run_on_leader(struct cluster_op *op, const struct method *m)
 {
-    struct waiting *w =
-        (m->flags & HEARD) != 0 && awaits_reports(op->c) ? calloc(1, sizeof(*w)) : NULL;
-    if (w == NULL) {
+    hosts_auto_t *hosts = NULL;
+    if ((m->flags & HEARD) != 0 && hosts_read(op->c, &hosts) != 0) {
+        hosts_fail(op);
+        return;
+    }
+    if ((m->flags & HEARD) == 0 || !awaits_reports(op->c, hosts)) {
         run(op, m);
         return;
     }
+    struct waiting *w = tsr_need(calloc(1, sizeof(*w)));
     w->op = op;
     w->method = m;
     timer_init(&w->timer, op->c->o.loop, waited);
@@ -204,9 +201,10 @@ void calls_start(struct cluster_op *op, const char *name, bool may_pass)
         refusal_answer(op, TSR_ENOENT, REASON_UNKNOWN_REQUEST, "no such method");
         return;
     }
-    if (op->from != c->o.self && (m->flags & REMOVED) == 0 &&
-        !symptoms_still_member(c, op->from, NULL)) {
-        op_fail(op, TSR_EFORBIDDEN, "%s", removed_host);
+    bool members_only = op->from != c->o.self && (m->flags & REMOVED) == 0;
+    int rv = members_only ? symptoms_check_member(c, op->from, 0) : 0;
+    if (rv != 0) {
+        op_fail(op, rv, "%s", rv == TSR_EFORBIDDEN ? removed_host : hosts_unreadable);
         return;
     }
     if ((m->flags & ON_LEADER) == 0) {

@@ -34,7 +34,7 @@ void cluster_unpend(struct cluster *c)
         void (*cb)(void *) = c->close_cb;
         void *arg = c->close_arg;
         for (size_t i = 0; i < c->seen_count; i++) {
-            json_decref(c->seen[i].report);
+            json_decref(c->seen[i].report.json);
         }
         json_decref(c->o.settings);
         events_forget(c);
@@ -52,9 +52,10 @@ void cluster_unpend(struct cluster *c)
 static void on_report_timer(struct timer *t)
 {
     struct cluster *c = container_of(t, struct cluster, report_timer);
-    json_t *hosts = hosts_read(c);
-    hosts_forget(c, hosts);
-    json_decref(hosts);
+    hosts_auto_t *hosts = NULL;
+    if (hosts_read(c, &hosts) == 0) {
+        hosts_forget(c, hosts);
+    }
     state_publish(c);
     reach_probe(c);
     duplicate_process_watch(c);
@@ -211,7 +212,7 @@ void cluster_on_leader(struct cluster *c, uint64_t term)
     c->minute_ms = 0;
     c->handover_next_ms = 0;
     for (size_t i = 0; i < c->seen_count; i++) {
-        json_decref(c->seen[i].report);
+        json_decref(c->seen[i].report.json);
     }
     c->seen_count = 0;
     planner_want(c);

@@ -72,9 +72,9 @@ static bool has_own_event(const char *code)
 /* Notes which warnings there are, and since when this leader sees them: {"CODE host": {warning,
  * first, last}}. If a warning that was not reported yet disappears for a while, its time
  * starts over. */
-static void look(struct cluster *c, const json_t *reported)
+static void look(struct cluster *c, const json_t *list, const json_t *reported)
 {
-    json_t *hosts = NULL, *list = status_warnings(c, &hosts), *warning, *seen;
+    json_t *warning, *seen;
     int64_t now = (int64_t)leading_ms(c);
     size_t i;
     const char *key;
@@ -99,8 +99,6 @@ static void look(struct cluster *c, const json_t *reported)
             (void)json_object_del(c->warned, key);
         }
     }
-    json_decref(hosts);
-    json_decref(list);
 }
 
 /* The event has the fields of the warning. It always has `images`, by which readers know that it
@@ -169,13 +167,17 @@ static void tell_ended(struct cluster *c, json_t *reported, json_t *own)
 
 static void note_warnings(struct cluster *c, json_t *memory, json_t *own)
 {
+    json_auto_t *list = status_warnings(c);
+    if (list == NULL) { /* no warning is known to have ended */
+        return;
+    }
     json_t *reported = json_obj(memory, "warnings");
     if (reported == NULL) {
         reported = json_object();
         (void)json_object_set_new(memory, "warnings", reported);
     }
     c->warned = c->warned != NULL ? c->warned : json_object();
-    look(c, reported);
+    look(c, list, reported);
     tell_new(c, reported, own);
     tell_ended(c, reported, own);
 }

@@ -11,7 +11,8 @@ static void format_set(struct cluster *c, void *arg, int status, json_t *result,
 
 void formats_op_set(struct cluster_op *op)
 {
-    if (!abilities_check(op, "formats", "cannot change the format of an image that has its data")) {
+    if (!abilities_check(op, ABILITY_FORMATS,
+                         "cannot change the format of an image that has its data")) {
         return;
     }
     json_t *command = json_copy(op->args);

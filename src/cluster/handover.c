@@ -22,15 +22,12 @@ enum {
 
 static uint64_t sync_ms_of(struct cluster *c, uint64_t host)
 {
-    struct host_seen *seen = health_seen(c, host);
-    return seen != NULL && seen->report != NULL ? (uint64_t)json_int(seen->report, "sync_ms", 0)
-                                                : 0;
+    return (uint64_t)health_report(c, host)->sync_ms;
 }
 
 static bool has_room(struct cluster *c, uint64_t host)
 {
-    const struct host_seen *seen = health_seen(c, host);
-    return seen == NULL || json_str(seen->report, "disk_full") == NULL;
+    return health_report(c, host)->disk_full == NULL;
 }
 
 /* Whether a new leader could begin. It needs a majority that accepts its first entry. */
@@ -61,9 +58,7 @@ static uint64_t successor(struct cluster *c, const struct consensus_status *st,
         if (faster_ms > 0 && sync_ms_of(c, raft_id_host(m->id)) * SLOWER_TIMES > faster_ms) {
             continue;
         }
-        struct host_seen *seen = health_seen(c, raft_id_host(m->id));
-        if ((seen != NULL && json_bool(seen->report, "draining", false)) ||
-            !has_room(c, raft_id_host(m->id))) {
+        if (health_report(c, raft_id_host(m->id))->stopping || !has_room(c, raft_id_host(m->id))) {
             continue;
         }
         if (best == 0 || st->match[i] > best_index) {
@@ -98,10 +93,10 @@ static void hand_over(struct cluster *c, uint64_t to, const char *why)
 }
 
 void handover_duty(struct cluster *c, const struct consensus_status *st,
-                   const struct voters_member *members, size_t count, json_t *hosts)
+                   const struct voters_member *members, size_t count, const struct hosts *hosts)
 {
     uint64_t now = cluster_now(c), own_ms = sync_ms_of(c, c->o.self);
-    json_t *self = hosts_by_raft_id(hosts, st->self);
+    const struct host *self = hosts_by_raft_id(hosts, st->self);
     const char *why = NULL;
     bool slow = false;
     c->slow_since_ms = own_ms < SYNC_SLOW_MS ? 0 : c->slow_since_ms != 0 ? c->slow_since_ms : now;
@@ -112,7 +107,7 @@ void handover_duty(struct cluster *c, const struct consensus_status *st,
         why = majority_has_room(c, members, count) ? "this host's disk is full" : NULL;
     } else if (self == NULL) {
         why = "this host was removed";
-    } else if (!hosts_have_role(self, "image")) {
+    } else if (self->role != HOST_IMAGE) {
         why = "this host is a witness";
     } else if (c->slow_since_ms != 0 && now - c->slow_since_ms >= SLOW_FOR_MS) {
         why = "the disk of this host's log is slow";

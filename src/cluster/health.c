@@ -37,8 +37,7 @@ bool health_fresh(struct cluster *c, uint64_t id)
 
 bool health_stops(struct cluster *c, uint64_t id)
 {
-    const struct host_seen *s = health_seen(c, id);
-    return id == c->o.self ? c->stopping : s != NULL && json_bool(s->report, "draining", false);
+    return id == c->o.self ? c->stopping : health_report(c, id)->stopping;
 }
 
 /* A leader that is new, or was paused, has no recent reports. Until they must have come, the record
@@ -53,65 +52,62 @@ bool health_awaited(struct cluster *c, uint64_t id)
     return id != c->o.self && not_heard_yet(c, health_seen(c, id));
 }
 
-size_t health_hosts(struct cluster *c, struct placement_host out[CLUSTER_HOSTS_MAX])
+/* Only the leader has the reports at first hand. */
+static void use_report(struct cluster *c, struct placement_host *p)
 {
-    struct meta_view *view = NULL;
-    json_t *list = NULL;
-    size_t n = 0;
-    if (meta_view_open(c->o.meta, &view) != 0) {
-        return 0;
+    const struct host_seen *s = health_seen(c, p->id);
+    const struct host_report *report = health_report(c, p->id);
+    bool silent = s != NULL && !p->up && p->id != c->o.self &&
+                  leading_silence_ms(c, s) > c->o.repair_after_ms;
+    /* A failed disk gets as much time to come back as a host. */
+    p->lost = silent || report->disk_bad_ms > (int64_t)c->o.repair_after_ms;
+    p->up = p->up && (health_fresh(c, p->id) || not_heard_yet(c, s)) && !report->stopping;
+    p->available_bytes = report->available_bytes;
+    p->total_bytes = report->total_bytes;
+    if (disks_all_failed(report)) { /* it stores nothing at present */
+        p->weight = 0;
     }
-    (void)meta_host_list(view, &list); /* without a list there are no hosts to go through */
-    meta_view_close(view);
-    size_t i;
-    json_t *h;
-    json_array_foreach(list, i, h)
-    {
-        const char *state = json_str_or(h, "state", "down");
-        if (n == CLUSTER_HOSTS_MAX || hosts_left(h)) {
-            continue;
+}
+
+size_t health_places(struct cluster *c, const struct hosts *hosts,
+                     struct placement_host out[CLUSTER_HOSTS_MAX])
+{
+    size_t n = 0;
+    hosts_each(h, hosts) {
+        if (n == CLUSTER_HOSTS_MAX) {
+            break;
         }
         struct placement_host *p = &out[n++];
         memset(p, 0, sizeof(*p));
-        p->id = (uint64_t)json_int(h, "id", 0);
-        (void)str_copy(p->zone, sizeof(p->zone), json_str_or(h, "zone", ""));
-        p->image_role = hosts_have_role(h, "image");
-        p->weight = (unsigned)json_int(h, "weight", 100);
-        if (p->weight > 0 && (hosts_leaving(h) || hosts_paused(h) || hosts_resting(h))) {
-            p->weight = PLACEMENT_LAST_CHOICE;
-        }
+        p->id = h->id;
+        (void)str_copy(p->zone, sizeof(p->zone), h->zone);
+        p->image_role = h->role == HOST_IMAGE;
+        p->weight =
+            h->weight > 0 && (host_has_drain(h) || h->resting) ? PLACEMENT_LAST_CHOICE : h->weight;
         p->available_bytes = p->total_bytes = -1;
-        p->up = strcmp(state, "up") == 0;
-        if (c->leader) { /* reports are with the leader */
-            struct host_seen *s = health_seen(c, p->id);
-            p->lost = s != NULL && !p->up && p->id != c->o.self &&
-                      leading_silence_ms(c, s) > c->o.repair_after_ms;
-            p->up = p->up && (health_fresh(c, p->id) || not_heard_yet(c, s));
-            if (s != NULL && s->report != NULL) {
-                p->available_bytes = json_int(s->report, "available_bytes", -1);
-                p->total_bytes = json_int(s->report, "total_bytes", -1);
-                p->up = p->up && !json_bool(s->report, "draining", false);
-                if (disks_all_failed(s->report)) { /* it stores nothing at present */
-                    p->weight = 0;
-                }
-                /* As after the loss of a host: its disk may well come back. */
-                p->lost = p->lost ||
-                          json_int(s->report, "disk_bad_ms", 0) > (int64_t)c->o.repair_after_ms;
-            }
+        p->up = h->state == HOST_UP;
+        if (c->leader) {
+            use_report(c, p);
         }
     }
-    json_decref(list);
     return n;
 }
 
-static void set_state(struct cluster *c, struct host_seen *s, json_t *host, const char *state)
+size_t health_hosts(struct cluster *c, struct placement_host out[CLUSTER_HOSTS_MAX])
+{
+    hosts_auto_t *hosts = NULL;
+    return hosts_read(c, &hosts) == 0 ? health_places(c, hosts, out) : 0;
+}
+
+static void set_state(struct cluster *c, struct host_seen *s, const struct host *host,
+                      const char *state)
 {
     uint64_t now = cluster_now(c);
     if (s->up_again_ms != 0 && now - s->up_again_ms < 1000) {
         return; /* the last command is still on its way */
     }
     s->up_again_ms = now;
-    log_info("cluster", "host %s is %s", json_str_or(host, "name", "?"), state);
+    log_info("cluster", "host %s is %s", host->name, state);
     cluster_submit_verdict(
         c, json_pack("{s:s,s:I,s:s}", "op", "host.state", "id", (json_int_t)s->id, "state", state),
         NULL, NULL);
@@ -119,18 +115,18 @@ static void set_state(struct cluster *c, struct host_seen *s, json_t *host, cons
 }
 
 /* Whether it is gone, and with it what it was receiving. */
-static bool assess(struct cluster *c, json_t *host)
+static bool assess(struct cluster *c, const struct host *host)
 {
-    if (hosts_left(host)) {
+    if (host->state == HOST_LEFT) {
         return true; /* it may have been removed with an upload on its way */
     }
-    uint64_t id = (uint64_t)json_int(host, "id", 0);
+    uint64_t id = host->id;
     struct host_seen *s = health_seen(c, id);
     if (s == NULL) {
         return false;
     }
     bool silent = id != c->o.self && leading_silence_ms(c, s) > c->o.down_ms;
-    bool up = strcmp(json_str_or(host, "state", "down"), "up") == 0;
+    bool up = host->state == HOST_UP;
     bool leaves = pair_host_leaves(c, id);
     if (up && (silent || leaves)) {
         set_state(c, s, host, "down");
@@ -145,24 +141,17 @@ static bool assess(struct cluster *c, json_t *host)
 
 void health_duty(struct cluster *c)
 {
-    struct meta_view *view = NULL;
-    json_t *list = NULL;
-    if (meta_view_open(c->o.meta, &view) != 0) {
+    hosts_auto_t *hosts = NULL;
+    if (hosts_read(c, &hosts) != 0) {
         return;
     }
-    (void)meta_host_list(view, &list); /* without a list nobody is judged */
-    meta_view_close(view);
-    size_t i;
-    json_t *host, *gone = json_array();
-    json_array_foreach(list, i, host)
-    {
+    json_auto_t *gone = json_array();
+    hosts_each_record(host, hosts) {
         if (assess(c, host)) {
-            json_array_append(gone, host);
+            json_array_append_new(gone, json_integer((json_int_t)host->id));
         }
     }
     if (json_array_size(gone) > 0) {
         upload_sessions_hosts_gone(c, gone);
     }
-    json_decref(gone);
-    json_decref(list);
 }

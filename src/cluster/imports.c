@@ -67,12 +67,8 @@ static uint64_t runner_choose(const struct placement_host *hosts, size_t count, 
 /* A host whose record cannot be read is not known to be gone. */
 static bool host_gone(struct meta_view *view, uint64_t id)
 {
-    json_t *host = NULL;
-    int rv = meta_host_get(view, id, &host);
-    bool gone =
-        rv == TSR_ENOENT || strcmp(json_str_or(host, "state", ""), "down") == 0 || hosts_left(host);
-    json_decref(host);
-    return gone;
+    json_auto_t *host = NULL;
+    return meta_host_get(view, id, &host) == TSR_ENOENT || hosts_down_or_left(host);
 }
 
 static void lost_import(struct cluster *c, const json_t *image, const struct placement_host *hosts,

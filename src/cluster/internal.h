@@ -6,6 +6,7 @@
 #include "cluster/staged.h"
 #include "cluster/members/voters.h"
 #include "tessera/cluster.h"
+#include "tessera/cluster/host.h"
 
 enum {
     /* how often each host reports to the leader, and the leader runs its duties */
@@ -35,11 +36,11 @@ struct host_seen {
     uint64_t back_ms; /* when its reports came again after a silence; 0: there was none */
     /* when the last up or down command was sent, so that it is not sent twice */
     uint64_t up_again_ms;
-    uint64_t pulled_ms;   /* when this leader last asked for a report */
-    uint64_t missed_ms;   /* when it last missed a roll call (roll_call.h); 0: it answered */
-    uint64_t reported_ms; /* when the host's record was last corrected with what it reports */
-    json_t *report;       /* the last one, or NULL */
-    int64_t clock_us;     /* its clock, relative to the start of loop_now_ns */
+    uint64_t pulled_ms;        /* when this leader last asked for a report */
+    uint64_t missed_ms;        /* when it last missed a roll call (roll_call.h); 0: it answered */
+    uint64_t reported_ms;      /* when the host's record was last corrected with what it reports */
+    struct host_report report; /* the last one; it holds a reference (host_report_keep) */
+    int64_t clock_us;          /* its clock, relative to the start of loop_now_ns */
     bool clock_known;
     bool diverged; /* its store differed from the leader's at the last comparison */
     bool cut;      /* clients cannot reach it (reach.c) */
@@ -257,18 +258,27 @@ void report_pull(struct cluster *c);         /* leader: asks hosts whose reports
 /* health.c */
 void health_duty(struct cluster *c);                           /* leader: up and down */
 struct host_seen *health_seen(struct cluster *c, uint64_t id); /* NULL: none, or no room */
+/* The last report of a host, or host_report_none. */
+static inline const struct host_report *health_report(struct cluster *c, uint64_t id)
+{
+    const struct host_seen *s = health_seen(c, id);
+    return s != NULL && s->report.json != NULL ? &s->report : &host_report_none;
+}
 bool health_fresh(struct cluster *c, uint64_t id); /* reported within suspect_ms (self: always) */
 bool health_stops(struct cluster *c, uint64_t id); /* said last that its process ends */
 /* This host has been leading for too short a time to have heard from that host, which may be up, as
  * its record says. */
 bool health_awaited(struct cluster *c, uint64_t id);
-/* All hosts as placement sees them, from the store and the reports. */
+/* All hosts as placement sees them, from their records and reports. */
+size_t health_places(struct cluster *c, const struct hosts *hosts,
+                     struct placement_host out[CLUSTER_HOSTS_MAX]);
+/* The same from the store. 0: they are unknown, because a cluster has at least one host. */
 size_t health_hosts(struct cluster *c, struct placement_host out[CLUSTER_HOSTS_MAX]);
 
 /* addresses.c */
 void addresses_report(struct cluster *c, json_t *report);           /* every host */
 void addresses_heard(struct cluster *c, const struct host_seen *s); /* leader: of a report */
-void addresses_update(struct cluster *c, struct host_seen *s, const json_t *record); /* leader */
+void addresses_update(struct cluster *c, struct host_seen *s, const struct host *host); /* leader */
 
 /* lease.c */
 void lease_renew(struct cluster *c);          /* holder */
@@ -283,12 +293,12 @@ bool lease_held(struct cluster *c);
 /* members/membership.c */
 void members_duty(struct cluster *c);
 /* What is known about each member, for voters_next. Returns the count. */
-size_t members_view(struct cluster *c, const struct consensus_status *st, json_t *hosts,
+size_t members_view(struct cluster *c, const struct consensus_status *st, const struct hosts *hosts,
                     struct voters_member out[MEMBERS_MAX]);
 
 /* handover.c */
 void handover_duty(struct cluster *c, const struct consensus_status *st,
-                   const struct voters_member *members, size_t count, json_t *hosts);
+                   const struct voters_member *members, size_t count, const struct hosts *hosts);
 
 /* host_ops.c */
 void host_op_transfer(struct cluster_op *op);
@@ -301,8 +311,8 @@ void planner_duty(struct cluster *c);
 void planner_end(struct cluster *c); /* ends a running walk */
 
 /* upload_sessions.c */
-void upload_sessions_hosts_gone(struct cluster *c,
-                                const json_t *hosts); /* end their upload sessions */
+/* Ends the upload sessions of the hosts whose ids are in this array. */
+void upload_sessions_hosts_gone(struct cluster *c, const json_t *ids);
 void upload_sessions_end_own(struct cluster *c);
 /* Appends all images with that status. */
 void upload_sessions_images(struct meta_view *view, const char *status, json_t *out);
@@ -321,9 +331,9 @@ void reach_duty(struct cluster *c);
 bool reach_cut(struct cluster *c, uint64_t host); /* according to the leader */
 bool reach_port_missed(struct cluster *c, uint64_t host, enum reach_port port); /* by this host */
 /* Whether some host cannot connect to @host for consensus, so that it misses changes. */
-bool reach_blocked(struct cluster *c, const json_t *hosts, uint64_t host);
+bool reach_blocked(struct cluster *c, const struct hosts *hosts, uint64_t host);
 /* ports between the hosts that are blocked */
-void reach_warnings(struct cluster *c, json_t *list, const json_t *hosts);
+void reach_warnings(struct cluster *c, json_t *list, const struct hosts *hosts);
 
 /* clock.c */
 void clock_report(struct cluster *c, json_t *report);         /* every host */
@@ -337,10 +347,12 @@ void symptoms_publish(struct cluster *c, const struct consensus_status *st);
 void symptoms_report(struct cluster *c, json_t *report);
 uint64_t symptoms_ask(struct cluster *c);
 void symptoms_answered(struct cluster *c, int status);
-bool symptoms_still_member(struct cluster *c, uint64_t host, const json_t *report);
-void symptoms_note(struct cluster *c, const json_t *before, json_t *report);
+/* 0, TSR_EFORBIDDEN if @host left or its incarnation @raft_id (0: any) was replaced, or
+ * TSR_EUNAVAILABLE if its record cannot be read. */
+int symptoms_check_member(struct cluster *c, uint64_t host, uint64_t raft_id);
+void symptoms_note(struct cluster *c, const struct host_report *before, json_t *report);
 void symptoms_duty(struct cluster *c);
-void symptoms_warnings(struct cluster *c, json_t *list, const json_t *hosts);
+void symptoms_warnings(struct cluster *c, json_t *list, const struct hosts *hosts);
 /* Compares two hosts' cluster_options.settings. Returns the first name that differs; NULL: none. */
 const char *symptoms_setting_differs(json_t *a, json_t *b);
 
@@ -350,22 +362,23 @@ void status_warn(json_t *list, const char *code, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
 /* Removes a character at the end that was cut, because JSON would not take the text. */
 void text_end_whole(char *text);
-/* Adds `health` and `warnings` to a status. @all: the hosts, as rendered for it. */
+/* Adds `health` and `warnings` to a status. @all: the hosts, as rendered for it. @records is
+ * NULL if they cannot be read. */
 struct outlook;
 void warnings_add(struct cluster *c, const struct consensus_status *st, const struct outlook *o,
-                  json_t *out, json_t *all);
+                  const struct hosts *records, const json_t *all, json_t *out);
 
 /* status/lost_data.c: replicas that this host lacks, and data that no host has */
 void lost_report(struct cluster *c, json_t *report);
-void lost_warnings(struct cluster *c, json_t *list, const json_t *hosts);
+void lost_warnings(struct cluster *c, json_t *list, const struct hosts *hosts);
 
 /* status.c */
 void status_op(struct cluster_op *op);
 void status_op_hosts(struct cluster_op *op);
 /* All hosts, as `host.list` shows them. A new reference. NULL: their records cannot be read. */
 json_t *status_hosts(struct cluster *c);
-/* The warnings of now, and the hosts that they may name. Both are new references. */
-json_t *status_warnings(struct cluster *c, json_t **hosts_out);
+/* The warnings of now, as a new reference. NULL: the hosts' records cannot be read. */
+json_t *status_warnings(struct cluster *c);
 
 /* events.c */
 void events_duty(struct cluster *c); /* leader */
@@ -377,7 +390,7 @@ void calls_start(struct cluster_op *op, const char *name, bool may_pass);
 void calls_control(void *arg, struct peer_request *req);
 
 /* status/metadata_space.c */
-bool metadata_space_short(const json_t *report);
+bool metadata_space_short(const struct host_report *report);
 void metadata_space_report(struct cluster *c, const struct consensus_status *st, json_t *report);
 void metadata_space_duty(struct cluster *c);                   /* leader */
 void metadata_space_answer(struct cluster *c, json_t *answer); /* leader, to a report */

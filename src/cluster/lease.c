@@ -259,17 +259,12 @@ static void granted(struct cluster *c, void *arg, int status, json_t *result, co
 static void grant(struct cluster *c, uint64_t host, uint64_t epoch, const char *reason,
                   struct cluster_op *op)
 {
-    struct meta_view *view = NULL;
-    json_t *record = NULL;
+    json_auto_t *record = NULL;
     char address[256] = "";
     if (endpoint_url(c->o.endpoint)[0] != '\0') {
         (void)str_copy(address, sizeof(address), endpoint_url(c->o.endpoint));
-    } else if (meta_view_open(c->o.meta, &view) == 0) {
-        if (meta_host_get(view, host, &record) == 0) {
-            str_copy(address, sizeof(address), json_str_or(record, "api_url", ""));
-            json_decref(record);
-        }
-        meta_view_close(view);
+    } else if (hosts_read_one(c, host, &record) == 0) {
+        (void)str_copy(address, sizeof(address), host_decode(record).api_url);
     }
     log_info("cluster", "admin endpoint to host %llu epoch=%llu reason=%s",
              (unsigned long long)host, (unsigned long long)epoch, reason);
@@ -402,12 +397,13 @@ void lease_op_show(struct cluster_op *op)
         rv = meta_endpoint_get(view, &endpoint);
     }
     if (rv == 0 && meta_host_get(view, (uint64_t)json_int(endpoint, "host", 0), &host) == 0) {
-        json_object_set_new(endpoint, "host_id", json_integer(json_int(endpoint, "host", 0)));
-        json_set_str(endpoint, "host", json_str_or(host, "name", ""));
+        struct host holder = host_decode(host);
         const char *url = endpoint_url(c->o.endpoint);
-        json_set_str(endpoint, "host_url", json_str_or(host, "api_url", ""));
-        json_set_str(endpoint, "url", url[0] != '\0' ? url : json_str_or(host, "api_url", ""));
-        json_set_str(endpoint, "host_state", json_str_or(host, "state", ""));
+        json_set_int(endpoint, "host_id", (int64_t)holder.id);
+        json_set_str(endpoint, "host", holder.name);
+        json_set_str(endpoint, "host_url", holder.api_url);
+        json_set_str(endpoint, "url", url[0] != '\0' ? url : holder.api_url);
+        json_set_str(endpoint, "host_state", holder.state_name);
         json_decref(host);
     }
     meta_view_close(view);
@@ -480,17 +476,12 @@ uint64_t lease_move_target(struct cluster_op *op, uint64_t holder)
 {
     struct cluster *c = op->c;
     const char *name = json_str(op->args, "host");
-    json_t *hosts = name != NULL ? hosts_read(c) : NULL, *named = NULL;
-    bool witness = false;
-    uint64_t to = 0;
-    if (name != NULL) {
-        named = hosts_by_name(hosts, name);
-        to = (uint64_t)json_int(named, "id", 0);
-        witness = named != NULL && !hosts_have_role(named, "image");
-        json_decref(hosts);
-    } else {
-        to = pick(c, holder);
+    hosts_auto_t *hosts = hosts_read_for(op);
+    if (hosts == NULL) {
+        return 0;
     }
+    const struct host *named = name != NULL ? hosts_by_name(hosts, name) : NULL;
+    uint64_t to = name == NULL ? pick(c, holder) : named != NULL ? named->id : 0;
     if (to == 0) {
         op_fail(op, name != NULL ? TSR_ENOENT : TSR_EUNAVAILABLE,
                 name != NULL ? "there is no host named %s"
@@ -498,7 +489,7 @@ uint64_t lease_move_target(struct cluster_op *op, uint64_t holder)
                 name != NULL ? name : "");
         return 0;
     }
-    if (witness) {
+    if (named != NULL && named->role != HOST_IMAGE) {
         op_fail(op, TSR_ECONFLICT, "host %s is a witness", name);
         return 0;
     }

@@ -14,7 +14,7 @@ static void on_applied(struct cluster *c, void *arg, int status, json_t *result,
 
 void origins_op_set(struct cluster_op *op)
 {
-    if (!abilities_check(op, "origins", "does not know where images come from")) {
+    if (!abilities_check(op, ABILITY_ORIGINS, "does not know where images come from")) {
         return;
     }
     cluster_submit_for(op,
@@ -28,7 +28,7 @@ void origins_op_set(struct cluster_op *op)
 
 void origins_op_requeue(struct cluster_op *op)
 {
-    if (abilities_check(op, "requeue", "cannot give data to an empty image")) {
+    if (abilities_check(op, ABILITY_REQUEUE, "cannot give data to an empty image")) {
         cluster_submit_for(
             op,
             json_pack("{s:s,s:s}", "op", "image.requeue", "id", json_str_or(op->args, "id", "")),

@@ -8,6 +8,7 @@
 #include "cluster/disks/disks.h"
 #include "cluster/endpoint/endpoint.h"
 #include "cluster/internal.h"
+#include "cluster/members/hosts.h"
 #include "cluster/members/pair.h"
 #include "cluster/jobs/jobs.h"
 #include "cluster/orphans/orphans.h"
@@ -49,19 +50,7 @@ static json_t *make_report(struct cluster *c)
     json_set_int(r, "damaged_records", (int64_t)meta_damaged(c->o.meta));
     json_set_str(r, "version", c->o.version);
     json_set_bool(r, "draining", c->stopping);
-    json_set_bool(r, "confirms", true);       /* for leaders of version 0.2 */
-    json_set_bool(r, "verified_drops", true); /* plan_hosts.c */
-    json_set_bool(r, "formats", true);        /* of active images: formats.c */
-    json_set_bool(r, "origins", true);        /* of images: origins.c */
-    json_set_bool(r, "requeue", true);        /* of empty images: origins.c */
-    /* it says which it uses, and takes up a new authority: certificates/ */
-    json_set_bool(r, "certificates", true);
-    json_set_bool(r, "links", true);
-    json_set_bool(r, "caches", true);
-    json_set_bool(r, "image_replicas", true);
-    json_set_bool(r, "metadef_entries", true);
-    json_set_bool(r, "streams", true);
-    json_set_bool(r, "ledger", true); /* quota.check and image.stored */
+    host_report_put_abilities(r);
     pair_report(c, r);
     symptoms_report(c, r);
     duplicate_process_tell(c, r);
@@ -96,7 +85,7 @@ static json_t *all_reports(struct cluster *c)
     for (size_t i = 0; i < c->seen_count; i++) {
         char id[24];
         (void)snprintf(id, sizeof(id), "%llu", (unsigned long long)c->seen[i].id);
-        json_object_set(reports, id, c->seen[i].report);
+        json_object_set(reports, id, c->seen[i].report.json);
     }
     return reports;
 }
@@ -127,8 +116,7 @@ static json_t *make_table(struct cluster *c)
 
 static void store_report(struct cluster *c, struct host_seen *s, json_t *report)
 {
-    json_decref(s->report);
-    s->report = json_incref(report);
+    host_report_keep(&s->report, report);
     if (s->id != c->o.self) {
         endpoint_heard(c->o.endpoint, s->id, report);
     }
@@ -162,7 +150,7 @@ static void learn_lives(struct cluster *c, json_t *table)
         struct host_seen *s = health_seen(c, id);
         if (s != NULL && !c->leader) {
             duplicate_process_learn(c, id, json_bool(h, "up", false), json_int(h, "age_ms", 0),
-                                    s->report);
+                                    s->report.json);
         }
     }
 }
@@ -241,11 +229,12 @@ static void note_report(struct cluster *c, uint64_t from, json_t *report)
     uint64_t heard_ms = s->report_ms != 0 ? s->report_ms : s->first_ms;
     s->back_ms = cluster_now(c) - heard_ms >= c->o.suspect_ms ? cluster_now(c) : s->back_ms;
     s->report_ms = cluster_now(c);
-    symptoms_note(c, s->report, report);
-    if (disks_all_failed(s->report) && !disks_all_failed(report)) {
+    bool had_failed = disks_all_failed(&s->report);
+    symptoms_note(c, &s->report, report);
+    store_report(c, s, report);
+    if (had_failed && !disks_all_failed(&s->report)) {
         planner_want(c); /* its disk is back: it gets the images that it missed */
     }
-    store_report(c, s, report);
     clock_heard(c, s);
     rejoin_heard(c, s);
     addresses_heard(c, s);
@@ -301,8 +290,8 @@ void report_send(struct cluster *c)
 static void pulled(struct cluster *c, void *arg, int status, json_t *report)
 {
     uint64_t id = (uint64_t)(uintptr_t)arg;
-    if (status == 0 && c->leader && json_int(report, "raft_id", 0) != 0 &&
-        symptoms_still_member(c, id, report)) {
+    uint64_t raft_id = (uint64_t)json_int(report, "raft_id", 0);
+    if (status == 0 && c->leader && raft_id != 0 && symptoms_check_member(c, id, raft_id) == 0) {
         note_report(c, id, report);
     }
 }
@@ -343,8 +332,11 @@ void report_received(struct cluster_op *op)
     if (answer_pull(op)) {
         return;
     }
-    if (!symptoms_still_member(c, op->from, op->args)) {
-        op_fail(op, TSR_EFORBIDDEN, "that host does not belong to the cluster any more");
+    int rv = symptoms_check_member(c, op->from, (uint64_t)json_int(op->args, "raft_id", 0));
+    if (rv != 0) {
+        op_fail(op, rv, "%s",
+                rv == TSR_EFORBIDDEN ? "that host does not belong to the cluster any more"
+                                     : hosts_unreadable);
         return;
     }
     if (duplicate_process_refuses(op)) {

@@ -46,9 +46,9 @@ void state_publish(struct cluster *c)
     } else if (st->leader == 0) {
         atomic_store(&c->a_cut, false); /* nobody judges */
     }
-    cluster_load_divides_set(c->o.load, abilities_known(c, "metadef_entries"));
-    cluster_load_streams_set(c->o.load, abilities_known(c, "streams"));
-    cluster_ledger_known_set(c->o.load, abilities_known(c, "ledger") == HOSTS_KNOW);
+    cluster_load_divides_set(c->o.load, abilities_known(c, ABILITY_METADEF_ENTRIES));
+    cluster_load_streams_set(c->o.load, abilities_known(c, ABILITY_STREAMS));
+    cluster_ledger_known_set(c->o.load, abilities_known(c, ABILITY_LEDGER) == HOSTS_KNOW);
     struct placement_host hosts[CLUSTER_HOSTS_MAX];
     /* the host knows where an upload could go */
     bool placing = cluster_load_get(c->o.load, hosts) > 0;
@@ -64,7 +64,7 @@ void state_publish(struct cluster *c)
     json_t *endpoint = NULL, *self = NULL;
     if (meta_view_open(c->o.meta, &view) == 0) {
         if (meta_host_get(view, c->o.self, &self) == 0) {
-            atomic_store(&c->a_resting, hosts_resting(self));
+            atomic_store(&c->a_resting, host_decode(self).resting);
             json_decref(self);
         }
         if (meta_endpoint_get(view, &endpoint) == 0) {

@@ -47,16 +47,16 @@ static void end_session(struct cluster *c, json_t *image, const char *why)
 
 /* Handles all hosts with one look at the images, because image records are long, and many hosts may
  * have left. */
-void upload_sessions_hosts_gone(struct cluster *c, const json_t *hosts)
+void upload_sessions_hosts_gone(struct cluster *c, const json_t *ids)
 {
     json_t *images = saving_images(c), *image, *host;
     size_t i, k;
     json_array_foreach(images, i, image)
     {
         int64_t receiver = json_int(json_obj(image, "session"), "host", 0);
-        json_array_foreach(hosts, k, host)
+        json_array_foreach(ids, k, host)
         {
-            if (json_int(host, "id", 0) == receiver) {
+            if (json_integer_value(host) == receiver) {
                 end_session(c, image, "the receiving host is down");
                 break;
             }

@@ -25,6 +25,7 @@
 
 #include "tessera/base/err.h"
 #include "tessera/base/json.h"
+#include "tessera/cluster/host.h"
 
 struct meta;
 
@@ -66,8 +67,8 @@ json_t *authority_cancel(const json_t *record);
 json_t *authority_issue(const json_t *record, int64_t now_us);
 /* What the record becomes by itself when the hosts' records are like this: step 3, or one host less
  * in `known`. NULL: it stays as it is. */
-json_t *authority_advance(const json_t *record, const json_t *hosts);
+json_t *authority_advance(const json_t *record, const struct hosts *hosts);
 /* Whether the host has what the present step gives it. The host's record says so. */
-bool authority_followed(const json_t *record, const json_t *host);
+bool authority_followed(const json_t *record, const struct host *host);
 
 #endif

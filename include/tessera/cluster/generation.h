@@ -12,6 +12,7 @@
 #include <stdint.h>
 
 #include "tessera/base/json.h"
+#include "tessera/cluster/host.h"
 
 enum { GENERATION_ID_TEXT = 33, LINEAGE_MAX = 16, BRANCH_DIGEST_TEXT = 65 };
 /* The year 9999. A later time cannot be printed. */
@@ -105,10 +106,9 @@ json_t *generation_statement_sign(const struct generation_statement *s, const ui
 int generation_statement_parse(const json_t *json, const uint8_t key[32],
                                struct generation_statement *out);
 
-/* Whether @host, a record, was in the cluster at the last fork and has not joined since. */
-bool generation_left_behind(const json_t *host);
-/* The command that marks @host so. The mark ends with the host's incarnation. */
-json_t *generation_leave_behind(const json_t *host);
+/* The command that marks @host as one that was in the cluster at the last fork and has not joined
+ * since (host.left_behind). The mark ends with the host's incarnation. */
+json_t *generation_leave_behind(const struct host *host);
 /* The command after which hosts keep data that the records do not explain, until an operator runs
  * `tessera orphans --remove`. It comes with every disk that was used in another generation. */
 json_t *generation_keep_data(int64_t now_us);

@@ -2,10 +2,10 @@
 #ifndef TESSERA_CLUSTER_ORDERS_H
 #define TESSERA_CLUSTER_ORDERS_H
 
-#include "tessera/base/json.h"
+#include "tessera/cluster/host.h"
 
 /* The command that ends the drain of a host, and with @rest also its maintenance. NULL: neither was
  * ordered. */
-json_t *host_orders_end(const json_t *record, bool rest);
+json_t *host_orders_end(const struct host *host, bool rest);
 
 #endif

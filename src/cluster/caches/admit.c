@@ -32,24 +32,23 @@ struct admission {
 
 /* --- what a cache is told ------------------------------------------------------------------- */
 
+/* NULL: they are unknown. */
 static json_t *image_hosts(struct cluster *c)
 {
-    json_t *hosts = hosts_read(c), *out = hosts != NULL ? json_array() : NULL, *h;
-    size_t i;
-    json_array_foreach(hosts, i, h)
-    {
-        if (hosts_left(h) || !hosts_have_role(h, "image")) {
-            continue;
-        }
-        (void)json_array_append_new(
-            out, json_pack("{s:I,s:s,s:s,s:s,s:s,s:b,s:s*}", "id", (json_int_t)json_int(h, "id", 0),
-                           "name", json_str_or(h, "name", ""), "zone", json_str_or(h, "zone", ""),
-                           "api_url", json_str_or(h, "api_url", ""), "peer_address",
-                           json_str_or(h, "peer_address", ""), "up",
-                           strcmp(json_str_or(h, "state", ""), "up") == 0, "api_cert",
-                           json_str(json_obj(h, "certificates"), "api")));
+    hosts_auto_t *hosts = NULL;
+    if (hosts_read(c, &hosts) != 0) {
+        return NULL;
     }
-    json_decref(hosts);
+    json_t *out = json_array();
+    hosts_each(h, hosts) {
+        if (h->role == HOST_IMAGE) {
+            (void)json_array_append_new(
+                out, json_pack("{s:I,s:s,s:s,s:s,s:s,s:b,s:s*}", "id", (json_int_t)h->id, "name",
+                               h->name, "zone", h->zone, "api_url", h->api_url, "peer_address",
+                               h->peer_address, "up", h->state == HOST_UP, "api_cert",
+                               json_str(h->certificates, "api")));
+        }
+    }
     return out;
 }
 

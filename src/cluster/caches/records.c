@@ -61,12 +61,10 @@ bool caches_word_ok(const char *text)
            strncmp(text, "unix:", 5) != 0;
 }
 
-bool caches_certified(struct cluster *c)
+int caches_certified(struct cluster *c)
 {
-    json_t *mark = NULL;
-    int rv = caches_entry(c, DIR_CACHE_MARK, "certified", &mark);
-    json_decref(mark);
-    return rv != TSR_ENOENT;
+    json_auto_t *mark = NULL;
+    return caches_entry(c, DIR_CACHE_MARK, "certified", &mark);
 }
 
 static json_t *deletion(enum dir_kind kind, const json_t *entry)

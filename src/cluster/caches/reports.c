@@ -74,18 +74,17 @@ static void follow_address(struct cluster *c, json_t *summary)
 void caches_op_report(struct cluster_op *op)
 {
     struct cluster *c = op->c;
-    json_t *hosts = hosts_read(c), *host;
-    size_t i;
-    json_array_foreach(hosts, i, host)
-    {
-        uint64_t id = (uint64_t)json_int(host, "id", 0);
-        if (id != c->o.self && !hosts_left(host)) {
-            cluster_peer(c, id, PEER_CONTROL,
+    hosts_auto_t *hosts = hosts_read_for(op);
+    if (hosts == NULL) {
+        return;
+    }
+    hosts_each(host, hosts) {
+        if (host->id != c->o.self) {
+            cluster_peer(c, host->id, PEER_CONTROL,
                          json_pack("{s:s,s:O}", "method", "cache.seen", "args", op->args),
                          PASS_ON_MS, NULL, NULL);
         }
     }
-    json_decref(hosts);
     remember(c, op->args);
     follow_address(c, op->args);
     json_t *reply = caches_describe_cluster(c);

@@ -243,21 +243,21 @@ static json_t *settled(const json_t *record, json_t *away)
     return next;
 }
 
-static const char *cert_of(const json_t *host)
+static const char *cert_of(const struct host *host)
 {
-    return json_str(json_obj(host, "certificates"), "host");
+    return json_str(host->certificates, "host");
 }
 
-static bool has_new_one(const json_t *record, const json_t *host)
+static bool has_new_one(const json_t *record, const struct host *host)
 {
     const char *cert = cert_of(host);
     return cert != NULL && cert_issued_by(cert, json_str_or(record, "cert", ""));
 }
 
-static bool trusts_next(const json_t *record, const json_t *host)
+static bool trusts_next(const json_t *record, const struct host *host)
 {
     json_t *next = cert_about(json_str_or(json_obj(record, "next"), "cert", ""));
-    const json_t *trusted = json_arr(json_obj(host, "certificates"), "trusted");
+    const json_t *trusted = json_arr(host->certificates, "trusted");
     const char *wanted = json_str_or(next, "fingerprint", "");
     bool found = false;
     for (size_t i = 0; i < json_array_size(trusted); i++) {
@@ -268,37 +268,31 @@ static bool trusts_next(const json_t *record, const json_t *host)
     return found;
 }
 
-bool authority_followed(const json_t *record, const json_t *host)
+bool authority_followed(const json_t *record, const struct host *host)
 {
     return authority_step(record) == AUTHORITY_TRUST ? trusts_next(record, host)
                                                      : has_new_one(record, host);
 }
 
-static bool is(const json_t *host, const char *state)
-{
-    return strcmp(json_str_or(host, "state", ""), state) == 0;
-}
-
 /* A host that is recorded as down may still run, cut off from the others. It is accepted all the
  * same, so nobody has to know. */
-json_t *authority_advance(const json_t *record, const json_t *hosts)
+json_t *authority_advance(const json_t *record, const struct hosts *hosts)
 {
     bool issuing = authority_step(record) == AUTHORITY_ISSUE;
     const json_t *before = json_obj(record, "away");
-    if (hosts == NULL || (!issuing && before == NULL)) {
+    if (!issuing && before == NULL) {
         return NULL;
     }
     json_t *away = tsr_need(json_object()), *next = NULL;
     bool wait = false;
-    for (size_t i = 0; i < json_array_size(hosts); i++) {
-        const json_t *host = json_array_get(hosts, i);
+    hosts_each(host, hosts) {
         char id[24];
-        (void)snprintf(id, sizeof(id), "%lld", (long long)json_int(host, "id", 0));
+        (void)snprintf(id, sizeof(id), "%lld", (long long)host->id);
         const char *cert = issuing ? cert_of(host) : json_str(before, id);
-        if (hosts_left(host) || (cert == NULL && !issuing) || has_new_one(record, host)) {
+        if ((cert == NULL && !issuing) || has_new_one(record, host)) {
             continue;
         }
-        wait = wait || (issuing && (cert == NULL || !is(host, "down")));
+        wait = wait || (issuing && (cert == NULL || host->state != HOST_DOWN));
         json_set_str(away, id, cert != NULL ? cert : "");
     }
     if (!wait && (issuing || json_object_size(away) < json_object_size(before))) {

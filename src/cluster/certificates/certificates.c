@@ -58,12 +58,11 @@ static const char *signer_of(const json_t *record, const char *pem)
                                                                 : "other";
 }
 
-static void add_cert(struct cluster *c, json_t *list, const json_t *record, const json_t *host,
+static void add_cert(struct cluster *c, json_t *list, const json_t *record, const struct host *host,
                      const char *use, const char *pem)
 {
-    json_t *one = json_pack("{s:s,s:I,s:s,s:s}", "host", json_str_or(host, "name", "?"), "host_id",
-                            (json_int_t)json_int(host, "id", 0), "state",
-                            json_str_or(host, "state", "?"), "for", use);
+    json_t *one = json_pack("{s:s,s:I,s:s,s:s}", "host", host->name, "host_id",
+                            (json_int_t)host->id, "state", host->state_name, "for", use);
     if (pem != NULL) {
         describe(c, one, pem);
         json_set_str(one, "authority", signer_of(record, pem));
@@ -71,98 +70,88 @@ static void add_cert(struct cluster *c, json_t *list, const json_t *record, cons
     (void)json_array_append_new(list, one);
 }
 
-/* NULL: the records of the hosts cannot be read. */
-static json_t *all_certs(struct cluster *c, const json_t *record)
+/* @shown: the hosts of a status, which have their present states. */
+static json_t *all_certs(struct cluster *c, const json_t *record, const struct hosts *records,
+                         const json_t *shown)
 {
-    json_t *hosts = status_hosts(c), *records = hosts_read(c), *h;
-    json_t *list = hosts != NULL && records != NULL ? json_array() : NULL;
-    size_t i;
-    json_array_foreach(hosts, i, h)
-    {
-        const json_t *reported =
-            json_obj(hosts_by_id(records, (uint64_t)json_int(h, "id", 0)), "certificates");
+    hosts_auto_t *hosts = hosts_decode(shown);
+    json_t *list = json_array();
+    hosts_each(h, hosts) {
+        const struct host *recorded = hosts_by_id(records, h->id);
+        const json_t *reported = recorded != NULL ? recorded->certificates : NULL;
         const char *own = json_str(reported, "host"), *api = json_str(reported, "api");
         add_cert(c, list, record, h, api != NULL ? "hosts" : "hosts and clients", own);
         if (api != NULL) {
             add_cert(c, list, record, h, "clients", api);
         }
     }
-    json_decref(records);
-    json_decref(hosts);
     return list;
 }
 
-json_t *certificates_change(struct cluster *c)
+json_t *certificates_change(struct cluster *c, const struct hosts *hosts)
 {
-    json_t *record = authority_stored(c->o.meta), *hosts = hosts_read(c), *h;
+    json_auto_t *record = authority_stored(c->o.meta);
     enum authority_step step = authority_step(record);
     const json_t *missing = json_obj(record, "away");
-    json_t *out = json_null(), *waits = json_array(), *away = json_array();
-    size_t i;
-    json_array_foreach(hosts, i, h)
-    {
+    json_auto_t *waits = json_array(), *away = json_array();
+    hosts_each(h, hosts) {
         char id[24];
-        bool down = strcmp(json_str_or(h, "state", ""), "down") == 0;
-        (void)snprintf(id, sizeof(id), "%lld", (long long)json_int(h, "id", 0));
+        (void)snprintf(id, sizeof(id), "%lld", (long long)h->id);
         bool lacks = step == AUTHORITY_STEADY ? json_object_get(missing, id) != NULL
                                               : !authority_followed(record, h);
-        if (lacks && !hosts_left(h)) {
-            (void)json_array_append(down || step == AUTHORITY_STEADY ? away : waits,
-                                    json_object_get(h, "name"));
+        if (lacks) {
+            (void)json_array_append_new(h->state == HOST_DOWN || step == AUTHORITY_STEADY ? away
+                                                                                          : waits,
+                                        json_string(h->name));
         }
     }
-    json_t *caches = step != AUTHORITY_STEADY ? caches_behind(c, record) : NULL;
-    (void)json_array_extend(waits, caches);
-    json_decref(caches);
-    if (step != AUTHORITY_STEADY || json_array_size(away) > 0) {
-        char since[TIME_TEXT];
-        time_format_seconds(json_int(record, "since", 0), since);
-        out = json_pack("{s:s,s:s?,s:O,s:O}", "step",
-                        step == AUTHORITY_TRUST   ? "trust"
-                        : step == AUTHORITY_ISSUE ? "issue"
-                                                  : "away",
-                        "since", step != AUTHORITY_STEADY ? since : NULL, "waits_for", waits,
-                        "away", away);
+    if (step == AUTHORITY_STEADY && json_array_size(away) == 0) {
+        return json_null();
     }
-    json_decref(waits);
-    json_decref(away);
-    json_decref(hosts);
-    json_decref(record);
-    return out;
+    json_auto_t *caches = step != AUTHORITY_STEADY ? caches_behind(c, record) : NULL;
+    (void)json_array_extend(waits, caches);
+    char since[TIME_TEXT];
+    time_format_seconds(json_int(record, "since", 0), since);
+    return json_pack("{s:s,s:s?,s:O,s:O}", "step",
+                     step == AUTHORITY_TRUST   ? "trust"
+                     : step == AUTHORITY_ISSUE ? "issue"
+                                               : "away",
+                     "since", step != AUTHORITY_STEADY ? since : NULL, "waits_for", waits, "away",
+                     away);
 }
 
 void certificates_op_list(struct cluster_op *op)
 {
     struct cluster *c = op->c;
-    json_t *record = authority_stored(c->o.meta), *authorities = json_array();
-    json_t *certs = record != NULL ? all_certs(c, record) : NULL;
-    if (certs == NULL) {
-        json_decref(authorities);
-        op_fail(op, TSR_EUNAVAILABLE,
-                record == NULL ? "this host does not know the cluster's authority yet"
-                               : "the records of the hosts cannot be read");
-        json_decref(record);
+    json_auto_t *record = authority_stored(c->o.meta);
+    if (record == NULL) {
+        op_fail(op, TSR_EUNAVAILABLE, "this host does not know the cluster's authority yet");
         return;
     }
+    json_auto_t *shown = status_hosts(c);
+    hosts_auto_t *hosts = NULL;
+    if (shown == NULL || hosts_read(c, &hosts) != 0) {
+        hosts_fail(op);
+        return;
+    }
+    json_t *authorities = json_array();
     add_authority(c, authorities, "current", json_str(record, "cert"));
     add_authority(c, authorities, "next", json_str(json_obj(record, "next"), "cert"));
     add_authority(c, authorities, "old", json_str(record, "old"));
     op_done(op, 0,
-            json_pack("{s:o,s:o,s:o}", "authorities", authorities, "certificates", certs, "change",
-                      certificates_change(c)),
+            json_pack("{s:o,s:o,s:o}", "authorities", authorities, "certificates",
+                      all_certs(c, record, hosts, shown), "change", certificates_change(c, hosts)),
             NULL);
-    json_decref(record);
 }
 
 /* --- what hosts tell ------------------------------------------------------------------------ */
 
-bool certificates_known(struct cluster *c, const json_t *host)
+bool certificates_known(struct cluster *c, const struct host *host)
 {
-    uint64_t id = (uint64_t)json_int(host, "id", 0);
-    const json_t *report = abilities_report(c, id);
-    return id == c->o.self ||
-           (report != NULL && health_fresh(c, id) ? json_bool(report, "certificates", false)
-                                                  : json_obj(host, "certificates") != NULL);
+    const struct host_report *report = abilities_report(c, host->id);
+    return host->id == c->o.self ||
+           (report != NULL && health_fresh(c, host->id) ? report->able[ABILITY_CERTIFICATES]
+                                                        : host->certificates != NULL);
 }
 
 static void reported(struct cluster *c, void *arg, int status, json_t *result,
@@ -229,18 +218,18 @@ void certificates_op_renew(struct cluster_op *op)
         renew_here(op);
         return;
     }
-    json_t *hosts = hosts_read_for(op);
+    hosts_auto_t *hosts = hosts_read_for(op);
     if (hosts == NULL) {
         return;
     }
-    uint64_t id = (uint64_t)json_int(hosts_by_name(hosts, name != NULL ? name : ""), "id", 0);
-    json_decref(hosts);
-    if (id == 0) {
+    const struct host *host = hosts_by_name(hosts, name != NULL ? name : "");
+    if (host == NULL) {
         op_fail(op, TSR_ENOENT, "there is no host named %.64s", name != NULL ? name : "\"\"");
-    } else if (id == c->o.self) {
+    } else if (host->id == c->o.self) {
         renew_here(op);
     } else {
-        cluster_peer(c, id, PEER_CONTROL, json_pack("{s:s,s:{}}", "method", "cert.renew", "args"),
-                     RENEW_WAIT_MS, renewed_there, op);
+        cluster_peer(c, host->id, PEER_CONTROL,
+                     json_pack("{s:s,s:{}}", "method", "cert.renew", "args"), RENEW_WAIT_MS,
+                     renewed_there, op);
     }
 }

@@ -48,37 +48,35 @@ static void stepped(struct cluster *c, void *arg, int status, json_t *result, co
 }
 
 /* All hosts must know what to do, and nobody may be left from the last change. False: answered. */
-static bool may_begin(struct cluster_op *op, const json_t *record, json_t *hosts)
+static bool may_begin(struct cluster_op *op, const json_t *record, const struct hosts *hosts)
 {
     const char *id;
-    json_t *cert, *host;
-    size_t i;
+    json_t *cert;
     json_object_foreach(json_obj(record, "away"), id, cert)
     {
-        host = hosts_by_id(hosts, strtoull(id, NULL, 10));
+        const struct host *host = hosts_by_id(hosts, strtoull(id, NULL, 10));
         if (host != NULL) {
             op_fail(op, TSR_ECONFLICT,
                     "host %.64s has not been back since the last change of the authority: start "
                     "it, or remove it",
-                    json_str_or(host, "name", "?"));
+                    host->name);
             return false;
         }
     }
-    json_array_foreach(hosts, i, host)
-    {
-        if (!hosts_left(host) && !certificates_known(op->c, host)) {
-            bool up = health_fresh(op->c, (uint64_t)json_int(host, "id", 0));
+    hosts_each(host, hosts) {
+        if (!certificates_known(op->c, host)) {
+            bool up = health_fresh(op->c, host->id);
             op_fail(op, up ? TSR_ECONFLICT : TSR_EUNAVAILABLE,
                     up ? "host %.64s runs an older version, which cannot follow: upgrade it first"
                        : "host %.64s must be running for this, because its version is not known",
-                    json_str_or(host, "name", "?"));
+                    host->name);
             return false;
         }
     }
     return true;
 }
 
-static void begin(struct cluster_op *op, const json_t *record, json_t *hosts)
+static void begin(struct cluster_op *op, const json_t *record, const struct hosts *hosts)
 {
     json_t *next = NULL;
     if (authority_step(record) == AUTHORITY_TRUST) { /* asked again */
@@ -100,10 +98,8 @@ static void begin(struct cluster_op *op, const json_t *record, json_t *hosts)
     cluster_submit_for(op, command(record, next), stepped, op);
 }
 
-static void finish(struct cluster_op *op, const json_t *record, json_t *hosts)
+static void finish(struct cluster_op *op, const json_t *record, const struct hosts *hosts)
 {
-    json_t *host;
-    size_t i;
     if (authority_step(record) == AUTHORITY_ISSUE) { /* asked again */
         op_done(op, 0, json_object(), NULL);
         return;
@@ -112,14 +108,12 @@ static void finish(struct cluster_op *op, const json_t *record, json_t *hosts)
         op_fail(op, TSR_ECONFLICT, "no change of the authority is under way: begin one first");
         return;
     }
-    json_array_foreach(hosts, i, host)
-    {
-        bool down = strcmp(json_str_or(host, "state", ""), "down") == 0;
-        if (!hosts_left(host) && !down && !authority_followed(record, host)) {
+    hosts_each(host, hosts) {
+        if (host->state != HOST_DOWN && !authority_followed(record, host)) {
             op_fail(op, TSR_EBUSY,
                     "host %.64s does not trust the new authority yet: try again in a moment; if "
                     "that does not help, its log says why",
-                    json_str_or(host, "name", "?"));
+                    host->name);
             return;
         }
     }
@@ -151,8 +145,9 @@ static void cancel(struct cluster_op *op, const json_t *record)
 void rotation_op(struct cluster_op *op)
 {
     const char *step = json_str_or(op->args, "step", "");
-    json_t *record = authority_stored(op->c->o.meta), *hosts = hosts_read(op->c);
-    if (record == NULL || hosts == NULL) {
+    json_t *record = authority_stored(op->c->o.meta);
+    hosts_auto_t *hosts = NULL;
+    if (record == NULL || hosts_read(op->c, &hosts) != 0) {
         op_fail(op, TSR_EUNAVAILABLE, "the authority's record cannot be read");
     } else if (strcmp(step, "begin") == 0) {
         begin(op, record, hosts);
@@ -164,7 +159,6 @@ void rotation_op(struct cluster_op *op)
         op_fail(op, TSR_EINVAL, "the step must be begin, finish or cancel");
     }
     json_decref(record);
-    json_decref(hosts);
 }
 
 /* --- what the leader does ------------------------------------------------------------------- */
@@ -179,13 +173,13 @@ void rotation_duty(struct cluster *c)
     char name[65];
     if (authority_step(record) == AUTHORITY_ISSUE ? !cache_behind(c, record, name)
                                                   : json_obj(record, "away") != NULL) {
-        json_t *hosts = hosts_read(c), *next = authority_advance(record, hosts);
+        hosts_auto_t *hosts = NULL;
+        json_t *next = hosts_read(c, &hosts) == 0 ? authority_advance(record, hosts) : NULL;
         if (next != NULL) {
             log_info("cluster", "the old authority is no longer trusted, hosts away: %zu",
                      json_object_size(json_obj(next, "away")));
             cluster_submit_verdict(c, command(record, next), NULL, NULL);
         }
-        json_decref(hosts);
     }
     json_decref(record);
 }

@@ -21,16 +21,11 @@ struct change {
     bool owner_checked;
 };
 
-/* Returns a new reference, also for a host that was removed, or NULL. */
+/* Returns a new reference, or NULL if it is unknown. */
 static json_t *host_record(struct cluster *c, uint64_t id)
 {
-    struct meta_view *view = NULL;
     json_t *host = NULL;
-    if (meta_view_open(c->o.meta, &view) == 0) {
-        (void)meta_host_get(view, id, &host);
-        meta_view_close(view);
-    }
-    return host;
+    return hosts_read_one(c, id, &host) == 0 ? host : NULL;
 }
 
 void disks_op_list(struct cluster_op *op)
@@ -87,22 +82,22 @@ static void record_event(struct cluster_op *op, const char *event)
     json_decref(self);
 }
 
-/* Returns why the disk of the host with this @record, which may be NULL, cannot be taken. NULL: it
+/* Returns why the disk of @owner (id 0: it has no record) cannot be taken. NULL: it
  * can. A host that is down may only be cut off, and still write to a disk that both can reach. */
-static const char *why_not_adopted(const struct change *ch, const json_t *record)
+static const char *why_not_adopted(const struct change *ch, const struct host *owner)
 {
     struct cluster_health health;
     cluster_health(ch->op->c, &health);
     if (ch->req.action != DISK_ADOPT) {
         return ": if that host no longer uses it, take it over with `tessera disk adopt DIR`";
     }
-    if (ch->req.owner == ch->op->c->o.self || hosts_left(record)) {
+    if (ch->req.owner == ch->op->c->o.self || owner->state == HOST_LEFT) {
         return NULL;
     }
     if (!health.ready) {
         return ", and without a quorum this host cannot know whether that one is running";
     }
-    if (strcmp(json_str_or(record, "state", "down"), "down") != 0) {
+    if (owner->id != 0 && owner->state != HOST_DOWN) {
         return ", which is not down: switch that host off first";
     }
     return json_bool(ch->op->args, "host_is_off", false)
@@ -113,13 +108,15 @@ static const char *why_not_adopted(const struct change *ch, const json_t *record
 
 static bool may_adopt(struct change *ch)
 {
-    json_t *record = host_record(ch->op->c, ch->req.owner);
-    const char *why = why_not_adopted(ch, record);
+    json_auto_t *record = NULL;
+    int rv = hosts_read_one(ch->op->c, ch->req.owner, &record);
+    struct host owner = host_decode(record);
+    const char *why = rv == 0 || rv == TSR_ENOENT ? why_not_adopted(ch, &owner)
+                                                  : ", whose record cannot be read: try again";
     if (why != NULL) {
         (void)err_set(&ch->req.err, TSR_ECONFLICT, "the disk belongs to host %s%s",
-                      json_str_or(record, "name", "(unknown)"), why);
+                      rv == 0 ? owner.name : "(unknown)", why);
     }
-    json_decref(record);
     return why == NULL;
 }
 
@@ -205,10 +202,8 @@ struct removal {
 
 static uint64_t stamp_now(struct cluster *c)
 {
-    json_t *report = json_pack("{s:o}", "disks", disks_describe(c));
-    uint64_t stamp = failed_disks_stamp(report);
-    json_decref(report);
-    return stamp;
+    json_auto_t *disks = disks_describe(c);
+    return failed_disks_stamp(&(struct host_report){.disks = disks});
 }
 
 /* The check may have counted on a disk that has failed since. Its refusal begins like that of a

@@ -10,19 +10,19 @@
 json_t *disks_describe(struct cluster *c); /* this host's disks, as a new reference */
 void disks_report(struct cluster *c, json_t *report);
 /* Whether the repairs of the host with this @report wait for a failed disk to come back. */
-bool disks_awaited(const json_t *report);
+bool disks_awaited(const struct host_report *report);
 /* Whether the host with this @report can store no chunks, because the disks for them have failed.
  */
-bool disks_all_failed(const json_t *report);
+bool disks_all_failed(const struct host_report *report);
 /* Adds `disks` to a @host of the status, if they are known. */
 void disks_show(struct cluster *c, json_t *host);
 
 /* warnings.c: of a @host of the status. Returns whether one of its disks is unusable. */
-bool disks_warn(json_t *list, const json_t *host);
+bool disks_warn(json_t *list, const struct host *host);
 /* Whether a disk of @host is full for another reason than its blocks. disks_warn names that. */
-bool disks_limited(const json_t *host);
+bool disks_limited(const struct host *host);
 /* Whether @host has disks that work, but may put new chunks on none of them. */
-bool disks_all_closed(const json_t *host);
+bool disks_all_closed(const struct host *host);
 /* Replaces the warnings about this host's volumes with @given: [{code, message}]. */
 int disks_set_volume_warnings(struct cluster *c, const json_t *given, struct err *err);
 

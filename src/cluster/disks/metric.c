@@ -36,9 +36,9 @@ static int render_sample(const struct family *f, const json_t *disk, struct buf 
 
 int disk_metric_render(const json_t *status, struct buf *out)
 {
-    const json_t *self =
-        hosts_by_name(json_arr(status, "hosts"), json_str_or(status, "answered_by", ""));
-    const json_t *disks = json_arr(self, "disks");
+    hosts_auto_t *hosts = hosts_decode(json_arr(status, "hosts"));
+    const struct host *self = hosts_by_name(hosts, json_str_or(status, "answered_by", ""));
+    const json_t *disks = self != NULL ? self->disks : NULL;
     int rv = 0;
     for (size_t i = 0; i < array_len(families) && rv == 0; i++) {
         const struct family *f = &families[i];

@@ -89,9 +89,9 @@ void disks_report(struct cluster *c, json_t *report)
     }
 }
 
-bool disks_awaited(const json_t *report)
+bool disks_awaited(const struct host_report *report)
 {
-    const json_t *disks = json_arr(report, "disks");
+    const json_t *disks = report->disks;
     for (size_t i = 0; i < json_array_size(disks); i++) {
         if (json_int(json_array_get(disks, i), "refetch_in_seconds", 0) > 0) {
             return true;
@@ -101,15 +101,15 @@ bool disks_awaited(const json_t *report)
 }
 
 /* blobs/ may work and still take no chunks, because it was drained or the host wants volumes. */
-bool disks_all_failed(const json_t *report)
+bool disks_all_failed(const struct host_report *report)
 {
-    const json_t *disks = json_arr(report, "disks");
+    const json_t *disks = report->disks;
     bool failed = false, takes = false;
     for (size_t i = 0; i < json_array_size(disks); i++) {
         failed = failed || !json_bool(json_array_get(disks, i), "usable", true);
         takes = takes || json_bool(json_array_get(disks, i), "takes_chunks", true);
     }
-    return json_str(report, "disk") != NULL || (failed && !takes);
+    return report->disk != REPORT_DISK_OK || (failed && !takes);
 }
 
 /* Of a host that is down, only the paths are still true. */
@@ -125,13 +125,14 @@ static json_t *outdated(const json_t *reported)
     return list;
 }
 
-void disks_show(struct cluster *c, json_t *host)
+void disks_show(struct cluster *c, json_t *shown)
 {
-    json_t *reported = json_arr(json_obj(host, "report"), "disks");
-    bool up = strcmp(json_str_or(host, "state", ""), "up") == 0;
-    if ((uint64_t)json_int(host, "id", 0) == c->o.self) {
-        (void)json_object_set_new(host, "disks", disks_describe(c));
+    struct host host = host_decode(shown);
+    json_t *reported = host.report.disks;
+    if (host.id == c->o.self) {
+        (void)json_object_set_new(shown, "disks", disks_describe(c));
     } else if (reported != NULL) {
-        (void)json_object_set_new(host, "disks", up ? json_incref(reported) : outdated(reported));
+        (void)json_object_set_new(
+            shown, "disks", host.state == HOST_UP ? json_incref(reported) : outdated(reported));
     }
 }

@@ -32,9 +32,9 @@ static void advise(json_t *list, const char *reason, json_t *remedy)
 }
 
 /* Returns whether the disk has an obstacle, which then explains its state and its lack of room. */
-static bool warn_obstacle(json_t *list, const json_t *host, const json_t *disk)
+static bool warn_obstacle(json_t *list, const struct host *host, const json_t *disk)
 {
-    const char *name = json_str_or(host, "name", "?"), *path = json_str_or(disk, "path", "?");
+    const char *name = host->name, *path = json_str_or(disk, "path", "?");
     size_t before = json_array_size(list);
     struct buf quoted = {0};
     const char *word = quote_word(&quoted, path) == 0 ? quoted.data : "DIR";
@@ -79,9 +79,9 @@ static bool warn_obstacle(json_t *list, const json_t *host, const json_t *disk)
     return json_array_size(list) > before;
 }
 
-bool disks_limited(const json_t *host)
+bool disks_limited(const struct host *host)
 {
-    const json_t *disks = json_arr(host, "disks");
+    const json_t *disks = host->disks;
     for (size_t i = 0; i < json_array_size(disks); i++) {
         const json_t *disk = json_array_get(disks, i);
         if (has_text(disk, "obstacle", "inodes") || has_text(disk, "obstacle", "quota")) {
@@ -111,9 +111,9 @@ static void warn_nearly_full(json_t *list, const char *host, const json_t *disk)
     }
 }
 
-bool disks_all_closed(const json_t *host)
+bool disks_all_closed(const struct host *host)
 {
-    const json_t *disks = json_arr(host, "disks");
+    const json_t *disks = host->disks;
     bool usable = false;
     for (size_t i = 0; i < json_array_size(disks); i++) {
         const json_t *disk = json_array_get(disks, i);
@@ -125,22 +125,23 @@ bool disks_all_closed(const json_t *host)
     return usable;
 }
 
-bool disks_warn(json_t *list, const json_t *host)
+bool disks_warn(json_t *list, const struct host *host)
 {
-    const json_t *disks = json_arr(host, "disks"), *report = json_obj(host, "report");
-    const json_t *volumes = json_arr(report, "volume_warnings");
-    const char *name = json_str_or(host, "name", "?");
+    const json_t *disks = host->disks;
+    const struct host_report *report = &host->report;
+    const json_t *volumes = report->volume_warnings;
+    const char *name = host->name;
     bool several = json_array_size(disks) > 1, unusable = false;
-    if (strcmp(json_str_or(host, "state", ""), "up") != 0) {
+    if (host->state != HOST_UP) {
         return false;
     }
     /* If data_dir is read-only, a notice of the host names it. */
-    bool named = !several && json_bool(report, "stopped", false);
+    bool named = !several && report->stopped;
     for (size_t i = 0; i < json_array_size(disks) && !named; i++) {
         const json_t *disk = json_array_get(disks, i);
         bool usable = json_bool(disk, "usable", true);
         unusable = unusable || !usable;
-        if (!several && json_bool(report, "no_inodes", false) && disks_limited(host)) {
+        if (!several && report->no_inodes && disks_limited(host)) {
             continue; /* DISK_FULL says that of data_dir */
         }
         if (!usable && has_text(disk, "obstacle", "open-files")) {

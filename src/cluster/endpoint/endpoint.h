@@ -9,6 +9,7 @@
 
 struct cluster;
 struct cluster_op;
+struct hosts;
 
 /* lease.c: the host that a move with the arguments of @op would choose. 0: @op has failed. */
 uint64_t lease_move_target(struct cluster_op *op, uint64_t holder);
@@ -50,6 +51,6 @@ void endpoint_report(struct cluster *c, json_t *report);
 bool endpoint_unfit(struct cluster *c, uint64_t host);
 /* It was told to stop, and waits for its transfers at the virtual IP. */
 bool endpoint_stops_soon(struct cluster *c, uint64_t host);
-void endpoint_warnings(struct cluster *c, json_t *list, const json_t *hosts);
+void endpoint_warnings(struct cluster *c, json_t *list, const struct hosts *hosts);
 
 #endif

@@ -8,7 +8,6 @@
 void endpoint_report(struct cluster *c, json_t *report)
 {
     json_t *trouble = endpoint_trouble(c->o.endpoint);
-    json_set_bool(report, "lists_transfers", true);
     if (c->stops_soon) {
         json_set_bool(report, "stops_soon", true);
     }
@@ -19,29 +18,23 @@ void endpoint_report(struct cluster *c, json_t *report)
 
 bool endpoint_unfit(struct cluster *c, uint64_t host)
 {
-    const struct host_seen *s = health_seen(c, host);
-    if (c->o.endpoint == NULL || s == NULL || s->report == NULL) {
-        return false;
-    }
-    /* A host that does not report this does not have the setting yet, or has an older version. */
-    return json_bool(json_obj(s->report, "endpoint"), "unfit", true);
+    const struct host_report *report = health_report(c, host);
+    return c->o.endpoint != NULL && report->json != NULL && report->endpoint_unfit;
 }
 
 bool endpoint_stops_soon(struct cluster *c, uint64_t host)
 {
-    const struct host_seen *s = health_seen(c, host);
-    return s != NULL && health_fresh(c, host) && json_bool(s->report, "stops_soon", false);
+    return health_fresh(c, host) && health_report(c, host)->stops_soon;
 }
 
-void endpoint_warnings(struct cluster *c, json_t *list, const json_t *hosts)
+void endpoint_warnings(struct cluster *c, json_t *list, const struct hosts *hosts)
 {
     (void)c;
-    for (size_t i = 0; i < json_array_size(hosts); i++) {
-        const json_t *host = json_array_get(hosts, i);
-        const json_t *reported = json_obj(json_obj(host, "report"), "endpoint");
+    hosts_each(host, hosts) {
+        const json_t *reported = host->report.endpoint;
         const char *text = json_str(reported, "text"), *hook = json_str(reported, "hook");
-        const char *name = json_str_or(host, "name", "?");
-        if (!hosts_have_role(host, "image") || !json_is_object(reported)) {
+        const char *name = host->name;
+        if (host->role != HOST_IMAGE || !json_is_object(reported)) {
             continue;
         }
         if (text != NULL) {

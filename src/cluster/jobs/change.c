@@ -15,17 +15,18 @@ enum action { CANCEL, PAUSE, RESUME, ACTIONS };
 
 const char *job_asker(struct cluster_op *op)
 {
-    json_t *who = json_obj(op->args, "who"), *hosts;
+    json_t *who = json_obj(op->args, "who");
     const char *user = json_str(who, "user");
     if (user != NULL || who == NULL || json_str(who, "host_name") != NULL) {
         return user != NULL ? user : json_str(who, "host_name");
     }
-    hosts = hosts_read(op->c);
-    const char *name = json_str(hosts_by_id(hosts, (uint64_t)json_int(who, "host", 0)), "name");
-    if (name != NULL) {
-        json_set_str(who, "host_name", name);
+    hosts_auto_t *hosts = NULL;
+    const struct host *host = hosts_read(op->c, &hosts) == 0
+                                  ? hosts_by_id(hosts, (uint64_t)json_int(who, "host", 0))
+                                  : NULL;
+    if (host != NULL) {
+        json_set_str(who, "host_name", host->name);
     }
-    json_decref(hosts);
     return json_str(who, "host_name");
 }
 
@@ -57,19 +58,19 @@ static void ordered(struct cluster *c, void *arg, int status, json_t *result, co
 
 /* The host's scrubber reads this entry of the directory (replica/scrubber.h), so a host that is
  * down follows it when it is back. */
-static void change_scrub(struct cluster_op *op, const json_t *host, enum action action)
+static void change_scrub(struct cluster_op *op, const struct host *host, enum action action)
 {
-    const char *name = json_str_or(host, "name", "");
-    const json_t *report = abilities_report(op->c, (uint64_t)json_int(host, "id", 0));
-    const json_t *scrub = json_obj(report, "scrub");
+    const char *name = host->name;
+    const struct host_report *report = health_report(op->c, host->id);
+    const json_t *scrub = report->scrub;
     char id[24];
-    if (scrub == NULL || !json_bool(report, "scrub_orders", false)) {
-        bool current = json_bool(report, "verified_drops", false);
+    if (scrub == NULL || !report->scrub_orders) {
+        bool current = report->able[ABILITY_VERIFIED_DROPS];
         op_fail(op, TSR_ECONFLICT, "host %s %s", name,
-                !hosts_have_role(host, "image") ? "stores no images"
-                : report == NULL                ? "does not answer"
-                : current                       ? "is still starting: try again"
-                                                : "runs an older version, or is still starting");
+                host->role != HOST_IMAGE ? "stores no images"
+                : !report->own           ? "does not answer"
+                : current                ? "is still starting: try again"
+                                         : "runs an older version, or is still starting");
         return;
     }
     if (action == CANCEL && !json_bool(scrub, "asked", false)) {
@@ -81,7 +82,7 @@ static void change_scrub(struct cluster_op *op, const json_t *host, enum action 
     if (action == CANCEL) {
         json_set_int(value, "calm_at", loop_wall_us(op->c->o.loop));
     }
-    (void)snprintf(id, sizeof(id), "%lld", (long long)json_int(host, "id", 0));
+    (void)snprintf(id, sizeof(id), "%lld", (long long)host->id);
     cluster_submit_for(op,
                        json_pack("{s:s,s:s,s:s,s:o}", "op", "dir.put", "kind",
                                  dir_kind_name(DIR_SCRUB_ORDER), "id", id, "value", value),
@@ -107,7 +108,7 @@ static struct host_seen *find_noted(struct cluster *c, const char *id, size_t *a
     for (size_t i = 0; i < c->seen_count && found == NULL; i++) {
         json_t *one;
         size_t k;
-        json_array_foreach(json_arr(c->seen[i].report, "jobs"), k, one)
+        json_array_foreach(c->seen[i].report.jobs, k, one)
         {
             if (strcmp(json_str_or(one, "id", ""), id) == 0) {
                 found = &c->seen[i];
@@ -137,7 +138,7 @@ static bool change_noted(struct cluster_op *op, const char *id, enum action acti
         return true;
     }
     if (seen != NULL) { /* the list does not wait for the next report */
-        (void)json_array_remove(json_arr(seen->report, "jobs"), at);
+        (void)json_array_remove(seen->report.jobs, at);
     }
     if (host == c->o.self) {
         job_op_stop(op);
@@ -160,16 +161,15 @@ static int64_t host_in(const char *id, const char *kind)
                                                                                            : 0;
 }
 
-static void change_of_host(struct cluster_op *op, const char *id, const json_t *host,
+static void change_of_host(struct cluster_op *op, const char *id, const struct host *host,
                            enum action action)
 {
-    json_set_str(op->args, "host", json_str(host, "name"));
+    json_set_str(op->args, "host", host->name);
     if (host_in(id, "drain-") != 0) {
-        bool drains = hosts_leaving(host) || hosts_paused(host);
-        if (drains) {
+        if (host_has_drain(host)) {
             change_drain(op, action);
         } else {
-            op_fail(op, TSR_ENOENT, "host %s is not being drained", json_str_or(host, "name", ""));
+            op_fail(op, TSR_ENOENT, "host %s is not being drained", host->name);
         }
     } else if (host_in(id, "scrub-") != 0) {
         change_scrub(op, host, action);
@@ -210,15 +210,14 @@ void job_op_change(struct cluster_op *op)
     for (size_t i = 0; i < array_len(kinds) && number == 0; i++) {
         number = host_in(id, kinds[i]);
     }
-    json_t *hosts = hosts_read_for(op);
+    hosts_auto_t *hosts = hosts_read_for(op);
     if (hosts == NULL) {
         return;
     }
-    const json_t *host = hosts_by_id(hosts, (uint64_t)number); /* no host has the id 0 */
+    const struct host *host = hosts_by_id(hosts, (uint64_t)number); /* no host has the id 0 */
     if (host != NULL) {
         change_of_host(op, id, host, action);
     } else {
         op_fail(op, TSR_ENOENT, "there is no job %.64s", id);
     }
-    json_decref(hosts);
 }

@@ -19,8 +19,9 @@ static const char no_source_text[] = "The hosts that have the data are down.";
 struct listing {
     struct ask ask;
     struct cluster_op *op;
-    json_t *hosts, *order, *scrub, *jobs; /* scrub: the last request to scrub all hosts */
-    bool all, known;                      /* known: what is left to copy */
+    struct hosts *hosts;
+    json_t *order, *scrub, *jobs; /* scrub: the last request to scrub all hosts */
+    bool all, known;              /* known: what is left to copy */
     /* together, for all drains and the rebalance */
     int64_t moving_rate, moving_here, moving_left;
 };
@@ -77,12 +78,6 @@ static void add_job(struct listing *l, const struct job *j)
 
 /* --- what only moves -------------------------------------------------------------------------- */
 
-static const json_t *report_of(struct cluster *c, uint64_t host)
-{
-    const struct host_seen *seen = health_seen(c, host);
-    return seen != NULL ? seen->report : NULL;
-}
-
 static int64_t part_of(int64_t value, int64_t part, int64_t whole)
 {
     return whole > 0 ? (int64_t)((double)value * ((double)part / (double)whole)) : 0;
@@ -93,10 +88,10 @@ static void add_up_moves(struct listing *l)
 {
     const struct plan *plan = &l->ask.walk.plan;
     for (size_t i = 0; i < plan->count && l->known; i++) {
-        const json_t *report = report_of(l->op->c, plan->hosts[i].id);
+        const struct host_report *report = health_report(l->op->c, plan->hosts[i].id);
         int64_t moving = l->ask.moving[i].bytes, all = moving + l->ask.lacking[i].bytes;
-        l->moving_rate += part_of(json_int(report, "replicas_fetch_rate", 0), moving, all);
-        l->moving_here += part_of(json_int(report, "replicas_partial_bytes", 0), moving, all);
+        l->moving_rate += part_of(report->replicas_fetch_rate, moving, all);
+        l->moving_here += part_of(report->replicas_partial_bytes, moving, all);
         l->moving_left += plan->loads[i].held_bytes;
         l->moving_left += plan->balance ? plan->loads[i].coming - l->ask.lacking[i].bytes : 0;
     }
@@ -119,7 +114,7 @@ static void put_moves(const struct listing *l, struct job *j, int64_t left, int6
 static void name_outdated(const struct listing *l, struct buf *out)
 {
     const char *before = "Waiting until these hosts are upgraded: ";
-    json_t *names = planner_outdated(l->op->c), *name;
+    json_t *names = planner_outdated(l->op->c, l->hosts), *name;
     size_t i;
     json_array_foreach(names, i, name)
     {
@@ -139,9 +134,9 @@ static void name_awaited(const struct listing *l, struct buf *out)
     const struct plan *plan = &l->ask.walk.plan;
     const char *before = "Waiting until these hosts are up and not in maintenance: ";
     for (size_t i = 0; i < plan->count; i++) {
-        const char *name = json_str(hosts_by_id(l->hosts, plan->hosts[i].id), "name");
-        if (plan->loads[i].awaited && name != NULL) {
-            (void)buf_printf(out, "%s%s", before, name);
+        const struct host *host = hosts_by_id(l->hosts, plan->hosts[i].id);
+        if (plan->loads[i].awaited && host != NULL) {
+            (void)buf_printf(out, "%s%s", before, host->name);
             before = ", ";
         }
     }
@@ -205,7 +200,10 @@ static void name_incomplete(const struct ask_left *left, struct buf *out)
 static void name_last_need(struct cluster *c, uint64_t host, struct buf *out)
 {
     struct outlook o;
-    outlook_read(c, NULL, &o);
+    if (outlook_read(c, &o) != 0) {
+        (void)buf_printf(out, "The host is drained, but it is unknown whether it may stop.");
+        return;
+    }
     struct loss_cost cost = tolerance_cost(&o.t, tolerance_host(&o.t, host), LOSS_STOP);
     if (!cost.majority || !cost.address) {
         (void)buf_printf(out, "The host is drained, but %s needs it, so it must keep running.",
@@ -213,35 +211,35 @@ static void name_last_need(struct cluster *c, uint64_t host, struct buf *out)
     }
 }
 
-static void add_drain(struct listing *l, const json_t *host, int at)
+static void add_drain(struct listing *l, const struct host *host, int at)
 {
     struct buf why = {0};
     struct job j = {.kind = "drain",
-                    .subject = json_str(host, "name"),
-                    .host = json_str(host, "name"),
-                    .by = json_str(host, "drain_by"),
-                    .begun_us = json_int(host, "drain_since", 0),
+                    .subject = host->name,
+                    .host = host->name,
+                    .by = json_str(host->json, "drain_by"),
+                    .begun_us = json_int(host->json, "drain_since", 0),
                     .images_left = -1};
     const struct plan_load *load = at >= 0 ? &l->ask.walk.plan.loads[at] : NULL;
     bool known = load != NULL && l->known, empty = false;
     j.images_left = known ? (int64_t)load->held : -1;
-    (void)snprintf(j.id, sizeof(j.id), "drain-%lld", (long long)json_int(host, "id", 0));
-    if (known && !hosts_paused(host) && !guard_drain_due(l->op->c, load)) {
+    (void)snprintf(j.id, sizeof(j.id), "drain-%lld", (long long)host->id);
+    if (known && !host->paused && !guard_drain_due(l->op->c, load)) {
         why_drain_waits(l, at, &why);
-    } else if (known && !hosts_paused(host)) {
+    } else if (known && !host->paused) {
         int64_t needed = still_needed(l, at, &why);
         empty = needed == 0;
         j.images_left = needed >= 0 ? needed : j.images_left;
     }
-    j.state = hosts_paused(host) ? "paused" : empty ? "done" : why.size > 0 ? "waiting" : "running";
+    j.state = host->paused ? "paused" : empty ? "done" : why.size > 0 ? "waiting" : "running";
     if (empty) {
-        name_last_need(l->op->c, (uint64_t)json_int(host, "id", 0), &why);
+        name_last_need(l->op->c, host->id, &why);
     }
     if (known) {
         name_incomplete(&l->ask.left[at], &why);
     }
     j.message = why.data;
-    put_moves(l, &j, load != NULL ? load->held_bytes : 0, json_int(host, "drain_bytes", 0));
+    put_moves(l, &j, load != NULL ? load->held_bytes : 0, json_int(host->json, "drain_bytes", 0));
     add_job(l, &j);
     buf_free(&why);
 }
@@ -264,8 +262,7 @@ static int64_t look_at_moves(const struct listing *l, struct buf *out)
         runs = runs || (fetches && !no_source);
         sourceless = sourceless || no_source;
         if (bytes > 0 && !fetches) {
-            (void)buf_printf(out, "%s%s", before,
-                             json_str_or(hosts_by_id(l->hosts, h->id), "name", "?"));
+            (void)buf_printf(out, "%s%s", before, hosts_name(l->hosts, h->id));
             before = ", ";
         }
     }
@@ -307,11 +304,10 @@ static void add_rebalance(struct listing *l)
 }
 
 /* A host counts the chunks of a disk, and not their bytes. */
-static void add_disk_drains(struct listing *l, const json_t *host)
+static void add_disk_drains(struct listing *l, const struct host *host)
 {
-    int64_t id = json_int(host, "id", 0);
-    bool up = health_fresh(l->op->c, (uint64_t)id);
-    const json_t *disks = json_arr(report_of(l->op->c, (uint64_t)id), "disks");
+    bool up = health_fresh(l->op->c, host->id);
+    const json_t *disks = health_report(l->op->c, host->id)->disks;
     for (size_t i = 0; i < json_array_size(disks); i++) {
         const json_t *disk = json_array_get(disks, i);
         const char *why = up ? json_str(disk, "cause") : "The host is down.";
@@ -321,7 +317,7 @@ static void add_disk_drains(struct listing *l, const json_t *host)
                        (long long)json_int(disk, "chunks", 0));
         struct job j = {.kind = "disk-drain",
                         .subject = json_str(disk, "path"),
-                        .host = json_str(host, "name"),
+                        .host = host->name,
                         .state = done          ? "done"
                                  : why != NULL ? "waiting"
                                                : "running",
@@ -332,7 +328,7 @@ static void add_disk_drains(struct listing *l, const json_t *host)
                         .left = -1,
                         .done = -1,
                         .rate = -1};
-        (void)snprintf(j.id, sizeof(j.id), "disk-%lld-%.8s", (long long)id,
+        (void)snprintf(j.id, sizeof(j.id), "disk-%lld-%.8s", (long long)host->id,
                        json_str_or(disk, "id", "0"));
         if (json_bool(disk, "drain", false)) {
             add_job(l, &j);
@@ -344,10 +340,10 @@ static void add_disk_drains(struct listing *l, const json_t *host)
 
 /* A host that lost its disk reports one lost replica after the other, as it comes to them. But it
  * says how many it lacks. Their sizes are taken to be average. */
-static uint64_t not_reported_yet(const struct listing *l, const json_t *report, int at)
+static uint64_t not_reported_yet(const struct listing *l, const struct host_report *report, int at)
 {
     int64_t known = (int64_t)(l->ask.lacking[at].images + l->ask.moving[at].images);
-    int64_t missing = json_int(report, "replicas_missing", 0);
+    int64_t missing = report->replicas_missing;
     return missing > known ? (uint64_t)(missing - known) : 0;
 }
 
@@ -358,20 +354,15 @@ static int64_t bytes_of(const struct plan *plan, uint64_t images)
                : 0;
 }
 
-static bool is_up(const json_t *host)
-{
-    return strcmp(json_str_or(host, "state", ""), "up") == 0;
-}
-
 /* Returns NULL if the repair can go on. */
-static const char *why_repair_waits(const json_t *host, const json_t *report,
+static const char *why_repair_waits(const struct host *host, const struct host_report *report,
                                     const struct ask_part *lacking, uint64_t later)
 {
-    uint64_t lost = (uint64_t)json_int(report, "data_lost", 0);
-    if (!is_up(host)) {
+    uint64_t lost = (uint64_t)report->data_lost;
+    if (host->state != HOST_UP) {
         return "The host is down.";
     }
-    if (json_str(report, "disk") != NULL) {
+    if (report->disk != REPORT_DISK_OK) {
         return "The host's disk is missing or read-only.";
     }
     if (disks_awaited(report)) {
@@ -381,7 +372,7 @@ static const char *why_repair_waits(const json_t *host, const json_t *report,
     if (lost >= lacking->images + later) {
         return "No host has the data.";
     }
-    if (json_int(report, "replicas_no_room", 0) > 0 || json_str(report, "disk_full") != NULL) {
+    if (report->replicas_no_room > 0 || report->disk_full != NULL) {
         return "The host has no room.";
     }
     return lost + lacking->sourceless >= lacking->images + later ? no_source_text : NULL;
@@ -389,9 +380,9 @@ static const char *why_repair_waits(const json_t *host, const json_t *report,
 
 /* Replicas that the host lacks. Nobody began that. The total is what has come since the host last
  * had all replicas, and what is left. */
-static void add_repair(struct listing *l, const json_t *host, int at)
+static void add_repair(struct listing *l, const struct host *host, int at)
 {
-    const json_t *report = report_of(l->op->c, (uint64_t)json_int(host, "id", 0));
+    const struct host_report *report = health_report(l->op->c, host->id);
     const struct ask_part *lacking = &l->ask.lacking[at], *moving = &l->ask.moving[at];
     int64_t all = lacking->bytes + moving->bytes;
     if (lacking->images == 0) {
@@ -400,19 +391,19 @@ static void add_repair(struct listing *l, const json_t *host, int at)
     uint64_t later = not_reported_yet(l, report, at);
     const char *why = why_repair_waits(host, report, lacking, later);
     struct job j = {.kind = "repair",
-                    .subject = json_str(host, "name"),
-                    .host = json_str(host, "name"),
+                    .subject = host->name,
+                    .host = host->name,
                     .state = why == NULL ? "running" : "waiting",
                     .message = why,
                     .images_left = (int64_t)(lacking->images + later)};
-    (void)snprintf(j.id, sizeof(j.id), "repair-%lld", (long long)json_int(host, "id", 0));
-    int64_t here = part_of(json_int(report, "replicas_partial_bytes", 0), lacking->bytes, all);
-    int64_t came = part_of(json_int(report, "replicas_fetched", 0), lacking->bytes, all);
+    (void)snprintf(j.id, sizeof(j.id), "repair-%lld", (long long)host->id);
+    int64_t here = part_of(report->replicas_partial_bytes, lacking->bytes, all);
+    int64_t came = part_of(report->replicas_fetched, lacking->bytes, all);
     int64_t left = lacking->bytes + bytes_of(&l->ask.walk.plan, later);
     j.left = left > here ? left - here : 0;
     j.done = came > here ? came : here; /* an older version only tells what is here */
-    j.begun_us = json_int(report, "replicas_since", 0);
-    j.rate = part_of(json_int(report, "replicas_fetch_rate", 0), lacking->bytes, all);
+    j.begun_us = report->replicas_since;
+    j.rate = part_of(report->replicas_fetch_rate, lacking->bytes, all);
     add_job(l, &j);
 }
 
@@ -424,32 +415,33 @@ static int64_t time_of(const json_t *pass, const char *key)
 }
 
 /* The report says which part of the objects is read. Their sizes are alike. */
-static void add_scrub(struct listing *l, const json_t *host)
+static void add_scrub(struct listing *l, const struct host *host)
 {
-    const json_t *report = report_of(l->op->c, (uint64_t)json_int(host, "id", 0));
-    const json_t *scrub = json_obj(report, "scrub"), *now = json_obj(scrub, "now");
+    const struct host_report *report = health_report(l->op->c, host->id);
+    const json_t *scrub = report->scrub, *now = json_obj(scrub, "now");
     const json_t *pass = now != NULL ? now : json_obj(scrub, "last");
     if (pass == NULL) {
         return; /* a witness, or a host that has just started */
     }
-    int64_t all = json_int(report, "chunks", 0) + json_int(report, "manifests", 0);
+    int64_t all = report->chunks + report->manifests;
     int64_t objects = json_int(pass, "objects", 0), bytes = json_int(pass, "bytes", 0);
     bool paused = json_bool(scrub, "paused", false);
-    struct job j = {.kind = "scrub",
-                    .subject = json_str(host, "name"),
-                    .host = json_str(host, "name"),
-                    .state = now == NULL   ? "done"
-                             : paused      ? "paused"
-                             : is_up(host) ? "running"
-                                           : "waiting",
-                    .message = now != NULL && !paused && !is_up(host) ? "The host is down." : NULL,
-                    .by = json_bool(scrub, "asked", false) ? json_str(l->scrub, "by") : NULL,
-                    .begun_us = time_of(pass, "begun_at"),
-                    .ended_us = time_of(pass, "ended_at"),
-                    .images_left = -1,
-                    .done = bytes,
-                    .left = 0};
-    (void)snprintf(j.id, sizeof(j.id), "scrub-%lld", (long long)json_int(host, "id", 0));
+    struct job j = {
+        .kind = "scrub",
+        .subject = host->name,
+        .host = host->name,
+        .state = now == NULL              ? "done"
+                 : paused                 ? "paused"
+                 : host->state == HOST_UP ? "running"
+                                          : "waiting",
+        .message = now != NULL && !paused && host->state != HOST_UP ? "The host is down." : NULL,
+        .by = json_bool(scrub, "asked", false) ? json_str(l->scrub, "by") : NULL,
+        .begun_us = time_of(pass, "begun_at"),
+        .ended_us = time_of(pass, "ended_at"),
+        .images_left = -1,
+        .done = bytes,
+        .left = 0};
+    (void)snprintf(j.id, sizeof(j.id), "scrub-%lld", (long long)host->id);
     if (now != NULL) {
         int64_t us = loop_wall_us(l->op->c->o.loop) - j.begun_us;
         j.left = objects > 0 ? part_of(bytes, all > objects ? all - objects : 0, objects) : -1;
@@ -460,17 +452,17 @@ static void add_scrub(struct listing *l, const json_t *host)
 
 /* --- what clients drive ----------------------------------------------------------------------- */
 
-static void add_noted(struct listing *l, const json_t *host)
+static void add_noted(struct listing *l, const struct host *host)
 {
-    const json_t *report = report_of(l->op->c, (uint64_t)json_int(host, "id", 0));
+    const struct host_report *report = health_report(l->op->c, host->id);
     json_t *one;
     size_t i;
-    json_array_foreach(json_arr(report, "jobs"), i, one)
+    json_array_foreach(report->jobs, i, one)
     {
         int64_t done = json_int(one, "bytes_done", -1), total = json_int(one, "bytes_total", -1);
         struct job j = {.kind = json_str_or(one, "kind", "?"),
                         .subject = json_str(one, "subject"),
-                        .host = json_str(host, "name"),
+                        .host = host->name,
                         .state = "running",
                         .by = json_str(one, "by"),
                         .begun_us = json_int(one, "begun_at", 0),
@@ -489,19 +481,14 @@ static void add_noted(struct listing *l, const json_t *host)
 static void list_end(struct listing *l)
 {
     struct cluster_op *op = l->op;
-    json_t *jobs = l->jobs, *host;
-    size_t i;
+    json_t *jobs = l->jobs;
     add_up_moves(l);
     if (l->order != NULL) {
         add_rebalance(l);
     }
-    json_array_foreach(l->hosts, i, host)
-    {
-        int at = l->known ? plan_find(&l->ask.walk.plan, (uint64_t)json_int(host, "id", 0)) : -1;
-        if (hosts_left(host)) {
-            continue;
-        }
-        if (hosts_leaving(host) || hosts_paused(host)) {
+    hosts_each(host, l->hosts) {
+        int at = l->known ? plan_find(&l->ask.walk.plan, host->id) : -1;
+        if (host_has_drain(host)) {
             add_drain(l, host, at);
         }
         if (at >= 0) {
@@ -511,7 +498,7 @@ static void list_end(struct listing *l)
         add_scrub(l, host);
         add_noted(l, host);
     }
-    json_decref(l->hosts);
+    hosts_free(l->hosts);
     json_decref(l->order);
     json_decref(l->scrub);
     free(l);
@@ -528,17 +515,12 @@ static void measured(struct ask *ask, int status)
 /* Whether anything may be copied. Only then all images are looked at. */
 static bool is_copying(struct listing *l)
 {
-    json_t *host;
-    size_t i;
-    bool copying =
-        l->op->c->plan_soon || planner_is_running(l->order) || planner_is_paused(l->order);
-    json_array_foreach(l->hosts, i, host)
-    {
-        const json_t *report = report_of(l->op->c, (uint64_t)json_int(host, "id", 0));
-        copying = copying || (!hosts_left(host) && (hosts_leaving(host) || hosts_paused(host) ||
-                                                    json_int(report, "replicas_missing", 0) > 0));
+    hosts_each(host, l->hosts) {
+        if (host_has_drain(host) || health_report(l->op->c, host->id)->replicas_missing > 0) {
+            return true;
+        }
     }
-    return copying;
+    return l->op->c->plan_soon || planner_is_running(l->order) || planner_is_paused(l->order);
 }
 
 static json_t *read_scrub(struct cluster *c)
@@ -554,7 +536,7 @@ static json_t *read_scrub(struct cluster *c)
 
 void job_op_list(struct cluster_op *op)
 {
-    json_t *hosts = hosts_read_for(op);
+    struct hosts *hosts = hosts_read_for(op);
     if (hosts == NULL) {
         return;
     }

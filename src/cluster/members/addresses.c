@@ -32,8 +32,8 @@ void addresses_report(struct cluster *c, json_t *report)
 
 void addresses_heard(struct cluster *c, const struct host_seen *s)
 {
-    const char *address = json_str(json_obj(s->report, "host"), "raft_address");
-    uint64_t raft_id = (uint64_t)json_int(s->report, "raft_id", 0);
+    const char *address = json_str(s->report.addresses, "raft_address");
+    uint64_t raft_id = s->report.raft_id;
     if (address != NULL && raft_id != 0 && s->id != c->o.self && c->o.on_address != NULL) {
         c->o.on_address(c->o.arg, raft_id, address);
     }
@@ -41,12 +41,13 @@ void addresses_heard(struct cluster *c, const struct host_seen *s)
 
 /* Corrects the record of host @id with what it tells. Returns whether anything had to be
  * corrected. */
-static bool correct(struct cluster *c, uint64_t id, const json_t *reported, const json_t *record)
+static bool correct(struct cluster *c, uint64_t id, const json_t *reported,
+                    const struct host *record)
 {
     json_t *set = tsr_need(json_object());
     for (size_t i = 0; i < array_len(keys); i++) {
         const char *now = json_str(reported, keys[i]);
-        if (now != NULL && strcmp(now, json_str_or(record, keys[i], "")) != 0) {
+        if (now != NULL && strcmp(now, json_str_or(record->json, keys[i], "")) != 0) {
             json_set_str(set, keys[i], now);
         }
     }
@@ -55,7 +56,7 @@ static bool correct(struct cluster *c, uint64_t id, const json_t *reported, cons
         return false;
     }
     log_info("cluster", "host %s has new addresses: api=%s peers=%s raft=%s, version %s",
-             json_str_or(record, "name", "?"), json_str_or(reported, "api_url", "?"),
+             record->name, json_str_or(reported, "api_url", "?"),
              json_str_or(reported, "peer_address", "?"), json_str_or(reported, "raft_address", "?"),
              json_str_or(reported, "version", "?"));
     cluster_submit(
@@ -64,9 +65,9 @@ static bool correct(struct cluster *c, uint64_t id, const json_t *reported, cons
     return true;
 }
 
-void addresses_update(struct cluster *c, struct host_seen *s, const json_t *record)
+void addresses_update(struct cluster *c, struct host_seen *s, const struct host *record)
 {
-    const json_t *reported = json_obj(s->report, "host");
+    const json_t *reported = s->report.addresses;
     if (reported != NULL && cluster_now(c) - s->reported_ms >= AGAIN_MS &&
         correct(c, s->id, reported, record)) {
         s->reported_ms = cluster_now(c);
@@ -78,12 +79,12 @@ void addresses_op_moved(struct cluster_op *op)
     struct cluster *c = op->c;
     uint64_t raft_id = (uint64_t)json_int(op->args, "raft_id", 0);
     const char *address = json_str(op->args, "raft_address");
-    json_t *hosts = hosts_read_for(op);
+    hosts_auto_t *hosts = hosts_read_for(op);
     if (hosts == NULL) {
         return;
     }
-    json_t *record = hosts_by_id(hosts, op->from);
-    if (record == NULL || address == NULL || (uint64_t)json_int(record, "raft_id", 0) != raft_id) {
+    const struct host *record = hosts_by_id(hosts, op->from);
+    if (record == NULL || address == NULL || record->raft_id != raft_id) {
         op_fail(op, TSR_EFORBIDDEN, "that host does not belong to the cluster any more");
     } else {
         if (c->o.on_address != NULL) { /* until the record of the consensus group follows */
@@ -92,7 +93,6 @@ void addresses_op_moved(struct cluster_op *op)
         (void)correct(c, op->from, op->args, record);
         op_done(op, 0, json_object(), NULL);
     }
-    json_decref(hosts);
 }
 
 /* --- names ---------------------------------------------------------------------------------- */
@@ -131,11 +131,10 @@ static bool name_good(const char *name)
     return name[0] != '\0' && strlen(name) < NAME_BYTES;
 }
 
-static const json_t *any_named(const json_t *hosts, const char *name)
+static const struct host *any_named(const struct hosts *hosts, const char *name)
 {
-    for (size_t i = 0; i < json_array_size(hosts); i++) {
-        const json_t *h = json_array_get(hosts, i);
-        if (strcmp(json_str_or(h, "name", ""), name) == 0) {
+    hosts_each_record(h, hosts) {
+        if (strcmp(h->name, name) == 0) {
             return h;
         }
     }
@@ -143,28 +142,28 @@ static const json_t *any_named(const json_t *hosts, const char *name)
 }
 
 /* The command. It keeps the last names, because the host's settings may still have one of them. */
-static json_t *naming(const json_t *host, const char *name)
+static json_t *naming(const struct host *host, const char *name)
 {
     enum { FORMER_MAX = 8 };
-    json_t *former = json_deep_copy(json_arr(host, "former"));
+    json_t *former = json_deep_copy(json_arr(host->json, "former"));
     former = former != NULL ? former : json_array();
-    (void)json_array_append(former, json_object_get(host, "name"));
+    (void)json_array_append_new(former, json_string(host->name));
     while (json_array_size(former) > FORMER_MAX) {
         (void)json_array_remove(former, 0);
     }
-    return json_pack("{s:s,s:I,s:{s:s,s:o}}", "op", "host.update", "id",
-                     (json_int_t)json_int(host, "id", 0), "set", "name", name, "former", former);
+    return json_pack("{s:s,s:I,s:{s:s,s:o}}", "op", "host.update", "id", (json_int_t)host->id,
+                     "set", "name", name, "former", former);
 }
 
 void addresses_op_name(struct cluster_op *op)
 {
     struct cluster *c = op->c;
     const char *old = json_str_or(op->args, "host", ""), *name = json_str_or(op->args, "name", "");
-    json_t *hosts = hosts_read_for(op);
+    hosts_auto_t *hosts = hosts_read_for(op);
     if (hosts == NULL) {
         return;
     }
-    const json_t *host = hosts_by_name(hosts, old), *other = any_named(hosts, name);
+    const struct host *host = hosts_by_name(hosts, old), *other = any_named(hosts, name);
     if (host == NULL) {
         op_fail(op, TSR_ENOENT, "there is no host named %.64s", old);
     } else if (host == other) {
@@ -176,9 +175,10 @@ void addresses_op_name(struct cluster_op *op)
                 NAME_BYTES - 1);
     } else if (other != NULL) {
         op_fail(op, TSR_EEXIST,
-                hosts_left(other) ? "%.64s is the name of a host that was removed: only a host "
-                                    "that joins can take it over"
-                                  : "another host is named %.64s",
+                other->state == HOST_LEFT
+                    ? "%.64s is the name of a host that was removed: only a host "
+                      "that joins can take it over"
+                    : "another host is named %.64s",
                 name);
     } else if (!certificates_known(c, host)) {
         op_fail(op, TSR_ECONFLICT,
@@ -188,5 +188,4 @@ void addresses_op_name(struct cluster_op *op)
     } else {
         cluster_submit_for(op, naming(host, name), renamed, op);
     }
-    json_decref(hosts);
 }

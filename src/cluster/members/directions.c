@@ -26,21 +26,19 @@ json_t *directions_answer(struct cluster *c, uint64_t from, const json_t *report
     if (!json_bool(report, "asks_addresses", false)) {
         return NULL; /* that host has a leader, or is of an older version */
     }
-    json_t *hosts = hosts_read(c), *list = json_array(), *host;
-    size_t i;
-    json_array_foreach(hosts, i, host)
-    {
-        const char *address = json_str(host, "raft_address");
-        if (address != NULL && !hosts_left(host)) {
-            json_array_append_new(list, json_pack("{s:I,s:s}", "raft_id",
-                                                  (json_int_t)json_int(host, "raft_id", 0),
-                                                  "raft_address", address));
+    hosts_auto_t *hosts = NULL;
+    if (hosts_read(c, &hosts) != 0) {
+        return NULL;
+    }
+    json_t *list = json_array();
+    hosts_each(host, hosts) {
+        if (host->raft_address[0] != '\0') {
+            json_array_append_new(list, json_pack("{s:I,s:s}", "raft_id", (json_int_t)host->raft_id,
+                                                  "raft_address", host->raft_address));
         }
     }
-    json_decref(hosts);
-    json_t *answer = tsr_need(json_pack("{s:o,s:b}", "addresses", list, "blocked",
-                                        reach_port_missed(c, from, REACH_CONSENSUS)));
-    return answer;
+    return tsr_need(json_pack("{s:o,s:b}", "addresses", list, "blocked",
+                              reach_port_missed(c, from, REACH_CONSENSUS)));
 }
 
 void directions_take(struct cluster *c, const json_t *answer)

@@ -108,27 +108,28 @@ static void pinged(struct cluster *c, void *arg, int status, json_t *result)
     if (status != TSR_ECONNECT || c->closing || c->o.on_unreached == NULL) {
         return;
     }
-    json_t *hosts = hosts_read(c), *host = hosts_by_id(hosts, (uint64_t)(uintptr_t)arg);
+    hosts_auto_t *hosts = NULL;
+    const struct host *host =
+        hosts_read(c, &hosts) == 0 ? hosts_by_id(hosts, (uint64_t)(uintptr_t)arg) : NULL;
     if (host != NULL) {
-        c->o.on_unreached(c->o.arg, host);
+        c->o.on_unreached(c->o.arg, host->json);
     }
-    json_decref(hosts);
 }
 
 /* Followers usually have nothing to say to each other. So this host keeps a connection to each
  * other host, whose end shows at once that the other process has ended. */
 void duplicate_process_watch(struct cluster *c)
 {
-    json_t *hosts = hosts_read(c), *h;
-    size_t i;
-    json_array_foreach(hosts, i, h)
-    {
-        uint64_t id = (uint64_t)json_int(h, "id", 0);
-        if (id != c->o.self && !hosts_left(h)) {
-            cluster_peer(c, id, PEER_PING, json_object(), PING_MS, pinged, (void *)(uintptr_t)id);
+    hosts_auto_t *hosts = NULL;
+    if (hosts_read(c, &hosts) != 0) {
+        return;
+    }
+    hosts_each(h, hosts) {
+        if (h->id != c->o.self) {
+            cluster_peer(c, h->id, PEER_PING, json_object(), PING_MS, pinged,
+                         (void *)(uintptr_t)h->id);
         }
     }
-    json_decref(hosts);
 }
 
 void cluster_parted(struct cluster *c)
@@ -290,7 +291,7 @@ bool duplicate_process_twice(struct cluster *c, uint64_t host)
         const struct host_seen *s = &c->seen[i];
         size_t k;
         json_t *id;
-        json_array_foreach(json_arr(s->report, "seen_twice"), k, id)
+        json_array_foreach(s->report.seen_twice, k, id)
         {
             if ((uint64_t)json_integer_value(id) == host && health_fresh(c, s->id)) {
                 return true;

@@ -239,16 +239,10 @@ int generation_statement_parse(const json_t *json, const uint8_t key[32],
 
 /* --- the cluster service -------------------------------------------------------------------- */
 
-bool generation_left_behind(const json_t *host)
+json_t *generation_leave_behind(const struct host *host)
 {
-    return !hosts_left(host) && json_int(host, "left_behind", -1) == json_int(host, "raft_id", 0);
-}
-
-json_t *generation_leave_behind(const json_t *host)
-{
-    return json_pack("{s:s,s:I,s:{s:I}}", "op", "host.update", "id",
-                     (json_int_t)json_int(host, "id", 0), "set", "left_behind",
-                     (json_int_t)json_int(host, "raft_id", 0));
+    return json_pack("{s:s,s:I,s:{s:I}}", "op", "host.update", "id", (json_int_t)host->id, "set",
+                     "left_behind", (json_int_t)host->raft_id);
 }
 
 json_t *generation_keep_data(int64_t now_us)

@@ -66,23 +66,21 @@ void host_op_transfer(struct cluster_op *op)
     const char *name = json_str(op->args, "host");
     uint64_t to = 0;
     if (name != NULL) {
-        json_t *hosts = hosts_read_for(op);
+        hosts_auto_t *hosts = hosts_read_for(op);
         if (hosts == NULL) {
             return;
         }
-        json_t *host = hosts_by_name(hosts, name);
-        uint64_t id = (uint64_t)json_int(host, "id", 0);
-        to = (uint64_t)json_int(host, "raft_id", 0);
-        json_decref(hosts);
-        if (to == 0) {
+        const struct host *host = hosts_by_name(hosts, name);
+        if (host == NULL) {
             op_fail(op, TSR_ENOENT, "there is no host named %s", name);
             return;
         }
-        if (id == c->o.self) {
+        to = host->raft_id;
+        if (host->id == c->o.self) {
             op_fail(op, TSR_ECONFLICT, "host %s is already the leader", name);
             return;
         }
-        if (!health_fresh(c, id)) {
+        if (!health_fresh(c, host->id)) {
             op_fail(op, TSR_EUNAVAILABLE, "host %s does not answer", name);
             return;
         }
@@ -103,10 +101,10 @@ struct departure {
     struct cluster_op *op;
     struct timer timer;
     uint64_t deadline_ms, host;
-    const char *method; /* the method to pass on to the next leader */
-    const char *role;   /* the new role; NULL: removal */
-    bool looking;       /* for images that would be lost: `sole` */
-    bool passed;        /* nothing would be lost, and cluster.departing is its host */
+    const char *method;  /* the method to pass on to the next leader */
+    enum host_role role; /* the new one; HOST_NO_ROLE: removal */
+    bool looking;        /* for images that would be lost: `sole` */
+    bool passed;         /* nothing would be lost, and cluster.departing is its host */
     struct sole sole;
 };
 
@@ -163,33 +161,35 @@ static void recorded(struct cluster *c, void *arg, int status, json_t *result,
 
 /* If a host comes back under its name, it takes over the record. So its order to leave is
  * removed. */
-static json_t *removal(struct cluster *c, uint64_t host)
+static json_t *removal(const struct host *host, uint64_t id)
 {
-    json_t *hosts = hosts_read(c);
-    json_t *end = host_orders_end(hosts_by_id(hosts, host), true);
-    json_t *remove = json_pack("{s:s,s:I}", "op", "host.remove", "id", (json_int_t)host);
-    json_decref(hosts);
+    json_t *end = host != NULL ? host_orders_end(host, true) : NULL;
+    json_t *remove = json_pack("{s:s,s:I}", "op", "host.remove", "id", (json_int_t)id);
     return end == NULL ? remove
                        : json_pack("{s:s,s:[o,o]}", "op", "batch", "commands", end, remove);
 }
 
 /* A drain has done its work when its host becomes a witness. */
-static json_t *role_change(struct cluster *c, uint64_t host, const char *role)
+static json_t *role_change(const struct host *host, uint64_t id, enum host_role role)
 {
-    json_t *hosts = hosts_read(c), *set = json_pack("{s:[s]}", "roles", role);
-    const json_t *record = hosts_by_id(hosts, host);
-    if (hosts_leaving(record) || hosts_paused(record)) {
+    json_t *set = json_pack("{s:[s]}", "roles", host_role_name(role));
+    if (host != NULL && host_has_drain(host)) {
         json_set_bool(set, "drain", false);
         json_set_bool(set, "drain_paused", false);
     }
-    json_decref(hosts);
-    return json_pack("{s:s,s:I,s:o}", "op", "host.update", "id", (json_int_t)host, "set", set);
+    return json_pack("{s:s,s:I,s:o}", "op", "host.update", "id", (json_int_t)id, "set", set);
 }
 
 static void record(struct departure *d)
 {
-    struct cluster *c = d->op->c;
-    json_t *command = d->role == NULL ? removal(c, d->host) : role_change(c, d->host, d->role);
+    hosts_auto_t *hosts = NULL;
+    if (hosts_read(d->op->c, &hosts) != 0) {
+        again(d, TSR_EUNAVAILABLE, hosts_unreadable);
+        return;
+    }
+    const struct host *host = hosts_by_id(hosts, d->host);
+    json_t *command =
+        d->role == HOST_NO_ROLE ? removal(host, d->host) : role_change(host, d->host, d->role);
     cluster_submit_for(d->op, command, recorded, d);
 }
 
@@ -286,7 +286,7 @@ static void refuse_needed(struct departure *d, const struct guard_result *result
                    "no host that stays has a complete replica of %.30s (%s is one%s): drain the "
                    "host while it runs%s",
                    str_count(images, (int64_t)result->needed.count, "image"), result->needed.ids[0],
-                   silent, d->role == NULL ? ", or remove it with --lose-images" : "");
+                   silent, d->role == HOST_NO_ROLE ? ", or remove it with --lose-images" : "");
     depart_fail(d, TSR_ECONFLICT, text);
 }
 
@@ -297,7 +297,7 @@ static void refuse_unseen(struct departure *d, const struct guard_result *result
                    "a failed disk of the host may have the only copy of %.30s (%s is one): drain "
                    "the host while that disk can be read%s",
                    str_count(images, (int64_t)result->unseen.count, "image"), result->unseen.ids[0],
-                   d->role == NULL ? ", or remove it with --lose-images" : "");
+                   d->role == HOST_NO_ROLE ? ", or remove it with --lose-images" : "");
     depart_fail(d, TSR_ECONFLICT, text);
 }
 
@@ -309,7 +309,7 @@ static void refuse_uploads(struct departure *d, const struct guard_result *resul
                    "upload, or cancel it%s",
                    str_count(uploads, (int64_t)result->uploads.count, "unfinished upload"),
                    result->uploads.ids[0],
-                   d->role == NULL ? ", or remove the host with --lose-images" : "");
+                   d->role == HOST_NO_ROLE ? ", or remove the host with --lose-images" : "");
     depart_fail(d, TSR_ECONFLICT, text);
 }
 
@@ -386,7 +386,7 @@ static void look_further(struct departure *d)
                        "the host has the only replica of %s (%s is one): start it and "
                        "wait until they are copied%s",
                        str_count(images, (int64_t)d->sole.count, "image"), d->sole.first,
-                       d->role == NULL ? ", or remove it with --lose-images" : "");
+                       d->role == HOST_NO_ROLE ? ", or remove it with --lose-images" : "");
         depart_fail(d, TSR_ECONFLICT, text);
     } else {
         guard_ask(c, GUARD_LEAVE, d->host, GUARD_WAIT_MS, guarded, d);
@@ -403,9 +403,9 @@ static void step(struct departure *d)
     bool holder = endpoint_holder(c) == d->host;
     if (!c->leader) {
         pass_on(d);
-    } else if (holder && (d->role == NULL || strcmp(d->role, "image") != 0)) {
+    } else if (holder && d->role != HOST_IMAGE) {
         move_endpoint(d);
-    } else if (d->host == c->o.self && d->role == NULL) {
+    } else if (d->host == c->o.self && d->role == HOST_NO_ROLE) {
         int rv = consensus_transfer(c->o.consensus, 0, handed_over, d);
         if (rv != 0) {
             again(d, rv, "this host is the leader, and no other can take over");
@@ -415,7 +415,7 @@ static void step(struct departure *d)
     }
 }
 
-static void depart(struct cluster_op *op, uint64_t host, const char *method, const char *role)
+static void depart(struct cluster_op *op, uint64_t host, const char *method, enum host_role role)
 {
     struct departure *d = tsr_need(calloc(1, sizeof(*d)));
     d->op = op;
@@ -424,7 +424,7 @@ static void depart(struct cluster_op *op, uint64_t host, const char *method, con
     d->role = role;
     d->deadline_ms = cluster_now(op->c) + ROLE_DEADLINE_MS;
     d->looking =
-        role == NULL ? !json_bool(op->args, "lose_images", false) : strcmp(role, "witness") == 0;
+        role == HOST_NO_ROLE ? !json_bool(op->args, "lose_images", false) : role == HOST_WITNESS;
     last_replica_begin(&d->sole, host);
     timer_init(&d->timer, op->c->o.loop, on_depart_timer);
     op->c->pending++;
@@ -435,25 +435,24 @@ static void depart(struct cluster_op *op, uint64_t host, const char *method, con
 static int majority_without(struct cluster *c, uint64_t host, enum loss loss)
 {
     struct outlook o;
-    outlook_read(c, NULL, &o);
-    if (o.t.count == 0) {
+    if (outlook_read(c, &o) != 0) {
         return TSR_EUNAVAILABLE;
     }
     return tolerance_cost(&o.t, tolerance_host(&o.t, host), loss).majority ? 0 : TSR_ECONFLICT;
 }
 
 /* Of two voters, none can be removed any more once it is stopped. */
-static void refuse_running(struct cluster_op *op)
+static void refuse_running(struct cluster_op *op, uint64_t host)
 {
-    const char *name = json_str_or(op->args, "host", "");
-    json_t *hosts = hosts_read(op->c);
-    uint64_t id = (uint64_t)json_int(hosts_by_name(hosts, name), "id", 0);
-    bool may_stop = majority_without(op->c, id, LOSS_STOP) == 0;
-    json_decref(hosts);
-    op_fail(op, TSR_ECONFLICT, "host %s is up: %s", name,
-            may_stop ? "stop it first, or use --force"
-                     : "remove it with --force while it runs, because nothing can be changed once "
-                       "it is stopped");
+    int rv = majority_without(op->c, host, LOSS_STOP);
+    if (rv == TSR_EUNAVAILABLE) {
+        hosts_fail(op);
+        return;
+    }
+    op_fail(op, TSR_ECONFLICT, "host %s is up: %s", json_str_or(op->args, "host", ""),
+            rv == 0 ? "stop it first, or use --force"
+                    : "remove it with --force while it runs, because nothing can be changed once "
+                      "it is stopped");
 }
 
 /* A host that was heard a moment ago may have been stopped since. It is up if another report
@@ -475,11 +474,12 @@ static void on_doubt_timer(struct timer *t)
         timer_start(&d->timer, DOUBT_MS);
         return;
     }
+    uint64_t host = d->host;
     free(d);
     if (!c->leader) {
         op_fail(op, TSR_ENOTLEADER, "leadership changed meanwhile");
     } else if (heard) {
-        refuse_running(op);
+        refuse_running(op, host);
     } else {
         host_op_remove(op);
     }
@@ -496,6 +496,11 @@ static void doubt(struct cluster_op *op, uint64_t host)
     timer_start(&d->timer, DOUBT_MS);
 }
 
+static bool is_last_image_host(const struct hosts *hosts, const struct host *host)
+{
+    return host->role == HOST_IMAGE && hosts_with_role(hosts, HOST_IMAGE) == 1;
+}
+
 /* Removes a host that is gone for good. A host that is up is only removed with force, so that
  * nobody removes a working one by mistake. A host is never removed if no change would be possible
  * without it. */
@@ -504,18 +509,18 @@ void host_op_remove(struct cluster_op *op)
     struct cluster *c = op->c;
     const char *name = json_str_or(op->args, "host", "");
     bool force = json_bool(op->args, "force", false);
-    json_t *hosts = hosts_read_for(op);
+    hosts_auto_t *hosts = hosts_read_for(op);
     if (hosts == NULL) {
         return;
     }
-    json_t *host = hosts_by_name(hosts, name);
-    uint64_t id = (uint64_t)json_int(host, "id", 0);
-    bool last_image = hosts_have_role(host, "image") && hosts_with_role(hosts, "image") == 1;
-    int majority = majority_without(c, id, LOSS_REMOVE);
-    json_decref(hosts);
-    if (id == 0) {
+    const struct host *host = hosts_by_name(hosts, name);
+    if (host == NULL) {
         op_fail(op, TSR_ENOENT, "there is no host named %s", name);
-    } else if (!force && notices_runs_separately(c, name)) {
+        return;
+    }
+    uint64_t id = host->id;
+    int majority = majority_without(c, id, LOSS_REMOVE);
+    if (!force && notices_runs_separately(c, name)) {
         op_fail(op, TSR_ECONFLICT,
                 "host %s runs as part of a separate cluster, and may have images that this one "
                 "lacks: follow the advice for GENERATION_SPLIT, or use --force",
@@ -523,18 +528,18 @@ void host_op_remove(struct cluster_op *op)
     } else if (!force && id != c->o.self && health_fresh(c, id)) {
         doubt(op, id);
     } else if (!force && id == c->o.self) {
-        refuse_running(op);
-    } else if (last_image) {
+        refuse_running(op, id);
+    } else if (is_last_image_host(hosts, host)) {
         op_fail(op, TSR_ECONFLICT, "host %s is the only one that stores images", name);
     } else if (majority == TSR_EUNAVAILABLE) {
-        op_fail(op, majority, "the records of the hosts cannot be read");
+        hosts_fail(op);
     } else if (majority != 0) {
         op_fail(op, TSR_ECONFLICT,
                 "without host %s too few voters would be up for a quorum: first start or remove "
                 "the hosts that are down",
                 name);
     } else {
-        depart(op, id, "host.remove", NULL);
+        depart(op, id, "host.remove", HOST_NO_ROLE);
     }
 }
 
@@ -542,39 +547,33 @@ void host_op_remove(struct cluster_op *op)
 void host_op_role(struct cluster_op *op)
 {
     struct cluster *c = op->c;
-    const char *name = json_str_or(op->args, "host", ""),
-               *asked = json_str_or(op->args, "role", "");
-    const char *role = hosts_role_known(asked);
-    json_t *hosts = hosts_read_for(op);
+    const char *name = json_str_or(op->args, "host", "");
+    enum host_role role = host_role_parse(json_str_or(op->args, "role", ""));
+    hosts_auto_t *hosts = hosts_read_for(op);
     if (hosts == NULL) {
         return;
     }
-    json_t *host = hosts_by_name(hosts, name);
-    uint64_t id = (uint64_t)json_int(host, "id", 0);
-    bool same = role != NULL && hosts_have_role(host, role);
-    bool last_image = hosts_have_role(host, "image") && hosts_with_role(hosts, "image") == 1;
-    json_decref(hosts);
-    struct host_seen *seen = health_seen(c, id);
-    json_t *report = seen != NULL ? seen->report : NULL;
+    const struct host *host = hosts_by_name(hosts, name);
+    const struct host_report *report =
+        host != NULL ? health_report(c, host->id) : &host_report_none;
     char count[COUNT_TEXT];
-    int64_t replicas =
-        json_int(report, "replicas_present", 0) + json_int(report, "replicas_missing", 0);
-    if (role == NULL) {
+    int64_t replicas = report->replicas_present + report->replicas_missing;
+    if (role == HOST_NO_ROLE) {
         op_fail(op, TSR_EINVAL, "a host's role is image or witness");
-    } else if (id == 0) {
+    } else if (host == NULL) {
         op_fail(op, TSR_ENOENT, "there is no host named %s", name);
-    } else if (same) {
+    } else if (host->role == role) {
         op_done(op, 0, json_object(), NULL);
-    } else if (last_image) {
+    } else if (is_last_image_host(hosts, host)) {
         op_fail(op, TSR_ECONFLICT, "host %s is the only one that stores images", name);
-    } else if (strcmp(role, "witness") == 0 && (!health_fresh(c, id) || report == NULL)) {
+    } else if (role == HOST_WITNESS && (!health_fresh(c, host->id) || report->json == NULL)) {
         op_fail(op, TSR_EUNAVAILABLE, "host %s does not say what it stores", name);
-    } else if (strcmp(role, "witness") == 0 && replicas > 0) {
+    } else if (role == HOST_WITNESS && replicas > 0) {
         op_fail(op, TSR_ECONFLICT,
                 "host %s holds %s: drain it first, or remove it, run `tessera host reset` on it, "
                 "and join it again as a witness",
                 name, str_count(count, replicas, "replica"));
     } else {
-        depart(op, id, "host.role", role);
+        depart(op, host->id, "host.role", role);
     }
 }

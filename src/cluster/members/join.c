@@ -156,7 +156,7 @@ static json_t *token_json(struct cluster *c, const char *secret, const json_t *m
     size_t size = 0;
     hex_encode(c->o.ca_fingerprint, 32, ca);
     json_t *inner = json_pack("{s:s,s:s,s:s}", "address", json_str_or(made, "address", ""), "ca",
-                              ca, caches_certified(c) ? "pass" : "secret", secret);
+                              ca, caches_certified(c) != TSR_ENOENT ? "pass" : "secret", secret);
     if (json_array_size(json_arr(made, "others")) > 0) {
         json_object_set(inner, "others", json_arr(made, "others"));
     }
@@ -188,24 +188,20 @@ static void token_stored(struct cluster *c, void *arg, int status, json_t *resul
 
 /* Whom a joining host can ask when this one is down: the APIs of the others, beginning with those
  * that are up, and as many as fit. */
-static json_t *other_addresses(struct cluster *c)
+static json_t *other_addresses(struct cluster *c, const struct hosts *hosts)
 {
-    json_t *out = tsr_need(json_array()), *hosts = hosts_read(c), *h;
-    size_t i, size = 0;
+    json_t *out = tsr_need(json_array());
+    size_t size = 0;
     for (int up = 1; up >= 0; up--) {
-        json_array_foreach(hosts, i, h)
-        {
-            const char *url = json_str(h, "api_url");
-            bool is_up = strcmp(json_str_or(h, "state", ""), "up") == 0;
-            if (url != NULL && is_up == (up == 1) && !hosts_left(h) &&
-                (uint64_t)json_int(h, "id", 0) != c->o.self && size + strlen(url) < OTHERS_MAX &&
-                json_array_size(out) < OTHERS_COUNT_MAX) {
-                size += strlen(url) + 3;
-                (void)json_array_append_new(out, json_string(url));
+        hosts_each(h, hosts) {
+            size_t length = strlen(h->api_url);
+            if (length > 0 && (h->state == HOST_UP) == (up == 1) && h->id != c->o.self &&
+                size + length < OTHERS_MAX && json_array_size(out) < OTHERS_COUNT_MAX) {
+                size += length + 3;
+                (void)json_array_append_new(out, json_string(h->api_url));
             }
         }
     }
-    json_decref(hosts);
     return out;
 }
 
@@ -214,14 +210,19 @@ static void token_store(struct cluster_op *op, enum dir_kind kind, json_t *value
 {
     struct cluster *c = op->c;
     char secret[SECRET_BYTES * 2 + 1], id[65];
+    hosts_auto_t *hosts = hosts_read_for(op);
+    if (hosts == NULL) {
+        json_decref(value);
+        return;
+    }
     secret_make(op, secret);
     token_secret_id(secret, id);
     op->state = tsr_need(strdup(secret));
     json_int_t expires = loop_wall_us(c->o.loop) + c->o.join_token_life_us;
     json_set_int(value, "expires_at", expires);
     json_t *answer = json_pack("{s:s,s:o,s:s,s:I,s:O*}", "address", c->o.api_url, "others",
-                               other_addresses(c), "role", json_str(value, "role"), "expires_at",
-                               expires, "uses", json_object_get(value, "uses"));
+                               other_addresses(c, hosts), "role", json_str(value, "role"),
+                               "expires_at", expires, "uses", json_object_get(value, "uses"));
     cluster_submit_for(op,
                        json_pack("{s:s,s:s,s:s,s:o,s:s,s:o}", "op", "dir.put", "kind",
                                  dir_kind_name(kind), "id", id, "value", value, "if", "absent",
@@ -233,8 +234,8 @@ static void token_store(struct cluster_op *op, enum dir_kind kind, json_t *value
  * host keeps its own. */
 void token_op_create(struct cluster_op *op)
 {
-    const char *role = hosts_role_known(json_str_or(op->args, "role", "image"));
-    if (role == NULL) {
+    const char *role = json_str_or(op->args, "role", "image");
+    if (host_role_parse(role) == HOST_NO_ROLE) {
         op_fail(op, TSR_EINVAL, "a host's role is image or witness");
         return;
     }
@@ -246,7 +247,8 @@ void token_op_create(struct cluster_op *op)
 /* Args: uses. */
 void token_op_create_cache(struct cluster_op *op)
 {
-    if (caches_certified(op->c) || abilities_check(op, "caches", "does not serve caches")) {
+    if (caches_certified(op->c) == 0 ||
+        abilities_check(op, ABILITY_CACHES, "does not serve caches")) {
         token_store(op, DIR_CACHE_TOKEN,
                     json_pack("{s:s,s:I}", "role", "cache", "uses",
                               (json_int_t)json_int(op->args, "uses", 1)));
@@ -281,18 +283,20 @@ static int sign(struct cluster *c, json_t *args, uint64_t host_id, char **cert_o
     return rv;
 }
 
-/* Whom the new host can ask before it has a store: host_contact of each other host. */
+/* Whom the new host can ask before it has a store: host_contact of each other host. The token is
+ * used up by now, so without the records the host joins all the same, and waits to be called. */
 static json_t *members_for_reply(struct cluster *c, uint64_t without)
 {
-    json_t *out = tsr_need(json_array()), *hosts = hosts_read(c), *h;
-    size_t i;
-    json_array_foreach(hosts, i, h)
-    {
-        if (!hosts_left(h) && (uint64_t)json_int(h, "id", 0) != without) {
+    json_t *out = tsr_need(json_array());
+    hosts_auto_t *hosts = NULL;
+    if (hosts_read(c, &hosts) != 0) {
+        return out;
+    }
+    hosts_each(h, hosts) {
+        if (h->id != without) {
             (void)json_array_append_new(out, host_contact(h));
         }
     }
-    json_decref(hosts);
     return out;
 }
 
@@ -346,55 +350,45 @@ static void admitted(struct cluster *c, void *arg, int status, json_t *result,
 
 /* The leader has room for so many hosts in its tables. It would never hear of another one, and so
  * plan no repairs any more. A host that joins again has its place. */
-static bool is_full(struct cluster *c, uint64_t rejoin)
+static bool is_full(const struct hosts *hosts, uint64_t rejoin)
 {
-    json_t *hosts = hosts_read(c), *h;
-    size_t i, others = 0;
-    json_array_foreach(hosts, i, h)
-    {
-        others += !hosts_left(h) && (uint64_t)json_int(h, "id", 0) != rejoin;
-    }
-    json_decref(hosts);
-    return others >= CLUSTER_HOSTS_MAX;
+    return hosts_count(hosts) - (hosts_by_id(hosts, rejoin) != NULL) >= CLUSTER_HOSTS_MAX;
 }
 
-/* The name of another member of the group that has that address, or had it when it joined. The
- * group would then refuse the new host. To be freed, or NULL. */
-static char *address_taken(struct cluster *c, const char *address, uint64_t rejoin)
+/* Another member of the group that has that address, or had it when it joined. The group would then
+ * refuse the new host. 0: there is none. */
+static uint64_t address_taken(struct cluster *c, const char *address, uint64_t rejoin)
 {
-    char *name = NULL;
+    uint64_t other = 0;
     struct consensus_status *st = tsr_need(malloc(sizeof(*st)));
     consensus_status(c->o.consensus, st);
-    json_t *hosts = hosts_read(c);
-    for (unsigned i = 0; i < st->member_count && name == NULL; i++) {
+    for (unsigned i = 0; i < st->member_count && other == 0; i++) {
         uint64_t id = raft_id_host(st->members[i].id);
         if (id != rejoin && strcmp(st->members[i].address, address) == 0) {
-            name = strdup(json_str_or(hosts_by_id(hosts, id), "name", "?"));
+            other = id;
         }
     }
-    json_decref(hosts);
     free(st);
-    return name;
+    return other;
 }
 
 /* False: the refusal was answered. */
-static bool has_place(struct cluster_op *op, uint64_t rejoin)
+static bool has_place(struct cluster_op *op, const struct hosts *hosts, uint64_t rejoin)
 {
     struct cluster *c = op->c;
-    if (is_full(c, rejoin)) {
+    if (is_full(hosts, rejoin)) {
         op_fail(op, TSR_ECONFLICT,
                 "the cluster has %d hosts, and accepts no more: remove those that are gone for "
                 "good, with `tessera host remove HOST`",
                 CLUSTER_HOSTS_MAX);
         return false;
     }
-    char *other = address_taken(c, json_str(op->args, "raft_address"), rejoin);
-    if (other != NULL) {
+    uint64_t other = address_taken(c, json_str(op->args, "raft_address"), rejoin);
+    if (other != 0) {
         op_fail(op, TSR_EEXIST,
                 "%s is the address of host %s: join under that name, remove that host first, or "
                 "use another port",
-                json_str(op->args, "raft_address"), other);
-        free(other);
+                json_str(op->args, "raft_address"), hosts_name(hosts, other));
         return false;
     }
     return true;
@@ -402,15 +396,16 @@ static bool has_place(struct cluster_op *op, uint64_t rejoin)
 
 /* The command that uses up the token @id and records the host, in the record @known unless that is
  * NULL. A host that joins is there to take images, so an earlier order to empty it ends. */
-static json_t *admission(const json_t *args, const char *id, const char *role, const json_t *known)
+static json_t *admission(const json_t *args, const char *id, enum host_role role,
+                         const struct host *known)
 {
     json_t *add = json_pack(
         "{s:s,s:s,s:s,s:[s],s:s,s:s,s:s,s:s}", "op", "host.add", "name", json_str(args, "name"),
-        "zone", json_str_or(args, "zone", ""), "roles", role, "api_url", json_str(args, "api_url"),
-        "peer_address", json_str(args, "peer_address"), "raft_address",
+        "zone", json_str_or(args, "zone", ""), "roles", host_role_name(role), "api_url",
+        json_str(args, "api_url"), "peer_address", json_str(args, "peer_address"), "raft_address",
         json_str(args, "raft_address"), "version", json_str_or(args, "version", ""));
     if (known != NULL) {
-        json_set_int(add, "rejoin", json_int(known, "id", 0));
+        json_set_int(add, "rejoin", (int64_t)known->id);
     }
     json_t *commands = json_pack("[{s:s,s:s,s:s},o]", "op", "dir.delete", "kind",
                                  dir_kind_name(DIR_JOIN_TOKEN), "id", id, add);
@@ -425,7 +420,7 @@ static json_t *admission(const json_t *args, const char *id, const char *role, c
 static bool token_good(struct cluster_op *op, const json_t *token)
 {
     int64_t expires_us = json_int(token, "expires_at", 0);
-    if (token == NULL || hosts_role_known(json_str_or(token, "role", "image")) == NULL) {
+    if (token == NULL || host_role_parse(json_str_or(token, "role", "image")) == HOST_NO_ROLE) {
         op_fail(op, TSR_EFORBIDDEN,
                 "the join token was used already, or is for another cluster: a token works once, "
                 "make a new one with `tessera cluster token create`");
@@ -443,9 +438,9 @@ static bool token_good(struct cluster_op *op, const json_t *token)
 }
 
 /* False: the refusal was answered. */
-static bool may_join(struct cluster_op *op, const json_t *known)
+static bool may_join(struct cluster_op *op, const struct hosts *hosts, const struct host *known)
 {
-    bool up = strcmp(json_str_or(known, "state", ""), "up") == 0;
+    bool up = known != NULL && known->state == HOST_UP;
     const char *images_of =
         json_str_or(json_obj(op->args, "images_of"), "cluster_id", op->c->o.cluster_id);
     if (cluster_lineage(op->c)->count > 0 && !json_bool(op->args, "generations", false)) {
@@ -465,23 +460,24 @@ static bool may_join(struct cluster_op *op, const json_t *known)
         op_fail(op, TSR_EEXIST,
                 "a host named %s is up in this cluster: give the new one another host_name. If it "
                 "is the same host, try again in a few seconds, when it is recorded as down",
-                json_str_or(known, "name", "?"));
+                known->name);
     } else {
-        return has_place(op, (uint64_t)json_int(known, "id", 0));
+        return has_place(op, hosts, known != NULL ? known->id : 0);
     }
     return false;
 }
 
 /* A known host keeps its name, and its role unless the token names one. */
-static void admit(struct cluster_op *op, const char *id, const json_t *token, const json_t *known)
+static void admit(struct cluster_op *op, const char *id, const json_t *token,
+                  const struct host *known)
 {
-    const char *role = hosts_role_known(json_str_or(token, "role", "image"));
+    enum host_role role = host_role_parse(json_str_or(token, "role", "image"));
     json_t *notes = json_array();
-    if (known != NULL && !hosts_left(known)) {
-        if (!json_bool(token, "role_chosen", false) && hosts_have_role(known, "witness")) {
-            role = "witness";
+    if (known != NULL && known->state != HOST_LEFT) {
+        if (!json_bool(token, "role_chosen", false) && known->role == HOST_WITNESS) {
+            role = HOST_WITNESS;
         }
-        json_set_str(op->args, "name", json_str(known, "name"));
+        json_set_str(op->args, "name", known->name);
         host_note_return(known, role, json_str_or(op->args, "zone", ""), notes);
         host_note_orders(known, false, notes);
     }
@@ -516,27 +512,27 @@ void host_op_admit(struct cluster_op *op)
     char id[65];
     token_secret_id(json_str(op->args, "secret"), id);
     struct meta_view *view = NULL;
-    json_t *token = NULL, *hosts = NULL, *for_caches = NULL;
+    json_auto_t *token = NULL, *for_caches = NULL;
+    hosts_auto_t *hosts = NULL;
     int rv = meta_view_open(c->o.meta, &view);
     if (rv == 0) {
         (void)meta_dir_get(view, DIR_JOIN_TOKEN, id, &token); /* otherwise it stays NULL */
         (void)meta_dir_get(view, DIR_CACHE_TOKEN, id, &for_caches);
-        rv = meta_host_list(view, &hosts);
+        rv = hosts_load_in(view, &hosts);
         meta_view_close(view);
     }
-    const json_t *images = json_obj(op->args, "images_of");
-    const json_t *known =
-        host_returning(hosts, json_str(op->args, "name"), (uint64_t)json_int(images, "host_id", 0));
     if (rv != 0) {
         op_fail(op, rv, "the store cannot be read");
-    } else if (for_caches != NULL) {
+        return;
+    }
+    const json_t *images = json_obj(op->args, "images_of");
+    const struct host *known =
+        host_returning(hosts, json_str(op->args, "name"), (uint64_t)json_int(images, "host_id", 0));
+    if (for_caches != NULL) {
         op_fail(op, TSR_EFORBIDDEN,
                 "the join token is for caches: set role = cache on this machine, or make a token "
                 "for a host");
-    } else if (token_good(op, token) && may_join(op, known)) {
+    } else if (token_good(op, token) && may_join(op, hosts, known)) {
         admit(op, id, token, known);
     }
-    json_decref(for_caches);
-    json_decref(token);
-    json_decref(hosts);
 }

@@ -57,36 +57,34 @@ static void change_begun(struct change *ch, int rv)
 }
 
 /* Returns the index of the first record in the same zone. */
-static unsigned zone_of(const json_t *hosts, const json_t *host)
+static unsigned zone_of(const struct hosts *hosts, const char *zone)
 {
     unsigned i = 0;
-    while (i < json_array_size(hosts) && strcmp(json_str_or(json_array_get(hosts, i), "zone", ""),
-                                                json_str_or(host, "zone", "")) != 0) {
+    while (i < hosts->record_count && strcmp(hosts->records[i].zone, zone) != 0) {
         i++;
     }
     return i;
 }
 
-size_t members_view(struct cluster *c, const struct consensus_status *st, json_t *hosts,
+size_t members_view(struct cluster *c, const struct consensus_status *st, const struct hosts *hosts,
                     struct voters_member out[MEMBERS_MAX])
 {
     for (unsigned i = 0; i < st->member_count; i++) {
         uint64_t id = st->members[i].id;
-        json_t *host = hosts_by_raft_id(hosts, id);
+        const struct host *host = hosts_by_raft_id(hosts, id);
         struct host_seen *seen = health_seen(c, raft_id_host(id));
         bool self = id == st->self, fresh = host != NULL && health_fresh(c, raft_id_host(id));
-        bool down = host != NULL && strcmp(json_str_or(host, "state", ""), "down") == 0;
-        bool early = host != NULL && health_awaited(c, raft_id_host(id)) &&
-                     strcmp(json_str_or(host, "state", ""), "up") == 0;
+        bool down = host != NULL && host->state == HOST_DOWN;
+        bool early = host != NULL && health_awaited(c, raft_id_host(id)) && host->state == HOST_UP;
         out[i] = (struct voters_member){
             .id = id,
             .role = st->members[i].role,
             .self = self,
             .recorded = host != NULL,
-            .image = host != NULL && hosts_have_role(host, "image"),
+            .image = host != NULL && host->role == HOST_IMAGE,
             .fresh = fresh,
-            .resting = hosts_resting(host) || hosts_leaving(host),
-            .zone = zone_of(hosts, host),
+            .resting = host != NULL && (host->resting || host->leaving),
+            .zone = zone_of(hosts, host != NULL ? host->zone : ""),
             .likely = (fresh || early) && !health_stops(c, raft_id_host(id)),
             .lost =
                 !self && down && seen != NULL && leading_silence_ms(c, seen) > c->o.repair_after_ms,
@@ -97,23 +95,19 @@ size_t members_view(struct cluster *c, const struct consensus_status *st, json_t
 
 /* Adds a host that is recorded but that the group does not know, without a vote. */
 static bool add_one(struct cluster *c, const struct voters_member *members, size_t count,
-                    json_t *hosts)
+                    const struct hosts *hosts)
 {
-    size_t i;
-    json_t *h;
-    json_array_foreach(hosts, i, h)
-    {
-        uint64_t id = (uint64_t)json_int(h, "raft_id", 0);
-        const char *address = json_str(h, "raft_address");
+    hosts_each(h, hosts) {
+        uint64_t id = h->raft_id;
         size_t m = 0;
         while (m < count && members[m].id != id) {
             m++;
         }
-        if (id == 0 || address == NULL || m < count || hosts_left(h)) {
+        if (id == 0 || h->raft_address[0] == '\0' || m < count) {
             continue;
         }
         struct change *ch = change_new(c, id, "added");
-        int rv = consensus_member_add(c->o.consensus, id, address, changed, ch);
+        int rv = consensus_member_add(c->o.consensus, id, h->raft_address, changed, ch);
         change_begun(ch, rv);
         if (rv == 0) {
             return true;
@@ -145,12 +139,11 @@ static void check_promotion(struct cluster *c)
     if (c->promoting == 0) {
         return;
     }
-    json_t *hosts = hosts_read(c);
-    bool gone = hosts != NULL && hosts_by_raft_id(hosts, c->promoting) == NULL;
+    hosts_auto_t *hosts = NULL;
+    bool gone = hosts_read(c, &hosts) == 0 && hosts_by_raft_id(hosts, c->promoting) == NULL;
     if (gone || !health_fresh(c, raft_id_host(c->promoting))) {
         consensus_member_give_up(c->o.consensus, c->promoting);
     }
-    json_decref(hosts);
 }
 
 void members_duty(struct cluster *c)
@@ -159,9 +152,8 @@ void members_duty(struct cluster *c)
         check_promotion(c);
         return;
     }
-    json_t *hosts = hosts_read(c);
-    if (json_array_size(hosts) == 0) { /* not formed, or not readable now */
-        json_decref(hosts);
+    hosts_auto_t *hosts = NULL;
+    if (hosts_read(c, &hosts) != 0 || hosts->record_count == 0) { /* or it is not formed yet */
         return;
     }
     struct consensus_status *st = tsr_need(malloc(sizeof(*st)));
@@ -176,5 +168,4 @@ void members_duty(struct cluster *c)
     handover_duty(c, st, members, count, hosts);
     free(members);
     free(st);
-    json_decref(hosts);
 }

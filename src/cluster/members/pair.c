@@ -34,21 +34,21 @@ static bool both_vote(const struct pair *p)
     return p->now.other != 0 && p->now.votes && p->now.other_votes;
 }
 
-static const json_t *other_report(struct pair *p)
+static const struct host_report *other_report(struct pair *p)
 {
     return abilities_report(p->c, raft_id_host(p->now.other));
 }
 
 static void note_other(struct pair *p)
 {
-    const json_t *report = other_report(p);
+    const struct host_report *report = other_report(p);
     if (p->other.raft_id != p->now.other) {
         p->other = (struct pair_other){.raft_id = p->now.other};
     }
     if (report != NULL) {
-        int64_t timeout_ms = json_int(report, "fence_timeout_ms", 0);
-        p->other.hands_over = json_bool(report, "hands_over", false);
-        p->other.fences = json_bool(report, "fences", false);
+        int64_t timeout_ms = report->fence_timeout_ms;
+        p->other.hands_over = report->able[ABILITY_HANDS_OVER];
+        p->other.fences = report->fences;
         p->other.fence_timeout_ms = timeout_ms > 0 ? (uint64_t)timeout_ms : 0;
     }
 }
@@ -86,11 +86,9 @@ struct pair *pair_look(struct cluster *c)
 
 static bool both_recorded(struct pair *p)
 {
-    json_t *hosts = hosts_read(p->c);
-    bool both =
-        hosts_by_id(hosts, p->c->o.self) != NULL && hosts_by_raft_id(hosts, p->now.other) != NULL;
-    json_decref(hosts);
-    return both;
+    hosts_auto_t *hosts = NULL;
+    return hosts_read(p->c, &hosts) == 0 && hosts_by_id(hosts, p->c->o.self) != NULL &&
+           hosts_by_raft_id(hosts, p->now.other) != NULL;
 }
 
 bool pair_in_step(struct cluster *c)
@@ -130,43 +128,39 @@ static void get_in_step(struct pair *p)
 
 void pair_other_name(struct cluster *c, char out[64])
 {
-    json_t *hosts = hosts_read(c);
-    (void)str_copy(out, 64,
-                   json_str_or(hosts_by_id(hosts, raft_id_host(c->pair->now.other)), "name", "?"));
-    json_decref(hosts);
+    hosts_auto_t *hosts = hosts_read_names(c);
+    (void)str_copy(out, 64, hosts_name(hosts, raft_id_host(c->pair->now.other)));
 }
 
 /* --- the vote ------------------------------------------------------------------------------- */
 
-static enum absence absence_of(struct cluster *c, json_t *hosts, uint64_t host)
+static enum absence absence_of(struct cluster *c, const struct hosts *hosts, uint64_t id)
 {
-    return health_stops(c, host)                     ? STOPPING
-           : hosts_resting(hosts_by_id(hosts, host)) ? RESTING
-                                                     : PRESENT;
+    const struct host *host = hosts_by_id(hosts, id);
+    return health_stops(c, id) ? STOPPING : host != NULL && host->resting ? RESTING : PRESENT;
 }
 
 /* Whether the other host should be the only voter. A witness alone would serve nobody. */
-static bool other_is_better(struct pair *p, json_t *hosts)
+static bool other_is_better(struct pair *p, const struct hosts *hosts)
 {
     struct cluster *c = p->c;
-    const json_t *other = hosts_by_raft_id(hosts, p->now.other);
-    return p->other.hands_over && hosts_have_role(other, "image") &&
+    const struct host *other = hosts_by_raft_id(hosts, p->now.other);
+    return p->other.hands_over && other != NULL && other->role == HOST_IMAGE &&
            absence_of(c, hosts, c->o.self) > absence_of(c, hosts, raft_id_host(p->now.other));
 }
 
 /* A change of leader would interrupt the move of the admin endpoint, which comes first. */
-static bool gives_way(struct pair *p, json_t *hosts)
+static bool gives_way(struct pair *p, const struct hosts *hosts)
 {
     return both_vote(p) && p->leaving == p->c->stopping && other_is_better(p, hosts);
 }
 
 static void offer_vote(struct pair *p)
 {
-    json_t *hosts = hosts_read(p->c);
-    if (!p->now.offered && gives_way(p, hosts)) {
+    hosts_auto_t *hosts = NULL;
+    if (!p->now.offered && hosts_read(p->c, &hosts) == 0 && gives_way(p, hosts)) {
         consensus_offer_vote(p->c->o.consensus);
     }
-    json_decref(hosts);
     if (p->now.offer_term == p->now.term) {
         report_send(p->c);
     }
@@ -174,7 +168,7 @@ static void offer_vote(struct pair *p)
 
 static bool has_offered(struct pair *p)
 {
-    const json_t *offer = json_obj(other_report(p), "offers_vote");
+    const json_t *offer = other_report(p) != NULL ? other_report(p)->offers_vote : NULL;
     return both_vote(p) && (uint64_t)json_int(offer, "term", 0) == p->now.term &&
            (uint64_t)json_int(offer, "membership", 0) == p->now.membership;
 }
@@ -220,7 +214,8 @@ static bool knows_removal(struct pair *p)
     return p->removal_sent == member;
 }
 
-struct voters_change pair_duty(struct cluster *c, json_t *hosts, struct voters_change change)
+struct voters_change pair_duty(struct cluster *c, const struct hosts *hosts,
+                               struct voters_change change)
 {
     static const struct voters_change nothing = {VOTERS_NOTHING, 0};
     struct pair *p = pair_look(c);
@@ -254,7 +249,7 @@ bool pair_host_leaves(struct cluster *c, uint64_t host)
            (host == c->o.self ? both_vote(p) : host == raft_id_host(p->now.other) && !c->stopping);
 }
 
-static bool can_hand_over(struct pair *p, json_t *hosts)
+static bool can_hand_over(struct pair *p, const struct hosts *hosts)
 {
     struct cluster *c = p->c;
     uint64_t other = raft_id_host(p->now.other);
@@ -262,30 +257,38 @@ static bool can_hand_over(struct pair *p, json_t *hosts)
            (!c->leader || health_fresh(c, other) || health_awaited(c, other));
 }
 
-static bool is_up(json_t *hosts, uint64_t host)
+static bool is_up(const struct hosts *hosts, uint64_t id)
 {
-    return strcmp(json_str_or(hosts_by_id(hosts, host), "state", ""), "up") == 0;
+    const struct host *host = hosts_by_id(hosts, id);
+    return host != NULL && host->state == HOST_UP;
+}
+
+/* Without the records, a host that stops waits for as long as a handover is possible. */
+static bool may_hand_over(struct pair *p)
+{
+    return p->other.hands_over && cluster_now(p->c) - p->led_ms < LEADERLESS_MS;
 }
 
 bool pair_awaits_return(struct cluster *c)
 {
     struct pair *p = pair_look(c);
-    json_t *hosts = hosts_read(c);
-    bool waits =
-        c->leader && can_hand_over(p, hosts) &&
-        (!p->now.other_votes || p->now.changing || !is_up(hosts, raft_id_host(p->now.other)));
-    json_decref(hosts);
-    return waits;
+    hosts_auto_t *hosts = NULL;
+    if (hosts_read(c, &hosts) != 0) {
+        return c->leader && may_hand_over(p);
+    }
+    return c->leader && can_hand_over(p, hosts) &&
+           (!p->now.other_votes || p->now.changing || !is_up(hosts, raft_id_host(p->now.other)));
 }
 
 bool pair_awaits_handover(struct cluster *c)
 {
     struct pair *p = pair_look(c);
-    json_t *hosts = hosts_read(c);
-    bool waits = can_hand_over(p, hosts) && (p->now.votes || is_up(hosts, c->o.self));
-    json_decref(hosts);
+    hosts_auto_t *hosts = NULL;
     p->leaving = true;
-    return waits;
+    if (hosts_read(c, &hosts) != 0) {
+        return may_hand_over(p);
+    }
+    return can_hand_over(p, hosts) && (p->now.votes || is_up(hosts, c->o.self));
 }
 
 /* --- the address ---------------------------------------------------------------------------- */
@@ -303,8 +306,8 @@ bool pair_holder_may_stay(struct cluster *c, uint64_t holder)
 #endif
     struct pair *p = pair_look(c);
     const struct host_seen *s = health_seen(c, holder);
-    const json_t *report = abilities_report(c, holder);
-    bool older = report != NULL && s->report_ms != 0 && !json_bool(report, "hands_over", false);
+    const struct host_report *report = abilities_report(c, holder);
+    bool older = report != NULL && s->report_ms != 0 && !report->able[ABILITY_HANDS_OVER];
     return !older && (p->paired ||
                       (p->unpaired_ms != 0 && cluster_now(c) - p->unpaired_ms < LEASE_EXPIRY_MS));
 }
@@ -355,7 +358,6 @@ bool pair_goes_on_without(struct cluster_op *op)
 void pair_report(struct cluster *c, json_t *report)
 {
     struct pair *p = pair_look(c);
-    json_set_bool(report, "hands_over", true);
     json_set_bool(report, "in_step", p->in_step_ms != 0);
     if (p->o.fence != NULL) {
         json_set_bool(report, "fences", true);
@@ -374,22 +376,20 @@ void pair_report(struct cluster *c, json_t *report)
     }
 }
 
-void pair_warnings(struct cluster *c, json_t *list)
+void pair_warnings(struct cluster *c, json_t *list, const struct hosts *hosts)
 {
     struct pair *p = pair_look(c);
     if (p->now.other == 0) {
         return;
     }
-    json_t *hosts = hosts_read(c);
     uint64_t other = raft_id_host(p->now.other);
     uint64_t away = p->now.votes ? other : c->o.self, voter = p->now.votes ? c->o.self : other;
-    const json_t *record = hosts_by_id(hosts, away);
-    if (!both_vote(p) && record != NULL && !generation_left_behind(record) &&
-        (hosts_resting(record) || !is_up(hosts, away))) {
-        warning_add(list, (struct warning){.code = "ONE_VOTER", .host = json_str(record, "name")},
-                    "host %s has no vote, so all changes depend on host %s%s",
-                    json_str_or(record, "name", "?"),
-                    json_str_or(hosts_by_id(hosts, voter), "name", "?"),
+    const struct host *record = hosts_by_id(hosts, away);
+    if (!both_vote(p) && record != NULL && !record->left_behind &&
+        (record->resting || !is_up(hosts, away))) {
+        warning_add(list, (struct warning){.code = "ONE_VOTER", .host = record->name},
+                    "host %s has no vote, so all changes depend on host %s%s", record->name,
+                    hosts_name(hosts, voter),
                     is_up(hosts, away) ? "" : ", and new data has only one copy");
     }
     if (p->fencing.failed) {
@@ -399,7 +399,6 @@ void pair_warnings(struct cluster *c, json_t *list)
                                      .detail = p->fencing.failure},
                     "host %s was not switched off: %s", p->fencing.call.host, p->fencing.failure);
     }
-    json_decref(hosts);
 }
 
 /* --- life ----------------------------------------------------------------------------------- */

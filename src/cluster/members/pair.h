@@ -73,9 +73,11 @@ struct pair *pair_look(struct cluster *c);
 bool pair_in_step(struct cluster *c);
 void pair_other_name(struct cluster *c, char out[64]);
 void pair_report(struct cluster *c, json_t *report);
-void pair_warnings(struct cluster *c, json_t *list);
+/* @hosts: their records. */
+void pair_warnings(struct cluster *c, json_t *list, const struct hosts *hosts);
 /* Leader: the change of the voters to make now, instead of @change. */
-struct voters_change pair_duty(struct cluster *c, json_t *hosts, struct voters_change change);
+struct voters_change pair_duty(struct cluster *c, const struct hosts *hosts,
+                               struct voters_change change);
 /* Leader: that host is stopping, and new data shall not wait for it. */
 bool pair_host_leaves(struct cluster *c, uint64_t host);
 /* The process stops. Whether it should wait until the other host has its vote back; and whether it

@@ -44,9 +44,8 @@ enum {
 static bool state_good(struct cluster *c, uint64_t host)
 {
     const struct host_seen *s = health_seen(c, host);
-    return host == c->o.self
-               ? meta_damaged(c->o.meta) == 0
-               : s != NULL && !s->diverged && json_int(s->report, "damaged_records", 0) == 0;
+    return host == c->o.self ? meta_damaged(c->o.meta) == 0
+                             : s != NULL && !s->diverged && s->report.damaged_records == 0;
 }
 
 /* Whether the voters that answer and are healthy, without @host, are a majority of all. If all
@@ -55,9 +54,13 @@ static bool state_good(struct cluster *c, uint64_t host)
  * a member does not count as healthy, because its log is gone or about to be. */
 static bool has_quorum_without(struct cluster *c, uint64_t host, char *why, size_t why_size)
 {
+    hosts_auto_t *hosts = NULL;
+    if (hosts_read(c, &hosts) != 0) {
+        (void)snprintf(why, why_size, "%s: nothing is discarded", hosts_unreadable);
+        return false;
+    }
     struct consensus_status *st = tsr_need(malloc(sizeof(*st)));
     consensus_status(c->o.consensus, st);
-    json_t *hosts = hosts_read(c);
     unsigned voters = 0, there = 0;
     for (unsigned i = 0; i < st->member_count; i++) {
         uint64_t id = raft_id_host(st->members[i].id);
@@ -67,7 +70,6 @@ static bool has_quorum_without(struct cluster *c, uint64_t host, char *why, size
                      health_fresh(c, id) && state_good(c, id);
         }
     }
-    json_decref(hosts);
     free(st);
     (void)snprintf(why, why_size,
                    "%u of %u voters answer without it and are healthy, %u are needed: nothing is "
@@ -89,12 +91,12 @@ static void show_damage(struct cluster *c, uint64_t host, const json_t *args)
     bool known = strcmp(code, "LOG_DAMAGED") == 0 || strcmp(code, "STATE_DAMAGED") == 0 ||
                  strcmp(code, "STATE_DIVERGED") == 0 || strcmp(code, "HOST_TWICE") == 0 ||
                  strcmp(code, "NEW_GENERATION") == 0;
-    json_t *report = json_object();
+    json_auto_t *report = json_object();
     json_set_str(report, "damage", known ? code : "LOG_DAMAGED");
     json_set_str(report, "damage_reason", json_str_or(args, "reason", ""));
     json_set_str(report, "version", json_str_or(args, "version", ""));
-    json_decref(s->report);
-    s->report = report; /* report_ms stays unchanged, because the host is not up */
+    host_report_keep(&s->report,
+                     report); /* report_ms stays unchanged, because the host is not up */
     s->diverged = false;
 }
 
@@ -128,16 +130,16 @@ static void rejoined(struct cluster *c, void *arg, int status, json_t *result,
     op_done(op, status, result, err);
 }
 
-static json_t *add_command(struct cluster *c, const json_t *record)
+static json_t *add_command(struct cluster *c, const struct host *record)
 {
     static const char *const kept[] = {"name",         "zone",         "roles",  "api_url",
                                        "peer_address", "raft_address", "version"};
     json_t *add = json_pack("{s:s}", "op", "host.add");
     for (size_t i = 0; i < array_len(kept); i++) {
-        json_object_set(add, kept[i], json_object_get(record, kept[i]));
+        json_object_set(add, kept[i], json_object_get(record->json, kept[i]));
     }
-    json_set_int(add, "rejoin", json_int(record, "id", 0));
-    if (!generation_left_behind(record) || cluster_lineage(c)->list[0].takeover) {
+    json_set_int(add, "rejoin", (int64_t)record->id);
+    if (!record->left_behind || cluster_lineage(c)->list[0].takeover) {
         return add;
     }
     return json_pack("{s:s,s:[o,o]}", "op", "batch", "commands", add,
@@ -145,15 +147,15 @@ static json_t *add_command(struct cluster *c, const json_t *record)
 }
 
 /* Limits how often something can go wrong again and again. */
-static bool joined_within(struct cluster *c, const json_t *record, int64_t gap_us)
+static bool joined_within(struct cluster *c, const struct host *record, int64_t gap_us)
 {
-    int64_t age = loop_wall_us(c->o.loop) - json_int(record, "joined_at", 0);
-    return json_int(record, "incarnation", 1) > 1 && age >= 0 && age < gap_us;
+    int64_t age = loop_wall_us(c->o.loop) - json_int(record->json, "joined_at", 0);
+    return json_int(record->json, "incarnation", 1) > 1 && age >= 0 && age < gap_us;
 }
 
 /* @record is that of the asking host. A request under an older incarnation is either a repeated
  * one, whose outcome is in the store, or that of a clone or an old backup. */
-static void rejoin_decide(struct cluster_op *op, struct meta_view *view, const json_t *record)
+static void rejoin_decide(struct cluster_op *op, struct meta_view *view, const struct host *record)
 {
     struct cluster *c = op->c;
     uint8_t id[COMMAND_ID_SIZE];
@@ -170,7 +172,7 @@ static void rejoin_decide(struct cluster_op *op, struct meta_view *view, const j
         }
         json_decref(again);
     }
-    if (json_int(record, "raft_id", 0) != json_int(op->args, "raft_id", 0)) {
+    if (record->raft_id != (uint64_t)json_int(op->args, "raft_id", 0)) {
         op_fail(op, TSR_EFORBIDDEN,
                 "this host is in the cluster under another incarnation: the one that asks is a "
                 "clone or an old backup");
@@ -213,15 +215,16 @@ void rejoin_op(struct cluster_op *op)
     }
     int rv = meta_view_open(c->o.meta, &view);
     rv = rv == 0 ? meta_host_get(view, op->from, &record) : rv;
+    struct host host = host_decode(record);
     if (rv != 0 && rv != TSR_ENOENT) { /* it may well be in the cluster */
         op_fail(op, TSR_EUNAVAILABLE, "the leader cannot read its store: %s", err_text(rv));
-    } else if (rv != 0 || hosts_left(record)) {
+    } else if (rv != 0 || host.state == HOST_LEFT) {
         op_fail(
             op, TSR_EFORBIDDEN,
             "this host was removed from the cluster: run `tessera host reset` on it, which keeps "
             "its images, and join it again");
     } else {
-        rejoin_decide(op, view, record);
+        rejoin_decide(op, view, &host);
     }
     json_decref(record);
     meta_view_close(view);
@@ -255,8 +258,8 @@ void rejoin_report(struct cluster *c, json_t *report)
 void rejoin_heard(struct cluster *c, struct host_seen *s)
 {
     char own[2 * FSM_DIGEST_SIZE + 1];
-    const char *digest = json_str(s->report, "check_digest");
-    uint64_t index = (uint64_t)json_int(s->report, "check_index", 0);
+    const char *digest = s->report.check_digest;
+    uint64_t index = s->report.check_index;
     if (c->leader && digest != NULL && s->id != c->o.self && digest_text(c, index, own)) {
         bool differs = strcmp(own, digest) != 0;
         if (differs && !s->diverged) {
@@ -265,7 +268,7 @@ void rejoin_heard(struct cluster *c, struct host_seen *s)
         }
         s->diverged = differs;
     }
-    json_set_bool(s->report, "diverged", s->diverged);
+    host_report_judge(&s->report, VERDICT_DIVERGED, s->diverged);
 }
 
 /* Counts the hosts of the cluster, and how many of them reported lately and agree with this leader
@@ -282,25 +285,20 @@ static void count_states(struct cluster *c, unsigned *all, unsigned *agree, unsi
             (*agree)++;
         } else if (s != NULL && health_fresh(c, s->id) && s->diverged) {
             (*differ)++;
-        } else if (s != NULL && health_fresh(c, s->id) &&
-                   json_str(s->report, "check_digest") != NULL) {
+        } else if (s != NULL && health_fresh(c, s->id) && s->report.check_digest != NULL) {
             (*agree)++;
         }
     }
 }
 
-static bool rebuilt_lately(struct cluster *c, uint64_t host)
+static bool rebuilt_lately(struct cluster *c, uint64_t id)
 {
-    struct meta_view *view = NULL;
-    json_t *record = NULL;
-    bool lately = true;
-    if (meta_view_open(c->o.meta, &view) == 0) {
-        lately =
-            meta_host_get(view, host, &record) != 0 || joined_within(c, record, REBUILD_GAP_US);
-        meta_view_close(view);
-        json_decref(record);
+    json_auto_t *json = NULL;
+    if (hosts_read_one(c, id, &json) != 0) {
+        return true;
     }
-    return lately;
+    struct host host = host_decode(json);
+    return joined_within(c, &host, REBUILD_GAP_US);
 }
 
 void rejoin_answer(struct cluster *c, struct host_seen *s, json_t *answer)
@@ -309,7 +307,7 @@ void rejoin_answer(struct cluster *c, struct host_seen *s, json_t *answer)
     char why[128];
     const char *code = NULL, *reason = NULL;
     json_set_int(answer, "check", (int64_t)c->check_index);
-    if (json_int(s->report, "damaged_records", 0) > 0) {
+    if (s->report.damaged_records > 0) {
         code = "STATE_DAMAGED";
         reason = "records of the metadata store fail their checksum";
     } else if (s->diverged) {

@@ -128,7 +128,6 @@ void orphans_report(struct cluster *c, json_t *report)
         replicator_stats(*c->o.replicator, &replicas);
         chunks_stats(c->o.chunks, &chunks);
     }
-    json_set_bool(report, "reasons", true); /* it deletes nothing without one */
     json_set_int(report, "orphans", (int64_t)(replicas.orphans + chunks.orphan_count));
 }
 
@@ -137,20 +136,18 @@ static bool older_hosts_keep(struct cluster *c, struct meta_view *view)
 {
     json_auto_t *keep = NULL;
     return meta_dir_get(view, DIR_ORPHANS, "keep", &keep) == 0 &&
-           abilities_known(c, "reasons") == HOSTS_LACK;
+           abilities_known(c, ABILITY_REASONS) == HOSTS_LACK;
 }
 
-void orphans_note(struct cluster *c, struct meta_view *view, json_t *notes)
+void orphans_note(struct cluster *c, struct meta_view *view, const struct hosts *hosts,
+                  json_t *notes)
 {
-    json_auto_t *hosts = hosts_read(c);
     const char *first = NULL;
     int64_t count = 0;
     char others[COUNT_TEXT], kept[256];
-    for (size_t i = 0; i < json_array_size(hosts); i++) {
-        const json_t *host = json_array_get(hosts, i);
-        const json_t *report = abilities_report(c, (uint64_t)json_int(host, "id", 0));
-        if (!hosts_left(host) && json_int(report, "orphans", 0) > 0) {
-            first = count++ == 0 ? json_str_or(host, "name", "?") : first;
+    hosts_each(host, hosts) {
+        if (health_report(c, host->id)->orphans > 0) {
+            first = count++ == 0 ? host->name : first;
         }
     }
     if (count > 0) {

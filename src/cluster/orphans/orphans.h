@@ -22,7 +22,8 @@ void orphans_find(struct cluster *c, orphans_cb cb, void *arg);
 void orphans_op_list(struct cluster_op *op);
 void orphans_report(struct cluster *c, json_t *report);
 /* Adds ORPHANS_KEPT to @notes if a host has orphans. */
-void orphans_note(struct cluster *c, struct meta_view *view, json_t *notes);
+void orphans_note(struct cluster *c, struct meta_view *view, const struct hosts *hosts,
+                  json_t *notes);
 
 /* remove.c */
 void orphans_op_remove_listed(struct cluster_op *op);

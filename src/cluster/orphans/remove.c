@@ -229,18 +229,17 @@ static json_t *last_command(struct cluster *c, int64_t at)
 void orphans_op_remove(struct cluster_op *op)
 {
     int64_t now = loop_wall_us(op->c->o.loop);
-    json_auto_t *hosts = hosts_read_for(op);
+    hosts_auto_t *hosts = hosts_read_for(op);
     if (hosts == NULL) {
         return;
     }
     json_t *commands = tsr_need(json_array());
-    for (size_t i = 0; i < json_array_size(hosts); i++) {
-        const json_t *host = json_array_get(hosts, i);
+    hosts_each(host, hosts) {
         char id[ORDER_ID];
-        order_id((uint64_t)json_int(host, "id", 0), id);
-        if (!hosts_left(host) && hosts_have_role(host, "image") &&
-            is_named(json_arr(op->args, "hosts"), json_int(host, "id", 0))) {
-            (void)json_array_append_new(commands, put_command(id, now, host));
+        order_id(host->id, id);
+        if (host->role == HOST_IMAGE &&
+            is_named(json_arr(op->args, "hosts"), (json_int_t)host->id)) {
+            (void)json_array_append_new(commands, put_command(id, now, host->json));
         }
     }
     (void)json_array_append_new(commands, last_command(op->c, now));

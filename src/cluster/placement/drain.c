@@ -31,29 +31,26 @@ struct subject {
 /* False: the request was answered. */
 static bool find_subject(struct cluster_op *op, struct subject *out)
 {
-    size_t i;
-    json_t *h;
-    json_t *hosts = hosts_read_for(op);
+    const char *name = json_str_or(op->args, "host", "");
+    hosts_auto_t *hosts = hosts_read_for(op);
     if (hosts == NULL) {
         return false;
     }
-    *out = (struct subject){.name = json_str_or(op->args, "host", "")};
-    const json_t *record = hosts_by_name(hosts, out->name);
-    out->id = (uint64_t)json_int(record, "id", 0);
-    out->image = record != NULL && hosts_have_role(record, "image");
-    out->leaving = record != NULL && hosts_leaving(record);
-    out->paused = record != NULL && hosts_paused(record);
-    out->resting = record != NULL && hosts_resting(record);
-    json_array_foreach(hosts, i, h)
-    {
-        out->others +=
-            h != record && !hosts_left(h) && hosts_have_role(h, "image") && !hosts_leaving(h);
+    const struct host *host = hosts_by_name(hosts, name);
+    if (host == NULL) {
+        op_fail(op, TSR_ENOENT, "there is no host named %s", name);
+        return false;
     }
-    json_decref(hosts);
-    if (out->id == 0) {
-        op_fail(op, TSR_ENOENT, "there is no host named %s", out->name);
+    *out = (struct subject){.id = host->id,
+                            .name = name,
+                            .image = host->role == HOST_IMAGE,
+                            .leaving = host->leaving,
+                            .paused = host->paused,
+                            .resting = host->resting};
+    hosts_each(h, hosts) {
+        out->others += h != host && h->role == HOST_IMAGE && !h->leaving;
     }
-    return out->id != 0;
+    return true;
 }
 
 static void flag_set(struct cluster *c, void *arg, int status, json_t *result,
@@ -225,16 +222,15 @@ void drain_op_pause(struct cluster_op *op)
 }
 
 /* The names of the hosts that must be back before the drain can end. */
-static json_t *awaited_hosts(struct cluster *c, const struct plan *plan)
+static json_t *awaited_hosts(const struct hosts *hosts, const struct plan *plan)
 {
-    json_t *names = json_array(), *hosts = hosts_read(c);
+    json_t *names = json_array();
     for (size_t i = 0; i < plan->count; i++) {
-        const char *name = json_str(hosts_by_id(hosts, plan->hosts[i].id), "name");
-        if (plan->loads[i].awaited && name != NULL) {
-            (void)json_array_append_new(names, json_string(name));
+        const struct host *host = hosts_by_id(hosts, plan->hosts[i].id);
+        if (plan->loads[i].awaited && host != NULL) {
+            (void)json_array_append_new(names, json_string(host->name));
         }
     }
-    json_decref(hosts);
     return names;
 }
 
@@ -244,18 +240,26 @@ static void show_incomplete(json_t *out, const struct image_list *images)
     json_object_set_new(out, "incomplete_images", image_list_json(images));
 }
 
-/* An empty host may still be needed for its vote or for the virtual IP. */
-static void show_outlook(struct cluster *c, uint64_t host, bool empty, json_t *out)
+/* An empty host may still be needed for its vote or for the virtual IP. False: that is unknown, and
+ * the request was answered. */
+static bool show_outlook(struct question *q, bool empty)
 {
     struct outlook o;
-    outlook_read(c, NULL, &o);
-    uint64_t lost = tolerance_host(&o.t, host);
+    json_t *out = q->shown;
+    if (outlook_read(q->op->c, &o) != 0) {
+        hosts_fail(q->op);
+        json_decref(out);
+        free(q);
+        return false;
+    }
+    uint64_t lost = tolerance_host(&o.t, q->subject.id);
     struct loss_cost stop = tolerance_cost(&o.t, lost, LOSS_STOP);
     json_set_bool(out, "empty", empty);
     json_set_bool(out, "majority", stop.majority);
     json_set_bool(out, "address", stop.address);
     json_set_bool(out, "may_stop", empty && stop.majority && stop.address);
     json_set_bool(out, "may_remove", empty && tolerance_cost(&o.t, lost, LOSS_REMOVE).majority);
+    return true;
 }
 
 /* Nothing more can be moved, and the other hosts have been asked. */
@@ -274,7 +278,9 @@ static void drain_guarded(void *arg, int status, const struct guard_result *resu
         show_incomplete(q->shown, &result->incomplete);
     }
     json_set_bool(q->shown, "checking", status == TSR_EAGAIN);
-    show_outlook(q->op->c, q->subject.id, status == 0 && left == 0, q->shown);
+    if (!show_outlook(q, status == 0 && left == 0)) {
+        return;
+    }
     guard_show_unrecorded(result, q->shown);
     if (result->unseen.count > q->ask.unseen.count) {
         json_object_set_new(q->shown, "unseen_images", image_list_json(&result->unseen));
@@ -298,13 +304,18 @@ static void drain_shown(struct ask *ask, int status)
     if (question_failed(q, status)) {
         return;
     }
+    hosts_auto_t *hosts = hosts_read_for(q->op);
+    if (hosts == NULL) {
+        free(q);
+        return;
+    }
     for (size_t i = 0; i < plan->count; i++) {
         const struct plan_host *h = &plan->hosts[i];
         room += h->steady && !h->closed && h->room > 0 ? h->room : 0;
     }
     int at = plan_find(plan, ask->host);
     const struct plan_load *load = at >= 0 ? &plan->loads[at] : NULL;
-    json_t *out = json_object();
+    json_t *out = q->shown = json_object();
     json_set_str(out, "host", q->subject.name);
     json_set_bool(out, "drain", q->subject.leaving);
     json_set_bool(out, "paused", q->subject.paused);
@@ -316,8 +327,8 @@ static void drain_shown(struct ask *ask, int status)
     json_set_int(out, "images_without_room", (int64_t)ask->without_room);
     json_set_int(out, "replicas", planner_replicas(ask->c));
     json_set_int(out, "replicas_then", plan->replicas);
-    json_object_set_new(out, "waits_for", awaited_hosts(ask->c, plan));
-    json_object_set_new(out, "waits_for_upgrade", planner_outdated(ask->c));
+    json_object_set_new(out, "waits_for", awaited_hosts(hosts, plan));
+    json_object_set_new(out, "waits_for_upgrade", planner_outdated(ask->c, hosts));
     show_incomplete(out, &ask->incomplete);
     json_object_set_new(out, "unconfirmed_images", json_array());
     json_object_set_new(out, "unanswered_hosts", json_array());
@@ -326,9 +337,10 @@ static void drain_shown(struct ask *ask, int status)
                         guard_failed_disks(ask->c, &(struct guard_hosts){{ask->host}, 1}));
     json_object_set_new(out, "unseen_images", image_list_json(&ask->unseen));
     guard_show_unrecorded(&(struct guard_result){0}, out);
-    show_outlook(ask->c, ask->host, false, out);
+    if (!show_outlook(q, false)) {
+        return;
+    }
     if (q->subject.leaving && load != NULL && guard_drain_due(ask->c, load)) {
-        q->shown = out;
         guard_ask(ask->c, GUARD_DRAIN, ask->host, DRAIN_WAIT_MS, drain_guarded, q);
         return;
     }

@@ -274,12 +274,12 @@ const struct guard_result *guard_peek(struct cluster *c, enum guard_kind kind, u
 
 json_t *guard_silent_names(struct cluster *c, const struct guard_result *result)
 {
-    json_t *names = json_array(), *hosts = hosts_read(c);
+    json_t *names = json_array();
+    hosts_auto_t *hosts = hosts_read_names(c);
     for (size_t i = 0; i < result->silent_count; i++) {
-        const char *name = json_str_or(hosts_by_id(hosts, result->silent[i]), "name", "?");
+        const char *name = hosts_name(hosts, result->silent[i]);
         (void)json_array_append_new(names, json_string(name));
     }
-    json_decref(hosts);
     return names;
 }
 
@@ -287,7 +287,7 @@ json_t *guard_failed_disks(struct cluster *c, const struct guard_hosts *hosts)
 {
     json_t *paths = json_array();
     for (size_t i = 0; i < hosts->count; i++) {
-        failed_disks_name(guard_report(c, hosts->ids[i]), paths);
+        failed_disks_name(health_report(c, hosts->ids[i]), paths);
     }
     return paths;
 }
@@ -298,9 +298,10 @@ bool guard_drain_due(struct cluster *c, const struct plan_load *load)
 {
     bool lost = false, copying = false;
     for (size_t i = 0; i < c->seen_count; i++) {
-        const json_t *report = health_fresh(c, c->seen[i].id) ? c->seen[i].report : NULL;
-        lost = lost || json_int(report, "data_lost", 0) > 0;
-        copying = copying || json_int(report, "replicas_missing", 0) > 0;
+        const struct host_report *report =
+            health_fresh(c, c->seen[i].id) ? &c->seen[i].report : &host_report_none;
+        lost = lost || report->data_lost > 0;
+        copying = copying || report->replicas_missing > 0;
     }
     return load->held == 0 || (lost && !copying && load->waiting == 0);
 }

@@ -39,16 +39,10 @@ static bool counts(const struct guard_check *k, const struct plan_host *h)
            (k->kind == GUARD_STOP ? h->steady : h->readable && !h->leaving);
 }
 
-const json_t *guard_report(struct cluster *c, uint64_t host)
-{
-    const struct host_seen *seen = health_seen(c, host);
-    return seen != NULL ? seen->report : NULL;
-}
-
 static uint64_t stamp_of(struct cluster *c, uint64_t host)
 {
-    const json_t *report = guard_report(c, host);
-    return (uint64_t)json_int(report, "life", 0) ^ failed_disks_stamp(report);
+    const struct host_report *report = health_report(c, host);
+    return (uint64_t)report->life ^ failed_disks_stamp(report);
 }
 
 int guard_host_index(const struct plan_host *hosts, size_t count, uint64_t id)
@@ -63,16 +57,18 @@ int guard_host_index(const struct plan_host *hosts, size_t count, uint64_t id)
 
 /* A host that is silent, but not yet recorded as down, may still serve its images. A host whose
  * disk has failed serves them again as soon as the disk is back. */
-static bool serves_nothing(struct guard_check *k, uint64_t host)
+static bool serves_nothing(struct guard_check *k, uint64_t id)
 {
-    json_t *hosts = hosts_read(k->c);
-    bool up = strcmp(json_str_or(hosts_by_id(hosts, host), "state", "up"), "up") == 0;
-    int at = guard_host_index(k->hosts, k->host_count, host);
-    json_decref(hosts);
+    int at = guard_host_index(k->hosts, k->host_count, id);
     if (at >= 0 && (k->hosts[at].readable || (k->hosts[at].blind && k->hosts[at].up))) {
         return false;
     }
-    return !up || health_fresh(k->c, host);
+    hosts_auto_t *hosts = NULL;
+    if (hosts_read(k->c, &hosts) != 0) {
+        return false;
+    }
+    const struct host *host = hosts_by_id(hosts, id);
+    return (host != NULL && host->state != HOST_UP) || health_fresh(k->c, id);
 }
 
 static void begin_subject(struct guard_check *k, size_t subject)

@@ -108,8 +108,6 @@ bool guard_check_is_behind(const struct guard_check *k, uint64_t ended_ms);
 void guard_check_walk_again(struct guard_check *k);
 /* Frees what the check owns. No question may be open. */
 void guard_check_clear(struct guard_check *k);
-/* The last report of a host, or NULL. */
-const json_t *guard_report(struct cluster *c, uint64_t host);
 /* Call this at the end of each answer. It may free the check. */
 void guard_check_answered(struct guard_check *k);
 

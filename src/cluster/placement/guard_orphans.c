@@ -70,7 +70,7 @@ static void add_orphan(struct guard_check *k, const json_t *item)
 /* Loose chunks are on disks that work, so they do not go with a failed one. */
 static void take_first_page(struct guard_check *k, const json_t *result)
 {
-    const json_t *report = guard_report(k->c, k->subjects.ids[k->orphans.subject]);
+    const struct host_report *report = health_report(k->c, k->subjects.ids[k->orphans.subject]);
     bool blind = (k->blind & guard_bit(k->orphans.subject)) != 0;
     if (blind ? !failed_disks_any(report) || !failed_disks_known(report)
               : json_array_size(json_arr(result, "unseen")) > 0) {

@@ -17,14 +17,13 @@ static void replicas_set(struct cluster *c, void *arg, int status, json_t *resul
 /* Args: id (of an image), replicas (null: as many as the others have). */
 void image_replicas_op_set(struct cluster_op *op)
 {
-    json_t *hosts = hosts_read_for(op);
+    hosts_auto_t *hosts = hosts_read_for(op);
     if (hosts == NULL) {
         return;
     }
     json_t *count = json_object_get(op->args, "replicas");
     const char *id = json_str_or(op->args, "id", "");
-    int64_t most = hosts_with_role(hosts, "image"), number = 0;
-    json_decref(hosts);
+    int64_t most = hosts_with_role(hosts, HOST_IMAGE), number = 0;
     most = most < REPLICA_HOSTS_MAX ? most : REPLICA_HOSTS_MAX;
     if (count != NULL && !json_is_null(count)) {
         number = json_is_integer(count) ? json_integer_value(count) : -1;
@@ -39,7 +38,8 @@ void image_replicas_op_set(struct cluster_op *op)
             return;
         }
     }
-    if (!abilities_check(op, "image_replicas", "cannot give an image its own number of replicas")) {
+    if (!abilities_check(op, ABILITY_IMAGE_REPLICAS,
+                         "cannot give an image its own number of replicas")) {
         return;
     }
     log_info("cluster", "replicas of image=%s: %lld", id, (long long)number);

@@ -13,20 +13,20 @@ enum { SOLE_SLICE = 4096 /* a few milliseconds */ };
 /* Records still name hosts that left, but the data there is gone. */
 static int read_others(struct sole *s, struct meta_view *view)
 {
-    json_t *hosts = NULL, *h;
-    size_t i;
-    int rv = meta_host_list(view, &hosts);
+    hosts_auto_t *hosts = NULL;
+    int rv = hosts_load_in(view, &hosts);
+    if (rv != 0) {
+        return rv;
+    }
     s->other_count = 0;
-    json_array_foreach(hosts, i, h)
-    {
+    hosts_each(h, hosts) {
         char id[sizeof(s->host)];
-        (void)snprintf(id, sizeof(id), "%lld", (long long)json_int(h, "id", 0));
-        if (s->other_count < CLUSTER_HOSTS_MAX && strcmp(id, s->host) != 0 && !hosts_left(h)) {
+        (void)snprintf(id, sizeof(id), "%lld", (long long)h->id);
+        if (s->other_count < CLUSTER_HOSTS_MAX && strcmp(id, s->host) != 0) {
             memcpy(s->others[s->other_count++], id, sizeof(id));
         }
     }
-    json_decref(hosts);
-    return rv;
+    return 0;
 }
 
 static bool is_other(const struct sole *s, const struct json_member *id)

@@ -96,7 +96,11 @@ bool planner_is_paused(const json_t *order)
  * present, the order stays. */
 static void end_order(struct cluster *c)
 {
-    json_t *order = planner_order(c), *outdated = planner_outdated(c);
+    hosts_auto_t *hosts = NULL;
+    if (hosts_load(c->o.meta, &hosts) != 0) {
+        return;
+    }
+    json_t *order = planner_order(c), *outdated = planner_outdated(c, hosts);
     if (planner_is_running(order) && json_array_size(outdated) == 0) {
         log_info("cluster", "the rebalance is complete");
         json_set_str(order, "state", "done");

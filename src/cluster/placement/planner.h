@@ -11,7 +11,7 @@
 size_t planner_hosts(struct cluster *c, struct plan_host out[CLUSTER_HOSTS_MAX]);
 /* The names of the hosts of the first release. While they run, nobody deletes a replica, so no
  * drain ends and no rebalance moves anything. */
-json_t *planner_outdated(struct cluster *c);
+json_t *planner_outdated(struct cluster *c, const struct hosts *hosts);
 /* How much of a host's free space replicas may take; -1: it is not known. */
 int64_t planner_room(int64_t available_bytes);
 /* How many replicas are wanted, according to the cluster's setting or else this host's. */

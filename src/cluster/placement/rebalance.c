@@ -48,20 +48,19 @@ struct showing {
     struct cluster_op *op;
 };
 
-static json_t *show_hosts(struct cluster *c, const struct plan *plan, int64_t *most_out)
+static json_t *show_hosts(const struct hosts *hosts, const struct plan *plan, int64_t *most_out)
 {
-    json_t *list = json_array(), *records = hosts_read(c);
+    json_t *list = json_array();
     for (size_t i = 0; i < plan->count; i++) {
         const struct plan_load *load = &plan->loads[i];
-        const json_t *record = hosts_by_id(records, plan->hosts[i].id);
+        const struct host *host = hosts_by_id(hosts, plan->hosts[i].id);
         json_array_append_new(
-            list, json_pack("{s:s?,s:I,s:I,s:I,s:I}", "host", json_str(record, "name"),
+            list, json_pack("{s:s?,s:I,s:I,s:I,s:I}", "host", host != NULL ? host->name : NULL,
                             "bytes_before", (json_int_t)load->before, "bytes_after",
                             (json_int_t)load->used, "bytes_to_fetch", (json_int_t)load->coming,
                             "total_bytes", (json_int_t)plan->hosts[i].capacity));
         *most_out = load->coming > *most_out ? load->coming : *most_out;
     }
-    json_decref(records);
     return list;
 }
 
@@ -75,6 +74,11 @@ static void shown(struct ask *ask, int status)
         free(s);
         return;
     }
+    hosts_auto_t *hosts = hosts_read_for(s->op);
+    if (hosts == NULL) {
+        free(s);
+        return;
+    }
     json_t *order = planner_order(ask->c), *out = json_object();
     plan_version(ask->c, order, version);
     json_set_str(out, "version", version);
@@ -83,8 +87,8 @@ static void shown(struct ask *ask, int status)
     json_set_int(out, "images_moving", (int64_t)ask->walk.plan.moving);
     json_set_int(out, "copies", (int64_t)ask->copies);
     json_set_int(out, "bytes", ask->bytes);
-    json_object_set_new(out, "hosts", show_hosts(ask->c, &ask->walk.plan, &most));
-    json_object_set_new(out, "waits_for_upgrade", planner_outdated(ask->c));
+    json_object_set_new(out, "hosts", show_hosts(hosts, &ask->walk.plan, &most));
+    json_object_set_new(out, "waits_for_upgrade", planner_outdated(ask->c, hosts));
     json_set_int(out, "seconds", most / usual_rate);
     json_decref(order);
     op_done(s->op, 0, out, NULL);
@@ -175,7 +179,11 @@ static void begin_order(struct cluster_op *op, const json_t *old, const char *pl
 void rebalance_op_start(struct cluster_op *op)
 {
     char version[2 * VERSION_BYTES + 1];
-    json_t *order = planner_order(op->c), *outdated = planner_outdated(op->c);
+    hosts_auto_t *hosts = hosts_read_for(op);
+    if (hosts == NULL) {
+        return;
+    }
+    json_t *order = planner_order(op->c), *outdated = planner_outdated(op->c, hosts);
     plan_version(op->c, order, version);
     if (json_array_size(outdated) > 0) {
         op_fail(op, TSR_ECONFLICT,

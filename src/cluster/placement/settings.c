@@ -114,12 +114,11 @@ void setting_op_put(struct cluster_op *op)
     json_t *value = json_object_get(op->args, "value");
     bool reset = value == NULL || json_is_null(value);
     int64_t number = json_is_integer(value) ? json_integer_value(value) : -1;
-    json_t *hosts = hosts_read_for(op);
+    hosts_auto_t *hosts = hosts_read_for(op);
     if (hosts == NULL) {
         return;
     }
-    unsigned least = planner_least(op->c), image_hosts = hosts_with_role(hosts, "image");
-    json_decref(hosts);
+    unsigned least = planner_least(op->c), image_hosts = hosts_with_role(hosts, HOST_IMAGE);
     if (setting == NULL) {
         op_fail(op, TSR_ENOENT,
                 "%.64s cannot be set for the whole cluster: set it in the hosts' files", name);

@@ -48,12 +48,15 @@ static uint64_t separate_hosts(struct cluster *c, const struct tolerance *t, uin
     return set;
 }
 
+/* NULL: the hosts are unknown. */
 static json_t *render(struct stop_check *s, const struct guard_result *result)
 {
     const struct image_list *needed = &result->needed;
     struct outlook o;
     uint64_t stopped = 0, named = 0;
-    outlook_read(s->op->c, NULL, &o);
+    if (outlook_read(s->op->c, &o) != 0) {
+        return NULL;
+    }
     for (size_t i = 0; i < s->hosts.count; i++) {
         stopped |= tolerance_host(&o.t, s->hosts.ids[i]);
         named = i < s->named ? stopped : named;
@@ -104,6 +107,8 @@ static void guarded(void *arg, int status, const struct guard_result *result, co
     s->status = status;
     if (status == 0) {
         s->verdict = render(s, result);
+        s->status =
+            s->verdict != NULL ? 0 : err_set(&s->err, TSR_EUNAVAILABLE, "%s", hosts_unreadable);
     } else {
         s->err = *err;
     }
@@ -138,20 +143,18 @@ static void own_transfers_told(struct cluster_op *op, int status, json_t *result
     transfers_told(op->c, op->arg, status, result);
 }
 
-static void ask_transfers(struct stop_check *s, json_t *records, uint64_t host)
+static void ask_transfers(struct stop_check *s, const struct hosts *records, uint64_t host)
 {
     struct cluster *c = s->op->c;
     struct transfers_call *call = tsr_need(malloc(sizeof(*call)));
-    *call = (struct transfers_call){
-        .s = s, .name = json_string(json_str_or(hosts_by_id(records, host), "name", "?"))};
+    *call = (struct transfers_call){.s = s, .name = json_string(hosts_name(records, host))};
     s->awaited++;
     if (host == c->o.self) {
         struct cluster_op *op = tsr_need(malloc(sizeof(*op)));
         *op = (struct cluster_op){
             .c = c, .args = json_object(), .from = host, .done = own_transfers_told, .arg = call};
         finish_op_list(op);
-    } else if (health_fresh(c, host) &&
-               json_bool(abilities_report(c, host), "lists_transfers", false)) {
+    } else if (health_fresh(c, host) && health_report(c, host)->able[ABILITY_LISTS_TRANSFERS]) {
         cluster_peer(c, host, PEER_CONTROL, json_pack("{s:s}", "method", "host.transfers"),
                      TRANSFERS_WAIT_MS, transfers_told, call);
     } else {
@@ -160,21 +163,20 @@ static void ask_transfers(struct stop_check *s, json_t *records, uint64_t host)
 }
 
 /* A host that waits for its transfers still works, but nobody may count on it. */
-static void add_stopping(struct stop_check *s, const json_t *records)
+static void add_stopping(struct stop_check *s, const struct hosts *records)
 {
-    for (size_t i = 0; i < json_array_size(records); i++) {
-        uint64_t id = (uint64_t)json_int(json_array_get(records, i), "id", 0);
-        bool wanted = !hosts_left(json_array_get(records, i)) && endpoint_stops_soon(s->op->c, id);
+    hosts_each(host, records) {
+        bool wanted = endpoint_stops_soon(s->op->c, host->id);
         for (size_t k = 0; k < s->named; k++) {
-            wanted = wanted && s->hosts.ids[k] != id;
+            wanted = wanted && s->hosts.ids[k] != host->id;
         }
         if (wanted && s->hosts.count < CLUSTER_HOSTS_MAX) {
-            s->hosts.ids[s->hosts.count++] = id;
+            s->hosts.ids[s->hosts.count++] = host->id;
         }
     }
 }
 
-static void ask(struct stop_check *s, json_t *records)
+static void ask(struct stop_check *s, const struct hosts *records)
 {
     s->named = s->hosts.count;
     s->transfers = json_array();
@@ -187,10 +189,11 @@ static void ask(struct stop_check *s, json_t *records)
     guard_ask_stop(s->op->c, &s->hosts, STOP_WAIT_MS, guarded, s);
 }
 
-static bool is_named(const json_t *names, const json_t *name)
+static bool is_named(const json_t *names, const char *name)
 {
     for (size_t i = 0; i < json_array_size(names); i++) {
-        if (json_equal(json_array_get(names, i), name)) {
+        const char *one = json_string_value(json_array_get(names, i));
+        if (one != NULL && strcmp(one, name) == 0) {
             return true;
         }
     }
@@ -198,7 +201,7 @@ static bool is_named(const json_t *names, const json_t *name)
 }
 
 /* False: the request was answered. */
-static bool find_hosts(struct cluster_op *op, json_t *records, const json_t *names,
+static bool find_hosts(struct cluster_op *op, const struct hosts *records, const json_t *names,
                        struct guard_hosts *out)
 {
     const char *zone = json_str(op->args, "zone");
@@ -210,11 +213,10 @@ static bool find_hosts(struct cluster_op *op, json_t *records, const json_t *nam
             return false;
         }
     }
-    for (size_t i = 0; i < json_array_size(records) && out->count < CLUSTER_HOSTS_MAX; i++) {
-        const json_t *host = json_array_get(records, i);
-        bool in_zone = zone != NULL && strcmp(json_str_or(host, "zone", ""), zone) == 0;
-        if (!hosts_left(host) && (in_zone || is_named(names, json_object_get(host, "name")))) {
-            out->ids[out->count++] = (uint64_t)json_int(host, "id", 0);
+    hosts_each(host, records) {
+        bool in_zone = zone != NULL && strcmp(host->zone, zone) == 0;
+        if (out->count < CLUSTER_HOSTS_MAX && (in_zone || is_named(names, host->name))) {
+            out->ids[out->count++] = host->id;
             zone_exists = zone_exists || in_zone;
         }
     }
@@ -231,16 +233,18 @@ static bool find_hosts(struct cluster_op *op, json_t *records, const json_t *nam
 /* Args: host (a name); or hosts (names), zone, or both. */
 void stop_op_check(struct cluster_op *op)
 {
+    hosts_auto_t *records = hosts_read_for(op);
+    if (records == NULL) {
+        return;
+    }
     struct stop_check *s = tsr_need(calloc(1, sizeof(*s)));
     const char *one = json_str(op->args, "host");
-    json_t *records = hosts_read(op->c);
-    json_t *names = one != NULL ? json_pack("[s]", one) : json_incref(json_arr(op->args, "hosts"));
+    json_auto_t *names =
+        one != NULL ? json_pack("[s]", one) : json_incref(json_arr(op->args, "hosts"));
     s->op = op;
     if (find_hosts(op, records, names, &s->hosts)) {
         ask(s, records);
     } else {
         free(s);
     }
-    json_decref(names);
-    json_decref(records);
 }

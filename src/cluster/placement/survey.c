@@ -35,7 +35,7 @@ static json_t *lost_manifests(struct cluster *c)
     json_t *lost = json_object(), *name;
     size_t k;
     for (size_t i = 0; i < c->seen_count; i++) {
-        json_array_foreach(json_arr(c->seen[i].report, "data_lost_names"), k, name)
+        json_array_foreach(c->seen[i].report.data_lost_names, k, name)
         {
             (void)json_object_set(lost, json_string_value(name), name);
         }
@@ -175,13 +175,18 @@ static void end(struct ask *ask, int status)
 }
 
 /* A paused drain counts as one that goes on, because the question is what it still has to move. */
-static void resume_drains(struct cluster *c, struct plan_host *hosts, size_t count)
+static int resume_drains(struct cluster *c, struct plan_host *hosts, size_t count)
 {
-    json_t *records = hosts_read(c);
-    for (size_t i = 0; i < count; i++) {
-        hosts[i].leaving = hosts[i].leaving || hosts_paused(hosts_by_id(records, hosts[i].id));
+    hosts_auto_t *records = NULL;
+    int rv = hosts_read(c, &records);
+    if (rv != 0) {
+        return rv;
     }
-    json_decref(records);
+    for (size_t i = 0; i < count; i++) {
+        const struct host *host = hosts_by_id(records, hosts[i].id);
+        hosts[i].leaving = hosts[i].leaving || (host != NULL && host->paused);
+    }
+    return 0;
 }
 
 static bool is_rebalancing(struct cluster *c)
@@ -202,8 +207,8 @@ static bool begin(struct ask *ask)
             hosts[i].leaving = hosts[i].closed = true;
         }
     }
-    if (ask->kind == ASK_JOBS) {
-        resume_drains(c, hosts, count);
+    if (ask->kind == ASK_JOBS && resume_drains(c, hosts, count) != 0) {
+        return false;
     }
     for (size_t i = 0; i < count; i++) {
         ask->left[i].listed = hosts[i].blind; /* no record names all that a failed disk has */

@@ -76,7 +76,7 @@ void clock_report(struct cluster *c, json_t *report)
 
 void clock_heard(struct cluster *c, struct host_seen *s)
 {
-    int64_t wall_us = json_int(s->report, "wall_us", 0);
+    int64_t wall_us = s->report.wall_us;
     s->clock_known = wall_us > 0;
     s->clock_us = wall_us - (int64_t)(loop_now_ns(c->o.loop) / 1000);
 }

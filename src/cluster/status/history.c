@@ -114,14 +114,13 @@ static void read_reports(struct cluster *c)
     struct history_reading readings[CLUSTER_HOSTS_MAX];
     size_t count = health_hosts(c, hosts);
     for (size_t i = 0; i < count; i++) {
-        const struct host_seen *seen = health_seen(c, hosts[i].id);
-        const json_t *report = seen != NULL ? seen->report : NULL;
+        const struct host_report *report = health_report(c, hosts[i].id);
         readings[i] = (struct history_reading){
             .host = hosts[i].id,
-            .bytes_in = json_int(report, "bytes_in", -1),
-            .bytes_out = json_int(report, "bytes_out", -1),
-            .total_bytes = hosts[i].image_role ? json_int(report, "total_bytes", -1) : -1,
-            .available_bytes = json_int(report, "available_bytes", -1),
+            .bytes_in = report->bytes_in,
+            .bytes_out = report->bytes_out,
+            .total_bytes = hosts[i].image_role ? report->total_bytes : -1,
+            .available_bytes = report->available_bytes,
         };
     }
     if (count > 0) {

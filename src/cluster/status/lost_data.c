@@ -134,15 +134,15 @@ static bool tell_image(void *arg, const struct meta_text *record)
 }
 
 /* Each name once, though several hosts report it. */
-static json_t *lost_names(const json_t *hosts, int64_t *count_out)
+static json_t *lost_names(const struct hosts *hosts, int64_t *count_out)
 {
     json_t *names = json_object(), *name;
-    for (size_t i = 0; i < json_array_size(hosts); i++) {
-        const json_t *report = json_obj(json_array_get(hosts, i), "report");
-        int64_t count = json_int(report, "data_lost", 0);
+    hosts_each(host, hosts) {
+        const struct host_report *report = &host->report;
+        int64_t count = report->data_lost;
         size_t k;
         *count_out = count > *count_out ? count : *count_out;
-        json_array_foreach(json_arr(report, "data_lost_names"), k, name)
+        json_array_foreach(report->data_lost_names, k, name)
         {
             if (json_is_string(name) && json_string_length(name) == 64) {
                 json_object_set_new(names, json_string_value(name), json_true());
@@ -152,7 +152,7 @@ static json_t *lost_names(const json_t *hosts, int64_t *count_out)
     return names;
 }
 
-void lost_warnings(struct cluster *c, json_t *list, const json_t *hosts)
+void lost_warnings(struct cluster *c, json_t *list, const struct hosts *hosts)
 {
     struct tolerance known;
     struct telling t = {.list = list, .hosts = &known};
@@ -160,7 +160,7 @@ void lost_warnings(struct cluster *c, json_t *list, const json_t *hosts)
     int64_t count = 0;
     json_t *names = lost_names(hosts, &count), *value;
     const char *name;
-    tolerance_read(&known, hosts, 0, 0);
+    tolerance_read(&known, hosts->json, 0, 0);
     if (count > 0 && meta_view_open(c->o.meta, &view) == 0) {
         json_object_foreach(names, name, value)
         {

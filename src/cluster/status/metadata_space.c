@@ -7,9 +7,9 @@
 
 enum { SPACE_EVERY_MS = 5000, MAP_PERCENT = 80 };
 
-bool metadata_space_short(const json_t *report)
+bool metadata_space_short(const struct host_report *report)
 {
-    int64_t used = json_int(report, "map_used", 0), bytes = json_int(report, "map_bytes", 0);
+    int64_t used = report->map_used, bytes = report->map_bytes;
     return bytes > 0 && used >= bytes / 100 * MAP_PERCENT;
 }
 
@@ -45,7 +45,7 @@ void metadata_space_duty(struct cluster *c)
     bool refuse = false;
     for (size_t i = 0; i < c->seen_count; i++) {
         refuse =
-            refuse || (health_fresh(c, c->seen[i].id) && metadata_space_short(c->seen[i].report));
+            refuse || (health_fresh(c, c->seen[i].id) && metadata_space_short(&c->seen[i].report));
     }
     room_set(c, refuse);
 }

@@ -63,19 +63,17 @@ static void add_notice(json_t *list, const json_t *notice, const char *reporter)
     }
 }
 
-void notices_warnings(struct cluster *c, json_t *list, const json_t *hosts)
+void notices_warnings(struct cluster *c, json_t *list, const struct hosts *hosts)
 {
-    for (size_t i = 0; i < json_array_size(hosts); i++) {
-        const json_t *host = json_array_get(hosts, i);
-        const json_t *reported = json_arr(json_obj(host, "report"), "notices");
-        if ((uint64_t)json_int(host, "id", 0) == c->o.self ||
-            strcmp(json_str_or(host, "state", ""), "up") != 0) {
+    hosts_each(host, hosts) {
+        const json_t *reported = host->report.notices;
+        if (host->id == c->o.self || host->state != HOST_UP) {
             /* this host tells its present notices itself, and those of a host that is down are
              * old */
             continue;
         }
         for (size_t k = 0; k < json_array_size(reported); k++) {
-            add_notice(list, json_array_get(reported, k), json_str_or(host, "name", "?"));
+            add_notice(list, json_array_get(reported, k), host->name);
         }
     }
 }

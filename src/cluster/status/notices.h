@@ -2,13 +2,13 @@
 #ifndef CLUSTER_STATUS_NOTICES_H
 #define CLUSTER_STATUS_NOTICES_H
 
-#include "tessera/base/json.h"
+#include "tessera/cluster/host.h"
 
 struct cluster;
 
 void notices_report(struct cluster *c, json_t *report); /* every host */
 /* Adds the notices of the other hosts, as rendered for a status, to its warnings. */
-void notices_warnings(struct cluster *c, json_t *list, const json_t *hosts);
+void notices_warnings(struct cluster *c, json_t *list, const struct hosts *hosts);
 /* Whether this host has heard that host @name runs as part of a separate cluster. This cluster's
  * records then say nothing about what that host has and serves. */
 bool notices_runs_separately(struct cluster *c, const char *name);

@@ -35,15 +35,13 @@ static void use_reports(struct cluster *c, struct tolerance *t)
     }
 }
 
-void outlook_read(struct cluster *c, const json_t *hosts, struct outlook *out)
+static void fill(struct cluster *c, const json_t *hosts, bool by_reports, struct outlook *out)
 {
     struct tolerance *t = &out->t;
     struct cluster_health health;
-    json_t *own = hosts == NULL ? status_hosts(c) : NULL;
-    hosts = hosts != NULL ? hosts : own;
     cluster_health(c, &health);
     tolerance_read(t, hosts, cluster_replicas(c->o.meta, c->o.replicas), loop_wall_us(c->o.loop));
-    if (c->leader && own != NULL) {
+    if (by_reports) {
         use_reports(c, t);
     }
     unsigned votes = count_votes(c), known = host_set_size(t->voters);
@@ -51,7 +49,21 @@ void outlook_read(struct cluster *c, const json_t *hosts, struct outlook *out)
     t->stalled = !health.ready && !c->leader;
     t->endpoint = tolerance_host(t, health.endpoint_host);
     out->counted = census_fill(c, hosts, t);
-    json_decref(own);
+}
+
+void outlook_of(struct cluster *c, const json_t *hosts, struct outlook *out)
+{
+    fill(c, hosts, false, out);
+}
+
+int outlook_read(struct cluster *c, struct outlook *out)
+{
+    json_auto_t *hosts = status_hosts(c);
+    if (hosts == NULL) {
+        return TSR_EUNAVAILABLE;
+    }
+    fill(c, hosts, c->leader, out);
+    return 0;
 }
 
 json_t *outlook_names(const struct tolerance *t, uint64_t set)

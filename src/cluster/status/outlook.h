@@ -11,8 +11,10 @@ struct outlook {
     bool counted; /* the images are known */
 };
 
-/* @hosts: as status_hosts returns them, or NULL to read them now. */
-void outlook_read(struct cluster *c, const json_t *hosts, struct outlook *out);
+/* @hosts: as status_hosts returns them. */
+void outlook_of(struct cluster *c, const json_t *hosts, struct outlook *out);
+/* The same with the hosts of now. It fails if their records cannot be read. */
+__attribute__((warn_unused_result)) int outlook_read(struct cluster *c, struct outlook *out);
 /* Returns the names of a set of hosts, as a new reference. */
 json_t *outlook_names(const struct tolerance *t, uint64_t set);
 /* Returns the member `tolerance` of a status, as a new reference. */

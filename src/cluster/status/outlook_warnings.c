@@ -96,9 +96,7 @@ static uint64_t too_small(struct cluster *c, const struct tolerance *t, int64_t 
 {
     uint64_t set = 0;
     for (size_t i = 0; i < t->count; i++) {
-        const struct host_seen *seen = health_seen(c, t->hosts[i].id);
-        int64_t room =
-            seen != NULL ? planner_room(json_int(seen->report, "available_bytes", -1)) : -1;
+        int64_t room = planner_room(health_report(c, t->hosts[i].id)->available_bytes);
         set |= room >= 0 && room < bytes ? host_set_of(i) : 0;
     }
     return set;
@@ -170,8 +168,7 @@ static void warn_service(const struct tolerance *t, json_t *list)
 static void warn_two_voters(struct cluster *c, const struct tolerance *t, json_t *list)
 {
     for (size_t i = 0; i < t->count; i++) {
-        const struct host_seen *seen = health_seen(c, t->hosts[i].id);
-        const char *error = seen != NULL ? json_str(seen->report, "fence_error") : NULL;
+        const char *error = health_report(c, t->hosts[i].id)->fence_error;
         if (error != NULL && t->count == 2) {
             warning_add(
                 list,

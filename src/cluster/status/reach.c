@@ -64,7 +64,7 @@ void cluster_probed(struct cluster *c, uint64_t host, bool reached)
 
 static void probe(struct cluster *c, uint64_t key, const char *url)
 {
-    struct reach *r = url != NULL ? reach_of(c, key) : NULL;
+    struct reach *r = url[0] != '\0' ? reach_of(c, key) : NULL;
     if (r != NULL && !r->pending) {
         r->pending = true;
         c->pending++;
@@ -74,12 +74,12 @@ static void probe(struct cluster *c, uint64_t key, const char *url)
 
 /* A host that is down reaches nobody, which is no firewall's fault. Once it is up again, the misses
  * of that time do not count. */
-static void probe_port(struct cluster *c, const json_t *host, enum reach_port port)
+static void probe_port(struct cluster *c, const struct host *host, enum reach_port port)
 {
     char url[300];
-    uint64_t key = key_of((uint64_t)json_int(host, "id", 0), port);
-    const char *address = json_str(host, port == REACH_DATA ? "peer_address" : "raft_address");
-    if (strcmp(json_str_or(host, "state", ""), "up") == 0 && address != NULL) {
+    uint64_t key = key_of(host->id, port);
+    const char *address = port == REACH_DATA ? host->peer_address : host->raft_address;
+    if (host->state == HOST_UP && address[0] != '\0') {
         (void)snprintf(url, sizeof(url), "tls://%s", address);
         probe(c, key, url);
     } else if (reach_of(c, key) != NULL) {
@@ -96,21 +96,20 @@ void reach_probe(struct cluster *c)
     c->reach_ms = now;
     bool ports = now - c->reach_ports_ms >= PORTS_EVERY_MS;
     c->reach_ports_ms = ports ? now : c->reach_ports_ms;
-    json_t *hosts = hosts_read(c), *h;
-    size_t i;
-    json_array_foreach(hosts, i, h)
-    {
-        uint64_t id = (uint64_t)json_int(h, "id", 0);
-        if (id == c->o.self || hosts_left(h)) {
+    hosts_auto_t *hosts = NULL;
+    if (hosts_read(c, &hosts) != 0) {
+        return;
+    }
+    hosts_each(h, hosts) {
+        if (h->id == c->o.self) {
             continue;
         }
-        probe(c, key_of(id, REACH_API), json_str(h, "api_url"));
+        probe(c, key_of(h->id, REACH_API), h->api_url);
         if (ports) {
             probe_port(c, h, REACH_DATA);
             probe_port(c, h, REACH_CONSENSUS);
         }
     }
-    json_decref(hosts);
 }
 
 bool reach_missed(struct cluster *c, uint64_t host)
@@ -154,9 +153,9 @@ static bool believed(struct cluster *c, uint64_t host)
     unsigned reporters = 0, against = 0;
     for (size_t i = 0; i < c->seen_count; i++) {
         const struct host_seen *s = &c->seen[i];
-        if (s->id != host && s->report != NULL && health_fresh(c, s->id)) {
+        if (s->id != host && s->report.json != NULL && health_fresh(c, s->id)) {
             reporters++;
-            against += has(json_arr(s->report, "unreached"), host);
+            against += has(s->report.unreached, host);
         }
     }
     return reporters >= REPORTERS_MIN && against * 2 > reporters;
@@ -170,44 +169,35 @@ static bool just_back(struct cluster *c, const struct host_seen *s)
 
 bool reach_cut(struct cluster *c, uint64_t host)
 {
-    struct host_seen *s = health_seen(c, host);
-    return s != NULL && json_bool(s->report, "unreachable", false);
+    return health_report(c, host)->verdicts[VERDICT_UNREACHABLE];
 }
 
 void reach_duty(struct cluster *c)
 {
-    json_t *hosts = hosts_read(c), *h;
-    unsigned image = hosts_with_role(hosts, "image"), cut = 0;
-    size_t i;
-    json_array_foreach(hosts, i, h)
-    {
-        cut += !hosts_left(h) && hosts_have_role(h, "image") &&
-               believed(c, (uint64_t)json_int(h, "id", 0));
+    hosts_auto_t *hosts = NULL;
+    if (hosts_read(c, &hosts) != 0) {
+        return;
     }
-    json_array_foreach(hosts, i, h)
-    {
-        uint64_t id = (uint64_t)json_int(h, "id", 0);
-        struct host_seen *s = hosts_left(h) ? NULL : health_seen(c, id);
-        if (s == NULL || s->report == NULL) {
+    unsigned image = hosts_with_role(hosts, HOST_IMAGE), cut = 0;
+    hosts_each(h, hosts) {
+        cut += h->role == HOST_IMAGE && believed(c, h->id);
+    }
+    hosts_each(h, hosts) {
+        struct host_seen *s = health_seen(c, h->id);
+        if (s == NULL || s->report.json == NULL) {
             continue;
         }
-        bool now = cut < image && health_fresh(c, id) && !just_back(c, s) && believed(c, id);
+        bool now = cut < image && health_fresh(c, h->id) && !just_back(c, s) && believed(c, h->id);
         if (now != s->cut) {
             s->cut = now;
-            log_warn("cluster", "the API of host %s %s", json_str_or(h, "name", "?"),
+            log_warn("cluster", "the API of host %s %s", h->name,
                      now ? "cannot be reached by the other hosts" : "is reachable again");
         }
-        json_set_bool(s->report, "unreachable", now);
+        host_report_judge(&s->report, VERDICT_UNREACHABLE, now);
     }
-    json_decref(hosts);
 }
 
 /* --- ports between the hosts ---------------------------------------------------------------- */
-
-static bool is_up(const json_t *host)
-{
-    return strcmp(json_str_or(host, "state", ""), "up") == 0;
-}
 
 bool reach_port_missed(struct cluster *c, uint64_t host, enum reach_port port)
 {
@@ -217,13 +207,13 @@ bool reach_port_missed(struct cluster *c, uint64_t host, enum reach_port port)
 
 /* Whether @from cannot reach that port. This host's own knowledge is newer than its report, which
  * may not even arrive. */
-static bool misses(struct cluster *c, const json_t *from, uint64_t host, enum reach_port port)
+static bool misses(struct cluster *c, const struct host *from, uint64_t host, enum reach_port port)
 {
-    if ((uint64_t)json_int(from, "id", 0) == c->o.self) {
+    if (from->id == c->o.self) {
         return reach_port_missed(c, host, port);
     }
-    const json_t *list = json_arr(json_obj(from, "report"), "unreached_ports");
-    for (size_t i = 0; is_up(from) && i < json_array_size(list); i++) {
+    const json_t *list = from->report.unreached_ports;
+    for (size_t i = 0; from->state == HOST_UP && i < json_array_size(list); i++) {
         const json_t *one = json_array_get(list, i);
         if ((uint64_t)json_int(one, "host", 0) == host &&
             strcmp(json_str_or(one, "port", ""), port_names[port]) == 0) {
@@ -233,31 +223,27 @@ static bool misses(struct cluster *c, const json_t *from, uint64_t host, enum re
     return false;
 }
 
-bool reach_blocked(struct cluster *c, const json_t *hosts, uint64_t host)
+bool reach_blocked(struct cluster *c, const struct hosts *hosts, uint64_t host)
 {
-    for (size_t i = 0; i < json_array_size(hosts); i++) {
-        const json_t *from = json_array_get(hosts, i);
-        if ((uint64_t)json_int(from, "id", 0) != host && misses(c, from, host, REACH_CONSENSUS)) {
+    hosts_each(from, hosts) {
+        if (from->id != host && misses(c, from, host, REACH_CONSENSUS)) {
             return true;
         }
     }
     return false;
 }
 
-static void warn_port(struct cluster *c, json_t *list, const json_t *hosts, const json_t *host,
-                      enum reach_port port)
+static void warn_port(struct cluster *c, json_t *list, const struct hosts *hosts,
+                      const struct host *host, enum reach_port port)
 {
-    uint64_t id = (uint64_t)json_int(host, "id", 0);
-    const char *address =
-        json_str_or(host, port == REACH_DATA ? "peer_address" : "raft_address", "?");
+    uint64_t id = host->id;
+    const char *address = port == REACH_DATA ? host->peer_address : host->raft_address;
     char by[128] = "";
     size_t used = 0;
-    for (size_t i = 0; i < json_array_size(hosts); i++) {
-        const json_t *from = json_array_get(hosts, i);
-        if ((uint64_t)json_int(from, "id", 0) != id && used < sizeof(by) &&
-            misses(c, from, id, port)) {
-            int n = snprintf(by + used, sizeof(by) - used, "%s%s", used > 0 ? ", " : "",
-                             json_str_or(from, "name", "?"));
+    hosts_each(from, hosts) {
+        if (from->id != id && used < sizeof(by) && misses(c, from, id, port)) {
+            int n =
+                snprintf(by + used, sizeof(by) - used, "%s%s", used > 0 ? ", " : "", from->name);
             used += n > 0 ? (size_t)n : 0;
         }
     }
@@ -265,17 +251,15 @@ static void warn_port(struct cluster *c, json_t *list, const json_t *hosts, cons
         used = str_copy(by, sizeof(by), "the others"); /* without a leader, no reports come */
     }
     if (used > 0) {
-        warning_add(list, (struct warning){.code = "PORT_BLOCKED", .host = json_str(host, "name")},
-                    "host %s runs, but %s cannot connect to it at %s",
-                    json_str_or(host, "name", "?"), by, address);
+        warning_add(list, (struct warning){.code = "PORT_BLOCKED", .host = host->name},
+                    "host %s runs, but %s cannot connect to it at %s", host->name, by, address);
     }
 }
 
-void reach_warnings(struct cluster *c, json_t *list, const json_t *hosts)
+void reach_warnings(struct cluster *c, json_t *list, const struct hosts *hosts)
 {
-    for (size_t i = 0; i < json_array_size(hosts); i++) {
-        const json_t *host = json_array_get(hosts, i);
-        if (is_up(host)) {
+    hosts_each(host, hosts) {
+        if (host->state == HOST_UP) {
             warn_port(c, list, hosts, host, REACH_DATA);
             warn_port(c, list, hosts, host, REACH_CONSENSUS);
         }

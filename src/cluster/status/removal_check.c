@@ -17,12 +17,11 @@ struct inquiry {
 };
 
 /* Whether these records say that this host has left, or was replaced by a later incarnation. */
-static bool is_gone(const struct cluster *c, const json_t *hosts)
+static bool is_gone(const struct cluster *c, const struct hosts *hosts)
 {
-    for (size_t i = 0; i < json_array_size(hosts); i++) {
-        const json_t *h = json_array_get(hosts, i);
-        if ((uint64_t)json_int(h, "id", 0) == c->o.self) {
-            return hosts_left(h) || (uint64_t)json_int(h, "raft_id", 0) > c->o.raft_id;
+    hosts_each_record(h, hosts) {
+        if (h->id == c->o.self) {
+            return h->state == HOST_LEFT || h->raft_id > c->o.raft_id;
         }
     }
     return false;
@@ -39,26 +38,26 @@ static void count_down(struct inquiry *q)
 static void answered(struct cluster *c, void *arg, int status, json_t *result)
 {
     struct inquiry *q = arg;
-    q->removed = q->removed || status == TSR_EFORBIDDEN ||
-                 (status == 0 && is_gone(c, json_arr(result, "hosts")));
+    hosts_auto_t *hosts = hosts_decode(json_arr(result, "hosts"));
+    q->removed = q->removed || status == TSR_EFORBIDDEN || (status == 0 && is_gone(c, hosts));
     count_down(q);
 }
 
 void removal_check_op(struct cluster_op *op)
 {
     struct cluster *c = op->c;
-    json_t *hosts = hosts_read(c);
+    hosts_auto_t *hosts = hosts_read_for(op);
+    if (hosts == NULL) {
+        return;
+    }
     struct inquiry *q = tsr_need(malloc(sizeof(*q)));
     *q = (struct inquiry){.op = op, .waiting = 1, .removed = c->watch.removed || is_gone(c, hosts)};
-    for (size_t i = 0; i < json_array_size(hosts) && !q->removed; i++) {
-        const json_t *h = json_array_get(hosts, i);
-        uint64_t id = (uint64_t)json_int(h, "id", 0);
-        if (id != c->o.self && !hosts_left(h)) {
+    hosts_each(h, hosts) {
+        if (h->id != c->o.self && !q->removed) {
             q->waiting++;
-            cluster_peer(c, id, PEER_CONTROL, json_pack("{s:s}", "method", "host.list"), ASK_MS,
+            cluster_peer(c, h->id, PEER_CONTROL, json_pack("{s:s}", "method", "host.list"), ASK_MS,
                          answered, q);
         }
     }
-    json_decref(hosts);
     count_down(q);
 }

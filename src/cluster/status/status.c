@@ -53,14 +53,14 @@ static struct consensus_status *read_group(struct cluster *c)
 }
 
 /* The record, with what the consensus group and the reports say. */
-static json_t *render_host(struct cluster *c, const struct consensus_status *st, json_t *record)
+static json_t *render_host(struct cluster *c, const struct consensus_status *st,
+                           const struct host *record)
 {
-    json_t *h = json_deep_copy(record);
+    json_t *h = json_deep_copy(record->json);
     char text[TIME_TEXT];
     (void)json_object_del(h, "certificates"); /* cert.list shows them */
     (void)json_object_del(h, "left_behind");  /* NEW_GENERATION names these hosts */
-    uint64_t id = (uint64_t)json_int(record, "id", 0),
-             raft_id = (uint64_t)json_int(record, "raft_id", 0);
+    uint64_t id = record->id, raft_id = record->raft_id;
     const char *role = "none";
     for (unsigned i = 0; i < st->member_count; i++) {
         if (st->members[i].id == raft_id) {
@@ -75,8 +75,8 @@ static json_t *render_host(struct cluster *c, const struct consensus_status *st,
     static const char *const times[] = {"joined_at", "state_since", "drain_since",
                                         "maintenance_since"};
     for (size_t i = 0; i < array_len(times); i++) {
-        if (json_object_get(record, times[i]) != NULL) {
-            time_format_seconds(json_int(record, times[i], 0), text);
+        if (json_object_get(record->json, times[i]) != NULL) {
+            time_format_seconds(json_int(record->json, times[i], 0), text);
             json_set_str(h, times[i], text);
         }
     }
@@ -90,62 +90,55 @@ static json_t *render_host(struct cluster *c, const struct consensus_status *st,
             suspect = suspect || !load[i].up;
         }
     }
-    if (suspect && strcmp(json_str_or(record, "state", ""), "up") == 0) {
+    if (suspect && record->state == HOST_UP) {
         json_set_str(h, "state", "suspect");
     }
     if (id == c->o.self && (just_started(c) || st->leader == 0)) {
         json_set_str(h, "state", "up"); /* it answers */
     }
-    struct host_seen *seen = health_seen(c, id);
-    if (seen != NULL && seen->report != NULL) {
-        json_object_set(h, "report", seen->report);
+    json_t *report = health_report(c, id)->json;
+    if (report != NULL) {
+        json_object_set(h, "report", report);
     }
     disks_show(c, h);
     return h;
 }
 
-static json_t *host_records(struct cluster *c)
+/* The hosts that have not left. */
+static json_t *render_hosts(struct cluster *c, const struct consensus_status *st,
+                            const struct hosts *records)
 {
-    struct meta_view *view = NULL;
-    json_t *list = NULL;
-    if (meta_view_open(c->o.meta, &view) == 0) {
-        (void)meta_host_list(view, &list);
-        meta_view_close(view);
+    json_t *out = json_array();
+    hosts_each(record, records) {
+        json_array_append_new(out, render_host(c, st, record));
     }
-    return list;
-}
-
-/* NULL: the records cannot be read. */
-static json_t *render_hosts(struct cluster *c, const struct consensus_status *st)
-{
-    json_t *records = host_records(c), *out = records != NULL ? json_array() : NULL, *record;
-    size_t i;
-    json_array_foreach(records, i, record)
-    {
-        if (!hosts_left(record)) {
-            json_array_append_new(out, render_host(c, st, record));
-        }
-    }
-    json_decref(records);
     return out;
 }
 
-/* The status also has what does not depend on the records. The leader passes the reports on.
- * Without a leader, this host still knows about its own disk. */
-static json_t *hosts_or_none(struct cluster *c, const struct consensus_status *st)
+/* The leader passes the reports on. Without a leader, this host still knows about its own disk. */
+static json_t *hosts_or_none(struct cluster *c, const struct consensus_status *st,
+                             const struct hosts *records)
 {
-    json_t *hosts = render_hosts(c, st), *self = hosts_by_id(hosts, c->o.self);
-    if (self != NULL && (st->log_full || st->store_full) && json_obj(self, "report") == NULL) {
-        json_object_set_new(self, "report", json_object());
-        metadata_space_report(c, st, json_obj(self, "report"));
+    json_t *hosts = records != NULL ? render_hosts(c, st, records) : json_array();
+    for (size_t i = 0; i < json_array_size(hosts) && (st->log_full || st->store_full); i++) {
+        json_t *shown = json_array_get(hosts, i);
+        struct host host = host_decode(shown);
+        if (host.id == c->o.self && host.report.json == NULL) {
+            json_object_set_new(shown, "report", json_object());
+            metadata_space_report(c, st, json_obj(shown, "report"));
+        }
     }
-    return hosts != NULL ? hosts : json_array();
+    return hosts;
 }
 
 json_t *status_hosts(struct cluster *c)
 {
+    hosts_auto_t *records = NULL;
+    if (hosts_read(c, &records) != 0) {
+        return NULL;
+    }
     struct consensus_status *st = read_group(c);
-    json_t *hosts = render_hosts(c, st);
+    json_t *hosts = render_hosts(c, st, records);
     free(st);
     return hosts;
 }
@@ -154,37 +147,32 @@ void status_op_hosts(struct cluster_op *op)
 {
     json_t *hosts = status_hosts(op->c);
     if (hosts == NULL) {
-        op_fail(op, TSR_EUNAVAILABLE, "the records of the hosts cannot be read");
+        hosts_fail(op);
         return;
     }
     op_done(op, 0, json_pack("{s:o}", "hosts", hosts), NULL);
 }
 
-static const char *name_of(json_t *hosts, uint64_t id)
+/* NULL: it is unknown. */
+static const char *name_of(const struct hosts *records, uint64_t id)
 {
-    size_t i;
-    json_t *h;
-    json_array_foreach(hosts, i, h)
-    {
-        if ((uint64_t)json_int(h, "id", 0) == id) {
-            return json_str(h, "name");
-        }
-    }
-    return NULL;
+    const struct host *host = records != NULL ? hosts_by_id(records, id) : NULL;
+    return host != NULL ? host->name : NULL;
 }
 
-json_t *status_warnings(struct cluster *c, json_t **hosts_out)
+json_t *status_warnings(struct cluster *c)
 {
+    hosts_auto_t *records = NULL;
+    if (hosts_read(c, &records) != 0) {
+        return NULL;
+    }
     struct consensus_status *st = read_group(c);
-    json_t *out = json_object();
-    *hosts_out = hosts_or_none(c, st);
+    json_auto_t *out = json_object(), *hosts = hosts_or_none(c, st, records);
     struct outlook outlook;
-    outlook_read(c, *hosts_out, &outlook);
-    warnings_add(c, st, &outlook, out, *hosts_out);
+    outlook_of(c, hosts, &outlook);
+    warnings_add(c, st, &outlook, records, hosts, out);
     free(st);
-    json_t *list = json_incref(json_arr(out, "warnings"));
-    json_decref(out);
-    return list;
+    return json_incref(json_arr(out, "warnings"));
 }
 
 /* Null in a cluster that was never restored or recovered. */
@@ -202,10 +190,12 @@ static json_t *render_generation(const struct lineage *l)
 }
 
 /* What an operator should know, although nothing is wrong. Notes do not change the health. */
-static json_t *render_notes(struct cluster *c, struct meta_view *view)
+static json_t *render_notes(struct cluster *c, struct meta_view *view, const struct hosts *records)
 {
     json_t *notes = json_array();
-    orphans_note(c, view, notes);
+    if (records != NULL) {
+        orphans_note(c, view, records, notes);
+    }
     return notes;
 }
 
@@ -215,7 +205,13 @@ void status_op(struct cluster_op *op)
     struct consensus_status *st = read_group(c);
     struct cluster_health health;
     cluster_health(c, &health);
-    json_t *out = json_object(), *hosts = hosts_or_none(c, st), *record = NULL, *endpoint = NULL;
+    /* Without the records, the status has what does not depend on them, and a warning. */
+    hosts_auto_t *records = NULL;
+    if (hosts_read(c, &records) == TSR_EUNAVAILABLE) {
+        records = hosts_decode(NULL); /* it is receiving a snapshot, and so shows as STARTING */
+    }
+    json_t *out = json_object(), *hosts = hosts_or_none(c, st, records), *record = NULL,
+           *endpoint = NULL;
     struct meta_view *view = NULL;
     if (meta_view_open(c->o.meta, &view) == 0) {
         if (meta_cluster_get(view, &record) == 0) {
@@ -226,14 +222,15 @@ void status_op(struct cluster_op *op)
         if (meta_endpoint_get(view, &endpoint) == 0) {
             uint64_t holder = (uint64_t)json_int(endpoint, "host", 0);
             json_set_int(endpoint, "host_id", (int64_t)holder);
-            json_set_str(endpoint, "host", name_of(hosts, holder));
+            json_set_str(endpoint, "host", name_of(records, holder));
         }
-        json_object_set_new(out, "notes", render_notes(c, view));
+        json_object_set_new(out, "notes", render_notes(c, view, records));
         meta_view_close(view);
     }
     json_object_set_new(out, "admin_endpoint", endpoint != NULL ? endpoint : json_null());
-    json_set_str(out, "answered_by", name_of(hosts, c->o.self));
-    json_set_str(out, "leader", st->leader != 0 ? name_of(hosts, raft_id_host(st->leader)) : NULL);
+    json_set_str(out, "answered_by", name_of(records, c->o.self));
+    json_set_str(out, "leader",
+                 st->leader != 0 ? name_of(records, raft_id_host(st->leader)) : NULL);
     json_set_int(out, "term", (int64_t)st->term);
     json_set_int(out, "applied", (int64_t)st->applied_index);
     json_set_int(out, "committed", (int64_t)st->commit_index);
@@ -241,11 +238,12 @@ void status_op(struct cluster_op *op)
     json_set_bool(out, "ready", health.ready);
     json_set_int(out, "stale_seconds",
                  health.stale_ms == UINT64_MAX ? -1 : (int64_t)(health.stale_ms / 1000));
-    json_object_set_new(out, "authority_change", certificates_change(c));
+    json_object_set_new(out, "authority_change",
+                        records != NULL ? certificates_change(c, records) : json_null());
     json_object_set_new(out, "generation", render_generation(cluster_lineage(c)));
     struct outlook outlook;
-    outlook_read(c, hosts, &outlook);
-    warnings_add(c, st, &outlook, out, hosts);
+    outlook_of(c, hosts, &outlook);
+    warnings_add(c, st, &outlook, records, hosts, out);
     json_object_set_new(out, "tolerance", outlook_render(&outlook));
     json_object_set_new(out, "hosts", hosts);
     free(st);

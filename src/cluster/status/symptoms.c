@@ -37,10 +37,7 @@ _Static_assert((int)FLAPPING_CHANGES < (int)WATCH_CHANGES, "the ring holds the c
 
 static int64_t life_of(struct cluster *c, uint64_t host)
 {
-    const struct host_seen *s = health_seen(c, host);
-    return host == c->o.self ? (int64_t)c->o.life.mark
-           : s != NULL       ? json_int(s->report, "life", 0)
-                             : 0;
+    return host == c->o.self ? (int64_t)c->o.life.mark : health_report(c, host)->life;
 }
 
 void symptoms_publish(struct cluster *c, const struct consensus_status *st)
@@ -61,19 +58,17 @@ void symptoms_publish(struct cluster *c, const struct consensus_status *st)
 }
 
 /* A host that was stopped, killed or started again does not lead for a good reason. */
-static bool is_explained(struct cluster *c, const struct leader_change *change, const json_t *hosts)
+static bool is_explained(struct cluster *c, const struct leader_change *change,
+                         const struct hosts *hosts)
 {
-    for (size_t i = 0; i < json_array_size(hosts); i++) {
-        const json_t *host = json_array_get(hosts, i);
-        if ((uint64_t)json_int(host, "id", 0) == change->host) {
-            return strcmp(json_str_or(host, "state", ""), "up") != 0 ||
-                   life_of(c, change->host) != change->life;
-        }
+    const struct host *host = hosts_by_id(hosts, change->host);
+    if (host == NULL) {
+        return change->host != 0; /* it was removed */
     }
-    return change->host != 0; /* it was removed */
+    return host->state != HOST_UP || life_of(c, change->host) != change->life;
 }
 
-static bool flapping(struct cluster *c, const json_t *hosts)
+static bool flapping(struct cluster *c, const struct hosts *hosts)
 {
     const struct symptoms *w = &c->watch;
     unsigned count = 0;
@@ -106,18 +101,17 @@ void symptoms_report(struct cluster *c, json_t *report)
 uint64_t symptoms_ask(struct cluster *c)
 {
     struct symptoms *w = &c->watch;
-    if (cluster_now(c) - w->leader_ms < LEADERLESS_ASK_MS) {
+    hosts_auto_t *hosts = NULL;
+    if (cluster_now(c) - w->leader_ms < LEADERLESS_ASK_MS || hosts_read(c, &hosts) != 0) {
         return 0;
     }
-    json_t *hosts = hosts_read(c);
-    size_t n = json_array_size(hosts);
-    uint64_t id = 0;
-    for (size_t i = 0; i < n && (id == 0 || id == c->o.self); i++) {
-        const json_t *h = json_array_get(hosts, w->asked++ % n);
-        id = hosts_left(h) ? 0 : (uint64_t)json_int(h, "id", 0);
+    for (size_t i = 0; i < hosts->record_count; i++) {
+        const struct host *h = &hosts->records[w->asked++ % hosts->record_count];
+        if (h->state != HOST_LEFT && h->id != c->o.self) {
+            return h->id;
+        }
     }
-    json_decref(hosts);
-    return id == c->o.self ? 0 : id;
+    return 0;
 }
 
 void symptoms_answered(struct cluster *c, int status)
@@ -135,34 +129,28 @@ void symptoms_answered(struct cluster *c, int status)
 /* --- the leader, of another ----------------------------------------------------------------- */
 
 /* A host that left, or an incarnation that was replaced, has no say. Any host can tell it so. */
-bool symptoms_still_member(struct cluster *c, uint64_t host, const json_t *report)
+int symptoms_check_member(struct cluster *c, uint64_t id, uint64_t raft_id)
 {
-    uint64_t raft_id = (uint64_t)json_int(report, "raft_id", 0);
-    json_t *hosts = hosts_read(c), *h;
-    bool good = true;
-    size_t i;
-    json_array_foreach(hosts, i, h)
-    {
-        if ((uint64_t)json_int(h, "id", 0) == host) {
-            good =
-                !hosts_left(h) && (raft_id == 0 || raft_id >= (uint64_t)json_int(h, "raft_id", 0));
-        }
+    json_auto_t *record = NULL;
+    int rv = hosts_read_one(c, id, &record);
+    if (rv != 0) { /* a host without a record has joined since this one last heard the leader */
+        return rv == TSR_ENOENT ? 0 : TSR_EUNAVAILABLE;
     }
-    json_decref(hosts);
-    return good;
+    struct host host = host_decode(record);
+    return host.state == HOST_LEFT || (raft_id != 0 && raft_id < host.raft_id) ? TSR_EFORBIDDEN : 0;
 }
 
-void symptoms_note(struct cluster *c, const json_t *before, json_t *report)
+void symptoms_note(struct cluster *c, const struct host_report *before, json_t *json)
 {
-    static const char *const assessed[] = {"behind", "unreachable",
-                                           "twice"}; /* until an operator has looked at it */
+    /* These hold until the leader's next round. */
+    static const enum verdict assessed[] = {VERDICT_BEHIND, VERDICT_UNREACHABLE, VERDICT_TWICE};
+    struct host_report report = host_report_decode(json);
     for (size_t i = 0; i < array_len(assessed); i++) {
-        json_set_bool(report, assessed[i], json_bool(before, assessed[i], false));
+        host_report_judge(&report, assessed[i], before->verdicts[assessed[i]]);
     }
-    int64_t wall_us = json_int(report, "wall_us", 0);
-    int64_t skew_ms = (wall_us - loop_wall_us(c->o.loop)) / 1000;
-    if (wall_us > 0 && (llabs(skew_ms) > CLOCK_SKEW_MS)) {
-        json_set_int(report, "clock_skew_ms", skew_ms);
+    int64_t skew_ms = (report.wall_us - loop_wall_us(c->o.loop)) / 1000;
+    if (report.wall_us > 0 && (llabs(skew_ms) > CLOCK_SKEW_MS)) {
+        json_set_int(json, "clock_skew_ms", skew_ms);
     }
 }
 
@@ -181,50 +169,50 @@ void symptoms_duty(struct cluster *c)
     free(st);
     for (size_t i = 0; i < c->seen_count; i++) {
         struct host_seen *s = &c->seen[i];
-        if (s->report != NULL) {
-            json_set_bool(s->report, "behind",
-                          health_fresh(c, s->id) &&
-                              (uint64_t)json_int(s->report, "applied", 0) < w->commit_before);
-            json_set_bool(s->report, "twice", duplicate_process_twice(c, s->id));
+        if (s->report.json != NULL) {
+            host_report_judge(&s->report, VERDICT_BEHIND,
+                              health_fresh(c, s->id) && s->report.applied < w->commit_before);
+            host_report_judge(&s->report, VERDICT_TWICE, duplicate_process_twice(c, s->id));
         }
     }
 }
 
 /* --- sentences ------------------------------------------------------------------------------ */
 
-static void warn_host(struct cluster *c, json_t *list, const json_t *hosts, const json_t *host)
+static void warn_host(struct cluster *c, json_t *list, const struct hosts *hosts,
+                      const struct host *host)
 {
-    const json_t *report = json_obj(host, "report");
-    const char *name = json_str_or(host, "name", "?");
-    int64_t sync_ms = json_int(report, "sync_ms", 0);
+    const struct host_report *report = &host->report;
+    const char *name = host->name;
+    int64_t sync_ms = report->sync_ms;
     if (sync_ms >= SYNC_SLOW_MS) {
         warning_add(list, (struct warning){.code = "FSYNC_SLOW", .host = name},
                     "writes to the log of host %s take %lld ms", name, (long long)sync_ms);
     }
-    if (json_bool(report, "behind", false) && json_str(report, "disk_full") == NULL &&
-        !reach_blocked(c, hosts, (uint64_t)json_int(host, "id", 0))) {
+    if (report->verdicts[VERDICT_BEHIND] && report->disk_full == NULL &&
+        !reach_blocked(c, hosts, host->id)) {
         warning_add(list, (struct warning){.code = "HOST_SLOW", .host = name},
                     "host %s answers, but is more than %d s behind", name, BEHIND_MS / 1000);
     }
-    int64_t skew_ms = json_int(report, "clock_skew_ms", 0);
+    int64_t skew_ms = report->clock_skew_ms;
     if (skew_ms != 0) {
         warning_add(list, (struct warning){.code = "CLOCK_SKEW", .host = name},
                     "the clock of host %s is %lld.%lld s %s the others'", name,
                     llabs(skew_ms) / 1000, llabs(skew_ms) % 1000 / 100,
                     skew_ms > 0 ? "ahead of" : "behind");
     }
-    if (json_bool(report, "unreachable", false)) {
+    if (report->verdicts[VERDICT_UNREACHABLE]) {
         warning_add(list, (struct warning){.code = "API_UNREACHABLE", .host = name},
                     "the other hosts cannot connect to the API of host %s", name);
     }
-    if (json_bool(report, "twice", false)) {
+    if (report->verdicts[VERDICT_TWICE]) {
         warning_add(
             list, (struct warning){.code = "HOST_TWICE", .host = name},
             "a second process runs, or ran just now, with the identity of host %s: a copy of"
             " its data_dir was started; it is refused",
             name);
     }
-    int64_t expires = json_int(report, "cert_expires_at", 0);
+    int64_t expires = report->cert_expires_at;
     int64_t days = (expires - loop_wall_us(c->o.loop) / 1000000) / DAY_S;
     if (expires > 0 && days < CERT_SOON_DAYS) {
         char text[COUNT_TEXT];
@@ -258,37 +246,35 @@ const char *symptoms_setting_differs(json_t *a, json_t *b)
 }
 
 /* A host of an older version does not report its settings. */
-static void warn_settings(struct cluster *c, json_t *list, const json_t *host, const json_t *leader)
+static void warn_settings(struct cluster *c, json_t *list, const struct host *host,
+                          const struct host *leader)
 {
-    json_t *own = json_obj(json_obj(host, "report"), "settings");
-    json_t *wanted = json_obj(json_obj(leader, "report"), "settings");
+    json_t *own = host->report.settings;
+    json_t *wanted = leader != NULL ? leader->report.settings : NULL;
     const char *name = own != NULL && wanted != NULL ? symptoms_setting_differs(own, wanted) : NULL;
     if (name != NULL && !setting_is_set(c, name)) { /* otherwise the settings files do not matter */
         warning_add(list,
-                    (struct warning){
-                        .code = "SETTINGS_DIFFER", .host = json_str(host, "name"), .detail = name},
-                    "host %s and the leader, host %s, have different settings: %s",
-                    json_str_or(host, "name", "?"), json_str_or(leader, "name", "?"), name);
+                    (struct warning){.code = "SETTINGS_DIFFER", .host = host->name, .detail = name},
+                    "host %s and the leader, host %s, have different settings: %s", host->name,
+                    leader->name, name);
     }
 }
 
-static const json_t *leader_of(const json_t *hosts)
+static const struct host *leader_of(const struct hosts *hosts)
 {
-    for (size_t i = 0; i < json_array_size(hosts); i++) {
-        const json_t *host = json_array_get(hosts, i);
-        if (json_bool(host, "leader", false)) {
+    hosts_each(host, hosts) {
+        if (host->leader) {
             return host;
         }
     }
     return NULL;
 }
 
-void symptoms_warnings(struct cluster *c, json_t *list, const json_t *hosts)
+void symptoms_warnings(struct cluster *c, json_t *list, const struct hosts *hosts)
 {
-    const json_t *leader = leader_of(hosts);
-    for (size_t i = 0; i < json_array_size(hosts); i++) {
-        const json_t *host = json_array_get(hosts, i);
-        if (strcmp(json_str_or(host, "state", ""), "up") == 0) {
+    const struct host *leader = leader_of(hosts);
+    hosts_each(host, hosts) {
+        if (host->state == HOST_UP) {
             warn_host(c, list, hosts, host);
             warn_settings(c, list, host, leader);
         }

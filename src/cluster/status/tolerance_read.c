@@ -13,9 +13,9 @@
 /* Whether @host has a disk that it cannot read, or not all of it. Appends a clause for each to
  * @text, unless that is NULL. A read-only disk hides nothing, and one without an id was never used.
  */
-static bool has_hidden_disk(const json_t *host, struct buf *text)
+static bool has_hidden_disk(const struct host *host, struct buf *text)
 {
-    const json_t *disks = json_arr(host, "disks");
+    const json_t *disks = host->disks;
     bool any = false;
     for (size_t i = 0; i < json_array_size(disks); i++) {
         const json_t *disk = json_array_get(disks, i);
@@ -26,7 +26,7 @@ static bool has_hidden_disk(const json_t *host, struct buf *text)
         any = any || denied || failed;
         if ((denied || failed) && text != NULL) {
             (void)buf_printf(text, "%sdisk %s of host %s is %s", text->size > 0 ? "; " : "",
-                             json_str_or(disk, "path", "?"), json_str_or(host, "name", "?"),
+                             json_str_or(disk, "path", "?"), host->name,
                              denied ? "partly closed to the service's user"
                                     : json_str_or(disk, "state", "?"));
         }
@@ -37,78 +37,71 @@ static bool has_hidden_disk(const json_t *host, struct buf *text)
 /* Within this time the leader gives a new host its vote and plans its replicas. */
 enum { JOINING_US = 6 * 1000 * 1000 };
 
-static bool has_text(const json_t *object, const char *key, const char *text)
-{
-    return strcmp(json_str_or(object, key, ""), text) == 0;
-}
-
-static bool is_joining(const json_t *host, int64_t now_us)
+static bool is_joining(const struct host *host, int64_t now_us)
 {
     int64_t joined_us = 0;
-    return time_parse(json_str_or(host, "joined_at", ""), &joined_us) == 0 &&
+    return time_parse(json_str_or(host->json, "joined_at", ""), &joined_us) == 0 &&
            joined_us > now_us - JOINING_US && joined_us < now_us + JOINING_US;
 }
 
-static void read_host(struct tolerance *t, const json_t *host, bool led, int64_t now_us)
+static void read_host(struct tolerance *t, const struct host *host, bool led, int64_t now_us)
 {
-    const json_t *report = json_obj(host, "report");
-    bool image = hosts_have_role(host, "image"), up = has_text(host, "state", "up");
+    const struct host_report *report = &host->report;
+    bool image = host->role == HOST_IMAGE, up = host->state == HOST_UP;
     /* A leader records within seconds whether a suspect host is down. */
-    bool running = up || (led && has_text(host, "state", "suspect"));
+    bool running = up || (led && host->state == HOST_SUSPECT);
     const struct {
         uint64_t *set;
         bool member;
     } facts[] = {
         {&t->image_hosts, image},
-        {&t->voters, has_text(host, "raft_role", "voter")},
+        {&t->voters, host->voter},
         {&t->up, up},
-        {&t->writable,
-         json_str(report, "disk_full") == NULL && !json_bool(report, "stopped", false)},
-        {&t->serving, image && running && !has_text(report, "disk", "gone")},
+        {&t->writable, report->disk_full == NULL && !report->stopped},
+        {&t->serving, image && running && report->disk != REPORT_DISK_GONE},
         {&t->hiding, image && running && has_hidden_disk(host, NULL)},
-        {&t->resting, hosts_resting(host)},
-        {&t->leaving, hosts_leaving(host)},
-        {&t->full, json_int(report, "replicas_no_room", 0) > 0},
+        {&t->resting, host->resting},
+        {&t->leaving, host->leaving},
+        {&t->full, report->replicas_no_room > 0},
         {&t->joining, is_joining(host, now_us)},
-        {&t->addressable, image && !json_bool(json_obj(report, "endpoint"), "unfit", true)},
-        {&t->hands_over, json_bool(report, "hands_over", false)},
-        {&t->fences, json_bool(report, "fences", false) && json_str(report, "fence_error") == NULL},
+        {&t->addressable, image && !report->endpoint_unfit},
+        {&t->hands_over, report->able[ABILITY_HANDS_OVER]},
+        {&t->fences, report->fences && report->fence_error == NULL},
     };
     for (size_t i = 0; i < array_len(facts); i++) {
         *facts[i].set |= facts[i].member ? host_set_of(t->count) : 0;
     }
     struct tolerance_host *h = &t->hosts[t->count++];
-    h->id = (uint64_t)json_int(host, "id", 0);
-    (void)str_copy(h->name, sizeof(h->name), json_str_or(host, "name", "?"));
-    (void)str_copy(h->zone, sizeof(h->zone), json_str_or(host, "zone", ""));
+    h->id = host->id;
+    (void)str_copy(h->name, sizeof(h->name), host->name);
+    (void)str_copy(h->zone, sizeof(h->zone), host->zone);
 }
 
-void tolerance_read(struct tolerance *t, const json_t *hosts, unsigned replicas, int64_t now_us)
+void tolerance_read(struct tolerance *t, const json_t *shown, unsigned replicas, int64_t now_us)
 {
+    hosts_auto_t *hosts = hosts_decode(shown);
     bool led = false;
     memset(t, 0, sizeof(*t));
     t->replicas = replicas;
-    for (size_t i = 0; i < json_array_size(hosts); i++) {
-        led = led || json_bool(json_array_get(hosts, i), "leader", false);
+    hosts_each(host, hosts) {
+        led = led || host->leader;
     }
-    for (size_t i = 0; i < json_array_size(hosts) && t->count < CLUSTER_HOSTS_MAX; i++) {
-        if (!hosts_left(json_array_get(hosts, i))) {
-            read_host(t, json_array_get(hosts, i), led, now_us);
+    hosts_each(host, hosts) {
+        if (t->count < CLUSTER_HOSTS_MAX) {
+            read_host(t, host, led, now_us);
         }
     }
 }
 
-json_t *tolerance_hiding_places(const struct tolerance *t, const json_t *hosts, uint64_t set)
+json_t *tolerance_hiding_places(const struct tolerance *t, const json_t *shown, uint64_t set)
 {
+    hosts_auto_t *hosts = hosts_decode(shown);
     struct buf text = {0};
-    for (size_t i = 0; i < json_array_size(hosts); i++) {
-        const json_t *host = json_array_get(hosts, i);
-        uint64_t one = set & tolerance_host(t, (uint64_t)json_int(host, "id", 0));
+    hosts_each(host, hosts) {
+        uint64_t one = set & tolerance_host(t, host->id);
         if (one != 0 && !has_hidden_disk(host, &text) && (one & ~t->serving) != 0) {
-            (void)buf_printf(&text, "%shost %s is %s", text.size > 0 ? "; " : "",
-                             json_str_or(host, "name", "?"),
-                             has_text(host, "state", "up") ? "without its disk"
-                                                           : json_str_or(host, "state", "?"));
+            (void)buf_printf(&text, "%shost %s is %s", text.size > 0 ? "; " : "", host->name,
+                             host->state == HOST_UP ? "without its disk" : host->state_name);
         }
     }
     json_t *out = text.size > 0 ? json_stringn(text.data, text.size) : NULL;
@@ -131,15 +124,16 @@ static void add_damage(json_t *damage, const json_t *names, const char *host)
     }
 }
 
-json_t *tolerance_damage(const json_t *hosts)
+json_t *tolerance_damage(const json_t *shown)
 {
+    hosts_auto_t *hosts = hosts_decode(shown);
     json_t *damage = json_object();
-    for (size_t i = 0; i < json_array_size(hosts); i++) {
-        const json_t *host = json_array_get(hosts, i), *report = json_obj(host, "report");
+    hosts_each_record(host, hosts) {
+        const struct host_report *report = &host->report;
         char id[24];
-        (void)snprintf(id, sizeof(id), "%lld", (long long)json_int(host, "id", 0));
-        add_damage(damage, json_arr(report, "data_lost_names"), id);
-        add_damage(damage, json_arr(report, "incomplete_names"), id);
+        (void)snprintf(id, sizeof(id), "%lld", (long long)host->id);
+        add_damage(damage, report->data_lost_names, id);
+        add_damage(damage, report->incomplete_names, id);
     }
     return damage;
 }

@@ -44,16 +44,6 @@ void status_warn(json_t *list, const char *code, const char *fmt, ...)
     warning_add(list, (struct warning){.code = code}, "%s", text);
 }
 
-static const char *name_of(const json_t *host)
-{
-    return json_str_or(host, "name", "?");
-}
-
-static bool is_up(const json_t *host)
-{
-    return strcmp(json_str_or(host, "state", ""), "up") == 0;
-}
-
 /* Whether this host's disk is full for log and metadata. */
 static bool is_full(const struct consensus_status *st)
 {
@@ -62,124 +52,125 @@ static bool is_full(const struct consensus_status *st)
 
 /* --- one host ------------------------------------------------------------------------------- */
 
-static void warn_disk(json_t *list, const json_t *host)
+static void warn_disk(json_t *list, const struct host *host)
 {
-    const json_t *report = json_obj(host, "report");
-    const char *disk = json_str(report, "disk"), *full = json_str(report, "disk_full");
-    int64_t available = json_int(host, "available_bytes", -1);
-    int64_t total = json_int(host, "total_bytes", -1);
+    const struct host_report *report = &host->report;
+    enum report_disk disk = report->disk;
+    const char *full = report->disk_full;
+    int64_t available = host->available_bytes;
+    int64_t total = host->total_bytes;
     if (full == NULL && available == 0 && disks_all_closed(host)) {
         warning_add(
             list,
-            (struct warning){.code = "DISK_NEARFULL", .host = name_of(host), .reason = "no_disk"},
+            (struct warning){.code = "DISK_NEARFULL", .host = host->name, .reason = "no_disk"},
             "host %s has no disk for new data: it waits for a volume (see "
             "docs/volumes.md), or its disks are drained",
-            name_of(host));
+            host->name);
     } else if (full == NULL && available >= 0 && available < total / 10 && !disks_limited(host)) {
-        warning_add(list, (struct warning){.code = "DISK_NEARFULL", .host = name_of(host)},
-                    "host %s has %lld of %lld MiB left", name_of(host),
-                    (long long)(available >> 20), (long long)(total >> 20));
+        warning_add(list, (struct warning){.code = "DISK_NEARFULL", .host = host->name},
+                    "host %s has %lld of %lld MiB left", host->name, (long long)(available >> 20),
+                    (long long)(total >> 20));
     }
     if (disks_warn(list, host)) {
-        disk = NULL; /* the summary is all that a host of an older version reports */
+        disk = REPORT_DISK_OK; /* the summary is all that a host of an older version reports */
     }
-    if (disk != NULL && strcmp(disk, "gone") == 0) {
-        warning_add(list, (struct warning){.code = "DISK_GONE", .host = name_of(host)},
+    if (disk == REPORT_DISK_GONE) {
+        warning_add(list, (struct warning){.code = "DISK_GONE", .host = host->name},
                     "host %s: its image directory is not there, or another disk is in its place: "
                     "it stores nothing until it is back",
-                    name_of(host));
-    } else if (disk != NULL && !json_bool(report, "stopped", false)) { /* else a notice says more */
-        warning_add(list, (struct warning){.code = "DISK_ERRORS", .host = name_of(host)},
+                    host->name);
+    } else if (disk != REPORT_DISK_OK && !report->stopped) { /* else a notice says more */
+        warning_add(list, (struct warning){.code = "DISK_ERRORS", .host = host->name},
                     "host %s: its image directory is read-only, or its disk fails: it stores "
                     "nothing",
-                    name_of(host));
+                    host->name);
     }
-    if (full != NULL && json_bool(report, "no_inodes", false)) {
-        warning_add(
-            list, (struct warning){.code = "DISK_FULL", .host = name_of(host), .reason = "inodes"},
-            "the disk of host %s has no free inodes (df -i): too many files are on it, and "
-            "the host accepts no changes",
-            name_of(host));
+    if (full != NULL && report->no_inodes) {
+        warning_add(list,
+                    (struct warning){.code = "DISK_FULL", .host = host->name, .reason = "inodes"},
+                    "the disk of host %s has no free inodes (df -i): too many files are on it, and "
+                    "the host accepts no changes",
+                    host->name);
     } else if (full != NULL) {
-        warning_add(list, (struct warning){.code = "DISK_FULL", .host = name_of(host)},
-                    "host %s has no room for its %s: it accepts no changes", name_of(host), full);
+        warning_add(list, (struct warning){.code = "DISK_FULL", .host = host->name},
+                    "host %s has no room for its %s: it accepts no changes", host->name, full);
     }
     if (metadata_space_short(report)) {
         warning_add(
             list,
-            (struct warning){.code = "DISK_FULL", .host = name_of(host), .reason = "metadata_map"},
-            "the metadata store of host %s uses %lld of %lld MiB: no new images", name_of(host),
-            (long long)(json_int(report, "map_used", 0) >> 20),
-            (long long)(json_int(report, "map_bytes", 0) >> 20));
+            (struct warning){.code = "DISK_FULL", .host = host->name, .reason = "metadata_map"},
+            "the metadata store of host %s uses %lld of %lld MiB: no new images", host->name,
+            (long long)(report->map_used >> 20), (long long)(report->map_bytes >> 20));
     }
 }
 
-static void warn_data(json_t *list, const json_t *host)
+static void warn_data(json_t *list, const struct host *host)
 {
-    const json_t *report = json_obj(host, "report");
-    const char *damage = json_str(report, "damage");
-    int64_t missing = json_int(report, "replicas_missing", 0);
-    bool can_fetch = json_str(report, "disk") == NULL && json_str(report, "disk_full") == NULL;
+    const struct host_report *report = &host->report;
+    const char *damage = report->damage;
+    int64_t missing = report->replicas_missing;
+    bool can_fetch = report->disk == REPORT_DISK_OK && report->disk_full == NULL;
     if (missing > 0 && can_fetch && !disks_awaited(report)) {
         char replicas[COUNT_TEXT];
-        warning_add(list, (struct warning){.code = "REPLICAS_LOW", .host = name_of(host)},
-                    "host %s is still fetching %s", name_of(host),
+        warning_add(list, (struct warning){.code = "REPLICAS_LOW", .host = host->name},
+                    "host %s is still fetching %s", host->name,
                     str_count(replicas, missing, "replica"));
     }
     if (damage != NULL) {
-        warning_add_detail(
-            list, (struct warning){.code = damage,
-                                   .host = name_of(host),
-                                   .detail = json_str_or(report, "damage_reason", "rebuilt")});
+        warning_add_detail(list, (struct warning){.code = damage,
+                                                  .host = host->name,
+                                                  .detail = report->damage_reason != NULL
+                                                                ? report->damage_reason
+                                                                : "rebuilt"});
     }
-    if (json_int(report, "damaged_records", 0) > 0) {
-        warning_add(list, (struct warning){.code = "STATE_DAMAGED", .host = name_of(host)},
-                    "host %s found damaged records in its metadata store", name_of(host));
+    if (report->damaged_records > 0) {
+        warning_add(list, (struct warning){.code = "STATE_DAMAGED", .host = host->name},
+                    "host %s found damaged records in its metadata store", host->name);
     }
-    if (json_bool(report, "diverged", false)) {
-        warning_add(list, (struct warning){.code = "STATE_DIVERGED", .host = name_of(host)},
+    if (report->verdicts[VERDICT_DIVERGED]) {
+        warning_add(list, (struct warning){.code = "STATE_DIVERGED", .host = host->name},
                     "the metadata of host %s differs from the leader's at the same index",
-                    name_of(host));
+                    host->name);
     }
-    int64_t bad = json_int(report, "bad_chunks", 0);
-    if (bad > 0 && !json_bool(report, "bad_chunks_old", false)) {
-        warning_add(list, (struct warning){.code = "CHUNK_BAD", .host = name_of(host)},
+    int64_t bad = report->bad_chunks;
+    if (bad > 0 && !report->bad_chunks_old) {
+        warning_add(list, (struct warning){.code = "CHUNK_BAD", .host = host->name},
                     "host %s has quarantined damaged chunks: %lld since its start, the last one "
                     "within a day",
-                    name_of(host), (long long)bad);
+                    host->name, (long long)bad);
     }
 }
 
 /* Somebody may have forgotten to end it. */
-static void warn_maintenance(struct cluster *c, json_t *list, const json_t *host)
+static void warn_maintenance(struct cluster *c, json_t *list, const struct host *host)
 {
     int64_t since = 0;
-    if (!hosts_resting(host) ||
-        time_parse(json_str_or(host, "maintenance_since", ""), &since) != 0) {
+    if (!host->resting ||
+        time_parse(json_str_or(host->json, "maintenance_since", ""), &since) != 0) {
         return;
     }
     int64_t ms = (loop_wall_us(c->o.loop) - since) / 1000;
     if (ms >= (int64_t)c->o.repair_after_ms * MAINTENANCE_LONG) {
-        warning_add(list, (struct warning){.code = "MAINTENANCE_LONG", .host = name_of(host)},
-                    "host %s has been in maintenance since %s", name_of(host),
-                    json_str_or(host, "maintenance_since", "?"));
+        warning_add(list, (struct warning){.code = "MAINTENANCE_LONG", .host = host->name},
+                    "host %s has been in maintenance since %s", host->name,
+                    json_str_or(host->json, "maintenance_since", "?"));
     }
 }
 
 /* @known: whether this host can know by now which hosts are up. */
-static void warn_host(struct cluster *c, json_t *list, const json_t *host, bool known)
+static void warn_host(struct cluster *c, json_t *list, const struct host *host, bool known)
 {
-    const char *code = hosts_have_role(host, "image") ? "HOST_DOWN" : "WITNESS_DOWN";
-    if (known && !is_up(host) && notices_runs_separately(c, name_of(host))) {
+    const char *code = host->role == HOST_IMAGE ? "HOST_DOWN" : "WITNESS_DOWN";
+    if (known && host->state != HOST_UP && notices_runs_separately(c, host->name)) {
         json_t *warning =
-            warning_add(list, (struct warning){.code = code, .host = name_of(host)},
-                        "host %s runs, but as part of a separate cluster", name_of(host));
-        json_set_str(warning, "separate_host", name_of(host));
+            warning_add(list, (struct warning){.code = code, .host = host->name},
+                        "host %s runs, but as part of a separate cluster", host->name);
+        json_set_str(warning, "separate_host", host->name);
         json_set_str(warning, "remedy",
                      "Do not remove it. Follow the advice for GENERATION_SPLIT.");
-    } else if (known && !is_up(host)) {
-        warning_add(list, (struct warning){.code = code, .host = name_of(host)}, "host %s is %s",
-                    name_of(host), json_str_or(host, "state", "?"));
+    } else if (known && host->state != HOST_UP) {
+        warning_add(list, (struct warning){.code = code, .host = host->name}, "host %s is %s",
+                    host->name, host->state_name);
     }
     warn_disk(list, host);
     warn_data(list, host);
@@ -255,38 +246,40 @@ static bool warn_quorum(struct cluster *c, const struct consensus_status *st, js
 }
 
 /* What this host can judge: what a removed host knows about the others is outdated. */
-static json_t *hosts_to_assess(const struct cluster *c, json_t *hosts)
+static struct hosts *hosts_to_assess(const struct cluster *c, const json_t *all)
 {
-    if (!c->watch.removed) {
-        return json_incref(hosts);
-    }
-    json_t *own = json_array(), *host;
-    size_t i;
-    json_array_foreach(hosts, i, host)
-    {
-        if ((uint64_t)json_int(host, "id", 0) == c->o.self) {
-            (void)json_array_append(own, host);
+    json_auto_t *chosen = json_array();
+    for (size_t i = 0; i < json_array_size(all); i++) {
+        json_t *host = json_array_get(all, i);
+        if (!c->watch.removed || host_decode(host).id == c->o.self) {
+            (void)json_array_append(chosen, host);
         }
     }
-    return own;
+    return hosts_decode(chosen);
 }
 
 void warnings_add(struct cluster *c, const struct consensus_status *st, const struct outlook *o,
-                  json_t *out, json_t *all)
+                  const struct hosts *records, const json_t *all, json_t *out)
 {
     static const char *const healths[] = {"OK", "WARNING", "ERROR"};
     json_t *list = json_array();
     struct cluster_health health;
     cluster_health(c, &health);
-    json_t *hosts = hosts_to_assess(c, all);
+    hosts_auto_t *hosts = hosts_to_assess(c, all);
     bool known = !looks_for_leader(c, &health);
-    for (size_t i = 0; i < json_array_size(hosts); i++) {
-        warn_host(c, list, json_array_get(hosts, i), known);
-        warn_maintenance(c, list, json_array_get(hosts, i));
+    if (records == NULL) {
+        status_warn(list, "STATE_DAMAGED",
+                    "%s on this host, so the state of the cluster is unknown", hosts_unreadable);
+    }
+    hosts_each(host, hosts) {
+        warn_host(c, list, host, known);
+        warn_maintenance(c, list, host);
     }
     lost_warnings(c, list, hosts);
     endpoint_warnings(c, list, hosts);
-    pair_warnings(c, list);
+    if (records != NULL) {
+        pair_warnings(c, list, records);
+    }
     caches_warnings(c, list);
     /* otherwise nobody has told this host about the others */
     bool joined = json_array_size(all) > 0;
@@ -306,5 +299,4 @@ void warnings_add(struct cluster *c, const struct consensus_status *st, const st
     }
     json_set_str(out, "health", healths[warning_explain(list)]);
     json_object_set_new(out, "warnings", list);
-    json_decref(hosts);
 }

@@ -19,7 +19,6 @@
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
 #include "tessera/meta/directory.h"
-#include "tessera/base/hosts.h"
 #include "tessera/meta/image_status.h"
 
 /* --- beginning ------------------------------------------------------------------------------ */
@@ -47,24 +46,24 @@ int fork_begin(struct daemon *d, struct host_files *f, struct generation next)
 
 static int leave_hosts(const struct daemon *d, struct meta_view *view, json_t *commands)
 {
-    json_t *hosts = NULL, *host;
-    size_t i;
-    int rv = meta_host_list(view, &hosts);
-    json_array_foreach(hosts, i, host)
-    {
-        uint64_t id = (uint64_t)json_int(host, "id", 0);
+    hosts_auto_t *hosts = NULL;
+    int rv = hosts_load_in(view, &hosts);
+    if (rv != 0) {
+        return rv;
+    }
+    hosts_each_record(host, hosts) {
+        uint64_t id = host->id;
         if (id != d->files.me.host_id) {
             (void)json_array_append_new(commands, generation_leave_behind(host));
         }
         /* Uploads would otherwise wait for a second replica until the host has been silent. */
-        if (!d->files.lineage.list[0].restored && !hosts_left(host)) {
+        if (!d->files.lineage.list[0].restored && host->state != HOST_LEFT) {
             (void)json_array_append_new(
                 commands, json_pack("{s:s,s:I,s:s}", "op", "host.state", "id", (json_int_t)id,
                                     "state", id == d->files.me.host_id ? "up" : "down"));
         }
     }
-    json_decref(hosts);
-    return rv;
+    return 0;
 }
 
 /* They would fetch their data from other servers again. */
@@ -201,25 +200,20 @@ static void warn(json_t *warnings, const char *code, const char *text)
     (void)json_array_append_new(warnings, json_pack("{s:s,s:s}", "code", code, "text", text));
 }
 
-/* Returns how many hosts are left behind, and names the first ones. */
+/* Returns how many hosts are known to be left behind, and names the first ones. */
 static size_t name_left_behind(const struct daemon *d, char *names, size_t size)
 {
-    struct meta_view *view = NULL;
-    json_t *hosts = NULL, *host;
-    size_t i, count = 0;
-    if (meta_view_open(d->meta, &view) == 0) {
-        (void)meta_host_list(view, &hosts);
-        meta_view_close(view);
+    hosts_auto_t *hosts = NULL;
+    size_t count = 0;
+    if (hosts_load(d->meta, &hosts) != 0) {
+        return 0; /* the status warns that it cannot read them */
     }
-    json_array_foreach(hosts, i, host)
-    {
+    hosts_each(host, hosts) {
         size_t used = strlen(names);
-        if (generation_left_behind(host)) {
-            (void)snprintf(names + used, size - used, "%s%s", count++ > 0 ? ", " : "",
-                           json_str_or(host, "name", "?"));
+        if (host->left_behind) {
+            (void)snprintf(names + used, size - used, "%s%s", count++ > 0 ? ", " : "", host->name);
         }
     }
-    json_decref(hosts);
     return count;
 }
 

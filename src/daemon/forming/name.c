@@ -34,19 +34,18 @@ static json_t *own_record(const struct daemon *d)
 
 /* From now on this host uses the name that the cluster knows. Returns whether it is another one, so
  * that the certificate may lack it. */
-static bool take_name(struct daemon *d, const json_t *record)
+static bool take_name(struct daemon *d, const struct host *host)
 {
-    const char *name = json_str_or(record, "name", "");
-    if (name[0] == '\0' || strcmp(d->addresses.called, name) == 0 ||
-        !str_copy(d->addresses.called, sizeof(d->addresses.called), name)) {
+    if (host->id == 0 || strcmp(d->addresses.called, host->name) == 0 ||
+        !str_copy(d->addresses.called, sizeof(d->addresses.called), host->name)) {
         return false;
     }
-    (void)str_copy(d->files.me.name, sizeof(d->files.me.name), name);
-    if (d->cfg.host_name[0] != '\0' && host_had_name(record, d->cfg.host_name)) {
+    (void)str_copy(d->files.me.name, sizeof(d->files.me.name), host->name);
+    if (d->cfg.host_name[0] != '\0' && host_had_name(host, d->cfg.host_name)) {
         log_info("daemon",
                  "host_name = %s has no effect, because `tessera host rename` renamed this host to "
                  "%s. Correct that line of the settings file when convenient",
-                 d->cfg.host_name, name);
+                 d->cfg.host_name, host->name);
     }
     return true;
 }
@@ -54,7 +53,8 @@ static bool take_name(struct daemon *d, const json_t *record)
 void name_load(struct daemon *d)
 {
     json_t *record = own_record(d);
-    (void)take_name(d, record); /* the certificate is looked at next */
+    struct host host = host_decode(record);
+    (void)take_name(d, &host); /* the certificate is looked at next */
     json_decref(record);
     if (d->cfg.host_name[0] == '\0' && strcmp(d->addresses.name, d->files.me.name) != 0) {
         log_info("daemon",
@@ -96,12 +96,12 @@ static void ask(struct daemon *d)
 void name_look(struct daemon *d)
 {
     json_t *record = own_record(d);
-    const char *name = json_str(record, "name");
-    if (take_name(d, record)) {
+    struct host host = host_decode(record);
+    if (take_name(d, &host)) {
         reload_certificate(d);
     }
-    if (d->cfg.host_name[0] != '\0' && !d->renaming && name != NULL) {
-        if (strcmp(name, d->cfg.host_name) == 0 || host_had_name(record, d->cfg.host_name)) {
+    if (d->cfg.host_name[0] != '\0' && !d->renaming && record != NULL) {
+        if (strcmp(host.name, d->cfg.host_name) == 0 || host_had_name(&host, d->cfg.host_name)) {
             d->name_refused[0] = '\0';
         } else {
             ask(d);

@@ -29,7 +29,6 @@
 #include "tessera/cluster/returning.h"
 #include "tessera/sys/fs.h"
 #include "tessera/base/raft_id.h"
-#include "tessera/base/hosts.h"
 
 enum {
     ASK_TIMEOUT_MS = 12000, /* a command may take 10 s */
@@ -106,27 +105,22 @@ static int64_t contact_at(struct daemon *d)
     return at - at % CONTACT_EVERY_S;
 }
 
-/* The other hosts and that time, as text. NULL before the store knows any host. */
+/* The other hosts and that time, as text. NULL if the store knows no host, or cannot be read. */
 static char *others(struct daemon *d, size_t *size_out)
 {
-    struct meta_view *view = NULL;
-    json_t *list = NULL, *out = json_array(), *h;
-    size_t i;
-    if (meta_view_open(d->meta, &view) == 0) {
-        (void)meta_host_list(view, &list);
-        meta_view_close(view);
+    hosts_auto_t *hosts = NULL;
+    if (hosts_load(d->meta, &hosts) != 0 || hosts->record_count == 0) {
+        return NULL;
     }
-    json_array_foreach(list, i, h)
-    {
-        if ((uint64_t)json_int(h, "id", 0) != d->files.me.host_id && !hosts_left(h)) {
+    json_t *out = json_array();
+    hosts_each(h, hosts) {
+        if (h->id != d->files.me.host_id) {
             json_array_append_new(out, host_contact(h));
         }
     }
-    json_t *file = json_pack("{s:o, s:I}", "hosts", out, "contact_s", (json_int_t)contact_at(d));
-    char *text = json_array_size(list) > 0 ? json_text(file, size_out) : NULL;
-    json_decref(list);
-    json_decref(file);
-    return text;
+    json_auto_t *file =
+        json_pack("{s:o, s:I}", "hosts", out, "contact_s", (json_int_t)contact_at(d));
+    return json_text(file, size_out);
 }
 
 static void on_keep(struct timer *timer)

@@ -26,17 +26,17 @@
 #include "tessera/sys/cert.h"
 #include "tessera/meta/kinds.h"
 #include "tessera/base/raft_id.h"
-#include "tessera/base/hosts.h"
 
 struct restore {
     struct daemon *d;
     const char *path;
     struct meta_backup backup;
-    json_t *hosts; /* their records */
+    json_t *records;     /* of the hosts, while the backup is read */
+    struct hosts *hosts; /* the same afterwards */
     json_t *endpoint, *counters, *authority, *admin, *lineage;
     json_t *notes; /* for the operator: what is not as in the backup */
     bool drill;
-    const json_t *host; /* the host whose place this one takes; NULL: this is a new host */
+    const struct host *host; /* the host whose place this one takes; NULL: this is a new host */
     int64_t images, with_data;
     struct host_files files;
     char *ca_key;
@@ -73,7 +73,7 @@ static bool note_record(void *arg, const char *database, const char *kind_name,
                   kind == DIR_GENERATION;
     json_t *value = wanted ? json_parse(record->text, record->size) : NULL;
     if (strcmp(database, "host") == 0) {
-        (void)json_array_append(r->hosts, value);
+        (void)json_array_append(r->records, value);
     } else if (strcmp(database, "endpoint") == 0) {
         keep(&r->endpoint, value);
     } else if (kind == DIR_GENERATION) {
@@ -90,12 +90,10 @@ static bool note_record(void *arg, const char *database, const char *kind_name,
     return true;
 }
 
-static const json_t *host_where(const struct restore *r, const char *name, int64_t id)
+static const struct host *host_where(const struct restore *r, const char *name, uint64_t id)
 {
-    for (size_t i = 0; i < json_array_size(r->hosts); i++) {
-        const json_t *h = json_array_get(r->hosts, i);
-        if (name != NULL ? strcmp(json_str_or(h, "name", ""), name) == 0
-                         : json_int(h, "id", 0) == id) {
+    hosts_each_record(h, r->hosts) {
+        if (name != NULL ? strcmp(h->name, name) == 0 : h->id == id) {
             return h;
         }
     }
@@ -111,7 +109,8 @@ static int choose_host(struct restore *r, struct err *err)
     const char *path = d->images.dir;
     const char *name = d->addresses.name,
                *cluster = json_str_or(r->backup.header, "cluster_id", "");
-    const json_t *named = host_where(r, name, 0);
+    r->hosts = hosts_decode(r->records);
+    const struct host *named = host_where(r, name, 0);
     int rv = chunk_home_owner(&d->images, &owner);
     if (rv == TSR_ENOENT) {
         r->host = named != NULL ? named : host_formerly(r->hosts, name);
@@ -126,7 +125,7 @@ static int choose_host(struct restore *r, struct err *err)
                        "use a backup of that cluster, or another host",
                        cluster, path, owner.cluster_id);
     }
-    r->host = host_where(r, NULL, (int64_t)owner.host_id);
+    r->host = host_where(r, NULL, owner.host_id);
     if (r->host == NULL) {
         return err_set(err, TSR_ECONFLICT,
                        "this host joined after the backup was made: restore it on another one, and "
@@ -135,7 +134,7 @@ static int choose_host(struct restore *r, struct err *err)
     if (named != NULL && named != r->host) {
         return err_set(err, TSR_ECONFLICT,
                        "the images in %s belong to host %s: set host_name to that, and restart",
-                       path, json_str_or(r->host, "name", "?"));
+                       path, r->host->name);
     }
     return 0;
 }
@@ -145,10 +144,9 @@ static int identify(struct restore *r, struct err *err)
     const json_t *header = r->backup.header;
     struct host_identity *me = &r->files.me;
     const char *key = json_str(header, "cluster_key");
-    int64_t id =
-        r->host != NULL ? json_int(r->host, "id", 0) : json_int(r->counters, "next_host", 1);
+    int64_t id = r->host != NULL ? (int64_t)r->host->id : json_int(r->counters, "next_host", 1);
     struct authority a = {0};
-    int64_t incarnation = r->host != NULL ? json_int(r->host, "incarnation", 0) + 1 : 1;
+    int64_t incarnation = r->host != NULL ? json_int(r->host->json, "incarnation", 0) + 1 : 1;
     me->host_id = (uint64_t)id;
     me->raft_id = raft_id_of((uint64_t)id, (uint64_t)incarnation);
     me->chunk_bytes = (uint32_t)json_int(header, "chunk_bytes", 0);
@@ -161,7 +159,8 @@ static int identify(struct restore *r, struct err *err)
         return err_set(err, TSR_EINVAL, "the backup's record of its generation cannot be read");
     }
     r->files.lineage.drill = r->drill;
-    (void)str_copy(me->name, sizeof(me->name), json_str_or(r->host, "name", r->d->addresses.name));
+    (void)str_copy(me->name, sizeof(me->name),
+                   r->host != NULL ? r->host->name : r->d->addresses.name);
     if (key == NULL) {
         loop_random(r->d->control, r->files.cluster_key, sizeof(r->files.cluster_key));
         return 0;
@@ -181,9 +180,9 @@ static int identify(struct restore *r, struct err *err)
 
 /* The old host may still run, in a cluster that must not notice this one. Without its addresses
  * nobody can call it, and it brings them along when it joins. */
-static void add_other(const json_t *host, json_t *commands)
+static void add_other(const struct host *host, json_t *commands)
 {
-    json_int_t id = (json_int_t)json_int(host, "id", 0);
+    json_int_t id = (json_int_t)host->id;
     (void)json_array_append_new(commands,
                                 json_pack("{s:s,s:I,s:{s:n,s:n,s:n}}", "op", "host.update", "id",
                                           id, "set", "api_url", "peer_address", "raft_address"));
@@ -194,19 +193,18 @@ static void add_other(const json_t *host, json_t *commands)
 static void add_host(struct restore *r, json_t *commands)
 {
     const struct host_addresses *a = &r->d->addresses;
-    const char *role = host_role(r->host);
-    json_t *add =
-        json_pack("{s:s,s:s,s:s,s:[s],s:s,s:s,s:s,s:s}", "op", "host.add", "name", r->files.me.name,
-                  "zone", r->d->cfg.zone, "roles", role, "api_url", a->api_url, "peer_address",
-                  a->peer_address, "raft_address", a->raft_address, "version", tsr_version);
+    enum host_role role = host_role(r->host);
+    json_t *add = json_pack("{s:s,s:s,s:s,s:[s],s:s,s:s,s:s,s:s}", "op", "host.add", "name",
+                            r->files.me.name, "zone", r->d->cfg.zone, "roles", host_role_name(role),
+                            "api_url", a->api_url, "peer_address", a->peer_address, "raft_address",
+                            a->raft_address, "version", tsr_version);
     if (r->host != NULL) {
-        json_set_int(add, "rejoin", json_int(r->host, "id", 0));
+        json_set_int(add, "rejoin", (int64_t)r->host->id);
         host_note_return(r->host, role, r->d->cfg.zone, r->notes);
     }
     (void)json_array_append_new(commands, add);
-    for (size_t i = 0; i < json_array_size(r->hosts); i++) {
-        const json_t *h = json_array_get(r->hosts, i);
-        if (h != r->host && !hosts_left(h)) {
+    hosts_each(h, r->hosts) {
+        if (h != r->host) {
             add_other(h, commands);
         }
     }
@@ -215,9 +213,8 @@ static void add_host(struct restore *r, json_t *commands)
 /* Drains and maintenance were ordered for the hosts as they were when the backup was made. */
 static void end_orders(const struct restore *r, json_t *commands)
 {
-    for (size_t i = 0; i < json_array_size(r->hosts); i++) {
-        const json_t *h = json_array_get(r->hosts, i);
-        bool there = h == r->host || !hosts_left(h);
+    hosts_each_record(h, r->hosts) {
+        bool there = h == r->host || h->state != HOST_LEFT;
         json_t *end = there ? host_orders_end(h, true) : NULL;
         if (end != NULL) {
             (void)json_array_append_new(commands, end);
@@ -357,13 +354,14 @@ int restore_run(struct daemon *d, const char *path, bool drill, json_t **result_
                 struct err *err)
 {
     struct restore r = {
-        .d = d, .path = path, .hosts = json_array(), .notes = json_array(), .drill = drill};
+        .d = d, .path = path, .records = json_array(), .notes = json_array(), .drill = drill};
     int rv = restore(&r, result_out, err);
     if (rv != 0 && (err->code != rv || err->msg[0] == '\0')) {
         (void)err_set(err, rv, "the backup could not be restored: %s", err_text(rv));
     }
     meta_backup_close(&r.backup);
-    json_decref(r.hosts);
+    hosts_free(r.hosts);
+    json_decref(r.records);
     json_decref(r.endpoint);
     json_decref(r.counters);
     json_decref(r.authority);

@@ -12,7 +12,7 @@ enum { HOSTS = 4, LOG_MAX = 400, STEPS = 90, SEEDS = 8 };
 
 static const uint8_t cluster_key[32] = {3, 1, 4};
 
-struct host {
+struct machine {
     bool runs;
     size_t at;                     /* the version of the record that it has applied */
     char *key, *cert, *trusted;    /* on its disk */
@@ -25,7 +25,7 @@ static struct world {
     json_t *log[LOG_MAX]; /* all versions of the record */
     size_t count;
     json_t *records; /* of the hosts, as the leader sees them */
-    struct host hosts[HOSTS];
+    struct machine hosts[HOSTS];
     uint64_t random;
 } w;
 
@@ -38,6 +38,18 @@ static unsigned dice(unsigned sides)
 static json_t *newest(void)
 {
     return w.log[w.count - 1];
+}
+
+static bool followed(const json_t *record, const json_t *json)
+{
+    struct host host = host_decode(json);
+    return authority_followed(record, &host);
+}
+
+static json_t *advanced(void)
+{
+    hosts_auto_t *hosts = hosts_decode(w.records);
+    return authority_advance(newest(), hosts);
 }
 
 static void append(json_t *record)
@@ -73,7 +85,7 @@ static char *new_cert(const struct authority *a, const char *key, size_t host)
 /* What a host does with the version that it has applied (daemon/certs/certificate.c). */
 static void take(size_t i)
 {
-    struct host *h = &w.hosts[i];
+    struct machine *h = &w.hosts[i];
     struct authority a;
     check_ok(authority_open(w.log[h->at], cluster_key, &a));
     if (!h->full) {
@@ -99,7 +111,7 @@ static void take(size_t i)
 static void tell(size_t i)
 {
     static const char begin[] = "-----BEGIN";
-    struct host *h = &w.hosts[i];
+    struct machine *h = &w.hosts[i];
     json_t *prints = json_array();
     for (const char *p = h->trusted; (p = strstr(p, begin)) != NULL; p += sizeof(begin)) {
         json_t *about = cert_about(p);
@@ -116,7 +128,7 @@ static void all_accept(size_t one, uint64_t seed, unsigned step)
 {
     for (size_t i = 0; i < HOSTS; i++) {
         for (size_t k = 0; k < HOSTS; k++) {
-            const struct host *a = &w.hosts[i], *b = &w.hosts[k];
+            const struct machine *a = &w.hosts[i], *b = &w.hosts[k];
             if (i != k && (i == one || k == one) && a->runs && b->runs &&
                 !cert_accepted(a->shown, b->accepts, b->known)) {
                 fail_msg(
@@ -150,14 +162,14 @@ static void operates(void)
         append(next);
     } else if (authority_step(newest()) == AUTHORITY_TRUST && dice(4) == 0) {
         append(authority_cancel(newest()));
-    } else if (authority_step(newest()) == AUTHORITY_TRUST && everybody(authority_followed)) {
+    } else if (authority_step(newest()) == AUTHORITY_TRUST && everybody(followed)) {
         append(authority_issue(newest(), 2));
     }
 }
 
 static void leads(void)
 {
-    json_t *next = authority_advance(newest(), w.records);
+    json_t *next = advanced();
     if (next != NULL) {
         append(next);
     }
@@ -167,7 +179,7 @@ static void leads(void)
  */
 static void lives(size_t i)
 {
-    struct host *h = &w.hosts[i];
+    struct machine *h = &w.hosts[i];
     unsigned what = dice(12);
     if (what == 0) {
         h->runs = !h->runs;
@@ -193,7 +205,7 @@ static void calms_down(uint64_t seed)
 {
     for (unsigned round = 0; round < 12; round++) {
         for (size_t i = 0; i < HOSTS; i++) {
-            struct host *h = &w.hosts[i];
+            struct machine *h = &w.hosts[i];
             h->runs = true;
             h->full = false;
             take(i);
@@ -206,7 +218,7 @@ static void calms_down(uint64_t seed)
             json_set_str(record_of(i), "state", "up");
         }
         if (authority_step(newest()) == AUTHORITY_TRUST) {
-            check(everybody(authority_followed));
+            check(everybody(followed));
             append(authority_issue(newest(), 3));
         }
         leads();
@@ -247,7 +259,7 @@ static void world_close(void)
     }
     json_decref(w.records);
     for (size_t i = 0; i < HOSTS; i++) {
-        struct host *h = &w.hosts[i];
+        struct machine *h = &w.hosts[i];
         free(h->key), free(h->cert), free(h->trusted);
         free(h->shown), free(h->accepts), free(h->known);
     }
@@ -309,21 +321,21 @@ static void a_host_that_runs_is_waited_for(void **state)
     world_open(1);
     check_ok(authority_begin(newest(), cluster_key, 1, &next));
     append(next);
-    check(!authority_followed(newest(), record_of(0)));
-    check(authority_advance(newest(), w.records) == NULL); /* only the operator ends this step */
+    check(!followed(newest(), record_of(0)));
+    check(advanced() == NULL); /* only the operator ends this step */
     append(authority_issue(newest(), 2));
-    check(authority_advance(newest(), w.records) == NULL);
+    check(advanced() == NULL);
     json_set_str(record_of(0), "state", "down");
-    check(authority_advance(newest(), w.records) == NULL);
+    check(advanced() == NULL);
     for (size_t i = 1; i < HOSTS; i++) {
         json_set_str(record_of(i), "state", "down");
     }
-    next = authority_advance(newest(), w.records);
+    next = advanced();
     check_int(json_object_size(json_obj(next, "away")), HOSTS);
     json_decref(next);
     /* nobody knows the certificate of this one */
     json_object_del(record_of(0), "certificates");
-    check(authority_advance(newest(), w.records) == NULL);
+    check(advanced() == NULL);
     world_close();
 }
 

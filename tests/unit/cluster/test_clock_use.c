@@ -151,9 +151,9 @@ static void reports(uint64_t id, int64_t us)
         json_set_int(report, "wall_us", own_us + us);
     }
     c.seen_count = c.seen_count < id ? id : c.seen_count;
-    *s = (struct host_seen){.id = id, .report = report, .report_ms = now_ms};
+    *s = (struct host_seen){.id = id, .report = host_report_decode(report), .report_ms = now_ms};
     clock_heard(&c, s);
-    s->report = NULL;
+    s->report = host_report_none;
     json_decref(report);
 }
 

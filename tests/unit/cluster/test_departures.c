@@ -29,11 +29,12 @@ static void orders_for_a_host_end_with_it(void **state)
         check_ok(run(&w.s, "{'op':'host.update','id':3,'set':{'%s':true}}", orders[i]));
         ask("host.remove", "{'host':'host3'}");
         check_ok(answered(9000));
-        json_t *hosts = hosts_read(w.c), *host = json_array_get(hosts, 2);
+        json_t *host = NULL;
+        check_ok(hosts_read_one(w.c, 3, &host));
         check_str(json_str(host, "name"), "host3");
         check_str(json_str(host, "state"), "left");
         check(!json_bool(host, orders[i], true));
-        json_decref(hosts);
+        json_decref(host);
         service_close();
     }
 }

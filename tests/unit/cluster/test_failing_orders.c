@@ -82,7 +82,8 @@ static void hosts_that_cannot_be_read_are_not_absent(void **state)
             int code = answered(9000);
             (void)kv_mem_fail_after(w.s.kv, 0);
             check(code != TSR_ENOENT && code != TSR_EINVAL);
-            unreadable += code != 0 && strcmp(last.why, "The hosts' records cannot be read.") == 0;
+            unreadable +=
+                code != 0 && strcmp(last.why, "the records of the hosts cannot be read") == 0;
         }
         check(unreadable > 0);
         service_close();

@@ -162,12 +162,12 @@ static void a_returning_host_gets_its_own_record_and_no_other(void **state)
         int64_t gets;
     } cases[] = {{"a", 2, 1},     {"old-a", 1, 1}, {"old-a", 0, 0}, {"new", 1, 0},  {"new", 2, 2},
                  {"old-b", 0, 2}, {"new", 0, 0},   {"c", 0, 3},     {"old-c", 3, 0}};
-    json_t *hosts = json_parse(text, strlen(text));
+    json_auto_t *list = json_parse(text, strlen(text));
+    hosts_auto_t *hosts = hosts_decode(list);
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-        const json_t *record = host_returning(hosts, cases[i].name, cases[i].images_of);
-        check_int(json_int(record, "id", 0), cases[i].gets);
+        const struct host *record = host_returning(hosts, cases[i].name, cases[i].images_of);
+        check_int(record != NULL ? record->id : 0, cases[i].gets);
     }
-    json_decref(hosts);
 }
 
 TEST_MAIN(cmocka_unit_test(a_host_rejoins_only_if_nothing_of_it_can_be_lost),

@@ -36,10 +36,10 @@ static struct voters_member member(uint64_t id)
 {
     struct consensus_status st;
     struct voters_member out[MEMBERS_MAX];
-    json_t *hosts = hosts_read(w.c);
+    hosts_auto_t *hosts = NULL;
+    check_ok(hosts_read(w.c, &hosts));
     consensus_status(w.o.consensus, &st);
     check_int(members_view(w.c, &st, hosts, out), w.host_count);
-    json_decref(hosts);
     return out[id - 1];
 }
 
@@ -170,7 +170,8 @@ static void the_successor_has_the_longest_log(void **state)
     for (size_t i = 0; i < array_len(rows); i++) {
         struct consensus_status st;
         struct voters_member members[MEMBERS_MAX];
-        json_t *hosts = hosts_read(w.c);
+        hosts_auto_t *hosts = NULL;
+        check_ok(hosts_read(w.c, &hosts));
         consensus_status(w.o.consensus, &st);
         size_t count = members_view(w.c, &st, hosts, members);
         st.commit_index = 10;
@@ -182,7 +183,6 @@ static void the_successor_has_the_longest_log(void **state)
         if (w.transfer_cb != NULL) {
             handed_over_as(TSR_ETIMEOUT);
         }
-        json_decref(hosts);
     }
     w.group.log_full = false;
     service_close();

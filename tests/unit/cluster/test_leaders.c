@@ -199,14 +199,15 @@ static void a_judgement_lasts_until_the_next_one(void **state)
     service_open(3, 3);
     for (size_t i = 0; i < array_len(judged); i++) {
         for (unsigned is = 0; is < 2; is++) {
-            const struct host_seen *seen = health_seen(w.c, 2);
-            const json_t *before = seen->report;
-            json_set_bool(seen->report, judged[i], is == 1);
+            struct host_seen *seen = health_seen(w.c, 2);
+            const json_t *before = seen->report.json;
+            json_set_bool(seen->report.json, judged[i], is == 1);
+            host_report_keep(&seen->report, seen->report.json);
             tells(2);
-            while (seen->report == before) {
+            while (seen->report.json == before) {
                 check(sim_step(w.sim));
             }
-            check_int(json_bool(seen->report, judged[i], is == 0), is);
+            check_int(json_bool(seen->report.json, judged[i], is == 0), is);
         }
     }
     service_close();

@@ -177,7 +177,7 @@ static void the_status_says_why_a_host_wants_to_rejoin(void **state)
                           (json_int_t)(2 << 16 | 1)));
         sim_run_for(w.sim, 20);
         check_ok(w.hosts[2].refused);
-        const json_t *report = health_seen(w.c, 2)->report;
+        const json_t *report = health_seen(w.c, 2)->report.json;
         check_str(json_str(report, "damage"), codes[i][1]);
         check_str(json_str(report, "damage_reason"), "its words");
         check_str(json_str(report, "version"), "7");

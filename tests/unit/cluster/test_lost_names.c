@@ -35,7 +35,8 @@ static json_t *warned(unsigned from, unsigned to)
     }
     json_t *hosts = json_pack("[{s:{s:I,s:o}}]", "report", "data_lost",
                               (json_int_t)json_array_size(names), "data_lost_names", names);
-    lost_warnings(w.c, list, hosts);
+    hosts_auto_t *decoded = hosts_decode(hosts);
+    lost_warnings(w.c, list, decoded);
     json_decref(hosts);
     return list;
 }

@@ -7,7 +7,7 @@ static void no_room_is_left(void)
 {
     w.hosts[ANOTHER].silent = true;
     for (unsigned i = 0; i < CLUSTER_HOSTS_MAX; i++) {
-        json_decref(i < w.c->seen_count ? w.c->seen[i].report : NULL);
+        json_decref(i < w.c->seen_count ? w.c->seen[i].report.json : NULL);
         w.c->seen[i] = (struct host_seen){.id = ANOTHER};
         w.c->lives[i] = (struct life){.raft_id = ANOTHER << 16};
     }

@@ -43,8 +43,9 @@ unsigned planner_replicas(struct cluster *c)
     return c->o.replicas;
 }
 
-json_t *planner_outdated(struct cluster *c)
+json_t *planner_outdated(struct cluster *c, const struct hosts *records)
 {
+    (void)records;
     (void)c;
     return json_array();
 }

@@ -124,8 +124,8 @@ static void reports(uint64_t id, int damaged_records)
 {
     struct host_seen *seen = health_seen(&c, id);
     seen->id = id;
-    json_decref(seen->report);
-    seen->report = json_pack("{s:i}", "damaged_records", damaged_records);
+    json_auto_t *report = json_pack("{s:i}", "damaged_records", damaged_records);
+    host_report_keep(&seen->report, report);
     seen->report_ms = now_ms;
     rejoin_heard(&c, seen);
 }
@@ -242,7 +242,7 @@ static void open_group(unsigned voters)
 static void close_group(void)
 {
     for (uint64_t id = 1; id <= HOSTS; id++) {
-        json_decref(health_seen(&c, id)->report);
+        json_decref(health_seen(&c, id)->report.json);
     }
     store_close(&s);
 }
@@ -363,7 +363,7 @@ static void a_host_rebuilds_a_differing_state_when_most_hosts_agree(void **state
         open_group(1);
         unsigned agree = cases[i].agree, known = agree + cases[i].silent, id = 2;
         for (; id < 2 + known + cases[i].differ; id++) {
-            json_set_str(health_seen(&c, id)->report, "check_digest", "the same");
+            health_seen(&c, id)->report.check_digest = "the same";
             health_seen(&c, id)->diverged = id >= 2 + known;
             if (id >= 2 + agree && id < 2 + known) {
                 falls_silent(id);
@@ -476,8 +476,8 @@ static void a_state_that_differs_is_told_once(void **state)
     hex_encode(digest, sizeof(digest), own);
     for (unsigned i = 0; i < 4; i++) {
         struct host_seen *seen = health_seen(&c, 2);
-        json_set_int(seen->report, "check_index", (json_int_t)s.index);
-        json_set_str(seen->report, "check_digest", i == 2 ? own : "another");
+        seen->report.check_index = s.index;
+        seen->report.check_digest = i == 2 ? own : "another";
         rejoin_heard(&c, seen);
         check_int(seen->diverged, i != 2);
         check_int(told, lines[i]);

@@ -252,8 +252,7 @@ static void another_host_leads(void)
     passes(30000);
     step("nobody leads");
     for (size_t i = 0; i < w.c->seen_count; i++) { /* as after a start */
-        json_decref(w.c->seen[i].report);
-        w.c->seen[i].report = NULL;
+        host_report_keep(&w.c->seen[i].report, NULL);
     }
     w.group.log_full = true;
     passes(1000);

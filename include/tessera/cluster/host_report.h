@@ -1,0 +1,91 @@
+/* What a host reports about itself (cluster/report.c), decoded. The JSON remains what is passed on
+ * and shown, so members of newer releases are kept. Thread: the owner of the JSON. */
+#ifndef TESSERA_CLUSTER_HOST_REPORT_H
+#define TESSERA_CLUSTER_HOST_REPORT_H
+
+#include "tessera/base/json.h"
+
+/* What a host can do that those of some earlier release cannot. */
+enum ability {
+    ABILITY_CACHES,
+    ABILITY_CERTIFICATES, /* it says which it uses, and takes up a new authority */
+    ABILITY_CONFIRMS,     /* only leaders of version 0.2 ask for it */
+    ABILITY_FORMATS,      /* of active images: formats.c */
+    ABILITY_HANDS_OVER,   /* its vote: members/pair.c */
+    ABILITY_IMAGE_REPLICAS,
+    ABILITY_LEDGER, /* quota.check and image.stored */
+    ABILITY_LINKS,
+    ABILITY_LISTS_TRANSFERS,
+    ABILITY_METADEF_ENTRIES,
+    ABILITY_ORIGINS, /* of images: origins.c */
+    ABILITY_REASONS, /* it deletes no data without one */
+    ABILITY_REQUEUE, /* of empty images: origins.c */
+    ABILITY_STREAMS,
+    ABILITY_VERIFIED_DROPS, /* placement/plan_hosts.c */
+    ABILITY_COUNT,
+};
+
+/* What the leader finds out about a host, and adds to its report. */
+enum verdict {
+    VERDICT_BEHIND,
+    VERDICT_UNREACHABLE,
+    VERDICT_TWICE,
+    VERDICT_DIVERGED,
+    VERDICT_COUNT,
+};
+
+/* The state of all of a host's disks for images together. */
+enum report_disk { REPORT_DISK_OK, REPORT_DISK_GONE, REPORT_DISK_FAILING };
+
+/* All pointers are borrowed from `json`, and are NULL if the report lacks the member. Numbers that
+ * it lacks are 0, unless a comment says otherwise. */
+struct host_report {
+    json_t *json; /* NULL: there is no report */
+    bool own;     /* the host has sent it; otherwise it is the leader's note about a rejoin */
+    bool able[ABILITY_COUNT], verdicts[VERDICT_COUNT];
+
+    /* the process */
+    uint64_t raft_id;
+    int64_t life, wall_us, clock_skew_ms, cert_expires_at;
+    bool stopping, stops_soon; /* the second: it still waits for its transfers */
+    json_t *addresses, *settings, *notices, *jobs, *seen_twice;
+
+    /* log and metadata */
+    uint64_t applied, check_index;
+    int64_t sync_ms, damaged_records, map_used, map_bytes;
+    bool stopped, no_inodes;
+    const char *disk_full; /* for what there is no room */
+    const char *damage, *damage_reason, *check_digest;
+
+    /* images */
+    enum report_disk disk;
+    int64_t total_bytes, available_bytes, bytes_in, bytes_out; /* -1: unknown */
+    int64_t disk_bad_ms, chunks, manifests, bad_chunks, orphans, data_lost;
+    int64_t replicas_present, replicas_missing, replicas_no_room, replicas_since;
+    int64_t replicas_partial_bytes, replicas_fetched, replicas_fetch_rate;
+    bool bad_chunks_old, scrub_orders;
+    json_t *disks, *volume_warnings, *scrub, *data_lost_names, *incomplete_names;
+
+    /* the network */
+    bool endpoint_unfit; /* also if it does not say, because it lacks the setting or is older */
+    json_t *endpoint, *unreached, *unreached_ports;
+
+    /* two voters */
+    bool fences;
+    int64_t fence_timeout_ms;
+    const char *fence_error;
+    json_t *offers_vote;
+};
+
+extern const struct host_report host_report_none;
+
+/* Borrows @json, which may be NULL or come from a peer. */
+struct host_report host_report_decode(json_t *json);
+/* For a report that holds a reference: releases it, and takes a new one to @json, or NULL. */
+void host_report_keep(struct host_report *r, json_t *json);
+/* Changes the field and the JSON together. */
+void host_report_judge(struct host_report *r, enum verdict verdict, bool value);
+/* Adds all abilities of this release to the report that this host sends. */
+void host_report_put_abilities(json_t *json);
+
+#endif

@@ -1,0 +1,153 @@
+#include "tessera/cluster/host_report.h"
+
+#include <string.h>
+
+#include "tessera/base/assert.h"
+
+static const char *const ability_keys[ABILITY_COUNT] = {
+    [ABILITY_CACHES] = "caches",
+    [ABILITY_CERTIFICATES] = "certificates",
+    [ABILITY_CONFIRMS] = "confirms",
+    [ABILITY_FORMATS] = "formats",
+    [ABILITY_HANDS_OVER] = "hands_over",
+    [ABILITY_IMAGE_REPLICAS] = "image_replicas",
+    [ABILITY_LEDGER] = "ledger",
+    [ABILITY_LINKS] = "links",
+    [ABILITY_LISTS_TRANSFERS] = "lists_transfers",
+    [ABILITY_METADEF_ENTRIES] = "metadef_entries",
+    [ABILITY_ORIGINS] = "origins",
+    [ABILITY_REASONS] = "reasons",
+    [ABILITY_REQUEUE] = "requeue",
+    [ABILITY_STREAMS] = "streams",
+    [ABILITY_VERIFIED_DROPS] = "verified_drops",
+};
+
+static const char *const verdict_keys[VERDICT_COUNT] = {
+    [VERDICT_BEHIND] = "behind",
+    [VERDICT_UNREACHABLE] = "unreachable",
+    [VERDICT_TWICE] = "twice",
+    [VERDICT_DIVERGED] = "diverged",
+};
+
+const struct host_report host_report_none = {.total_bytes = -1,
+                                             .available_bytes = -1,
+                                             .bytes_in = -1,
+                                             .bytes_out = -1,
+                                             .endpoint_unfit = true};
+
+static void decode_process(struct host_report *r, const json_t *json)
+{
+    r->raft_id = (uint64_t)json_int(json, "raft_id", 0);
+    r->life = json_int(json, "life", 0);
+    r->wall_us = json_int(json, "wall_us", 0);
+    r->clock_skew_ms = json_int(json, "clock_skew_ms", 0);
+    r->cert_expires_at = json_int(json, "cert_expires_at", 0);
+    r->stopping = json_bool(json, "draining", false);
+    r->stops_soon = json_bool(json, "stops_soon", false);
+    r->addresses = json_obj(json, "host");
+    r->settings = json_obj(json, "settings");
+    r->notices = json_arr(json, "notices");
+    r->jobs = json_arr(json, "jobs");
+    r->seen_twice = json_arr(json, "seen_twice");
+}
+
+static void decode_metadata(struct host_report *r, const json_t *json)
+{
+    r->applied = (uint64_t)json_int(json, "applied", 0);
+    r->check_index = (uint64_t)json_int(json, "check_index", 0);
+    r->sync_ms = json_int(json, "sync_ms", 0);
+    r->damaged_records = json_int(json, "damaged_records", 0);
+    r->map_used = json_int(json, "map_used", 0);
+    r->map_bytes = json_int(json, "map_bytes", 0);
+    r->stopped = json_bool(json, "stopped", false);
+    r->no_inodes = json_bool(json, "no_inodes", false);
+    r->disk_full = json_str(json, "disk_full");
+    r->damage = json_str(json, "damage");
+    r->damage_reason = json_str(json, "damage_reason");
+    r->check_digest = json_str(json, "check_digest");
+}
+
+static void decode_images(struct host_report *r, const json_t *json)
+{
+    const char *disk = json_str(json, "disk");
+    r->disk = disk == NULL                ? REPORT_DISK_OK
+              : strcmp(disk, "gone") == 0 ? REPORT_DISK_GONE
+                                          : REPORT_DISK_FAILING;
+    r->total_bytes = json_int(json, "total_bytes", -1);
+    r->available_bytes = json_int(json, "available_bytes", -1);
+    r->bytes_in = json_int(json, "bytes_in", -1);
+    r->bytes_out = json_int(json, "bytes_out", -1);
+    r->disk_bad_ms = json_int(json, "disk_bad_ms", 0);
+    r->chunks = json_int(json, "chunks", 0);
+    r->manifests = json_int(json, "manifests", 0);
+    r->bad_chunks = json_int(json, "bad_chunks", 0);
+    r->orphans = json_int(json, "orphans", 0);
+    r->data_lost = json_int(json, "data_lost", 0);
+    r->replicas_present = json_int(json, "replicas_present", 0);
+    r->replicas_missing = json_int(json, "replicas_missing", 0);
+    r->replicas_no_room = json_int(json, "replicas_no_room", 0);
+    r->replicas_since = json_int(json, "replicas_since", 0);
+    r->replicas_partial_bytes = json_int(json, "replicas_partial_bytes", 0);
+    r->replicas_fetched = json_int(json, "replicas_fetched", 0);
+    r->replicas_fetch_rate = json_int(json, "replicas_fetch_rate", 0);
+    r->bad_chunks_old = json_bool(json, "bad_chunks_old", false);
+    r->scrub_orders = json_bool(json, "scrub_orders", false);
+    r->scrub = json_obj(json, "scrub");
+    r->disks = json_arr(json, "disks");
+    r->volume_warnings = json_arr(json, "volume_warnings");
+    r->data_lost_names = json_arr(json, "data_lost_names");
+    r->incomplete_names = json_arr(json, "incomplete_names");
+}
+
+static void decode_network(struct host_report *r, const json_t *json)
+{
+    r->endpoint = json_obj(json, "endpoint");
+    r->endpoint_unfit = json_bool(r->endpoint, "unfit", true);
+    r->unreached = json_arr(json, "unreached");
+    r->unreached_ports = json_arr(json, "unreached_ports");
+    r->fences = json_bool(json, "fences", false);
+    r->fence_timeout_ms = json_int(json, "fence_timeout_ms", 0);
+    r->fence_error = json_str(json, "fence_error");
+    r->offers_vote = json_obj(json, "offers_vote");
+}
+
+struct host_report host_report_decode(json_t *json)
+{
+    if (json == NULL) {
+        return host_report_none;
+    }
+    struct host_report r = {.json = json, .own = json_object_get(json, "applied") != NULL};
+    for (size_t i = 0; i < ABILITY_COUNT; i++) {
+        r.able[i] = json_bool(json, ability_keys[i], false);
+    }
+    for (size_t i = 0; i < VERDICT_COUNT; i++) {
+        r.verdicts[i] = json_bool(json, verdict_keys[i], false);
+    }
+    decode_process(&r, json);
+    decode_metadata(&r, json);
+    decode_images(&r, json);
+    decode_network(&r, json);
+    return r;
+}
+
+void host_report_keep(struct host_report *r, json_t *json)
+{
+    json_t *old = r->json;
+    *r = host_report_decode(json_incref(json));
+    json_decref(old);
+}
+
+void host_report_judge(struct host_report *r, enum verdict verdict, bool value)
+{
+    tsr_assert(r->json != NULL);
+    r->verdicts[verdict] = value;
+    json_set_bool(r->json, verdict_keys[verdict], value);
+}
+
+void host_report_put_abilities(json_t *json)
+{
+    for (size_t i = 0; i < ABILITY_COUNT; i++) {
+        tsr_assert(ability_keys[i] != NULL);
+        json_set_bool(json, ability_keys[i], true);
+    }
+}

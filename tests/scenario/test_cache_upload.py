@@ -6,6 +6,7 @@ import concurrent.futures
 import contextlib
 import datetime
 import hashlib
+import json
 import os
 import pathlib
 import re
@@ -255,6 +256,22 @@ def stopped(cluster, results, cache):
     cache.start()
 
 
+def killed(cluster, results, cache):
+    """As at a host, the image then takes another body, but not the rest of the one that was cut."""
+    notes = pathlib.Path(cache.data_dir, "uploads.json")
+    with lib.Client(cluster, "host1") as direct:
+        image = new_image(direct)
+        with half_sent(cache, direct, image, NOVA):
+            lib.wait_for(lambda: image in notes.read_text(), 30)
+            cache.kill()
+        notes.write_text(json.dumps({"short": image, "0" * 64: "x\r\n", "1" * 64: 1, **json.loads(notes.read_text())}))
+        cache.start()
+        results.check("a cache that was killed cancels its upload when it starts", lib.wait_until(lambda: not streams(direct, image), 30))
+        with cache.client() as client:
+            results.equal("the image then takes a whole body only", [client.upload(image, DATA, headers=h).status for h in (NOVA, {})], [409, 204])
+        results.check("and the cache keeps no note of any upload", lib.wait_until(lambda: json.loads(notes.read_text()) == {}, 30))
+
+
 def mixed(cluster, results, cache):
     programs = os.environ.get("TESSERA_BIN")
     cluster.stop("host3")
@@ -292,6 +309,7 @@ def test(cluster, results):
         killed_in_body(cluster, results, cache)
         given_up(cluster, results, cache, killed_in_check(cluster, results, cache))
         stopped(cluster, results, cache)
+        killed(cluster, results, cache)
         if os.environ.get("LONG"):
             mixed(cluster, results, cache)
 

@@ -136,7 +136,6 @@ int role_front_open(struct cache_role *r, struct err *err)
         .connections_max =
             r->d->connections_max < CONNECTIONS_MAX ? r->d->connections_max : CONNECTIONS_MAX,
     };
-    list_init(&r->uploads.list);
     int rv = http_proxy_new(&proxy, &r->proxy);
     if (rv != 0) {
         return rv;

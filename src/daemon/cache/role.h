@@ -44,6 +44,8 @@ struct uploads {
     struct list list;
     struct timer timer;
     void (*closed)(void *role); /* not NULL: the cache waits for their end */
+    json_t *notes;              /* upload_notes.c: {grant: image} */
+    bool writing;
 };
 
 struct cache_role {

@@ -164,6 +164,7 @@ static void free_all(struct cache_role *r)
     json_decref(r->identity);
     json_decref(r->stored);
     json_decref(r->logged);
+    json_decref(r->uploads.notes);
 }
 
 /* --- starting ------------------------------------------------------------------------------- */
@@ -224,6 +225,7 @@ static int open_joined(struct cache_role *r, struct err *err)
         (rv = role_front_open(r, err)) != 0) {
         return rv;
     }
+    upload_open_all(r);
     role_report_start(r);
     timer_init(&r->rest_timer, r->loop, rest);
     timer_start(&r->rest_timer, REST_MS);

@@ -20,6 +20,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "daemon/cache/upload_notes.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/digest.h"
 #include "tessera/base/log.h"
@@ -50,7 +51,7 @@ struct upload {
     struct http_caller *caller;
     struct timer timer; /* until the next renewal, or the next question about the check */
     enum upload_state state;
-    char image[UUID_TEXT + 1];
+    char image[UUID_TEXT + 1], grant[UPLOAD_GRANT_TEXT + 1];
     struct buf fields;       /* the header lines of all calls */
     struct buf first_fields; /* those that only the beginning has, such as the token */
     bool repeats;            /* the client does (ADR 0009) */
@@ -83,6 +84,13 @@ static void upload_free(struct upload *u)
     if (r->uploads.closed != NULL && list_empty(&r->uploads.list)) {
         timer_start(&r->uploads.timer, 0);
     }
+}
+
+/* The hosts wait for nothing more from this cache. */
+static void finish(struct upload *u)
+{
+    upload_notes_remove(u->role, u->grant);
+    upload_free(u);
 }
 
 /* --- calls to the hosts --------------------------------------------------------------------- */
@@ -162,7 +170,7 @@ static void on_empty(void *arg, int status)
     (void)status;
     take_outcome(u, OUTCOME_UNKNOWN);
     answer(u);
-    upload_free(u);
+    finish(u);
 }
 
 static void put_empty(struct upload *u)
@@ -188,7 +196,7 @@ static void on_ended_late(void *arg, int status)
         log_warn("cache", "the upload to image=%s could not be canceled, and will expire",
                  u->image);
     }
-    upload_free(u);
+    finish(u);
 }
 
 static void call_end(struct upload *u, uint64_t wait_ms, void (*cb)(void *arg, int status))
@@ -207,7 +215,7 @@ static void on_ended(void *arg, int status)
     }
     answer(u);
     if (status == 204) {
-        upload_free(u);
+        finish(u);
     } else {
         call_end(u, END_WAIT_MS, on_ended_late);
     }
@@ -251,8 +259,9 @@ static void on_sealed(void *arg, int status)
         if (u->req != NULL) {
             http_reply(u->req, 204, NULL, NULL, 0);
         }
-        upload_free(u);
+        finish(u);
     } else if (status == 202 && now - u->progress_ms < body_wait_ms(u)) {
+        upload_notes_remove(u->role, u->grant); /* the hosts finish it without this cache */
         timer_start(&u->timer, POLL_MS);
     } else {
         take_outcome(u, OUTCOME_UNKNOWN);
@@ -394,7 +403,7 @@ static void on_abort(struct http_req *req)
     struct upload *u = http_data(req);
     u->req = NULL;
     if (u->state == BEGINNING && http_caller_sent(u->caller) == 0) {
-        upload_free(u);
+        finish(u);
     } else if (u->state == BEGINNING) { /* an end could overtake the beginning */
         u->cut = true;
     } else if (!u->ended && u->state != ENDING) {
@@ -424,7 +433,7 @@ static void on_begun(void *arg, int status)
     u->outcome = status != 0 && status < 500 ? OUTCOME_PASS : u->outcome;
     if (sent == 0 || (sent == 1 && status >= 300 && status < 500)) { /* nothing has begun */
         answer(u);
-        upload_free(u);
+        finish(u);
     } else {
         end_stream(u);
     }
@@ -448,13 +457,8 @@ static void write_fields(struct upload *u)
     static const char *const first[] = {"X-Auth-Token",       "X-Service-Token",
                                         "Content-Type",       "X-OpenStack-Image-Size",
                                         "X-Image-Meta-Store", NULL};
-    uint8_t secret[32];
-    char grant[2 * sizeof(secret) + 1];
-    loop_random(u->role->loop, secret, sizeof(secret));
-    hex_encode(secret, sizeof(secret), grant);
     copy_fields(u->req, all, &u->fields);
-    (void)buf_printf(&u->fields, "X-OpenStack-Request-ID: %s\r\nX-Tessera-Grant: %s\r\n",
-                     http_request_id(u->req), grant);
+    (void)buf_printf(&u->fields, "X-OpenStack-Request-ID: %s\r\n", http_request_id(u->req));
     copy_fields(u->req, first, &u->first_fields);
     if (u->fields.failed || u->first_fields.failed) {
         tsr_out_of_memory();
@@ -499,9 +503,29 @@ static struct tls *tls_of(void *role)
     return ((struct cache_role *)role)->proxy_tls;
 }
 
+static struct upload *upload_new(struct cache_role *r, const char *grant, const char *image)
+{
+    const struct http_caller_options options = {.loop = r->loop,
+                                                .server = role_api_address,
+                                                .accepts = role_accepts,
+                                                .tls = tls_of,
+                                                .arg = r};
+    struct upload *u = tsr_need(malloc(sizeof(*u)));
+    *u = (struct upload){.role = r,
+                         .caller = http_caller_new(&options),
+                         .digest = tsr_need(digest_new(DIGEST_SHA256))};
+    (void)str_copy(u->image, sizeof(u->image), image);
+    (void)str_copy(u->grant, sizeof(u->grant), grant);
+    (void)buf_printf(&u->fields, "X-Tessera-Grant: %s\r\n", grant);
+    list_insert_before(&r->uploads.list, &u->link);
+    timer_init(&u->timer, r->loop, on_timer);
+    return u;
+}
+
 bool upload_take(struct cache_role *r, struct http_req *req)
 {
-    char image[UUID_TEXT + 1], length[48] = "";
+    uint8_t secret[UPLOAD_GRANT_BYTES];
+    char image[UUID_TEXT + 1], grant[UPLOAD_GRANT_TEXT + 1], length[48] = "";
     if (r->reporter.removed || !is_plain_put(req, image)) {
         return false;
     }
@@ -511,19 +535,11 @@ bool upload_take(struct cache_role *r, struct http_req *req)
                  http_request_id(req), UPLOADS_MAX);
         return false;
     }
-    const struct http_caller_options options = {.loop = r->loop,
-                                                .server = role_api_address,
-                                                .accepts = role_accepts,
-                                                .tls = tls_of,
-                                                .arg = r};
-    struct upload *u = tsr_need(malloc(sizeof(*u)));
-    *u = (struct upload){.role = r,
-                         .req = req,
-                         .caller = http_caller_new(&options),
-                         .digest = tsr_need(digest_new(DIGEST_SHA256))};
-    memcpy(u->image, image, sizeof(image));
-    list_insert_before(&r->uploads.list, &u->link);
-    timer_init(&u->timer, r->loop, on_timer);
+    loop_random(r->loop, secret, sizeof(secret));
+    hex_encode(secret, sizeof(secret), grant);
+    upload_notes_add(r, grant, image);
+    struct upload *u = upload_new(r, grant, image);
+    u->req = req;
     write_fields(u);
     http_set_data(req, u);
     http_on_abort(req, on_abort);
@@ -536,7 +552,24 @@ bool upload_take(struct cache_role *r, struct http_req *req)
     return true;
 }
 
-/* --- stopping ------------------------------------------------------------------------------- */
+/* --- starting and stopping ------------------------------------------------------------------ */
+
+static void cancel_noted(struct cache_role *r, const char *grant, const char *image)
+{
+    struct upload *u = upload_new(r, grant, image);
+    log_info("cache", "canceling the upload to image=%s, which this cache had not finished", image);
+    if (buf_append_str(&u->fields, "Host: localhost\r\n") != 0 || u->fields.failed) {
+        tsr_out_of_memory();
+    }
+    u->cut = true;
+    end_stream(u);
+}
+
+void upload_open_all(struct cache_role *r)
+{
+    list_init(&r->uploads.list);
+    upload_notes_load(r, cancel_noted);
+}
 
 static void on_close_timer(struct timer *timer)
 {

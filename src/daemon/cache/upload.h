@@ -4,6 +4,8 @@
 
 #include "daemon/cache/role.h"
 
+/* Cancels the uploads that the process before has left. */
+void upload_open_all(struct cache_role *r);
 /* Takes over @req if it is a plain PUT of an image's data. */
 bool upload_take(struct cache_role *r, struct http_req *req);
 /* The port is closed. Calls @cb when the hosts have heard of the uploads that this has cut, or

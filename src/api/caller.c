@@ -4,6 +4,7 @@
 
 #include "api/request.h"
 #include "tessera/base/str.h"
+#include "tessera/meta/scoped_view.h"
 
 void api_caller_policy(const struct api_options *o, struct caller *caller)
 {
@@ -56,7 +57,7 @@ static int access_check(const struct api_options *o, const struct api_credential
 int api_credentials_check(const struct api_options *o, const struct api_credentials *given,
                           struct caller *out)
 {
-    struct meta_view *view = NULL;
+    meta_view_auto_t *view = NULL;
     int rv = meta_view_open(o->meta, &view);
     if (rv != 0) {
         return rv;
@@ -65,11 +66,10 @@ int api_credentials_check(const struct api_options *o, const struct api_credenti
     if (rv == TSR_EUNAUTHORIZED && has_service(o, given, view)) {
         rv = identity_check_expired(o->identity, view, given->token, loop_wall_us(o->loop), out);
     }
-    if (rv == 0) {
-        rv = access_check(o, given, view, out);
+    if (rv != 0) {
+        return rv;
     }
-    meta_view_close(view);
-    return rv;
+    return access_check(o, given, view, out);
 }
 
 int api_token_check(struct api_req *r)

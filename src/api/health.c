@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "api/face.h"
+#include "tessera/meta/scoped_view.h"
 
 static void answer(struct api_req *r, bool good, const char *why_not)
 {
@@ -100,12 +101,10 @@ static void writable(struct api_req *r)
 {
     bool formed = false;
     if (r->o->meta != NULL) {
-        struct meta_view *view = NULL;
-        json_t *cluster = NULL;
+        meta_view_auto_t *view = NULL;
+        json_auto_t *cluster = NULL;
         if (meta_view_open(r->o->meta, &view) == 0) {
             formed = meta_cluster_get(view, &cluster) == 0;
-            meta_view_close(view);
-            json_decref(cluster);
         }
     }
     answer(r, formed && quorum(r) && !draining(r) && !cut(r) && !behind(r),

@@ -117,22 +117,22 @@ static void registered(struct keystone_job *job, int status)
  * epoch. */
 static int read_urls(struct registration *g, struct meta_view *view)
 {
-    json_t *endpoint = NULL, *host = NULL;
+    json_auto_t *endpoint = NULL, *host = NULL;
     uint64_t id = g->r->o->self;
     int rv = meta_endpoint_get(view, &endpoint);
     if (rv == 0) {
         id = (uint64_t)json_int(endpoint, "host", (int64_t)id);
         g->job.epoch = (uint64_t)json_int(endpoint, "epoch", 0);
     }
-    json_decref(endpoint);
-    rv = rv == 0 || rv == TSR_ENOENT ? meta_host_get(view, id, &host) : rv;
+    if (rv == 0 || rv == TSR_ENOENT) {
+        rv = meta_host_get(view, id, &host);
+    }
     const char *url = rv == 0 ? json_str_or(host, "api_url", "") : "";
     const char *virtual = g->r->o->virtual_url;
     for (size_t i = 0; i < KEYSTONE_INTERFACES; i++) {
         (void)str_copy(g->urls[i], sizeof(g->urls[i]),
                        virtual != NULL && virtual[0] != '\0' ? virtual : url);
     }
-    json_decref(host);
     return rv;
 }
 
@@ -180,10 +180,9 @@ static void start(struct registration *g)
 /* A drill must not send the clients of the real cluster to itself. */
 static int read_drill(struct meta_view *view, bool *drill_out)
 {
-    json_t *lineage = NULL;
+    json_auto_t *lineage = NULL;
     int rv = meta_dir_get(view, DIR_GENERATION, "current", &lineage);
     *drill_out = json_bool(lineage, "drill", false);
-    json_decref(lineage);
     return rv == TSR_ENOENT ? 0 : rv;
 }
 
@@ -209,7 +208,9 @@ static void change_catalog(struct api_req *r, bool undo)
     g->job.undo = undo;
     bool drill = false;
     int rv = read_drill(view, &drill);
-    rv = rv == 0 ? read_urls(g, view) : rv;
+    if (rv == 0) {
+        rv = read_urls(g, view);
+    }
     meta_view_close(view);
     if (drill) {
         free(g);

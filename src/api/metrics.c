@@ -5,6 +5,7 @@
 
 #include "tessera/base/buf.h"
 #include "tessera/base/metric.h"
+#include "tessera/base/scoped.h"
 #include "tessera/cluster/disk_metric.h"
 #include "tessera/cluster/warning_metric.h"
 
@@ -13,25 +14,33 @@ struct metrics_call {
     struct api_req *r;
 };
 
+static int render(const json_t *status, struct buf *text)
+{
+    int rv = metric_render(text);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = request_time_render(text);
+    if (rv != 0 || status == NULL) {
+        return rv;
+    }
+    rv = warning_metric_render(status, text);
+    if (rv != 0) {
+        return rv;
+    }
+    return disk_metric_render(status, text);
+}
+
 /* Without @status, the answer has no warnings: zeros would say that nothing is wrong. */
 static void metrics_reply(struct api_req *r, const json_t *status)
 {
-    struct buf text;
-    buf_init(&text);
-    int rv = metric_render(&text);
-    if (rv == 0) {
-        rv = request_time_render(&text);
-    }
-    if (rv == 0 && status != NULL) {
-        rv = warning_metric_render(status, &text);
-        rv = rv == 0 ? disk_metric_render(status, &text) : rv;
-    }
+    buf_auto_t text = {0};
+    int rv = render(status, &text);
     if (rv == 0) {
         api_text(r, 200, "text/plain; version=0.0.4", text.data);
     } else {
         api_error(r, rv, NULL);
     }
-    buf_free(&text);
 }
 
 static void status_done(struct cluster_call *call, int status, json_t *result,

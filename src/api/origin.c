@@ -13,6 +13,7 @@
 #include "tessera/base/buf.h"
 #include "tessera/base/network.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 
 enum { ITEM_MAX = 256 };
@@ -54,10 +55,8 @@ static bool take_last(struct buf *list, char out[ITEM_MAX])
 
 static bool last_of(const struct api_req *r, const char *header, char out[ITEM_MAX])
 {
-    struct buf list = list_of(r, header);
-    bool found = take_last(&list, out);
-    buf_free(&list);
-    return found;
+    buf_auto_t list = list_of(r, header);
+    return take_last(&list, out);
 }
 
 void api_origin(const struct api_req *r, char *out, size_t size)
@@ -140,10 +139,9 @@ void api_client(const struct api_req *r, char out[API_CLIENT_TEXT])
 {
     char item[ITEM_MAX];
     uint8_t bytes[NETWORK_ADDRESS];
-    struct buf list = list_of(r, "X-Forwarded-For");
+    buf_auto_t list = list_of(r, "X-Forwarded-For");
     (void)str_copy(out, API_CLIENT_TEXT, conn_peer_address(http_conn(r->http)));
     while (trusts(r, out) && take_last(&list, item) && network_address(item, bytes)) {
         (void)str_copy(out, API_CLIENT_TEXT, item);
     }
-    buf_free(&list);
 }

@@ -13,6 +13,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/digest.h"
 #include "tessera/base/id.h"
+#include "tessera/base/scoped.h"
 #include "tessera/identity/repeat.h"
 
 enum { KEY_MAX = 128 };
@@ -29,7 +30,7 @@ static bool fingerprint(struct api_req *r)
 {
     size_t size = 0;
     uint8_t hash[DIGEST_MAX];
-    char *text = r->body != NULL ? json_text(r->body, &size) : NULL;
+    char_auto_t *text = r->body != NULL ? json_text(r->body, &size) : NULL;
     if (r->body != NULL && text == NULL) {
         return false;
     }
@@ -39,7 +40,6 @@ static bool fingerprint(struct api_req *r)
         digest_of(DIGEST_SHA256, text != NULL ? text : "", size, hash);
     }
     hex_encode(hash, 32, r->caller.key_fp);
-    free(text);
     return true;
 }
 
@@ -116,18 +116,16 @@ static bool is_for(const struct api_req *r, json_t *result)
 static bool may_send(const struct api_req *r)
 {
     struct meta_view *view = NULL;
-    json_t *image = NULL;
+    json_auto_t *image = NULL;
     struct err err = {0};
     if (meta_view_open(r->o->meta, &view) != 0) {
         return false;
     }
     int rv = meta_image_get(view, r->args[0], &image);
     meta_view_close(view);
-    bool may = rv == TSR_ENOENT
-                   ? could_ask(r)
-                   : rv == 0 && policy_image(&r->caller, ACT_UPLOAD, image, false, &err) == 0;
-    json_decref(image);
-    return may;
+    return rv == TSR_ENOENT
+               ? could_ask(r)
+               : rv == 0 && policy_image(&r->caller, ACT_UPLOAD, image, false, &err) == 0;
 }
 
 /* The last attempt whose outcome is known. */
@@ -213,7 +211,7 @@ static void answer_again(struct api_req *r, int code, const json_t *result)
 bool api_replay(struct api_req *r)
 {
     struct meta_view *view = NULL;
-    json_t *result = NULL;
+    json_auto_t *result = NULL;
     int code = 0;
     bool create = r->route->method == HTTP_METHOD_POST &&
                   (strcmp(r->route->pattern, "/v2/images") == 0 ||
@@ -236,6 +234,5 @@ bool api_replay(struct api_req *r)
     if (answered) {
         answer_again(r, code, result);
     }
-    json_decref(result);
     return answered;
 }

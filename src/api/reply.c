@@ -12,6 +12,7 @@
 #include "tessera/base/quote.h"
 #include "tessera/base/reason.h"
 #include "tessera/base/redact.h"
+#include "tessera/base/scoped.h"
 
 /* All replies of the identity service depend on the token, even those for unknown paths. */
 static void set_vary(struct api_req *r)
@@ -24,14 +25,13 @@ static void set_vary(struct api_req *r)
 void api_json(struct api_req *r, int status, json_t *body)
 {
     size_t size = 0;
-    char *text = body != NULL ? json_text(body, &size) : NULL;
+    char_auto_t *text = body != NULL ? json_text(body, &size) : NULL;
     json_decref(body);
     if (text == NULL) {
         api_error(r, TSR_ENOMEM, NULL);
         return;
     }
     api_json_text(r, status, text, size);
-    free(text);
 }
 
 /* Whether this host has no majority because it no longer belongs to the cluster. */
@@ -121,7 +121,7 @@ static bool reply_page(struct api_req *r, int status, const char *message)
     enum error_form form = image_api ? error_form_of(http_header(r->http, "Accept"),
                                                      http_header(r->http, "User-Agent"))
                                      : ERROR_JSON;
-    struct buf page = {0};
+    buf_auto_t page = {0};
     if (form == ERROR_JSON) {
         return false;
     }
@@ -132,7 +132,6 @@ static bool reply_page(struct api_req *r, int status, const char *message)
         http_reply(r->http, status, type, page.data, page.size);
         api_replied(r);
     }
-    buf_free(&page);
     return whole;
 }
 

@@ -14,6 +14,7 @@
 #include <string.h>
 
 #include "tessera/base/assert.h"
+#include "tessera/meta/scoped_view.h"
 
 /* For requests without a read barrier: hosts elect a new leader within seconds, which is no reason
  * to refuse. */
@@ -113,7 +114,7 @@ bool api_may_change(struct api_req *r)
 bool api_stale_token(struct api_req *r)
 {
     struct cluster_health health;
-    struct meta_view *view = NULL;
+    meta_view_auto_t *view = NULL;
     struct caller caller;
     int64_t now = loop_wall_us(r->o->loop);
     if (!needs_no_rights(r) || meta_view_open(r->o->meta, &view) != 0) {
@@ -121,7 +122,6 @@ bool api_stale_token(struct api_req *r)
     }
     cluster_health(r->o->cluster, &health);
     int rv = identity_check_expired(r->o->identity, view, api_request_token(r), now, &caller);
-    meta_view_close(view);
     if (rv != 0 || caller.ruled || (uint64_t)(now - caller.expires_us) / 1000 > health.stale_ms) {
         return false;
     }

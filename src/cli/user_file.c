@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "tessera/base/buf.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/base/text_file.h"
 #include "tessera/sys/fs.h"
@@ -56,31 +57,42 @@ int user_file_read(const char *path, int64_t *size_out)
     return fd;
 }
 
+static int read_to_end(int fd, size_t size_max, struct buf *out)
+{
+    enum { STEP = 64 * 1024 };
+    for (ssize_t n = 1; n > 0;) {
+        int rv = buf_reserve(out, STEP);
+        if (rv != 0) {
+            return rv;
+        }
+        n = read(fd, out->data + out->size, STEP);
+        if (n < 0) {
+            return err_from_errno(errno);
+        }
+        out->size += (size_t)n;
+        if (out->size > size_max) {
+            return TSR_ETOOBIG;
+        }
+        out->data[out->size] = '\0';
+    }
+    return 0;
+}
+
 /* All of the file, which may be a pipe. A 0 follows the text. */
 static int read_text(const char *path, size_t size_max, struct buf *out)
 {
-    enum { STEP = 64 * 1024 };
-    int fd = user_file_open(path, O_RDONLY), rv = fd < 0 ? err_from_errno(errno) : 0;
-    ssize_t n = 1;
-    while (rv == 0 && n > 0) {
-        rv = buf_reserve(out, STEP);
-        n = rv == 0 ? read(fd, out->data + out->size, STEP) : 0;
-        rv = n < 0 ? err_from_errno(errno) : rv;
-        out->size += n > 0 ? (size_t)n : 0;
-        rv = rv == 0 && out->size > size_max ? TSR_ETOOBIG : rv;
-        if (rv == 0) {
-            out->data[out->size] = '\0';
-        }
+    int fd = user_file_open(path, O_RDONLY);
+    if (fd < 0) {
+        return err_from_errno(errno);
     }
-    if (fd >= 0) {
-        (void)close(fd);
-    }
+    int rv = read_to_end(fd, size_max, out);
+    (void)close(fd);
     return rv;
 }
 
 json_t *user_file_json(const char *path, size_t size_max, struct err *err)
 {
-    struct buf text = {0};
+    buf_auto_t text = {0};
     json_t *value = NULL;
     int rv = read_text(path, size_max, &text);
     if (rv != 0) {
@@ -93,7 +105,6 @@ json_t *user_file_json(const char *path, size_t size_max, struct err *err)
             (void)err_set(err, TSR_EINVAL, "this is not JSON: %s", why.msg);
         }
     }
-    buf_free(&text);
     return value;
 }
 
@@ -122,7 +133,7 @@ static int follow(char path[USER_FILE_ROOM])
 bool output_find(struct output *o, const char *name)
 {
     struct stat st;
-    char *real = NULL;
+    char_auto_t *real = NULL;
     int error = 0;
     o->direct = o->standard = user_file_is_standard(name);
     if (o->standard) {
@@ -137,7 +148,6 @@ bool output_find(struct output *o, const char *name)
     if (error == 0 && !str_copy(o->path, sizeof(o->path), real != NULL ? real : name)) {
         error = ENAMETOOLONG;
     }
-    free(real);
     error = error == 0 && !there ? follow(o->path) : error;
     (void)snprintf(o->part, sizeof(o->part), "%s.part", o->path);
     if (error != 0) {

@@ -115,7 +115,7 @@ int identity_access_check(struct meta_view *view, const struct caller *caller, c
 {
     struct access_rules rules = {0};
     struct err err;
-    json_t *record = NULL;
+    json_auto_t *record = NULL;
     if (!caller->ruled) {
         return 0;
     }
@@ -127,6 +127,5 @@ int identity_access_check(struct meta_view *view, const struct caller *caller, c
         rv = TSR_EUNAUTHORIZED;
     }
     access_rules_free(&rules);
-    json_decref(record);
     return rv;
 }

@@ -9,8 +9,8 @@ int identity_backup(struct identity *id, bool secrets, bool stale, int64_t made_
                     struct fs *fs, struct fs_file *file, int64_t *size_out)
 {
     char key[65];
-    json_t *header = json_pack("{s:I,s:s,s:b,s:b}", "made_at", (json_int_t)made_at_us, "version",
-                               tsr_version, "secrets", secrets, "stale", stale);
+    json_auto_t *header = json_pack("{s:I,s:s,s:b,s:b}", "made_at", (json_int_t)made_at_us,
+                                    "version", tsr_version, "secrets", secrets, "stale", stale);
     if (header == NULL) {
         return TSR_ENOMEM;
     }
@@ -18,7 +18,5 @@ int identity_backup(struct identity *id, bool secrets, bool stale, int64_t made_
         hex_encode(id->cluster_key, sizeof(id->cluster_key), key);
         (void)json_set_str(header, "cluster_key", key);
     }
-    int rv = meta_backup_write(id->meta, header, secrets, fs, file, size_out);
-    json_decref(header);
-    return rv;
+    return meta_backup_write(id->meta, header, secrets, fs, file, size_out);
 }

@@ -55,7 +55,8 @@ static int roles_of(struct meta_view *view, const char *user, enum caller_scope 
                     const char *target, unsigned *roles)
 {
     char prefix[ASSIGNMENT_ID_MAX];
-    json_t *list = NULL, *record;
+    json_auto_t *list = NULL;
+    json_t *record;
     size_t i;
     identity_assignment_id(user, scope, target, NULL, prefix);
     if (meta_dir_list(view, DIR_ASSIGNMENT, prefix, "", IDENTITY_ROLES, &list) != 0) {
@@ -66,14 +67,13 @@ static int roles_of(struct meta_view *view, const char *user, enum caller_scope 
         const struct identity_role *role = identity_role_find(json_str(record, "role_id"));
         *roles |= role != NULL ? role->bit : 0;
     }
-    json_decref(list);
     return 0;
 }
 
 /* An administrator of project admin administers the system, too. */
 static int roles_of_admin_project(struct meta_view *view, const char *user, unsigned *roles)
 {
-    json_t *project = NULL;
+    json_auto_t *project = NULL;
     unsigned there = 0;
     int rv = meta_dir_find(view, DIR_PROJECT, "default", "admin", &project);
     if (rv == TSR_ENOENT) {
@@ -82,7 +82,6 @@ static int roles_of_admin_project(struct meta_view *view, const char *user, unsi
     if (rv == 0 && json_bool(project, "enabled", true)) {
         rv = roles_of(view, user, SCOPE_PROJECT, json_str_or(project, "id", ""), &there);
     }
-    json_decref(project);
     *roles |= there & ROLE_ADMIN;
     return rv == 0 ? 0 : TSR_EUNAVAILABLE;
 }
@@ -121,20 +120,19 @@ static int fill_domain(struct meta_view *view, const char *domain_id,
                        char id_out[IDENTITY_ID_MAX + 1], char name_out[IDENTITY_NAME_BYTES + 1],
                        int64_t *valid_from)
 {
-    json_t *domain = NULL;
+    json_auto_t *domain = NULL;
     int rv = get_enabled(view, DIR_DOMAIN, domain_id, &domain);
     if (rv == 0) {
         (void)str_copy(id_out, IDENTITY_ID_MAX + 1, domain_id);
         (void)str_copy(name_out, IDENTITY_NAME_BYTES + 1, json_str_or(domain, "name", ""));
         raise_valid_from(domain, valid_from);
-        json_decref(domain);
     }
     return rv;
 }
 
 static int fill_user(struct meta_view *view, const char *id, struct caller *c, int64_t *valid_from)
 {
-    json_t *user = NULL;
+    json_auto_t *user = NULL;
     int rv = get_enabled(view, DIR_USER, id, &user);
     if (rv != 0) {
         return rv;
@@ -142,16 +140,14 @@ static int fill_user(struct meta_view *view, const char *id, struct caller *c, i
     (void)str_copy(c->user_id, sizeof(c->user_id), id);
     (void)str_copy(c->user_name, sizeof(c->user_name), json_str_or(user, "name", ""));
     raise_valid_from(user, valid_from);
-    rv = fill_domain(view, json_str_or(user, "domain_id", "default"), c->user_domain_id,
-                     c->user_domain_name, valid_from);
-    json_decref(user);
-    return rv;
+    return fill_domain(view, json_str_or(user, "domain_id", "default"), c->user_domain_id,
+                       c->user_domain_name, valid_from);
 }
 
 static int fill_project(struct meta_view *view, const char *id, struct caller *c,
                         int64_t *valid_from)
 {
-    json_t *project = NULL;
+    json_auto_t *project = NULL;
     int rv = get_enabled(view, DIR_PROJECT, id, &project);
     if (rv != 0) {
         return rv;
@@ -166,7 +162,6 @@ static int fill_project(struct meta_view *view, const char *id, struct caller *c
     } else {
         rv = fill_domain(view, domain_id, c->project_domain_id, c->project_domain_name, valid_from);
     }
-    json_decref(project);
     return rv;
 }
 
@@ -186,10 +181,16 @@ int identity_caller_fill(struct meta_view *view, const char *user, enum caller_s
     *valid_from_out = 0;
     clear_subject(caller);
     int rv = fill_user(view, user, caller, valid_from_out);
-    if (rv == 0 && scope == SCOPE_PROJECT) {
+    if (rv != 0) {
+        return rv;
+    }
+    if (scope == SCOPE_PROJECT) {
         rv = fill_project(view, target, caller, valid_from_out);
     }
-    if (rv == 0 && scope == SCOPE_DOMAIN) {
+    if (rv != 0) {
+        return rv;
+    }
+    if (scope == SCOPE_DOMAIN) {
         rv = fill_domain(view, target, caller->domain_id, domain_name, valid_from_out);
     }
     if (rv != 0 || scope == SCOPE_NONE) {
@@ -208,7 +209,8 @@ int identity_caller_fill(struct meta_view *view, const char *user, enum caller_s
  * still has them. Its tokens end with it, so that services which remember tokens know when. */
 int appcred_apply(struct meta_view *view, int64_t now_us, struct caller *caller)
 {
-    json_t *record = NULL, *item;
+    json_auto_t *record = NULL;
+    json_t *item;
     size_t i;
     unsigned roles = 0;
     int rv = auth_code(meta_dir_get(view, DIR_APPCRED, caller->appcred_id, &record));
@@ -224,7 +226,6 @@ int appcred_apply(struct meta_view *view, int64_t now_us, struct caller *caller)
         const struct identity_role *role = identity_role_find(json_string_value(item));
         roles |= role != NULL ? role->bit : 0;
     }
-    json_decref(record);
     caller->roles &= identity_roles_implied(roles);
     caller->expires_us = expires < caller->expires_us ? expires : caller->expires_us;
     return mine && expires > now_us && caller->roles != 0 ? 0 : TSR_EUNAUTHORIZED;

@@ -7,6 +7,7 @@
 #include "identity/keystone/internal.h"
 #include "tessera/base/id.h"
 #include "tessera/base/need.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/sys/cert.h"
 
@@ -83,10 +84,9 @@ int grant_bind(const struct identity *id, json_t *grant, const char *token)
     sealing_key(id, key);
     int rv = seal_encrypt(key, token, strlen(token) + 1, &sealed, &size);
     if (rv == 0) {
-        char *text = tsr_need(malloc(size * 4 / 3 + 5));
+        char_auto_t *text = tsr_need(malloc(size * 4 / 3 + 5));
         (void)base64url_encode(sealed, size, text);
         rv = json_set_str(grant, "token", text);
-        free(text);
     }
     free(sealed);
     return rv;

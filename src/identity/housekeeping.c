@@ -9,6 +9,7 @@
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
 #include "tessera/meta/directory.h"
+#include "tessera/meta/scoped_view.h"
 
 static const int64_t second_us = 1000000;
 enum { DAY_S = 24 * 3600, GRACE_S = 5 * 60, SWEEP_MAX = 500, SWEEP_READ = 1000 };
@@ -48,7 +49,8 @@ static int64_t successor(const json_t *keys, int64_t created)
 static void sweep_keys(struct identity *id, struct meta_view *view, struct loop *loop,
                        json_t *commands)
 {
-    json_t *keys = NULL, *key, *value = NULL;
+    json_auto_t *keys = NULL;
+    json_t *key, *value = NULL;
     int64_t now = loop_wall_us(loop), newest = INT64_MIN;
     int64_t keep = id->token_life_us + id->expired_window_us + GRACE_S * second_us;
     char name[9];
@@ -64,7 +66,6 @@ static void sweep_keys(struct identity *id, struct meta_view *view, struct loop 
             add_delete(commands, DIR_TOKEN_KEY, json_str_or(key, "id", ""));
         }
     }
-    json_decref(keys);
     if ((newest == INT64_MIN || newest < now - DAY_S * second_us) &&
         key_record_new(id->cluster_key, loop, now, name, &value) == 0) {
         add_put(commands, DIR_TOKEN_KEY, name, value);
@@ -77,7 +78,8 @@ static void sweep_keys(struct identity *id, struct meta_view *view, struct loop 
 static void sweep_expired(struct meta_view *view, enum dir_kind kind, int64_t before,
                           char after[SWEEP_ID_MAX], json_t *commands)
 {
-    json_t *list = NULL, *record;
+    json_auto_t *list = NULL;
+    json_t *record;
     size_t i;
     bool ended = false;
     if (meta_dir_list(view, kind, "", after, SWEEP_READ, &list) != 0) {
@@ -99,7 +101,6 @@ static void sweep_expired(struct meta_view *view, enum dir_kind kind, int64_t be
     if (!ended && i == json_array_size(list) && i < SWEEP_READ) {
         after[0] = '\0';
     }
-    json_decref(list);
 }
 
 static void swept(struct meta_submit *req, int status, json_t *result, const struct err *err)
@@ -116,7 +117,7 @@ static void swept(struct meta_submit *req, int status, json_t *result, const str
 
 json_t *duties_commands(struct identity *id, struct loop *loop)
 {
-    struct meta_view *view = NULL;
+    meta_view_auto_t *view = NULL;
     json_t *commands = json_array();
     int64_t now = loop_wall_us(loop);
     if (commands == NULL || meta_view_open(id->meta, &view) != 0) {
@@ -132,7 +133,6 @@ json_t *duties_commands(struct identity *id, struct loop *loop)
                           id->swept_to[kind], commands);
         }
     }
-    meta_view_close(view);
     return commands;
 }
 

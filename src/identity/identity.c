@@ -60,12 +60,11 @@ static int key_of(void *arg, uint32_t key_id, uint8_t key_out[TOKEN_KEY_SIZE])
 
 static int check_revoked(struct meta_view *view, const char *audit_id)
 {
-    json_t *record = NULL;
+    json_auto_t *record = NULL;
     int rv = meta_dir_get(view, DIR_REVOCATION, audit_id, &record);
     if (rv == TSR_ENOENT) {
         return 0;
     }
-    json_decref(record);
     return rv == 0 ? TSR_EUNAUTHORIZED : TSR_EUNAVAILABLE;
 }
 
@@ -94,13 +93,17 @@ static int check_fully(struct identity *id, struct meta_view *view, const char *
     }
     fill_token(&t, out);
     rv = check_revoked(view, out->audit_id);
-    if (rv == 0) {
-        rv = identity_caller_fill(view, t.user, t.scope, t.target, out, &valid_from);
+    if (rv != 0) {
+        return rv;
     }
-    if (rv == 0 && t.issued_us < valid_from) {
-        rv = TSR_EUNAUTHORIZED;
+    rv = identity_caller_fill(view, t.user, t.scope, t.target, out, &valid_from);
+    if (rv != 0) {
+        return rv;
     }
-    if (rv == 0 && out->appcred_id[0] != '\0') {
+    if (t.issued_us < valid_from) {
+        return TSR_EUNAUTHORIZED;
+    }
+    if (out->appcred_id[0] != '\0') {
         rv = appcred_apply(view, now_us, out);
     }
     return rv;

@@ -68,35 +68,40 @@ int identity_init_commands(const uint8_t cluster_key[32], const char *password, 
 {
     char admin[ID_HEX + 1], service[ID_HEX + 1], hash[PASSWORD_TEXT_MAX];
     uint8_t salt[16];
-    json_t *commands = json_array();
+    json_auto_t *commands = json_array();
     loop_random(loop, salt, sizeof(salt));
     random_id(loop, admin);
     random_id(loop, service);
     int rv = commands == NULL ? TSR_ENOMEM : password_text(password, salt, hash);
-    if (rv == 0) {
-        rv = add(commands, DIR_DOMAIN, "default",
-                 json_pack("{s:s,s:s,s:s,s:b}", "id", "default", "name", "Default", "description",
-                           "The default domain", "enabled", 1));
-    }
-    if (rv == 0) {
-        rv = add_project(commands, admin, "admin", "Administration of the cluster.");
-    }
-    if (rv == 0) {
-        rv = add_project(commands, service, "service", "Other services.");
-    }
-    if (rv == 0) {
-        rv = add_roles(commands);
-    }
-    if (rv == 0) {
-        rv = add_admin(commands, admin, hash, loop);
-    }
-    if (rv == 0) {
-        rv = add_key(commands, cluster_key, loop);
-    }
     if (rv != 0) {
-        json_decref(commands);
         return rv;
     }
-    *commands_out = commands;
+    rv = add(commands, DIR_DOMAIN, "default",
+             json_pack("{s:s,s:s,s:s,s:b}", "id", "default", "name", "Default", "description",
+                       "The default domain", "enabled", 1));
+    if (rv != 0) {
+        return rv;
+    }
+    rv = add_project(commands, admin, "admin", "Administration of the cluster.");
+    if (rv != 0) {
+        return rv;
+    }
+    rv = add_project(commands, service, "service", "Other services.");
+    if (rv != 0) {
+        return rv;
+    }
+    rv = add_roles(commands);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = add_admin(commands, admin, hash, loop);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = add_key(commands, cluster_key, loop);
+    if (rv != 0) {
+        return rv;
+    }
+    *commands_out = json_incref(commands);
     return 0;
 }

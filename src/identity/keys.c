@@ -21,10 +21,10 @@ enum { SEALED_MAX = 256, KEYS_MAX = 1000 };
 
 int auth_code(int rv)
 {
-    if (rv == 0) {
-        return 0;
+    if (rv != 0) {
+        return rv == TSR_ENOENT || rv == TSR_EUNAUTHORIZED ? TSR_EUNAUTHORIZED : TSR_EUNAVAILABLE;
     }
-    return rv == TSR_ENOENT || rv == TSR_EUNAUTHORIZED ? TSR_EUNAUTHORIZED : TSR_EUNAVAILABLE;
+    return 0;
 }
 
 /* --- records -------------------------------------------------------------------------------- */
@@ -131,20 +131,21 @@ int key_find(struct identity *id, struct meta_view *view, uint32_t key_id, int64
              uint8_t out[TOKEN_KEY_SIZE])
 {
     char text[9];
-    json_t *record = NULL;
+    json_auto_t *record = NULL;
     if (cache_get(id, key_id, now_us, out)) {
         return 0;
     }
     (void)snprintf(text, sizeof(text), "%08" PRIx32, key_id);
     int rv = auth_code(meta_dir_get(view, DIR_TOKEN_KEY, text, &record));
-    if (rv == 0) {
-        rv = record_open(id, record, out);
-        json_decref(record);
+    if (rv != 0) {
+        return rv;
     }
-    if (rv == 0) {
-        cache_put(id, key_id, now_us, out);
+    rv = record_open(id, record, out);
+    if (rv != 0) {
+        return rv;
     }
-    return rv;
+    cache_put(id, key_id, now_us, out);
+    return 0;
 }
 
 /* --- signing -------------------------------------------------------------------------------- */
@@ -175,7 +176,7 @@ static const json_t *choose(const json_t *records, int64_t now_us)
 int key_signing(struct identity *id, struct meta_view *view, int64_t now_us, uint32_t *key_id_out,
                 uint8_t out[TOKEN_KEY_SIZE])
 {
-    json_t *records = NULL;
+    json_auto_t *records = NULL;
     uint8_t bytes[4];
     int rv = meta_dir_list(view, DIR_TOKEN_KEY, "", "", KEYS_MAX, &records);
     if (rv != 0) {
@@ -191,6 +192,5 @@ int key_signing(struct identity *id, struct meta_view *view, int64_t now_us, uin
                       (uint32_t)bytes[2] << 8 | bytes[3];
         rv = key_find(id, view, *key_id_out, now_us, out);
     }
-    json_decref(records);
     return rv == TSR_EUNAUTHORIZED ? TSR_EUNAVAILABLE : rv;
 }

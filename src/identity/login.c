@@ -20,6 +20,7 @@
 #include "tessera/base/quote.h"
 #include "tessera/base/str.h"
 #include "tessera/meta/directory.h"
+#include "tessera/meta/scoped_view.h"
 
 struct login {
     struct identity_login *req;
@@ -60,13 +61,12 @@ static void login_finish(struct login *l, int status)
 static int find_domain(struct meta_view *view, const struct login_name *n,
                        char out[IDENTITY_ID_MAX + 1])
 {
-    json_t *record = NULL;
+    json_auto_t *record = NULL;
     int rv = n->domain_id != NULL ? meta_dir_get(view, DIR_DOMAIN, n->domain_id, &record)
                                   : meta_dir_find(view, DIR_DOMAIN, "", n->domain_name, &record);
     rv = auth_code(rv);
     if (rv == 0) {
         (void)str_copy(out, IDENTITY_ID_MAX + 1, json_str_or(record, "id", ""));
-        json_decref(record);
     }
     return rv;
 }
@@ -86,37 +86,36 @@ static int find_named(struct meta_view *view, enum dir_kind kind, const struct l
 
 static int find_appcred(struct meta_view *view, struct login *l)
 {
-    json_t *record = NULL, *user = NULL;
+    json_auto_t *record = NULL, *user = NULL;
     int rv = 0;
     if (l->ask.appcred.id != NULL) {
         rv = auth_code(meta_dir_get(view, DIR_APPCRED, l->ask.appcred.id, &record));
     } else {
         rv = find_named(view, DIR_USER, &l->ask.user, &user);
-        if (rv == 0) {
-            rv = auth_code(meta_dir_find(view, DIR_APPCRED, json_str_or(user, "id", ""),
-                                         l->ask.appcred.name, &record));
+        if (rv != 0) {
+            return rv;
         }
+        rv = auth_code(meta_dir_find(view, DIR_APPCRED, json_str_or(user, "id", ""),
+                                     l->ask.appcred.name, &record));
     }
-    if (rv == 0) {
-        (void)str_copy(l->user_id, sizeof(l->user_id), json_str_or(record, "user_id", ""));
-        (void)str_copy(l->appcred_id, sizeof(l->appcred_id), json_str_or(record, "id", ""));
-        (void)str_copy(l->appcred_project, sizeof(l->appcred_project),
-                       json_str_or(record, "project_id", ""));
-        (void)str_copy(l->stored, sizeof(l->stored), json_str_or(record, "secret", ""));
+    if (rv != 0) {
+        return rv;
     }
-    json_decref(user);
-    json_decref(record);
-    return rv;
+    (void)str_copy(l->user_id, sizeof(l->user_id), json_str_or(record, "user_id", ""));
+    (void)str_copy(l->appcred_id, sizeof(l->appcred_id), json_str_or(record, "id", ""));
+    (void)str_copy(l->appcred_project, sizeof(l->appcred_project),
+                   json_str_or(record, "project_id", ""));
+    (void)str_copy(l->stored, sizeof(l->stored), json_str_or(record, "secret", ""));
+    return 0;
 }
 
 static int find_user(struct meta_view *view, struct login *l)
 {
-    json_t *user = NULL;
+    json_auto_t *user = NULL;
     int rv = find_named(view, DIR_USER, &l->ask.user, &user);
     if (rv == 0) {
         (void)str_copy(l->user_id, sizeof(l->user_id), json_str_or(user, "id", ""));
         (void)str_copy(l->stored, sizeof(l->stored), json_str_or(user, "password", ""));
-        json_decref(user);
     }
     return rv;
 }
@@ -150,7 +149,7 @@ static int find_subject(struct login *l)
 /* Whether the user's record still has what was compared. */
 static int still_stored(struct meta_view *view, const struct login *l)
 {
-    json_t *record = NULL;
+    json_auto_t *record = NULL;
     bool by_user = l->ask.method == LOGIN_PASSWORD;
     int rv = auth_code(by_user ? meta_dir_get(view, DIR_USER, l->user_id, &record)
                                : meta_dir_get(view, DIR_APPCRED, l->appcred_id, &record));
@@ -158,14 +157,13 @@ static int still_stored(struct meta_view *view, const struct login *l)
         strcmp(json_str_or(record, by_user ? "password" : "secret", ""), l->stored) != 0) {
         rv = TSR_EUNAUTHORIZED;
     }
-    json_decref(record);
     return rv;
 }
 
 static int target_of(struct meta_view *view, const struct login_ask *ask,
                      char out[IDENTITY_ID_MAX + 1])
 {
-    json_t *record = NULL;
+    json_auto_t *record = NULL;
     if (ask->scope == SCOPE_DOMAIN) {
         return find_domain(view, &ask->target, out);
     }
@@ -175,7 +173,6 @@ static int target_of(struct meta_view *view, const struct login_ask *ask,
     int rv = find_named(view, DIR_PROJECT, &ask->target, &record);
     if (rv == 0) {
         (void)str_copy(out, IDENTITY_ID_MAX + 1, json_str_or(record, "id", ""));
-        json_decref(record);
     }
     return rv;
 }
@@ -184,7 +181,7 @@ static int target_of(struct meta_view *view, const struct login_ask *ask,
 static int fill_default(struct meta_view *view, const char *user, struct caller *c,
                         int64_t *valid_from)
 {
-    json_t *record = NULL;
+    json_auto_t *record = NULL;
     int rv = auth_code(meta_dir_get(view, DIR_USER, user, &record));
     if (rv != 0) {
         return rv;
@@ -192,7 +189,6 @@ static int fill_default(struct meta_view *view, const char *user, struct caller 
     const char *project = json_str(record, "default_project_id");
     rv = project == NULL ? TSR_EUNAUTHORIZED
                          : identity_caller_fill(view, user, SCOPE_PROJECT, project, c, valid_from);
-    json_decref(record);
     return rv == TSR_EUNAUTHORIZED ? identity_caller_fill(view, user, SCOPE_NONE, "", c, valid_from)
                                    : rv;
 }
@@ -229,19 +225,24 @@ static int grant_secret(struct login *l, struct meta_view *view)
     struct caller *c = &l->req->caller;
     int64_t valid_from = 0;
     int rv = still_stored(view, l);
-    if (rv == 0) {
-        rv = fill_scope(view, l, l->user_id, c, &valid_from);
-        stamp(l, valid_from, 0);
+    if (rv != 0) {
+        return rv;
     }
-    if (rv == 0 && l->ask.method == LOGIN_APPCRED) {
+    rv = fill_scope(view, l, l->user_id, c, &valid_from);
+    stamp(l, valid_from, 0);
+    if (rv != 0) {
+        return rv;
+    }
+    if (l->ask.method == LOGIN_APPCRED) {
         (void)str_copy(c->appcred_id, sizeof(c->appcred_id), l->appcred_id);
         rv = appcred_apply(view, loop_wall_us(l->req->loop), c);
     }
-    if (rv == 0) {
-        methods_text(l->ask.method == LOGIN_APPCRED ? METHOD_APPCRED : METHOD_PASSWORD, c->methods,
-                     sizeof(c->methods));
+    if (rv != 0) {
+        return rv;
     }
-    return rv;
+    methods_text(l->ask.method == LOGIN_APPCRED ? METHOD_APPCRED : METHOD_PASSWORD, c->methods,
+                 sizeof(c->methods));
+    return 0;
 }
 
 /* A new token for an old one, with another scope and the same end. Methods are joined. A token from
@@ -252,28 +253,29 @@ static int grant_token(struct login *l, struct meta_view *view)
     struct caller old;
     int64_t valid_from = 0;
     int rv = identity_check(req->identity, view, l->ask.token, loop_wall_us(req->loop), &old);
-    if (rv == 0 && old.appcred_id[0] != '\0') {
-        rv = TSR_EUNAUTHORIZED;
+    if (rv != 0) {
+        return rv;
     }
-    if (rv == 0) {
-        rv = fill_scope(view, l, old.user_id, &req->caller, &valid_from);
+    if (old.appcred_id[0] != '\0') {
+        return TSR_EUNAUTHORIZED;
     }
-    if (rv == 0) {
-        methods_text(methods_parse(old.methods) | METHOD_TOKEN, req->caller.methods,
-                     sizeof(req->caller.methods));
-        stamp(l, valid_from, old.expires_us);
+    rv = fill_scope(view, l, old.user_id, &req->caller, &valid_from);
+    if (rv != 0) {
+        return rv;
     }
-    return rv;
+    methods_text(methods_parse(old.methods) | METHOD_TOKEN, req->caller.methods,
+                 sizeof(req->caller.methods));
+    stamp(l, valid_from, old.expires_us);
+    return 0;
 }
 
 static int grant(struct login *l)
 {
-    struct meta_view *view = NULL;
+    meta_view_auto_t *view = NULL;
     if (meta_view_open(l->req->identity->meta, &view) != 0) {
         return TSR_EUNAVAILABLE;
     }
     int rv = l->ask.method == LOGIN_TOKEN ? grant_token(l, view) : grant_secret(l, view);
-    meta_view_close(view);
     if (rv != 0) {
         memset(&l->req->caller, 0, sizeof(l->req->caller));
     }

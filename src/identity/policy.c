@@ -198,10 +198,8 @@ static int asked_rules(const struct caller *caller, enum image_action action, co
         (caller->scope != SCOPE_PROJECT && !is_admin(caller))) {
         return -1;
     }
-    json_t *target = target_of(caller, action, image, is_member);
-    int asked = policy_rules_ask(caller->rules, actions[action].policy, caller, target);
-    json_decref(target);
-    return asked;
+    json_auto_t *target = target_of(caller, action, image, is_member);
+    return policy_rules_ask(caller->rules, actions[action].policy, caller, target);
 }
 
 json_t *policy_rights(const struct caller *caller, const json_t *image, bool is_member)

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "identity/rule.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/text_file.h"
 
 enum { SECTIONS_MAX = 128, LINE_SIZE = 2048 };
@@ -258,11 +259,11 @@ int property_rules_parse(const char *text, size_t size, bool policies,
                          struct err *err)
 {
     struct property_rules *r = calloc(1, sizeof(*r));
-    char *copy = calloc(1, size + 1), *at = copy, line[LINE_SIZE];
+    char_auto_t *copy = calloc(1, size + 1);
+    char *at = copy, line[LINE_SIZE];
     struct err why = {0};
     if (r == NULL || copy == NULL) {
         free(r);
-        free(copy);
         return err_set(err, TSR_ENOMEM, "out of memory");
     }
     memcpy(copy, text, size);
@@ -290,7 +291,6 @@ int property_rules_parse(const char *text, size_t size, bool policies,
     if (rv == 0) {
         rv = section_check(r, err);
     }
-    free(copy);
     if (rv != 0) {
         property_rules_free(r);
         return rv;

@@ -6,6 +6,7 @@
 #include "identity/rule.h"
 #include "identity/rules_file.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/base/text_file.h"
 
@@ -201,25 +202,29 @@ static int add(void *arg, const char *name, const char *text, struct err *err)
 
 static int read_json(struct policy_rules *r, const char *text, size_t size, struct err *err)
 {
-    json_t *all = json_parse(text, size), *value;
+    json_auto_t *all = json_parse(text, size);
+    json_t *value;
     const char *name;
     int rv = all != NULL ? 0 : TSR_EINVAL;
     if (rv != 0) {
         json_explain(text, size, err);
     } else if (!json_is_object(all)) {
-        rv = err_set(err, TSR_EINVAL, "this is not a JSON object");
+        return err_set(err, TSR_EINVAL, "this is not a JSON object");
     }
-    if (rv == 0) {
-        json_object_foreach(all, name, value)
-        {
-            if (rv == 0 && !json_is_string(value)) {
-                rv = err_set(err, TSR_EINVAL, "%.60s: the rule must be a string", name);
-            }
-            rv = rv != 0 ? rv : add(r, name, json_string_value(value), err);
+    if (rv != 0) {
+        return rv;
+    }
+    json_object_foreach(all, name, value)
+    {
+        if (!json_is_string(value)) {
+            return err_set(err, TSR_EINVAL, "%.60s: the rule must be a string", name);
+        }
+        rv = add(r, name, json_string_value(value), err);
+        if (rv != 0) {
+            return rv;
         }
     }
-    json_decref(all);
-    return rv;
+    return 0;
 }
 
 static void clear(struct policy_rules *r)
@@ -290,22 +295,19 @@ static bool begins_as_json(char *text)
 int policy_rules_parse(const char *text, size_t size, struct policy_rules **out, struct err *err)
 {
     struct policy_rules *r = calloc(1, sizeof(*r));
-    char *copy = calloc(1, size + 1);
-    int rv = 0;
+    char_auto_t *copy = calloc(1, size + 1);
     if (r == NULL || copy == NULL) {
         free(r);
-        free(copy);
         return err_set(err, TSR_ENOMEM, "out of memory");
     }
     memcpy(copy, text, size);
-    rv = text_clean(copy, size, TEXT_LINES, err);
+    int rv = text_clean(copy, size, TEXT_LINES, err);
     if (rv == 0) {
         rv = begins_as_json(copy) ? read_json(r, copy, strlen(copy), err) : read_yaml(r, copy, err);
     }
     for (size_t i = 0; rv == 0 && i < r->count; i++) {
         rv = check_circle(r, &r->items[i], err);
     }
-    free(copy);
     if (rv != 0) {
         policy_rules_free(r);
         return rv;

@@ -61,12 +61,10 @@ static int take_scalar(struct reader *r, const yaml_event_t *event, struct err *
     if (!quoted && value[strspn(value, " \t\n")] == '\0') {
         return err_set(err, TSR_EINVAL, "the rule is missing; write \"@\" to allow everybody");
     }
-    json_t *text = json_string(value);
-    int rv = text == NULL || (anchor != NULL && json_object_set(r->anchors, anchor, text) != 0)
-                 ? err_set(err, TSR_ENOMEM, "out of memory")
-                 : take_text(r, text, err);
-    json_decref(text);
-    return rv;
+    json_auto_t *text = json_string(value);
+    return text == NULL || (anchor != NULL && json_object_set(r->anchors, anchor, text) != 0)
+               ? err_set(err, TSR_ENOMEM, "out of memory")
+               : take_text(r, text, err);
 }
 
 static int take_alias(struct reader *r, const char *anchor, struct err *err)

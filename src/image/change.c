@@ -11,6 +11,7 @@
 #include "tessera/base/str.h"
 #include "tessera/identity/asker.h"
 #include "tessera/identity/repeat.h"
+#include "tessera/meta/scoped_view.h"
 
 struct change {
     struct meta_submit submit;
@@ -67,7 +68,7 @@ static json_t *result_of(enum change_result kind, const json_t *result)
 static void submit_cb(struct meta_submit *req, int status, json_t *result, const struct err *err)
 {
     struct change *c = req->arg;
-    json_t *shown = NULL;
+    json_auto_t *shown = NULL;
     struct err refusal = *err;
     if (status == 0) {
         shown = result_of(c->kind, notice_result(result));
@@ -76,7 +77,6 @@ static void submit_cb(struct meta_submit *req, int status, json_t *result, const
         }
     }
     c->cb(c->arg, status, shown, &refusal);
-    json_decref(shown);
     free(c);
 }
 
@@ -197,22 +197,19 @@ bool change_still_due(int status)
 
 int change_read(struct image_ctx *ctx, const char *id, json_t **image_out)
 {
-    struct meta_view *view = NULL;
+    meta_view_auto_t *view = NULL;
     int rv = meta_view_open(ctx->meta, &view);
-    rv = rv == 0 ? meta_image_get(view, id, image_out) : rv;
-    meta_view_close(view);
-    return rv;
+    return rv == 0 ? meta_image_get(view, id, image_out) : rv;
 }
 
 int change_find(struct image_ctx *ctx, const struct caller *caller, const char *id,
                 enum image_action action, json_t **image_out, struct err *err)
 {
-    struct meta_view *view = NULL;
+    meta_view_auto_t *view = NULL;
     json_t *image = NULL;
     int rv = meta_view_open(ctx->meta, &view);
     if (rv == 0) {
         rv = image_find(view, caller, id, action, &image, err);
-        meta_view_close(view);
     }
     if (rv == 0 && image_out != NULL) {
         *image_out = image;
@@ -235,9 +232,8 @@ static int is_member(struct meta_view *view, const struct caller *caller, const 
         (owner != NULL && strcmp(owner, caller->project_id) == 0)) {
         return 0;
     }
-    json_t *member = NULL;
+    json_auto_t *member = NULL;
     int rv = meta_member_get(view, json_str(image, "id"), caller->project_id, &member);
-    json_decref(member);
     *out = rv == 0;
     return rv == TSR_ENOENT ? 0 : rv;
 }
@@ -292,32 +288,34 @@ static int look_up(struct meta_view *view, const struct caller *caller, const ch
 int image_find(struct meta_view *view, const struct caller *caller, const char *id,
                enum image_action action, json_t **image_out, struct err *err)
 {
-    json_t *image = NULL, *seen = NULL;
+    json_auto_t *image = NULL, *seen = NULL;
     bool member = false;
     int rv = look_up(view, caller, id, &image, &seen, &member, err);
-    rv = rv != 0 ? rv : policy_image(caller, action, seen, member, err);
-    json_decref(seen);
     if (rv != 0) {
-        json_decref(image);
         return rv;
     }
-    *image_out = image;
+    rv = policy_image(caller, action, seen, member, err);
+    if (rv != 0) {
+        return rv;
+    }
+    *image_out = json_incref(image);
     return 0;
 }
 
 int image_rights(struct meta_view *view, const struct caller *caller, const char *id,
                  json_t **names_out, struct err *err)
 {
-    json_t *image = NULL, *seen = NULL;
+    json_auto_t *image = NULL, *seen = NULL;
     bool member = false;
+    *names_out = NULL;
     int rv = look_up(view, caller, id, &image, &seen, &member, err);
-    rv = rv != 0 ? rv : policy_image(caller, ACT_SHOW, seen, member, err);
-    json_t *names = rv == 0 ? policy_rights(caller, seen, member) : NULL;
-    json_decref(seen);
-    json_decref(image);
-    if (rv == 0 && names == NULL) {
-        return TSR_ENOMEM;
+    if (rv != 0) {
+        return rv;
     }
-    *names_out = names;
-    return rv;
+    rv = policy_image(caller, ACT_SHOW, seen, member, err);
+    if (rv != 0) {
+        return rv;
+    }
+    *names_out = policy_rights(caller, seen, member);
+    return *names_out != NULL ? 0 : TSR_ENOMEM;
 }

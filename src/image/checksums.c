@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 
 /* 2: @path ends with all of @name; 1: only their last parts are equal; 0: it is another file. */
@@ -73,13 +74,13 @@ int checksums_find(const char *list, size_t size, const char *url, struct checks
                    struct err *err)
 {
     size_t url_size = strcspn(url, "?#");
-    char *text = plain_copy(list, size), *path = calloc(1, url_size + 1);
+    char_auto_t *text = plain_copy(list, size), *path = calloc(1, url_size + 1);
     int rv = text != NULL && path != NULL ? 0 : TSR_ENOMEM;
-    if (rv == 0 && percent_decode(url, url_size, false, path) < 0) {
+    if (rv != 0) {
+        return rv;
+    }
+    if (percent_decode(url, url_size, false, path) < 0) {
         memcpy(path, url, url_size);
     }
-    rv = rv == 0 ? find(text, path, out, err) : rv;
-    free(text);
-    free(path);
-    return rv;
+    return find(text, path, out, err);
 }

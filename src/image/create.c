@@ -6,6 +6,7 @@
 #include "image/fields.h"
 #include "tessera/base/digest.h"
 #include "tessera/base/id.h"
+#include "tessera/base/scoped.h"
 #include "tessera/identity/asker.h"
 #include "tessera/identity/rules.h"
 #include "tessera/meta/image_status.h"
@@ -106,14 +107,22 @@ static int check_rights(const json_t *body, json_t *given, const struct caller *
 {
     enum image_action right;
     bool has_rules = caller->rules != NULL || caller->properties != NULL;
-    json_t *image = has_rules ? as_stored(given) : json_incref(given);
+    json_auto_t *image = has_rules ? as_stored(given) : json_incref(given);
     int rv = image != NULL ? check_properties(image, caller, err) : TSR_ENOMEM;
-    rv = rv != 0 ? rv : check_owner(json_object_get(body, "owner"), caller, err);
-    rv = rv != 0 ? rv : policy_new_image(caller, ACT_CREATE, image, err);
-    if (rv == 0 && visibility_right(json_str(image, "visibility"), &right)) {
+    if (rv != 0) {
+        return rv;
+    }
+    rv = check_owner(json_object_get(body, "owner"), caller, err);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = policy_new_image(caller, ACT_CREATE, image, err);
+    if (rv != 0) {
+        return rv;
+    }
+    if (visibility_right(json_str(image, "visibility"), &right)) {
         rv = policy_new_image(caller, right, image, err);
     }
-    json_decref(image);
     return rv;
 }
 
@@ -178,34 +187,36 @@ int create_evaluate(const json_t *body, const struct caller *caller,
         return err_set(err, TSR_EINVAL, "The request body must be a JSON object.");
     }
     int rv = check_shapes(body, err);
-    rv = rv != 0 ? rv : check_names(body, err);
     if (rv != 0) {
         return rv;
     }
-    json_t *image = json_object(), *props = json_object();
+    rv = check_names(body, err);
+    if (rv != 0) {
+        return rv;
+    }
+    json_auto_t *image = json_object(), *props = json_object();
     if (image == NULL || props == NULL || fill(body, image, props) != 0 ||
         set_defaults(image, caller, random_id) != 0 ||
         json_object_set(image, "props", props) != 0) {
-        rv = TSR_ENOMEM;
+        return TSR_ENOMEM;
     }
-    rv = rv != 0 ? rv : check_rights(body, image, caller, err);
-    rv = rv != 0 ? rv : check_limits(body, props, limits, err);
-    json_decref(props);
+    rv = check_rights(body, image, caller, err);
     if (rv != 0) {
-        json_decref(image);
         return rv;
     }
-    *image_out = image;
+    rv = check_limits(body, props, limits, err);
+    if (rv != 0) {
+        return rv;
+    }
+    *image_out = json_incref(image);
     return 0;
 }
 
 int image_create_check(const struct image_limits *limits, const struct caller *caller,
                        const json_t *body, struct err *err)
 {
-    json_t *image = NULL;
-    int rv = create_evaluate(body, caller, limits, "", &image, err);
-    json_decref(image);
-    return rv;
+    json_auto_t *image = NULL;
+    return create_evaluate(body, caller, limits, "", &image, err);
 }
 
 /* Equal requests give equal texts, so a key that is used again for a different request is
@@ -213,7 +224,7 @@ int image_create_check(const struct image_limits *limits, const struct caller *c
 static int set_fingerprint(json_t *command, const json_t *body)
 {
     size_t size = 0;
-    char *text = json_text(body, &size);
+    char_auto_t *text = json_text(body, &size);
     if (text == NULL) {
         return TSR_ENOMEM;
     }
@@ -221,7 +232,6 @@ static int set_fingerprint(json_t *command, const json_t *body)
     char hex[2 * 32 + 1];
     digest_of(DIGEST_SHA256, text, size, hash);
     hex_encode(hash, 32, hex);
-    free(text);
     return json_set_str(command, "fp", hex);
 }
 

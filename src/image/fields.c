@@ -7,6 +7,7 @@
 
 #include "tessera/base/assert.h"
 #include "tessera/base/id.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 
 enum value_kind {
@@ -255,13 +256,12 @@ static int refuse_value(const struct field *f, const char *name, const json_t *v
                         struct err *err)
 {
     char shown[IMAGE_SHORT], given[IMAGE_SHORT], takes[160];
-    char *text = json_text(value, NULL);
+    char_auto_t *text = json_text(value, NULL);
     bool cut = text != NULL && strlen(text) > GIVEN_MAX;
     if (cut) {
         text[GIVEN_MAX] = '\0';
     }
     (void)field_short(text != NULL ? text : "?", given); /* cut between characters */
-    free(text);
     return err_set(err, TSR_EINVAL, "Invalid value for '%s': %s%s It takes %s.",
                    field_short(name, shown), given, cut ? "..." : ".", wanted(f, takes));
 }

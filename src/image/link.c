@@ -9,10 +9,12 @@
 #include "tessera/base/buf.h"
 #include "tessera/base/digest.h"
 #include "tessera/base/id.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/identity/grant.h"
 #include "tessera/meta/directory.h"
 #include "tessera/meta/image_status.h"
+#include "tessera/meta/scoped_view.h"
 
 enum { USUAL_S = 3600, LONGEST_S = 365 * 24 * 3600, FILE_NAME_MAX = 100, ENTRY_ID = 160 };
 enum { PAGE_LINKS = 1000, PROJECT_LINKS_MAX = 1000 /* to one image */ };
@@ -25,7 +27,8 @@ static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXY
 /* A backup does not know which links were revoked after it, so a restore ends them all. */
 static int last_restore(struct meta_view *view, int64_t *at_out)
 {
-    json_t *restores = NULL, *restore;
+    json_auto_t *restores = NULL;
+    json_t *restore;
     size_t i;
     int rv = meta_dir_list(view, DIR_RESTORED, "", "", PAGE_LINKS, &restores);
     *at_out = 0;
@@ -34,7 +37,6 @@ static int last_restore(struct meta_view *view, int64_t *at_out)
         int64_t at = json_int(restore, "at", 0);
         *at_out = at > *at_out ? at : *at_out;
     }
-    json_decref(restores);
     return rv;
 }
 
@@ -46,16 +48,22 @@ static bool is_live(const json_t *link, int64_t restored_us, int64_t now_us)
 
 int link_get(struct meta_view *view, const char *link_id, int64_t now_us, json_t **out)
 {
-    json_t *link = NULL;
+    json_auto_t *link = NULL;
     int64_t restored_us = 0;
+    *out = NULL;
     int rv = strlen(link_id) == LINK_ID_TEXT ? last_restore(view, &restored_us) : TSR_ENOENT;
-    rv = rv == 0 ? meta_dir_find(view, DIR_LINK, "", link_id, &link) : rv;
-    if (rv == 0 && !is_live(link, restored_us, now_us)) {
-        json_decref(link);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = meta_dir_find(view, DIR_LINK, "", link_id, &link);
+    if (rv != 0) {
+        return rv;
+    }
+    if (!is_live(link, restored_us, now_us)) {
         return TSR_ENOENT;
     }
-    *out = link;
-    return rv;
+    *out = json_incref(link);
+    return 0;
 }
 
 void link_secret(const struct identity *identity, const json_t *link,
@@ -114,14 +122,13 @@ static void project_prefix(const struct caller *caller, const json_t *image, cha
 static int visible_prefix(struct meta_view *view, const struct caller *caller, const char *id,
                           char out[ENTRY_ID], struct err *err)
 {
-    json_t *image = NULL;
+    json_auto_t *image = NULL;
     int rv = image_find(view, caller, id, ACT_SHOW, &image, err);
     const char *owner = json_str(image, "owner");
     project_prefix(caller, image, out);
     if (caller_is_admin(caller) || (owner != NULL && strcmp(owner, caller->project_id) == 0)) {
         out[strcspn(out, "/") + 1] = '\0';
     }
-    json_decref(image);
     return rv;
 }
 
@@ -129,21 +136,27 @@ int link_list(struct meta_view *view, const struct caller *caller, const char *i
               const char *marker, int64_t now_us, json_t **out, struct err *err)
 {
     char prefix[ENTRY_ID];
-    json_t *entries = NULL, *link = NULL;
-    struct buf next = {0};
+    json_auto_t *entries = NULL;
+    json_t *link = NULL;
+    buf_auto_t next = {0};
     int64_t restored_us = 0;
     size_t i;
     int rv = visible_prefix(view, caller, id, prefix, err);
-    if (rv == 0 && marker[0] != '\0' &&
-        (!str_starts(marker, prefix) || strlen(marker) >= ENTRY_ID)) {
-        rv = err_set(err, TSR_EINVAL, "The marker does not belong to this list.");
-    }
-    rv = rv == 0 ? last_restore(view, &restored_us) : rv;
-    rv = rv == 0 ? meta_dir_list(view, DIR_LINK, prefix, marker, PAGE_LINKS, &entries) : rv;
     if (rv != 0) {
         return rv;
     }
-    json_t *shown = json_array();
+    if (marker[0] != '\0' && (!str_starts(marker, prefix) || strlen(marker) >= ENTRY_ID)) {
+        return err_set(err, TSR_EINVAL, "The marker does not belong to this list.");
+    }
+    rv = last_restore(view, &restored_us);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = meta_dir_list(view, DIR_LINK, prefix, marker, PAGE_LINKS, &entries);
+    if (rv != 0) {
+        return rv;
+    }
+    json_auto_t *shown = json_array();
     json_array_foreach(entries, i, link)
     {
         if (is_live(link, restored_us, now_us)) {
@@ -155,9 +168,6 @@ int link_list(struct meta_view *view, const struct caller *caller, const char *i
         (void)percent_encode(&next, json_str_or(link, "id", ""), false);
     }
     *out = next.failed ? NULL : json_pack("{s:O,s:s*}", "links", shown, "next", next.data);
-    buf_free(&next);
-    json_decref(shown);
-    json_decref(entries);
     return *out != NULL ? 0 : TSR_ENOMEM;
 }
 
@@ -214,7 +224,7 @@ static int image_check(struct meta_view *view, const json_t *image, const char *
                        struct err *err)
 {
     const char *status = json_str_or(image, "status", "");
-    json_t *entries = NULL;
+    json_auto_t *entries = NULL;
     if (!image_status_in(image, IMAGE_ACTIVE)) {
         return err_set(err, TSR_ECONFLICT,
                        "Only an active image can get a link, and this one is %s.", status);
@@ -225,7 +235,6 @@ static int image_check(struct meta_view *view, const json_t *image, const char *
                      "Your project has %d links to this image. Revoke some of them.",
                      PROJECT_LINKS_MAX);
     }
-    json_decref(entries);
     return rv;
 }
 
@@ -247,26 +256,34 @@ int link_draft(struct image_ctx *ctx, struct meta_view *view, const struct calle
                const char *id, const json_t *request, json_t **out, struct err *err)
 {
     char prefix[ENTRY_ID], link_id[LINK_ID_TEXT + 1], file_name[FILE_NAME_MAX + 1];
-    json_t *image = NULL;
+    json_auto_t *image = NULL;
     int64_t restored_us = 0;
     int rv = image_find(view, caller, id, ACT_DOWNLOAD, &image, err);
     project_prefix(caller, image, prefix);
-    rv = rv == 0 ? request_check(request, err) : rv;
-    rv = rv == 0 ? image_check(view, image, prefix, err) : rv;
-    rv = rv == 0 ? last_restore(view, &restored_us) : rv;
-    if (rv == 0) {
-        json_int_t now = loop_wall_us(ctx->loop);
-        new_link_id(ctx, caller, link_id);
-        usual_file_name(image, file_name);
-        *out = json_pack("{s:s+,s:s,s:s,s:s,s:o,s:I,s:I,s:I}", "id", prefix, link_id, "name",
-                         link_id, "image", json_str(image, "id"), "file_name",
-                         json_str_or(request, "file_name", file_name), "maker", grant_of(caller),
-                         "restored_at", (json_int_t)restored_us, "created_at", now, "expires_at",
-                         now + json_int(request, "seconds", USUAL_S) * 1000000);
-        rv = *out != NULL ? 0 : TSR_ENOMEM;
+    if (rv != 0) {
+        return rv;
     }
-    json_decref(image);
-    return rv;
+    rv = request_check(request, err);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = image_check(view, image, prefix, err);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = last_restore(view, &restored_us);
+    if (rv != 0) {
+        return rv;
+    }
+    json_int_t now = loop_wall_us(ctx->loop);
+    new_link_id(ctx, caller, link_id);
+    usual_file_name(image, file_name);
+    *out = json_pack("{s:s+,s:s,s:s,s:s,s:o,s:I,s:I,s:I}", "id", prefix, link_id, "name", link_id,
+                     "image", json_str(image, "id"), "file_name",
+                     json_str_or(request, "file_name", file_name), "maker", grant_of(caller),
+                     "restored_at", (json_int_t)restored_us, "created_at", now, "expires_at",
+                     now + json_int(request, "seconds", USUAL_S) * 1000000);
+    return *out != NULL ? 0 : TSR_ENOMEM;
 }
 
 void link_store(struct image_ctx *ctx, const struct caller *caller, json_t *link, image_cb cb,
@@ -300,26 +317,34 @@ static int revoke_check(struct meta_view *view, const struct caller *caller, con
     return 0;
 }
 
+static int find_revocable(struct image_ctx *ctx, const struct caller *caller, const char *id,
+                          const char *link_id, json_t **link_out, struct err *err)
+{
+    meta_view_auto_t *view = NULL;
+    int rv = meta_view_open(ctx->meta, &view);
+    if (rv != 0) {
+        return rv;
+    }
+    /* A link that has expired by our clock may still work on another host. */
+    rv = link_get(view, link_id, 0, link_out);
+    if (rv != 0 && rv != TSR_ENOENT) {
+        return rv;
+    }
+    return revoke_check(view, caller, id, *link_out, err);
+}
+
 void link_revoke(struct image_ctx *ctx, const struct caller *caller, const char *id,
                  const char *link_id, image_cb cb, void *arg)
 {
-    struct meta_view *view = NULL;
     struct err err = {0};
-    json_t *link = NULL;
-    int rv = meta_view_open(ctx->meta, &view);
-    if (rv == 0) {
-        /* A link that has expired by our clock may still work on another host. */
-        rv = link_get(view, link_id, 0, &link);
-        rv = rv == 0 || rv == TSR_ENOENT ? revoke_check(view, caller, id, link, &err) : rv;
-        meta_view_close(view);
-    }
+    json_auto_t *link = NULL;
+    int rv = find_revocable(ctx, caller, id, link_id, &link, &err);
     if (rv != 0) {
         change_answer(ctx, rv, NULL, &err, cb, arg);
-    } else {
-        json_t *command =
-            json_pack("{s:s,s:s,s:s,s:b}", "op", "dir.delete", "kind", dir_kind_name(DIR_LINK),
-                      "id", json_str(link, "id"), "revoked", true);
-        change_submit_keyed(ctx, caller, command, RESULT_NONE, cb, arg);
+        return;
     }
-    json_decref(link);
+    json_t *command =
+        json_pack("{s:s,s:s,s:s,s:b}", "op", "dir.delete", "kind", dir_kind_name(DIR_LINK), "id",
+                  json_str(link, "id"), "revoked", true);
+    change_submit_keyed(ctx, caller, command, RESULT_NONE, cb, arg);
 }

@@ -4,6 +4,7 @@
 
 #include "image/query.h"
 #include "tessera/base/buf.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/identity/rules.h"
 #include "tessera/image/visible.h"
@@ -47,17 +48,18 @@ static int is_allowed(void *arg, struct meta_view *view, const struct meta_text 
 {
     const struct image_listing *l = arg;
     struct err err = {0};
-    json_t *image = NULL;
+    json_auto_t *image = NULL;
     char id[64];
     int rv = id_of(record, id);
-    rv = rv != 0 ? rv : image_find(view, &l->caller, id, ACT_SHOW, &image, &err);
+    if (rv == 0) {
+        rv = image_find(view, &l->caller, id, ACT_SHOW, &image, &err);
+    }
     bool seen = rv == 0;
     for (size_t i = 0; seen && i < l->q.meta.filter_count; i++) {
         const char *field = l->q.meta.filters[i].field;
         seen = !str_starts(field, "prop:") ||
                property_allowed(l->caller.properties, PROPERTY_READ, field + 5, &l->caller, image);
     }
-    json_decref(image);
     return rv == 0 || rv == TSR_ENOENT || rv == TSR_EFORBIDDEN ? seen : rv;
 }
 
@@ -145,11 +147,9 @@ void image_listing_close(struct image_listing *l)
 /* ,"name":"<link>" */
 static int link_add(struct buf *out, const char *name, char *link)
 {
-    json_t *value = link != NULL ? json_string(link) : NULL;
-    char *text = value != NULL ? json_text(value, NULL) : NULL;
+    json_auto_t *value = link != NULL ? json_string(link) : NULL;
+    char_auto_t *text = value != NULL ? json_text(value, NULL) : NULL;
     int rv = text != NULL ? buf_printf(out, ",\"%s\":%s", name, text) : TSR_ENOMEM;
-    free(text);
-    json_decref(value);
     free(link);
     return rv;
 }
@@ -179,15 +179,25 @@ static int write_end(const struct image_listing *l, const struct meta_text *reco
     char last[64];
     (void)buf_append_str(out, l->shown == 0 ? "{\"images\":[" : "");
     int rv = buf_append_str(out, "],\"schema\":\"/v2/schemas/images\"");
-    if (rv == 0) {
-        rv = link_add(out, "first", query_link(l->params, l->count, NULL));
+    if (rv != 0) {
+        return rv;
     }
-    if (rv == 0 && more && l->shown > 0) {
+    rv = link_add(out, "first", query_link(l->params, l->count, NULL));
+    if (rv != 0) {
+        return rv;
+    }
+    if (more && l->shown > 0) {
         rv = id_of(&records[l->shown - 1], last);
-        rv = rv == 0 ? link_add(out, "next", query_link(l->params, l->count, last)) : rv;
+        if (rv != 0) {
+            return rv;
+        }
+        rv = link_add(out, "next", query_link(l->params, l->count, last));
+        if (rv != 0) {
+            return rv;
+        }
     }
     (void)buf_append(out, "}", 1);
-    return rv != 0 ? rv : out->failed ? TSR_ENOMEM : 0;
+    return out->failed ? TSR_ENOMEM : 0;
 }
 
 int image_listing_step(struct image_listing *l, const struct image_shown *shown, const char *store,
@@ -225,7 +235,7 @@ int image_list(struct meta_view *view, const struct caller *caller,
 {
     const struct image_shown shown = {0};
     struct image_listing *l = NULL;
-    struct buf text = {0};
+    buf_auto_t text = {0};
     int rv = image_listing_open(view, caller, params, count, limit_default, limit_max, &l, err);
     if (rv != 0) {
         return rv;
@@ -236,7 +246,6 @@ int image_list(struct meta_view *view, const struct caller *caller,
     if (rv == 0 && (*page_out = json_parse(text.data, text.size)) == NULL) {
         rv = TSR_ENOMEM;
     }
-    buf_free(&text);
     image_listing_close(l);
     return rv;
 }

@@ -203,22 +203,23 @@ static int add(const struct image_limits *limits, const json_t *image, json_t *l
 static int replace(json_t *list, const json_t *values, struct err *err)
 {
     size_t i;
-    json_t *value, *old = json_copy(list);
-    int rv = old != NULL ? json_array_clear(list) : TSR_ENOMEM;
+    json_t *value;
+    json_auto_t *old = json_copy(list);
+    if (old == NULL || json_array_clear(list) != 0) {
+        return TSR_ENOMEM;
+    }
     json_array_foreach((json_t *)(uintptr_t)values, i, value)
     {
         size_t at = find_entry(old, value, false);
-        if (rv == 0 && at == SIZE_MAX) {
+        if (at == SIZE_MAX) {
             break;
         }
-        rv = rv != 0 ? rv : json_array_remove(old, at);
-        rv = rv != 0 ? rv : json_array_append_new(list, entry_of(value));
+        if (json_array_remove(old, at) != 0 || json_array_append_new(list, entry_of(value)) != 0) {
+            return TSR_ENOMEM;
+        }
     }
     bool same = json_array_size(old) == 0 && i == json_array_size(values);
-    json_decref(old);
-    if (rv != 0) {
-        return TSR_ENOMEM;
-    }
+
     return same ? 0 : invalid(err, "only metadata can be replaced, not the URLs of an image.");
 }
 
@@ -252,13 +253,19 @@ static int check_change(const json_t *image, const char *verb, const char *place
     json_array_foreach((json_t *)(uintptr_t)values, i, value)
     {
         const char *url = json_str_or(value, "url", "");
-        if (rv == 0 && (url[0] == '\0' || utf8_length(url) > URL_MAX)) {
+        if (url[0] == '\0' || utf8_length(url) > URL_MAX) {
             return invalid(err, "a URL has 1 to 255 characters.");
         }
-        rv = rv != 0 ? rv : location_check_scheme(url, err);
-        rv = rv != 0 ? rv : check_validation(image, value, err);
+        rv = location_check_scheme(url, err);
+        if (rv != 0) {
+            return rv;
+        }
+        rv = check_validation(image, value, err);
+        if (rv != 0) {
+            return rv;
+        }
     }
-    return rv;
+    return 0;
 }
 
 /* A `queued` image gets the data of one location. */
@@ -276,27 +283,30 @@ int location_change(const struct image_limits *limits, const json_t *image, cons
                     const char *place, const json_t *value, json_t **list_out, json_t **source_out,
                     struct err *err)
 {
-    json_t *values = value == NULL          ? json_array()
-                     : json_is_array(value) ? json_incref((json_t *)(uintptr_t)value)
-                                            : json_pack("[O]", value);
-    json_t *shown = image_locations(&limits->shown, image), *list = json_copy(shown);
+    json_auto_t *values = value == NULL          ? json_array()
+                          : json_is_array(value) ? json_incref((json_t *)(uintptr_t)value)
+                                                 : json_pack("[O]", value);
+    json_auto_t *shown = image_locations(&limits->shown, image), *list = json_copy(shown);
     int rv = values != NULL && list != NULL ? 0 : TSR_ENOMEM;
-    if (rv == 0 && is(verb, "replace") && json_array_size(values) == 0) {
-        rv = err_set(err, TSR_EFORBIDDEN, "Cannot set locations to empty list.");
+    if (rv != 0) {
+        return rv;
     }
-    rv = rv != 0 ? rv : check_change(image, verb, place, values, err);
-    if (rv == 0 && image_status_in(image, IMAGE_QUEUED)) {
+    if (is(verb, "replace") && json_array_size(values) == 0) {
+        return err_set(err, TSR_EFORBIDDEN, "Cannot set locations to empty list.");
+    }
+    rv = check_change(image, verb, place, values, err);
+    if (rv != 0) {
+        return rv;
+    }
+    if (image_status_in(image, IMAGE_QUEUED)) {
         rv = check_source(image, values, err);
         *source_out = rv == 0 ? json_incref(json_array_get(values, 0)) : NULL;
-    } else if (rv == 0) {
+    } else {
         rv = is(verb, "add")       ? add(limits, image, list, place, value, err)
              : is(verb, "replace") ? replace(list, values, err)
                                    : remove_at(list, place, err);
         *list_out = rv == 0 ? json_incref(list) : NULL;
     }
-    json_decref(list);
-    json_decref(shown);
-    json_decref(values);
     return rv;
 }
 
@@ -305,7 +315,7 @@ int location_change(const struct image_limits *limits, const json_t *image, cons
 void location_fetch(struct image_ctx *ctx, const struct caller *caller, const char *id,
                     const json_t *source, const char *request_id, image_cb cb, void *arg)
 {
-    json_t *listed = entry_of(source);
+    json_auto_t *listed = entry_of(source);
     struct image_import_options options = {
         .caller = caller,
         .id = id,
@@ -319,5 +329,4 @@ void location_fetch(struct image_ctx *ctx, const struct caller *caller, const ch
         .arg = arg,
     };
     image_location_add(ctx, &options);
-    json_decref(listed);
 }

@@ -34,24 +34,22 @@ static int no_member(const char *project, const char *id, struct err *err)
 int image_member_get(struct meta_view *view, const struct caller *caller, const char *id,
                      const char *project, json_t **out, struct err *err)
 {
-    json_t *image = NULL, *member = NULL;
+    json_auto_t *image = NULL, *member = NULL;
     int rv = image_find(view, caller, id, ACT_MEMBER_GET, &image, err);
     if (rv != 0) {
         return rv;
     }
     bool may = is_shared(image) && field_name_ok(project) &&
                (sees_all(caller, image) || is(project, caller->project_id));
-    json_decref(image);
     rv = may ? meta_member_get(view, id, project, &member) : TSR_ENOENT;
     if (rv == TSR_ENOENT) {
         return no_member(project, id, err);
     }
-    if (rv == 0) {
-        *out = member_render(member);
-        rv = *out != NULL ? 0 : TSR_ENOMEM;
+    if (rv != 0) {
+        return rv;
     }
-    json_decref(member);
-    return rv;
+    *out = member_render(member);
+    return *out != NULL ? 0 : TSR_ENOMEM;
 }
 
 /* Adds the entries of @records that the caller sees to @members, in API form. */
@@ -78,9 +76,8 @@ static int list_records(struct meta_view *view, const struct caller *caller, con
                         json_t **out)
 {
     struct err err = {0};
-    json_t *image = NULL;
+    json_auto_t *image = NULL;
     int rv = image_find(view, caller, id, ACT_MEMBER_GET, &image, &err);
-    json_decref(image);
     if (rv == TSR_EFORBIDDEN || rv == TSR_ENOENT) {
         return 0;
     }
@@ -90,28 +87,28 @@ static int list_records(struct meta_view *view, const struct caller *caller, con
 int image_member_list(struct meta_view *view, const struct caller *caller, const char *id,
                       json_t **out, struct err *err)
 {
-    json_t *image = NULL, *records = NULL, *members = json_array();
+    json_auto_t *image = NULL, *records = NULL, *members = json_array();
     int rv = members != NULL ? 0 : TSR_ENOMEM;
-    if (rv == 0) {
-        rv = image_find(view, caller, id, ACT_MEMBER_LIST, &image, err);
+    if (rv != 0) {
+        return rv;
     }
-    if (rv == 0 && !is_shared(image)) {
-        rv = err_set(err, TSR_EFORBIDDEN, "Only shared images have members.");
+    rv = image_find(view, caller, id, ACT_MEMBER_LIST, &image, err);
+    if (rv != 0) {
+        return rv;
     }
-    if (rv == 0) {
-        rv = list_records(view, caller, id, &records);
+    if (!is_shared(image)) {
+        return err_set(err, TSR_EFORBIDDEN, "Only shared images have members.");
     }
-    if (rv == 0) {
-        rv = list_render(caller, image, records, members);
+    rv = list_records(view, caller, id, &records);
+    if (rv != 0) {
+        return rv;
     }
-    if (rv == 0) {
-        *out = json_pack("{s:O, s:s}", "members", members, "schema", "/v2/schemas/members");
-        rv = *out != NULL ? 0 : TSR_ENOMEM;
+    rv = list_render(caller, image, records, members);
+    if (rv != 0) {
+        return rv;
     }
-    json_decref(image);
-    json_decref(records);
-    json_decref(members);
-    return rv;
+    *out = json_pack("{s:O, s:s}", "members", members, "schema", "/v2/schemas/members");
+    return *out != NULL ? 0 : TSR_ENOMEM;
 }
 
 /* --- changing ------------------------------------------------------------------------------- */
@@ -119,7 +116,7 @@ int image_member_list(struct meta_view *view, const struct caller *caller, const
 static int add_check(struct image_ctx *ctx, const struct caller *caller, const char *id,
                      const json_t *body, struct err *err)
 {
-    json_t *image = NULL;
+    json_auto_t *image = NULL;
     if (!json_is_object(body) || !field_name_ok(json_str(body, "member"))) {
         return err_set(err, TSR_EINVAL, "A member is named by a string of 1 to 255 characters.");
     }
@@ -127,7 +124,6 @@ static int add_check(struct image_ctx *ctx, const struct caller *caller, const c
     if (rv == 0 && !is_shared(image)) {
         rv = err_set(err, TSR_EFORBIDDEN, "Only shared images have members.");
     }
-    json_decref(image);
     return rv;
 }
 
@@ -156,15 +152,12 @@ static bool status_ok(const char *status)
 static int status_check(struct meta_view *view, const struct caller *caller, const char *id,
                         const char *project, struct err *err)
 {
-    json_t *image = NULL, *member = NULL;
+    json_auto_t *image = NULL, *member = NULL;
     int rv = image_member_get(view, caller, id, project, &member, err);
-    json_decref(member);
     if (rv != 0) {
         return rv;
     }
-    rv = image_find(view, caller, id, ACT_MEMBER_STATUS, &image, err);
-    json_decref(image);
-    return rv;
+    return image_find(view, caller, id, ACT_MEMBER_STATUS, &image, err);
 }
 
 void image_member_status(struct image_ctx *ctx, const struct caller *caller, const char *id,
@@ -197,14 +190,12 @@ void image_member_status(struct image_ctx *ctx, const struct caller *caller, con
 static int remove_check(struct meta_view *view, const struct caller *caller, const char *id,
                         const char *project, struct err *err)
 {
-    json_t *image = NULL, *member = NULL;
+    json_auto_t *image = NULL, *member = NULL;
     int rv = image_find(view, caller, id, ACT_MEMBER_REMOVE, &image, err);
-    json_decref(image);
-    if (rv == 0) {
-        rv = image_member_get(view, caller, id, project, &member, err);
-        json_decref(member);
+    if (rv != 0) {
+        return rv;
     }
-    return rv;
+    return image_member_get(view, caller, id, project, &member, err);
 }
 
 void image_member_remove(struct image_ctx *ctx, const struct caller *caller, const char *id,

@@ -61,10 +61,8 @@ static json_t *tags_loosen(struct patch *p)
 
 static int tag_check(const json_t *tag, struct err *err)
 {
-    json_t *alone = json_pack("[O]", tag);
-    int rv = alone != NULL ? field_check("tags", alone, err) : TSR_ENOMEM;
-    json_decref(alone);
-    return rv;
+    json_auto_t *alone = json_pack("[O]", tag);
+    return alone != NULL ? field_check("tags", alone, err) : TSR_ENOMEM;
 }
 
 size_t patch_place(const char *text, size_t count)
@@ -99,11 +97,9 @@ static int tag_remove(struct patch *p, json_t *tags, const char *place)
 static int tag_move(struct patch *p, json_t *tags, const char *from, const char *place)
 {
     size_t count = json_array_size(tags);
-    json_t *tag = json_incref(json_array_get(tags, patch_place(from, count)));
+    json_auto_t *tag = json_incref(json_array_get(tags, patch_place(from, count)));
     int rv = tag_remove(p, tags, from);
-    rv = rv != 0 ? rv : tag_add(p, tags, place, tag);
-    json_decref(tag);
-    return rv;
+    return rv != 0 ? rv : tag_add(p, tags, place, tag);
 }
 
 /* Changes one tag by its place in the list that the client has read, as openstacksdk writes the
@@ -199,18 +195,21 @@ static int change_custom(struct patch *p, const char *verb, const char *name, co
 static int move_custom(struct patch *p, const char *from, const char *name)
 {
     char shown[IMAGE_SHORT];
-    json_t *value = json_incref(json_object_get(p->props, from));
-    int rv = 0;
+    json_auto_t *value = json_incref(json_object_get(p->props, from));
     if (value == NULL ||
         !property_allowed(p->caller->properties, PROPERTY_READ, from, p->caller, p->record)) {
-        rv = err_set(p->err, TSR_EINVAL, "There is no property %s that could be moved.",
-                     field_short(from, shown));
+        return err_set(p->err, TSR_EINVAL, "There is no property %s that could be moved.",
+                       field_short(from, shown));
     }
-    rv = rv == 0 ? field_check(name, value, p->err) : rv;
-    rv = rv == 0 ? change_custom(p, "remove", from, NULL) : rv;
-    rv = rv == 0 ? change_custom(p, "add", name, value) : rv;
-    json_decref(value);
-    return rv;
+    int rv = field_check(name, value, p->err);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = change_custom(p, "remove", from, NULL);
+    if (rv != 0) {
+        return rv;
+    }
+    return change_custom(p, "add", name, value);
 }
 
 static int change_locations(struct patch *p, const json_t *op)
@@ -223,14 +222,18 @@ static int change_locations(struct patch *p, const json_t *op)
     }
     int rv = policy_image(p->caller, is(verb, "remove") ? ACT_STORE_DELETE : ACT_LOCATIONS_PATCH,
                           p->record, false, p->err);
-    if (rv == 0 && p->source != NULL) {
-        rv = err_set(p->err, TSR_EINVAL, "An image without data can be given one location.");
+    if (rv != 0) {
+        return rv;
     }
-    if (rv == 0) {
-        rv = location_change(p->limits, p->fields, verb, json_str(op, "rest"),
-                             json_object_get(op, "value"), &list, &p->source, p->err);
+    if (p->source != NULL) {
+        return err_set(p->err, TSR_EINVAL, "An image without data can be given one location.");
     }
-    return rv == 0 && list != NULL ? put(p->fields, "locations", list) : rv;
+    rv = location_change(p->limits, p->fields, verb, json_str(op, "rest"),
+                         json_object_get(op, "value"), &list, &p->source, p->err);
+    if (rv != 0) {
+        return rv;
+    }
+    return list != NULL ? put(p->fields, "locations", list) : rv;
 }
 
 /* openstacksdk sends `stores` back unchanged, together with the user's changes. */
@@ -357,24 +360,49 @@ static int diff_gone(json_t *before, const json_t *after, json_t *unset)
 static int command_of(const struct patch *p, json_t **command_out)
 {
     json_t *old_props = json_object_get(p->record, "props");
-    json_t *set = json_object(), *props_set = json_object(), *props_unset = json_array();
-    int rv = set == NULL || props_set == NULL || props_unset == NULL ? TSR_ENOMEM : 0;
-    rv = rv != 0 ? rv : diff_fields(p->record, p->fields, set);
-    rv = rv != 0 ? rv : diff_fields(old_props, p->props, props_set);
-    rv = rv != 0 ? rv : diff_gone(old_props, p->props, props_unset);
+    json_auto_t *set = json_object(), *props_set = json_object(), *props_unset = json_array();
     *command_out = NULL;
-    if (rv == 0 &&
-        json_object_size(set) + json_object_size(props_set) + json_array_size(props_unset) > 0) {
-        *command_out = json_pack("{s:s, s:O, s:O, s:O, s:O, s:O}", "op", "image.update", "id",
-                                 json_object_get(p->record, "id"), "version",
-                                 json_object_get(p->record, "version"), "set", set, "props_set",
-                                 props_set, "props_unset", props_unset);
-        rv = *command_out != NULL ? 0 : TSR_ENOMEM;
+    if (set == NULL || props_set == NULL || props_unset == NULL) {
+        return TSR_ENOMEM;
     }
-    json_decref(set);
-    json_decref(props_set);
-    json_decref(props_unset);
-    return rv;
+    int rv = diff_fields(p->record, p->fields, set);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = diff_fields(old_props, p->props, props_set);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = diff_gone(old_props, p->props, props_unset);
+    if (rv != 0 ||
+        json_object_size(set) + json_object_size(props_set) + json_array_size(props_unset) == 0) {
+        return rv;
+    }
+
+    *command_out = json_pack("{s:s, s:O, s:O, s:O, s:O, s:O}", "op", "image.update", "id",
+                             json_object_get(p->record, "id"), "version",
+                             json_object_get(p->record, "version"), "set", set, "props_set",
+                             props_set, "props_unset", props_unset);
+    return *command_out != NULL ? 0 : TSR_ENOMEM;
+}
+
+static int run_all(struct patch *p, const json_t *operations, json_t **command_out)
+{
+    for (size_t i = 0; i < json_array_size(operations); i++) {
+        int rv = run(p, json_array_get(operations, i));
+        if (rv != 0) {
+            return rv;
+        }
+    }
+    int rv = tags_settle(p);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = check_limits(p);
+    if (rv != 0) {
+        return rv;
+    }
+    return command_of(p, command_out);
 }
 
 int patch_evaluate(const json_t *record, const struct caller *caller, const json_t *operations,
@@ -383,21 +411,11 @@ int patch_evaluate(const json_t *record, const struct caller *caller, const json
 {
     struct patch p = {
         .record = record, .caller = caller, .limits = limits, .v2_0 = v2_0, .err = err};
-    json_t *props = json_object_get(record, "props"), *op;
-    size_t i;
+    json_t *props = json_object_get(record, "props");
     p.fields = json_copy((json_t *)(uintptr_t)record);
     p.props = props != NULL ? json_copy(props) : json_object();
-    int rv = p.fields != NULL && p.props != NULL ? 0 : TSR_ENOMEM;
-    json_array_foreach((json_t *)(uintptr_t)operations, i, op)
-    {
-        if (rv != 0) {
-            break;
-        }
-        rv = run(&p, op);
-    }
-    rv = rv != 0 ? rv : tags_settle(&p);
-    rv = rv != 0 ? rv : check_limits(&p);
-    rv = rv != 0 ? rv : command_of(&p, command_out);
+    int rv =
+        p.fields != NULL && p.props != NULL ? run_all(&p, operations, command_out) : TSR_ENOMEM;
     if (rv == 0 && p.source != NULL && *command_out != NULL) {
         json_decref(*command_out);
         *command_out = NULL;

@@ -14,13 +14,14 @@
 #include "image/fields.h"
 #include "image/patch.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/scoped.h"
 
 enum { LEVELS_MAX = 2, POSITION_DIGITS_MAX = 6 };
 
 /* Puts one part of a path into @op, with ~0 and ~1 replaced. TSR_EINVAL: bad escape. */
 static int set_part(json_t *op, const char *key, const char *text, size_t size)
 {
-    char *out = malloc(size + 1);
+    char_auto_t *out = malloc(size + 1);
     size_t n = 0;
     if (out == NULL) {
         return TSR_ENOMEM;
@@ -30,7 +31,6 @@ static int set_part(json_t *op, const char *key, const char *text, size_t size)
         if (c == '~') {
             c = i + 1 < size ? text[i + 1] : '\0';
             if (c != '0' && c != '1') {
-                free(out);
                 return TSR_EINVAL;
             }
             c = c == '0' ? '~' : '/';
@@ -39,9 +39,7 @@ static int set_part(json_t *op, const char *key, const char *text, size_t size)
         out[n++] = c;
     }
     out[n] = '\0';
-    int rv = json_set_str(op, key, out);
-    free(out);
-    return rv;
+    return json_set_str(op, key, out);
 }
 
 static int bad_path(struct err *err)
@@ -168,18 +166,33 @@ static bool is_property(const json_t *op)
 static int set_from(const json_t *element, json_t *op, struct err *err)
 {
     const char *path = json_str(element, "from");
-    json_t *from = json_object();
+    json_auto_t *from = json_object();
     int rv = from == NULL ? TSR_ENOMEM : path == NULL ? TSR_EINVAL : set_path(from, path, NULL);
+    if (rv != 0) {
+        return rv != TSR_EINVAL
+                   ? rv
+                   : err_set(err, rv,
+                             "Only a tag can be moved, to another place among the tags, "
+                             "or a property, to another name.");
+    }
     const char *exact = json_str(from, "exact");
-    if (rv == 0 && is_one_tag(op) && is_one_tag(from)) {
+    if (is_one_tag(op) && is_one_tag(from)) {
         rv = json_set_str(op, "from", json_str(from, "rest"));
-    } else if (rv == 0 && is_property(op) && (is_property(from) || exact != NULL)) {
+    } else if (is_property(op) && (is_property(from) || exact != NULL)) {
         rv = json_set_str(op, "from", json_str(from, "path"));
-        rv = rv == 0 && exact != NULL ? json_set_str(op, "from_exact", exact) : rv;
-    } else if (rv == 0) {
+        if (rv != 0) {
+            return rv != TSR_EINVAL
+                       ? rv
+                       : err_set(err, rv,
+                                 "Only a tag can be moved, to another place among the tags, "
+                                 "or a property, to another name.");
+        }
+        if (exact != NULL) {
+            rv = json_set_str(op, "from_exact", exact);
+        }
+    } else {
         rv = TSR_EINVAL;
     }
-    json_decref(from);
     return rv != TSR_EINVAL ? rv
                             : err_set(err, rv,
                                       "Only a tag can be moved, to another place among the tags, "
@@ -194,12 +207,14 @@ static int parse_one(const json_t *element, bool v2_0, json_t *op, struct err *e
     }
     int rv = op_of(element, v2_0, &verb, &path, err);
     tsr_assert(rv != 0 || (verb != NULL && path != NULL));
-    if (rv == 0) {
-        rv = json_set_str(op, "op", verb);
+    if (rv != 0) {
+        return rv;
     }
-    if (rv == 0) {
-        rv = set_path(op, path, err);
+    rv = json_set_str(op, "op", verb);
+    if (rv != 0) {
+        return rv;
     }
+    rv = set_path(op, path, err);
     if (rv != 0 || strcmp(verb, "remove") == 0) {
         return rv;
     }
@@ -224,24 +239,21 @@ int image_patch_parse(const json_t *body, bool v2_0, json_t **operations_out, st
     if (!json_is_array(body)) {
         return err_set(err, TSR_EINVAL, "Request body must be a JSON array of operation objects.");
     }
-    json_t *operations = json_array();
-    int rv = operations != NULL ? 0 : TSR_ENOMEM;
+    json_auto_t *operations = json_array();
+    if (operations == NULL) {
+        return TSR_ENOMEM;
+    }
     json_array_foreach((json_t *)(uintptr_t)body, i, element)
     {
-        json_t *op = rv == 0 ? json_object() : NULL;
-        if (op == NULL) {
-            rv = rv != 0 ? rv : TSR_ENOMEM;
-            break;
-        }
-        rv = parse_one(element, v2_0, op, err);
+        json_t *op = json_object();
         if (json_array_append_new(operations, op) != 0) {
-            rv = TSR_ENOMEM;
+            return TSR_ENOMEM;
+        }
+        int rv = parse_one(element, v2_0, op, err);
+        if (rv != 0) {
+            return rv;
         }
     }
-    if (rv != 0) {
-        json_decref(operations);
-        return rv;
-    }
-    *operations_out = operations;
+    *operations_out = json_incref(operations);
     return 0;
 }

@@ -18,6 +18,7 @@
 #include "image/change.h"
 #include "image/upload/inspection.h"
 #include "tessera/base/need.h"
+#include "tessera/meta/scoped_view.h"
 #include "tessera/repair/reason.h"
 #include "tessera/base/hosts.h"
 #include "tessera/meta/image_status.h"
@@ -121,7 +122,7 @@ static void upload_failed(void *arg, int status, const struct err *err)
 static void uploaded(void *arg, int status, json_t *result, const struct err *err)
 {
     struct image_recovery *r = arg;
-    json_t *image = NULL;
+    json_auto_t *image = NULL;
     (void)result;
     if (status != 0) {
         upload_failed(r, status, err);
@@ -130,7 +131,6 @@ static void uploaded(void *arg, int status, json_t *result, const struct err *er
     r->upload = NULL;
     (void)change_read(r->ctx, r->id, &image);
     succeed(r, "recovered", image);
-    json_decref(image);
 }
 
 static void piece_cb(void *arg, int status, const struct replica_piece *piece);
@@ -205,12 +205,11 @@ static void inspected(struct image_recovery *r)
     struct caller caller = *r->o.caller;
     caller.keyed = false;
     (void)snprintf(name, sizeof(name), "recovered-%.12s", r->manifest);
-    json_t *body = tsr_need(json_pack(
+    json_auto_t *body = tsr_need(json_pack(
         "{s:s,s:s,s:s,s:s,s:s}", "id", r->id, "name", name, "visibility", "private", "disk_format",
         inspect_disk_format(r->inspection.inspect), "container_format", "bare"));
     r->step = CREATING;
     image_create(r->ctx, &caller, body, NULL, created, r);
-    json_decref(body);
 }
 
 /* --- reading, in both passes ---------------------------------------------------------------- */
@@ -287,7 +286,7 @@ static bool take_image(void *arg, const struct meta_text *record)
 /* A host may have chunks of the orphan without its manifest, because other images share them. */
 static int add_other_hosts(struct image_recovery *r, struct meta_view *view)
 {
-    json_t *hosts = NULL;
+    json_auto_t *hosts = NULL;
     int rv = meta_host_list(view, &hosts);
     for (size_t i = 0; i < json_array_size(hosts) && r->o.host_count < REPLICA_HOSTS_MAX; i++) {
         const json_t *host = json_array_get(hosts, i);
@@ -301,7 +300,6 @@ static int add_other_hosts(struct image_recovery *r, struct meta_view *view)
             r->o.hosts[r->o.host_count++] = id;
         }
     }
-    json_decref(hosts);
     return rv;
 }
 
@@ -325,28 +323,40 @@ static void decide(struct image_recovery *r, const json_t *user, const json_t *o
     }
 }
 
+/* *@user_out: an image that has the data. *@own_out: the image with the id of the recovered one. */
+static int read_images(struct image_recovery *r, json_t **user_out, json_t **own_out)
+{
+    meta_view_auto_t *view = NULL;
+    int rv = meta_view_open(r->ctx->meta, &view);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = meta_manifest_scan(view, r->manifest, take_image, (void *)user_out);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = add_other_hosts(r, view);
+    if (rv != 0) {
+        return rv;
+    }
+    reason_recovered_id(view, &r->o.manifest, r->id);
+    rv = meta_image_get(view, r->id, own_out);
+    return rv == TSR_ENOENT ? 0 : rv;
+}
+
 static void confirmed(struct meta_barrier *barrier, int status)
 {
     struct image_recovery *r = barrier->arg;
-    struct meta_view *view = NULL;
-    json_t *user = NULL, *own = NULL;
+    json_auto_t *user = NULL, *own = NULL;
     int rv = r->stopped ? TSR_ECANCELED : status;
-    rv = rv == 0 ? meta_view_open(r->ctx->meta, &view) : rv;
-    rv = rv == 0 ? meta_manifest_scan(view, r->manifest, take_image, (void *)&user) : rv;
-    rv = rv == 0 ? add_other_hosts(r, view) : rv;
     if (rv == 0) {
-        reason_recovered_id(view, &r->o.manifest, r->id);
-        rv = meta_image_get(view, r->id, &own);
-        rv = rv == TSR_ENOENT ? 0 : rv;
+        rv = read_images(r, &user, &own);
     }
-    meta_view_close(view);
     if (rv != 0) {
         finish(r, rv, NULL, NULL);
     } else {
         decide(r, user, own);
     }
-    json_decref(user);
-    json_decref(own);
 }
 
 struct image_recovery *image_recover(struct image_ctx *ctx,

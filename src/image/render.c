@@ -11,6 +11,7 @@
 #include "image/fields.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/image/visible.h"
 #include "tessera/meta/image_status.h"
@@ -204,7 +205,7 @@ static void show_locations(const struct image_shown *shown, const struct caller 
                            json_t *rendered)
 {
     bool allowed = policy_image(caller, ACT_LOCATIONS_SHOWN, rendered, false, NULL) == 0;
-    json_t *list = allowed ? image_locations(shown, rendered) : json_array();
+    json_auto_t *list = allowed ? image_locations(shown, rendered) : json_array();
     const char *first = json_str(json_array_get(list, 0), "url");
     if (shown->direct_url && first != NULL) {
         (void)json_set_str(rendered, "direct_url", first);
@@ -212,7 +213,6 @@ static void show_locations(const struct image_shown *shown, const struct caller 
     if (shown->locations) {
         (void)json_object_set(rendered, "locations", list);
     }
-    json_decref(list);
 }
 
 void image_show(const struct image_shown *shown, const struct caller *caller, json_t *rendered)
@@ -238,12 +238,8 @@ int image_render_seen(const struct image_shown *shown, const struct caller *call
     if (caller->properties == NULL && !shown->locations && !shown->direct_url) {
         return image_render_text(record, store, out);
     }
-    json_t *parsed = json_parse(record->text, record->size), *image = image_render(parsed);
+    json_auto_t *parsed = json_parse(record->text, record->size), *image = image_render(parsed);
     image_show(shown, caller, image);
-    char *text = image != NULL ? json_text(image, NULL) : NULL;
-    int rv = text != NULL ? buf_append_str(out, text) : parsed == NULL ? TSR_ECORRUPT : TSR_ENOMEM;
-    free(text);
-    json_decref(image);
-    json_decref(parsed);
-    return rv;
+    char_auto_t *text = image != NULL ? json_text(image, NULL) : NULL;
+    return text != NULL ? buf_append_str(out, text) : parsed == NULL ? TSR_ECORRUPT : TSR_ENOMEM;
 }

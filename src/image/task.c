@@ -39,10 +39,14 @@ static int put_progress(const json_t *task, json_t *out)
         (void)snprintf(text, sizeof(text), "Copied %lld MiB", (long long)(done / MIB));
     }
     int rv = json_set_str(out, "message", text);
-    rv = rv != 0 ? rv : json_set_int(out, "bytes_done", done);
-    return rv != 0 ? rv
-                   : json_object_set_new(out, "bytes_total",
-                                         total >= 0 ? json_integer(total) : json_null());
+    if (rv != 0) {
+        return rv;
+    }
+    rv = json_set_int(out, "bytes_done", done);
+    if (rv != 0) {
+        return rv;
+    }
+    return json_object_set_new(out, "bytes_total", total >= 0 ? json_integer(total) : json_null());
 }
 
 json_t *image_task_render(const json_t *task, bool full)

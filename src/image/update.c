@@ -77,14 +77,13 @@ static void patch_submit_cb(struct meta_submit *req, int status, json_t *result,
 int image_fetched(struct image_ctx *ctx, const struct caller *caller, const char *id,
                   json_t **image_out, struct err *err)
 {
-    json_t *record = NULL;
+    json_auto_t *record = NULL;
     int rv = change_find(ctx, caller, id, ACT_SHOW, &record, err);
     if (rv == 0 && image_status_in(record, IMAGE_QUEUED)) {
         rv = err_set(err, TSR_EINVAL,
                      "Invalid location: its data did not arrive; the image's tasks say why.");
     }
     *image_out = rv == 0 ? image_render(record) : NULL;
-    json_decref(record);
     return rv != 0 ? rv : *image_out != NULL ? 0 : TSR_ENOMEM;
 }
 
@@ -108,7 +107,8 @@ static void patch_fetched_cb(void *arg, int status, json_t *result, const struct
 static void patch_try(struct patch_run *p, bool within_call)
 {
     struct err err = {0};
-    json_t *record = NULL, *command = NULL, *source = NULL, *shown = NULL;
+    json_auto_t *record = NULL, *source = NULL;
+    json_t *command = NULL, *shown = NULL;
     p->tries++;
     int rv = change_find(p->ctx, &p->caller, p->id, ACT_MODIFY, &record, &err);
     if (rv == 0) {
@@ -116,16 +116,13 @@ static void patch_try(struct patch_run *p, bool within_call)
                             &source, &err);
     }
     if (source != NULL) {
-        json_decref(record);
         location_fetch(p->ctx, &p->caller, p->id, source, p->request_id, patch_fetched_cb, p);
-        json_decref(source);
         return;
     }
     if (rv == 0 && command == NULL) {
         shown = image_render(record);
         rv = shown != NULL ? 0 : TSR_ENOMEM;
     }
-    json_decref(record);
     if (command == NULL) {
         patch_answer(p, within_call, rv, shown, &err);
         return;

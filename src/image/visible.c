@@ -47,9 +47,8 @@ static int may(struct meta_view *view, const struct caller *caller, const char *
                enum image_action action)
 {
     struct err err = {0};
-    json_t *image = NULL;
+    json_auto_t *image = NULL;
     int rv = image_find(view, caller, id, action, &image, &err);
-    json_decref(image);
     return seen_if_found(rv);
 }
 
@@ -112,10 +111,8 @@ static int may_trace(struct meta_view *view, const struct caller *caller, const 
     if (t->fields != NULL) {
         return policy_image(caller, action, t->fields, false, NULL) == 0;
     }
-    json_t *known = json_pack("{s:s,s:s*}", "id", t->id, "owner", t->owner);
-    rv = known != NULL ? policy_image_certain(caller, action, known) : TSR_ENOMEM;
-    json_decref(known);
-    return rv;
+    json_auto_t *known = json_pack("{s:s,s:s*}", "id", t->id, "owner", t->owner);
+    return known != NULL ? policy_image_certain(caller, action, known) : TSR_ENOMEM;
 }
 
 /* --- texts ---------------------------------------------------------------------------------- */
@@ -185,7 +182,7 @@ static int record_or(struct meta_view *view, const char *id, json_t *otherwise, 
 int image_task_protect(struct meta_view *view, const struct caller *caller, json_t *rendered)
 {
     json_t *input = json_obj(rendered, "input"), *given = json_obj(input, "image_properties");
-    json_t *image = NULL;
+    json_auto_t *image = NULL;
     if (caller->properties == NULL || given == NULL) {
         return 0;
     }
@@ -195,7 +192,6 @@ int image_task_protect(struct meta_view *view, const struct caller *caller, json
     }
     input = json_deep_copy(input); /* the task's record shares it */
     image_protect(caller, image, json_obj(input, "image_properties"));
-    json_decref(image);
     return json_object_set_new(rendered, "input", input) == 0 ? 0 : TSR_ENOMEM;
 }
 
@@ -238,12 +234,14 @@ static bool take_out(json_t *changed, const char *field)
 static int protect_update(struct meta_view *view, const struct caller *caller, json_t *event,
                           const char *id)
 {
-    json_t *image = NULL;
+    json_auto_t *image = NULL;
     int rv = record_or(view, id, json_obj(event, "fields"), &image);
-    bool reads = rv == 0 && reads_changed(caller, json_arr(event, "properties"), image);
-    json_decref(image);
-    if (rv != 0 || reads) {
-        return rv != 0 ? rv : 1;
+    if (rv != 0) {
+        return rv;
+    }
+    bool reads = reads_changed(caller, json_arr(event, "properties"), image);
+    if (reads) {
+        return 1;
     }
     if (json_arr(event, "changed") == NULL &&
         json_object_set_new(event, "changed", old_text_changed(json_str_or(event, "text", ""))) !=
@@ -276,10 +274,9 @@ static int protect_failure(const struct caller *caller, json_t *event)
 /* The event names a member, and only the present owner sees all members. */
 static int members_seen(struct meta_view *view, const struct caller *caller, const struct trace *t)
 {
-    json_t *image = NULL;
+    json_auto_t *image = NULL;
     int rv = record_or(view, t->id, NULL, &image);
     bool owns = is(image != NULL ? json_str(image, "owner") : t->owner, caller->project_id);
-    json_decref(image);
     if (rv != 0 || !(owns || is_admin(caller))) {
         return rv;
     }
@@ -290,12 +287,11 @@ static int members_seen(struct meta_view *view, const struct caller *caller, con
 static int namespace_seen(struct meta_view *view, const struct caller *caller, const char *name)
 {
     struct err err = {0};
-    json_t *record = NULL;
+    json_auto_t *record = NULL;
     if (policy_image(caller, ACT_METADEF_WRITE, NULL, false, NULL) == 0) {
         return 1; /* sees all of them, so also those that were deleted */
     }
     int rv = metadef_record(view, caller, name, &record, &err);
-    json_decref(record);
     return seen_if_found(rv);
 }
 

@@ -10,7 +10,9 @@
 
 #include "tessera/base/metric.h"
 #include "tessera/base/need.h"
+#include "tessera/base/scoped.h"
 #include "tessera/cache/tracker.h"
+#include "tessera/meta/scoped_view.h"
 
 struct cache_service {
     struct api_caches_options o;
@@ -24,10 +26,12 @@ static const struct peer_bytes nothing;
 /* A host that is behind may not know a new cache yet, and must not tell it that it was removed. */
 static int find_caller(const struct api *api, uint64_t id, bool current, json_t **out)
 {
-    struct meta_view *view = NULL;
+    meta_view_auto_t *view = NULL;
     int rv = peer_is_cache(id) ? meta_view_open(api->o.meta, &view) : TSR_EFORBIDDEN;
-    rv = rv == 0 ? caches_find(view, id, out) : rv;
-    meta_view_close(view);
+    if (rv != 0) {
+        return rv != TSR_ENOENT ? rv : current ? TSR_EGONE : TSR_EUNAVAILABLE;
+    }
+    rv = caches_find(view, id, out);
     return rv != TSR_ENOENT ? rv : current ? TSR_EGONE : TSR_EUNAVAILABLE;
 }
 
@@ -37,16 +41,14 @@ void cache_call_end(struct cache_call *call, int status, struct peer_bytes body,
                     const struct err *err)
 {
     const char *why = err != NULL && err->msg[0] != '\0' ? err->msg : err_text(status);
-    json_t *head = status == 0 ? json_incref(call->answer) : json_pack("{s:s}", "error", why);
+    json_auto_t *head = status == 0 ? json_incref(call->answer) : json_pack("{s:s}", "error", why);
     size_t size = 0;
-    char *text = head != NULL ? json_text(head, &size) : NULL;
+    char_auto_t *text = head != NULL ? json_text(head, &size) : NULL;
     if (size > PEER_HEAD_MAX || body.size > PEER_BODY_MAX) {
         peer_reply(call->req, TSR_ETOOBIG, nothing, nothing);
     } else {
         peer_reply(call->req, status, (struct peer_bytes){text, size}, body);
     }
-    free(text);
-    json_decref(head);
     json_decref(call->answer);
     json_decref(call->cache);
     json_decref(call->head);
@@ -201,19 +203,27 @@ static void serve_sources(struct sources_call now, const struct api *api, const 
     cluster_call(api->o.cluster, &call->cluster);
 }
 
+static int read_terms(const struct cache_service *s, struct peer_request *req,
+                      struct cache_terms *terms, uint32_t *number)
+{
+    struct cache_grant grant;
+    int rv = read_grant(req, &grant, number);
+    if (rv != 0) {
+        return rv;
+    }
+    return cache_grant_check(s->signer.key, &grant, req->from_host, loop_wall_us(req->loop), terms);
+}
+
 static void serve_granted(void *arg, struct peer_request *req)
 {
     struct cache_service *s = arg;
     const struct api *api = s->o.api_of(s->o.arg, req->loop);
-    struct cache_grant grant;
     struct cache_terms terms;
     uint32_t number = 0;
-    json_t *cache = NULL;
+    json_auto_t *cache = NULL;
     int rv = find_caller(api, req->from_host, false, &cache);
-    rv = rv == 0 ? read_grant(req, &grant, &number) : rv;
     if (rv == 0) {
-        rv = cache_grant_check(s->signer.key, &grant, req->from_host, loop_wall_us(req->loop),
-                               &terms);
+        rv = read_terms(s, req, &terms, &number);
     }
     if (rv != 0) {
         peer_reply(req, rv, nothing, nothing);
@@ -225,7 +235,6 @@ static void serve_granted(void *arg, struct peer_request *req)
                 .service = s, .req = req, .manifest = terms.manifest, .cache = cache},
             api, terms.image);
     }
-    json_decref(cache);
 }
 
 /* --- life ----------------------------------------------------------------------------------- */

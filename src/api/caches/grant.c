@@ -12,8 +12,10 @@
 #include "replica/manifest_fetch.h"
 #include "tessera/base/metric.h"
 #include "tessera/base/need.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/meta/image_status.h"
+#include "tessera/meta/scoped_view.h"
 
 struct granting {
     struct cache_call *call;
@@ -66,27 +68,23 @@ static bool open_to_all(const struct granting *g)
                                     .rules = g->o->rules,
                                     .properties = g->o->properties,
                                     .public_in_domain = g->o->public_in_domain};
-    struct meta_view *view = NULL;
-    json_t *record = NULL;
-    bool open = meta_view_open(g->o->meta, &view) == 0 &&
-                image_find(view, &stranger, g->terms.image, ACT_DOWNLOAD, &record, NULL) == 0 &&
-                strcmp(json_str_or(record, "visibility", ""), "public") == 0 &&
-                image_status_in(record, IMAGE_ACTIVE);
-    meta_view_close(view);
-    json_decref(record);
-    return open;
+    meta_view_auto_t *view = NULL;
+    json_auto_t *record = NULL;
+    return meta_view_open(g->o->meta, &view) == 0 &&
+           image_find(view, &stranger, g->terms.image, ACT_DOWNLOAD, &record, NULL) == 0 &&
+           strcmp(json_str_or(record, "visibility", ""), "public") == 0 &&
+           image_status_in(record, IMAGE_ACTIVE);
 }
 
 static int add_rights(const struct granting *g)
 {
-    struct meta_view *view = NULL;
+    meta_view_auto_t *view = NULL;
     char rights[CACHES_RIGHTS_TEXT];
     int rv = meta_view_open(g->o->meta, &view);
     if (rv != 0) {
         return rv;
     }
     rv = caches_rights(view, g->record, rights);
-    meta_view_close(view);
     return rv == 0 ? json_set_str(g->call->answer, "rights", rights) : rv;
 }
 
@@ -98,7 +96,10 @@ static int sign(struct granting *g, const struct image_download_info *info)
     int64_t last = g->terms.judged_us + CACHE_GRANT_EXTEND_S * INT64_C(1000000);
     g->terms.ends_us = ends < last ? ends : last;
     int rv = manifest_of(g->record, &g->terms.manifest);
-    rv = rv == 0 ? cache_grant_sign(g->call->signer, &g->terms, &grant) : rv;
+    if (rv != 0) {
+        return rv;
+    }
+    rv = cache_grant_sign(g->call->signer, &g->terms, &grant);
     if (rv != 0) {
         return rv;
     }
@@ -127,7 +128,7 @@ static void manifest_fetched(void *arg, int status, struct manifest *manifest, b
 {
     struct granting *g = arg;
     struct chunk_id id;
-    char *data = NULL;
+    char_auto_t *data = NULL;
     size_t size = 0;
     (void)here;
     if (status == 0) {
@@ -137,7 +138,6 @@ static void manifest_fetched(void *arg, int status, struct manifest *manifest, b
         status = err_set(&g->err, TSR_ENOENT, "No host has the data of this image.");
     }
     end_with(g, status, (struct peer_bytes){data, size});
-    free(data);
 }
 
 /* @status 0: the reason holds for g->record. */
@@ -216,35 +216,50 @@ static void by_token(struct granting *g)
 
 static int by_order(struct granting *g)
 {
-    struct meta_view *view = NULL;
-    json_t *warm = NULL;
+    meta_view_auto_t *view = NULL;
+    json_auto_t *warm = NULL;
     int rv = g->call->current ? meta_view_open(g->o->meta, &view) : TSR_ENOQUORUM;
-    rv = rv == 0 ? caches_warm(view, g->call->cache, &warm) : rv;
-    if (rv == 0 && json_obj(warm, g->terms.image) == NULL) {
-        rv = err_set(&g->err, TSR_EFORBIDDEN, "No order asks this cache to keep the image.");
+    if (rv != 0) {
+        return rv;
     }
-    rv = rv == 0 ? meta_image_get(view, g->terms.image, &g->record) : rv;
-    meta_view_close(view);
-    json_decref(warm);
-    return rv;
+    rv = caches_warm(view, g->call->cache, &warm);
+    if (rv != 0) {
+        return rv;
+    }
+    if (json_obj(warm, g->terms.image) == NULL) {
+        return err_set(&g->err, TSR_EFORBIDDEN, "No order asks this cache to keep the image.");
+    }
+    return meta_image_get(view, g->terms.image, &g->record);
 }
 
 /* There is no user, so this ends when the image is deactivated. */
 static int by_grant(struct granting *g)
 {
-    struct meta_view *view = NULL;
+    meta_view_auto_t *view = NULL;
     struct cache_grant grant;
     struct chunk_id manifest;
     int rv = cache_grant_get(g->call->head, &grant);
-    if (rv == 0) {
-        rv = cache_grant_check(g->call->signer->key, &grant, g->call->req->from_host,
-                               loop_wall_us(g->o->loop), &g->terms);
+    if (rv != 0) {
+        return rv;
     }
-    rv = rv == 0 ? meta_view_open(g->o->meta, &view) : rv;
-    rv = rv == 0 ? meta_image_get(view, g->terms.image, &g->record) : rv;
-    meta_view_close(view);
-    rv = rv == 0 ? manifest_of(g->record, &manifest) : rv;
-    return rv == 0 && !chunk_id_equal(&manifest, &g->terms.manifest) ? TSR_ENOENT : rv;
+    rv = cache_grant_check(g->call->signer->key, &grant, g->call->req->from_host,
+                           loop_wall_us(g->o->loop), &g->terms);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = meta_view_open(g->o->meta, &view);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = meta_image_get(view, g->terms.image, &g->record);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = manifest_of(g->record, &manifest);
+    if (rv != 0) {
+        return rv;
+    }
+    return chunk_id_equal(&manifest, &g->terms.manifest) ? 0 : TSR_ENOENT;
 }
 
 void cache_call_grant(struct cache_call *call)

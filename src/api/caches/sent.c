@@ -12,6 +12,8 @@
 #include "tessera/base/digest.h"
 #include "tessera/base/need.h"
 #include "tessera/base/readings.h"
+#include "tessera/base/scoped.h"
+#include "tessera/meta/scoped_view.h"
 
 enum { PROOF_BYTES = 16, PROOF_TEXT = 2 * PROOF_BYTES + 1 };
 static const int64_t clock_error_max_us = INT64_C(3600) * 1000000;
@@ -24,12 +26,10 @@ static struct download_meter *meter_of(const struct cache_call *call)
 /* A digest of @what that only hosts can make, and that differs for each cache and @purpose. */
 static void seal(const struct cache_call *call, const char *purpose, json_t *what, uint8_t out[32])
 {
-    json_t *all = json_pack("[s,I,O]", purpose, (json_int_t)call->req->from_host, what);
+    json_auto_t *all = json_pack("[s,I,O]", purpose, (json_int_t)call->req->from_host, what);
     size_t size = 0;
-    char *text = tsr_need(json_text(all, &size));
+    char_auto_t *text = tsr_need(json_text(all, &size));
     hmac_sha256(call->signer->secret, sizeof(call->signer->secret), text, size, out);
-    free(text);
-    json_decref(all);
 }
 
 static void proof_of(const struct cache_call *call, json_t *subject, char out[PROOF_TEXT])
@@ -71,18 +71,17 @@ static json_t *proven_subject(const struct cache_call *call, struct meta_view *v
     if (!uuid_valid(image)) {
         return NULL;
     }
-    json_t *subject = subject_in(given), *record = NULL;
+    json_t *subject = subject_in(given);
+    json_auto_t *record = NULL;
     proof_of(call, subject, proof);
     if (strlen(shown) == strlen(proof) && digest_compare(shown, proof, strlen(proof)) == 0) {
         return subject;
     }
     json_decref(subject);
     (void)meta_image_get(view, image, &record); /* a deleted image has no owner */
-    json_t *known =
+    json_auto_t *known =
         json_pack("{s:s,s:s?}", "image_id", image, "owner_id", json_str(record, "owner"));
     subject = subject_in(known);
-    json_decref(known);
-    json_decref(record);
     return subject;
 }
 
@@ -107,7 +106,7 @@ static json_t *notice_of(const struct cache_call *call, struct meta_view *view,
 /* NULL: the records cannot be read. */
 static json_t *commands_of(const struct cache_call *call, const json_t *readings, uint64_t name)
 {
-    struct meta_view *view = NULL;
+    meta_view_auto_t *view = NULL;
     if (meta_view_open(call->api->o.meta, &view) != 0) {
         return NULL;
     }
@@ -118,7 +117,6 @@ static json_t *commands_of(const struct cache_call *call, const json_t *readings
             (void)json_array_append_new(commands, notice_put_named(notice, 0, name + i));
         }
     }
-    meta_view_close(view);
     return commands;
 }
 

@@ -10,6 +10,7 @@
 #include "tessera/base/digest.h"
 #include "tessera/base/str.h"
 #include "tessera/meta/directory.h"
+#include "tessera/meta/scoped_view.h"
 
 enum { RULES_MAX = 256, PATH_MAX_CHARACTERS = 225, SERVICE_MAX = 255 };
 
@@ -75,13 +76,12 @@ static json_t *read_own(struct api_req *r)
 
 void ident_access_get(struct api_req *r)
 {
-    json_t *record;
+    json_auto_t *record = NULL;
     if ((!ident_self(r, r->args[0]) && !ident_system_reader(r, "identity:get_access_rule")) ||
         (record = read_own(r)) == NULL) {
         return;
     }
     json_t *shown = rule_json(r, record);
-    json_decref(record);
     ident_reply_one(r, 200, "access_rule", shown);
 }
 
@@ -176,7 +176,7 @@ bool ident_access_rules(struct api_req *r, const json_t *given, json_t **rules_o
                         json_t **puts_out)
 {
     const json_t *list = json_arr(given, "access_rules"), *rule;
-    struct meta_view *view;
+    meta_view_auto_t *view = NULL;
     size_t i;
     bool ok = true;
     *rules_out = *puts_out = NULL;
@@ -194,7 +194,6 @@ bool ident_access_rules(struct api_req *r, const json_t *given, json_t **rules_o
             ok = false;
         }
     }
-    meta_view_close(view);
     if (ok) {
         *rules_out = rules;
         *puts_out = puts;
@@ -223,7 +222,8 @@ static bool has_rule(const json_t *credential, const char *id)
 /* Whether a credential of that user uses the rule, or TSR_E*. Nobody else's can. */
 static int in_use(struct api_req *r, const char *user, const char *id)
 {
-    json_t *all = NULL, *record;
+    json_auto_t *all = NULL;
+    json_t *record;
     size_t i;
     int found = 0;
     struct meta_view *view = NULL;
@@ -237,14 +237,13 @@ static int in_use(struct api_req *r, const char *user, const char *id)
     {
         found |= has_rule(record, id);
     }
-    json_decref(all);
     return rv != 0 ? rv : found;
 }
 
 void ident_access_delete(struct api_req *r)
 {
     static const char action[] = "identity:delete_access_rule";
-    json_t *record;
+    json_auto_t *record = NULL;
     if (!ident_self(r, r->args[0]) && !ident_admin(r, action)) {
         return;
     }
@@ -255,7 +254,6 @@ void ident_access_delete(struct api_req *r)
     if ((record = read_own(r)) == NULL) {
         return;
     }
-    json_decref(record);
     int rv = in_use(r, r->args[0], r->args[1]);
     if (rv < 0) {
         api_error(r, rv, NULL);

@@ -80,14 +80,13 @@ static json_t *read_own(struct api_req *r)
 
 void ident_appcred_get(struct api_req *r)
 {
-    json_t *record;
+    json_auto_t *record = NULL;
     if ((!ident_self(r, r->args[0]) &&
          !ident_system_reader(r, "identity:get_application_credential")) ||
         (record = read_own(r)) == NULL) {
         return;
     }
     json_t *shown = appcred_json(r, record);
-    json_decref(record);
     ident_reply_one(r, 200, "application_credential", shown);
 }
 
@@ -211,7 +210,8 @@ static void create_with(struct api_req *r, const char *hash)
 
 void ident_appcred_create(struct api_req *r)
 {
-    json_t *given, *roles;
+    json_t *given;
+    json_auto_t *roles = NULL;
     int64_t expires;
     if (!ident_self(r, r->args[0]) || r->caller.scope != SCOPE_PROJECT || ident_appcred_bound(r)) {
         ident_forbidden(r, "identity:create_application_credential");
@@ -223,7 +223,6 @@ void ident_appcred_create(struct api_req *r)
     if (!fields_ok(r, given, &expires) || (roles = wanted_roles(r, given)) == NULL) {
         return;
     }
-    json_decref(roles);
     const char *secret = chosen_secret(r, given);
     if (secret == NULL) {
         api_error(r, TSR_ENOMEM, NULL);
@@ -235,7 +234,7 @@ void ident_appcred_create(struct api_req *r)
 void ident_appcred_delete(struct api_req *r)
 {
     static const char action[] = "identity:delete_application_credential";
-    json_t *record;
+    json_auto_t *record = NULL;
     if (!ident_self(r, r->args[0]) && !ident_admin(r, action)) {
         return;
     }
@@ -246,7 +245,6 @@ void ident_appcred_delete(struct api_req *r)
     if ((record = read_own(r)) == NULL) {
         return;
     }
-    json_decref(record);
     ident_submit(
         r, &(struct ident_change){.command = ident_delete(DIR_APPCRED, r->args[1]), .status = 204});
 }
@@ -269,7 +267,8 @@ static unsigned roles_named(const json_t *record)
 int ident_appcred_end(struct meta_view *view, const char *user, const char *project, unsigned roles,
                       json_t *commands)
 {
-    json_t *own = NULL, *record;
+    json_auto_t *own = NULL;
+    json_t *record;
     size_t i;
     int rv = meta_dir_in(view, DIR_APPCRED, user, &own);
     json_array_foreach(own, i, record)
@@ -280,6 +279,5 @@ int ident_appcred_end(struct meta_view *view, const char *user, const char *proj
                                         ident_delete(DIR_APPCRED, json_str_or(record, "id", "")));
         }
     }
-    json_decref(own);
     return rv;
 }

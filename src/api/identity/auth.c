@@ -44,7 +44,7 @@ static json_t *named_json(const char *id, const char *name, const char *domain_i
 
 static int add_scope(struct meta_view *view, const struct caller *c, json_t *token)
 {
-    json_t *record = NULL;
+    json_auto_t *record = NULL;
     int rv = 0;
     switch (c->scope) {
     case SCOPE_PROJECT:
@@ -58,7 +58,6 @@ static int add_scope(struct meta_view *view, const struct caller *c, json_t *tok
         (void)json_object_set_new(
             token, "domain",
             json_pack("{s:s,s:s}", "id", c->domain_id, "name", json_str_or(record, "name", "")));
-        json_decref(record);
         break;
     case SCOPE_SYSTEM:
         (void)json_object_set_new(token, "system", json_pack("{s:b}", "all", 1));
@@ -72,7 +71,7 @@ static int add_scope(struct meta_view *view, const struct caller *c, json_t *tok
 /* A service enforces the access rules that it finds here, so they are never left out. */
 static int add_appcred(struct meta_view *view, const struct caller *c, json_t *token)
 {
-    json_t *record = NULL;
+    json_auto_t *record = NULL;
     int rv = c->appcred_id[0] != '\0' ? meta_dir_get(view, DIR_APPCRED, c->appcred_id, &record)
                                       : TSR_ENOENT;
     if (rv != 0) {
@@ -85,8 +84,26 @@ static int add_appcred(struct meta_view *view, const struct caller *c, json_t *t
         (void)json_object_set(shown, "access_rules", json_object_get(record, "access_rules"));
     }
     (void)json_object_set_new(token, "application_credential", shown);
-    json_decref(record);
     return 0;
+}
+
+/* Adds what only a token with a scope has. */
+static int add_scoped(struct api_req *r, struct meta_view *view, const struct caller *c,
+                      json_t *token)
+{
+    json_t *catalog = NULL;
+    (void)json_object_set_new(token, "roles", roles_json(c->roles));
+    int rv = add_scope(view, c, token);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = add_appcred(view, c, token);
+    if (rv != 0 || api_param(r, "nocatalog") != NULL) {
+        return rv;
+    }
+    rv = ident_catalog(r, view, &catalog);
+    (void)json_object_set_new(token, "catalog", catalog);
+    return rv;
 }
 
 /* What is known about the token, as *out. */
@@ -98,25 +115,18 @@ static int token_json(struct api_req *r, struct meta_view *view, const struct ca
     time_format_micros(c->expires_us, expires);
     json_t *user = named_json(c->user_id, c->user_name, c->user_domain_id, c->user_domain_name);
     (void)json_set_str(user, "password_expires_at", NULL);
-    json_t *token =
+    json_auto_t *token =
         json_pack("{s:o,s:[s],s:s,s:s,s:o}", "methods", methods_json(c->methods), "audit_ids",
                   c->audit_id, "issued_at", issued, "expires_at", expires, "user", user);
-    int rv = token != NULL ? 0 : TSR_ENOMEM;
-    if (rv == 0 && c->scope != SCOPE_NONE) {
-        (void)json_object_set_new(token, "roles", roles_json(c->roles));
-        rv = add_scope(view, c, token);
-        rv = rv == 0 ? add_appcred(view, c, token) : rv;
-        if (rv == 0 && api_param(r, "nocatalog") == NULL) {
-            json_t *catalog = NULL;
-            rv = ident_catalog(r, view, &catalog);
-            (void)json_object_set_new(token, "catalog", catalog);
-        }
+
+    if (token == NULL) {
+        return TSR_ENOMEM;
     }
+    int rv = c->scope != SCOPE_NONE ? add_scoped(r, view, c, token) : 0;
     if (rv != 0) {
-        json_decref(token);
         return rv;
     }
-    *out = token;
+    *out = json_incref(token);
     return 0;
 }
 
@@ -137,7 +147,9 @@ static void reply_token(struct api_req *r, const struct caller *c)
     }
     json_t *token = NULL;
     int rv = identity_issue(r->o->identity, view, c, text, sizeof(text));
-    rv = rv == 0 ? token_json(r, view, c, &token) : rv;
+    if (rv == 0) {
+        rv = token_json(r, view, c, &token);
+    }
     meta_view_close(view);
     if (rv != 0) {
         api_error(r, rv, NULL);
@@ -298,14 +310,15 @@ void ident_auth_projects(struct api_req *r)
 static int domains_of(struct api_req *r, struct meta_view *view, json_t *list)
 {
     char prefix[IDENTITY_ID_MAX + 8], last[IDENTITY_ID_MAX + 1] = "";
-    json_t *grants = NULL, *grant;
+    json_auto_t *grants = NULL;
+    json_t *grant;
     size_t i;
     (void)snprintf(prefix, sizeof(prefix), "u:%.64s:d:", r->caller.user_id);
     int rv = meta_dir_list(view, DIR_ASSIGNMENT, prefix, "", IDENT_LIST_MAX, &grants);
     json_array_foreach(grants, i, grant)
     {
         const char *id = json_str_or(grant, "domain_id", "");
-        json_t *record = NULL;
+        json_auto_t *record = NULL;
         if (rv != 0 || strcmp(id, last) == 0) {
             continue;
         }
@@ -318,9 +331,7 @@ static int domains_of(struct api_req *r, struct meta_view *view, json_t *list)
         if (json_bool(record, "enabled", true)) {
             (void)json_array_append_new(list, ident_domain_json(r, record));
         }
-        json_decref(record);
     }
-    json_decref(grants);
     return rv;
 }
 

@@ -39,28 +39,29 @@ static void stable_id(const char *a, const char *b, const char *c, char out[ID_H
 /* TSR_ENOENT: no host holds the admin endpoint. */
 static int admin_origin(struct meta_view *view, char out[ORIGIN_MAX])
 {
-    json_t *endpoint = NULL, *host = NULL;
+    json_auto_t *endpoint = NULL, *host = NULL;
     int rv = meta_endpoint_get(view, &endpoint);
-    if (rv == 0) {
-        rv = meta_host_get(view, (uint64_t)json_int(endpoint, "host", 0), &host);
+    if (rv != 0) {
+        return rv;
     }
-    if (rv == 0 && (!str_copy(out, ORIGIN_MAX, json_str_or(host, "api_url", "")) || !out[0])) {
-        rv = TSR_ENOENT;
+    rv = meta_host_get(view, (uint64_t)json_int(endpoint, "host", 0), &host);
+    if (rv != 0) {
+        return rv;
     }
-    json_decref(host);
-    json_decref(endpoint);
-    return rv;
+    if (!str_copy(out, ORIGIN_MAX, json_str_or(host, "api_url", "")) || !out[0]) {
+        return TSR_ENOENT;
+    }
+    return 0;
 }
 
 /* This host as the client named it, or over the local socket as the other hosts know it. */
 static int own_origin(struct api_req *r, struct meta_view *view, char out[ORIGIN_MAX])
 {
-    json_t *host = NULL;
+    json_auto_t *host = NULL;
     api_origin(r, out, ORIGIN_MAX);
     int rv = r->local ? meta_host_get(view, r->o->image->self, &host) : TSR_ENOENT;
     if (rv == 0) {
         (void)str_copy(out, ORIGIN_MAX, json_str_or(host, "api_url", ""));
-        json_decref(host);
     }
     return rv == TSR_ENOENT ? 0 : rv;
 }
@@ -256,7 +257,8 @@ static json_t *endpoints(struct api_req *r)
 
 void ident_endpoint_list(struct api_req *r)
 {
-    json_t *all, *item;
+    json_auto_t *all = NULL;
+    json_t *item;
     size_t i;
     if (!ident_system_reader(r, "identity:list_endpoints") || (all = endpoints(r)) == NULL) {
         return;
@@ -270,7 +272,6 @@ void ident_endpoint_list(struct api_req *r)
             (void)json_array_append(list, item);
         }
     }
-    json_decref(all);
     ident_reply_list(r, "endpoints", list);
 }
 

@@ -51,10 +51,9 @@ void ident_domain_get(struct api_req *r)
     if (!is_own_domain(&r->caller, r->args[0]) && !ident_system_reader(r, "identity:get_domain")) {
         return;
     }
-    json_t *record = ident_read(r, DIR_DOMAIN, r->args[0]);
+    json_auto_t *record = ident_read(r, DIR_DOMAIN, r->args[0]);
     if (record != NULL) {
         json_t *domain = ident_domain_json(r, record);
-        json_decref(record);
         ident_reply_one(r, 200, "domain", domain);
     }
 }
@@ -163,13 +162,12 @@ void ident_domain_update(struct api_req *r)
 void ident_domain_delete(struct api_req *r)
 {
     char missing[ERR_MSG_SIZE];
-    json_t *record;
+    json_auto_t *record = NULL;
     if (!ident_admin(r, "identity:delete_domain") ||
         (record = ident_read(r, DIR_DOMAIN, r->args[0])) == NULL) {
         return;
     }
     bool enabled = json_bool(record, "enabled", true);
-    json_decref(record);
     if (enabled) {
         api_errorf(r, TSR_EFORBIDDEN,
                    "Cannot delete a domain that is enabled, please disable it first.");

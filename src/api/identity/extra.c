@@ -45,7 +45,8 @@ static bool fits(const json_t *extra, const char *key, const json_t *value)
 
 void ident_extra_put(const json_t *given, const char *const *own, json_t *record)
 {
-    json_t *old = json_obj(record, "extra"), *extra = old != NULL ? json_copy(old) : json_object();
+    json_t *old = json_obj(record, "extra");
+    json_auto_t *extra = old != NULL ? json_copy(old) : json_object();
     json_t *value;
     const char *key;
     json_object_foreach((json_t *)(uintptr_t)given, key, value)
@@ -62,7 +63,6 @@ void ident_extra_put(const json_t *given, const char *const *own, json_t *record
     if (old != NULL || json_object_size(extra) > 0) {
         (void)json_object_set(record, "extra", extra);
     }
-    json_decref(extra);
 }
 
 void ident_extra_show(const json_t *record, json_t *shown)

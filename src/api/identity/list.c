@@ -13,6 +13,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
 #include "tessera/base/need.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/meta/directory.h"
 
@@ -60,17 +61,14 @@ static json_t *links_json(struct api_req *r, const char *next)
 {
     char origin[512];
     const char *query = http_query(r->http);
-    struct buf link;
-    buf_init(&link);
+    buf_auto_t link = {0};
     api_public_url(r, origin, sizeof(origin));
     if (next != NULL) {
         put_next(r, origin, next, &link);
     }
-    json_t *links = json_pack("{s:s+++,s:s?,s:n}", "self", origin, http_path(r->http),
-                              query[0] != '\0' ? "?" : "", query, "next",
-                              next != NULL && !link.failed ? link.data : NULL, "previous");
-    buf_free(&link);
-    return links;
+    return json_pack("{s:s+++,s:s?,s:n}", "self", origin, http_path(r->http),
+                     query[0] != '\0' ? "?" : "", query, "next",
+                     next != NULL && !link.failed ? link.data : NULL, "previous");
 }
 
 static const char *id_of(const json_t *item)
@@ -191,50 +189,56 @@ static int take(struct long_list *l, const json_t *record)
 {
     struct api_req *r = l->steps.r;
     struct meta_view *view = l->steps.view;
-    json_t *found = NULL;
+    json_auto_t *found = NULL;
     if (!l->from.by_domain) {
         return l->show(r, view, record, l->items);
     }
     int rv = meta_dir_find(view, l->from.kind, id_of(record), api_param(r, "name"), &found);
-    rv = rv == 0 ? l->show(r, view, found, l->items) : rv;
-    json_decref(found);
+    if (rv != 0) {
+        return rv == TSR_ENOENT ? 0 : rv;
+    }
+    rv = l->show(r, view, found, l->items);
     return rv == TSR_ENOENT ? 0 : rv;
 }
 
 static int read_step(struct long_list *l)
 {
     struct api_req *r = l->steps.r;
-    json_t *records = NULL, *record;
+    json_auto_t *records = NULL;
+    json_t *record;
     size_t i, first = json_array_size(l->items);
     int rv = read_records(l, &records);
+    if (rv != 0) {
+        return rv;
+    }
     json_array_foreach(records, i, record)
     {
-        rv = rv == 0 ? take(l, record) : rv;
+        rv = take(l, record);
+        if (rv != 0) {
+            return rv;
+        }
     }
-    json_decref(records);
     for (i = json_array_size(l->items); i-- > first;) {
         if (!ident_filter_parts(r, json_array_get(l->items, i))) {
             (void)json_array_remove(l->items, i);
         }
     }
-    if (rv == 0 && l->all_read && l->collects) {
+    if (l->all_read && l->collects) {
         json_t *part = cut(l->items, &l->page, &l->more);
         json_decref(l->items);
         l->items = part;
-        rv = part != NULL ? 0 : TSR_ENOMEM;
+        return part != NULL ? 0 : TSR_ENOMEM;
     }
-    return rv;
+    return 0;
 }
 
 static int write_item(struct long_list *l, const json_t *item)
 {
-    char *text = json_text(item, NULL);
+    char_auto_t *text = json_text(item, NULL);
     (void)buf_append_str(&l->text, l->text.size > 0 ? "," : "");
     (void)buf_append_str(&l->text, text != NULL ? text : "");
     (void)str_copy(l->last, sizeof(l->last), id_of(item));
-    int rv = text != NULL && !l->text.failed ? 0 : TSR_ENOMEM;
-    free(text);
-    return rv;
+    return text != NULL && !l->text.failed ? 0 : TSR_ENOMEM;
 }
 
 static int list_step(struct api_steps *steps)
@@ -247,7 +251,10 @@ static int list_step(struct api_steps *steps)
             l->at = 0;
         }
         rv = read_step(l);
-        return rv == 0 ? TSR_EAGAIN : rv;
+        if (rv != 0) {
+            return rv;
+        }
+        return TSR_EAGAIN;
     }
     for (size_t i = 0; i < STEP_RECORDS && rv == 0 && l->at < json_array_size(l->items); i++) {
         if (l->written == l->page.limit) {
@@ -257,14 +264,17 @@ static int list_step(struct api_steps *steps)
         rv = write_item(l, json_array_get(l->items, l->at++));
         l->written++;
     }
-    return rv == 0 && (!l->all_read || l->at < json_array_size(l->items)) ? TSR_EAGAIN : rv;
+    if (rv != 0) {
+        return rv;
+    }
+    return !l->all_read || l->at < json_array_size(l->items) ? TSR_EAGAIN : rv;
 }
 
 /* {"<kinds>": [<items>], "links": {...}}, with the members in order, as all of our JSON. */
 static int whole_text(struct api_req *r, const struct long_list *l, struct buf *out)
 {
-    json_t *links = links_json(r, l->more ? l->last : NULL);
-    char *text = links != NULL ? json_text(links, NULL) : NULL;
+    json_auto_t *links = links_json(r, l->more ? l->last : NULL);
+    char_auto_t *text = links != NULL ? json_text(links, NULL) : NULL;
     bool first = strcmp(l->kinds, "links") < 0;
     if (text != NULL && !first) {
         (void)buf_printf(out, "{\"links\":%s,", text);
@@ -276,16 +286,13 @@ static int whole_text(struct api_req *r, const struct long_list *l, struct buf *
         (void)buf_printf(out, ",\"links\":%s", text);
     }
     (void)buf_append_str(out, "}");
-    int rv = text != NULL && !out->failed ? 0 : TSR_ENOMEM;
-    free(text);
-    json_decref(links);
-    return rv;
+    return text != NULL && !out->failed ? 0 : TSR_ENOMEM;
 }
 
 static void list_end(struct api_steps *steps, struct api_req *r, int status)
 {
     struct long_list *l = container_of(steps, struct long_list, steps);
-    struct buf text = {0};
+    buf_auto_t text = {0};
     if (r != NULL) {
         status = status == 0 ? whole_text(r, l, &text) : status;
         if (status == 0) {
@@ -294,7 +301,6 @@ static void list_end(struct api_steps *steps, struct api_req *r, int status)
             api_error(r, status, NULL);
         }
     }
-    buf_free(&text);
     buf_free(&l->text);
     json_decref(l->items);
     free(l);
@@ -338,10 +344,12 @@ void ident_list_named(struct api_req *r, enum dir_kind kind, const char *kinds, 
     if (view == NULL) {
         return;
     }
-    json_t *list = json_array(), *found = NULL;
+    json_t *list = json_array();
+    json_auto_t *found = NULL;
     int rv = meta_dir_find(view, kind, domain, name, &found);
-    rv = rv == 0 ? show(r, view, found, list) : rv;
+    if (rv == 0) {
+        rv = show(r, view, found, list);
+    }
     meta_view_close(view);
-    json_decref(found);
     ident_reply_read(r, rv == TSR_ENOENT ? 0 : rv, kinds, list);
 }

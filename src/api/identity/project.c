@@ -115,14 +115,16 @@ static int check_shown(struct api_req *r, struct meta_view *view, const json_t *
 
 int ident_project_shown(struct api_req *r, struct meta_view *view, const char *id, json_t **out)
 {
-    json_t *project = NULL;
+    json_auto_t *project = NULL;
     int rv = meta_dir_get(view, DIR_PROJECT, id, &project);
-    rv = rv == 0 ? check_shown(r, view, project) : rv;
     if (rv != 0) {
-        json_decref(project);
         return rv;
     }
-    *out = project;
+    rv = check_shown(r, view, project);
+    if (rv != 0) {
+        return rv;
+    }
+    *out = json_incref(project);
     return 0;
 }
 
@@ -164,11 +166,10 @@ static void add_relatives(struct api_req *r, const char *domain, json_t *project
 
 void ident_project_get(struct api_req *r)
 {
-    json_t *record = ident_project_read(r, "identity:get_project");
+    json_auto_t *record = ident_project_read(r, "identity:get_project");
     if (record != NULL) {
         json_t *project = ident_project_json(r, record);
         add_relatives(r, json_str_or(record, "domain_id", "default"), project);
-        json_decref(record);
         ident_reply_one(r, 200, "project", project);
     }
 }
@@ -184,20 +185,19 @@ struct ident_source ident_grants_on_projects(const char *user)
 static int is_first(struct meta_view *view, const json_t *grant, bool *out)
 {
     char same[ASSIGNMENT_ID_MAX];
-    json_t *first = NULL;
+    json_auto_t *first = NULL;
     identity_assignment_id(json_str_or(grant, "user_id", ""), SCOPE_PROJECT,
                            json_str_or(grant, "project_id", ""), NULL, same);
     int rv = meta_dir_list(view, DIR_ASSIGNMENT, same, "", 1, &first);
     *out =
         strcmp(json_str_or(json_array_get(first, 0), "id", ""), json_str_or(grant, "id", "")) == 0;
-    json_decref(first);
     return rv;
 }
 
 int ident_granted_project(struct api_req *r, struct meta_view *view, const json_t *grant,
                           bool (*wanted)(struct api_req *r, const json_t *project), json_t *items)
 {
-    json_t *project = NULL;
+    json_auto_t *project = NULL;
     bool first = false;
     int rv = is_first(view, grant, &first);
     if (rv != 0 || !first) {
@@ -207,7 +207,6 @@ int ident_granted_project(struct api_req *r, struct meta_view *view, const json_
     if (rv == 0 && wanted(r, project)) {
         rv = ident_add(items, ident_project_json(r, project));
     }
-    json_decref(project);
     return rv == TSR_ENOENT ? 0 : rv; /* deleted, and its grants are about to go */
 }
 
@@ -221,32 +220,36 @@ static bool looks_like_id(const char *text)
 static int find_by_name(struct api_req *r, struct meta_view *view, const char *name, size_t *found,
                         char out[IDENT_PROJECT_MAX])
 {
-    json_t *domains = NULL, *domain, *project;
+    json_auto_t *domains = NULL;
+    json_t *domain;
     size_t i;
     int rv = meta_dir_list(view, DIR_DOMAIN, "", "", IDENT_LIST_MAX, &domains);
+    if (rv != 0) {
+        return rv;
+    }
     json_array_foreach(domains, i, domain)
     {
-        if (rv != 0) {
-            break;
-        }
-        project = NULL;
+        json_auto_t *project = NULL;
         rv = meta_dir_find(view, DIR_PROJECT, json_str_or(domain, "id", ""), name, &project);
-        rv = rv == 0 ? check_shown(r, view, project) : rv;
         if (rv == 0) {
-            (void)str_copy(out, IDENT_PROJECT_MAX, json_str_or(project, "id", ""));
-            ++*found;
+            rv = check_shown(r, view, project);
         }
-        json_decref(project);
-        rv = rv == TSR_ENOENT ? 0 : rv;
+        if (rv == TSR_ENOENT) {
+            continue;
+        }
+        if (rv != 0) {
+            return rv;
+        }
+        (void)str_copy(out, IDENT_PROJECT_MAX, json_str_or(project, "id", ""));
+        ++*found;
     }
-    json_decref(domains);
-    return rv;
+    return 0;
 }
 
 int ident_project_named(struct api_req *r, struct meta_view *view, const char *text,
                         char out[IDENT_PROJECT_MAX])
 {
-    json_t *project = NULL;
+    json_auto_t *project = NULL;
     size_t found = 0;
     (void)str_copy(out, IDENT_PROJECT_MAX, looks_like_id(text) ? text : "");
     if (r->o->keystone != NULL) {
@@ -259,7 +262,6 @@ int ident_project_named(struct api_req *r, struct meta_view *view, const char *t
     }
     int rv = ident_project_shown(r, view, text, &project);
     if (rv == 0) {
-        json_decref(project);
         (void)str_copy(out, IDENT_PROJECT_MAX, text);
         return 0;
     }
@@ -383,11 +385,10 @@ void ident_project_create(struct api_req *r)
         api_errorf(r, TSR_EINVAL, "Projects within projects are not supported.");
         return;
     }
-    json_t *found = ident_read(r, DIR_DOMAIN, domain);
+    json_auto_t *found = ident_read(r, DIR_DOMAIN, domain);
     if (found == NULL) {
         return;
     }
-    json_decref(found);
     ident_new_id(r, id);
     json_t *record = json_pack("{s:s,s:s,s:s,s:b,s:[],s:{}}", "id", id, "domain_id", domain,
                                "description", "", "enabled", 1, "tags", "options");
@@ -398,7 +399,8 @@ void ident_project_create(struct api_req *r)
 /* Whether somebody has a role there that an administrator of the domain could not take away. */
 static bool is_mighty(struct api_req *r, const char *project)
 {
-    json_t *grants = NULL, *grant;
+    json_auto_t *grants = NULL;
+    json_t *grant;
     struct meta_view *view = NULL;
     bool mighty = true; /* if it is unknown */
     size_t i;
@@ -412,7 +414,6 @@ static bool is_mighty(struct api_req *r, const char *project)
         mighty = mighty || (strcmp(json_str_or(grant, "project_id", ""), project) == 0 &&
                             role != NULL && (role->bit == ROLE_ADMIN || role->bit == ROLE_SERVICE));
     }
-    json_decref(grants);
     return mighty;
 }
 
@@ -452,11 +453,10 @@ void ident_project_update(struct api_req *r)
 void ident_project_delete(struct api_req *r)
 {
     char missing[ERR_MSG_SIZE];
-    json_t *record = ident_project_to_change(r, "identity:delete_project");
+    json_auto_t *record = ident_project_to_change(r, "identity:delete_project");
     if (record == NULL) {
         return;
     }
-    json_decref(record);
     (void)snprintf(missing, sizeof(missing), "Could not find project: %.64s.", r->args[0]);
     ident_submit(r, &(struct ident_change){.command = ident_delete(DIR_PROJECT, r->args[0]),
                                            .status = 204,

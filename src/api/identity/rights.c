@@ -10,6 +10,7 @@
  * unknown id. All other callers get 403, whatever the id. */
 #include "api/identity/face.h"
 #include "tessera/meta/directory.h"
+#include "tessera/meta/scoped_view.h"
 
 #include <string.h>
 
@@ -93,28 +94,23 @@ json_t *ident_get_for(struct api_req *r, struct meta_view *view, enum ident_righ
 json_t *ident_read_for(struct api_req *r, enum ident_right right, const char *action,
                        enum dir_kind kind, const char *id)
 {
-    struct meta_view *view = ident_may_somewhere(r, right, action) ? api_view(r) : NULL;
+    meta_view_auto_t *view = ident_may_somewhere(r, right, action) ? api_view(r) : NULL;
     if (view == NULL) {
         return NULL;
     }
-    json_t *record = ident_get_for(r, view, right, kind, id);
-    meta_view_close(view);
-    return record;
+    return ident_get_for(r, view, right, kind, id);
 }
 
 /* Whether the token comes from a credential that may not make or delete others. */
 bool ident_appcred_bound(struct api_req *r)
 {
-    struct meta_view *view = NULL;
-    json_t *record = NULL;
+    meta_view_auto_t *view = NULL;
+    json_auto_t *record = NULL;
     if (r->caller.appcred_id[0] == '\0') {
         return false;
     }
     if (meta_view_open(r->o->meta, &view) == 0) {
         (void)meta_dir_get(view, DIR_APPCRED, r->caller.appcred_id, &record);
-        meta_view_close(view);
     }
-    bool restricted = !json_bool(record, "unrestricted", false);
-    json_decref(record);
-    return restricted;
+    return !json_bool(record, "unrestricted", false);
 }

@@ -113,13 +113,13 @@ static bool role_allowed(const struct api_req *r, enum ident_right right, const 
 static bool ends_known(struct api_req *r, struct meta_view *view, enum ident_right right,
                        const struct grant *g)
 {
-    json_t *target = NULL, *user = NULL;
+    json_auto_t *target = NULL;
+    json_t *user = NULL;
     if (g->scope != SCOPE_SYSTEM) {
         enum dir_kind kind = g->scope == SCOPE_PROJECT ? DIR_PROJECT : DIR_DOMAIN;
         if ((target = ident_get_for(r, view, right, kind, g->target)) == NULL) {
             return false;
         }
-        json_decref(target);
     }
     user = ident_get_for(r, view, right, DIR_USER, g->user);
     json_decref(user);
@@ -210,14 +210,13 @@ void ident_grant_head(struct api_req *r)
     char id[ASSIGNMENT_ID_MAX], missing[ERR_MSG_SIZE];
     struct grant g = grant_of(r);
     struct meta_view *view;
-    json_t *record = NULL;
+    json_auto_t *record = NULL;
     if (!grant_known(r, IDENT_READ, "identity:check_grant", &g) || (view = api_view(r)) == NULL) {
         return;
     }
     identity_assignment_id(g.user, g.scope, g.target, g.role, id);
     int rv = meta_dir_get(view, DIR_ASSIGNMENT, id, &record);
     meta_view_close(view);
-    json_decref(record);
     if (rv == TSR_ENOENT) {
         grant_missing(&g, missing);
         api_errorf(r, rv, "%s", missing);
@@ -235,7 +234,7 @@ void ident_grant_delete(struct api_req *r)
     char id[ASSIGNMENT_ID_MAX], missing[ERR_MSG_SIZE];
     struct grant g = grant_of(r);
     struct meta_view *view;
-    json_t *record = NULL;
+    json_auto_t *record = NULL;
     if (!grant_known(r, IDENT_CHANGE, "identity:revoke_grant", &g) ||
         (view = api_view(r)) == NULL) {
         return;
@@ -250,7 +249,6 @@ void ident_grant_delete(struct api_req *r)
         rv = ident_appcred_end(view, g.user, g.target, 0, commands);
     }
     meta_view_close(view);
-    json_decref(record);
     if (rv != 0 && rv != TSR_ENOENT) {
         json_decref(commands);
         api_error(r, rv, NULL);
@@ -269,7 +267,8 @@ void ident_grant_list(struct api_req *r)
     char id[ASSIGNMENT_ID_MAX];
     struct grant g = grant_of(r);
     struct meta_view *view;
-    json_t *grants = NULL, *grant;
+    json_auto_t *grants = NULL;
+    json_t *grant;
     size_t i;
     if (!grant_known(r, IDENT_READ, "identity:list_grants", &g) || (view = api_view(r)) == NULL) {
         return;
@@ -289,7 +288,6 @@ void ident_grant_list(struct api_req *r)
             (void)json_array_append_new(list, role_json(r, role));
         }
     }
-    json_decref(grants);
     ident_reply_list(r, "roles", list);
 }
 
@@ -304,7 +302,7 @@ static bool is_flag(const struct api_req *r, const char *name)
 /* Callers with rights in one domain see the roles on the domain and on its projects. */
 static bool ends_seen(const struct api_req *r, struct meta_view *view, const json_t *grant)
 {
-    json_t *project = NULL, *user = NULL;
+    json_auto_t *project = NULL, *user = NULL;
     const char *domain = json_str(grant, "domain_id"), *id = json_str(grant, "project_id");
     if (ident_may(r, IDENT_READ, NULL)) {
         return true;
@@ -312,12 +310,9 @@ static bool ends_seen(const struct api_req *r, struct meta_view *view, const jso
     if (id != NULL && meta_dir_get(view, DIR_PROJECT, id, &project) == 0) {
         domain = json_str_or(project, "domain_id", "default");
     }
-    bool seen = ident_may(r, IDENT_READ, domain) &&
-                meta_dir_get(view, DIR_USER, json_str_or(grant, "user_id", ""), &user) == 0 &&
-                ident_may(r, IDENT_READ, json_str_or(user, "domain_id", "default"));
-    json_decref(user);
-    json_decref(project);
-    return seen;
+    return ident_may(r, IDENT_READ, domain) &&
+           meta_dir_get(view, DIR_USER, json_str_or(grant, "user_id", ""), &user) == 0 &&
+           ident_may(r, IDENT_READ, json_str_or(user, "domain_id", "default"));
 }
 
 /* There are no groups, and no inherited roles. */
@@ -334,7 +329,8 @@ static bool scope_wanted(const struct api_req *r, const json_t *grant)
 /* {"id"[, "name", "domain": {"id", "name"}]} */
 static json_t *named(struct meta_view *view, enum dir_kind kind, const char *id, bool names)
 {
-    json_t *out = json_pack("{s:s}", "id", id), *record = NULL, *domain = NULL;
+    json_t *out = json_pack("{s:s}", "id", id);
+    json_auto_t *record = NULL, *domain = NULL;
     if (!names || meta_dir_get(view, kind, id, &record) != 0) {
         return out;
     }
@@ -345,8 +341,6 @@ static json_t *named(struct meta_view *view, enum dir_kind kind, const char *id,
             out, "domain",
             json_pack("{s:s,s:s}", "id", domain_id, "name", json_str_or(domain, "name", "")));
     }
-    json_decref(domain);
-    json_decref(record);
     return out;
 }
 

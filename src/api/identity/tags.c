@@ -29,17 +29,16 @@ static json_t *tags_json(struct api_req *r, const json_t *record)
 
 void ident_tags_get(struct api_req *r)
 {
-    json_t *record = ident_project_read(r, "identity:list_project_tags");
+    json_auto_t *record = ident_project_read(r, "identity:list_project_tags");
     if (record != NULL) {
         json_t *reply = tags_json(r, record);
-        json_decref(record);
         api_json(r, 200, reply);
     }
 }
 
 void ident_tag_get(struct api_req *r)
 {
-    json_t *record = ident_project_read(r, "identity:get_project_tag");
+    json_auto_t *record = ident_project_read(r, "identity:get_project_tag");
     const json_t *tags = json_arr(record, "tags");
     if (record == NULL) {
         return;
@@ -49,7 +48,6 @@ void ident_tag_get(struct api_req *r)
     } else {
         ident_not_found(r, "project tag", r->args[1]);
     }
-    json_decref(record);
 }
 
 /* Stores @tags (taken) in @record (taken). */

@@ -2,6 +2,7 @@
  * administrators and readers. Passwords are hashed before they are submitted. */
 #include "api/identity/face.h"
 #include "tessera/meta/directory.h"
+#include "tessera/meta/scoped_view.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -70,10 +71,9 @@ static json_t *read_shown(struct api_req *r, const char *action)
 
 void ident_user_get(struct api_req *r)
 {
-    json_t *record = read_shown(r, "identity:get_user");
+    json_auto_t *record = read_shown(r, "identity:get_user");
     if (record != NULL) {
         json_t *user = user_json(r, record);
-        json_decref(record);
         ident_reply_one(r, 200, "user", user);
     }
 }
@@ -95,9 +95,8 @@ static int project_listed(struct api_req *r, struct meta_view *view, const json_
 
 void ident_user_projects(struct api_req *r)
 {
-    json_t *user = read_shown(r, "identity:list_user_projects");
+    json_auto_t *user = read_shown(r, "identity:list_user_projects");
     if (user != NULL) {
-        json_decref(user);
         struct ident_source grants = ident_grants_on_projects(r->args[0]);
         ident_long_list(r, "projects", &grants, project_listed);
     }
@@ -106,9 +105,8 @@ void ident_user_projects(struct api_req *r)
 /* There are no groups, so no user is in one. */
 void ident_user_groups(struct api_req *r)
 {
-    json_t *user = read_shown(r, "identity:list_groups_for_user");
+    json_auto_t *user = read_shown(r, "identity:list_groups_for_user");
     if (user != NULL) {
-        json_decref(user);
         ident_reply_list(r, "groups", json_array());
     }
 }
@@ -155,13 +153,12 @@ static void copy_fields(const json_t *given, json_t *record)
  * had made one in the user's name could log in again when the user is enabled. */
 static int end_credentials(struct api_req *r, const char *user, json_t *commands)
 {
-    struct meta_view *view = NULL;
+    meta_view_auto_t *view = NULL;
     int rv = meta_view_open(r->o->meta, &view);
-    if (rv == 0) {
-        rv = ident_appcred_end(view, user, NULL, 0, commands);
-        meta_view_close(view);
+    if (rv != 0) {
+        return rv;
     }
-    return rv;
+    return ident_appcred_end(view, user, NULL, 0, commands);
 }
 
 static void put_user(struct api_req *r, json_t *record, const char *condition, int status)
@@ -205,11 +202,10 @@ static void create_with(struct api_req *r, const char *hash)
         ident_forbidden(r, "identity:create_user");
         return;
     }
-    json_t *found = ident_read(r, DIR_DOMAIN, domain);
+    json_auto_t *found = ident_read(r, DIR_DOMAIN, domain);
     if (found == NULL) {
         return;
     }
-    json_decref(found);
     ident_new_id(r, id);
     json_t *record =
         json_pack("{s:s,s:s,s:b,s:{}}", "id", id, "domain_id", domain, "enabled", 1, "options");
@@ -247,7 +243,8 @@ void ident_user_create(struct api_req *r)
 static bool is_mighty(struct api_req *r, const char *user)
 {
     char prefix[IDENTITY_ID_MAX + 8];
-    json_t *grants = NULL, *grant;
+    json_auto_t *grants = NULL;
+    json_t *grant;
     struct meta_view *view = NULL;
     bool mighty = true; /* if it is unknown */
     size_t i;
@@ -264,7 +261,6 @@ static bool is_mighty(struct api_req *r, const char *user)
         mighty = mighty || (role != NULL && !here &&
                             (system || role->bit == ROLE_ADMIN || role->bit == ROLE_SERVICE));
     }
-    json_decref(grants);
     return mighty;
 }
 
@@ -313,10 +309,9 @@ static void update_with(struct api_req *r, const char *hash)
 
 void ident_user_update(struct api_req *r)
 {
-    json_t *record = read_to_change(r, "identity:update_user");
+    json_auto_t *record = read_to_change(r, "identity:update_user");
     const json_t *given = record != NULL ? ident_body(r, "user") : NULL;
     bool ok = given != NULL && fields_ok(r, given) && ident_name_fresh(r, given, record);
-    json_decref(record);
     if (!ok) {
         return;
     }
@@ -331,11 +326,10 @@ void ident_user_update(struct api_req *r)
 void ident_user_delete(struct api_req *r)
 {
     char missing[ERR_MSG_SIZE];
-    json_t *record = read_to_change(r, "identity:delete_user");
+    json_auto_t *record = read_to_change(r, "identity:delete_user");
     if (record == NULL) {
         return;
     }
-    json_decref(record);
     (void)snprintf(missing, sizeof(missing), "Could not find user: %.64s.", r->args[0]);
     ident_submit(r, &(struct ident_change){.command = ident_delete(DIR_USER, r->args[0]),
                                            .status = 204,

@@ -110,7 +110,7 @@ static struct chunk_pin *new_pin(struct api_req *r, const json_t *image)
 
 void image_cache_queue(struct api_req *r)
 {
-    json_t *image = may(r, ACT_CACHE_IMAGE) ? find(r) : NULL;
+    json_auto_t *image = may(r, ACT_CACHE_IMAGE) ? find(r) : NULL;
     if (image == NULL) {
         return;
     }
@@ -126,14 +126,12 @@ void image_cache_queue(struct api_req *r)
             change_pins(r, chunk_pin_add, pin, 1, 202, NULL);
         }
     }
-    json_decref(image);
 }
 
 void image_cache_delete(struct api_req *r)
 {
-    json_t *image = may(r, ACT_CACHE_DELETE) ? find(r) : NULL;
+    json_auto_t *image = may(r, ACT_CACHE_DELETE) ? find(r) : NULL;
     struct chunk_pin *pin = image != NULL ? new_pin(r, image) : NULL;
-    json_decref(image);
     if (pin != NULL) {
         change_pins(r, chunk_pin_remove, pin, 1, 204, NULL);
     }
@@ -204,13 +202,12 @@ static json_t *list_json(struct api_req *r, struct meta_view *view, const struct
     json_t *cached = json_array(), *queued = json_array();
     for (size_t i = 0; i < count; i++) {
         struct err err = {0};
-        json_t *image = NULL;
+        json_auto_t *image = NULL;
         if (image_find(view, &r->caller, pins[i].name, ACT_SHOW, &image, &err) == 0) {
             bool here = is_cached(r, &pins[i]);
             (void)json_array_append_new(here ? cached : queued, here ? cached_json(&pins[i], image)
                                                                      : json_string(pins[i].name));
         }
-        json_decref(image);
     }
     return json_pack("{s:o, s:o}", "cached_images", cached, "queued_images", queued);
 }

@@ -55,10 +55,8 @@ bool image_media_is(const char *content_type, const char *media)
 
 char *image_store_text(const struct api_req *r)
 {
-    json_t *name = json_string(r->o->store_id);
-    char *text = name != NULL ? json_text(name, NULL) : NULL;
-    json_decref(name);
-    return text;
+    json_auto_t *name = json_string(r->o->store_id);
+    return name != NULL ? json_text(name, NULL) : NULL;
 }
 
 int image_read(const struct api_req *r, struct meta_view *view, const char *id,

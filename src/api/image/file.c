@@ -472,7 +472,7 @@ void api_image_send(struct api_req *r, const json_t *record)
 void api_image_download(struct api_req *r)
 {
     struct err err = {0};
-    json_t *record = NULL;
+    json_auto_t *record = NULL;
     struct meta_view *view = api_view(r);
     if (view == NULL) {
         return;
@@ -484,7 +484,6 @@ void api_image_download(struct api_req *r)
         return;
     }
     api_image_send(r, record);
-    json_decref(record);
 }
 
 const struct api_route api_image_file_routes[] = {

@@ -132,8 +132,8 @@ static void task_image_cb(void *arg, int status, json_t *result, const struct er
     }
     const json_t *input = json_obj(r->body, "input");
     (void)json_set_str(r->body, "image_id", json_str_or(result, "id", ""));
-    json_t *body = json_pack("{s:{s:s, s:s}}", "method", "name", "web-download", "uri",
-                             json_str_or(input, "import_from", ""));
+    json_auto_t *body = json_pack("{s:{s:s, s:s}}", "method", "name", "web-download", "uri",
+                                  json_str_or(input, "import_from", ""));
     struct image_import_options options = {
         .caller = &r->caller,
         .id = json_str_or(r->body, "image_id", ""),
@@ -146,13 +146,12 @@ static void task_image_cb(void *arg, int status, json_t *result, const struct er
         .arg = r,
     };
     image_import_start(r->o->image, &options);
-    json_decref(body);
 }
 
 static void task_run(struct api_req *r)
 {
     const json_t *input = json_obj(r->body, "input");
-    json_t *image = json_deep_copy(json_obj(input, "image_properties"));
+    json_auto_t *image = json_deep_copy(json_obj(input, "image_properties"));
     const char *format = json_str(input, "import_from_format");
     if (image != NULL && json_object_get(image, "disk_format") == NULL) {
         (void)json_set_str(image, "disk_format", format);
@@ -168,7 +167,6 @@ static void task_run(struct api_req *r)
     image_key_attempt(&r->caller, FIRST, first);
     api_hold(r);
     image_create(r->o->image, &r->caller, image, r->caller.keyed ? first : NULL, task_image_cb, r);
-    json_decref(image);
 }
 
 void image_task_post(struct api_req *r)

@@ -5,6 +5,7 @@
 #include "api/image/face.h"
 #include "tessera/base/assert.h"
 #include "tessera/image/import.h"
+#include "tessera/meta/scoped_view.h"
 #include "tessera/meta/usage.h"
 #include "tessera/meta/image_status.h"
 
@@ -23,13 +24,11 @@ void image_info_import(struct api_req *r)
 /* By this header `tessera migrate` notices that its source is its target. */
 static void name_cluster(struct api_req *r)
 {
-    struct meta_view *view = NULL;
-    json_t *cluster = NULL;
+    meta_view_auto_t *view = NULL;
+    json_auto_t *cluster = NULL;
     if (meta_view_open(r->o->meta, &view) == 0 && meta_cluster_get(view, &cluster) == 0) {
         http_set_header(r->http, "X-Tessera-Cluster", json_str_or(cluster, "cluster_id", ""));
     }
-    meta_view_close(view);
-    json_decref(cluster);
 }
 
 void image_info_stores(struct api_req *r)
@@ -78,6 +77,20 @@ static json_t *usage_json(const struct meta_quota *quota, const struct meta_usag
     return out;
 }
 
+static int read_usage(struct meta_view *view, const char *project, struct meta_quota *quota,
+                      struct meta_usage *usage)
+{
+    int rv = meta_quota_get(view, project[0] != 0 ? project : NULL, quota);
+    if (rv != 0 || project[0] == 0) {
+        return rv;
+    }
+    rv = meta_usage_get(view, project, usage);
+    if (rv != 0) {
+        return rv;
+    }
+    return meta_usage_add_reserved(view, project, usage);
+}
+
 void image_info_usage(struct api_req *r)
 {
     const char *project = r->caller.project_id;
@@ -87,11 +100,7 @@ void image_info_usage(struct api_req *r)
     if (view == NULL) {
         return;
     }
-    int rv = meta_quota_get(view, project[0] != 0 ? project : NULL, &quota);
-    if (rv == 0 && project[0] != 0) {
-        rv = meta_usage_get(view, project, &usage);
-        rv = rv == 0 ? meta_usage_add_reserved(view, project, &usage) : rv;
-    }
+    int rv = read_usage(view, project, &quota, &usage);
     meta_view_close(view);
     if (rv != 0) {
         api_error(r, rv, NULL);
@@ -130,12 +139,11 @@ void image_store_delete(struct api_req *r)
         api_errorf(r, TSR_ECONFLICT, "The selected store is not available on this host.");
         return;
     }
-    json_t *image = find(r, 1, ACT_SHOW);
+    json_auto_t *image = find(r, 1, ACT_SHOW);
     if (image == NULL) {
         return;
     }
     bool active = image_status_in(image, IMAGE_ACTIVE);
-    json_decref(image);
     if (!active) {
         api_errorf(r, TSR_ECONFLICT, "Only data of active images can be deleted from a store.");
         return;
@@ -146,11 +154,10 @@ void image_store_delete(struct api_req *r)
 
 void image_locations_list(struct api_req *r)
 {
-    json_t *image = find(r, 0, ACT_LOCATIONS_READ);
+    json_auto_t *image = find(r, 0, ACT_LOCATIONS_READ);
     if (image != NULL) {
         const struct image_shown *shown = &r->o->image->limits->shown;
         json_t *list = shown->locations ? image_locations(shown, image) : json_array();
-        json_decref(image);
         api_json(r, 200, list);
     }
 }

@@ -10,7 +10,9 @@
 #include <string.h>
 
 #include "tessera/base/buf.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
+#include "tessera/meta/scoped_view.h"
 #include "tessera/sys/http_client.h"
 #include "tessera/sys/transfers.h"
 
@@ -90,26 +92,24 @@ static bool find_target(const struct api_req *r, const json_t *record, char out[
 {
     uint64_t ids[TRANSFERS_TARGETS_MAX];
     struct network ip;
-    struct meta_view *view = NULL;
+    meta_view_auto_t *view = NULL;
     bool found = false;
     size_t count = transfers_targets(http_conn(r->http), ids, &ip);
     if (count == 0 || !client_follows(r) || meta_view_open(r->o->meta, &view) != 0) {
         return false;
     }
     for (size_t i = 0; i < count && !found; i++) {
-        json_t *host = NULL;
+        json_auto_t *host = NULL;
         found = has_replica(record, ids[i]) && meta_host_get(view, ids[i], &host) == 0 &&
                 is_usable(r, host, &ip) && str_copy(out, URL_MAX, json_str(host, "api_url"));
-        json_decref(host);
     }
-    meta_view_close(view);
     return found;
 }
 
 bool redirect_download(struct api_req *r, const json_t *record)
 {
     char url[URL_MAX];
-    struct buf location = {0};
+    buf_auto_t location = {0};
     const char *query = http_query(r->http);
     if (r->o->redirect == NULL || strcmp(r->o->redirect, "no") == 0 || r->stale ||
         !find_target(r, record, url)) {
@@ -118,12 +118,10 @@ bool redirect_download(struct api_req *r, const json_t *record)
     api_trim_slashes(url);
     if (buf_printf(&location, "%s/v2/images/%s/file%s%s", url, json_str_or(record, "id", ""),
                    query[0] != '\0' ? "?" : "", query) != 0) {
-        buf_free(&location);
         return false;
     }
     http_set_header(r->http, "Location", location.data);
     http_set_header(r->http, "Cache-Control", "no-store");
-    buf_free(&location);
     api_text(r, 307, "text/plain",
              "This address is about to move. Download the image from the URL in Location.\n");
     return true;

@@ -8,6 +8,7 @@
 #include "api/image/face.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
+#include "tessera/base/scoped.h"
 
 struct property {
     const char *name, *schema;
@@ -212,7 +213,7 @@ char *schema_text(const char *name)
 static char *with_gpt(char *text)
 {
     static const char last[] = "\"ploop\"";
-    struct buf b = {0};
+    buf_auto_t b = {0};
     const char *at = text, *next;
     while ((next = strstr(at, last)) != NULL) {
         next += sizeof(last) - 1;
@@ -223,7 +224,6 @@ static char *with_gpt(char *text)
     (void)buf_append_str(&b, at);
     free(text);
     if (b.failed) {
-        buf_free(&b);
         return NULL;
     }
     return buf_detach(&b, NULL);
@@ -231,7 +231,7 @@ static char *with_gpt(char *text)
 
 void image_schema(struct api_req *r)
 {
-    char *text = schema_text(r->args[0]);
+    char_auto_t *text = schema_text(r->args[0]);
     if (text != NULL && r->o->image->limits->gpt_allowed) {
         text = with_gpt(text);
     }
@@ -240,5 +240,4 @@ void image_schema(struct api_req *r)
         return;
     }
     api_text(r, 200, "application/json", text);
-    free(text);
 }

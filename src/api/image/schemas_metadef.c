@@ -6,6 +6,7 @@
 #include "api/image/face.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
+#include "tessera/base/scoped.h"
 
 #define TIME(description)                                                              \
     "{\"type\":\"string\",\"readOnly\":true,\"format\":\"date-time\",\"description\":" \
@@ -199,11 +200,10 @@ char *metadef_schema_text(const char *name)
 
 void metadef_schema(struct api_req *r)
 {
-    char *text = metadef_schema_text(r->args[0]);
+    char_auto_t *text = metadef_schema_text(r->args[0]);
     if (text == NULL) {
         api_errorf(r, TSR_ENOENT, "The resource could not be found.");
         return;
     }
     api_text(r, 200, "application/json", text);
-    free(text);
 }

@@ -8,39 +8,53 @@
 
 /* --- tasks of an image ---------------------------------------------------------------------- */
 
-void image_tasks_list(struct api_req *r)
+static int add_tasks_of_image(struct api_req *r, struct meta_view *view, json_t *shown,
+                              struct err *err)
 {
-    struct err err = {0};
-    json_t *image = NULL, *tasks = NULL, *task, *shown = json_array();
+    json_auto_t *image = NULL, *tasks = NULL;
+    json_t *task;
     size_t i;
-    struct meta_view *view = api_view(r);
-    if (view == NULL) {
-        json_decref(shown);
-        return;
+    int rv = image_read(r, view, r->args[0], ACT_SHOW, &image, err);
+    if (rv != 0) {
+        return rv;
     }
-    int rv = image_read(r, view, r->args[0], ACT_SHOW, &image, &err);
-    if (rv == 0) {
-        rv = image_task_list(view, r->args[0], &tasks);
+    rv = image_task_list(view, r->args[0], &tasks);
+    if (rv != 0) {
+        return rv;
     }
     json_array_foreach(tasks, i, task)
     {
-        json_t *one = image_task_visible(&r->caller, task) ? image_task_render(task, true) : NULL;
-        if (one != NULL) {
-            rv = rv == 0 ? image_task_protect(view, &r->caller, one) : rv;
-            (void)json_object_set_new(one, "deleted", json_false());
-            (void)json_object_set_new(one, "deleted_at", json_null());
-            (void)json_array_append_new(shown, one);
+        json_auto_t *one =
+            image_task_visible(&r->caller, task) ? image_task_render(task, true) : NULL;
+        if (one == NULL) {
+            continue;
         }
+        rv = image_task_protect(view, &r->caller, one);
+        if (rv != 0) {
+            return rv;
+        }
+        (void)json_object_set_new(one, "deleted", json_false());
+        (void)json_object_set_new(one, "deleted_at", json_null());
+        (void)json_array_append(shown, one);
     }
+    return 0;
+}
+
+void image_tasks_list(struct api_req *r)
+{
+    struct err err = {0};
+    json_auto_t *shown = json_array();
+    struct meta_view *view = api_view(r);
+    if (view == NULL) {
+        return;
+    }
+    int rv = add_tasks_of_image(r, view, shown, &err);
     meta_view_close(view);
-    json_decref(tasks);
-    json_decref(image);
     if (rv != 0) {
-        json_decref(shown);
         api_error(r, rv, &err);
         return;
     }
-    api_json(r, 200, json_pack("{s:o}", "tasks", shown));
+    api_json(r, 200, json_pack("{s:O}", "tasks", shown));
 }
 
 /* --- /v2/tasks: administrators -------------------------------------------------------------- */
@@ -84,7 +98,7 @@ int image_task_find(const struct api_req *r, struct meta_view *view, const char 
  * task, the caller gets it even if a rule hides its image. */
 static json_t *task_get(struct api_req *r, const char *id, bool made)
 {
-    json_t *record = NULL;
+    json_auto_t *record = NULL;
     struct meta_view *view = api_view(r);
     if (view == NULL) {
         return NULL;
@@ -96,7 +110,6 @@ static json_t *task_get(struct api_req *r, const char *id, bool made)
         rv = task != NULL ? image_task_protect(view, &r->caller, task) : TSR_ENOMEM;
     }
     meta_view_close(view);
-    json_decref(record);
     if (rv != 0) {
         json_decref(task);
         api_errorf(r, rv, rv == TSR_ENOENT ? "No task found with that ID." : "%s", err_text(rv));

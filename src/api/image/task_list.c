@@ -10,6 +10,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
 #include "tessera/base/need.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/image/import.h"
 #include "tessera/image/visible.h"
@@ -156,25 +157,23 @@ static bool look(void *arg, const struct meta_text *record)
 /* "/v2/tasks?..." with the request's own parameters and another @marker (NULL: none). */
 static json_t *link_json(const struct api_req *r, const char *marker)
 {
-    struct buf text = {0};
+    buf_auto_t text = {0};
     const char *join = "?";
-    int rv = buf_append(&text, "/v2/tasks", 9);
-    for (size_t i = 0; i <= r->params.count && rv == 0; i++) {
+    (void)buf_append_str(&text, "/v2/tasks");
+    for (size_t i = 0; i <= r->params.count; i++) {
         bool last = i == r->params.count;
         const char *name = last ? "marker" : r->params.items[i].name;
         const char *value = last ? marker : r->params.items[i].value;
         if (value == NULL || (!last && strcmp(name, "marker") == 0)) {
             continue;
         }
-        rv = buf_append(&text, join, 1);
-        rv = rv == 0 ? percent_encode(&text, name, true) : rv;
-        rv = rv == 0 ? buf_append(&text, "=", 1) : rv;
-        rv = rv == 0 ? percent_encode(&text, value, true) : rv;
+        (void)buf_append_str(&text, join);
+        (void)percent_encode(&text, name, true);
+        (void)buf_append_str(&text, "=");
+        (void)percent_encode(&text, value, true);
         join = "&";
     }
-    json_t *out = rv == 0 ? json_stringn(text.data, text.size) : NULL;
-    buf_free(&text);
-    return out;
+    return text.failed ? NULL : json_stringn(text.data, text.size);
 }
 
 /* Writes the next tasks. TSR_EAGAIN: there are more. */
@@ -182,19 +181,16 @@ static int write_tasks(struct task_job *job)
 {
     size_t count = job->count < job->q.limit ? job->count : job->q.limit;
     for (size_t i = 0; i < STEP_TASKS && job->shown < count; i++) {
-        json_t *record = NULL;
+        json_auto_t *record = NULL;
         const char *id = json_str_or(job->items[job->shown], "id", "");
         int rv = meta_dir_get(job->steps.view, DIR_TASK, id, &record);
         if (rv != 0) {
             return rv;
         }
-        json_t *task = image_task_full(record, false);
-        char *text = task != NULL ? json_text(task, NULL) : NULL;
+        json_auto_t *task = image_task_full(record, false);
+        char_auto_t *text = task != NULL ? json_text(task, NULL) : NULL;
         (void)buf_append_str(&job->text, job->shown++ > 0 ? "," : "");
         rv = text != NULL ? buf_append_str(&job->text, text) : TSR_ENOMEM;
-        free(text);
-        json_decref(task);
-        json_decref(record);
         if (rv != 0) {
             return rv;
         }
@@ -206,7 +202,7 @@ static int write_tasks(struct task_job *job)
 static char *frame_text(const struct task_job *job, struct api_req *r)
 {
     const struct task_query *q = &job->q;
-    json_t *frame =
+    json_auto_t *frame =
         json_pack("{s:o, s:s}", "first", link_json(r, NULL), "schema", "/v2/schemas/tasks");
     if (frame != NULL && q->limit > 0 && job->count > q->limit) {
         const char *last = json_str_or(job->items[q->limit - 1], "id", "");
@@ -214,7 +210,6 @@ static char *frame_text(const struct task_job *job, struct api_req *r)
     }
     size_t size = 0;
     char *text = frame != NULL ? json_text(frame, &size) : NULL;
-    json_decref(frame);
     if (text != NULL) {
         text[size - 1] = '\0';
     }
@@ -243,23 +238,25 @@ static int job_step(struct api_steps *steps)
         return write_tasks(job);
     }
     int rv = meta_task_scan(steps->view, &scan, &job->place, SCAN_TASKS, look, job, &n);
-    rv = rv == 0 ? job->status : rv;
+
     job->found = n < SCAN_TASKS || (job->q.by_age && job->count > job->q.limit);
-    return rv == 0 ? TSR_EAGAIN : rv;
+    if (rv != 0) {
+        return rv;
+    }
+    return job->status != 0 ? job->status : TSR_EAGAIN;
 }
 
 static void job_end(struct api_steps *steps, struct api_req *r, int status)
 {
     struct task_job *job = container_of(steps, struct task_job, steps);
-    struct buf page = {0};
+    buf_auto_t page = {0};
     if (r != NULL && status == 0) {
-        char *frame = frame_text(job, r);
+        char_auto_t *frame = frame_text(job, r);
         (void)buf_append_str(&page, frame != NULL ? frame : "");
         (void)buf_append_str(&page, ",\"tasks\":[");
         (void)buf_append(&page, job->text.data, job->text.size);
         (void)buf_append_str(&page, "]}");
         status = frame != NULL && !page.failed ? 0 : TSR_ENOMEM;
-        free(frame);
     }
     job_free(job);
     if (r != NULL && status == TSR_EUNAVAILABLE) {
@@ -269,7 +266,6 @@ static void job_end(struct api_steps *steps, struct api_req *r, int status)
     } else if (r != NULL) {
         api_json_text(r, 200, page.data, page.size);
     }
-    buf_free(&page);
 }
 
 /* Finds where the page begins. TSR_ENOENT: the caller sees no such task. */

@@ -6,6 +6,7 @@
 #include "api/image/face.h"
 #include "tessera/base/digest.h"
 #include "tessera/base/id.h"
+#include "tessera/meta/scoped_view.h"
 
 struct compare {
     struct digest *digest;
@@ -29,7 +30,7 @@ static void compare_end(struct api_req *r)
     uint8_t hash[DIGEST_MAX];
     char hex[2 * DIGEST_MAX + 1];
     int code = 0;
-    json_t *result = NULL;
+    json_auto_t *result = NULL;
     struct meta_view *view = NULL;
     digest_final(c->digest, hash);
     hex_encode(hash, DIGEST_MAX, hex);
@@ -38,7 +39,6 @@ static void compare_end(struct api_req *r)
         rv = meta_result_get(view, c->id, hex, &code, &result);
         meta_view_close(view);
     }
-    json_decref(result);
     compare_free(r);
     if (rv != 0) {
         api_error(r, rv, NULL);
@@ -68,20 +68,18 @@ static void compare_body_cb(struct http_req *http, int status, const char *data,
  * TSR_ENOENT. */
 static int activation_find(struct api_req *r, unsigned *attempt_out, uint8_t id[COMMAND_ID_SIZE])
 {
-    struct meta_view *view = NULL;
+    meta_view_auto_t *view = NULL;
     int code = 0, rv = meta_view_open(r->o->meta, &view);
     unsigned n = 0;
     while (rv == 0 && n < IMAGE_UPLOAD_ATTEMPTS) {
-        json_t *result = NULL;
+        json_auto_t *result = NULL;
         image_upload_attempt(r->caller.key_id, n, id);
         rv = meta_outcome(view, id, &code, &result);
-        json_decref(result);
         if (rv != 0 || code == 0) {
             break;
         }
         n++;
     }
-    meta_view_close(view);
     *attempt_out = n;
     return rv == 0 && code != 0 ? TSR_ENOENT : rv;
 }

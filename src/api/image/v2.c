@@ -9,6 +9,7 @@
 #include "tessera/base/buf.h"
 #include "tessera/base/id.h"
 #include "tessera/base/reason.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 
 static void reply_image(struct api_req *r, int status, json_t *image)
@@ -160,12 +161,12 @@ static void get_image(struct api_req *r)
     struct err err = {0};
     struct meta_view *view = api_view(r);
     struct meta_text text;
-    struct buf out = {0};
-    json_t *record = NULL;
+    buf_auto_t out = {0};
+    json_auto_t *record = NULL;
     if (view == NULL) {
         return;
     }
-    char *store = image_store_text(r);
+    char_auto_t *store = image_store_text(r);
     int rv = store != NULL ? image_read(r, view, r->args[0], ACT_SHOW, &record, &err) : TSR_ENOMEM;
     if (rv == 0) {
         rv = meta_image_text(view, json_str_or(record, "id", ""), &text);
@@ -173,15 +174,12 @@ static void get_image(struct api_req *r)
     if (rv == 0) {
         rv = image_render_seen(&r->o->image->limits->shown, &r->caller, &text, store, &out);
     }
-    json_decref(record);
     meta_view_close(view);
-    free(store);
     if (rv != 0) {
         api_error(r, rv, &err);
     } else {
         api_json_text(r, 200, out.data, out.size);
     }
-    buf_free(&out);
 }
 
 static void delete_run(struct api_req *r)
@@ -236,14 +234,13 @@ static void patch_body(struct api_req *r, const char *data, size_t size)
         api_errorf(r, TSR_EINVAL, "A body is expected with this request.");
         return;
     }
-    json_t *body = json_parse(data, size);
+    json_auto_t *body = json_parse(data, size);
     if (body == NULL) {
         json_explain(data, size, &err);
         api_errorf(r, TSR_EINVAL, "Malformed JSON in request body: %s", err.msg);
         return;
     }
     int rv = image_patch_parse(body, is_v20(r), &operations, &err);
-    json_decref(body);
     if (rv != 0) {
         api_error(r, rv, &err);
         return;

@@ -11,6 +11,7 @@
 #include "api/ui/sites.h"
 #include "api/ui/files.h"
 #include "tessera/base/buf.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/cluster/authority.h"
 
@@ -51,7 +52,7 @@ static const struct ui_file *file_find(const char *name)
  * when the page is opened in a blank tab, and the first screen comes some 70 ms later. */
 static void set_guards(struct api_req *r)
 {
-    struct buf policy = {0};
+    buf_auto_t policy = {0};
     buf_append_str(
         &policy, "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; "
                  "worker-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'; "
@@ -60,7 +61,6 @@ static void set_guards(struct api_req *r)
     buf_append(&policy, "", 1);
     http_set_header(r->http, "Content-Security-Policy",
                     policy.failed ? "default-src 'none'" : policy.data);
-    buf_free(&policy);
     http_set_header(r->http, "X-Content-Type-Options", "nosniff");
     http_set_header(r->http, "Referrer-Policy", "no-referrer");
 }
@@ -166,16 +166,14 @@ static void authority(struct api_req *r)
                    "not have.");
         return;
     }
-    json_t *record = authority_stored(r->o->meta);
-    char *pem = record != NULL ? authority_trusted(record) : NULL;
-    json_decref(record);
+    json_auto_t *record = authority_stored(r->o->meta);
+    char_auto_t *pem = record != NULL ? authority_trusted(record) : NULL;
     if (pem == NULL) {
         api_errorf(r, TSR_EUNAVAILABLE, "This host does not know the cluster's authority yet.");
         return;
     }
     http_set_header(r->http, "Content-Disposition", "attachment; filename=\"tessera-ca.pem\"");
     api_text(r, 200, "application/x-pem-file", pem);
-    free(pem);
 }
 
 const struct api_route api_ui_routes[] = {

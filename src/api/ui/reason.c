@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "tessera/base/buf.h"
+#include "tessera/base/scoped.h"
 
 enum { WORD_MAX = 20, NUMBER_MAX = 3 };
 
@@ -29,7 +30,7 @@ json_t *reason_without_source(const json_t *task)
     const json_t *input = json_obj(task, "input");
     const char *url = json_str_or(json_obj(json_obj(input, "import_req"), "method"), "uri",
                                   json_str_or(input, "import_from", ""));
-    struct buf out = {0};
+    buf_auto_t out = {0};
     for (const char *at = json_str_or(task, "message", ""); *at != '\0';) {
         size_t before = strspn(at, " ("), size = strcspn(at + before, " ");
         const char *word = at + before;
@@ -45,7 +46,5 @@ json_t *reason_without_source(const json_t *task)
         }
         (void)buf_append(&out, word + size, (size_t)(at - word) - size);
     }
-    json_t *reason = out.failed ? NULL : json_stringn(out.size > 0 ? out.data : "", out.size);
-    buf_free(&out);
-    return reason;
+    return out.failed ? NULL : json_stringn(out.size > 0 ? out.data : "", out.size);
 }

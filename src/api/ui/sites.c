@@ -65,7 +65,8 @@ static bool sites_find(const struct api_req *r,
 {
     char origin[ORIGIN_SIZE];
     struct meta_view *view = NULL;
-    json_t *hosts = NULL, *h;
+    json_auto_t *hosts = NULL;
+    json_t *h;
     size_t i;
     bool found = r->o->public_endpoint != NULL && origin_of(r->o->public_endpoint, origin) &&
                  each(arg, origin, "up");
@@ -83,7 +84,6 @@ static bool sites_find(const struct api_req *r,
             found = each(arg, origin, state);
         }
     }
-    json_decref(hosts);
     return found;
 }
 

@@ -13,6 +13,7 @@
 #include "api/image/face.h"
 #include "tessera/base/buf.h"
 #include "tessera/base/id.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/sys/cert.h"
 
@@ -41,7 +42,7 @@ static int ticket_seal(const struct api_req *r, struct buf *out)
     if (token == NULL) { /* the local socket needs no token, and browsers do not use it */
         return TSR_EUNAUTHORIZED;
     }
-    char *plain = malloc(sizeof(t) + token_size);
+    char_auto_t *plain = malloc(sizeof(t) + token_size);
     if (plain == NULL) {
         return TSR_ENOMEM;
     }
@@ -50,24 +51,21 @@ static int ticket_seal(const struct api_req *r, struct buf *out)
     memcpy(plain + sizeof(t), token, token_size);
     ticket_key(r, key);
     int rv = seal_encrypt(key, plain, sizeof(t) + token_size, &sealed, &size);
-    char *text = rv == 0 ? malloc(size * 4 / 3 + 5) : NULL;
+    char_auto_t *text = rv == 0 ? malloc(size * 4 / 3 + 5) : NULL;
     if (text != NULL) {
         (void)base64url_encode(sealed, size, text);
         buf_append_str(out, text);
     }
     explicit_bzero(plain, sizeof(t) + token_size);
-    free(plain);
     free(sealed);
-    rv = rv == 0 && text == NULL ? TSR_ENOMEM : rv;
-    free(text);
-    return rv;
+    return rv == 0 && text == NULL ? TSR_ENOMEM : rv;
 }
 
 /* "ubuntu 24.04.qcow2": the name that the browser gives the file. */
 static void put_file_name(struct buf *out, const json_t *image)
 {
     const char *name = json_str_or(image, "name", ""), *format = json_str(image, "disk_format");
-    struct buf text = {0};
+    buf_auto_t text = {0};
     buf_append_str(&text, name[0] != '\0' ? name : json_str_or(image, "id", "image"));
     if (format != NULL) {
         (void)buf_printf(&text, ".%s", format);
@@ -77,36 +75,34 @@ static void put_file_name(struct buf *out, const json_t *image)
         *p = *p == '/' || *p == '\\' || (unsigned char)*p < ' ' ? '_' : *p;
     }
     (void)percent_encode(out, text.data != NULL ? text.data : "image", false);
-    buf_free(&text);
 }
 
 static void ticket_make(struct api_req *r)
 {
     struct err err = {0};
-    struct buf url = {0};
-    json_t *image = NULL;
+    buf_auto_t url = {0};
+    json_auto_t *image = NULL;
     struct meta_view *view = api_view(r);
     if (view == NULL) {
         return;
     }
     int rv = image_read(r, view, r->args[0], ACT_DOWNLOAD, &image, &err);
     meta_view_close(view);
-    if (rv == 0) {
-        buf_append_str(&url, "/v1/downloads/");
-        rv = ticket_seal(r, &url);
-        buf_append_str(&url, "/");
-        put_file_name(&url, image);
-        buf_append(&url, "", 1);
-        rv = rv == 0 && url.failed ? TSR_ENOMEM : rv;
-    }
-    json_decref(image);
     if (rv != 0) {
         api_error(r, rv, &err);
-    } else {
-        http_set_header(r->http, "Cache-Control", "no-store");
-        api_json(r, 201, json_pack("{s:s,s:i}", "url", url.data, "seconds", TICKET_S));
+        return;
     }
-    buf_free(&url);
+    buf_append_str(&url, "/v1/downloads/");
+    rv = ticket_seal(r, &url);
+    buf_append_str(&url, "/");
+    put_file_name(&url, image);
+    buf_append(&url, "", 1);
+    if (rv != 0 || url.failed) {
+        api_error(r, rv != 0 ? rv : TSR_ENOMEM, &err);
+        return;
+    }
+    http_set_header(r->http, "Cache-Control", "no-store");
+    api_json(r, 201, json_pack("{s:s,s:i}", "url", url.data, "seconds", TICKET_S));
 }
 
 /* --- using it ------------------------------------------------------------------------------- */

@@ -5,6 +5,7 @@
 #include "tessera/base/str.h"
 #include "tessera/image/visible.h"
 #include "tessera/meta/image_status.h"
+#include "tessera/meta/scoped_view.h"
 
 enum { TEXT_MAX = 255 };
 
@@ -65,14 +66,16 @@ static void cache_remove(struct api_req *r)
 static int order_seen(struct api_req *r, json_t *order)
 {
     const char *image = json_str(order, "image");
-    struct meta_view *view = NULL;
+    meta_view_auto_t *view = NULL;
     int rv = meta_view_open(r->o->meta, &view);
-    rv = rv == 0 ? image_visible_filter(view, &r->caller, json_arr(order, "images")) : rv;
-    if (rv == 0) {
-        rv = image != NULL ? image_visible(view, &r->caller, image) : 1;
+    if (rv != 0) {
+        return rv;
     }
-    meta_view_close(view);
-    return rv;
+    rv = image_visible_filter(view, &r->caller, json_arr(order, "images"));
+    if (rv != 0) {
+        return rv;
+    }
+    return image != NULL ? image_visible(view, &r->caller, image) : 1;
 }
 
 static void reply_order(struct api_req *r, const json_t *result)
@@ -124,18 +127,22 @@ static bool well_formed(const json_t *body)
 /* Only those who may download an image may spread it. */
 static int check_image(struct api_req *r, const char *id, struct err *err)
 {
-    struct meta_view *view = NULL;
-    json_t *record = NULL;
+    meta_view_auto_t *view = NULL;
+    json_auto_t *record = NULL;
     int rv = meta_view_open(r->o->meta, &view);
-    rv = rv == 0 ? image_find(view, &r->caller, id, ACT_DOWNLOAD, &record, err) : rv;
-    meta_view_close(view);
-    const char *status = json_str_or(record, "status", "");
-    if (rv == 0 && !image_status_in(record, IMAGE_ACTIVE)) {
-        rv = err_set(err, TSR_ECONFLICT, "Only active images can be warmed, and this one is %s.",
-                     status);
+    if (rv != 0) {
+        return rv;
     }
-    json_decref(record);
-    return rv;
+    rv = image_find(view, &r->caller, id, ACT_DOWNLOAD, &record, err);
+    if (rv != 0) {
+        return rv;
+    }
+    const char *status = json_str_or(record, "status", "");
+    if (!image_status_in(record, IMAGE_ACTIVE)) {
+        return err_set(err, TSR_ECONFLICT, "Only active images can be warmed, and this one is %s.",
+                       status);
+    }
+    return 0;
 }
 
 static void order_create(struct api_req *r)

@@ -37,12 +37,10 @@ static void reply_seen(struct api_req *r, int http, const json_t *result)
 static void refuse_seen(struct api_req *r, int status, const struct err *err)
 {
     struct err seen = {0};
-    json_t *said = json_pack("{s:s}", "text", err->msg), *out = NULL;
+    json_auto_t *said = json_pack("{s:s}", "text", err->msg), *out = NULL;
     if (api_hide_images(r, said, &out) == 0) {
         (void)reason_set(&seen, status, reason_of(status, err), "%s", json_str_or(out, "text", ""));
     }
-    json_decref(said);
-    json_decref(out);
     api_cluster_error(r, status, &seen);
 }
 

@@ -170,7 +170,8 @@ static void refuse_formed(struct api_req *r)
 {
     static const char way[] = "To form or join another cluster, run `tessera host reset` first";
     struct meta_view *view = NULL;
-    json_t *cluster = NULL, *hosts = NULL, *h;
+    json_auto_t *cluster = NULL, *hosts = NULL;
+    json_t *h;
     size_t i, count = 0;
     if (r->o->meta != NULL && meta_view_open(r->o->meta, &view) == 0) {
         (void)meta_cluster_get(view, &cluster);
@@ -194,8 +195,6 @@ static void refuse_formed(struct api_req *r)
             "host's image data.",
             json_str_or(cluster, "name", "?"), count, count == 1 ? "" : "s", way);
     }
-    json_decref(cluster);
-    json_decref(hosts);
 }
 
 static void form(struct api_req *r, const char *verb)
@@ -241,7 +240,8 @@ static void join(struct api_req *r)
 /* PUT /v1/images/{id}/replicas {"replicas": N | null}; null: as many as the other images. */
 static void replicas_put(struct api_req *r)
 {
-    json_t *number = json_object_get(r->body, "replicas"), *image = NULL;
+    json_t *number = json_object_get(r->body, "replicas");
+    json_auto_t *image = NULL;
     if (!json_is_object(r->body) || json_object_size(r->body) != 1 ||
         !(json_is_integer(number) || json_is_null(number))) {
         api_errorf(r, TSR_EINVAL,
@@ -254,7 +254,6 @@ static void replicas_put(struct api_req *r)
     }
     int rv = image_find(view, &r->caller, r->args[0], ACT_SHOW, &image, NULL);
     meta_view_close(view);
-    json_decref(image);
     if (rv != 0) {
         api_errorf(r, rv, "No image found with ID %s", r->args[0]);
         return;
@@ -289,7 +288,7 @@ static void inspect(struct api_req *r)
 {
     struct image_examination *e = NULL;
     struct meta_view *view = api_view(r);
-    json_t *image = NULL;
+    json_auto_t *image = NULL;
     if (view == NULL) {
         return;
     }
@@ -301,11 +300,9 @@ static void inspect(struct api_req *r)
     }
     if (!json_is_integer(json_object_get(image, "size"))) {
         api_errorf(r, TSR_ECONFLICT, "The image has no data yet.");
-        json_decref(image);
         return;
     }
     rv = image_examine(r->o->image, image, inspect_done, r, &e);
-    json_decref(image);
     if (rv != 0) {
         api_error(r, rv, NULL);
         return;

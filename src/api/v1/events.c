@@ -10,9 +10,11 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
 #include "tessera/base/redact.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/image/visible.h"
 #include "tessera/meta/events.h"
+#include "tessera/meta/scoped_view.h"
 
 enum { LIMIT_DEFAULT = 100, LIMIT_MAX = 1000, WAIT_MAX_S = 25, STEP_EVENTS = 20 };
 
@@ -71,22 +73,20 @@ static int page_step(struct api_steps *steps)
 {
     struct page *p = container_of(steps, struct page, steps);
     struct meta_event_query *q = &p->query, part = *q;
-    json_t *list = NULL, *event;
+    json_auto_t *list = NULL;
+    json_t *event;
     size_t i;
     part.limit = q->limit < STEP_EVENTS ? q->limit : STEP_EVENTS;
     int rv = meta_events_read(steps->view, &part, &list, &p->next);
     json_array_foreach(list, i, event)
     {
-        json_t *shown = event_shown(event, q->project);
-        char *text = shown != NULL ? json_text(shown, NULL) : NULL;
+        json_auto_t *shown = event_shown(event, q->project);
+        char_auto_t *text = shown != NULL ? json_text(shown, NULL) : NULL;
         rv = text != NULL ? rv : TSR_ENOMEM;
         (void)buf_append_str(&p->text, p->text.size == 0 ? "{\"events\":[" : ",");
         (void)buf_append_str(&p->text, text != NULL ? text : "");
-        free(text);
-        json_decref(shown);
         q->limit--;
     }
-    json_decref(list);
     *(q->forward ? &q->after : &q->before) = p->next;
     if (rv == 0 && p->next != 0 && q->limit > 0) {
         return TSR_EAGAIN;
@@ -155,19 +155,21 @@ static void following_dead(struct api_req *r)
 static int has_news(struct meta *meta, const struct meta_event_query *q, bool *out)
 {
     struct meta_event_query one = *q;
-    struct meta_view *view = NULL;
-    json_t *list = NULL;
+    meta_view_auto_t *view = NULL;
+    json_auto_t *list = NULL;
     uint64_t next = 0;
     one.limit = 1;
     int rv = meta_view_open(meta, &view);
-    rv = rv == 0 ? meta_events_read(view, &one, &list, &next) : rv;
-    if (rv == 0) {
-        uint64_t newest = meta_events_newest(view);
-        *out = json_array_size(list) > 0 || (next != 0 && next != newest) || q->after > newest;
+    if (rv != 0) {
+        return rv;
     }
-    json_decref(list);
-    meta_view_close(view);
-    return rv;
+    rv = meta_events_read(view, &one, &list, &next);
+    if (rv != 0) {
+        return rv;
+    }
+    uint64_t newest = meta_events_newest(view);
+    *out = json_array_size(list) > 0 || (next != 0 && next != newest) || q->after > newest;
+    return 0;
 }
 
 static void following_look(struct following *f, bool ends)

@@ -39,7 +39,7 @@ static void examined(void *arg, int status, json_t *result, const struct err *er
 static int find_image(struct api_req *r, struct meta_view *view, const char *format, json_t **out,
                       struct err *err)
 {
-    json_t *image = NULL;
+    json_auto_t *image = NULL;
     int rv = image_find(view, &r->caller, r->args[0], ACT_MODIFY, &image, err);
     if (rv == 0 && !json_is_integer(json_object_get(image, "size"))) {
         rv = err_set(err, TSR_ECONFLICT,
@@ -49,7 +49,6 @@ static int find_image(struct api_req *r, struct meta_view *view, const char *for
         rv = err_set(err, TSR_ECONFLICT, "Only images in a bare container can be inspected.");
     }
     *out = rv == 0 ? json_copy(image) : NULL;
-    json_decref(image);
     return rv != 0 ? rv : *out != NULL ? json_set_str(*out, "disk_format", format) : TSR_ENOMEM;
 }
 
@@ -59,7 +58,7 @@ static void format_put(struct api_req *r)
     const char *format = json_str(r->body, "disk_format");
     struct image_examination *e = NULL;
     struct err err = {0};
-    json_t *image = NULL;
+    json_auto_t *image = NULL;
     bool known = false;
     for (size_t n = 0; n < array_len(formats) && format != NULL; n++) {
         known = known || strcmp(formats[n], format) == 0;
@@ -76,8 +75,9 @@ static void format_put(struct api_req *r)
     }
     int rv = find_image(r, view, format, &image, &err);
     meta_view_close(view);
-    rv = rv != 0 ? rv : image_examine(r->o->image, image, examined, r, &e);
-    json_decref(image);
+    if (rv == 0) {
+        rv = image_examine(r->o->image, image, examined, r, &e);
+    }
     if (rv != 0) {
         api_error(r, rv, &err);
         return;

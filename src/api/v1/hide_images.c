@@ -3,6 +3,7 @@
 #include "api/v1/cluster.h"
 #include "tessera/base/assert.h"
 #include "tessera/image/visible.h"
+#include "tessera/meta/scoped_view.h"
 
 /* Takes the ids of images that the caller does not see out of @ids, which may be NULL. */
 static int hide_ids(struct meta_view *view, const struct caller *caller, json_t *ids)
@@ -72,13 +73,12 @@ static int hide_all(struct meta_view *view, const struct caller *caller, json_t 
 /* An administrator whom no rule restricts gets a status even if the store cannot be read. */
 int api_hide_images(struct api_req *r, const json_t *answer, json_t **out)
 {
-    struct meta_view *view = NULL;
+    meta_view_auto_t *view = NULL;
     json_t *copy = json_deep_copy(answer), *warnings = json_arr(copy, "warnings");
     int rv = copy != NULL ? 0 : TSR_ENOMEM;
     if (rv == 0 && !image_all_visible(&r->caller) &&
         (rv = meta_view_open(r->o->meta, &view)) == 0) {
         rv = hide_all(view, &r->caller, copy);
-        meta_view_close(view);
     }
     for (size_t i = 0; i < json_array_size(warnings); i++) {
         (void)json_object_del(json_array_get(warnings, i), "parts");

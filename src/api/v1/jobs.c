@@ -15,6 +15,7 @@
 #include "tessera/base/str.h"
 #include "tessera/image/import.h"
 #include "tessera/image/visible.h"
+#include "tessera/meta/scoped_view.h"
 #include "tessera/meta/tasks.h"
 #include "tessera/meta/directory.h"
 #include "tessera/meta/image_status.h"
@@ -69,22 +70,20 @@ static const char *state_of(const json_t *task, const json_t *session)
 /* Who began the import, as a new reference in *out; NULL if nobody is known. */
 static int name_of(struct meta_view *view, const json_t *task, json_t **out)
 {
-    json_t *user = NULL;
+    json_auto_t *user = NULL;
     const char *id = json_str(task, "user_id");
     int rv = id != NULL ? meta_dir_get(view, DIR_USER, id, &user) : TSR_ENOENT;
     json_t *name = json_object_get(user, "name");
     *out = name != NULL ? json_incref(name) : id != NULL ? json_string(id) : NULL;
-    json_decref(user);
     return rv == TSR_ENOENT ? 0 : rv;
 }
 
 static int host_name(struct meta_view *view, const json_t *session, json_t **out)
 {
-    json_t *host = NULL;
+    json_auto_t *host = NULL;
     int64_t id = json_int(session, "host", 0);
     int rv = id > 0 ? meta_host_get(view, (uint64_t)id, &host) : TSR_ENOENT;
     *out = json_incref(json_object_get(host, "name"));
-    json_decref(host);
     return rv == TSR_ENOENT ? 0 : rv;
 }
 
@@ -95,27 +94,27 @@ static int import_job(const struct api_req *r, struct meta_view *view, const jso
     static const char *const members[] = {"name", "session", NULL};
     const char *image_id = json_str_or(task, "image_id", "");
     struct meta_text text;
-    json_t *by = NULL, *host = NULL;
+    json_auto_t *by = NULL, *host = NULL;
     int rv = meta_image_text(view, image_id, &text);
     if (rv != 0 && rv != TSR_ENOENT) {
         return rv;
     }
-    json_t *image = rv == 0 ? json_parse_members(text.text, text.size, members) : NULL;
+    json_auto_t *image = rv == 0 ? json_parse_members(text.text, text.size, members) : NULL;
     const json_t *session = json_obj(image, "session");
     bool ours = strcmp(json_str_or(session, "task", ""), json_str_or(task, "id", "")) == 0;
     session = ours ? session : NULL;
     rv = name_of(view, task, &by);
-    rv = rv == 0 && is_admin(r) ? host_name(view, session, &host) : rv;
     if (rv != 0) {
-        json_decref(by);
-        json_decref(host);
-        json_decref(image);
+        return rv;
+    }
+    rv = is_admin(r) ? host_name(view, session, &host) : 0;
+    if (rv != 0) {
         return rv;
     }
     const char *name = json_str(image, "name");
     const char *state = state_of(task, session);
     bool runs = strcmp(state, "running") == 0 || strcmp(state, "waiting") == 0;
-    json_t *out = json_pack("{s:s?,s:s,s:s,s:s,s:s,s:o?,s:o?}", "id", json_str(task, "id"), "kind",
+    json_t *out = json_pack("{s:s?,s:s,s:s,s:s,s:s,s:O?,s:O?}", "id", json_str(task, "id"), "kind",
                             "import", "subject", name != NULL && *name != '\0' ? name : image_id,
                             "image_id", image_id, "state", state, "by", by, "host", host);
     if (out != NULL) {
@@ -127,7 +126,6 @@ static int import_job(const struct api_req *r, struct meta_view *view, const jso
                            strcmp(state, "waiting") == 0 ? "Waiting for a host to take it over."
                                                          : json_str_or(task, "message", ""));
     }
-    json_decref(image);
     out = redact_json(out); /* older versions stored passwords in messages */
     *job_out = out;
     return out != NULL ? 0 : TSR_ENOMEM;
@@ -176,25 +174,23 @@ static int take(struct job_list *l, const json_t *task)
 static int take_running(struct job_list *l, const json_t *image)
 {
     const char *id = json_str(json_obj(image, "session"), "task");
-    json_t *task = NULL;
+    json_auto_t *task = NULL;
     int rv = id != NULL ? meta_dir_get(l->view, DIR_TASK, id, &task) : TSR_ENOENT;
     if (rv == 0) {
         rv = take(l, task);
     }
-    json_decref(task);
     return rv == TSR_ENOENT ? 0 : rv;
 }
 
 static bool take_ended(void *arg, const struct meta_text *record)
 {
     struct job_list *l = arg;
-    json_t *task = json_parse(record->text, record->size);
+    json_auto_t *task = json_parse(record->text, record->size);
     if (task != NULL && strcmp(json_str_or(task, "status", ""), "processing") != 0) {
         size_t before = json_array_size(l->jobs);
         l->status = take(l, task);
         l->ended += json_array_size(l->jobs) - before;
     }
-    json_decref(task);
     return l->status == 0 && l->ended < ENDED_MAX;
 }
 
@@ -216,9 +212,12 @@ static int list_some(struct job_list *l)
         return 0;
     }
     int rv = meta_task_scan(l->view, &own, &l->place, SLICE, take_ended, l, &count);
-    rv = rv == 0 ? l->status : rv;
+
     l->more = count == SLICE && l->ended < ENDED_MAX;
-    return rv == 0 && l->more ? TSR_EAGAIN : rv;
+    if (rv != 0) {
+        return rv;
+    }
+    return l->status == 0 && l->more ? TSR_EAGAIN : l->status;
 }
 
 static void list_run(struct job_list *l);
@@ -262,8 +261,9 @@ static void list_imports(struct job_list *l)
 {
     struct api_req *r = l->r;
     int rv = meta_view_open(r->o->meta, &l->view);
-    rv = rv != 0 ? rv
-                 : meta_images_by_status(l->view, image_status_name(IMAGE_IMPORTING), l->importing);
+    if (rv == 0) {
+        rv = meta_images_by_status(l->view, image_status_name(IMAGE_IMPORTING), l->importing);
+    }
     if (rv != 0) {
         r->state = NULL;
         r->on_dead = NULL;
@@ -337,7 +337,8 @@ static bool is_of_cluster(const char *id)
  * False: the error was replied. */
 static bool find_import(struct api_req *r, struct meta_view *view, json_t **task_out)
 {
-    json_t *list = NULL, *task, *found = NULL;
+    json_auto_t *list = NULL;
+    json_t *task, *found = NULL;
     size_t i, count = 0;
     int rv = meta_dir_list(view, DIR_TASK, r->args[0], "", SAME_MAX, &list);
     json_array_foreach(list, i, task)
@@ -350,7 +351,6 @@ static bool find_import(struct api_req *r, struct meta_view *view, json_t **task
         }
     }
     *task_out = rv == 0 && count == 1 ? json_incref(found) : NULL;
-    json_decref(list);
     if (*task_out == NULL) {
         api_errorf(r,
                    rv != 0     ? rv
@@ -397,7 +397,8 @@ static bool may_touch(struct api_req *r)
 
 static void job_show(struct api_req *r)
 {
-    json_t *task = NULL, *job = NULL;
+    json_auto_t *task = NULL;
+    json_t *job = NULL;
     int rv = 0;
     if (!may_touch(r)) {
         return;
@@ -427,7 +428,6 @@ static void job_show(struct api_req *r)
     } else if (task != NULL) {
         api_json(r, 200, job);
     }
-    json_decref(task);
 }
 
 /* --- changes ---------------------------------------------------------------------------------- */
@@ -442,12 +442,12 @@ static void change_in_cluster(struct api_req *r, const char *action)
 static void canceled(void *arg, int status, json_t *result, const struct err *err)
 {
     struct api_req *r = arg;
-    json_t *task = NULL;
+    json_auto_t *task = NULL;
     (void)result;
     if (api_release(r)) {
         return;
     }
-    struct meta_view *view = status == 0 ? api_view(r) : NULL;
+    meta_view_auto_t *view = status == 0 ? api_view(r) : NULL;
     if (status != 0) {
         api_error(r, status, err);
     } else if (view != NULL && find_import(r, view, &task)) {
@@ -457,14 +457,12 @@ static void canceled(void *arg, int status, json_t *result, const struct err *er
             api_empty(r, 204);
         }
     }
-    json_decref(task);
-    meta_view_close(view);
 }
 
 /* DELETE /v1/jobs/{id} */
 static void job_cancel(struct api_req *r)
 {
-    json_t *task = NULL;
+    json_auto_t *task = NULL;
     if (!may_touch(r)) {
         return;
     }
@@ -482,14 +480,13 @@ static void job_cancel(struct api_req *r)
         api_hold(r);
         image_import_cancel(r->o->image, &r->caller, task, canceled, r);
     }
-    json_decref(task);
 }
 
 /* PATCH /v1/jobs/{id} {"paused": true | false} */
 static void job_update(struct api_req *r)
 {
     const json_t *paused = json_object_get(r->body, "paused");
-    json_t *task = NULL;
+    json_auto_t *task = NULL;
     if (!json_is_boolean(paused) || json_object_size(r->body) != 1) {
         api_errorf(r, TSR_EINVAL,
                    "The request body must be an object with paused, which is true "
@@ -503,13 +500,11 @@ static void job_update(struct api_req *r)
         change_in_cluster(r, json_is_true(paused) ? "pause" : "resume");
         return;
     }
-    struct meta_view *view = api_view(r);
+    meta_view_auto_t *view = api_view(r);
     if (view != NULL && find_import(r, view, &task)) {
         api_errorf(r, TSR_ECONFLICT,
                    "An import cannot be paused: cancel it, and start it again later.");
     }
-    json_decref(task);
-    meta_view_close(view);
 }
 
 const struct api_route api_job_routes[] = {

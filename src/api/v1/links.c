@@ -13,6 +13,7 @@
 #include "tessera/identity/grant.h"
 #include "tessera/image/link.h"
 #include "tessera/meta/image_status.h"
+#include "tessera/meta/scoped_view.h"
 
 /* --- asking Keystone about the maker of r->link --------------------------------------------- */
 
@@ -73,18 +74,21 @@ static void ask_keystone(struct api_req *r, maker_fn *next)
  * download a deactivated image, but those who hold an administrator's link may not. */
 static int find_image(struct api_req *r, struct caller *maker, json_t **image_out)
 {
-    struct meta_view *view = NULL;
+    meta_view_auto_t *view = NULL;
     maker->rules = r->caller.rules;
     maker->properties = r->caller.properties;
     maker->public_in_domain = r->caller.public_in_domain;
     maker->host = r->caller.host;
     memcpy(maker->request_id, r->caller.request_id, sizeof(maker->request_id));
     int rv = meta_view_open(r->o->meta, &view);
-    rv = rv == 0 ? image_find(view, maker, json_str_or(r->link, "image", ""), ACT_DOWNLOAD,
-                              image_out, NULL)
-                 : rv;
-    meta_view_close(view);
-    return rv == 0 && !image_status_in(*image_out, IMAGE_ACTIVE) ? TSR_EFORBIDDEN : rv;
+    if (rv != 0) {
+        return rv;
+    }
+    rv = image_find(view, maker, json_str_or(r->link, "image", ""), ACT_DOWNLOAD, image_out, NULL);
+    if (rv != 0) {
+        return rv;
+    }
+    return !image_status_in(*image_out, IMAGE_ACTIVE) ? TSR_EFORBIDDEN : rv;
 }
 
 /* --- GET /v1/links/{secret}/{file name} ----------------------------------------------------- */
@@ -103,7 +107,7 @@ static void refuse(struct api_req *r, int status)
 static void download_as(struct api_req *r, int status, struct caller *maker)
 {
     char disposition[160];
-    json_t *image = NULL;
+    json_auto_t *image = NULL;
     status = status == 0 ? find_image(r, maker, &image) : status;
     if (status != 0) {
         refuse(r, status);
@@ -116,7 +120,6 @@ static void download_as(struct api_req *r, int status, struct caller *maker)
         http_set_header(r->http, "X-Content-Type-Options", "nosniff");
         api_image_send(r, image);
     }
-    json_decref(image);
 }
 
 static void download(struct api_req *r)
@@ -139,7 +142,9 @@ static void download(struct api_req *r)
         ask_keystone(r, download_as);
         return;
     }
-    rv = rv == 0 ? grant_check(view, json_obj(r->link, "maker"), now, &maker) : rv;
+    if (rv == 0) {
+        rv = grant_check(view, json_obj(r->link, "maker"), now, &maker);
+    }
     meta_view_close(view);
     download_as(r, rv, &maker);
 }
@@ -149,21 +154,20 @@ static void download(struct api_req *r)
 /* A client of the local socket has named no address that others can reach. */
 static void base_url(struct api_req *r, struct meta_view *view, char *out, size_t size)
 {
-    json_t *host = NULL;
+    json_auto_t *host = NULL;
     bool configured = r->o->public_endpoint != NULL && r->o->public_endpoint[0] != '\0';
     api_public_url(r, out, size);
     if (r->local && !configured && meta_host_get(view, r->o->self, &host) == 0) {
         (void)str_copy(out, size, json_str_or(host, "api_url", ""));
         api_trim_slashes(out);
     }
-    json_decref(host);
 }
 
 /* Replies with the stored link, which is older than the draft if the request was repeated. */
 static void reply_created(struct api_req *r)
 {
     char base[512], secret[LINK_SECRET_TEXT + 1];
-    json_t *link = NULL;
+    json_auto_t *link = NULL;
     struct meta_view *view = api_view(r);
     if (view == NULL) {
         return;
@@ -185,7 +189,6 @@ static void reply_created(struct api_req *r)
     json_t *path = json_sprintf("/v1/links/%s/%s", secret, json_str_or(link, "file_name", ""));
     (void)json_object_set_new(shown, "url", json_sprintf("%s%s", base, json_string_value(path)));
     (void)json_object_set_new(shown, "path", path);
-    json_decref(link);
     http_set_header(r->http, "Cache-Control", "no-store");
     api_json(r, 201, shown);
 }
@@ -221,14 +224,13 @@ static void store(struct api_req *r, int status, int64_t end_us)
 /* If Keystone does not confirm the caller's right without the token, the link needs the token. */
 static void maker_tried(struct api_req *r, int status, struct caller *maker)
 {
-    json_t *image = NULL;
+    json_auto_t *image = NULL;
     if (status == 0 && find_image(r, maker, &image) == 0) {
         store(r, 0, maker->expires_us);
     } else {
         status = grant_bind(r->o->identity, json_obj(r->link, "maker"), api_request_token(r));
         store(r, status, r->caller.expires_us);
     }
-    json_decref(image);
 }
 
 /* Checks the maker as a download will, so that nobody gets a link that does not work. */

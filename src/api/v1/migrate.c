@@ -22,19 +22,22 @@ static int check_item(struct api_req *r, struct meta_view *view, const json_t *i
     const char *id = json_str(image, "id");
     int64_t members = json_int(item, "members", 0), size = json_int(item, "size", 0);
     int rv = image_create_check(limits, &r->caller, image, err);
-    if (rv == 0 && id != NULL && meta_image_deleted(view, id)) {
-        rv = err_set(err, TSR_EEXIST,
-                     "An image with this id was deleted here, and ids are not used again.");
+    if (rv != 0) {
+        return rv;
     }
-    if (rv == 0 && size > limits->image_size_cap) {
-        rv = err_set(err, TSR_ETOOBIG, "The image is larger than the limit of %lld bytes.",
-                     (long long)limits->image_size_cap);
+    if (id != NULL && meta_image_deleted(view, id)) {
+        return err_set(err, TSR_EEXIST,
+                       "An image with this id was deleted here, and ids are not used again.");
     }
-    if (rv == 0 && limits->member_quota >= 0 && members > limits->member_quota) {
-        rv = err_set(err, TSR_ETOOBIG, "The limit of %d members of an image is exceeded.",
-                     limits->member_quota);
+    if (size > limits->image_size_cap) {
+        return err_set(err, TSR_ETOOBIG, "The image is larger than the limit of %lld bytes.",
+                       (long long)limits->image_size_cap);
     }
-    return rv;
+    if (limits->member_quota >= 0 && members > limits->member_quota) {
+        return err_set(err, TSR_ETOOBIG, "The limit of %d members of an image is exceeded.",
+                       limits->member_quota);
+    }
+    return 0;
 }
 
 /* POST /v1/images/check {"images": [...]}: {"refusals": [null or why], "allow_cut_off",
@@ -112,14 +115,13 @@ static bool note_origin(void *arg, const struct meta_text *record)
 {
     static const char *const members[] = {"id", "name", "origin", NULL};
     struct origins *o = arg;
-    json_t *image = json_parse_members(record->text, record->size, members);
+    json_auto_t *image = json_parse_members(record->text, record->size, members);
     const char *from = json_str(image, "origin");
     if (from != NULL && (o->all || strcmp(from, o->from) == 0)) {
         (void)json_array_append_new(o->images,
                                     json_pack("{s:s?,s:s?,s:s}", "id", json_str(image, "id"),
                                               "name", json_str(image, "name"), "from", from));
     }
-    json_decref(image);
     return json_array_size(o->images) < PAGE;
 }
 
@@ -139,7 +141,9 @@ static void origins_list(struct api_req *r)
                         .images = json_array()};
     (void)str_copy(walk.after, sizeof(walk.after), marker != NULL ? marker : "");
     int rv = meta_walk_step_in(&walk, view, LOOKED_AT, note_origin, &o);
-    rv = rv == 0 ? image_visible_filter(view, &r->caller, o.images) : rv;
+    if (rv == 0) {
+        rv = image_visible_filter(view, &r->caller, o.images);
+    }
     meta_view_close(view);
     if (rv != 0) {
         json_decref(o.images);

@@ -7,6 +7,7 @@
 #include "api/identity/face.h"
 #include "tessera/base/buf.h"
 #include "tessera/base/quote.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/cluster/authority.h"
 #include "tessera/meta/directory.h"
@@ -14,10 +15,9 @@
 static int put_domain(struct buf *out, struct meta_view *view, const char *variable,
                       const char *domain_id)
 {
-    json_t *domain = NULL;
+    json_auto_t *domain = NULL;
     int rv = meta_dir_get(view, DIR_DOMAIN, domain_id, &domain);
     (void)quote_export(out, variable, json_str_or(domain, "name", "Default"));
-    json_decref(domain);
     return rv == TSR_ENOENT ? 0 : rv;
 }
 
@@ -25,7 +25,7 @@ static int put_domain(struct buf *out, struct meta_view *view, const char *varia
  * token if there is no project. */
 static int put_scope(struct buf *out, struct api_req *r, struct meta_view *view, const char *id)
 {
-    json_t *project = NULL;
+    json_auto_t *project = NULL;
     if (id[0] == '\0' && r->caller.scope == SCOPE_SYSTEM) {
         (void)quote_export(out, "OS_SYSTEM_SCOPE", "all");
         return 0;
@@ -41,10 +41,8 @@ static int put_scope(struct buf *out, struct api_req *r, struct meta_view *view,
         return rv == TSR_ENOENT ? 0 : rv;
     }
     (void)quote_export(out, "OS_PROJECT_NAME", json_str_or(project, "name", ""));
-    rv = put_domain(out, view, "OS_PROJECT_DOMAIN_NAME",
-                    json_str_or(project, "domain_id", "default"));
-    json_decref(project);
-    return rv;
+    return put_domain(out, view, "OS_PROJECT_DOMAIN_NAME",
+                      json_str_or(project, "domain_id", "default"));
 }
 
 /* In a terminal the password is asked for each time, because the present one may be mistyped or
@@ -69,7 +67,7 @@ static void put_password(struct buf *out, const char *user)
 static int project_of_admins(struct api_req *r, struct meta_view *view, char out[IDENT_PROJECT_MAX])
 {
     const char *user = r->caller.user_id, *other = api_param(r, "user");
-    json_t *project = NULL;
+    json_auto_t *project = NULL;
     unsigned roles = 0;
     int rv = ident_may(r, IDENT_CHANGE, NULL)
                  ? meta_dir_find(view, DIR_PROJECT, "default", "admin", &project)
@@ -80,7 +78,6 @@ static int project_of_admins(struct api_req *r, struct meta_view *view, char out
         rv = identity_roles_assigned(view, user, SCOPE_PROJECT, id, &roles);
     }
     (void)str_copy(out, IDENT_PROJECT_MAX, rv == 0 && (sure || roles != 0) ? id : "");
-    json_decref(project);
     return rv == TSR_ENOENT ? 0 : rv;
 }
 
@@ -89,7 +86,7 @@ static int project_of_admins(struct api_req *r, struct meta_view *view, char out
 static int project_usual(struct api_req *r, struct meta_view *view, char out[IDENT_PROJECT_MAX])
 {
     char prefix[IDENTITY_ID_MAX + 8];
-    json_t *grants = NULL;
+    json_auto_t *grants = NULL;
     int rv = project_of_admins(r, view, out);
     if (rv == 0 && out[0] == '\0' && r->caller.user_id[0] != '\0' &&
         r->caller.scope != SCOPE_DOMAIN) {
@@ -98,7 +95,6 @@ static int project_usual(struct api_req *r, struct meta_view *view, char out[IDE
         (void)str_copy(out, IDENT_PROJECT_MAX,
                        json_str_or(json_array_get(grants, 0), "project_id", ""));
     }
-    json_decref(grants);
     if (rv != 0 && rv != TSR_ENOENT) {
         api_error(r, rv, NULL);
         return rv;
@@ -131,21 +127,23 @@ struct login_user {
 static int look_in(struct api_req *r, struct meta_view *view, const char *domain,
                    const char *project, bool *found, struct login_user *out)
 {
-    json_t *user = NULL;
+    json_auto_t *user = NULL;
     unsigned roles = 0;
     int rv = ident_may(r, IDENT_READ, domain)
                  ? meta_dir_find(view, DIR_USER, domain, out->name, &user)
                  : TSR_ENOENT;
-    if (rv == 0) {
-        rv = identity_roles_assigned(view, json_str_or(user, "id", ""), SCOPE_PROJECT, project,
-                                     &roles);
+    if (rv != 0) {
+        return rv == TSR_ENOENT ? 0 : rv;
     }
-    if (rv == 0 && (roles != 0 || !*found)) {
+    rv = identity_roles_assigned(view, json_str_or(user, "id", ""), SCOPE_PROJECT, project, &roles);
+    if (rv != 0) {
+        return rv == TSR_ENOENT ? 0 : rv;
+    }
+    if (roles != 0 || !*found) {
         (void)str_copy(out->domain, sizeof(out->domain), domain);
         *found = true;
     }
-    json_decref(user);
-    return rv == TSR_ENOENT ? 0 : rv;
+    return 0;
 }
 
 /* The user in the query, by id or by name, or the caller. A name may belong to the caller's domain
@@ -157,7 +155,7 @@ static int user_wanted(struct api_req *r, struct meta_view *view, const char *pr
     const char *asked = api_param(r, "user");
     const char *own = c->user_domain_id[0] != '\0' ? c->user_domain_id : "default";
     bool found = false;
-    json_t *record = NULL;
+    json_auto_t *record = NULL;
     (void)str_copy(out->domain, sizeof(out->domain), own);
     if (asked == NULL || asked[0] == '\0') {
         (void)str_copy(out->name, sizeof(out->name),
@@ -178,24 +176,26 @@ static int user_wanted(struct api_req *r, struct meta_view *view, const char *pr
         return rv;
     }
     rv = look_in(r, view, own, project, &found, out);
-    rv = rv == 0 ? ident_project_shown(r, view, project, &record) : rv;
-    rv = rv == 0
-             ? look_in(r, view, json_str_or(record, "domain_id", "default"), project, &found, out)
-             : rv;
-    json_decref(record);
+    if (rv != 0) {
+        return rv == TSR_ENOENT ? 0 : rv;
+    }
+    rv = ident_project_shown(r, view, project, &record);
+    if (rv != 0) {
+        return rv == TSR_ENOENT ? 0 : rv;
+    }
+    rv = look_in(r, view, json_str_or(record, "domain_id", "default"), project, &found, out);
     return rv == TSR_ENOENT ? 0 : rv;
 }
 
 /* While the cluster's authority is being replaced, clients need the certificates of both. */
 static void put_authority_change(struct buf *out, struct meta_view *view)
 {
-    json_t *record = NULL;
+    json_auto_t *record = NULL;
     if (meta_dir_get(view, DIR_SECRET, "ca", &record) == 0 &&
         authority_step(record) != AUTHORITY_STEADY) {
         buf_printf(out, "# The cluster's authority is being replaced: copy certs/ca.pem of a host "
                         "to the\n# file that OS_CACERT names. It has both certificates now.\n");
     }
-    json_decref(record);
 }
 
 static int write_rc(struct api_req *r, struct meta_view *view, const char *origin,
@@ -218,11 +218,15 @@ static int write_rc(struct api_req *r, struct meta_view *view, const char *origi
     (void)quote_export(out, "OS_INTERFACE", interface);
     (void)quote_export(out, "OS_ENDPOINT_TYPE", interface);
     int rv = put_scope(out, r, view, project);
-    rv = rv == 0 ? user_wanted(r, view, project, &user) : rv;
-    if (rv == 0) {
-        rv = put_domain(out, view, "OS_USER_DOMAIN_NAME", user.domain);
-        put_password(out, user.name);
+    if (rv != 0) {
+        return rv;
     }
+    rv = user_wanted(r, view, project, &user);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = put_domain(out, view, "OS_USER_DOMAIN_NAME", user.domain);
+    put_password(out, user.name);
     return rv;
 }
 
@@ -236,11 +240,10 @@ static void openrc(struct api_req *r)
         return;
     }
     struct meta_view *view = api_view(r);
-    struct buf out;
+    buf_auto_t out = {0};
     if (view == NULL) {
         return;
     }
-    buf_init(&out);
     interface = interface != NULL ? interface : "public";
     int rv = ident_origin(r, view, interface, origin, sizeof(origin));
     if (rv != 0) {
@@ -264,7 +267,6 @@ static void openrc(struct api_req *r)
     } else {
         api_text(r, 200, "text/plain; charset=utf-8", (const char *)out.data);
     }
-    buf_free(&out);
 }
 
 const struct api_route api_openrc_routes[] = {

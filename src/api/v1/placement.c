@@ -23,7 +23,7 @@ void api_stop_check(struct api_req *r)
 void api_stop_check_many(struct api_req *r)
 {
     const char *names = api_param(r, "hosts"), *zone = api_param(r, "zone");
-    json_t *hosts = json_array();
+    json_auto_t *hosts = json_array();
     bool good = names != NULL || zone != NULL;
     for (const char *at = names; at != NULL && good;) {
         size_t size = strcspn(at, ",");
@@ -32,7 +32,6 @@ void api_stop_check_many(struct api_req *r)
         at = at[size] == ',' ? at + size + 1 : NULL;
     }
     json_t *args = good ? json_pack("{s:O,s:s?}", "hosts", hosts, "zone", zone) : NULL;
-    json_decref(hosts);
     if (args == NULL) {
         api_errorf(r, TSR_EINVAL, "Name hosts (hosts=NAME,NAME), a zone (zone=ZONE), or both.");
         return;

@@ -8,7 +8,9 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
 #include "tessera/base/need.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
+#include "tessera/meta/scoped_view.h"
 #include "tessera/meta/usage.h"
 #include "tessera/meta/directory.h"
 
@@ -85,39 +87,43 @@ struct quota_list {
 
 static int add_quota(struct quota_list *l, const char *id, const json_t *entry)
 {
-    json_t *quota = quota_json(l->steps.view, id, entry);
-    char *text = quota != NULL ? json_text(quota, NULL) : NULL;
+    json_auto_t *quota = quota_json(l->steps.view, id, entry);
+    char_auto_t *text = quota != NULL ? json_text(quota, NULL) : NULL;
     (void)buf_append_str(&l->text, l->text.size == 0 ? "{\"quotas\":[" : ",");
-    int rv = text != NULL ? buf_append_str(&l->text, text) : TSR_EIO;
-    free(text);
-    json_decref(quota);
-    return rv;
+    return text != NULL ? buf_append_str(&l->text, text) : TSR_EIO;
 }
 
 /* The limits of all projects come first if they are the built-in ones, which have no entry. */
 static int add_built_in(struct quota_list *l)
 {
-    json_t *entry = NULL;
+    json_auto_t *entry = NULL;
     int rv = meta_dir_get(l->steps.view, DIR_QUOTA, meta_quota_all, &entry);
-    json_decref(entry);
     return rv == TSR_ENOENT ? add_quota(l, meta_quota_all, NULL) : rv;
 }
 
 static int quota_step(struct api_steps *steps)
 {
     struct quota_list *l = container_of(steps, struct quota_list, steps);
-    json_t *entries = NULL, *entry;
+    json_auto_t *entries = NULL;
+    json_t *entry;
     size_t i;
     int rv = l->after[0] == '\0' ? add_built_in(l) : 0;
-    rv = rv == 0 ? meta_dir_list(steps->view, DIR_QUOTA, "", l->after, STEP_QUOTAS, &entries) : rv;
+    if (rv != 0) {
+        return rv;
+    }
+    rv = meta_dir_list(steps->view, DIR_QUOTA, "", l->after, STEP_QUOTAS, &entries);
+    if (rv != 0) {
+        return rv;
+    }
     json_array_foreach(entries, i, entry)
     {
         (void)str_copy(l->after, sizeof(l->after), json_str_or(entry, "id", ""));
-        rv = rv == 0 ? add_quota(l, l->after, entry) : rv;
+        rv = add_quota(l, l->after, entry);
+        if (rv != 0) {
+            return rv;
+        }
     }
-    bool more = json_array_size(entries) == STEP_QUOTAS;
-    json_decref(entries);
-    return rv == 0 && more ? TSR_EAGAIN : rv;
+    return json_array_size(entries) == STEP_QUOTAS ? TSR_EAGAIN : 0;
 }
 
 static void quota_end(struct api_steps *steps, struct api_req *r, int status)
@@ -148,7 +154,7 @@ static void quota_list(struct api_req *r)
 
 static void reply_quota(struct api_req *r, struct meta_view *view, const char *id)
 {
-    json_t *entry = NULL;
+    json_auto_t *entry = NULL;
     int rv = meta_dir_get(view, DIR_QUOTA, id, &entry);
     json_t *shown = rv == 0 || rv == TSR_ENOENT ? quota_json(view, id, entry) : NULL;
     if (shown != NULL) {
@@ -156,30 +162,27 @@ static void reply_quota(struct api_req *r, struct meta_view *view, const char *i
     } else {
         api_error(r, rv != 0 && rv != TSR_ENOENT ? rv : TSR_EIO, NULL);
     }
-    json_decref(entry);
 }
 
 static void quota_show(struct api_req *r)
 {
     char id[IDENT_PROJECT_MAX];
-    struct meta_view *view = api_view(r);
+    meta_view_auto_t *view = api_view(r);
     if (view == NULL) {
         return;
     }
     if (entry_of(r, view, id) == 0) {
         reply_quota(r, view, id);
     }
-    meta_view_close(view);
 }
 
 /* Like /v2/info/usage, this shows the default limits to a caller without a project. */
 static void quota_show_own(struct api_req *r)
 {
     const char *project = r->caller.project_id;
-    struct meta_view *view = api_view(r);
+    meta_view_auto_t *view = api_view(r);
     if (view != NULL) {
         reply_quota(r, view, project[0] != '\0' ? project : meta_quota_all);
-        meta_view_close(view);
     }
 }
 

@@ -31,7 +31,7 @@ static void reply_with(struct listing *l, const json_t *hosts)
 {
     struct api_req *r = l->r;
     struct meta_view *view = api_view(r);
-    json_t *records = NULL;
+    json_auto_t *records = NULL;
     if (view == NULL) {
         return;
     }
@@ -49,7 +49,6 @@ static void reply_with(struct listing *l, const json_t *hosts)
     l->reply(l, view);
     json_decref(l->damage);
     json_decref(l->names);
-    json_decref(records);
 }
 
 static void hosts_listed(struct cluster_call *call, int status, json_t *result,
@@ -145,7 +144,8 @@ static uint64_t find_hiders(const struct listing *l, struct meta_view *view, con
 static void reply_image(struct listing *l, struct meta_view *view)
 {
     struct api_req *r = l->r;
-    json_t *image = NULL, *host;
+    json_auto_t *image = NULL;
+    json_t *host;
     size_t i;
     int rv = image_find(view, &r->caller, r->args[0], ACT_SHOW, &image, NULL);
     uint64_t hiders = rv == 0 ? find_hiders(l, view, r->args[0]) : 0;
@@ -169,7 +169,6 @@ static void reply_image(struct listing *l, struct meta_view *view)
                             json_object_get(image, "replicas_wanted"), "replicas_of_others",
                             (json_int_t)l->tolerance.replicas);
     note_unavailable(l, hiders, out);
-    json_decref(image);
     api_json(r, 200, out);
 }
 
@@ -214,7 +213,8 @@ static json_t *render_lacks(const struct listing *l, const struct meta_text *rec
 
 static void add_image(struct listing *l, const json_t *image, const struct meta_text *record)
 {
-    json_t *replicas = json_array(), *lacks = render_lacks(l, record), *state;
+    json_auto_t *replicas = json_array(), *lacks = render_lacks(l, record);
+    json_t *state;
     const char *id;
     bool missing = json_array_size(lacks) > 0, there = l->host[0] == '\0';
     json_object_foreach(json_obj(image, "replicas"), id, state)
@@ -233,8 +233,6 @@ static void add_image(struct listing *l, const json_t *image, const struct meta_
                                         replicas, "replicas_wanted",
                                         json_object_get(image, "replicas_wanted"), "lacks", lacks));
     }
-    json_decref(replicas);
-    json_decref(lacks);
 }
 
 static bool list_image(void *arg, const struct meta_text *record)
@@ -242,11 +240,10 @@ static bool list_image(void *arg, const struct meta_text *record)
     static const char *const members[] = {"id",       "manifest",        "name", "placement",
                                           "replicas", "replicas_wanted", "size", NULL};
     struct listing *l = arg;
-    json_t *image = json_parse_members(record->text, record->size, members);
+    json_auto_t *image = json_parse_members(record->text, record->size, members);
     if (json_str(image, "manifest") != NULL) {
         add_image(l, image, record);
     }
-    json_decref(image);
     return json_array_size(l->images) < PAGE;
 }
 
@@ -272,7 +269,9 @@ static void reply_page(struct listing *l, struct meta_view *view)
     l->missing = missing != NULL && strcmp(missing, "true") == 0;
     l->images = json_array();
     int rv = known ? meta_walk_step_in(&walk, view, LOOKED_AT, list_image, l) : 0;
-    rv = rv == 0 ? image_visible_filter(view, &r->caller, l->images) : rv;
+    if (rv == 0) {
+        rv = image_visible_filter(view, &r->caller, l->images);
+    }
     meta_view_close(view);
     if (rv != 0 || !known) {
         json_decref(l->images);

@@ -15,7 +15,8 @@ static void scrub_start(struct api_req *r)
 /* The id of a host that has not left; 0: there is none of that name. */
 static json_int_t host_named(struct meta_view *view, const char *name)
 {
-    json_t *list = NULL, *h;
+    json_auto_t *list = NULL;
+    json_t *h;
     json_int_t id = 0;
     size_t i;
     if (meta_host_list(view, &list) == 0) {
@@ -26,7 +27,6 @@ static json_int_t host_named(struct meta_view *view, const char *name)
             }
         }
     }
-    json_decref(list);
     return id;
 }
 
@@ -40,7 +40,7 @@ static void replica_verify(struct api_req *r)
         return;
     }
     struct meta_view *view = api_view(r);
-    json_t *image = NULL;
+    json_auto_t *image = NULL;
     if (view == NULL) {
         return;
     }
@@ -65,7 +65,6 @@ static void replica_verify(struct api_req *r)
                                    json_bool(r->body, "quick", false), "job", job),
                          200);
     }
-    json_decref(image);
 }
 
 /* The id of the host that the path names; 0: the request was answered. */

@@ -20,7 +20,7 @@ static bool count_record(void *arg, const struct backup_record *record)
     static const char *const members[] = {"size", "state", NULL};
     struct counts *n = arg;
     if (record->db == STREAM_DB_IMAGE || record->db == STREAM_DB_HOST) {
-        json_t *value = json_parse_members(record->text, record->size, members);
+        json_auto_t *value = json_parse_members(record->text, record->size, members);
         int64_t size = json_int(value, "size", 0);
         if (record->db == STREAM_DB_IMAGE) {
             n->images++;
@@ -28,7 +28,6 @@ static bool count_record(void *arg, const struct backup_record *record)
         } else {
             n->hosts += !hosts_left(value);
         }
-        json_decref(value);
     }
     n->users += strcmp(record->kind, "user") == 0;
     n->projects += strcmp(record->kind, "project") == 0;
@@ -36,10 +35,9 @@ static bool count_record(void *arg, const struct backup_record *record)
         n->history = crc32c(n->history, record->text, record->size);
     }
     if (strcmp(record->kind, "generation") == 0) {
-        json_t *lineage = json_parse(record->text, record->size);
+        json_auto_t *lineage = json_parse(record->text, record->size);
         const json_t *newest = json_array_get(json_arr(lineage, "generations"), 0);
         (void)str_copy(n->generation, sizeof(n->generation), json_str_or(newest, "id", ""));
-        json_decref(lineage);
     }
     return true;
 }
@@ -106,20 +104,40 @@ static long read_source(void *arg, void *out, size_t size)
     return n;
 }
 
+static int write_copy(const char *to, json_t *header, struct source *source, int64_t *size_out)
+{
+    struct fs_file *file = NULL;
+    int rv = fs_open(source->fs, to, FS_WRITE | FS_CREATE | FS_TRUNC, &file);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = backup_file_write(source->fs, file, header, read_source, source, size_out);
+    if (rv == 0) {
+        rv = fs_sync(source->fs, file);
+    }
+    fs_close(source->fs, file);
+    return rv;
+}
+
 int backup_copy_as_stale(struct fs *fs, const char *from, const char *to, int64_t *size_out)
 {
     struct backup_file old;
     struct err err = {0};
-    struct fs_file *file = NULL;
     int rv = backup_file_open(fs, from, &old, &err);
+    json_auto_t *header = old.header;
+    if (rv != 0) {
+        return rv;
+    }
+    rv = json_set_bool(header, "stale", true);
+    if (rv != 0) {
+        return rv;
+    }
     struct source source = {.fs = fs, .at = old.stream_offset, .left = old.stream_bytes};
-    rv = rv == 0 ? json_set_bool(old.header, "stale", true) : rv;
-    rv = rv == 0 ? fs_open(fs, from, FS_READ, &source.file) : rv;
-    rv = rv == 0 ? fs_open(fs, to, FS_WRITE | FS_CREATE | FS_TRUNC, &file) : rv;
-    rv = rv == 0 ? backup_file_write(fs, file, old.header, read_source, &source, size_out) : rv;
-    rv = rv == 0 ? fs_sync(fs, file) : rv;
-    fs_close(fs, file);
+    rv = fs_open(fs, from, FS_READ, &source.file);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = write_copy(to, header, &source, size_out);
     fs_close(fs, source.file);
-    json_decref(old.header);
     return rv;
 }

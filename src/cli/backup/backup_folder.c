@@ -143,7 +143,7 @@ static int note_backup(void *arg, const char *name, bool is_dir)
     char path[USER_FILE_ROOM];
     struct stat st;
     struct err err = {0};
-    json_t *facts = NULL;
+    json_auto_t *facts = NULL;
     if (is_dir || !is_ours(name, ".backup") || strcmp(name, s->made.name) == 0 ||
         lstat(path_in(s->dir, name, path), &st) != 0 || !S_ISREG(st.st_mode)) {
         return 0;
@@ -158,7 +158,6 @@ static int note_backup(void *arg, const char *name, bool is_dir)
         s->older = older;
         s->older[s->count++] = f;
     }
-    json_decref(facts);
     return 0;
 }
 
@@ -189,7 +188,9 @@ bool backup_folder_prune(const char *dir, const char *made, size_t keep)
     s.made = found_of(strrchr(made, '/') + 1, s.facts);
     if (rv == 0 && !s.made.stale) {
         rv = fs_sync_dir(fs_real(), dir); /* the new name must be durable before an old one goes */
-        rv = rv == 0 || rv == TSR_EINVAL ? fs_list(fs_real(), dir, note_backup, &s) : rv;
+        if (rv == 0 || rv == TSR_EINVAL) {
+            rv = fs_list(fs_real(), dir, note_backup, &s);
+        }
     }
     /* ENOENT: a command that made a newer backup has deleted this one, and the older ones. */
     bool done = rv == 0 ? delete_oldest(&s, keep) : rv == TSR_ENOENT;

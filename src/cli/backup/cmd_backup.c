@@ -15,6 +15,7 @@
 #include "cli/backup/commands.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/quote.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 
 enum { KEEP_MAX = 10000 };
@@ -35,7 +36,9 @@ static int mark_stale(struct creation *c)
     char copy[USER_FILE_ROOM + 16];
     (void)snprintf(copy, sizeof(copy), "%s.head", c->to.part);
     int rv = backup_copy_as_stale(fs_real(), c->to.part, copy, &c->bytes);
-    rv = rv == 0 ? fs_rename(fs_real(), copy, c->to.part) : rv;
+    if (rv == 0) {
+        rv = fs_rename(fs_real(), copy, c->to.part);
+    }
     if (rv != 0) {
         (void)unlink(copy);
     }
@@ -47,7 +50,7 @@ static int mark_stale(struct creation *c)
 static bool read_back(struct creation *c, int fd)
 {
     struct err err = {0};
-    json_t *facts = NULL;
+    json_auto_t *facts = NULL;
     if (fdatasync(fd) != 0 && errno != EINVAL && errno != ENOTSUP) {
         (void)fprintf(stderr, "tessera: %s: %s\n", c->to.path, strerror(errno));
         return false;
@@ -55,7 +58,6 @@ static bool read_back(struct creation *c, int fd)
     (void)posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
     int rv = backup_facts(fs_real(), c->to.part, &facts, &err);
     bool marked = json_bool(facts, "stale", false);
-    json_decref(facts);
     if (rv == 0 && c->stale && !marked && (rv = mark_stale(c)) != 0) {
         (void)err_set(&err, rv, "its header cannot be written: %s", err_text(rv));
     }
@@ -70,10 +72,9 @@ static bool read_back(struct creation *c, int fd)
 static bool may_be_current(const char *path)
 {
     struct err err = {0};
-    json_t *facts = NULL;
+    json_auto_t *facts = NULL;
     int rv = backup_facts(fs_real(), path, &facts, &err);
     bool stale = json_bool(facts, "stale", false);
-    json_decref(facts);
     return rv == 0 ? !stale : rv != TSR_ENOENT && rv != TSR_EINVAL && rv != TSR_ECORRUPT;
 }
 
@@ -132,10 +133,10 @@ static void print_created(const struct creation *c, const char *path)
         return; /* nothing but the backup goes there */
     }
     if (c->cli->json) {
-        json_t *out = json_pack("{s:s,s:I,s:b,s:b}", "file", path, "bytes", (json_int_t)c->bytes,
-                                "secrets", c->secrets, "stale", c->stale);
+        json_auto_t *out =
+            json_pack("{s:s,s:I,s:b,s:b}", "file", path, "bytes", (json_int_t)c->bytes, "secrets",
+                      c->secrets, "stale", c->stale);
         print_json(out);
-        json_decref(out);
     } else if (!c->cli->quiet) {
         format_bytes(c->bytes, size);
         (void)printf("%s: %s\n", path, size);
@@ -223,7 +224,7 @@ int cmd_backup_create(struct cli *cli)
 static void print_fact(const char *label, const json_t *value)
 {
     char quoted[1024];
-    char *text = json_is_string(value) || value == NULL ? NULL : json_text(value, NULL);
+    char_auto_t *text = json_is_string(value) || value == NULL ? NULL : json_text(value, NULL);
     const char *plain = json_is_boolean(value)  ? (json_is_true(value) ? "yes" : "no")
                         : json_is_null(value)   ? "not recorded"
                         : json_is_string(value) ? json_string_value(value)
@@ -232,7 +233,6 @@ static void print_fact(const char *label, const json_t *value)
         (void)printf("%-12s", quote_log(label, quoted, sizeof(quoted)));
         (void)printf(" %s\n", quote_log(plain, quoted, sizeof(quoted)));
     }
-    free(text);
 }
 
 static void print_facts(json_t *facts)
@@ -260,7 +260,7 @@ int cmd_backup_show(struct cli *cli)
 {
     char path[40];
     struct err err = {0};
-    json_t *facts = NULL;
+    json_auto_t *facts = NULL;
     int64_t size = 0;
     if (cli->argc != 1) {
         return CLI_USAGE;
@@ -284,6 +284,5 @@ int cmd_backup_show(struct cli *cli)
     } else if (facts != NULL && !cli->quiet && rv != TSR_EINVAL) {
         print_facts(facts);
     }
-    json_decref(facts);
     return rv == 0 ? CLI_OK : CLI_FAILED;
 }

@@ -33,7 +33,7 @@ static void print_restored(const json_t *a)
 static int send_backup(struct cli *cli, int fd, int64_t size, bool drill)
 {
     char url[700];
-    json_t *answer = NULL;
+    json_auto_t *answer = NULL;
     (void)snprintf(url, sizeof(url), "%s/v1/restore%s", cli->base, drill ? "/drill" : "");
     int rv = cli_send(cli, "POST", url, fd, cli->argv[0], size, "", &answer);
     if (rv == CLI_OK) { /* even if the host is slow to start: nothing else has the new password */
@@ -44,7 +44,6 @@ static int send_backup(struct cli *cli, int fd, int64_t size, bool drill)
             print_restored(answer);
         }
     }
-    json_decref(answer);
     return rv;
 }
 

@@ -7,14 +7,14 @@
 #include "cli/terminal/table.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
+#include "tessera/base/scoped.h"
 
 int cache_call(struct cli *cli, const char *method, const char *prefix, const char *word,
                json_t **out)
 {
     char path[1024];
-    char *encoded = cli_encode(word);
+    char_auto_t *encoded = cli_encode(word);
     int size = encoded != NULL ? snprintf(path, sizeof(path), "%s%s", prefix, encoded) : -1;
-    free(encoded);
     if (word[0] == '\0' || size < 0 || (size_t)size >= sizeof(path)) {
         (void)fputs("tessera: the name is empty or too long\n", stderr);
         return CLI_USAGE;
@@ -33,7 +33,7 @@ static void add_row(struct table *t, const json_t *cache)
         (void)snprintf(seen, sizeof(seen), "%s ago", age);
         (void)snprintf(images, sizeof(images), "%lld", (long long)json_int(cache, "images", 0));
     }
-    struct buf codes = {0};
+    buf_auto_t codes = {0};
     const json_t *troubles = json_arr(cache, "troubles");
     for (size_t i = 0; i < json_array_size(troubles); i++) {
         (void)buf_printf(&codes, "%s%s", i > 0 ? "," : "",
@@ -50,7 +50,6 @@ static void add_row(struct table *t, const json_t *cache)
                            seen,
                            codes.size > 0 ? codes.data : "-"};
     table_row(t, cells);
-    buf_free(&codes);
 }
 
 static void explain_troubles(const json_t *caches)
@@ -101,7 +100,7 @@ int cmd_cache_list(struct cli *cli)
         (void)fputs("tessera: name either an image or a tag\n", stderr);
         return CLI_USAGE;
     }
-    json_t *answer = NULL;
+    json_auto_t *answer = NULL;
     int rv = cli->argc != 0 ? CLI_USAGE : cli_connect(cli);
     rv = rv == CLI_OK ? read_caches(cli, image, tag, &answer) : rv;
     json_t *caches = json_arr(answer, "caches");
@@ -115,7 +114,6 @@ int cmd_cache_list(struct cli *cli)
     } else if (rv == CLI_OK) {
         print_caches(caches);
     }
-    json_decref(answer);
     return rv;
 }
 
@@ -124,9 +122,8 @@ int cmd_cache_remove(struct cli *cli)
     int rv = cli->argc != 1 ? CLI_USAGE : cli_connect(cli);
     rv = rv == CLI_OK ? cache_call(cli, "DELETE", "/v1/caches/", cli->argv[0], NULL) : rv;
     if (rv == CLI_OK && cli->json) {
-        json_t *done = json_pack("{s:s}", "removed", cli->argv[0]);
+        json_auto_t *done = json_pack("{s:s}", "removed", cli->argv[0]);
         print_json(done);
-        json_decref(done);
     } else if (rv == CLI_OK && !cli->quiet) {
         (void)printf("Cache %s is removed.\n", cli->argv[0]);
     }

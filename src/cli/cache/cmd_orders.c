@@ -2,6 +2,7 @@
 #include "cli/cache/commands.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
+#include "tessera/base/scoped.h"
 
 void cache_print_order(const json_t *order, bool each)
 {
@@ -57,7 +58,7 @@ static void print_orders(const json_t *orders)
     struct table *t = table_new(titles, array_len(titles));
     for (size_t i = 0; i < json_array_size(orders); i++) {
         const json_t *order = json_array_get(orders, i);
-        struct buf images = {0}, caches = {0};
+        buf_auto_t images = {0}, caches = {0};
         char counts[array_len(states)][32];
         describe_images(order, &images);
         describe_caches(order, &caches);
@@ -68,15 +69,13 @@ static void print_orders(const json_t *orders)
         const char *cells[] = {
             json_str(order, "id"), images.data, caches.data, counts[0], counts[1], counts[2]};
         table_row(t, cells);
-        buf_free(&images);
-        buf_free(&caches);
     }
     table_print(t);
 }
 
 int cmd_cache_orders(struct cli *cli)
 {
-    json_t *answer = NULL;
+    json_auto_t *answer = NULL;
     int rv = cli->argc > 1 ? CLI_USAGE : cli_connect(cli);
     if (rv == CLI_OK) {
         rv = cli->argc == 1 ? cache_call(cli, "GET", "/v1/cache-orders/", cli->argv[0], &answer)
@@ -89,7 +88,6 @@ int cmd_cache_orders(struct cli *cli)
     } else if (rv == CLI_OK) {
         print_orders(json_arr(answer, "orders"));
     }
-    json_decref(answer);
     return rv;
 }
 
@@ -98,9 +96,8 @@ int cmd_cache_cancel(struct cli *cli)
     int rv = cli->argc != 1 ? CLI_USAGE : cli_connect(cli);
     rv = rv == CLI_OK ? cache_call(cli, "DELETE", "/v1/cache-orders/", cli->argv[0], NULL) : rv;
     if (rv == CLI_OK && cli->json) {
-        json_t *done = json_pack("{s:s}", "canceled", cli->argv[0]);
+        json_auto_t *done = json_pack("{s:s}", "canceled", cli->argv[0]);
         print_json(done);
-        json_decref(done);
     } else if (rv == CLI_OK && !cli->quiet) {
         (void)puts("The order is canceled. Caches keep its images until they need the space.");
     }

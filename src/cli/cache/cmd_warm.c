@@ -128,7 +128,7 @@ static int report(const struct cli *cli, const json_t *order, bool waited)
 int cmd_cache_warm(struct cli *cli)
 {
     bool wait = cli_flag(cli, "--wait");
-    json_t *request = take_options(cli), *order = NULL;
+    json_auto_t *request = take_options(cli), *order = NULL;
     int rv = request == NULL ? CLI_USAGE : cli_connect(cli);
     if (rv == CLI_OK && cli->argc == 1 && (rv = cli_take_image(cli)) == CLI_OK) {
         (void)json_set_str(request, "image", cli->argv[0]);
@@ -138,8 +138,5 @@ int cmd_cache_warm(struct cli *cli)
         warn_of_private_images(order);
         rv = wait ? await_caches(cli, &order) : CLI_OK;
     }
-    rv = rv == CLI_OK ? report(cli, order, wait) : rv;
-    json_decref(order);
-    json_decref(request);
-    return rv;
+    return rv == CLI_OK ? report(cli, order, wait) : rv;
 }

@@ -147,7 +147,7 @@ void print_authority_change(const json_t *change)
 
 int cmd_cert_list(struct cli *cli)
 {
-    json_t *all = NULL;
+    json_auto_t *all = NULL;
     if (cli->argc != 0) {
         return CLI_USAGE;
     }
@@ -165,7 +165,6 @@ int cmd_cert_list(struct cli *cli)
             print_authority_change(json_obj(all, "change"));
         }
     }
-    json_decref(all);
     return CLI_OK;
 }
 
@@ -173,9 +172,8 @@ int cmd_cert_list(struct cli *cli)
 
 static int renew(struct cli *cli, const char *host)
 {
-    json_t *body = json_pack("{s:s}", "host", host);
+    json_auto_t *body = json_pack("{s:s}", "host", host);
     int rv = cli_call(cli, "POST", "/v1/certs/renew", body, NULL);
-    json_decref(body);
     if (rv == CLI_OK && !cli->quiet && !cli->json) {
         (void)printf("Host %s has a new certificate.\n", host);
     }
@@ -185,7 +183,8 @@ static int renew(struct cli *cli, const char *host)
 /* Goes on after a host that fails. Its reason was printed. */
 static int renew_all(struct cli *cli)
 {
-    json_t *all = NULL, *h;
+    json_auto_t *all = NULL;
+    json_t *h;
     size_t i;
     int rv = cli_call(cli, "GET", "/v1/hosts", NULL, &all);
     json_array_foreach(json_arr(all, "hosts"), i, h)
@@ -193,7 +192,6 @@ static int renew_all(struct cli *cli)
         int one = renew(cli, json_str_or(h, "name", ""));
         rv = rv == CLI_OK ? one : rv;
     }
-    json_decref(all);
     return rv;
 }
 
@@ -211,10 +209,8 @@ int cmd_cert_renew(struct cli *cli)
 
 static int order(struct cli *cli, const char *step)
 {
-    json_t *body = json_pack("{s:s}", "step", step);
-    int rv = cli_call(cli, "POST", path_authority, body, NULL);
-    json_decref(body);
-    return rv;
+    json_auto_t *body = json_pack("{s:s}", "step", step);
+    return cli_call(cli, "POST", path_authority, body, NULL);
 }
 
 /* Waits until no host that is up is missing in this step. The cluster goes on without us. */
@@ -222,11 +218,10 @@ static int follow(struct cli *cli, const char *step, json_t **change)
 {
     uint64_t began = progress_now();
     for (;;) {
-        json_t *all = NULL;
+        json_auto_t *all = NULL;
         int rv = cli_call(cli, "GET", path_certs, NULL, &all);
         json_decref(*change);
         *change = json_incref(json_obj(all, "change"));
-        json_decref(all);
         bool waits =
             strcmp(json_str_or(*change, "step", ""), step) == 0 &&
             (strcmp(step, "issue") == 0 || json_array_size(json_arr(*change, "waits_for")) > 0);
@@ -263,7 +258,7 @@ int cmd_cert_rotate(struct cli *cli)
 {
     bool finish = cli_flag(cli, "--finish"), cancel = cli_flag(cli, "--cancel"),
          yes = cli_flag(cli, "--yes");
-    json_t *change = NULL;
+    json_auto_t *change = NULL;
     if (cli->argc != 0 || (finish && cancel)) {
         return CLI_USAGE;
     }
@@ -282,6 +277,5 @@ int cmd_cert_rotate(struct cli *cli)
         }
         print_authority_change(change);
     }
-    json_decref(change);
     return rv;
 }

@@ -7,6 +7,7 @@
 
 #include "cli/cluster/commands.h"
 #include "cli/cli.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 
 enum { READY_WAIT_MS = 60000, GONE_MS = 15000, POLL_MS = 100 };
@@ -21,12 +22,11 @@ int cli_wait_ready(struct cli *cli)
 {
     unsigned gone = 0;
     for (unsigned waited = 0; waited < READY_WAIT_MS && gone < GONE_MS; waited += POLL_MS) {
-        json_t *status = NULL;
+        json_auto_t *status = NULL;
         int http = cli_try(cli, "GET", "/v1/status", NULL, &status);
         bool ready = http == 200 && json_bool(status, "ready", false) &&
                      json_str(status, "cluster_id") != NULL &&
                      json_array_size(json_arr(status, "hosts")) > 0;
-        json_decref(status);
         if (ready) {
             return CLI_OK;
         }
@@ -69,7 +69,7 @@ static void print_next_steps(struct cli *cli, const json_t *answer)
 
 static int form(struct cli *cli, const char *path, json_t *body)
 {
-    json_t *answer = NULL;
+    json_auto_t *answer = NULL;
     int rv = cli_connect(cli);
     if (rv == CLI_OK && cli->socket == NULL) {
         (void)fprintf(
@@ -92,7 +92,6 @@ static int form(struct cli *cli, const char *path, json_t *body)
             }
         }
     }
-    json_decref(answer);
     json_decref(body);
     return rv;
 }
@@ -109,13 +108,12 @@ int cmd_cluster_init(struct cli *cli)
         (void)json_set_str(body, "name", name);
     }
     if (file != NULL) {
-        char *password = cli_first_line(file);
+        char_auto_t *password = cli_first_line(file);
         if (password == NULL) {
             json_decref(body);
             return CLI_FAILED;
         }
         (void)json_set_str(body, "admin_password", password);
-        free(password);
     }
     return form(cli, "/v1/init", body);
 }
@@ -142,7 +140,7 @@ int cmd_cluster_join(struct cli *cli)
 
 int cmd_cluster_token(struct cli *cli)
 {
-    json_t *answer = NULL;
+    json_auto_t *answer = NULL;
     const char *role = cli_option(cli, "--role");
     const char *uses_text = cli_option(cli, "--uses");
     int64_t uses = 0;
@@ -154,7 +152,7 @@ int cmd_cluster_token(struct cli *cli)
         (void)fputs("tessera: --uses needs a positive number, and --role cache\n", stderr);
         return CLI_USAGE;
     }
-    json_t *body = role != NULL ? json_pack("{s:s}", "role", role) : NULL;
+    json_auto_t *body = role != NULL ? json_pack("{s:s}", "role", role) : NULL;
     if (uses > 0) {
         (void)json_set_int(body, "uses", uses);
     }
@@ -165,8 +163,6 @@ int cmd_cluster_token(struct cli *cli)
         } else {
             (void)printf("%s\n", json_str_or(answer, "token", ""));
         }
-        json_decref(answer);
     }
-    json_decref(body);
     return rv;
 }

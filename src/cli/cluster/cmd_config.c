@@ -6,6 +6,7 @@
 #include "cli/cluster/commands.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 
 static char *value_text(const json_t *value)
@@ -18,7 +19,8 @@ static char *value_text(const json_t *value)
 int cmd_config_list(struct cli *cli)
 {
     static const char *const titles[] = {"SETTING", "VALUE", "SET", "IN THE FILE"};
-    json_t *answer = NULL, *s;
+    json_auto_t *answer = NULL;
+    json_t *s;
     size_t i;
     int rv = cli_connect(cli);
     rv = rv == CLI_OK ? cli_call(cli, "GET", "/v1/settings", NULL, &answer) : rv;
@@ -28,24 +30,22 @@ int cmd_config_list(struct cli *cli)
         struct table *t = table_new(titles, array_len(titles));
         json_array_foreach(json_arr(answer, "settings"), i, s)
         {
-            char *value = value_text(json_object_get(s, "value"));
-            char *file = value_text(json_object_get(s, "file_value"));
+            char_auto_t *value = value_text(json_object_get(s, "value"));
+            char_auto_t *file = value_text(json_object_get(s, "file_value"));
             const char *cells[] = {json_str(s, "name"), value,
                                    json_bool(s, "set", false) ? "for the cluster" : "by the hosts",
                                    file};
             table_row(t, cells);
-            free(value);
-            free(file);
         }
         table_print(t);
     }
-    json_decref(answer);
     return rv;
 }
 
 int cmd_config_get(struct cli *cli)
 {
-    json_t *answer = NULL, *s, *found = NULL;
+    json_auto_t *answer = NULL;
+    json_t *s, *found = NULL;
     size_t i;
     if (cli->argc != 1) {
         return CLI_USAGE;
@@ -62,11 +62,9 @@ int cmd_config_get(struct cli *cli)
     } else if (rv == CLI_OK && cli->json) {
         print_json(found);
     } else if (rv == CLI_OK) {
-        char *value = value_text(json_object_get(found, "value"));
+        char_auto_t *value = value_text(json_object_get(found, "value"));
         (void)puts(value);
-        free(value);
     }
-    json_decref(answer);
     return rv;
 }
 
@@ -81,13 +79,9 @@ int cmd_config_set(struct cli *cli)
     json_t *value = cli->argc == 1 ? json_null()
                     : whole        ? json_integer((json_int_t)number)
                                    : json_string(cli->argv[1]);
-    json_t *body = tsr_need(json_pack("{s:o}", "value", value));
-    char *name = cli_encode(cli->argv[0]), *path = NULL;
+    json_auto_t *body = tsr_need(json_pack("{s:o}", "value", value));
+    char_auto_t *name = cli_encode(cli->argv[0]), *path = NULL;
     tsr_assert(asprintf(&path, "/v1/settings/%s", name) >= 0);
     int rv = cli_connect(cli);
-    rv = rv == CLI_OK ? cli_call(cli, "PUT", path, body, NULL) : rv;
-    json_decref(body);
-    free(path);
-    free(name);
-    return rv;
+    return rv == CLI_OK ? cli_call(cli, "PUT", path, body, NULL) : rv;
 }

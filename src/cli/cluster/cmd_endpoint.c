@@ -21,11 +21,10 @@ static void print_endpoint(struct cli *cli, const json_t *e)
 
 int cmd_endpoint_show(struct cli *cli)
 {
-    json_t *e = NULL;
+    json_auto_t *e = NULL;
     int rv = cli_connect(cli);
     if (rv == CLI_OK && (rv = cli_call(cli, "GET", "/v1/admin-endpoint", NULL, &e)) == CLI_OK) {
         print_endpoint(cli, e);
-        json_decref(e);
     }
     return rv;
 }
@@ -37,13 +36,12 @@ static bool has_moved(struct cli *cli, const json_t *before, const char *wanted)
     enum { LOOKS = 20, PAUSE_MS = 200 };
     bool moved = false;
     for (int i = 0; i < LOOKS && !moved; i++) {
-        json_t *now = NULL;
+        json_auto_t *now = NULL;
         (void)usleep(PAUSE_MS * 1000);
         moved = cli_try(cli, "GET", "/v1/admin-endpoint", NULL, &now) == 200 &&
                 json_int(now, "epoch", 0) > json_int(before, "epoch", 0) &&
                 json_int(now, "host_id", 0) != json_int(before, "host_id", 0) &&
                 (wanted == NULL || strcmp(json_str_or(now, "host", ""), wanted) == 0);
-        json_decref(now);
     }
     return moved;
 }
@@ -54,10 +52,9 @@ static int ask_until_moved(struct cli *cli, const json_t *body)
     char text[COUNT_TEXT];
     int64_t told = 0;
     for (;;) {
-        json_t *answer = NULL;
+        json_auto_t *answer = NULL;
         int rv = cli_call(cli, "POST", "/v1/admin-endpoint", body, &answer);
         int64_t running = rv == CLI_OK ? json_int(answer, "transfers", 0) : 0;
-        json_decref(answer);
         if (running <= 0) {
             return rv;
         }
@@ -71,17 +68,15 @@ static int ask_until_moved(struct cli *cli, const json_t *body)
 
 int cmd_endpoint_move_to(struct cli *cli, const char *wanted, bool wait)
 {
-    json_t *before = NULL;
+    json_auto_t *before = NULL;
     bool may_break =
         cli->socket == NULL && cli_try(cli, "GET", "/v1/admin-endpoint", NULL, &before) == 200;
-    json_t *body = json_pack("{s:s*,s:o*}", "host", wanted, "wait", wait ? json_true() : NULL);
+    json_auto_t *body = json_pack("{s:s*,s:o*}", "host", wanted, "wait", wait ? json_true() : NULL);
     int rv = body != NULL ? ask_until_moved(cli, body) : CLI_USAGE;
     if (rv == CLI_UNAVAILABLE && may_break && has_moved(cli, before, wanted)) {
         (void)fprintf(stderr, "tessera: the answer was lost, but the admin endpoint has moved\n");
         rv = CLI_OK;
     }
-    json_decref(body);
-    json_decref(before);
     return rv;
 }
 
@@ -108,8 +103,6 @@ int cmd_leader_transfer(struct cli *cli)
     if (rv != CLI_OK) {
         return rv;
     }
-    json_t *body = cli->argc == 1 ? json_pack("{s:s}", "host", cli->argv[0]) : NULL;
-    rv = cli_call(cli, "POST", "/v1/leader/transfer", body, NULL);
-    json_decref(body);
-    return rv;
+    json_auto_t *body = cli->argc == 1 ? json_pack("{s:s}", "host", cli->argv[0]) : NULL;
+    return cli_call(cli, "POST", "/v1/leader/transfer", body, NULL);
 }

@@ -67,11 +67,10 @@ static bool confirmed(const json_t *plan)
 static int await_generation(struct cli *cli, const char *before)
 {
     for (unsigned waited = 0; waited < RESTART_WAIT_MS; waited += POLL_MS) {
-        json_t *status = NULL;
+        json_auto_t *status = NULL;
         bool done = cli_try(cli, "GET", "/v1/status", NULL, &status) == 200 &&
                     json_bool(status, "ready", false) &&
                     strcmp(json_str_or(json_obj(status, "generation"), "id", before), before) != 0;
-        json_decref(status);
         if (done) {
             return CLI_OK;
         }
@@ -83,15 +82,13 @@ static int await_generation(struct cli *cli, const char *before)
 
 static int ask(struct cli *cli, bool check, bool accept_loss, json_t **answer_out)
 {
-    json_t *body = json_pack("{s:b,s:b}", "check", check, "accept_loss", accept_loss);
-    int rv = cli_call(cli, "POST", "/v1/takeover", body, answer_out);
-    json_decref(body);
-    return rv;
+    json_auto_t *body = json_pack("{s:b,s:b}", "check", check, "accept_loss", accept_loss);
+    return cli_call(cli, "POST", "/v1/takeover", body, answer_out);
 }
 
 static int take_over(struct cli *cli, bool accept_loss)
 {
-    json_t *answer = NULL;
+    json_auto_t *answer = NULL;
     int rv = ask(cli, false, accept_loss, &answer);
     rv = rv == CLI_OK ? await_generation(cli, json_str_or(answer, "generation", "")) : rv;
     if (rv == CLI_OK && cli->json) {
@@ -102,14 +99,13 @@ static int take_over(struct cli *cli, bool accept_loss)
             json_str_or(answer, "host", "?"),
             json_bool(answer, "in_step", false) ? "" : " unless it has later changes");
     }
-    json_decref(answer);
     return rv;
 }
 
 int cmd_cluster_takeover(struct cli *cli)
 {
     bool yes = cli_flag(cli, "--yes"), accept_loss = cli_flag(cli, "--accept-loss");
-    json_t *plan = NULL;
+    json_auto_t *plan = NULL;
     if (cli->argc != 0) {
         return CLI_USAGE;
     }
@@ -127,7 +123,6 @@ int cmd_cluster_takeover(struct cli *cli)
     } else if (rv == CLI_OK && !yes && !confirmed(plan)) {
         rv = CLI_REFUSED;
     }
-    json_decref(plan);
     return rv == CLI_OK ? take_over(cli, accept_loss) : rv;
 }
 
@@ -137,7 +132,7 @@ void doctor_fence(struct doctor *d)
 {
     static const char remedy[] = "Correct fence_hook or fence_options_file (docs/two-hosts.md). "
                                  "Until then this host cannot take over automatically.";
-    json_t *answer = NULL;
+    json_auto_t *answer = NULL;
     int http = cli_try(d->cli, "POST", "/v1/fence/status", NULL, &answer);
     const char *host = json_str_or(answer, "host", "?"), *power = json_str_or(answer, "power", "");
     if (http == 200 && strcmp(power, "unknown") == 0) {
@@ -169,5 +164,4 @@ void doctor_fence(struct doctor *d)
                     "host %s off",
                     host);
     }
-    json_decref(answer);
 }

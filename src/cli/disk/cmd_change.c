@@ -70,15 +70,13 @@ static int begin(struct change *c, struct cli *cli)
 /* @flag: the name of a member that is true, or NULL. */
 static int post(struct change *c, const char *route, const char *flag)
 {
-    json_t *body = json_pack("{s:s}", "path", c->path);
+    json_auto_t *body = json_pack("{s:s}", "path", c->path);
     if (flag != NULL) {
         (void)json_set_bool(body, flag, true);
     }
     json_decref(c->host);
     c->host = NULL;
-    int rv = cli_call(c->cli, "POST", route, body, &c->host);
-    json_decref(body);
-    return rv;
+    return cli_call(c->cli, "POST", route, body, &c->host);
 }
 
 static int end(struct change *c, int rv, const char *outcome)

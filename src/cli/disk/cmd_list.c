@@ -70,10 +70,9 @@ void disk_print_several(const json_t *hosts)
 {
     for (size_t i = 0; i < json_array_size(hosts); i++) {
         if (json_array_size(json_arr(json_array_get(hosts, i), "disks")) > 1) {
-            json_t *disks = collect(hosts, NULL);
+            json_auto_t *disks = collect(hosts, NULL);
             (void)putchar('\n');
             print_table(disks);
-            json_decref(disks);
             return;
         }
     }
@@ -104,18 +103,16 @@ static int check_hosts(const json_t *hosts, const char *only)
 
 int cmd_disk_list(struct cli *cli)
 {
-    json_t *answer = NULL;
+    json_auto_t *answer = NULL;
     const char *only = cli->argc == 1 ? cli->argv[0] : NULL;
     int rv = cli->argc > 1 ? CLI_USAGE : cli_connect(cli);
     rv = rv == CLI_OK ? cli_call(cli, "GET", "/v1/hosts", NULL, &answer) : rv;
     rv = rv == CLI_OK ? check_hosts(json_arr(answer, "hosts"), only) : rv;
-    json_t *out = json_pack("{s:o}", "disks", collect(json_arr(answer, "hosts"), only));
+    json_auto_t *out = json_pack("{s:o}", "disks", collect(json_arr(answer, "hosts"), only));
     if (rv == CLI_OK && cli->json) {
         print_json(out);
     } else if (rv == CLI_OK) {
         print_table(json_arr(out, "disks"));
     }
-    json_decref(out);
-    json_decref(answer);
     return rv;
 }

@@ -45,10 +45,9 @@ void disk_await_report(struct cli *cli, int64_t host_id, const char *path)
 {
     uint64_t end = progress_now() + REPORT_WAIT_MS;
     for (bool done = false; !done && progress_now() < end;) {
-        json_t *status = NULL;
+        json_auto_t *status = NULL;
         done = cli_try(cli, "GET", "/v1/status", NULL, &status) != 200 ||
                is_reported(json_arr(status, "hosts"), host_id, path);
-        json_decref(status);
         (void)usleep(REPORT_MS * 1000); /* also at the end, when the other hosts get the report */
     }
 }

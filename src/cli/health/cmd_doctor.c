@@ -123,9 +123,8 @@ static void tell(const struct doctor *d, const json_t *status)
     json_t *f;
     size_t i;
     if (d->cli->json) {
-        json_t *out = json_pack("{s:b,s:O}", "running", d->runs, "findings", d->findings);
+        json_auto_t *out = json_pack("{s:b,s:O}", "running", d->runs, "findings", d->findings);
         print_json(out);
-        json_decref(out);
         return;
     }
     json_array_foreach(d->findings, i, f)
@@ -151,7 +150,7 @@ static void tell(const struct doctor *d, const json_t *status)
 
 static int examine(struct doctor *d)
 {
-    json_t *status = NULL;
+    json_auto_t *status = NULL;
     struct err err = {0};
     if (d->config_path != NULL && config_load(&d->cfg, d->config_path, &err) != 0) {
         doctor_find(d, "SETTINGS_WRONG", "Correct the settings file.", "%s", err.msg);
@@ -194,7 +193,6 @@ static int examine(struct doctor *d)
         doctor_machine(d);
     }
     tell(d, status);
-    json_decref(status);
     return json_array_size(d->findings) == 0 ? CLI_OK : CLI_FAILED;
 }
 

@@ -79,7 +79,8 @@ static int read_list(const struct listing *l, json_t *list)
     int64_t next = 0;
     int rv = CLI_OK;
     do {
-        json_t *page = NULL, *event;
+        json_auto_t *page = NULL;
+        json_t *event;
         size_t i;
         int64_t left = l->limit - (int64_t)json_array_size(list);
         (void)snprintf(path, sizeof(path), "/v1/events?limit=%lld%s%s",
@@ -91,7 +92,6 @@ static int read_list(const struct listing *l, json_t *list)
         }
         next = json_int(page, "next", 0);
         (void)snprintf(marker, sizeof(marker), "&marker=%lld", (long long)next);
-        json_decref(page);
     } while (rv == CLI_OK && next != 0 && (int64_t)json_array_size(list) < l->limit);
     return rv;
 }
@@ -140,7 +140,7 @@ static int follow(const struct listing *l, int64_t after)
     int before = 200, rv = CLI_OK;
     while (rv == CLI_OK) {
         char path[256];
-        json_t *page = NULL;
+        json_auto_t *page = NULL;
         (void)snprintf(path, sizeof(path), "/v1/events?after=%lld&wait=%d%s", (long long)after,
                        WAIT_S, l->filter);
         int status = cli_try(l->cli, "GET", path, NULL, &page);
@@ -154,7 +154,6 @@ static int follow(const struct listing *l, int64_t after)
             rv = cli_fail(status, page);
         }
         before = status;
-        json_decref(page);
     }
     return rv;
 }
@@ -210,10 +209,9 @@ static int options_read(struct listing *l)
 /* The id of the newest event of all. */
 static int newest(struct cli *cli, int64_t *out)
 {
-    json_t *page = NULL;
+    json_auto_t *page = NULL;
     int rv = cli_call(cli, "GET", "/v1/events?after=9000000000000000000", NULL, &page);
     *out = json_int(page, "next", 0);
-    json_decref(page);
     return rv;
 }
 
@@ -228,7 +226,7 @@ int cmd_event_list(struct cli *cli)
     }
     rv = cli_connect(cli);
     rv = rv == CLI_OK && follows ? newest(cli, &after) : rv;
-    json_t *list = json_array();
+    json_auto_t *list = json_array();
     rv = rv == CLI_OK ? read_list(&l, list) : rv;
     if (rv == CLI_OK && cli->json && !follows) {
         print_json(list);
@@ -240,6 +238,5 @@ int cmd_event_list(struct cli *cli)
         (void)fflush(stdout);
     }
     int64_t last = json_int(json_array_get(list, json_array_size(list) - 1), "id", 0);
-    json_decref(list);
     return rv == CLI_OK && follows ? follow(&l, last > after ? last : after) : rv;
 }

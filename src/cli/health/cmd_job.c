@@ -7,13 +7,14 @@
 #include "cli/terminal/table.h"
 #include "cli/health/commands.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/scoped.h"
 
 /* "/v1/jobs/ID"; the caller frees. */
 static char *path_of(const char *id)
 {
-    char *name = cli_encode(id), *path = NULL;
+    char_auto_t *name = cli_encode(id);
+    char *path = NULL;
     tsr_assert(asprintf(&path, "/v1/jobs/%s", name) >= 0);
-    free(name);
     return path;
 }
 
@@ -88,7 +89,7 @@ static void print_reasons(const json_t *jobs)
 int cmd_job_list(struct cli *cli)
 {
     bool all = cli_flag(cli, "--all");
-    json_t *answer = NULL;
+    json_auto_t *answer = NULL;
     if (cli->argc != 0) {
         return CLI_USAGE;
     }
@@ -101,7 +102,6 @@ int cmd_job_list(struct cli *cli)
         print_jobs(json_arr(answer, "jobs"));
         print_reasons(json_arr(answer, "jobs"));
     }
-    json_decref(answer);
     return rv;
 }
 
@@ -143,20 +143,18 @@ static void print_job(const json_t *job)
 
 int cmd_job_show(struct cli *cli)
 {
-    json_t *job = NULL;
+    json_auto_t *job = NULL;
     if (cli->argc != 1) {
         return CLI_USAGE;
     }
     int rv = cli_connect(cli);
-    char *path = path_of(cli->argv[0]);
+    char_auto_t *path = path_of(cli->argv[0]);
     rv = rv == CLI_OK ? cli_call(cli, "GET", path, NULL, &job) : rv;
-    free(path);
     if (rv == CLI_OK && cli->json) {
         print_json(job);
     } else if (rv == CLI_OK) {
         print_job(job);
     }
-    json_decref(job);
     return rv;
 }
 
@@ -167,9 +165,8 @@ static int change(struct cli *cli, const char *method, json_t *body)
         return CLI_USAGE;
     }
     int rv = cli_connect(cli);
-    char *path = path_of(cli->argv[0]);
+    char_auto_t *path = path_of(cli->argv[0]);
     rv = rv == CLI_OK ? cli_call(cli, method, path, body, NULL) : rv;
-    free(path);
     json_decref(body);
     return rv;
 }

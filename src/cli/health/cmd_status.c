@@ -91,7 +91,7 @@ static int say_health(const json_t *s)
 
 static int check(struct cli *cli)
 {
-    json_t *s = NULL;
+    json_auto_t *s = NULL;
     cli->own_codes = true;
     cli->timeout_ms = CHECK_TIMEOUT_MS;
     if (cli_connect(cli) != CLI_OK) {
@@ -109,7 +109,6 @@ static int check(struct cli *cli)
     } else {
         code = say_health(s);
     }
-    json_decref(s);
     return code;
 }
 
@@ -205,7 +204,7 @@ static void print_advice(const json_t *s)
  * new cluster would be wrong there. */
 static void advise_new_host(struct cli *cli)
 {
-    json_t *answer = NULL;
+    json_auto_t *answer = NULL;
     cli->timeout_ms = 1000;
     int status = cli_try(cli, "GET", "/v1/status", NULL, &answer);
     if (reason_of_reply(status, answer) == REASON_NEW_HOST) {
@@ -215,7 +214,6 @@ static void advise_new_host(struct cli *cli)
                     "  and then `tessera cluster join TOKEN` here.\n",
                     stderr);
     }
-    json_decref(answer);
 }
 
 static void print_cluster(const json_t *s)
@@ -266,7 +264,7 @@ static void print_cache(const json_t *s)
 
 int cmd_status(struct cli *cli)
 {
-    json_t *s = NULL;
+    json_auto_t *s = NULL;
     bool checks = cli_flag(cli, "--check");
     if (cli->argc != 0) {
         return CLI_USAGE;
@@ -283,7 +281,6 @@ int cmd_status(struct cli *cli)
     }
     if (cli->json) {
         print_json(s);
-        json_decref(s);
         return CLI_OK;
     }
     if (status_is_cache(s)) {
@@ -292,6 +289,5 @@ int cmd_status(struct cli *cli)
         print_cluster(s);
     }
     print_advice(s);
-    json_decref(s);
     return CLI_OK;
 }

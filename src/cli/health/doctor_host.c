@@ -14,6 +14,7 @@
 #include "cli/health/doctor.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/old_text.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/sys/built.h"
 #include "tessera/sys/cert.h"
@@ -50,7 +51,7 @@ void doctor_settings(struct doctor *d)
     char program[PATH_ROOM];
     struct err err = {0};
     daemon_path(program);
-    char *path = realpath(d->config_path, NULL); /* it runs in another directory */
+    char_auto_t *path = realpath(d->config_path, NULL); /* it runs in another directory */
     const char *argv[] = {program, "--check-config", path != NULL ? path : d->config_path, NULL};
     struct process_options o = {.argv = argv,
                                 .dir = "/",
@@ -59,7 +60,6 @@ void doctor_settings(struct doctor *d)
                                 .file_max = 1,
                                 .timeout_ms = CHECK_MS};
     int rv = process_run(&o, &err);
-    free(path);
     if (rv == TSR_EIO) {
         doctor_find(d, "SETTINGS_WRONG",
                     "Correct the settings; `tesserad --check-config` lists every problem.", "%s",
@@ -213,7 +213,8 @@ static void check_clock(struct doctor *d)
 
 static void check_certificate(struct doctor *d)
 {
-    char path[PATH_ROOM], *pem = NULL;
+    char path[PATH_ROOM];
+    char_auto_t *pem = NULL;
     size_t size;
     int64_t end;
     (void)snprintf(path, sizeof(path), "%s/certs/host.pem", d->cfg.data_dir);
@@ -227,7 +228,6 @@ static void check_certificate(struct doctor *d)
         doctor_find(d, "CERT_EXPIRES", "Start tesserad: it renews its certificate automatically.",
                     "%s has ended", path);
     }
-    free(pem);
 }
 
 /* --- why it does not run ---------------------------------------------------------------------- */
@@ -240,7 +240,8 @@ static void tell_last_error(struct doctor *d)
     if (d->cfg.log_file[0] == '\0' || fs_open(fs_real(), d->cfg.log_file, FS_READ, &f) != 0) {
         return;
     }
-    char *end = calloc(1, LOG_END + 1), *last = NULL;
+    char_auto_t *end = calloc(1, LOG_END + 1);
+    char *last = NULL;
     int64_t from = fs_fstat(fs_real(), f, &st) == 0 && st.size > LOG_END ? st.size - LOG_END : 0;
     long n = end != NULL ? fs_pread(fs_real(), f, end, LOG_END, from) : 0;
     fs_close(fs_real(), f);
@@ -251,7 +252,6 @@ static void tell_last_error(struct doctor *d)
         doctor_find(d, "LAST_ERROR", "Do what the line says; docs/debugging.md has more.", "%.400s",
                     last);
     }
-    free(end);
 }
 
 /* A cache starts on a full disk, and its socket unit holds the API's port. */

@@ -233,11 +233,10 @@ void help_json(void)
             }
         }
     }
-    json_t *all =
+    json_auto_t *all =
         tsr_need(json_pack("{s:s,s:o,s:o,s:s,s:s}", "version", tsr_version, "options", options,
                            "commands", commands, "where", where, "exit_codes", codes));
     print_json(all);
-    json_decref(all);
 }
 
 /* --- the commands --------------------------------------------------------------------------- */
@@ -258,9 +257,8 @@ int cmd_help(struct cli *cli)
 int cmd_version(struct cli *cli)
 {
     if (cli->json) {
-        json_t *out = tsr_need(json_pack("{s:s}", "version", tsr_version));
+        json_auto_t *out = tsr_need(json_pack("{s:s}", "version", tsr_version));
         print_json(out);
-        json_decref(out);
     } else {
         (void)printf("tessera %s\n", tsr_version);
     }

@@ -7,6 +7,7 @@
 #include "cli/terminal/interrupt.h"
 #include "cli/terminal/progress.h"
 #include "cli/host/commands.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 
 static void print_meaning(const json_t *plan)
@@ -146,7 +147,8 @@ static void print_end(const json_t *last, const char *host)
  * or nobody can say. */
 static json_t *find_host(struct cli *cli, const char *name, int64_t id)
 {
-    json_t *answer = NULL, *found = NULL, *h;
+    json_auto_t *answer = NULL;
+    json_t *found = NULL, *h;
     size_t i;
     int status = progress_look(cli, "/v1/hosts", &answer);
     json_array_foreach(json_arr(status == 200 ? answer : NULL, "hosts"), i, h)
@@ -157,14 +159,13 @@ static json_t *find_host(struct cli *cli, const char *name, int64_t id)
             break;
         }
     }
-    json_decref(answer);
     return found;
 }
 
 /* No host has the name any more. If the host was renamed, *path follows it. */
 static int look_for(struct cli *cli, const char *host, int64_t id, char **path)
 {
-    json_t *record = id != 0 ? find_host(cli, NULL, id) : NULL;
+    json_auto_t *record = id != 0 ? find_host(cli, NULL, id) : NULL;
     const char *name = json_str(record, "name");
     bool renamed = name != NULL && strcmp(name, host) != 0;
     if (renamed) {
@@ -175,7 +176,6 @@ static int look_for(struct cli *cli, const char *host, int64_t id, char **path)
                       "tessera: host %s was removed from the cluster, so its drain has ended\n",
                       host);
     }
-    json_decref(record);
     return renamed ? CLI_OK : CLI_REFUSED;
 }
 
@@ -185,11 +185,10 @@ static int follow(struct cli *cli, const char *host, json_t **last)
     struct progress progress = {0};
     bool was_paused = false;
     struct told told = {0};
-    char *path = host_path(host, "/drain");
-    json_t *record = find_host(cli, host, 0);
+    char_auto_t *path = host_path(host, "/drain");
+    json_auto_t *record = find_host(cli, host, 0);
     int64_t id = json_int(record, "id", 0);
     int rv = CLI_OK;
-    json_decref(record);
     interrupt_say("\nThe drain continues in the background. Run the same command to see "
                   "its\nprogress, or add --cancel to stop it.\n");
     for (;;) {
@@ -221,15 +220,13 @@ static int follow(struct cli *cli, const char *host, json_t **last)
     }
     progress_end(cli, &progress);
     told_free(&told);
-    free(path);
     return rv;
 }
 
 static int drain(struct cli *cli, const char *host, bool yes, json_t **last)
 {
-    char *path = host_path(host, "/drain");
+    char_auto_t *path = host_path(host, "/drain");
     int rv = cli_call(cli, "GET", path, NULL, last);
-    free(path);
     if (rv == CLI_OK && json_int(*last, "images_without_room", 0) > 0) {
         rv = host_set_flag(cli, host, "drain", true); /* is refused, with the reason */
     } else if (rv == CLI_OK && !json_bool(*last, "drain", false)) {
@@ -245,7 +242,7 @@ static int drain(struct cli *cli, const char *host, bool yes, json_t **last)
 int cmd_drain(struct cli *cli)
 {
     bool cancel = cli_flag(cli, "--cancel"), yes = cli_flag(cli, "--yes");
-    json_t *last = NULL;
+    json_auto_t *last = NULL;
     if (cli->argc != 1) {
         return CLI_USAGE;
     }
@@ -264,6 +261,5 @@ int cmd_drain(struct cli *cli)
         (void)fprintf(stderr, "tessera: the drain of host %s was canceled\n", host);
         rv = CLI_REFUSED;
     }
-    json_decref(last);
     return rv;
 }

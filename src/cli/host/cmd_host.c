@@ -8,6 +8,7 @@
 #include "cli/replica/orphans.h"
 #include "cli/terminal/confirm.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/scoped.h"
 
 void print_hosts(const json_t *hosts)
 {
@@ -47,7 +48,7 @@ void print_hosts(const json_t *hosts)
 
 int cmd_host_list(struct cli *cli)
 {
-    json_t *s = NULL;
+    json_auto_t *s = NULL;
     int rv = cli_connect(cli);
     if (rv != CLI_OK || (rv = cli_call(cli, "GET", "/v1/hosts", NULL, &s)) != CLI_OK) {
         return rv;
@@ -57,14 +58,14 @@ int cmd_host_list(struct cli *cli)
     } else {
         print_hosts(json_arr(s, "hosts"));
     }
-    json_decref(s);
     return CLI_OK;
 }
 
 /* The cluster cannot ask a host that is down for its orphans, and so it refuses nothing. */
 static void warn_of_orphans(struct cli *cli, const char *name)
 {
-    json_t *status = NULL, *item;
+    json_auto_t *status = NULL;
+    json_t *item;
     size_t i;
     bool kept, away = false;
     (void)cli_try(cli, "GET", "/v1/status", NULL, &status);
@@ -86,7 +87,6 @@ static void warn_of_orphans(struct cli *cli, const char *name)
             "copy of data that the cluster lost track of in its restore or recovery\n",
             name);
     }
-    json_decref(status);
 }
 
 int cmd_host_remove(struct cli *cli)
@@ -109,13 +109,11 @@ int cmd_host_remove(struct cli *cli)
     if (rv != CLI_OK) {
         return rv;
     }
-    char *path = host_path(cli->argv[0], force && lose ? "?force=true&lose_images=true"
-                                         : force       ? "?force=true"
-                                         : lose        ? "?lose_images=true"
-                                                       : "");
-    rv = cli_call(cli, "DELETE", path, NULL, NULL);
-    free(path);
-    return rv;
+    char_auto_t *path = host_path(cli->argv[0], force && lose ? "?force=true&lose_images=true"
+                                                : force       ? "?force=true"
+                                                : lose        ? "?lose_images=true"
+                                                              : "");
+    return cli_call(cli, "DELETE", path, NULL, NULL);
 }
 
 /* Sets @key of the host in the first argument to the second argument. */
@@ -128,16 +126,13 @@ static int host_change(struct cli *cli, const char *key)
     if (rv != CLI_OK) {
         return rv;
     }
-    json_t *body = json_pack("{s:s}", key, cli->argv[1]);
+    json_auto_t *body = json_pack("{s:s}", key, cli->argv[1]);
     if (body == NULL) {
         (void)fprintf(stderr, "tessera: the %s is not UTF-8 text\n", key);
         return CLI_REFUSED;
     }
-    char *path = host_path(cli->argv[0], "");
-    rv = cli_call(cli, "PATCH", path, body, NULL);
-    json_decref(body);
-    free(path);
-    return rv;
+    char_auto_t *path = host_path(cli->argv[0], "");
+    return cli_call(cli, "PATCH", path, body, NULL);
 }
 
 int cmd_host_role(struct cli *cli)

@@ -94,9 +94,8 @@ static int confirm(const struct reset *r, const json_t *status)
     char path[LOCAL_SOCKET + 16];
     struct err err = {0};
     (void)snprintf(path, sizeof(path), "%s/hosts.json", r->data_dir);
-    json_t *known = user_file_json(path, HOSTS_FILE_MAX, &err);
+    json_auto_t *known = user_file_json(path, HOSTS_FILE_MAX, &err);
     struct reset_cost cost = reset_cost_of(status, known);
-    json_decref(known);
     bool asks = !r->yes && isatty(STDIN_FILENO) == 1;
     if (asks) {
         (void)printf("The host in %s forgets its cluster, and keeps its image data.\n",
@@ -115,10 +114,9 @@ static int confirm(const struct reset *r, const json_t *status)
 static int wait_until_reset(struct reset *r)
 {
     for (time_t end = time(NULL) + RESTART_S; time(NULL) < end; (void)usleep(POLL_MS * 1000)) {
-        json_t *state = NULL;
+        json_auto_t *state = NULL;
         bool done = cli_try(r->cli, "GET", "/v1/reset", NULL, &state) == 200 &&
                     !json_bool(state, "needed", true);
-        json_decref(state);
         if (done) {
             return CLI_OK;
         }
@@ -131,7 +129,7 @@ static int wait_until_reset(struct reset *r)
 
 static int reset_running(struct reset *r, const json_t *state)
 {
-    json_t *status = NULL, *answer = NULL;
+    json_auto_t *status = NULL, *answer = NULL;
     r->running = true;
     (void)str_copy(r->data_dir, sizeof(r->data_dir), json_str_or(state, "data_dir", "data_dir"));
     if (!json_bool(state, "needed", true)) {
@@ -141,8 +139,6 @@ static int reset_running(struct reset *r, const json_t *state)
     int rv = confirm(r, http == 200 ? status : NULL);
     rv = rv == CLI_OK ? cli_call(r->cli, "POST", "/v1/reset", NULL, &answer) : rv;
     (void)str_copy(r->folder, sizeof(r->folder), json_str_or(answer, "folder", ""));
-    json_decref(status);
-    json_decref(answer);
     return rv == CLI_OK ? wait_until_reset(r) : rv;
 }
 
@@ -205,7 +201,7 @@ static int reset_stopped(struct reset *r, bool *held_out)
 /* *held_out: tesserad does not listen but may hold data_dir, as while it starts or stops. */
 static int try_reset(struct reset *r, bool *held_out)
 {
-    json_t *state = NULL;
+    json_auto_t *state = NULL;
     int http = cli_try(r->cli, "GET", "/v1/reset", NULL, &state), rv = CLI_UNAVAILABLE;
     if (http == 200) {
         rv = reset_running(r, state);
@@ -220,17 +216,16 @@ static int try_reset(struct reset *r, bool *held_out)
     } else {
         *held_out = true;
     }
-    json_decref(state);
     return rv;
 }
 
 static void print_result(const struct reset *r)
 {
     if (r->cli->json) {
-        json_t *out = json_pack("{s:o?,s:s?,s:b}", "data_dir", json_string(r->data_dir), "folder",
-                                r->folder[0] != '\0' ? r->folder : NULL, "running", r->running);
+        json_auto_t *out =
+            json_pack("{s:o?,s:s?,s:b}", "data_dir", json_string(r->data_dir), "folder",
+                      r->folder[0] != '\0' ? r->folder : NULL, "running", r->running);
         print_json(out);
-        json_decref(out);
         return;
     }
     if (r->folder[0] != '\0') {

@@ -8,12 +8,14 @@
 #include "cli/host/commands.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 
 /* The maintenance has begun whatever this finds, and an older host has no answer to it. */
 static void warn_of_cost(struct cli *cli, const char *name)
 {
-    json_t *status = NULL, *host;
+    json_auto_t *status = NULL;
+    json_t *host;
     size_t i;
     int http = cli_try(cli, "GET", "/v1/status", NULL, &status);
     json_array_foreach(json_arr(json_obj(http == 200 ? status : NULL, "tolerance"), "hosts"), i,
@@ -25,16 +27,14 @@ static void warn_of_cost(struct cli *cli, const char *name)
         }
     }
     host_warn_of_failed_disks(cli, status, name);
-    json_decref(status);
 }
 
 /* Maintenance would move the admin endpoint at once, so it has to leave the host before. */
 static int move_endpoint_away(struct cli *cli, const char *name)
 {
-    json_t *endpoint = NULL;
+    json_auto_t *endpoint = NULL;
     int rv = cli_call(cli, "GET", "/v1/admin-endpoint", NULL, &endpoint);
     bool holds = rv == CLI_OK && strcmp(json_str_or(endpoint, "host", ""), name) == 0;
-    json_decref(endpoint);
     return holds ? cmd_endpoint_move_to(cli, NULL, true) : rv;
 }
 
@@ -149,9 +149,8 @@ static void print_stop(const json_t *answer)
 
 static void add_encoded(struct buf *path, const char *before, const char *text)
 {
-    char *encoded = cli_encode(text);
+    char_auto_t *encoded = cli_encode(text);
     (void)buf_printf(path, "%s%s", before, encoded);
-    free(encoded);
 }
 
 /* Older hosts know only the route for one host. The caller frees the result. */
@@ -176,7 +175,7 @@ static char *stop_path(const struct cli *cli, const char *zone)
 int cmd_ok_to_stop(struct cli *cli)
 {
     const char *zone = cli_option(cli, "--zone");
-    json_t *answer = NULL;
+    json_auto_t *answer = NULL;
     if (cli_option(cli, "--zone") != NULL || cli_flag(cli, "--zone")) {
         (void)fputs("tessera: --zone takes one zone, and may be given once\n", stderr);
         return CLI_USAGE;
@@ -188,15 +187,12 @@ int cmd_ok_to_stop(struct cli *cli)
     if (rv != CLI_OK) {
         return rv;
     }
-    char *path = stop_path(cli, zone);
+    char_auto_t *path = stop_path(cli, zone);
     rv = cli_call(cli, "GET", path, NULL, &answer);
-    free(path);
     if (rv == CLI_OK && cli->json) {
         print_json(answer);
     } else if (rv == CLI_OK && !cli->quiet) {
         print_stop(answer);
     }
-    rv = rv == CLI_OK && !json_bool(answer, "ok", false) ? CLI_FAILED : rv;
-    json_decref(answer);
-    return rv;
+    return rv == CLI_OK && !json_bool(answer, "ok", false) ? CLI_FAILED : rv;
 }

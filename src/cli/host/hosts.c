@@ -6,24 +6,22 @@
 
 #include "cli/replica/orphans.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 
 char *host_path(const char *host, const char *more)
 {
-    char *name = cli_encode(host), *path = NULL;
+    char_auto_t *name = cli_encode(host);
+    char *path = NULL;
     tsr_assert(asprintf(&path, "/v1/hosts/%s%s", name, more) >= 0);
-    free(name);
     return path;
 }
 
 int host_set_flag(struct cli *cli, const char *host, const char *flag, bool value)
 {
-    char *path = host_path(host, "");
-    json_t *body = json_pack("{s:b}", flag, value);
-    int rv = cli_call(cli, "PATCH", path, body, NULL);
-    json_decref(body);
-    free(path);
-    return rv;
+    char_auto_t *path = host_path(host, "");
+    json_auto_t *body = json_pack("{s:b}", flag, value);
+    return cli_call(cli, "PATCH", path, body, NULL);
 }
 
 void print_names(const json_t *names, int64_t count)
@@ -79,9 +77,10 @@ void host_warn_of_failed_disks(struct cli *cli, const json_t *status, const char
     if (disk == NULL) {
         return;
     }
-    json_t *answer = NULL, *id;
+    json_auto_t *answer = NULL;
+    json_t *id;
     size_t i;
-    char *path = host_path(name, "/ok-to-stop");
+    char_auto_t *path = host_path(name, "/ok-to-stop");
     bool known = cli_try(cli, "GET", path, NULL, &answer) == 200;
     json_t *images = json_arr(answer, "unseen_images");
     if (!known || images == NULL || json_array_size(images) > 0) {
@@ -94,6 +93,4 @@ void host_warn_of_failed_disks(struct cli *cli, const json_t *status, const char
     {
         (void)fprintf(stderr, "    %s\n", json_is_string(id) ? json_string_value(id) : "?");
     }
-    json_decref(answer);
-    free(path);
 }

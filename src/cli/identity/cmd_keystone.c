@@ -66,7 +66,7 @@ int cmd_keystone_register(struct cli *cli)
                                              {"--public-url", "public_url"},
                                              {"--internal-url", "internal_url"},
                                              {"--admin-url", "admin_url"}};
-    json_t *body = json_object(), *answer = NULL;
+    json_auto_t *body = json_object(), *answer = NULL;
     bool undo = cli_flag(cli, "--undo");
     size_t allowed = undo ? 1 : 4; /* the way back takes no URLs */
     for (size_t i = 0; i < allowed; i++) {
@@ -84,7 +84,5 @@ int cmd_keystone_register(struct cli *cli)
         print_registration(cli, answer, undo);
         print_warnings(json_arr(answer, "warnings"));
     }
-    json_decref(answer);
-    json_decref(body);
     return rv;
 }

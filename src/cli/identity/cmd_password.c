@@ -11,13 +11,14 @@
 #include "cli/login/settings.h"
 #include "cli/terminal/confirm.h"
 #include "tessera/base/need.h"
+#include "tessera/base/scoped.h"
 
 /* --- the user's own ------------------------------------------------------------------------- */
 
 static char *ask_new_password(void)
 {
     char *first = secret_ask("New password: ");
-    char *second = first != NULL ? secret_ask("Repeat the new password: ") : NULL;
+    char_auto_t *second = first != NULL ? secret_ask("Repeat the new password: ") : NULL;
     if (second == NULL || strcmp(first, second) != 0) {
         (void)fprintf(stderr, "tessera: %s; nothing was changed\n",
                       first != NULL
@@ -26,7 +27,6 @@ static char *ask_new_password(void)
         free(first);
         first = NULL;
     }
-    free(second);
     return first;
 }
 
@@ -34,14 +34,12 @@ static int send_own(struct cli *cli, const char *id, const char *old, const char
 {
     char path[DIRECTORY_PATH];
     (void)snprintf(path, sizeof(path), "/identity/v3/users/%.128s/password", id);
-    json_t *body =
+    json_auto_t *body =
         json_pack("{s:{s:s,s:s}}", "user", "original_password", old, "password", password);
     int rv = cli_call(cli, "POST", path, body, NULL);
-    json_decref(body);
     if (rv == CLI_OK && cli->json) {
-        json_t *answer = json_pack("{s:s}", "user_id", id);
+        json_auto_t *answer = json_pack("{s:s}", "user_id", id);
         print_json(answer);
-        json_decref(answer);
     } else if (rv == CLI_OK && !cli->quiet) {
         (void)puts("Your password was changed. Update it in your RC file or clouds.yaml.");
     }
@@ -53,18 +51,15 @@ static int change_own(struct cli *cli, const char *given)
 {
     const char *id = json_str(json_obj(cli->login, "user"), "id");
     const char *known = clouds_text(cli->cloud, "password");
-    char *old = id == NULL      ? NULL
-                : known != NULL ? tsr_need(strdup(known))
-                                : secret_ask("Current password: ");
+    char_auto_t *old = id == NULL      ? NULL
+                       : known != NULL ? tsr_need(strdup(known))
+                                       : secret_ask("Current password: ");
     if (old == NULL) {
         (void)fputs("tessera: to change your own password, log in with the current one\n", stderr);
         return CLI_REFUSED;
     }
-    char *password = given != NULL ? tsr_need(strdup(given)) : ask_new_password();
-    int rv = password != NULL ? send_own(cli, id, old, password) : CLI_REFUSED;
-    free(password);
-    free(old);
-    return rv;
+    char_auto_t *password = given != NULL ? tsr_need(strdup(given)) : ask_new_password();
+    return password != NULL ? send_own(cli, id, old, password) : CLI_REFUSED;
 }
 
 /* Users without the role admin can only mean themselves, unless they name somebody else. The
@@ -97,14 +92,12 @@ static int reset(struct directory *d, const char *password, bool generated, bool
     if (rv != CLI_OK) {
         return rv;
     }
-    json_t *body = json_pack("{s:{s:s}}", "user", "password", password);
+    json_auto_t *body = json_pack("{s:{s:s}}", "user", "password", password);
     (void)snprintf(path, sizeof(path), "/identity/v3/users/%s", id);
     rv = cli_call(cli, "PATCH", path, body, NULL);
-    json_decref(body);
     if (rv == CLI_OK && cli->json) {
-        json_t *answer = json_pack("{s:s,s:s}", "user_id", id, "password", password);
+        json_auto_t *answer = json_pack("{s:s,s:s}", "user_id", id, "password", password);
         print_json(answer);
-        json_decref(answer);
     } else if (rv == CLI_OK && generated) {
         (void)printf("password of user %s: %s\n", user, password);
     }
@@ -121,13 +114,12 @@ int cmd_password(struct cli *cli)
     if (cli->argc > (own ? 0 : 1)) {
         return CLI_USAGE;
     }
-    char *password = directory_password(file);
+    char_auto_t *password = directory_password(file);
     int rv = password != NULL ? directory_open(&d, cli, domain) : CLI_FAILED;
     if (rv == CLI_OK && (own || means_own(cli))) {
         rv = change_own(cli, file != NULL ? password : NULL);
     } else if (rv == CLI_OK) {
         rv = reset(&d, password, file == NULL, yes);
     }
-    free(password);
     return rv;
 }

@@ -12,7 +12,8 @@ static void print_projects(struct directory *d, const json_t *projects)
 {
     static const char *const titles[] = {"ID", "NAME", "DOMAIN", "ENABLED", "DESCRIPTION?"};
     struct table *t = table_new(titles, array_len(titles));
-    json_t *domains = directory_domain_names(d), *project;
+    json_auto_t *domains = directory_domain_names(d);
+    json_t *project;
     size_t i;
     json_array_foreach(projects, i, project)
     {
@@ -24,7 +25,6 @@ static void print_projects(struct directory *d, const json_t *projects)
         table_row(t, cells);
     }
     table_print(t);
-    json_decref(domains);
 }
 
 int cmd_project_list(struct cli *cli)

@@ -7,6 +7,7 @@
 #include "cli/identity/commands.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 
 static const struct {
@@ -21,22 +22,20 @@ static const struct {
 static char *project_name(struct cli *cli, const char *id)
 {
     char path[200];
-    json_t *answer = NULL;
+    json_auto_t *answer = NULL;
     const json_t *own = json_obj(cli->login, "project");
     if (strcmp(json_str_or(own, "id", ""), id) == 0) {
         return tsr_need(strdup(json_str_or(own, "name", id)));
     }
     (void)snprintf(path, sizeof(path), "/identity/v3/projects/%.100s", id);
     int status = strcmp(id, "default") == 0 ? 0 : cli_try(cli, "GET", path, NULL, &answer);
-    char *name =
-        tsr_need(strdup(status == 200 ? json_str_or(json_obj(answer, "project"), "name", id) : id));
-    json_decref(answer);
-    return name;
+    return tsr_need(
+        strdup(status == 200 ? json_str_or(json_obj(answer, "project"), "name", id) : id));
 }
 
 static void print_quota(struct cli *cli, const json_t *quota)
 {
-    char *project = project_name(cli, json_str_or(quota, "project_id", "-"));
+    char_auto_t *project = project_name(cli, json_str_or(quota, "project_id", "-"));
     static const char *const titles[] = {"PROJECT", "LIMIT", "VALUE", "UNIT", "SET", "USED"};
     struct table *t = table_new(titles, array_len(titles));
     for (size_t i = 0; i < array_len(limits); i++) {
@@ -59,15 +58,14 @@ static void print_quota(struct cli *cli, const json_t *quota)
         table_row(t, cells);
     }
     table_print(t);
-    free(project);
 }
 
 /* The caller frees. */
 static char *path_of(const char *project)
 {
-    char *name = cli_encode(project), *path = NULL;
+    char_auto_t *name = cli_encode(project);
+    char *path = NULL;
     tsr_assert(asprintf(&path, "/v1/quotas/%s", name) >= 0);
-    free(name);
     return path;
 }
 
@@ -84,25 +82,23 @@ static bool sees_only_own(struct cli *cli)
 /* @project NULL: that of the login. */
 static int show_one(struct cli *cli, const char *project)
 {
-    json_t *answer = NULL;
-    char *path = project != NULL ? path_of(project) : tsr_need(strdup("/v1/quota"));
+    json_auto_t *answer = NULL;
+    char_auto_t *path = project != NULL ? path_of(project) : tsr_need(strdup("/v1/quota"));
     int rv = cli_call(cli, "GET", path, NULL, &answer);
-    free(path);
     if (rv == CLI_OK && cli->json) {
-        json_t *shown =
+        json_auto_t *shown =
             json_pack(project == NULL && cli->argc == 0 ? "[O?]" : "O?", json_obj(answer, "quota"));
         print_json(shown); /* without PROJECT it is a list, whoever asks */
-        json_decref(shown);
     } else if (rv == CLI_OK) {
         print_quota(cli, json_obj(answer, "quota"));
     }
-    json_decref(answer);
     return rv;
 }
 
 int cmd_quota_show(struct cli *cli)
 {
-    json_t *answer = NULL, *quota;
+    json_auto_t *answer = NULL;
+    json_t *quota;
     size_t i;
     if (cli->argc > 1) {
         return CLI_USAGE;
@@ -123,7 +119,6 @@ int cmd_quota_show(struct cli *cli)
             print_quota(cli, quota);
         }
     }
-    json_decref(answer);
     return rv;
 }
 
@@ -175,20 +170,18 @@ int cmd_quota_set(struct cli *cli)
     if (cli->argc <= first) {
         return CLI_USAGE;
     }
-    json_t *given = json_object(), *body = json_pack("{s:o}", "limits", given);
+    json_t *given = json_object();
+    json_auto_t *body = json_pack("{s:o}", "limits", given);
     for (int i = first; i < cli->argc; i++) {
         if (!take_limit(cli->argv[i], given)) {
-            json_decref(body);
             return CLI_USAGE;
         }
     }
     const char *project = all ? "default" : cli->argv[0];
-    char *path = path_of(project);
+    char_auto_t *path = path_of(project);
     int rv = cli_connect(cli);
     if (rv == CLI_OK) {
         rv = cli_call(cli, "PUT", path, body, NULL);
     }
-    free(path);
-    json_decref(body);
     return rv == CLI_OK ? show_one(cli, project) : rv;
 }

@@ -9,6 +9,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
 #include "tessera/base/need.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 
 /* --- listing -------------------------------------------------------------------------------- */
@@ -16,7 +17,8 @@
 /* Gives each user the array "roles", whose items have a role's name and its scope. */
 static void add_roles(json_t *users, const json_t *assignments)
 {
-    json_t *by_user = tsr_need(json_object()), *item;
+    json_auto_t *by_user = tsr_need(json_object());
+    json_t *item;
     size_t i;
     json_array_foreach(users, i, item)
     {
@@ -30,7 +32,6 @@ static void add_roles(json_t *users, const json_t *assignments)
             json_pack("{s:s?,s:O?}", "name", json_str(json_obj(item, "role"), "name"), "scope",
                       json_obj(item, "scope")));
     }
-    json_decref(by_user);
 }
 
 static void format_roles(const json_t *roles, struct buf *out)
@@ -53,12 +54,12 @@ static void print_users(struct directory *d, const json_t *users)
 {
     static const char *const titles[] = {"ID?", "NAME", "DOMAIN", "ENABLED", "ROLES"};
     struct table *t = table_new(titles, array_len(titles));
-    json_t *domains = directory_domain_names(d), *user;
+    json_auto_t *domains = directory_domain_names(d);
+    json_t *user;
     size_t i;
     json_array_foreach(users, i, user)
     {
-        struct buf roles;
-        buf_init(&roles);
+        buf_auto_t roles = {0};
         format_roles(json_arr(user, "roles"), &roles);
         const char *domain = json_str_or(user, "domain_id", "");
         const char *cells[] = {json_str_or(user, "id", ""), json_str_or(user, "name", ""),
@@ -66,10 +67,8 @@ static void print_users(struct directory *d, const json_t *users)
                                json_bool(user, "enabled", true) ? "yes" : "no",
                                roles.size > 0 ? roles.data : "none"};
         table_row(t, cells);
-        buf_free(&roles);
     }
     table_print(t);
-    json_decref(domains);
 }
 
 int cmd_user_list(struct cli *cli)
@@ -206,14 +205,14 @@ static void print_created(const struct cli *cli, json_t *user, const struct gran
 int cmd_user_create(struct cli *cli)
 {
     struct directory d;
-    json_t *user = NULL;
+    json_auto_t *user = NULL;
     const char *domain = cli_option(cli, "--domain"), *file = cli_option(cli, "--password-file");
     struct grant g = {.project = cli_option(cli, "--project")};
     g.role = cli_option(cli, "--role");
     if (cli->argc != 1 || (g.role != NULL && g.project == NULL)) {
         return CLI_USAGE;
     }
-    char *password = directory_password(file);
+    char_auto_t *password = directory_password(file);
     int rv = password != NULL ? directory_open(&d, cli, domain) : CLI_FAILED;
     rv = rv == CLI_OK && g.project != NULL ? find_grant(&d, &g) : rv;
     if (rv == CLI_OK) {
@@ -225,8 +224,6 @@ int cmd_user_create(struct cli *cli)
     if (rv == CLI_OK) {
         print_created(cli, user, &g, file == NULL ? password : NULL);
     }
-    json_decref(user);
-    free(password);
     return rv;
 }
 

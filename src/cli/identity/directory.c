@@ -9,6 +9,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/id.h"
 #include "tessera/base/need.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 
 enum { NAME_BYTES_MAX = 1020 }; /* 255 characters of UTF-8 */
@@ -41,7 +42,7 @@ static int look_up(struct directory *d, const char *kind, const char *encoded,
                    char id_out[DIRECTORY_ID])
 {
     char path[DIRECTORY_PATH + 3 * NAME_BYTES_MAX], plural[16];
-    json_t *one = NULL, *list = NULL;
+    json_auto_t *one = NULL, *list = NULL;
     int rv = CLI_OK;
     (void)snprintf(plural, sizeof(plural), "%.10ss", kind);
     (void)snprintf(path, sizeof(path), "/identity/v3/%s/%s", plural, encoded);
@@ -55,8 +56,6 @@ static int look_up(struct directory *d, const char *kind, const char *encoded,
         found = json_array_get(json_arr(list, plural), 0);
     }
     (void)str_copy(id_out, DIRECTORY_ID, json_str_or(found, "id", ""));
-    json_decref(one);
-    json_decref(list);
     return rv;
 }
 
@@ -64,9 +63,8 @@ int directory_find(struct directory *d, const char *kind, const char *word,
                    char id_out[DIRECTORY_ID])
 {
     bool possible = word[0] != '\0' && strlen(word) <= NAME_BYTES_MAX; /* "" would be no filter */
-    char *encoded = cli_encode(word);
+    char_auto_t *encoded = cli_encode(word);
     int rv = possible ? look_up(d, kind, encoded, id_out) : CLI_OK;
-    free(encoded);
     if (rv == CLI_OK && (!possible || id_out[0] == '\0')) {
         (void)fprintf(
             stderr, "tessera: there is no %s named %s%s\n", kind, word,
@@ -81,13 +79,13 @@ int directory_find(struct directory *d, const char *kind, const char *word,
 int directory_create(struct directory *d, const char *kind, json_t *fields, json_t **out)
 {
     char path[DIRECTORY_PATH];
-    json_t *answer = NULL;
+    json_auto_t *answer = NULL;
     if (fields == NULL) { /* json_pack has refused a string */
         (void)fputs("tessera: names must be UTF-8 text\n", stderr);
         return CLI_REFUSED;
     }
     (void)json_set_str(fields, "domain_id", d->domain);
-    json_t *body = json_pack("{s:o}", kind, fields);
+    json_auto_t *body = json_pack("{s:o}", kind, fields);
     (void)snprintf(path, sizeof(path), "/identity/v3/%ss", kind);
     int rv = cli_call(d->cli, "POST", path, body, &answer);
     *out = json_incref(json_obj(answer, kind));
@@ -95,8 +93,6 @@ int directory_create(struct directory *d, const char *kind, json_t *fields, json
         (void)fprintf(stderr, "tessera: the service did not answer with the new %s\n", kind);
         rv = CLI_FAILED;
     }
-    json_decref(answer);
-    json_decref(body);
     return rv;
 }
 
@@ -131,14 +127,14 @@ int directory_delete(struct directory *d, const char *kind, const char *id, cons
 
 json_t *directory_domain_names(struct directory *d)
 {
-    json_t *answer = NULL, *names = tsr_need(json_object()), *domain;
+    json_auto_t *answer = NULL;
+    json_t *names = tsr_need(json_object()), *domain;
     size_t i;
     (void)cli_try(d->cli, "GET", "/identity/v3/domains", NULL, &answer);
     json_array_foreach(json_arr(answer, "domains"), i, domain)
     {
         (void)json_set_str(names, json_str_or(domain, "id", ""), json_str(domain, "name"));
     }
-    json_decref(answer);
     return names;
 }
 

@@ -10,6 +10,7 @@
 #include "cli/terminal/confirm.h"
 #include "tessera/base/buf.h"
 #include "tessera/base/need.h"
+#include "tessera/base/scoped.h"
 
 /* --- set and unset -------------------------------------------------------------------------- */
 
@@ -18,12 +19,10 @@ static int send_tags(struct cli *cli, const char *method, const json_t *tags)
 {
     int rv = CLI_OK;
     for (size_t i = 0; i < json_array_size(tags) && rv == CLI_OK; i++) {
-        struct buf path = {0};
-        char *tag = cli_encode(json_string_value(json_array_get(tags, i)));
+        buf_auto_t path = {0};
+        char_auto_t *tag = cli_encode(json_string_value(json_array_get(tags, i)));
         (void)buf_printf(&path, "/v2/images/%s/tags/%s", cli->image_id, tag);
         rv = cli_call(cli, method, tsr_need(path.data), NULL, NULL);
-        buf_free(&path);
-        free(tag);
     }
     return rv;
 }
@@ -116,26 +115,24 @@ static int read_all(struct cli *cli, const struct verb *verb, json_t *images)
 
 static int confirm_deletion(json_t *images)
 {
-    struct buf text = {0};
+    buf_auto_t text = {0};
     const char *id;
     json_t *image;
     (void)buf_append_str(&text, "This deletes, and cannot be undone:");
     json_object_foreach(images, id, image)
     {
         /* As JSON, a name cannot move the cursor. */
-        char *name = json_dumps(json_object_get(image, "name"), JSON_ENCODE_ANY);
+        char_auto_t *name = json_dumps(json_object_get(image, "name"), JSON_ENCODE_ANY);
         (void)buf_printf(&text, "\n  %s  %s", id, name != NULL ? name : "");
-        free(name);
     }
-    int rv = cli_confirm_loss(false, tsr_need(text.data));
-    buf_free(&text);
-    return rv;
+    return cli_confirm_loss(false, tsr_need(text.data));
 }
 
 /* Goes on after a refusal, and returns the first one. */
 static int apply_to_each(struct cli *cli, const struct verb *verb, json_t *images)
 {
-    json_t *done = json_array(), *image;
+    json_auto_t *done = json_array();
+    json_t *image;
     const char *id;
     int first = CLI_OK;
     json_object_foreach(images, id, image)
@@ -155,7 +152,6 @@ static int apply_to_each(struct cli *cli, const struct verb *verb, json_t *image
     if (cli->json) {
         print_json(done);
     }
-    json_decref(done);
     return first;
 }
 

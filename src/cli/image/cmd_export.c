@@ -12,6 +12,7 @@
 #include "cli/transfer/download.h"
 #include "cli/image/commands.h"
 #include "cli/image/images.h"
+#include "tessera/base/scoped.h"
 #include "tessera/sys/fs.h"
 
 enum { PATH_ROOM = 4096 };
@@ -19,7 +20,7 @@ enum { PATH_ROOM = 4096 };
 static int read_members(struct cli *cli, const char *id, json_t *image)
 {
     char path[600];
-    json_t *answer = NULL;
+    json_auto_t *answer = NULL;
     (void)snprintf(path, sizeof(path), "/v2/images/%.255s/members", id);
     if (strcmp(json_str_or(image, "visibility", ""), "shared") != 0) {
         return CLI_OK;
@@ -27,7 +28,6 @@ static int read_members(struct cli *cli, const char *id, json_t *image)
     int rv = cli_call(cli, "GET", path, NULL, &answer);
     if (rv == CLI_OK) {
         json_object_set(image, "members", json_arr(answer, "members"));
-        json_decref(answer);
     }
     return rv;
 }
@@ -36,13 +36,12 @@ static int read_members(struct cli *cli, const char *id, json_t *image)
 static void read_replicas(struct cli *cli, const char *id, json_t *image)
 {
     char path[600];
-    json_t *answer = NULL;
+    json_auto_t *answer = NULL;
     (void)snprintf(path, sizeof(path), "/v1/images/%.255s/replicas", id);
     if (cli_try(cli, "GET", path, NULL, &answer) == 200 &&
         json_int(answer, "replicas_wanted", 0) > 0) {
         (void)json_object_set(image, "replicas_wanted", json_object_get(answer, "replicas_wanted"));
     }
-    json_decref(answer);
 }
 
 static int write_data(struct cli *cli, const char *dir, const json_t *image)
@@ -63,9 +62,8 @@ static int write_record(const char *dir, json_t *image)
 {
     char path[PATH_ROOM];
     (void)snprintf(path, sizeof(path), "%.4000s/image.json", dir);
-    char *text = json_dumps(image, JSON_INDENT(2) | JSON_SORT_KEYS);
+    char_auto_t *text = json_dumps(image, JSON_INDENT(2) | JSON_SORT_KEYS);
     int rv = text == NULL ? TSR_ENOMEM : fs_write_file(fs_real(), path, text, strlen(text));
-    free(text);
     if (rv != 0) {
         (void)fprintf(stderr, "tessera: %s: %s\n", path, err_text(rv));
     }

@@ -17,6 +17,7 @@
 #include "cli/image/commands.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/reason.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 
 #define GOES_ON "tessera: interrupted. Run the same command again to continue\n"
@@ -49,10 +50,9 @@ static int add_members(struct cli *cli, const char *id, const json_t *members)
                    *status = json_str_or(m, "status", "");
         (void)snprintf(path, sizeof(path), "/v2/images/%.255s/members", id);
         json_t *body = json_pack("{s:s}", "member", member);
-        json_t *answer = NULL;
+        json_auto_t *answer = NULL;
         int got = cli_try(cli, "POST", path, body, &answer);
         rv = got == 200 || got == 409 ? CLI_OK : refused(cli, got, answer);
-        json_decref(answer);
         json_decref(body);
         if (rv == CLI_OK && strcmp(status, "pending") != 0) {
             (void)snprintf(path, sizeof(path), "/v2/images/%.255s/members/%.255s", id, member);
@@ -84,7 +84,7 @@ static void give_up(struct cli *cli, const char *upload)
 static void give_up_unlisted(struct cli *cli, const char *id)
 {
     char upload[ERR_ID_SIZE];
-    json_t *body = json_pack("{s:s, s:i}", "image", id, "size", 1), *answer = NULL;
+    json_auto_t *body = json_pack("{s:s, s:i}", "image", id, "size", 1), *answer = NULL;
     int status = cli_try(cli, "POST", "/v1/uploads", body, &answer);
     if (status == 201) {
         give_up(cli, json_str_or(answer, "id", ""));
@@ -94,15 +94,14 @@ static void give_up_unlisted(struct cli *cli, const char *id)
                     stderr);
         give_up(cli, upload);
     }
-    json_decref(answer);
-    json_decref(body);
 }
 
 /* An earlier attempt with other data, such as an older export, may have left its pieces. The
  * service takes no other data while it keeps them. */
 static void give_up_other_data(struct cli *cli, const char *id, const struct import_source *from)
 {
-    json_t *answer = NULL, *upload;
+    json_auto_t *answer = NULL;
+    json_t *upload;
     size_t i;
     if (!from->again) {
         return;
@@ -117,7 +116,6 @@ static void give_up_other_data(struct cli *cli, const char *id, const struct imp
             give_up(cli, json_str_or(upload, "id", ""));
         }
     }
-    json_decref(answer);
     give_up_unlisted(cli, id);
 }
 
@@ -181,7 +179,7 @@ static bool has_data_of(const json_t *image, const json_t *record)
 static int send_data(struct cli *cli, const char *id, const struct import_source *from)
 {
     char path[600], url[1400];
-    json_t *answer = NULL;
+    json_auto_t *answer = NULL;
     image_url(cli, id, "/file", url);
     int rv = CLI_OK;
     if (!send_in_pieces(cli, id, from, &rv)) {
@@ -195,7 +193,6 @@ static int send_data(struct cli *cli, const char *id, const struct import_source
         (void)fprintf(stderr, "tessera: image %s does not have the exported data\n", id);
         rv = CLI_FAILED;
     }
-    json_decref(answer);
     return rv;
 }
 
@@ -244,7 +241,8 @@ static int renew(struct cli *cli, const json_t *image, const json_t *body)
     static const char *const defaults[] = {"visibility", "min_disk", "min_ram", "os_hidden",
                                            "owner"};
     const char *id = json_str_or(image, "id", "");
-    json_t *have = metadata_of(image, NULL), *want = metadata_of(body, NULL), *old = NULL, *member;
+    json_auto_t *have = metadata_of(image, NULL), *want = metadata_of(body, NULL), *old = NULL;
+    json_t *member;
     char path[700];
     size_t i;
     for (i = 0; i < array_len(defaults); i++) {
@@ -261,14 +259,10 @@ static int renew(struct cli *cli, const json_t *image, const json_t *body)
     }
     json_array_foreach(json_arr(old, "members"), i, member)
     {
-        char *project = cli_encode(json_str_or(member, "member_id", ""));
+        char_auto_t *project = cli_encode(json_str_or(member, "member_id", ""));
         (void)snprintf(path, sizeof(path), "/v2/images/%.64s/members/%.600s", id, project);
         rv = rv == CLI_OK ? cli_call(cli, "DELETE", path, NULL, NULL) : rv;
-        free(project);
     }
-    json_decref(old);
-    json_decref(have);
-    json_decref(want);
     return rv;
 }
 
@@ -277,12 +271,13 @@ static int renew(struct cli *cli, const json_t *image, const json_t *body)
 static void set_replicas(struct cli *cli, const char *id, const json_t *record)
 {
     char path[600];
-    json_t *number = json_object_get(record, "replicas_wanted"), *answer = NULL;
+    json_t *number = json_object_get(record, "replicas_wanted");
+    json_auto_t *answer = NULL;
     if (!json_is_integer(number)) {
         return;
     }
     (void)snprintf(path, sizeof(path), "/v1/images/%.255s/replicas", id);
-    json_t *body = json_pack("{s:O}", "replicas", number);
+    json_auto_t *body = json_pack("{s:O}", "replicas", number);
     int status = cli_try(cli, "PUT", path, body, &answer);
     if (status != 204) {
         (void)fprintf(stderr,
@@ -291,8 +286,6 @@ static void set_replicas(struct cli *cli, const char *id, const json_t *record)
                       status < 0 ? cli_trouble(cli, status, answer)
                                  : json_str_or(json_obj(answer, "error"), "message", "refused"));
     }
-    json_decref(body);
-    json_decref(answer);
 }
 
 /* The image's status, or "" if there is no such image, or no answer. */
@@ -329,7 +322,7 @@ static json_t *find_existing(struct cli *cli, const char *id)
 static void leave(struct cli *cli, const char *id, const struct import_source *from)
 {
     char is[32];
-    json_t *image = NULL;
+    json_auto_t *image = NULL;
     if (from->new_id) {
         cli_discard_image(cli, id);
         return;
@@ -345,7 +338,6 @@ static void leave(struct cli *cli, const char *id, const struct import_source *f
                       "tessera: image %s has its data. Run the same command again to finish it\n",
                       id);
     }
-    json_decref(image);
 }
 
 static void tell_deleted(struct cli *cli, int status, const char *id)
@@ -364,7 +356,7 @@ static int create(struct cli *cli, struct import_source *from, const json_t *bod
 {
     const json_t *record = from->record;
     const char *id = json_str(body, "id");
-    json_t *answer = NULL;
+    json_auto_t *answer = NULL;
     int status = cli_try(cli, "POST", "/v2/images", body, &answer), rv = CLI_OK;
     json_t *image = status == 409 && id != NULL ? find_existing(cli, id) : NULL;
     if (status == 201) {
@@ -382,7 +374,6 @@ static int create(struct cli *cli, struct import_source *from, const json_t *bod
         rv = refused(cli, status, answer);
         tell_deleted(cli, status, id);
     }
-    json_decref(answer);
     *image_out = image;
     return rv;
 }
@@ -397,7 +388,7 @@ static int fill(struct cli *cli, const char *id, const struct import_source *fro
 
 static int import_image(struct cli *cli, struct import_source *from)
 {
-    json_t *body = cli_image_said(from->record), *image = NULL;
+    json_auto_t *body = cli_image_said(from->record), *image = NULL;
     (void)json_object_del(body, ""); /* complete */
     if (from->new_id) {
         (void)json_object_del(body, "id");
@@ -409,9 +400,7 @@ static int import_image(struct cli *cli, struct import_source *from)
     }
     interrupt_catch(); /* before there is an image to delete */
     int rv = create(cli, from, body, &image);
-    json_decref(body);
     if (rv != CLI_OK) {
-        json_decref(image);
         return rv;
     }
     const char *id = json_str_or(image, "id", "");
@@ -423,7 +412,6 @@ static int import_image(struct cli *cli, struct import_source *from)
     } else {
         leave(cli, id, from);
     }
-    json_decref(image);
     return rv;
 }
 

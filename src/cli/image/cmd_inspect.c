@@ -113,7 +113,7 @@ static int inspect_file(struct cli *cli, const char *path, const char *format)
     }
     if (rv == 0 || rv == TSR_EMEDIA) {
         const struct inspect_verdict *v = inspect_verdict(i);
-        json_t *found = json_pack(
+        json_auto_t *found = json_pack(
             "{s:s, s:s?, s:I, s:o, s:s, s:b, s:s?, s:s?, s:s?, s:b, s:I, s:s?}", "file", path,
             "disk_format", format, "size", (json_int_t)size, "virtual_size",
             virtual_size >= 0 ? json_integer((json_int_t)virtual_size) : json_null(), "format",
@@ -122,7 +122,6 @@ static int inspect_file(struct cli *cli, const char *path, const char *format)
             v->missing_bytes > 0, "missing_bytes", (json_int_t)v->missing_bytes, "data_is",
             v->data_is[0] != 0 ? v->data_is : NULL);
         rv = show(cli, path, found, NULL);
-        json_decref(found);
     } else {
         (void)fprintf(stderr, "tessera: %s: %s\n", path, err.msg);
         rv = CLI_FAILED;
@@ -148,7 +147,7 @@ static void mark_add(json_t *changes, const json_t *image, const char *path, con
 static int mark_stored(struct cli *cli, const char *id, const json_t *found)
 {
     char path[600], missing[24];
-    json_t *image = NULL;
+    json_auto_t *image = NULL;
     int64_t bytes = json_int(found, "missing_bytes", 0);
     (void)snprintf(path, sizeof(path), "/v2/images/%.255s", id);
     (void)snprintf(missing, sizeof(missing), "%lld", (long long)bytes);
@@ -159,21 +158,19 @@ static int mark_stored(struct cli *cli, const char *id, const json_t *found)
     json_t *changes = json_array();
     mark_add(changes, image, "/tessera_data_is", json_str(found, "data_is"));
     mark_add(changes, image, "/tessera_missing_bytes", bytes > 0 ? missing : NULL);
-    json_decref(image);
     return image_patch_send(cli, id, changes, "the image could not be marked");
 }
 
 static int inspect_stored(struct cli *cli, const char *id, bool mark, json_t *list)
 {
     char path[600];
-    json_t *found = NULL;
+    json_auto_t *found = NULL;
     (void)snprintf(path, sizeof(path), "/v1/images/%.255s/inspect", id);
     int rv = cli_call(cli, "GET", path, NULL, &found);
     if (rv == CLI_OK) {
         int marked = mark ? mark_stored(cli, id, found) : CLI_OK;
         rv = show(cli, id, found, list);
         rv = marked != CLI_OK ? marked : rv;
-        json_decref(found);
     }
     return rv;
 }

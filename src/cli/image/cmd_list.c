@@ -14,6 +14,7 @@
 #include "tessera/base/buf.h"
 #include "tessera/base/id.h"
 #include "tessera/base/need.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/base/width.h"
 
@@ -65,14 +66,13 @@ static bool matches(const struct filter *f, const json_t *image)
 static int check_pending(struct cli *cli, const json_t *image, const char *project, bool *out)
 {
     char path[256];
-    json_t *member = NULL;
+    json_auto_t *member = NULL;
     (void)snprintf(path, sizeof(path), "/v2/images/%.64s/members/%.64s",
                    json_str_or(image, "id", ""), project);
     bool own = strcmp(json_str_or(image, "owner", ""), project) == 0;
     bool absent = own || cli_try(cli, "GET", path, NULL, NULL) == 404;
     int rv = absent ? CLI_OK : cli_call(cli, "GET", path, NULL, &member);
     *out = strcmp(json_str_or(member, "status", ""), "pending") == 0;
-    json_decref(member);
     return rv;
 }
 
@@ -92,7 +92,7 @@ static int read_list(struct cli *cli, struct choice *c, bool hidden)
 {
     const struct filter *f = c->filter;
     const char *usual = f->pending ? "shared" : f->all ? "all" : NULL;
-    struct buf path = {0};
+    buf_auto_t path = {0};
     json_t *tag;
     size_t i;
     (void)buf_append_str(&path, "/v2/images?limit=1000");
@@ -107,9 +107,7 @@ static int read_list(struct cli *cli, struct choice *c, bool hidden)
         add_parameter(&path, "tag", json_string_value(tag));
     }
     c->wanted = f->order.count == 0 ? f->limit : INT64_MAX; /* the API sends the newest first */
-    int rv = images_walk(cli, tsr_need(path.failed ? NULL : path.data), "images", consider, c);
-    buf_free(&path);
-    return rv;
+    return images_walk(cli, tsr_need(path.failed ? NULL : path.data), "images", consider, c);
 }
 
 static int choose(struct cli *cli, const struct filter *f, json_t *images)
@@ -197,7 +195,7 @@ static void print_images(const json_t *images, const json_t *names)
         const json_t *image = json_array_get(images, i);
         const char *owner_id = json_str_or(image, "owner", "-");
         char size[32], created[TIME_TEXT];
-        char *owner = tsr_need(strdup(json_str_or(names, owner_id, owner_id)));
+        char_auto_t *owner = tsr_need(strdup(json_str_or(names, owner_id, owner_id)));
         format_bytes(json_int(image, "size", -1), size);
         (void)str_copy(created, brief ? DAY + 1 : sizeof(created),
                        json_str_or(image, "created_at", "-"));
@@ -211,7 +209,6 @@ static void print_images(const json_t *images, const json_t *names)
                                created,
                                owner};
         table_row(t, cells);
-        free(owner);
     }
     table_print(t);
 }

@@ -11,6 +11,7 @@
 #include "cli/terminal/confirm.h"
 #include "cli/user_file.h"
 #include "cli/image/commands.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/sys/fs.h"
 
@@ -48,17 +49,17 @@ static json_t *read_namespace(struct load *l, const char *path)
 /* A protected one must lose its protection first. */
 static int remove_old(struct load *l, const char *name)
 {
-    char *word = cli_encode(name), path[PATH_MAX_BYTES];
+    char_auto_t *word = cli_encode(name);
+    char path[PATH_MAX_BYTES];
     json_auto_t *open = json_pack("{s:s, s:b}", "namespace", name, "protected", 0);
     (void)snprintf(path, sizeof(path), NAMESPACES "/%s", word);
-    free(word);
     int rv = cli_call(l->cli, "PUT", path, open, NULL);
     return rv == CLI_OK ? cli_call(l->cli, "DELETE", path, NULL, NULL) : rv;
 }
 
 static int load_file(struct load *l, const char *path)
 {
-    json_t *space = read_namespace(l, path), *answer = NULL;
+    json_auto_t *space = read_namespace(l, path), *answer = NULL;
     if (space == NULL) {
         return CLI_OK; /* the others may be good */
     }
@@ -82,8 +83,6 @@ static int load_file(struct load *l, const char *path)
              : status == 401 || status == 403 ? CLI_REFUSED
                                               : CLI_OK;
     }
-    json_decref(answer);
-    json_decref(space);
     return rv;
 }
 
@@ -130,10 +129,9 @@ int cmd_metadef_load(struct cli *cli)
     bool directory = stat(cli->argv[0], &st) == 0 && S_ISDIR(st.st_mode);
     rv = directory ? load_directory(&l, cli->argv[0]) : load_file(&l, cli->argv[0]);
     if (cli->json) {
-        json_t *sum = json_pack("{s:i, s:i, s:i}", "loaded", (int)l.loaded, "already_there",
-                                (int)l.there, "failed", (int)l.failed);
+        json_auto_t *sum = json_pack("{s:i, s:i, s:i}", "loaded", (int)l.loaded, "already_there",
+                                     (int)l.there, "failed", (int)l.failed);
         print_json(sum);
-        json_decref(sum);
     } else {
         char loaded[COUNT_TEXT];
         (void)printf("%s loaded, %u %s there already, %u failed\n",

@@ -6,15 +6,15 @@
 #include "cli/image/images.h"
 #include "cli/image/project.h"
 #include "cli/login/connect.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 
 enum { MEMBER_PATH = 3 * PROJECT_ID_TEXT + 128 };
 
 static void member_path(const char *id, const char *project, char out[MEMBER_PATH])
 {
-    char *encoded = cli_encode(project);
+    char_auto_t *encoded = cli_encode(project);
     (void)snprintf(out, MEMBER_PATH, "/v2/images/%.64s/members/%s", id, encoded);
-    free(encoded);
 }
 
 /* Returns the project's membership, or NULL. */
@@ -56,7 +56,8 @@ static int share(struct cli *cli, const json_t *image, const char *project)
 {
     char text[MEMBER_PATH];
     const char *id = json_str_or(image, "id", "");
-    json_t *member = find_member(cli, id, project), *body = json_pack("{s:s}", "member", project);
+    json_auto_t *member = find_member(cli, id, project),
+                *body = json_pack("{s:s}", "member", project);
     (void)snprintf(text, sizeof(text), "/v2/images/%.64s/members", id);
     int rv = member == NULL ? cli_call(cli, "POST", text, body, &member) : CLI_OK;
     if (rv == CLI_OK && cli->json) {
@@ -68,8 +69,6 @@ static int share(struct cli *cli, const json_t *image, const char *project)
             (void)printf("That project can use it as %s,\nand lists it after accepting it.\n", id);
         }
     }
-    json_decref(member);
-    json_decref(body);
     return rv;
 }
 
@@ -90,7 +89,7 @@ int cmd_image_share(struct cli *cli)
  * membership is only suspended. */
 static int check_members_apply(struct cli *cli)
 {
-    json_t *image = NULL;
+    json_auto_t *image = NULL;
     int rv = read_image(cli, cli->image_id, &image);
     const char *visibility = json_str_or(image, "visibility", "");
     if (rv == CLI_OK && strcmp(visibility, "shared") != 0) {
@@ -100,7 +99,6 @@ static int check_members_apply(struct cli *cli)
                       visibility);
         rv = CLI_REFUSED;
     }
-    json_decref(image);
     return rv;
 }
 

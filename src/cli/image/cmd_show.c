@@ -10,6 +10,7 @@
 #include "cli/terminal/table.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 
 /* --- the record ----------------------------------------------------------------------------- */
@@ -36,13 +37,12 @@ static void print_project(const char *label, const char *id, const char *name)
 
 static void print_tags(const json_t *tags)
 {
-    struct buf text = {0};
+    buf_auto_t text = {0};
     for (size_t i = 0; i < json_array_size(tags); i++) {
         const char *tag = json_string_value(json_array_get(tags, i));
         (void)buf_printf(&text, "%s%s", i > 0 ? ", " : "", tag != NULL ? tag : "?");
     }
     print_fact("Tags", text.data);
-    buf_free(&text);
 }
 
 static void print_facts(const json_t *image, const char *owner_name)
@@ -104,13 +104,12 @@ static void print_properties(json_t *image)
     json_object_foreach(image, key, value)
     {
         if (is_property(key)) {
-            char *text = json_is_string(value) ? NULL : json_text(value, NULL);
+            char_auto_t *text = json_is_string(value) ? NULL : json_text(value, NULL);
             (void)printf("%s  ", heading);
             print_text(key);
             (void)putchar('=');
             print_text(json_is_string(value) ? json_string_value(value) : text);
             (void)putchar('\n');
-            free(text);
             heading = "";
         }
     }
@@ -173,7 +172,8 @@ static void print_advice(const json_t *image)
 static void print_members(struct cli *cli, const char *id, const json_t *names)
 {
     char path[128];
-    json_t *reply = NULL, *member;
+    json_auto_t *reply = NULL;
+    json_t *member;
     size_t i;
     (void)snprintf(path, sizeof(path), "/v2/images/%.64s/members", id);
     (void)cli_try(cli, "GET", path, NULL, &reply);
@@ -189,7 +189,6 @@ static void print_members(struct cli *cli, const char *id, const json_t *names)
         }
         (void)printf(": %s\n", json_str_or(member, "status", "?"));
     }
-    json_decref(reply);
 }
 
 static void print_image(struct cli *cli, json_t *image, const json_t *task, const json_t *replicas)

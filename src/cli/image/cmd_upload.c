@@ -99,7 +99,9 @@ static void verdict_print(struct source *s, const char *id)
 static bool verdict_take(struct source *s, int rv, struct err *err, int64_t size)
 {
     int64_t virtual_size;
-    rv = rv == 0 ? inspect_finish(s->inspect, (uint64_t)size, &virtual_size, err) : rv;
+    if (rv == 0) {
+        rv = inspect_finish(s->inspect, (uint64_t)size, &virtual_size, err);
+    }
     bool wrapped = !s->bare && is_container(inspect_found_other(s->inspect)); /* as declared */
     if (rv == 0 && !wrapped) {
         s->verdict = *inspect_verdict(s->inspect);
@@ -216,14 +218,12 @@ static int send_whole(struct cli *cli, const char *id, struct source *s)
         return source_failed(s);
     }
     if (rv != 0) {
-        json_t *why = json_pack("{s:{s:s}}", "error", "message", err.msg);
+        json_auto_t *why = json_pack("{s:{s:s}}", "error", "message", err.msg);
         (void)fprintf(stderr, "tessera: upload failed: %s\n", cli_trouble(cli, rv, why));
-        json_decref(why);
         return CLI_UNAVAILABLE;
     }
-    json_t *answer = reply.body.size > 0 ? json_parse(reply.body.data, reply.body.size) : NULL;
+    json_auto_t *answer = reply.body.size > 0 ? json_parse(reply.body.data, reply.body.size) : NULL;
     rv = reply.status == 204 ? CLI_OK : upload_refused(reply.status, answer);
-    json_decref(answer);
     http_client_reply_free(&reply);
     return rv;
 }
@@ -232,10 +232,9 @@ static int send_whole(struct cli *cli, const char *id, struct source *s)
 
 static int create(struct cli *cli, const json_t *body, char *id, size_t id_size)
 {
-    json_t *image = NULL;
+    json_auto_t *image = NULL;
     int rv = cli_call(cli, "POST", "/v2/images", body, &image);
     (void)str_copy(id, id_size, json_str_or(image, "id", ""));
-    json_decref(image);
     return rv;
 }
 
@@ -261,7 +260,7 @@ static int compare_source(struct pieces *p, const struct source *s, const char *
 static int compare_stored(struct cli *cli, const char *id, const char *sent)
 {
     char path[128];
-    json_t *image = NULL;
+    json_auto_t *image = NULL;
     (void)snprintf(path, sizeof(path), "/v2/images/%.64s", id);
     int rv = cli_call(cli, "GET", path, NULL, &image);
     if (rv == CLI_OK && image_sha512(image) != NULL && strcmp(image_sha512(image), sent) != 0) {
@@ -270,7 +269,6 @@ static int compare_stored(struct cli *cli, const char *id, const char *sent)
         cli_discard_image(cli, id);
         rv = CLI_FAILED;
     }
-    json_decref(image);
     return rv;
 }
 
@@ -376,10 +374,9 @@ static int correct_format(struct cli *cli, const char *id, struct source *s)
         strcmp(inspect_disk_format(s->probe), "vhd") != 0) {
         return CLI_OK;
     }
-    json_t *body = tsr_need(json_pack("{s:s}", "disk_format", "vhd"));
+    json_auto_t *body = tsr_need(json_pack("{s:s}", "disk_format", "vhd"));
     (void)snprintf(path, sizeof(path), "/v1/images/%.64s/format", id);
     int rv = cli_call(cli, "PUT", path, body, NULL);
-    json_decref(body);
     if (rv == CLI_OK) {
         return CLI_OK;
     }
@@ -410,7 +407,7 @@ static void warn_unseen(const json_t *image)
 static int print_image(struct cli *cli, const char *id)
 {
     char path[128];
-    json_t *image = NULL;
+    json_auto_t *image = NULL;
     (void)snprintf(path, sizeof(path), "/v2/images/%.64s", id);
     int rv = cli_call(cli, "GET", path, NULL, &image);
     if (rv == CLI_OK) {
@@ -421,7 +418,6 @@ static int print_image(struct cli *cli, const char *id)
     } else if (rv == CLI_OK) {
         (void)printf("%s\n", json_str_or(image, "id", ""));
     }
-    json_decref(image);
     return rv;
 }
 
@@ -504,7 +500,7 @@ static void unpack_begin(struct source *s)
 static int upload_file(struct cli *cli, const struct upload_options *o, struct source *s,
                        json_t *fields, char id[CLI_IMAGE_ID])
 {
-    json_t *body = NULL;
+    json_auto_t *body = NULL;
     if (o->sha256 != NULL) {
         (void)fputs("tessera: --sha256 is for URLs. Check a file with sha256sum\n", stderr);
         return CLI_USAGE;
@@ -530,7 +526,6 @@ static int upload_file(struct cli *cli, const struct upload_options *o, struct s
     if (rv == CLI_OK && !s->warned) {
         verdict_print(s, id); /* before the id, as scripts take the last line for it */
     }
-    json_decref(body);
     inspect_free(s->inspect);
     inspect_free(s->probe);
     unpacked_free(s->unpacked);
@@ -542,7 +537,7 @@ int cmd_image_upload(struct cli *cli)
 {
     struct upload_options o = {.name = cli_option(cli, "--name")};
     char id[CLI_IMAGE_ID] = "";
-    json_t *fields = json_object();
+    json_auto_t *fields = json_object();
     o.format = cli_option(cli, "--disk-format");
     o.container = cli_option(cli, "--container-format");
     o.sha256 = cli_option(cli, "--sha256");
@@ -557,6 +552,5 @@ int cmd_image_upload(struct cli *cli)
         rv = is_web_url(o.source) ? import_from_url(cli, &o, fields, id)
                                   : upload_file(cli, &o, &s, fields, id);
     }
-    json_decref(fields);
     return rv == CLI_OK ? print_image(cli, id) : rv;
 }

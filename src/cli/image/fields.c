@@ -6,6 +6,7 @@
 #include "cli/image/project.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 
 static bool is_text(const char *option, const char *value)
@@ -54,10 +55,9 @@ static bool take_properties(struct cli *cli, json_t *fields)
             (void)fputs("tessera: --property takes KEY=VALUE\n", stderr);
             return false;
         }
-        char *key = tsr_need(strndup(pair, (size_t)(equals - pair)));
+        char_auto_t *key = tsr_need(strndup(pair, (size_t)(equals - pair)));
         good = is_text("--property", pair) && fields_is_property(key) &&
                json_set_str(fields, key, equals + 1) == 0;
-        free(key);
     }
     return good;
 }
@@ -122,7 +122,7 @@ static bool take_flags(struct cli *cli, json_t *fields)
 
 bool fields_take(struct cli *cli, json_t *fields)
 {
-    json_t *tags = json_array();
+    json_auto_t *tags = json_array();
     bool good =
         take_text(cli, "--name", fields, "name") && take_text(cli, "--owner", fields, "owner") &&
         take_properties(cli, fields) && fields_take_all(cli, "--tag", tags) &&
@@ -131,7 +131,6 @@ bool fields_take(struct cli *cli, json_t *fields)
     if (json_array_size(tags) > 0) {
         (void)json_object_set(fields, "tags", tags);
     }
-    json_decref(tags);
     return good;
 }
 

@@ -15,6 +15,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/id.h"
 #include "tessera/base/need.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 
 #define GOES_ON "tessera: the import may continue in the cluster, as image %s\n"
@@ -61,7 +62,7 @@ static const char *format_of_name(const char *name)
 static int create(struct cli *cli, const struct upload_options *import, json_t *fields,
                   char id[CLI_IMAGE_ID])
 {
-    char *file = file_name(import->source);
+    char_auto_t *file = file_name(import->source);
     json_auto_t *image = NULL;
     json_auto_t *body =
         json_pack("{s:s,s:s,s:s}", "name", import->name != NULL ? import->name : file,
@@ -71,7 +72,6 @@ static int create(struct cli *cli, const struct upload_options *import, json_t *
                  ? cli_call(cli, "POST", "/v2/images", body, &image)
                  : CLI_USAGE;
     (void)str_copy(id, CLI_IMAGE_ID, json_str_or(image, "id", ""));
-    free(file);
     return rv;
 }
 
@@ -108,13 +108,12 @@ static int begin(struct cli *cli, const struct upload_options *import, const cha
 static int read_task(struct cli *cli, const char *id, json_t **task_out)
 {
     char path[PATH_TEXT];
-    json_t *answer = NULL;
+    json_auto_t *answer = NULL;
     (void)snprintf(path, sizeof(path), "/v2/images/%s/tasks", id);
     int status = progress_look(cli, path, &answer);
     int rv = status == 401 ? cli_login_again(cli) : CLI_OK;
     rv = rv == CLI_OK && status != 200 ? cli_call(cli, "GET", path, NULL, &answer) : rv;
     *task_out = json_incref(json_array_get(json_arr(answer, "tasks"), 0));
-    json_decref(answer);
     if (rv == CLI_OK && *task_out == NULL && !cli->stale) {
         (void)fputs("tessera: the service shows no task for the import\n", stderr);
         return CLI_FAILED;
@@ -130,7 +129,7 @@ static bool has_status(const json_t *task, const char *status)
 static int await(struct cli *cli, const char *id)
 {
     struct meter meter;
-    json_t *task = NULL;
+    json_auto_t *task = NULL;
     int rv = CLI_OK;
     unsigned pause_ms = FIRST_PAUSE_MS;
     meter_start(&meter, "imported", 0, cli->quiet);
@@ -153,7 +152,6 @@ static int await(struct cli *cli, const char *id)
     } else if (rv != CLI_OK) {
         (void)fprintf(stderr, GOES_ON, id);
     }
-    json_decref(task);
     return rv;
 }
 
@@ -164,10 +162,9 @@ static int settle_format(struct cli *cli, const struct upload_options *import, c
     const char *level = import->strict ? "" : "warning: ";
     char text[160];
     if (is != NULL && import->format == NULL && is_disk_format(is)) {
-        json_t *body = json_pack("{s:s}", "disk_format", is);
+        json_auto_t *body = json_pack("{s:s}", "disk_format", is);
         (void)snprintf(text, sizeof(text), "/v1/images/%.64s/format", id);
         is = cli_call(cli, "PUT", text, body, NULL) == CLI_OK ? NULL : is;
-        json_decref(body);
     }
     if (is != NULL) {
         wrong_format_advice(is, id, text);

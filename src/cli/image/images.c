@@ -9,6 +9,7 @@
 #include "tessera/base/id.h"
 #include "tessera/base/need.h"
 #include "tessera/base/redact.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 
 enum { MATCHES_SHOWN = 5 };
@@ -103,18 +104,15 @@ static bool is_id(struct cli *cli, const char *word)
  */
 static int find_by_name(struct cli *cli, const char *scope, const char *word, json_t *found)
 {
-    char *name = cli_encode(word);
+    char_auto_t *name = cli_encode(word);
     int rv = CLI_OK;
     for (int hidden = 0; hidden <= 1 && rv == CLI_OK && json_array_size(found) == 0; hidden++) {
-        json_t *page = NULL;
-        json_t *path = json_sprintf("/v2/images?%s&limit=%d&name=eq:%s%s", scope, MATCHES_SHOWN + 1,
-                                    name, hidden ? "&os_hidden=true" : "");
+        json_auto_t *page = NULL;
+        json_auto_t *path = json_sprintf("/v2/images?%s&limit=%d&name=eq:%s%s", scope,
+                                         MATCHES_SHOWN + 1, name, hidden ? "&os_hidden=true" : "");
         rv = cli_call(cli, "GET", json_string_value(path), NULL, &page);
         (void)json_array_extend(found, json_arr(page, "images"));
-        json_decref(page);
-        json_decref(path);
     }
-    free(name);
     return rv;
 }
 
@@ -180,7 +178,7 @@ static int visit_by_part(struct cli *cli, json_t *image, void *arg)
 static void explain_mismatch(const char *word, const json_t *found, size_t named)
 {
     size_t count = json_array_size(found);
-    char *shown = tsr_need(strdup(word));
+    char_auto_t *shown = tsr_need(strdup(word));
     (void)redact_text(shown);
     (void)fprintf(stderr,
                   count == 0       ? "tessera: No image found with ID or name \"%s\"\n"
@@ -188,15 +186,13 @@ static void explain_mismatch(const char *word, const json_t *found, size_t named
                   : named == 0     ? "tessera: the IDs of several images begin or end with %s:\n"
                                : "tessera: several images have %s as their name or in their ID:\n",
                   shown);
-    free(shown);
     for (size_t i = 0; i < count && i < MATCHES_SHOWN; i++) {
         const json_t *image = json_array_get(found, i);
         /* As JSON, a name cannot move the cursor. */
-        char *name = json_dumps(json_object_get(image, "name"), JSON_ENCODE_ANY);
+        char_auto_t *name = json_dumps(json_object_get(image, "name"), JSON_ENCODE_ANY);
         (void)fprintf(stderr, "  %s  %s, created %s  %s\n", json_str_or(image, "id", ""),
                       json_str_or(image, "visibility", ""), json_str_or(image, "created_at", ""),
                       name != NULL ? name : "");
-        free(name);
     }
     if (count > MATCHES_SHOWN) {
         (void)fputs("  and more\n", stderr);
@@ -275,7 +271,7 @@ void tell_image(const json_t *image, const char *what)
 int report_image(struct cli *cli, const char *id, const char *what)
 {
     char path[128];
-    json_t *image = NULL;
+    json_auto_t *image = NULL;
     (void)snprintf(path, sizeof(path), "/v2/images/%.64s", id);
     if (cli_try(cli, "GET", path, NULL, &image) != 200) { /* the change was made all the same */
         json_decref(image);
@@ -286,7 +282,6 @@ int report_image(struct cli *cli, const char *id, const char *what)
     } else {
         tell_image(image, what);
     }
-    json_decref(image);
     return CLI_OK;
 }
 

@@ -7,6 +7,7 @@
 #include "cli/login/login.h"
 #include "tessera/base/id.h"
 #include "tessera/base/need.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 
 static bool has_form_of_id(const char *word)
@@ -19,7 +20,8 @@ static bool has_form_of_id(const char *word)
  */
 static int collect(struct cli *identity, const char *path, const char *word, json_t *found)
 {
-    json_t *answer = NULL, *projects = json_array(), *project;
+    json_auto_t *answer = NULL, *projects = json_array();
+    json_t *project;
     size_t i;
     int status = cli_try(identity, "GET", path, NULL, &answer);
     (void)json_array_extend(projects, json_arr(answer, "projects"));
@@ -31,8 +33,6 @@ static int collect(struct cli *identity, const char *path, const char *word, jso
             (void)json_set_bool(found, id, true);
         }
     }
-    json_decref(projects);
-    json_decref(answer);
     return status;
 }
 
@@ -53,7 +53,8 @@ static struct cli identity_of(const struct cli *cli)
 static int search(const struct cli *cli, const char *word, json_t *found)
 {
     struct cli identity = identity_of(cli);
-    char path[3 * PROJECT_ID_TEXT + 32], *encoded = cli_encode(word);
+    char path[3 * PROJECT_ID_TEXT + 32];
+    char_auto_t *encoded = cli_encode(word);
     (void)snprintf(path, sizeof(path), "/v3/projects/%s", encoded);
     int by_id = collect(&identity, path, word, found), status = 200;
     if (json_object_size(found) == 0) {
@@ -63,19 +64,17 @@ static int search(const struct cli *cli, const char *word, json_t *found)
     if (json_object_size(found) == 0) { /* everybody may list their own projects */
         (void)collect(&identity, "/v3/auth/projects", word, found);
     }
-    free(encoded);
     return status == 200 && by_id != 404 ? by_id : status;
 }
 
 static int resolve(struct cli *cli, const char *word, bool warn_unchecked,
                    char id_out[PROJECT_ID_TEXT])
 {
-    json_t *found = json_object();
+    json_auto_t *found = json_object();
     int status = search(cli, word, found);
     size_t count = json_object_size(found);
     (void)str_copy(id_out, PROJECT_ID_TEXT,
                    count == 1 ? json_object_iter_key(json_object_iter(found)) : word);
-    json_decref(found);
     /* A tenant cannot check an id, and the images of a deleted project still have its id. */
     if (count == 1 || (count == 0 && has_form_of_id(word))) {
         if (count == 0 && status == 200) {

@@ -69,7 +69,7 @@ void wrong_format_advice(const char *is, const char *id, char out[160])
 static int find_format(struct cli *cli, const char *id, char *out, size_t size)
 {
     char path[600];
-    json_t *image = NULL, *found = NULL;
+    json_auto_t *image = NULL, *found = NULL;
     (void)snprintf(path, sizeof(path), "/v2/images/%.255s", id);
     int rv = cli_call(cli, "GET", path, NULL, &image);
     if (rv != CLI_OK) {
@@ -87,8 +87,6 @@ static int find_format(struct cli *cli, const char *id, char *out, size_t size)
         rv = CLI_REFUSED;
     }
     (void)str_copy(out, size, is != NULL ? is : "");
-    json_decref(found);
-    json_decref(image);
     return rv;
 }
 

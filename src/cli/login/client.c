@@ -12,6 +12,7 @@
 #include "tessera/base/need.h"
 #include "tessera/base/reason.h"
 #include "tessera/base/redact.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 
 int cli_fail(int status, const json_t *answer)
@@ -100,7 +101,7 @@ int cli_try(struct cli *cli, const char *method, const char *path, const json_t 
     struct http_client_reply reply = {0};
     struct err err = {0};
     size_t size = 0;
-    char *text = body != NULL ? json_text(body, &size) : NULL;
+    char_auto_t *text = body != NULL ? json_text(body, &size) : NULL;
     (void)snprintf(url, sizeof(url), "%s%s", cli->base, path);
     cli_request(cli, &req, headers, header, sizeof(header));
     req.method = method;
@@ -114,7 +115,6 @@ int cli_try(struct cli *cli, const char *method, const char *path, const json_t 
         req.content_type = "application/json";
     }
     int rv = http_client_call(&req, &reply, &err);
-    free(text);
     if (rv != 0) {
         if (out != NULL) {
             *out = json_pack("{s:{s:s}}", "error", "message", err.msg);

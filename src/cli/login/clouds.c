@@ -104,12 +104,11 @@ static int add_entry(json_t *cloud, struct file *f, const char *name, struct err
         f->path[0] = '\0';
         return 0;
     }
-    json_t *content = yaml_file_read(f->path, err);
+    json_auto_t *content = yaml_file_read(f->path, err);
     if (content == NULL) {
         return TSR_EINVAL;
     }
     clouds_overlay(cloud, json_obj(json_obj(content, f->section), name));
-    json_decref(content);
     return 0;
 }
 
@@ -121,7 +120,7 @@ static int add_profile(json_t *cloud, struct err *err)
     if (name == NULL) {
         return 0;
     }
-    json_t *profile = tsr_need(json_object());
+    json_auto_t *profile = tsr_need(json_object());
     int rv = add_entry(profile, &vendors, name, err);
     if (rv == 0 && json_object_size(profile) == 0 && clouds_text(cloud, "auth_url") == NULL) {
         rv = err_set(err, TSR_ENOENT,
@@ -131,7 +130,6 @@ static int add_profile(json_t *cloud, struct err *err)
     }
     clouds_overlay(profile, cloud);
     (void)json_object_update(cloud, profile);
-    json_decref(profile);
     return rv;
 }
 
@@ -194,7 +192,9 @@ static json_t *finish(json_t *cloud, const char *name, json_t *overrides, struct
     struct err why = {0};
     int rv = clouds_select_region(cloud, clouds_text(overrides, "region_name"), &why);
     clouds_overlay(cloud, overrides);
-    rv = rv == 0 ? clouds_finish(cloud, &why) : rv;
+    if (rv == 0) {
+        rv = clouds_finish(cloud, &why);
+    }
     if (rv != 0) {
         (void)err_set(err, rv, "%s%.40s: %.190s", name != NULL ? "cloud " : "",
                       name != NULL ? name : "OS_* variables", why.msg);
@@ -211,9 +211,8 @@ static json_t *of_variables(struct err *err)
                       "OS_AUTH_URL is not set: source the RC file of the cloud first");
         return NULL;
     }
-    json_t *own = variables(), *cloud = finish(tsr_need(json_object()), NULL, own, err);
-    json_decref(own);
-    return cloud;
+    json_auto_t *own = variables();
+    return finish(tsr_need(json_object()), NULL, own, err);
 }
 
 static json_t *of_files(const char *name, struct err *err)
@@ -262,9 +261,8 @@ json_t *clouds_chosen(const char *name, bool *rc_ignored_out, struct err *err)
     bool two_logins = clouds_rc_loaded() && (clouds_text(cloud, "auth_url") != NULL ||
                                              clouds_text(cloud, "endpoint") != NULL ||
                                              json_arr(cloud, "regions") != NULL);
-    json_t *own = variables();
+    json_auto_t *own = variables();
     cloud = finish(cloud, name, two_logins ? NULL : own, err);
     *rc_ignored_out = cloud != NULL && two_logins && !borrow_from_rc(cloud, own);
-    json_decref(own);
     return cloud;
 }

@@ -7,35 +7,34 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
 #include "tessera/base/quote.h"
+#include "tessera/base/scoped.h"
 
 /* A value of the query; nothing for NULL. */
 static void put(char **path, const char *name, const char *value)
 {
-    char *longer = NULL, *encoded = value != NULL ? cli_encode(value) : NULL;
+    char *longer = NULL;
+    char_auto_t *encoded = value != NULL ? cli_encode(value) : NULL;
     if (encoded == NULL) {
         return;
     }
     tsr_assert(asprintf(&longer, "%s&%s=%s", *path, name, encoded) >= 0);
-    free(encoded);
     free(*path);
     *path = longer;
 }
 
 static void put_ca_file(const char *path)
 {
-    struct buf line;
-    buf_init(&line);
+    buf_auto_t line = {0};
     tsr_assert(quote_export(&line, "OS_CACERT", path) == 0);
     (void)fputs(line.data, stdout);
-    buf_free(&line);
 }
 
 int cmd_openrc(struct cli *cli)
 {
     const char *project = cli_option(cli, "--project"), *user = cli_option(cli, "--user");
     const char *interface = cli_option(cli, "--interface");
-    json_t *answer = NULL;
-    char *path = NULL;
+    json_auto_t *answer = NULL;
+    char_auto_t *path = NULL;
     if (cli->argc > 0) {
         return CLI_USAGE;
     }
@@ -47,7 +46,6 @@ int cmd_openrc(struct cli *cli)
     if (rv == CLI_OK) {
         rv = cli_call(cli, "GET", path, NULL, &answer);
     }
-    free(path);
     if (rv == CLI_OK && cli->json) {
         print_json(answer);
     } else if (rv == CLI_OK) {
@@ -56,6 +54,5 @@ int cmd_openrc(struct cli *cli)
             put_ca_file(cli->ca_file);
         }
     }
-    json_decref(answer);
     return rv;
 }

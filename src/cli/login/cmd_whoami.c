@@ -50,14 +50,13 @@ int cmd_whoami(struct cli *cli)
     }
     (void)redact_url(cli->image_url, url, sizeof(url));
     if (cli->json) {
-        json_t *answer =
+        json_auto_t *answer =
             json_pack("{s:O?,s:O?,s:O?,s:O?}", "user", json_obj(cli->login, "user"), "project",
                       json_obj(cli->login, "project"), "domain", json_obj(cli->login, "domain"),
                       "roles", json_arr(cli->login, "roles"));
         (void)json_set_str(answer, "endpoint", cli->socket == NULL ? url : NULL);
         (void)json_set_str(answer, "socket", cli->socket);
         print_json(answer);
-        json_decref(answer);
     } else if (cli->socket != NULL) {
         (void)printf("User      the cluster's administrator, without a login\nSocket    %s\n",
                      cli->socket);

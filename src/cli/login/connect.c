@@ -12,6 +12,7 @@
 #include "cli/login/secret.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/redact.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 
 /* --- who logs in ---------------------------------------------------------------------------- */
@@ -44,7 +45,7 @@ static int ask_password(json_t *cloud)
     if (clouds_method(cloud) != CLOUDS_PASSWORD || clouds_text(cloud, "password") != NULL) {
         return CLI_OK;
     }
-    char *password = secret_ask("Password: ");
+    char_auto_t *password = secret_ask("Password: ");
     if (password == NULL) {
         (void)fputs("tessera: the login has no password: set OS_PASSWORD, put it into secure.yaml, "
                     "or type it on a terminal\n",
@@ -52,7 +53,6 @@ static int ask_password(json_t *cloud)
         return CLI_REFUSED;
     }
     (void)json_set_str(cloud, "password", password);
-    free(password);
     return CLI_OK;
 }
 
@@ -107,7 +107,7 @@ static int try_login(struct cli *cli, const char *auth_url, json_t **why_out)
 
 static int log_in(struct cli *cli, const char *auth_url)
 {
-    json_t *why = NULL;
+    json_auto_t *why = NULL;
     int status = try_login(cli, auth_url, &why), rv = CLI_OK;
     const char *message = json_str_or(json_obj(why, "error"), "message", "");
     const char *advice = login_advice(status, message);
@@ -122,7 +122,6 @@ static int log_in(struct cli *cli, const char *auth_url)
             (void)fprintf(stderr, "tessera: %s\n", advice);
         }
     }
-    json_decref(why);
     return rv;
 }
 

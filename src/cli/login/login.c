@@ -7,6 +7,7 @@
 #include "cli/login/clouds.h"
 #include "tessera/base/need.h"
 #include "tessera/base/old_text.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 
 enum { LOGIN_MS = 60000, TOKEN_ROOM = 8192 };
@@ -129,7 +130,8 @@ void login_close(struct login *l)
 static int take_token(struct login *l, const struct http_client_reply *reply, struct err *err)
 {
     char token[TOKEN_ROOM];
-    json_t *answer = reply->body.size > 0 ? json_parse(reply->body.data, reply->body.size) : NULL;
+    json_auto_t *answer =
+        reply->body.size > 0 ? json_parse(reply->body.data, reply->body.size) : NULL;
     int rv = 0;
     l->status = reply->status;
     if (l->status >= 300) {
@@ -143,7 +145,6 @@ static int take_token(struct login *l, const struct http_client_reply *reply, st
         l->token = tsr_need(strdup(token));
         l->about = json_incref(json_obj(answer, "token"));
     }
-    json_decref(answer);
     return rv;
 }
 
@@ -166,16 +167,16 @@ int login_get_token(struct login *l, struct err *err)
     login_root(l->auth_url != NULL ? l->auth_url : json_str_or(l->cloud, "auth_url", ""), root,
                sizeof(root));
     (void)snprintf(url, sizeof(url), "%s/v3/auth/tokens", root);
-    json_t *body = login_body(l->cloud);
-    char *text = tsr_need(json_text(body, &request.body_size));
-    json_decref(body);
+    json_auto_t *body = login_body(l->cloud);
+    char_auto_t *text = tsr_need(json_text(body, &request.body_size));
     request.method = "POST";
     request.url = url;
     request.body = text;
     request.content_type = "application/json";
     int rv = http_client_call(&request, &reply, err);
-    free(text);
-    rv = rv == 0 ? take_token(l, &reply, err) : rv;
+    if (rv == 0) {
+        rv = take_token(l, &reply, err);
+    }
     http_client_reply_free(&reply);
     return rv;
 }

@@ -7,6 +7,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
 #include "tessera/base/need.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 
 enum { KEY_ROOM = 128 };
@@ -119,7 +120,7 @@ void clouds_overlay(json_t *cloud, json_t *entry)
         {"image_interface", "image_endpoint_type"},
         {"image_endpoint_override", "image_endpoint"},
     };
-    json_t *layer = tsr_need(json_object());
+    json_auto_t *layer = tsr_need(json_object());
     copy_members(layer, entry);
     copy_members(layer, json_obj(entry, "auth"));
     for (size_t i = 0; i < array_len(aliases); i++) {
@@ -129,7 +130,6 @@ void clouds_overlay(json_t *cloud, json_t *entry)
         (void)json_object_del(cloud, "region_name"); /* the list replaces a profile's region */
     }
     (void)json_object_update(cloud, layer);
-    json_decref(layer);
 }
 
 /* An item of `regions` is a name, or {name, values}. */
@@ -141,7 +141,8 @@ static const char *region_name(const json_t *item)
 int clouds_select_region(json_t *cloud, const char *wanted, struct err *err)
 {
     char name[256];
-    json_t *list = json_arr(cloud, "regions"), *values = NULL;
+    json_t *list = json_arr(cloud, "regions");
+    json_auto_t *values = NULL;
     list = list != NULL ? list : json_arr(cloud, "region_name");
     wanted = wanted != NULL ? wanted : clouds_text(cloud, "region_name");
     wanted = wanted != NULL ? wanted : region_name(json_array_get(list, 0));
@@ -155,7 +156,6 @@ int clouds_select_region(json_t *cloud, const char *wanted, struct err *err)
         }
     }
     clouds_overlay(cloud, values);
-    json_decref(values);
     return json_set_str(cloud, "region_name", name);
 }
 
@@ -165,8 +165,7 @@ int clouds_select_region(json_t *cloud, const char *wanted, struct err *err)
 static void expand(json_t *cloud, const char *key)
 {
     const char *at = json_str_or(cloud, key, ""), *home = getenv("HOME");
-    struct buf out;
-    buf_init(&out);
+    buf_auto_t out = {0};
     if (str_starts(at, "~/") && home != NULL) {
         (void)buf_append_str(&out, home);
         at++;
@@ -187,7 +186,6 @@ static void expand(json_t *cloud, const char *key)
     if (out.size > 0) {
         (void)json_set_str(cloud, key, out.data);
     }
-    buf_free(&out);
 }
 
 static void expand_all(json_t *cloud)

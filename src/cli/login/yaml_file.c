@@ -6,22 +6,23 @@
 #include <yaml.h>
 
 #include "tessera/base/assert.h"
+#include "tessera/base/scoped.h"
 
 /* An alias may refer to a node that contains it, and aliases of aliases multiply. */
 enum { DEPTH_MAX = 32, NODES_MAX = 200000 };
 
-struct reader {
+struct yaml_reader {
     yaml_document_t doc;
     size_t nodes;
 };
 
-static json_t *node_json(struct reader *r, int index, int depth);
+static json_t *node_json(struct yaml_reader *r, int index, int depth);
 
 /* "<<: *other" and "<<: [*one, *other]" copy the pairs of other mappings. */
-static void add_pair(struct reader *r, json_t *object, const yaml_node_pair_t *pair, int depth)
+static void add_pair(struct yaml_reader *r, json_t *object, const yaml_node_pair_t *pair, int depth)
 {
     const yaml_node_t *key = yaml_document_get_node(&r->doc, pair->key);
-    json_t *value = node_json(r, pair->value, depth + 1);
+    json_auto_t *value = node_json(r, pair->value, depth + 1);
     const char *name =
         key != NULL && key->type == YAML_SCALAR_NODE ? (const char *)key->data.scalar.value : "";
     if (strcmp(name, "<<") != 0) {
@@ -33,7 +34,6 @@ static void add_pair(struct reader *r, json_t *object, const yaml_node_pair_t *p
     } else {
         (void)json_object_update_missing(object, value);
     }
-    json_decref(value);
 }
 
 static json_t *scalar_json(const yaml_node_t *node)
@@ -49,7 +49,7 @@ static json_t *scalar_json(const yaml_node_t *node)
     return value != NULL ? value : json_null();
 }
 
-static json_t *node_json(struct reader *r, int index, int depth)
+static json_t *node_json(struct yaml_reader *r, int index, int depth)
 {
     const yaml_node_t *node = yaml_document_get_node(&r->doc, index);
     if (++r->nodes > NODES_MAX || node == NULL || depth > DEPTH_MAX) {
@@ -92,7 +92,7 @@ static size_t line_of(FILE *f, size_t offset)
 static const char *find_slip(FILE *f, size_t *line)
 {
     const char *why = NULL;
-    char *text = NULL;
+    char_auto_t *text = NULL;
     size_t room = 0;
     bool readable = fseek(f, 0, SEEK_SET) == 0;
     for (size_t n = 1; readable && n <= *line && getline(&text, &room, f) > 0; n++) {
@@ -105,7 +105,6 @@ static const char *find_slip(FILE *f, size_t *line)
             *line = n;
         }
     }
-    free(text);
     return why;
 }
 
@@ -131,7 +130,7 @@ static void explain(FILE *f, const char *path, const yaml_parser_t *parser, stru
 json_t *yaml_file_parse(FILE *f, const char *path, struct err *err)
 {
     yaml_parser_t parser;
-    struct reader r = {0};
+    struct yaml_reader r = {0};
     json_t *out = NULL;
     if (yaml_parser_initialize(&parser) != 1) {
         tsr_out_of_memory();

@@ -48,7 +48,7 @@ static int renew_tessera(void *arg, char out[SITE_TOKEN], struct err *err)
 static int open_tessera(struct migration *m, struct err *err)
 {
     struct cli *cli = m->cli;
-    json_t *status = NULL;
+    json_auto_t *status = NULL;
     m->tessera = (struct site){
         .name = "Tessera", .socket = cli->socket, .ca_file = cli->ca_file, .cloud = cli->cloud};
     site_add_server(&m->tessera, cli->base);
@@ -57,23 +57,23 @@ static int open_tessera(struct migration *m, struct err *err)
         m->tessera.arg = cli;
     }
     int rv = site_open(&m->tessera, err);
-    struct site_link link = site_link_new(&m->tessera);
-    int got = rv == 0 ? site_call(&link, "GET", "/v1/status", NULL, &status, err) : 0;
-    if (rv == 0 &&
-        (got == 300 || got == 404 || (got == 200 && json_arr(status, "hosts") == NULL))) {
-        rv = err_set(err, TSR_EINVAL,
-                     "%.120s is not a Tessera service: name a host with --url, or its --socket",
-                     cli->base);
-    } else if (rv == 0 && got != 200) {
-        rv = got < 0 ? got : TSR_EINVAL;
-        if (got == TSR_ECONNECT && cli->socket != NULL) {
-            (void)err_set(err, rv, "%.120s: %.300s", cli->socket, cli_trouble(cli, got, NULL));
-        }
+    if (rv != 0) {
+        return rv;
     }
-    rv = rv == 0 ? migration_source(m, status, err) : rv;
-    json_decref(status);
-    site_link_free(&link);
-    return rv;
+    site_link_auto_t link = site_link_new(&m->tessera);
+    int got = site_call(&link, "GET", "/v1/status", NULL, &status, err);
+    if (got == 300 || got == 404 || (got == 200 && json_arr(status, "hosts") == NULL)) {
+        return err_set(err, TSR_EINVAL,
+                       "%.120s is not a Tessera service: name a host with --url, or its --socket",
+                       cli->base);
+    }
+    if (got == TSR_ECONNECT && cli->socket != NULL) {
+        return err_set(err, got, "%.120s: %.300s", cli->socket, cli_trouble(cli, got, NULL));
+    }
+    if (got != 200) {
+        return got < 0 ? got : TSR_EINVAL;
+    }
+    return migration_source(m, status, err);
 }
 
 /* --- steps ---------------------------------------------------------------------------------- */
@@ -89,10 +89,8 @@ static int64_t measure(struct migration *m)
     if (largest == NULL) {
         return 0;
     }
-    struct site_link link = site_link_new(&m->glance.site);
-    int64_t rate = data_rate(&link, largest->id);
-    site_link_free(&link);
-    return rate;
+    site_link_auto_t link = site_link_new(&m->glance.site);
+    return data_rate(&link, largest->id);
 }
 
 /* Handles images that came from this Glance and have been deleted there since. */
@@ -187,8 +185,14 @@ static int run(struct migration *m, const struct options *o)
 {
     struct err err = {0};
     int rv = migration_projects(m, &err);
-    rv = rv == 0 ? migration_survey(m, &err) : rv;
-    rv = rv == 0 ? migration_metadefs(m, true, &err) : rv;
+    if (rv != 0) {
+        return say(&err);
+    }
+    rv = migration_survey(m, &err);
+    if (rv != 0) {
+        return say(&err);
+    }
+    rv = migration_metadefs(m, true, &err);
     if (rv != 0) {
         return say(&err);
     }
@@ -260,6 +264,27 @@ static bool take_pins(struct cli *cli, struct site_pins *pins)
     return true;
 }
 
+static int connect_and_run(struct migration *m, const struct options *o, struct site_pins *pins)
+{
+    struct err err = {0};
+    if (glance_open(&m->glance, o->from, pins, &err) != 0 ||
+        site_open(&m->glance.keystone, &err) != 0) {
+        return say(&err);
+    }
+    if (strcmp(o->from, clouds_variables) == 0 && m->cli->url == NULL) {
+        (void)unsetenv("OS_AUTH_URL"); /* it belongs to Glance, and Tessera is on this host */
+    }
+    if (m->cli->url == NULL) {
+        (void)unsetenv("OS_CLOUD"); /* it may be set for other programs */
+        (void)unsetenv("OS_ENDPOINT");
+    }
+    int rv = cli_connect(m->cli);
+    if (rv != CLI_OK) {
+        return rv;
+    }
+    return open_tessera(m, &err) == 0 ? run(m, o) : say(&err);
+}
+
 int cmd_migrate_glance(struct cli *cli)
 {
     const char *jobs = cli_option(cli, "--jobs");
@@ -272,7 +297,6 @@ int cmd_migrate_glance(struct cli *cli)
                         .jobs = JOBS};
     struct migration m = {.cli = cli, .plan = o.plan};
     struct site_pins pins = {0};
-    struct err err = {0};
     if (!take_pins(cli, &pins) || o.from == NULL || cli->argc != 0 || (o.plan && o.check) ||
         (jobs != NULL && str_to_i64(jobs, 1, JOBS_MAX, &o.jobs) != 0)) {
         return CLI_USAGE;
@@ -284,23 +308,7 @@ int cmd_migrate_glance(struct cli *cli)
     m.metadefs = json_array();
     map_init(&m.here);
     atomic_store(&m.room_left, INT64_MAX);
-    int rv = glance_open(&m.glance, o.from, &pins, &err);
-    rv = rv == 0 ? site_open(&m.glance.keystone, &err) : rv;
-    if (rv != 0) {
-        rv = say(&err);
-    } else {
-        if (strcmp(o.from, clouds_variables) == 0 && cli->url == NULL) {
-            (void)unsetenv("OS_AUTH_URL"); /* it belongs to Glance, and Tessera is on this host */
-        }
-        if (cli->url == NULL) {
-            (void)unsetenv("OS_CLOUD"); /* it may be set for other programs */
-            (void)unsetenv("OS_ENDPOINT");
-        }
-        rv = cli_connect(cli);
-        if (rv == CLI_OK) {
-            rv = open_tessera(&m, &err) == 0 ? run(&m, &o) : say(&err);
-        }
-    }
+    int rv = connect_and_run(&m, &o, &pins);
     migration_free(&m);
     return rv;
 }

@@ -47,10 +47,9 @@ int migration_read(struct site_link *link, const char *id, json_t **image_out, s
 static int await_end(struct worker *w, const char *id, struct err *err)
 {
     for (unsigned ms = 0; ms < SENDING_MS; ms += LOOK_MS) {
-        json_t *image = NULL;
+        json_auto_t *image = NULL;
         int rv = migration_read(&w->tessera, id, &image, err);
         bool waits = rv == 0 && strcmp(json_str_or(image, "status", ""), "queued") != 0;
-        json_decref(image);
         if (!waits) {
             return rv;
         }
@@ -68,7 +67,9 @@ static int bring_data(struct worker *w, const json_t *image, bool created, struc
         retry_pause((int64_t)n * TRY_AGAIN_MS);
         *err = (struct err){0};
         rv = n > 0 || !created ? await_end(w, id, err) : 0;
-        rv = rv == 0 ? data_copy(&w->glance, &w->tessera, image, &w->m->sent, &again, err) : rv;
+        if (rv == 0) {
+            rv = data_copy(&w->glance, &w->tessera, image, &w->m->sent, &again, err);
+        }
     }
     return rv;
 }
@@ -77,11 +78,10 @@ static int bring_data(struct worker *w, const json_t *image, bool created, struc
 
 static int create(struct worker *w, const json_t *glance, json_t **out, struct err *err)
 {
-    json_t *body = metadata_of(glance, w->m->projects);
+    json_auto_t *body = metadata_of(glance, w->m->projects);
     (void)json_object_set(body, "id", json_object_get(glance, "id"));
     (void)json_object_del(body, ""); /* a new image cannot have a nameless property: see change */
     int status = site_call(&w->tessera, "POST", "/v2/images", body, out, err);
-    json_decref(body);
     if (status != 201) {
         json_decref(*out);
         *out = NULL;
@@ -92,38 +92,36 @@ static int create(struct worker *w, const json_t *glance, json_t **out, struct e
 static int change(struct worker *w, const json_t *glance, const json_t *tessera, struct err *err)
 {
     char path[128];
-    json_t *from = metadata_of(tessera, NULL), *to = metadata_of(glance, w->m->projects);
-    json_t *patch = metadata_patch(from, to);
+    json_auto_t *from = metadata_of(tessera, NULL), *to = metadata_of(glance, w->m->projects);
+    json_auto_t *patch = metadata_patch(from, to);
     int status = 200;
     if (json_array_size(patch) > 0) {
         (void)snprintf(path, sizeof(path), "/v2/images/%.64s", json_str_or(glance, "id", ""));
         status = site_call(&w->tessera, "PATCH", path, patch, NULL, err);
     }
-    json_decref(patch);
-    json_decref(from);
-    json_decref(to);
     return code_of(status);
 }
 
 int migration_tell_changes(struct worker *w, struct item *i, struct err *err)
 {
     char names[160];
-    json_t *glance = NULL, *tessera = NULL;
+    json_auto_t *glance = NULL, *tessera = NULL;
     int rv = migration_read(&w->glance, i->id, &glance, err);
-    rv = rv == 0 ? migration_read(&w->tessera, i->id, &tessera, err) : rv;
-    if (rv == 0 && glance != NULL && tessera != NULL) {
-        json_t *from = metadata_of(tessera, NULL), *to = metadata_of(glance, w->m->projects);
-        json_t *patch = metadata_patch(from, to);
-        metadata_differences(patch, names, sizeof(names));
-        rv = err_set(err, TSR_ECONFLICT, "it differs: %s",
-                     names[0] != '\0' ? names : "its status, or when it was made or changed");
-        json_decref(patch);
-        json_decref(from);
-        json_decref(to);
+    if (rv != 0) {
+        return rv;
     }
-    json_decref(glance);
-    json_decref(tessera);
-    return rv;
+    rv = migration_read(&w->tessera, i->id, &tessera, err);
+    if (rv != 0) {
+        return rv;
+    }
+    if (glance != NULL && tessera != NULL) {
+        json_auto_t *from = metadata_of(tessera, NULL), *to = metadata_of(glance, w->m->projects);
+        json_auto_t *patch = metadata_patch(from, to);
+        metadata_differences(patch, names, sizeof(names));
+        return err_set(err, TSR_ECONFLICT, "it differs: %s",
+                       names[0] != '\0' ? names : "its status, or when it was made or changed");
+    }
+    return 0;
 }
 
 static int set_state(struct worker *w, const json_t *glance, const json_t *tessera, struct err *err)
@@ -142,22 +140,19 @@ static int set_state(struct worker *w, const json_t *glance, const json_t *tesse
 static int set_origin(struct worker *w, const json_t *like, struct err *err)
 {
     char path[128];
-    json_t *body = json_pack("{s:s,s:O,s:O}", "from", w->m->glance.origin, "created_at",
-                             json_object_get(like, "created_at"), "updated_at",
-                             json_object_get(like, "updated_at"));
+    json_auto_t *body = json_pack("{s:s,s:O,s:O}", "from", w->m->glance.origin, "created_at",
+                                  json_object_get(like, "created_at"), "updated_at",
+                                  json_object_get(like, "updated_at"));
     (void)snprintf(path, sizeof(path), "/v1/images/%.64s/origin", json_str_or(like, "id", ""));
     int status = site_call(&w->tessera, "PUT", path, body, NULL, err);
-    json_decref(body);
     return code_of(status);
 }
 
 static int renew_origin(struct worker *w, const char *id, struct err *err)
 {
-    json_t *image = NULL;
+    json_auto_t *image = NULL;
     int rv = migration_read(&w->tessera, id, &image, err);
-    rv = rv == 0 && image != NULL ? set_origin(w, image, err) : rv;
-    json_decref(image);
-    return rv;
+    return rv == 0 && image != NULL ? set_origin(w, image, err) : rv;
 }
 
 /* Copies what @tessera still lacks of an image that both have. */
@@ -165,11 +160,20 @@ static int complete(struct worker *w, const json_t *glance, const json_t *tesser
 {
     const char *id = json_str_or(glance, "id", "");
     int rv = change(w, glance, tessera, err);
-    if (rv == 0 && strcmp(json_str_or(glance, "visibility", ""), "shared") == 0) {
+    if (rv != 0) {
+        return rv;
+    }
+    if (strcmp(json_str_or(glance, "visibility", ""), "shared") == 0) {
         rv = migration_members(w, id, false, err);
     }
-    rv = rv == 0 ? set_state(w, glance, tessera, err) : rv;
-    return rv == 0 ? set_origin(w, glance, err) : rv;
+    if (rv != 0) {
+        return rv;
+    }
+    rv = set_state(w, glance, tessera, err);
+    if (rv != 0) {
+        return rv;
+    }
+    return set_origin(w, glance, err);
 }
 
 /* --- an image ------------------------------------------------------------------------------- */
@@ -182,10 +186,9 @@ static int requeue(struct worker *w, const struct item *i, json_t **tessera, str
         return err_set(err, TSR_ECONFLICT,
                        "it is empty in Tessera, and Glance sends no valid data");
     }
-    json_t *body = json_pack("{s:i}", "size", 0);
+    json_auto_t *body = json_pack("{s:i}", "size", 0);
     (void)snprintf(path, sizeof(path), "/v1/images/%s/requeue", i->id);
     int rv = code_of(site_call(&w->tessera, "POST", path, body, NULL, err));
-    json_decref(body);
     if (rv != 0) {
         return err_wrap(err, rv, "its empty copy cannot be replaced");
     }
@@ -207,24 +210,39 @@ static int bring(struct worker *w, struct item *i, const json_t *glance, json_t 
             return TSR_EEXIST;
         }
         i->step = metadata_step(glance, *tessera, w->m->projects);
-        rv = rv == 0 ? metadata_refuse(i->step, err) : rv;
+        if (rv != 0) {
+            return rv;
+        }
+        rv = metadata_refuse(i->step, err);
     }
-    if (rv == 0 && i->step == STEP_DATA && metadata_has_data(*tessera)) {
+    if (rv != 0) {
+        return rv;
+    }
+    if (i->step == STEP_DATA && metadata_has_data(*tessera)) {
         rv = requeue(w, i, tessera, err);
+        if (rv != 0) {
+            return rv;
+        }
     }
     bool data = metadata_has_data(glance) && *tessera != NULL && !metadata_has_data(*tessera);
-    rv = rv == 0 && data ? bring_data(w, glance, created, err) : rv;
-    if (rv == 0 && data) {
+    if (data) {
+        rv = bring_data(w, glance, created, err);
+        if (rv != 0) {
+            return rv;
+        }
         json_decref(*tessera);
         rv = migration_read(&w->tessera, i->id, tessera, err);
+        if (rv != 0) {
+            return rv;
+        }
     }
-    if (rv == 0 && *tessera == NULL) {
-        rv = err_set(err, TSR_ENOENT, "somebody deleted it in Tessera meanwhile");
-    } else if (rv == 0 && data &&
-               !(metadata_has_data(*tessera) && checksum_same(glance, *tessera))) {
-        rv = err_set(err, TSR_ECONFLICT, "Tessera does not show the data that was sent");
+    if (*tessera == NULL) {
+        return err_set(err, TSR_ENOENT, "somebody deleted it in Tessera meanwhile");
     }
-    return rv;
+    if (data && !(metadata_has_data(*tessera) && checksum_same(glance, *tessera))) {
+        return err_set(err, TSR_ECONFLICT, "Tessera does not show the data that was sent");
+    }
+    return 0;
 }
 
 /* What was listed a moment ago is not asked for again: a Glance answers some fifty calls a second.
@@ -238,22 +256,38 @@ static int read_glance(struct worker *w, struct item *i, json_t **out, struct er
     return migration_read(&w->glance, i->id, out, err);
 }
 
+static int take_step(struct worker *w, struct item *i, const json_t *glance, json_t **tessera,
+                     struct err *err)
+{
+    i->step = metadata_step(glance, *tessera, w->m->projects);
+    int rv = metadata_refuse(i->step, err);
+    if (rv != 0 || i->step == STEP_KEPT) {
+        return rv;
+    }
+    rv = bring(w, i, glance, tessera, err);
+    if (rv != 0) {
+        return rv;
+    }
+    return complete(w, glance, *tessera, err);
+}
+
 static int copy_once(struct worker *w, struct item *i, struct err *err)
 {
-    json_t *glance = NULL, *tessera = NULL;
+    json_auto_t *glance = NULL, *tessera = NULL;
     int rv = read_glance(w, i, &glance, err);
-    if (rv == 0 && glance == NULL) {
+    if (rv != 0) {
+        return rv;
+    }
+    if (glance == NULL) {
         return err_set(err, TSR_ENOENT, "it was deleted in Glance meanwhile");
     }
-    rv = rv == 0 && i->step != STEP_NEW ? migration_read(&w->tessera, i->id, &tessera, err) : rv;
-    if (rv == 0) {
-        i->step = metadata_step(glance, tessera, w->m->projects);
-        rv = metadata_refuse(i->step, err);
+    if (i->step != STEP_NEW) {
+        rv = migration_read(&w->tessera, i->id, &tessera, err);
+        if (rv != 0) {
+            return rv;
+        }
     }
-    if (rv == 0 && i->step != STEP_KEPT) {
-        rv = bring(w, i, glance, &tessera, err);
-        rv = rv == 0 ? complete(w, glance, tessera, err) : rv;
-    }
+    rv = take_step(w, i, glance, &tessera, err);
     if (rv != 0 && tessera != NULL && !metadata_has_data(tessera)) {
         if (i->step == STEP_NEW && migration_remove(w, i->id, NULL) == 0) {
             rv = err_set(err, TSR_ENOENT, "it was deleted in Glance meanwhile");
@@ -262,8 +296,6 @@ static int copy_once(struct worker *w, struct item *i, struct err *err)
             (void)set_origin(w, tessera, NULL);
         }
     }
-    json_decref(glance);
-    json_decref(tessera);
     return rv;
 }
 
@@ -272,20 +304,22 @@ static int copy_once(struct worker *w, struct item *i, struct err *err)
 /* A proxy whose Glance is away may answer 404 to everything, so the list must work, too. */
 static int check_deleted(struct site_link *glance, const char *id, struct err *err)
 {
-    json_t *image = NULL, *page = NULL;
+    json_auto_t *image = NULL, *page = NULL;
     int rv = migration_read(glance, id, &image, err);
-    if (rv == 0 && image != NULL) {
-        rv = err_set(err, TSR_ECONFLICT, "Glance still has it");
+    if (rv != 0) {
+        return rv;
     }
-    if (rv == 0) {
-        rv = code_of(site_call(glance, "GET", "/v2/images?limit=1", NULL, &page, err));
+    if (image != NULL) {
+        return err_set(err, TSR_ECONFLICT, "Glance still has it");
     }
-    if (rv == 0 && json_arr(page, "images") == NULL) {
-        rv = err_set(err, TSR_EPROTO, "Glance does not answer as an image service");
+    rv = code_of(site_call(glance, "GET", "/v2/images?limit=1", NULL, &page, err));
+    if (rv != 0) {
+        return rv;
     }
-    json_decref(page);
-    json_decref(image);
-    return rv;
+    if (json_arr(page, "images") == NULL) {
+        return err_set(err, TSR_EPROTO, "Glance does not answer as an image service");
+    }
+    return 0;
 }
 
 int migration_remove(struct worker *w, const char *id, struct err *err)
@@ -296,17 +330,17 @@ int migration_remove(struct worker *w, const char *id, struct err *err)
     if (rv != 0) {
         return rv;
     }
-    json_t *unprotect = json_parse(patch, sizeof(patch) - 1);
+    json_auto_t *unprotect = json_parse(patch, sizeof(patch) - 1);
     (void)snprintf(path, sizeof(path), "/v2/images/%.64s", id);
     (void)site_call(&w->tessera, "PATCH", path, unprotect, NULL, NULL);
-    json_decref(unprotect);
     int status = site_call(&w->tessera, "DELETE", path, NULL, NULL, err);
     return status == 404 ? 0 : code_of(status);
 }
 
 int64_t migration_room(struct migration *m, struct site_link *tessera)
 {
-    json_t *status = NULL, *host;
+    json_auto_t *status = NULL;
+    json_t *host;
     int64_t room = 0, hosts = 0;
     size_t i;
     int got = site_call(tessera, "GET", "/v1/status", NULL, &status, NULL);
@@ -316,7 +350,6 @@ int64_t migration_room(struct migration *m, struct site_link *tessera)
         room += available > RESERVE_BYTES ? available - RESERVE_BYTES : 0;
         hosts += available >= 0;
     }
-    json_decref(status);
     int64_t replicas = m->replicas < hosts ? m->replicas : hosts;
     return replicas > 0 ? room / replicas : -1;
 }

@@ -7,6 +7,7 @@
 #include "cli/login/clouds.h"
 #include "cli/login/login.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 
 enum { LOGIN_MS = 60000 };
@@ -108,16 +109,14 @@ static int log_in(void *arg, char out[SITE_TOKEN], struct err *err)
     struct http_client_reply reply = {0};
     struct err why = {0};
     size_t size = 0;
-    json_t *body = login_body(g->cloud);
-    char *text = json_text(body, &size);
-    json_decref(body);
+    json_auto_t *body = login_body(g->cloud);
+    char_auto_t *text = json_text(body, &size);
     struct http_client_request request = {.method = "POST",
                                           .body = text,
                                           .body_size = size,
                                           .content_type = "application/json",
                                           .timeout_ms = LOGIN_MS};
     int status = site_transfer(&link, "/v3/auth/tokens", &request, &reply, &why), rv = 0;
-    free(text);
     if (status == TSR_EUNAUTHORIZED) {
         return err_set(err, status, "Keystone: %s", why.msg);
     }
@@ -129,11 +128,10 @@ static int log_in(void *arg, char out[SITE_TOKEN], struct err *err)
         site_refusal_at(&link, "/v3/auth/tokens", &reply, err);
         rv = TSR_EUNAUTHORIZED;
     } else if (g->site.server_count == 0) {
-        json_t *answer = json_parse(reply.body.data, reply.body.size);
+        json_auto_t *answer = json_parse(reply.body.data, reply.body.size);
         g->token = json_incref(json_obj(answer, "token"));
         take_servers(g, g->token);
         take_rights(g, g->token);
-        json_decref(answer);
     }
     http_client_reply_free(&reply);
     return rv;

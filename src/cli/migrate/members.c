@@ -4,13 +4,15 @@
 
 #include "cli/migrate/migration.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/scoped.h"
 
 /* Returns {project: status}, with the ids that the projects have in Tessera. */
 static int read_members(struct site_link *link, const char *id, const json_t *projects,
                         json_t **out, struct err *err)
 {
     char path[128];
-    json_t *answer = NULL, *member;
+    json_auto_t *answer = NULL;
+    json_t *member;
     size_t i;
     (void)snprintf(path, sizeof(path), "/v2/images/%.64s/members", id);
     int status = site_call(link, "GET", path, NULL, &answer, err);
@@ -23,7 +25,6 @@ static int read_members(struct site_link *link, const char *id, const json_t *pr
         (void)json_set_str(*out, metadata_project(projects, json_str_or(member, "member_id", "")),
                            json_str_or(member, "status", "pending"));
     }
-    json_decref(answer);
     return status == 200 ? 0 : status < 0 ? status : TSR_EINVAL;
 }
 
@@ -32,30 +33,26 @@ static int set_member(struct site_link *to, const char *id, const char *project,
 {
     char path[700];
     int got = 200;
-    char *encoded = cli_encode(project);
+    char_auto_t *encoded = cli_encode(project);
     if (was == NULL) {
-        json_t *body = json_pack("{s:s}", "member", project);
+        json_auto_t *body = json_pack("{s:s}", "member", project);
         (void)snprintf(path, sizeof(path), "/v2/images/%.64s/members", id);
         got = site_call(to, "POST", path, body, NULL, err);
-        json_decref(body);
         was = "pending";
     }
     if (got == 200 && strcmp(was, status) != 0) {
-        json_t *body = json_pack("{s:s}", "status", status);
+        json_auto_t *body = json_pack("{s:s}", "status", status);
         (void)snprintf(path, sizeof(path), "/v2/images/%.64s/members/%.500s", id, encoded);
         got = site_call(to, "PUT", path, body, NULL, err);
-        json_decref(body);
     }
-    free(encoded);
     return got == 200 ? 0 : got < 0 ? got : TSR_EINVAL;
 }
 
 static int remove_member(struct site_link *to, const char *id, const char *project, struct err *err)
 {
     char path[700];
-    char *encoded = cli_encode(project);
+    char_auto_t *encoded = cli_encode(project);
     (void)snprintf(path, sizeof(path), "/v2/images/%.64s/members/%.500s", id, encoded);
-    free(encoded);
     int got = site_call(to, "DELETE", path, NULL, NULL, err);
     return got == 204 || got == 404 ? 0 : got < 0 ? got : TSR_EINVAL;
 }
@@ -68,41 +65,49 @@ static int change_members(struct site_link *to, const char *id, const json_t *ha
     int rv = 0;
     json_object_foreach((json_t *)(uintptr_t)want, project, status)
     {
-        rv = rv == 0 ? set_member(to, id, project, json_str(have, project),
-                                  json_string_value(status), err)
-                     : rv;
+        rv = set_member(to, id, project, json_str(have, project), json_string_value(status), err);
+        if (rv != 0) {
+            return rv;
+        }
     }
     json_object_foreach((json_t *)(uintptr_t)have, project, status)
     {
-        rv = rv == 0 && json_object_get(want, project) == NULL ? remove_member(to, id, project, err)
-                                                               : rv;
+        if (json_object_get(want, project) == NULL) {
+            rv = remove_member(to, id, project, err);
+        }
+        if (rv != 0) {
+            return rv;
+        }
     }
-    return rv;
+    return 0;
 }
 
 int migration_members_fit(struct worker *w, const char *id, struct err *err)
 {
     int64_t most = w->m->rules.members;
-    json_t *members = NULL;
+    json_auto_t *members = NULL;
     int rv = most >= 0 ? read_members(&w->glance, id, NULL, &members, err) : 0;
     if (rv == 0 && most >= 0 && json_object_size(members) > (size_t)most) {
         rv = err_set(err, TSR_ETOOBIG, "it has %zu members, and Tessera allows %lld",
                      json_object_size(members), (long long)most);
     }
-    json_decref(members);
     return rv;
 }
 
 int migration_members(struct worker *w, const char *id, bool look, struct err *err)
 {
-    json_t *have = NULL, *want = NULL;
+    json_auto_t *have = NULL, *want = NULL;
     int rv = read_members(&w->glance, id, w->m->projects, &want, err);
-    rv = rv == 0 ? read_members(&w->tessera, id, NULL, &have, err) : rv;
-    if (rv == 0 && !json_equal(have, want)) {
+    if (rv != 0) {
+        return rv;
+    }
+    rv = read_members(&w->tessera, id, NULL, &have, err);
+    if (rv != 0) {
+        return rv;
+    }
+    if (!json_equal(have, want)) {
         rv = look ? err_set(err, TSR_ECONFLICT, "its members differ")
                   : change_members(&w->tessera, id, have, want, err);
     }
-    json_decref(have);
-    json_decref(want);
     return rv;
 }

@@ -8,6 +8,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
 #include "tessera/base/need.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 
 static bool same_text(const json_t *a, const json_t *b, const char *key)
@@ -90,13 +91,12 @@ static char *pointer_to(const char *name)
 
 static void add_change(json_t *patch, const char *op, const char *name, json_t *value)
 {
-    char *path = pointer_to(name);
+    char_auto_t *path = pointer_to(name);
     json_t *change = json_pack("{s:s,s:s}", "op", op, "path", path);
     if (value != NULL) {
         (void)json_object_set(change, "value", value);
     }
     (void)json_array_append_new(patch, change);
-    free(path);
 }
 
 json_t *metadata_patch(const json_t *from, const json_t *to)
@@ -179,10 +179,8 @@ enum step metadata_step(const json_t *glance, const json_t *tessera, const json_
     if (step != STEP_SAME) {
         return step;
     }
-    json_t *from = metadata_of(tessera, NULL), *to = metadata_of(glance, projects);
+    json_auto_t *from = metadata_of(tessera, NULL), *to = metadata_of(glance, projects);
     bool same = json_equal(from, to) && same_text(glance, tessera, "status");
-    json_decref(from);
-    json_decref(to);
     /* The times are copied last. So an image that has the age of its original is complete. */
     bool complete = same_text(glance, tessera, "created_at");
     if (same && complete && same_text(glance, tessera, "updated_at")) {
@@ -212,13 +210,11 @@ void metadata_mark(const json_t *image, const json_t *projects, uint8_t out[32])
 {
     static const char *const more[] = {"status",     "size",         "checksum",     "created_at",
                                        "updated_at", "os_hash_algo", "os_hash_value"};
-    json_t *metadata = metadata_of(image, projects);
+    json_auto_t *metadata = metadata_of(image, projects);
     size_t size = 0;
     for (size_t i = 0; i < array_len(more); i++) {
         (void)json_object_set(metadata, more[i], json_object_get(image, more[i]));
     }
-    char *text = tsr_need(json_text(metadata, &size));
+    char_auto_t *text = tsr_need(json_text(metadata, &size));
     digest_of(DIGEST_SHA256, text, size, out);
-    free(text);
-    json_decref(metadata);
 }

@@ -7,6 +7,7 @@
 #include "cli/migrate/report.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
+#include "tessera/base/scoped.h"
 
 /* --- comparing ------------------------------------------------------------------------------ */
 
@@ -41,13 +42,13 @@ static json_t *plain(const json_t *value, const char **newest)
     json_t *item;
     size_t i;
     if (json_is_array(value)) {
-        json_t *out = json_array(), *order = sorted(value);
+        json_t *out = json_array();
+        json_auto_t *order = sorted(value);
         bool named = json_is_object(json_array_get(value, 0));
         json_array_foreach(named ? order : value, i, item)
         {
             (void)json_array_append_new(out, plain(item, newest));
         }
-        json_decref(order);
         return out;
     }
     if (!json_is_object(value)) {
@@ -90,10 +91,9 @@ static int remove_one(struct site_link *to, const char *path, const json_t *was,
 {
     int status = 200;
     if (json_bool(was, "protected", false)) {
-        json_t *body = json_pack("{s:s,s:b}", "namespace", json_str_or(was, "namespace", ""),
-                                 "protected", false);
+        json_auto_t *body = json_pack("{s:s,s:b}", "namespace", json_str_or(was, "namespace", ""),
+                                      "protected", false);
         status = site_call(to, "PUT", path, body, NULL, err);
-        json_decref(body);
     }
     status = status == 200 ? site_call(to, "DELETE", path, NULL, NULL, err) : status;
     return status == 204 ? 0 : status < 0 ? status : TSR_EINVAL;
@@ -110,39 +110,45 @@ static int bring(struct worker *w, const char *name, bool look, enum step *step_
 {
     char path[1200];
     const char *changed = NULL;
-    json_t *here = NULL, *there = NULL;
-    char *encoded = cli_encode(name);
+    json_auto_t *here = NULL, *there = NULL;
+    char_auto_t *encoded = cli_encode(name);
     (void)snprintf(path, sizeof(path), "/v2/metadefs/namespaces/%.1000s", encoded);
-    free(encoded);
     int rv = read_one(&w->glance, path, &here, err);
-    rv = rv == 0 ? read_one(&w->tessera, path, &there, err) : rv;
-    json_t *want = plain(here, &changed), *have = there != NULL ? plain(there, NULL) : NULL;
+    *step_out = STEP_SAME;
+    if (rv != 0) {
+        return rv;
+    }
+    rv = read_one(&w->tessera, path, &there, err);
+    if (rv != 0) {
+        return rv;
+    }
+    json_auto_t *want = plain(here, &changed), *have = there != NULL ? plain(there, NULL) : NULL;
     if (json_str(here, "owner") != NULL) {
         (void)json_set_str(want, "owner",
                            metadata_project(w->m->projects, json_str(here, "owner")));
     } else { /* Tessera then gives it to the project that creates it */
         (void)json_object_del(have, "owner");
     }
-    if (rv != 0 || here == NULL || json_equal(want, have)) {
-        *step_out = STEP_SAME;
-    } else if (there == NULL) {
+    if (here == NULL || json_equal(want, have)) {
+        return 0;
+    }
+    if (there == NULL) {
         *step_out = STEP_NEW;
     } else {
         bool later =
             strcmp(changed != NULL ? changed : "", json_str_or(there, "created_at", "")) > 0;
         *step_out = later ? STEP_CHANGED : STEP_KEPT;
     }
-    if (rv == 0 && !look && *step_out == STEP_CHANGED) {
+    if (look || *step_out == STEP_KEPT) {
+        return 0;
+    }
+    if (*step_out == STEP_CHANGED) {
         rv = remove_one(&w->tessera, path, there, err);
+        if (rv != 0) {
+            return rv;
+        }
     }
-    if (rv == 0 && !look && (*step_out == STEP_CHANGED || *step_out == STEP_NEW)) {
-        rv = create_one(&w->tessera, want, err);
-    }
-    json_decref(want);
-    json_decref(have);
-    json_decref(here);
-    json_decref(there);
-    return rv;
+    return create_one(&w->tessera, want, err);
 }
 
 /* --- all ------------------------------------------------------------------------------------ */
@@ -167,11 +173,11 @@ int migration_metadefs(struct migration *m, bool look, struct err *err)
 {
     struct worker w = {
         .m = m, .glance = site_link_new(&m->glance.site), .tessera = site_link_new(&m->tessera)};
-    char *next = strdup("/v2/metadefs/namespaces?limit=100");
+    char_auto_t *next = strdup("/v2/metadefs/namespaces?limit=100");
     int status = 200;
     (void)json_array_clear(m->metadefs);
     while (next != NULL && status == 200) {
-        json_t *page = NULL;
+        json_auto_t *page = NULL;
         status = site_call(&w.glance, "GET", next, NULL, &page, err);
         free(next);
         next = NULL;
@@ -179,9 +185,7 @@ int migration_metadefs(struct migration *m, bool look, struct err *err)
             bring_page(&w, page, look);
             next = json_str(page, "next") != NULL ? strdup(json_str(page, "next")) : NULL;
         }
-        json_decref(page);
     }
-    free(next);
     site_link_free(&w.glance);
     site_link_free(&w.tessera);
     return status == 200 || status == 404 ? 0 : status < 0 ? status : TSR_EINVAL;

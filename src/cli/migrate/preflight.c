@@ -169,12 +169,10 @@ static bool is_final(int code)
 
 static int judge_listed(struct worker *w, struct item *i, struct err *err)
 {
-    json_t *image = json_parse(i->listed, strlen(i->listed));
-    int rv = json_str(image, "disk_format") == NULL || json_str(image, "container_format") == NULL
-                 ? err_set(err, TSR_EMEDIA, "it has data, but no disk_format or container_format")
-                 : judge_data(w, i, image, err);
-    json_decref(image);
-    return rv;
+    json_auto_t *image = json_parse(i->listed, strlen(i->listed));
+    return json_str(image, "disk_format") == NULL || json_str(image, "container_format") == NULL
+               ? err_set(err, TSR_EMEDIA, "it has data, but no disk_format or container_format")
+               : judge_data(w, i, image, err);
 }
 
 int migration_judge(struct worker *w, struct item *i, struct err *err)

@@ -6,6 +6,7 @@
 
 #include "cli/migrate/migration.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 
 /* One of the two identity services. */
@@ -22,11 +23,12 @@ struct side {
 static int read_page(struct side *s, const char *things, const char *key, const char *value,
                      json_t *all, struct err *err)
 {
-    char path[1024], *encoded = cli_encode(value);
-    json_t *answer = NULL, *thing;
+    char path[1024];
+    char_auto_t *encoded = cli_encode(value);
+    json_auto_t *answer = NULL;
+    json_t *thing;
     size_t i;
     (void)snprintf(path, sizeof(path), "%s/v3/%s%s%.900s", s->prefix, things, key, encoded);
-    free(encoded);
     int status = site_call(&s->link, "GET", path, NULL, &answer, err);
     if (status == 200 && json_arr(answer, things) == NULL) {
         status = err_set(err, TSR_EPROTO, "%s does not list its %s", s->link.site->name, things);
@@ -38,7 +40,6 @@ static int read_page(struct side *s, const char *things, const char *key, const 
                                   json_pack("{s:s,s:s}", "name", json_str_or(thing, "name", ""),
                                             "domain", json_str_or(thing, "domain_id", "")));
     }
-    json_decref(answer);
     return status;
 }
 
@@ -82,7 +83,8 @@ static json_t *by_name(json_t *all)
 static void match(json_t *theirs, json_t *ours, const json_t *domains, json_t *same,
                   json_t *missing)
 {
-    json_t *names = by_name(ours), *thing;
+    json_auto_t *names = by_name(ours);
+    json_t *thing;
     const char *id;
     json_object_foreach(theirs, id, thing)
     {
@@ -96,7 +98,6 @@ static void match(json_t *theirs, json_t *ours, const json_t *domains, json_t *s
             (void)json_object_del(missing, found);
         }
     }
-    json_decref(names);
 }
 
 /* Finds the @things of Keystone that Tessera has (@same), and the names of the others (@unknown,
@@ -105,7 +106,8 @@ static void match(json_t *theirs, json_t *ours, const json_t *domains, json_t *s
 static int find_same(struct side *keystone, const char *things, json_t *ours, const json_t *domains,
                      json_t *same, json_t *unknown, struct err *err)
 {
-    json_t *theirs = json_object(), *missing = json_copy(ours), *thing;
+    json_auto_t *theirs = json_object(), *missing = json_copy(ours);
+    json_t *thing;
     const char *id;
     int rv = read_list(keystone, things, theirs, err);
     match(theirs, ours, domains, same, missing);
@@ -124,31 +126,34 @@ static int find_same(struct side *keystone, const char *things, json_t *ours, co
             (void)json_set_str(unknown, id, json_str(thing, "name"));
         }
     }
-    json_decref(missing);
-    json_decref(theirs);
     return rv;
+}
+
+static int match_projects(struct migration *m, struct side *tessera, struct side *keystone,
+                          struct err *err)
+{
+    json_auto_t *projects = json_object(), *domains = json_object(), *same_domains = json_object();
+    int rv = read_list(tessera, "projects", projects, err);
+    if (rv != 0) {
+        return rv == TSR_ENOENT ? 0 : rv; /* ENOENT: Tessera uses an external Keystone */
+    }
+    m->projects = json_object();
+    rv = read_list(tessera, "domains", domains, err);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = find_same(keystone, "domains", domains, NULL, same_domains, NULL, err);
+    if (rv != 0) {
+        return rv;
+    }
+    return find_same(keystone, "projects", projects, same_domains, m->projects, m->unknown, err);
 }
 
 int migration_projects(struct migration *m, struct err *err)
 {
     struct side tessera = {.link = site_link_new(&m->tessera), .prefix = "/identity"};
     struct side keystone = {.link = site_link_new(&m->glance.keystone), .prefix = ""};
-    json_t *projects = json_object(), *domains = json_object(), *same_domains = json_object();
-    int rv = read_list(&tessera, "projects", projects, err);
-    if (rv == TSR_ENOENT) { /* Tessera uses an external Keystone */
-        rv = 0;
-    } else if (rv == 0) {
-        m->projects = json_object();
-        rv = read_list(&tessera, "domains", domains, err);
-        rv = rv == 0 ? find_same(&keystone, "domains", domains, NULL, same_domains, NULL, err) : rv;
-        if (rv == 0) {
-            rv = find_same(&keystone, "projects", projects, same_domains, m->projects, m->unknown,
-                           err);
-        }
-    }
-    json_decref(same_domains);
-    json_decref(domains);
-    json_decref(projects);
+    int rv = match_projects(m, &tessera, &keystone, err);
     site_link_free(&keystone.link);
     site_link_free(&tessera.link);
     return rv;

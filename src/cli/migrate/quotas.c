@@ -6,6 +6,7 @@
 #include "cli/migrate/migration.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
+#include "tessera/base/scoped.h"
 
 enum { PROJECT_SHOWN = 100 };
 #define MIB (INT64_C(1) << 20)
@@ -37,16 +38,15 @@ static int ask(struct site_link *link, const char *folder, const char *project, 
                struct err *err)
 {
     char path[700];
-    char *encoded = cli_encode(project);
+    char_auto_t *encoded = cli_encode(project);
     (void)snprintf(path, sizeof(path), "%s/%.600s", folder, encoded);
-    free(encoded);
     return site_call(link, "GET", path, NULL, out, err);
 }
 
 /* A project that Tessera does not know has the limits of all. */
 static int read_quota(struct site_link *link, const char *project, json_t **out, struct err *err)
 {
-    json_t *answer = NULL;
+    json_auto_t *answer = NULL;
     int status = ask(link, "/v1/quotas", project, &answer, err);
     if (status == 404 || status == 400) {
         json_decref(answer);
@@ -54,24 +54,22 @@ static int read_quota(struct site_link *link, const char *project, json_t **out,
         status = ask(link, "/v1/quotas", "default", &answer, err);
     }
     *out = status == 200 ? json_incref(json_obj(answer, "quota")) : NULL;
-    json_decref(answer);
     return status == 200 ? 0 : status < 0 ? status : TSR_EINVAL;
 }
 
 /* Uses the project's name where Tessera knows it, as with its own users. */
 static void name_project(struct site_link *link, const char *id, char out[PROJECT_SHOWN])
 {
-    json_t *answer = NULL;
+    json_auto_t *answer = NULL;
     int status = ask(link, "/identity/v3/projects", id, &answer, NULL);
     const char *name = status == 200 ? json_str(json_obj(answer, "project"), "name") : NULL;
     (void)snprintf(out, PROJECT_SHOWN, "%s", name != NULL ? name : id);
-    json_decref(answer);
 }
 
 static int read_room(struct migration *m, struct site_link *link, const char *project,
                      struct room **out, struct err *err)
 {
-    json_t *quota = NULL;
+    json_auto_t *quota = NULL;
     int rv = read_quota(link, project, &quota, err);
     if (rv != 0) {
         return rv;
@@ -92,7 +90,6 @@ static int read_room(struct migration *m, struct site_link *link, const char *pr
     if (r->images != INT64_MAX || r->bytes != INT64_MAX) {
         name_project(link, project, r->name);
     }
-    json_decref(quota);
     *out = r;
     return 0;
 }
@@ -127,7 +124,7 @@ static void free_rooms(struct map *rooms)
 
 int migration_quotas(struct migration *m, struct err *err)
 {
-    struct site_link link = site_link_new(&m->tessera);
+    site_link_auto_t link = site_link_new(&m->tessera);
     struct map rooms;
     int rv = 0;
     map_init(&rooms);
@@ -149,6 +146,5 @@ int migration_quotas(struct migration *m, struct err *err)
         }
     }
     free_rooms(&rooms);
-    site_link_free(&link);
     return rv;
 }

@@ -8,6 +8,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 #include "tessera/base/redact.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 
 static const char *const step_names[] = {
@@ -98,13 +99,13 @@ static json_t *warnings_of(const struct migration *m)
 
 static void print_warnings(const struct migration *m)
 {
-    json_t *warnings = warnings_of(m), *warning;
+    json_auto_t *warnings = warnings_of(m);
+    json_t *warning;
     size_t i;
     json_array_foreach(warnings, i, warning)
     {
         (void)printf("Warning: %s\n", json_str_or(warning, "message", ""));
     }
-    json_decref(warnings);
 }
 
 /* --- for programs --------------------------------------------------------------------------- */
@@ -114,13 +115,11 @@ json_t *report_reason(const char *why)
     if (why == NULL || utf8_valid(why, strlen(why))) {
         return why != NULL ? json_string(why) : json_null();
     }
-    char *plain = tsr_need(strdup(why));
+    char_auto_t *plain = tsr_need(strdup(why));
     for (char *p = plain; *p != '\0'; p++) {
         *p = (unsigned char)*p < 0x80 ? *p : '?';
     }
-    json_t *out = json_string(plain);
-    free(plain);
-    return out;
+    return json_string(plain);
 }
 
 static json_t *item_json(const struct item *i)
@@ -149,11 +148,11 @@ static void print_all(const struct migration *m, int64_t rate, int64_t room)
                                        report_reason(json_str(d, "why"))));
         }
     }
-    json_t *out = json_pack("{s:s,s:I,s:I,s:o,s:o,s:O,s:O}", "from",
-                            redact_url(m->glance.site.servers[0].url, url, sizeof(url)), "total",
-                            (json_int_t)m->count, "bytes", (json_int_t)report_bytes_to_copy(m),
-                            "images", images, "metadefs", definitions, "deleted", m->deleted,
-                            "unknown_projects", m->unknown);
+    json_auto_t *out = json_pack(
+        "{s:s,s:I,s:I,s:o,s:o,s:O,s:O}", "from",
+        redact_url(m->glance.site.servers[0].url, url, sizeof(url)), "total", (json_int_t)m->count,
+        "bytes", (json_int_t)report_bytes_to_copy(m), "images", images, "metadefs", definitions,
+        "deleted", m->deleted, "unknown_projects", m->unknown);
     (void)json_object_set_new(out, "warnings", warnings_of(m));
     (void)json_set_int(out, "removed", (int64_t)m->removed);
     if (rate > 0) {
@@ -163,7 +162,6 @@ static void print_all(const struct migration *m, int64_t rate, int64_t room)
         (void)json_set_int(out, "room", room);
     }
     print_json(out);
-    json_decref(out);
 }
 
 /* --- for people ----------------------------------------------------------------------------- */

@@ -11,6 +11,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/id.h"
 #include "tessera/base/redact.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 
 enum { AGAIN_MAX = 5, CALL_MS = 120000, HEADER_ROOM = SITE_TOKEN + 32 };
@@ -230,7 +231,7 @@ void site_refusal(const struct site *site, const struct http_client_reply *reply
 {
     char text[200] = "";
     const char *body = reply->body.size > 0 ? reply->body.data : "";
-    json_t *answer = json_parse(body, reply->body.size);
+    json_auto_t *answer = json_parse(body, reply->body.size);
     const char *message = json_str(json_obj(answer, "error"), "message");
     if (message != NULL) {
         (void)str_copy(text, sizeof(text), message);
@@ -239,7 +240,6 @@ void site_refusal(const struct site *site, const struct http_client_reply *reply
     }
     (void)err_set(err, code_of(reply->status), "%s: %s (HTTP %d)", site->name,
                   text[0] != '\0' ? text : "refused", reply->status);
-    json_decref(answer);
 }
 
 void site_refusal_at(const struct site_link *link, const char *path,
@@ -270,7 +270,7 @@ int site_call(struct site_link *link, const char *method, const char *path, cons
     struct http_client_reply reply = {0};
     struct err why = {0};
     size_t size = 0;
-    char *text = body != NULL ? json_text(body, &size) : NULL;
+    char_auto_t *text = body != NULL ? json_text(body, &size) : NULL;
     struct http_client_request request = {.method = method,
                                           .body = text,
                                           .body_size = size,
@@ -279,7 +279,6 @@ int site_call(struct site_link *link, const char *method, const char *path, cons
                                           .read_size = -1,
                                           .timeout_ms = CALL_MS};
     int status = site_transfer(link, path, &request, &reply, &why);
-    free(text);
     if (status < 0) {
         (void)err_set(err, status, "%s%s: %s", link->site->name,
                       status == TSR_EUNAUTHORIZED ? "" : " does not answer", why.msg);
@@ -304,9 +303,12 @@ static int each_of_page(const json_t *page, int (*fn)(void *arg, const json_t *i
     int rv = 0;
     json_array_foreach(json_arr(page, "images"), i, image)
     {
-        rv = rv == 0 ? fn(arg, image) : rv;
+        rv = fn(arg, image);
+        if (rv != 0) {
+            return rv;
+        }
     }
-    return rv;
+    return 0;
 }
 
 /* A page begins behind the last image of the one before. When that one was deleted meanwhile, the
@@ -314,11 +316,11 @@ static int each_of_page(const json_t *page, int (*fn)(void *arg, const json_t *i
 static int each_listed(struct site_link *link, const char *path,
                        int (*fn)(void *arg, const json_t *image), void *arg, struct err *err)
 {
-    char *next = strdup(path);
+    char_auto_t *next = strdup(path);
     unsigned again = AGAIN_MAX;
     int rv = 0;
     while (next != NULL && rv == 0) {
-        json_t *page = NULL;
+        json_auto_t *page = NULL;
         int status = site_call(link, "GET", next, NULL, &page, err);
         bool lost = (status == 400 || status == 404) && strcmp(next, path) != 0;
         free(next);
@@ -334,9 +336,7 @@ static int each_listed(struct site_link *link, const char *path,
             rv = each_of_page(page, fn, arg);
             next = json_str(page, "next") != NULL ? strdup(json_str(page, "next")) : NULL;
         }
-        json_decref(page);
     }
-    free(next);
     return rv;
 }
 

@@ -60,6 +60,8 @@ struct site_link {
 };
 struct site_link site_link_new(struct site *site);
 void site_link_free(struct site_link *link);
+/* A link that is freed when its block ends. */
+#define site_link_auto_t struct site_link __attribute__((cleanup(site_link_free)))
 
 /* Sends JSON (or NULL) and receives JSON (may be NULL; a new reference, also if the call was
  * refused). Returns the HTTP status or a negative code. If the status is not 2xx, @err (may be

@@ -9,6 +9,7 @@
 #include "cli/migrate/migration.h"
 #include "cli/migrate/retry.h"
 #include "tessera/base/redact.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 
 /* --- is it this cluster? -------------------------------------------------------------------- */
@@ -48,7 +49,7 @@ static bool names_cluster(struct site_link *link, const char *cluster)
 static int is_this_cluster(struct site *source, const json_t *ours, bool *out, struct err *err)
 {
     const char *cluster = json_str_or(ours, "cluster_id", "?");
-    json_t *theirs = NULL;
+    json_auto_t *theirs = NULL;
     *out = has_url(ours, source->servers[0].url);
     if (*out) {
         return 0;
@@ -63,7 +64,6 @@ static int is_this_cluster(struct site *source, const json_t *ours, bool *out, s
     } else if (!is_unreachable(status)) {
         *out = names_cluster(&link, cluster);
     }
-    json_decref(theirs);
     site_link_free(&link);
     return is_unreachable(status) ? err->code : 0;
 }
@@ -73,30 +73,33 @@ static int is_this_cluster(struct site *source, const json_t *ours, bool *out, s
 int migration_each_origin(struct migration *m, int (*fn)(void *arg, const json_t *image), void *arg,
                           struct err *err)
 {
-    struct site_link link = site_link_new(&m->tessera);
+    site_link_auto_t link = site_link_new(&m->tessera);
     char marker[64] = "";
-    char *from = cli_encode(m->glance.origin); /* for older hosts, which ignore "all" */
-    int status, rv = 0;
+    char_auto_t *from = cli_encode(m->glance.origin); /* for older hosts, which ignore "all" */
     do {
         char path[1024];
-        json_t *page = NULL, *image;
+        json_auto_t *page = NULL;
+        json_t *image;
         size_t i;
         (void)snprintf(path, sizeof(path), "/v1/origins?all=true&from=%.800s&marker=%s", from,
                        marker);
-        status = site_call(&link, "GET", path, NULL, &page, err);
-        json_array_foreach(status == 200 ? json_arr(page, "images") : NULL, i, image)
+        int status = site_call(&link, "GET", path, NULL, &page, err);
+        if (status != 200) {
+            return status < 0 ? status : TSR_EFORBIDDEN;
+        }
+        json_array_foreach(json_arr(page, "images"), i, image)
         {
             if (json_str(image, "from") == NULL) {
                 (void)json_set_str(image, "from", m->glance.origin);
             }
-            rv = rv == 0 ? fn(arg, image) : rv;
+            int rv = fn(arg, image);
+            if (rv != 0) {
+                return rv;
+            }
         }
         (void)str_copy(marker, sizeof(marker), json_str_or(page, "next", ""));
-        json_decref(page);
-    } while (rv == 0 && status == 200 && marker[0] != '\0');
-    free(from);
-    site_link_free(&link);
-    return status == 200 ? rv : status < 0 ? status : TSR_EFORBIDDEN;
+    } while (marker[0] != '\0');
+    return 0;
 }
 
 struct earlier {
@@ -128,22 +131,34 @@ int migration_source(struct migration *m, const json_t *status, struct err *err)
     bool self = false;
     int rv = is_this_cluster(&g->site, status, &self, err);
     g->remembered = self;
-    if (rv == 0 && self && glance_before_register(g)) {
+    if (rv != 0) {
+        return rv;
+    }
+    if (self && glance_before_register(g)) {
         rv = is_this_cluster(&g->site, status, &self, err);
     }
-    if (rv == 0 && self && clouds_text(g->cloud, "image_endpoint_override") == NULL) {
+    if (rv != 0) {
+        return rv;
+    }
+    if (self && clouds_text(g->cloud, "image_endpoint_override") == NULL) {
         rv = migration_each_origin(m, note_earlier, &e, err);
     }
-    if (rv == 0 && !e.several && origin_servers(e.origin, &g->site)) {
+    if (rv != 0) {
+        return rv;
+    }
+    if (!e.several && origin_servers(e.origin, &g->site)) {
         (void)str_copy(g->origin, sizeof(g->origin), e.origin);
         rv = is_this_cluster(&g->site, status, &self, err); /* it may have taken over the URL */
     }
-    if (rv == 0 && self) {
-        rv = err_set(err, TSR_EINVAL,
-                     "the source at %.90s is this cluster itself: name Glance's URL with "
-                     "image_endpoint_override in clouds.yaml, or with OS_IMAGE_ENDPOINT_OVERRIDE "
-                     "for envvars",
-                     redact_url(g->site.servers[0].url, url, sizeof(url)));
+    if (rv != 0) {
+        return rv;
     }
-    return rv;
+    if (self) {
+        return err_set(err, TSR_EINVAL,
+                       "the source at %.90s is this cluster itself: name Glance's URL with "
+                       "image_endpoint_override in clouds.yaml, or with OS_IMAGE_ENDPOINT_OVERRIDE "
+                       "for envvars",
+                       redact_url(g->site.servers[0].url, url, sizeof(url)));
+    }
+    return 0;
 }

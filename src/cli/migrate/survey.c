@@ -38,11 +38,11 @@ static int note_there(void *arg, const json_t *image)
 /* Asks the cluster whether it would accept the images that were listed last. */
 static int ask(struct survey *s)
 {
-    json_t *answer = NULL, *why;
+    json_auto_t *answer = NULL;
+    json_t *why;
     size_t i;
-    json_t *body = json_pack("{s:O}", "images", s->asked);
+    json_auto_t *body = json_pack("{s:O}", "images", s->asked);
     int status = site_call(&s->tessera, "POST", "/v1/images/check", body, &answer, &s->err);
-    json_decref(body);
     json_array_foreach(json_arr(answer, "refusals"), i, why)
     {
         struct item *item = &s->m->items[s->items[i < CHECKED_AT_ONCE ? i : 0]];
@@ -57,7 +57,6 @@ static int ask(struct survey *s)
                                  .size_cap = json_int(answer, "image_size_cap", INT64_MAX),
                                  .members = json_int(answer, "image_member_quota", -1)};
     s->m->replicas = json_int(answer, "replicas", 1);
-    json_decref(answer);
     (void)json_array_clear(s->asked);
     if (status == 404) {
         return err_set(&s->err, TSR_EFORBIDDEN,
@@ -85,7 +84,7 @@ static enum step compare(struct survey *s, const json_t *image, const char *id)
 {
     uint8_t mark[MARK];
     char path[128];
-    json_t *there = NULL;
+    json_auto_t *there = NULL;
     const uint8_t *known = map_get(&s->there, id, strlen(id));
     metadata_mark(image, s->m->projects, mark);
     if (known != NULL && memcmp(known, mark, MARK) == 0) {
@@ -99,9 +98,7 @@ static enum step compare(struct survey *s, const json_t *image, const char *id)
             there = NULL;
         }
     }
-    enum step step = metadata_step(image, there, s->m->projects);
-    json_decref(there);
-    return step;
+    return metadata_step(image, there, s->m->projects);
 }
 
 static struct item *item_new(struct migration *m)
@@ -131,7 +128,8 @@ static bool is_in_ceph(const json_t *image)
 /* Glance often shows locations only on its internal endpoint, but its stores on all. */
 static bool has_ceph_store(struct site_link *glance)
 {
-    json_t *answer = NULL, *store;
+    json_auto_t *answer = NULL;
+    json_t *store;
     size_t i;
     bool found = false;
     (void)site_call(glance, "GET", "/v2/info/stores/detail", NULL, &answer, NULL);
@@ -139,7 +137,6 @@ static bool has_ceph_store(struct site_link *glance)
     {
         found = found || strcmp(json_str_or(store, "type", ""), "rbd") == 0;
     }
-    json_decref(answer);
     return found;
 }
 
@@ -211,7 +208,7 @@ static void note_kept(struct migration *m, const json_t *image, const char *why)
 static int ask_for_unlisted(struct survey *s, const json_t *unlisted, enum origin_match match)
 {
     const char *id = json_str_or(unlisted, "id", "");
-    json_t *image = NULL;
+    json_auto_t *image = NULL;
     struct err why = {0};
     int rv = 0;
     if (migration_read(&s->glance, id, &image, &why) != 0) {
@@ -229,7 +226,6 @@ static int ask_for_unlisted(struct survey *s, const json_t *unlisted, enum origi
     } else {
         s->m->unproven++;
     }
-    json_decref(image);
     return rv;
 }
 
@@ -263,6 +259,28 @@ static void free_marks(struct map *marks)
     map_free(marks);
 }
 
+static int list_both(struct survey *s)
+{
+    int rv = site_each_image(&s->tessera, note_there, s, &s->err);
+    s->m->listed_ms = progress_now();
+    if (rv != 0) {
+        return rv;
+    }
+    rv = site_each_image(&s->glance, note_here, s, &s->err);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = ask(s);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = migration_each_origin(s->m, note_origin, s, &s->err);
+    if (rv != 0) {
+        return rv;
+    }
+    return json_array_size(s->asked) > 0 ? ask(s) : 0;
+}
+
 int migration_survey(struct migration *m, struct err *err)
 {
     struct survey s = {.m = m,
@@ -270,12 +288,7 @@ int migration_survey(struct migration *m, struct err *err)
                        .tessera = site_link_new(&m->tessera),
                        .asked = json_array()};
     map_init(&s.there);
-    int rv = site_each_image(&s.tessera, note_there, &s, &s.err);
-    m->listed_ms = progress_now();
-    rv = rv == 0 ? site_each_image(&s.glance, note_here, &s, &s.err) : rv;
-    rv = rv == 0 ? ask(&s) : rv;
-    rv = rv == 0 ? migration_each_origin(m, note_origin, &s, &s.err) : rv;
-    rv = rv == 0 && json_array_size(s.asked) > 0 ? ask(&s) : rv;
+    int rv = list_both(&s);
     if (rv == 0) {
         report_begin(m);
         m->ceph = m->ceph || (m->plan && has_ceph_store(&s.glance));

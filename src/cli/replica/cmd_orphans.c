@@ -12,6 +12,7 @@
 #include "cli/replica/commands.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 
 enum {
@@ -85,7 +86,8 @@ static void note_row(struct survey *s, const char *host, const json_t *answer)
 
 static void ask_host(struct survey *s, const char *host, int64_t id)
 {
-    char path[900], after[65] = "", *name = cli_encode(host);
+    char path[900], after[65] = "";
+    char_auto_t *name = cli_encode(host);
     json_t *answer = NULL;
     const char *trouble = NULL;
     do {
@@ -112,12 +114,12 @@ static void ask_host(struct survey *s, const char *host, int64_t id)
     }
     note_row(s, host, answer);
     json_decref(answer);
-    free(name);
 }
 
 static int ask_hosts(struct survey *s)
 {
-    json_t *answer = NULL, *host;
+    json_auto_t *answer = NULL;
+    json_t *host;
     size_t i;
     int rv = cli_call(s->cli, "GET", "/v1/hosts", NULL, &answer);
     json_array_foreach(json_arr(rv == CLI_OK ? answer : NULL, "hosts"), i, host)
@@ -126,7 +128,6 @@ static int ask_hosts(struct survey *s)
             ask_host(s, json_str_or(host, "name", "?"), json_int(host, "id", 0));
         }
     }
-    json_decref(answer);
     return rv;
 }
 
@@ -177,11 +178,11 @@ static int remove_listed(struct survey *s)
     json_t *listing;
     json_object_foreach(s->listings, host, listing)
     {
-        char path[1000], *name = cli_encode(host);
+        char path[1000];
+        char_auto_t *name = cli_encode(host);
         json_auto_t *answer = NULL;
         (void)snprintf(path, sizeof(path), "/v1/hosts/%.765s/orphans?listing=%.64s", name,
                        json_string_value(listing));
-        free(name);
         int status = cli_try(s->cli, "DELETE", path, NULL, &answer);
         if (status != 204) {
             (void)fprintf(stderr, "tessera: the orphans of host %s were not removed: %s\n", host,
@@ -244,7 +245,8 @@ static int remove_all(struct survey *s, bool force, bool yes)
 static int recover_one(struct cli *cli, json_t *orphan)
 {
     char path[128];
-    json_t *answer = NULL, *body = json_pack("{s:O}", "hosts", json_arr(orphan, "hosts"));
+    json_t *answer = NULL;
+    json_auto_t *body = json_pack("{s:O}", "hosts", json_arr(orphan, "hosts"));
     (void)snprintf(path, sizeof(path), "/v1/orphans/%s/recover", json_str(orphan, "manifest"));
     time_t end = time(NULL) + BUSY_S;
     int status;
@@ -259,7 +261,6 @@ static int recover_one(struct cli *cli, json_t *orphan)
         (void)json_set_str(orphan, "reason", reason_of(cli, status, answer));
     }
     json_decref(answer);
-    json_decref(body);
     return status;
 }
 
@@ -303,7 +304,7 @@ static int recover_all(struct survey *s)
             break;
         }
     }
-    json_t *out = json_pack("{s:o,s:O}", "orphans", list, "unknown_hosts", s->unknown);
+    json_auto_t *out = json_pack("{s:o,s:O}", "orphans", list, "unknown_hosts", s->unknown);
     char count[COUNT_TEXT];
     if (cli->json) {
         print_json(out);
@@ -311,7 +312,6 @@ static int recover_all(struct survey *s)
         (void)printf("%s recovered, %lld failed\n", str_count(count, recovered, "image"),
                      (long long)failed);
     }
-    json_decref(out);
     return status < 0 || json_array_size(s->unknown) > 0 ? CLI_UNAVAILABLE
            : failed > 0                                  ? CLI_FAILED
                                                          : CLI_OK;

@@ -77,7 +77,7 @@ static int follow(struct cli *cli, json_t **plan)
 {
     struct progress progress = {0};
     bool was_paused = false;
-    json_t *told = NULL;
+    json_auto_t *told = NULL;
     int rv = CLI_OK;
     interrupt_say("\nThe rebalance continues in the background. Run `tessera rebalance` to see "
                   "its\nprogress, or add --cancel to stop it.\n");
@@ -101,7 +101,6 @@ static int follow(struct cli *cli, json_t **plan)
         was_paused = is_paused(*plan);
     } while (rv == CLI_OK && (is_running(*plan) || was_paused));
     progress_end(cli, &progress);
-    json_decref(told);
     if (rv == CLI_OK && strcmp(json_str_or(*plan, "state", ""), "done") != 0) {
         (void)fputs("tessera: the rebalance was canceled\n", stderr);
         return CLI_REFUSED;
@@ -121,10 +120,9 @@ static int start(struct cli *cli, const char *version, bool yes, json_t **plan)
         return CLI_OK;
     }
     int rv = cli_confirm(yes || version != NULL || refused);
-    json_t *body = json_pack("{s:s}", "version",
-                             version != NULL ? version : json_str_or(*plan, "version", ""));
+    json_auto_t *body = json_pack("{s:s}", "version",
+                                  version != NULL ? version : json_str_or(*plan, "version", ""));
     rv = rv == CLI_OK ? cli_call(cli, "POST", "/v1/rebalance", body, NULL) : rv;
-    json_decref(body);
     return rv == CLI_OK ? follow(cli, plan) : rv;
 }
 
@@ -133,7 +131,7 @@ int cmd_rebalance(struct cli *cli)
     bool dry = cli_flag(cli, "--dry-run"), yes = cli_flag(cli, "--yes");
     bool cancel = cli_flag(cli, "--cancel");
     const char *version = cli_option(cli, "--plan");
-    json_t *plan = NULL;
+    json_auto_t *plan = NULL;
     if (cli->argc != 0) {
         return CLI_USAGE;
     }
@@ -143,16 +141,14 @@ int cmd_rebalance(struct cli *cli)
     }
     rv = cli_call(cli, "GET", "/v1/rebalance", NULL, &plan);
     if (rv == CLI_OK && dry && !cli->json) {
-        json_t *told = NULL;
+        json_auto_t *told = NULL;
         print_plan(plan);
         tell_outdated(cli, &(struct progress){0}, plan, &told);
-        json_decref(told);
     } else if (rv == CLI_OK && !dry) {
         rv = is_running(plan) ? follow(cli, &plan) : start(cli, version, yes, &plan);
     }
     if (rv == CLI_OK && cli->json) {
         print_json(plan);
     }
-    json_decref(plan);
     return rv;
 }

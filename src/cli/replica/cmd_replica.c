@@ -7,6 +7,7 @@
 #include "cli/replica/commands.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/base/width.h"
 
@@ -54,7 +55,8 @@ static void tell_wanted(const json_t *answer)
 int cmd_image_locate(struct cli *cli)
 {
     static const char *const titles[] = {"HOST", "ID", "STATE"};
-    json_t *answer = NULL, *r;
+    json_auto_t *answer = NULL;
+    json_t *r;
     size_t i;
     if (cli->argc != 1) {
         return CLI_USAGE;
@@ -64,11 +66,9 @@ int cmd_image_locate(struct cli *cli)
     if (rv != CLI_OK) {
         return rv;
     }
-    char *id = cli_encode(cli->argv[0]), *path = NULL;
+    char_auto_t *id = cli_encode(cli->argv[0]), *path = NULL;
     tsr_assert(asprintf(&path, "/v1/images/%s/replicas", id) >= 0);
     rv = cli_call(cli, "GET", path, NULL, &answer);
-    free(path);
-    free(id);
     if (rv == CLI_OK && cli->json) {
         print_json(answer);
     } else if (rv == CLI_OK) {
@@ -87,14 +87,14 @@ int cmd_image_locate(struct cli *cli)
         }
         tell_wanted(answer);
     }
-    json_decref(answer);
     return rv;
 }
 
 /* One replica is as good as none when its host is lost. */
 static void warn_single(struct cli *cli, const char *id)
 {
-    json_t *hosts = NULL, *h;
+    json_auto_t *hosts = NULL;
+    json_t *h;
     size_t i, count = 0;
     if (cli_call(cli, "GET", "/v1/hosts", NULL, &hosts) == CLI_OK) {
         json_array_foreach(json_arr(hosts, "hosts"), i, h)
@@ -103,7 +103,6 @@ static void warn_single(struct cli *cli, const char *id)
             count += role != NULL && strcmp(role, "image") == 0;
         }
     }
-    json_decref(hosts);
     if (count > 1) {
         (void)fprintf(stderr,
                       "tessera: warning: only one host keeps image %s: if that host is lost, the "
@@ -114,7 +113,7 @@ static void warn_single(struct cli *cli, const char *id)
 
 int cmd_image_set_replicas(struct cli *cli)
 {
-    char *path = NULL;
+    char_auto_t *path = NULL;
     int64_t number = 0;
     if (cli->argc != 2) {
         return CLI_USAGE;
@@ -130,11 +129,9 @@ int cmd_image_set_replicas(struct cli *cli)
         return rv;
     }
     tsr_assert(asprintf(&path, "/v1/images/%s/replicas", cli->argv[0]) >= 0);
-    json_t *body =
+    json_auto_t *body =
         json_pack("{s:o}", "replicas", reset ? json_null() : json_integer((json_int_t)number));
     rv = cli_call(cli, "PUT", path, body, NULL);
-    json_decref(body);
-    free(path);
     if (rv == CLI_OK && number == 1) {
         warn_single(cli, cli->argv[0]);
     }
@@ -167,7 +164,7 @@ static void print_host_names(char *hosts)
 
 static void print_image(const json_t *image)
 {
-    struct buf hosts = {0};
+    buf_auto_t hosts = {0};
     char size[32];
     const char *name = json_str_or(image, "name", "-");
     name_hosts(json_arr(image, "replicas"), &hosts);
@@ -188,18 +185,15 @@ static void print_image(const json_t *image)
     print_column(name, NAME_WIDTH);
     (void)printf("  %*s  ", SIZE_COLUMNS, size);
     print_host_names(hosts.data != NULL ? hosts.data : (char[]){""});
-    buf_free(&hosts);
 }
 
 /* "/v1/replicas?host=H&missing=true&marker=M"; the caller frees. */
 static char *list_path(const char *host, bool missing, const char *marker)
 {
     struct buf path = {0};
-    char *name = cli_encode(host != NULL ? host : ""), *after = cli_encode(marker);
+    char_auto_t *name = cli_encode(host != NULL ? host : ""), *after = cli_encode(marker);
     (void)buf_printf(&path, "/v1/replicas?marker=%s%s%s%s", after, host != NULL ? "&host=" : "",
                      host != NULL ? name : "", missing ? "&missing=true" : "");
-    free(name);
-    free(after);
     tsr_assert(!path.failed);
     return buf_detach(&path, NULL);
 }
@@ -209,21 +203,20 @@ int cmd_replica_list(struct cli *cli)
 {
     bool missing = cli_flag(cli, "--missing");
     const char *host = cli_option(cli, "--host");
-    json_t *page = NULL, *all = json_array(), *image;
+    json_auto_t *page = NULL, *all = json_array();
+    json_t *image;
     size_t i;
     char marker[64] = "";
     if (cli->argc != 0) {
-        json_decref(all);
         return CLI_USAGE;
     }
     int rv = cli_connect(cli);
     bool first = true;
     do {
-        char *path = list_path(host, missing, marker);
+        char_auto_t *path = list_path(host, missing, marker);
         json_decref(page);
         page = NULL;
         rv = rv == CLI_OK ? cli_call(cli, "GET", path, NULL, &page) : rv;
-        free(path);
         if (rv == CLI_OK && !cli->json && first) {
             (void)printf("%-*s  %-*s  %*s  %s\n", ID_WIDTH, "IMAGE", NAME_WIDTH, "NAME",
                          SIZE_COLUMNS, "SIZE", "HOSTS");
@@ -242,7 +235,5 @@ int cmd_replica_list(struct cli *cli)
     if (rv == CLI_OK && cli->json) {
         print_json(all);
     }
-    json_decref(page);
-    json_decref(all);
     return rv;
 }

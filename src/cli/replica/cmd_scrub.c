@@ -34,7 +34,8 @@ bool host_stores_images(const json_t *host)
 /* The request was taken. Not every host can follow it. */
 static void tell_who_scrubs(struct cli *cli)
 {
-    json_t *answer = NULL, *host;
+    json_auto_t *answer = NULL;
+    json_t *host;
     size_t i;
     const char *who = "all hosts";
     int status = cli_try(cli, "GET", "/v1/hosts", NULL, &answer);
@@ -47,7 +48,6 @@ static void tell_who_scrubs(struct cli *cli)
         }
     }
     (void)printf("A scrub has started on %s; `tessera scrub status` shows its progress\n", who);
-    json_decref(answer);
 }
 
 int cmd_scrub_start(struct cli *cli)
@@ -108,7 +108,8 @@ static void scrub_table(const json_t *hosts)
 
 static void scrub_json(const json_t *hosts)
 {
-    json_t *out = json_array(), *host;
+    json_auto_t *out = json_array();
+    json_t *host;
     size_t i;
     json_array_foreach(hosts, i, host)
     {
@@ -118,12 +119,11 @@ static void scrub_json(const json_t *hosts)
                                               json_obj(json_obj(host, "report"), "scrub")));
     }
     print_json(out);
-    json_decref(out);
 }
 
 int cmd_scrub_status(struct cli *cli)
 {
-    json_t *answer = NULL;
+    json_auto_t *answer = NULL;
     int rv = cli->argc != 0 ? CLI_USAGE : cli_connect(cli);
     if (rv != CLI_OK || (rv = cli_call(cli, "GET", "/v1/hosts", NULL, &answer)) != CLI_OK) {
         return rv;
@@ -133,6 +133,5 @@ int cmd_scrub_status(struct cli *cli)
     } else {
         scrub_table(json_arr(answer, "hosts"));
     }
-    json_decref(answer);
     return CLI_OK;
 }

@@ -14,6 +14,7 @@
 #include "cli/replica/commands.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/reason.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 
 enum { HEAL_WAIT_MS = 120000, HEAL_STALL_MS = 10000, HEAL_LOOK_S = 2 };
@@ -102,12 +103,11 @@ static int64_t verify_replica(struct cli *cli, struct verify *v, const char *id,
     char path[600];
     (void)snprintf(path, sizeof(path), "/v1/images/%.255s/verify", id);
     while (next < count && !is_canceled(v)) {
-        json_t *answer = NULL;
-        json_t *body = json_pack("{s:s,s:I,s:b,s:O}", "host", host, "from", (json_int_t)next,
-                                 "quick", quick, "job", v->job);
+        json_auto_t *answer = NULL;
+        json_auto_t *body = json_pack("{s:s,s:I,s:b,s:O}", "host", host, "from", (json_int_t)next,
+                                      "quick", quick, "job", v->job);
         int status = cli_try(cli, "POST", path, body, &answer);
         v->listed = true;
-        json_decref(body);
         if (status == 200) {
             damaged += json_int(answer, "bad", 0) + json_int(answer, "gone", 0);
             next = json_int(answer, "next", 0);
@@ -121,7 +121,6 @@ static int64_t verify_replica(struct cli *cli, struct verify *v, const char *id,
             damaged = -1;
             count = 0;
         }
-        json_decref(answer);
     }
     return damaged;
 }
@@ -178,7 +177,8 @@ static int verify_image(struct cli *cli, const json_t *image, void *arg)
     struct verify *v = arg;
     const char *id = json_str_or(image, "id", "");
     char path[600];
-    json_t *answer = NULL, *replica;
+    json_auto_t *answer = NULL;
+    json_t *replica;
     size_t i, present = 0;
     v->size.image = (double)json_int(image, "size", 0);
     if (v->after != NULL) {
@@ -205,13 +205,11 @@ static int verify_image(struct cli *cli, const json_t *image, void *arg)
         v->size.replica = present++;
         int64_t damaged = verify_replica(cli, v, id, host, v->quick, &why);
         if (is_canceled(v)) {
-            json_decref(answer);
             json_decref(why);
             return CLI_FAILED;
         }
         if (damaged != 0 && is_deleted(cli, id)) {
             json_decref(why);
-            json_decref(answer);
             return CLI_OK;
         }
         v->replicas++;
@@ -230,7 +228,6 @@ static int verify_image(struct cli *cli, const json_t *image, void *arg)
     v->size.ended += v->size.image;
     v->size.image = 0;
     (void)str_copy(v->last, sizeof(v->last), id);
-    json_decref(answer);
     return CLI_OK;
 }
 
@@ -247,7 +244,7 @@ static bool turned_unavailable(struct cli *cli, struct verify *v, json_t *one)
 {
     const char *id = json_str_or(one, "image", ""), *cause = NULL;
     char path[600];
-    json_t *answer = NULL;
+    json_auto_t *answer = NULL;
     (void)snprintf(path, sizeof(path), "/v1/images/%.255s/replicas", id);
     (void)cli_try(cli, "GET", path, NULL, &answer);
     if (json_str(answer, "unavailable") != NULL && !json_bool(v->whole, id, false)) {
@@ -265,7 +262,6 @@ static bool turned_unavailable(struct cli *cli, struct verify *v, json_t *one)
         (void)json_object_del(one, "damaged");
         (void)json_object_del(one, "healed");
     }
-    json_decref(answer);
     return cause != NULL;
 }
 
@@ -273,14 +269,14 @@ static struct damage look_again(struct cli *cli, struct verify *v)
 {
     struct damage left = {0};
     for (size_t i = 0; i < json_array_size(v->found); i++) {
-        json_t *one = json_array_get(v->found, i), *why = NULL;
+        json_t *one = json_array_get(v->found, i);
+        json_auto_t *why = NULL;
         if (json_str(one, "unknown") != NULL || json_bool(one, "healed", false)) {
             continue;
         }
         const char *id = json_str_or(one, "image", "");
         int64_t damaged = verify_replica(cli, v, id, json_str_or(one, "host", ""), true, &why);
         bool healed = damaged == 0;
-        json_decref(why);
         if (!healed && is_deleted(cli, id)) {
             (void)json_array_remove(v->found, i--);
             continue;
@@ -334,16 +330,16 @@ static unsigned tell_unknown(const struct verify *v)
     char text[COUNT_TEXT];
     unsigned all = 0;
     const char *line;
-    json_t *lines = json_object(), *count;
+    json_auto_t *lines = json_object();
+    json_t *count;
     for (size_t i = 0; i < json_array_size(v->found); i++) {
         const json_t *one = json_array_get(v->found, i);
         const char *why = json_str(one, "unknown");
-        char *key = NULL;
+        char_auto_t *key = NULL;
         if (why != NULL) {
             tsr_assert(
                 asprintf(&key, "not checked on %s: %s", json_str_or(one, "host", "?"), why) >= 0);
             json_set_int(lines, key, json_int(lines, key, 0) + 1);
-            free(key);
             all++;
         }
     }
@@ -351,7 +347,6 @@ static unsigned tell_unknown(const struct verify *v)
     {
         (void)printf("%s %s\n", str_count(text, json_integer_value(count), "replica"), line);
     }
-    json_decref(lines);
     return all;
 }
 
@@ -419,7 +414,8 @@ static int verify_all(struct cli *cli, struct verify *v)
 
 static int verify_some(struct cli *cli, struct verify *v)
 {
-    json_t *images = json_array(), *image;
+    json_auto_t *images = json_array();
+    json_t *image;
     size_t i;
     int rv = CLI_OK;
     for (int n = 0; n < cli->argc && rv == CLI_OK; n++) {
@@ -437,7 +433,6 @@ static int verify_some(struct cli *cli, struct verify *v)
     {
         rv = rv == CLI_OK ? verify_image(cli, image, v) : rv;
     }
-    json_decref(images);
     return rv;
 }
 
@@ -491,11 +486,10 @@ int cmd_image_verify(struct cli *cli)
                      json_object_size(v.unavailable) == 0;
         rv = whole && !some ? CLI_OK : CLI_FAILED;
         if (cli->json) {
-            json_t *out = json_pack("{s:I,s:I,s:O,s:O,s:O}", "images", (json_int_t)v.images,
-                                    "replicas", (json_int_t)v.replicas, "damaged", v.found,
-                                    "missing", v.missing, "unavailable", v.unavailable);
+            json_auto_t *out = json_pack("{s:I,s:I,s:O,s:O,s:O}", "images", (json_int_t)v.images,
+                                         "replicas", (json_int_t)v.replicas, "damaged", v.found,
+                                         "missing", v.missing, "unavailable", v.unavailable);
             print_json(out);
-            json_decref(out);
         } else {
             tell(&v, left);
         }

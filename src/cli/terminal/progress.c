@@ -36,7 +36,8 @@ int cli_confirm(bool yes)
 int64_t progress_bytes_left(struct cli *cli, const char *kind, const char *subject,
                             int64_t otherwise)
 {
-    json_t *answer = NULL, *job;
+    json_auto_t *answer = NULL;
+    json_t *job;
     size_t i;
     int64_t left = otherwise;
     int status = cli->quiet || cli->json ? 0 : cli_try(cli, "GET", "/v1/jobs", NULL, &answer);
@@ -48,7 +49,6 @@ int64_t progress_bytes_left(struct cli *cli, const char *kind, const char *subje
             left = all - done;
         }
     }
-    json_decref(answer);
     return left;
 }
 

@@ -8,6 +8,7 @@
 #include "cli/terminal/table.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/base/width.h"
 
@@ -204,17 +205,15 @@ void table_print(struct table *t)
 
 void print_text(const char *text)
 {
-    char *shown = cell_text(text);
+    char_auto_t *shown = cell_text(text);
     (void)fputs(shown, stdout);
-    free(shown);
 }
 
 void print_column(const char *text, size_t width)
 {
-    char *shown = cell_text(text);
+    char_auto_t *shown = cell_text(text);
     text_cut(shown, width);
     (void)printf("%s%*s", shown, (int)(width - text_width(shown)), "");
-    free(shown);
 }
 
 void print_fact(const char *label, const char *text)
@@ -229,13 +228,12 @@ void print_fact(const char *label, const char *text)
 
 void print_fact_format(const char *label, const char *format, ...)
 {
-    char *text = NULL;
+    char_auto_t *text = NULL;
     va_list args;
     va_start(args, format);
     int size = vasprintf(&text, format, args);
     va_end(args);
     print_fact(label, tsr_need(size >= 0 ? text : NULL));
-    free(text);
 }
 
 void print_json(const json_t *value)

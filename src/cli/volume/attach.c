@@ -108,7 +108,7 @@ void volume_abandon(struct volume_host *h, struct volume *v)
 
 int volume_clear(struct volume_host *h, struct volume *v, bool fence, struct err *err)
 {
-    json_t *all = NULL;
+    json_auto_t *all = NULL;
     int rv = cinder_list(&h->cinder, "attachments", &all, err);
     for (size_t i = 0; rv == 0 && i < json_array_size(all); i++) {
         const json_t *a = json_array_get(all, i);
@@ -129,7 +129,6 @@ int volume_clear(struct volume_host *h, struct volume *v, bool fence, struct err
                         v->id);
         }
     }
-    json_decref(all);
     return rv;
 }
 
@@ -137,21 +136,22 @@ int volume_clear(struct volume_host *h, struct volume *v, bool fence, struct err
 
 static int reserve_once(struct volume_host *h, struct volume *v, struct err *err)
 {
-    json_t *answer = NULL;
+    json_auto_t *answer = NULL;
     int rv = volume_clear(h, v, false, err);
-    if (rv == 0) {
-        json_t *body = json_pack("{s:{s:s}}", "attachment", "volume_uuid", v->id);
-        rv = cinder_call(&h->cinder, "POST", body, &answer, err, "attachments");
+    if (rv != 0) {
+        return rv;
+    }
+    json_t *body = json_pack("{s:{s:s}}", "attachment", "volume_uuid", v->id);
+    rv = cinder_call(&h->cinder, "POST", body, &answer, err, "attachments");
+    if (rv != 0) {
+        return rv;
     }
     const char *id = json_str_or(json_obj(answer, "attachment"), "id", "");
-    if (rv == 0 && !uuid_valid(id)) {
-        rv = err_set(err, TSR_EPROTO, "the service names no id for the attachment");
-    } else if (rv == 0) {
-        (void)str_copy(v->attachment, sizeof(v->attachment), id);
-        rv = record_save(v, err);
+    if (!uuid_valid(id)) {
+        return err_set(err, TSR_EPROTO, "the service names no id for the attachment");
     }
-    json_decref(answer);
-    return rv;
+    (void)str_copy(v->attachment, sizeof(v->attachment), id);
+    return record_save(v, err);
 }
 
 /* The service answers 400 while it still works on an earlier request. */
@@ -167,10 +167,10 @@ static int reserve(struct volume_host *h, struct volume *v, struct err *err)
 
 static int export_to(struct volume_host *h, struct volume *v, json_t *properties, struct err *err)
 {
-    json_t *answer = NULL, *body = json_pack("{s:{s:O}}", "attachment", "connector", properties);
+    json_auto_t *answer = NULL;
+    json_t *body = json_pack("{s:{s:O}}", "attachment", "connector", properties);
     int rv = cinder_call(&h->cinder, "PUT", body, &answer, err, "attachments/%s", v->attachment);
     v->connection = json_incref(json_obj(json_obj(answer, "attachment"), "connection_info"));
-    json_decref(answer);
     if (rv != 0) {
         bool bare = h->cinder.down.code == 0 && json_str(properties, "initiator") == NULL;
         return bare ? err_wrap(
@@ -182,25 +182,39 @@ static int export_to(struct volume_host *h, struct volume *v, json_t *properties
         return err_set(err, TSR_EPROTO, "the service does not say how to connect it");
     }
     /* Some versions keep the driver's part in an object of its own. */
-    json_t *data = json_incref(json_obj(v->connection, "data"));
+    json_auto_t *data = json_incref(json_obj(v->connection, "data"));
     (void)json_object_update_missing(v->connection, data);
-    json_decref(data);
     return record_save(v, err);
 }
 
 int volume_attach(struct volume_host *h, struct volume *v, char device_out[VOLUME_PATH],
                   struct err *err)
 {
-    json_t *properties = NULL;
+    json_auto_t *properties = NULL;
     int rv = connector_properties(&h->settings, h->cinder.url, &properties, err);
-    rv = rv != 0 ? rv : volume_detach(h, v, err);
-    rv = rv != 0 ? rv : reserve(h, v, err);
-    rv = rv != 0 ? rv : export_to(h, v, properties, err);
-    json_decref(properties);
-    rv = rv != 0 ? rv : connector_connect(&h->settings, v->connection, device_out, err);
-    if (rv == 0) {
-        rv = cinder_call(&h->cinder, "POST", json_pack("{s:n}", "os-complete"), NULL, err,
-                         "attachments/%s/action", v->attachment);
+    if (rv != 0) {
+        return rv;
     }
-    return rv != 0 ? rv : volume_refresh(h, v, err);
+    rv = volume_detach(h, v, err);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = reserve(h, v, err);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = export_to(h, v, properties, err);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = connector_connect(&h->settings, v->connection, device_out, err);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = cinder_call(&h->cinder, "POST", json_pack("{s:n}", "os-complete"), NULL, err,
+                     "attachments/%s/action", v->attachment);
+    if (rv != 0) {
+        return rv;
+    }
+    return volume_refresh(h, v, err);
 }

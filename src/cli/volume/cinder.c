@@ -11,6 +11,7 @@
 #include "tessera/base/backoff.h"
 #include "tessera/base/id.h"
 #include "tessera/base/need.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 
 enum { MICROVERSION = 54, CONNECT_MS = 8000, READ_MS = 20000, CHANGE_MS = 120000 };
@@ -35,11 +36,11 @@ static int send_once(struct cinder *c, const char *method, const char *url, cons
 {
     struct http_client_request request = c->how;
     struct http_client_reply reply = {0};
-    struct buf token = {0};
+    buf_auto_t token = {0};
     (void)buf_printf(&token, "X-Auth-Token: %s", c->login.token);
     const char *headers[] = {tsr_need(token.data), "Accept: application/json",
                              "OpenStack-API-Version: volume 3.54"};
-    char *text = body != NULL ? tsr_need(json_text(body, &request.body_size)) : NULL;
+    char_auto_t *text = body != NULL ? tsr_need(json_text(body, &request.body_size)) : NULL;
     request.method = method;
     request.url = url;
     request.headers = headers;
@@ -50,11 +51,9 @@ static int send_once(struct cinder *c, const char *method, const char *url, cons
     int rv = http_client_call(&request, &reply, err);
     json_decref(*answer);
     *answer = reply.body.size > 0 ? json_parse(reply.body.data, reply.body.size) : NULL;
-    rv = rv != 0 ? rv : reply.status;
+    int status = rv != 0 ? rv : reply.status;
     http_client_reply_free(&reply);
-    buf_free(&token);
-    free(text);
-    return rv;
+    return status;
 }
 
 static bool is_unavailable(int status)
@@ -112,7 +111,8 @@ static int refusal(struct cinder *c, int status, json_t *answer, struct err *err
 static int check_version(struct cinder *c, struct err *err)
 {
     char root[VOLUME_PATH];
-    json_t *answer = NULL, *version;
+    json_auto_t *answer = NULL;
+    json_t *version;
     size_t i;
     (void)str_copy(root, sizeof(root), c->url);
     char *path = strchr(root + strnlen(root, strlen("https://")), '/');
@@ -132,7 +132,6 @@ static int check_version(struct cinder *c, struct err *err)
                          newest);
         }
     }
-    json_decref(answer);
     return rv;
 }
 
@@ -153,13 +152,17 @@ static int log_in(struct cinder *c, struct err *err)
         return c->login.status >= 500 ? TSR_ECONNECT : rv;
     }
     rv = login_service_url(&c->login, types, c->url, sizeof(c->url), err);
-    rv = rv != 0 ? rv : check_version(c, err);
-    if (rv == 0) {
-        const char *project = json_str(json_obj(c->login.about, "project"), "id");
-        (void)str_copy(c->project, sizeof(c->project),
-                       project != NULL ? project : strrchr(c->url, '/') + 1);
+    if (rv != 0) {
+        return rv;
     }
-    return rv;
+    rv = check_version(c, err);
+    if (rv != 0) {
+        return rv;
+    }
+    const char *project = json_str(json_obj(c->login.about, "project"), "id");
+    (void)str_copy(c->project, sizeof(c->project),
+                   project != NULL ? project : strrchr(c->url, '/') + 1);
+    return 0;
 }
 
 void cinder_close(struct cinder *c)
@@ -173,7 +176,7 @@ int cinder_call(struct cinder *c, const char *method, json_t *body, json_t **out
 {
     char url[URL_ROOM];
     struct err why = {0};
-    json_t *answer = NULL;
+    json_auto_t *answer = NULL;
     va_list args;
     int rv = c->down.code == 0 && c->cloud == NULL ? log_in(c, &why) : 0;
     if (rv != 0) {
@@ -198,7 +201,6 @@ int cinder_call(struct cinder *c, const char *method, json_t *body, json_t **out
     } else if (out != NULL) {
         *out = json_incref(answer);
     }
-    json_decref(answer);
     json_decref(body);
     return rv;
 }
@@ -220,26 +222,26 @@ static int take_page(json_t *all, json_t *items, const char *marker, struct err 
 int cinder_list(struct cinder *c, const char *what, json_t **out, struct err *err)
 {
     char key[32], links[48];
-    json_t *all = tsr_need(json_array());
-    int rv = 0;
+    json_auto_t *all = tsr_need(json_array());
     (void)snprintf(key, sizeof(key), "%.*s", (int)strcspn(what, "/"), what);
     (void)snprintf(links, sizeof(links), "%s_links", key);
-    for (bool more = true; more && rv == 0;) {
+    for (bool more = true; more;) {
         const char *marker = json_str_or(json_array_get(all, json_array_size(all) - 1), "id", "");
-        json_t *page = NULL;
-        rv = cinder_call(c, "GET", NULL, &page, err, "%s%s%s", what,
-                         marker[0] != '\0' ? "?marker=" : "", marker);
-        rv = rv != 0 ? rv : take_page(all, json_arr(page, key), marker, err);
+        json_auto_t *page = NULL;
+        int rv = cinder_call(c, "GET", NULL, &page, err, "%s%s%s", what,
+                             marker[0] != '\0' ? "?marker=" : "", marker);
+
+        if (rv == 0) {
+            rv = take_page(all, json_arr(page, key), marker, err);
+        }
+        if (rv != 0) {
+            return rv == TSR_ENOENT ? TSR_EINVAL : rv; /* a marker was deleted meanwhile */
+        }
         /* The list of attachments never has a link to its next page. */
         more = json_array_size(json_arr(page, key)) > 0 &&
                (json_array_size(json_arr(page, links)) > 0 || strcmp(key, "attachments") == 0);
-        json_decref(page);
     }
-    if (rv != 0) {
-        json_decref(all);
-        return rv == TSR_ENOENT ? TSR_EINVAL : rv; /* a marker was deleted meanwhile */
-    }
-    *out = all;
+    *out = json_incref(all);
     return 0;
 }
 
@@ -249,11 +251,10 @@ int cinder_volume(struct cinder *c, const char *id, json_t **volume, struct err 
 {
     uint64_t end = progress_now() + SETTLE_MS, pause = 0;
     do {
-        json_t *answer = NULL;
+        json_auto_t *answer = NULL;
         int rv = cinder_call(c, "GET", NULL, &answer, err, "volumes/%s", id);
         json_decref(*volume);
         *volume = json_incref(json_obj(answer, "volume"));
-        json_decref(answer);
         if (rv == 0 && strcmp(json_str_or(*volume, "id", ""), id) != 0) {
             rv = err_set(err, TSR_EPROTO, "the block storage service did not describe this volume");
         }
@@ -270,22 +271,29 @@ int cinder_volume(struct cinder *c, const char *id, json_t **volume, struct err 
 
 int cinder_delete(struct cinder *c, const char *id, struct err *err)
 {
-    json_t *volume = NULL;
+    json_auto_t *volume = NULL;
     int rv = cinder_volume(c, id, &volume, err);
-    rv = rv != 0 ? rv : cinder_call(c, "DELETE", NULL, NULL, err, "volumes/%s", id);
-    rv = rv != 0 ? rv : cinder_volume(c, id, &volume, err);
-    if (rv == 0) {
-        rv = err_set(err, TSR_EIO, "the block storage service did not delete it: its status is %s",
-                     json_str_or(volume, "status", "unknown"));
+    if (rv != 0) {
+        return rv == TSR_ENOENT ? 0 : rv;
     }
-    json_decref(volume);
+    rv = cinder_call(c, "DELETE", NULL, NULL, err, "volumes/%s", id);
+    if (rv != 0) {
+        return rv == TSR_ENOENT ? 0 : rv;
+    }
+    rv = cinder_volume(c, id, &volume, err);
+    if (rv != 0) {
+        return rv == TSR_ENOENT ? 0 : rv;
+    }
+    rv = err_set(err, TSR_EIO, "the block storage service did not delete it: its status is %s",
+                 json_str_or(volume, "status", "unknown"));
     return rv == TSR_ENOENT ? 0 : rv;
 }
 
 int cinder_explain(struct cinder *c, const char *id, struct err *err)
 {
     const char *cause = "it gives no reason";
-    json_t *all = NULL, *message;
+    json_auto_t *all = NULL;
+    json_t *message;
     size_t i;
     (void)cinder_list(c, "messages", &all, NULL);
     json_array_foreach(all, i, message)
@@ -294,7 +302,5 @@ int cinder_explain(struct cinder *c, const char *id, struct err *err)
             cause = json_str_or(message, "user_message", cause);
         }
     }
-    int rv = err_set(err, TSR_EIO, "the block storage service could not create it: %s", cause);
-    json_decref(all);
-    return rv;
+    return err_set(err, TSR_EIO, "the block storage service could not create it: %s", cause);
 }

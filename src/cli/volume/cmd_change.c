@@ -53,7 +53,10 @@ static int grow(struct volume_host *h, const char *word, const char *size, struc
     }
     int64_t gib = volume_next_size(h, v);
     int rv = size != NULL ? volume_size_parse(size, &gib, err) : 0;
-    rv = rv != 0 ? rv : reconcile_volume(h, v, err);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = reconcile_volume(h, v, err);
     if (rv != 0 || (size != NULL && gib == v->size_gib)) {
         return rv;
     }
@@ -73,16 +76,19 @@ static int add(struct volume_host *h, struct err *err)
 {
     int64_t count = 0;
     int rv = volumes_discover(h, err);
+    if (rv != 0) {
+        return rv;
+    }
     for (struct volume *v = h->volumes; rv == 0 && v != NULL; v = v->next) {
         if (v->stage == VOLUME_NEW) { /* an earlier command was interrupted */
             return reconcile_volume(h, v, err);
         }
         count += v->stage < VOLUME_DRAINING && volume_refresh(h, v, NULL) != TSR_EGONE;
     }
-    if (rv == 0 && count >= h->settings.count_max) {
-        rv = err_set(err, TSR_ETOOBIG, "this host has as many volumes as count_max allows");
+    if (count >= h->settings.count_max) {
+        return err_set(err, TSR_ETOOBIG, "this host has as many volumes as count_max allows");
     }
-    return rv != 0 ? rv : volumes_add(h, err);
+    return volumes_add(h, err);
 }
 
 int cmd_volume_grow(struct cli *cli)
@@ -160,7 +166,9 @@ int cmd_volume_retire(struct cli *cli)
         host_close(&h); /* the timer must be able to grow the other volumes meanwhile */
         (void)sleep(1);
         rv = begin(&h, cli, config, &err);
-        rv = rv != 0 ? rv : follow_retirement(&h, id, &err);
+        if (rv == 0) {
+            rv = follow_retirement(&h, id, &err);
+        }
     }
     if (rv == 0 && !cli->quiet && !cli->json) {
         (void)printf("volume %s is retired\n", id);
@@ -176,7 +184,7 @@ static int check_adoption(struct volume_host *h, const struct volume *v, bool is
                           struct err *err)
 {
     const char *name = cinder_metadata(v->cloud, "tessera_host_name");
-    json_t *owner = NULL;
+    json_auto_t *owner = NULL;
     if (strcmp(cinder_metadata(v->cloud, "tessera_cluster"), h->cluster) != 0) {
         return err_set(err, TSR_ECONFLICT, "volume %s does not belong to this cluster", v->id);
     }
@@ -198,7 +206,6 @@ static int check_adoption(struct volume_host *h, const struct volume *v, bool is
                      "--host-is-off",
                      name, v->id);
     }
-    json_decref(owner);
     return rv;
 }
 
@@ -212,16 +219,34 @@ static int adopt(struct volume_host *h, const char *id, bool is_off, struct err 
     struct volume *v = records_find(h->volumes, id);
     v = v != NULL ? v : records_add(&h->settings, &h->volumes, id, VOLUME_ADOPTED);
     int rv = cinder_volume(&h->cinder, id, &v->cloud, err);
-    rv = rv != 0 ? rv : check_adoption(h, v, is_off, err);
-    rv = rv != 0 ? rv : connector_check(&h->settings, NULL, err);
-    if (rv == 0 && v->stage != VOLUME_NEW) {
+    if (rv != 0) {
+        return rv;
+    }
+    rv = check_adoption(h, v, is_off, err);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = connector_check(&h->settings, NULL, err);
+    if (rv != 0) {
+        return rv;
+    }
+    if (v->stage != VOLUME_NEW) {
         /* The claim comes before the fence, or the former owner could attach the volume again. */
         v->stage = VOLUME_ADOPTED;
         rv = reconcile_claim(h, v, err);
-        rv = rv != 0 ? rv : record_save(v, err);
+        if (rv != 0) {
+            return rv;
+        }
+        rv = record_save(v, err);
     }
-    rv = rv != 0 ? rv : volume_clear(h, v, true, err);
-    return rv != 0 ? rv : reconcile_volume(h, v, err);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = volume_clear(h, v, true, err);
+    if (rv != 0) {
+        return rv;
+    }
+    return reconcile_volume(h, v, err);
 }
 
 int cmd_volume_adopt(struct cli *cli)

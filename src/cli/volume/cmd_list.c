@@ -50,9 +50,8 @@ static json_t *describe_own(const struct volume_host *h)
 void volumes_print_result(const struct volume_host *h)
 {
     if (h->cli->json) {
-        json_t *out = describe_own(h);
+        json_auto_t *out = describe_own(h);
         print_json(out);
-        json_decref(out);
     }
 }
 
@@ -81,7 +80,8 @@ static void print_rows(const json_t *rows)
 
 static int list(struct volume_host *h, bool all, struct err *err)
 {
-    json_t *found = NULL, *others = json_array(), *volume;
+    json_auto_t *found = NULL, *others = json_array();
+    json_t *volume;
     size_t i;
     int rv = cinder_list(&h->cinder, "volumes/detail", &found, err);
     json_array_foreach(found, i, volume)
@@ -96,16 +96,13 @@ static int list(struct volume_host *h, bool all, struct err *err)
             (void)json_array_append_new(others, describe(h, NULL, volume));
         }
     }
-    json_t *out = describe_own(h);
+    json_auto_t *out = describe_own(h);
     (void)json_array_extend(json_arr(out, "volumes"), others);
     if (h->cli->json) {
         print_json(out);
     } else {
         print_rows(json_arr(out, "volumes"));
     }
-    json_decref(out);
-    json_decref(others);
-    json_decref(found);
     return rv == 0 && all ? host_need_daemon(h, err) : rv;
 }
 
@@ -118,8 +115,7 @@ int cmd_volume_list(struct cli *cli)
     if (cli->argc != 0) {
         return CLI_USAGE;
     }
-    int rv = host_open(&h, cli, config, false, &err);
-    rv = rv != 0 ? rv : list(&h, all, &err);
+    bool listed = host_open(&h, cli, config, false, &err) == 0 && list(&h, all, &err) == 0;
     host_close(&h);
-    return rv == 0 ? CLI_OK : host_fail(&err);
+    return listed ? CLI_OK : host_fail(&err);
 }

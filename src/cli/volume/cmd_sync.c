@@ -42,7 +42,8 @@ static bool note(struct sync *s, const struct volume *v, int rv, const struct er
 /* A witness stores no images, and neither does a host that was removed. */
 static int decide_wanted(struct volume_host *h, bool *wanted, struct err *err)
 {
-    json_t *self = NULL, *role;
+    json_auto_t *self = NULL;
+    json_t *role;
     size_t i;
     int rv = host_member(h, h->id, &self, err);
     json_array_foreach(json_arr(self, "roles"), i, role)
@@ -51,7 +52,6 @@ static int decide_wanted(struct volume_host *h, bool *wanted, struct err *err)
             *wanted = h->settings.count_max > 0 && !h->cli->removed;
         }
     }
-    json_decref(self);
     return rv != 0 || *wanted == json_bool(h->daemon, "volumes_wanted", false)
                ? rv
                : host_tell(h, "wanted", json_boolean(*wanted), err);

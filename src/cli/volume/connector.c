@@ -13,6 +13,7 @@
 #include "cli/volume/nfs.h"
 #include "tessera/base/need.h"
 #include "tessera/base/redact.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/sys/http_client.h"
 
@@ -97,14 +98,14 @@ static int program_call(const struct volume_settings *s, const char *action, jso
                         json_t **out, struct err *err)
 {
     char path[VOLUME_PATH];
-    struct buf output = {0};
+    buf_auto_t output = {0};
     struct err why = {0};
     size_t size;
     program_path(s, path);
     (void)json_set_bool(request, "multipath", s->multipath);
-    char *input = tsr_need(json_text(request, &size));
+    char_auto_t *input = tsr_need(json_text(request, &size));
     int rv = device_tool((const char *[]){path, action, NULL}, input, &output, &why);
-    json_t *answer = rv == 0 && output.size > 0 ? json_parse(output.data, output.size) : NULL;
+    json_auto_t *answer = rv == 0 && output.size > 0 ? json_parse(output.data, output.size) : NULL;
     if (rv == 0 && !json_is_object(answer)) {
         rv = err_set(&why, TSR_EPROTO, "%s printed no JSON object", path);
     } else if (json_str(answer, "error") != NULL) {
@@ -116,10 +117,7 @@ static int program_call(const struct volume_settings *s, const char *action, jso
     } else if (out != NULL) {
         *out = json_incref(answer);
     }
-    json_decref(answer);
     json_decref(request);
-    buf_free(&output);
-    free(input);
     return rv;
 }
 
@@ -215,21 +213,26 @@ static int check_usable(const json_t *connection, struct err *err)
 int connector_connect(const struct volume_settings *s, const json_t *connection,
                       char device_out[VOLUME_PATH], struct err *err)
 {
-    json_t *answer = NULL;
+    json_auto_t *answer = NULL;
     const char *path = json_str_or(connection, "device_path", "");
     int rv = check_usable(connection, err);
-    if (rv == 0 && kind_of(s, connection) == BY_NFS) {
+    if (rv != 0) {
+        return rv;
+    }
+    if (kind_of(s, connection) == BY_NFS) {
         return nfs_connect(s, connection, device_out, err);
     }
-    if (rv == 0 && kind_of(s, connection) == BY_PROGRAM) {
+    if (kind_of(s, connection) == BY_PROGRAM) {
         rv = program_connect(s, connection, &answer, err);
         path = json_str_or(answer, "path", "");
     }
-    if (rv == 0 && (path[0] != '/' || !str_copy(device_out, VOLUME_PATH, path))) {
-        rv = err_set(err, TSR_EPROTO, "the connector names no device");
+    if (rv != 0) {
+        return rv;
     }
-    json_decref(answer);
-    return rv;
+    if (path[0] != '/' || !str_copy(device_out, VOLUME_PATH, path)) {
+        return err_set(err, TSR_EPROTO, "the connector names no device");
+    }
+    return 0;
 }
 
 int connector_disconnect(const struct volume_settings *s, const json_t *connection, struct err *err)

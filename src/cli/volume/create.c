@@ -11,6 +11,7 @@
 #include "cli/volume/connector.h"
 #include "cli/volume/device.h"
 #include "cli/volume/host.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/sys/fs.h"
 
@@ -24,13 +25,12 @@ struct order {
 static struct order order_read(const struct volume_host *h)
 {
     struct order order = {.number = ""};
-    char *text = NULL;
+    char_auto_t *text = NULL;
     size_t size;
     (void)snprintf(order.file, sizeof(order.file), "%s/.state/order", h->settings.mount_dir);
     if (fs_read_file(fs_real(), order.file, VOLUME_TEXT, &text, &size) == 0 && uuid_valid(text)) {
         (void)str_copy(order.number, sizeof(order.number), text);
     }
-    free(text);
     return order;
 }
 
@@ -69,7 +69,8 @@ static bool is_before(struct timespec a, struct timespec b)
 
 int volumes_check_pause(const struct volume_host *h, struct err *err)
 {
-    char path[VOLUME_PATH], *cause = NULL;
+    char path[VOLUME_PATH];
+    char_auto_t *cause = NULL;
     struct stat failure, config;
     size_t size;
     if (stat(pause_file(h, path), &failure) != 0 || stat(h->config, &config) != 0 ||
@@ -78,10 +79,8 @@ int volumes_check_pause(const struct volume_host *h, struct err *err)
         fs_read_file(fs_real(), path, ERR_MSG_SIZE, &cause, &size) != 0) {
         return 0;
     }
-    int rv = err_set(err, TSR_ENOTSUP,
-                     "new volume (tried hourly, or by `tessera volume grow --add`): %s", cause);
-    free(cause);
-    return rv;
+    return err_set(err, TSR_ENOTSUP,
+                   "new volume (tried hourly, or by `tessera volume grow --add`): %s", cause);
 }
 
 /* --- finding -------------------------------------------------------------------------------- */
@@ -122,7 +121,7 @@ static int take(struct volume_host *h, const json_t *all, const json_t *volume,
 
 static int discover(struct volume_host *h, struct order *order, struct err *err)
 {
-    json_t *all = NULL;
+    json_auto_t *all = NULL;
     int rv = cinder_list(&h->cinder, "volumes/detail", &all, err);
     for (size_t i = 0; rv == 0 && i < json_array_size(all); i++) {
         rv = take(h, all, json_array_get(all, i), order, err);
@@ -130,7 +129,6 @@ static int discover(struct volume_host *h, struct order *order, struct err *err)
     if (rv == 0 && is_fulfilled(h, all, order->number)) {
         order_close(order);
     }
-    json_decref(all);
     return rv;
 }
 
@@ -175,15 +173,15 @@ static json_t *request_of(const struct volume_host *h, const struct order *order
 
 static int create(struct volume_host *h, struct order *order, struct err *err)
 {
-    json_t *answer = NULL;
+    json_auto_t *answer = NULL;
     bool repeated = order->number[0] != '\0';
     int rv = order_open(order, err);
-    rv = rv != 0 ? rv
-                 : cinder_call(&h->cinder, "POST", request_of(h, order), &answer, err, "volumes");
+    if (rv == 0) {
+        rv = cinder_call(&h->cinder, "POST", request_of(h, order), &answer, err, "volumes");
+    }
     const char *id = json_str_or(json_obj(answer, "volume"), "id", "");
     struct volume *v =
         uuid_valid(id) ? records_add(&h->settings, &h->volumes, id, VOLUME_NEW) : NULL;
-    json_decref(answer);
     if (rv != 0 && err_http_status(rv) < 500 && !repeated) {
         order_close(order);
     }
@@ -196,15 +194,24 @@ static int create(struct volume_host *h, struct order *order, struct err *err)
     }
     order_close(order);
     rv = reconcile_volume(h, v, err);
-    return rv == 0 && repeated ? discover(h, order, err) : rv;
+    if (rv != 0) {
+        return rv;
+    }
+    return repeated ? discover(h, order, err) : rv;
 }
 
 int volumes_add(struct volume_host *h, struct err *err)
 {
     struct order order = order_read(h);
     int rv = connector_check(&h->settings, NULL, err);
-    rv = rv != 0 ? rv : create(h, &order, err);
-    return rv == 0 ? 0 : err_wrap(err, rv, "new volume");
+    if (rv != 0) {
+        return err_wrap(err, rv, "new volume");
+    }
+    rv = create(h, &order, err);
+    if (rv != 0) {
+        return err_wrap(err, rv, "new volume");
+    }
+    return 0;
 }
 
 /* --- formatting ----------------------------------------------------------------------------- */
@@ -223,8 +230,14 @@ static int attach_and_format(struct volume_host *h, struct volume *v, struct err
     }
     v->size_gib = json_int(v->cloud, "size", 0);
     int rv = volume_attach(h, v, device, err);
-    rv = rv != 0 ? rv : device_await_size(device, v->size_gib, err);
-    return rv != 0 ? rv : device_format(device, v->id, err);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = device_await_size(device, v->size_gib, err);
+    if (rv != 0) {
+        return rv;
+    }
+    return device_format(device, v->id, err);
 }
 
 int volume_format(struct volume_host *h, struct volume *v, struct err *err)

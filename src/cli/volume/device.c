@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "tessera/base/assert.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/sys/mounts.h"
 #include "tessera/sys/process.h"
@@ -23,12 +24,11 @@ static void widen_path(void)
 {
     static const char tools[] = "/usr/sbin:/usr/bin:/sbin:/bin";
     const char *path = getenv("PATH");
-    struct buf wider = {0};
+    buf_auto_t wider = {0};
     path = path != NULL && path[0] != '\0' ? path : "/usr/local/sbin";
     if (strstr(path, tools) == NULL && buf_printf(&wider, "%s:%s", path, tools) == 0) {
         (void)setenv("PATH", wider.data, 1);
     }
-    buf_free(&wider);
 }
 
 static struct process_options tool(const char *const *argv, struct buf *output)
@@ -89,19 +89,20 @@ static void take_field(const struct buf *output, const char *key, char out[64])
 int device_probe(const char *device, struct device_content *out, struct err *err)
 {
     const char *argv[] = {"blkid", "-p", "-o", "export", device, NULL};
-    struct buf output = {0};
+    buf_auto_t output = {0};
     struct process_options options = tool(argv, &output);
     int code = 0;
     options.code_out = &code;
     /* blkid has the same exit code for an empty device and for one that it cannot read. */
     int rv = check_readable(device, err);
-    rv = rv != 0 ? rv : process_run(&options, err);
+    if (rv == 0) {
+        rv = process_run(&options, err);
+    }
     *out = (struct device_content){.empty = code == BLKID_NOTHING, .type = "unknown"};
     take_field(&output, "\nPTTYPE=", out->type);
     take_field(&output, "\nTYPE=", out->type);
     take_field(&output, "\nUUID=", out->uuid);
     take_field(&output, "\nLABEL=", out->label);
-    buf_free(&output);
     return code == BLKID_NOTHING || code == BLKID_AMBIGUOUS ? 0 : rv;
 }
 
@@ -172,12 +173,11 @@ bool device_is_mounted(const char *dir)
 
 int device_of_mount(const char *dir, char out[VOLUME_PATH], struct err *err)
 {
-    struct buf output = {0};
+    buf_auto_t output = {0};
     int rv = device_tool((const char *[]){"findmnt", "-nfo", "SOURCE", "-M", dir, NULL}, NULL,
                          &output, err);
     (void)str_copy(out, VOLUME_PATH, output.size > 0 ? output.data : "");
     out[strcspn(out, "\n")] = '\0';
-    buf_free(&output);
     return rv;
 }
 

@@ -13,10 +13,18 @@ int volume_fit(struct volume_host *h, struct volume *v, struct err *err)
         return 0;
     }
     int rv = connector_extend(&h->settings, v->connection, err);
-    rv = rv != 0 ? rv : device_of_mount(v->dir, device, err);
-    rv = rv != 0 ? rv : device_await_size(device, gib, err);
-    rv = rv != 0 ? rv
-                 : device_tool((const char *[]){"xfs_growfs", "-d", v->dir, NULL}, NULL, NULL, err);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = device_of_mount(v->dir, device, err);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = device_await_size(device, gib, err);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = device_tool((const char *[]){"xfs_growfs", "-d", v->dir, NULL}, NULL, NULL, err);
     if (rv != 0) {
         return rv;
     }
@@ -34,15 +42,23 @@ int volume_extend(struct volume_host *h, struct volume *v, int64_t gib, struct e
         rv = cinder_call(&h->cinder, "POST", body, NULL, err, "volumes/%s/action", v->id);
     }
     /* 202 promises nothing: only the size shows whether it worked. A policy may forbid it, too. */
-    rv = rv != 0 && rv != TSR_EFORBIDDEN ? rv : volume_refresh(h, v, err);
-    if (rv != 0 || json_int(v->cloud, "size", 0) >= gib) {
-        return rv != 0 ? rv : volume_fit(h, v, err);
+    if (rv != 0 && rv != TSR_EFORBIDDEN) {
+        return rv;
+    }
+    rv = volume_refresh(h, v, err);
+    if (rv != 0) {
+        return rv;
+    }
+    if (json_int(v->cloud, "size", 0) >= gib) {
+        return volume_fit(h, v, err);
     }
     v->fixed_size = true;
     rv = record_save(v, err);
-    return rv != 0 ? rv
-                   : err_set(err, TSR_ENOTSUP,
-                             "the service cannot extend volume %s while it is attached", v->id);
+    if (rv != 0) {
+        return rv;
+    }
+    return err_set(err, TSR_ENOTSUP, "the service cannot extend volume %s while it is attached",
+                   v->id);
 }
 
 int64_t volume_next_size(const struct volume_host *h, const struct volume *v)

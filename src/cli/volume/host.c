@@ -17,7 +17,7 @@
 static int call(struct volume_host *h, const char *method, const char *path, json_t *body,
                 json_t **out, struct err *err)
 {
-    json_t *answer = NULL;
+    json_auto_t *answer = NULL;
     int status = cli_try_checked(h->cli, method, path, body, &answer), rv = 0;
     const char *message = json_str_or(json_obj(answer, "error"), "message", "tesserad refused");
     if (status < 0) {
@@ -30,7 +30,6 @@ static int call(struct volume_host *h, const char *method, const char *path, jso
         json_decref(*out);
         *out = json_incref(answer);
     }
-    json_decref(answer);
     json_decref(body);
     return rv;
 }
@@ -91,7 +90,8 @@ int host_tell(struct volume_host *h, const char *key, json_t *value, struct err 
 
 int host_member(struct volume_host *h, const char *id, json_t **out, struct err *err)
 {
-    json_t *status = NULL, *host;
+    json_auto_t *status = NULL;
+    json_t *host;
     int64_t number = -1;
     size_t i;
     (void)str_to_i64(id, 1, INT64_MAX, &number);
@@ -103,7 +103,6 @@ int host_member(struct volume_host *h, const char *id, json_t **out, struct err 
             *out = json_incref(host);
         }
     }
-    json_decref(status);
     return rv;
 }
 
@@ -137,6 +136,25 @@ static void prefer_own_clouds(const char *config)
     }
 }
 
+static int load(struct volume_host *h, bool lock, struct err *err)
+{
+    int rv = volume_settings_load(h->config, &h->settings, err);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = records_prepare(&h->settings, err);
+    if (rv != 0) {
+        return rv;
+    }
+    if (lock) {
+        h->lock = records_lock(&h->settings, err);
+        if (h->lock < 0) {
+            return h->lock;
+        }
+    }
+    return records_load(&h->settings, &h->volumes, err);
+}
+
 int host_open(struct volume_host *h, struct cli *cli, const char *config, bool lock,
               struct err *err)
 {
@@ -147,13 +165,7 @@ int host_open(struct volume_host *h, struct cli *cli, const char *config, bool l
     if (geteuid() != 0 || cli->url != NULL) {
         return err_set(err, TSR_EFORBIDDEN, "only root on the host itself can manage its volumes");
     }
-    int rv = volume_settings_load(config, &h->settings, err);
-    rv = rv != 0 ? rv : records_prepare(&h->settings, err);
-    if (rv == 0 && lock) {
-        h->lock = records_lock(&h->settings, err);
-        rv = h->lock < 0 ? h->lock : 0;
-    }
-    rv = rv != 0 ? rv : records_load(&h->settings, &h->volumes, err);
+    int rv = load(h, lock, err);
     greet_daemon(h);
     return rv;
 }

@@ -8,6 +8,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/digest.h"
 #include "tessera/base/id.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/sys/fs.h"
 
@@ -71,11 +72,10 @@ static int mount_share(const struct share *share, const char *options, struct er
 /* Runs losetup and takes the first device that it prints, or "". */
 static int loop_device(const char *const *argv, char out[VOLUME_PATH], struct err *err)
 {
-    struct buf output = {0};
+    buf_auto_t output = {0};
     int rv = device_tool(argv, NULL, &output, err);
     (void)str_copy(out, VOLUME_PATH, output.size > 0 ? output.data : "");
     out[strcspn(out, " \n")] = '\0';
-    buf_free(&output);
     return rv;
 }
 
@@ -99,10 +99,16 @@ int nfs_connect(const struct volume_settings *s, const json_t *connection,
 {
     struct share share;
     int rv = locate(s, connection, &share, err);
-    if (rv == 0 && !device_is_mounted(share.dir)) {
+    if (rv != 0) {
+        return rv;
+    }
+    if (!device_is_mounted(share.dir)) {
         rv = mount_share(&share, json_str_or(connection, "options", ""), err);
     }
-    rv = rv != 0 ? rv : loop_find(&share, device_out, err);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = loop_find(&share, device_out, err);
     if (rv != 0 || device_out[0] != '\0') {
         return rv;
     }

@@ -81,17 +81,32 @@ static int keep_mounted(struct volume_host *h, struct volume *v, struct err *err
     if (!is_working(v) || !volume_is_attached(v)) {
         /* An attachment that we do not know is no reason to stop using a working disk. */
         rv = volume_is_attached(v) ? 0 : volume_clear(h, v, false, err);
-        rv = rv != 0 ? rv : device_unmount(v->dir, true, err);
-        rv = rv != 0 ? rv : mount_attached(h, v, err);
+        if (rv != 0) {
+            return rv;
+        }
+        rv = device_unmount(v->dir, true, err);
+        if (rv != 0) {
+            return rv;
+        }
+        rv = mount_attached(h, v, err);
     } else if (!host_disk_is(h, v, "ok")) { /* somebody may have mounted another disk there */
         rv = device_of_mount(v->dir, device, err);
-        rv = rv != 0 ? rv : device_probe(device, &content, err);
-        if (rv == 0 && !device_holds(&content, v->id)) {
-            rv = err_set(err, TSR_ECONFLICT, "another file system (%s) is mounted in its place",
-                         device);
+        if (rv != 0) {
+            return rv;
+        }
+        rv = device_probe(device, &content, err);
+        if (rv != 0) {
+            return rv;
+        }
+        if (!device_holds(&content, v->id)) {
+            return err_set(err, TSR_ECONFLICT, "another file system (%s) is mounted in its place",
+                           device);
         }
     }
-    return rv != 0 ? rv : device_label(v->dir, v->attachment, err);
+    if (rv != 0) {
+        return rv;
+    }
+    return device_label(v->dir, v->attachment, err);
 }
 
 /* --- handing it to the daemon --------------------------------------------------------------- */
@@ -125,7 +140,9 @@ static int hand_over(struct volume_host *h, struct volume *v, struct err *err)
         }
         rv = host_disk_call(h, v, adopted ? "adopt" : "add", adopted ? "host_is_off" : NULL, err);
     }
-    rv = rv == 0 && adopted ? record_enter(v, VOLUME_IN_USE, err) : rv;
+    if (rv == 0 && adopted) {
+        rv = record_enter(v, VOLUME_IN_USE, err);
+    }
     if (rv == 0 && arrives) {
         host_await_disk(h, v);
     }
@@ -178,7 +195,10 @@ int reconcile_volume(struct volume_host *h, struct volume *v, struct err *err)
         return 0; /* the daemon warns of it, and a look would hang this run too */
     }
     rv = v->stage == VOLUME_NEW ? volume_format(h, v, err) : 0;
-    rv = rv != 0 ? rv : keep_mounted(h, v, err);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = keep_mounted(h, v, err);
     if (rv != 0 || h->daemon == NULL) {
         return rv;
     }

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "tessera/base/need.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/sys/fs.h"
 
@@ -78,8 +79,14 @@ int records_prepare(struct volume_settings *s, struct err *err)
     }
     (void)snprintf(path, sizeof(path), "%s/.state", s->mount_dir);
     rv = fs_mkdir(fs_real(), path);
-    rv = rv != 0 ? rv : fs_sync_dir(fs_real(), s->mount_dir);
-    return rv == 0 ? 0 : err_set(err, rv, "%s cannot be created: %s", path, err_text(rv));
+    if (rv != 0) {
+        return err_set(err, rv, "%s cannot be created: %s", path, err_text(rv));
+    }
+    rv = fs_sync_dir(fs_real(), s->mount_dir);
+    if (rv != 0) {
+        return err_set(err, rv, "%s cannot be created: %s", path, err_text(rv));
+    }
+    return 0;
 }
 
 int records_lock(const struct volume_settings *s, struct err *err)
@@ -142,14 +149,13 @@ void records_free(struct volume **list)
 
 static int record_load(struct volume *v, struct err *err)
 {
-    char *text = NULL;
+    char_auto_t *text = NULL;
     size_t size;
     int rv = fs_read_file(fs_real(), v->file, RECORD_BYTES_MAX, &text, &size);
     if (rv != 0) {
         return err_set(err, rv, "%s cannot be read: %s", v->file, err_text(rv));
     }
-    json_t *in = json_parse(text, size);
-    free(text);
+    json_auto_t *in = json_parse(text, size);
     if (json_int(in, "format", FORMAT) > FORMAT) {
         rv = err_set(err, TSR_EVERSION, "a newer version of tessera wrote %s", v->file);
     }
@@ -164,7 +170,6 @@ static int record_load(struct volume *v, struct err *err)
     v->size_gib = json_int(in, "size_gib", 0);
     v->fixed_size = json_bool(in, "fixed_size", false);
     v->trimmed_s = json_int(in, "trimmed_s", 0);
-    json_decref(in);
     return rv;
 }
 
@@ -192,15 +197,13 @@ int records_load(const struct volume_settings *s, struct volume **list, struct e
 int record_save(const struct volume *v, struct err *err)
 {
     size_t size;
-    json_t *out =
+    json_auto_t *out =
         tsr_need(json_pack("{s:i,s:s,s:s,s:s,s:O?,s:I,s:b,s:I}", "format", FORMAT, "stage",
                            stages[v->stage], "project", v->project, "attachment", v->attachment,
                            "connection", v->connection, "size_gib", (json_int_t)v->size_gib,
                            "fixed_size", v->fixed_size, "trimmed_s", (json_int_t)v->trimmed_s));
-    char *text = tsr_need(json_text(out, &size));
+    char_auto_t *text = tsr_need(json_text(out, &size));
     int rv = fs_write_file(fs_real(), v->file, text, size);
-    free(text);
-    json_decref(out);
     return rv == 0 ? 0 : err_set(err, rv, "%s cannot be written: %s", v->file, err_text(rv));
 }
 

@@ -9,13 +9,23 @@ int volume_destroy(struct volume_host *h, struct volume *v, struct err *err)
         record_forget(v);
         return 0;
     }
-    rv = rv != 0 ? rv : volume_detach(h, v, err);
-    rv = rv != 0 ? rv : volume_clear(h, v, false, err);
-    rv = rv != 0 ? rv : cinder_delete(&h->cinder, v->id, err);
-    if (rv == 0) {
-        record_forget(v);
+    if (rv != 0) {
+        return rv;
     }
-    return rv;
+    rv = volume_detach(h, v, err);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = volume_clear(h, v, false, err);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = cinder_delete(&h->cinder, v->id, err);
+    if (rv != 0) {
+        return rv;
+    }
+    record_forget(v);
+    return 0;
 }
 
 int volume_retire_step(struct volume_host *h, struct volume *v, struct err *err)
@@ -53,13 +63,19 @@ static int drain(struct volume_host *h, struct volume *v, struct err *err)
 {
     bool opens = is_last(h, v) && json_bool(h->daemon, "volumes_wanted", false);
     int rv = opens ? host_tell(h, "wanted", json_false(), err) : 0;
-    rv = rv != 0 ? rv : host_disk_call(h, v, "drain", NULL, err);
+    if (rv == 0) {
+        rv = host_disk_call(h, v, "drain", NULL, err);
+    }
     if (rv != 0 && opens) {
         (void)host_tell(h, "wanted", json_true(), NULL);
-    } else if (opens && h->settings.count_max > 0) {
+    }
+    if (rv != 0) {
+        return rv;
+    }
+    if (opens && h->settings.count_max > 0) {
         host_say(h, v, "is the last one; the next sync creates another, unless count_max is 0");
     }
-    return rv != 0 ? rv : record_enter(v, VOLUME_DRAINING, err);
+    return record_enter(v, VOLUME_DRAINING, err);
 }
 
 int volume_retire(struct volume_host *h, struct volume *v, bool accept_loss, struct err *err)

@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 
 #include "tessera/base/assert.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/base/text_file.h"
 #include "tessera/sys/fs.h"
@@ -146,7 +147,7 @@ int volume_settings_parse(char *text, size_t size, struct volume_settings *out, 
 int volume_settings_load(const char *path, struct volume_settings *out, struct err *err)
 {
     struct stat st;
-    char *text = NULL;
+    char_auto_t *text = NULL;
     size_t size;
     if (stat(path, &st) != 0) {
         return err_set(err, TSR_ENOENT, "%s cannot be read: %s", path, strerror(errno));
@@ -159,6 +160,5 @@ int volume_settings_load(const char *path, struct volume_settings *out, struct e
         return err_set(err, rv, "%s cannot be read: %s", path, err_text(rv));
     }
     rv = volume_settings_parse(text, size, out, err);
-    free(text);
     return rv == 0 ? 0 : err_wrap(err, rv, path);
 }

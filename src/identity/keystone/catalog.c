@@ -7,6 +7,7 @@
 #include "identity/keystone/catalog.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 
 /* --- calls of a job ------------------------------------------------------------------------- */
@@ -14,7 +15,7 @@
 int catalog_ask(struct keystone_job *job, const char *method, const char *path, json_t *body,
                 const char *key, json_t **out)
 {
-    json_t *answer = NULL;
+    json_auto_t *answer = NULL;
     struct keystone_request q = {.method = method,
                                  .path = path,
                                  .token = job->token,
@@ -25,7 +26,6 @@ int catalog_ask(struct keystone_job *job, const char *method, const char *path, 
     if (rv == 0 && out != NULL) {
         *out = json_incref(json_object_get(answer, key));
     }
-    json_decref(answer);
     return rv;
 }
 
@@ -53,10 +53,8 @@ void catalog_say(struct keystone_job *job, const char *key, const char *fmt, ...
 int catalog_send(struct keystone_job *job, const char *method, const char *path, const char *kind,
                  json_t *fields, json_t **out)
 {
-    json_t *body = json_pack("{s:o}", kind, fields);
-    int rv = body != NULL ? catalog_ask(job, method, path, body, kind, out) : TSR_ENOMEM;
-    json_decref(body);
-    return rv;
+    json_auto_t *body = json_pack("{s:o}", kind, fields);
+    return body != NULL ? catalog_ask(job, method, path, body, kind, out) : TSR_ENOMEM;
 }
 
 /* --- finding -------------------------------------------------------------------------------- */
@@ -86,14 +84,14 @@ int catalog_service(struct keystone_job *job, json_t **out)
     int rv = 0;
     *out = NULL;
     for (size_t i = 0; rv == 0 && i < array_len(paths); i++) {
-        json_t *list = NULL, *service;
+        json_auto_t *list = NULL;
+        json_t *service;
         rv = catalog_ask(job, "GET", paths[i], NULL, "services", &list);
         service = catalog_best_service(list);
         if (service != NULL && (*out == NULL || json_bool(service, "enabled", true))) {
             json_decref(*out);
             *out = json_incref(service);
         }
-        json_decref(list);
         if (*out != NULL && json_bool(*out, "enabled", true)) {
             break;
         }
@@ -103,10 +101,9 @@ int catalog_service(struct keystone_job *job, json_t **out)
 
 int catalog_second_service(struct keystone_job *job, json_t **out)
 {
-    json_t *list = NULL;
+    json_auto_t *list = NULL;
     int rv = catalog_list(job, "/services?type=image-cluster", "services", &list);
     *out = json_incref(catalog_best_service(list));
-    json_decref(list);
     return rv;
 }
 
@@ -115,7 +112,8 @@ int catalog_second_service(struct keystone_job *job, json_t **out)
 static json_t *endpoints_in_catalog(struct keystone_job *job, const char *service_id)
 {
     struct err why = job->err;
-    json_t *catalog = NULL, *service, *e, *list = json_array();
+    json_auto_t *catalog = NULL;
+    json_t *service, *e, *list = json_array();
     bool old = false;
     size_t i, n;
     (void)catalog_ask(job, "GET", "/auth/catalog", NULL, "catalog", &catalog);
@@ -132,7 +130,6 @@ static json_t *endpoints_in_catalog(struct keystone_job *job, const char *servic
             (void)json_array_append(list, e);
         }
     }
-    json_decref(catalog);
     job->err = why;
     if (!old) {
         json_decref(list);
@@ -143,12 +140,10 @@ static json_t *endpoints_in_catalog(struct keystone_job *job, const char *servic
 static int find_endpoints(struct keystone_job *job, const char *service_id, json_t **list_out)
 {
     char path[KEYSTONE_PATH_MAX];
-    struct buf region;
-    buf_init(&region);
+    buf_auto_t region = {0};
     (void)percent_encode(&region, job->region, false);
     int n = snprintf(path, sizeof(path), "/endpoints?service_id=%.64s&region_id=%s", service_id,
                      region.data != NULL ? region.data : "");
-    buf_free(&region);
     int rv = n > 0 && (size_t)n < sizeof(path) ? catalog_list(job, path, "endpoints", list_out)
                                                : TSR_EINVAL;
     if (rv == TSR_EFORBIDDEN) {
@@ -224,16 +219,17 @@ static int renew(struct keystone_job *job, const char *service_id, json_t **list
     if (!twin) {
         rv = catalog_send(job, "POST", "/endpoints", "endpoint", copy_of(old, job->epoch), NULL);
     }
-    if (rv == 0) {
-        (void)snprintf(path, sizeof(path), "/endpoints/%.64s", json_str_or(old, "id", ""));
-        rv = catalog_ask(job, "DELETE", path, NULL, NULL, NULL);
+    if (rv != 0) {
+        return rv;
     }
-    if (rv == 0) {
-        json_decref(*list);
-        *list = NULL;
-        rv = find_endpoints(job, service_id, list);
+    (void)snprintf(path, sizeof(path), "/endpoints/%.64s", json_str_or(old, "id", ""));
+    rv = catalog_ask(job, "DELETE", path, NULL, NULL, NULL);
+    if (rv != 0) {
+        return rv;
     }
-    return rv;
+    json_decref(*list);
+    *list = NULL;
+    return find_endpoints(job, service_id, list);
 }
 
 int catalog_endpoints(struct keystone_job *job, const char *service_id, json_t **list_out)

@@ -10,6 +10,7 @@
 
 #include "identity/keystone/internal.h"
 #include "tessera/base/log.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/base/text_file.h"
 #include "tessera/sys/fs.h"
@@ -114,7 +115,7 @@ static int exchange(struct keystone *k, const struct keystone_request *q, const 
         (void)snprintf(subject, sizeof(subject), "X-Subject-Token: %s", q->subject);
         headers[count++] = subject;
     }
-    char *body = q->body != NULL ? json_text(q->body, &size) : NULL;
+    char_auto_t *body = q->body != NULL ? json_text(q->body, &size) : NULL;
     struct http_client_request request = {
         .session = session_take(k),
         .method = q->method,
@@ -135,7 +136,6 @@ static int exchange(struct keystone *k, const struct keystone_request *q, const 
     session_give(k, request.session);
     if (body != NULL) {
         explicit_bzero(body, size);
-        free(body);
     }
     return rv;
 }
@@ -159,7 +159,7 @@ int keystone_secret_readable(const char *path, struct err *err)
 /* First line of the file. */
 int keystone_read_secret(const char *path, char out[SECRET_MAX], struct err *err)
 {
-    char *text = NULL;
+    char_auto_t *text = NULL;
     size_t size = 0;
     int rv = keystone_secret_readable(path, err);
     if (rv == 0 && (rv = fs_read_file(fs_real(), path, SECRET_MAX - 1, &text, &size)) != 0) {
@@ -173,7 +173,6 @@ int keystone_read_secret(const char *path, char out[SECRET_MAX], struct err *err
     }
     if (text != NULL) {
         explicit_bzero(text, size);
-        free(text);
     }
     return rv;
 }

@@ -15,6 +15,7 @@
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
 #include "tessera/identity/keystone.h"
+#include "tessera/meta/scoped_view.h"
 
 enum {
     TICK_MS = 500,
@@ -71,8 +72,8 @@ static void take_hosts(struct keystone_keeper *k, const json_t *list, uint64_t h
 /* The epoch of the admin endpoint, 0 = none; with its URL and those of all hosts. */
 static uint64_t read_endpoint(struct keystone_keeper *k)
 {
-    struct meta_view *view = NULL;
-    json_t *endpoint = NULL, *list = NULL;
+    meta_view_auto_t *view = NULL;
+    json_auto_t *endpoint = NULL, *list = NULL;
     uint64_t epoch = 0;
     if (meta_view_open(k->o.meta, &view) != 0) {
         return 0;
@@ -81,9 +82,6 @@ static uint64_t read_endpoint(struct keystone_keeper *k)
         take_hosts(k, list, (uint64_t)json_int(endpoint, "host", 0));
         epoch = k->url[0] != '\0' ? (uint64_t)json_int(endpoint, "epoch", 0) : 0;
     }
-    meta_view_close(view);
-    json_decref(list);
-    json_decref(endpoint);
     return epoch;
 }
 

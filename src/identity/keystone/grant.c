@@ -6,6 +6,7 @@
 #include "identity/keystone/internal.h"
 #include "tessera/base/buf.h"
 #include "tessera/base/need.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 
 /* No token has a blank, so a client can never name the remembered answer about a grant. */
@@ -21,9 +22,8 @@ struct inquiry {
 char *keystone_grant_text(const json_t *grant)
 {
     struct buf text = {0};
-    char *body = tsr_need(json_text(grant, NULL));
+    char_auto_t *body = tsr_need(json_text(grant, NULL));
     (void)buf_printf(&text, "%s%s", mark, body);
-    free(body);
     return tsr_need(buf_detach(&text, NULL));
 }
 
@@ -50,14 +50,13 @@ static int fetch(struct inquiry *q, struct buf *path, const char *key, json_t *i
     if (rv != 0) {
         return rv;
     }
-    json_t *answer = json_parse(reply.body.data, reply.body.size);
+    json_auto_t *answer = json_parse(reply.body.data, reply.body.size);
     json_t *value = json_object_get(answer, key);
     if (reply.status == 403 || reply.status == 404 || !json_bool(value, "enabled", true)) {
         rv = TSR_EUNAUTHORIZED;
     } else if (reply.status != 200 || json_object_set(into, key, value) != 0) {
         rv = TSR_EUNAVAILABLE;
     }
-    json_decref(answer);
     http_client_reply_free(&reply);
     return rv;
 }
@@ -122,24 +121,36 @@ static int fetch_credential(struct inquiry *q)
     return rv == 0 && end != NULL ? json_set_str(q->token, "expires_at", end) : rv;
 }
 
+static int fetch_all(struct inquiry *q)
+{
+    int rv = fetch_party(q, "/projects/", "project");
+    if (rv != 0) {
+        return rv;
+    }
+    rv = fetch_party(q, "/users/", "user");
+    if (rv != 0) {
+        return rv;
+    }
+    rv = fetch_roles(q);
+    if (rv != 0) {
+        return rv;
+    }
+    return json_str(q->grant, "appcred") != NULL ? fetch_credential(q) : 0;
+}
+
 int keystone_grant_ask(struct keystone *k, const char *text, uint64_t deadline_ms,
                        struct known_token *out)
 {
     const char *grant = text + strlen(mark);
-    json_t *body =
+    json_auto_t *body =
         json_pack("{s:{s:[],s:s}}", "token", "roles", "expires_at", "2999-01-01T00:00:00Z");
     struct inquiry q = {k, deadline_ms, json_parse(grant, strlen(grant)), json_obj(body, "token")};
-    int rv = fetch_party(&q, "/projects/", "project");
-    rv = rv == 0 ? fetch_party(&q, "/users/", "user") : rv;
-    rv = rv == 0 ? fetch_roles(&q) : rv;
-    rv = rv == 0 && json_str(q.grant, "appcred") != NULL ? fetch_credential(&q) : rv;
+    int rv = fetch_all(&q);
     if (rv == 0) {
         size_t size = 0;
-        char *whole = tsr_need(json_text(body, &size));
+        char_auto_t *whole = tsr_need(json_text(body, &size));
         rv = keystone_token_parse(whole, size, &out->caller, &out->other_roles, NULL, NULL);
-        free(whole);
     }
     json_decref(q.grant);
-    json_decref(body);
     return rv == 0 || rv == TSR_EUNAUTHORIZED ? rv : TSR_EUNAVAILABLE;
 }

@@ -7,6 +7,7 @@
 #include "identity/keystone/catalog.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/meta/usage.h"
 #include "tessera/meta/directory.h"
@@ -188,36 +189,43 @@ static int get_limits(struct keystone_limits *l, const char *token)
     struct keystone_list registered = {.token = token, .key = "registered_limits"};
     struct keystone_list limits = {.token = token, .key = "limits", .may_be_cut = true};
     int rv = keystone_list_read(l->o.keystone, &services, &l->err);
-    const char *id = json_str_or(catalog_best_service(services.items), "id", "");
-    if (rv == 0 && id[0] == '\0') {
-        rv = err_set(&l->err, TSR_ENOENT, "Keystone knows no image service");
+    json_auto_t *found = services.items;
+    if (rv != 0) {
+        return rv;
     }
-    rv = rv == 0 ? read_limits(l, id, &registered) : rv;
-    rv = rv == 0 ? read_limits(l, id, &limits) : rv;
-    if (rv == 0) {
-        l->gap = find_gap(l->o.keystone, &limits);
-        l->wanted = keystone_limits_read(registered.items, limits.items, l->region);
-        rv = l->wanted != NULL ? 0 : TSR_ENOMEM;
+    const char *id = json_str_or(catalog_best_service(found), "id", "");
+    if (id[0] == '\0') {
+        return err_set(&l->err, TSR_ENOENT, "Keystone knows no image service");
     }
-    json_decref(limits.items);
-    json_decref(registered.items);
-    json_decref(services.items);
-    return rv;
+    rv = read_limits(l, id, &registered);
+    json_auto_t *defaults = registered.items;
+    if (rv != 0) {
+        return rv;
+    }
+    rv = read_limits(l, id, &limits);
+    json_auto_t *of_projects = limits.items;
+    if (rv != 0) {
+        return rv;
+    }
+    l->gap = find_gap(l->o.keystone, &limits);
+    l->wanted = keystone_limits_read(defaults, of_projects, l->region);
+    return l->wanted != NULL ? 0 : TSR_ENOMEM;
 }
 
 static void work_run(struct work *work)
 {
     struct keystone_limits *l = container_of(work, struct keystone_limits, work);
-    char *token = NULL;
+    char_auto_t *token = NULL;
     l->err = (struct err){0};
     int rv = system_token(l->o.keystone, &token, &l->err);
-    rv = rv == 0 ? get_limits(l, token) : rv;
+    if (rv == 0) {
+        rv = get_limits(l, token);
+    }
     if (rv != 0 && l->err.code == 0) {
         (void)err_set(&l->err, rv, "%s", err_text(rv));
     }
     if (token != NULL) {
         explicit_bzero(token, strlen(token));
-        free(token);
     }
 }
 
@@ -265,7 +273,8 @@ static void add_command(const struct keystone_limits *l, json_t *commands, const
 static int find_commands(struct keystone_limits *l, json_t *commands)
 {
     struct meta_view *view = NULL;
-    json_t *page = NULL, *entry, *limits, *fresh = json_copy(l->wanted);
+    json_t *page = NULL, *entry, *limits;
+    json_auto_t *fresh = json_copy(l->wanted);
     char after[200] = "";
     const char *project;
     size_t i, count = PAGE;
@@ -290,7 +299,6 @@ static int find_commands(struct keystone_limits *l, json_t *commands)
             add_command(l, commands, project, NULL);
         }
     }
-    json_decref(fresh);
     return rv;
 }
 

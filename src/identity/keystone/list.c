@@ -37,7 +37,7 @@ int keystone_ask(struct keystone *k, const struct keystone_request *q, const cha
     if (rv != 0) {
         return rv;
     }
-    json_t *answer = json_parse(reply.body.data, reply.body.size);
+    json_auto_t *answer = json_parse(reply.body.data, reply.body.size);
     if (reply.status < 200 || reply.status >= 300) {
         rv = refusal(q, reply.status, answer, err);
     } else if (key != NULL && json_object_get(answer, key) == NULL) {
@@ -46,7 +46,6 @@ int keystone_ask(struct keystone *k, const struct keystone_request *q, const cha
     } else {
         *answer_out = json_incref(answer);
     }
-    json_decref(answer);
     http_client_reply_free(&reply);
     return rv;
 }
@@ -100,7 +99,7 @@ static int read_pages(struct reading *r, const char *value, bool *cut_out)
     int rv = size > 0 && (size_t)size < sizeof(path) ? 0 : TSR_EINVAL;
     bool more = true;
     for (unsigned pages = 0; rv == 0 && more && pages < PAGES_MAX; pages++) {
-        json_t *answer = NULL;
+        json_auto_t *answer = NULL;
         struct keystone_request q = {.method = "GET",
                                      .path = path,
                                      .token = list->token,
@@ -108,11 +107,12 @@ static int read_pages(struct reading *r, const char *value, bool *cut_out)
                                      .deadline_ms =
                                          keystone_deadline(r->keystone) + list->extra_ms};
         rv = keystone_ask(r->keystone, &q, list->key, &answer, r->err);
-        rv = rv == 0 ? take_page(r, json_object_get(answer, list->key)) : rv;
+        if (rv == 0) {
+            rv = take_page(r, json_object_get(answer, list->key));
+        }
         const char *link = json_str(json_obj(answer, "links"), "next");
         *cut_out = link != NULL || json_bool(answer, "truncated", false);
         more = json_array_size(list->items) < ITEMS_MAX && turn_page(path, link);
-        json_decref(answer);
     }
     return rv;
 }

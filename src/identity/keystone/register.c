@@ -14,6 +14,7 @@
 #include "identity/keystone/catalog.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 
 const char *const keystone_interfaces[KEYSTONE_INTERFACES] = {"public", "internal", "admin"};
@@ -65,13 +66,12 @@ static int change_endpoint(struct keystone_job *job, const json_t *endpoint, siz
 /* The second service and its endpoints. Both are NULL if the cloud does not use one. */
 static int read_second(struct keystone_job *job, json_t **service_out, json_t **list_out)
 {
-    json_t *service = NULL;
+    json_auto_t *service = NULL;
     int rv = catalog_second_service(job, &service);
     if (rv == 0 && is_enabled(service)) {
         *service_out = json_incref(service);
         rv = catalog_endpoints(job, json_str_or(service, "id", ""), list_out);
     }
-    json_decref(service);
     return rv;
 }
 
@@ -94,14 +94,13 @@ static bool has_role(const json_t *list, const char *name)
 static int ensure_role(struct keystone_job *job, const json_t *first, const char *name)
 {
     char path[64];
-    json_t *list = NULL;
+    json_auto_t *list = NULL;
     if (has_role(first, name)) {
         return 0;
     }
     (void)snprintf(path, sizeof(path), "/roles?name=%s", name);
     int rv = catalog_ask(job, "GET", path, NULL, "roles", &list);
     bool found = has_role(list, name);
-    json_decref(list);
     if (rv != 0 || found) {
         return rv;
     }
@@ -114,12 +113,11 @@ static int ensure_role(struct keystone_job *job, const json_t *first, const char
 
 static int ensure_roles(struct keystone_job *job)
 {
-    json_t *list = NULL;
+    json_auto_t *list = NULL;
     int rv = catalog_ask(job, "GET", "/roles", NULL, "roles", &list);
     for (size_t n = 0; rv == 0 && n < IDENTITY_ROLES; n++) {
         rv = ensure_role(job, list, identity_role_table[n].name);
     }
-    json_decref(list);
     return rv;
 }
 
@@ -151,35 +149,39 @@ static int enable_service(struct keystone_job *job, const json_t *service)
 
 static int ensure_service(struct keystone_job *job, char id_out[IDENTITY_ID_MAX + 1])
 {
-    json_t *service = NULL;
+    json_auto_t *service = NULL;
     int rv = catalog_service(job, &service);
-    if (rv == 0 && service == NULL) {
+    if (rv != 0) {
+        return rv;
+    }
+    if (service == NULL) {
         rv = catalog_send(job, "POST", "/services", "service",
                           noted(json_pack("{s:s,s:s,s:s,s:b}", "type", "image", "name", "glance",
                                           "description", "Images", "enabled", 1),
                                 NULL),
                           &service);
-        if (rv == 0) {
-            catalog_say(job, "done", "created service image, named glance");
+        if (rv != 0) {
+            return rv;
         }
+        catalog_say(job, "done", "created service image, named glance");
     }
-    rv = rv == 0 ? enable_service(job, service) : rv;
-    if (rv == 0 && (!str_copy(id_out, IDENTITY_ID_MAX + 1, json_str_or(service, "id", "")) ||
-                    id_out[0] == '\0')) {
-        rv = err_set(&job->err, TSR_EPROTO, "Keystone's service has no id");
+    rv = enable_service(job, service);
+    if (rv != 0) {
+        return rv;
     }
-    json_decref(service);
-    return rv;
+    if (!str_copy(id_out, IDENTITY_ID_MAX + 1, json_str_or(service, "id", "")) ||
+        id_out[0] == '\0') {
+        return err_set(&job->err, TSR_EPROTO, "Keystone's service has no id");
+    }
+    return 0;
 }
 
 static int ensure_region(struct keystone_job *job)
 {
-    struct buf path;
-    buf_init(&path);
+    buf_auto_t path = {0};
     (void)buf_append_str(&path, "/regions/");
     (void)percent_encode(&path, job->region, false);
     int rv = path.failed ? TSR_ENOMEM : catalog_ask(job, "GET", path.data, NULL, "region", NULL);
-    buf_free(&path);
     if (rv != TSR_ENOENT) {
         return rv;
     }
@@ -219,21 +221,25 @@ static int correct_endpoint(struct keystone_job *job, const json_t *endpoint, si
         return 0;
     }
     int rv = change_endpoint(job, endpoint, i);
-    if (rv == 0 && !is_enabled(endpoint)) {
+    if (rv != 0) {
+        return rv;
+    }
+    if (!is_enabled(endpoint)) {
         catalog_say(job, "done", "enabled the %s endpoint%s", interface, of);
     }
-    if (rv == 0 && strcmp(old, job->urls[i]) != 0) {
+    if (strcmp(old, job->urls[i]) != 0) {
         catalog_say(job, "done", "changed the %s endpoint%s from %s to %s", interface, of, old,
                     job->urls[i]);
     }
-    return rv;
+    return 0;
 }
 
 static int ensure_endpoint(struct keystone_job *job, const json_t *list, const char *service_id,
                            size_t i)
 {
     const char *interface = keystone_interfaces[i], *url = job->urls[i];
-    json_t *made = NULL, *endpoint = catalog_pick(list, service_id, job->region, interface);
+    json_auto_t *made = NULL;
+    json_t *endpoint = catalog_pick(list, service_id, job->region, interface);
     int rv = endpoint != NULL ? correct_endpoint(job, endpoint, i, "")
                               : make_endpoint(job, service_id, i, "", &made);
     if (rv == 0) {
@@ -251,7 +257,6 @@ static int ensure_endpoint(struct keystone_job *job, const json_t *list, const c
                         interface, json_str_or(other, "id", "?"), json_str_or(other, "url", "?"));
         }
     }
-    json_decref(made);
     return rv;
 }
 
@@ -269,17 +274,24 @@ static int register_second(struct keystone_job *job, const json_t *service, cons
             }
         }
     }
-    if (rv == 0 && !is_enabled(catalog_pick(list, id, job->region, "admin"))) {
+    if (rv != 0) {
+        return rv;
+    }
+    if (!is_enabled(catalog_pick(list, id, job->region, "admin"))) {
         rv = make_endpoint(job, id, INTERFACE_ADMIN, of, NULL);
     }
-    return rv == 0 ? json_set_str(job->result, "image_cluster_service_id", id) : rv;
+    if (rv != 0) {
+        return rv;
+    }
+    return json_set_str(job->result, "image_cluster_service_id", id);
 }
 
 /* A mistyped region looks like a success, although all clients stay where they were. So this warns
  * about the other regions' image services if ours had none before, or differs only in case. */
 static int warn_of_other_regions(struct keystone_job *job, bool region_was_empty)
 {
-    json_t *catalog = NULL, *service, *e;
+    json_auto_t *catalog = NULL;
+    json_t *service, *e;
     size_t i, n;
     int rv = catalog_ask(job, "GET", "/auth/catalog", NULL, "catalog", &catalog);
     json_array_foreach(catalog, i, service)
@@ -300,35 +312,43 @@ static int warn_of_other_regions(struct keystone_job *job, bool region_was_empty
             }
         }
     }
-    json_decref(catalog);
     return rv == TSR_EUNAVAILABLE ? rv : 0; /* Keystone shows no catalog to some kinds of token */
 }
 
 static int register_all(struct keystone_job *job)
 {
     char service_id[IDENTITY_ID_MAX + 1];
-    json_t *list = NULL, *second = NULL, *second_list = NULL;
+    json_auto_t *list = NULL, *second = NULL, *second_list = NULL;
     job->result = json_pack("{s:s,s:{},s:[],s:[],s:[]}", "region", job->region, "endpoints", "done",
                             "notes", "warnings");
     int rv = job->result != NULL ? ensure_roles(job) : TSR_ENOMEM;
-    if (rv == 0 && (rv = ensure_service(job, service_id)) == 0 && (rv = ensure_region(job)) == 0) {
+    if (rv != 0) {
+        return rv;
+    }
+    if ((rv = ensure_service(job, service_id)) == 0 && (rv = ensure_region(job)) == 0) {
         (void)json_set_str(job->result, "service_id", service_id);
         rv = catalog_endpoints(job, service_id, &list);
     }
-    rv = rv == 0 ? read_second(job, &second, &second_list) : rv;
+    if (rv != 0) {
+        return rv;
+    }
+    rv = read_second(job, &second, &second_list);
+    if (rv != 0) {
+        return rv;
+    }
     for (size_t i = 0; rv == 0 && i < KEYSTONE_INTERFACES; i++) {
         rv = ensure_endpoint(job, list, service_id, i);
     }
-    if (rv == 0 && second != NULL) {
+    if (rv != 0) {
+        return rv;
+    }
+    if (second != NULL) {
         rv = register_second(job, second, second_list);
     }
-    if (rv == 0) {
-        rv = warn_of_other_regions(job, json_array_size(list) == 0);
+    if (rv != 0) {
+        return rv;
     }
-    json_decref(second_list);
-    json_decref(second);
-    json_decref(list);
-    return rv;
+    return warn_of_other_regions(job, json_array_size(list) == 0);
 }
 
 /* --- moving --------------------------------------------------------------------------------- */
@@ -369,7 +389,7 @@ static int move_endpoint(struct keystone_job *job, json_t *endpoint, const char 
 /* @image_url: of the image service's admin endpoint. */
 static int move_second(struct keystone_job *job, const char *image_url)
 {
-    json_t *service = NULL, *list = NULL;
+    json_auto_t *service = NULL, *list = NULL;
     int rv = read_second(job, &service, &list);
     for (size_t n = 0; rv == 0 && n < json_array_size(list); n++) {
         json_t *endpoint = json_array_get(list, n);
@@ -381,29 +401,34 @@ static int move_second(struct keystone_job *job, const char *image_url)
             rv = json_set_str(job->result, "stray", json_str_or(endpoint, "url", "?"));
         }
     }
-    json_decref(list);
-    json_decref(service);
     return rv;
 }
 
 static int move(struct keystone_job *job)
 {
     const char *state = "unregistered";
-    json_t *service = NULL, *list = NULL;
+    json_auto_t *service = NULL, *list = NULL;
     job->result = json_pack("{s:s}", "url", job->urls[INTERFACE_ADMIN]);
     int rv = job->result != NULL ? catalog_service(job, &service) : TSR_ENOMEM;
-    if (rv == 0 && is_enabled(service)) {
+    if (rv != 0) {
+        return rv;
+    }
+    if (is_enabled(service)) {
         const char *id = json_str_or(service, "id", "");
         rv = catalog_endpoints(job, id, &list);
         json_t *endpoint = rv == 0 ? catalog_pick(list, id, job->region, "admin") : NULL;
         if (is_enabled(endpoint)) {
             rv = move_second(job, json_str_or(endpoint, "url", ""));
-            rv = rv == 0 ? move_endpoint(job, endpoint, &state) : rv;
+            if (rv != 0) {
+                return rv;
+            }
+            rv = move_endpoint(job, endpoint, &state);
         }
     }
-    json_decref(list);
-    json_decref(service);
-    return rv == 0 ? json_set_str(job->result, "state", state) : rv;
+    if (rv != 0) {
+        return rv;
+    }
+    return json_set_str(job->result, "state", state);
 }
 
 /* --- jobs ----------------------------------------------------------------------------------- */

@@ -4,6 +4,7 @@
 
 #include "identity/keystone/internal.h"
 #include "tessera/base/buf.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 
 /* --- the caller ----------------------------------------------------------------------------- */
@@ -118,31 +119,27 @@ int keystone_token_parse(const char *body, size_t size, struct caller *caller_ou
                          struct access_rules *rules_out, struct err *err)
 {
     struct caller caller = {0};
-    struct buf others = {0};
+    buf_auto_t others = {0};
     struct access_rules rules = {0};
-    json_t *whole = json_parse(body, size);
+    json_auto_t *whole = json_parse(body, size);
     const json_t *token = json_obj(whole, "token");
-    int rv = 0;
     if (token == NULL || !take_all(token, &caller, &others)) {
-        rv = err_set(err, TSR_EPROTO, "what Keystone says of a token cannot be read");
+        return err_set(err, TSR_EPROTO, "what Keystone says of a token cannot be read");
     }
-    if (rv == 0) {
-        rv = access_rules_parse(json_obj(token, "application_credential"), &rules, err);
+    int rv = access_rules_parse(json_obj(token, "application_credential"), &rules, err);
+    if (rv != 0 || others.failed) {
+        access_rules_free(&rules);
+        return rv != 0 ? rv : err_set(err, TSR_ENOMEM, "out of memory");
     }
-    json_decref(whole);
-    rv = rv == 0 && others.failed ? err_set(err, TSR_ENOMEM, "out of memory") : rv;
-    if (rv == 0) {
-        *caller_out = caller;
-    }
-    if (rv == 0 && roles_out != NULL) {
+    *caller_out = caller;
+    if (roles_out != NULL) {
         *roles_out = others.size > 0 ? buf_detach(&others, NULL) : NULL;
         caller_out->other_roles = *roles_out;
     }
-    buf_free(&others);
-    if (rv == 0 && rules_out != NULL) {
+    if (rules_out != NULL) {
         *rules_out = rules;
     } else {
         access_rules_free(&rules);
     }
-    return rv;
+    return 0;
 }

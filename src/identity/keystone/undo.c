@@ -36,13 +36,16 @@ static int undo_endpoint(struct keystone_job *job, const char *type, const json_
         return 0;
     }
     int rv = restore(job, "endpoint", endpoint, &before);
-    if (rv == 0 && before.existed) {
+    if (rv != 0) {
+        return rv;
+    }
+    if (before.existed) {
         catalog_say(job, "done", "set the %s endpoint of %s back to %s%s", interface, type,
                     before.url, before.enabled ? "" : ", disabled");
-    } else if (rv == 0) {
+    } else {
         catalog_say(job, "done", "deleted the %s endpoint of %s", interface, type);
     }
-    return rv;
+    return 0;
 }
 
 static int list_of(struct keystone_job *job, const json_t *service, const char *key, json_t **out)
@@ -55,7 +58,7 @@ static int list_of(struct keystone_job *job, const json_t *service, const char *
 /* Whether other regions or limits depend on what the registration did to the service. */
 static int find_needed(struct keystone_job *job, const json_t *service, bool existed, bool *out)
 {
-    json_t *endpoints = NULL, *limits = NULL;
+    json_auto_t *endpoints = NULL, *limits = NULL;
     struct keystone_before unused;
     int rv = list_of(job, service, "endpoints", &endpoints);
     if (rv == 0 && !existed) {
@@ -65,8 +68,6 @@ static int find_needed(struct keystone_job *job, const json_t *service, bool exi
     for (size_t i = 0; i < json_array_size(endpoints); i++) {
         *out = *out || !existed || keystone_before_get(json_array_get(endpoints, i), &unused);
     }
-    json_decref(limits);
-    json_decref(endpoints);
     return rv;
 }
 
@@ -74,21 +75,26 @@ static int undo_service(struct keystone_job *job, const json_t *service, bool *u
 {
     const char *type = json_str_or(service, "type", "?");
     struct keystone_before before;
-    json_t *list = NULL;
+    json_auto_t *list = NULL;
     bool needed = false;
     int rv = catalog_endpoints(job, json_str_or(service, "id", ""), &list);
+    if (rv != 0) {
+        return rv;
+    }
     for (size_t i = 0; rv == 0 && i < json_array_size(list); i++) {
         rv = undo_endpoint(job, type, json_array_get(list, i), unnoted);
     }
-    json_decref(list);
     if (rv != 0 || !keystone_before_get(service, &before)) {
         return rv;
     }
     rv = find_needed(job, service, before.existed, &needed);
-    if (rv == 0 && needed) {
+    if (rv != 0) {
+        return rv;
+    }
+    if (needed) {
         catalog_say(job, "notes", "The service %s stays, because it has other endpoints or limits.",
                     type);
-    } else if (rv == 0 && (rv = restore(job, "service", service, &before)) == 0) {
+    } else if ((rv = restore(job, "service", service, &before)) == 0) {
         catalog_say(job, "done", "%s service %s", before.existed ? "disabled" : "deleted", type);
     }
     return rv;
@@ -96,28 +102,39 @@ static int undo_service(struct keystone_job *job, const json_t *service, bool *u
 
 int catalog_undo(struct keystone_job *job)
 {
-    json_t *image = NULL, *second = NULL;
+    json_auto_t *image = NULL, *second = NULL;
     bool unnoted = false;
     job->result = json_pack("{s:s,s:[],s:[]}", "region", job->region, "done", "notes");
     int rv = job->result != NULL ? catalog_service(job, &image) : TSR_ENOMEM;
-    rv = rv == 0 ? catalog_second_service(job, &second) : rv;
-    if (rv == 0 && image != NULL) {
+    if (rv != 0) {
+        return rv;
+    }
+    rv = catalog_second_service(job, &second);
+    if (rv != 0) {
+        return rv;
+    }
+    if (image != NULL) {
         rv = undo_service(job, image, &unnoted);
     }
-    if (rv == 0 && second != NULL) {
+    if (rv != 0) {
+        return rv;
+    }
+    if (second != NULL) {
         rv = undo_service(job, second, &unnoted);
         catalog_say(job, "notes",
                     "If nova_override.conf or cinder_override.conf names Tessera on a host, change "
                     "it back, too.");
     }
-    if (rv == 0 && unnoted) {
-        rv = err_set(&job->err, TSR_ECONFLICT,
-                     "An older Tessera registered the service and did not note its former URLs, so "
-                     "only %zu later changes were undone. Register these URLs with --public-url, "
-                     "--internal-url and --admin-url.",
-                     json_array_size(json_arr(job->result, "done")));
+    if (rv != 0) {
+        return rv;
     }
-    json_decref(second);
-    json_decref(image);
-    return rv;
+    if (unnoted) {
+        return err_set(
+            &job->err, TSR_ECONFLICT,
+            "An older Tessera registered the service and did not note its former URLs, so "
+            "only %zu later changes were undone. Register these URLs with --public-url, "
+            "--internal-url and --admin-url.",
+            json_array_size(json_arr(job->result, "done")));
+    }
+    return 0;
 }

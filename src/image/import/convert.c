@@ -142,19 +142,29 @@ static bool disk_is_full(const struct import_convert *c)
 
 /* --- the input ------------------------------------------------------------------------------ */
 
+static int append_piece(struct import_convert *c)
+{
+    if (c->file == NULL) {
+        int rv = fs_mkdirs(fs_real(), c->dir);
+        if (rv != 0) {
+            return rv;
+        }
+        rv = fs_open(fs_real(), c->in, FS_READ | FS_WRITE | FS_CREATE | FS_TRUNC, &c->file);
+        if (rv != 0) {
+            return rv;
+        }
+    }
+    if (disk_is_full(c)) {
+        return TSR_ENOSPC;
+    }
+    return fs_pwrite(fs_real(), c->file, c->piece.data, c->piece.size, c->offset);
+}
+
 /* Blocking. */
 static int write_piece(struct import_job *job, struct err *err)
 {
     struct import_convert *c = job->convert;
-    int rv = 0;
-    if (c->file == NULL) {
-        rv = fs_mkdirs(fs_real(), c->dir);
-        rv = rv != 0
-                 ? rv
-                 : fs_open(fs_real(), c->in, FS_READ | FS_WRITE | FS_CREATE | FS_TRUNC, &c->file);
-    }
-    rv = rv == 0 && disk_is_full(c) ? TSR_ENOSPC : rv;
-    rv = rv != 0 ? rv : fs_pwrite(fs_real(), c->file, c->piece.data, c->piece.size, c->offset);
+    int rv = append_piece(c);
     c->offset += (int64_t)c->piece.size;
     return rv != 0 ? err_wrap(err, rv, "The data could not be stored for its conversion") : 0;
 }
@@ -240,8 +250,14 @@ static int run_qemu(struct import_job *job, struct err *err)
         rv = err_set(err, TSR_ENOSPC, "%s", err_text(TSR_ENOSPC));
         (void)fs_unlink(fs_real(), c->out); /* now, and not when the job is done */
     }
-    rv = rv != 0 ? rv : fs_open(fs_real(), c->out, FS_READ, &c->file);
-    return rv != 0 ? err_wrap(err, rv, "The data could not be converted") : 0;
+    if (rv != 0) {
+        return err_wrap(err, rv, "The data could not be converted");
+    }
+    rv = fs_open(fs_real(), c->out, FS_READ, &c->file);
+    if (rv != 0) {
+        return err_wrap(err, rv, "The data could not be converted");
+    }
+    return 0;
 }
 
 int import_convert_begin(struct import_job *job, struct err *err)

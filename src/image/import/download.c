@@ -66,8 +66,13 @@ static int request(struct import_job *job, struct err *err)
     struct http_client_url url;
     bool web = job->kind == IMPORT_WEB;
     int rv = web ? import_rules_url(rules, d->url, &url, err) : 0;
+    if (rv != 0) {
+        return rv;
+    }
     /* The proxy's exceptions are for the name as written, and the rules drop a dot at its end. */
-    rv = rv == 0 && web ? http_client_url_parse(d->url, &url) : rv;
+    if (web) {
+        rv = http_client_url_parse(d->url, &url);
+    }
     if (rv != 0) {
         return rv;
     }
@@ -127,8 +132,14 @@ static int redirect(struct import_job *job, const char *location, struct err *er
     int rv = http_client_url_join(d->url, location, &next);
     free(d->url);
     d->url = next;
-    rv = rv != 0 ? rv : request(job, err);
-    return rv != 0 ? err_wrap(err, rv, "redirected") : 0;
+    if (rv != 0) {
+        return err_wrap(err, rv, "redirected");
+    }
+    rv = request(job, err);
+    if (rv != 0) {
+        return err_wrap(err, rv, "redirected");
+    }
+    return 0;
 }
 
 /* What the user can do about it; "" if that is clear. */
@@ -209,11 +220,20 @@ static int checksums_reply(struct import_job *job, int status, const char *error
     }
     if (status != 0 || reply->status != 200) {
         int rv = retry_or_fail(job, status, error, reply, err);
-        return rv != 0 ? err_wrap(err, rv, "checksum_url") : 0;
+        if (rv != 0) {
+            return err_wrap(err, rv, "checksum_url");
+        }
+        return 0;
     }
     int rv = checksums_find(d->body.data, d->body.size, job->url, &sum, err);
-    rv = rv != 0 ? rv : expected_digests_parse(sum.algo, sum.hex, NULL, &job->digests, err);
-    return rv != 0 ? rv : import_download_data(job, err);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = expected_digests_parse(sum.algo, sum.hex, NULL, &job->digests, err);
+    if (rv != 0) {
+        return rv;
+    }
+    return import_download_data(job, err);
 }
 
 int import_download_begin(struct import_job *job, struct err *err)

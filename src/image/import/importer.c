@@ -15,6 +15,7 @@
 #include "tessera/base/str.h"
 #include "tessera/meta/directory.h"
 #include "tessera/meta/image_status.h"
+#include "tessera/meta/scoped_view.h"
 
 enum { SCAN_MS = 1000, EPOCHS_MAX = 2 };
 
@@ -45,7 +46,7 @@ void image_import_cancel(struct image_ctx *ctx, const struct caller *caller, con
 {
     const char *image_id = json_str_or(task, "image_id", "");
     bool runs = strcmp(json_str_or(task, "status", ""), "processing") == 0;
-    json_t *record = NULL;
+    json_auto_t *record = NULL;
     struct err err = {0};
     int rv = runs ? change_find(ctx, caller, image_id, ACT_UPLOAD, &record, &err) : 0;
     struct import_session s = import_session_of(record);
@@ -58,7 +59,6 @@ void image_import_cancel(struct image_ctx *ctx, const struct caller *caller, con
         change_submit_keyed(ctx, caller, fail_command(&s, IMAGE_IMPORT_CANCELED), RESULT_NONE, cb,
                             arg);
     }
-    json_decref(record);
 }
 
 /* --- imports that wait for this host -------------------------------------------------------- */
@@ -101,7 +101,7 @@ static bool has_job(const struct image_importer *i, const char *id)
 /* Reads from the task what the request asked for. */
 static int read_task(struct import_job *job, struct meta_view *view, const struct import_session *s)
 {
-    json_t *task = NULL;
+    json_auto_t *task = NULL;
     int rv = meta_dir_get(view, DIR_TASK, s->task, &task);
     if (rv != 0 && rv != TSR_ENOENT) {
         return rv; /* it may have a checksum, so the import must not run without it */
@@ -113,10 +113,8 @@ static int read_task(struct import_job *job, struct meta_view *view, const struc
     job->kind = !s->downloads ? IMPORT_DIRECT : remote ? IMPORT_REMOTE : IMPORT_WEB;
     (void)str_copy(job->task, sizeof(job->task), s->task);
     (void)str_copy(job->request, sizeof(job->request), json_str_or(task, "request_id", ""));
-    rv = import_job_configure(job, json_str_or(method, "uri", url), method,
-                              json_obj(input, "validation_data"));
-    json_decref(task);
-    return rv;
+    return import_job_configure(job, json_str_or(method, "uri", url), method,
+                                json_obj(input, "validation_data"));
 }
 
 /* After an error, the next round tries again. */
@@ -142,12 +140,12 @@ static void scan(struct timer *timer)
 {
     struct image_importer *i = container_of(timer, struct image_importer, timer);
     char boot[2 * sizeof(i->ctx->boot) + 1];
-    struct meta_view *view = NULL;
+    meta_view_auto_t *view = NULL;
     timer_start(timer, SCAN_MS);
     if (meta_view_open(i->ctx->meta, &view) != 0) {
         return;
     }
-    json_t *records = json_array();
+    json_auto_t *records = json_array();
     (void)meta_images_by_status(view, image_status_name(IMAGE_IMPORTING),
                                 records); /* or the next round finds them */
     hex_encode(i->ctx->boot, sizeof(i->ctx->boot), boot);
@@ -162,8 +160,6 @@ static void scan(struct timer *timer)
             reassign(i, &s);
         }
     }
-    json_decref(records);
-    meta_view_close(view);
 }
 
 /* --- the importer --------------------------------------------------------------------------- */

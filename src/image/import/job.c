@@ -64,9 +64,8 @@ static void answer(struct import_job *job, int status, const struct err *err)
     job->cb = NULL;
     timer_stop(&job->wait);
     if (cb != NULL) {
-        json_t *result = status == 0 ? json_pack("{s:s}", "task", job->task) : NULL;
+        json_auto_t *result = status == 0 ? json_pack("{s:s}", "task", job->task) : NULL;
         cb(job->cb_arg, status, result, err);
-        json_decref(result);
     }
 }
 
@@ -232,7 +231,7 @@ static void report_progress(struct import_job *job)
 static void on_check(struct timer *timer)
 {
     struct import_job *job = container_of(timer, struct import_job, check);
-    json_t *record = NULL;
+    json_auto_t *record = NULL;
     int rv = change_read(job->ctx, job->id, &record);
     if (rv == TSR_ENOENT ||
         (rv == 0 && strcmp(import_session_of(record).id, job->session_hex) != 0)) {
@@ -243,7 +242,6 @@ static void on_check(struct timer *timer)
         report_progress(job);
         timer_start(&job->check, CHECK_MS);
     }
-    json_decref(record);
 }
 
 static void on_wait(struct timer *timer)

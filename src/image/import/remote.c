@@ -90,11 +90,9 @@ static int record_reply(struct import_job *job, int status, const char *error,
         return refuse(err,
                       reply->status == 404 ? "it is not there, or not visible to the user" : text);
     }
-    json_t *image = json_parse(job->download.body.data, job->download.body.size);
-    int rv = json_is_object(image) ? copy_record(job, image, err)
-                                   : refuse(err, "its service's answer is not understood");
-    json_decref(image);
-    return rv;
+    json_auto_t *image = json_parse(job->download.body.data, job->download.body.size);
+    return json_is_object(image) ? copy_record(job, image, err)
+                                 : refuse(err, "its service's answer is not understood");
 }
 
 int import_remote_begin(struct import_job *job, struct err *err)

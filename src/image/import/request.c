@@ -164,17 +164,35 @@ int import_request_parse(const struct import_rules *rules, const json_t *body,
     int rv = method_parse(rules, method, out, err);
     out->uri = json_str(method, "uri");
     out->all_stores = json_bool(body, "all_stores", false);
-    if (rv == 0 && out->kind == IMPORT_WEB && (out->uri == NULL || out->uri[0] == 0)) {
-        rv = err_set(err, TSR_EINVAL, "web-download needs 'uri'.");
+    if (rv != 0) {
+        return rv;
     }
-    if (rv == 0 && out->kind == IMPORT_REMOTE) {
+    if (out->kind == IMPORT_WEB && (out->uri == NULL || out->uri[0] == 0)) {
+        return err_set(err, TSR_EINVAL, "web-download needs 'uri'.");
+    }
+    if (out->kind == IMPORT_REMOTE) {
         rv = remote_parse(rules, method, out, err);
     }
-    rv = rv != 0 ? rv : options_parse(method, out, err);
-    rv = rv != 0 ? rv : misplaced_check(body, err);
-    rv = rv != 0 ? rv : flag_check(body, "all_stores", err);
-    rv = rv != 0 ? rv : flag_check(body, "all_stores_must_succeed", err);
-    return rv != 0 ? rv : stores_check(body, header_store, store_id, &out->unknown_store, err);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = options_parse(method, out, err);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = misplaced_check(body, err);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = flag_check(body, "all_stores", err);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = flag_check(body, "all_stores_must_succeed", err);
+    if (rv != 0) {
+        return rv;
+    }
+    return stores_check(body, header_store, store_id, &out->unknown_store, err);
 }
 
 int import_request_check(const struct import_request *q, const json_t *image, struct err *err)

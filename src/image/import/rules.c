@@ -15,6 +15,7 @@
 #include "tessera/base/redact.h"
 #include "tessera/base/str.h"
 #include "tessera/image/import.h"
+#include "tessera/meta/scoped_view.h"
 
 /* --- addresses ------------------------------------------------------------------------------ */
 
@@ -108,8 +109,9 @@ static void own_add(struct import_guard *g, const char *text)
 
 void import_guard_init(struct import_guard *g, const struct import_rules *rules, struct meta *meta)
 {
-    struct meta_view *view = NULL;
-    json_t *hosts = NULL, *endpoint = NULL, *host;
+    meta_view_auto_t *view = NULL;
+    json_auto_t *hosts = NULL, *endpoint = NULL;
+    json_t *host;
     size_t i;
     g->rules = rules;
     g->count = 0;
@@ -127,9 +129,6 @@ void import_guard_init(struct import_guard *g, const struct import_rules *rules,
     if (meta_endpoint_get(view, &endpoint) == 0) {
         own_add(g, json_str(endpoint, "address"));
     }
-    json_decref(endpoint);
-    json_decref(hosts);
-    meta_view_close(view);
 }
 
 bool import_guard_allows(void *guard, const struct sockaddr *address)

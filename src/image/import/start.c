@@ -74,11 +74,11 @@ static int remote_prepare(struct import_job *job, const char *token, const struc
         return 0;
     }
     const char *service = import_rules_region(job->ctx->import, q->region);
-    int rv = buf_printf(&url, "%s/v2/images/%s", service, q->remote_id);
-    rv = rv != 0 ? rv : buf_printf(&header, "X-Auth-Token: %s", token != NULL ? token : "");
+    (void)buf_printf(&url, "%s/v2/images/%s", service, q->remote_id);
+    (void)buf_printf(&header, "X-Auth-Token: %s", token != NULL ? token : "");
     job->url = url.data;
     job->token = header.data;
-    return rv;
+    return url.failed || header.failed ? TSR_ENOMEM : 0;
 }
 
 static int job_prepare(struct import_job *job, const struct image_import_options *o,
@@ -122,36 +122,58 @@ static int size_check(const struct image_import_options *o, struct err *err)
 static int start_checks(struct image_ctx *ctx, const struct image_import_options *o,
                         struct import_request *q, struct http_client_url *url, struct err *err)
 {
-    json_t *image = NULL;
+    json_auto_t *image = NULL;
     int rv = import_request_parse(ctx->importer != NULL ? ctx->import : NULL, o->body,
                                   o->header_store, o->store_id, q, err);
-    rv = rv != 0 ? rv : size_check(o, err);
-    if (rv == 0) {
-        rv = change_find(ctx, o->caller, o->id, o->location ? o->location_action : ACT_SHOW, &image,
-                         err);
+    if (rv != 0) {
+        return rv;
     }
-    rv = rv != 0 ? rv : import_request_check(q, image, err);
-    rv = rv != 0 ? rv : upload_check_pieces(ctx, o->id, err);
-    if (rv == 0 && !o->location) {
+    rv = size_check(o, err);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = change_find(ctx, o->caller, o->id, o->location ? o->location_action : ACT_SHOW, &image,
+                     err);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = import_request_check(q, image, err);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = upload_check_pieces(ctx, o->id, err);
+    if (rv != 0) {
+        return rv;
+    }
+    if (!o->location) {
         enum image_action action = q->kind == IMPORT_COPY ? ACT_COPY : ACT_UPLOAD;
         rv = change_find(ctx, o->caller, o->id, action, NULL, err);
     }
-    if (rv == 0 && q->kind != IMPORT_COPY) {
+    if (rv != 0) {
+        return rv;
+    }
+    if (q->kind != IMPORT_COPY) {
         q->staged_size = q->kind == IMPORT_DIRECT ? json_int(image, "size", 0) : 0;
         rv = quota_check(ctx, o->id, q->staged_size, err);
     }
-    json_decref(image);
-    if (rv == 0 && q->kind == IMPORT_COPY && !q->all_stores) {
-        rv = err_set(err, TSR_EINVAL, "The image's data is in the store %s already.", o->store_id);
+    if (rv != 0) {
+        return rv;
     }
-    if (rv == 0 && ctx->importer->closing) {
-        rv = err_set(err, TSR_ECANCELED, "%s", err_text(TSR_ECANCELED));
+    if (q->kind == IMPORT_COPY && !q->all_stores) {
+        return err_set(err, TSR_EINVAL, "The image's data is in the store %s already.",
+                       o->store_id);
     }
-    if (rv == 0 && q->checksum_url != NULL &&
+    if (ctx->importer->closing) {
+        return err_set(err, TSR_ECANCELED, "%s", err_text(TSR_ECANCELED));
+    }
+    if (q->checksum_url != NULL &&
         (rv = import_rules_url(ctx->import, q->checksum_url, url, err)) != 0) {
         (void)err_wrap(err, rv, "checksum_url");
     }
-    if (rv == 0 && q->kind == IMPORT_WEB) {
+    if (rv != 0) {
+        return rv;
+    }
+    if (q->kind == IMPORT_WEB) {
         rv = import_rules_url(ctx->import, q->uri, url, err);
     }
     return rv;
@@ -202,14 +224,17 @@ void image_location_add(struct image_ctx *ctx, const struct image_import_options
     const json_t *validation = json_object_get(o.body, "validation_data");
     int rv = url[0] != 0 ? import_validation_parse(validation, &digests, &err)
                          : err_set(&err, TSR_EINVAL, "A location needs a 'url'.");
-    rv = rv != 0 ? rv : location_check_scheme(url, &err);
+    if (rv == 0) {
+        rv = location_check_scheme(url, &err);
+    }
     if (rv != 0) {
         change_answer(ctx, rv, NULL, &err, o.cb, o.arg);
         return;
     }
-    json_t *input = json_pack("{s:s, s:s, s:O?}", "image_id", o.id, "loc_url", url,
-                              "validation_data", validation);
-    json_t *request = json_pack("{s:{s:s, s:s}}", "method", "name", "web-download", "uri", url);
+    json_auto_t *input = json_pack("{s:s, s:s, s:O?}", "image_id", o.id, "loc_url", url,
+                                   "validation_data", validation);
+    json_auto_t *request =
+        json_pack("{s:{s:s, s:s}}", "method", "name", "web-download", "uri", url);
     o.location = true;
     bool by_owner = ctx->limits->locations_by_owners &&
                     policy_image(o.caller, ACT_LOCATIONS_ADD, NULL, false, &err) != 0;
@@ -220,6 +245,4 @@ void image_location_add(struct image_ctx *ctx, const struct image_import_options
     o.body = request;
     o.task_input = input;
     image_import_start(ctx, &o);
-    json_decref(request);
-    json_decref(input);
 }

@@ -35,8 +35,14 @@ int import_unpack_detect(struct import_job *job, struct err *err)
              unpack_name(kind));
     int rv = job->in_place ? pipeline_place(job->pipeline, image, -1, err) : 0;
     job->in_place = false;
-    rv = rv != 0 ? rv : buf_reserve(&u->out, STEP_BYTES);
-    return rv != 0 ? rv : unpack_new(kind, &u->stream);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = buf_reserve(&u->out, STEP_BYTES);
+    if (rv != 0) {
+        return rv;
+    }
+    return unpack_new(kind, &u->stream);
 }
 
 /* How many of the bytes take room on a disk. Blocks of zeros do not. */

@@ -113,33 +113,47 @@ static int entries_check(struct editing *w, enum entries list)
     const char *twice;
     size_t i;
     int rv = metadef_double(array, list == LIST_TAGS, &twice);
-    if (rv == 0 && twice != NULL) {
+    if (rv != 0) {
+        return rv;
+    }
+    if (twice != NULL) {
         rv = taken(w, lists[list].what, twice);
+    }
+    if (rv != 0) {
+        return rv;
     }
     json_array_foreach(array, i, entry)
     {
-        rv = rv == 0 ? stamp(w, entry, NULL) : rv;
+        rv = stamp(w, entry, NULL);
+        if (rv != 0) {
+            return rv;
+        }
     }
-    return rv;
+    return 0;
 }
 
 static int create(struct editing *w)
 {
     int rv = json_set_str(w->next, "id", w->e->id);
-    if (rv == 0) {
-        rv = owner_set(w);
+    if (rv != 0) {
+        return rv;
     }
-    if (rv == 0) {
-        rv = stamp(w, w->next, NULL);
+    rv = owner_set(w);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = stamp(w, w->next, NULL);
+    if (rv != 0) {
+        return rv;
     }
     for (enum entries list = LIST_OBJECTS; rv == 0 && list <= LIST_TYPES; list++) {
         rv = entries_check(w, list);
     }
-    if (rv == 0) {
-        w->shown = metadef_render(w->next, NULL);
-        rv = w->shown != NULL ? 0 : TSR_ENOMEM;
+    if (rv != 0) {
+        return rv;
     }
-    return rv;
+    w->shown = metadef_render(w->next, NULL);
+    return w->shown != NULL ? 0 : TSR_ENOMEM;
 }
 
 /* Changes the namespace's own fields, and keeps its content. */
@@ -156,17 +170,19 @@ static int update(struct editing *w)
             (void)json_object_del(w->next, fields[i]);
         }
     }
-    if (rv == 0) {
-        rv = owner_set(w);
+    if (rv != 0) {
+        return rv;
     }
-    if (rv == 0) {
-        rv = stamp(w, w->next, w->next);
+    rv = owner_set(w);
+    if (rv != 0) {
+        return rv;
     }
-    if (rv == 0) {
-        w->shown = metadef_render_brief(w->next);
-        rv = w->shown != NULL ? 0 : TSR_ENOMEM;
+    rv = stamp(w, w->next, w->next);
+    if (rv != 0) {
+        return rv;
     }
-    return rv;
+    w->shown = metadef_render_brief(w->next);
+    return w->shown != NULL ? 0 : TSR_ENOMEM;
 }
 
 static int clear(struct editing *w, const char *key, json_t *empty)
@@ -196,15 +212,16 @@ static int property_put(struct editing *w, bool exists)
     }
     value = json_copy((json_t *)(uintptr_t)w->e->value);
     int rv = value != NULL ? 0 : TSR_ENOMEM;
-    if (rv == 0) {
-        (void)json_object_del(value, "name");
-        rv = set_new(properties, name, value);
+    if (rv != 0) {
+        return rv;
     }
-    if (rv == 0) {
-        w->shown = metadef_render_property(w->e->value, name);
-        rv = w->shown != NULL ? 0 : TSR_ENOMEM;
+    (void)json_object_del(value, "name");
+    rv = set_new(properties, name, value);
+    if (rv != 0) {
+        return rv;
     }
-    return rv;
+    w->shown = metadef_render_property(w->e->value, name);
+    return w->shown != NULL ? 0 : TSR_ENOMEM;
 }
 
 static int property_delete(struct editing *w)
@@ -232,30 +249,30 @@ static json_t *render_entry(struct editing *w, enum entries list, const json_t *
 }
 
 /* Adds @entry (taken; NULL: out of memory), or replaces the one with the name `item`. */
-static int entry_put(struct editing *w, enum entries list, json_t *entry, bool exists)
+static int entry_put(struct editing *w, enum entries list, json_t *made, bool exists)
 {
+    json_auto_t *entry = made;
     json_t *array = json_arr(w->next, lists[list].key);
     const char *name = json_str_or(entry, "name", "");
     long at = exists ? position(array, list, w->e->item, true) : -1;
     long other = position(array, list, name, false);
-    int rv = entry != NULL ? 0 : TSR_ENOMEM;
-    if (rv == 0 && exists && at < 0) {
-        rv = missing(w, lists[list].what);
+    if (entry == NULL) {
+        return TSR_ENOMEM;
     }
-    if (rv == 0 && other >= 0 && other != at) {
-        rv = taken(w, lists[list].what, name);
+    if (exists && at < 0) {
+        return missing(w, lists[list].what);
     }
-    if (rv == 0) {
-        rv = stamp(w, entry, exists ? json_array_get(array, (size_t)at) : NULL);
+    if (other >= 0 && other != at) {
+        return taken(w, lists[list].what, name);
     }
-    if (rv == 0) {
-        int failed =
-            exists ? json_array_set(array, (size_t)at, entry) : json_array_append(array, entry);
-        w->shown = failed == 0 ? render_entry(w, list, entry) : NULL;
-        rv = w->shown != NULL ? 0 : TSR_ENOMEM;
+    int rv = stamp(w, entry, exists ? json_array_get(array, (size_t)at) : NULL);
+    if (rv != 0) {
+        return rv;
     }
-    json_decref(entry);
-    return rv;
+    int failed =
+        exists ? json_array_set(array, (size_t)at, entry) : json_array_append(array, entry);
+    w->shown = failed == 0 ? render_entry(w, list, entry) : NULL;
+    return w->shown != NULL ? 0 : TSR_ENOMEM;
 }
 
 static int entry_delete(struct editing *w, enum entries list)
@@ -280,38 +297,49 @@ static int tag_create(struct editing *w)
 /* Changes the whole list or nothing. Duplicates in it, or of tags that stay, are a conflict. */
 static int tags_put(struct editing *w, bool append)
 {
-    json_t *added = json_deep_copy(w->e->value), *tag;
-    json_t *tags = json_array();
+    json_auto_t *added = json_deep_copy(w->e->value);
+    json_t *tag;
+    json_auto_t *tags = json_array();
     const char *twice = NULL;
     size_t i;
     int rv = added != NULL && tags != NULL ? 0 : TSR_ENOMEM;
+    if (rv != 0) {
+        return rv;
+    }
     json_array_foreach(added, i, tag)
     {
-        rv = rv == 0 ? stamp(w, tag, NULL) : rv;
+        rv = stamp(w, tag, NULL);
+        if (rv != 0) {
+            return rv;
+        }
     }
-    if (rv == 0 && append) {
+    if (append) {
         rv = json_array_extend(tags, json_arr(w->next, "tags")) == 0 ? 0 : TSR_ENOMEM;
     }
-    if (rv == 0) {
-        rv = json_array_extend(tags, added) == 0 ? 0 : TSR_ENOMEM;
+    if (rv != 0) {
+        return rv;
     }
-    if (rv == 0) {
-        rv = metadef_double(tags, true, &twice);
+    rv = json_array_extend(tags, added) == 0 ? 0 : TSR_ENOMEM;
+    if (rv != 0) {
+        return rv;
     }
-    if (rv == 0 && twice != NULL) {
+    rv = metadef_double(tags, true, &twice);
+    if (rv != 0) {
+        return rv;
+    }
+    if (twice != NULL) {
         rv = taken(w, "tag", twice);
     }
-    if (rv == 0) {
-        rv = set_new(w->next, "tags", json_incref(tags));
+    if (rv != 0) {
+        return rv;
     }
-    if (rv == 0) {
-        json_t *names = metadef_render_tag_names(added);
-        w->shown = names != NULL ? json_pack("{s:o}", "tags", names) : NULL;
-        rv = w->shown != NULL ? 0 : TSR_ENOMEM;
+    rv = set_new(w->next, "tags", json_incref(tags));
+    if (rv != 0) {
+        return rv;
     }
-    json_decref(tags);
-    json_decref(added);
-    return rv;
+    json_t *names = metadef_render_tag_names(added);
+    w->shown = names != NULL ? json_pack("{s:o}", "tags", names) : NULL;
+    return w->shown != NULL ? 0 : TSR_ENOMEM;
 }
 
 /* --- all of it ------------------------------------------------------------------------------ */

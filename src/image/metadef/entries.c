@@ -41,7 +41,8 @@ static int load_one(struct meta_view *view, json_t *record, enum metadef_list li
                     const char *name)
 {
     char id[METADEF_ENTRY_ID];
-    json_t *to = list_in(record, list), *row = NULL;
+    json_t *to = list_in(record, list);
+    json_auto_t *row = NULL;
     if (name[0] == '\0' || !metadef_entry_id(json_str_or(record, "id", ""), list, name, id)) {
         return 0; /* nothing has this name */
     }
@@ -51,7 +52,6 @@ static int load_one(struct meta_view *view, json_t *record, enum metadef_list li
     if (rv == 0 && !there) {
         rv = list_add(to, name, entry);
     }
-    json_decref(row);
     return rv == TSR_ENOENT ? 0 : rv;
 }
 
@@ -66,19 +66,25 @@ static int by_place(const void *left, const void *right)
 static int load_all(struct meta_view *view, json_t *record, enum metadef_list list)
 {
     char prefix[METADEF_ENTRY_ID];
-    json_t *to = list_in(record, list), *rows = NULL;
+    json_t *to = list_in(record, list);
+    json_auto_t *rows = NULL;
     if (!metadef_entry_id(json_str_or(record, "id", ""), list, NULL, prefix)) {
         return TSR_ECORRUPT;
     }
     int rv = to != NULL ? meta_dir_list(view, DIR_METADEF_ENTRY, prefix, "", SIZE_MAX, &rows)
                         : TSR_ENOMEM;
+    if (rv != 0) {
+        return rv;
+    }
     size_t n = json_array_size(rows);
-    json_t **sorted = rv == 0 ? calloc(n + 1, sizeof(*sorted)) : NULL;
-    rv = rv == 0 && sorted == NULL ? TSR_ENOMEM : rv;
-    for (size_t i = 0; rv == 0 && i < n; i++) {
+    json_t **sorted = calloc(n + 1, sizeof(*sorted));
+    if (sorted == NULL) {
+        return TSR_ENOMEM;
+    }
+    for (size_t i = 0; i < n; i++) {
         sorted[i] = json_array_get(rows, i);
     }
-    if (rv == 0 && list != METADEF_PROPERTIES) {
+    if (list != METADEF_PROPERTIES) {
         qsort(sorted, n, sizeof(*sorted), by_place);
     }
     for (size_t i = 0; rv == 0 && i < n; i++) {
@@ -86,7 +92,6 @@ static int load_all(struct meta_view *view, json_t *record, enum metadef_list li
         rv = list_add(to, name, json_obj(sorted[i], "entry"));
     }
     free(sorted);
-    json_decref(rows);
     return rv;
 }
 
@@ -149,18 +154,28 @@ int metadef_load_for(struct meta_view *view, json_t *record, const struct metade
     for (enum metadef_list list = 0; list < METADEF_LISTS; list++) {
         rv = list_in(record, list) != NULL ? rv : TSR_ENOMEM;
     }
-    if (rv != 0 || need.all) {
-        return rv != 0 ? rv : load_all(view, record, need.list);
+    if (rv != 0) {
+        return rv;
+    }
+    if (need.all) {
+        return load_all(view, record, need.list);
     }
     rv = load_one(view, record, need.list, edit->item);
-    if (rv == 0) {
-        rv = load_one(view, record, need.list, json_str_or(edit->value, "name", ""));
+    if (rv != 0) {
+        return rv;
+    }
+    rv = load_one(view, record, need.list, json_str_or(edit->value, "name", ""));
+    if (rv != 0) {
+        return rv;
     }
     json_array_foreach(edit->value, i, added)
     {
-        rv = rv == 0 ? load_one(view, record, need.list, json_str_or(added, "name", "")) : rv;
+        rv = load_one(view, record, need.list, json_str_or(added, "name", ""));
+        if (rv != 0) {
+            return rv;
+        }
     }
-    return rv;
+    return 0;
 }
 
 /* --- size ----------------------------------------------------------------------------------- */
@@ -180,7 +195,8 @@ static size_t entry_size(const char *name, json_t *entry)
 
 size_t metadef_size(const json_t *record)
 {
-    json_t *own = json_copy((json_t *)(uintptr_t)record), *entry;
+    json_auto_t *own = json_copy((json_t *)(uintptr_t)record);
+    json_t *entry;
     const char *name;
     size_t size = 0, i;
     for (enum metadef_list list = 0; list < METADEF_LISTS; list++) {
@@ -198,7 +214,6 @@ size_t metadef_size(const json_t *record)
     (void)json_object_del(own, "places");
     (void)json_object_del(own, "bytes");
     size += text_size(own);
-    json_decref(own);
     return size;
 }
 
@@ -265,7 +280,7 @@ static int object_changes(json_t *old, json_t *next, json_t *put, json_t *drop)
 static int list_divide(json_t *command, json_t *next, enum metadef_list list, json_t *old, bool all)
 {
     const char *key = metadef_list_key(list);
-    json_t *now = json_incref(json_object_get(next, key));
+    json_auto_t *now = json_incref(json_object_get(next, key));
     int failed = now == NULL ? -1 : json_object_del(next, key);
     if (failed == 0 && (old == NULL || all)) {
         failed = json_object_set(json_obj(command, "put"), key, now);
@@ -278,7 +293,6 @@ static int list_divide(json_t *command, json_t *next, enum metadef_list list, js
         failed |= json_object_set_new(json_obj(command, "put"), key, put);
         failed |= json_object_set_new(json_obj(command, "drop"), key, drop);
     }
-    json_decref(now);
     return failed == 0 ? 0 : TSR_ENOMEM;
 }
 
@@ -292,9 +306,15 @@ int metadef_divide(const json_t *record, json_t *next, enum metadef_op op, json_
     if (!divided) { /* a new one, or one that had its entries inside until now */
         rv = json_set_int(next, "bytes", (int64_t)metadef_size(next));
     }
-    rv = rv == 0 ? places_set(next, &places) : rv;
-    rv = rv == 0 ? json_set_int(next, "places", places) : rv;
-    if (json_object_set_new(command, "put", json_object()) != 0 ||
+    if (rv != 0) {
+        return rv;
+    }
+    rv = places_set(next, &places);
+    if (rv != 0) {
+        return rv;
+    }
+    if (json_set_int(next, "places", places) != 0 ||
+        json_object_set_new(command, "put", json_object()) != 0 ||
         json_object_set_new(command, "drop", json_object()) != 0 ||
         json_object_set_new(command, "clear", json_object()) != 0) {
         return TSR_ENOMEM;

@@ -16,6 +16,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/id.h"
 #include "tessera/base/need.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/meta/directory.h"
 
@@ -86,8 +87,11 @@ static int type_commands(struct meta_view *view, const json_t *record, int64_t n
     {
         const char *name = json_str_or(association, "name", "");
         bool exists = true;
-        rv = rv == 0 ? metadef_type_exists(view, name, &exists) : rv;
-        if (rv == 0 && !exists) {
+        rv = metadef_type_exists(view, name, &exists);
+        if (rv != 0) {
+            return rv;
+        }
+        if (!exists) {
             rv = json_array_append_new(
                      commands, json_pack("{s:s, s:s, s:s, s:{s:I}, s:s}", "op", "dir.put", "kind",
                                          dir_kind_name(DIR_METADEF_TYPE), "id", name, "value",
@@ -95,8 +99,11 @@ static int type_commands(struct meta_view *view, const json_t *record, int64_t n
                      ? 0
                      : TSR_ENOMEM;
         }
+        if (rv != 0) {
+            return rv;
+        }
     }
-    return rv;
+    return 0;
 }
 
 /* Whether the entries of the namespace become records of their own, or are already. Hosts of the
@@ -139,23 +146,25 @@ static json_t *record_command(const struct run *r, const json_t *record, json_t 
 static int command_of(const struct run *r, struct meta_view *view, const json_t *record,
                       json_t *next, int64_t now, json_t **out, struct err *err)
 {
-    json_t *commands = json_array();
+    json_auto_t *commands = json_array();
     bool divided = false;
     int rv = commands != NULL ? divides(r, record, &divided, err) : TSR_ENOMEM;
-    if (rv == 0 && (r->op == METADEF_CREATE || r->op == METADEF_TYPE_CREATE)) {
+    if (rv != 0) {
+        return rv;
+    }
+    if (r->op == METADEF_CREATE || r->op == METADEF_TYPE_CREATE) {
         rv = type_commands(view, next, now, commands);
     }
-    if (rv == 0 && json_array_append_new(commands, record_command(r, record, next, divided)) != 0) {
-        rv = TSR_ENOMEM;
+    if (rv != 0) {
+        return rv;
     }
-    if (rv == 0) {
-        *out = json_array_size(commands) == 1
-                   ? json_incref(json_array_get(commands, 0))
-                   : json_pack("{s:s, s:O}", "op", "batch", "commands", commands);
-        rv = *out != NULL ? 0 : TSR_ENOMEM;
+    if (json_array_append_new(commands, record_command(r, record, next, divided)) != 0) {
+        return TSR_ENOMEM;
     }
-    json_decref(commands);
-    return rv;
+    *out = json_array_size(commands) == 1
+               ? json_incref(json_array_get(commands, 0))
+               : json_pack("{s:s, s:O}", "op", "batch", "commands", commands);
+    return *out != NULL ? 0 : TSR_ENOMEM;
 }
 
 /* --- Idempotency-Key ------------------------------------------------------------------------ */
@@ -180,9 +189,8 @@ static int answer_status(enum metadef_op op)
 static json_t *answer_body(const json_t *shown)
 {
     size_t size = 0;
-    char *text = json_text(shown, &size);
+    char_auto_t *text = json_text(shown, &size);
     json_t *body = json_copy((json_t *)(uintptr_t)shown);
-    free(text);
     if (size <= ANSWER_MAX) {
         return body;
     }
@@ -214,14 +222,16 @@ static void run_key(struct run *r, json_t *command, uint8_t id[COMMAND_ID_SIZE])
 
 static int name_free(struct meta_view *view, const char *name, const char *but_id, struct err *err)
 {
-    json_t *other = NULL;
+    json_auto_t *other = NULL;
     int rv = meta_dir_find(view, DIR_METADEF, "", name, &other);
-    bool own = rv == 0 && strcmp(json_str_or(other, "id", ""), but_id) == 0;
-    json_decref(other);
-    if (rv == 0 && !own) {
+    if (rv != 0) {
+        return rv == TSR_ENOENT ? 0 : rv;
+    }
+    bool own = strcmp(json_str_or(other, "id", ""), but_id) == 0;
+    if (!own) {
         return err_set(err, TSR_EEXIST, "The metadata definition namespace already exists.");
     }
-    return rv == TSR_ENOENT ? 0 : rv;
+    return 0;
 }
 
 /* Finds the record, and checks whether the caller may change it. *record_out: NULL for a new
@@ -251,7 +261,7 @@ static int run_find(struct run *r, struct meta_view *view, json_t **record_out, 
 static int run_evaluate(struct run *r, struct meta_view *view, json_t **command_out,
                         struct err *err)
 {
-    json_t *record = NULL, *next = NULL;
+    json_auto_t *record = NULL, *next = NULL;
     char id[UUID_TEXT + 1];
     struct metadef_edit edit = {.op = r->op,
                                 .item = r->item,
@@ -261,18 +271,20 @@ static int run_evaluate(struct run *r, struct meta_view *view, json_t **command_
                                 .now = loop_wall_us(r->ctx->loop)};
     metadef_id(edit.now, r->random, id);
     int rv = run_find(r, view, &record, err);
-    if (rv == 0 && record != NULL) {
+    if (rv != 0) {
+        return rv;
+    }
+    if (record != NULL) {
         rv = metadef_load_for(view, record, &edit);
     }
-    if (rv == 0) {
-        rv = metadef_edit(record, &edit, &next, &r->shown, err);
+    if (rv != 0) {
+        return rv;
     }
-    if (rv == 0) {
-        rv = command_of(r, view, record, next, edit.now, command_out, err);
+    rv = metadef_edit(record, &edit, &next, &r->shown, err);
+    if (rv != 0) {
+        return rv;
     }
-    json_decref(next);
-    json_decref(record);
-    return rv;
+    return command_of(r, view, record, next, edit.now, command_out, err);
 }
 
 static void run_try(struct run *r, bool within_call)

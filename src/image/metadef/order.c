@@ -81,6 +81,7 @@ static int read_step(struct meta_view *view, const struct meta_dir_order *index,
         if (!str_copy(after, METADEF_NAME_BYTES + 1,
                       json_str_or(json_array_get(*out, n - 1), key, ""))) {
             json_decref(*out);
+            *out = NULL;
             return TSR_ECORRUPT;
         }
     }
@@ -95,22 +96,26 @@ static int old_read(struct metadef_order *o, const json_t *marker)
     const struct meta_dir_order index = {.kind = DIR_METADEF, .prefix = "", .descending = true};
     char after[METADEF_NAME_BYTES + 1];
     size_t n = STEP;
-    int rv = 0;
     (void)str_copy(after, sizeof(after), by_age);
-    while (rv == 0 && n == STEP) {
-        json_t *records = NULL, *record;
+    while (n == STEP) {
+        json_auto_t *records = NULL;
+        json_t *record;
         size_t i;
-        rv = read_step(o->view, &index, STEP, after, &records);
-        n = rv == 0 ? json_array_size(records) : 0;
+        int rv = read_step(o->view, &index, STEP, after, &records);
+        if (rv != 0) {
+            return rv;
+        }
+        n = json_array_size(records);
         json_array_foreach(records, i, record)
         {
             int c = marker != NULL ? age_compare(record, marker) : 0;
             bool follows = marker == NULL || (o->index.descending ? c < 0 : c > 0);
-            rv = rv == 0 && follows && json_array_append(o->old, record) != 0 ? TSR_ENOMEM : rv;
+            if (follows && json_array_append(o->old, record) != 0) {
+                return TSR_ENOMEM;
+            }
         }
-        json_decref(records);
     }
-    return rv;
+    return 0;
 }
 
 static int old_sort(struct metadef_order *o)

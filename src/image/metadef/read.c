@@ -5,6 +5,7 @@
 #include "image/fields.h"
 #include "image/metadef/metadef.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/meta/directory.h"
 
@@ -52,14 +53,16 @@ int metadef_record(struct meta_view *view, const struct caller *caller, const ch
 static int record_with(struct meta_view *view, const struct caller *caller, const char *ns,
                        enum metadef_list list, const char *name, json_t **out, struct err *err)
 {
-    json_t *record = NULL;
+    json_auto_t *record = NULL;
     int rv = metadef_record(view, caller, ns, &record, err);
-    rv = rv == 0 ? metadef_load(view, record, list, name) : rv;
     if (rv != 0) {
-        json_decref(record);
         return rv;
     }
-    *out = record;
+    rv = metadef_load(view, record, list, name);
+    if (rv != 0) {
+        return rv;
+    }
+    *out = json_incref(record);
     return 0;
 }
 
@@ -93,9 +96,12 @@ static int load_associations(struct meta_view *view, const json_t *records)
     int rv = 0;
     json_array_foreach(records, i, record)
     {
-        rv = rv == 0 ? metadef_load(view, record, METADEF_TYPES, NULL) : rv;
+        rv = metadef_load(view, record, METADEF_TYPES, NULL);
+        if (rv != 0) {
+            return rv;
+        }
     }
-    return rv;
+    return 0;
 }
 
 static int walk_visible(struct meta_view *view, const struct caller *caller, json_t *items)
@@ -104,7 +110,7 @@ static int walk_visible(struct meta_view *view, const struct caller *caller, jso
     size_t n = WALK;
     int rv = 0;
     while (rv == 0 && n == WALK) {
-        json_t *records = NULL;
+        json_auto_t *records = NULL;
         rv = meta_dir_list(view, DIR_METADEF, "", after, WALK, &records);
         n = json_array_size(records);
         if (rv == 0 && n > 0) {
@@ -112,7 +118,6 @@ static int walk_visible(struct meta_view *view, const struct caller *caller, jso
             rv = str_copy(after, sizeof(after), last) ? add_visible(caller, records, items)
                                                       : TSR_ECORRUPT;
         }
-        json_decref(records);
     }
     return rv;
 }
@@ -145,16 +150,14 @@ static int page_reply(const char *name, json_t *list, const char *path,
                       const struct metadef_query *query, const char *marker, json_t **out)
 {
     char schema[64];
-    char *first = metadef_page_link(path, query, NULL);
-    char *next = marker != NULL ? metadef_page_link(path, query, marker) : NULL;
+    char_auto_t *first = metadef_page_link(path, query, NULL);
+    char_auto_t *next = marker != NULL ? metadef_page_link(path, query, marker) : NULL;
     (void)str_copy(schema, sizeof(schema), "/v2/schemas/metadefs/");
     strncat(schema, name, sizeof(schema) - strlen(schema) - 1);
     json_t *reply = first != NULL && list != NULL && (marker == NULL || next != NULL)
                         ? json_pack("{s:O, s:s, s:s, s:s*}", name, list, "first", first, "schema",
                                     schema, "next", next)
                         : NULL;
-    free(first);
-    free(next);
     json_decref(list);
     *out = reply;
     return reply != NULL ? 0 : TSR_ENOMEM;
@@ -185,18 +188,20 @@ static int page_sorted(struct meta_view *view, const struct caller *caller,
                        struct metadef_page *page, const struct filter *filter, json_t **cut,
                        bool *more, struct err *err)
 {
-    json_t *items = json_array();
+    json_auto_t *items = json_array();
     int rv = items != NULL ? walk_visible(view, caller, items) : TSR_ENOMEM;
-    if (rv == 0 && filter->resource_types != NULL) {
+    if (rv != 0) {
+        return rv;
+    }
+    if (filter->resource_types != NULL) {
         rv = load_associations(view, items);
     }
-    if (rv == 0) {
-        page->keep = filter_keeps;
-        page->arg = filter;
-        rv = metadef_page_cut(items, page, cut, more, err);
+    if (rv != 0) {
+        return rv;
     }
-    json_decref(items);
-    return rv;
+    page->keep = filter_keeps;
+    page->arg = filter;
+    return metadef_page_cut(items, page, cut, more, err);
 }
 
 /* Adds namespaces to the page until it is full. */
@@ -210,15 +215,20 @@ static int page_fill(struct metadef_order *o, const struct caller *caller,
         bool seen = visible(caller, record);
         if (seen && filter->resource_types != NULL) {
             rv = metadef_load(o->view, record, METADEF_TYPES, NULL);
+            if (rv != 0) {
+                return rv;
+            }
         }
-        if (rv == 0 && seen && filter_keeps(record, filter)) {
+        if (seen && filter_keeps(record, filter)) {
             if (json_array_size(cut) >= page->limit) {
                 *more = page->limit > 0;
                 return 0;
             }
-            rv = json_array_append(cut, record) == 0 ? 0 : TSR_ENOMEM;
+            if (json_array_append(cut, record) != 0) {
+                return TSR_ENOMEM;
+            }
         }
-        rv = rv == 0 ? metadef_order_next(o, &record) : rv;
+        rv = metadef_order_next(o, &record);
     }
     return rv;
 }
@@ -228,19 +238,19 @@ static int page_in_order(struct meta_view *view, const struct caller *caller,
                          bool *more, struct err *err)
 {
     struct metadef_order o = {0};
-    json_t *marker = NULL;
-    int rv = 0;
+    json_auto_t *marker = NULL;
     if (page->marker != NULL) {
-        rv = metadef_record(view, caller, page->marker, &marker, err);
-        rv = rv == TSR_ENOENT ? metadef_no_marker(page->marker, err) : rv;
+        int found = metadef_record(view, caller, page->marker, &marker, err);
+        if (found != 0) {
+            return found == TSR_ENOENT ? metadef_no_marker(page->marker, err) : found;
+        }
     }
-    rv = rv == 0 ? metadef_order_open(view, page, marker, &o) : rv;
+    int rv = metadef_order_open(view, page, marker, &o);
     if (rv == 0) {
         *cut = json_array();
         rv = *cut != NULL ? page_fill(&o, caller, page, filter, *cut, more) : TSR_ENOMEM;
     }
     metadef_order_close(&o);
-    json_decref(marker);
     return rv;
 }
 
@@ -252,36 +262,39 @@ int metadef_namespaces(struct meta_view *view, const struct caller *caller,
     struct metadef_page page;
     char shown[IMAGE_SHORT];
     bool more = false;
-    json_t *cut = NULL;
+    json_auto_t *cut = NULL;
     int rv = metadef_page_parse(query, false, &page, err);
-    if (rv == 0 && filter.visibility != NULL && strcmp(filter.visibility, "public") != 0 &&
+    if (rv != 0) {
+        return rv;
+    }
+    if (filter.visibility != NULL && strcmp(filter.visibility, "public") != 0 &&
         strcmp(filter.visibility, "private") != 0) {
-        rv = err_set(err, TSR_EINVAL, "Invalid visibility value: %s",
-                     field_short(filter.visibility, shown));
+        return err_set(err, TSR_EINVAL, "Invalid visibility value: %s",
+                       field_short(filter.visibility, shown));
     }
-    if (rv == 0) {
-        rv = policy_image(caller, ACT_METADEF_READ, NULL, false, err);
+    rv = policy_image(caller, ACT_METADEF_READ, NULL, false, err);
+    if (rv != 0) {
+        return rv;
     }
-    if (rv == 0) {
-        rv = metadef_order_exists(&page)
-                 ? page_in_order(view, caller, &page, &filter, &cut, &more, err)
-                 : page_sorted(view, caller, &page, &filter, &cut, &more, err);
+    rv = metadef_order_exists(&page) ? page_in_order(view, caller, &page, &filter, &cut, &more, err)
+                                     : page_sorted(view, caller, &page, &filter, &cut, &more, err);
+    if (rv != 0) {
+        return rv;
     }
-    if (rv == 0 && filter.resource_types == NULL) { /* otherwise they are there */
+    if (filter.resource_types == NULL) { /* otherwise they are there */
         rv = load_associations(view, cut);
     }
-    if (rv == 0) {
-        rv = page_reply("namespaces", render_briefs(cut), "/v2/metadefs/namespaces", query,
-                        more ? last_name(cut) : NULL, out);
+    if (rv != 0) {
+        return rv;
     }
-    json_decref(cut);
-    return rv;
+    return page_reply("namespaces", render_briefs(cut), "/v2/metadefs/namespaces", query,
+                      more ? last_name(cut) : NULL, out);
 }
 
 int metadef_namespace(struct meta_view *view, const struct caller *caller, const char *ns,
                       const char *resource_type, json_t **out, struct err *err)
 {
-    json_t *record = NULL;
+    json_auto_t *record = NULL;
     int rv = metadef_record(view, caller, ns, &record, err);
     for (enum metadef_list list = 0; rv == 0 && list < METADEF_LISTS; list++) {
         rv = metadef_load(view, record, list, NULL);
@@ -290,7 +303,6 @@ int metadef_namespace(struct meta_view *view, const struct caller *caller, const
         *out = metadef_render(record, resource_type);
         rv = *out != NULL ? 0 : TSR_ENOMEM;
     }
-    json_decref(record);
     return rv;
 }
 
@@ -305,14 +317,13 @@ static int no_such(const char *what, const char *name, struct err *err)
 int metadef_properties(struct meta_view *view, const struct caller *caller, const char *ns,
                        json_t **out, struct err *err)
 {
-    json_t *record = NULL;
+    json_auto_t *record = NULL;
     int rv = record_with(view, caller, ns, METADEF_PROPERTIES, NULL, &record, err);
-    if (rv == 0) {
-        *out = json_pack("{s:O}", "properties", json_object_get(record, "properties"));
-        rv = *out != NULL ? 0 : TSR_ENOMEM;
+    if (rv != 0) {
+        return rv;
     }
-    json_decref(record);
-    return rv;
+    *out = json_pack("{s:O}", "properties", json_object_get(record, "properties"));
+    return *out != NULL ? 0 : TSR_ENOMEM;
 }
 
 /* Removes the prefix that the association with @resource_type requires from the name. */
@@ -337,20 +348,25 @@ static int strip_prefix(const json_t *record, const char *resource_type, const c
 int metadef_property(struct meta_view *view, const struct caller *caller, const char *ns,
                      const char *name, const char *resource_type, json_t **out, struct err *err)
 {
-    json_t *record = NULL;
+    json_auto_t *record = NULL;
     int rv = record_with(view, caller, ns, METADEF_TYPES,
                          resource_type != NULL ? resource_type : "", &record, err);
-    if (rv == 0 && resource_type != NULL && resource_type[0] != '\0') {
+    if (rv != 0) {
+        return rv;
+    }
+    if (resource_type != NULL && resource_type[0] != '\0') {
         rv = strip_prefix(record, resource_type, &name, err);
     }
-    rv = rv == 0 ? metadef_load(view, record, METADEF_PROPERTIES, name) : rv;
-    if (rv == 0) {
-        json_t *property = json_object_get(json_obj(record, "properties"), name);
-        *out = property != NULL ? metadef_render_property(property, name) : NULL;
-        rv = *out != NULL ? 0 : property != NULL ? TSR_ENOMEM : no_such("property", name, err);
+    if (rv != 0) {
+        return rv;
     }
-    json_decref(record);
-    return rv;
+    rv = metadef_load(view, record, METADEF_PROPERTIES, name);
+    if (rv != 0) {
+        return rv;
+    }
+    json_t *property = json_object_get(json_obj(record, "properties"), name);
+    *out = property != NULL ? metadef_render_property(property, name) : NULL;
+    return *out != NULL ? 0 : property != NULL ? TSR_ENOMEM : no_such("property", name, err);
 }
 
 /* Returns every object. There are no pages here, but an invalid limit is refused. */
@@ -358,36 +374,33 @@ int metadef_objects(struct meta_view *view, const struct caller *caller, const c
                     const struct metadef_query *query, json_t **out, struct err *err)
 {
     int64_t limit = 1;
-    json_t *record = NULL, *objects = NULL;
+    json_auto_t *record = NULL, *objects = NULL;
     const char *text = metadef_param(query, "limit");
     if (text != NULL && (str_to_i64(text, 1, INT64_MAX, &limit) != 0)) {
         return err_set(err, TSR_EINVAL, "The limit must be a number greater than 0.");
     }
     int rv = record_with(view, caller, ns, METADEF_OBJECTS, NULL, &record, err);
-    if (rv == 0) {
-        objects = metadef_render_objects(record, NULL);
-        *out = objects != NULL ? json_pack("{s:O, s:s}", "objects", objects, "schema",
-                                           "v2/schemas/metadefs/objects")
-                               : NULL;
-        rv = *out != NULL ? 0 : TSR_ENOMEM;
+    if (rv != 0) {
+        return rv;
     }
-    json_decref(objects);
-    json_decref(record);
-    return rv;
+    objects = metadef_render_objects(record, NULL);
+    *out = objects != NULL ? json_pack("{s:O, s:s}", "objects", objects, "schema",
+                                       "v2/schemas/metadefs/objects")
+                           : NULL;
+    return *out != NULL ? 0 : TSR_ENOMEM;
 }
 
 int metadef_object(struct meta_view *view, const struct caller *caller, const char *ns,
                    const char *name, json_t **out, struct err *err)
 {
-    json_t *record = NULL;
+    json_auto_t *record = NULL;
     int rv = record_with(view, caller, ns, METADEF_OBJECTS, name, &record, err);
-    if (rv == 0) {
-        json_t *object = metadef_find(json_arr(record, "objects"), name);
-        *out = object != NULL ? metadef_render_object(ns, object, NULL) : NULL;
-        rv = *out != NULL ? 0 : object != NULL ? TSR_ENOMEM : no_such("object", name, err);
+    if (rv != 0) {
+        return rv;
     }
-    json_decref(record);
-    return rv;
+    json_t *object = metadef_find(json_arr(record, "objects"), name);
+    *out = object != NULL ? metadef_render_object(ns, object, NULL) : NULL;
+    return *out != NULL ? 0 : object != NULL ? TSR_ENOMEM : no_such("object", name, err);
 }
 
 int metadef_tags(struct meta_view *view, const struct caller *caller, const char *ns,
@@ -395,60 +408,56 @@ int metadef_tags(struct meta_view *view, const struct caller *caller, const char
 {
     struct metadef_page page;
     bool more = false;
-    json_t *record = NULL, *cut = NULL;
-    char *path = metadef_path(ns, "tags", NULL);
+    json_auto_t *record = NULL, *cut = NULL;
+    char_auto_t *path = metadef_path(ns, "tags", NULL);
     int rv = metadef_page_parse(query, true, &page, err);
-    if (rv == 0) {
-        rv = path != NULL ? record_with(view, caller, ns, METADEF_TAGS, NULL, &record, err)
-                          : TSR_ENOMEM;
+    if (rv != 0) {
+        return rv;
     }
-    if (rv == 0) {
-        rv = metadef_page_cut(json_arr(record, "tags"), &page, &cut, &more, err);
+    rv =
+        path != NULL ? record_with(view, caller, ns, METADEF_TAGS, NULL, &record, err) : TSR_ENOMEM;
+    if (rv != 0) {
+        return rv;
     }
-    if (rv == 0) {
-        rv = page_reply("tags", metadef_render_tag_names(cut), path, query,
-                        more ? last_name(cut) : NULL, out);
+    rv = metadef_page_cut(json_arr(record, "tags"), &page, &cut, &more, err);
+    if (rv != 0) {
+        return rv;
     }
-    free(path);
-    json_decref(cut);
-    json_decref(record);
-    return rv;
+    return page_reply("tags", metadef_render_tag_names(cut), path, query,
+                      more ? last_name(cut) : NULL, out);
 }
 
 int metadef_tag(struct meta_view *view, const struct caller *caller, const char *ns,
                 const char *name, json_t **out, struct err *err)
 {
-    json_t *record = NULL;
+    json_auto_t *record = NULL;
     int rv = record_with(view, caller, ns, METADEF_TAGS, name, &record, err);
-    if (rv == 0) {
-        json_t *tag = metadef_find(json_arr(record, "tags"), name);
-        *out = tag != NULL ? metadef_render_tag(tag) : NULL;
-        rv = *out != NULL ? 0 : tag != NULL ? TSR_ENOMEM : no_such("tag", name, err);
+    if (rv != 0) {
+        return rv;
     }
-    json_decref(record);
-    return rv;
+    json_t *tag = metadef_find(json_arr(record, "tags"), name);
+    *out = tag != NULL ? metadef_render_tag(tag) : NULL;
+    return *out != NULL ? 0 : tag != NULL ? TSR_ENOMEM : no_such("tag", name, err);
 }
 
 int metadef_associations(struct meta_view *view, const struct caller *caller, const char *ns,
                          json_t **out, struct err *err)
 {
-    json_t *record = NULL, *list = NULL;
+    json_auto_t *record = NULL, *list = NULL;
     int rv = record_with(view, caller, ns, METADEF_TYPES, NULL, &record, err);
-    if (rv == 0) {
-        list = metadef_render_associations(record);
-        *out = list != NULL ? json_pack("{s:O}", "resource_type_associations", list) : NULL;
-        rv = *out != NULL ? 0 : TSR_ENOMEM;
+    if (rv != 0) {
+        return rv;
     }
-    json_decref(list);
-    json_decref(record);
-    return rv;
+    list = metadef_render_associations(record);
+    *out = list != NULL ? json_pack("{s:O}", "resource_type_associations", list) : NULL;
+    return *out != NULL ? 0 : TSR_ENOMEM;
 }
 
 /* --- resource types ------------------------------------------------------------------------- */
 
 int metadef_type_exists(struct meta_view *view, const char *name, bool *out)
 {
-    json_t *record = NULL;
+    json_auto_t *record = NULL;
     *out = true;
     for (size_t i = 0; i < array_len(default_types); i++) {
         if (strcmp(default_types[i], name) == 0) {
@@ -456,17 +465,15 @@ int metadef_type_exists(struct meta_view *view, const char *name, bool *out)
         }
     }
     int rv = meta_dir_get(view, DIR_METADEF_TYPE, name, &record);
-    json_decref(record);
     *out = rv == 0;
     return rv == TSR_ENOENT ? 0 : rv;
 }
 
 static int default_types_list(struct meta_view *view, json_t *list)
 {
-    json_t *cluster = NULL;
+    json_auto_t *cluster = NULL;
     int rv = meta_cluster_get(view, &cluster);
     int64_t created = json_int(cluster, "created_at", 0);
-    json_decref(cluster);
     rv = rv == TSR_ENOENT ? 0 : rv;
     for (size_t i = 0; rv == 0 && i < array_len(default_types); i++) {
         rv = json_array_append_new(list, metadef_render_type(default_types[i], created)) == 0
@@ -478,7 +485,8 @@ static int default_types_list(struct meta_view *view, json_t *list)
 
 static int made_types_list(struct meta_view *view, json_t *list)
 {
-    json_t *records = NULL, *record;
+    json_auto_t *records = NULL;
+    json_t *record;
     size_t i;
     int rv = meta_dir_list(view, DIR_METADEF_TYPE, "", "", SIZE_MAX, &records);
     json_array_foreach(records, i, record)
@@ -489,25 +497,25 @@ static int made_types_list(struct meta_view *view, json_t *list)
             rv = TSR_ENOMEM;
         }
     }
-    json_decref(records);
     return rv;
 }
 
 int metadef_resource_types(struct meta_view *view, const struct caller *caller, json_t **out,
                            struct err *err)
 {
-    json_t *list = json_array();
+    json_auto_t *list = json_array();
     int rv = list != NULL ? policy_image(caller, ACT_METADEF_READ, NULL, false, err) : TSR_ENOMEM;
-    if (rv == 0) {
-        rv = default_types_list(view, list);
+    if (rv != 0) {
+        return rv;
     }
-    if (rv == 0) {
-        rv = made_types_list(view, list);
+    rv = default_types_list(view, list);
+    if (rv != 0) {
+        return rv;
     }
-    if (rv == 0) {
-        *out = json_pack("{s:O}", "resource_types", list);
-        rv = *out != NULL ? 0 : TSR_ENOMEM;
+    rv = made_types_list(view, list);
+    if (rv != 0) {
+        return rv;
     }
-    json_decref(list);
-    return rv;
+    *out = json_pack("{s:O}", "resource_types", list);
+    return *out != NULL ? 0 : TSR_ENOMEM;
 }

@@ -122,9 +122,8 @@ static json_t *render_properties(const json_t *properties, const char *prefix)
     int rv = out != NULL ? 0 : -1;
     json_object_foreach((json_t *)(uintptr_t)properties, name, property)
     {
-        json_t *key = prefixed(prefix, name);
+        json_auto_t *key = prefixed(prefix, name);
         rv |= key != NULL ? json_object_set(out, json_string_value(key), property) : -1;
-        json_decref(key);
     }
     return done(out, rv);
 }

@@ -155,24 +155,23 @@ static json_t *set_json(const struct set *s)
 static int add_command(const struct set *s, const char *id, int64_t now, json_t *commands,
                        struct err *err)
 {
-    json_t *body = set_json(s), *value = NULL, *record = NULL, *shown = NULL;
+    json_auto_t *body = set_json(s), *value = NULL, *record = NULL, *shown = NULL;
     int rv = body != NULL ? metadef_check(METADEF_CREATE, body, &value, err) : TSR_ENOMEM;
-    if (rv == 0) {
-        struct metadef_edit edit = {
-            .op = METADEF_CREATE, .value = value, .project = "", .id = id, .now = now};
-        rv = metadef_edit(NULL, &edit, &record, &shown, err);
+    if (rv != 0) {
+        return rv;
     }
-    if (rv == 0 &&
-        json_array_append_new(commands, json_pack("{s:s, s:s, s:s, s:O, s:s}", "op", "dir.put",
+    struct metadef_edit edit = {
+        .op = METADEF_CREATE, .value = value, .project = "", .id = id, .now = now};
+    rv = metadef_edit(NULL, &edit, &record, &shown, err);
+    if (rv != 0) {
+        return rv;
+    }
+    if (json_array_append_new(commands, json_pack("{s:s, s:s, s:s, s:O, s:s}", "op", "dir.put",
                                                   "kind", dir_kind_name(DIR_METADEF), "id", id,
                                                   "value", record, "if", "absent")) != 0) {
-        rv = TSR_ENOMEM;
+        return TSR_ENOMEM;
     }
-    json_decref(shown);
-    json_decref(record);
-    json_decref(value);
-    json_decref(body);
-    return rv;
+    return 0;
 }
 
 int metadef_standard(struct loop *loop, json_t *commands, struct err *err)

@@ -8,6 +8,7 @@
 #include "image/metadef/metadef.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/map.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 
 enum rule_kind {
@@ -168,7 +169,7 @@ int metadef_double(const json_t *array, bool fold, const char **name_out)
         const char *name =
             json_is_string(item) ? json_string_value(item) : json_str_or(item, "name", "");
         size_t size = strlen(name);
-        char *key = malloc(size + 1);
+        char_auto_t *key = malloc(size + 1);
         if (key == NULL) {
             rv = TSR_ENOMEM;
             break;
@@ -179,7 +180,6 @@ int metadef_double(const json_t *array, bool fold, const char **name_out)
         }
         bool again = map_get(&seen, key, size) != NULL;
         rv = again ? 0 : map_put(&seen, key, size, item);
-        free(key);
         if (again || rv != 0) {
             *name_out = again ? name : NULL;
             break;
@@ -425,34 +425,27 @@ static json_t *entries_of(const json_t *given, bool objects)
 static json_t *namespace_of(const json_t *body)
 {
     static const char *const plain[] = {"display_name", "description", "owner"};
-    json_t *out = json_pack("{s:O, s:s, s:b}", "name", json_object_get(body, "namespace"),
-                            "visibility", json_str_or(body, "visibility", "private"), "protected",
-                            (int)json_bool(body, "protected", false));
-    int rv = out != NULL ? 0 : TSR_ENOMEM;
-    for (size_t i = 0; rv == 0 && i < array_len(plain); i++) {
-        json_t *value = json_object_get(body, plain[i]);
-        if (value != NULL) {
-            rv = set_new(out, plain[i], json_incref(value));
-        }
-    }
-    if (rv == 0) {
-        rv = set_new(out, "properties", properties_of(json_object_get(body, "properties")));
-    }
-    if (rv == 0) {
-        rv = set_new(out, "objects", entries_of(json_object_get(body, "objects"), true));
-    }
-    if (rv == 0) {
-        rv = set_new(out, "tags", entries_of(json_object_get(body, "tags"), false));
-    }
-    if (rv == 0) {
-        rv = set_new(out, "resource_types",
-                     entries_of(json_object_get(body, "resource_type_associations"), false));
-    }
-    if (rv != 0) {
-        json_decref(out);
+    json_auto_t *out = json_pack("{s:O, s:s, s:b}", "name", json_object_get(body, "namespace"),
+                                 "visibility", json_str_or(body, "visibility", "private"),
+                                 "protected", (int)json_bool(body, "protected", false));
+
+    if (out == NULL) {
         return NULL;
     }
-    return out;
+    for (size_t i = 0; i < array_len(plain); i++) {
+        json_t *value = json_object_get(body, plain[i]);
+        if (value != NULL && set_new(out, plain[i], json_incref(value)) != 0) {
+            return NULL;
+        }
+    }
+    if (set_new(out, "properties", properties_of(json_object_get(body, "properties"))) != 0 ||
+        set_new(out, "objects", entries_of(json_object_get(body, "objects"), true)) != 0 ||
+        set_new(out, "tags", entries_of(json_object_get(body, "tags"), false)) != 0 ||
+        set_new(out, "resource_types",
+                entries_of(json_object_get(body, "resource_type_associations"), false)) != 0) {
+        return NULL;
+    }
+    return json_incref(out);
 }
 
 static const struct form *form_of(enum metadef_op op)
@@ -498,12 +491,12 @@ int metadef_check(enum metadef_op op, const json_t *body, json_t **out, struct e
         return 0;
     }
     int rv = form_check(form, body, false, err);
-    if (rv == 0 && form == &property_form && json_str(body, "name") == NULL) {
-        rv = err_set(err, TSR_EINVAL, "'name' of the property is required.");
+    if (rv != 0) {
+        return rv;
     }
-    if (rv == 0) {
-        *out = value_of(form, body);
-        rv = *out != NULL ? 0 : TSR_ENOMEM;
+    if (form == &property_form && json_str(body, "name") == NULL) {
+        return err_set(err, TSR_EINVAL, "'name' of the property is required.");
     }
-    return rv;
+    *out = value_of(form, body);
+    return *out != NULL ? 0 : TSR_ENOMEM;
 }

@@ -19,6 +19,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
+#include "tessera/meta/scoped_view.h"
 #include "tessera/replica/spares.h"
 
 enum {
@@ -225,7 +226,8 @@ static void tick(struct timer *timer)
 static void read_staged(struct pipeline *p)
 {
     struct replica_result *sealed = &p->result.sealed;
-    json_t *record = NULL, *state;
+    json_auto_t *record = NULL;
+    json_t *state;
     const char *name;
     if (change_read(p->ctx, p->id, &record) != 0) {
         return;
@@ -243,7 +245,6 @@ static void read_staged(struct pipeline *p)
             upload_hosts_add(sealed->sealed, &sealed->sealed_count, (uint64_t)id);
         }
     }
-    json_decref(record);
 }
 
 void more_replicas_begin(struct pipeline *p, void (*on_more)(struct pipeline *p))
@@ -304,22 +305,21 @@ int more_replicas_required(const struct pipeline *p)
 {
     const struct replica_result *sealed = &p->result.sealed;
     int wanted = p->ctx->limits->write_replicas, able = (int)sealed->sealed_count;
-    struct meta_view *view = NULL;
-    json_t *hosts = NULL;
+    meta_view_auto_t *view = NULL;
+    json_auto_t *hosts = NULL;
     if (p->more.diskless_count == 0 || p->ctx->limits->strict_write_replicas) {
         return wanted;
     }
-    int rv = meta_view_open(p->ctx->meta, &view);
-    rv = rv == 0 ? meta_host_list(view, &hosts) : rv;
-    meta_view_close(view);
+    if (meta_view_open(p->ctx->meta, &view) != 0 || meta_host_list(view, &hosts) != 0) {
+        return wanted;
+    }
     for (size_t i = 0; i < json_array_size(hosts); i++) {
         const json_t *host = json_array_get(hosts, i);
         uint64_t id = (uint64_t)json_int(host, "id", 0);
         able += strcmp(json_str_or(host, "state", ""), "up") == 0 && stores_images(host) &&
                 !is_diskless(p, id) && !hosts_contain(sealed->sealed, sealed->sealed_count, id);
     }
-    json_decref(hosts);
-    return rv == 0 && able < wanted ? able : wanted;
+    return able < wanted ? able : wanted;
 }
 
 int more_replicas_explain(const struct pipeline *p, struct err *err)

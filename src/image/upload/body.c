@@ -108,15 +108,21 @@ static int on_begun(void *arg, const struct pipeline_image *image, struct err *e
 static int start_checks(struct image_upload *u, int64_t size, struct err *err)
 {
     struct pipeline_image image;
-    json_t *record = NULL;
+    json_auto_t *record = NULL;
     int rv = change_find(u->ctx, u->o.caller, u->o.id, ACT_UPLOAD, &record, err);
-    rv = rv == 0 ? upload_check(u->ctx, record, &u->o, err) : rv;
-    if (rv == 0) {
-        rv = pipeline_image_of(u->ctx, record, &image, u->o.stage ? NULL : err);
-        rv = u->o.stage ? 0 : rv; /* the import verifies the signature */
+    if (rv != 0) {
+        return rv;
     }
-    json_decref(record);
-    return rv == 0 ? pipeline_place(u->pipeline, &image, size, err) : rv;
+    rv = upload_check(u->ctx, record, &u->o, err);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = pipeline_image_of(u->ctx, record, &image, u->o.stage ? NULL : err);
+    rv = u->o.stage ? 0 : rv; /* the import verifies the signature */
+    if (rv != 0) {
+        return rv;
+    }
+    return pipeline_place(u->pipeline, &image, size, err);
 }
 
 void image_upload_start(struct image_ctx *ctx, const struct image_upload_options *options,

@@ -28,11 +28,9 @@ int pipeline_image_of(const struct image_ctx *ctx, const json_t *record, struct 
 int pipeline_image_read(struct image_ctx *ctx, const char *id, struct pipeline_image *out,
                         struct err *err)
 {
-    json_t *record = NULL;
+    json_auto_t *record = NULL;
     int rv = change_read(ctx, id, &record);
-    rv = rv == 0 ? pipeline_image_of(ctx, record, out, err) : rv == TSR_ENOENT ? TSR_EGONE : rv;
-    json_decref(record);
-    return rv;
+    return rv == 0 ? pipeline_image_of(ctx, record, out, err) : rv == TSR_ENOENT ? TSR_EGONE : rv;
 }
 
 bool pipeline_image_equal(const struct pipeline_image *a, const struct pipeline_image *b)
@@ -308,7 +306,12 @@ bool pipeline_receive(struct pipeline *p, const void *data, size_t size)
     }
     p->received += size;
     int rv = upload_check_cap(p->ctx, p->received, &err);
-    rv = rv == 0 && p->verifier != NULL ? verifier_write(p->verifier, data, size) : rv;
+    if (rv != 0) {
+        return written(p, rv, &err);
+    }
+    if (p->verifier != NULL) {
+        rv = verifier_write(p->verifier, data, size);
+    }
     return written(p, rv, &err);
 }
 
@@ -321,8 +324,14 @@ bool pipeline_store(struct pipeline *p, const void *data, size_t size)
     p->result.size += size;
     room_release(&p->claim, size);
     int rv = upload_check_cap(p->ctx, p->result.size, &err);
-    rv = rv == 0 ? inspection_write(&p->result.inspection, data, size, &err) : rv;
-    if (rv == 0 && p->writer != NULL) {
+    if (rv != 0) {
+        return written(p, rv, &err);
+    }
+    rv = inspection_write(&p->result.inspection, data, size, &err);
+    if (rv != 0) {
+        return written(p, rv, &err);
+    }
+    if (p->writer != NULL) {
         p->writer_full = !replica_writer_write(p->writer, data, size);
         (void)reservation_need(&p->reservation, p->result.size);
     }
@@ -408,18 +417,32 @@ static int writer_open(struct pipeline *p)
     return replica_writer_one_digest(p->writer);
 }
 
+static int find_room(struct pipeline *p, const struct pipeline_image *image, int64_t size,
+                     struct err *err)
+{
+    int rv = upload_hosts_choose(p->ctx, p->id, size, &p->hosts, err);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = upload_hosts_suffice(p->ctx, &p->hosts, err);
+    if (rv != 0) {
+        return rv;
+    }
+    /* A raw disk claims nothing, because its zeros take no room. */
+    bool claims = size > 0 && strcmp(image->declared.disk_format, "raw") != 0;
+    return claims ? room_claim(&p->claim, p->ctx, size, err) : 0;
+}
+
 int pipeline_place(struct pipeline *p, const struct pipeline_image *image, int64_t size,
                    struct err *err)
 {
     tsr_assert(p->result.size == 0 && p->writer == NULL);
-    int rv = upload_hosts_choose(p->ctx, p->id, size, &p->hosts, err);
-    rv = rv == 0 ? upload_hosts_suffice(p->ctx, &p->hosts, err) : rv;
-    /* A raw disk claims nothing, because its zeros take no room. */
-    if (rv == 0 && size > 0 && strcmp(image->declared.disk_format, "raw") != 0) {
-        rv = room_claim(&p->claim, p->ctx, size, err);
-    }
+    int rv = find_room(p, image, size, err);
     p->announced = size;
-    if (rv == 0 && size < 0) {
+    if (rv != 0) {
+        return rv;
+    }
+    if (size < 0) {
         (void)str_copy(p->owner, sizeof(p->owner), image->owner);
         p->reservation = (struct reservation){.ctx = p->ctx,
                                               .id = p->id,
@@ -431,7 +454,7 @@ int pipeline_place(struct pipeline *p, const struct pipeline_image *image, int64
                                               .arg = p};
         reservation_begin(&p->reservation);
     }
-    return rv == 0 && p->state == PIPELINE_OPEN ? writer_open(p) : rv;
+    return p->state == PIPELINE_OPEN ? writer_open(p) : rv;
 }
 
 void pipeline_place_on(struct pipeline *p, const struct upload_hosts *hosts)
@@ -447,8 +470,14 @@ int pipeline_open(struct pipeline *p, const struct pipeline_image *image,
     pipeline_enter(p, PIPELINE_OPEN);
     int rv = verifier_new(p->ctx, whole ? &image->signature : NULL, expected, may_continue, p,
                           &p->verifier);
-    if (rv == 0 && image != NULL) {
+    if (rv != 0) {
+        return rv;
+    }
+    if (image != NULL) {
         rv = inspection_begin(&p->result.inspection, p->ctx, &image->declared);
     }
-    return rv == 0 && p->hosts.count > 0 ? writer_open(p) : rv;
+    if (rv != 0) {
+        return rv;
+    }
+    return p->hosts.count > 0 ? writer_open(p) : rv;
 }

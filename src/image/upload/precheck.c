@@ -5,6 +5,7 @@
 #include "tessera/base/json.h"
 #include "tessera/image/pieces.h"
 #include "tessera/meta/image_status.h"
+#include "tessera/meta/scoped_view.h"
 
 int upload_check_record(const json_t *image, bool stage, struct err *err)
 {
@@ -29,11 +30,9 @@ int upload_check_record(const json_t *image, bool stage, struct err *err)
 
 int upload_check_pieces(struct image_ctx *ctx, const char *id, struct err *err)
 {
-    struct meta_view *view = NULL;
+    meta_view_auto_t *view = NULL;
     int rv = meta_view_open(ctx->meta, &view);
-    rv = rv == 0 ? image_pieces_free(view, id, err) : rv;
-    meta_view_close(view);
-    return rv;
+    return rv == 0 ? image_pieces_free(view, id, err) : rv;
 }
 
 int upload_check_cap(const struct image_ctx *ctx, uint64_t size, struct err *err)
@@ -66,7 +65,16 @@ int upload_check(struct image_ctx *ctx, const json_t *record, const struct image
     const char *id = json_str_or(record, "id", "");
     int64_t size = o->content_length >= 0 ? o->content_length : o->size_header;
     int rv = upload_check_record(record, o->stage, err);
-    rv = rv == 0 ? upload_check_pieces(ctx, id, err) : rv;
-    rv = rv == 0 ? upload_check_size(ctx, o, err) : rv;
-    return rv == 0 ? quota_check(ctx, id, size > 0 && !o->stage ? size : 0, err) : rv;
+    if (rv != 0) {
+        return rv;
+    }
+    rv = upload_check_pieces(ctx, id, err);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = upload_check_size(ctx, o, err);
+    if (rv != 0) {
+        return rv;
+    }
+    return quota_check(ctx, id, size > 0 && !o->stage ? size : 0, err);
 }

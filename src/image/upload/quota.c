@@ -6,6 +6,7 @@
 #include "image/webhook/notice.h"
 #include "tessera/base/assert.h"
 #include "tessera/cluster/ledger.h"
+#include "tessera/meta/scoped_view.h"
 #include "tessera/meta/usage.h"
 
 /* A reservation asks for a share of what the project has left ahead of its need, so that little is
@@ -16,25 +17,22 @@ enum { AGAIN_MS = 250, REFUSALS_MAX = 40, REFUSALS_BRIEF = 4 };
 
 int quota_check(struct image_ctx *ctx, const char *image_id, int64_t size, struct err *err)
 {
-    struct meta_view *view = NULL;
+    meta_view_auto_t *view = NULL;
     int rv = meta_view_open(ctx->meta, &view);
-    rv = rv == 0 ? meta_quota_fit(view, image_id, size, err) : rv;
-    meta_view_close(view);
-    return rv;
+    return rv == 0 ? meta_quota_fit(view, image_id, size, err) : rv;
 }
 
 /* If the store cannot say it, the log will. */
 static bool may_have_limits(struct image_ctx *ctx, const char *image_id)
 {
-    struct meta_view *view = NULL;
+    meta_view_auto_t *view = NULL;
     struct meta_quota quota;
-    json_t *image = NULL;
-    int rv = meta_view_open(ctx->meta, &view);
-    rv = rv == 0 ? meta_image_get(view, image_id, &image) : rv;
-    rv = rv == 0 ? meta_quota_get(view, json_str(image, "owner"), &quota) : rv;
-    meta_view_close(view);
-    json_decref(image);
-    return rv != 0 || meta_quota_limits_uploads(&quota);
+    json_auto_t *image = NULL;
+    if (meta_view_open(ctx->meta, &view) != 0 || meta_image_get(view, image_id, &image) != 0 ||
+        meta_quota_get(view, json_str(image, "owner"), &quota) != 0) {
+        return true;
+    }
+    return meta_quota_limits_uploads(&quota);
 }
 
 json_t *quota_guard(struct image_ctx *ctx, const char *image_id, int64_t size, json_t *command)
@@ -55,11 +53,13 @@ static uint64_t left_in(struct meta_view *view, const struct reservation *r)
     size_t count = r->stage ? array_len(staged) : array_len(stored);
     struct meta_quota quota;
     struct meta_usage usage;
-    int rv = meta_quota_get(view, r->project, &quota);
-    rv = rv == 0 ? meta_usage_get(view, r->project, &usage) : rv;
-    rv = rv == 0 ? meta_usage_add_reserved(view, r->project, &usage) : rv;
-    uint64_t left = rv == 0 ? UINT64_MAX : 0;
-    for (size_t i = 0; rv == 0 && i < count; i++) {
+    if (meta_quota_get(view, r->project, &quota) != 0 ||
+        meta_usage_get(view, r->project, &usage) != 0 ||
+        meta_usage_add_reserved(view, r->project, &usage) != 0) {
+        return 0;
+    }
+    uint64_t left = UINT64_MAX;
+    for (size_t i = 0; i < count; i++) {
         int64_t most = meta_limit_counted(limits[i], quota.limit[limits[i]]);
         int64_t used = meta_usage_counter(&usage, limits[i]);
         uint64_t here = most > used ? (uint64_t)(most - used) : 0;
@@ -70,10 +70,8 @@ static uint64_t left_in(struct meta_view *view, const struct reservation *r)
 
 static uint64_t quota_left(const struct reservation *r)
 {
-    struct meta_view *view = NULL;
-    uint64_t left = meta_view_open(r->ctx->meta, &view) == 0 ? left_in(view, r) : 0;
-    meta_view_close(view);
-    return left;
+    meta_view_auto_t *view = NULL;
+    return meta_view_open(r->ctx->meta, &view) == 0 ? left_in(view, r) : 0;
 }
 
 static void ask(struct reservation *r, uint64_t ahead);
@@ -93,26 +91,23 @@ void reservation_begin(struct reservation *r)
  * from one view, because the others reserve and end meanwhile. */
 static unsigned refusals_allowed(struct meta_view *view, const struct reservation *r)
 {
-    json_t *own = NULL;
+    json_auto_t *own = NULL;
     uint64_t behind = 0, before = 0, left = left_in(view, r);
-    json_t *images = meta_image_get(view, r->id, &own) == 0 ? ledger_sessions(view) : NULL;
+    json_auto_t *images = meta_image_get(view, r->id, &own) == 0 ? ledger_sessions(view) : NULL;
     int64_t began = json_int(json_obj(own, "session"), "started_index", 0);
     uint64_t has = (uint64_t)json_int(json_obj(own, "session"), "reserved", 0);
     for (size_t i = 0; i < json_array_size(images); i++) {
         const json_t *image = json_array_get(images, i), *session = json_obj(image, "session");
         const char *id = json_str_or(image, "id", "");
         int64_t index = json_int(session, "started_index", 0);
-        json_t *whole = NULL;
+        json_auto_t *whole = NULL;
         if (strcmp(id, r->id) != 0 && meta_image_get(view, id, &whole) == 0 &&
             strcmp(json_str_or(whole, "owner", ""), r->project) == 0) {
             /* Sessions that began in one entry of the log have the same index. */
             bool later = index != began ? index > began : strcmp(id, r->id) > 0;
             *(later ? &behind : &before) += (uint64_t)json_int(session, "reserved", 0);
         }
-        json_decref(whole);
     }
-    json_decref(images);
-    json_decref(own);
     uint64_t lacks = r->need > has ? r->need - has : 0;
     lacks = lacks > left ? lacks - left : 0;
     return lacks <= behind ? REFUSALS_MAX : lacks - behind <= before ? REFUSALS_BRIEF : 0;

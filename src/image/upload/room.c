@@ -12,6 +12,7 @@
 #include "image/upload/ledger.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
+#include "tessera/meta/scoped_view.h"
 #include "tessera/meta/uploads.h"
 #include "tessera/meta/image_status.h"
 
@@ -92,7 +93,7 @@ static struct rank rank_of(struct meta_view *view, const char *image_id)
 {
     struct rank rank = {0};
     struct pieces_upload u;
-    json_t *image = NULL;
+    json_auto_t *image = NULL;
     if (pieces_of_image(view, image_id, &u) == 0 && u.state < PIECES_UNKNOWN &&
         u.state != PIECES_COMPLETE) {
         rank = rank_of_pieces(&u);
@@ -104,7 +105,6 @@ static struct rank rank_of(struct meta_view *view, const char *image_id)
         rank.image = rank.index != 0 ? image_id : NULL;
     }
     pieces_release(&u);
-    json_decref(image);
     return rank;
 }
 
@@ -121,7 +121,7 @@ json_t *ledger_sessions(struct meta_view *view)
 /* Whether enough sessions are behind @own. *others_out: there are other sessions at all. */
 static bool sessions_give_way(struct meta_view *view, const struct rank *own, bool *others_out)
 {
-    json_t *images = ledger_sessions(view);
+    json_auto_t *images = ledger_sessions(view);
     size_t others = 0, behind = 0;
     for (size_t i = 0; i < json_array_size(images); i++) {
         struct rank other = rank_of(view, json_str_or(json_array_get(images, i), "id", ""));
@@ -130,7 +130,6 @@ static bool sessions_give_way(struct meta_view *view, const struct rank *own, bo
             behind += is_behind(&other, own);
         }
     }
-    json_decref(images);
     *others_out = others > 0;
     return behind > (others + 1) / PART;
 }
@@ -201,7 +200,7 @@ static bool decide(struct room_wait *r, struct image_ctx *ctx, struct meta_view 
 bool room_wait_more(struct room_wait *r, struct image_ctx *ctx, const char *image_id)
 {
     uint64_t now = loop_now_ms(ctx->loop) + 1;
-    struct meta_view *view = NULL;
+    meta_view_auto_t *view = NULL;
     if (r->asked_ms != 0 && now - r->asked_ms < ASK_EVERY_MS) {
         return r->waits;
     }
@@ -210,6 +209,5 @@ bool room_wait_more(struct room_wait *r, struct image_ctx *ctx, const char *imag
     }
     r->asked_ms = now;
     r->waits = meta_view_open(ctx->meta, &view) == 0 && decide(r, ctx, view, image_id);
-    meta_view_close(view);
     return r->waits;
 }

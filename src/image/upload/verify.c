@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "tessera/base/assert.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/sys/fs.h"
 #include "tessera/sys/signature.h"
@@ -54,7 +55,9 @@ int expected_digests_parse(const char *algo, const char *hex, const char *md5,
                            struct expected_digests *out, struct err *err)
 {
     int rv = digest_parse(algo, hex, &out->list[0], err);
-    rv = rv == 0 && md5 != NULL ? digest_parse("md5", md5, &out->list[1], err) : rv;
+    if (rv == 0 && md5 != NULL) {
+        rv = digest_parse("md5", md5, &out->list[1], err);
+    }
     out->count = rv != 0 ? 0 : md5 != NULL ? 2 : 1;
     return rv;
 }
@@ -150,14 +153,13 @@ static int check_signature(struct verifier *v)
     const struct signature *s = &v->signature;
     uint8_t digest[DIGEST_MAX];
     struct err err = {0};
-    char *cert = NULL;
+    char_auto_t *cert = NULL;
     size_t size;
     digest_final(v->digests[v->expected.count], digest);
     if (fs_read_file(fs_real(), v->cert_path, CERT_FILE_MAX, &cert, &size) != 0) {
         return invalid(&v->err, "there is no certificate of that UUID.");
     }
     int rv = signature_check(cert, s->key_type, s->kind, digest, s->bytes, s->size, v->now_s, &err);
-    free(cert);
     return rv == 0 ? 0 : err_set(&v->err, rv, "Signature verification failed: %s.", err.msg);
 }
 

@@ -9,6 +9,7 @@
 #include "tessera/base/buf.h"
 #include "tessera/base/digest.h"
 #include "tessera/base/id.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/base/text_file.h"
 #include "tessera/sys/fs.h"
@@ -30,14 +31,15 @@ static int add(struct webhook_headers *h, const char *fmt, ...)
 
 static int read_secret(const char *path, char out[SECRET_BYTES + 1], struct err *err)
 {
-    char *text = NULL;
+    char_auto_t *text = NULL;
     size_t size = 0;
     int rv = fs_read_file(fs_real(), path, SECRET_BYTES, &text, &size);
-    rv = rv == 0 ? text_secret(text, size, err) : rv;
+    if (rv == 0) {
+        rv = text_secret(text, size, err);
+    }
     (void)str_copy(out, SECRET_BYTES + 1, rv == 0 ? text : "");
     if (text != NULL) {
         explicit_bzero(text, size);
-        free(text);
     }
     return rv == 0 ? 0 : err_wrap(err, rv, path);
 }
@@ -74,17 +76,16 @@ static int sign_standard(struct webhook_headers *h, const struct webhook_message
 {
     char key[SECRET_BYTES + 1], text[48];
     uint8_t sum[32];
-    struct buf content = {0};
+    buf_auto_t content = {0};
     int rv = buf_printf(&content, "%s.%lld.%s", m->id, (long long)m->sent_s, m->body);
-    if (rv == 0) {
-        hmac_sha256(key, standard_key(secret, key), content.data, content.size, sum);
-        explicit_bzero(key, sizeof(key));
-        (void)base64url_encode(sum, sizeof(sum), text);
-        translate(text, "-_", "+/");
-        rv = add(h, "webhook-signature: v1,%s=", text); /* 32 bytes need one sign of padding */
+    if (rv != 0) {
+        return rv;
     }
-    buf_free(&content);
-    return rv;
+    hmac_sha256(key, standard_key(secret, key), content.data, content.size, sum);
+    explicit_bzero(key, sizeof(key));
+    (void)base64url_encode(sum, sizeof(sum), text);
+    translate(text, "-_", "+/");
+    return add(h, "webhook-signature: v1,%s=", text); /* 32 bytes need one sign of padding */
 }
 
 static int sign_body(struct webhook_headers *h, const char *body, const char *secret)
@@ -110,22 +111,51 @@ static int add_token(struct webhook_headers *h, const char *line, struct err *er
     return add(h, "Authorization: Bearer %.*s", (int)(end - token), token);
 }
 
+/* @secret is room for the secrets, which the caller wipes. */
+static int add_all(const struct webhook_options *o, const struct webhook_message *message,
+                   char secret[SECRET_BYTES + 1], struct webhook_headers *out, struct err *err)
+{
+    int rv = add(out, "X-Tessera-Event: %s", message->type);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = add(out, "webhook-id: %s", message->id);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = add(out, "webhook-timestamp: %lld", (long long)message->sent_s);
+    if (rv != 0) {
+        return rv;
+    }
+    if (o->secret_file[0] != '\0') {
+        rv = read_secret(o->secret_file, secret, err);
+        if (rv != 0) {
+            return rv;
+        }
+        rv = sign_body(out, message->body, secret);
+        if (rv != 0) {
+            return rv;
+        }
+        rv = sign_standard(out, message, secret);
+        if (rv != 0) {
+            return rv;
+        }
+    }
+    if (o->token_file[0] == '\0') {
+        return 0;
+    }
+    rv = read_secret(o->token_file, secret, err);
+    if (rv != 0) {
+        return rv;
+    }
+    return add_token(out, secret, err);
+}
+
 int webhook_headers_make(const struct webhook_options *o, const struct webhook_message *message,
                          struct webhook_headers *out, struct err *err)
 {
     char secret[SECRET_BYTES + 1];
-    int rv = add(out, "X-Tessera-Event: %s", message->type);
-    rv = rv == 0 ? add(out, "webhook-id: %s", message->id) : rv;
-    rv = rv == 0 ? add(out, "webhook-timestamp: %lld", (long long)message->sent_s) : rv;
-    if (rv == 0 && o->secret_file[0] != '\0') {
-        rv = read_secret(o->secret_file, secret, err);
-        rv = rv == 0 ? sign_body(out, message->body, secret) : rv;
-        rv = rv == 0 ? sign_standard(out, message, secret) : rv;
-    }
-    if (rv == 0 && o->token_file[0] != '\0') {
-        rv = read_secret(o->token_file, secret, err);
-        rv = rv == 0 ? add_token(out, secret, err) : rv;
-    }
+    int rv = add_all(o, message, secret, out, err);
     explicit_bzero(secret, sizeof(secret));
     return rv;
 }
@@ -133,8 +163,7 @@ int webhook_headers_make(const struct webhook_options *o, const struct webhook_m
 void webhook_headers_free(struct webhook_headers *headers)
 {
     while (headers->count > 0) {
-        char *line = headers->lines[--headers->count];
+        char_auto_t *line = headers->lines[--headers->count];
         explicit_bzero(line, strlen(line));
-        free(line);
     }
 }

@@ -8,9 +8,11 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/id.h"
 #include "tessera/base/json.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/meta/directory.h"
 #include "tessera/meta/image_status.h"
+#include "tessera/meta/scoped_view.h"
 
 enum { PAYLOAD_MAX = 128 * 1024 }; /* beside a command of up to 1.5 MiB */
 
@@ -156,17 +158,15 @@ static json_t *member_payload(struct meta_view *view, const json_t *command, int
 {
     const char *id = json_str_or(command, "id", ""), *project = json_str_or(command, "member", "");
     bool gone = is(command, "member.remove");
-    json_t *old = NULL;
+    json_auto_t *old = NULL;
     if (view != NULL && !is(command, "member.add")) {
         (void)meta_member_get(view, id, project, &old);
     }
-    json_t *payload = json_pack(
+    return json_pack(
         "{s:s, s:s, s:s, s:o, s:o, s:b, s:o}", "image_id", id, "member_id", project, "status",
         json_str_or(command, "status", json_str_or(old, "status", "pending")), "created_at",
         time_of(json_int(old, "created_at", now_us)), "updated_at", time_of(now_us), "deleted",
         gone, "deleted_at", gone ? time_of(now_us) : json_null());
-    json_decref(old);
-    return payload;
 }
 
 /* NULL: the import is over. The task's input is left out, because its URL may be a secret. */
@@ -174,25 +174,23 @@ static json_t *failure_payload(struct meta_view *view, const json_t *record, con
                                int64_t now_us)
 {
     const char *id = json_str(json_obj(record, "session"), "task");
-    json_t *task = NULL;
+    json_auto_t *task = NULL;
     if (id == NULL || meta_dir_get(view, DIR_TASK, id, &task) != 0) {
         return NULL;
     }
-    json_t *payload =
-        json_pack("{s:s, s:s?, s:s, s:n, s:s?, s:s?, s:s?, s:o, s:o, s:n, s:b, s:n}", "id", id,
-                  "type", json_str(task, "type"), "status", "failure", "result", "owner",
-                  json_str(task, "owner"), "message", json_str(command, "message"), "image_id",
-                  json_str(record, "id"), "created_at", time_of(json_int(task, "created_at", 0)),
-                  "updated_at", time_of(now_us), "expires_at", "deleted", 0, "deleted_at");
-    json_decref(task);
-    return payload;
+    return json_pack("{s:s, s:s?, s:s, s:n, s:s?, s:s?, s:s?, s:o, s:o, s:n, s:b, s:n}", "id", id,
+                     "type", json_str(task, "type"), "status", "failure", "result", "owner",
+                     json_str(task, "owner"), "message", json_str(command, "message"), "image_id",
+                     json_str(record, "id"), "created_at", time_of(json_int(task, "created_at", 0)),
+                     "updated_at", time_of(now_us), "expires_at", "deleted", 0, "deleted_at");
 }
 
 /* import.fail succeeds without effect when another command has ended the import just before it, so
  * its notice is stored in any case. The task knows which command came first. */
 bool notice_confirm(struct meta_view *view, json_t *notice)
 {
-    json_t *payload = json_obj(notice, "payload"), *task = NULL;
+    json_t *payload = json_obj(notice, "payload");
+    json_auto_t *task = NULL;
     if (strcmp(json_str_or(notice, "type", ""), "task.failure") != 0 ||
         meta_dir_get(view, DIR_TASK, json_str_or(payload, "id", ""), &task) != 0) {
         return true;
@@ -200,7 +198,6 @@ bool notice_confirm(struct meta_view *view, json_t *notice)
     bool happened =
         json_equal(json_object_get(task, "message"), json_object_get(payload, "message"));
     (void)json_object_set_new(payload, "expires_at", time_of(json_int(task, "expires_at", 0)));
-    json_decref(task);
     return happened;
 }
 
@@ -208,8 +205,7 @@ bool notice_confirm(struct meta_view *view, json_t *notice)
 static void fit(json_t *payload)
 {
     size_t size = 0;
-    char *text = json_text(payload, &size);
-    free(text);
+    char_auto_t *text = json_text(payload, &size);
     if (size > PAYLOAD_MAX) {
         (void)json_object_set_new(payload, "properties", json_object());
     }
@@ -220,7 +216,8 @@ static void fit(json_t *payload)
 /* NULL: there is nothing to tell. @view is NULL if the store cannot be read. */
 static json_t *payload_of(struct meta_view *view, const json_t *change, int64_t now_us)
 {
-    json_t *record = NULL, *image = NULL, *payload = NULL;
+    json_auto_t *record = NULL, *image = NULL;
+    json_t *payload = NULL;
     if (str_starts(json_str_or(change, "op", ""), "member.")) {
         return member_payload(view, change, now_us);
     }
@@ -236,8 +233,6 @@ static json_t *payload_of(struct meta_view *view, const json_t *change, int64_t 
         payload = notice_payload(image, is(change, "image.delete"), now_us);
         fit(payload);
     }
-    json_decref(image);
-    json_decref(record);
     return payload;
 }
 
@@ -294,7 +289,7 @@ json_t *notice_with(struct meta *meta, struct loop *loop, json_t *command)
     }
     int64_t now_us = loop_wall_us(loop);
     (void)meta_view_open(meta, &view);
-    json_t *payload = payload_of(view, change, now_us);
+    json_auto_t *payload = payload_of(view, change, now_us);
     meta_view_close(view);
     if (payload == NULL) {
         return command;
@@ -310,18 +305,16 @@ json_t *notice_with(struct meta *meta, struct loop *loop, json_t *command)
     if (failure) { /* events take the reason from the outer command */
         (void)json_object_set(batch, "message", json_object_get(change, "message"));
     }
-    json_decref(payload);
     json_decref(command);
     return batch;
 }
 
 size_t notice_count(struct meta *meta, size_t max)
 {
-    struct meta_view *view = NULL;
+    meta_view_auto_t *view = NULL;
     size_t count = 0;
     if (meta_view_open(meta, &view) == 0) {
         (void)meta_dir_count(view, DIR_NOTICE, max, &count);
-        meta_view_close(view);
     }
     return count;
 }

@@ -16,9 +16,11 @@
 #include "tessera/base/id.h"
 #include "tessera/base/backoff.h"
 #include "tessera/base/log.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/image/webhook.h"
 #include "tessera/meta/amend.h"
+#include "tessera/meta/scoped_view.h"
 #include "tessera/sys/http_client.h"
 #include "tessera/meta/directory.h"
 
@@ -62,14 +64,12 @@ static char *body_of(const struct webhook *w, const json_t *notice, size_t *size
 {
     char at[TIME_TEXT];
     time_format_micros(json_int(notice, "at", 0), at);
-    json_t *body =
+    json_auto_t *body =
         json_pack("{s:s, s:s, s:s, s:s, s:O, s:s}", "message_id", json_str_or(notice, "id", ""),
                   "publisher_id", w->o.publisher, "event_type", json_str_or(notice, "type", ""),
                   "priority", json_str_or(notice, "priority", "INFO"), "payload",
                   json_obj(notice, "payload"), "timestamp", at);
-    char *text = body != NULL ? json_text(body, size) : NULL;
-    json_decref(body);
-    return text;
+    return body != NULL ? json_text(body, size) : NULL;
 }
 
 static bool quits(void *arg)
@@ -83,7 +83,7 @@ static int post(struct webhook *w, const json_t *notice, struct err *err)
     struct webhook_headers headers = {0};
     struct http_client_reply reply;
     size_t size = 0;
-    char *body = body_of(w, notice, &size);
+    char_auto_t *body = body_of(w, notice, &size);
     struct webhook_message message = {.id = json_str_or(notice, "id", ""),
                                       .type = json_str_or(notice, "type", ""),
                                       .body = body,
@@ -111,7 +111,6 @@ static int post(struct webhook *w, const json_t *notice, struct err *err)
         http_client_reply_free(&reply);
     }
     webhook_headers_free(&headers);
-    free(body);
     return rv;
 }
 
@@ -237,7 +236,7 @@ static void work_done(struct work *work)
 
 static json_t *read_oldest(struct webhook *w, size_t count)
 {
-    struct meta_view *view = NULL;
+    meta_view_auto_t *view = NULL;
     json_t *list = NULL;
     if (meta_view_open(w->o.meta, &view) == 0) {
         if (meta_dir_list(view, DIR_NOTICE, "", "", count, &list) != 0) {
@@ -247,7 +246,6 @@ static json_t *read_oldest(struct webhook *w, size_t count)
             json_t *notice = json_array_get(list, i);
             (void)json_set_bool(notice, "untrue", !notice_confirm(view, notice));
         }
-        meta_view_close(view);
     }
     return list;
 }

@@ -6,10 +6,10 @@
 #include "image/fields.h"
 #include "tessera/base/digest.h"
 #include "tessera/base/id.h"
+#include "tessera/base/image_status.h"
 #include "tessera/base/scoped.h"
 #include "tessera/identity/asker.h"
 #include "tessera/identity/rules.h"
-#include "tessera/meta/image_status.h"
 
 static int check_shapes(const json_t *body, struct err *err)
 {

@@ -18,10 +18,10 @@
 #include "image/webhook/meter.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/id.h"
+#include "tessera/base/image_status.h"
 #include "tessera/base/metric.h"
 #include "tessera/base/str.h"
 #include "tessera/http.h"
-#include "tessera/meta/image_status.h"
 
 enum { TRIAL_MS = 2000 };
 

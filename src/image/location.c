@@ -14,10 +14,10 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/digest.h"
 #include "tessera/base/id.h"
+#include "tessera/base/image_status.h"
 #include "tessera/base/str.h"
 #include "tessera/image/import.h"
 #include "tessera/sys/http_client.h"
-#include "tessera/meta/image_status.h"
 
 /* Longer than a connection may take (import_connect_ms), and shorter than the half minute after
  * which some clients and proxies give up. */

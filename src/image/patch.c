@@ -7,9 +7,9 @@
 #include "image/create.h"
 #include "image/fields.h"
 #include "image/location.h"
+#include "tessera/base/image_status.h"
 #include "tessera/base/str.h"
 #include "tessera/identity/rules.h"
-#include "tessera/meta/image_status.h"
 
 struct patch {
     const json_t *record;

@@ -17,11 +17,11 @@
 
 #include "image/change.h"
 #include "image/upload/inspection.h"
+#include "tessera/base/image_status.h"
 #include "tessera/base/need.h"
 #include "tessera/meta/scoped_view.h"
 #include "tessera/repair/reason.h"
 #include "tessera/base/hosts.h"
-#include "tessera/meta/image_status.h"
 
 enum { CONFIRM_MS = 5000 };
 

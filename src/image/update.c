@@ -14,9 +14,9 @@
 #include "image/webhook/notice.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/id.h"
+#include "tessera/base/image_status.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
-#include "tessera/meta/image_status.h"
 
 enum { PATCH_TRIES = IMAGE_ATTEMPTS };
 

@@ -7,9 +7,9 @@
 #include "meta/apply/apply.h"
 #include "meta/view.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/image_status.h"
 #include "tessera/meta/uploads.h"
 #include "tessera/meta/usage.h"
-#include "tessera/meta/image_status.h"
 
 static const enum meta_limit limits[] = {LIMIT_SIZE, LIMIT_STORAGE, LIMIT_UPLOADING};
 

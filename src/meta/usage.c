@@ -11,8 +11,8 @@
 #include "meta/apply/apply.h"
 #include "meta/view.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/image_status.h"
 #include "tessera/meta/directory.h"
-#include "tessera/meta/image_status.h"
 
 enum { USAGE_NUMBERS = 4, USAGE_SIZE = USAGE_NUMBERS * 8, CRC = 4 };
 #define MIB (INT64_C(1) << 20)

@@ -10,11 +10,11 @@
 #include "image/download.h"
 #include "image/upload/hosts.h"
 #include "replica/manifest_fetch.h"
+#include "tessera/base/image_status.h"
 #include "tessera/base/metric.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
-#include "tessera/meta/image_status.h"
 #include "tessera/meta/scoped_view.h"
 
 struct granting {

@@ -6,9 +6,9 @@
 
 #include "api/image/face.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/image_status.h"
 #include "tessera/base/str.h"
 #include "tessera/repair.h"
-#include "tessera/meta/image_status.h"
 
 /* Whether the caller may do this, and this host stores images. False: the reply was made. */
 static bool may(struct api_req *r, enum image_action action)

@@ -4,10 +4,10 @@
 
 #include "api/image/face.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/image_status.h"
 #include "tessera/image/import.h"
 #include "tessera/meta/scoped_view.h"
 #include "tessera/meta/usage.h"
-#include "tessera/meta/image_status.h"
 
 void image_info_import(struct api_req *r)
 {

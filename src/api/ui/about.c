@@ -6,6 +6,7 @@
 
 #include "api/image/face.h"
 #include "api/ui/reason.h"
+#include "tessera/base/image_status.h"
 #include "tessera/image/import.h"
 #include "tessera/meta/directory.h"
 
@@ -33,8 +34,7 @@ static int add_import_failure(struct meta_view *view, const struct caller *calle
                               const json_t *image, json_t *out)
 {
     json_auto_t *tasks = NULL;
-    const char *status = json_str(image, "status");
-    if (!is(status, "queued") && !is(status, "uploading")) {
+    if (!image_status_in(image, IMAGE_QUEUED | IMAGE_UPLOADING)) {
         return 0;
     }
     int rv = image_task_list(view, json_str_or(image, "id", ""), &tasks);

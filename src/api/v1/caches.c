@@ -2,9 +2,9 @@
 #include <string.h>
 
 #include "api/v1/cluster.h"
+#include "tessera/base/image_status.h"
 #include "tessera/base/str.h"
 #include "tessera/image/visible.h"
-#include "tessera/meta/image_status.h"
 #include "tessera/meta/scoped_view.h"
 
 enum { TEXT_MAX = 255 };

@@ -9,6 +9,7 @@
 #include "api/face.h"
 #include "api/v1/cluster.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/image_status.h"
 #include "tessera/base/need.h"
 #include "tessera/base/old_text.h"
 #include "tessera/base/redact.h"
@@ -18,7 +19,6 @@
 #include "tessera/meta/scoped_view.h"
 #include "tessera/meta/tasks.h"
 #include "tessera/meta/directory.h"
-#include "tessera/meta/image_status.h"
 
 enum { ENDED_MAX = 1000, SLICE = 32, SAME_MAX = 100 };
 

@@ -8,11 +8,11 @@
 
 #include "api/v1/cluster.h"
 #include "api/image/face.h"
+#include "tessera/base/image_status.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
 #include "tessera/identity/grant.h"
 #include "tessera/image/link.h"
-#include "tessera/meta/image_status.h"
 #include "tessera/meta/scoped_view.h"
 
 /* --- asking Keystone about the maker of r->link --------------------------------------------- */

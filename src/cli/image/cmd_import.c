@@ -16,6 +16,7 @@
 #include "cli/transfer/transfer.h"
 #include "cli/image/commands.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/image_status.h"
 #include "tessera/base/reason.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
@@ -201,9 +202,8 @@ static int deactivate(struct cli *cli, const char *id, const json_t *record)
 {
     char path[600];
     (void)snprintf(path, sizeof(path), "/v2/images/%.255s/actions/deactivate", id);
-    return strcmp(json_str_or(record, "status", ""), "deactivated") == 0
-               ? cli_call(cli, "POST", path, NULL, NULL)
-               : CLI_OK;
+    return image_status_in(record, IMAGE_DEACTIVATED) ? cli_call(cli, "POST", path, NULL, NULL)
+                                                      : CLI_OK;
 }
 
 /* What a new image cannot have: a property without a name, which the Image API only takes from a
@@ -227,9 +227,9 @@ static int complete(struct cli *cli, const char *id, const json_t *record)
 /* Whether an import ended after it had sent the data of @image, and before its last steps. */
 static bool is_unfinished(const json_t *image, const json_t *record)
 {
-    bool off = strcmp(json_str_or(record, "status", ""), "deactivated") == 0;
+    bool off = image_status_in(record, IMAGE_DEACTIVATED);
     return has_data_of(image, record) &&
-           ((off && strcmp(json_str_or(image, "status", ""), "active") == 0) ||
+           ((off && image_status_in(image, IMAGE_ACTIVE)) ||
             (json_bool(record, "protected", false) && !json_bool(image, "protected", false)) ||
             (json_str(record, "") != NULL && json_str(image, "") == NULL));
 }
@@ -288,13 +288,15 @@ static void set_replicas(struct cli *cli, const char *id, const json_t *record)
     }
 }
 
-/* The image's status, or "" if there is no such image, or no answer. */
-static void read_status(struct cli *cli, const char *id, char out[32], json_t **image_out)
+/* NULL if there is no such image, or no answer. */
+static json_t *try_image(struct cli *cli, const char *id)
 {
     char path[600];
+    json_auto_t *image = NULL;
     (void)snprintf(path, sizeof(path), "/v2/images/%.255s", id);
-    int status = cli_try(cli, "GET", path, NULL, image_out);
-    (void)str_copy(out, 32, status == 200 ? json_str_or(*image_out, "status", "") : "");
+    bool found =
+        cli_try(cli, "GET", path, NULL, &image) == 200 && json_str(image, "status") != NULL;
+    return found ? json_incref(image) : NULL;
 }
 
 /* Returns the image that has the id already, or NULL. After an import that ended early it is
@@ -302,17 +304,12 @@ static void read_status(struct cli *cli, const char *id, char out[32], json_t **
 static json_t *find_existing(struct cli *cli, const char *id)
 {
     enum { PAUSE_MS = 250, NOTICED_MS = 20000 };
-    char is[32] = "saving";
-    json_t *image = NULL;
-    for (unsigned ms = 0; ms < NOTICED_MS && strcmp(is, "saving") == 0; ms += PAUSE_MS) {
+    json_t *image = try_image(cli, id);
+    for (unsigned ms = PAUSE_MS; ms < NOTICED_MS && image_status_in(image, IMAGE_SAVING);
+         ms += PAUSE_MS) {
+        (void)usleep(PAUSE_MS * 1000);
         json_decref(image);
-        image = NULL;
-        (void)usleep(ms > 0 ? PAUSE_MS * 1000 : 0);
-        read_status(cli, id, is, &image);
-    }
-    if (is[0] == '\0') {
-        json_decref(image);
-        return NULL;
+        image = try_image(cli, id);
     }
     return image;
 }
@@ -321,13 +318,12 @@ static json_t *find_existing(struct cli *cli, const char *id)
  * image is deleted. So an image that has its old id stays for the next attempt. */
 static void leave(struct cli *cli, const char *id, const struct import_source *from)
 {
-    char is[32];
-    json_auto_t *image = NULL;
+
     if (from->new_id) {
         cli_discard_image(cli, id);
         return;
     }
-    read_status(cli, id, is, &image);
+    json_auto_t *image = try_image(cli, id);
     if (!metadata_has_data(image)) {
         (void)fprintf(stderr,
                       "tessera: image %s has no data yet. Run the same command again to continue, "
@@ -361,7 +357,7 @@ static int create(struct cli *cli, struct import_source *from, const json_t *bod
     json_t *image = status == 409 && id != NULL ? find_existing(cli, id) : NULL;
     if (status == 201) {
         image = json_incref(answer);
-    } else if (strcmp(json_str_or(image, "status", ""), "queued") == 0) {
+    } else if (image_status_in(image, IMAGE_QUEUED)) {
         from->again = true;
         rv = renew(cli, image, body);
     } else if (metadata_has_data(image) && !has_data_of(image, record)) {

@@ -13,6 +13,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
 #include "tessera/base/id.h"
+#include "tessera/base/image_status.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
@@ -100,7 +101,7 @@ static int read_list(struct cli *cli, struct choice *c, bool hidden)
     add_parameter(&path, "member_status", f->pending ? "pending" : NULL);
     add_parameter(&path, "os_hidden", hidden ? "true" : NULL);
     add_parameter(&path, "owner", json_str(f->fields, "owner"));
-    add_parameter(&path, "status", f->failed ? "queued" : f->status);
+    add_parameter(&path, "status", f->failed ? image_status_name(IMAGE_QUEUED) : f->status);
     add_parameter(&path, "disk_format", f->format);
     json_array_foreach(json_arr(f->fields, "tags"), i, tag)
     {
@@ -255,12 +256,12 @@ static void print_list(struct cli *cli, const struct filter *f, json_t *images)
 /* The API answers a misspelled status with an empty list. It parses "in:a,b" itself. */
 static bool check_status(const char *status)
 {
-    static const char *const known[] = {"queued",         "saving",      "uploading", "importing",
-                                        "active",         "deactivated", "killed",    "deleted",
-                                        "pending_delete", "failed"};
-    bool good = status == NULL || strchr(status, ':') != NULL;
-    for (size_t i = 0; i < array_len(known) && !good; i++) {
-        good = strcmp(status, known[i]) == 0;
+    /* The first three are statuses of Glance, which no image has here. */
+    static const char *const others[] = {"killed", "deleted", "pending_delete", "failed"};
+    bool good = status == NULL || strchr(status, ':') != NULL ||
+                image_status_find(status) != IMAGE_STATUS_UNKNOWN;
+    for (size_t i = 0; i < array_len(others) && !good; i++) {
+        good = strcmp(status, others[i]) == 0;
     }
     if (!good) {
         (void)fputs("tessera: --status takes queued, saving, uploading, importing, active, "

@@ -10,6 +10,7 @@
 #include "cli/terminal/table.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
+#include "tessera/base/image_status.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 
@@ -120,13 +121,12 @@ static void print_properties(json_t *image)
 /* The newest task that tells why the image has no data yet, if the caller sees one. */
 static json_t *read_task(struct cli *cli, const json_t *image)
 {
-    const char *status = json_str_or(image, "status", "");
-    bool importing = strcmp(status, "importing") == 0;
+    bool importing = image_status_in(image, IMAGE_IMPORTING);
     char path[128];
     json_auto_t *reply = NULL;
     json_t *task, *found = NULL;
     size_t i;
-    if (!importing && strcmp(status, "queued") != 0 && strcmp(status, "uploading") != 0) {
+    if (!importing && !image_status_in(image, IMAGE_QUEUED | IMAGE_UPLOADING)) {
         return NULL;
     }
     (void)snprintf(path, sizeof(path), "/v2/images/%.64s/tasks", json_str_or(image, "id", ""));
@@ -143,11 +143,11 @@ static json_t *read_task(struct cli *cli, const json_t *image)
 /* The last import may be an operator's, whose task the owner does not see. */
 static void print_import(const json_t *image, const json_t *task, const json_t *about)
 {
-    const char *condition = images_condition(image), *reason = json_str(about, "import_failure");
-    if (task == NULL && reason == NULL && strcmp(condition, "failed") != 0) {
+    const char *reason = json_str(about, "import_failure");
+    if (task == NULL && reason == NULL && !images_import_failed(image)) {
         return;
     }
-    (void)printf("\nimport: %s", strcmp(condition, "importing") == 0 ? "" : "failed: ");
+    (void)printf("\nimport: %s", image_status_in(image, IMAGE_IMPORTING) ? "" : "failed: ");
     print_text(reason != NULL ? reason
                               : json_str_or(task, "message", "An administrator can see why."));
     (void)putchar('\n');

@@ -8,6 +8,7 @@
 
 #include "cli/terminal/interrupt.h"
 #include "cli/terminal/meter.h"
+#include "tessera/base/image_status.h"
 
 enum { RECORD_MAX = 4 * 1024 * 1024 };
 
@@ -22,7 +23,7 @@ static bool refuse(const char *path, const char *why)
 static int check_record(struct exported *e, struct err *err)
 {
     const char *status = json_str_or(e->record, "status", "");
-    bool stored = strcmp(status, "active") == 0 || strcmp(status, "deactivated") == 0;
+    bool stored = image_status_in(e->record, IMAGE_COMPLETE);
     int rv = checksum_init(&e->sum, e->record, err);
     if (rv != 0) {
         return rv;

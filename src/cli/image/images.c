@@ -7,6 +7,7 @@
 #include "cli/terminal/table.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/id.h"
+#include "tessera/base/image_status.h"
 #include "tessera/base/need.h"
 #include "tessera/base/redact.h"
 #include "tessera/base/scoped.h"
@@ -66,9 +67,7 @@ struct each {
 static int visit_with_data(struct cli *cli, json_t *image, void *arg)
 {
     const struct each *each = arg;
-    const char *status = json_str_or(image, "status", "");
-    bool has_data = strcmp(status, "active") == 0 || strcmp(status, "deactivated") == 0;
-    return has_data ? each->fn(cli, image, each->arg) : CLI_OK;
+    return image_status_in(image, IMAGE_COMPLETE) ? each->fn(cli, image, each->arg) : CLI_OK;
 }
 
 int cli_each_image(struct cli *cli, int (*fn)(struct cli *cli, const json_t *image, void *arg),
@@ -77,11 +76,15 @@ int cli_each_image(struct cli *cli, int (*fn)(struct cli *cli, const json_t *ima
     return walk_both(cli, "visibility=all", visit_with_data, &(struct each){fn, arg});
 }
 
+bool images_import_failed(const json_t *image)
+{
+    return image_status_in(image, IMAGE_QUEUED) &&
+           json_str_or(image, "os_glance_failed_import", "")[0] != '\0';
+}
+
 const char *images_condition(const json_t *image)
 {
-    const char *status = json_str_or(image, "status", "?");
-    bool failed = json_str_or(image, "os_glance_failed_import", "")[0] != '\0';
-    return failed && strcmp(status, "queued") == 0 ? "failed" : status;
+    return images_import_failed(image) ? "failed" : json_str_or(image, "status", "?");
 }
 
 json_t *images_about(struct cli *cli, const json_t *image)

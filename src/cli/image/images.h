@@ -16,6 +16,7 @@ int images_walk(struct cli *cli, const char *first, const char *key, images_visi
 int read_pages(struct cli *cli, const char *first, const char *key, json_t *all);
 /* The status, or "failed" for an image that is queued because its import has failed. */
 const char *images_condition(const json_t *image);
+bool images_import_failed(const json_t *image);
 /* The reply to GET /v1/images/ID/about, or NULL. It prints nothing. A new reference. */
 json_t *images_about(struct cli *cli, const json_t *image);
 /* Whether @word could be the start or the end of an id. */

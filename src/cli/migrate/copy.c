@@ -11,6 +11,7 @@
 #include "cli/migrate/retry.h"
 #include "cli/terminal/progress.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/image_status.h"
 #include "tessera/base/str.h"
 
 enum { TRIES = 3, TRY_AGAIN_MS = 1000, SENDING_MS = 20000, LOOK_MS = 250, LISTED_MS = 600000 };
@@ -49,7 +50,7 @@ static int await_end(struct worker *w, const char *id, struct err *err)
     for (unsigned ms = 0; ms < SENDING_MS; ms += LOOK_MS) {
         json_auto_t *image = NULL;
         int rv = migration_read(&w->tessera, id, &image, err);
-        bool waits = rv == 0 && strcmp(json_str_or(image, "status", ""), "queued") != 0;
+        bool waits = rv == 0 && !image_status_in(image, IMAGE_QUEUED);
         if (!waits) {
             return rv;
         }
@@ -127,12 +128,12 @@ int migration_tell_changes(struct worker *w, struct item *i, struct err *err)
 static int set_state(struct worker *w, const json_t *glance, const json_t *tessera, struct err *err)
 {
     char path[128];
-    const char *want = json_str_or(glance, "status", "");
-    if (!metadata_has_data(glance) || strcmp(want, json_str_or(tessera, "status", "")) == 0) {
+    enum image_status want = image_status_of(glance);
+    if (!metadata_has_data(glance) || want == image_status_of(tessera)) {
         return 0;
     }
     (void)snprintf(path, sizeof(path), "/v2/images/%.64s/actions/%s", json_str_or(glance, "id", ""),
-                   strcmp(want, "deactivated") == 0 ? "deactivate" : "reactivate");
+                   want == IMAGE_DEACTIVATED ? "deactivate" : "reactivate");
     return code_of(site_call(&w->tessera, "POST", path, NULL, NULL, err));
 }
 

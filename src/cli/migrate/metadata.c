@@ -7,6 +7,7 @@
 #include "cli/cli.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
+#include "tessera/base/image_status.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
@@ -137,8 +138,7 @@ void metadata_differences(const json_t *patch, char *out, size_t room)
 
 bool metadata_has_data(const json_t *image)
 {
-    const char *status = json_str_or(image, "status", "");
-    return strcmp(status, "active") == 0 || strcmp(status, "deactivated") == 0;
+    return image_status_in(image, IMAGE_COMPLETE);
 }
 
 /* Version 0.2 made such copies of images whose size Glance did not know. */
@@ -150,15 +150,11 @@ static bool is_empty_copy(const json_t *glance, const json_t *tessera)
 
 static enum step step_of_data(const json_t *glance, const json_t *tessera)
 {
-    static const char *const coming[] = {"saving", "uploading", "importing"};
-    const char *status = json_str_or(glance, "status", "");
-    for (size_t i = 0; i < array_len(coming); i++) {
-        if (strcmp(coming[i], status) == 0) {
-            return STEP_BUSY;
-        }
+    if (image_status_in(glance, IMAGE_RECEIVING)) {
+        return STEP_BUSY;
     }
     bool has = metadata_has_data(glance), there = metadata_has_data(tessera);
-    if (!has && strcmp(status, "queued") != 0) {
+    if (!has && !image_status_in(glance, IMAGE_QUEUED)) {
         return STEP_DEAD;
     }
     if (tessera == NULL) {

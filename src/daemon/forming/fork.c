@@ -16,10 +16,10 @@
 
 #include "daemon/forming/form.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/image_status.h"
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
 #include "tessera/meta/directory.h"
-#include "tessera/meta/image_status.h"
 
 /* --- beginning ------------------------------------------------------------------------------ */
 

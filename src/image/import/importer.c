@@ -11,10 +11,10 @@
 
 #include "image/change.h"
 #include "image/import/job.h"
+#include "tessera/base/image_status.h"
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
 #include "tessera/meta/directory.h"
-#include "tessera/meta/image_status.h"
 #include "tessera/meta/scoped_view.h"
 
 enum { SCAN_MS = 1000, EPOCHS_MAX = 2 };

@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "image/import/job.h"
+#include "tessera/base/image_status.h"
 #include "tessera/base/str.h"
 
 static const char *const copied[] = {"hw_", "trait:", "os_distro", "os_secure_boot", "os_type"};
@@ -59,8 +60,7 @@ static int copy_record(struct import_job *job, const json_t *image, struct err *
     struct declared *d = &job->image.declared;
     const char *disk = json_str(image, "disk_format");
     const char *container = json_str(image, "container_format");
-    if (strcmp(json_str_or(image, "status", ""), "active") != 0 || disk == NULL ||
-        container == NULL) {
+    if (!image_status_in(image, IMAGE_ACTIVE) || disk == NULL || container == NULL) {
         return refuse(err, "it is not active");
     }
     json_t *props = props_of(image);

@@ -3,8 +3,8 @@
 #include <string.h>
 
 #include "image/import/job.h"
+#include "tessera/base/image_status.h"
 #include "tessera/base/str.h"
-#include "tessera/meta/image_status.h"
 
 static int flag_check(const json_t *body, const char *name, struct err *err)
 {

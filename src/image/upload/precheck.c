@@ -2,9 +2,9 @@
 #include <string.h>
 
 #include "image/upload/ledger.h"
+#include "tessera/base/image_status.h"
 #include "tessera/base/json.h"
 #include "tessera/image/pieces.h"
-#include "tessera/meta/image_status.h"
 #include "tessera/meta/scoped_view.h"
 
 int upload_check_record(const json_t *image, bool stage, struct err *err)

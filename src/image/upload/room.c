@@ -11,10 +11,10 @@
 #include "image/upload/hosts.h"
 #include "image/upload/ledger.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/image_status.h"
 #include "tessera/base/log.h"
 #include "tessera/meta/scoped_view.h"
 #include "tessera/meta/uploads.h"
-#include "tessera/meta/image_status.h"
 
 enum {
     MIB = 1024 * 1024,

@@ -7,11 +7,11 @@
 #include "image/change.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/id.h"
+#include "tessera/base/image_status.h"
 #include "tessera/base/json.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/meta/directory.h"
-#include "tessera/meta/image_status.h"
 #include "tessera/meta/scoped_view.h"
 
 enum { PAYLOAD_MAX = 128 * 1024 }; /* beside a command of up to 1.5 MiB */

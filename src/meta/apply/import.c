@@ -14,9 +14,9 @@
 #include "meta/apply/apply.h"
 #include "meta/task_order.h"
 #include "tessera/base/id.h"
+#include "tessera/base/image_status.h"
 #include "tessera/meta/kinds.h"
 #include "tessera/base/hosts.h"
-#include "tessera/meta/image_status.h"
 
 enum { MESSAGE_MAX = 500 };
 static const int64_t task_life_us = 48 * 3600 * INT64_C(1000000);

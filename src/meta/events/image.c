@@ -4,12 +4,8 @@
 
 #include "meta/events/events.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/image_status.h"
 #include "tessera/meta/event_text.h"
-
-static bool is_status(const json_t *image, const char *status)
-{
-    return strcmp(json_str_or(image, "status", ""), status) == 0;
-}
 
 /* --- what decides who sees an event ---------------------------------------------------------- */
 
@@ -96,13 +92,13 @@ static void tell_status(const struct event_change *c, const struct event_object 
     if (strcmp(c->op, "image.requeue") == 0) {
         (void)json_object_set_new(o->fields, "changed", json_pack("[s]", "status"));
         event_tell(c, "image.updated", o, "Image \"%s\" was empty, and is queued again.", name);
-    } else if (is_status(c->next, "deactivated")) {
+    } else if (image_status_in(c->next, IMAGE_DEACTIVATED)) {
         event_tell(c, "image.deactivated", o, "Image \"%s\" was deactivated.", name);
-    } else if (is_status(c->old, "deactivated")) {
+    } else if (image_status_in(c->old, IMAGE_DEACTIVATED)) {
         event_tell(c, "image.reactivated", o, "Image \"%s\" was reactivated.", name);
-    } else if (is_status(c->next, "active")) {
+    } else if (image_status_in(c->next, IMAGE_ACTIVE)) {
         event_tell(c, "image.uploaded", o, "Image \"%s\" has its data and can be used.", name);
-    } else if (is_status(c->next, "queued")) {
+    } else if (image_status_in(c->next, IMAGE_QUEUED)) {
         if (why != NULL && strlen(why) < NOTE_TEXT) {
             (void)json_set_str(o->fields, "detail", why);
         }

@@ -1,4 +1,4 @@
-#include "tessera/meta/image_status.h"
+#include "tessera/base/image_status.h"
 
 #include <string.h>
 
@@ -34,7 +34,12 @@ enum image_status image_status_find(const char *name)
     return IMAGE_STATUS_UNKNOWN;
 }
 
+enum image_status image_status_of(const json_t *image)
+{
+    return image_status_find(json_str(image, "status"));
+}
+
 bool image_status_in(const json_t *image, unsigned set)
 {
-    return ((unsigned)image_status_find(json_str(image, "status")) & set) != 0;
+    return ((unsigned)image_status_of(image) & set) != 0;
 }

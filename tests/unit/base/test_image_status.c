@@ -1,5 +1,5 @@
 /* The names of an image's statuses are stored, so they never change. */
-#include "tessera/meta/image_status.h"
+#include "tessera/base/image_status.h"
 #include "test.h"
 
 static void each_status_has_its_stored_name_and_its_sets(void **state)

@@ -1759,7 +1759,7 @@ paths:
                     description: The name of the project that owns a shared image. It is null for other images, and with an external Keystone.
                   import_failure:
                     type: [string, 'null']
-                    description: Why the last import failed. An owner who may not read the task gets it without URLs and addresses. Other projects get null.
+                    description: Why the last import failed. An owner who may not read the task gets a text that does not name the source. Other projects get null.
         '401': {$ref: '#/components/responses/Unauthorized'}
         '404': {$ref: '#/components/responses/NotFound'}
         default: {$ref: '#/components/responses/Failure'}

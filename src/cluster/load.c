@@ -7,6 +7,7 @@
 #include "tessera/base/need.h"
 #include "tessera/cluster.h"
 #include "tessera/cluster/ledger.h"
+#include "tessera/cluster/owner_messages.h"
 #include "tessera/cluster/streams.h"
 #include "tessera/cluster/unanswered.h"
 
@@ -17,7 +18,7 @@ struct cluster_load {
     atomic_uint sequence; /* odd while being written */
     atomic_size_t count;
     atomic_int divides, streams; /* enum hosts_know */
-    atomic_bool ledger_known;
+    atomic_bool ledger_known, owner_messages_known;
     atomic_llong claimed;
     _Atomic uint64_t
         unanswered[CLUSTER_HOSTS_MAX]; /* hosts may share an entry: the last one wins */
@@ -131,6 +132,16 @@ bool cluster_ledger_known(struct cluster_load *load)
 void cluster_ledger_known_set(struct cluster_load *load, bool known)
 {
     atomic_store(&load->ledger_known, known);
+}
+
+bool cluster_owner_messages_known(struct cluster_load *load)
+{
+    return atomic_load(&load->owner_messages_known);
+}
+
+void cluster_owner_messages_known_set(struct cluster_load *load, bool known)
+{
+    atomic_store(&load->owner_messages_known, known);
 }
 
 json_t *cluster_stored_command(struct cluster_load *load, const struct chunk_id *manifest,

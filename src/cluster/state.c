@@ -12,6 +12,7 @@
 #include "tessera/base/need.h"
 #include "tessera/cluster/ledger.h"
 #include "tessera/base/raft_id.h"
+#include "tessera/cluster/owner_messages.h"
 #include "tessera/cluster/streams.h"
 
 enum {
@@ -49,6 +50,8 @@ void state_publish(struct cluster *c)
     cluster_load_divides_set(c->o.load, abilities_known(c, ABILITY_METADEF_ENTRIES));
     cluster_load_streams_set(c->o.load, abilities_known(c, ABILITY_STREAMS));
     cluster_ledger_known_set(c->o.load, abilities_known(c, ABILITY_LEDGER) == HOSTS_KNOW);
+    cluster_owner_messages_known_set(c->o.load,
+                                     abilities_known(c, ABILITY_OWNER_MESSAGES) == HOSTS_KNOW);
     struct placement_host hosts[CLUSTER_HOSTS_MAX];
     /* the host knows where an upload could go */
     bool placing = cluster_load_get(c->o.load, hosts) > 0;

@@ -78,7 +78,7 @@ def failed_imports(cluster, results, admin, ann, bob, port):
         said = fail(operator, image, f"http://127.0.0.1:{port}/gone?signature=confidential")
         results.check("and the reason of an operator's later import", "status 404" in said, said)
         said = fail(operator, image, f"http://127.0.0.1:{port}/moved")
-        results.check("without its source", "[hidden]" in said and "127.0" not in said and "confidential" not in said, said)
+        results.check("without its source", "The server redirected" in said and "127.0" not in said and "confidential" not in said, said)
     results.equal("the list says so", [row[1:3] for row in table(ann, "--status failed")[1:]], [["broken", "failed"]])
     results.equal("JSON has the API's status", ann.fields("broken", "status", "task")[0], "queued")
     said = bob(f"tessera image show {image}")

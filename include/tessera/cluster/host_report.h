@@ -22,6 +22,7 @@ enum ability {
     ABILITY_REQUEUE, /* of empty images: origins.c */
     ABILITY_STREAMS,
     ABILITY_VERIFIED_DROPS, /* placement/plan_hosts.c */
+    ABILITY_OWNER_MESSAGES, /* of import.fail */
     ABILITY_COUNT,
 };
 

@@ -58,7 +58,7 @@
              "input.import_req.method.checksum input.import_req.method.unpack " \
              "input.import_req.method.glance_region input.import_req.method.glance_image_id " \
              "input.import_req.method.glance_service_interface", \
-             "message input.import_from input.loc_url input.import_req.method.uri " \
+             "message owner_message input.import_from input.loc_url input.import_req.method.uri " \
              "input.import_req.method.checksum_url", "")) \
     X(IMAGE_TASK, "image_task", TASKS, BY_ITS_MODULE, DIR_ALONE, MATTERS, SILENT, \
       FIELDS("", "", "")) \

@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "api/image/face.h"
-#include "api/ui/reason.h"
 #include "tessera/base/image_status.h"
 #include "tessera/image/import.h"
 #include "tessera/meta/directory.h"
@@ -47,13 +46,15 @@ static int add_import_failure(struct meta_view *view, const struct caller *calle
     if (!is(json_str(last, "status"), "failure") || (!whole && !owns)) {
         return 0;
     }
+    if (!whole) {
+        return json_set_str(out, "import_failure",
+                            json_str_or(last, "owner_message", "An administrator can see why."));
+    }
     json_auto_t *task = image_task_render(last, true);
     if (task == NULL) {
         return TSR_ENOMEM;
     }
-    json_t *reason =
-        whole ? json_string(json_str_or(task, "message", "")) : reason_without_source(task);
-    return json_object_set_new(out, "import_failure", reason) == 0 ? 0 : TSR_ENOMEM;
+    return json_set_str(out, "import_failure", json_str_or(task, "message", ""));
 }
 
 static int describe(const struct api_req *r, struct meta_view *view, json_t *out, struct err *err)

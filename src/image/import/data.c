@@ -19,7 +19,7 @@ static void on_fail(void *arg, int status, const struct err *err)
                                         status == TSR_ECONFLICT || status == TSR_ECANCELED)) {
         import_job_end(job);
     } else {
-        import_job_check(job, status, err);
+        import_job_check_data(job, status, err);
     }
 }
 
@@ -151,7 +151,7 @@ bool import_data_write(struct import_job *job, const void *data, size_t size)
     if (rv == 0 && !u->detected && u->in.size >= UNPACK_HEAD) {
         rv = import_unpack_detect(job, &err);
     }
-    import_job_check(job, rv, &err);
+    import_job_check_data(job, rv, &err);
     if (u->stream != NULL && ready(job)) {
         import_unpack_step(job);
     }

@@ -132,11 +132,8 @@ static int redirect(struct import_job *job, const char *location, struct err *er
     int rv = http_client_url_join(d->url, location, &next);
     free(d->url);
     d->url = next;
-    if (rv != 0) {
-        return err_wrap(err, rv, "redirected");
-    }
-    rv = request(job, err);
-    if (rv != 0) {
+    if (rv != 0 || (rv = request(job, err)) != 0) {
+        job->owner_message = "The server redirected to a URL that cannot be used.";
         return err_wrap(err, rv, "redirected");
     }
     return 0;
@@ -162,10 +159,12 @@ static int retry_or_fail(struct import_job *job, int status, const char *error,
     struct http_client_url url;
     const char *host = http_client_url_parse(d->url, &url) == 0 ? url.host : "the server";
     if (status == TSR_EFORBIDDEN) {
+        job->owner_message = "The address of the server is not allowed for web-download.";
         return err_set(err, TSR_EINVAL, "The address of %.100s is not allowed for web-download.",
                        host);
     }
     if (status != 0) {
+        job->owner_message = "The download from the server failed.";
         return err_set(err, TSR_EINVAL, "The download from %.80s failed: %.140s.", host, error);
     }
     int code = reply->status;
@@ -181,6 +180,7 @@ static int retry_or_fail(struct import_job *job, int status, const char *error,
         import_job_delay(job, pause_ms, request);
         return 0;
     }
+    job->owner_message = job->failure.msg;
     return err_set(err, TSR_EINVAL, "The server answered with status %d.%s", code, advice(code));
 }
 
@@ -193,6 +193,7 @@ static int data_reply(struct import_job *job, int status, const char *error,
         return retry_or_fail(job, status, error, reply, err);
     }
     if (job->kind == IMPORT_WEB && job->received == 0) {
+        job->owner_message = job->failure.msg;
         return err_set(err, TSR_EINVAL, "There is no data at the location.");
     }
     if (job->kind == IMPORT_REMOTE && job->received == 0 && job->total != 0) {

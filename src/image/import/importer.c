@@ -34,10 +34,12 @@ struct import_session import_session_of(const json_t *record)
 }
 
 /* Fails an import from outside its job. The host that runs it notices that and stops. */
-static json_t *fail_command(const struct import_session *s, const char *message)
+static json_t *fail_command(struct image_ctx *ctx, const struct import_session *s,
+                            const char *message)
 {
-    return json_pack("{s:s, s:s, s:s, s:I, s:s}", "op", "import.fail", "id", s->image_id, "task",
-                     s->task, "epoch", s->epoch, "message", message);
+    json_t *command = json_pack("{s:s, s:s, s:s, s:I, s:s}", "op", "import.fail", "id", s->image_id,
+                                "task", s->task, "epoch", s->epoch, "message", message);
+    return import_job_tell_owner(ctx, command, message);
 }
 
 /* The image then is as after any other import that failed: `queued`, and without data. */
@@ -56,8 +58,8 @@ void image_import_cancel(struct image_ctx *ctx, const struct caller *caller, con
     if (rv != 0) {
         change_answer(ctx, rv, NULL, &err, cb, arg);
     } else {
-        change_submit_keyed(ctx, caller, fail_command(&s, IMAGE_IMPORT_CANCELED), RESULT_NONE, cb,
-                            arg);
+        change_submit_keyed(ctx, caller, fail_command(ctx, &s, IMAGE_IMPORT_CANCELED), RESULT_NONE,
+                            cb, arg);
     }
 }
 
@@ -81,8 +83,9 @@ static void reassign(struct image_importer *i, const struct import_session *s)
         s->epoch < EPOCHS_MAX
             ? json_pack("{s:s, s:s, s:s, s:I, s:I}", "op", "import.assign", "id", s->image_id,
                         "task", s->task, "host", (json_int_t)s->host, "epoch", s->epoch + 1)
-            : fail_command(s, "The import was interrupted twice because the hosts that ran it "
-                              "stopped. Start it again.");
+            : fail_command(i->ctx, s,
+                           "The import was interrupted twice because the hosts that ran it "
+                           "stopped. Start it again.");
     resend_start(i->ctx, NULL, command, on_reassigned, NULL, &i->reassignment);
 }
 

@@ -23,6 +23,7 @@
 #include "image/webhook/notice.h"
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
+#include "tessera/cluster/owner_messages.h"
 
 enum { CHECK_MS = 2000, CHECKS_PER_REPORT = 5 };
 
@@ -114,6 +115,14 @@ static bool on_failed(void *arg, const struct attempt *attempt)
     return false;
 }
 
+json_t *import_job_tell_owner(struct image_ctx *ctx, json_t *command, const char *message)
+{
+    if (message != NULL && cluster_owner_messages_known(ctx->load)) {
+        (void)json_set_str(command, "owner_message", message);
+    }
+    return command;
+}
+
 void import_job_check(struct import_job *job, int status, const struct err *err)
 {
     if (status == 0 || job->state >= JOB_FAILING) {
@@ -132,7 +141,16 @@ void import_job_check(struct import_job *job, int status, const struct err *err)
     json_t *command = json_pack("{s:s, s:s, s:s, s:s}", "op", "import.fail", "id", job->id,
                                 "session", job->session_hex, "message", job->failure.msg);
     job->refs++;
+    command = import_job_tell_owner(job->ctx, command, job->owner_message);
     resend_start(job->ctx, NULL, command, on_failed, job, &job->command);
+}
+
+void import_job_check_data(struct import_job *job, int status, const struct err *err)
+{
+    if (status != 0) {
+        job->owner_message = job->failure.msg;
+    }
+    import_job_check(job, status, err);
 }
 
 /* --- steps ---------------------------------------------------------------------------------- */
@@ -167,7 +185,7 @@ static void work_done(struct work *work)
 {
     struct import_job *job = container_of(work, struct import_job, work);
     job->blocking = NULL;
-    import_job_check(job, job->work_status, &job->work_err);
+    import_job_check_data(job, job->work_status, &job->work_err);
     import_job_run(job, job->next);
     import_job_unref(job);
 }

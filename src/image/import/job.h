@@ -126,6 +126,9 @@ struct import_job {
     char *url, *checksum_url;        /* each may be NULL */
     struct expected_digests digests; /* of the data as it arrives */
     struct err invalid; /* why the import fails as soon as it runs; code 0: no reason is known */
+    /* What the image's owner may know of the failure, without the source. NULL: nothing. It is
+     * `failure.msg` for failures whose own text does not name the source. */
+    const char *owner_message;
     char *token; /* IMPORT_REMOTE: a header with the caller's token, which is never in the log */
     char request[80], project[IDENTITY_ID_MAX + 1]; /* the request's id, and its caller's project */
     char host[256];                                 /* of `url` */
@@ -182,6 +185,10 @@ void import_job_work(struct import_job *job, struct pool *pool, import_step *blo
 int import_job_update(struct import_job *job, json_t *fields, json_t *props, import_step *next);
 /* Fails the import, unless @status is 0. */
 void import_job_check(struct import_job *job, int status, const struct err *err);
+/* The same for what went wrong with the data. That is the owner's, who may read the reason. */
+void import_job_check_data(struct import_job *job, int status, const struct err *err);
+/* Takes an import.fail, and adds @message, which may be NULL, if all hosts would store it. */
+json_t *import_job_tell_owner(struct image_ctx *ctx, json_t *command, const char *message);
 /* Ends the job silently: the import belongs to another host or is over, or this process stops. */
 void import_job_end(struct import_job *job);
 void import_job_unref(void *arg);

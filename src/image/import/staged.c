@@ -25,7 +25,7 @@ static void read_failed(struct import_job *job, int status)
         return;
     }
     (void)err_set(&err, status, "The staged data could not be read: %s.", err_text(status));
-    import_job_check(job, status, &err);
+    import_job_check_data(job, status, &err);
 }
 
 static void on_piece(void *arg, int status, const struct replica_piece *piece)

@@ -499,13 +499,33 @@ int apply_import_finish(struct apply *a, const json_t *cmd)
     return rv;
 }
 
+/* Keeps what the image's owner may know of a failure, even if the task is another project's. */
+static void task_tell_owner(struct apply *a, const char *id, const char *message)
+{
+    json_auto_t *task = NULL;
+    struct key key;
+    if (id == NULL || message == NULL) {
+        return;
+    }
+    key_of_dir(&key, dir_kind_name(DIR_TASK), id);
+    if (writeset_get_json(&a->w, DB_DIR, &key, &task) != 0) {
+        return; /* an error of the store is sticky */
+    }
+    put_str(a, task, "owner_message", message);
+    if (a->w.error == 0) {
+        writeset_put_json(&a->w, DB_DIR, &key, task);
+    }
+}
+
 /* Comes from the runner (with the session) or from the planner (with task and epoch). It does no
  * harm if the import is over. */
 int apply_import_fail(struct apply *a, const json_t *cmd)
 {
     const char *message = json_str(cmd, "message"), *session = json_str(cmd, "session");
+    const char *owner_message = json_str(cmd, "owner_message");
     json_t *old = NULL, *next = NULL;
-    if (!field_text_ok(message, false, MESSAGE_MAX)) {
+    if (!field_text_ok(message, false, MESSAGE_MAX) ||
+        (owner_message != NULL && !field_text_ok(owner_message, false, MESSAGE_MAX))) {
         return apply_refuse(a, TSR_EINVAL, "Invalid message.");
     }
     int rv = apply_image(a, json_str(cmd, "id"), &old);
@@ -520,6 +540,7 @@ int apply_import_fail(struct apply *a, const json_t *cmd)
     if (rv == 0 && ours && image_status_in(old, IMAGE_IMPORTING) &&
         (next = apply_copy(a, old)) != NULL) {
         apply_import_end(a, next, message);
+        task_tell_owner(a, json_str(now, "task"), owner_message);
         apply_data_drop(a, next);
         rv = store(a, old, next);
     }

@@ -205,6 +205,23 @@ static void a_failed_import_is_queued_again_and_says_why(void **state)
     store_close(&s);
 }
 
+static void a_task_keeps_what_the_owner_may_know_of_its_failure(void **state)
+{
+    (void)state;
+    static const char fail[] =
+        "{'op':'import.fail','id':'%s','session':'im','message':'m','owner_message':'%s'}";
+    struct store s;
+    open_store(&s);
+    check_ok(start(&s, uuid(1), "web-download", uuid(50)));
+    check_code(run(&s, fail, uuid(1), ""), TSR_EINVAL);
+    check_ok(run(&s, fail, uuid(1), "first"));
+    check_ok(run(&s, fail, uuid(1), "late"));
+    check_task(&s, uuid(50), "failure", "m");
+    json_auto_t *failed = task(&s, uuid(50));
+    check_str(json_str(failed, "owner_message"), "first");
+    store_close(&s);
+}
+
 static int assign(struct store *s, int epoch, int host)
 {
     return run(s, "{'op':'import.assign','id':'%s','task':'%s','epoch':%d,'host':%d}", uuid(1),
@@ -359,6 +376,7 @@ TEST_MAIN(cmocka_unit_test(staged_data_waits_without_hashes),
           cmocka_unit_test(a_download_brings_its_own_data),
           cmocka_unit_test(a_location_is_listed_when_its_data_has_come),
           cmocka_unit_test(a_failed_import_is_queued_again_and_says_why),
+          cmocka_unit_test(a_task_keeps_what_the_owner_may_know_of_its_failure),
           cmocka_unit_test(another_host_takes_over_and_the_first_is_fenced),
           cmocka_unit_test(a_task_tells_how_far_its_import_is_until_it_ends),
           cmocka_unit_test(deleting_the_image_ends_its_task),

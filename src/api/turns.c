@@ -64,6 +64,7 @@ static void steps_run(struct api_steps *s)
     struct api_req *r = s->r;
     uint64_t now_ns = loop_now_ns(r->o->loop);
     int rv;
+    tsr_assert(r->state == s); /* or the view would outlive a request that dies */
     do {
         rv = s->step(s);
     } while (rv == TSR_EAGAIN && !api_turn_over(r, now_ns));

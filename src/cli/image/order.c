@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "cli/image/images.h"
+#include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 
 /* A key has the name of its column. The name of its field, which `openstack` takes, works too. */
@@ -50,6 +51,7 @@ static bool add_key(struct order *order, const char *text, size_t size)
             continue;
         }
         if (!order_uses(order, key)) {
+            tsr_assert(order->count < ORDER_KEYS); /* each key is there once at most */
             order->keys[order->count].key = key;
             order->keys[order->count++].descending = descending;
         }

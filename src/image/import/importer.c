@@ -11,6 +11,7 @@
 
 #include "image/change.h"
 #include "image/import/job.h"
+#include "tessera/base/assert.h"
 #include "tessera/base/image_status.h"
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
@@ -213,6 +214,7 @@ void importer_check_closed(struct image_importer *i)
 
 void image_importer_close(struct image_importer *i, void (*cb)(void *arg), void *arg)
 {
+    tsr_assert(!i->closing); /* there is one callback */
     timer_stop(&i->timer);
     resend_cancel(&i->reassignment);
     i->closing = true;

@@ -21,6 +21,7 @@
 
 #include "image/change.h"
 #include "image/webhook/notice.h"
+#include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
 #include "tessera/cluster/owner_messages.h"
@@ -53,6 +54,7 @@ static void job_free(struct task *task)
 void import_job_unref(void *arg)
 {
     struct import_job *job = arg;
+    tsr_assert(job->refs > 0);
     if (--job->refs == 0) {
         loop_post(job->ctx->loop, &job->free_task);
     }

@@ -50,6 +50,7 @@ static bool count(struct import_shares *s, const char *project, int step)
         tsr_out_of_memory();
     }
     s->running += may ? step : 0;
+    tsr_assert(s->running >= 0); /* only what was taken is given back */
     pthread_mutex_unlock(&s->lock);
     return may;
 }

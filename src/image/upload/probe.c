@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "image/upload/pipeline_private.h"
+#include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 #include "tessera/cluster/unanswered.h"
 
@@ -43,6 +44,7 @@ static void answered(struct peer_call *call, int status, struct peer_bytes head,
     struct host_probe *p = ping->probe;
     (void)head;
     (void)body;
+    tsr_assert(ping->open && p->open > 0); /* so the probe has not been freed */
     if (status != TSR_ECANCELED) {
         uint64_t now = loop_now_ms(p->ctx->loop);
         if (status != 0 && p->on_change != NULL && now - ping->asked_ms > ANSWER_MS + PAUSED_MS) {
@@ -64,6 +66,7 @@ static void answered(struct peer_call *call, int status, struct peer_bytes head,
 static void on_brief_timer(struct timer *timer)
 {
     struct host_probe *p = container_of(timer, struct host_probe, timer);
+    tsr_assert(p->on_change != NULL); /* the end stops the timer */
     p->on_change(p->arg);
 }
 

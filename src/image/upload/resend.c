@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "image/change.h"
+#include "tessera/base/assert.h"
 #include "tessera/base/backoff.h"
 #include "tessera/base/need.h"
 
@@ -43,6 +44,7 @@ static void answered(struct meta_submit *req, int status, json_t *result, const 
 static void attempt(struct timer *timer)
 {
     struct resend *r = container_of(timer, struct resend, timer);
+    tsr_assert(r->handle != NULL); /* no attempt follows resend_cancel */
     r->submit.command = tsr_need(json_copy(r->command));
     meta_submit(r->ctx->meta, &r->submit);
 }

@@ -215,6 +215,7 @@ static void hash_waiting(struct verifier *v)
 static void hash_done(struct work *work)
 {
     struct verifier *v = container_of(work, struct verifier, work);
+    tsr_assert(v->working);
     v->working = false;
     if (v->freed) {
         verifier_free(v);
@@ -232,6 +233,7 @@ int verifier_new(struct image_ctx *ctx, const struct signature *signature,
 {
     bool is_signed = signature != NULL && signature->size > 0;
     size_t count = is_signed + (expected != NULL ? expected->count : 0);
+    tsr_assert(expected == NULL || expected->count <= array_len(expected->list));
     struct verifier *v = count > 0 ? malloc(sizeof(*v)) : NULL;
     if (v == NULL) {
         return count > 0 ? TSR_ENOMEM : 0;
@@ -273,6 +275,7 @@ bool verifier_full(const struct verifier *v)
 
 void verifier_finish(struct verifier *v, verifier_cb cb)
 {
+    tsr_assert(cb != NULL && !v->freed);
     v->cb = cb;
     hash_waiting(v);
 }

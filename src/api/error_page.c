@@ -56,7 +56,7 @@ static double accepted(const char *accept, const char *type)
     return quality;
 }
 
-enum error_form error_form_of(const char *accept, const char *agent)
+enum error_form error_page_form_of(const char *accept, const char *agent)
 {
     if (accept == NULL || accept[strspn(accept, " \t")] == '\0' || agent == NULL) {
         return ERROR_JSON;

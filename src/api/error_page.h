@@ -10,7 +10,7 @@ enum error_form { ERROR_JSON, ERROR_HTML, ERROR_PLAIN };
  * client that takes anything gets HTML: the `glance` command takes the number of the status from
  * that. Without one of the headers it is JSON: earlier versions of the `tessera` command send no
  * User-Agent, and read nothing else. */
-enum error_form error_form_of(const char *accept, const char *agent);
+enum error_form error_page_form_of(const char *accept, const char *agent);
 
 /* Write the page and give its content type. @form is not ERROR_JSON. */
 const char *error_page(enum error_form form, int status, const char *title, const char *message,

@@ -118,8 +118,8 @@ static bool reply_page(struct api_req *r, int status, const char *message)
     bool data = r->route != NULL && (r->route->flags & API_DATA) != 0;
     bool image_api = r->segments.count > 0 && (data || strcmp(r->segments.segment[0], "v2") == 0) &&
                      r->http != NULL;
-    enum error_form form = image_api ? error_form_of(http_header(r->http, "Accept"),
-                                                     http_header(r->http, "User-Agent"))
+    enum error_form form = image_api ? error_page_form_of(http_header(r->http, "Accept"),
+                                                          http_header(r->http, "User-Agent"))
                                      : ERROR_JSON;
     buf_auto_t page = {0};
     if (form == ERROR_JSON) {

@@ -97,7 +97,7 @@ bool api_stale_rights(struct api_req *r)
            refuse(r, "access rights cannot be checked any more.");
 }
 
-bool api_may_change(struct api_req *r)
+bool api_stale_may_change(struct api_req *r)
 {
     struct cluster_health health = {.removed = false};
     enum http_method method = r->route->method;

@@ -16,7 +16,7 @@ bool api_stale_matters(const struct api_req *r);
 bool api_stale_rights(struct api_req *r);
 /* A host that was removed from the cluster changes nothing. False: it was removed, and the reply
  * was made. */
-bool api_may_change(struct api_req *r);
+bool api_stale_may_change(struct api_req *r);
 /* Accepts a token that has ended while this host had no majority, because nobody could get another
  * one since. Its user may read what needs no rights. False: the token is not of that kind. */
 bool api_stale_token(struct api_req *r);

@@ -123,6 +123,6 @@ void format_bytes(int64_t bytes, char out[32]);
 
 /* cmd_cert.c: what is being changed about the cluster's authority, in a sentence; nothing for
  * NULL. */
-void print_authority_change(const json_t *change);
+void cmd_cert_print_change(const json_t *change);
 
 #endif

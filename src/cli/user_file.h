@@ -13,6 +13,8 @@
 
 enum { USER_FILE_ROOM = 4096 };
 
+/* Prints the path, and what the errno value @error means. */
+void user_file_complain(const char *path, int error);
 bool user_file_is_standard(const char *path);
 /* As open(), to read: -1 with errno. Prints nothing. */
 int user_file_open(const char *path, int flags);

@@ -119,7 +119,7 @@ int identity_access_check(struct meta_view *view, const struct caller *caller, c
     if (!caller->ruled) {
         return 0;
     }
-    int rv = auth_code(meta_dir_get(view, DIR_APPCRED, caller->appcred_id, &record));
+    int rv = keys_auth_code(meta_dir_get(view, DIR_APPCRED, caller->appcred_id, &record));
     if (rv == 0 && access_rules_parse(record, &rules, &err) != 0) {
         rv = TSR_EUNAVAILABLE;
     }

@@ -101,7 +101,7 @@ int identity_roles_assigned(struct meta_view *view, const char *user, enum calle
 
 static int get_enabled(struct meta_view *view, enum dir_kind kind, const char *id, json_t **out)
 {
-    int rv = auth_code(meta_dir_get(view, kind, id, out));
+    int rv = keys_auth_code(meta_dir_get(view, kind, id, out));
     if (rv == 0 && !json_bool(*out, "enabled", true)) {
         json_decref(*out);
         *out = NULL;
@@ -207,13 +207,13 @@ int identity_caller_fill(struct meta_view *view, const char *user, enum caller_s
 
 /* An application credential gives the roles that were named when it was made, as long as its user
  * still has them. Its tokens end with it, so that services which remember tokens know when. */
-int appcred_apply(struct meta_view *view, int64_t now_us, struct caller *caller)
+int directory_apply_appcred(struct meta_view *view, int64_t now_us, struct caller *caller)
 {
     json_auto_t *record = NULL;
     json_t *item;
     size_t i;
     unsigned roles = 0;
-    int rv = auth_code(meta_dir_get(view, DIR_APPCRED, caller->appcred_id, &record));
+    int rv = keys_auth_code(meta_dir_get(view, DIR_APPCRED, caller->appcred_id, &record));
     if (rv != 0) {
         return rv;
     }

@@ -68,7 +68,7 @@ int grant_check(struct meta_view *view, const json_t *grant, int64_t now_us, str
         return TSR_EUNAUTHORIZED;
     }
     (void)str_copy(out->appcred_id, sizeof(out->appcred_id), json_str_or(grant, "appcred", ""));
-    return rv == 0 && out->appcred_id[0] != '\0' ? appcred_apply(view, now_us, out) : rv;
+    return rv == 0 && out->appcred_id[0] != '\0' ? directory_apply_appcred(view, now_us, out) : rv;
 }
 
 static void sealing_key(const struct identity *id, uint8_t key[32])

@@ -115,7 +115,7 @@ static void swept(struct meta_submit *req, int status, json_t *result, const str
     free(s);
 }
 
-json_t *duties_commands(struct identity *id, struct loop *loop)
+json_t *housekeeping_commands(struct identity *id, struct loop *loop)
 {
     meta_view_auto_t *view = NULL;
     json_t *commands = json_array();
@@ -142,7 +142,7 @@ void identity_duties(struct identity *id, struct loop *loop)
         return; /* the last batch is still under way */
     }
     struct sweep *s = calloc(1, sizeof(*s));
-    json_t *commands = duties_commands(id, loop);
+    json_t *commands = housekeeping_commands(id, loop);
     if (s == NULL || json_array_size(commands) == 0) {
         json_decref(commands);
         free(s);

@@ -71,7 +71,7 @@ static int check_revoked(struct meta_view *view, const char *audit_id)
 static void fill_token(const struct token *t, struct caller *out)
 {
     base64url_encode(t->audit, sizeof(t->audit), out->audit_id);
-    methods_text(t->methods, out->methods, sizeof(out->methods));
+    token_methods_text(t->methods, out->methods, sizeof(out->methods));
     (void)str_copy(out->appcred_id, sizeof(out->appcred_id), t->appcred);
     out->issued_us = t->issued_us;
     out->expires_us = t->expires_us;
@@ -104,7 +104,7 @@ static int check_fully(struct identity *id, struct meta_view *view, const char *
         return TSR_EUNAUTHORIZED;
     }
     if (out->appcred_id[0] != '\0') {
-        rv = appcred_apply(view, now_us, out);
+        rv = directory_apply_appcred(view, now_us, out);
     }
     return rv;
 }
@@ -156,7 +156,7 @@ int identity_issue(struct identity *id, struct meta_view *view, const struct cal
                    char *out, size_t out_size)
 {
     struct token t = {.scope = caller->scope,
-                      .methods = methods_parse(caller->methods),
+                      .methods = token_methods_parse(caller->methods),
                       .issued_us = caller->issued_us,
                       .expires_us = caller->expires_us};
     uint8_t key[TOKEN_KEY_SIZE];

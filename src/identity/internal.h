@@ -117,16 +117,16 @@ int password_verify(const char *password, const char *text);
 
 /* Converts results of the store to those of a login: 0, TSR_EUNAUTHORIZED (absent),
  * TSR_EUNAVAILABLE. */
-int auth_code(int rv);
+int keys_auth_code(int rv);
 
 /* --- housekeeping.c: what the leader would submit now; an array, empty most of the time
  * ----------- */
-json_t *duties_commands(struct identity *id, struct loop *loop);
+json_t *housekeeping_commands(struct identity *id, struct loop *loop);
 
 /* --- directory.c, for login and check ------------------------------------------------------- */
 
 /* {id, name, domain, user_id, project_id, roles[ids], secret, expires_at, access_rules[{id,
  * service, method, path}]} */
-int appcred_apply(struct meta_view *view, int64_t now_us, struct caller *caller);
+int directory_apply_appcred(struct meta_view *view, int64_t now_us, struct caller *caller);
 
 #endif

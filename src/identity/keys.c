@@ -19,7 +19,7 @@
 static const int64_t minute_us = 60 * INT64_C(1000000);
 enum { SEALED_MAX = 256, KEYS_MAX = 1000 };
 
-int auth_code(int rv)
+int keys_auth_code(int rv)
 {
     if (rv != 0) {
         return rv == TSR_ENOENT || rv == TSR_EUNAUTHORIZED ? TSR_EUNAUTHORIZED : TSR_EUNAVAILABLE;
@@ -136,7 +136,7 @@ int key_find(struct identity *id, struct meta_view *view, uint32_t key_id, int64
         return 0;
     }
     (void)snprintf(text, sizeof(text), "%08" PRIx32, key_id);
-    int rv = auth_code(meta_dir_get(view, DIR_TOKEN_KEY, text, &record));
+    int rv = keys_auth_code(meta_dir_get(view, DIR_TOKEN_KEY, text, &record));
     if (rv != 0) {
         return rv;
     }

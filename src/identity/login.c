@@ -64,7 +64,7 @@ static int find_domain(struct meta_view *view, const struct login_name *n,
     json_auto_t *record = NULL;
     int rv = n->domain_id != NULL ? meta_dir_get(view, DIR_DOMAIN, n->domain_id, &record)
                                   : meta_dir_find(view, DIR_DOMAIN, "", n->domain_name, &record);
-    rv = auth_code(rv);
+    rv = keys_auth_code(rv);
     if (rv == 0) {
         (void)str_copy(out, IDENTITY_ID_MAX + 1, json_str_or(record, "id", ""));
     }
@@ -76,10 +76,10 @@ static int find_named(struct meta_view *view, enum dir_kind kind, const struct l
 {
     char domain[IDENTITY_ID_MAX + 1];
     if (n->id != NULL) {
-        return auth_code(meta_dir_get(view, kind, n->id, out));
+        return keys_auth_code(meta_dir_get(view, kind, n->id, out));
     }
     int rv = find_domain(view, n, domain);
-    return rv != 0 ? rv : auth_code(meta_dir_find(view, kind, domain, n->name, out));
+    return rv != 0 ? rv : keys_auth_code(meta_dir_find(view, kind, domain, n->name, out));
 }
 
 /* --- before the hash ------------------------------------------------------------------------ */
@@ -89,14 +89,14 @@ static int find_appcred(struct meta_view *view, struct login *l)
     json_auto_t *record = NULL, *user = NULL;
     int rv = 0;
     if (l->ask.appcred.id != NULL) {
-        rv = auth_code(meta_dir_get(view, DIR_APPCRED, l->ask.appcred.id, &record));
+        rv = keys_auth_code(meta_dir_get(view, DIR_APPCRED, l->ask.appcred.id, &record));
     } else {
         rv = find_named(view, DIR_USER, &l->ask.user, &user);
         if (rv != 0) {
             return rv;
         }
-        rv = auth_code(meta_dir_find(view, DIR_APPCRED, json_str_or(user, "id", ""),
-                                     l->ask.appcred.name, &record));
+        rv = keys_auth_code(meta_dir_find(view, DIR_APPCRED, json_str_or(user, "id", ""),
+                                          l->ask.appcred.name, &record));
     }
     if (rv != 0) {
         return rv;
@@ -151,8 +151,8 @@ static int still_stored(struct meta_view *view, const struct login *l)
 {
     json_auto_t *record = NULL;
     bool by_user = l->ask.method == LOGIN_PASSWORD;
-    int rv = auth_code(by_user ? meta_dir_get(view, DIR_USER, l->user_id, &record)
-                               : meta_dir_get(view, DIR_APPCRED, l->appcred_id, &record));
+    int rv = keys_auth_code(by_user ? meta_dir_get(view, DIR_USER, l->user_id, &record)
+                                    : meta_dir_get(view, DIR_APPCRED, l->appcred_id, &record));
     if (rv == 0 &&
         strcmp(json_str_or(record, by_user ? "password" : "secret", ""), l->stored) != 0) {
         rv = TSR_EUNAUTHORIZED;
@@ -182,7 +182,7 @@ static int fill_default(struct meta_view *view, const char *user, struct caller 
                         int64_t *valid_from)
 {
     json_auto_t *record = NULL;
-    int rv = auth_code(meta_dir_get(view, DIR_USER, user, &record));
+    int rv = keys_auth_code(meta_dir_get(view, DIR_USER, user, &record));
     if (rv != 0) {
         return rv;
     }
@@ -235,13 +235,13 @@ static int grant_secret(struct login *l, struct meta_view *view)
     }
     if (l->ask.method == LOGIN_APPCRED) {
         (void)str_copy(c->appcred_id, sizeof(c->appcred_id), l->appcred_id);
-        rv = appcred_apply(view, loop_wall_us(l->req->loop), c);
+        rv = directory_apply_appcred(view, loop_wall_us(l->req->loop), c);
     }
     if (rv != 0) {
         return rv;
     }
-    methods_text(l->ask.method == LOGIN_APPCRED ? METHOD_APPCRED : METHOD_PASSWORD, c->methods,
-                 sizeof(c->methods));
+    token_methods_text(l->ask.method == LOGIN_APPCRED ? METHOD_APPCRED : METHOD_PASSWORD,
+                       c->methods, sizeof(c->methods));
     return 0;
 }
 
@@ -263,8 +263,8 @@ static int grant_token(struct login *l, struct meta_view *view)
     if (rv != 0) {
         return rv;
     }
-    methods_text(methods_parse(old.methods) | METHOD_TOKEN, req->caller.methods,
-                 sizeof(req->caller.methods));
+    token_methods_text(token_methods_parse(old.methods) | METHOD_TOKEN, req->caller.methods,
+                       sizeof(req->caller.methods));
     stamp(l, valid_from, old.expires_us);
     return 0;
 }

@@ -43,8 +43,8 @@ bool rule_role(const struct caller *caller, const char *role);
 bool rule_refers(const struct rule_tree *tree, const char *name);
 /* Tells of each check that never holds. @name: of the rule, for the sentence. */
 void rule_doubts(const struct rule_tree *tree, const char *name, rules_doubt_cb tell, void *arg);
-/* rules.c: a rule_named_fn for policy_rules, which may be NULL. The usual names for administrators
- * need no rule. */
+/* policy_rules.c: a rule_named_fn for policy_rules, which may be NULL. The usual names for
+ * administrators need no rule. */
 bool policy_rules_named(const void *rules, const char *name, const struct caller *caller,
                         const json_t *image);
 /* rule_certain for rule:@name. */

@@ -11,8 +11,8 @@ struct rules_sink {
 };
 
 /* Both return TSR_EINVAL with the line and the reason, or TSR_ENOMEM. */
-int rules_read_yaml(const struct rules_sink *sink, const char *text, struct err *err);
+int rules_yaml_read(const struct rules_sink *sink, const char *text, struct err *err);
 /* Reads `name: rule` lines that are not valid YAML. It overwrites @text. */
-int rules_read_lines(const struct rules_sink *sink, char *text, struct err *err);
+int rules_lines_read(const struct rules_sink *sink, char *text, struct err *err);
 
 #endif

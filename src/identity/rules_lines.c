@@ -141,7 +141,7 @@ static bool take_rule(struct lines *in, char *out, size_t room)
     return true;
 }
 
-int rules_read_lines(const struct rules_sink *sink, char *text, struct err *err)
+int rules_lines_read(const struct rules_sink *sink, char *text, struct err *err)
 {
     char line[LINE_MAX_SIZE];
     struct lines in = {.next = text};

@@ -108,7 +108,7 @@ static int syntax_error(struct reader *r, const yaml_parser_t *parser, struct er
                    in_token ? parser->context : "");
 }
 
-int rules_read_yaml(const struct rules_sink *sink, const char *text, struct err *err)
+int rules_yaml_read(const struct rules_sink *sink, const char *text, struct err *err)
 {
     struct reader r = {.sink = sink, .anchors = json_object()};
     struct err why = {0};

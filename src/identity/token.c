@@ -174,7 +174,7 @@ static const struct {
     {METHOD_APPCRED, "application_credential"},
 };
 
-unsigned methods_parse(const char *text)
+unsigned token_methods_parse(const char *text)
 {
     unsigned bits = 0;
     while (*text != '\0') {
@@ -189,7 +189,7 @@ unsigned methods_parse(const char *text)
     return bits;
 }
 
-void methods_text(unsigned bits, char *out, size_t size)
+void token_methods_text(unsigned bits, char *out, size_t size)
 {
     out[0] = '\0';
     for (size_t i = 0; i < array_len(methods); i++) {

@@ -34,7 +34,7 @@ int token_encode(const struct token *t, const uint8_t key[TOKEN_KEY_SIZE], char 
 int token_decode(const char *text, token_key_fn key_of, void *arg, struct token *out);
 
 /* "token,password" <-> bits, in that order. */
-unsigned methods_parse(const char *text);
-void methods_text(unsigned methods, char *out, size_t size);
+unsigned token_methods_parse(const char *text);
+void token_methods_text(unsigned methods, char *out, size_t size);
 
 #endif

@@ -59,7 +59,7 @@ static json_t *result_of(enum change_result kind, const json_t *result)
     case RESULT_IMAGE:
         return image_render(json_obj(result, "image"));
     case RESULT_MEMBER:
-        return member_render(json_obj(result, "member"));
+        return render_member(json_obj(result, "member"));
     default:
         return NULL;
     }
@@ -139,7 +139,7 @@ json_t *image_replay(const json_t *result)
 {
     const json_t *own = notice_result(result);
     const json_t *image = json_obj(own, "image"), *member = json_obj(own, "member");
-    return image != NULL ? image_render(image) : member != NULL ? member_render(member) : NULL;
+    return image != NULL ? image_render(image) : member != NULL ? render_member(member) : NULL;
 }
 
 static json_t *batch_of(json_t *command)

@@ -49,7 +49,7 @@ static int check_names(const json_t *body, struct err *err)
     return 0;
 }
 
-bool visibility_right(const char *visibility, enum image_action *action_out)
+bool create_visibility_right(const char *visibility, enum image_action *action_out)
 {
     bool public = visibility != NULL && strcmp(visibility, "public") == 0;
     *action_out = public ? ACT_PUBLICIZE : ACT_COMMUNITIZE;
@@ -120,7 +120,7 @@ static int check_rights(const json_t *body, json_t *given, const struct caller *
     if (rv != 0) {
         return rv;
     }
-    if (visibility_right(json_str(image, "visibility"), &right)) {
+    if (create_visibility_right(json_str(image, "visibility"), &right)) {
         rv = policy_new_image(caller, right, image, err);
     }
     return rv;

@@ -11,6 +11,6 @@ int create_evaluate(const json_t *body, const struct caller *caller,
                     const struct image_limits *limits, const char *random_id, json_t **image_out,
                     struct err *err);
 /* Whether a visibility needs a right of its own, in *action_out. */
-bool visibility_right(const char *visibility, enum image_action *action_out);
+bool create_visibility_right(const char *visibility, enum image_action *action_out);
 
 #endif

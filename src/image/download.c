@@ -15,7 +15,7 @@
 
 #include "image/change.h"
 #include "image/upload/hosts.h"
-#include "image/webhook/meter.h"
+#include "image/webhook/download_meter.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/id.h"
 #include "tessera/base/image_status.h"

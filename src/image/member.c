@@ -48,7 +48,7 @@ int image_member_get(struct meta_view *view, const struct caller *caller, const 
     if (rv != 0) {
         return rv;
     }
-    *out = member_render(member);
+    *out = render_member(member);
     return *out != NULL ? 0 : TSR_ENOMEM;
 }
 
@@ -64,7 +64,7 @@ static int list_render(const struct caller *caller, const json_t *image, const j
         if (!all && !is(json_str(record, "member_id"), caller->project_id)) {
             continue;
         }
-        if (json_array_append_new(members, member_render(record)) != 0) {
+        if (json_array_append_new(members, render_member(record)) != 0) {
             return TSR_ENOMEM;
         }
     }

@@ -44,7 +44,7 @@ static int set_field(struct patch *p, const char *name, const json_t *value)
             json_array_size(value) > p->tags_most ? json_array_size(value) : p->tags_most;
     }
     enum image_action right;
-    int rv = is(name, "visibility") && visibility_right(json_string_value(value), &right)
+    int rv = is(name, "visibility") && create_visibility_right(json_string_value(value), &right)
                  ? policy_image(p->caller, right, p->record, false, p->err)
                  : 0;
     return rv != 0 ? rv : put(p->fields, name, field_value(name, value));

@@ -179,7 +179,7 @@ int image_render_text(const struct meta_text *record, const char *store, struct 
     return out->failed ? TSR_ENOMEM : 0;
 }
 
-json_t *member_render(const json_t *member)
+json_t *render_member(const json_t *member)
 {
     static const char *const names[] = {"member_id", "image_id", "status"};
     json_t *out = member != NULL ? json_object() : NULL;

@@ -5,6 +5,6 @@
 #include "tessera/image.h"
 
 /* Member record -> API form; NULL when out of memory (or @member is NULL). */
-json_t *member_render(const json_t *member);
+json_t *render_member(const json_t *member);
 
 #endif

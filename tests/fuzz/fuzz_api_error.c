@@ -11,7 +11,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     char *accept = fuzz_text((struct fuzz_in){data, head});
     char *message = fuzz_text(
         (struct fuzz_in){end != NULL ? end + 1 : data + size, size - head - (end != NULL)});
-    enum error_form form = error_form_of(accept, "fuzz");
+    enum error_form form = error_page_form_of(accept, "fuzz");
     fuzz_check(form == ERROR_JSON || form == ERROR_HTML || form == ERROR_PLAIN);
     struct buf page = {0};
     fuzz_check(error_page(ERROR_HTML, 404, "Not Found", message, &page) != NULL);

@@ -10,7 +10,7 @@ static void check_stale_copy(struct fs *fs, json_t *facts)
     struct err err = {0};
     json_t *copy = NULL;
     int64_t size = 0;
-    int rv = backup_copy_as_stale(fs, "/file", "/copy", &size);
+    int rv = backup_facts_copy_as_stale(fs, "/file", "/copy", &size);
     fuzz_check(rv == 0 || rv == TSR_ETOOBIG);
     if (rv == 0) {
         fuzz_check(backup_facts(fs, "/copy", &copy, &err) == 0);

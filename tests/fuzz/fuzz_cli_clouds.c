@@ -13,9 +13,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     }
     json_t *entry = yaml_file_parse(f, "clouds.yaml", &err), *cloud = json_object();
     (void)fclose(f);
-    clouds_overlay(cloud, entry);
-    if (entry != NULL && clouds_select_region(cloud, NULL, &err) == 0 &&
-        clouds_finish(cloud, &err) == 0) {
+    settings_overlay(cloud, entry);
+    if (entry != NULL && settings_select_region(cloud, NULL, &err) == 0 &&
+        settings_finish(cloud, &err) == 0) {
         json_t *body = login_body(cloud);
         fuzz_check(json_obj(json_obj(body, "auth"), "identity") != NULL);
         json_decref(body);

@@ -27,8 +27,8 @@ static void check_text(const char *text)
     if (rv == 0) {
         char again[TOKEN_TEXT_LONGEST + 1], methods[64];
         fuzz_check(t.user[0] != 0 && t.scope <= SCOPE_SYSTEM);
-        methods_text(t.methods, methods, sizeof methods);
-        fuzz_check(methods_parse(methods) == (t.methods & 7));
+        token_methods_text(t.methods, methods, sizeof methods);
+        fuzz_check(token_methods_parse(methods) == (t.methods & 7));
         fuzz_check(token_encode(&t, key, again, sizeof again) == 0);
         bool asked_again = false;
         struct token t2;
@@ -65,7 +65,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (fuzz_u8(&in) % 2 == 0) {
         char *text = fuzz_text(in);
         check_text(text);
-        (void)methods_parse(text);
+        (void)token_methods_parse(text);
         free(text);
     } else {
         check_body(in);

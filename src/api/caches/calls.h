@@ -33,7 +33,7 @@ json_t *cache_call_subject(const struct cache_call *call, const struct caller *c
 /* Stores the `sent` of a report whose answer is complete otherwise, and replies. */
 void cache_call_store_sent(struct cache_call *call);
 
-/* sender.c: sends chunks under grants that were checked. All loops share it. */
+/* chunk_sender.c: sends chunks under grants that were checked. All loops share it. */
 struct chunk_sender;
 struct chunk_sender *chunk_sender_new(struct chunks *chunks);
 void chunk_sender_free(struct chunk_sender *sender);

@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "api/caches/calls.h"
-#include "image/webhook/meter.h"
+#include "image/webhook/download_meter.h"
 #include "image/webhook/notice.h"
 #include "tessera/base/digest.h"
 #include "tessera/base/need.h"

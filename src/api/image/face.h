@@ -78,7 +78,7 @@ void image_task_index(struct api_req *r);
 char *schema_text(const char *name);
 void image_schema(struct api_req *r);
 
-/* schemas_metadef.c: the same for /v2/schemas/metadefs. */
+/* metadef_schema.c: the same for /v2/schemas/metadefs. */
 char *metadef_schema_text(const char *name);
 void metadef_schema(struct api_req *r);
 

@@ -6,7 +6,7 @@
 
 /* POST /v1/takeover with {"check": bool, "accept_loss": bool}, both optional. Anything else is
  * refused, because a misspelt "check" would take over. */
-void api_takeover(struct api_req *r)
+void api_pair_takeover(struct api_req *r)
 {
     json_t *check = json_object_get(r->body, "check");
     json_t *loss = json_object_get(r->body, "accept_loss");
@@ -21,7 +21,7 @@ void api_takeover(struct api_req *r)
 }
 
 /* POST /v1/fence/status */
-void api_fence_status(struct api_req *r)
+void api_pair_fence_status(struct api_req *r)
 {
     api_cluster_call(r, "fence.status", NULL, 200);
 }

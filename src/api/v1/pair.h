@@ -4,7 +4,7 @@
 
 #include "api/face.h"
 
-void api_takeover(struct api_req *r);
-void api_fence_status(struct api_req *r);
+void api_pair_takeover(struct api_req *r);
+void api_pair_fence_status(struct api_req *r);
 
 #endif

@@ -119,7 +119,7 @@ static int write_copy(const char *to, json_t *header, struct source *source, int
     return rv;
 }
 
-int backup_copy_as_stale(struct fs *fs, const char *from, const char *to, int64_t *size_out)
+int backup_facts_copy_as_stale(struct fs *fs, const char *from, const char *to, int64_t *size_out)
 {
     struct backup_file old;
     struct err err = {0};

@@ -16,6 +16,6 @@
 int backup_facts(struct fs *fs, const char *path, json_t **out, struct err *err);
 
 /* Writes a copy of the backup at @from, whose head says that it may be stale, and syncs it. */
-int backup_copy_as_stale(struct fs *fs, const char *from, const char *to, int64_t *size_out);
+int backup_facts_copy_as_stale(struct fs *fs, const char *from, const char *to, int64_t *size_out);
 
 #endif

@@ -35,7 +35,7 @@ static int mark_stale(struct creation *c)
 {
     char copy[USER_FILE_ROOM + 16];
     (void)snprintf(copy, sizeof(copy), "%s.head", c->to.part);
-    int rv = backup_copy_as_stale(fs_real(), c->to.part, copy, &c->bytes);
+    int rv = backup_facts_copy_as_stale(fs_real(), c->to.part, copy, &c->bytes);
     if (rv == 0) {
         rv = fs_rename(fs_real(), copy, c->to.part);
     }

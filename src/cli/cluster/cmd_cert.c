@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "cli/cli.h"
+#include "cli/terminal/confirm.h"
 #include "cli/terminal/progress.h"
 #include "cli/cluster/commands.h"
 #include "tessera/base/assert.h"
@@ -122,7 +123,7 @@ static void list_text(const json_t *names, char *out, size_t size)
     }
 }
 
-void print_authority_change(const json_t *change)
+void cmd_cert_print_change(const json_t *change)
 {
     char waits[512], away[512];
     const char *step = json_str_or(change, "step", "");
@@ -162,7 +163,7 @@ int cmd_cert_list(struct cli *cli)
         print_details(all);
         if (json_obj(all, "change") != NULL) {
             (void)putchar('\n');
-            print_authority_change(json_obj(all, "change"));
+            cmd_cert_print_change(json_obj(all, "change"));
         }
     }
     return CLI_OK;
@@ -229,7 +230,7 @@ static int follow(struct cli *cli, const char *step, json_t **change)
             return rv;
         }
         if (progress_now() - began > FOLLOW_MS) {
-            print_authority_change(*change);
+            cmd_cert_print_change(*change);
             (void)fprintf(stderr,
                           "tessera: the cluster continues in the background; `tessera cert list` "
                           "says when it is done\n");
@@ -275,7 +276,7 @@ int cmd_cert_rotate(struct cli *cli)
             (void)printf("All hosts that are up have certificates from the new authority. They no "
                          "longer trust\nthe old one, and certs/ca.pem has only the new one.\n");
         }
-        print_authority_change(change);
+        cmd_cert_print_change(change);
     }
     return rv;
 }

@@ -51,7 +51,7 @@ const struct cli_command cli_cluster_commands[] = {
             {"--yes", "Confirm that the other host is off"},
             {"--accept-loss", "Give up any changes that the other host accepted alone"}),
         .examples = CLI_EXAMPLES("tessera cluster takeover"),
-        .run = cmd_cluster_takeover,
+        .run = two_hosts_takeover,
     },
     {
         .name = "config list",

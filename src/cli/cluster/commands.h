@@ -9,7 +9,7 @@ extern const struct cli_command cli_cluster_commands[];
 int cmd_cluster_init(struct cli *cli);
 int cmd_cluster_token(struct cli *cli);
 int cmd_cluster_join(struct cli *cli);
-int cmd_cluster_takeover(struct cli *cli);
+int two_hosts_takeover(struct cli *cli);
 int cmd_config_list(struct cli *cli);
 int cmd_config_get(struct cli *cli);
 int cmd_config_set(struct cli *cli);

@@ -102,7 +102,7 @@ static int take_over(struct cli *cli, bool accept_loss)
     return rv;
 }
 
-int cmd_cluster_takeover(struct cli *cli)
+int two_hosts_takeover(struct cli *cli)
 {
     bool yes = cli_flag(cli, "--yes"), accept_loss = cli_flag(cli, "--accept-loss");
     json_auto_t *plan = NULL;
@@ -128,7 +128,7 @@ int cmd_cluster_takeover(struct cli *cli)
 
 /* --- tessera doctor ------------------------------------------------------------------------- */
 
-void doctor_fence(struct doctor *d)
+void two_hosts_check_fence(struct doctor *d)
 {
     static const char remedy[] = "Correct fence_hook or fence_options_file (docs/two-hosts.md). "
                                  "Until then this host cannot take over automatically.";

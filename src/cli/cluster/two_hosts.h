@@ -5,6 +5,6 @@
 #include "cli/health/doctor.h"
 
 /* Tries the status call of the host's fence_hook, if it has one. */
-void doctor_fence(struct doctor *d);
+void two_hosts_check_fence(struct doctor *d);
 
 #endif

@@ -25,7 +25,7 @@ struct change {
 
 static const json_t *disk_of(const struct change *c)
 {
-    return disk_at(c->host, c->path);
+    return disk_host_find(c->host, c->path);
 }
 
 static bool state_is(const struct change *c, const char *state)
@@ -99,10 +99,10 @@ static bool give_to_service(const struct change *c, struct stat *before)
 {
     uid_t uid = (uid_t)json_int(c->host, "uid", 0);
     if (geteuid() != 0 || uid == 0 || stat(c->path, before) != 0 || before->st_uid == uid ||
-        !(disk_is_blank(c->path) || disk_is_laid_out(c->path))) {
+        !(disk_owner_is_blank(c->path) || disk_owner_is_laid_out(c->path))) {
         return false;
     }
-    int error = disk_give(c->path, uid, (gid_t)json_int(c->host, "gid", 0));
+    int error = disk_owner_give(c->path, uid, (gid_t)json_int(c->host, "gid", 0));
     if (error != 0 && error != EROFS) { /* the host itself reports a read-only disk */
         (void)fprintf(stderr, "tessera: %s cannot be given to the service's user: %s\n", c->path,
                       strerror(error));
@@ -131,9 +131,9 @@ static int take_disk(struct cli *cli, const char *route, const char *flag)
     cli->timeout_ms = SCAN_MS;
     rv = rv == CLI_OK ? post(&c, route, flag) : rv;
     if (given && rv == CLI_REFUSED) {
-        (void)disk_give(c.path, before.st_uid, before.st_gid);
+        (void)disk_owner_give(c.path, before.st_uid, before.st_gid);
     }
-    if (rv == CLI_OK && state_is(&c, "ok") && disk_is_blank(c.path)) {
+    if (rv == CLI_OK && state_is(&c, "ok") && disk_owner_is_blank(c.path)) {
         (void)fprintf(
             stderr,
             "tessera: tesserad uses another directory at %s than this command sees, because the "
@@ -144,7 +144,7 @@ static int take_disk(struct cli *cli, const char *route, const char *flag)
     if (rv == CLI_OK && state_is(&c, "ok")) {
         warn_if_not_mounted(&c);
         cli->timeout_ms = 0;
-        disk_await_report(cli, json_int(c.host, "host_id", 0), c.path);
+        disk_host_await_report(cli, json_int(c.host, "host_id", 0), c.path);
     }
     char outcome[64];
     (void)snprintf(outcome, sizeof(outcome), "is %s",

@@ -18,7 +18,7 @@ int disk_host_connect(struct cli *cli)
     return cli_connect(cli);
 }
 
-const json_t *disk_at(const json_t *host, const char *path)
+const json_t *disk_host_find(const json_t *host, const char *path)
 {
     const json_t *disks = json_arr(host, "disks");
     for (size_t i = 0; i < json_array_size(disks); i++) {
@@ -34,14 +34,14 @@ static bool is_reported(const json_t *hosts, int64_t host_id, const char *path)
     for (size_t i = 0; i < json_array_size(hosts); i++) {
         const json_t *host = json_array_get(hosts, i);
         if (json_int(host, "id", 0) == host_id) {
-            const json_t *disk = disk_at(json_obj(host, "report"), path);
+            const json_t *disk = disk_host_find(json_obj(host, "report"), path);
             return strcmp(json_str_or(disk, "state", "missing"), "missing") != 0;
         }
     }
     return false;
 }
 
-void disk_await_report(struct cli *cli, int64_t host_id, const char *path)
+void disk_host_await_report(struct cli *cli, int64_t host_id, const char *path)
 {
     uint64_t end = progress_now() + REPORT_WAIT_MS;
     for (bool done = false; !done && progress_now() < end;) {

@@ -27,7 +27,7 @@ static const char *next_name(DIR *dir)
     return e != NULL ? e->d_name : NULL;
 }
 
-bool disk_is_laid_out(const char *dir)
+bool disk_owner_is_laid_out(const char *dir)
 {
     int fd = open(dir, O_PATH | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0) {
@@ -38,7 +38,7 @@ bool disk_is_laid_out(const char *dir)
     return found;
 }
 
-bool disk_is_blank(const char *dir)
+bool disk_owner_is_blank(const char *dir)
 {
     DIR *d = opendir(dir);
     if (d == NULL) {
@@ -100,7 +100,7 @@ static int give(int parent, const char *name, struct gift *g, int depth)
     return error;
 }
 
-int disk_give(const char *dir, uid_t uid, gid_t gid)
+int disk_owner_give(const char *dir, uid_t uid, gid_t gid)
 {
     return give(AT_FDCWD, dir, &(struct gift){.uid = uid, .gid = gid}, 0);
 }

@@ -132,7 +132,7 @@ static void tell(const struct doctor *d, const json_t *status)
         (void)printf("%s: %s\n    %s\n", json_str_or(f, "code", "?"), json_str_or(f, "text", ""),
                      json_str_or(f, "remedy", ""));
     }
-    if (json_array_size(d->findings) == 0 && status_is_cache(status)) {
+    if (json_array_size(d->findings) == 0 && cmd_status_is_cache(status)) {
         (void)puts("nothing is wrong: the certificate, clock and disk of this cache, and the ports "
                    "of its image hosts were checked");
     } else if (json_array_size(d->findings) == 0) {
@@ -168,11 +168,11 @@ static int examine(struct doctor *d)
     }
     int http = cli_try(d->cli, "GET", "/v1/status", NULL, &status);
     d->runs = http > 0;
-    if (status_is_cache(status)) {
+    if (cmd_status_is_cache(status)) {
         check_cluster(d, status);
     } else if (http == 200) {
         json_t *later = NULL;
-        doctor_fence(d); /* its outcome is part of the status */
+        two_hosts_check_fence(d); /* its outcome is part of the status */
         bool fresh = cli_try(d->cli, "GET", "/v1/status", NULL, &later) == 200;
         json_decref(fresh ? status : later);
         status = fresh ? later : status;

@@ -72,7 +72,7 @@ static void print_jobs(const json_t *jobs)
 static void print_reasons(const json_t *jobs)
 {
     const char *before = "\n";
-    for (size_t i = 0; i < json_array_size(jobs) && screen_width() > 0; i++) {
+    for (size_t i = 0; i < json_array_size(jobs) && table_screen_width() > 0; i++) {
         const json_t *job = json_array_get(jobs, i);
         const char *why = json_str(job, "message");
         if (why != NULL && *why != '\0' && strcmp(json_str_or(job, "state", ""), "waiting") == 0) {

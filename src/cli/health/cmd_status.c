@@ -10,7 +10,7 @@
 #include "tessera/base/reason.h"
 #include "tessera/base/str.h"
 
-bool status_is_cache(const json_t *status)
+bool cmd_status_is_cache(const json_t *status)
 {
     return strcmp(json_str_or(status, "role", ""), "cache") == 0;
 }
@@ -78,7 +78,7 @@ static int say_health(const json_t *s)
     if (json_array_size(warnings) > 0) {
         return say_warnings(health_code(s), warnings);
     }
-    if (status_is_cache(s)) {
+    if (cmd_status_is_cache(s)) {
         return json_bool(s, "ready", false) ? say(CHECK_OK, "this cache reaches the image hosts")
                                             : say(CHECK_UNKNOWN, "this cache has just started");
     }
@@ -235,11 +235,11 @@ static void print_cluster(const json_t *s)
                      (long long)stale);
     }
     (void)printf("\n\n");
-    print_hosts(json_arr(s, "hosts"));
+    cmd_host_print_table(json_arr(s, "hosts"));
     disk_print_several(json_arr(s, "hosts"));
     if (json_obj(s, "authority_change") != NULL) {
         (void)putchar('\n');
-        print_authority_change(json_obj(s, "authority_change"));
+        cmd_cert_print_change(json_obj(s, "authority_change"));
     }
 }
 
@@ -283,7 +283,7 @@ int cmd_status(struct cli *cli)
         print_json(s);
         return CLI_OK;
     }
-    if (status_is_cache(s)) {
+    if (cmd_status_is_cache(s)) {
         print_cache(s);
     } else {
         print_cluster(s);

@@ -16,6 +16,6 @@ int cmd_job_resume(struct cli *cli);
 int cmd_job_cancel(struct cli *cli);
 
 /* Whether a cache has given this answer to GET /v1/status. */
-bool status_is_cache(const json_t *status);
+bool cmd_status_is_cache(const json_t *status);
 
 #endif

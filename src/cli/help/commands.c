@@ -7,7 +7,7 @@ const struct cli_command cli_help_commands[] = {
         .group = CLI_GROUP_HELP,
         .help = "Show a command's options and examples",
         .examples = CLI_EXAMPLES("tessera help image", "tessera help image upload"),
-        .run = cmd_help,
+        .run = help_command,
     },
     {
         .name = "version",
@@ -15,7 +15,7 @@ const struct cli_command cli_help_commands[] = {
         .group = CLI_GROUP_HELP,
         .help = "Print the version of this program",
         .examples = CLI_EXAMPLES("tessera version"),
-        .run = cmd_version,
+        .run = help_version,
     },
     {0},
 };

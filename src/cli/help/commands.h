@@ -6,7 +6,7 @@
 
 extern const struct cli_command cli_help_commands[];
 
-int cmd_help(struct cli *cli);
-int cmd_version(struct cli *cli);
+int help_command(struct cli *cli);
+int help_version(struct cli *cli);
 
 #endif

@@ -42,7 +42,7 @@ static size_t word_size(const char *word)
 /* Prints @text from column @at on, and ends the line. Further lines begin at column @indent. */
 static void print_wrapped(FILE *out, const char *text, size_t at, size_t indent)
 {
-    size_t screen = screen_width(), width = screen > 0 && screen < WIDTH ? screen : WIDTH;
+    size_t screen = table_screen_width(), width = screen > 0 && screen < WIDTH ? screen : WIDTH;
     for (const char *word = text; *word != '\0';) {
         size_t size = word_size(word);
         if (word != text && (word[-1] == '\n' || at + 1 + size > width)) {
@@ -241,7 +241,7 @@ void help_json(void)
 
 /* --- the commands --------------------------------------------------------------------------- */
 
-int cmd_help(struct cli *cli)
+int help_command(struct cli *cli)
 {
     if (cli->json) {
         help_json();
@@ -254,7 +254,7 @@ int cmd_help(struct cli *cli)
     return CLI_OK;
 }
 
-int cmd_version(struct cli *cli)
+int help_version(struct cli *cli)
 {
     if (cli->json) {
         json_auto_t *out = tsr_need(json_pack("{s:s}", "version", tsr_version));

@@ -5,6 +5,7 @@
 
 #include "cli/host/hosts.h"
 #include "cli/terminal/interrupt.h"
+#include "cli/terminal/confirm.h"
 #include "cli/terminal/progress.h"
 #include "cli/host/commands.h"
 #include "tessera/base/scoped.h"
@@ -116,7 +117,7 @@ static void print_end(const json_t *last, const char *host)
     if (incomplete > 0) {
         (void)printf("No host has all the data of %s. The other hosts have what was left of it:\n",
                      str_count(images, incomplete, "image"));
-        print_names(json_arr(last, "incomplete_images"), incomplete);
+        hosts_print_names(json_arr(last, "incomplete_images"), incomplete);
         (void)puts(
             "Upload the same data again to complete such an image. Until then, removing the\n"
             "host may need --lose-images.");
@@ -126,10 +127,10 @@ static void print_end(const json_t *last, const char *host)
         json_int(last, "uploads", 0) > 0) {
         (void)printf("No image needs host %s any more, but its disk may still be needed.\n", name);
     }
-    bool needed = print_unrecorded(last);
+    bool needed = hosts_print_unrecorded(last);
     if (unknown && json_array_size(json_arr(last, "failed_disks")) > 0) {
         (void)puts("  It cannot look for them on these disks, which have failed:");
-        print_names(json_arr(last, "failed_disks"), 0);
+        hosts_print_names(json_arr(last, "failed_disks"), 0);
         needed = true;
     }
     if (needed) {

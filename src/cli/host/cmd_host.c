@@ -10,7 +10,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/scoped.h"
 
-void print_hosts(const json_t *hosts)
+void cmd_host_print_table(const json_t *hosts)
 {
     static const char *const titles[] = {"HOST", "ID",   "STATE", "ROLE", "RAFT",
                                          "ZONE", "FREE", "TOTAL", "API?"};
@@ -56,7 +56,7 @@ int cmd_host_list(struct cli *cli)
     if (cli->json) {
         print_json(s);
     } else {
-        print_hosts(json_arr(s, "hosts"));
+        cmd_host_print_table(json_arr(s, "hosts"));
     }
     return CLI_OK;
 }
@@ -76,9 +76,9 @@ static void warn_of_orphans(struct cli *cli, const char *name)
     }
     json_array_foreach(json_arr(status, "hosts"), i, item)
     {
-        away =
-            away || (strcmp(json_str_or(item, "name", ""), name) == 0 &&
-                     strcmp(json_str_or(item, "state", ""), "up") != 0 && host_stores_images(item));
+        away = away || (strcmp(json_str_or(item, "name", ""), name) == 0 &&
+                        strcmp(json_str_or(item, "state", ""), "up") != 0 &&
+                        cmd_scrub_host_has_images(item));
     }
     if (kept && away) {
         (void)fprintf(

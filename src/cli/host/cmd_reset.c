@@ -12,7 +12,7 @@
 #include <unistd.h>
 
 #include "cli/cli.h"
-#include "cli/terminal/progress.h"
+#include "cli/terminal/confirm.h"
 #include "cli/host/hosts.h"
 #include "cli/host/reset_cost.h"
 #include "cli/user_file.h"

@@ -92,7 +92,7 @@ static void print_transfers(const json_t *answer)
     }
     if (json_array_size(json_arr(answer, "transfers_unknown")) > 0) {
         (void)puts("  These hosts are down or too old to list their transfers:");
-        print_names(json_arr(answer, "transfers_unknown"), 0);
+        hosts_print_names(json_arr(answer, "transfers_unknown"), 0);
     }
 }
 
@@ -109,11 +109,11 @@ static void print_stop(const json_t *answer)
         (void)puts(
             "  These hosts run as a separate cluster (GENERATION_SPLIT), and may have images "
             "that this one lacks:");
-        print_names(json_arr(answer, "separate_hosts"), 0);
+        hosts_print_names(json_arr(answer, "separate_hosts"), 0);
     }
     if (json_array_size(json_arr(answer, "stopping_hosts")) > 0) {
         (void)puts("  These hosts are stopping already, and count as stopped:");
-        print_names(json_arr(answer, "stopping_hosts"), 0);
+        hosts_print_names(json_arr(answer, "stopping_hosts"), 0);
     }
     if (!majority) {
         (void)puts("  The cluster would lose its quorum, and refuse changes until it is restored.");
@@ -123,27 +123,27 @@ static void print_stop(const json_t *answer)
     }
     if ((!majority || !address) && json_array_size(json_arr(answer, "not_counted_on")) > 0) {
         (void)puts("  These hosts are in maintenance or drained, so they may stop at any moment:");
-        print_names(json_arr(answer, "not_counted_on"), 0);
+        hosts_print_names(json_arr(answer, "not_counted_on"), 0);
     }
     if (gone > 0) {
         (void)printf("  %s could not be downloaded%s%s.\n", str_count(images, gone, "image"),
                      first != NULL ? ", say " : "", first != NULL ? first : "");
     }
     if (gone > 1) {
-        print_names(json_arr(answer, "unavailable_images"), gone);
+        hosts_print_names(json_arr(answer, "unavailable_images"), gone);
     }
     if (json_array_size(json_arr(answer, "unseen_images")) > 0) {
         (void)puts("  These disks have failed, and may have the only copy:");
-        print_names(json_arr(answer, "failed_disks"), 0);
+        hosts_print_names(json_arr(answer, "failed_disks"), 0);
     }
     if (json_array_size(json_arr(answer, "unanswered_hosts")) > 0) {
         (void)puts("  These hosts are down, in maintenance or too old to confirm their replicas:");
-        print_names(json_arr(answer, "unanswered_hosts"), 0);
+        hosts_print_names(json_arr(answer, "unanswered_hosts"), 0);
     }
     if (risk > 0) {
         (void)printf("  %s would be on one host only.\n", str_count(images, risk, "image"));
     }
-    (void)print_unrecorded(answer);
+    (void)hosts_print_unrecorded(answer);
     print_transfers(answer);
 }
 

@@ -24,7 +24,7 @@ int host_set_flag(struct cli *cli, const char *host, const char *flag, bool valu
     return cli_call(cli, "PATCH", path, body, NULL);
 }
 
-void print_names(const json_t *names, int64_t count)
+void hosts_print_names(const json_t *names, int64_t count)
 {
     int64_t named = (int64_t)json_array_size(names);
     for (size_t i = 0; i < json_array_size(names); i++) {
@@ -36,11 +36,11 @@ void print_names(const json_t *names, int64_t count)
     }
 }
 
-bool print_unrecorded(const json_t *answer)
+bool hosts_print_unrecorded(const json_t *answer)
 {
     char text[COUNT_TEXT];
     int64_t chunks = json_int(answer, "orphan_chunks", 0), uploads = json_int(answer, "uploads", 0);
-    bool orphans = print_sole_orphans(answer);
+    bool orphans = cmd_orphans_print_sole(answer);
     if (chunks > 0) {
         (void)printf("  The host keeps %s of no known image. `tessera orphans` shows them.\n",
                      str_count(text, chunks, "chunk"));
@@ -49,7 +49,7 @@ bool print_unrecorded(const json_t *answer)
         (void)printf("  No other host has some pieces of %s. Wait for the uploads of\n"
                      "  these images, or their clients must send those pieces again:\n",
                      str_count(text, uploads, "unfinished upload"));
-        print_names(json_arr(answer, "upload_images"), uploads);
+        hosts_print_names(json_arr(answer, "upload_images"), uploads);
     }
     return orphans || chunks > 0 || uploads > 0;
 }

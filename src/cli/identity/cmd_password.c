@@ -50,7 +50,7 @@ static int send_own(struct cli *cli, const char *id, const char *old, const char
 static int change_own(struct cli *cli, const char *given)
 {
     const char *id = json_str(json_obj(cli->login, "user"), "id");
-    const char *known = clouds_text(cli->cloud, "password");
+    const char *known = settings_text(cli->cloud, "password");
     char_auto_t *old = id == NULL      ? NULL
                        : known != NULL ? tsr_need(strdup(known))
                                        : secret_ask("Current password: ");

@@ -5,7 +5,7 @@
 #include <string.h>
 #include <sys/random.h>
 
-#include "cli/terminal/progress.h"
+#include "cli/terminal/confirm.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/id.h"
 #include "tessera/base/need.h"

@@ -51,7 +51,7 @@ static int change(struct cli *cli, const json_t *patch, const char *tag_method, 
     if (rv != CLI_OK && (json_array_size(patch) > 0) + json_array_size(tags) > 1) {
         (void)fputs("tessera: the changes before that tag were made\n", stderr);
     }
-    return rv == CLI_OK ? report_image(cli, cli->image_id, "was changed") : rv;
+    return rv == CLI_OK ? images_report(cli, cli->image_id, "was changed") : rv;
 }
 
 int cmd_image_set(struct cli *cli)
@@ -146,7 +146,7 @@ static int apply_to_each(struct cli *cli, const struct verb *verb, json_t *image
             (void)json_array_append_new(
                 done, json_pack("{s:s,s:s?}", "id", id, "name", json_str(image, "name")));
         } else {
-            tell_image(image, verb->done);
+            images_tell(image, verb->done);
         }
     }
     if (cli->json) {
@@ -174,11 +174,11 @@ int cmd_image_delete(struct cli *cli)
 int cmd_image_deactivate(struct cli *cli)
 {
     return run_verb(
-        cli, &(struct verb){"POST", "/actions/deactivate", "is deactivated", read_image, false});
+        cli, &(struct verb){"POST", "/actions/deactivate", "is deactivated", images_read, false});
 }
 
 int cmd_image_reactivate(struct cli *cli)
 {
     return run_verb(cli,
-                    &(struct verb){"POST", "/actions/reactivate", "is active", read_image, false});
+                    &(struct verb){"POST", "/actions/reactivate", "is active", images_read, false});
 }

@@ -141,7 +141,7 @@ int cmd_image_download(struct cli *cli)
     json_auto_t *image = NULL;
     struct output to;
     int rv = cli->argc == 1 ? cli_connect_image(cli) : CLI_USAGE;
-    if (rv != CLI_OK || (rv = read_image(cli, cli->argv[0], &image)) != CLI_OK) {
+    if (rv != CLI_OK || (rv = images_read(cli, cli->argv[0], &image)) != CLI_OK) {
         return rv;
     }
     if (json_int(image, "size", -1) < 0) {

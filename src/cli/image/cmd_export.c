@@ -96,7 +96,7 @@ static int export_to(struct cli *cli, const char *dir)
 {
     json_auto_t *image = NULL;
     int rv = cli_connect(cli);
-    if (rv != CLI_OK || (rv = read_image(cli, cli->argv[0], &image)) != CLI_OK) {
+    if (rv != CLI_OK || (rv = images_read(cli, cli->argv[0], &image)) != CLI_OK) {
         return rv;
     }
     const char *id = json_str_or(image, "id", "");

@@ -27,7 +27,7 @@
 static void image_url(const struct cli *cli, const char *id, const char *rest, char out[1400])
 {
     char base[sizeof(cli->base)];
-    cli_image_base(cli, base);
+    connect_image_base(cli, base);
     (void)snprintf(out, 1400, "%s/v2/images/%.255s%s", base, id, rest);
 }
 

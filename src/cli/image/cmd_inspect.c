@@ -66,7 +66,7 @@ static int show(struct cli *cli, const char *name, json_t *found, json_t *list)
     }
     if (ok && !cli->json && json_int(found, "missing_bytes", 0) > 0) {
         char missing[MISSING_TEXT];
-        missing_text(json_int(found, "missing_bytes", 0), missing);
+        wrong_format_missing_text(json_int(found, "missing_bytes", 0), missing);
         (void)printf("%s: %s, as after an interrupted download\n", name, missing);
     }
     return ok ? CLI_OK : CLI_FAILED;
@@ -104,12 +104,12 @@ static int inspect_file(struct cli *cli, const char *path, const char *format)
     int64_t virtual_size = -1;
     int fd = open_file(path, &size, &err);
     struct inspect *i = tsr_need(inspect_new(format, "bare"));
-    int rv = fd >= 0 ? file_inspect(fd, size, i, &err) : TSR_EIO;
+    int rv = fd >= 0 ? file_format_inspect(fd, size, i, &err) : TSR_EIO;
     if (rv == 0) {
         rv = inspect_finish(i, size, &virtual_size, &err);
     }
     if (rv == 0 && strcmp(inspect_found_name(i), "raw") == 0) {
-        file_doubt(fd, size, inspect_found_other(i), doubt);
+        file_format_doubt(fd, size, inspect_found_other(i), doubt);
     }
     if (rv == 0 || rv == TSR_EMEDIA) {
         const struct inspect_verdict *v = inspect_verdict(i);

@@ -77,7 +77,7 @@ int cmd_image_links(struct cli *cli)
     char path[LINK_PATH];
     json_auto_t *links = json_array();
     int rv = cli->argc == 1 ? find_links(cli, path) : CLI_USAGE;
-    if (rv != CLI_OK || (rv = read_pages(cli, path, "links", links)) != CLI_OK) {
+    if (rv != CLI_OK || (rv = images_read_pages(cli, path, "links", links)) != CLI_OK) {
         return rv;
     }
     if (cli->json) {
@@ -122,7 +122,7 @@ int cmd_image_unlink(struct cli *cli)
     bool all = cli_flag(cli, "--all");
     json_auto_t *links = json_array();
     int rv = cli->argc == (all ? 1 : 2) ? find_links(cli, path) : CLI_USAGE;
-    if (rv != CLI_OK || (rv = read_pages(cli, path, "links", links)) != CLI_OK) {
+    if (rv != CLI_OK || (rv = images_read_pages(cli, path, "links", links)) != CLI_OK) {
         return rv;
     }
     if (cli->stale) { /* the list may lack links that work on other hosts */

@@ -60,7 +60,7 @@ static bool matches(const struct filter *f, const json_t *image)
     }
     return (f->text == NULL || strcasestr(json_str_or(image, "name", ""), f->text) != NULL) &&
            (!f->failed || strcmp(images_condition(image), "failed") == 0) &&
-           (!f->wrong || wrong_format(image) != NULL || missing_bytes(image) > 0);
+           (!f->wrong || wrong_format(image) != NULL || wrong_format_missing_bytes(image) > 0);
 }
 
 /* The API also lists a project's own images as pending, and all images for an administrator. */
@@ -136,8 +136,8 @@ static void print_wrong(const json_t *list)
     json_array_foreach((json_t *)(uintptr_t)list, i, image)
     {
         char advice[160] = MISSING_ADVICE;
-        const char *is = missing_bytes(image) > 0 ? "cut off" : wrong_format(image);
-        if (missing_bytes(image) == 0) {
+        const char *is = wrong_format_missing_bytes(image) > 0 ? "cut off" : wrong_format(image);
+        if (wrong_format_missing_bytes(image) == 0) {
             wrong_format_advice(is, json_str_or(image, "id", "?"), advice);
         }
         const char *cells[] = {json_str(image, "id"), json_str(image, "name"),
@@ -174,7 +174,7 @@ static size_t short_id_length(const json_t *images)
 static size_t id_length(const json_t *images)
 {
     enum { OTHER_COLUMNS = 73 };
-    size_t screen = screen_width(), widest = 0;
+    size_t screen = table_screen_width(), widest = 0;
     for (size_t i = 0; i < json_array_size(images); i++) {
         size_t width = text_width(json_str_or(json_array_get(images, i), "name", ""));
         widest = width > widest ? width : widest;
@@ -191,7 +191,7 @@ static void print_images(const json_t *images, const json_t *names)
                                          "FORMAT?\?", "VISIBILITY?\?", "CREATED?", "OWNER?"};
     struct table *t = table_new(titles, array_len(titles));
     size_t length = id_length(images);
-    bool brief = screen_width() > 0;
+    bool brief = table_screen_width() > 0;
     for (size_t i = 0; i < json_array_size(images); i++) {
         const json_t *image = json_array_get(images, i);
         const char *owner_id = json_str_or(image, "owner", "-");

@@ -64,7 +64,7 @@ static int share(struct cli *cli, const json_t *image, const char *project)
         print_json(member);
     } else if (rv == CLI_OK) {
         (void)snprintf(text, sizeof(text), "is shared with project %s", project);
-        tell_image(image, text);
+        images_tell(image, text);
         if (strcmp(json_str_or(member, "status", ""), "accepted") != 0) {
             (void)printf("That project can use it as %s,\nand lists it after accepting it.\n", id);
         }
@@ -77,7 +77,7 @@ int cmd_image_share(struct cli *cli)
     char project[PROJECT_ID_TEXT];
     json_auto_t *image = NULL;
     int rv = cli->argc == 2 ? cli_connect_image(cli) : CLI_USAGE;
-    if (rv != CLI_OK || (rv = read_image(cli, cli->argv[0], &image)) != CLI_OK ||
+    if (rv != CLI_OK || (rv = images_read(cli, cli->argv[0], &image)) != CLI_OK ||
         (rv = project_resolve_member(cli, cli->argv[1], project)) != CLI_OK ||
         (rv = check_shareable(image, project)) != CLI_OK) {
         return rv;
@@ -90,7 +90,7 @@ int cmd_image_share(struct cli *cli)
 static int check_members_apply(struct cli *cli)
 {
     json_auto_t *image = NULL;
-    int rv = read_image(cli, cli->image_id, &image);
+    int rv = images_read(cli, cli->image_id, &image);
     const char *visibility = json_str_or(image, "visibility", "");
     if (rv == CLI_OK && strcmp(visibility, "shared") != 0) {
         (void)fprintf(stderr,
@@ -119,7 +119,7 @@ int cmd_image_unshare(struct cli *cli)
     member_path(cli->image_id, project, text);
     rv = cli_call(cli, "DELETE", text, NULL, NULL);
     (void)snprintf(text, sizeof(text), "is no longer shared with project %s", project);
-    return rv == CLI_OK ? report_image(cli, cli->image_id, text) : rv;
+    return rv == CLI_OK ? images_report(cli, cli->image_id, text) : rv;
 }
 
 static int answer(struct cli *cli, const char *status, const char *done)
@@ -130,13 +130,13 @@ static int answer(struct cli *cli, const char *status, const char *done)
     if (rv == CLI_OK) {
         rv = other != NULL ? project_resolve(cli, other, project) : project_own(cli, project);
     }
-    if (rv != CLI_OK || (rv = find_offered_image(cli, cli->argv[0], cli->image_id)) != CLI_OK) {
+    if (rv != CLI_OK || (rv = images_find_offered(cli, cli->argv[0], cli->image_id)) != CLI_OK) {
         return rv;
     }
     json_auto_t *body = json_pack("{s:s}", "status", status);
     member_path(cli->image_id, project, path);
     rv = cli_call(cli, "PUT", path, body, NULL);
-    return rv == CLI_OK ? report_image(cli, cli->image_id, done) : rv;
+    return rv == CLI_OK ? images_report(cli, cli->image_id, done) : rv;
 }
 
 int cmd_image_accept(struct cli *cli)

@@ -163,8 +163,8 @@ static void print_advice(const json_t *image)
                      "fix it: %s\n",
                      is, json_str_or(image, "disk_format", "?"), advice);
     }
-    if (missing_bytes(image) > 0) {
-        missing_text(missing_bytes(image), advice);
+    if (wrong_format_missing_bytes(image) > 0) {
+        wrong_format_missing_text(wrong_format_missing_bytes(image), advice);
         (void)printf("\nThe data is shorter than its own tables say: %s.\n", advice);
     }
 }
@@ -218,7 +218,7 @@ int cmd_image_show(struct cli *cli)
         return CLI_USAGE;
     }
     int rv = cli_connect_image(cli);
-    if (rv != CLI_OK || (rv = read_image(cli, cli->argv[0], &image)) != CLI_OK) {
+    if (rv != CLI_OK || (rv = images_read(cli, cli->argv[0], &image)) != CLI_OK) {
         return rv;
     }
     /* Only administrators see which hosts hold the image. */

@@ -74,7 +74,7 @@ static void verdict_print(struct source *s, const char *id)
         if (s->unpacked != NULL && is_container(is)) {
             (void)str_copy(text, sizeof(text),
                            "unpack all its layers yourself, and upload the disk");
-        } else if ((id != NULL && s->bare) || !is_disk_format(is)) {
+        } else if ((id != NULL && s->bare) || !wrong_format_is_known(is)) {
             wrong_format_advice(is, id, text);
         }
         (void)fprintf(
@@ -120,13 +120,13 @@ static int verdict_of_file(struct source *s, const char *format, bool found)
     struct err err = {0};
     char doubt[DOUBT_TEXT] = "";
     bool inspected = found && strcmp(format, "raw") == 0;
-    int rv = file_inspect(s->fd, (uint64_t)s->size, s->inspect, &err);
+    int rv = file_format_inspect(s->fd, (uint64_t)s->size, s->inspect, &err);
     bool good = verdict_take(s, rv, &err, s->size);
     if (found || !good) {
         verdict_print(s, NULL);
     }
     if (inspected && rv == 0 && s->verdict.data_is[0] == 0) {
-        file_doubt(s->fd, (uint64_t)s->size, NULL, doubt);
+        file_format_doubt(s->fd, (uint64_t)s->size, NULL, doubt);
     }
     if (doubt[0] != 0) {
         (void)fprintf(stderr, "tessera: warning: %s is stored as raw, and %s\n", s->path, doubt);
@@ -450,7 +450,7 @@ static const char *look_at_head(struct source *s)
         n = read_data(s, s->head + s->head_size, sizeof(s->head) - s->head_size);
         s->head_size += n > 0 ? (size_t)n : 0;
     }
-    return head_format(s->head, s->head_size);
+    return file_format_of_head(s->head, s->head_size);
 }
 
 /* Finds the format, unless @format is given, and makes the body that creates the image. */
@@ -478,7 +478,7 @@ static int describe(struct source *s, const char *name, const char *format, cons
                           "container_format", container, "hw_firmware_type", hardware.firmware,
                           "hw_disk_bus", hardware.disk_bus);
     /* Formats such as ami say nothing about the data in their containers. */
-    bool binding = s->bare || is_disk_format(format) || strcmp(format, "raw") == 0;
+    bool binding = s->bare || wrong_format_is_known(format) || strcmp(format, "raw") == 0;
     s->inspect = tsr_need(inspect_new(binding ? format : "", "bare"));
     if (find && s->size < 0 && strcmp(format, "raw") == 0) {
         s->probe = tsr_need(inspect_new("", "bare"));
@@ -549,8 +549,8 @@ int cmd_image_upload(struct cli *cli)
     int rv = CLI_USAGE;
     if (good && cli->argc == 1 && stall_begin(&s.stall, minutes, cli->quiet)) {
         o.source = cli->argv[0];
-        rv = is_web_url(o.source) ? import_from_url(cli, &o, fields, id)
-                                  : upload_file(cli, &o, &s, fields, id);
+        rv = from_url_is_web(o.source) ? from_url_import(cli, &o, fields, id)
+                                       : upload_file(cli, &o, &s, fields, id);
     }
     return rv == CLI_OK ? print_image(cli, id) : rv;
 }

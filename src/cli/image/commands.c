@@ -267,7 +267,7 @@ const struct cli_command cli_image_commands[] = {
         .details = "A host inspects the data first. Without FORMAT, the image gets the format that "
                    "was detected.",
         .examples = CLI_EXAMPLES("tessera image set-format debian-13 qcow2"),
-        .run = cmd_image_set_format,
+        .run = wrong_format_correct,
     },
     {
         .name = "metadef load",

@@ -25,7 +25,7 @@ int cmd_image_unlink(struct cli *cli);
 int cmd_image_inspect(struct cli *cli);
 int cmd_image_export(struct cli *cli);
 int cmd_image_import(struct cli *cli);
-int cmd_image_set_format(struct cli *cli);
+int wrong_format_correct(struct cli *cli);
 int cmd_metadef_load(struct cli *cli);
 
 #endif

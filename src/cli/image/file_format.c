@@ -10,7 +10,7 @@
 
 enum { PIECE = 1 << 16 };
 
-int file_inspect(int fd, uint64_t size, struct inspect *i, struct err *err)
+int file_format_inspect(int fd, uint64_t size, struct inspect *i, struct err *err)
 {
     static unsigned char piece[PIECE];
     int rv = 0;
@@ -40,7 +40,7 @@ static bool begins_as_disk(int fd)
     return found;
 }
 
-void file_doubt(int fd, uint64_t size, const char *other, char out[DOUBT_TEXT])
+void file_format_doubt(int fd, uint64_t size, const char *other, char out[DOUBT_TEXT])
 {
     char advice[160];
     out[0] = '\0';
@@ -55,7 +55,7 @@ void file_doubt(int fd, uint64_t size, const char *other, char out[DOUBT_TEXT])
     }
 }
 
-const char *head_format(const void *data, size_t size)
+const char *file_format_of_head(const void *data, size_t size)
 {
     struct err err = {0};
     struct inspect *i = inspect_new("", "bare");
@@ -78,7 +78,7 @@ const char *file_format(int fd, uint64_t size)
     }
     /* An unsafe file is declared in its real format, too. The service then explains why it refuses
      * it. */
-    if (file_inspect(fd, size, i, &err) == 0) {
+    if (file_format_inspect(fd, size, i, &err) == 0) {
         (void)inspect_finish(i, size, &virtual_size, &err);
     }
     const char *format = inspect_disk_format(i);

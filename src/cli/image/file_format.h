@@ -7,16 +7,16 @@
 #include "tessera/inspect.h"
 
 /* Passes the parts of the file that @i wants; then call inspect_finish. TSR_EMEDIA, TSR_EIO. */
-int file_inspect(int fd, uint64_t size, struct inspect *i, struct err *err);
+int file_format_inspect(int fd, uint64_t size, struct inspect *i, struct err *err);
 /* Why the data of a raw disk is probably none, as the end of a sentence, or "". @other: what
  * inspect_found_other says of it. */
 enum { DOUBT_TEXT = 320 };
-void file_doubt(int fd, uint64_t size, const char *other, char out[DOUBT_TEXT]);
+void file_format_doubt(int fd, uint64_t size, const char *other, char out[DOUBT_TEXT]);
 /* The disk_format to declare for the file, or "raw" if nothing is recognized. */
 const char *file_format(int fd, uint64_t size);
 /* The same for data of which only the beginning is known, as of a pipe. A fixed VHD
  * is not recognized, because its mark is at the end. */
 enum { FORMAT_HEAD = 1 << 16 };
-const char *head_format(const void *data, size_t size);
+const char *file_format_of_head(const void *data, size_t size);
 
 #endif

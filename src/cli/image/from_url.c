@@ -22,7 +22,7 @@
 
 enum { PATH_TEXT = 128, FIRST_PAUSE_MS = 50, LONGEST_PAUSE_MS = 1600 };
 
-bool is_web_url(const char *word)
+bool from_url_is_web(const char *word)
 {
     return strncasecmp(word, "http://", 7) == 0 || strncasecmp(word, "https://", 8) == 0;
 }
@@ -111,7 +111,7 @@ static int read_task(struct cli *cli, const char *id, json_t **task_out)
     json_auto_t *answer = NULL;
     (void)snprintf(path, sizeof(path), "/v2/images/%s/tasks", id);
     int status = progress_look(cli, path, &answer);
-    int rv = status == 401 ? cli_login_again(cli) : CLI_OK;
+    int rv = status == 401 ? connect_login_again(cli) : CLI_OK;
     rv = rv == CLI_OK && status != 200 ? cli_call(cli, "GET", path, NULL, &answer) : rv;
     *task_out = json_incref(json_array_get(json_arr(answer, "tasks"), 0));
     if (rv == CLI_OK && *task_out == NULL && !cli->stale) {
@@ -161,7 +161,7 @@ static int settle_format(struct cli *cli, const struct upload_options *import, c
     const char *id = json_str_or(image, "id", ""), *is = wrong_format(image);
     const char *level = import->strict ? "" : "warning: ";
     char text[160];
-    if (is != NULL && import->format == NULL && is_disk_format(is)) {
+    if (is != NULL && import->format == NULL && wrong_format_is_known(is)) {
         json_auto_t *body = json_pack("{s:s}", "disk_format", is);
         (void)snprintf(text, sizeof(text), "/v1/images/%.64s/format", id);
         is = cli_call(cli, "PUT", text, body, NULL) == CLI_OK ? NULL : is;
@@ -172,21 +172,21 @@ static int settle_format(struct cli *cli, const struct upload_options *import, c
             stderr,
             "tessera: %sthe data is %s, and not a raw disk: no guest can boot it. To fix it: %s\n",
             level, is,
-            import->strict && is_disk_format(is) ? "give the right --disk-format" : text);
+            import->strict && wrong_format_is_known(is) ? "give the right --disk-format" : text);
     }
-    if (missing_bytes(image) > 0) {
-        missing_text(missing_bytes(image), text);
+    if (wrong_format_missing_bytes(image) > 0) {
+        wrong_format_missing_text(wrong_format_missing_bytes(image), text);
         (void)fprintf(stderr, "tessera: %sthe data is shorter than its own tables say: %s\n", level,
                       text);
     }
-    if (import->strict && (is != NULL || missing_bytes(image) > 0)) {
+    if (import->strict && (is != NULL || wrong_format_missing_bytes(image) > 0)) {
         cli_discard_image(cli, id);
         return CLI_REFUSED;
     }
     return CLI_OK;
 }
 
-int import_from_url(struct cli *cli, const struct upload_options *import, json_t *fields,
+int from_url_import(struct cli *cli, const struct upload_options *import, json_t *fields,
                     char id_out[CLI_IMAGE_ID])
 {
     uint8_t sum[32];
@@ -209,7 +209,7 @@ int import_from_url(struct cli *cli, const struct upload_options *import, json_t
         cli_discard_image(cli, id_out);
         return rv;
     }
-    if ((rv = await(cli, id_out)) != CLI_OK || (rv = read_image(cli, id_out, &image)) != CLI_OK) {
+    if ((rv = await(cli, id_out)) != CLI_OK || (rv = images_read(cli, id_out, &image)) != CLI_OK) {
         return rv;
     }
     return settle_format(cli, import, image);

@@ -10,9 +10,9 @@ struct upload_options {
     bool unpack, strict;
 };
 
-bool is_web_url(const char *word);
+bool from_url_is_web(const char *word);
 /* Logs in, and makes an active image with @fields. A failed import leaves no image behind. */
-int import_from_url(struct cli *cli, const struct upload_options *import, json_t *fields,
+int from_url_import(struct cli *cli, const struct upload_options *import, json_t *fields,
                     char id_out[CLI_IMAGE_ID]);
 
 #endif

@@ -41,7 +41,7 @@ static int append(struct cli *cli, json_t *item, void *all)
     return CLI_OK;
 }
 
-int read_pages(struct cli *cli, const char *first, const char *key, json_t *all)
+int images_read_pages(struct cli *cli, const char *first, const char *key, json_t *all)
 {
     return images_walk(cli, first, key, append, all);
 }
@@ -238,7 +238,7 @@ int cli_find_image(struct cli *cli, const char *word, char id_out[CLI_IMAGE_ID])
     return find_image(cli, "visibility=all", word, false, id_out);
 }
 
-int find_offered_image(struct cli *cli, const char *word, char id_out[CLI_IMAGE_ID])
+int images_find_offered(struct cli *cli, const char *word, char id_out[CLI_IMAGE_ID])
 {
     return find_image(cli, "visibility=shared&member_status=all", word, false, id_out);
 }
@@ -254,7 +254,7 @@ static int find_and_read(struct cli *cli, const char *word, bool only, json_t **
     return cli_call(cli, "GET", path, NULL, image_out);
 }
 
-int read_image(struct cli *cli, const char *word, json_t **image_out)
+int images_read(struct cli *cli, const char *word, json_t **image_out)
 {
     return find_and_read(cli, word, false, image_out);
 }
@@ -264,14 +264,14 @@ int images_read_to_delete(struct cli *cli, const char *word, json_t **image_out)
     return find_and_read(cli, word, true, image_out);
 }
 
-void tell_image(const json_t *image, const char *what)
+void images_tell(const json_t *image, const char *what)
 {
     (void)fputs("Image \"", stdout);
     print_text(json_str_or(image, "name", json_str(image, "id")));
     (void)printf("\" %s.\n", what);
 }
 
-int report_image(struct cli *cli, const char *id, const char *what)
+int images_report(struct cli *cli, const char *id, const char *what)
 {
     char path[128];
     json_auto_t *image = NULL;
@@ -283,7 +283,7 @@ int report_image(struct cli *cli, const char *id, const char *what)
     if (cli->json) {
         print_json(image);
     } else {
-        tell_image(image, what);
+        images_tell(image, what);
     }
     return CLI_OK;
 }

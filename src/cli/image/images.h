@@ -13,7 +13,7 @@ enum { IMAGES_ENOUGH = -1 };
 int images_walk(struct cli *cli, const char *first, const char *key, images_visit *visit,
                 void *arg);
 /* Appends all those items to @all. */
-int read_pages(struct cli *cli, const char *first, const char *key, json_t *all);
+int images_read_pages(struct cli *cli, const char *first, const char *key, json_t *all);
 /* The status, or "failed" for an image that is queued because its import has failed. */
 const char *images_condition(const json_t *image);
 bool images_import_failed(const json_t *image);
@@ -22,14 +22,14 @@ json_t *images_about(struct cli *cli, const json_t *image);
 /* Whether @word could be the start or the end of an id. */
 bool images_may_be_id_part(const char *word);
 /* Reads the image with this id, name, or start or end of an id. */
-int read_image(struct cli *cli, const char *word, json_t **image_out);
+int images_read(struct cli *cli, const char *word, json_t **image_out);
 /* The same, but it refuses the name of one image that is also a part of another one's id. */
 int images_read_to_delete(struct cli *cli, const char *word, json_t **image_out);
 /* As cli_find_image, but a name means a shared image, even if it was not accepted. */
-int find_offered_image(struct cli *cli, const char *word, char id_out[CLI_IMAGE_ID]);
+int images_find_offered(struct cli *cli, const char *word, char id_out[CLI_IMAGE_ID]);
 /* Reports a change: prints the image with -o json, and otherwise `Image "NAME" @what.` */
-int report_image(struct cli *cli, const char *id, const char *what);
+int images_report(struct cli *cli, const char *id, const char *what);
 /* Prints `Image "NAME" @what.` */
-void tell_image(const json_t *image, const char *what);
+void images_tell(const json_t *image, const char *what);
 
 #endif

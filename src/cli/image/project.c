@@ -40,7 +40,7 @@ static int collect(struct cli *identity, const char *path, const char *word, jso
 static struct cli identity_of(const struct cli *cli)
 {
     struct cli identity = *cli;
-    const char *auth_url = cli->socket == NULL ? clouds_text(cli->cloud, "auth_url") : NULL;
+    const char *auth_url = cli->socket == NULL ? settings_text(cli->cloud, "auth_url") : NULL;
     if (auth_url != NULL && !cli->knows_users) {
         login_root(auth_url, identity.base, sizeof(identity.base));
     } else {

@@ -7,7 +7,7 @@
 #include "tessera/base/str.h"
 #include "tessera/sys/unpack.h"
 
-bool is_disk_format(const char *is)
+bool wrong_format_is_known(const char *is)
 {
     static const char *const formats[] = {"qcow2", "vmdk", "vhd", "vhdx", "vdi", "iso", "ploop"};
     for (size_t n = 0; n < array_len(formats); n++) {
@@ -23,7 +23,7 @@ const char *wrong_format(const json_t *image)
     return json_str(image, "tessera_data_is");
 }
 
-int64_t missing_bytes(const json_t *image)
+int64_t wrong_format_missing_bytes(const json_t *image)
 {
     int64_t bytes = 0;
     return str_to_i64(json_str_or(image, "tessera_missing_bytes", ""), 0, INT64_MAX, &bytes) == 0
@@ -31,7 +31,7 @@ int64_t missing_bytes(const json_t *image)
                : 0;
 }
 
-void missing_text(int64_t bytes, char out[MISSING_TEXT])
+void wrong_format_missing_text(int64_t bytes, char out[MISSING_TEXT])
 {
     char size[32];
     format_bytes(bytes, size);
@@ -50,7 +50,7 @@ static bool can_unpack(const char *is)
 
 void wrong_format_advice(const char *is, const char *id, char out[160])
 {
-    if (is_disk_format(is)) {
+    if (wrong_format_is_known(is)) {
         (void)snprintf(out, 160, "tessera image set-format %.40s %s", id, is);
         return;
     }
@@ -81,7 +81,7 @@ static int find_format(struct cli *cli, const char *id, char *out, size_t size)
         rv = cli_call(cli, "GET", path, NULL, &found);
         is = json_str_or(found, "format", "");
     }
-    if (rv == CLI_OK && !is_disk_format(is)) {
+    if (rv == CLI_OK && !wrong_format_is_known(is)) {
         (void)fprintf(stderr, "tessera: the data is %s: no other format fits it\n",
                       is[0] != '\0' ? is : "not known");
         rv = CLI_REFUSED;
@@ -90,7 +90,7 @@ static int find_format(struct cli *cli, const char *id, char *out, size_t size)
     return rv;
 }
 
-int cmd_image_set_format(struct cli *cli)
+int wrong_format_correct(struct cli *cli)
 {
     char path[600], format[32] = "";
     if (cli->argc < 1 || cli->argc > 2) {

@@ -108,7 +108,7 @@ static int add_entry(json_t *cloud, struct file *f, const char *name, struct err
     if (content == NULL) {
         return TSR_EINVAL;
     }
-    clouds_overlay(cloud, json_obj(json_obj(content, f->section), name));
+    settings_overlay(cloud, json_obj(json_obj(content, f->section), name));
     return 0;
 }
 
@@ -122,13 +122,13 @@ static int add_profile(json_t *cloud, struct err *err)
     }
     json_auto_t *profile = tsr_need(json_object());
     int rv = add_entry(profile, &vendors, name, err);
-    if (rv == 0 && json_object_size(profile) == 0 && clouds_text(cloud, "auth_url") == NULL) {
+    if (rv == 0 && json_object_size(profile) == 0 && settings_text(cloud, "auth_url") == NULL) {
         rv = err_set(err, TSR_ENOENT,
                      "profile %.60s is not in a clouds-public.yaml, and the built-in and remote "
                      "profiles of openstacksdk are not supported: add auth_url to the cloud",
                      name);
     }
-    clouds_overlay(profile, cloud);
+    settings_overlay(profile, cloud);
     (void)json_object_update(cloud, profile);
     return rv;
 }
@@ -159,7 +159,7 @@ static int add_files(json_t *cloud, const char *name, struct err *err)
 
 static bool agree(const json_t *cloud, const json_t *rc, const char *key)
 {
-    const char *ours = clouds_text(cloud, key);
+    const char *ours = settings_text(cloud, key);
     return ours == NULL || strcmp(ours, json_str_or(rc, key, "")) == 0;
 }
 
@@ -178,8 +178,8 @@ static bool borrow_from_rc(json_t *cloud, const json_t *rc)
                      agree(cloud, rc, "token") && agree(cloud, rc, "application_credential_id");
     for (size_t i = 0; i < array_len(keys); i++) {
         bool fits = strcmp(keys[i], "cacert") == 0 ? same_service : same_user;
-        if (fits && clouds_text(cloud, keys[i]) == NULL) {
-            (void)json_set_str(cloud, keys[i], clouds_text(rc, keys[i]));
+        if (fits && settings_text(cloud, keys[i]) == NULL) {
+            (void)json_set_str(cloud, keys[i], settings_text(rc, keys[i]));
         }
     }
     return same_user && agree(cloud, rc, "project_name") && agree(cloud, rc, "project_id") &&
@@ -190,10 +190,10 @@ static bool borrow_from_rc(json_t *cloud, const json_t *rc)
 static json_t *finish(json_t *cloud, const char *name, json_t *overrides, struct err *err)
 {
     struct err why = {0};
-    int rv = clouds_select_region(cloud, clouds_text(overrides, "region_name"), &why);
-    clouds_overlay(cloud, overrides);
+    int rv = settings_select_region(cloud, settings_text(overrides, "region_name"), &why);
+    settings_overlay(cloud, overrides);
     if (rv == 0) {
-        rv = clouds_finish(cloud, &why);
+        rv = settings_finish(cloud, &why);
     }
     if (rv != 0) {
         (void)err_set(err, rv, "%s%.40s: %.190s", name != NULL ? "cloud " : "",
@@ -258,8 +258,8 @@ json_t *clouds_chosen(const char *name, bool *rc_ignored_out, struct err *err)
     if (cloud == NULL) {
         return NULL;
     }
-    bool two_logins = clouds_rc_loaded() && (clouds_text(cloud, "auth_url") != NULL ||
-                                             clouds_text(cloud, "endpoint") != NULL ||
+    bool two_logins = clouds_rc_loaded() && (settings_text(cloud, "auth_url") != NULL ||
+                                             settings_text(cloud, "endpoint") != NULL ||
                                              json_arr(cloud, "regions") != NULL);
     json_auto_t *own = variables();
     cloud = finish(cloud, name, two_logins ? NULL : own, err);

@@ -42,7 +42,7 @@ static void find_socket(struct cli *cli)
 
 static int ask_password(json_t *cloud)
 {
-    if (clouds_method(cloud) != CLOUDS_PASSWORD || clouds_text(cloud, "password") != NULL) {
+    if (settings_method(cloud) != CLOUDS_PASSWORD || settings_text(cloud, "password") != NULL) {
         return CLI_OK;
     }
     char_auto_t *password = secret_ask("Password: ");
@@ -74,7 +74,7 @@ static int choose_cloud(struct cli *cli)
         (void)json_object_del(cli->cloud, "verify");
         (void)json_object_del(cli->cloud, "insecure");
     } else {
-        cli->ca_file = clouds_text(cli->cloud, "cacert");
+        cli->ca_file = settings_text(cli->cloud, "cacert");
     }
     return ask_password(cli->cloud);
 }
@@ -132,7 +132,7 @@ static const char *renewal_url(const struct cli *cli, char *memory, size_t size)
     return cli->knows_users ? memory : json_str_or(cli->cloud, "auth_url", "");
 }
 
-int cli_login_again(struct cli *cli)
+int connect_login_again(struct cli *cli)
 {
     char url[sizeof(cli->base) + 16];
     if (cli->token == NULL || cli->cloud == NULL) {
@@ -141,12 +141,12 @@ int cli_login_again(struct cli *cli)
     return log_in(cli, renewal_url(cli, url, sizeof(url)));
 }
 
-int cli_login_renew(struct cli *cli, json_t **why_out)
+int connect_login_renew(struct cli *cli, json_t **why_out)
 {
     char url[sizeof(cli->base) + 16];
     *why_out = NULL;
     if (cli->token == NULL || cli->cloud == NULL ||
-        clouds_method(cli->cloud) == CLOUDS_FIXED_TOKEN) {
+        settings_method(cli->cloud) == CLOUDS_FIXED_TOKEN) {
         return 401;
     }
     return try_login(cli, renewal_url(cli, url, sizeof(url)), why_out);
@@ -250,7 +250,7 @@ int cli_connect(struct cli *cli)
     return rv == CLI_OK ? choose_endpoint(cli) : rv;
 }
 
-void cli_image_base(const struct cli *cli, char *out)
+void connect_image_base(const struct cli *cli, char *out)
 {
     (void)str_copy(out, sizeof(cli->base), cli->image_url);
 }
@@ -259,7 +259,7 @@ int cli_connect_image(struct cli *cli)
 {
     int rv = cli_connect(cli);
     if (rv == CLI_OK) {
-        cli_image_base(cli, cli->base);
+        connect_image_base(cli, cli->base);
     }
     return rv;
 }

@@ -11,13 +11,13 @@ struct http_client_request cli_transport(const struct cli *cli);
 /* cli_connect; calls go to the image endpoint from then on. */
 int cli_connect_image(struct cli *cli);
 /* Writes that endpoint, without a final slash, to @out, which is as large as cli->base. */
-void cli_image_base(const struct cli *cli, char *out);
+void connect_image_base(const struct cli *cli, char *out);
 /* Says once that the host answers from what it knew some time ago, if the reply is good. */
 void cli_tell_age(struct cli *cli, const struct http_client_reply *reply);
 /* The token has expired: another one, from the host that is in use if it serves identity. */
-int cli_login_again(struct cli *cli);
+int connect_login_again(struct cli *cli);
 /* The same without a word printed: returns the HTTP status, 201 if it worked, or a negative code.
  * *why_out: a new reference, or NULL. */
-int cli_login_renew(struct cli *cli, json_t **why_out);
+int connect_login_renew(struct cli *cli, json_t **why_out);
 
 #endif

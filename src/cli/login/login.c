@@ -18,8 +18,8 @@ enum { LOGIN_MS = 60000, TOKEN_ROOM = 8192 };
  * neither is set. */
 static json_t *reference(const json_t *cloud, const char *key)
 {
-    const char *id = clouds_service_text(cloud, key, "id");
-    const char *name = clouds_service_text(cloud, key, "name");
+    const char *id = settings_service_text(cloud, key, "id");
+    const char *name = settings_service_text(cloud, key, "name");
     return id != NULL     ? json_pack("{s:s}", "id", id)
            : name != NULL ? json_pack("{s:s}", "name", name)
                           : NULL;
@@ -28,10 +28,10 @@ static json_t *reference(const json_t *cloud, const char *key)
 /* Beside a project, `domain` is that of the user and the project. Otherwise it is the scope. */
 static json_t *domain_of(const json_t *cloud, const char *key)
 {
-    const char *fallback = clouds_text(cloud, "default_domain");
+    const char *fallback = settings_text(cloud, "default_domain");
     json_t *domain = reference(cloud, key);
-    if (domain == NULL &&
-        (clouds_text(cloud, "project_id") != NULL || clouds_text(cloud, "project_name") != NULL)) {
+    if (domain == NULL && (settings_text(cloud, "project_id") != NULL ||
+                           settings_text(cloud, "project_name") != NULL)) {
         domain = reference(cloud, "domain");
     }
     domain = domain != NULL ? domain : reference(cloud, "default_domain");
@@ -41,7 +41,7 @@ static json_t *domain_of(const json_t *cloud, const char *key)
 
 static json_t *user_of(const json_t *cloud)
 {
-    const char *id = clouds_text(cloud, "user_id"), *name = clouds_text(cloud, "username");
+    const char *id = settings_text(cloud, "user_id"), *name = settings_text(cloud, "username");
     return id != NULL ? json_pack("{s:s}", "id", id)
                       : json_pack("{s:s,s:o}", "name", name != NULL ? name : "", "domain",
                                   domain_of(cloud, "user_domain"));
@@ -49,9 +49,9 @@ static json_t *user_of(const json_t *cloud)
 
 static json_t *credential_of(const json_t *cloud)
 {
-    const char *id = clouds_text(cloud, "application_credential_id");
-    const char *name = clouds_text(cloud, "application_credential_name");
-    const char *secret = clouds_text(cloud, "application_credential_secret");
+    const char *id = settings_text(cloud, "application_credential_id");
+    const char *name = settings_text(cloud, "application_credential_name");
+    const char *secret = settings_text(cloud, "application_credential_secret");
     json_t *out = json_pack("{s:s}", "secret", secret != NULL ? secret : "");
     if (id != NULL) {
         (void)json_set_str(out, "id", id);
@@ -64,8 +64,9 @@ static json_t *credential_of(const json_t *cloud)
 
 static json_t *scope_of(const json_t *cloud)
 {
-    const char *id = clouds_text(cloud, "project_id"), *name = clouds_text(cloud, "project_name");
-    const char *trust = clouds_text(cloud, "trust_id");
+    const char *id = settings_text(cloud, "project_id"),
+               *name = settings_text(cloud, "project_name");
+    const char *trust = settings_text(cloud, "trust_id");
     if (id != NULL) {
         return json_pack("{s:{s:s}}", "project", "id", id);
     }
@@ -76,7 +77,7 @@ static json_t *scope_of(const json_t *cloud)
     if (trust != NULL) {
         return json_pack("{s:{s:s}}", "OS-TRUST:trust", "id", trust);
     }
-    if (clouds_text(cloud, "system_scope") != NULL) {
+    if (settings_text(cloud, "system_scope") != NULL) {
         return json_pack("{s:{s:b}}", "system", "all", true);
     }
     json_t *domain = reference(cloud, "domain");
@@ -86,7 +87,7 @@ static json_t *scope_of(const json_t *cloud)
 json_t *login_body(const json_t *cloud)
 {
     const char *token = json_str_or(cloud, "token", "");
-    enum clouds_method method = clouds_method(cloud);
+    enum settings_method method = settings_method(cloud);
     json_t *identity, *scope = NULL;
     if (method == CLOUDS_CREDENTIAL) { /* it has its own scope */
         identity = json_pack("{s:[s],s:o}", "methods", "application_credential",
@@ -111,11 +112,11 @@ json_t *login_body(const json_t *cloud)
 
 void login_transport(const json_t *cloud, struct http_client_request *request)
 {
-    const char *ca_file = clouds_text(cloud, "cacert");
+    const char *ca_file = settings_text(cloud, "cacert");
     request->ca_file = ca_file != NULL ? ca_file : clouds_getenv("REQUESTS_CA_BUNDLE");
-    request->any_certificate = !clouds_verifies(cloud);
-    request->cert_file = clouds_text(cloud, "cert");
-    request->key_file = clouds_text(cloud, "key");
+    request->any_certificate = !settings_verifies(cloud);
+    request->cert_file = settings_text(cloud, "cert");
+    request->key_file = settings_text(cloud, "key");
     request->proxy_from_environment = true;
 }
 
@@ -154,7 +155,7 @@ int login_get_token(struct login *l, struct err *err)
     struct http_client_request request = {.timeout_ms = LOGIN_MS};
     struct http_client_reply reply = {0};
     l->status = 0;
-    if (clouds_method(l->cloud) == CLOUDS_FIXED_TOKEN) {
+    if (settings_method(l->cloud) == CLOUDS_FIXED_TOKEN) {
         login_close(l);
         l->token = tsr_need(strdup(json_str_or(l->cloud, "token", "")));
         return 0;
@@ -210,8 +211,8 @@ static bool is_interface(const json_t *endpoint, const char *wanted)
 /* The setting for this type of service, or else the one for all. */
 static const char *setting(const json_t *cloud, const char *type, const char *key)
 {
-    const char *own = clouds_service_text(cloud, type, key);
-    return own != NULL ? own : clouds_text(cloud, key);
+    const char *own = settings_service_text(cloud, type, key);
+    return own != NULL ? own : settings_text(cloud, key);
 }
 
 static const char *interface_of(const json_t *cloud, const char *type)
@@ -222,8 +223,8 @@ static const char *interface_of(const json_t *cloud, const char *type)
 
 static bool is_service(const json_t *service, const json_t *cloud, const char *type)
 {
-    const char *other_type = clouds_service_text(cloud, type, "service_type");
-    const char *name = clouds_service_text(cloud, type, "service_name");
+    const char *other_type = settings_service_text(cloud, type, "service_type");
+    const char *name = settings_service_text(cloud, type, "service_name");
     return strcmp(json_str_or(service, "type", ""), other_type != NULL ? other_type : type) == 0 &&
            (name == NULL || strcmp(json_str_or(service, "name", name), name) == 0);
 }
@@ -256,8 +257,8 @@ const json_t *login_endpoint(const json_t *cloud, const json_t *token, const cha
 
 const char *login_override(const json_t *cloud, const char *type)
 {
-    const char *url = clouds_service_text(cloud, type, "endpoint_override");
-    return url != NULL ? url : clouds_service_text(cloud, type, "endpoint");
+    const char *url = settings_service_text(cloud, type, "endpoint_override");
+    return url != NULL ? url : settings_service_text(cloud, type, "endpoint");
 }
 
 static int no_endpoint(const struct login *l, const char *type, struct err *err)
@@ -279,8 +280,8 @@ int login_service_url(const struct login *l, const char *const *types, char *out
     for (size_t i = 0; url == NULL && types[i] != NULL; i++) {
         url = login_override(l->cloud, types[i]);
     }
-    if (url == NULL && clouds_method(l->cloud) == CLOUDS_FIXED_TOKEN) {
-        url = clouds_text(l->cloud, "endpoint");
+    if (url == NULL && settings_method(l->cloud) == CLOUDS_FIXED_TOKEN) {
+        url = settings_text(l->cloud, "endpoint");
     }
     for (size_t i = 0; url == NULL && types[i] != NULL; i++) {
         url = json_str(login_endpoint(l->cloud, l->about, types[i], &service), "url");

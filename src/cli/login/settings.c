@@ -21,23 +21,23 @@ static void replace_dashes(char *key)
     }
 }
 
-const char *clouds_text(const json_t *cloud, const char *key)
+const char *settings_text(const json_t *cloud, const char *key)
 {
     const char *text = json_str(cloud, key);
     return text != NULL && text[0] != '\0' ? text : NULL;
 }
 
-const char *clouds_service_text(const json_t *cloud, const char *type, const char *key)
+const char *settings_service_text(const json_t *cloud, const char *type, const char *key)
 {
     char name[KEY_ROOM];
     (void)snprintf(name, sizeof(name), "%.60s_%.60s", type, key);
     replace_dashes(name);
-    return clouds_text(cloud, name);
+    return settings_text(cloud, name);
 }
 
 static bool has(const json_t *cloud, const char *key)
 {
-    return clouds_text(cloud, key) != NULL;
+    return settings_text(cloud, key) != NULL;
 }
 
 static bool is_one_of(const json_t *cloud, const char *key, const char *const *words)
@@ -48,14 +48,14 @@ static bool is_one_of(const json_t *cloud, const char *key, const char *const *w
     return *words != NULL;
 }
 
-bool clouds_verifies(const json_t *cloud)
+bool settings_verifies(const json_t *cloud)
 {
     static const char *const no[] = {"false", "no", "off", NULL};
     static const char *const yes[] = {"true", "yes", "on", NULL};
     return !is_one_of(cloud, "verify", no) && !is_one_of(cloud, "insecure", yes);
 }
 
-enum clouds_method clouds_method(const json_t *cloud)
+enum settings_method settings_method(const json_t *cloud)
 {
     static const char *const passwords[] = {"password", "v3password", "v2password", NULL};
     static const char *const tokens[] = {"token", "v3token", "v2token", NULL};
@@ -107,7 +107,7 @@ static void set_if_missing(json_t *cloud, const char *key, const char *other_key
     }
 }
 
-void clouds_overlay(json_t *cloud, json_t *entry)
+void settings_overlay(json_t *cloud, json_t *entry)
 {
     static const struct {
         const char *name, *old;
@@ -138,13 +138,13 @@ static const char *region_name(const json_t *item)
     return json_is_string(item) ? json_string_value(item) : json_str_or(item, "name", "");
 }
 
-int clouds_select_region(json_t *cloud, const char *wanted, struct err *err)
+int settings_select_region(json_t *cloud, const char *wanted, struct err *err)
 {
     char name[256];
     json_t *list = json_arr(cloud, "regions");
     json_auto_t *values = NULL;
     list = list != NULL ? list : json_arr(cloud, "region_name");
-    wanted = wanted != NULL ? wanted : clouds_text(cloud, "region_name");
+    wanted = wanted != NULL ? wanted : settings_text(cloud, "region_name");
     wanted = wanted != NULL ? wanted : region_name(json_array_get(list, 0));
     if (!str_copy(name, sizeof(name), wanted)) {
         return err_set(err, TSR_EINVAL, "the name of the region is too long");
@@ -155,7 +155,7 @@ int clouds_select_region(json_t *cloud, const char *wanted, struct err *err)
             values = json_incref(json_obj(json_array_get(list, i), "values"));
         }
     }
-    clouds_overlay(cloud, values);
+    settings_overlay(cloud, values);
     return json_set_str(cloud, "region_name", name);
 }
 
@@ -219,9 +219,9 @@ static int check_texts(const json_t *cloud, struct err *err)
     return 0;
 }
 
-int clouds_finish(json_t *cloud, struct err *err)
+int settings_finish(json_t *cloud, struct err *err)
 {
-    enum clouds_method method = clouds_method(cloud);
+    enum settings_method method = settings_method(cloud);
     int rv = check_texts(cloud, err);
     if (rv != 0) {
         return rv;

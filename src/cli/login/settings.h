@@ -6,7 +6,7 @@
 #include "tessera/base/err.h"
 #include "tessera/base/json.h"
 
-enum clouds_method {
+enum settings_method {
     CLOUDS_PASSWORD,
     CLOUDS_TOKEN,       /* a token is exchanged for another one */
     CLOUDS_CREDENTIAL,  /* an application credential */
@@ -15,19 +15,19 @@ enum clouds_method {
 };
 
 /* Lays @entry (may be NULL), which has the form of an entry of clouds.yaml, over @cloud. */
-void clouds_overlay(json_t *cloud, json_t *entry);
+void settings_overlay(json_t *cloud, json_t *entry);
 /* Sets region_name to @wanted (NULL: the cloud's first region), and applies that region's values.
  */
-int clouds_select_region(json_t *cloud, const char *wanted, struct err *err);
+int settings_select_region(json_t *cloud, const char *wanted, struct err *err);
 /* Derives what follows from other settings, and refuses what the command cannot do. */
-int clouds_finish(json_t *cloud, struct err *err);
+int settings_finish(json_t *cloud, struct err *err);
 
 /* NULL: the setting is missing or empty. */
-const char *clouds_text(const json_t *cloud, const char *key);
+const char *settings_text(const json_t *cloud, const char *key);
 /* The setting "TYPE_KEY" for a type of service, such as block_storage_interface. */
-const char *clouds_service_text(const json_t *cloud, const char *type, const char *key);
-enum clouds_method clouds_method(const json_t *cloud);
+const char *settings_service_text(const json_t *cloud, const char *type, const char *key);
+enum settings_method settings_method(const json_t *cloud);
 /* False: the user has turned the check of certificates off. */
-bool clouds_verifies(const json_t *cloud);
+bool settings_verifies(const json_t *cloud);
 
 #endif

@@ -39,7 +39,7 @@ static int say(const struct err *err)
 static int renew_tessera(void *arg, char out[SITE_TOKEN], struct err *err)
 {
     struct cli *cli = arg;
-    if (cli_login_again(cli) != CLI_OK || !str_copy(out, SITE_TOKEN, cli->token)) {
+    if (connect_login_again(cli) != CLI_OK || !str_copy(out, SITE_TOKEN, cli->token)) {
         return err_set(err, TSR_EUNAUTHORIZED, "Tessera: the login failed");
     }
     return 0;

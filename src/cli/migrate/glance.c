@@ -71,7 +71,7 @@ static void add_data_servers(struct site *site, const json_t *token, const json_
 /* Takes the servers of the image service, and what identifies them. */
 static void take_servers(struct glance *g, const json_t *token)
 {
-    const char *told = clouds_text(g->cloud, "image_endpoint_override");
+    const char *told = settings_text(g->cloud, "image_endpoint_override");
     const json_t *service = NULL;
     const json_t *endpoint = login_endpoint(g->cloud, token, "image", &service);
     const char *region = login_region(endpoint);
@@ -142,7 +142,7 @@ static int log_in(void *arg, char out[SITE_TOKEN], struct err *err)
 static int check_found(struct glance *g, const char *name, struct err *err)
 {
     if (g->site.servers[0].url[0] == '\0') {
-        const char *region = clouds_text(g->cloud, "region_name");
+        const char *region = settings_text(g->cloud, "region_name");
         return err_set(err, TSR_ENOENT, "the catalog of cloud %.40s has no image service%s%.60s",
                        name, region != NULL ? " in region " : "", region != NULL ? region : "");
     }
@@ -162,7 +162,7 @@ int glance_open(struct glance *g, const char *name, const struct site_pins *pins
     if (g->cloud == NULL) {
         return TSR_ENOENT;
     }
-    if (clouds_method(g->cloud) == CLOUDS_FIXED_TOKEN) {
+    if (settings_method(g->cloud) == CLOUDS_FIXED_TOKEN) {
         return err_set(
             err, TSR_EINVAL,
             "cloud %.40s has auth_type admin_token, but a migration needs a login to Keystone",
@@ -174,7 +174,7 @@ int glance_open(struct glance *g, const char *name, const struct site_pins *pins
                        "its certificates with --fingerprint",
                        name);
     }
-    add_server(&g->keystone, clouds_text(g->cloud, "auth_url"));
+    add_server(&g->keystone, settings_text(g->cloud, "auth_url"));
     g->site.pins = g->keystone.pins = pins;
     g->site.cloud = g->keystone.cloud = g->cloud;
     g->site.login = g->keystone.login = log_in;

@@ -140,7 +140,7 @@ int migration_source(struct migration *m, const json_t *status, struct err *err)
     if (rv != 0) {
         return rv;
     }
-    if (self && clouds_text(g->cloud, "image_endpoint_override") == NULL) {
+    if (self && settings_text(g->cloud, "image_endpoint_override") == NULL) {
         rv = migration_each_origin(m, note_earlier, &e, err);
     }
     if (rv != 0) {

@@ -124,7 +124,7 @@ static int ask_hosts(struct survey *s)
     int rv = cli_call(s->cli, "GET", "/v1/hosts", NULL, &answer);
     json_array_foreach(json_arr(rv == CLI_OK ? answer : NULL, "hosts"), i, host)
     {
-        if (host_stores_images(host)) {
+        if (cmd_scrub_host_has_images(host)) {
             ask_host(s, json_str_or(host, "name", "?"), json_int(host, "id", 0));
         }
     }
@@ -151,7 +151,7 @@ static void print_rows(const json_t *rows)
     table_print(t);
 }
 
-bool print_sole_orphans(const json_t *answer)
+bool cmd_orphans_print_sole(const json_t *answer)
 {
     char images[COUNT_TEXT], bytes[32];
     int64_t count = json_int(answer, "orphans", 0);

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "cli/terminal/interrupt.h"
+#include "cli/terminal/confirm.h"
 #include "cli/terminal/progress.h"
 #include "cli/replica/commands.h"
 #include "tessera/base/assert.h"

@@ -145,7 +145,7 @@ enum { ID_WIDTH = 36, NAME_WIDTH = 12, SIZE_COLUMNS = 9, HOSTS_AT = 63 };
 /* On a terminal, hosts for which there is no room follow on further lines. */
 static void print_host_names(char *hosts)
 {
-    size_t screen = screen_width(), used = HOSTS_AT;
+    size_t screen = table_screen_width(), used = HOSTS_AT;
     char *rest = hosts, *word;
     while ((word = strsep(&rest, " ")) != NULL) {
         size_t width = text_width(word);

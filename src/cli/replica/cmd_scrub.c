@@ -25,7 +25,7 @@ static const char *why_not_now(const json_t *host)
                : "runs an older version, which cannot scrub its data: upgrade it first";
 }
 
-bool host_stores_images(const json_t *host)
+bool cmd_scrub_host_has_images(const json_t *host)
 {
     const char *role = json_string_value(json_array_get(json_arr(host, "roles"), 0));
     return role != NULL && strcmp(role, "image") == 0;
@@ -41,7 +41,7 @@ static void tell_who_scrubs(struct cli *cli)
     int status = cli_try(cli, "GET", "/v1/hosts", NULL, &answer);
     json_array_foreach(json_arr(status == 200 ? answer : NULL, "hosts"), i, host)
     {
-        const char *why = host_stores_images(host) ? why_not_now(host) : NULL;
+        const char *why = cmd_scrub_host_has_images(host) ? why_not_now(host) : NULL;
         if (why != NULL) {
             (void)printf("host %s %s\n", json_str_or(host, "name", "?"), why);
             who = "the other hosts";

@@ -5,9 +5,9 @@
 #include "tessera/base/json.h"
 
 /* Whether this entry of GET /v1/hosts is an image host. */
-bool host_stores_images(const json_t *host);
+bool cmd_scrub_host_has_images(const json_t *host);
 /* Prints what an answer of ok-to-stop or of a drain says about orphans that no other host has.
  * Returns whether there are any. */
-bool print_sole_orphans(const json_t *answer);
+bool cmd_orphans_print_sole(const json_t *answer);
 
 #endif

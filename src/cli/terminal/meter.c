@@ -16,22 +16,6 @@ static uint64_t now_ms(void)
     return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000;
 }
 
-void format_duration(uint64_t seconds, char out[32])
-{
-    if (seconds < 90) {
-        (void)snprintf(out, 32, "%u s", (unsigned)seconds);
-    } else if (seconds < 90 * 60) {
-        (void)snprintf(out, 32, "%u min", (unsigned)((seconds + 30) / 60));
-    } else if (seconds >= 48 * 3600) {
-        (void)snprintf(out, 32, "%u days", (unsigned)((seconds + 12 * 3600) / (24 * 3600)));
-    } else if (seconds % 3600 < 60) {
-        (void)snprintf(out, 32, "%u h", (unsigned)(seconds / 3600));
-    } else {
-        (void)snprintf(out, 32, "%u h %u min", (unsigned)(seconds / 3600),
-                       (unsigned)(seconds / 60 % 60));
-    }
-}
-
 void meter_start(struct meter *m, const char *what, int64_t from, bool quiet)
 {
     *m = (struct meter){

@@ -12,27 +12,6 @@ enum { MINUTE_MS = 60 * 1000, WAIT_MS = 1000, SHARE = 5 };
  * be wrong where large and small images are mixed. */
 enum { IMAGE_COSTS = 2 * 1024 * 1024 };
 
-int cli_confirm(bool yes)
-{
-    char answer[16] = "";
-    if (yes) {
-        return CLI_OK;
-    }
-    if (isatty(STDIN_FILENO) == 0) {
-        (void)fputs("tessera: this is not a terminal: add --yes to skip the confirmation\n",
-                    stderr);
-        return CLI_USAGE;
-    }
-    (void)fputs("Go on? [y/N] ", stdout);
-    (void)fflush(stdout);
-    if (fgets(answer, sizeof(answer), stdin) != NULL &&
-        (strcmp(answer, "y\n") == 0 || strcmp(answer, "yes\n") == 0)) {
-        return CLI_OK;
-    }
-    (void)fputs("Nothing was changed.\n", stdout);
-    return CLI_REFUSED;
-}
-
 int64_t progress_bytes_left(struct cli *cli, const char *kind, const char *subject,
                             int64_t otherwise)
 {

@@ -1,12 +1,8 @@
-/* Progress of long work in the cluster, on a terminal: first a question, and then one line that is
- * updated. */
+/* Progress of long work in the cluster, on a terminal: one line that is updated. */
 #ifndef CLI_TERMINAL_PROGRESS_H
 #define CLI_TERMINAL_PROGRESS_H
 
 #include "cli/cli.h"
-
-/* "Go on?", unless @yes. CLI_OK, or the exit code: refused, or nobody there to ask. */
-int cli_confirm(bool yes);
 
 /* Asks how far the work is: a GET, as by cli_call. The work continues while the cluster chooses a
  * leader or a host restarts, so a failure that may pass is tolerated for a minute. */

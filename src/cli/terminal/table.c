@@ -24,28 +24,12 @@ struct table {
     char **cells; /* rows x columns, the titles first */
 };
 
-/* Names are the text of other people: no character of them may break lines, or move the cursor. */
-static char *cell_text(const char *cell)
-{
-    char *text = tsr_need(strdup(cell != NULL ? cell : "-"));
-    for (unsigned char *p = (unsigned char *)text; *p != '\0'; p++) {
-        if (*p == '\n' || *p == '\t') {
-            *p = ' ';
-        } else if (*p < ' ' || *p == 127) {
-            *p = '?';
-        } else if (p[0] == 0xc2 && p[1] >= 0x80 && p[1] < 0xa0) { /* U+0080 to U+009F */
-            p[0] = p[1] = '?';
-        }
-    }
-    return text;
-}
-
 static void add(struct table *t, const char *const *cells)
 {
     char **more = tsr_need(realloc(t->cells, (t->rows + 1) * t->columns * sizeof(*more)));
     t->cells = more;
     for (size_t i = 0; i < t->columns; i++) {
-        t->cells[t->rows * t->columns + i] = cell_text(cells[i]);
+        t->cells[t->rows * t->columns + i] = print_safe(cells[i]);
     }
     t->rows++;
 }
@@ -66,7 +50,7 @@ void table_row(struct table *t, const char *const *cells)
 
 /* --- fitting -------------------------------------------------------------------------------- */
 
-size_t screen_width(void)
+size_t table_screen_width(void)
 {
     struct winsize screen = {0};
     const char *columns = getenv("COLUMNS");
@@ -176,7 +160,7 @@ static void print_whole(const char *text, size_t before, size_t screen)
 
 void table_print(struct table *t)
 {
-    size_t width[COLUMNS_MAX] = {0}, screen = screen_width(), end = t->columns - 1;
+    size_t width[COLUMNS_MAX] = {0}, screen = table_screen_width(), end = t->columns - 1;
     tsr_assert(t->columns > 0);
     bool whole = has_mark(t, end, '!');
     measure(t, width);
@@ -201,59 +185,4 @@ void table_print(struct table *t)
     }
     free(t->cells);
     free(t);
-}
-
-void print_text(const char *text)
-{
-    char_auto_t *shown = cell_text(text);
-    (void)fputs(shown, stdout);
-}
-
-void print_column(const char *text, size_t width)
-{
-    char_auto_t *shown = cell_text(text);
-    text_cut(shown, width);
-    (void)printf("%s%*s", shown, (int)(width - text_width(shown)), "");
-}
-
-void print_fact(const char *label, const char *text)
-{
-    enum { LABEL_WIDTH = 14 };
-    if (text != NULL && text[0] != '\0') {
-        (void)printf("%-*s ", LABEL_WIDTH, label);
-        print_text(text);
-        (void)putchar('\n');
-    }
-}
-
-void print_fact_format(const char *label, const char *format, ...)
-{
-    char_auto_t *text = NULL;
-    va_list args;
-    va_start(args, format);
-    int size = vasprintf(&text, format, args);
-    va_end(args);
-    print_fact(label, tsr_need(size >= 0 ? text : NULL));
-}
-
-void print_json(const json_t *value)
-{
-    (void)json_dumpf(value, stdout, JSON_INDENT(2) | JSON_SORT_KEYS | JSON_ENCODE_ANY);
-    (void)putchar('\n');
-}
-
-void format_bytes(int64_t bytes, char out[32])
-{
-    static const char *const units[] = {"B", "KiB", "MiB", "GiB", "TiB", "PiB"};
-    double v = (double)bytes;
-    size_t unit = 0;
-    while (v >= 1024 && unit + 1 < array_len(units)) {
-        v /= 1024;
-        unit++;
-    }
-    if (bytes < 0) {
-        (void)snprintf(out, 32, "-");
-        return;
-    }
-    (void)snprintf(out, 32, unit == 0 ? "%.0f %s" : "%.1f %s", v, units[unit]);
 }

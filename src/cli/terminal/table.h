@@ -10,7 +10,9 @@
 
 /* The width of the terminal, or of $COLUMNS, which `watch` sets. 0: the output goes to a program or
  * a file, which gets whole texts. */
-size_t screen_width(void);
+size_t table_screen_width(void);
+/* A copy of @cell as print_text shows it, and "-" for NULL. The caller frees it. */
+char *print_safe(const char *cell);
 /* Prints text in which no character breaks lines or moves the cursor. */
 void print_text(const char *text);
 /* The same, cut or filled up to @width columns. */

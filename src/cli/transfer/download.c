@@ -144,7 +144,7 @@ static void find_sources(struct download *d)
     struct cli asker = *d->cli;
     json_t *answer = NULL, *host;
     size_t i;
-    cli_image_base(d->cli, asker.base);
+    connect_image_base(d->cli, asker.base);
     asker.timeout_ms = HOSTS_MS;
     if (asker.socket == NULL) {
         (void)cli_try(&asker, "GET", "/v1/endpoints", NULL, &answer);
@@ -166,7 +166,7 @@ static bool log_in_again(struct download *d)
     json_t *why = NULL;
     (void)str_copy(before, sizeof(before), d->cli->base);
     (void)str_copy(d->cli->base, sizeof(before), d->sources.all[d->sources.now].url);
-    d->renewed = cli_login_renew(d->cli, &why) == 201;
+    d->renewed = connect_login_renew(d->cli, &why) == 201;
     (void)str_copy(d->cli->base, sizeof(before), before);
     json_decref(why);
     return d->renewed;

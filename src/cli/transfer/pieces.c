@@ -28,7 +28,7 @@ static int log_in_again(struct pieces *p, json_t **why_out)
     static const char ended[] = "the login has expired, and the service does not accept it again. "
                                 "Log in again, and run the same command ";
     json_t *why = NULL;
-    int status = cli_login_renew(p->cli, &why);
+    int status = connect_login_renew(p->cli, &why);
     if (status >= 400 && status < 500) {
         json_decref(why);
         why = json_pack("{s:{s:s+}}", "error", "message", ended,

@@ -52,7 +52,7 @@ static int grow(struct volume_host *h, const char *word, const char *size, struc
         return TSR_ENOENT;
     }
     int64_t gib = volume_next_size(h, v);
-    int rv = size != NULL ? volume_size_parse(size, &gib, err) : 0;
+    int rv = size != NULL ? volume_settings_parse_size(size, &gib, err) : 0;
     if (rv != 0) {
         return rv;
     }

@@ -69,12 +69,12 @@ int host_disk_call(struct volume_host *h, const struct volume *v, const char *ve
 
 const json_t *host_disk(const struct volume_host *h, const struct volume *v)
 {
-    return disk_at(h->daemon, v->dir);
+    return disk_host_find(h->daemon, v->dir);
 }
 
 void host_await_disk(struct volume_host *h, const struct volume *v)
 {
-    disk_await_report(h->cli, json_int(h->daemon, "host_id", 0), v->dir);
+    disk_host_await_report(h->cli, json_int(h->daemon, "host_id", 0), v->dir);
     (void)call(h, "GET", "/v1/host/disks", NULL, &h->daemon, NULL);
 }
 

@@ -132,8 +132,8 @@ static int hand_over(struct volume_host *h, struct volume *v, struct err *err)
     bool arrives = host_disk(h, v) == NULL || host_disk_is(h, v, "missing");
     int rv = 0;
     if (host_disk(h, v) == NULL || (adopted && !host_disk_is(h, v, "ok"))) {
-        int error = disk_give(v->dir, (uid_t)json_int(h->daemon, "uid", 0),
-                              (gid_t)json_int(h->daemon, "gid", 0));
+        int error = disk_owner_give(v->dir, (uid_t)json_int(h->daemon, "uid", 0),
+                                    (gid_t)json_int(h->daemon, "gid", 0));
         if (error != 0 || chmod(v->dir, 0700) != 0) {
             return err_set(err, TSR_EIO, "it cannot be given to the user of tesserad: %s",
                            strerror(error != 0 ? error : errno));

@@ -44,7 +44,7 @@ static const struct key {
     {"multipath", KEY_FLAG, offsetof(struct volume_settings, multipath), 0},
 };
 
-int volume_size_parse(const char *text, int64_t *gib_out, struct err *err)
+int volume_settings_parse_size(const char *text, int64_t *gib_out, struct err *err)
 {
     int64_t bytes;
     if (str_to_size(text, &bytes) != 0 || bytes <= 0 || bytes % (1 << GIB_SHIFT) != 0 ||
@@ -77,7 +77,7 @@ static int read_value(const struct key *key, char *value, void *field, struct er
     case KEY_TEXT:
         return str_copy(field, VOLUME_TEXT, value) ? 0 : err_set(err, TSR_EINVAL, "it is too long");
     case KEY_SIZE:
-        return volume_size_parse(value, field, err);
+        return volume_settings_parse_size(value, field, err);
     case KEY_NUMBER:
         return str_to_i64(value, 0, key->max, field) == 0
                    ? 0

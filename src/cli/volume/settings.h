@@ -24,6 +24,6 @@ int volume_settings_parse(char *text, size_t size, struct volume_settings *out, 
 /* Also refuses a file that others than root can change, because it names a program. */
 int volume_settings_load(const char *path, struct volume_settings *out, struct err *err);
 /* Reads a size such as "100GiB". The service counts in whole GiB. */
-int volume_size_parse(const char *text, int64_t *gib_out, struct err *err);
+int volume_settings_parse_size(const char *text, int64_t *gib_out, struct err *err);
 
 #endif

@@ -230,7 +230,7 @@ static int checksums_reply(struct import_job *job, int status, const char *error
     if (rv != 0) {
         return rv;
     }
-    rv = expected_digests_parse(sum.algo, sum.hex, NULL, &job->digests, err);
+    rv = verifier_digests_parse(sum.algo, sum.hex, NULL, &job->digests, err);
     if (rv != 0) {
         return rv;
     }

@@ -52,7 +52,7 @@ static int expect_data(struct import_job *job, const json_t *image, struct err *
         algo = "md5";
         hex = json_str_or(image, "checksum", "");
     }
-    return hex[0] != 0 ? expected_digests_parse(algo, hex, NULL, &job->digests, err) : 0;
+    return hex[0] != 0 ? verifier_digests_parse(algo, hex, NULL, &job->digests, err) : 0;
 }
 
 static int copy_record(struct import_job *job, const json_t *image, struct err *err)

@@ -233,5 +233,5 @@ int import_validation_parse(const json_t *validation, struct expected_digests *o
         return err_set(err, TSR_EINVAL,
                        "'validation_data' needs 'os_hash_algo' and 'os_hash_value'.");
     }
-    return expected_digests_parse(algo, hex, json_str(validation, "checksum"), out, err);
+    return verifier_digests_parse(algo, hex, json_str(validation, "checksum"), out, err);
 }

@@ -1,5 +1,5 @@
 /* Checks bodies of requests against the schemas of metadata definitions, which
- * api/image/schemas_metadef.c shows to clients. A body is checked completely before anything of it
+ * api/image/metadef_schema.c shows to clients. A body is checked completely before anything of it
  * is used. The result has the form of the record. */
 #include <stdlib.h>
 #include <string.h>

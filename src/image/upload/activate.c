@@ -1,5 +1,5 @@
 /* The last step of a pipeline: a command in the log makes the sealed data the image's. If too few
- * hosts have the data, others get it first (add_replicas.c).
+ * hosts have the data, others get it first (more_replicas.c).
  *
  * While its outcome is unknown, the command is repeated under the same id, so it is applied only
  * once. After a refusal, the next attempt needs a new id. */
@@ -109,8 +109,8 @@ static json_t *command_new(struct pipeline *p)
         p->in_place ? json_pack("{s:s, s:s, s:s, s:b, s:o}", "op", a->op, "id", p->id, "session",
                                 p->session_hex, "staged", 1, "virtual_size",
                                 v->virtual_size >= 0 ? json_integer(v->virtual_size) : json_null())
-                    : upload_seal_command(p->ctx, a->op, p->id, p->session_hex, &p->hosts, sealed,
-                                          v->virtual_size);
+                    : upload_hosts_seal_command(p->ctx, a->op, p->id, p->session_hex, &p->hosts,
+                                                sealed, v->virtual_size);
     json_t *required = json_integer(more_replicas_required(p));
     command =
         tsr_need(json_object_set_new(command, "write_replicas", required) == 0 ? command : NULL);

@@ -207,9 +207,9 @@ static json_t *ids_json(const uint64_t *ids, size_t count)
     return array;
 }
 
-json_t *upload_seal_command(struct image_ctx *ctx, const char *op, const char *image_id,
-                            const char *session, const struct upload_hosts *chosen,
-                            const struct replica_result *sealed, int64_t virtual_size)
+json_t *upload_hosts_seal_command(struct image_ctx *ctx, const char *op, const char *image_id,
+                                  const char *session, const struct upload_hosts *chosen,
+                                  const struct replica_result *sealed, int64_t virtual_size)
 {
     char manifest[2 * 32 + 1];
     uint64_t placement[REPLICA_HOSTS_MAX];

@@ -38,9 +38,9 @@ size_t upload_hosts_placement(struct image_ctx *ctx, const char *image_id,
 
 /* Builds image.activate, image.stage or import.finish for sealed data, without write_replicas.
  * Returns NULL if there is no memory. @virtual_size -1: null. */
-json_t *upload_seal_command(struct image_ctx *ctx, const char *op, const char *image_id,
-                            const char *session, const struct upload_hosts *chosen,
-                            const struct replica_result *sealed, int64_t virtual_size);
+json_t *upload_hosts_seal_command(struct image_ctx *ctx, const char *op, const char *image_id,
+                                  const char *session, const struct upload_hosts *chosen,
+                                  const struct replica_result *sealed, int64_t virtual_size);
 
 /* Returns the hosts with a replica of the data, the best first. After them come the other hosts of
  * the placement, which may have it by now. */

@@ -8,7 +8,7 @@
 #include "tessera/base/str.h"
 #include "tessera/image/examine.h"
 
-void declared_of(const json_t *record, struct declared *out)
+void inspection_declared_of(const json_t *record, struct declared *out)
 {
     const json_t *props = json_obj(record, "props");
     (void)str_copy(out->disk_format, sizeof(out->disk_format),

@@ -16,7 +16,7 @@ struct declared {
     bool may_be_empty;
     bool marked; /* the record has a mark already, because it was copied from another image */
 };
-void declared_of(const json_t *record, struct declared *out);
+void inspection_declared_of(const json_t *record, struct declared *out);
 
 /* A zeroed one inspects nothing. */
 struct inspection {

@@ -1,5 +1,6 @@
-/* The ledger: how much of the project's quota (quota.c) and of the hosts' room (room.c) data may
- * take, whatever its route. Private to image/. Thread: the loop of the image_ctx. */
+/* The ledger: how much of the project's quota (quota.c, reservation.c) and of the hosts' room
+ * (room.c) data may take, whatever its route. Private to image/. Thread: the loop of the image_ctx.
+ */
 #ifndef IMAGE_UPLOAD_LEDGER_H
 #define IMAGE_UPLOAD_LEDGER_H
 

@@ -21,8 +21,8 @@ int pipeline_image_of(const struct image_ctx *ctx, const json_t *record, struct 
 {
     memset(out, 0, sizeof(*out));
     (void)str_copy(out->owner, sizeof(out->owner), json_str_or(record, "owner", ""));
-    declared_of(record, &out->declared);
-    return signature_of(ctx, record, &out->signature, err);
+    inspection_declared_of(record, &out->declared);
+    return verifier_signature_of(ctx, record, &out->signature, err);
 }
 
 int pipeline_image_read(struct image_ctx *ctx, const char *id, struct pipeline_image *out,

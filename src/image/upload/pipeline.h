@@ -21,7 +21,7 @@
 
 #include "image/upload/hosts.h"
 #include "image/upload/inspection.h"
-#include "image/upload/verify.h"
+#include "image/upload/verifier.h"
 #include "tessera/base/id.h"
 
 /* What the pipeline needs of an image's record. */

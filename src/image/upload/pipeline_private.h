@@ -16,7 +16,7 @@ enum pipeline_state {
     PIPELINE_STOPPED,
 };
 
-/* The state of add_replicas.c. */
+/* The state of more_replicas.c. */
 struct more_replicas {
     void (*on_more)(struct pipeline *p); /* NULL: it has not begun */
     struct host_probe *probe; /* not NULL: others are tried once, and the activation waits */

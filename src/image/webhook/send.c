@@ -10,7 +10,7 @@
 #include <string.h>
 
 #include "image/webhook/headers.h"
-#include "image/webhook/meter.h"
+#include "image/webhook/download_meter.h"
 #include "image/webhook/notice.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/id.h"

@@ -31,11 +31,11 @@ static void the_form_is_chosen_as_glance_does(void **state)
     };
     (void)state;
     for (size_t n = 0; n < array_len(table); n++) {
-        check_int(error_form_of(table[n].accept, "curl/8"), table[n].form);
+        check_int(error_page_form_of(table[n].accept, "curl/8"), table[n].form);
     }
-    check_int(error_form_of(NULL, "curl/8"), ERROR_JSON);
-    check_int(error_form_of("", "curl/8"), ERROR_JSON);
-    check_int(error_form_of("*/*", NULL), ERROR_JSON); /* the tessera command of 0.1.0 */
+    check_int(error_page_form_of(NULL, "curl/8"), ERROR_JSON);
+    check_int(error_page_form_of("", "curl/8"), ERROR_JSON);
+    check_int(error_page_form_of("*/*", NULL), ERROR_JSON); /* the tessera command of 0.1.0 */
 }
 
 static void users_text_stays_text(void **state)
@@ -68,7 +68,7 @@ static void random_headers_do_no_harm(void **state)
         for (int n = rand() % 20; n > 0; n--) {
             strcat(header, parts[(size_t)rand() % array_len(parts)]);
         }
-        enum error_form form = error_form_of(header, "x");
+        enum error_form form = error_page_form_of(header, "x");
         check(form == ERROR_JSON || form == ERROR_HTML || form == ERROR_PLAIN);
     }
 }

@@ -27,17 +27,17 @@ static void only_the_disk_changes_its_owner(void **state)
         skip();
     }
     check(mkdtemp(top) != NULL && chdir(top) == 0);
-    check(!disk_is_blank("disk"));
+    check(!disk_owner_is_blank("disk"));
     check(mkdir("disk", 0700) == 0 && mkdir("disk/lost+found", 0700) == 0);
-    check(disk_is_blank("disk") && !disk_is_laid_out("disk"));
+    check(disk_owner_is_blank("disk") && !disk_owner_is_laid_out("disk"));
     check(mkdir("disk/chunks", 0700) == 0 && close(creat("disk/chunks/a", 0600)) == 0);
     check(close(creat("disk/identity", 0600)) == 0);
-    check(!disk_is_blank("disk") && disk_is_laid_out("disk"));
+    check(!disk_owner_is_blank("disk") && disk_owner_is_laid_out("disk"));
     check(mkdir("other", 0700) == 0 && close(creat("other/file", 0600)) == 0);
     check(symlink("../other", "disk/soft") == 0 && link("other/file", "disk/hard") == 0);
 
-    check(disk_give("disk/soft", SERVICE, SERVICE) != 0);
-    check_ok(disk_give("disk", SERVICE, SERVICE));
+    check(disk_owner_give("disk/soft", SERVICE, SERVICE) != 0);
+    check_ok(disk_owner_give("disk", SERVICE, SERVICE));
     for (size_t i = 0; i < array_len(after); i++) {
         struct stat st;
         check_ok(lstat(after[i].path, &st));

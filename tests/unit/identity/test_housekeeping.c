@@ -23,7 +23,7 @@ static int teardown(void **state)
 /* One round; how many commands it had. */
 static size_t round_of_duties(void)
 {
-    json_t *commands = duties_commands(w.identity, &w.loop.loop);
+    json_t *commands = housekeeping_commands(w.identity, &w.loop.loop);
     size_t count = json_array_size(commands);
     if (count > 0) {
         check_ok(apply(&w, json_pack("{s:s,s:O}", "op", "batch", "commands", commands)));
@@ -131,7 +131,7 @@ static unsigned steps_of_a_round(void)
 {
     enum { NEVER = 1U << 30 };
     (void)kv_mem_fail_after(w.kv, NEVER);
-    json_decref(duties_commands(w.identity, &w.loop.loop));
+    json_decref(housekeeping_commands(w.identity, &w.loop.loop));
     return NEVER - kv_mem_fail_after(w.kv, 0);
 }
 

@@ -256,7 +256,7 @@ static void a_credential_serves_its_own_user_and_project(void **state)
         make_caller(&w, w.admin, SCOPE_PROJECT, w.admin_project, &c);
         snprintf(c.appcred_id, sizeof(c.appcred_id), "ac1");
         struct meta_view *v = open_view(&w);
-        check_code(appcred_apply(v, w.loop.wall_us, &c), rows[i].verdict);
+        check_code(directory_apply_appcred(v, w.loop.wall_us, &c), rows[i].verdict);
         meta_view_close(v);
         check(!c.ruled);
     }

@@ -65,8 +65,8 @@ static void both_readers_agree(void **state)
         struct err err = {0};
         write_file(seed, file);
         append(copy, file);
-        if (rules_read_lines(&(struct rules_sink){note, lines}, copy, &err) != 0 ||
-            rules_read_yaml(&(struct rules_sink){note, yaml}, file, &err) != 0) {
+        if (rules_lines_read(&(struct rules_sink){note, lines}, copy, &err) != 0 ||
+            rules_yaml_read(&(struct rules_sink){note, yaml}, file, &err) != 0) {
             continue;
         }
         compared++;

@@ -184,14 +184,14 @@ static void methods_are_named_in_a_fixed_order(void **state)
 {
     (void)state;
     char text[64];
-    methods_text(methods_parse("password,token"), text, sizeof(text));
+    token_methods_text(token_methods_parse("password,token"), text, sizeof(text));
     check_str(text, "token,password");
-    methods_text(METHOD_APPCRED, text, sizeof(text));
+    token_methods_text(METHOD_APPCRED, text, sizeof(text));
     check_str(text, "application_credential");
-    methods_text(0, text, sizeof(text));
+    token_methods_text(0, text, sizeof(text));
     check_str(text, "");
-    check_int(methods_parse("password,unknown"), METHOD_PASSWORD);
-    check_int(methods_parse("passw0rd,pass,passwords,t0ken,,"), 0);
+    check_int(token_methods_parse("password,unknown"), METHOD_PASSWORD);
+    check_int(token_methods_parse("passw0rd,pass,passwords,t0ken,,"), 0);
 }
 
 TEST_MAIN(cmocka_unit_test(a_token_comes_back_as_it_was),

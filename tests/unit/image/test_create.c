@@ -372,7 +372,7 @@ static void a_member_is_shown_with_its_times(void **state)
     json_t *member =
         json_pack("{s:s, s:s, s:s, s:i, s:i, s:i}", "member_id", "p2", "image_id", "i", "status",
                   "pending", "created_at", 1000000, "updated_at", 2000000, "hidden", 1);
-    json_t *shown = member_render(member);
+    json_t *shown = render_member(member);
     char *text = json_text(shown, NULL);
     check_str(text,
               "{\"created_at\":\"1970-01-01T00:00:01Z\",\"image_id\":\"i\",\"member_id\":\"p2\","

@@ -137,7 +137,7 @@ static struct pipeline *open_checked(struct world *w, struct source *s, const ui
                                                                           .on_sealed = on_sealed,
                                                                           .on_fail = on_fail,
                                                                           .arg = s});
-    check_ok(expected_digests_parse("sha256", hex, NULL, &wanted, &err));
+    check_ok(verifier_digests_parse("sha256", hex, NULL, &wanted, &err));
     check_ok(stores ? pipeline_place(p, &image, 0, &err) : 0);
     check_ok(pipeline_open(p, &image, &wanted));
     return p;

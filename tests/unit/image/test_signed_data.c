@@ -4,7 +4,7 @@
 
 #include <time.h>
 
-#include "image/upload/verify.h"
+#include "image/upload/verifier.h"
 #include "tessera/sys/fs.h"
 
 #define CERT "8c2e4bd9-2a4b-4b1c-9d1a-5a5f3f0a9c11"
@@ -165,7 +165,7 @@ static int hashed(const char *algo, const char *hex, const char *checksum, const
     struct answer a = {0};
     struct expected_digests expected;
     struct verifier *v = NULL;
-    int rv = expected_digests_parse(algo, hex, checksum, &expected, NULL);
+    int rv = verifier_digests_parse(algo, hex, checksum, &expected, NULL);
     if (rv != 0) {
         return rv;
     }

@@ -177,7 +177,7 @@ static void the_command_names_the_data_and_its_hosts(void **state)
     w.limits.replicas = 2;
     for (int64_t virtual_size = -1; virtual_size <= 0; virtual_size++) {
         json_t *command =
-            upload_seal_command(&w.ctx, "op", "i", "s", &chosen, &sealed, virtual_size);
+            upload_hosts_seal_command(&w.ctx, "op", "i", "s", &chosen, &sealed, virtual_size);
         check(json_is_null(json_object_get(command, "virtual_size")) == (virtual_size < 0));
         (void)json_object_del(command, "virtual_size");
         char *text = text_of(command);

@@ -5,7 +5,7 @@
 #include <stdatomic.h>
 
 #include "image/webhook/headers.h"
-#include "image/webhook/meter.h"
+#include "image/webhook/download_meter.h"
 #include "image/webhook/notice.h"
 #include "tessera/base/digest.h"
 #include "tessera/base/id.h"

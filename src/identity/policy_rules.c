@@ -241,11 +241,11 @@ static int read_yaml(struct policy_rules *r, char *text, struct err *err)
 {
     const struct rules_sink sink = {add, r};
     struct err why = {0}, why_lines = {0};
-    int rv = rules_read_yaml(&sink, text, &why);
+    int rv = rules_yaml_read(&sink, text, &why);
     if (rv == TSR_EINVAL) {
         size_t understood = r->count;
         clear(r);
-        rv = rules_read_lines(&sink, text, &why_lines);
+        rv = rules_lines_read(&sink, text, &why_lines);
         if (rv != TSR_EINVAL || r->count > understood) {
             why = why_lines;
         }

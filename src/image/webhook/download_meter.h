@@ -1,6 +1,6 @@
 /* Turns this host's downloads into notices of the type image.send. */
-#ifndef IMAGE_WEBHOOK_METER_H
-#define IMAGE_WEBHOOK_METER_H
+#ifndef IMAGE_WEBHOOK_DOWNLOAD_METER_H
+#define IMAGE_WEBHOOK_DOWNLOAD_METER_H
 
 #include "tessera/image.h"
 

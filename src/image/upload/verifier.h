@@ -1,7 +1,7 @@
 /* Verifies data against its checksums and its signature while it streams by. All hashing runs on
  * the CPU pool. Private to image/. Thread: the loop of the image_ctx. */
-#ifndef IMAGE_UPLOAD_VERIFY_H
-#define IMAGE_UPLOAD_VERIFY_H
+#ifndef IMAGE_UPLOAD_VERIFIER_H
+#define IMAGE_UPLOAD_VERIFIER_H
 
 #include "tessera/base/digest.h"
 #include "tessera/base/id.h"
@@ -19,8 +19,8 @@ struct signature {
     char key_type[32], certificate[UUID_TEXT + 1];
 };
 /* @out must be zeroed. Returns TSR_EINVAL if a property makes no sense. */
-int signature_of(const struct image_ctx *ctx, const json_t *record, struct signature *out,
-                 struct err *err);
+int verifier_signature_of(const struct image_ctx *ctx, const json_t *record, struct signature *out,
+                          struct err *err);
 
 /* The digests that the data must have. A zeroed one expects nothing. */
 struct expected_digests {
@@ -32,7 +32,7 @@ struct expected_digests {
 };
 /* @algo: md5, sha1, sha256 or sha512. @md5: a second digest, or NULL. Returns TSR_EINVAL for
  * another @algo, or for a digest of the wrong form. */
-int expected_digests_parse(const char *algo, const char *hex, const char *md5,
+int verifier_digests_parse(const char *algo, const char *hex, const char *md5,
                            struct expected_digests *out, struct err *err);
 
 struct verifier;

@@ -4,7 +4,7 @@
  * When many readings wait, those with the same subject are added up. They also wait while the
  * receiver is far behind. So no byte is left out, and no number of downloads floods the log or
  * pushes out the notices of changes. */
-#include "image/webhook/meter.h"
+#include "image/webhook/download_meter.h"
 
 #include <pthread.h>
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-#include "image/upload/verify.h"
+#include "image/upload/verifier.h"
 
 #include <limits.h>
 #include <stdio.h>
@@ -51,7 +51,7 @@ static int digest_parse(const char *algo, const char *hex, struct expected_diges
     return 0;
 }
 
-int expected_digests_parse(const char *algo, const char *hex, const char *md5,
+int verifier_digests_parse(const char *algo, const char *hex, const char *md5,
                            struct expected_digests *out, struct err *err)
 {
     int rv = digest_parse(algo, hex, &out->list[0], err);
@@ -94,8 +94,8 @@ static bool base64(const char *text, uint8_t *out, size_t *size_out)
     return got > 0;
 }
 
-int signature_of(const struct image_ctx *ctx, const json_t *record, struct signature *out,
-                 struct err *err)
+int verifier_signature_of(const struct image_ctx *ctx, const json_t *record, struct signature *out,
+                          struct err *err)
 {
     const json_t *props = json_obj(record, "props");
     const char *dir = ctx->limits->signature_dir;

@@ -34,6 +34,7 @@ void raft_in_close(struct raft_in *in)
     timer_stop(&in->hello_timer);
     conn_close(in->conn, in_closed_cb, in);
     if (in->from && !in->links->closing) {
+        raft_out_suspect(in->links, in->from);
         in->links->disconnected(in->links->arg, in->from);
     }
 }

@@ -39,7 +39,7 @@ struct raft_out {
     bool moved_away;
     unsigned misses; /* failed attempts in a row */
     unsigned probes; /* attempts that are left to find out whether its process has ended */
-    bool unstable;   /* the last link that opened did not last */
+    bool unstable;   /* the last link that opened did not last, and the network may be why */
     int missed;      /* why the last one failed */
     enum raft_out_state state;
     struct conn *conn;
@@ -83,6 +83,8 @@ struct raft_in {
 struct raft_out *raft_out_find(const struct raft_links *links, uint64_t to);
 /* Makes it if necessary. NULL: there are too many, or no memory. */
 struct raft_out *raft_out_get(struct raft_links *links, uint64_t to);
+/* The link from @to has closed, so its process may have ended. */
+void raft_out_suspect(struct raft_links *links, uint64_t to);
 void raft_out_close(struct raft_out *o); /* closes its connection; the record stays */
 void raft_out_free(struct raft_out *o);
 

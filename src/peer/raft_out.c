@@ -234,6 +234,7 @@ static void out_probed(struct raft_out *o, bool refused)
     struct raft_links *links = o->links;
     bool ended = o->probes > 0 && refused && !is_heard(o);
     o->probes = ended || o->probes == 0 ? 0 : o->probes - 1;
+    o->unstable = o->unstable && !ended;
     if (ended && links->refused != NULL && !links->closing) {
         links->refused(links->arg, o->to, TSR_ECONNECT);
     }
@@ -421,6 +422,20 @@ size_t raft_links_queued(const struct raft_links *links, uint64_t to)
 {
     const struct raft_out *o = raft_out_find(links, to);
     return o ? o->queued : 0;
+}
+
+/* A link that is not idle tries the port when it has closed and paused, so flapping stays slow. */
+void raft_out_suspect(struct raft_links *links, uint64_t to)
+{
+    struct raft_out *o = raft_out_find(links, to);
+    if (!o) {
+        return;
+    }
+    o->probes = PROBES;
+    if (o->state == OUT_IDLE) {
+        o->state = OUT_BACKOFF;
+        timer_start(&o->timer, PROBE_MS);
+    }
 }
 
 void raft_out_close(struct raft_out *o)

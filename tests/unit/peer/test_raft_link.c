@@ -189,6 +189,80 @@ static void the_end_of_a_process_shows_on_a_new_link(void **state)
     uv_loop_free(loop);
 }
 
+static bool has_not_ended(void *arg)
+{
+    return ((const struct side *)arg)->ended == 0;
+}
+
+/* Closes @b, and waits until @a has noticed that, although it sends nothing. */
+static void check_end_shows(struct side *a, struct side *b)
+{
+    a->ended = 0;
+    side_close(b);
+    test_run_while(a->loop, has_not_ended, a, 5000);
+    check(a->ended > 0);
+}
+
+static void send_until_it_arrives(struct side *from, struct side *to)
+{
+    static uint32_t number;
+    to->count = 0;
+    for (unsigned i = 0; i < 500 && to->count == 0; i++) {
+        send_number(from, to, number++, 8);
+        run_for(from->loop, 10);
+    }
+    check(to->count > 0);
+}
+
+static void each_end_of_a_process_that_ends_often_shows(void **state)
+{
+    (void)state;
+    struct loop *loop = loop_new();
+    struct side a, b;
+    side_new(&a, loop, 0x10001);
+    side_new(&b, loop, 0x20001);
+    for (unsigned life = 0; life < 4; life++) {
+        send_until_it_arrives(&a, &b);
+        check_end_shows(&a, &b);
+        side_open(&b);
+    }
+    side_free(&a);
+    side_free(&b);
+    uv_loop_free(loop);
+}
+
+static void the_end_of_a_process_shows_after_links_that_did_not_last(void **state)
+{
+    (void)state;
+    struct loop *loop = loop_new();
+    struct side a, b;
+    side_new(&a, loop, 0x10001);
+    side_new(&b, loop, 0x20001);
+    send_until_it_arrives(&b, &a);
+    send_until_it_arrives(&a, &b);
+    raft_in_close(container_of(b.links->ins.next, struct raft_in, node));
+    send_until_it_arrives(&a, &b);
+    check_int(a.ended, 0);
+    check_end_shows(&a, &b);
+    side_free(&a);
+    side_free(&b);
+    uv_loop_free(loop);
+}
+
+static void the_end_of_a_process_shows_without_a_link_to_it(void **state)
+{
+    (void)state;
+    struct loop *loop = loop_new();
+    struct side a, b;
+    side_new(&a, loop, 0x10001);
+    side_new(&b, loop, 0x20001);
+    send_until_it_arrives(&b, &a);
+    check_end_shows(&a, &b);
+    side_free(&a);
+    side_free(&b);
+    uv_loop_free(loop);
+}
+
 static void only_a_port_that_refuses_shows_that_a_process_has_ended(void **state)
 {
     (void)state;
@@ -667,6 +741,9 @@ TEST_MAIN(cmocka_unit_test(messages_arrive_whole_and_in_order),
           cmocka_unit_test(the_largest_message_passes),
           cmocka_unit_test(a_restarted_peer_is_reached_again),
           cmocka_unit_test(the_end_of_a_process_shows_on_a_new_link),
+          cmocka_unit_test(each_end_of_a_process_that_ends_often_shows),
+          cmocka_unit_test(the_end_of_a_process_shows_after_links_that_did_not_last),
+          cmocka_unit_test(the_end_of_a_process_shows_without_a_link_to_it),
           cmocka_unit_test(only_a_port_that_refuses_shows_that_a_process_has_ended),
           cmocka_unit_test(a_peer_that_moved_is_reached_where_it_says),
           cmocka_unit_test(what_waits_for_a_connection_is_bounded),

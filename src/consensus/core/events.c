@@ -87,14 +87,18 @@ static bool take_result(struct core *core, uint64_t from, struct raft_append_ent
     return !late;
 }
 
-/* R19. A host that does not vote cannot win, so nobody yields to it. */
+/* R19, R20. A host that does not vote cannot win, so nobody yields to it. */
 static void note_rival(struct core *core, const struct raft_request_vote *vote)
 {
     const struct consensus_member *rival = conf_find(core_conf(core), vote->candidate_id);
     uint64_t last = entries_last(&core->log);
-    if (rival != NULL && rival->role == CONSENSUS_VOTER &&
-        guard_yields(&core->raft, vote, last, core_term_of(core, last))) {
+    if (rival == NULL || rival->role != CONSENSUS_VOTER) {
+        return;
+    }
+    if (guard_yields(&core->raft, vote, last, core_term_of(core, last))) {
         core->yields = true;
+    } else if (!core->yields) {
+        guard_ask_again(&core->raft, vote, core_term_of(core, last), core->now_ms);
     }
 }
 
@@ -187,6 +191,9 @@ static void give_timeout(struct core *core)
         core->vote_term = raft_current_term(&core->raft) + 1;
         core->voted_for = core->options.self;
         return;
+    }
+    if (guard_still_writing(&core->raft, entries_last(&core->log), core->heard_ms, core->now_ms)) {
+        return; /* R21; the timer fires again soon (R8) */
     }
     core->yields = core->yields && core->now_ms < raft_timeout(&core->raft);
     guard_next_election(&core->raft, core->now_ms); /* R18 */

@@ -246,11 +246,17 @@ void guard_next_election(struct raft *r, uint64_t now_ms)
     }
 }
 
+/* Whether this host and the sender of @vote both ask for pre-votes, for the same term. */
+static bool is_rival(const struct raft *r, const struct raft_request_vote *vote)
+{
+    return r->state == RAFT_CANDIDATE && r->candidate_state.in_pre_vote && vote->pre_vote &&
+           vote->term == r->current_term + 1;
+}
+
 bool guard_yields(const struct raft *r, const struct raft_request_vote *vote, uint64_t last_index,
                   uint64_t last_term)
 {
-    if (r->state != RAFT_CANDIDATE || !r->candidate_state.in_pre_vote || !vote->pre_vote ||
-        vote->term != r->current_term + 1) {
+    if (!is_rival(r, vote)) {
         return false;
     }
     if (vote->last_log_term != last_term) {
@@ -262,9 +268,31 @@ bool guard_yields(const struct raft *r, const struct raft_request_vote *vote, ui
     return vote->candidate_id < r->id;
 }
 
-void guard_forget_leader(struct raft *r, uint64_t due_ms)
+static void time_out_by(struct raft *r, uint64_t due_ms)
 {
     uint64_t sooner_ms = raft_timeout(r) > due_ms ? raft_timeout(r) - due_ms : 0;
-    r->follower_state.current_leader.id = 0;
     r->election_timer_start -= sooner_ms < r->election_timer_start ? sooner_ms : 0;
+}
+
+void guard_ask_again(struct raft *r, const struct raft_request_vote *vote, uint64_t last_term,
+                     uint64_t now_ms)
+{
+    bool worse = vote->last_log_term != last_term ? vote->last_log_term < last_term
+                                                  : vote->last_log_index < r->last_stored;
+    if (is_rival(r, vote) && worse) {
+        time_out_by(r, now_ms);
+    }
+}
+
+bool guard_still_writing(const struct raft *r, uint64_t last_index, uint64_t heard_ms,
+                         uint64_t now_ms)
+{
+    return r->state == RAFT_FOLLOWER && r->follower_state.current_leader.id == 0 &&
+           r->last_stored < last_index && now_ms - heard_ms < r->election_timeout;
+}
+
+void guard_forget_leader(struct raft *r, uint64_t due_ms)
+{
+    r->follower_state.current_leader.id = 0;
+    time_out_by(r, due_ms);
 }

@@ -1,5 +1,5 @@
 /* Guards against the known defects of libraft's core, as far as they are pure. Each one has a
- * number (R1 to R19). Guards that need the running core are in core.c and its neighbours. Only
+ * number (R1 to R21). Guards that need the running core are in core.c and its neighbours. Only
  * these files use fields of struct raft. */
 #ifndef CONSENSUS_CORE_GUARD_H
 #define CONSENSUS_CORE_GUARD_H
@@ -58,6 +58,16 @@ void guard_next_election(struct raft *r, uint64_t now_ms);
  * other has the better log, or the same and a lower id. */
 bool guard_yields(const struct raft *r, const struct raft_request_vote *vote, uint64_t last_index,
                   uint64_t last_term);
+
+/* R20: a candidate whose pre-vote was refused asks again only after a time-out, even if the other
+ * host has lost its leader meanwhile and cannot win itself. @vote shows both, if its log is worse.
+ * This host's next round then begins at once. */
+void guard_ask_again(struct raft *r, const struct raft_request_vote *vote, uint64_t last_term,
+                     uint64_t now_ms);
+/* R21: a follower that is writing entries when its time-out ends begins a whole new one. Returns
+ * whether the time-out must be kept back, because it was shortened after the leader's end. */
+bool guard_still_writing(const struct raft *r, uint64_t last_index, uint64_t heard_ms,
+                         uint64_t now_ms);
 
 /* No defect, but it needs the fields: a follower votes for others from now on, and its time-out
  * ends at @due_ms at the latest. The next message of a leader undoes both. */

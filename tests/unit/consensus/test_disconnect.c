@@ -148,6 +148,44 @@ static void survivors_that_stand_at_once_do_not_split_the_vote(void **state)
     }
 }
 
+/* The first survivor is refused by the second, which still believes in the leader. If the second
+ * lacks an entry, it cannot win either, so the first must ask again. */
+static void a_survivor_that_notices_late_costs_no_time_out(void **state)
+{
+    (void)state;
+    opening_ms = 0;
+    for (unsigned behind = 0; behind <= 2; behind++) {
+        for (uint64_t late_ms = 160; late_ms <= 220; late_ms += 20) {
+            check(replacement_ms(late_ms + behind, late_ms, behind) < 100);
+        }
+    }
+}
+
+/* A follower does not stand while it writes entries. */
+static void survivors_that_are_still_writing_elect_one_when_that_is_done(void **state)
+{
+    (void)state;
+    for (uint64_t write_ms = 100; write_ms <= 300; write_ms += 50) {
+        struct cluster *w = cluster_new(write_ms, 3);
+        cluster_form(w, 3);
+        sim_run_for(w->sim, 1000);
+        unsigned dead = cluster_leader(w)->n, one = dead % 3 + 1, other = one % 3 + 1;
+        uint64_t id = status_of(&w->hosts[dead]).self;
+        sim_pool_delay(w->hosts[one].log_pool, write_ms * 1000, write_ms * 1000);
+        sim_pool_delay(w->hosts[other].log_pool, write_ms * 1000, write_ms * 1000);
+        (void)submit(w, dead);
+        sim_run_for(w->sim, 5);
+        sim_pool_delay(w->hosts[one].log_pool, 100, 1000);
+        sim_pool_delay(w->hosts[other].log_pool, 100, 1000);
+        host_crash(w, dead, SIM_FS_KILL);
+        sim_run_for(w->sim, 5);
+        consensus_peer_ended(w->hosts[one].c, id);
+        consensus_peer_ended(w->hosts[other].c, id);
+        check(cluster_wait(w, has_leader, write_ms + 20));
+        cluster_free(w);
+    }
+}
+
 static void survivors_connect_while_they_wait(void **state)
 {
     (void)state;
@@ -184,6 +222,8 @@ int main(void)
         cmocka_unit_test(entries_that_were_lost_are_sent_again_at_once),
         cmocka_unit_test(a_leader_that_has_ended_is_replaced_before_the_time_out),
         cmocka_unit_test(survivors_that_stand_at_once_do_not_split_the_vote),
+        cmocka_unit_test(a_survivor_that_notices_late_costs_no_time_out),
+        cmocka_unit_test(survivors_that_are_still_writing_elect_one_when_that_is_done),
         cmocka_unit_test(survivors_connect_while_they_wait),
         cmocka_unit_test(a_wrong_report_of_its_end_causes_no_election),
     };

@@ -6,11 +6,14 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 
+#include "base/sha256_pair.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/digest_parts.h"
 #include "tessera/base/fips.h"
 
 struct digest {
-    EVP_MD_CTX *ctx;
+    EVP_MD_CTX *ctx; /* NULL: `pair` does the work */
+    struct sha256_pair pair;
 };
 
 static const char *const names[] = {
@@ -65,6 +68,19 @@ struct digest *digest_new(enum digest_kind kind)
     return d;
 }
 
+/* In FIPS mode, SHA-2 must come from the provider. */
+struct digest *digest_new_for_parts(void)
+{
+    if (!sha256_pair_possible() || fips_mode()) {
+        return digest_new(DIGEST_SHA256);
+    }
+    struct digest *d = calloc(1, sizeof(*d));
+    if (d != NULL) {
+        sha256_pair_init(&d->pair);
+    }
+    return d;
+}
+
 void digest_free(struct digest *d)
 {
     if (d != NULL) {
@@ -77,12 +93,30 @@ void digest_free(struct digest *d)
 
 void digest_reset(struct digest *d)
 {
-    must(EVP_DigestInit_ex(d->ctx, NULL, NULL));
+    if (d->ctx == NULL) {
+        sha256_pair_init(&d->pair);
+    } else {
+        must(EVP_DigestInit_ex(d->ctx, NULL, NULL));
+    }
 }
 
 void digest_update(struct digest *d, const void *data, size_t size)
 {
-    must(EVP_DigestUpdate(d->ctx, data, size));
+    if (d->ctx == NULL) {
+        sha256_pair_update(&d->pair, data, size);
+    } else {
+        must(EVP_DigestUpdate(d->ctx, data, size));
+    }
+}
+
+void digest_update_part(struct digest *d, const void *data, size_t size, uint8_t part_out[32])
+{
+    if (d->ctx == NULL) {
+        sha256_pair_update_part(&d->pair, data, size, part_out);
+    } else {
+        digest_update(d, data, size);
+        digest_of(DIGEST_SHA256, data, size, part_out);
+    }
 }
 
 /* The zeros come from a block that stays in the processor's cache. */
@@ -98,7 +132,11 @@ void digest_add_zeros(struct digest *d, uint64_t count)
 
 void digest_final(struct digest *d, uint8_t *out)
 {
-    must(EVP_DigestFinal_ex(d->ctx, out, NULL));
+    if (d->ctx == NULL) {
+        sha256_pair_final(&d->pair, out);
+    } else {
+        must(EVP_DigestFinal_ex(d->ctx, out, NULL));
+    }
 }
 
 size_t digest_size(enum digest_kind kind)

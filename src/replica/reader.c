@@ -22,6 +22,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/list.h"
 #include "tessera/replica/supplier.h"
+#include "tessera/replica/trade.h"
 
 enum {
     WINDOW = 5,
@@ -432,6 +433,12 @@ void replica_reader_next(struct replica_reader *r, replica_piece_cb cb, void *ar
         loop_post(r->ctx->loop, &r->task);
     }
     deliver_soon(r);
+}
+
+void **replica_reader_buffer(struct replica_reader *r)
+{
+    tsr_assert(r->given && r->give_up == NULL);
+    return &first_slot(r)->buffer;
 }
 
 /* --- clients that stall --------------------------------------------------------------------- */

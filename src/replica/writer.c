@@ -260,20 +260,26 @@ static void name_run(struct work *work)
 {
     struct writer_slot *slot = container_of(work, struct writer_slot, work);
     slot->stored = slot->zero ? 0 : sparse_bytes(slot->data, slot->size);
-    if (slot->stored == 0) {
-        slot->id = (struct chunk_id){0};
-    } else if (!slot->known) {
+    if (slot->stored > 0 && !slot->known) {
         digest_of(DIGEST_SHA256, slot->data, slot->size, slot->id.bytes);
     }
+}
+
+void writer_named(struct writer_slot *slot)
+{
+    struct replica_writer *w = slot->w;
+    if (slot->stored == 0) {
+        slot->id = (struct chunk_id){0};
+    }
+    w->manifest.chunks[slot->n] = slot->id; /* all zero for a zero chunk */
+    w->stored += slot->stored;
+    slot->named = true;
 }
 
 static void name_done(struct work *work)
 {
     struct writer_slot *slot = container_of(work, struct writer_slot, work);
-    struct replica_writer *w = slot->w;
-    w->manifest.chunks[slot->n] = slot->id; /* all zero for a zero chunk */
-    w->stored += slot->stored;
-    slot->named = true;
+    writer_named(slot);
     writer_slot_done(slot);
 }
 
@@ -310,7 +316,7 @@ void writer_dispatch(struct replica_writer *w)
     slot->data = w->cutter.buffer;
     slot->size = w->cutter.fill;
     slot->zero = w->zeros == slot->size;
-    slot->uses = 1 + w->chain_count;
+    slot->uses = w->chain_count + (writer_digests_name(w) ? 0 : 1);
     slot->known = w->known && slot->size == w->cutter.chunk_bytes;
     if (slot->known) {
         slot->id = w->next;
@@ -320,8 +326,10 @@ void writer_dispatch(struct replica_writer *w)
     w->cutter.fill = w->zeros = 0;
     w->busy += slot->uses;
     list_push(&w->slots, &slot->node);
-    slot->work = (struct work){.loop = w->ctx->loop, .run = name_run, .done = name_done};
-    pool_submit(w->ctx->cpu_pool, &slot->work);
+    if (!writer_digests_name(w)) {
+        slot->work = (struct work){.loop = w->ctx->loop, .run = name_run, .done = name_done};
+        pool_submit(w->ctx->cpu_pool, &slot->work);
+    }
     writer_digests_more(w);
 }
 

@@ -170,6 +170,8 @@ bool writer_waits(struct writer_host *host, int status);
 void writer_waits_tick(struct replica_writer *w);
 void writer_put_here(struct writer_slot *slot);
 void writer_send_put(struct writer_send *send);
+/* The slot's `id` and `stored` were computed. */
+void writer_named(struct writer_slot *slot);
 /* One operation of a slot has ended. */
 void writer_slot_done(struct writer_slot *slot);
 /* Starts to send the chunks in memory to each working host that lacks them. */
@@ -224,6 +226,8 @@ void writer_seal_start(struct replica_writer *w);
 void writer_seal_drop_stalled(struct replica_writer *w);
 void writer_end(struct replica_writer *w);
 int writer_digests_init(struct replica_writer *w);
+/* Whether the chain also computes the ids of the chunks. */
+bool writer_digests_name(const struct replica_writer *w);
 /* A slot was added. Each chain holds one of its uses. */
 void writer_digests_more(struct replica_writer *w);
 /* How many chunks the slowest chain has not finished. */

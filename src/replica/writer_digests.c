@@ -1,27 +1,42 @@
 /* The digests of all data of an upload: MD5 and SHA-512, or one SHA-256 for a piece. Each needs the
  * chunks in order, so each is a chain of works on the cpu pool.
  *
+ * The chain of a piece also names its chunks, because both digests come from one pass.
+ *
  * Most pieces of a sparse disk are nothing but zeros, and have the same digest. So the chain of a
  * piece only counts leading zeros until data follows. If none does, the loop's context may know the
  * result from the last such piece. */
 #include "replica/writer.h"
 
 #include "tessera/base/assert.h"
+#include "tessera/base/digest_parts.h"
+#include "tessera/base/sparse.h"
 #include "tessera/replica/one_digest.h"
 
 static void chain_kick(struct writer_chain *chain);
 
+bool writer_digests_name(const struct replica_writer *w)
+{
+    return w->chain_count == 1;
+}
+
 static void chain_run(struct work *work)
 {
     struct writer_chain *chain = container_of(work, struct writer_chain, work);
-    const struct writer_slot *slot = chain->slot;
+    struct writer_slot *slot = chain->slot;
     chain->zeros += slot->zero ? slot->size : 0;
     chain->has_data = chain->has_data || !slot->zero;
     if (chain->has_data || chain->w->chain_count > 1) {
         digest_add_zeros(chain->digest, chain->zeros);
         chain->zeros = 0;
     }
-    if (!slot->zero) {
+    if (slot->zero) {
+        return;
+    }
+    if (writer_digests_name(chain->w)) {
+        slot->stored = sparse_bytes(slot->data, slot->size);
+        digest_update_part(chain->digest, slot->data, slot->size, slot->id.bytes);
+    } else {
         digest_update(chain->digest, slot->data, slot->size);
     }
 }
@@ -32,6 +47,9 @@ static void chain_done(struct work *work)
     struct writer_slot *slot = chain->slot;
     chain->slot = NULL;
     chain->next++;
+    if (writer_digests_name(chain->w)) {
+        writer_named(slot);
+    }
     chain_kick(chain);
     writer_slot_done(slot);
 }
@@ -136,7 +154,7 @@ void writer_digests_free(struct replica_writer *w)
 
 int replica_writer_one_digest(struct replica_writer *w)
 {
-    struct digest *one = digest_new(DIGEST_SHA256);
+    struct digest *one = digest_new_for_parts();
     tsr_assert(w->received == 0);
     if (one == NULL) {
         return TSR_ENOMEM;

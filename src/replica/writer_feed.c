@@ -17,6 +17,7 @@
 
 #include "tessera/base/assert.h"
 #include "tessera/base/sparse.h"
+#include "tessera/replica/trade.h"
 
 enum {
     BUFFERS_MIN = 2,
@@ -335,6 +336,29 @@ bool replica_writer_write(struct replica_writer *w, const void *data, size_t siz
     }
     note_pace(w, before);
     take_rest(w);
+    w->paused = w->status == 0 && is_full(w);
+    return !w->paused;
+}
+
+bool replica_writer_trade(struct replica_writer *w, void **buffer, size_t size)
+{
+    const struct replica_ctx *ctx = w->ctx;
+    void *full = *buffer;
+    tsr_assert(w->phase == WRITER_OPEN);
+    tsr_assert(bufpool_buffer_bytes(ctx->relay_buffers) ==
+               bufpool_buffer_bytes(ctx->upload_buffers));
+    if (w->status != 0 || size != w->cutter.chunk_bytes || w->cutter.fill != 0 ||
+        !writer_feed_empty(w) || !take_buffer(w)) {
+        return replica_writer_write(w, full, size);
+    }
+    *buffer = w->cutter.buffer;
+    w->cutter.buffer = full;
+    w->cutter.fill = size;
+    w->cutter.total += size;
+    w->received += size;
+    w->whole_chunks = true;
+    writer_dispatch(w);
+    w->fed_ms = w->chunk_ms = loop_now_ms(ctx->loop);
     w->paused = w->status == 0 && is_full(w);
     return !w->paused;
 }

@@ -32,6 +32,7 @@
 #include "tessera/base/reason.h"
 #include "tessera/base/str.h"
 #include "tessera/meta/image_status.h"
+#include "tessera/replica/trade.h"
 
 enum {
     POLL_MS = 300,
@@ -259,6 +260,15 @@ static void read_failed(struct assembly *a, int status)
                   .state = PIECES_UPLOADING, .error = &why, .unreadable = &a->unreadable});
 }
 
+static bool pass_on(struct pass *p, const struct replica_piece *data)
+{
+    if (data->chunk == NULL) {
+        return pipeline_write(p->pipeline, data->data, data->size);
+    }
+    pipeline_next_is(p->pipeline, data->chunk);
+    return pipeline_trade(p->pipeline, replica_reader_buffer(p->reader), data->size);
+}
+
 static void on_data(void *arg, int status, const struct replica_piece *data)
 {
     struct assembly *a = arg;
@@ -272,10 +282,7 @@ static void on_data(void *arg, int status, const struct replica_piece *data)
         advance(a);
     } else {
         atomic_fetch_add(&p->slot->bytes, data->size);
-        if (data->chunk != NULL) {
-            pipeline_next_is(p->pipeline, data->chunk);
-        }
-        if (pipeline_write(p->pipeline, data->data, data->size)) {
+        if (pass_on(p, data)) {
             replica_reader_next(p->reader, on_data, a);
         }
     }

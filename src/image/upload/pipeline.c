@@ -9,6 +9,7 @@
 #include "tessera/chunk/claims.h"
 #include "tessera/replica/one_digest.h"
 #include "tessera/replica/spares.h"
+#include "tessera/replica/trade.h"
 
 void pipeline_enter(struct pipeline *p, enum pipeline_state state)
 {
@@ -315,7 +316,8 @@ bool pipeline_receive(struct pipeline *p, const void *data, size_t size)
     return written(p, rv, &err);
 }
 
-bool pipeline_store(struct pipeline *p, const void *data, size_t size)
+/* @buffer: NULL, or where @data may be traded. */
+static bool store(struct pipeline *p, const void *data, size_t size, void **buffer)
 {
     struct err err = {0};
     if (p->state != PIPELINE_OPEN) {
@@ -332,10 +334,22 @@ bool pipeline_store(struct pipeline *p, const void *data, size_t size)
         return written(p, rv, &err);
     }
     if (p->writer != NULL) {
-        p->writer_full = !replica_writer_write(p->writer, data, size);
+        p->writer_full = buffer != NULL ? !replica_writer_trade(p->writer, buffer, size)
+                                        : !replica_writer_write(p->writer, data, size);
         (void)reservation_need(&p->reservation, p->result.size);
     }
     return written(p, rv, &err);
+}
+
+bool pipeline_store(struct pipeline *p, const void *data, size_t size)
+{
+    return store(p, data, size, NULL);
+}
+
+bool pipeline_trade(struct pipeline *p, void **buffer, size_t size)
+{
+    (void)pipeline_receive(p, *buffer, size);
+    return store(p, *buffer, size, buffer);
 }
 
 bool pipeline_write(struct pipeline *p, const void *data, size_t size)

@@ -85,6 +85,8 @@ bool pipeline_receive(struct pipeline *p, const void *data, size_t size);
 bool pipeline_store(struct pipeline *p, const void *data, size_t size);
 /* See replica_writer_next_is. */
 void pipeline_next_is(struct pipeline *p, const struct chunk_id *chunk);
+/* As pipeline_write, but see replica_writer_trade. */
+bool pipeline_trade(struct pipeline *p, void **buffer, size_t size);
 /* Whether it takes bytes without a pause. */
 bool pipeline_ready(const struct pipeline *p);
 void pipeline_finish(struct pipeline *p);

@@ -4,6 +4,7 @@
 
 #include "base/crc32c.h"
 #include "tessera/base/digest.h"
+#include "tessera/base/digest_parts.h"
 #include "tessera/base/id.h"
 
 static void check_digest(enum digest_kind kind, const char *want)
@@ -81,6 +82,43 @@ static void both_implementations_of_crc32c_agree(void **state)
     }
 }
 
-TEST_MAIN(cmocka_unit_test(digests_of_abc_are_the_published_ones),
+static void check_sha256(const uint8_t *sum, const uint8_t *data, size_t size)
+{
+    uint8_t want[32];
+    digest_of(DIGEST_SHA256, data, size, want);
+    assert_memory_equal(sum, want, sizeof(want));
+}
+
+/* Every way to end a block or its padding, with parts that begin on a block and inside one. */
+static void digests_of_parts_are_those_of_openssl(void **state)
+{
+    (void)state;
+    enum { MOST = 200, LARGE = 70000 };
+    static uint8_t data[1 + 2 * MOST + LARGE];
+    struct digest *both[] = {digest_new_for_parts(), digest_new(DIGEST_SHA256)};
+    uint8_t sum[32], *at = data + 1;
+    for (uint32_t i = 0; i < sizeof(data); i++) {
+        data[i] = (uint8_t)(i * 2654435761u >> 24);
+    }
+    for (size_t i = 0; i < 2; i++) {
+        for (size_t first = 0; first < MOST; first++) {
+            for (size_t second = 0; second <= MOST; second++) {
+                size_t size = second == MOST ? LARGE : second;
+                digest_reset(both[i]);
+                digest_update(both[i], at, first / 2);
+                digest_update_part(both[i], at + first / 2, first - first / 2, sum);
+                check_sha256(sum, at + first / 2, first - first / 2);
+                digest_update_part(both[i], at + first, size, sum);
+                check_sha256(sum, at + first, size);
+                digest_final(both[i], sum);
+                check_sha256(sum, at, first + size);
+            }
+        }
+        digest_free(both[i]);
+    }
+}
+
+TEST_MAIN(cmocka_unit_test(digests_of_parts_are_those_of_openssl),
+          cmocka_unit_test(digests_of_abc_are_the_published_ones),
           cmocka_unit_test(hmac_follows_rfc_4231), cmocka_unit_test(crc32c_follows_rfc_3720),
           cmocka_unit_test(both_implementations_of_crc32c_agree))

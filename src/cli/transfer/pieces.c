@@ -66,7 +66,9 @@ static int ask_hosts(struct pieces *p, const char *method, const char *path, con
         json_decref(answer);
         answer = NULL;
         status = log_in_again(p, &answer);
-        status = status == 201 ? cli_try(p->cli, method, path, body, &answer) : status;
+        if (status == 201) {
+            status = cli_try(p->cli, method, path, body, &answer);
+        }
     }
     *out = answer;
     return status;
@@ -168,9 +170,8 @@ static bool is(const struct pieces *p, const char *state)
 static int seal(struct pieces *p, bool *moved_out)
 {
     json_t *sealed = NULL;
-    int rv = pieces_compare_file(p);
-    rv = rv == CLI_OK ? pieces_compare_sent(p) : rv;
-    if (rv != CLI_OK) {
+    int rv;
+    if ((rv = pieces_compare_file(p)) != CLI_OK || (rv = pieces_compare_sent(p)) != CLI_OK) {
         return rv;
     }
     json_t *body = tsr_need(json_pack("{s:s}", "digest", p->sums.digest));
@@ -289,6 +290,34 @@ static bool is_useless(struct pieces *p, bool data_refused)
     return true;
 }
 
+/* Does the next step and asks how the upload stands. If nothing has moved, it waits. */
+static int take_turn(struct pieces *p, struct meter *checking, bool *useless_out)
+{
+    bool moved = p->upload == NULL;
+    int rv;
+    if (interrupt_came()) {
+        return CLI_FAILED;
+    }
+    if (!p->sealed && pieces_file_changed(p)) {
+        return pieces_changed(p);
+    }
+    if (is(p, "failed") && p->sealed) {
+        return tell_failed(p, useless_out);
+    }
+    if (p->upload != NULL && (rv = step(p, checking, &moved, useless_out)) != CLI_OK) {
+        return rv;
+    }
+    if ((rv = refresh(p, &moved)) != CLI_OK) {
+        return rv;
+    }
+    if (moved) {
+        stall_arrived(&p->stall);
+        return CLI_OK;
+    }
+    meter_end(checking);
+    return wait_for_hosts(p);
+}
+
 int pieces_send(struct pieces *p, bool *useless_out)
 {
     struct meter checking;
@@ -298,26 +327,12 @@ int pieces_send(struct pieces *p, bool *useless_out)
     p->cli->look_arg = p;
     meter_start(&checking, "checked", 0, p->cli->quiet);
     while (rv == CLI_OK && !is(p, "complete")) {
-        bool moved = p->upload == NULL;
-        if (interrupt_came()) {
-            rv = CLI_FAILED;
-        } else if (!p->sealed && pieces_file_changed(p)) {
-            rv = pieces_changed(p);
-        } else if (is(p, "failed") && p->sealed) {
-            rv = tell_failed(p, useless_out);
-        } else if (p->upload != NULL) {
-            rv = step(p, &checking, &moved, useless_out);
-        }
-        rv = rv == CLI_OK ? refresh(p, &moved) : rv;
-        if (rv == CLI_OK && moved) {
-            stall_arrived(&p->stall);
-        } else if (rv == CLI_OK) {
-            meter_end(&checking);
-            rv = wait_for_hosts(p);
-        }
+        rv = take_turn(p, &checking, useless_out);
     }
     meter_end(&checking);
-    rv = rv == CLI_OK ? compare_result(p) : rv;
+    if (rv == CLI_OK) {
+        rv = compare_result(p);
+    }
     if (rv == CLI_REFUSED && p->stall.kind == STALL_FULL && nothing_arrived(p)) {
         *useless_out = true; /* there is nothing to continue */
     }

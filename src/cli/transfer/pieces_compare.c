@@ -110,8 +110,13 @@ static int compare_sha512(struct pieces *p, const char *of_image)
     meter_start(&meter, "compared", 0, p->cli->quiet);
     int rv = range_digest(p->fd, 0, p->size, DIGEST_SHA512, &meter, own);
     meter_end(&meter);
-    rv = rv == 0 ? pieces_compare_file(p) : pieces_unreadable(p, rv);
-    return rv == CLI_OK && strcmp(own, of_image) != 0 ? has_other_data(p, "image") : rv;
+    if (rv != 0) {
+        return pieces_unreadable(p, rv);
+    }
+    if ((rv = pieces_compare_file(p)) != CLI_OK) {
+        return rv;
+    }
+    return strcmp(own, of_image) == 0 ? CLI_OK : has_other_data(p, "image");
 }
 
 int pieces_compare_digest(struct pieces *p, const char *digest)

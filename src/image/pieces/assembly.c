@@ -387,12 +387,40 @@ static void on_polled(void *arg, int status, struct piece_set *set)
 
 /* --- WAITING --------------------------------------------------------------------------------- */
 
+static int read_image(struct assembly *a, struct pipeline_image *out, struct err *err)
+{
+    json_t *image = NULL;
+    int rv;
+    if ((rv = change_read(a->ctx, a->upload.image, &image)) == 0 &&
+        (rv = upload_check_record(image, false, err)) == 0 &&
+        (rv = upload_check_cap(a->ctx, (uint64_t)a->upload.size, err)) == 0) {
+        rv = pipeline_image_of(a->ctx, image, out, err);
+    }
+    json_decref(image);
+    return rv;
+}
+
+static int open_pipeline(struct assembly *a, struct err *err)
+{
+    struct pass *p = &a->pass;
+    int rv;
+    p->image = malloc(sizeof(*p->image));
+    if (p->image == NULL) {
+        return TSR_ENOMEM;
+    }
+    /* The hosts have most of the data already, and the upload has reserved the quota. */
+    if ((rv = read_image(a, p->image, err)) != 0 ||
+        (rv = pipeline_place(p->pipeline, p->image, 0, err)) != 0) {
+        return rv;
+    }
+    return pipeline_open(p->pipeline, p->image, NULL);
+}
+
 /* The right to upload was checked when the client sealed the upload. */
 static void begin_pass(struct assembly *a, struct piece_set *set)
 {
     struct pass *p = &a->pass;
     struct err err = {0};
-    json_t *image = NULL;
     const struct pipeline_options o = {.data = PIPELINE_IMAGE,
                                        .image_id = a->upload.image,
                                        .on_drain = on_drain,
@@ -407,15 +435,7 @@ static void begin_pass(struct assembly *a, struct piece_set *set)
     struct activation how = {
         .asker = pieces_asker(&a->upload), .key = a->upload.key, .attempt = a->attempt};
     p->pipeline = upload_session_new(a->ctx, o, how);
-    p->image = malloc(sizeof(*p->image));
-    int rv = p->image != NULL ? change_read(a->ctx, a->upload.image, &image) : TSR_ENOMEM;
-    rv = rv == 0 ? upload_check_record(image, false, &err) : rv;
-    rv = rv == 0 ? upload_check_cap(a->ctx, (uint64_t)a->upload.size, &err) : rv;
-    rv = rv == 0 ? pipeline_image_of(a->ctx, image, p->image, &err) : rv;
-    json_decref(image);
-    /* The hosts have most of the data already, and the upload has reserved the quota. */
-    rv = rv == 0 ? pipeline_place(p->pipeline, p->image, 0, &err) : rv;
-    rv = rv == 0 ? pipeline_open(p->pipeline, p->image, NULL) : rv;
+    int rv = open_pipeline(a, &err);
     if (rv != 0) {
         pipeline_fail(p->pipeline, rv, &err);
     } else if (is_sealed(a)) {

@@ -36,7 +36,9 @@ static struct call *call_new(struct image_ctx *ctx, const struct caller *caller,
 /* Takes @result. If that is NULL although nothing has failed, there was no memory for it. */
 static void call_end(struct call *c, int status, json_t *result)
 {
-    status = status == 0 && result == NULL ? TSR_ENOMEM : status;
+    if (status == 0 && result == NULL) {
+        status = TSR_ENOMEM;
+    }
     change_answer(c->ctx, status, result, &c->err, c->cb, c->arg);
     pieces_release(&c->upload);
     free(c);
@@ -151,11 +153,15 @@ struct listing {
 static int list_one(void *arg, const struct pieces_upload *u)
 {
     struct listing *l = arg;
-    int rv = u->state == PIECES_COMPLETE || u->state >= PIECES_UNKNOWN ? TSR_ENOENT : 0;
-    rv = rv == 0 ? pieces_authorize(l->view, l->caller, u, ACT_UPLOAD) : rv;
-    rv = rv == 0 ? pieces_authorize(l->view, l->caller, u, ACT_SHOW) : rv;
-    rv = rv == 0 && json_array_append_new(l->list, pieces_render(u)) != 0 ? TSR_ENOMEM : rv;
-    return rv == TSR_ENOENT ? 0 : rv;
+    int rv;
+    if (u->state == PIECES_COMPLETE || u->state >= PIECES_UNKNOWN) {
+        return 0;
+    }
+    if ((rv = pieces_authorize(l->view, l->caller, u, ACT_UPLOAD)) != 0 ||
+        (rv = pieces_authorize(l->view, l->caller, u, ACT_SHOW)) != 0) {
+        return rv == TSR_ENOENT ? 0 : rv;
+    }
+    return json_array_append_new(l->list, pieces_render(u)) != 0 ? TSR_ENOMEM : 0;
 }
 
 int image_pieces_list(struct meta_view *view, const struct caller *caller, json_t **out)
@@ -200,7 +206,10 @@ int pieces_check_count(struct image_ctx *ctx, const char *project, struct err *e
     struct meta_view *view = NULL;
     struct meta_usage open = {0};
     int rv = meta_view_open(ctx->meta, &view);
-    rv = rv == 0 ? meta_usage_add_reserved(view, project, &open) : rv;
+    if (rv != 0) {
+        return rv;
+    }
+    rv = meta_usage_add_reserved(view, project, &open);
     meta_view_close(view);
     if (rv == 0 && open.uploading >= PIECES_PROJECT_MAX) {
         return err_set(err, TSR_ETOOBIG,
@@ -239,28 +248,38 @@ static void create(void *arg, int status, struct piece_set *set)
     meta_submit(c->ctx->meta, &c->submit);
 }
 
+/* Whether @size bytes may be uploaded into @image, and the hosts can store them. */
+static int check_start(struct call *c, const char *image_id, const json_t *image, int64_t size)
+{
+    const struct image_upload_options o = {.content_length = size, .size_header = -1};
+    struct upload_hosts hosts;
+    int rv = upload_check(c->ctx, image, &o, &c->err);
+    if (rv != 0) {
+        return rv;
+    }
+    if (size <= 0) {
+        return err_set(&c->err, TSR_EINVAL,
+                       "'size' must be the number of bytes to come, at least 1.");
+    }
+    if ((rv = pieces_check_count(c->ctx, json_str_or(image, "owner", ""), &c->err)) != 0 ||
+        (rv = upload_hosts_choose(c->ctx, image_id, size, &hosts, &c->err)) != 0) {
+        return rv;
+    }
+    return upload_hosts_suffice(c->ctx, &hosts, &c->err);
+}
+
 void image_pieces_start(struct image_ctx *ctx, const struct caller *caller, const char *image_id,
                         int64_t size, bool keep_image, const char *fingerprint, image_cb cb,
                         void *arg)
 {
     struct call *c = call_new(ctx, caller, cb, arg);
-    struct image_upload_options o = {.content_length = size, .size_header = -1};
-    struct upload_hosts hosts;
     char lower[PIECES_DIGEST_TEXT];
     json_t *image = NULL;
-    int rv = parse_digest("fingerprint", fingerprint, lower, &c->err);
-    rv = rv == 0 ? change_find(ctx, caller, image_id, ACT_UPLOAD, &image, &c->err) : rv;
-    rv = rv == 0 ? upload_check(ctx, image, &o, &c->err) : rv;
-    if (rv == 0 && size <= 0) {
-        rv =
-            err_set(&c->err, TSR_EINVAL, "'size' must be the number of bytes to come, at least 1.");
-    }
-    const char *owner = json_str_or(image, "owner", "");
-    rv = rv == 0 ? pieces_check_count(ctx, owner, &c->err) : rv;
-    rv = rv == 0 ? upload_hosts_choose(ctx, image_id, size, &hosts, &c->err) : rv;
-    rv = rv == 0 ? upload_hosts_suffice(ctx, &hosts, &c->err) : rv;
-    if (rv == 0) {
-        rv = pieces_new(ctx, caller, image_id, owner, size, keep_image,
+    int rv;
+    if ((rv = parse_digest("fingerprint", fingerprint, lower, &c->err)) == 0 &&
+        (rv = change_find(ctx, caller, image_id, ACT_UPLOAD, &image, &c->err)) == 0 &&
+        (rv = check_start(c, image_id, image, size)) == 0) {
+        rv = pieces_new(ctx, caller, image_id, json_str_or(image, "owner", ""), size, keep_image,
                         fingerprint != NULL ? lower : NULL, &c->upload);
     }
     json_decref(image);
@@ -326,19 +345,26 @@ static void seal(struct call *c, int status)
     const struct pieces_upload *u = &c->upload;
     bool compared = u->digest != NULL || c->digest[0] == '\0';
     bool done = u->state == PIECES_COMPLETE || (u->state == PIECES_CHECKING && compared);
-    status = status == 0 ? compare_digest(c, u->digest) : status;
-    call_continue(c, status, done ? reply_upload : seal_pieces);
+    if (status != 0) {
+        call_end(c, status, NULL);
+        return;
+    }
+    call_continue(c, compare_digest(c, u->digest), done ? reply_upload : seal_pieces);
 }
 
 void image_pieces_seal(struct image_ctx *ctx, const struct caller *caller, const char *id,
                        const char *digest, image_cb cb, void *arg)
 {
     struct call *c = call_new(ctx, caller, cb, arg);
-    int rv = pieces_find(ctx, caller, id, &c->upload, &c->err);
-    rv = rv == 0 ? pieces_refuse_stream(&c->upload, &c->err) : rv;
-    rv = rv == 0 ? parse_digest("digest", digest, c->digest, &c->err) : rv;
-    c->hidden = rv == 0 && may_read_image(c) != 0;
-    seal(c, rv);
+    int rv;
+    if ((rv = pieces_find(ctx, caller, id, &c->upload, &c->err)) != 0 ||
+        (rv = pieces_refuse_stream(&c->upload, &c->err)) != 0 ||
+        (rv = parse_digest("digest", digest, c->digest, &c->err)) != 0) {
+        call_end(c, rv, NULL);
+        return;
+    }
+    c->hidden = may_read_image(c) != 0;
+    seal(c, 0);
 }
 
 void pieces_seal_found(struct image_ctx *ctx, const struct pieces_upload *u, const char *digest,

@@ -49,8 +49,10 @@ static int list_local(struct pieces_host *host, struct chunks *chunks, const uin
         piece_encode(&pieces[i], rows);
     }
     free(pieces);
-    rv = rv == 0 ? buf_put_u64(head, check_progress(host, key)) : rv;
-    return rows->failed ? TSR_ENOMEM : rv;
+    if (rv != 0) {
+        return rv;
+    }
+    return rows->failed ? TSR_ENOMEM : buf_put_u64(head, check_progress(host, key));
 }
 
 /* --- the caller ------------------------------------------------------------------------------ */
@@ -132,20 +134,32 @@ static void fanout_call(struct piece_fanout *f, uint64_t host, enum peer_call_ty
     peer_call_start(f->ctx->replica->peers, call);
 }
 
+/* Completes the head, and begins the set with this host's own pieces. */
+static int list_begin(struct piece_fanout *f)
+{
+    struct image_ctx *ctx = f->ctx;
+    struct buf head = {0}, rows = {0};
+    f->set.found = calloc(f->upload.count, sizeof(*f->set.found));
+    if (f->set.found == NULL || buf_put_u8(&f->head, 1) != 0) {
+        return TSR_ENOMEM;
+    }
+    f->set.count = f->upload.count;
+    int rv = list_local(ctx->pieces, ctx->replica->chunks, f->upload.key, &head, &rows);
+    if (rv == 0) {
+        rv = piece_set_add(&f->set, ctx->self, bytes_of(&head), bytes_of(&rows));
+    }
+    buf_free(&head);
+    buf_free(&rows);
+    return rv;
+}
+
 struct piece_fanout *pieces_list(struct image_ctx *ctx, const struct pieces_upload *u,
                                  piece_set_cb cb, void *arg)
 {
     struct piece_fanout *f = fanout_new(ctx, u, cb, arg);
     struct placement_host hosts[CLUSTER_HOSTS_MAX];
-    struct buf head = {0}, rows = {0};
     size_t count = cluster_load_get(ctx->load, hosts);
-    f->set.found = calloc(u->count, sizeof(*f->set.found));
-    f->set.count = f->set.found != NULL ? u->count : 0;
-    int rv = f->set.found != NULL ? buf_put_u8(&f->head, 1) : TSR_ENOMEM;
-    rv = rv == 0 ? list_local(ctx->pieces, ctx->replica->chunks, u->key, &head, &rows) : rv;
-    f->status = rv == 0 ? piece_set_add(&f->set, ctx->self, bytes_of(&head), bytes_of(&rows)) : rv;
-    buf_free(&head);
-    buf_free(&rows);
+    f->status = list_begin(f);
     for (size_t i = 0; f->status == 0 && i < count; i++) {
         if (hosts[i].id != ctx->self && hosts[i].up) {
             fanout_call(f, hosts[i].id, PEER_PIECE_LIST, LIST_MS);
@@ -230,12 +244,13 @@ static void serve_keep(void *arg, struct peer_request *req)
 {
     struct pieces_host *host = arg;
     const uint8_t *head = req->head.data;
-    int rv = req->head.size != PIECE_KEEP_HEAD ? TSR_EPROTO
-             : host->chunks == NULL            ? TSR_ENOTSUP
-                                               : 0;
-    struct keep *k = rv == 0 ? calloc(1, sizeof(*k)) : NULL;
+    if (req->head.size != PIECE_KEEP_HEAD || host->chunks == NULL) {
+        reply(req, req->head.size != PIECE_KEEP_HEAD ? TSR_EPROTO : TSR_ENOTSUP);
+        return;
+    }
+    struct keep *k = calloc(1, sizeof(*k));
     if (k == NULL) {
-        reply(req, rv != 0 ? rv : TSR_ENOMEM);
+        reply(req, TSR_ENOMEM);
         return;
     }
     k->chunk = (struct chunk_piece_keep){
@@ -250,9 +265,11 @@ static void serve_list(void *arg, struct peer_request *req)
     struct pieces_host *host = arg;
     const uint8_t *key = req->head.data;
     struct buf head = {0}, rows = {0};
-    int rv = req->head.size == PIECE_LIST_HEAD ? 0 : TSR_EPROTO;
-    struct chunks *chunks = rv == 0 && key[SESSION_ID_SIZE] != 0 ? host->chunks : NULL;
-    rv = rv == 0 ? list_local(host, chunks, key, &head, &rows) : rv;
+    if (req->head.size != PIECE_LIST_HEAD) {
+        reply(req, TSR_EPROTO);
+        return;
+    }
+    int rv = list_local(host, key[SESSION_ID_SIZE] != 0 ? host->chunks : NULL, key, &head, &rows);
     if (rv == 0) {
         peer_reply(req, 0, bytes_of(&head), bytes_of(&rows));
     } else {

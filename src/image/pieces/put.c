@@ -347,7 +347,9 @@ static void on_chosen(void *arg, int status, const struct upload_hosts *hosts,
     p->err = *err;
     p->hosts = *hosts;
     pipeline_place_on(p->pipeline, hosts);
-    status = status != 0 ? status : p->aborted ? TSR_EEOF : open_pipeline(p);
+    if (status == 0) {
+        status = p->aborted ? TSR_EEOF : open_pipeline(p);
+    }
     if (status != 0) {
         put_end(p, status);
         return;
@@ -411,6 +413,18 @@ static int check_request(struct image_piece *p, struct err *err)
     return rv;
 }
 
+static int admit(struct image_piece *p)
+{
+    int rv = find_open(p, p->o.granted ? NULL : p->o.caller, p->o.id, &p->upload);
+    if (rv != 0) {
+        return rv;
+    }
+    if (!p->o.granted && (rv = pieces_refuse_stream(&p->upload, &p->err)) != 0) {
+        return rv;
+    }
+    return check_request(p, &p->err);
+}
+
 void image_piece_start(struct image_ctx *ctx, const struct image_piece_options *options,
                        struct image_piece **out)
 {
@@ -420,9 +434,7 @@ void image_piece_start(struct image_ctx *ctx, const struct image_piece_options *
     p->o = *options;
     *out = p;
     timer_init(&p->timer, ctx->loop, on_timer);
-    int rv = find_open(p, options->granted ? NULL : options->caller, options->id, &p->upload);
-    rv = rv == 0 && !options->granted ? pieces_refuse_stream(&p->upload, &p->err) : rv;
-    rv = rv == 0 ? check_request(p, &p->err) : rv;
+    int rv = admit(p);
     const struct pipeline_options o = {.data = PIPELINE_PIECE,
                                        .image_id = rv == 0 ? p->upload.image : "",
                                        .request = options->caller->request_id,

@@ -234,22 +234,38 @@ int pieces_authorize(struct meta_view *view, const struct caller *caller,
 {
     json_t *image = NULL;
     struct err unused = {0};
-    int rv = u->expired ? TSR_ENOENT : 0;
-    rv = rv == 0 && caller != NULL ? image_find(view, caller, u->image, action, &image, &unused)
-                                   : rv;
+    if (u->expired) {
+        return TSR_ENOENT;
+    }
+    if (caller == NULL) {
+        return 0;
+    }
+    int rv = image_find(view, caller, u->image, action, &image, &unused);
     json_decref(image);
     return rv == TSR_EFORBIDDEN ? TSR_ENOENT : rv;
+}
+
+static int get_authorized(struct image_ctx *ctx, const struct caller *caller, const char *id,
+                          struct pieces_upload *out)
+{
+    struct meta_view *view = NULL;
+    int rv = meta_view_open(ctx->meta, &view);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = pieces_get(view, id, out);
+    if (rv == 0) {
+        rv = pieces_authorize(view, caller, out, ACT_UPLOAD);
+    }
+    meta_view_close(view);
+    return rv;
 }
 
 int pieces_find(struct image_ctx *ctx, const struct caller *caller, const char *id,
                 struct pieces_upload *out, struct err *err)
 {
-    struct meta_view *view = NULL;
     *out = (struct pieces_upload){0};
-    int rv = meta_view_open(ctx->meta, &view);
-    rv = rv == 0 ? pieces_get(view, id, out) : rv;
-    rv = rv == 0 ? pieces_authorize(view, caller, out, ACT_UPLOAD) : rv;
-    meta_view_close(view);
+    int rv = get_authorized(ctx, caller, id, out);
     if (rv != 0) {
         pieces_release(out);
     }
@@ -261,7 +277,9 @@ int pieces_find(struct image_ctx *ctx, const struct caller *caller, const char *
                        "This host has an older version, which does not know the state of the "
                        "upload. Ask another host, or cancel the upload.");
     }
-    rv = out->state == PIECES_DAMAGED ? TSR_ECORRUPT : rv;
+    if (out->state == PIECES_DAMAGED) {
+        rv = TSR_ECORRUPT;
+    }
     return rv != 0 ? err_set(err, rv, "%s", err_text(rv)) : 0;
 }
 

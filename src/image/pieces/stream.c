@@ -102,7 +102,10 @@ static int check_unused(struct image_ctx *ctx, const struct image_stream *s, str
 {
     struct meta_view *view = NULL;
     int rv = meta_view_open(ctx->meta, &view);
-    rv = rv == 0 ? endings_of_upload(view, s->id) : rv;
+    if (rv != 0) {
+        return rv;
+    }
+    rv = endings_of_upload(view, s->id);
     meta_view_close(view);
     if (rv == 0) {
         return err_set(err, TSR_ECONFLICT, "The grant was used before.");
@@ -149,7 +152,10 @@ static int prepare(struct image_ctx *ctx, const struct image_stream *s, const js
     }
     hex_encode(s->digest, sizeof(s->digest), fingerprint);
     rv = pieces_new(ctx, put->caller, s->image, owner, size > 0 ? size : 1, true, fingerprint, out);
-    return rv == 0 ? pieces_make_stream(ctx, out, s->id, put->content_length, size < 0) : rv;
+    if (rv != 0) {
+        return rv;
+    }
+    return pieces_make_stream(ctx, out, s->id, put->content_length, size < 0);
 }
 
 void image_stream_begin(struct image_ctx *ctx, const struct image_stream *s,
@@ -218,6 +224,9 @@ static int wrong_length(const struct pieces_upload *u, int64_t size, struct err 
 static int check_piece(struct image_ctx *ctx, const struct pieces_upload *u, int64_t from,
                        int64_t size, struct err *err)
 {
+    if (size < 0 || size > u->piece_bytes) {
+        return err_set(err, TSR_EINVAL, "A piece has at most %u bytes.", u->piece_bytes);
+    }
     int64_t end = from + size;
     if (end <= u->size) {
         return end == u->size || size == u->piece_bytes ? 0 : wrong_length(u, end, err);
@@ -226,7 +235,10 @@ static int check_piece(struct image_ctx *ctx, const struct pieces_upload *u, int
         return wrong_length(u, end, err);
     }
     int rv = upload_check_cap(ctx, (uint64_t)end, err);
-    return rv == 0 ? quota_check(ctx, u->image, end, err) : rv;
+    if (rv != 0) {
+        return rv;
+    }
+    return quota_check(ctx, u->image, end, err);
 }
 
 void image_stream_extend(struct image_ctx *ctx, const struct image_stream *s, uint32_t number,
@@ -237,10 +249,9 @@ void image_stream_extend(struct image_ctx *ctx, const struct image_stream *s, ui
     int rv = find_alive(ctx, s, &u, &err);
     int64_t from = (int64_t)number * u.piece_bytes, expiry = pieces_stream_expiry(ctx);
     int64_t life = expiry - loop_wall_us(ctx->loop);
-    if (rv == 0 && (size < 0 || size > u.piece_bytes)) {
-        rv = err_set(&err, TSR_EINVAL, "A piece has at most %u bytes.", u.piece_bytes);
+    if (rv == 0 && size != 0) {
+        rv = check_piece(ctx, &u, from, size, &err);
     }
-    rv = rv == 0 && size > 0 ? check_piece(ctx, &u, from, size, &err) : rv;
     if (rv == 0 && size > 0 && from + size > u.size) {
         json_t *command = quota_guard(ctx, u.image, from + size, pieces_grow(ctx, &u, from + size));
         change_submit(ctx, command, NULL, RESULT_NONE, on_answer, waiter_new(cb, arg));
@@ -262,11 +273,12 @@ void image_stream_seal(struct image_ctx *ctx, const struct image_stream *s, int6
     struct pieces_upload u;
     struct err err = {0};
     int rv = find_alive(ctx, s, &u, &err);
-    rv = rv == 0 && size != u.size ? wrong_length(&u, size, &err) : rv;
-    if (rv == 0) {
-        pieces_seal_found(ctx, &u, digest, on_answer, waiter_new(cb, arg));
-    } else {
+    if (rv != 0) {
         change_answer(ctx, rv, NULL, &err, cb, arg);
+    } else if (size != u.size) {
+        change_answer(ctx, wrong_length(&u, size, &err), NULL, &err, cb, arg);
+    } else {
+        pieces_seal_found(ctx, &u, digest, on_answer, waiter_new(cb, arg));
     }
     pieces_release(&u);
 }

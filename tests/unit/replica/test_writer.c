@@ -3,6 +3,7 @@
 
 #include "chunk/chunks.h"
 #include "replica/writer.h"
+#include "tessera/replica/trade.h"
 
 static struct cluster c;
 static const uint64_t three[3] = {1, 2, 3};
@@ -115,6 +116,36 @@ static void digests_that_are_known_are_used_where_they_fit(void **state)
         check_ok(upload_finish(&u));
         check(chunk_id_equal(&u.result.manifest, &plain));
         check_replica(3, &plain, round, size);
+    }
+}
+
+/* After an odd first byte no chunk is whole any more, so the data must be copied. */
+static void a_whole_chunk_is_traded_and_not_copied(void **state)
+{
+    (void)state;
+    for (unsigned odd = 0; odd < 2; odd++) {
+        uint64_t size = 6 * TEST_CHUNK + odd;
+        struct chunk_id plain = cluster_store(&c, 1, odd, size, three, 3);
+        struct upload u;
+        upload_open(&u, &c, 1, 7 + odd, odd, size, three, 3, 3);
+        while (u.at < size) {
+            uint8_t *full = bufpool_get(c.ctx[1].relay_buffers);
+            void *buffer = full;
+            size_t n = u.at < odd ? 1 : TEST_CHUNK;
+            for (size_t i = 0; i < n; i++) {
+                full[i] = image_byte(odd, u.at++);
+            }
+            u.paused = !replica_writer_trade(u.w, &buffer, n);
+            check((buffer == full) == (odd == 1));
+            memset(buffer, 0xff, TEST_CHUNK);
+            bufpool_put(c.ctx[1].relay_buffers, buffer);
+            while (u.paused) {
+                check(virtual_step(&c.v, UINT64_MAX));
+            }
+        }
+        check_ok(upload_finish(&u));
+        check(chunk_id_equal(&u.result.manifest, &plain));
+        check_replica(3, &plain, odd, size);
     }
 }
 
@@ -737,7 +768,7 @@ static void a_host_without_the_data_can_have_it_sent_to_another_one(void **state
 TEST_MAIN(CASE(an_upload_is_sealed_on_all_hosts_with_the_right_digests),
           CASE(an_upload_of_every_odd_size_comes_back),
           CASE(digests_that_are_known_are_used_where_they_fit),
-          CASE(a_known_digest_is_not_computed_again),
+          CASE(a_whole_chunk_is_traded_and_not_copied), CASE(a_known_digest_is_not_computed_again),
           CASE(whole_chunks_wait_at_the_source_while_the_digests_are_behind),
           CASE(memory_stays_within_eight_buffers), CASE(uploads_that_share_few_buffers_all_end),
           CASE(zeros_are_neither_stored_nor_sent), CASE(a_host_that_dies_half_way_is_left_out),

@@ -324,6 +324,9 @@ void owed_destroy(struct sim_disk *d, const char *advice)
         }
     }
     world_note(w, "host %u: disk %s is destroyed", d->h->n, d->root);
+    if (d->away) { /* it has failed, perhaps between the seal of an upload and its answer */
+        d->h->spoiled_ms = world_ms(w);
+    }
     owed_damage_begin(w);
     sim_disk_destroy(d);
     owed_damage_end(w);

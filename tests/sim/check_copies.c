@@ -106,13 +106,16 @@ static unsigned count_replicas(struct world *w, const json_t *image, uint64_t be
     unsigned good = 0;
     for (unsigned n = 1; n <= w->host_count; n++) {
         const struct blob *bad = first_bad(&w->hosts[n], record_content(image), began_ms);
-        if (bad != NULL && record_present(image, n) && !w->hosts[n].gone) {
+        /* A rollback brings back the record of a staged replica, and an import takes that over. */
+        uint64_t dropped_ms = manifest->copies[n].deleted_ms;
+        bool outdated = dropped_ms != 0 && dropped_ms <= w->rolled_back_ms;
+        if (bad != NULL && record_present(image, n) && !w->hosts[n].gone && !outdated) {
             world_fail(w,
                        "a %s file counts as a copy: image %s was acknowledged on host %u with %s",
                        copy_exists(&w->hosts[n], bad) ? "damaged" : "missing", record_id(image), n,
                        bad->path);
         }
-        good += bad == NULL || manifest->copies[n].deleted_ms >= began_ms;
+        good += bad == NULL || dropped_ms >= began_ms;
     }
     return good;
 }

@@ -103,6 +103,7 @@ static void restore_host(struct sim_host *h, const struct saved_host *saved)
         h->raft_fs = saved->raft_fs;
         h->meta_kv = saved->meta_kv;
         h->w->rolled_back = true;
+        h->w->rolled_back_ms = world_ms(h->w);
     }
     if (saved->data_fs != NULL) {
         h->data_fs = saved->data_fs;

@@ -392,6 +392,7 @@ struct world {
     struct list debts;               /* owed.c */
     const struct blob *replaced;     /* by that rename */
     bool rolled_back;                /* some log was, so the hosts have no single history */
+    uint64_t rolled_back_ms;
     bool formed;
     bool written_off; /* some data was lost, and the faults explain it */
     uint64_t last_check_ms;

@@ -33,6 +33,7 @@ class Lab(netlab.NetCluster):
     """Hosts in network namespaces that check tokens with a real Keystone. Its clients are a plain member of a project."""
 
     keystone = member_token = None
+    limits = None, None
 
     def form(self):
         self.keystone = RealKeystone(TOKEN_SECONDS, CLIENT_ADDRESS).__enter__()
@@ -88,16 +89,19 @@ class Lab(netlab.NetCluster):
 
     def limit(self, down=None, up=None):
         """The bytes a second that each host may send to the cloud, and the cloud to all hosts. Traffic between the hosts keeps its speed."""
-        def shape(run, device, rate, only=None):
-            run("tc", "qdisc", "del", "dev", device, "root", check=False)
-            if rate:
+        def shape(run, device, before, rate, only="0.0.0.0/0"):
+            if before and not rate:
+                run("tc", "qdisc", "del", "dev", device, "root")
+            if rate and not before:
                 run("tc", "qdisc", "add", "dev", device, "root", "handle", "1:", "htb")
-                run("tc", "class", "add", "dev", device, "parent", "1:", "classid", "1:1", "htb", "rate", f"{rate}bps", "quantum", "65536")
-                run("tc", "filter", "add", "dev", device, "parent", "1:", "protocol", "ip", "u32", "match", "ip", "dst", only or "0.0.0.0/0", "flowid", "1:1")
-        shape(netlab.run, "clients", up)
+                run("tc", "filter", "add", "dev", device, "parent", "1:", "protocol", "ip", "u32", "match", "ip", "dst", only, "flowid", "1:1")
+            if rate and rate != before:  # in one step, or a transfer could end in between
+                run("tc", "class", "replace", "dev", device, "parent", "1:", "classid", "1:1", "htb", "rate", f"{rate}bps", "quantum", "65536")
+        shape(netlab.run, "clients", self.limits[1], up)
         for member in self.members:
-            shape(member.inside, "clients", down)
-            shape(member.inside, "peers", down, PEER_ADDRESS)
+            shape(member.inside, "clients", self.limits[0], down)
+            shape(member.inside, "peers", self.limits[0], down, PEER_ADDRESS)
+        self.limits = down, up
 
 
 def add_member(keystone):

@@ -239,7 +239,7 @@ class RealNova:
         return self.call("POST", "/servers", {"server": {"name": "guest", "flavorRef": FLAVOR, "networks": "none", **source}})["server"]["id"]
 
     def wait(self, what, check):
-        found = lib.wait_until(check, WAIT_SECONDS, 0.5)
+        found = lib.wait_until(check, WAIT_SECONDS, 1)
         if not found:
             raise NovaFailure(f"{what}: not within {WAIT_SECONDS} s")
         return found

@@ -16,11 +16,11 @@ def snapshot_survives(lab, stack, results):
     nova = stack.nova
     server = nova.create(stack.image(MEBIBYTES))
     results.equal("a guest boots", nova.boots(server), 1)
-    lab.limit(up=3 * lib.MIB)
+    lab.limit(up=2 * lib.MIB)
     before, image = lab.traffic()[1], nova.snapshot(server)
     nova.wait("the hosts have a piece", lambda: (lab.traffic()[1] - before).total() > 17 * lib.MIB)
-    lab.limit(up=lib.MIB)
-    victim = nova.wait("a host receives the next", lambda: [name for name, rate in lab.moving()[1].items() if rate > lib.MIB / 4])[0]
+    lab.limit(up=lib.MIB // 2)
+    victim = nova.wait("a host receives the next", lambda: [name for name, rate in lab.moving()[1].items() if rate > lib.MIB / 8])[0]
     lab.kill(victim)
     sent = (lab.traffic()[1] - before).total()
     results.check("a host is killed while it receives the snapshot", sent < MEBIBYTES * lib.MIB, f"{victim}, after {sent} bytes")

@@ -154,6 +154,7 @@ static bool awaits_reports(struct cluster *c, const struct hosts *hosts)
 
 static void run(struct cluster_op *op, const struct method *m)
 {
+    tsr_assert(op->c->leader && (m->flags & ON_LEADER) != 0);
     if ((m->flags & ROLL_CALL) != 0) {
         roll_call_hosts(op, m->fn);
     } else {
@@ -236,10 +237,9 @@ void calls_start(struct cluster_op *op, const char *name, bool may_pass)
 static void call_return(struct task *task)
 {
     struct cluster_call *call = container_of(task, struct cluster_call, task);
-    json_t *result = call->result;
+    json_auto_t *result = call->result;
     struct err err = call->err; /* the callback may free the call, and read this after that */
     call->cb(call, call->status, result, &err);
-    json_decref(result);
 }
 
 static void call_done(struct cluster_op *op, int status, json_t *result, const struct err *err)
@@ -300,10 +300,9 @@ static void hop_return(struct task *task)
 static void hop_done(struct cluster_op *op, int status, json_t *result, const struct err *err)
 {
     struct hop *hop = op->arg;
-    json_t *body = status == 0 ? json_incref(result) : reason_to_peer(err);
+    json_auto_t *body = status == 0 ? json_incref(result) : reason_to_peer(err);
     hop->status = status;
     hop->out = body != NULL ? json_text(body, &hop->out_size) : NULL;
-    json_decref(body);
     hop->task.run = hop_return;
     loop_post(hop->req->loop, &hop->task);
     cluster_unpend(op->c);

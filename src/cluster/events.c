@@ -34,7 +34,7 @@ static json_t *add_event(json_t *own, const char *kind, const char *type, const 
 
 static void note_leader(struct cluster *c, struct meta_view *view, json_t *memory, json_t *own)
 {
-    json_t *self = NULL, *old = NULL;
+    json_auto_t *self = NULL, *old = NULL;
     int64_t before = json_int(memory, "leader", 0);
     char id[24];
     if (before == (int64_t)c->o.self || meta_host_get(view, c->o.self, &self) != 0) {
@@ -51,8 +51,6 @@ static void note_leader(struct cluster *c, struct meta_view *view, json_t *memor
                   json_sprintf("Host %s is the leader.", name));
     }
     (void)json_set_int(memory, "leader", (int64_t)c->o.self);
-    json_decref(old);
-    json_decref(self);
 }
 
 /* --- warnings -------------------------------------------------------------------------------- */
@@ -83,7 +81,7 @@ static void look(struct cluster *c, const json_t *list, const json_t *reported)
     {
         const char *code = json_str_or(warning, "code", "");
         const char *host = json_str_or(warning, "host", "");
-        json_t *name = json_sprintf("%s %s", code, host);
+        json_auto_t *name = json_sprintf("%s %s", code, host);
         seen = json_obj(c->warned, json_string_value(name));
         if (seen == NULL && !has_own_event(code) && json_object_size(c->warned) < WARNINGS_MAX) {
             seen = json_pack("{s:I}", "first", (json_int_t)now);
@@ -91,7 +89,6 @@ static void look(struct cluster *c, const json_t *list, const json_t *reported)
         }
         (void)json_set_int(seen, "last", now);
         (void)json_object_set(seen, "warning", warning);
-        json_decref(name);
     }
     json_object_foreach_safe(c->warned, next, key, seen)
     {
@@ -109,7 +106,7 @@ static void add_raised(json_t *own, json_t *warning)
     const char *code = json_str_or(warning, "code", "?");
     json_t *event = add_event(own, "warning.raised", "warning", code, json_str(warning, "host"),
                               json_string(""));
-    json_t *parts = json_pack("[s++]", "Warning ", code, ": ");
+    json_auto_t *parts = json_pack("[s++]", "Warning ", code, ": ");
     if (json_array_extend(parts, json_arr(warning, "parts")) != 0) {
         (void)json_array_append_new(parts, json_string(json_str_or(warning, "text", "")));
     }
@@ -118,7 +115,6 @@ static void add_raised(json_t *own, json_t *warning)
     if (json_array_size(json_arr(event, "images")) > 0) {
         (void)json_object_set(event, "parts", parts);
     }
-    json_decref(parts);
     for (size_t i = 0; i < array_len(fields); i++) {
         if (json_str(warning, fields[i]) != NULL) {
             (void)json_set_str(event, fields[i], json_str(warning, fields[i]));
@@ -208,8 +204,9 @@ void events_duty(struct cluster *c)
         return;
     }
     c->events_next_ms = now + STORE_EVERY_MS;
-    json_t *before = meta_events_memory(view), *own = json_array(), *command = NULL;
-    json_t *memory = json_deep_copy(before);
+    json_auto_t *before = meta_events_memory(view), *own = json_array();
+    json_t *command = NULL;
+    json_auto_t *memory = json_deep_copy(before);
     if (memory != NULL) {
         note_leader(c, view, memory, own);
         note_warnings(c, memory, own);
@@ -220,7 +217,4 @@ void events_duty(struct cluster *c)
         c->events_pending = true;
         cluster_submit(c, command, stored, NULL);
     }
-    json_decref(memory);
-    json_decref(before);
-    json_decref(own);
 }

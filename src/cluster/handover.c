@@ -81,6 +81,7 @@ static void handed_over(void *arg, int status)
 
 static void hand_over(struct cluster *c, uint64_t to, const char *why)
 {
+    tsr_assert(!c->handing_over && to != 0);
     c->handing_over = true;
     c->pending++;
     if (consensus_transfer(c->o.consensus, to, handed_over, c) != 0) {

@@ -177,7 +177,7 @@ static int list_upload(struct cluster *c, const uint8_t *key, uint32_t from, jso
     char id[UUID_TEXT + 1], hex[2 * sizeof(struct chunk_id) + 1];
     struct chunk_piece *pieces = NULL;
     size_t count = 0;
-    json_t *record = NULL, *page = json_array();
+    json_auto_t *record = NULL, *page = json_array();
     json_int_t next = 0;
     uuid_format(key, id);
     int rv = read_unfinished(c, id, &record);
@@ -196,8 +196,6 @@ static int list_upload(struct cluster *c, const uint8_t *key, uint32_t from, jso
                          json_str_or(record, "name", ""));
     }
     free(pieces);
-    json_decref(page);
-    json_decref(record);
     return rv;
 }
 

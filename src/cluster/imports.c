@@ -9,11 +9,13 @@
 
 #include "cluster/internal.h"
 #include "cluster/leading.h"
+#include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
 #include "tessera/meta/directory.h"
 #include "tessera/base/hosts.h"
 #include "tessera/meta/image_status.h"
+#include "tessera/meta/scoped_view.h"
 
 enum {
     IMPORT_EVERY_MS = 1000,
@@ -29,6 +31,7 @@ static void done(struct cluster *c, void *arg, int status, json_t *result, const
     (void)status; /* refused: the import was over, or we will look at it again */
     (void)result;
     (void)err;
+    tsr_assert(c->import_pending > 0);
     c->import_pending--;
 }
 
@@ -97,7 +100,8 @@ static void lost_import(struct cluster *c, const json_t *image, const struct pla
 static void lost_imports(struct cluster *c, struct meta_view *view)
 {
     struct placement_host hosts[CLUSTER_HOSTS_MAX];
-    json_t *images = json_array(), *image;
+    json_auto_t *images = json_array();
+    json_t *image;
     size_t count = 0, i;
     upload_sessions_images(view, image_status_name(IMAGE_IMPORTING), images);
     json_array_foreach(images, i, image)
@@ -110,13 +114,13 @@ static void lost_imports(struct cluster *c, struct meta_view *view)
         count = count != 0 ? count : health_hosts(c, hosts);
         lost_import(c, image, hosts, count);
     }
-    json_decref(images);
 }
 
 /* Measures how long this leader has seen the data, and does not use the wall clock. */
 static void old_staged(struct cluster *c, struct meta_view *view)
 {
-    json_t *images = json_array(), *image;
+    json_auto_t *images = json_array();
+    json_t *image;
     size_t i;
     upload_sessions_images(view, image_status_name(IMAGE_UPLOADING), images);
     staged_ages_begin(&c->staged);
@@ -132,7 +136,6 @@ static void old_staged(struct cluster *c, struct meta_view *view)
         }
     }
     staged_ages_end(&c->staged);
-    json_decref(images);
 }
 
 /* Deletes a slice of them each second, because there may be many, and this thread has other work to
@@ -140,10 +143,10 @@ static void old_staged(struct cluster *c, struct meta_view *view)
 static void old_tasks(struct cluster *c, struct meta_view *view)
 {
     int64_t now = loop_wall_us(c->o.loop);
-    json_t *tasks = NULL, *task, *ids = json_array();
+    json_auto_t *tasks = NULL, *ids = json_array();
+    json_t *task;
     size_t i;
     if (meta_dir_list(view, DIR_TASK, "", c->task_after, EXPIRE_BATCH, &tasks) != 0) {
-        json_decref(ids);
         return;
     }
     bool end = json_array_size(tasks) < EXPIRE_BATCH;
@@ -158,16 +161,14 @@ static void old_tasks(struct cluster *c, struct meta_view *view)
     if (end) {
         c->task_after[0] = 0;
     }
-    json_decref(tasks);
     if (json_array_size(ids) > 0) {
         send(c, json_pack("{s:s,s:O}", "op", "task.expire", "ids", ids));
     }
-    json_decref(ids);
 }
 
 void imports_duty(struct cluster *c)
 {
-    struct meta_view *view = NULL;
+    meta_view_auto_t *view = NULL;
     uint64_t now = cluster_now(c);
     if (now < c->import_next_ms || c->import_pending > 0 || meta_view_open(c->o.meta, &view) != 0) {
         return;
@@ -182,5 +183,4 @@ void imports_duty(struct cluster *c)
         }
     }
     old_tasks(c, view);
-    meta_view_close(view);
 }

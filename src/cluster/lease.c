@@ -31,6 +31,7 @@
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
+#include "tessera/meta/scoped_view.h"
 
 _Static_assert((int)LEASE_EXPIRY_MS > (int)LEASE_VALID_MS + (int)LEASE_RENEW_MS / 2,
                "the leader must wait longer than the holder acts");
@@ -43,13 +44,12 @@ static const char moved_unsure_reason[] = "moved by operator, without the virtua
 
 static json_t *read_endpoint(struct cluster *c)
 {
-    struct meta_view *view = NULL;
+    meta_view_auto_t *view = NULL;
     json_t *endpoint = NULL;
     if (meta_view_open(c->o.meta, &view) != 0) {
         return NULL;
     }
     (void)meta_endpoint_get(view, &endpoint);
-    meta_view_close(view);
     return endpoint;
 }
 
@@ -107,11 +107,10 @@ static void renewal_local(struct cluster_op *op, int status, json_t *result, con
 void lease_renew(struct cluster *c)
 {
     endpoint_follow(c);
-    json_t *endpoint = read_endpoint(c);
-    uint64_t holder = endpoint != NULL ? (uint64_t)json_int(endpoint, "host", 0) : 0;
-    uint64_t epoch = endpoint != NULL ? (uint64_t)json_int(endpoint, "epoch", 0) : 0;
+    json_auto_t *endpoint = read_endpoint(c);
+    uint64_t holder = (uint64_t)json_int(endpoint, "host", 0);
+    uint64_t epoch = (uint64_t)json_int(endpoint, "epoch", 0);
     bool handed_over = strcmp(json_str_or(endpoint, "reason", ""), moved_reason) == 0;
-    json_decref(endpoint);
     uint64_t leader = cluster_leader_host(c);
     if (holder != c->o.self || epoch <= c->released_epoch || c->stopping) {
         return;
@@ -180,10 +179,9 @@ static void confirm_cb(struct consensus_read *read, int status)
     struct cluster *c = op->c;
     free(f);
     uint64_t epoch = (uint64_t)json_int(op->args, "epoch", 0);
-    json_t *endpoint = read_endpoint(c);
+    json_auto_t *endpoint = read_endpoint(c);
     bool current = endpoint != NULL && (uint64_t)json_int(endpoint, "epoch", 0) == epoch &&
                    (uint64_t)json_int(endpoint, "host", 0) == op->from;
-    json_decref(endpoint);
     if (status != 0 || !c->leader || !current || c->granting) {
         op_fail(op, status != 0 ? status : TSR_ECONFLICT, "not renewed");
         cluster_unpend(c);
@@ -259,6 +257,7 @@ static void granted(struct cluster *c, void *arg, int status, json_t *result, co
 static void grant(struct cluster *c, uint64_t host, uint64_t epoch, const char *reason,
                   struct cluster_op *op)
 {
+    tsr_assert(c->granting && host != 0);
     json_auto_t *record = NULL;
     char address[256] = "";
     if (endpoint_url(c->o.endpoint)[0] != '\0') {
@@ -351,14 +350,12 @@ static void move_away(struct cluster *c, uint64_t holder)
 
 void lease_duty(struct cluster *c)
 {
-    json_t *endpoint = read_endpoint(c);
+    json_auto_t *endpoint = read_endpoint(c);
     if (endpoint == NULL || c->granting) {
-        json_decref(endpoint);
         return;
     }
     uint64_t host = (uint64_t)json_int(endpoint, "host", 0);
     uint64_t epoch = (uint64_t)json_int(endpoint, "epoch", 0);
-    json_decref(endpoint);
     move_away(c, host);
     if (c->granting) {
         return;
@@ -511,10 +508,9 @@ uint64_t lease_move_target(struct cluster_op *op, uint64_t holder)
 void lease_op_move(struct cluster_op *op)
 {
     struct cluster *c = op->c;
-    json_t *endpoint = read_endpoint(c);
-    uint64_t holder = endpoint != NULL ? (uint64_t)json_int(endpoint, "host", 0) : 0;
-    uint64_t epoch = endpoint != NULL ? (uint64_t)json_int(endpoint, "epoch", 0) : 0;
-    json_decref(endpoint);
+    json_auto_t *endpoint = read_endpoint(c);
+    uint64_t holder = (uint64_t)json_int(endpoint, "host", 0);
+    uint64_t epoch = (uint64_t)json_int(endpoint, "epoch", 0);
     uint64_t to = lease_move_target(op, holder);
     if (to == 0) {
         return;

@@ -257,29 +257,26 @@ static void keep_report(struct cluster *c, uint64_t from, json_t *report)
 
 void report_send(struct cluster *c)
 {
-    json_t *report = make_report(c);
+    json_auto_t *report = make_report(c);
     if (waits_to_lead(c)) {
         keep_report(c, c->o.self, report);
     }
     if (c->leader) {
         note_report(c, c->o.self, report);
-        json_decref(report);
         load_from_store(c);
         return;
     }
     uint64_t leader = cluster_leader_host(c);
     leader = leader != 0 ? leader : symptoms_ask(c);
     if (leader == 0 || leader == c->o.self) {
-        json_decref(report);
         load_from_store(c);
         return;
     }
     if (c->report_pending) {
-        json_decref(report);
         return;
     }
     c->report_pending = true;
-    cluster_peer(c, leader, PEER_REPORT, report, 1000, report_done, NULL);
+    cluster_peer(c, leader, PEER_REPORT, json_incref(report), 1000, report_done, NULL);
 }
 
 /* --- when reports do not arrive ------------------------------------------------------------- */

@@ -108,11 +108,10 @@ static void peer_json_cb(struct peer_call *call, int status, struct peer_bytes h
     struct peer_json *p = call->arg;
     struct cluster *c = p->c;
     (void)body;
-    json_t *result = head.size > 0 ? json_parse(head.data, head.size) : NULL;
+    json_auto_t *result = head.size > 0 ? json_parse(head.data, head.size) : NULL;
     if (p->cb != NULL) {
         p->cb(c, p->arg, status, result);
     }
-    json_decref(result);
     free(p->text);
     free(p);
     cluster_unpend(c);

@@ -64,16 +64,14 @@ void state_publish(struct cluster *c)
     atomic_store(&c->a_behind, st->installing || st->behind > BEHIND_MAX);
     free(st);
     struct meta_view *view = NULL;
-    json_t *endpoint = NULL, *self = NULL;
+    json_auto_t *endpoint = NULL, *self = NULL;
     if (meta_view_open(c->o.meta, &view) == 0) {
         if (meta_host_get(view, c->o.self, &self) == 0) {
             atomic_store(&c->a_resting, host_decode(self).resting);
-            json_decref(self);
         }
         if (meta_endpoint_get(view, &endpoint) == 0) {
             atomic_store(&c->a_endpoint_host, (uint64_t)json_int(endpoint, "host", 0));
             atomic_store(&c->a_endpoint_epoch, (uint64_t)json_int(endpoint, "epoch", 0));
-            json_decref(endpoint);
         }
         meta_view_close(view);
     }

@@ -7,6 +7,7 @@
 #include "tessera/base/id.h"
 #include "tessera/base/log.h"
 #include "tessera/meta/image_status.h"
+#include "tessera/meta/scoped_view.h"
 
 enum { SESSIONS_EVERY_MS = 10000 };
 
@@ -23,14 +24,13 @@ void upload_sessions_images(struct meta_view *view, const char *status, json_t *
  * and an index by status finds them. */
 static json_t *saving_images(struct cluster *c)
 {
-    struct meta_view *view = NULL;
+    meta_view_auto_t *view = NULL;
     if (meta_view_open(c->o.meta, &view) != 0) {
         return NULL;
     }
     json_t *all = json_array();
     upload_sessions_images(view, image_status_name(IMAGE_SAVING), all);
     upload_sessions_images(view, image_status_name(IMAGE_UPLOADING), all);
-    meta_view_close(view);
     return all;
 }
 
@@ -49,7 +49,8 @@ static void end_session(struct cluster *c, json_t *image, const char *why)
  * have left. */
 void upload_sessions_hosts_gone(struct cluster *c, const json_t *ids)
 {
-    json_t *images = saving_images(c), *image, *host;
+    json_auto_t *images = saving_images(c);
+    json_t *image, *host;
     size_t i, k;
     json_array_foreach(images, i, image)
     {
@@ -62,7 +63,6 @@ void upload_sessions_hosts_gone(struct cluster *c, const json_t *ids)
             }
         }
     }
-    json_decref(images);
 }
 
 static void own_done(struct cluster *c, void *arg, int status, json_t *result,
@@ -86,7 +86,8 @@ void upload_sessions_end_own(struct cluster *c)
     }
     char boot[9];
     hex_encode(c->o.boot, sizeof(c->o.boot), boot);
-    json_t *images = saving_images(c), *image;
+    json_auto_t *images = saving_images(c);
+    json_t *image;
     size_t i;
     c->sessions_next_ms = images != NULL ? now + SESSIONS_EVERY_MS : now;
     json_array_foreach(images, i, image)
@@ -104,5 +105,4 @@ void upload_sessions_end_own(struct cluster *c)
             break;
         }
     }
-    json_decref(images);
 }

@@ -223,12 +223,27 @@ static int open_services(struct daemon *d, struct err *err)
     settings_import(&d->cfg, &d->import);
     path_join(d->convert_dir, d->cfg.data_dir, "convert");
     rv = virtual_ip_open(d, err);
-    rv = rv == 0 ? open_cluster(d, err) : rv;
-    rv = rv == 0 ? takeover_open(d, err) : rv;
-    rv = rv == 0 ? keystone_open(d, err) : rv;
-    rv = rv == 0 ? webhook_open(d) : rv;
+    if (rv != 0) {
+        return rv;
+    }
+    rv = open_cluster(d, err);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = takeover_open(d, err);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = keystone_open(d, err);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = webhook_open(d);
+    if (rv != 0) {
+        return rv;
+    }
     settings_limits(d, &d->cfg, &d->limits); /* they refer to the webhook */
-    return rv;
+    return 0;
 }
 
 static struct api *api_of(void *arg, const struct loop *loop)
@@ -243,25 +258,26 @@ static struct api *api_of(void *arg, const struct loop *loop)
 
 static int open_workers(struct daemon *d, struct err *err)
 {
-    int rv = 0;
     struct api_caches_options caches = {
         .cluster_key = d->files.cluster_key, .chunks = d->chunks, .api_of = api_of, .arg = d};
     loop_random(d->control, &caches.seed, sizeof(caches.seed));
     api_caches_serve(&d->service, &caches);
     d->worker_count = cores_or(d->cfg.workers);
-    for (unsigned i = 0; rv == 0 && i < d->worker_count; i++) {
-        rv = worker_open(d, i, &d->workers[i], err);
+    for (unsigned i = 0; i < d->worker_count; i++) {
+        int rv = worker_open(d, i, &d->workers[i], err);
+        if (rv != 0) {
+            return rv;
+        }
         d->workers[i].image.pieces = &d->pieces; /* before the first client can connect */
     }
-    if (rv == 0) {
-        image_importer_watch(d->workers[0].importer);
-        rv = pieces_supervisor_new(&d->workers[0].image, &d->pieces_supervisor);
+    image_importer_watch(d->workers[0].importer);
+    int rv = pieces_supervisor_new(&d->workers[0].image, &d->pieces_supervisor);
+    if (rv != 0) {
+        return rv;
     }
-    if (rv == 0) {
-        rv = replicator_new(&d->workers[0].replica, d->meta, &d->replicator);
-        d->replicator_seen = d->replicator;
-    }
-    return rv == 0 ? scrub_open(d) : rv;
+    rv = replicator_new(&d->workers[0].replica, d->meta, &d->replicator);
+    d->replicator_seen = d->replicator;
+    return rv != 0 ? rv : scrub_open(d);
 }
 
 /* If the settings say nothing, this host uses what the cluster has recorded about it. */

@@ -36,7 +36,10 @@ int keystone_open(struct daemon *d, struct err *err)
     options.pool = d->keystone_pool;
     settings_keystone(&d->cfg, &options);
     int rv = keystone_new(&options, &d->keystone, err);
-    rv = rv == 0 ? limits_open(d) : rv;
+    if (rv != 0) {
+        return rv;
+    }
+    rv = limits_open(d);
     if (rv != 0 || !d->cfg.keystone_keep_admin_url) {
         return rv;
     }

@@ -112,7 +112,8 @@ static bool has(const json_t *list, const json_t *notice)
 void notices_warn(void *daemon, json_t *warnings)
 {
     struct daemon *d = daemon;
-    json_t *own = json_array(), *notice;
+    json_auto_t *own = json_array();
+    json_t *notice;
     size_t i;
     keystone_warn(d, own);
     fork_warn(d, own);
@@ -134,7 +135,6 @@ void notices_warn(void *daemon, json_t *warnings)
             (void)json_array_append(warnings, notice);
         }
     }
-    json_decref(own);
 }
 
 /* A host that was rebuilt after damage says so for a minute (cluster/members/rejoin.c). Then it

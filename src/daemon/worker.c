@@ -20,7 +20,7 @@ static bool peer_address(void *arg, uint64_t host_id, char *out, size_t size)
 {
     struct daemon *d = arg;
     struct meta_view *view = NULL;
-    json_t *host = NULL;
+    json_auto_t *host = NULL;
     if (meta_view_open(d->meta, &view) != 0) {
         return false;
     }
@@ -30,7 +30,6 @@ static bool peer_address(void *arg, uint64_t host_id, char *out, size_t size)
     if (address != NULL) {
         (void)snprintf(out, size, "%s", address);
     }
-    json_decref(host);
     return address != NULL || arrive_address(d, host_id, out, size);
 }
 
@@ -176,15 +175,23 @@ static int listen_all(struct worker *w, struct err *err)
 {
     struct daemon *d = w->d;
     const struct config *cfg = &d->cfg;
-    int rv = 0;
-    for (size_t i = 0; rv == 0 && i < cfg->api_listen.count; i++) {
-        rv = http_server_listen(w->http, cfg->api_listen.items[i], d->api_tls, NULL, err);
+    for (size_t i = 0; i < cfg->api_listen.count; i++) {
+        int rv = http_server_listen(w->http, cfg->api_listen.items[i], d->api_tls, NULL, err);
+        if (rv != 0) {
+            return rv;
+        }
     }
-    rv = rv == 0 ? virtual_ip_listen(w, err) : rv;
-    for (size_t i = 0; rv == 0 && i < cfg->api_listen_plain.count; i++) {
+    int rv = virtual_ip_listen(w, err);
+    if (rv != 0) {
+        return rv;
+    }
+    for (size_t i = 0; i < cfg->api_listen_plain.count; i++) {
         rv = http_server_listen(w->http, cfg->api_listen_plain.items[i], NULL, NULL, err);
+        if (rv != 0) {
+            return rv;
+        }
     }
-    if (rv == 0 && w->number == 0) {
+    if (w->number == 0) {
         char path[PATH_BYTES + 16];
         (void)snprintf(path, sizeof(path), "unix:%s", cfg->admin_socket);
         rv = http_server_listen(w->http, path, NULL, NULL, err);

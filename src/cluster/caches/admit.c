@@ -16,9 +16,11 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
+#include "tessera/base/scoped.h"
 #include "tessera/cache/protocol.h"
 #include "tessera/cluster/authority.h"
 #include "tessera/cluster/generation.h"
+#include "tessera/meta/scoped_view.h"
 #include "tessera/sys/cert.h"
 
 enum { CSR_MAX = 4096, QUEUED_MAX_MS = 10000 };
@@ -54,26 +56,24 @@ static json_t *image_hosts(struct cluster *c)
 
 json_t *caches_describe_cluster(struct cluster *c)
 {
-    struct meta_view *view = NULL;
+    meta_view_auto_t *view = NULL;
+    json_auto_t *cluster = NULL;
     struct cache_signer signer;
     struct authority a;
-    json_t *cluster = NULL, *out = NULL;
     char key[2 * CACHE_KEY_SIZE + 1];
-    int rv = meta_view_open(c->o.meta, &view);
-    rv = rv == 0 ? meta_cluster_get(view, &cluster) : rv;
-    meta_view_close(view);
-    if (rv == 0 && cache_signer_init(&signer, c->o.cluster_key) == 0 &&
-        authority_read(c->o.meta, c->o.cluster_key, &a) == 0) {
-        hex_encode(signer.key, sizeof(signer.key), key);
-        out = json_pack(
-            "{s:s,s:I,s:I,s:s,s:s,s:{s:I,s:s,s:s,s:s},s:o}", "cluster_id", c->o.cluster_id,
-            "chunk_bytes", (json_int_t)json_int(cluster, "chunk_bytes", CHUNK_BYTES_DEFAULT),
-            "now_us", (json_int_t)loop_wall_us(c->o.loop), "grant_key", key, "generation",
-            lineage_id(cluster_lineage(c)), "authority", "version", (json_int_t)a.version,
-            "trusted", a.trusted, "link", a.link, "known", a.known, "hosts", image_hosts(c));
-        authority_free(&a);
+    if (meta_view_open(c->o.meta, &view) != 0 || meta_cluster_get(view, &cluster) != 0 ||
+        cache_signer_init(&signer, c->o.cluster_key) != 0 ||
+        authority_read(c->o.meta, c->o.cluster_key, &a) != 0) {
+        return NULL;
     }
-    json_decref(cluster);
+    hex_encode(signer.key, sizeof(signer.key), key);
+    json_t *out =
+        json_pack("{s:s,s:I,s:I,s:s,s:s,s:{s:I,s:s,s:s,s:s},s:o}", "cluster_id", c->o.cluster_id,
+                  "chunk_bytes", (json_int_t)json_int(cluster, "chunk_bytes", CHUNK_BYTES_DEFAULT),
+                  "now_us", (json_int_t)loop_wall_us(c->o.loop), "grant_key", key, "generation",
+                  lineage_id(cluster_lineage(c)), "authority", "version", (json_int_t)a.version,
+                  "trusted", a.trusted, "link", a.link, "known", a.known, "hosts", image_hosts(c));
+    authority_free(&a);
     return out;
 }
 
@@ -83,15 +83,15 @@ static int certify(struct cluster *c, uint64_t id, const json_t *args, json_t **
 {
     static const char *const names[] = {"IP:127.0.0.1", "IP:::1", "DNS:localhost"};
     const char *csr = json_str_or(args, "csr", "");
-    char common_name[128], *cert = NULL;
+    char_auto_t *cert = NULL;
+    char common_name[128];
     struct authority a;
     tsr_assert(peer_is_cache(id));
     if (strlen(csr) > CSR_MAX) {
         return err_set(err, TSR_EINVAL, "the certificate request is too long");
     }
-    json_t *reply = caches_describe_cluster(c);
+    json_auto_t *reply = caches_describe_cluster(c);
     if (reply == NULL || authority_read(c->o.meta, c->o.cluster_key, &a) != 0) {
-        json_decref(reply);
         return err_set(err, TSR_EUNAVAILABLE, "the cluster's keys cannot be used on this host");
     }
     peer_cert_name(id, c->o.cluster_id, common_name);
@@ -102,8 +102,6 @@ static int certify(struct cluster *c, uint64_t id, const json_t *args, json_t **
         *out = json_incref(reply);
     }
     authority_free(&a);
-    json_decref(reply);
-    free(cert);
     return rv;
 }
 
@@ -122,46 +120,50 @@ static int use_token(const struct cluster_op *op, json_t *commands, struct err *
 {
     static const char remedy[] = "make a new one with the role cache";
     char id[65];
-    json_t *token = NULL;
+    json_auto_t *token = NULL;
     token_secret_id(json_str_or(op->args, "cache_secret", ""), id);
     int rv = caches_entry(op->c, DIR_CACHE_TOKEN, id, &token);
-    int64_t uses = json_int(token, "uses", 0), version = json_int(token, "version", 0);
     if (rv == TSR_ENOENT) {
-        rv =
-            err_set(err, TSR_EFORBIDDEN,
-                    "the join token has expired, or is not for caches of this cluster: %s", remedy);
-    } else if (rv == 0 && json_int(token, "expires_at", 0) < loop_wall_us(op->c->o.loop)) {
-        rv = err_set(err, TSR_EFORBIDDEN, "the join token has expired: %s", remedy);
-    } else if (rv == 0 && uses <= 0) {
-        rv = err_set(err, TSR_EFORBIDDEN, "the join token is used up: %s", remedy);
-    } else if (rv == 0) {
-        json_set_int(token, "uses", uses - 1);
-        json_set_int(token, "version", version + 1);
-        (void)json_array_append_new(
-            commands, json_pack("{s:s,s:s,s:s,s:O,s:s,s:I}", "op", "dir.put", "kind",
-                                dir_kind_name(DIR_CACHE_TOKEN), "id", id, "value", token, "if",
-                                "present", "version", (json_int_t)version));
+        return err_set(err, TSR_EFORBIDDEN,
+                       "the join token has expired, or is not for caches of this cluster: %s",
+                       remedy);
     }
-    json_decref(token);
-    return rv;
+    if (rv != 0) {
+        return rv;
+    }
+    int64_t uses = json_int(token, "uses", 0), version = json_int(token, "version", 0);
+    if (json_int(token, "expires_at", 0) < loop_wall_us(op->c->o.loop)) {
+        return err_set(err, TSR_EFORBIDDEN, "the join token has expired: %s", remedy);
+    }
+    if (uses <= 0) {
+        return err_set(err, TSR_EFORBIDDEN, "the join token is used up: %s", remedy);
+    }
+    json_set_int(token, "uses", uses - 1);
+    json_set_int(token, "version", version + 1);
+    (void)json_array_append_new(commands,
+                                json_pack("{s:s,s:s,s:s,s:O,s:s,s:I}", "op", "dir.put", "kind",
+                                          dir_kind_name(DIR_CACHE_TOKEN), "id", id, "value", token,
+                                          "if", "present", "version", (json_int_t)version));
+    return 0;
 }
 
 /* A hypervisor that was installed again replaces its old record. */
 static int free_name(struct cluster *c, const char *name, json_t *commands, struct err *err)
 {
-    json_t *old = NULL;
+    json_auto_t *old = NULL;
     int rv = caches_named(c, name, &old);
-    if (rv == 0 && caches_presence(c, old) == CACHE_UP) {
-        rv = err_set(
+    if (rv != 0) {
+        return rv == TSR_ENOENT ? 0 : rv;
+    }
+    if (caches_presence(c, old) == CACHE_UP) {
+        return err_set(
             err, TSR_EEXIST,
             "a cache named %.100s is up in this cluster. If that is this one, it has joined "
             "already; otherwise remove it first, or give this one another host_name",
             name);
-    } else if (rv == 0) {
-        caches_removal(c, old, commands);
     }
-    json_decref(old);
-    return rv == TSR_ENOENT ? 0 : rv;
+    caches_removal(c, old, commands);
+    return 0;
 }
 
 static int add_record(struct admission *a, json_t *commands, struct err *err)
@@ -193,6 +195,7 @@ static int add_record(struct admission *a, json_t *commands, struct err *err)
 
 static void finish(struct admission *a, int status, const struct err *err)
 {
+    tsr_assert(a->op->c->cache_admissions.next == &a->node); /* only the first one runs */
     list_remove(&a->node);
     op_done(a->op, status, a->reply, err);
     free(a);
@@ -223,15 +226,21 @@ static int submit(struct admission *a, struct err *err)
     if (cluster_now(c) - a->arrived_ms > QUEUED_MAX_MS) { /* it would not wait for the answer */
         return err_set(err, TSR_EBUSY, "other caches are still being admitted: try again");
     }
-    json_t *commands = json_array();
+    json_auto_t *commands = json_array();
     int rv = use_token(a->op, commands, err);
-    rv = rv == 0 ? free_name(c, json_str(a->op->args, "name"), commands, err) : rv;
-    rv = rv == 0 ? add_record(a, commands, err) : rv;
-    if (rv == 0) {
-        cluster_submit(c, json_pack("{s:s,s:O}", "op", "batch", "commands", commands), admitted, a);
+    if (rv != 0) {
+        return rv;
     }
-    json_decref(commands);
-    return rv;
+    rv = free_name(c, json_str(a->op->args, "name"), commands, err);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = add_record(a, commands, err);
+    if (rv != 0) {
+        return rv;
+    }
+    cluster_submit(c, json_pack("{s:s,s:O}", "op", "batch", "commands", commands), admitted, a);
+    return 0;
 }
 
 static void admit_next(struct cluster *c)

@@ -7,6 +7,7 @@
 #include "cluster/caches/caches.h"
 #include "tessera/base/digest.h"
 #include "tessera/base/need.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/cache/protocol.h"
 #include "tessera/sys/cert.h"
@@ -83,24 +84,21 @@ static bool has(const json_t *object, const char *key, const char *value)
 
 int caches_rights(struct meta_view *view, const json_t *record, char out[CACHES_RIGHTS_TEXT])
 {
-    json_t *members = NULL;
+    json_auto_t *members = NULL;
     int rv = meta_member_list(view, json_str_or(record, "id", ""), &members);
     if (rv != 0) {
         return rv;
     }
-    json_t *facts =
+    json_auto_t *facts =
         json_pack("[s,s]", json_str_or(record, "visibility", ""), json_str_or(record, "owner", ""));
     for (size_t i = 0; i < json_array_size(members); i++) {
         (void)json_array_append(facts, json_object_get(json_array_get(members, i), "member_id"));
     }
     uint8_t digest[DIGEST_MAX];
     size_t size = 0;
-    char *text = tsr_need(json_text(facts, &size));
+    char_auto_t *text = tsr_need(json_text(facts, &size));
     digest_of(DIGEST_SHA256, text, size, digest);
     hex_encode(digest, CACHES_RIGHTS_TEXT / 2, out);
-    free(text);
-    json_decref(facts);
-    json_decref(members);
     return 0;
 }
 
@@ -124,7 +122,7 @@ static int judge_image(struct meta_view *view, bool current, const json_t *held,
         return 0;
     }
     int rv = meta_image_text(view, id, &text);
-    json_t *image = rv == 0 ? json_parse_members(text.text, text.size, keys) : NULL;
+    json_auto_t *image = rv == 0 ? json_parse_members(text.text, text.size, keys) : NULL;
     if (image == NULL && rv != TSR_ENOENT) {
         return rv != 0 ? rv : TSR_ECORRUPT;
     }
@@ -142,19 +140,17 @@ static int judge_image(struct meta_view *view, bool current, const json_t *held,
     if (image != NULL && !replaced && has(held, "state", "done")) {
         json_set_bool(complete, id, true);
     }
-    json_decref(image);
     return 0;
 }
 
 static int add_removed(struct meta_view *view, json_t *ids)
 {
-    json_t *notes = NULL;
+    json_auto_t *notes = NULL;
     int rv = meta_dir_list(view, DIR_CACHE_REMOVED, "", "", SIZE_MAX, &notes);
     for (size_t i = 0; i < json_array_size(notes); i++) {
         const char *id = json_str_or(json_array_get(notes, i), "id", "");
         (void)json_array_append_new(ids, json_integer(strtoll(id, NULL, 10)));
     }
-    json_decref(notes);
     return rv;
 }
 
@@ -162,7 +158,7 @@ static int judge_certificate(struct meta_view *view, int64_t now_us, const json_
                              json_t *answer, json_t *summary)
 {
     const char *cert = json_str_or(report, "cert", "");
-    json_t *authority = NULL;
+    json_auto_t *authority = NULL;
     int64_t until_s = 0;
     int rv = meta_dir_get(view, DIR_SECRET, "ca", &authority);
     int64_t version = json_int(authority, "version", 0);
@@ -174,7 +170,6 @@ static int judge_certificate(struct meta_view *view, int64_t now_us, const json_
         json_set_int(summary, "followed", version);
     }
     json_set_bool(answer, "renew", !ours || until_s - now_us / 1000000 < RENEW_BEFORE_S);
-    json_decref(authority);
     return rv;
 }
 
@@ -195,24 +190,30 @@ int caches_answer(struct meta_view *view, bool current, int64_t now_us, const js
                   const json_t *report, json_t **answer_out, json_t **summary_out)
 {
     const json_t *images = json_arr(report, "images");
-    json_t *warm = NULL;
+    json_auto_t *warm = NULL;
     int rv = caches_warm(view, cache, &warm);
-    json_t *answer = json_pack("{s:[],s:[],s:[],s:[],s:o*}", "gone", "closed", "revoked", "removed",
-                               "warm", current ? warm_list(warm) : NULL);
-    json_t *summary = summarize(cache, report, warm);
-    for (size_t i = 0; rv == 0 && i < json_array_size(images) && i < CACHE_REPORT_IMAGES_MAX; i++) {
-        rv = judge_image(view, current, json_array_get(images, i), answer,
-                         json_obj(summary, "complete"));
-    }
-    rv = rv == 0 ? add_removed(view, json_arr(answer, "removed")) : rv;
-    rv = rv == 0 ? judge_certificate(view, now_us, report, answer, summary) : rv;
-    json_decref(warm);
     if (rv != 0) {
-        json_decref(answer);
-        json_decref(summary);
         return rv;
     }
-    *answer_out = answer;
-    *summary_out = summary;
+    json_auto_t *answer = json_pack("{s:[],s:[],s:[],s:[],s:o*}", "gone", "closed", "revoked",
+                                    "removed", "warm", current ? warm_list(warm) : NULL);
+    json_auto_t *summary = summarize(cache, report, warm);
+    for (size_t i = 0; i < json_array_size(images) && i < CACHE_REPORT_IMAGES_MAX; i++) {
+        rv = judge_image(view, current, json_array_get(images, i), answer,
+                         json_obj(summary, "complete"));
+        if (rv != 0) {
+            return rv;
+        }
+    }
+    rv = add_removed(view, json_arr(answer, "removed"));
+    if (rv != 0) {
+        return rv;
+    }
+    rv = judge_certificate(view, now_us, report, answer, summary);
+    if (rv != 0) {
+        return rv;
+    }
+    *answer_out = json_incref(answer);
+    *summary_out = json_incref(summary);
     return 0;
 }

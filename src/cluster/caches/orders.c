@@ -11,9 +11,11 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/digest.h"
 #include "tessera/base/need.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/meta/directory.h"
 #include "tessera/meta/image_status.h"
+#include "tessera/meta/scoped_view.h"
 
 enum { ORDERS_MAX = 256, TAGGED_MAX = 1000, ORDER_ID_BYTES = 8 };
 
@@ -55,13 +57,12 @@ static int add_tagged(struct meta_view *view, const char *tag, const char *owner
                                            .filters = filters,
                                            .filter_count = owner != NULL ? 2 : 1,
                                            .limit = TAGGED_MAX};
-    json_t *found = NULL;
+    json_auto_t *found = NULL;
     bool more = false;
     int rv = meta_image_list(view, &query, &found, &more);
     for (size_t i = 0; i < json_array_size(found); i++) {
         add_image(images, json_array_get(found, i));
     }
-    json_decref(found);
     return rv;
 }
 
@@ -72,24 +73,21 @@ static int add_images(struct meta_view *view, const json_t *order, json_t *image
         int rv = add_tagged(view, tag, NULL, images);
         return rv == 0 && owner != NULL ? add_tagged(view, tag, owner, images) : rv;
     }
-    json_t *record = NULL;
+    json_auto_t *record = NULL;
     int rv = meta_image_get(view, json_str_or(order, "image", ""), &record);
     add_image(images, record);
-    json_decref(record);
     return rv == TSR_ENOENT ? 0 : rv;
 }
 
 int caches_warm(struct meta_view *view, const json_t *cache, json_t **out)
 {
-    json_t *orders = NULL, *images = json_object();
+    json_auto_t *orders = NULL, *images = json_object();
     int rv = meta_dir_list(view, DIR_CACHE_ORDER, "", "", SIZE_MAX, &orders);
     for (size_t i = 0; rv == 0 && i < json_array_size(orders); i++) {
         const json_t *order = json_array_get(orders, i);
         rv = covers(order, cache) ? add_images(view, order, images) : 0;
     }
     *out = rv == 0 ? json_incref(images) : NULL;
-    json_decref(images);
-    json_decref(orders);
     return rv;
 }
 
@@ -137,7 +135,8 @@ static json_t *row_of(struct cluster *c, const json_t *cache, const struct progr
 static int render(struct cluster *c, struct meta_view *view, const json_t *caches, json_t *order,
                   json_t *rows)
 {
-    json_t *images = json_object(), *image;
+    json_auto_t *images = json_object();
+    json_t *image;
     char time[TIME_TEXT];
     const char *id;
     int rv = add_images(view, order, images);
@@ -163,22 +162,32 @@ static int render(struct cluster *c, struct meta_view *view, const json_t *cache
             (void)json_array_append_new(rows, row_of(c, cache, &p));
         }
     }
-    json_decref(images);
+    return rv;
+}
+
+static int list_orders(struct cluster *c, json_t **out)
+{
+    meta_view_auto_t *view = NULL;
+    json_auto_t *caches = NULL;
+    int rv = meta_view_open(c->o.meta, &view);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = meta_dir_list(view, DIR_CACHE_ORDER, "", "", SIZE_MAX, out);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = meta_dir_in(view, DIR_CACHE, "", &caches);
+    for (size_t i = 0; rv == 0 && i < json_array_size(*out); i++) {
+        rv = render(c, view, caches, json_array_get(*out, i), NULL);
+    }
     return rv;
 }
 
 void caches_op_order_list(struct cluster_op *op)
 {
-    struct meta_view *view = NULL;
-    json_t *orders = NULL, *caches = NULL;
-    int rv = meta_view_open(op->c->o.meta, &view);
-    rv = rv == 0 ? meta_dir_list(view, DIR_CACHE_ORDER, "", "", SIZE_MAX, &orders) : rv;
-    rv = rv == 0 ? meta_dir_in(view, DIR_CACHE, "", &caches) : rv;
-    for (size_t i = 0; rv == 0 && i < json_array_size(orders); i++) {
-        rv = render(op->c, view, caches, json_array_get(orders, i), NULL);
-    }
-    meta_view_close(view);
-    json_decref(caches);
+    json_t *orders = NULL;
+    int rv = list_orders(op->c, &orders);
     op_done(op, rv, json_pack("{s:o*}", "orders", orders), NULL);
 }
 
@@ -194,20 +203,25 @@ static json_t *order_of(struct cluster_op *op)
     return order;
 }
 
+static int render_with_caches(struct cluster *c, json_t *order)
+{
+    meta_view_auto_t *view = NULL;
+    json_auto_t *caches = NULL;
+    (void)json_object_set_new(order, "caches", json_array());
+    int rv = meta_view_open(c->o.meta, &view);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = meta_dir_in(view, DIR_CACHE, "", &caches);
+    return rv != 0 ? rv : render(c, view, caches, order, json_arr(order, "caches"));
+}
+
 void caches_op_order_show(struct cluster_op *op)
 {
-    struct meta_view *view = NULL;
-    json_t *order = order_of(op), *caches = NULL;
-    if (order == NULL) {
-        return;
+    json_t *order = order_of(op);
+    if (order != NULL) {
+        op_done(op, render_with_caches(op->c, order), order, NULL);
     }
-    (void)json_object_set_new(order, "caches", json_array());
-    int rv = meta_view_open(op->c->o.meta, &view);
-    rv = rv == 0 ? meta_dir_in(view, DIR_CACHE, "", &caches) : rv;
-    rv = rv == 0 ? render(op->c, view, caches, order, json_arr(order, "caches")) : rv;
-    meta_view_close(view);
-    json_decref(caches);
-    op_done(op, rv, order, NULL);
 }
 
 /* --- changes -------------------------------------------------------------------------------- */
@@ -218,28 +232,25 @@ static int check_targets(struct cluster *c, const json_t *order, struct err *err
     const json_t *names = json_arr(order, "on");
     for (size_t i = 0; i < json_array_size(names); i++) {
         const char *name = json_string_value(json_array_get(names, i));
-        json_t *cache = NULL;
+        json_auto_t *cache = NULL;
         int rv = caches_named(c, name, &cache);
-        json_decref(cache);
         if (rv != 0) {
             return rv == TSR_ENOENT ? err_set(err, rv, "there is no cache named %.100s", name) : rv;
         }
     }
     const char *zone = json_str(order, "zone");
-    json_t *caches = zone != NULL ? caches_entries(c, DIR_CACHE) : NULL;
+    json_auto_t *caches = zone != NULL ? caches_entries(c, DIR_CACHE) : NULL;
     bool found = zone == NULL;
     for (size_t i = 0; i < json_array_size(caches) && !found; i++) {
         found = covers(order, json_array_get(caches, i));
     }
-    json_decref(caches);
     return found ? 0 : err_set(err, TSR_ENOENT, "there is no cache in zone %.100s", zone);
 }
 
 static int check_room(struct cluster *c, struct err *err)
 {
-    json_t *orders = caches_entries(c, DIR_CACHE_ORDER);
+    json_auto_t *orders = caches_entries(c, DIR_CACHE_ORDER);
     size_t count = json_array_size(orders);
-    json_decref(orders);
     return count < ORDERS_MAX ? 0
                               : err_set(err, TSR_ECONFLICT,
                                         "there are %d orders already: cancel some", ORDERS_MAX);
@@ -249,10 +260,9 @@ static void order_id(const json_t *order, char out[2 * ORDER_ID_BYTES + 1])
 {
     uint8_t digest[DIGEST_MAX];
     size_t size = 0;
-    char *text = tsr_need(json_text(order, &size));
+    char_auto_t *text = tsr_need(json_text(order, &size));
     digest_of(DIGEST_SHA256, text, size, digest);
     hex_encode(digest, ORDER_ID_BYTES, out);
-    free(text);
 }
 
 static void ordered(struct cluster *c, void *op, int status, json_t *result, const struct err *err)
@@ -267,19 +277,23 @@ static void ordered(struct cluster *c, void *op, int status, json_t *result, con
 /* Args: order, whose form the API has checked. */
 void caches_op_order(struct cluster_op *op)
 {
-    json_t *order = json_obj(op->args, "order"), *old = NULL;
+    json_t *order = json_obj(op->args, "order");
+    json_auto_t *old = NULL;
     char id[2 * ORDER_ID_BYTES + 1];
     struct err err = {0};
     order_id(order, id);
     json_set_str(op->args, "id", id);
     (void)json_object_del(op->args, "key"); /* repeating it is harmless, and shows the progress */
     int rv = check_targets(op->c, order, &err);
-    if (rv == 0 && caches_entry(op->c, DIR_CACHE_ORDER, id, &old) == 0) {
-        json_decref(old);
+    if (rv != 0) {
+        op_done(op, rv, NULL, &err);
+        return;
+    }
+    if (caches_entry(op->c, DIR_CACHE_ORDER, id, &old) == 0) {
         caches_op_order_show(op);
         return;
     }
-    rv = rv == 0 ? check_room(op->c, &err) : rv;
+    rv = check_room(op->c, &err);
     if (rv != 0) {
         op_done(op, rv, NULL, &err);
         return;
@@ -293,7 +307,7 @@ void caches_op_order(struct cluster_op *op)
 
 void caches_op_order_delete(struct cluster_op *op)
 {
-    json_t *order = order_of(op);
+    json_auto_t *order = order_of(op);
     if (order != NULL) {
         cluster_submit_for(op,
                            json_pack("{s:s,s:s,s:s}", "op", "dir.delete", "kind",
@@ -301,5 +315,4 @@ void caches_op_order_delete(struct cluster_op *op)
                                      json_str_or(order, "id", "")),
                            caches_submitted, op);
     }
-    json_decref(order);
 }

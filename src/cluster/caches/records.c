@@ -8,17 +8,17 @@
 #include "tessera/base/assert.h"
 #include "tessera/cache/protocol.h"
 #include "tessera/meta/directory.h"
+#include "tessera/meta/scoped_view.h"
 
 enum { SWEEP_MAX = 100 };
 
 int caches_find(struct meta_view *view, uint64_t id, json_t **out)
 {
     char text[CACHE_ID_TEXT];
-    json_t *note = NULL;
+    json_auto_t *note = NULL;
     (void)snprintf(text, sizeof(text), "%" PRIu64, id);
     int rv = meta_dir_get(view, DIR_CACHE, text, out);
     if (rv == TSR_ENOENT && meta_dir_get(view, DIR_CACHE_REMOVED, text, &note) == 0) {
-        json_decref(note);
         return TSR_EGONE;
     }
     return rv;
@@ -26,30 +26,26 @@ int caches_find(struct meta_view *view, uint64_t id, json_t **out)
 
 int caches_entry(struct cluster *c, enum dir_kind kind, const char *id, json_t **out)
 {
-    struct meta_view *view = NULL;
+    meta_view_auto_t *view = NULL;
     int rv = strlen(id) <= CACHE_TEXT_MAX ? meta_view_open(c->o.meta, &view) : TSR_ENOENT;
-    rv = rv == 0 ? meta_dir_get(view, kind, id, out) : rv;
-    meta_view_close(view);
-    return rv;
+    return rv != 0 ? rv : meta_dir_get(view, kind, id, out);
 }
 
 int caches_named(struct cluster *c, const char *name, json_t **out)
 {
-    struct meta_view *view = NULL;
+    meta_view_auto_t *view = NULL;
     int rv = caches_word_ok(name) ? meta_view_open(c->o.meta, &view) : TSR_ENOENT;
-    rv = rv == 0 ? meta_dir_find(view, DIR_CACHE, "", name, out) : rv;
-    meta_view_close(view);
-    return rv;
+    return rv != 0 ? rv : meta_dir_find(view, DIR_CACHE, "", name, out);
 }
 
 json_t *caches_entries(struct cluster *c, enum dir_kind kind)
 {
-    struct meta_view *view = NULL;
+    meta_view_auto_t *view = NULL;
     json_t *all = NULL;
-    int rv = meta_view_open(c->o.meta, &view);
-    rv = rv == 0 ? meta_dir_list(view, kind, "", "", SIZE_MAX, &all) : rv;
-    meta_view_close(view);
-    return rv == 0 ? all : NULL;
+    if (meta_view_open(c->o.meta, &view) != 0) {
+        return NULL;
+    }
+    return meta_dir_list(view, kind, "", "", SIZE_MAX, &all) == 0 ? all : NULL;
 }
 
 bool caches_word_ok(const char *text)
@@ -92,7 +88,7 @@ void caches_submitted(struct cluster *c, void *op, int status, json_t *result,
 
 void caches_op_remove(struct cluster_op *op)
 {
-    json_t *cache = NULL;
+    json_auto_t *cache = NULL;
     const char *name = json_str_or(op->args, "name", "");
     int rv = caches_named(op->c, name, &cache);
     if (rv != 0) {
@@ -101,7 +97,6 @@ void caches_op_remove(struct cluster_op *op)
     }
     json_t *commands = json_array();
     caches_removal(op->c, cache, commands);
-    json_decref(cache);
     cluster_submit_for(op, json_pack("{s:s,s:o}", "op", "batch", "commands", commands),
                        caches_submitted, op);
 }
@@ -113,12 +108,12 @@ void caches_sweep(struct cluster *c)
     if (meta_view_open(c->o.meta, &view) != 0) {
         return;
     }
-    json_t *commands = json_array();
+    json_auto_t *commands = json_array();
     for (enum dir_kind kind = 0; kind < DIR_UNKNOWN; kind++) {
         if (dir_kind_row(kind)->expiry != DIR_EXPIRES_BY_CACHES) {
             continue;
         }
-        json_t *all = NULL;
+        json_auto_t *all = NULL;
         (void)meta_dir_list(view, kind, "", "", SIZE_MAX, &all); /* or in a minute */
         for (size_t i = 0; i < json_array_size(all) && json_array_size(commands) < SWEEP_MAX; i++) {
             const json_t *entry = json_array_get(all, i);
@@ -128,11 +123,9 @@ void caches_sweep(struct cluster *c)
                 (void)json_array_append_new(commands, deletion(kind, entry));
             }
         }
-        json_decref(all);
     }
     meta_view_close(view);
     if (json_array_size(commands) > 0) {
         cluster_submit(c, json_pack("{s:s,s:O}", "op", "batch", "commands", commands), NULL, NULL);
     }
-    json_decref(commands);
 }

@@ -9,6 +9,7 @@
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
 #include "tessera/meta/directory.h"
+#include "tessera/meta/scoped_view.h"
 
 enum {
     MISSED_MAX = 3, /* reports in a row */
@@ -56,7 +57,7 @@ static void follow_address(struct cluster *c, json_t *summary)
 {
     const char *id = json_str_or(summary, "id", ""), *address = json_str(summary, "address");
     int64_t now = (int64_t)cluster_now(c);
-    json_t *cache = NULL;
+    json_auto_t *cache = NULL;
     if (address != NULL && now >= json_int(summary, "move_ms", 0) &&
         caches_entry(c, DIR_CACHE, id, &cache) == 0 &&
         strcmp(address, json_str_or(cache, "address", "")) != 0) {
@@ -68,7 +69,6 @@ static void follow_address(struct cluster *c, json_t *summary)
                                  cache),
                        NULL, NULL);
     }
-    json_decref(cache);
 }
 
 void caches_op_report(struct cluster_op *op)
@@ -100,11 +100,10 @@ void caches_op_summary(struct cluster_op *op)
 /* Counts the caches, and forgets removed ones. */
 void caches_tick(struct cluster *c)
 {
-    struct meta_view *view = NULL;
+    meta_view_auto_t *view = NULL;
     size_t count = 0;
     if (meta_view_open(c->o.meta, &view) != 0 ||
         meta_dir_count(view, DIR_CACHE, SIZE_MAX, &count) != 0) {
-        meta_view_close(view);
         return;
     }
     metric_set(METRIC_caches, (int64_t)count);
@@ -114,14 +113,12 @@ void caches_tick(struct cluster *c)
         void *next;
         json_object_foreach_safe(c->cache_summaries, next, id, summary)
         {
-            json_t *cache = NULL;
+            json_auto_t *cache = NULL;
             if (meta_dir_get(view, DIR_CACHE, id, &cache) == TSR_ENOENT) {
                 (void)json_object_del(c->cache_summaries, id);
             }
-            json_decref(cache);
         }
     }
-    meta_view_close(view);
 }
 
 /* --- the list ------------------------------------------------------------------------------- */
@@ -220,9 +217,11 @@ static bool holds_any(const json_t *summary, const json_t *images)
 void caches_op_list(struct cluster_op *op)
 {
     struct cluster *c = op->c;
-    json_t *notes = caches_entries(c, DIR_CACHE_REMOVED), *caches = caches_entries(c, DIR_CACHE);
+    json_auto_t *notes = caches_entries(c, DIR_CACHE_REMOVED),
+                *caches = caches_entries(c, DIR_CACHE);
     const json_t *holding = json_arr(op->args, "holding");
-    json_t *rows = json_object(), *entry;
+    json_auto_t *rows = json_object();
+    json_t *entry;
     size_t i;
     json_array_foreach(notes, i, entry)
     {
@@ -243,9 +242,6 @@ void caches_op_list(struct cluster_op *op)
     } else {
         op_done(op, 0, json_pack("{s:o}", "caches", values_by_key(rows)), NULL);
     }
-    json_decref(rows);
-    json_decref(notes);
-    json_decref(caches);
 }
 
 /* One line for all of them. Among many hypervisors some are always off, so that is no warning. */
@@ -258,13 +254,12 @@ void caches_warnings(struct cluster *c, json_t *list)
     json_object_foreach(c->cache_summaries, id, summary)
     {
         const json_t *trouble = json_array_get(json_arr(summary, "troubles"), 0);
-        json_t *cache = NULL;
+        json_auto_t *cache = NULL;
         if (trouble != NULL && caches_entry(c, DIR_CACHE, id, &cache) == 0 &&
             caches_presence(c, cache) == CACHE_UP && count++ == 0) {
             (void)str_copy(name, sizeof(name), json_str_or(cache, "name", "?"));
             code = json_str_or(trouble, "code", "?");
         }
-        json_decref(cache);
     }
     if (count > 0) {
         status_warn(list, "CACHE_TROUBLE", "%s reported trouble: %s has %.40s",
@@ -274,7 +269,8 @@ void caches_warnings(struct cluster *c, json_t *list)
 
 json_t *caches_behind(struct cluster *c, const json_t *authority)
 {
-    json_t *caches = caches_entries(c, DIR_CACHE), *cache;
+    json_auto_t *caches = caches_entries(c, DIR_CACHE);
+    json_t *cache;
     json_t *names = caches != NULL ? json_array() : NULL;
     size_t i;
     json_array_foreach(caches, i, cache)
@@ -285,6 +281,5 @@ json_t *caches_behind(struct cluster *c, const json_t *authority)
             (void)json_array_append(names, json_object_get(cache, "name"));
         }
     }
-    json_decref(caches);
     return names;
 }

@@ -14,7 +14,9 @@
 #include "tessera/base/buf.h"
 #include "tessera/base/id.h"
 #include "tessera/base/need.h"
+#include "tessera/base/scoped.h"
 #include "tessera/meta.h"
+#include "tessera/meta/scoped_view.h"
 #include "tessera/sys/cert.h"
 #include "tessera/sys/cert_about.h"
 #include "tessera/meta/directory.h"
@@ -44,7 +46,7 @@ int authority_record(const uint8_t cluster_key[32], const char *cert_pem, const 
     if (rv != 0) {
         return rv;
     }
-    char *text = malloc(4 * ((size + 2) / 3) + 1);
+    char_auto_t *text = malloc(4 * ((size + 2) / 3) + 1);
     if (text == NULL) {
         free(sealed);
         return TSR_ENOMEM;
@@ -52,7 +54,6 @@ int authority_record(const uint8_t cluster_key[32], const char *cert_pem, const 
     base64url_encode(sealed, size, text);
     *out = json_pack("{s:s,s:s}", "cert", cert_pem, "key", text);
     free(sealed);
-    free(text);
     return *out != NULL ? 0 : TSR_ENOMEM;
 }
 
@@ -125,33 +126,25 @@ int authority_open(const json_t *record, const uint8_t cluster_key[32], struct a
     return 0;
 }
 
+static int read_record(struct meta *meta, json_t **out)
+{
+    meta_view_auto_t *view = NULL;
+    int rv = meta_view_open(meta, &view);
+    return rv != 0 ? rv : meta_dir_get(view, DIR_SECRET, "ca", out);
+}
+
 json_t *authority_stored(struct meta *meta)
 {
-    struct meta_view *view = NULL;
     json_t *record = NULL;
-    if (meta_view_open(meta, &view) == 0) {
-        if (meta_dir_get(view, DIR_SECRET, "ca", &record) != 0) {
-            record = NULL;
-        }
-        meta_view_close(view);
-    }
-    return record;
+    return read_record(meta, &record) == 0 ? record : NULL;
 }
 
 int authority_read(struct meta *meta, const uint8_t cluster_key[32], struct authority *out)
 {
-    struct meta_view *view = NULL;
-    json_t *record = NULL;
+    json_auto_t *record = NULL;
     *out = (struct authority){0};
-    int rv = meta_view_open(meta, &view);
-    if (rv != 0) {
-        return rv;
-    }
-    rv = meta_dir_get(view, DIR_SECRET, "ca", &record);
-    meta_view_close(view);
-    rv = rv == 0 ? authority_open(record, cluster_key, out) : rv;
-    json_decref(record);
-    return rv;
+    int rv = read_record(meta, &record);
+    return rv != 0 ? rv : authority_open(record, cluster_key, out);
 }
 
 /* --- steps ---------------------------------------------------------------------------------- */
@@ -176,24 +169,34 @@ static json_t *next_version(const json_t *record)
     return next;
 }
 
+static int linked_record(const struct authority *a, const uint8_t cluster_key[32], const char *cert,
+                         const char *key, json_t **out)
+{
+    char_auto_t *link = NULL;
+    int rv = cert_authority_link(cert, a->cert, a->key, AUTHORITY_DAYS, &link);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = authority_record(cluster_key, cert, key, out);
+    if (rv != 0) {
+        return rv;
+    }
+    json_set_str(*out, "link", link);
+    return 0;
+}
+
 static int make_next(const struct authority *a, const uint8_t cluster_key[32], json_t **out)
 {
-    char *cert = NULL, *key = NULL, *link = NULL;
-    json_t *about = cert_about(a->cert);
+    char_auto_t *cert = NULL, *key = NULL;
+    json_auto_t *about = cert_about(a->cert);
     int rv =
         cert_authority_new(json_str_or(about, "subject", "Tessera"), AUTHORITY_DAYS, &cert, &key);
-    rv = rv == 0 ? cert_authority_link(cert, a->cert, a->key, AUTHORITY_DAYS, &link) : rv;
-    rv = rv == 0 ? authority_record(cluster_key, cert, key, out) : rv;
     if (rv == 0) {
-        json_set_str(*out, "link", link);
+        rv = linked_record(a, cluster_key, cert, key, out);
     }
     if (key != NULL) {
         explicit_bzero(key, strlen(key));
     }
-    json_decref(about);
-    free(cert);
-    free(key);
-    free(link);
     return rv;
 }
 
@@ -203,25 +206,31 @@ int authority_begin(const json_t *record, const uint8_t cluster_key[32], int64_t
     struct authority a;
     json_t *made = NULL;
     int rv = authority_open(record, cluster_key, &a);
-    rv = rv == 0 ? make_next(&a, cluster_key, &made) : rv;
-    authority_free(&a);
-    if (rv == 0) {
-        *next_out = next_version(record);
-        json_set_str(*next_out, "step", "trust");
-        json_set_int(*next_out, "since", now_us);
-        (void)json_object_set_new(*next_out, "next", made);
+    if (rv != 0) {
+        return rv;
     }
-    return rv;
+    rv = make_next(&a, cluster_key, &made);
+    authority_free(&a);
+    if (rv != 0) {
+        return rv;
+    }
+    *next_out = next_version(record);
+    json_set_str(*next_out, "step", "trust");
+    json_set_int(*next_out, "since", now_us);
+    (void)json_object_set_new(*next_out, "next", made);
+    return 0;
 }
 
 json_t *authority_cancel(const json_t *record)
 {
+    tsr_assert(authority_step(record) == AUTHORITY_TRUST);
     return next_version(record);
 }
 
 /* From here on nobody has the old authority's key. */
 json_t *authority_issue(const json_t *record, int64_t now_us)
 {
+    tsr_assert(authority_step(record) == AUTHORITY_TRUST);
     const json_t *made = json_obj(record, "next");
     json_t *next = next_version(record);
     json_set_str(next, "cert", json_str_or(made, "cert", ""));
@@ -256,7 +265,7 @@ static bool has_new_one(const json_t *record, const struct host *host)
 
 static bool trusts_next(const json_t *record, const struct host *host)
 {
-    json_t *next = cert_about(json_str_or(json_obj(record, "next"), "cert", ""));
+    json_auto_t *next = cert_about(json_str_or(json_obj(record, "next"), "cert", ""));
     const json_t *trusted = json_arr(host->certificates, "trusted");
     const char *wanted = json_str_or(next, "fingerprint", "");
     bool found = false;
@@ -264,7 +273,6 @@ static bool trusts_next(const json_t *record, const struct host *host)
         const json_t *one = json_array_get(trusted, i);
         found = found || (json_is_string(one) && strcmp(json_string_value(one), wanted) == 0);
     }
-    json_decref(next);
     return found;
 }
 
@@ -283,7 +291,8 @@ json_t *authority_advance(const json_t *record, const struct hosts *hosts)
     if (!issuing && before == NULL) {
         return NULL;
     }
-    json_t *away = tsr_need(json_object()), *next = NULL;
+    json_auto_t *away = tsr_need(json_object());
+    json_t *next = NULL;
     bool wait = false;
     hosts_each(host, hosts) {
         char id[24];
@@ -298,6 +307,5 @@ json_t *authority_advance(const json_t *record, const struct hosts *hosts)
     if (!wait && (issuing || json_object_size(away) < json_object_size(before))) {
         next = settled(record, away);
     }
-    json_decref(away);
     return next;
 }

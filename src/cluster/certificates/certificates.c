@@ -11,6 +11,7 @@
 #include "cluster/caches/caches.h"
 #include "cluster/members/hosts.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/cluster/authority.h"
 #include "tessera/sys/cert_about.h"
@@ -23,7 +24,7 @@ enum { DAY_S = 86400, TOLD_MAX = 64 * 1024, RENEW_WAIT_MS = 7000 };
 static void describe(struct cluster *c, json_t *out, const char *pem)
 {
     char text[TIME_TEXT];
-    json_t *about = cert_about(pem);
+    json_auto_t *about = cert_about(pem);
     int64_t until_s = json_int(about, "until_s", 0), now_s = loop_wall_us(c->o.loop) / 1000000;
     static const char *const copied[] = {"subject", "issuer", "names", "fingerprint"};
     for (size_t i = 0; i < array_len(copied) && about != NULL; i++) {
@@ -36,7 +37,6 @@ static void describe(struct cluster *c, json_t *out, const char *pem)
         json_set_str(out, "until", text);
         json_set_int(out, "days_left", (until_s - now_s) / DAY_S - (until_s < now_s));
     }
-    json_decref(about);
 }
 
 static void add_authority(struct cluster *c, json_t *list, const char *state, const char *pem)
@@ -165,8 +165,7 @@ void certificates_op_report(struct cluster_op *op)
 {
     json_t *given = json_obj(op->args, "certificates");
     size_t size = 0;
-    char *text = given != NULL ? json_text(given, &size) : NULL;
-    free(text);
+    char_auto_t *text = given != NULL ? json_text(given, &size) : NULL;
     if (json_str(given, "host") == NULL || json_arr(given, "trusted") == NULL || size > TOLD_MAX) {
         op_fail(op, TSR_EINVAL, "a host tells its certificate and whom it trusts");
         return;

@@ -26,11 +26,10 @@ static json_t *command(const json_t *record, json_t *next)
 /* Whether the next step would lock out a running cache, whose name is then in @name. */
 static bool cache_behind(struct cluster *c, const json_t *record, char name[65])
 {
-    json_t *names = caches_behind(c, record);
+    json_auto_t *names = caches_behind(c, record);
     const char *first = json_string_value(json_array_get(names, 0));
     bool behind = names == NULL || first != NULL;
     (void)str_copy(name, 65, first != NULL ? first : "?");
-    json_decref(names);
     return behind;
 }
 
@@ -145,7 +144,7 @@ static void cancel(struct cluster_op *op, const json_t *record)
 void rotation_op(struct cluster_op *op)
 {
     const char *step = json_str_or(op->args, "step", "");
-    json_t *record = authority_stored(op->c->o.meta);
+    json_auto_t *record = authority_stored(op->c->o.meta);
     hosts_auto_t *hosts = NULL;
     if (record == NULL || hosts_read(op->c, &hosts) != 0) {
         op_fail(op, TSR_EUNAVAILABLE, "the authority's record cannot be read");
@@ -158,7 +157,6 @@ void rotation_op(struct cluster_op *op)
     } else {
         op_fail(op, TSR_EINVAL, "the step must be begin, finish or cancel");
     }
-    json_decref(record);
 }
 
 /* --- what the leader does ------------------------------------------------------------------- */
@@ -169,7 +167,7 @@ void rotation_duty(struct cluster *c)
         return;
     }
     c->rotation_next_ms = cluster_now(c) + LOOK_MS;
-    json_t *record = authority_stored(c->o.meta);
+    json_auto_t *record = authority_stored(c->o.meta);
     char name[65];
     if (authority_step(record) == AUTHORITY_ISSUE ? !cache_behind(c, record, name)
                                                   : json_obj(record, "away") != NULL) {
@@ -181,5 +179,4 @@ void rotation_duty(struct cluster *c)
             cluster_submit_verdict(c, command(record, next), NULL, NULL);
         }
     }
-    json_decref(record);
 }

@@ -31,7 +31,7 @@ static json_t *host_record(struct cluster *c, uint64_t id)
 void disks_op_list(struct cluster_op *op)
 {
     struct cluster *c = op->c;
-    json_t *self = host_record(c, c->o.self);
+    json_auto_t *self = host_record(c, c->o.self);
     if (self == NULL) {
         op_fail(op, TSR_EUNAVAILABLE, "this host is still joining its cluster: try again");
         return;
@@ -42,7 +42,6 @@ void disks_op_list(struct cluster_op *op)
                       (json_int_t)c->o.self, "host", json_str(self, "name"), "volumes_wanted",
                       wanted, "disks", disks_describe(c)),
             NULL);
-    json_decref(self);
 }
 
 /* --- one change ----------------------------------------------------------------------------- */
@@ -69,7 +68,7 @@ static bool find(const struct cluster_op *op, struct disk_info *out)
 static void record_event(struct cluster_op *op, const char *event)
 {
     struct cluster *c = op->c;
-    json_t *self = host_record(c, c->o.self);
+    json_auto_t *self = host_record(c, c->o.self);
     char id[24];
     (void)snprintf(id, sizeof(id), "%llu", (unsigned long long)c->o.self);
     json_t *value = json_pack("{s:s,s:s,s:s?,s:I}", "event", event, "path", path_of(op), "host",
@@ -79,7 +78,6 @@ static void record_event(struct cluster_op *op, const char *event)
                              dir_kind_name(DIR_DISK), "id", id, "value", value, "who",
                              json_obj(op->args, "who")),
                    NULL, NULL);
-    json_decref(self);
 }
 
 /* Returns why the disk of @owner (id 0: it has no record) cannot be taken. NULL: it

@@ -4,6 +4,7 @@
 #include "cluster/disks/disks.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/quote.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/base/warning.h"
 
@@ -36,7 +37,7 @@ static bool warn_obstacle(json_t *list, const struct host *host, const json_t *d
 {
     const char *name = host->name, *path = json_str_or(disk, "path", "?");
     size_t before = json_array_size(list);
-    struct buf quoted = {0};
+    buf_auto_t quoted = {0};
     const char *word = quote_word(&quoted, path) == 0 ? quoted.data : "DIR";
     if (has_text(disk, "obstacle", "permission")) {
         warning_add(list, of_disk("DISK_ERRORS", name, disk),
@@ -75,7 +76,6 @@ static bool warn_obstacle(json_t *list, const struct host *host, const json_t *d
         advise(list, "quota",
                json_string("Raise the disk quota of the service's user or group, or add a disk."));
     }
-    buf_free(&quoted);
     return json_array_size(list) > before;
 }
 

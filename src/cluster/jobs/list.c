@@ -11,8 +11,10 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
 #include "tessera/base/need.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/meta/directory.h"
+#include "tessera/meta/scoped_view.h"
 
 static const char no_source_text[] = "The hosts that have the data are down.";
 
@@ -114,7 +116,8 @@ static void put_moves(const struct listing *l, struct job *j, int64_t left, int6
 static void name_outdated(const struct listing *l, struct buf *out)
 {
     const char *before = "Waiting until these hosts are upgraded: ";
-    json_t *names = planner_outdated(l->op->c, l->hosts), *name;
+    json_auto_t *names = planner_outdated(l->op->c, l->hosts);
+    json_t *name;
     size_t i;
     json_array_foreach(names, i, name)
     {
@@ -124,7 +127,6 @@ static void name_outdated(const struct listing *l, struct buf *out)
     if (i > 0) {
         (void)buf_printf(out, ".");
     }
-    json_decref(names);
 }
 
 /* "Waits until these hosts are up and not in maintenance: host2, host4." Nothing if there are none.
@@ -213,7 +215,7 @@ static void name_last_need(struct cluster *c, uint64_t host, struct buf *out)
 
 static void add_drain(struct listing *l, const struct host *host, int at)
 {
-    struct buf why = {0};
+    buf_auto_t why = {0};
     struct job j = {.kind = "drain",
                     .subject = host->name,
                     .host = host->name,
@@ -241,7 +243,6 @@ static void add_drain(struct listing *l, const struct host *host, int at)
     j.message = why.data;
     put_moves(l, &j, load != NULL ? load->held_bytes : 0, json_int(host->json, "drain_bytes", 0));
     add_job(l, &j);
-    buf_free(&why);
 }
 
 /* Which hosts hold the rebalance up; @out stays empty if one of them fetches something. Returns how
@@ -280,7 +281,7 @@ static int64_t look_at_moves(const struct listing *l, struct buf *out)
 
 static void add_rebalance(struct listing *l)
 {
-    struct buf why = {0};
+    buf_auto_t why = {0};
     struct job j = {.id = "rebalance",
                     .kind = "rebalance",
                     .state = json_str_or(l->order, "state", ""),
@@ -300,7 +301,6 @@ static void add_rebalance(struct listing *l)
         }
     }
     add_job(l, &j);
-    buf_free(&why);
 }
 
 /* A host counts the chunks of a disk, and not their bytes. */
@@ -525,11 +525,10 @@ static bool is_copying(struct listing *l)
 
 static json_t *read_scrub(struct cluster *c)
 {
-    struct meta_view *view = NULL;
+    meta_view_auto_t *view = NULL;
     json_t *request = NULL;
     if (meta_view_open(c->o.meta, &view) == 0) {
         (void)meta_dir_get(view, DIR_SCRUB, "request", &request);
-        meta_view_close(view);
     }
     return request;
 }

@@ -75,7 +75,7 @@ void job_op_stop(struct cluster_op *op)
 
 void job_report(struct cluster *c, json_t *report)
 {
-    json_t *list = json_array();
+    json_auto_t *list = json_array();
     for (size_t i = 0; i < NOTED_MAX; i++) {
         const struct noted_job *j = &c->noted[i];
         if (j->seen_ms != 0 && cluster_now(c) - j->seen_ms < ENDED_MS && !j->canceled) {
@@ -89,5 +89,4 @@ void job_report(struct cluster *c, json_t *report)
     if (json_array_size(list) > 0) {
         json_object_set(report, "jobs", list);
     }
-    json_decref(list);
 }

@@ -44,7 +44,7 @@ void addresses_heard(struct cluster *c, const struct host_seen *s)
 static bool correct(struct cluster *c, uint64_t id, const json_t *reported,
                     const struct host *record)
 {
-    json_t *set = tsr_need(json_object());
+    json_auto_t *set = tsr_need(json_object());
     for (size_t i = 0; i < array_len(keys); i++) {
         const char *now = json_str(reported, keys[i]);
         if (now != NULL && strcmp(now, json_str_or(record->json, keys[i], "")) != 0) {
@@ -52,7 +52,6 @@ static bool correct(struct cluster *c, uint64_t id, const json_t *reported,
         }
     }
     if (json_object_size(set) == 0) {
-        json_decref(set);
         return false;
     }
     log_info("cluster", "host %s has new addresses: api=%s peers=%s raft=%s, version %s",
@@ -60,7 +59,7 @@ static bool correct(struct cluster *c, uint64_t id, const json_t *reported,
              json_str_or(reported, "peer_address", "?"), json_str_or(reported, "raft_address", "?"),
              json_str_or(reported, "version", "?"));
     cluster_submit(
-        c, json_pack("{s:s,s:I,s:o}", "op", "host.update", "id", (json_int_t)id, "set", set), NULL,
+        c, json_pack("{s:s,s:I,s:O}", "op", "host.update", "id", (json_int_t)id, "set", set), NULL,
         NULL);
     return true;
 }

@@ -54,7 +54,7 @@ static bool is_routine(const json_t *command)
 
 bool branch_command_matters(const char *data, size_t size)
 {
-    json_t *command = json_parse(data, size);
+    json_auto_t *command = json_parse(data, size);
     /* A batch may say so itself, if users give the same commands too. */
     const json_t *parts =
         json_bool(command, "routine", false) ? NULL : json_arr(command, "commands");
@@ -63,7 +63,6 @@ bool branch_command_matters(const char *data, size_t size)
     for (size_t i = 0; batch && !matters && i < json_array_size(parts); i++) {
         matters = !is_routine(json_array_get(parts, i));
     }
-    json_decref(command);
     return matters;
 }
 

@@ -272,7 +272,7 @@ static bool seen_twice(struct cluster *c, const struct life *l)
 
 void duplicate_process_report(struct cluster *c, json_t *report)
 {
-    json_t *hosts = json_array();
+    json_auto_t *hosts = json_array();
     for (size_t i = 0; i < c->life_count; i++) {
         if (seen_twice(c, &c->lives[i])) {
             json_array_append_new(hosts,
@@ -282,7 +282,6 @@ void duplicate_process_report(struct cluster *c, json_t *report)
     if (json_array_size(hosts) > 0) {
         json_object_set(report, "seen_twice", hosts);
     }
-    json_decref(hosts);
 }
 
 bool duplicate_process_twice(struct cluster *c, uint64_t host)

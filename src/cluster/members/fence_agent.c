@@ -8,6 +8,7 @@
 
 #include "cluster/members/pair.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/scoped.h"
 #include "tessera/sys/fs.h"
 
 enum { SCRIPT_MAX = 256 * 1024 };
@@ -63,13 +64,10 @@ static const struct agent *agent_of(const char *program)
  */
 static bool declares_fabric(const char *program)
 {
-    char *text = NULL;
+    char_auto_t *text = NULL;
     size_t size = 0;
-    bool fabric =
-        fs_read_file(fs_real(), program, SCRIPT_MAX, &text, &size) == 0 &&
-        (strstr(text, "\"fabric_fencing\"") != NULL || strstr(text, "automatic=\"1\"") != NULL);
-    free(text);
-    return fabric;
+    return fs_read_file(fs_real(), program, SCRIPT_MAX, &text, &size) == 0 &&
+           (strstr(text, "\"fabric_fencing\"") != NULL || strstr(text, "automatic=\"1\"") != NULL);
 }
 
 unsigned fence_agent_seconds(const char *program)

@@ -9,6 +9,7 @@
 #include "tessera/base/digest.h"
 #include "tessera/base/id.h"
 #include "tessera/base/need.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/cluster/branch.h"
 #include "tessera/meta/kinds.h"
@@ -187,21 +188,18 @@ json_t *generation_statement_sign(const struct generation_statement *s, const ui
     uint8_t mac[32];
     char hex[2 * sizeof(mac) + 1];
     size_t size = 0;
-    json_t *inner = json_pack("{s:s,s:s,s:o}", "cluster_id", s->cluster_id, "name", s->name,
-                              "lineage", lineage_json(&s->lineage));
+    json_auto_t *inner = json_pack("{s:s,s:s,s:o}", "cluster_id", s->cluster_id, "name", s->name,
+                                   "lineage", lineage_json(&s->lineage));
     if (s->branch.host != 0) {
         (void)json_object_set_new(inner, "branch", branch_json(&s->branch));
     }
     if (s->contact.id != 0) {
         (void)json_object_set_new(inner, "contact", generation_contact_json(&s->contact));
     }
-    char *text = tsr_need(inner != NULL ? json_text(inner, &size) : NULL);
+    char_auto_t *text = tsr_need(inner != NULL ? json_text(inner, &size) : NULL);
     hmac_sha256(key, 32, text, size, mac);
     hex_encode(mac, sizeof(mac), hex);
-    json_t *out = json_pack("{s:s,s:s}", "statement", text, "mac", hex);
-    json_decref(inner);
-    free(text);
-    return out;
+    return json_pack("{s:s,s:s}", "statement", text, "mac", hex);
 }
 
 /* The name goes into logs and terminals, and anybody may have sent it. */
@@ -217,7 +215,7 @@ int generation_statement_parse(const json_t *json, const uint8_t key[32],
 {
     const char *text = json_str_or(json, "statement", ""), *hex = json_str_or(json, "mac", "");
     uint8_t given[32], mac[32];
-    json_t *inner = json_parse(text, strlen(text));
+    json_auto_t *inner = json_parse(text, strlen(text));
     const json_t *lineage = json_obj(inner, "lineage");
     bool good =
         lineage != NULL && lineage_parse(lineage, &out->lineage) == 0 &&
@@ -226,7 +224,6 @@ int generation_statement_parse(const json_t *json, const uint8_t key[32],
         out->name[0] != '\0';
     branch_parse(json_obj(inner, "branch"), &out->branch);
     generation_contact_parse(json_obj(inner, "contact"), &out->contact);
-    json_decref(inner);
     if (!good) {
         return TSR_EINVAL;
     }

@@ -21,6 +21,7 @@
 #include "tessera/base/reason.h"
 #include "tessera/base/str.h"
 #include "tessera/cluster/orders.h"
+#include "tessera/meta/scoped_view.h"
 
 enum {
     DOUBT_MS = 100,
@@ -115,6 +116,7 @@ static void depart_end(struct departure *d, int status, json_t *result, const st
     struct cluster *c = d->op->c;
     timer_stop(&d->timer);
     if (d->passed) {
+        tsr_assert(c->departing == d->host); /* one host leaves at a time */
         c->departing = 0;
     }
     op_done(d->op, status, result, err);
@@ -260,28 +262,22 @@ static void handed_over(void *arg, int status)
 
 static uint64_t endpoint_holder(struct cluster *c)
 {
-    struct meta_view *view = NULL;
-    json_t *endpoint = NULL;
-    uint64_t host = 0;
-    if (meta_view_open(c->o.meta, &view) == 0) {
-        if (meta_endpoint_get(view, &endpoint) == 0) {
-            host = (uint64_t)json_int(endpoint, "host", 0);
-        }
-        meta_view_close(view);
+    meta_view_auto_t *view = NULL;
+    json_auto_t *endpoint = NULL;
+    if (meta_view_open(c->o.meta, &view) != 0 || meta_endpoint_get(view, &endpoint) != 0) {
+        return 0;
     }
-    json_decref(endpoint);
-    return host;
+    return (uint64_t)json_int(endpoint, "host", 0);
 }
 
 static void refuse_needed(struct departure *d, const struct guard_result *result)
 {
     char text[ERR_MSG_SIZE], images[COUNT_TEXT], silent[72] = "";
-    json_t *names = guard_silent_names(d->op->c, result);
+    json_auto_t *names = guard_silent_names(d->op->c, result);
     if (json_array_size(names) > 0) {
         (void)snprintf(silent, sizeof(silent), "; %.32s is down, leaving or too old",
                        json_string_value(json_array_get(names, 0)));
     }
-    json_decref(names);
     (void)snprintf(text, sizeof(text),
                    "no host that stays has a complete replica of %.30s (%s is one%s): drain the "
                    "host while it runs%s",
@@ -327,9 +323,8 @@ static void refuse_orphans(struct departure *d, const struct guard_result *resul
 
 static void refuse_unknown(struct departure *d)
 {
-    json_t *failed = guard_failed_disks(d->op->c, &(struct guard_hosts){{d->host}, 1});
+    json_auto_t *failed = guard_failed_disks(d->op->c, &(struct guard_hosts){{d->host}, 1});
     bool blind = json_array_size(failed) > 0;
-    json_decref(failed);
     depart_fail(d, blind ? TSR_ECONFLICT : TSR_EUNAVAILABLE,
                 blind ? "other hosts have all its images, but a failed disk of the host may have "
                         "images that the cluster forgot in a restore or recovery: bring back the "

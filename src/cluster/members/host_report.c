@@ -133,9 +133,8 @@ struct host_report host_report_decode(json_t *json)
 
 void host_report_keep(struct host_report *r, json_t *json)
 {
-    json_t *old = r->json;
+    json_auto_t *old = r->json;
     *r = host_report_decode(json_incref(json));
-    json_decref(old);
 }
 
 void host_report_judge(struct host_report *r, enum verdict verdict, bool value)

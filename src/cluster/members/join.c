@@ -21,6 +21,7 @@
 #include "tessera/base/id.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/cluster/authority.h"
 #include "tessera/cluster/generation.h"
@@ -67,7 +68,8 @@ static json_t *token_open(const char *text)
 
 json_t *join_token_addresses(const char *text)
 {
-    json_t *t = token_open(text), *out = NULL, *v;
+    json_auto_t *t = token_open(text);
+    json_t *out = NULL, *v;
     const char *address = json_str(t, "address");
     size_t i;
     if (address != NULL) {
@@ -79,14 +81,13 @@ json_t *join_token_addresses(const char *text)
             }
         }
     }
-    json_decref(t);
     return out;
 }
 
 int join_token_parse(const char *text, struct join_token *out)
 {
     memset(out, 0, sizeof(*out));
-    json_t *t = token_open(text);
+    json_auto_t *t = token_open(text);
     const char *address = json_str(t, "address"), *ca = json_str(t, "ca"),
                *next = json_str_or(t, "next", ""),
                *secret = json_str_or(t, "secret", json_str(t, "pass"));
@@ -98,7 +99,6 @@ int join_token_parse(const char *text, struct join_token *out)
         out->has_next = hex_decode(next, strlen(next), out->next, 32) == 0;
         rv = 0;
     }
-    json_decref(t);
     return rv;
 }
 
@@ -134,7 +134,7 @@ static void secret_make(const struct cluster_op *op, char out[SECRET_BYTES * 2 +
  * fingerprint, unless the API shows a certificate of the operator's own. */
 static void put_next(const struct cluster *c, json_t *token)
 {
-    json_t *record = authority_stored(c->o.meta);
+    json_auto_t *record = authority_stored(c->o.meta);
     const char *cert = json_str(record, "cert"), *next = json_str(json_obj(record, "next"), "cert");
     uint8_t print[32];
     char text[65];
@@ -144,7 +144,6 @@ static void put_next(const struct cluster *c, json_t *token)
         hex_encode(print, sizeof(print), text);
         json_set_str(token, "next", text);
     }
-    json_decref(record);
 }
 
 /* What the operator gives to the joining host. A host before version 0.3 would tell its secret to
@@ -155,22 +154,20 @@ static json_t *token_json(struct cluster *c, const char *secret, const json_t *m
     char ca[65];
     size_t size = 0;
     hex_encode(c->o.ca_fingerprint, 32, ca);
-    json_t *inner = json_pack("{s:s,s:s,s:s}", "address", json_str_or(made, "address", ""), "ca",
-                              ca, caches_certified(c) != TSR_ENOENT ? "pass" : "secret", secret);
+    json_auto_t *inner =
+        json_pack("{s:s,s:s,s:s}", "address", json_str_or(made, "address", ""), "ca", ca,
+                  caches_certified(c) != TSR_ENOENT ? "pass" : "secret", secret);
     if (json_array_size(json_arr(made, "others")) > 0) {
         json_object_set(inner, "others", json_arr(made, "others"));
     }
     put_next(c, inner);
-    char *text = tsr_need(inner != NULL ? json_text(inner, &size) : NULL);
-    char *encoded = tsr_need(malloc(4 * ((size + 2) / 3) + 1));
+    char_auto_t *text = tsr_need(inner != NULL ? json_text(inner, &size) : NULL);
+    char_auto_t *encoded = tsr_need(malloc(4 * ((size + 2) / 3) + 1));
     base64url_encode(text, size, encoded);
     json_t *token =
         json_pack("{s:s,s:s,s:I}", "token", encoded, "role", json_str_or(made, "role", ""),
                   "expires_at_us", (json_int_t)json_int(made, "expires_at", 0));
     (void)json_object_set(token, "uses", json_object_get(made, "uses"));
-    json_decref(inner);
-    free(text);
-    free(encoded);
     return token;
 }
 
@@ -180,9 +177,8 @@ static void token_stored(struct cluster *c, void *arg, int status, json_t *resul
                          const struct err *err)
 {
     struct cluster_op *op = arg;
-    char *secret = op->state;
+    char_auto_t *secret = op->state;
     json_t *token = status == 0 ? token_json(c, secret, json_obj(result, "answer")) : NULL;
-    free(secret);
     op_done(op, status, token, err);
 }
 
@@ -316,16 +312,16 @@ static void admitted(struct cluster *c, void *arg, int status, json_t *result,
     json_t *added = json_array_get(json_arr(result, "results"), 1);
     uint64_t id = (uint64_t)json_int(added, "id", 0),
              raft_id = (uint64_t)json_int(added, "raft_id", 0);
-    char *cert = NULL, *ca = NULL, key[64];
+    char_auto_t *cert = NULL, *ca = NULL;
+    char key[64];
     struct err why = {0};
     int rv = sign(c, op->args, id, &cert, &ca, &why);
     if (rv != 0) {
-        free(ca);
         op_done(op, rv, NULL, &why);
         return;
     }
     struct meta_view *view = NULL;
-    json_t *cluster = NULL;
+    json_auto_t *cluster = NULL;
     if (meta_view_open(c->o.meta, &view) == 0) {
         (void)meta_cluster_get(view, &cluster);
         meta_view_close(view);
@@ -341,9 +337,6 @@ static void admitted(struct cluster *c, void *arg, int status, json_t *result,
     json_set_str(reply, "name", json_str(op->args, "name"));
     json_object_set(reply, "notes", json_object_get(op->args, "notes"));
     json_object_set_new(reply, "lineage", lineage_json(cluster_lineage(c)));
-    json_decref(cluster);
-    free(cert);
-    free(ca);
     cluster_kick(c);
     op_done(op, 0, reply, NULL);
 }

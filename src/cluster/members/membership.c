@@ -39,6 +39,7 @@ static void changed(void *arg, int status)
 
 static struct change *change_new(struct cluster *c, uint64_t id, const char *what)
 {
+    tsr_assert(!c->changing_members); /* one change at a time */
     struct change *ch = tsr_need(malloc(sizeof(*ch)));
     *ch = (struct change){c, id, what};
     c->changing_members = true;

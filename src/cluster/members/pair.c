@@ -104,6 +104,7 @@ static void on_read(struct consensus_read *read, int status)
 {
     struct pair *p = read->arg;
     struct cluster *c = p->c;
+    tsr_assert(p->reading); /* there is one read at a time, because they share p->read */
     p->reading = false;
     if (status == 0 && !c->closing && pair_look(c)->read_counts) {
         p->in_step_ms = cluster_now(c);

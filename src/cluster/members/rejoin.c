@@ -29,6 +29,7 @@
 #include "tessera/base/need.h"
 #include "tessera/cluster/generation.h"
 #include "tessera/base/raft_id.h"
+#include "tessera/meta/scoped_view.h"
 
 enum {
     CHECK_EVERY_MS = 5000,
@@ -162,15 +163,13 @@ static void rejoin_decide(struct cluster_op *op, struct meta_view *view, const s
     char why[128];
     const char *nonce = json_str(op->args, "nonce");
     int code = 0;
-    json_t *again = NULL;
+    json_auto_t *again = NULL;
     if (nonce != NULL) {
         command_id(op->from, nonce, id);
         if (meta_outcome(view, id, &code, &again) == 0 && code == 0) {
             op_done(op, 0, added(again), NULL);
-            json_decref(again);
             return;
         }
-        json_decref(again);
     }
     if (record->raft_id != (uint64_t)json_int(op->args, "raft_id", 0)) {
         op_fail(op, TSR_EFORBIDDEN,
@@ -200,8 +199,8 @@ static void rejoin_decide(struct cluster_op *op, struct meta_view *view, const s
 void rejoin_op(struct cluster_op *op)
 {
     struct cluster *c = op->c;
-    struct meta_view *view = NULL;
-    json_t *record = NULL;
+    meta_view_auto_t *view = NULL;
+    json_auto_t *record = NULL;
     if (pair_goes_on_without(op)) {
         return;
     }
@@ -214,7 +213,9 @@ void rejoin_op(struct cluster_op *op)
         return;
     }
     int rv = meta_view_open(c->o.meta, &view);
-    rv = rv == 0 ? meta_host_get(view, op->from, &record) : rv;
+    if (rv == 0) {
+        rv = meta_host_get(view, op->from, &record);
+    }
     struct host host = host_decode(record);
     if (rv != 0 && rv != TSR_ENOENT) { /* it may well be in the cluster */
         op_fail(op, TSR_EUNAVAILABLE, "the leader cannot read its store: %s", err_text(rv));
@@ -226,8 +227,6 @@ void rejoin_op(struct cluster_op *op)
     } else {
         rejoin_decide(op, view, &host);
     }
-    json_decref(record);
-    meta_view_close(view);
 }
 
 /* --- digests -------------------------------------------------------------------------------- */

@@ -83,6 +83,7 @@ static void on_waiter_timer(struct timer *timer)
 
 static void guard_free(struct guard *g)
 {
+    tsr_assert(list_empty(&g->waiters));
     guard_check_clear(&g->check);
     free(g);
 }

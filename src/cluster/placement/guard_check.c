@@ -198,6 +198,7 @@ static void remember(struct guard_check *k, const char *manifest, uint64_t bit)
 static void take_state(struct batch *b, char state)
 {
     struct guard_check *k = b->k;
+    tsr_assert(b->done < b->count); /* take_answer has checked the length of the answer */
     struct guard_image *image = b->images[b->done++];
     uint64_t bit = guard_bit(b->host), host = k->hosts[b->host].id;
     if (state == HOLDING_WHOLE) {
@@ -264,6 +265,7 @@ static void batch_answered(struct cluster *c, void *arg, int status, json_t *res
 
 void guard_check_answered(struct guard_check *k)
 {
+    tsr_assert(k->open > 0);
     if (--k->open == 0) {
         k->on_answered(k);
     }
@@ -279,6 +281,7 @@ static void batch_add(struct guard_check *k, struct batch **filling, size_t host
         k->open++;
     }
     struct batch *b = filling[host];
+    tsr_assert(b->count < HOLDINGS_MAX);
     b->images[b->count++] = image;
     if (b->count == HOLDINGS_MAX) {
         filling[host] = NULL;

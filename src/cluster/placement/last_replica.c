@@ -7,6 +7,7 @@
 #include "cluster/members/hosts.h"
 #include "cluster/placement/last_replica.h"
 #include "tessera/base/json.h"
+#include "tessera/meta/scoped_view.h"
 
 enum { SOLE_SLICE = 4096 /* a few milliseconds */ };
 
@@ -85,13 +86,15 @@ void last_replica_begin(struct sole *s, uint64_t host)
 
 int last_replica_step(struct sole *s, struct meta *meta)
 {
-    struct meta_view *view = NULL;
+    meta_view_auto_t *view = NULL;
     int rv = meta_view_open(meta, &view);
     if (rv != 0) {
         return rv;
     }
     rv = read_others(s, view);
-    rv = rv == 0 ? meta_walk_step_in(&s->walk, view, SOLE_SLICE, look, s) : rv;
-    meta_view_close(view);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = meta_walk_step_in(&s->walk, view, SOLE_SLICE, look, s);
     return rv == 0 && !s->walk.ended ? TSR_EAGAIN : rv;
 }

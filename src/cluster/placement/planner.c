@@ -9,6 +9,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/meta/directory.h"
+#include "tessera/meta/scoped_view.h"
 
 enum {
     SLICE = 1024, /* takes much less than a millisecond, if no replica must move */
@@ -39,6 +40,7 @@ static void placed(struct cluster *c, void *arg, int status, json_t *result, con
 {
     (void)arg;
     (void)result;
+    tsr_assert(c->plan_pending > 0);
     c->plan_pending--;
     if (status != 0 && status != TSR_ENOENT) {
         /* The image has changed meanwhile (TSR_EVERSION), or there is no quorum. The next walk
@@ -73,11 +75,10 @@ static bool place(void *arg, const struct plan_record *record, const struct plan
 
 json_t *planner_order(struct cluster *c)
 {
-    struct meta_view *view = NULL;
+    meta_view_auto_t *view = NULL;
     json_t *order = NULL;
     if (meta_view_open(c->o.meta, &view) == 0) {
         (void)meta_dir_get(view, DIR_JOB, "rebalance", &order);
-        meta_view_close(view);
     }
     return order;
 }
@@ -100,7 +101,7 @@ static void end_order(struct cluster *c)
     if (hosts_load(c->o.meta, &hosts) != 0) {
         return;
     }
-    json_t *order = planner_order(c), *outdated = planner_outdated(c, hosts);
+    json_auto_t *order = planner_order(c), *outdated = planner_outdated(c, hosts);
     if (planner_is_running(order) && json_array_size(outdated) == 0) {
         log_info("cluster", "the rebalance is complete");
         json_set_str(order, "state", "done");
@@ -111,8 +112,6 @@ static void end_order(struct cluster *c)
                                          (json_int_t)json_int(order, "version", 0)),
                                NULL, NULL);
     }
-    json_decref(outdated);
-    json_decref(order);
 }
 
 /* --- the walk ------------------------------------------------------------------------------- */
@@ -123,10 +122,9 @@ static bool begin(struct cluster *c, const struct plan_host *hosts, size_t count
     if (c->planner == NULL) {
         return false;
     }
-    json_t *order = planner_order(c);
+    json_auto_t *order = planner_order(c);
     plan_walk_begin(&c->planner->walk, hosts, count, planner_replicas(c), planner_least(c),
                     planner_is_running(order));
-    json_decref(order);
     c->planner->changes = 0;
     c->plan_running = true;
     return true;

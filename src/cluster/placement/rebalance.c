@@ -15,6 +15,7 @@
 #include "tessera/base/id.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
+#include "tessera/base/scoped.h"
 #include "tessera/meta/kinds.h"
 
 enum { VERSION_BYTES = 6 };
@@ -28,7 +29,7 @@ static void plan_version(struct cluster *c, const json_t *order, char out[2 * VE
     struct plan_host hosts[CLUSTER_HOSTS_MAX];
     size_t count = planner_hosts(c, hosts);
     uint8_t hash[DIGEST_MAX];
-    struct buf text = {0};
+    buf_auto_t text = {0};
     (void)buf_printf(&text, "%lld %u", (long long)json_int(order, "version", 0),
                      planner_replicas(c));
     for (size_t i = 0; i < count; i++) {
@@ -38,7 +39,6 @@ static void plan_version(struct cluster *c, const json_t *order, char out[2 * VE
     }
     digest_of(DIGEST_SHA256, text.data, text.size, hash);
     hex_encode(hash, VERSION_BYTES, out);
-    buf_free(&text);
 }
 
 /* --- showing -------------------------------------------------------------------------------- */
@@ -79,7 +79,8 @@ static void shown(struct ask *ask, int status)
         free(s);
         return;
     }
-    json_t *order = planner_order(ask->c), *out = json_object();
+    json_auto_t *order = planner_order(ask->c);
+    json_t *out = json_object();
     plan_version(ask->c, order, version);
     json_set_str(out, "version", version);
     json_set_str(out, "state", json_str_or(order, "state", "none"));
@@ -90,7 +91,6 @@ static void shown(struct ask *ask, int status)
     json_object_set_new(out, "hosts", show_hosts(hosts, &ask->walk.plan, &most));
     json_object_set_new(out, "waits_for_upgrade", planner_outdated(ask->c, hosts));
     json_set_int(out, "seconds", most / usual_rate);
-    json_decref(order);
     op_done(s->op, 0, out, NULL);
     free(s);
 }
@@ -183,7 +183,7 @@ void rebalance_op_start(struct cluster_op *op)
     if (hosts == NULL) {
         return;
     }
-    json_t *order = planner_order(op->c), *outdated = planner_outdated(op->c, hosts);
+    json_auto_t *order = planner_order(op->c), *outdated = planner_outdated(op->c, hosts);
     plan_version(op->c, order, version);
     if (json_array_size(outdated) > 0) {
         op_fail(op, TSR_ECONFLICT,
@@ -196,15 +196,13 @@ void rebalance_op_start(struct cluster_op *op)
     } else {
         begin_order(op, order, version);
     }
-    json_decref(outdated);
-    json_decref(order);
 }
 
 /* Gives the present order another state, if it has one of the states @from. */
 static void change_order(struct cluster_op *op, bool from_running, bool from_paused,
                          const char *state, const char *refusal)
 {
-    json_t *order = planner_order(op->c);
+    json_auto_t *order = planner_order(op->c);
     if (strcmp(json_str_or(order, "state", ""), state) == 0 && strcmp(state, "canceled") != 0) {
         op_done(op, 0, json_object(), NULL);
     } else if ((from_running && planner_is_running(order)) ||
@@ -213,7 +211,6 @@ static void change_order(struct cluster_op *op, bool from_running, bool from_pau
     } else {
         op_fail(op, TSR_ECONFLICT, "%s", refusal);
     }
-    json_decref(order);
 }
 
 void rebalance_op_cancel(struct cluster_op *op)

@@ -1,6 +1,7 @@
 /* How many replicas each image should have. This is a separate file, because every upload needs
  * it. */
 #include "tessera/cluster/replicas.h"
+#include "tessera/meta/scoped_view.h"
 
 static unsigned bounded(int64_t replicas)
 {
@@ -9,40 +10,31 @@ static unsigned bounded(int64_t replicas)
 
 static int64_t set_for_all(struct meta_view *view, unsigned own)
 {
-    json_t *setting = NULL;
+    json_auto_t *setting = NULL;
     int64_t replicas = own;
     if (meta_setting_get(view, "replicas", &setting) == 0 && json_is_integer(setting)) {
         replicas = json_integer_value(setting);
     }
-    json_decref(setting);
     return replicas;
 }
 
 unsigned cluster_replicas(struct meta *meta, unsigned own)
 {
-    struct meta_view *view = NULL;
-    int64_t replicas = own;
-    if (meta_view_open(meta, &view) == 0) {
-        replicas = set_for_all(view, own);
-        meta_view_close(view);
-    }
-    return bounded(replicas);
+    meta_view_auto_t *view = NULL;
+    return bounded(meta_view_open(meta, &view) == 0 ? set_for_all(view, own) : own);
 }
 
 unsigned cluster_image_replicas(struct meta *meta, const char *image_id, unsigned own)
 {
     static const char *const members[] = {"replicas_wanted", NULL};
-    struct meta_view *view = NULL;
+    meta_view_auto_t *view = NULL;
     struct meta_text text;
-    int64_t replicas = own;
-    if (meta_view_open(meta, &view) == 0) {
-        json_t *image = meta_image_text(view, image_id, &text) == 0
-                            ? json_parse_members(text.text, text.size, members)
-                            : NULL;
-        replicas = json_int(image, "replicas_wanted", 0);
-        replicas = replicas > 0 ? replicas : set_for_all(view, own);
-        json_decref(image);
-        meta_view_close(view);
+    if (meta_view_open(meta, &view) != 0) {
+        return bounded(own);
     }
-    return bounded(replicas);
+    json_auto_t *image = meta_image_text(view, image_id, &text) == 0
+                             ? json_parse_members(text.text, text.size, members)
+                             : NULL;
+    int64_t replicas = json_int(image, "replicas_wanted", 0);
+    return bounded(replicas > 0 ? replicas : set_for_all(view, own));
 }

@@ -7,6 +7,7 @@
 #include "cluster/placement/planner.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
+#include "tessera/meta/scoped_view.h"
 #include "tessera/repair/scrubber.h"
 #include "tessera/repair.h"
 
@@ -43,21 +44,16 @@ static json_t *own_value(struct cluster *c, const char *name)
 
 static json_t *set_value(struct cluster *c, const char *name)
 {
-    struct meta_view *view = NULL;
+    meta_view_auto_t *view = NULL;
     json_t *value = NULL;
-    if (meta_view_open(c->o.meta, &view) == 0) {
-        if (meta_setting_get(view, name, &value) != 0) {
-            value = NULL;
-        }
-        meta_view_close(view);
-    }
-    return value;
+    return meta_view_open(c->o.meta, &view) == 0 && meta_setting_get(view, name, &value) == 0
+               ? value
+               : NULL;
 }
 
 bool setting_is_set(struct cluster *c, const char *name)
 {
-    json_t *value = set_value(c, name);
-    json_decref(value);
+    json_auto_t *value = set_value(c, name);
     return value != NULL;
 }
 
@@ -77,9 +73,8 @@ void setting_note(struct cluster *c)
                  c->o.replicas, replicas);
     }
     c->replicas_logged = replicas;
-    json_t *rate = set_value(c, "repair_mib_per_second");
+    json_auto_t *rate = set_value(c, "repair_mib_per_second");
     c->repair_rate = (uint64_t)(json_is_integer(rate) ? json_integer_value(rate) : 0) << 20;
-    json_decref(rate);
     setting_use_rate(c);
 }
 
@@ -88,12 +83,10 @@ void setting_op_list(struct cluster_op *op)
     json_t *list = json_array();
     for (size_t i = 0; i < array_len(settings); i++) {
         const char *name = settings[i].name;
-        json_t *own = own_value(op->c, name), *set = set_value(op->c, name);
+        json_auto_t *own = own_value(op->c, name), *set = set_value(op->c, name);
         json_array_append_new(list, json_pack("{s:s,s:O,s:O,s:b}", "name", name, "value",
                                               set != NULL ? set : own, "file_value", own, "set",
                                               set != NULL));
-        json_decref(own);
-        json_decref(set);
     }
     op_done(op, 0, json_pack("{s:o}", "settings", list), NULL);
 }

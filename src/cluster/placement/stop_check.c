@@ -87,6 +87,7 @@ static json_t *render(struct stop_check *s, const struct guard_result *result)
 
 static void answered(struct stop_check *s)
 {
+    tsr_assert(s->awaited > 0);
     if (--s->awaited > 0) {
         return;
     }

@@ -191,10 +191,8 @@ static int resume_drains(struct cluster *c, struct plan_host *hosts, size_t coun
 
 static bool is_rebalancing(struct cluster *c)
 {
-    json_t *order = planner_order(c);
-    bool is = planner_is_running(order) || planner_is_paused(order);
-    json_decref(order);
-    return is;
+    json_auto_t *order = planner_order(c);
+    return planner_is_running(order) || planner_is_paused(order);
 }
 
 static bool begin(struct ask *ask)
@@ -269,6 +267,7 @@ static int look_on(struct ask *ask)
 static void on_timer(struct timer *t)
 {
     struct cluster *c = container_of(t, struct cluster, survey_timer);
+    tsr_assert(!list_empty(&c->surveys)); /* the timer runs only for a question */
     struct ask *first = container_of(c->surveys.next, struct ask, link);
     struct list answered, *link;
     int rv = look_on(first);

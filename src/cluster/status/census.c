@@ -7,6 +7,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/map.h"
 #include "tessera/base/need.h"
+#include "tessera/meta/scoped_view.h"
 #include "tessera/meta/walk.h"
 
 enum {
@@ -121,7 +122,7 @@ static bool is_due(struct census *s)
 
 static void step(struct census *s, const json_t *hosts)
 {
-    struct meta_view *view = NULL;
+    meta_view_auto_t *view = NULL;
     if (meta_view_open(s->c->o.meta, &view) != 0) {
         return;
     }
@@ -131,16 +132,14 @@ static void step(struct census *s, const json_t *hosts)
     if (s->running != NULL) {
         count_slice(s, view);
     }
-    meta_view_close(view);
 }
 
 static void on_timer(struct timer *timer)
 {
     struct census *s = container_of(timer, struct census, timer);
-    json_t *hosts = is_due(s) ? status_hosts(s->c) : NULL;
+    json_auto_t *hosts = is_due(s) ? status_hosts(s->c) : NULL;
     timer_start(timer, LOOK_MS);
     step(s, hosts);
-    json_decref(hosts);
 }
 
 void census_start(struct cluster *c)

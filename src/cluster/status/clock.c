@@ -12,6 +12,7 @@
 
 #include "cluster/internal.h"
 #include "cluster/leading.h"
+#include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 
 enum {
@@ -29,6 +30,7 @@ static int ascending(const void *a, const void *b)
 
 int64_t clock_median(int64_t *ahead_us, size_t count, int64_t used_us)
 {
+    tsr_assert(count > 0); /* this host's own clock is among them */
     qsort(ahead_us, count, sizeof(*ahead_us), ascending);
     int64_t low = ahead_us[(count - 1) / 2], high = ahead_us[count / 2];
     return llabs(low - used_us) <= llabs(high - used_us) ? low : high;

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "cluster/internal.h"
+#include "tessera/base/assert.h"
 #include "tessera/base/metric.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
@@ -54,6 +55,7 @@ static void add_reading(const struct history *h, struct sample *s, const struct 
 void history_add(struct history *h, uint64_t now_ms, const struct history_reading *readings,
                  size_t count)
 {
+    tsr_assert(count <= array_len(h->last));
     uint64_t step = now_ms / HISTORY_STEP_MS;
     struct sample *s = &h->ring[step % HISTORY_STEPS];
     if (s->to_ms == 0 || s->to_ms / HISTORY_STEP_MS != step) {

@@ -16,7 +16,7 @@ static bool parentheses_pair(const char *text)
 void image_name_shown(const struct meta_text *record, char out[IMAGE_NAME_SHOWN])
 {
     static const char *const members[] = {"name", NULL};
-    json_t *image = json_parse_members(record->text, record->size, members);
+    json_auto_t *image = json_parse_members(record->text, record->size, members);
     const char *name = json_str_or(image, "name", "");
     size_t size = 0;
     while (size < IMAGE_NAME_SHOWN - sizeof("...") && name[size] != '\0') {
@@ -35,5 +35,4 @@ void image_name_shown(const struct meta_text *record, char out[IMAGE_NAME_SHOWN]
             *at = *at == '(' ? '[' : ']';
         }
     }
-    json_decref(image);
 }

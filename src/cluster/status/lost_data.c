@@ -122,14 +122,13 @@ static bool tell_image(void *arg, const struct meta_text *record)
         t->more = true;
         return false;
     }
-    json_t *image = json_parse_members(record->text, record->size, members);
+    json_auto_t *image = json_parse_members(record->text, record->size, members);
     image_name_shown(record, name);
     warning_add_parts(t->list, (struct warning){.code = "DATA_LOST"},
                       json_pack("[s,o,s]", "image ",
                                 warning_image_part(json_str_or(image, "id", "?"), name),
                                 " is damaged: no host has all of its data"));
     t->images++;
-    json_decref(image);
     return true;
 }
 
@@ -158,7 +157,8 @@ void lost_warnings(struct cluster *c, json_t *list, const struct hosts *hosts)
     struct telling t = {.list = list, .hosts = &known};
     struct meta_view *view = NULL;
     int64_t count = 0;
-    json_t *names = lost_names(hosts, &count), *value;
+    json_auto_t *names = lost_names(hosts, &count);
+    json_t *value;
     const char *name;
     tolerance_read(&known, hosts->json, 0, 0);
     if (count > 0 && meta_view_open(c->o.meta, &view) == 0) {
@@ -173,5 +173,4 @@ void lost_warnings(struct cluster *c, json_t *list, const struct hosts *hosts)
                     "more images are damaged in the same way, at least %lld in all",
                     (long long)(count > IMAGES_TOLD ? count : IMAGES_TOLD + 1));
     }
-    json_decref(names);
 }

@@ -21,23 +21,21 @@ static json_t *own_notices(struct cluster *c)
 
 bool notices_runs_separately(struct cluster *c, const char *name)
 {
-    json_t *list = own_notices(c);
+    json_auto_t *list = own_notices(c);
     bool found = false;
     for (size_t i = 0; i < json_array_size(list) && !found; i++) {
         const char *host = json_str(json_array_get(list, i), "separate_host");
         found = host != NULL && strcmp(host, name) == 0;
     }
-    json_decref(list);
     return found;
 }
 
 void notices_report(struct cluster *c, json_t *report)
 {
-    json_t *list = own_notices(c);
+    json_auto_t *list = own_notices(c);
     if (json_array_size(list) > 0) {
         json_object_set(report, "notices", list);
     }
-    json_decref(list);
 }
 
 /* Several hosts may tell the same about the whole cluster. */

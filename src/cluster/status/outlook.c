@@ -9,6 +9,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
 #include "tessera/base/need.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 
 static unsigned count_votes(struct cluster *c)
@@ -108,7 +109,7 @@ static void add_excused(struct buf *text, const struct tolerance *t, uint64_t lo
 static json_t *render_cost(const struct outlook *o, uint64_t lost, enum loss loss)
 {
     struct loss_cost cost = tolerance_cost(&o->t, lost, loss);
-    struct buf text = {0};
+    buf_auto_t text = {0};
     char images[COUNT_TEXT];
     if (!cost.majority) {
         add_clause(&text, "changes", " would be refused");
@@ -127,12 +128,10 @@ static json_t *render_cost(const struct outlook *o, uint64_t lost, enum loss los
         add_clause(&text, "the effect on images", " is not known yet");
     }
     bool runs = (lost & (o->t.up | o->t.serving)) != 0; /* otherwise it cannot fail any more */
-    json_t *out = json_pack(
-        "{s:b,s:b,s:b,s:I,s:I,s:s?}", "ok", o->counted && loss_is_harmless(&cost), "majority",
-        cost.majority, "address", cost.address, "images_unavailable", (json_int_t)cost.unavailable,
-        "images_at_risk", (json_int_t)cost.at_risk, "text", runs ? text.data : NULL);
-    buf_free(&text);
-    return out;
+    return json_pack("{s:b,s:b,s:b,s:I,s:I,s:s?}", "ok", o->counted && loss_is_harmless(&cost),
+                     "majority", cost.majority, "address", cost.address, "images_unavailable",
+                     (json_int_t)cost.unavailable, "images_at_risk", (json_int_t)cost.at_risk,
+                     "text", runs ? text.data : NULL);
 }
 
 static json_t *render_hosts(const struct outlook *o)

@@ -9,6 +9,7 @@
 #include "cluster/status/outlook.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/base/warning.h"
 
@@ -106,13 +107,12 @@ static void add_cause(struct cluster *c, const struct tolerance *t, enum image_l
                       const struct lacking *l, struct buf *text)
 {
     if (lack == LACK_HOST) {
-        json_t *hosts = status_hosts(c), *places = tolerance_hiding_places(t, hosts, l->hiders);
+        json_auto_t *hosts = status_hosts(c),
+                    *places = tolerance_hiding_places(t, hosts, l->hiders);
         add_hosts(text, "; the data is on ", t, l->holders & ~t->serving);
         if (places != NULL) {
             (void)buf_printf(text, "; it is unavailable while %s", json_string_value(places));
         }
-        json_decref(places);
-        json_decref(hosts);
         return;
     }
     uint64_t away = l->takers & (t->resting | ~t->up | ~t->serving);
@@ -137,7 +137,7 @@ static void warn_images(struct cluster *c, const struct tolerance *t, json_t *li
     };
     for (size_t i = 0; i < array_len(rows); i++) {
         struct lacking l = find_lacking(t, rows[i].lack);
-        struct buf cause = {0};
+        buf_auto_t cause = {0};
         char images[COUNT_TEXT];
         if (l.count == 0) {
             continue;
@@ -149,20 +149,18 @@ static void warn_images(struct cluster *c, const struct tolerance *t, json_t *li
         (void)json_array_append_new(parts, json_string(cause.data != NULL ? cause.data : ""));
         json_t *warning = warning_add_parts(list, (struct warning){.code = rows[i].code}, parts);
         (void)json_set_int(warning, "count", (int64_t)l.count);
-        buf_free(&cause);
     }
 }
 
 static void warn_service(const struct tolerance *t, json_t *list)
 {
-    struct buf names = {0};
+    buf_auto_t names = {0};
     if (t->serving == 0 || (t->serving & ~t->resting) != 0) {
         return;
     }
     add_hosts(&names, "", t, t->serving);
     status_warn(list, "NO_HOST_IN_SERVICE", "every running image host is in maintenance: %s",
                 names.data != NULL ? names.data : "");
-    buf_free(&names);
 }
 
 static void warn_two_voters(struct cluster *c, const struct tolerance *t, json_t *list)

@@ -120,7 +120,8 @@ bool reach_missed(struct cluster *c, uint64_t host)
 
 void reach_report(struct cluster *c, json_t *report)
 {
-    json_t *list = json_array(), *ports = json_array();
+    json_auto_t *ports = json_array();
+    json_t *list = json_array();
     for (size_t i = 0; i < c->reach_count; i++) {
         const struct reach *r = &c->reach[i];
         if (r->misses >= PROBE_MISSES && r->port == REACH_API) {
@@ -134,7 +135,6 @@ void reach_report(struct cluster *c, json_t *report)
     if (json_array_size(ports) > 0) {
         json_object_set(report, "unreached_ports", ports);
     }
-    json_decref(ports);
     endpoint_report(c, report);
 }
 

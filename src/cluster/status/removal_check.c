@@ -29,6 +29,7 @@ static bool is_gone(const struct cluster *c, const struct hosts *hosts)
 
 static void count_down(struct inquiry *q)
 {
+    tsr_assert(q->waiting > 0);
     if (--q->waiting == 0) {
         op_done(q->op, 0, json_pack("{s:b}", "removed", q->removed), NULL);
         free(q);

@@ -20,6 +20,7 @@ struct host_roll_call {
 
 static void settle(struct host_roll_call *call)
 {
+    tsr_assert(call->open > 0);
     if (--call->open > 0) {
         return;
     }

@@ -210,14 +210,13 @@ void status_op(struct cluster_op *op)
     if (hosts_read(c, &records) == TSR_EUNAVAILABLE) {
         records = hosts_decode(NULL); /* it is receiving a snapshot, and so shows as STARTING */
     }
-    json_t *out = json_object(), *hosts = hosts_or_none(c, st, records), *record = NULL,
-           *endpoint = NULL;
+    json_auto_t *record = NULL;
+    json_t *out = json_object(), *hosts = hosts_or_none(c, st, records), *endpoint = NULL;
     struct meta_view *view = NULL;
     if (meta_view_open(c->o.meta, &view) == 0) {
         if (meta_cluster_get(view, &record) == 0) {
             json_set_str(out, "cluster_id", json_str_or(record, "cluster_id", ""));
             json_set_str(out, "name", json_str_or(record, "name", ""));
-            json_decref(record);
         }
         if (meta_endpoint_get(view, &endpoint) == 0) {
             uint64_t holder = (uint64_t)json_int(endpoint, "host", 0);

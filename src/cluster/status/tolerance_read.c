@@ -6,6 +6,7 @@
 #include "cluster/members/hosts.h"
 #include "cluster/placement/plan_walk.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/cluster/tolerance.h"
 #include "tessera/base/buf.h"
@@ -96,7 +97,7 @@ void tolerance_read(struct tolerance *t, const json_t *shown, unsigned replicas,
 json_t *tolerance_hiding_places(const struct tolerance *t, const json_t *shown, uint64_t set)
 {
     hosts_auto_t *hosts = hosts_decode(shown);
-    struct buf text = {0};
+    buf_auto_t text = {0};
     hosts_each(host, hosts) {
         uint64_t one = set & tolerance_host(t, host->id);
         if (one != 0 && !has_hidden_disk(host, &text) && (one & ~t->serving) != 0) {
@@ -104,9 +105,7 @@ json_t *tolerance_hiding_places(const struct tolerance *t, const json_t *shown, 
                              host->state == HOST_UP ? "without its disk" : host->state_name);
         }
     }
-    json_t *out = text.size > 0 ? json_stringn(text.data, text.size) : NULL;
-    buf_free(&text);
-    return out;
+    return text.size > 0 ? json_stringn(text.data, text.size) : NULL;
 }
 
 /* --- images --------------------------------------------------------------------------------- */

@@ -10,6 +10,7 @@
 #include "daemon/cache/upload.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/sys/inherited.h"
 
@@ -18,9 +19,8 @@ enum { CONNECTIONS_MAX = 1024 };
 void role_reply_json(struct http_req *req, int status, json_t *body)
 {
     size_t size = 0;
-    char *text = tsr_need(json_text(body, &size));
+    char_auto_t *text = tsr_need(json_text(body, &size));
     http_reply(req, status, "application/json", text, size);
-    free(text);
     json_decref(body);
 }
 

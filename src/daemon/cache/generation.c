@@ -10,6 +10,7 @@
 #include "daemon/cache/role.h"
 #include "daemon/forming/meet.h"
 #include "tessera/base/need.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 
 enum { ASK_EVERY_MS = 2000 };
@@ -27,15 +28,12 @@ static void ask_run(struct work *work)
     struct question *q = container_of(work, struct question, work);
     struct generation_statement own = {.name = MEET_CACHE_NAME}, said;
     (void)str_copy(own.cluster_id, sizeof(own.cluster_id), q->role->cluster_id);
-    json_t *statement = generation_statement_sign(&own, q->key);
-    char *text = tsr_need(json_text(statement, NULL));
-    json_t *answer = meet_call(q->api_url, text);
+    json_auto_t *statement = generation_statement_sign(&own, q->key);
+    char_auto_t *text = tsr_need(json_text(statement, NULL));
+    json_auto_t *answer = meet_call(q->api_url, text);
     if (generation_statement_parse(answer, q->key, &said) == 0 && said.authentic) {
         q->lineage = said.lineage;
     }
-    json_decref(answer);
-    json_decref(statement);
-    free(text);
 }
 
 static bool descends(const struct lineage *lineage, const char *from)
@@ -58,12 +56,11 @@ static void ask_done(struct work *work)
     bool follows = !p->hinted && !q->lineage.drill &&
                    descends(&q->lineage, json_str_or(r->identity, "generation", ""));
     if (!r->stopping && p->failure != 0 && (follows || p->hinted)) {
-        json_t *tried = json_copy(r->identity);
+        json_auto_t *tried = json_copy(r->identity);
         if (follows) {
             (void)json_set_str(tried, "generation", lineage_id(&q->lineage));
         }
         p->hinted = role_tls_open(r, tried, NULL, NULL) == 0 ? follows : p->hinted;
-        json_decref(tried);
         role_report_soon(r);
     }
     free(q);

@@ -102,9 +102,13 @@ int role_admit(void *role, const struct peer_request *req, struct chunk_id *mani
         return TSR_EFORBIDDEN;
     }
     int rv = cache_chunk_decode(req->head, &grant, number_out);
-    rv = rv == 0 ? cache_grant_check(key, &grant, req->from_host, role_now_us(r), &terms) : rv;
-    if (rv == 0) {
-        *manifest_out = terms.manifest;
+    if (rv != 0) {
+        return rv;
     }
-    return rv;
+    rv = cache_grant_check(key, &grant, req->from_host, role_now_us(r), &terms);
+    if (rv != 0) {
+        return rv;
+    }
+    *manifest_out = terms.manifest;
+    return 0;
 }

@@ -11,6 +11,7 @@
 #include "daemon/forming/form.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/sys/kv_fence.h"
 
@@ -31,11 +32,10 @@ static bool has(const char *data_dir, const char *name)
 int role_check(const struct config *cfg, struct err *err)
 {
     const char *dir = cfg->data_dir;
-    json_t *host = form_read_json(dir, "host.json");
+    json_auto_t *host = form_read_json(dir, "host.json");
     bool of_cache = has(dir, file_name) || strcmp(json_str_or(host, "role", ""), "cache") == 0;
     bool of_host = !of_cache && (has(dir, "host.json") || has(dir, "meta/data.mdb") ||
                                  has(dir, "blobs") || has(dir, "disks.json"));
-    json_decref(host);
     if (config_is_cache(cfg) ? of_host : of_cache) {
         const char *owner = of_host ? "host" : "cache";
         return err_set(err, TSR_EINVAL,
@@ -68,11 +68,15 @@ static int write_fence(const char *data_dir)
     memset(no_key, '0', sizeof(no_key) - 1);
     path_join(path, data_dir, "meta");
     int rv = kv_fence(path);
-    rv = rv == 0 ? write_text(data_dir, "certs/cluster.key", no_key) : rv;
-    return rv != 0 ? rv
-                   : write_text(
-                         data_dir, "host.json",
-                         "{\"role\":\"cache\",\"host_id\":1,\"raft_id\":1,\"chunk_bytes\":4096}");
+    if (rv != 0) {
+        return rv;
+    }
+    rv = write_text(data_dir, "certs/cluster.key", no_key);
+    if (rv != 0) {
+        return rv;
+    }
+    return write_text(data_dir, "host.json",
+                      "{\"role\":\"cache\",\"host_id\":1,\"raft_id\":1,\"chunk_bytes\":4096}");
 }
 
 /* Nova runs as another user and reads the file for each connection, so it is never unreadable. */
@@ -83,10 +87,10 @@ static int write_authorities(const char *data_dir, const json_t *identity)
     path_join(path, data_dir, "certs/ca.pem");
     int rv = write_text(data_dir, "certs/ca.pem.next",
                         json_str_or(json_obj(identity, "authority"), "trusted", ""));
-    if (rv == 0 && chmod(next, 0644) != 0) {
-        rv = err_from_errno(errno);
+    if (rv != 0) {
+        return rv;
     }
-    return rv == 0 ? fs_rename(fs_real(), next, path) : rv;
+    return chmod(next, 0644) != 0 ? err_from_errno(errno) : fs_rename(fs_real(), next, path);
 }
 
 int role_identity_write(const char *data_dir, const json_t *identity)
@@ -94,13 +98,22 @@ int role_identity_write(const char *data_dir, const json_t *identity)
     char certs[PATH_BYTES];
     path_join(certs, data_dir, "certs");
     int rv = fs_mkdirs(fs_real(), certs);
-    if (rv == 0 && chmod(certs, 0755) != 0) { /* only ca.pem in it is readable for others */
-        rv = err_from_errno(errno);
+    if (rv != 0) {
+        return rv;
     }
-    rv = rv == 0 ? write_authorities(data_dir, identity) : rv;
-    rv = rv == 0 ? fs_sync_dir(fs_real(), data_dir) : rv;
-    rv = rv == 0 ? form_write_json(data_dir, file_name, identity) : rv;
-    return rv == 0 ? write_fence(data_dir) : rv;
+    if (chmod(certs, 0755) != 0) { /* only ca.pem in it is readable for others */
+        return err_from_errno(errno);
+    }
+    rv = write_authorities(data_dir, identity);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = fs_sync_dir(fs_real(), data_dir);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = form_write_json(data_dir, file_name, identity);
+    return rv != 0 ? rv : write_fence(data_dir);
 }
 
 struct store {
@@ -155,15 +168,15 @@ static bool is_complete(const json_t *identity)
 int role_identity_load(struct cache_role *r, struct err *err)
 {
     const char *data_dir = r->cfg->data_dir;
-    char path[PATH_BYTES], *text = NULL;
+    char_auto_t *text = NULL;
+    char path[PATH_BYTES];
     size_t size = 0;
     path_join(path, data_dir, file_name);
     int rv = fs_read_file(fs_real(), path, FILE_MAX, &text, &size);
     if (rv != 0) {
         return err_set(err, rv, "%s cannot be read: %s", path, err_text(rv));
     }
-    json_t *identity = json_parse(text, size);
-    free(text);
+    json_auto_t *identity = json_parse(text, size);
     if (json_int(identity, "format", 0) > FORMAT) {
         rv = err_set(err, TSR_ENOTSUP, "%s was written by a newer version", path);
     } else if (!is_complete(identity)) {
@@ -176,7 +189,6 @@ int role_identity_load(struct cache_role *r, struct err *err)
             r->store_failure = role_identity_write(data_dir, identity);
         }
     }
-    json_decref(identity);
     return rv;
 }
 

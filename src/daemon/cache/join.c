@@ -7,6 +7,7 @@
 #include "daemon/forming/form.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/version.h"
 #include "tessera/sys/cert.h"
 
@@ -25,7 +26,7 @@ static int ask(const struct daemon *d, const char *text, const char *key, json_t
                struct err *err)
 {
     struct join_token token;
-    char *csr = NULL;
+    char_auto_t *csr = NULL;
     if (text == NULL || join_token_parse(text, &token) != 0) {
         return err_set(err, TSR_EINVAL, "this is not a join token");
     }
@@ -33,33 +34,40 @@ static int ask(const struct daemon *d, const char *text, const char *key, json_t
     if (rv != 0) {
         return rv;
     }
-    json_t *request = json_pack("{s:s,s:s,s:s,s:s,s:s,s:s}", "cache_secret", token.secret, "csr",
-                                csr, "name", d->addresses.name, "zone", d->cfg.zone, "peer_address",
-                                d->addresses.peer_address, "version", tsr_version);
-    rv = form_ask_hosts(d->control, &token, text, request, reply_out, err);
-    json_decref(request);
-    free(csr);
-    return rv;
+    json_auto_t *request =
+        json_pack("{s:s,s:s,s:s,s:s,s:s,s:s}", "cache_secret", token.secret, "csr", csr, "name",
+                  d->addresses.name, "zone", d->cfg.zone, "peer_address", d->addresses.peer_address,
+                  "version", tsr_version);
+    return form_ask_hosts(d->control, &token, text, request, reply_out, err);
+}
+
+static int join_cluster(struct join *j)
+{
+    const struct daemon *d = j->role->d;
+    json_auto_t *reply = NULL;
+    char_auto_t *key = NULL;
+    int rv = cert_key_new(&key);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = ask(d, json_str(j->args, "token"), key, &reply, &j->err);
+    if (rv != 0) {
+        return rv;
+    }
+    j->identity = role_identity_merge(NULL, reply, key);
+    if (j->identity == NULL) {
+        return err_set(&j->err, TSR_EPROTO, "the cluster's answer is incomplete");
+    }
+    rv = role_identity_write(d->cfg.data_dir, j->identity);
+    return rv == 0 ? 0
+                   : err_set(&j->err, rv, "the certificate cannot be stored in data_dir: %s",
+                             err_text(rv));
 }
 
 static void join_run(struct work *work)
 {
     struct join *j = container_of(work, struct join, work);
-    const struct daemon *d = j->role->d;
-    json_t *reply = NULL;
-    char *key = NULL;
-    int rv = cert_key_new(&key);
-    rv = rv == 0 ? ask(d, json_str(j->args, "token"), key, &reply, &j->err) : rv;
-    if (rv == 0 && (j->identity = role_identity_merge(NULL, reply, key)) == NULL) {
-        rv = err_set(&j->err, TSR_EPROTO, "the cluster's answer is incomplete");
-    }
-    if (rv == 0 && (rv = role_identity_write(d->cfg.data_dir, j->identity)) != 0) {
-        (void)err_set(&j->err, rv, "the certificate cannot be stored in data_dir: %s",
-                      err_text(rv));
-    }
-    j->status = rv;
-    json_decref(reply);
-    free(key);
+    j->status = join_cluster(j);
 }
 
 static void join_done(struct work *work)

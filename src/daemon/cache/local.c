@@ -6,12 +6,14 @@
 #include "daemon/cache/role.h"
 #include "tessera/base/buf.h"
 #include "tessera/base/metric.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/version.h"
 
 /* In the form of a host's warnings, so that monitoring treats both alike. */
 static json_t *warnings_of(const struct cache_role *r)
 {
-    json_t *troubles = role_troubles(r, false), *warnings = json_array(), *trouble;
+    json_auto_t *troubles = role_troubles(r, false);
+    json_t *warnings = json_array(), *trouble;
     size_t i;
     json_array_foreach(troubles, i, trouble)
     {
@@ -19,7 +21,6 @@ static json_t *warnings_of(const struct cache_role *r)
             warnings, json_pack("{s:s,s:s,s:s}", "code", json_str(trouble, "code"), "severity",
                                 "warning", "text", json_str_or(trouble, "message", "")));
     }
-    json_decref(troubles);
     return warnings;
 }
 
@@ -59,14 +60,13 @@ static json_t *status_of(const struct cache_role *r)
 
 static void reply_metrics(struct http_req *req)
 {
-    struct buf text = {0};
+    buf_auto_t text = {0};
     int rv = metric_render(&text);
     if (rv == 0) {
         http_reply(req, 200, "text/plain; version=0.0.4", text.data, text.size);
     } else {
         role_reply_error(req, rv, err_text(rv));
     }
-    buf_free(&text);
 }
 
 static bool is(const struct http_req *req, enum http_method method, const char *path)
@@ -102,9 +102,13 @@ int role_local_open(struct cache_role *r, struct err *err)
     char address[PATH_BYTES];
     (void)snprintf(address, sizeof(address), "unix:%s", r->cfg->admin_socket);
     int rv = http_server_new(r->loop, NULL, handle, r, &r->local);
-    rv = rv == 0 ? http_server_listen(r->local, address, NULL, NULL, err) : rv;
-    if (rv == 0) {
-        admin_socket_group(r->cfg);
+    if (rv != 0) {
+        return rv;
     }
-    return rv;
+    rv = http_server_listen(r->local, address, NULL, NULL, err);
+    if (rv != 0) {
+        return rv;
+    }
+    admin_socket_group(r->cfg);
+    return 0;
 }

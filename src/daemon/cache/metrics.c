@@ -6,6 +6,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
 #include "tessera/base/metric.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 
 enum { CONNECTIONS_MAX = 16, HEAD_MS = 5000 };
@@ -27,25 +28,23 @@ static bool is_of_a_cache(const char *line)
 
 static int render(const struct cache_role *r, struct buf *out)
 {
-    struct buf all = {0};
+    buf_auto_t all = {0};
     int rv = metric_render(&all);
     for (size_t at = 0, size; rv == 0 && at < all.size; at += size) {
         size = strcspn(all.data + at, "\n") + 1;
         rv = is_of_a_cache(all.data + at) ? buf_append(out, all.data + at, size) : 0;
     }
-    buf_free(&all);
     if (rv != 0) {
         return rv;
     }
-    json_t *troubles = r->cache != NULL && !r->stopping ? role_troubles(r, false) : NULL;
-    rv = buf_printf(out,
-                    "# HELP tessera_cache_ready 1 while an image host takes this cache's reports\n"
-                    "# TYPE tessera_cache_ready gauge\ntessera_cache_ready %d\n"
-                    "# HELP tessera_cache_troubles Troubles that this cache has\n"
-                    "# TYPE tessera_cache_troubles gauge\ntessera_cache_troubles %zu\n",
-                    role_is_ready(r), json_array_size(troubles));
-    json_decref(troubles);
-    return rv;
+    json_auto_t *troubles = r->cache != NULL && !r->stopping ? role_troubles(r, false) : NULL;
+    return buf_printf(
+        out,
+        "# HELP tessera_cache_ready 1 while an image host takes this cache's reports\n"
+        "# TYPE tessera_cache_ready gauge\ntessera_cache_ready %d\n"
+        "# HELP tessera_cache_troubles Troubles that this cache has\n"
+        "# TYPE tessera_cache_troubles gauge\ntessera_cache_troubles %zu\n",
+        role_is_ready(r), json_array_size(troubles));
 }
 
 static void handle(void *role, struct http_req *req)
@@ -54,14 +53,13 @@ static void handle(void *role, struct http_req *req)
         role_reply_error(req, TSR_ENOENT, "This port serves only GET /metrics.");
         return;
     }
-    struct buf text = {0};
+    buf_auto_t text = {0};
     int rv = render(role, &text);
     if (rv == 0) {
         http_reply(req, 200, "text/plain; version=0.0.4", text.data, text.size);
     } else {
         role_reply_error(req, rv, err_text(rv));
     }
-    buf_free(&text);
 }
 
 int role_metrics_open(struct cache_role *r, struct err *err)

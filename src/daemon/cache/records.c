@@ -133,11 +133,11 @@ static json_t *common_fields(const struct record *record)
                                         "img_signature_hash_method",
                                         "img_signature_key_type",
                                         "img_signature_certificate_uuid"};
-    json_t *all = json_parse(record->body, record->size), *common = json_object();
+    json_auto_t *all = json_parse(record->body, record->size);
+    json_t *common = json_object();
     for (size_t i = 0; i < array_len(names); i++) {
         (void)json_object_set(common, names[i], json_object_get(all, names[i]));
     }
-    json_decref(all);
     return common;
 }
 

@@ -95,7 +95,7 @@ static void on_renewed(struct peer_call *call, int status, struct peer_bytes hea
         finish_reports(r);
         return;
     }
-    json_t *reply = head.size > 0 ? json_parse(head.data, head.size) : NULL;
+    json_auto_t *reply = head.size > 0 ? json_parse(head.data, head.size) : NULL;
     int rv = status == 0 ? role_identity_update(r, reply, p->new_key) : status;
     if (rv == 0) {
         log_info("cache", "the certificate was renewed");
@@ -104,7 +104,6 @@ static void on_renewed(struct peer_call *call, int status, struct peer_bytes hea
                  json_str_or(reply, "error", err_text(rv)));
         p->host++;
     }
-    json_decref(reply);
     end_round(r);
 }
 
@@ -180,10 +179,9 @@ static void on_reported(struct peer_call *call, int status, struct peer_bytes he
     (void)body;
     free(p->head);
     p->head = NULL;
-    json_t *reply = status == 0 ? json_parse(head.data, head.size) : NULL;
+    json_auto_t *reply = status == 0 ? json_parse(head.data, head.size) : NULL;
     bool stored = reply != NULL && cache_sent_answered(r->cache, reply);
     if (r->stopping) {
-        json_decref(reply);
         p->host += !stored;
         p->tried += !stored;
         finish_reports(r);
@@ -193,7 +191,6 @@ static void on_reported(struct peer_call *call, int status, struct peer_bytes he
              : reply == NULL ? TSR_EPROTO
                              : role_identity_update(r, reply, NULL);
     if (rv != 0) {
-        json_decref(reply);
         try_next_host(r, rv);
         return;
     }
@@ -207,7 +204,6 @@ static void on_reported(struct peer_call *call, int status, struct peer_bytes he
     if (!json_bool(reply, "renew", false) || !renew(r, call->host_id)) {
         end_round(r);
     }
-    json_decref(reply);
 }
 
 /* --- the report ----------------------------------------------------------------------------- */

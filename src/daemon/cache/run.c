@@ -186,6 +186,9 @@ static int open_cache(struct cache_role *r, struct err *err)
                                   .cpu_pool = r->cpu_pool,
                                   .rate = (uint64_t)r->cfg->cache_peer_rate};
     int rv = swarm_new(&swarm, &r->swarm);
+    if (rv != 0) {
+        return rv;
+    }
     path_join(r->images_dir, r->cfg->data_dir, "cache");
     struct cache_options options = {
         .loop = r->loop,
@@ -202,11 +205,12 @@ static int open_cache(struct cache_role *r, struct err *err)
         .report_soon = role_report_soon,
         .arg = r,
     };
-    rv = rv == 0 ? cache_open(&options, &r->cache, err) : rv;
-    if (rv == 0) {
-        cache_serve(r->cache, &r->service);
+    rv = cache_open(&options, &r->cache, err);
+    if (rv != 0) {
+        return rv;
     }
-    return rv;
+    cache_serve(r->cache, &r->service);
+    return 0;
 }
 
 static int open_joined(struct cache_role *r, struct err *err)
@@ -242,11 +246,23 @@ static int open_all(struct cache_role *r, struct err *err)
     }
     *err = (struct err){0};
     rv = host_addresses_keep(r->d, err);
-    rv = rv == 0 ? thread_pool_new("identity", 1, &r->identity_pool) : rv;
-    rv = rv == 0 && r->identity != NULL ? open_joined(r, err) : rv;
-    rv = rv == 0 ? role_metrics_open(r, err) : rv;
-    rv = rv == 0 ? role_local_open(r, err) : rv;
-    return rv == 0 ? signals_start(r->loop, on_stop, on_reload, r) : rv;
+    if (rv != 0) {
+        return rv;
+    }
+    rv = thread_pool_new("identity", 1, &r->identity_pool);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = r->identity != NULL ? open_joined(r, err) : 0;
+    if (rv != 0) {
+        return rv;
+    }
+    rv = role_metrics_open(r, err);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = role_local_open(r, err);
+    return rv != 0 ? rv : signals_start(r->loop, on_stop, on_reload, r);
 }
 
 int role_run_cache(struct daemon *d)

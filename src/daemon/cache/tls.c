@@ -4,6 +4,7 @@
 
 #include "daemon/cache/role.h"
 #include "tessera/base/buf.h"
+#include "tessera/base/scoped.h"
 
 static int open_api(struct cache_role *r, const struct config *cfg, const struct tls_options *own,
                     struct tls **out, struct err *err)
@@ -25,16 +26,14 @@ static int open_api(struct cache_role *r, const struct config *cfg, const struct
 static int open_proxy(const json_t *hosts, const struct tls_options *own, struct tls **out,
                       struct err *err)
 {
-    struct buf known = {0};
+    buf_auto_t known = {0};
     (void)buf_printf(&known, "%s\n", own->known_pem);
     for (size_t i = 0; i < json_array_size(hosts); i++) {
         (void)buf_printf(&known, "%s\n", json_str_or(json_array_get(hosts, i), "api_cert", ""));
     }
     struct tls_options options = {
         .role = TLS_CLIENT, .ca_pem = own->ca_pem, .known_pem = known.data, .any_time = true};
-    int rv = known.failed ? TSR_ENOMEM : tls_new(&options, out, err);
-    buf_free(&known);
-    return rv;
+    return known.failed ? TSR_ENOMEM : tls_new(&options, out, err);
 }
 
 static void replace(struct tls **used, struct tls *next, bool take)
@@ -43,18 +42,25 @@ static void replace(struct tls **used, struct tls *next, bool take)
     *used = take ? next : *used;
 }
 
-int role_tls_open(struct cache_role *r, const json_t *identity, const struct config *cfg,
-                  struct err *err)
+struct contexts {
+    struct tls *api, *proxy, *server, *client;
+};
+
+/* After a failure, @out has those that were made until then. */
+static int open_contexts(struct cache_role *r, const json_t *identity, const struct config *cfg,
+                         struct contexts *out, struct err *err)
 {
     const json_t *authority = json_obj(identity, "authority");
     const char *generation = json_str_or(identity, "generation", "");
-    struct tls *api = NULL, *proxy = NULL, *server = NULL, *client = NULL;
-    struct buf chain = {0};
+    buf_auto_t chain = {0};
     char alpn[64];
     (void)snprintf(alpn, sizeof(alpn), "tessera-peer/1%s%.40s", generation[0] != '\0' ? "/" : "",
                    generation);
     int rv = buf_printf(&chain, "%s\n%s", json_str(identity, "cert"),
                         json_str_or(authority, "link", ""));
+    if (rv != 0) {
+        return rv;
+    }
     struct tls_options own = {.role = TLS_SERVER,
                               .cert_pem = chain.data,
                               .key_pem = json_str(identity, "key"),
@@ -63,22 +69,34 @@ int role_tls_open(struct cache_role *r, const json_t *identity, const struct con
                               .verify_peer = true,
                               .any_time = true,
                               .alpn = alpn};
-    rv = rv == 0 ? tls_new(&own, &server, err) : rv;
-    own.role = TLS_CLIENT;
-    rv = rv == 0 ? tls_new(&own, &client, err) : rv;
-    rv = rv == 0 ? open_proxy(json_arr(identity, "hosts"), &own, &proxy, err) : rv;
-    rv = rv == 0 ? open_api(r, cfg, &own, &api, err) : rv;
-    buf_free(&chain);
-    if (rv == 0 && r->front != NULL && !r->stopping) {
-        http_server_set_tls(r->front, api);
-        http_proxy_set_tls(r->proxy, proxy);
-        peer_server_set_tls(r->peer_server, server);
-        peer_client_set_tls(r->peers, client);
+    rv = tls_new(&own, &out->server, err);
+    if (rv != 0) {
+        return rv;
     }
-    replace(&r->api_tls, api, rv == 0);
-    replace(&r->proxy_tls, proxy, rv == 0);
-    replace(&r->server_tls, server, rv == 0);
-    replace(&r->client_tls, client, rv == 0);
+    own.role = TLS_CLIENT;
+    rv = tls_new(&own, &out->client, err);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = open_proxy(json_arr(identity, "hosts"), &own, &out->proxy, err);
+    return rv != 0 ? rv : open_api(r, cfg, &own, &out->api, err);
+}
+
+int role_tls_open(struct cache_role *r, const json_t *identity, const struct config *cfg,
+                  struct err *err)
+{
+    struct contexts next = {0};
+    int rv = open_contexts(r, identity, cfg, &next, err);
+    if (rv == 0 && r->front != NULL && !r->stopping) {
+        http_server_set_tls(r->front, next.api);
+        http_proxy_set_tls(r->proxy, next.proxy);
+        peer_server_set_tls(r->peer_server, next.server);
+        peer_client_set_tls(r->peers, next.client);
+    }
+    replace(&r->api_tls, next.api, rv == 0);
+    replace(&r->proxy_tls, next.proxy, rv == 0);
+    replace(&r->server_tls, next.server, rv == 0);
+    replace(&r->client_tls, next.client, rv == 0);
     return rv;
 }
 

@@ -89,7 +89,8 @@ json_t *role_troubles(const struct cache_role *r, bool for_hosts)
 
 void role_troubles_log(struct cache_role *r)
 {
-    json_t *list = role_troubles(r, false), *codes = json_object(), *trouble;
+    json_auto_t *list = role_troubles(r, false);
+    json_t *codes = json_object(), *trouble;
     const char *code;
     size_t i;
     json_array_foreach(list, i, trouble)
@@ -110,5 +111,4 @@ void role_troubles_log(struct cache_role *r)
     }
     json_decref(r->logged);
     r->logged = codes;
-    json_decref(list);
 }

@@ -25,6 +25,7 @@
 #include "tessera/base/digest.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/http/caller.h"
 #include "tessera/image/stream.h"
@@ -99,7 +100,7 @@ static void finish(struct upload *u)
 static void call(struct upload *u, const char *method, const char *rest, const char *more,
                  struct http_call c)
 {
-    struct buf head = {0};
+    buf_auto_t head = {0};
     (void)buf_printf(&head, "%s /v1/images/%s/stream%s HTTP/1.1\r\n%s%sContent-Length: %zu\r\n\r\n",
                      method, u->image, rest, u->fields.data, more, c.size);
     c.head = tsr_need(head.failed ? NULL : head.data);
@@ -107,7 +108,6 @@ static void call(struct upload *u, const char *method, const char *rest, const c
     c.arg = u;
     timer_stop(&u->timer);
     http_caller_start(u->caller, &c);
-    buf_free(&head);
 }
 
 /* The body of a reply that has the @wanted status, or NULL. */
@@ -175,7 +175,7 @@ static void on_empty(void *arg, int status)
 
 static void put_empty(struct upload *u)
 {
-    struct buf head = {0};
+    buf_auto_t head = {0};
     u->state = EMPTY;
     (void)buf_printf(
         &head, "PUT /v2/images/%s/file HTTP/1.1\r\n%s%sTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n",
@@ -186,7 +186,6 @@ static void put_empty(struct upload *u)
                                           .once = true,
                                           .cb = on_empty,
                                           .arg = u});
-    buf_free(&head);
 }
 
 static void on_ended_late(void *arg, int status)
@@ -249,10 +248,9 @@ static void on_sealed(void *arg, int status)
 {
     struct upload *u = arg;
     uint64_t now = loop_now_ms(u->role->loop);
-    json_t *shown = reply_json(u, status, 202);
+    json_auto_t *shown = reply_json(u, status, 202);
     bool complete = strcmp(json_str_or(shown, "state", ""), "complete") == 0;
     int64_t checked = json_int(shown, "bytes_checked", u->checked);
-    json_decref(shown);
     u->progress_ms = checked != u->checked ? now : u->progress_ms;
     u->checked = checked;
     if (complete) {
@@ -297,10 +295,9 @@ static void on_stored(void *arg, int status)
 {
     struct upload *u = arg;
     uint8_t sum[32];
-    json_t *result = reply_json(u, status, 200);
+    json_auto_t *result = reply_json(u, status, 200);
     const char *hex = json_str_or(result, "sha256", "");
     int rv = hex_decode(hex, strlen(hex), sum, sizeof(sum));
-    json_decref(result);
     if (rv != 0) {
         take_outcome(u, OUTCOME_SILENT);
         fail(u);
@@ -418,10 +415,9 @@ static void on_begun(void *arg, int status)
 {
     struct upload *u = arg;
     unsigned sent = http_caller_sent(u->caller);
-    json_t *result = reply_json(u, status, 201);
+    json_auto_t *result = reply_json(u, status, 201);
     int64_t bytes = json_int(result, "piece_bytes", 0);
     u->repeats = json_bool(result, "repeats", false);
-    json_decref(result);
     if (u->req != NULL && bytes > 0 && bytes <= IMAGE_STREAM_PIECE_BYTES) {
         u->state = SENDING;
         u->piece_bytes = (size_t)bytes;

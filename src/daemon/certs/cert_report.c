@@ -8,6 +8,8 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/id.h"
 #include "tessera/base/need.h"
+#include "tessera/base/scoped.h"
+#include "tessera/meta/scoped_view.h"
 #include "tessera/sys/cert.h"
 
 enum { AGAIN_MS = 5000 /* there is no leader, or it runs an older version */ };
@@ -35,27 +37,22 @@ static json_t *fingerprints(const char *pem)
 
 static json_t *facts(const struct daemon *d)
 {
-    char *api = tls_shown(d->api_tls);
+    char_auto_t *api = tls_shown(d->api_tls);
     bool own = api != NULL && strcmp(api, d->files.cert_pem) != 0;
-    json_t *out = json_pack("{s:s,s:s*,s:o}", "host", d->files.cert_pem, "api", own ? api : NULL,
-                            "trusted", fingerprints(d->files.ca_pem));
-    free(api);
-    return out;
+    return json_pack("{s:s,s:s*,s:o}", "host", d->files.cert_pem, "api", own ? api : NULL,
+                     "trusted", fingerprints(d->files.ca_pem));
 }
 
 /* Whether the record says the same. Also true while this host has no record. */
 static bool is_reported(const struct daemon *d, const json_t *now)
 {
-    struct meta_view *view = NULL;
-    json_t *record = NULL;
+    meta_view_auto_t *view = NULL;
+    json_auto_t *record = NULL;
     if (meta_view_open(d->meta, &view) != 0) {
         return true;
     }
     (void)meta_host_get(view, d->files.me.host_id, &record);
-    meta_view_close(view);
-    bool same = record == NULL || json_equal(json_object_get(record, "certificates"), now);
-    json_decref(record);
-    return same;
+    return record == NULL || json_equal(json_object_get(record, "certificates"), now);
 }
 
 static void on_reported(struct cluster_call *call, int status, json_t *result,

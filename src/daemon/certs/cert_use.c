@@ -7,6 +7,7 @@
 
 #include "daemon/daemon.h"
 #include "tessera/base/log.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/base/warning.h"
 #include "tessera/sys/fs.h"
@@ -36,37 +37,41 @@ static struct cert_use *use_add(struct cert_uses *uses, const char *setting, con
     return u;
 }
 
+static int read_facts(const struct config *cfg, const char **names, size_t count,
+                      struct cert_use *u, struct err *err)
+{
+    char_auto_t *cert = NULL, *key = NULL;
+    int rv = read_pem(cfg->api_cert_file, &cert, err);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = read_pem(cfg->api_key_file, &key, err);
+    return rv != 0 ? rv : cert_chain_facts(cert, key, names, count, &u->facts, err);
+}
+
 static int load_served(struct daemon *d, const struct config *cfg, struct cert_uses *out,
                        struct err *err)
 {
     const char *names[8];
     size_t count = 0, i;
-    char *cert = NULL, *key = NULL;
     struct err why = {0};
-    json_t *list = host_endpoint_names(cfg, &d->addresses), *v;
+    json_auto_t *list = host_endpoint_names(cfg, &d->addresses);
+    json_t *v;
     json_array_foreach(list, i, v)
     {
         names[count++] = json_string_value(v);
     }
     struct cert_use *u = use_add(out, "api_cert_file", cfg->api_cert_file, reload_it);
     u->served = true;
-    int rv = read_pem(cfg->api_cert_file, &cert, &why);
-    rv = rv == 0 ? read_pem(cfg->api_key_file, &key, &why) : rv;
-    rv = rv == 0 ? cert_chain_facts(cert, key, names, count, &u->facts, &why) : rv;
-    if (rv != 0) {
-        (void)err_set(err, rv, "api_cert_file %.100s: %.130s", u->path, why.msg);
-    }
-    free(cert);
-    free(key);
-    json_decref(list);
-    return rv;
+    int rv = read_facts(cfg, names, count, u, &why);
+    return rv == 0 ? 0 : err_set(err, rv, "api_cert_file %.100s: %.130s", u->path, why.msg);
 }
 
 /* The status reports a file that cannot be used, because the rest of the service works without
  * it. */
 static void load_trusted(struct cert_uses *out, const char *setting, const char *path)
 {
-    char *text = NULL;
+    char_auto_t *text = NULL;
     struct err why = {0};
     if (path[0] == '\0') {
         return;
@@ -75,7 +80,6 @@ static void load_trusted(struct cert_uses *out, const char *setting, const char 
     if (read_pem(path, &text, &why) != 0 || cert_trusted_facts(text, &u->facts, &why) != 0) {
         (void)str_copy(u->facts.trouble, sizeof(u->facts.trouble), why.msg);
     }
-    free(text);
 }
 
 int cert_uses_load(struct daemon *d, const struct config *cfg, struct cert_uses *out,

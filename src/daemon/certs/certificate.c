@@ -18,6 +18,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
+#include "tessera/base/scoped.h"
 #include "tessera/cluster/authority.h"
 #include "tessera/sys/built.h"
 #include "tessera/sys/cert.h"
@@ -69,7 +70,8 @@ static struct names names_needed(struct daemon *d, const struct config *cfg)
 static int sign(struct daemon *d, const struct config *cfg, const struct authority *a,
                 const char *key, char **cert_out, struct err *err)
 {
-    char name[128], *csr = NULL;
+    char_auto_t *csr = NULL;
+    char name[128];
     struct names names = names_needed(d, cfg);
     peer_cert_name(d->files.me.host_id, d->files.me.cluster_id, name);
     int rv = cert_request_new(key, name, &csr);
@@ -80,7 +82,6 @@ static int sign(struct daemon *d, const struct config *cfg, const struct authori
     if (rv == 0) {
         log_info("daemon", "this host's certificate was renewed, for its %zu names", names.count);
     }
-    free(csr);
     json_decref(names.alt);
     return rv;
 }
@@ -109,31 +110,34 @@ static int take(struct daemon *d, const struct config *cfg, const struct authori
                 struct err *err)
 {
     struct host_files next = d->files;
-    char *key = NULL, *cert = NULL;
-    int rv = 0;
+    char_auto_t *key = NULL, *cert = NULL;
     keep(&d->trust.link, strdup(a->link));
     keep(&d->trust.known, strdup(a->known));
     d->tls_due = true;
     next.ca_pem = a->trusted;
     if (renew && !cert_issued_by(d->files.cert_pem, a->cert)) {
-        rv = cert_key_new(&key);
+        int rv = cert_key_new(&key);
+        if (rv != 0) {
+            return rv;
+        }
         next.key_pem = key;
     }
-    if (rv == 0 && renew) {
-        rv = sign(d, cfg, a, next.key_pem, &cert, err);
+    if (renew) {
+        int rv = sign(d, cfg, a, next.key_pem, &cert, err);
+        if (rv != 0) {
+            return rv;
+        }
         next.cert_pem = cert;
     }
-    rv = rv == 0 ? host_files_replace(d->cfg.data_dir, &d->files, &next) : rv;
+    int rv = host_files_replace(d->cfg.data_dir, &d->files, &next);
     if (rv != 0) {
-        free(key);
-        free(cert);
         return rv;
     }
     if (cert != NULL) {
-        keep(&d->files.cert_pem, cert);
+        keep(&d->files.cert_pem, scoped_take(&cert));
     }
     if (key != NULL) {
-        keep(&d->files.key_pem, key);
+        keep(&d->files.key_pem, scoped_take(&key));
     }
     keep(&d->files.ca_pem, strdup(a->trusted));
     d->trust.version = a->version;
@@ -220,10 +224,8 @@ int certificate_order(void *daemon, struct err *err)
 
 static bool authority_changed(const struct daemon *d)
 {
-    json_t *record = authority_stored(d->meta);
-    bool changed = record != NULL && json_int(record, "version", 0) != d->trust.version;
-    json_decref(record);
-    return changed;
+    json_auto_t *record = authority_stored(d->meta);
+    return record != NULL && json_int(record, "version", 0) != d->trust.version;
 }
 
 static void look(struct timer *timer)

@@ -13,6 +13,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
 #include "tessera/base/need.h"
+#include "tessera/base/scoped.h"
 
 /* Another host that only trusts an authority of before needs the link to it. */
 static char *shown_to_hosts(const struct daemon *d)
@@ -58,7 +59,7 @@ static void links_close(struct link_tls *links)
 
 static int links_open(struct daemon *d, struct link_tls *out, struct err *err)
 {
-    char *cert = shown_to_hosts(d);
+    char_auto_t *cert = shown_to_hosts(d);
     int rv = 0;
     *out = (struct link_tls){0};
     if ((rv = open_one(d, cert, TLS_SERVER, "tessera-peer/1", &out->peer_server, err)) != 0 ||
@@ -67,7 +68,6 @@ static int links_open(struct daemon *d, struct link_tls *out, struct err *err)
         (rv = open_one(d, cert, TLS_CLIENT, "tessera-raft/1", &out->raft_client, err)) != 0) {
         links_close(out);
     }
-    free(cert);
     return rv;
 }
 

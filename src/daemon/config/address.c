@@ -12,6 +12,7 @@
 #include "daemon/daemon.h"
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
+#include "tessera/meta/scoped_view.h"
 #include "tessera/sys/interfaces.h"
 
 /* Text of an interface's address, or false for kinds that are none. */
@@ -123,8 +124,8 @@ static const char *chosen_key(const struct config *cfg)
 /* The address under which the others know this host; "" if there is no record of it. */
 static void known_address(const struct daemon *d, const char *key, char *out, size_t size)
 {
-    struct meta_view *view = NULL;
-    json_t *record = NULL;
+    meta_view_auto_t *view = NULL;
+    json_auto_t *record = NULL;
     out[0] = '\0';
     if (meta_view_open(d->meta, &view) != 0) {
         return;
@@ -136,8 +137,6 @@ static void known_address(const struct daemon *d, const char *key, char *out, si
             out[0] = '\0';
         }
     }
-    json_decref(record);
-    meta_view_close(view);
 }
 
 /* "eth0 10.0.0.5, virbr0 192.168.122.1": what there was to choose from. */

@@ -14,6 +14,7 @@
 #include "daemon/storage/image_store.h"
 #include "daemon/config/unit.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/text_file.h"
 #include "tessera/cluster/pair.h"
 
@@ -82,7 +83,8 @@ static void check_certificates(struct daemon *d)
 
 static void check_secret(const char *setting, const char *path)
 {
-    char *text = NULL, line[1400];
+    char_auto_t *text = NULL;
+    char line[1400];
     size_t size = 0;
     struct err err = {0};
     if (path[0] == '\0') {
@@ -97,7 +99,6 @@ static void check_secret(const char *setting, const char *path)
         (void)snprintf(line, sizeof(line), "%s: %s", path, why);
         tell(setting, line);
     }
-    free(text);
 }
 
 /* Such a path is valid, but hardly ever meant, as with quotes that a word processor has changed. A

@@ -80,23 +80,33 @@ static int read_certificates(struct daemon *d, const struct config *cfg, struct 
     return rv;
 }
 
+static int read_over_defaults(const struct daemon *d, struct config *out, struct err *err)
+{
+    int rv = d->config_path != NULL ? config_load(out, d->config_path, err) : 0;
+    if (rv != 0) {
+        return rv;
+    }
+    if (out->admin_socket[0] == '\0') { /* as main.c filled it in */
+        rv = config_set(out, "admin_socket", d->cfg.admin_socket, err);
+        if (rv != 0) {
+            return rv;
+        }
+    }
+    rv = drill_settings(&d->files.lineage, out, err);
+    if (rv != 0) {
+        return rv;
+    }
+    const char *name = config_restart_needed(reload_current(d), out);
+    return name == NULL ? 0 : err_set(err, TSR_EINVAL, "%s can only change with a restart", name);
+}
+
 int reload_read(const struct daemon *d, struct config *out, struct err *err)
 {
     int rv = config_init_defaults(out);
     if (rv != 0) {
         return rv;
     }
-    if (d->config_path != NULL) {
-        rv = config_load(out, d->config_path, err);
-    }
-    if (rv == 0 && out->admin_socket[0] == '\0') { /* as main.c filled it in */
-        rv = config_set(out, "admin_socket", d->cfg.admin_socket, err);
-    }
-    rv = rv == 0 ? drill_settings(&d->files.lineage, out, err) : rv;
-    const char *name = rv == 0 ? config_restart_needed(reload_current(d), out) : NULL;
-    if (name != NULL) {
-        rv = err_set(err, TSR_EINVAL, "%s can only change with a restart", name);
-    }
+    rv = read_over_defaults(d, out, err);
     if (rv != 0) {
         config_free(out);
     }

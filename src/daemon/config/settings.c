@@ -8,6 +8,7 @@
 #include "tessera/base/digest.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
+#include "tessera/base/scoped.h"
 #include "tessera/sys/cert.h"
 
 void settings_limits(const struct daemon *d, const struct config *cfg, struct image_limits *out)
@@ -42,12 +43,10 @@ void settings_limits(const struct daemon *d, const struct config *cfg, struct im
 static uint32_t value_digest(const struct config *cfg, const struct config *defaults,
                              const char *name)
 {
-    struct buf value = {0}, fallback = {0};
+    buf_auto_t value = {0}, fallback = {0};
     tsr_assert(config_get(cfg, name, &value) == 0 && config_get(defaults, name, &fallback) == 0);
     bool same = value.size == fallback.size && memcmp(value.data, fallback.data, value.size) == 0;
     uint32_t digest = same ? 0 : crc32c(0, value.data, value.size) | 1u;
-    buf_free(&value);
-    buf_free(&fallback);
     return digest;
 }
 
@@ -184,18 +183,17 @@ int settings_api_tls(struct daemon *d, const struct config *cfg, struct tls **ou
     if (cfg->api_cert_file[0] == '\0') {
         return tls_new(&options, out, err);
     }
-    char *cert = NULL, *key = NULL;
+    char_auto_t *cert = NULL, *key = NULL;
     int rv = read_text(cfg->api_cert_file, &cert, err);
-    if (rv == 0) {
-        rv = read_text(cfg->api_key_file, &key, err);
+    if (rv != 0) {
+        return rv;
     }
-    if (rv == 0) {
-        options = (struct tls_options){.role = TLS_SERVER, .cert_pem = cert, .key_pem = key};
-        rv = tls_new(&options, out, err);
+    rv = read_text(cfg->api_key_file, &key, err);
+    if (rv != 0) {
+        return rv;
     }
-    free(cert);
-    free(key);
-    return rv;
+    options = (struct tls_options){.role = TLS_SERVER, .cert_pem = cert, .key_pem = key};
+    return tls_new(&options, out, err);
 }
 
 /* What a joining host must trust: the last certificate that the API shows. That is the cluster's
@@ -203,7 +201,7 @@ int settings_api_tls(struct daemon *d, const struct config *cfg, struct tls **ou
 int settings_join_pin(const struct daemon *d, const struct config *cfg, uint8_t out[32],
                       struct err *err)
 {
-    char *text = NULL;
+    char_auto_t *text = NULL;
     const char *last = d->files.ca_pem;
     if (cfg->api_cert_file[0] != '\0') {
         int rv = read_text(cfg->api_cert_file, &text, err);
@@ -216,7 +214,6 @@ int settings_join_pin(const struct daemon *d, const struct config *cfg, uint8_t 
         }
     }
     int rv = cert_fingerprint(last, out);
-    free(text);
     return rv == 0 ? 0
                    : err_set(err, TSR_ECORRUPT,
                              "the certificate of the API or of the cluster's authority is damaged");
@@ -250,25 +247,38 @@ static void warn_of_doubt(void *path, const char *sentence)
     log_warn("daemon", "%.120s: %s", (const char *)path, sentence);
 }
 
+static int read_policy(const struct config *cfg, struct rules *out, struct err *err)
+{
+    char_auto_t *text = NULL;
+    struct err why = {0};
+    int rv = read_text(cfg->policy_file, &text, err);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = policy_rules_parse(text, strlen(text), &out->policy, &why);
+    return rv == 0 ? 0 : err_set(err, rv, "%.120s: %.130s", cfg->policy_file, why.msg);
+}
+
+static int read_protections(const struct config *cfg, struct rules *out, struct err *err)
+{
+    char_auto_t *text = NULL;
+    struct err why = {0};
+    int rv = read_text(cfg->property_protection_file, &text, err);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = property_rules_parse(text, strlen(text),
+                              strcmp(cfg->property_protection_rule_format, "policies") == 0,
+                              out->policy, &out->properties, &why);
+    return rv == 0 ? 0 : err_set(err, rv, "%.120s: %.130s", cfg->property_protection_file, why.msg);
+}
+
 int settings_rules(const struct config *cfg, struct rules *out, struct err *err)
 {
-    char *text = NULL;
-    struct err why = {0};
-    int rv = 0;
     *out = (struct rules){0};
-    if (cfg->policy_file[0] != '\0' && (rv = read_text(cfg->policy_file, &text, err)) == 0) {
-        rv = policy_rules_parse(text, strlen(text), &out->policy, &why);
-        rv = rv == 0 ? 0 : err_set(err, rv, "%.120s: %.130s", cfg->policy_file, why.msg);
-        free(text);
-    }
-    if (rv == 0 && cfg->property_protection_file[0] != '\0' &&
-        (rv = read_text(cfg->property_protection_file, &text, err)) == 0) {
-        rv = property_rules_parse(text, strlen(text),
-                                  strcmp(cfg->property_protection_rule_format, "policies") == 0,
-                                  out->policy, &out->properties, &why);
-        rv = rv == 0 ? 0
-                     : err_set(err, rv, "%.120s: %.130s", cfg->property_protection_file, why.msg);
-        free(text);
+    int rv = cfg->policy_file[0] != '\0' ? read_policy(cfg, out, err) : 0;
+    if (rv == 0 && cfg->property_protection_file[0] != '\0') {
+        rv = read_protections(cfg, out, err);
     }
     if (rv != 0) {
         settings_rules_free(out);

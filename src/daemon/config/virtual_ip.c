@@ -10,6 +10,7 @@
 
 #include "daemon/daemon.h"
 #include "tessera/base/log.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/sys/fs.h"
 
@@ -57,9 +58,8 @@ void virtual_ip_save_clients(const struct daemon *d)
         return;
     }
     path_join(path, d->cfg.data_dir, clients_file);
-    char *text = json_text(heard, &size);
+    char_auto_t *text = json_text(heard, &size);
     int rv = text != NULL ? fs_write_file(fs_real(), path, text, size) : TSR_ENOMEM;
-    free(text);
     if (rv != 0) {
         log_warn("daemon", "%s cannot be written, so clients of the other host may hang: %s", path,
                  err_text(rv));
@@ -69,14 +69,13 @@ void virtual_ip_save_clients(const struct daemon *d)
 static void load_clients(struct daemon *d)
 {
     enum { FILE_MAX = 4 << 20 };
-    char path[PATH_BYTES], *text = NULL;
+    char_auto_t *text = NULL;
+    char path[PATH_BYTES];
     size_t size = 0;
     path_join(path, d->cfg.data_dir, clients_file);
     if (fs_read_file(fs_real(), path, FILE_MAX, &text, &size) == 0) {
-        json_t *heard = json_parse(text, size);
+        json_auto_t *heard = json_parse(text, size);
         endpoint_inherit_clients(d->endpoint, heard);
-        json_decref(heard);
-        free(text);
     }
     (void)fs_unlink(fs_real(), path);
 }
@@ -101,10 +100,15 @@ int virtual_ip_open(struct daemon *d, struct err *err)
         o.ip_count += network_parse(cfg->virtual_ip.items[i], &o.ips[o.ip_count]);
     }
     int rv = thread_pool_new("endpoint", 1, &d->endpoint_pool);
-    rv = rv == 0 && o.hook[0] != '\0' ? thread_pool_new("hook", 1, &d->hook_pool) : rv;
+    if (rv == 0 && o.hook[0] != '\0') {
+        rv = thread_pool_new("hook", 1, &d->hook_pool);
+    }
+    if (rv != 0) {
+        return err_set(err, rv, "cannot start threads");
+    }
     o.pool = d->endpoint_pool;
     o.hook_pool = d->hook_pool;
-    rv = rv == 0 ? endpoint_new(&o, &d->endpoint) : rv;
+    rv = endpoint_new(&o, &d->endpoint);
     if (rv != 0) {
         return err_set(err, rv, "cannot start threads");
     }

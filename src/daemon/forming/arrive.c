@@ -55,12 +55,11 @@ static void tell(struct arrive *a)
     struct daemon *d = a->d;
     size_t size = 0;
     const json_t *host = json_array_get(a->hosts, a->at % json_array_size(a->hosts));
-    json_t *head =
+    json_auto_t *head =
         json_pack("{s:s,s:{s:I,s:s,s:s,s:s}}", "method", "host.moved", "args", "raft_id",
                   (json_int_t)d->files.me.raft_id, "api_url", d->addresses.api_url, "peer_address",
                   d->addresses.peer_address, "raft_address", d->addresses.raft_address);
     a->text = tsr_need(head != NULL ? json_text(head, &size) : NULL);
-    json_decref(head);
     a->call = (struct peer_call){
         .host_id = (uint64_t)json_int(host, "id", 0),
         .type = PEER_CONTROL,
@@ -90,10 +89,8 @@ static void on_timer(struct timer *timer)
 /* The hosts of hosts.json, or NULL. */
 static json_t *read_hosts(const struct daemon *d)
 {
-    json_t *file = form_read_json(d->cfg.data_dir, "hosts.json");
-    json_t *hosts = json_incref(json_arr(file, "hosts"));
-    json_decref(file);
-    return hosts;
+    json_auto_t *file = form_read_json(d->cfg.data_dir, "hosts.json");
+    return json_incref(json_arr(file, "hosts"));
 }
 
 void arrive_prepare(struct daemon *d)

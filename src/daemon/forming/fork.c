@@ -18,6 +18,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/image_status.h"
 #include "tessera/base/log.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/meta/directory.h"
 
@@ -69,7 +70,8 @@ static int leave_hosts(const struct daemon *d, struct meta_view *view, json_t *c
 /* They would fetch their data from other servers again. */
 static int end_imports(struct meta_view *view, json_t *commands)
 {
-    json_t *images = json_array(), *image;
+    json_auto_t *images = json_array();
+    json_t *image;
     size_t i;
     int rv = meta_images_by_status(view, image_status_name(IMAGE_IMPORTING), images);
     json_array_foreach(images, i, image)
@@ -82,15 +84,13 @@ static int end_imports(struct meta_view *view, json_t *commands)
                       "epoch", (json_int_t)json_int(session, "epoch", 0), "message",
                       "A drill does not resume the imports of its backup."));
     }
-    json_decref(images);
     return rv;
 }
 
 static int add_restore(const struct daemon *d, struct meta_view *view, json_t *commands)
 {
-    json_t *file = form_read_json(d->cfg.data_dir, "restore.json");
+    json_auto_t *file = form_read_json(d->cfg.data_dir, "restore.json");
     int rv = json_array_extend(commands, json_arr(file, "commands")) == 0 ? 0 : TSR_ECORRUPT;
-    json_decref(file);
     return rv == 0 && d->files.lineage.drill ? end_imports(view, commands) : rv;
 }
 
@@ -99,10 +99,9 @@ static int make_commands(const struct daemon *d, struct meta_view *view, json_t 
 {
     const struct lineage *own = &d->files.lineage;
     struct lineage recorded = {0};
-    json_t *entry = NULL;
+    json_auto_t *entry = NULL;
     int rv = meta_dir_get(view, DIR_GENERATION, "current", &entry);
     (void)lineage_parse(entry, &recorded); /* otherwise it is replaced */
-    json_decref(entry);
     if ((rv != 0 && rv != TSR_ENOENT) || strcmp(lineage_id(&recorded), lineage_id(own)) == 0) {
         return rv;
     }
@@ -120,7 +119,7 @@ static int apply_batch(struct daemon *d)
 {
     struct meta_view *view = NULL;
     json_t *commands = json_array();
-    json_t *batch = json_pack("{s:s,s:o}", "op", "batch", "commands", commands);
+    json_auto_t *batch = json_pack("{s:s,s:o}", "op", "batch", "commands", commands);
     int code = 0, rv = batch != NULL ? meta_view_open(d->meta, &view) : TSR_ENOMEM;
     if (rv == 0) {
         rv = make_commands(d, view, commands);
@@ -129,11 +128,9 @@ static int apply_batch(struct daemon *d)
     if (rv == 0 && json_array_size(commands) > 0) {
         size_t size = 0;
         json_set_int(batch, "born", (int64_t)consensus_applied(d->consensus)); /* as meta_submit */
-        char *text = json_text(batch, &size);
+        char_auto_t *text = json_text(batch, &size);
         rv = text != NULL ? consensus_recover_submit(d->consensus, text, size, &code) : TSR_ENOMEM;
-        free(text);
     }
-    json_decref(batch);
     return rv != 0 ? rv : code != 0 ? TSR_ECORRUPT : 0;
 }
 

@@ -28,6 +28,7 @@
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
 #include "tessera/base/reason.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/base/version.h"
 #include "tessera/chunk/owner.h"
@@ -79,9 +80,11 @@ void form_password(struct loop *loop, char out[25])
 
 int form_certificates(struct daemon *d, struct host_files *f, char **ca_key, struct err *err)
 {
-    char name[128], *csr = NULL;
+    char_auto_t *csr = NULL;
+    char name[128];
     const char *names[CERT_NAMES_MAX];
-    json_t *alt = host_alt_names(&d->cfg, &d->addresses), *v;
+    json_auto_t *alt = host_alt_names(&d->cfg, &d->addresses);
+    json_t *v;
     size_t count = 0, i;
     json_array_foreach(alt, i, v)
     {
@@ -98,8 +101,6 @@ int form_certificates(struct daemon *d, struct host_files *f, char **ca_key, str
         rv = cert_sign(csr, name, names, count, HOST_CERT_DAYS, f->ca_pem, *ca_key, &f->cert_pem,
                        err);
     }
-    free(csr);
-    json_decref(alt);
     return rv;
 }
 
@@ -107,17 +108,17 @@ int form_certificates(struct daemon *d, struct host_files *f, char **ca_key, str
 static int first_commands(struct daemon *d, const struct host_files *f, const char *ca_key,
                           const char *password, const char *cluster_name, json_t **out)
 {
-    json_t *authority = NULL, *identity = NULL;
+    json_auto_t *authority = NULL, *identity = NULL;
     int rv = authority_record(f->cluster_key, f->ca_pem, ca_key, &authority);
-    if (rv == 0) {
-        rv = identity_init_commands(f->cluster_key, password, d->control, &identity);
-    }
     if (rv != 0) {
-        json_decref(authority);
         return rv;
     }
-    json_t *list = json_pack(
-        "[{s:s,s:s,s:s,s:I},{s:s,s:s,s:s,s:[s],s:s,s:s,s:s,s:s},{s:s,s:I,s:s},{s:s,s:s,s:s,s:o,s:s}"
+    rv = identity_init_commands(f->cluster_key, password, d->control, &identity);
+    if (rv != 0) {
+        return rv;
+    }
+    json_auto_t *list = json_pack(
+        "[{s:s,s:s,s:s,s:I},{s:s,s:s,s:s,s:[s],s:s,s:s,s:s,s:s},{s:s,s:I,s:s},{s:s,s:s,s:s,s:O,s:s}"
         ","
         "{s:s,s:I,s:I,s:s,s:s}]",
         "op", "cluster.init", "cluster_id", f->me.cluster_id, "name", cluster_name, "chunk_bytes",
@@ -131,18 +132,15 @@ static int first_commands(struct daemon *d, const struct host_files *f, const ch
         "op", "endpoint.grant", "host", (json_int_t)f->me.host_id, "epoch", (json_int_t)1,
         "address", d->addresses.api_url, "reason", "cluster formed");
     if (list == NULL) {
-        json_decref(identity);
         return TSR_ENOMEM;
     }
     json_array_extend(list, identity);
-    json_decref(identity);
     struct err err = {0};
     rv = metadef_standard(d->control, list, &err);
     if (rv != 0) {
-        json_decref(list);
         return rv;
     }
-    *out = json_pack("{s:s,s:o}", "op", "batch", "commands", list);
+    *out = json_pack("{s:s,s:O}", "op", "batch", "commands", list);
     return *out != NULL ? 0 : TSR_ENOMEM;
 }
 
@@ -150,27 +148,24 @@ int form_write_json(const char *dir, const char *name, const json_t *value)
 {
     char path[PATH_BYTES];
     size_t size = 0;
-    char *text = json_text(value, &size);
+    char_auto_t *text = json_text(value, &size);
     if (text == NULL) {
         return TSR_ENOMEM;
     }
     path_join(path, dir, name);
-    int rv = fs_write_file(fs_real(), path, text, size);
-    free(text);
-    return rv;
+    return fs_write_file(fs_real(), path, text, size);
 }
 
 json_t *form_read_json(const char *dir, const char *name)
 {
-    char path[PATH_BYTES], *text = NULL;
+    char_auto_t *text = NULL;
+    char path[PATH_BYTES];
     size_t size = 0;
     path_join(path, dir, name);
     if (fs_read_file(fs_real(), path, JSON_FILE_MAX, &text, &size) != 0) {
         return NULL;
     }
-    json_t *file = json_parse(text, size);
-    free(text);
-    return file;
+    return json_parse(text, size);
 }
 
 int form_remove_leftovers(struct daemon *d)
@@ -201,13 +196,43 @@ int form_remove_leftovers(struct daemon *d)
     return 0;
 }
 
+static int write_cluster(struct daemon *d, struct host_files *files, const char *password,
+                         const char *name, struct err *err)
+{
+    char path[PATH_BYTES];
+    char_auto_t *ca_key = NULL;
+    json_auto_t *batch = NULL;
+    path_join(path, d->cfg.data_dir, "raft");
+    int rv = form_remove_leftovers(d);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = form_certificates(d, files, &ca_key, err);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = first_commands(d, files, ca_key, password, name, &batch);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = fs_mkdirs(fs_real(), path);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = consensus_bootstrap(fs_real(), path, files->me.raft_id, d->addresses.raft_address);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = form_write_json(d->cfg.data_dir, "init.json", batch);
+    return rv != 0 ? rv : host_files_store(d->cfg.data_dir, files);
+}
+
 static int do_init(struct form *form, const json_t *args, json_t **result_out, struct err *err)
 {
     struct daemon *d = form->d;
     struct host_files files = {.me = {.host_id = 1, .raft_id = raft_id_of(1, 1)}};
-    char given[25], path[PATH_BYTES], *ca_key = NULL;
+    char given[25];
     uint8_t random[16];
-    json_t *batch = NULL;
     const char *password = json_str(args, "admin_password");
     if (password != NULL && (password[0] == '\0' || strlen(password) > 255)) {
         return err_set(err, TSR_EINVAL, "admin_password must have 1 to 255 bytes");
@@ -225,21 +250,8 @@ static int do_init(struct form *form, const json_t *args, json_t **result_out, s
     loop_random(d->control, files.cluster_key, sizeof(files.cluster_key));
     (void)str_copy(files.me.name, sizeof(files.me.name), d->addresses.name);
     files.me.chunk_bytes = (uint32_t)d->cfg.chunk_bytes;
-    path_join(path, d->cfg.data_dir, "raft");
-    int rv = form_remove_leftovers(d);
-    if (rv == 0) {
-        rv = form_certificates(d, &files, &ca_key, err);
-    }
-    if (rv == 0) {
-        rv = first_commands(d, &files, ca_key, password != NULL ? password : given,
-                            json_str_or(args, "name", "tessera"), &batch);
-    }
-    if (rv == 0 && (rv = fs_mkdirs(fs_real(), path)) == 0 &&
-        (rv = consensus_bootstrap(fs_real(), path, files.me.raft_id, d->addresses.raft_address)) ==
-            0 &&
-        (rv = form_write_json(d->cfg.data_dir, "init.json", batch)) == 0) {
-        rv = host_files_store(d->cfg.data_dir, &files);
-    }
+    int rv = write_cluster(d, &files, password != NULL ? password : given,
+                           json_str_or(args, "name", "tessera"), err);
     if (rv == 0) {
         *result_out = json_pack("{s:s,s:s,s:s}", "cluster_id", files.me.cluster_id, "host",
                                 files.me.name, "api_url", d->addresses.api_url);
@@ -247,8 +259,6 @@ static int do_init(struct form *form, const json_t *args, json_t **result_out, s
             json_set_str(*result_out, "admin_password", given);
         }
     }
-    free(ca_key);
-    json_decref(batch);
     host_files_free(&files);
     return rv;
 }
@@ -278,13 +288,21 @@ static int take_answer(struct daemon *d, const json_t *answer, struct host_files
         return TSR_ENOMEM;
     }
     int rv = chunk_home_take(&d->images, cluster, f->me.host_id, err);
-    rv = rv == 0 ? form_remove_leftovers(d) : rv;
-    if (rv == 0 && json_arr(answer, "hosts") != NULL) { /* whom to ask until there is a store */
-        json_t *hosts = json_pack("{s:O}", "hosts", json_arr(answer, "hosts"));
-        rv = form_write_json(d->cfg.data_dir, "hosts.json", hosts);
-        json_decref(hosts);
+    if (rv != 0) {
+        return rv;
     }
-    rv = rv == 0 ? fork_guard(d->cfg.data_dir, f) : rv;
+    rv = form_remove_leftovers(d);
+    if (rv != 0) {
+        return rv;
+    }
+    if (json_arr(answer, "hosts") != NULL) { /* whom to ask until there is a store */
+        json_auto_t *hosts = json_pack("{s:O}", "hosts", json_arr(answer, "hosts"));
+        rv = form_write_json(d->cfg.data_dir, "hosts.json", hosts);
+        if (rv != 0) {
+            return rv;
+        }
+    }
+    rv = fork_guard(d->cfg.data_dir, f);
     return rv != 0 ? rv : host_files_store(d->cfg.data_dir, f);
 }
 
@@ -345,7 +363,7 @@ static int ask(const struct join_token *token, const char *address, const json_t
 int form_ask_hosts(struct loop *loop, const struct join_token *token, const char *text,
                    const json_t *request, json_t **answer_out, struct err *err)
 {
-    json_t *addresses = join_token_addresses(text);
+    json_auto_t *addresses = join_token_addresses(text);
     struct err last = {0}, refusal = {0};
     size_t count = json_array_size(addresses), i = 0;
     int rv = TSR_ECONNECT;
@@ -384,7 +402,6 @@ int form_ask_hosts(struct loop *loop, const struct join_token *token, const char
                      "counts as used then, make a new one with `tessera cluster token create`",
                      json_string_value(json_array_get(addresses, i - 1)));
     }
-    json_decref(addresses);
     return rv == TSR_EUNAUTHORIZED ? TSR_EFORBIDDEN : rv; /* 401 would ask for a login */
 }
 
@@ -420,44 +437,44 @@ static int ask_to_join(struct daemon *d, const struct join_token *token, const c
     return rv;
 }
 
-static int do_join(struct form *form, const json_t *args, json_t **result_out, struct err *err)
+static int join_with(struct daemon *d, const json_t *args, struct host_files *files,
+                     json_t **answer_out, struct err *err)
 {
-    struct daemon *d = form->d;
     struct join_token token;
-    struct host_files files = {0};
-    char *csr = NULL;
-    json_t *answer = NULL;
-    const char *text = json_str(args, "token");
+    char_auto_t *csr = NULL;
+    const char *text = json_str(args, "token"), *role = json_str_or(args, "role", "image");
     if (text == NULL || join_token_parse(text, &token) != 0) {
         return err_set(err, TSR_EINVAL, "this is not a join token");
     }
-    int rv = cert_key_new(&files.key_pem);
-    if (rv == 0) {
-        rv = cert_request_new(files.key_pem, d->addresses.name, &csr);
+    int rv = cert_key_new(&files->key_pem);
+    if (rv != 0) {
+        return rv;
     }
-    if (rv == 0) {
-        const char *role = json_str_or(args, "role", "image");
-        json_t *request =
-            json_pack("{s:s,s:s,s:s,s:s,s:[s],s:s,s:s,s:s,s:s,s:o}", "secret", token.secret, "csr",
-                      csr, "name", d->addresses.name, "zone", d->cfg.zone, "roles", role, "api_url",
-                      d->addresses.api_url, "peer_address", d->addresses.peer_address,
-                      "raft_address", d->addresses.raft_address, "version", tsr_version,
-                      "alt_names", host_alt_names(&d->cfg, &d->addresses));
-        json_set_bool(request, "generations", true);
-        json_object_set_new(request, "images_of", images_of(d));
-        rv = ask_to_join(d, &token, text, request, &answer, err);
-        json_decref(request);
+    rv = cert_request_new(files->key_pem, d->addresses.name, &csr);
+    if (rv != 0) {
+        return rv;
     }
-    if (rv == 0) {
-        rv = take_answer(d, answer, &files, err);
-    }
+    json_auto_t *request = json_pack(
+        "{s:s,s:s,s:s,s:s,s:[s],s:s,s:s,s:s,s:s,s:o}", "secret", token.secret, "csr", csr, "name",
+        d->addresses.name, "zone", d->cfg.zone, "roles", role, "api_url", d->addresses.api_url,
+        "peer_address", d->addresses.peer_address, "raft_address", d->addresses.raft_address,
+        "version", tsr_version, "alt_names", host_alt_names(&d->cfg, &d->addresses));
+    json_set_bool(request, "generations", true);
+    json_object_set_new(request, "images_of", images_of(d));
+    rv = ask_to_join(d, &token, text, request, answer_out, err);
+    return rv != 0 ? rv : take_answer(d, *answer_out, files, err);
+}
+
+static int do_join(struct form *form, const json_t *args, json_t **result_out, struct err *err)
+{
+    struct host_files files = {0};
+    json_auto_t *answer = NULL;
+    int rv = join_with(form->d, args, &files, &answer, err);
     if (rv == 0) {
         *result_out = json_pack("{s:s,s:s,s:I}", "cluster_id", files.me.cluster_id, "host",
                                 files.me.name, "host_id", (json_int_t)files.me.host_id);
         json_object_set(*result_out, "notes", json_arr(answer, "notes"));
     }
-    json_decref(answer);
-    free(csr);
     host_files_free(&files);
     return rv;
 }

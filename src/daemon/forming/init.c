@@ -9,6 +9,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
+#include "tessera/base/scoped.h"
 #include "tessera/sys/fs.h"
 
 enum { INIT_RETRY_MS = 200, INIT_FILE_MAX = 1024 * 1024 };
@@ -64,7 +65,8 @@ static void on_timer(struct timer *timer)
 
 int init_load(struct daemon *d, struct err *err)
 {
-    char path[PATH_BYTES], *text = NULL;
+    char_auto_t *text = NULL;
+    char path[PATH_BYTES];
     size_t size = 0;
     path_join(path, d->cfg.data_dir, "init.json");
     int rv = fs_read_file(fs_real(), path, INIT_FILE_MAX, &text, &size);
@@ -75,7 +77,6 @@ int init_load(struct daemon *d, struct err *err)
         return err_set(err, rv, "%s cannot be read", path);
     }
     d->init_batch = json_parse(text, size);
-    free(text);
     return d->init_batch != NULL ? 0 : err_set(err, TSR_ECORRUPT, "%s is damaged", path);
 }
 

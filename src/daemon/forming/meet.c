@@ -358,13 +358,12 @@ void meet_ask(void *daemon, const json_t *host)
     if (d->files.lineage.count > 0 || theirs != NULL) { /* otherwise that host is only down */
         side_describe(d, theirs, &own);
     }
-    json_t *statement = generation_statement_sign(&own, d->files.cluster_key);
+    json_auto_t *statement = generation_statement_sign(&own, d->files.cluster_key);
     *q = (struct question){.work = {.loop = d->control, .run = ask_run, .done = ask_done},
                            .d = d,
                            .host = id,
                            .asked_ms = now,
                            .text = json_text(statement, NULL)};
-    json_decref(statement);
     (void)tsr_need(q->text);
     (void)str_copy(q->url, sizeof(q->url), url);
     pool_submit(m->pool, &q->work);

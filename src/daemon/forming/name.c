@@ -12,6 +12,7 @@
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
 #include "tessera/cluster/returning.h"
+#include "tessera/meta/scoped_view.h"
 
 struct renaming {
     struct cluster_call call;
@@ -21,15 +22,12 @@ struct renaming {
 /* The record that the cluster has of this host, or NULL. */
 static json_t *own_record(const struct daemon *d)
 {
-    struct meta_view *view = NULL;
+    meta_view_auto_t *view = NULL;
     json_t *record = NULL;
-    if (meta_view_open(d->meta, &view) == 0) {
-        if (meta_host_get(view, d->files.me.host_id, &record) != 0) {
-            record = NULL;
-        }
-        meta_view_close(view);
+    if (meta_view_open(d->meta, &view) != 0) {
+        return NULL;
     }
-    return record;
+    return meta_host_get(view, d->files.me.host_id, &record) == 0 ? record : NULL;
 }
 
 /* From now on this host uses the name that the cluster knows. Returns whether it is another one, so
@@ -52,10 +50,9 @@ static bool take_name(struct daemon *d, const struct host *host)
 
 void name_load(struct daemon *d)
 {
-    json_t *record = own_record(d);
+    json_auto_t *record = own_record(d);
     struct host host = host_decode(record);
     (void)take_name(d, &host); /* the certificate is looked at next */
-    json_decref(record);
     if (d->cfg.host_name[0] == '\0' && strcmp(d->addresses.name, d->files.me.name) != 0) {
         log_info("daemon",
                  "this machine is called %s; in the cluster this host stays %s. To rename it, use "
@@ -82,6 +79,7 @@ static void renamed(struct cluster_call *call, int status, json_t *result, const
 
 static void ask(struct daemon *d)
 {
+    tsr_assert(!d->renaming);
     struct renaming *r = tsr_need(calloc(1, sizeof(*r)));
     r->d = d;
     r->call = (struct cluster_call){.loop = d->control,
@@ -95,7 +93,7 @@ static void ask(struct daemon *d)
 
 void name_look(struct daemon *d)
 {
-    json_t *record = own_record(d);
+    json_auto_t *record = own_record(d);
     struct host host = host_decode(record);
     if (take_name(d, &host)) {
         reload_certificate(d);
@@ -107,5 +105,4 @@ void name_look(struct daemon *d)
             ask(d);
         }
     }
-    json_decref(record);
 }

@@ -159,18 +159,14 @@ static json_t *read_hosts(const struct daemon *d)
 
 int64_t rejoin_contact(const struct daemon *d)
 {
-    json_t *file = read_hosts(d);
-    int64_t at = json_int(file, "contact_s", 0);
-    json_decref(file);
-    return at;
+    json_auto_t *file = read_hosts(d);
+    return json_int(file, "contact_s", 0);
 }
 
 bool rejoin_possible(const struct daemon *d)
 {
-    json_t *file = read_hosts(d);
-    bool any = json_array_size(json_arr(file, "hosts")) > 0 || d->damage.contact.id != 0;
-    json_decref(file);
-    return any;
+    json_auto_t *file = read_hosts(d);
+    return json_array_size(json_arr(file, "hosts")) > 0 || d->damage.contact.id != 0;
 }
 
 /* The host that the other generation has named may have moved, or may be unknown here. The next
@@ -191,13 +187,12 @@ static void take_contact(struct rejoin *r)
     } else {
         (void)json_array_append_new(r->hosts, generation_contact_json(contact));
     }
-    json_t *file =
+    json_auto_t *file =
         json_pack("{s:O,s:I}", "hosts", r->hosts, "contact_s", (json_int_t)rejoin_contact(r->d));
     int rv = form_write_json(r->d->cfg.data_dir, "hosts.json", file);
     if (rv != 0) {
         log_warn("rejoin", "hosts.json cannot be written: %s", err_text(rv));
     }
-    json_decref(file);
 }
 
 static bool address_of(void *arg, uint64_t host_id, char *out, size_t size)
@@ -290,14 +285,13 @@ static void ask_generation(struct rejoin *r)
 {
     const json_t *host = json_array_get(r->hosts, r->at);
     struct meta_view *view = NULL;
-    json_t *record = NULL;
+    json_auto_t *record = NULL;
     if (json_str(host, "api_url") == NULL && r->d->meta != NULL &&
         meta_view_open(r->d->meta, &view) == 0) {
         (void)meta_host_get(view, (uint64_t)json_int(host, "id", 0), &record);
         meta_view_close(view);
     }
     meet_ask(r->d, record != NULL ? record : host);
-    json_decref(record);
 }
 
 void rejoin_heard_of(struct rejoin *r, const struct generation_statement *follow, const char *text)
@@ -342,7 +336,7 @@ static void answered(struct peer_call *call, int status, struct peer_bytes head,
     if (r->stopped) {
         return;
     }
-    json_t *answer = head.size > 0 ? json_parse(head.data, head.size) : NULL;
+    json_auto_t *answer = head.size > 0 ? json_parse(head.data, head.size) : NULL;
     check_twice(r, status);
     if (status == TSR_ECONNECT) {
         ask_generation(r);
@@ -356,7 +350,6 @@ static void answered(struct peer_call *call, int status, struct peer_bytes head,
         r->at = (r->at + 1) % json_array_size(r->hosts);
         timer_start(&r->timer, r->at == 0 ? ROUND_MS : NEXT_MS);
     }
-    json_decref(answer);
 }
 
 static void ask(struct rejoin *r)
@@ -364,12 +357,12 @@ static void ask(struct rejoin *r)
     struct daemon *d = r->d;
     size_t size = 0;
     const char *nonce = d->damage.nonce;
-    json_t *head = json_pack("{s:s,s:{s:s,s:s,s:I,s:s,s:s?,s:b}}", "method", "host.rejoin", "args",
-                             "code", d->damage.code, "reason", d->damage.reason, "raft_id",
-                             (json_int_t)d->files.me.raft_id, "version", tsr_version, "nonce",
-                             nonce[0] != '\0' ? nonce : NULL, "notices_rollbacks", true);
+    json_auto_t *head =
+        json_pack("{s:s,s:{s:s,s:s,s:I,s:s,s:s?,s:b}}", "method", "host.rejoin", "args", "code",
+                  d->damage.code, "reason", d->damage.reason, "raft_id",
+                  (json_int_t)d->files.me.raft_id, "version", tsr_version, "nonce",
+                  nonce[0] != '\0' ? nonce : NULL, "notices_rollbacks", true);
     r->text = tsr_need(head != NULL ? json_text(head, &size) : NULL);
-    json_decref(head);
     r->call = (struct peer_call){
         .host_id = (uint64_t)json_int(json_array_get(r->hosts, r->at), "id", 0),
         .type = PEER_CONTROL,
@@ -397,10 +390,9 @@ int rejoin_start(struct daemon *d, char *why, size_t why_size, void (*done)(void
 {
     struct rejoin *r = tsr_need(calloc(1, sizeof(*r)));
     *r = (struct rejoin){.d = d, .why = why, .why_size = why_size, .done = done, .arg = arg};
-    json_t *file = read_hosts(d);
+    json_auto_t *file = read_hosts(d);
     r->hosts = json_incref(json_arr(file, "hosts"));
     r->hosts = r->hosts != NULL ? r->hosts : tsr_need(json_array());
-    json_decref(file);
     take_contact(r);
     int rv = json_array_size(r->hosts) > 0
                  ? peer_client_new(d->control, d->link_tls.peer_client, d->files.me.cluster_id,

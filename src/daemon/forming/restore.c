@@ -53,10 +53,9 @@ static void keep(json_t **slot, json_t *value)
 static void note_image(struct restore *r, const struct meta_text *record)
 {
     static const char *const members[] = {"manifest", NULL};
-    json_t *image = json_parse_members(record->text, record->size, members);
+    json_auto_t *image = json_parse_members(record->text, record->size, members);
     r->images++;
     r->with_data += json_str(image, "manifest") != NULL;
-    json_decref(image);
 }
 
 static bool note_record(void *arg, const char *database, const char *kind_name,
@@ -71,7 +70,7 @@ static bool note_record(void *arg, const char *database, const char *kind_name,
     bool wanted = strcmp(database, "host") == 0 || strcmp(database, "endpoint") == 0 ||
                   strcmp(database, "cluster") == 0 || kind == DIR_SECRET || kind == DIR_USER ||
                   kind == DIR_GENERATION;
-    json_t *value = wanted ? json_parse(record->text, record->size) : NULL;
+    json_auto_t *value = wanted ? json_parse(record->text, record->size) : NULL;
     if (strcmp(database, "host") == 0) {
         (void)json_array_append(r->records, value);
     } else if (strcmp(database, "endpoint") == 0) {
@@ -86,7 +85,6 @@ static bool note_record(void *arg, const char *database, const char *kind_name,
                strcmp(json_str_or(value, "domain_id", ""), "default") == 0) {
         keep(&r->admin, value);
     }
-    json_decref(value);
     return true;
 }
 
@@ -226,16 +224,18 @@ static void end_orders(const struct restore *r, json_t *commands)
 /* Makes a new authority, a new key for tokens, and a password for admin, as for a new cluster. */
 static int add_secrets(struct restore *r, const char *password, json_t *commands)
 {
-    json_t *authority = NULL, *first = NULL, *command;
+    json_auto_t *authority = NULL, *first = NULL;
+    json_t *command;
     size_t i;
     int rv = authority_record(r->files.cluster_key, r->files.ca_pem, r->ca_key, &authority);
-    rv = rv == 0 ? identity_init_commands(r->files.cluster_key, password, r->d->control, &first)
-                 : rv;
     if (rv != 0) {
-        json_decref(authority);
         return rv;
     }
-    (void)json_array_append_new(commands, json_pack("{s:s,s:s,s:s,s:o}", "op", "dir.put", "kind",
+    rv = identity_init_commands(r->files.cluster_key, password, r->d->control, &first);
+    if (rv != 0) {
+        return rv;
+    }
+    (void)json_array_append_new(commands, json_pack("{s:s,s:s,s:s,s:O}", "op", "dir.put", "kind",
                                                     dir_kind_name(DIR_SECRET), "id", "ca", "value",
                                                     authority));
     json_array_foreach(first, i, command)
@@ -252,7 +252,6 @@ static int add_secrets(struct restore *r, const char *password, json_t *commands
                                                             "value", r->admin));
         }
     }
-    json_decref(first);
     return 0;
 }
 
@@ -295,17 +294,23 @@ static int write_files(struct restore *r, const json_t *batch)
     path_join(path, d->cfg.data_dir, "raft");
     int rv =
         consensus_restore(fs_real(), path, r->files.me.raft_id, d->addresses.raft_address, &source);
-    rv = rv == 0 ? form_write_json(d->cfg.data_dir, "restore.json", batch) : rv;
+    if (rv != 0) {
+        return rv;
+    }
+    rv = form_write_json(d->cfg.data_dir, "restore.json", batch);
+    if (rv != 0) {
+        return rv;
+    }
     struct generation next = {
         .index = source.point.index, .term = source.point.term, .restored = true};
-    return rv == 0 ? fork_begin(d, &r->files, next) : rv;
+    return fork_begin(d, &r->files, next);
 }
 
 static int restore(struct restore *r, json_t **result_out, struct err *err)
 {
     struct daemon *d = r->d;
     char password[25] = "";
-    json_t *batch = NULL;
+    json_auto_t *batch = NULL;
     int rv = meta_backup_open(fs_real(), r->path, &r->backup, err);
     if (rv == TSR_ECORRUPT || rv == TSR_ENOTSUP) {
         rv = err->code = TSR_EINVAL; /* the received file is at fault, not this host */
@@ -335,7 +340,6 @@ static int restore(struct restore *r, json_t **result_out, struct err *err)
         (rv = make_batch(r, password, &batch)) == 0) {
         rv = write_files(r, batch);
     }
-    json_decref(batch);
     if (rv == 0) {
         *result_out = json_pack("{s:s,s:s,s:I,s:I,s:I}", "cluster_id", r->files.me.cluster_id,
                                 "host", r->files.me.name, "made_at_us",

@@ -11,6 +11,7 @@
 #include "tessera/cluster/returning.h"
 #include "tessera/consensus/rollback.h"
 #include "tessera/base/raft_id.h"
+#include "tessera/meta/scoped_view.h"
 #include "tessera/meta/walk.h"
 
 enum {
@@ -94,8 +95,8 @@ static bool count_image(void *arg, const struct meta_text *record)
 
 static void read_store(struct daemon *d, uint64_t leader, struct generation_statement *own)
 {
-    struct meta_view *view = NULL;
-    json_t *record = NULL;
+    meta_view_auto_t *view = NULL;
+    json_auto_t *record = NULL;
     if (meta_view_open(d->meta, &view) != 0) {
         return;
     }
@@ -104,8 +105,6 @@ static void read_store(struct daemon *d, uint64_t leader, struct generation_stat
     if (leader != d->files.me.host_id && meta_host_get(view, leader, &record) == 0) {
         generation_contact_parse(record, &own->contact);
     }
-    json_decref(record);
-    meta_view_close(view);
 }
 
 void side_describe(struct daemon *d, const struct branch *theirs, struct generation_statement *own)

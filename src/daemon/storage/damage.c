@@ -23,6 +23,7 @@
 #include "daemon/forming/fork.h"
 #include "daemon/storage/recheck.h"
 #include "tessera/base/log.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/sys/fs.h"
 #include "tessera/sys/signal.h"
@@ -34,7 +35,8 @@ enum { KEPT = 3, NOTE_MAX = 16 * 1024, NAME_BYTES = 64 };
 
 int damage_load(const char *data_dir, struct damage *out)
 {
-    char path[PATH_BYTES], *text = NULL;
+    char_auto_t *text = NULL;
+    char path[PATH_BYTES];
     size_t size = 0;
     memset(out, 0, sizeof(*out));
     path_join(path, data_dir, "damage.json");
@@ -42,8 +44,7 @@ int damage_load(const char *data_dir, struct damage *out)
     if (rv != 0) {
         return rv;
     }
-    json_t *note = json_parse(text, size);
-    free(text);
+    json_auto_t *note = json_parse(text, size);
     /* An unreadable note still says that there is damage. */
     (void)str_copy(out->code, sizeof(out->code), json_str_or(note, "code", "LOG_DAMAGED"));
     (void)str_copy(out->reason, sizeof(out->reason),
@@ -53,7 +54,6 @@ int damage_load(const char *data_dir, struct damage *out)
     const json_t *lineage = json_obj(note, "lineage"); /* one that is damaged is found again */
     out->follows = lineage != NULL && lineage_parse(lineage, &out->lineage) == 0;
     generation_contact_parse(json_obj(note, "contact"), &out->contact);
-    json_decref(note);
     if (out->nonce[0] != '\0' || recheck_confirms(data_dir, out)) {
         return 0;
     }
@@ -66,21 +66,18 @@ int damage_store(const char *data_dir, const struct damage *damage)
 {
     char path[PATH_BYTES];
     size_t size = 0;
-    json_t *note = json_pack("{s:s,s:s,s:s,s:b}", "code", damage->code, "reason", damage->reason,
-                             "nonce", damage->nonce, "index", damage->index);
+    json_auto_t *note = json_pack("{s:s,s:s,s:s,s:b}", "code", damage->code, "reason",
+                                  damage->reason, "nonce", damage->nonce, "index", damage->index);
     if (damage->follows) {
         json_object_set_new(note, "contact", generation_contact_json(&damage->contact));
         json_object_set_new(note, "lineage", lineage_json(&damage->lineage));
     }
-    char *text = note != NULL ? json_text(note, &size) : NULL;
-    json_decref(note);
+    char_auto_t *text = note != NULL ? json_text(note, &size) : NULL;
     if (text == NULL) {
         return TSR_ENOMEM;
     }
     path_join(path, data_dir, "damage.json");
-    int rv = fs_write_file(fs_real(), path, text, size);
-    free(text);
-    return rv;
+    return fs_write_file(fs_real(), path, text, size);
 }
 
 int damage_forget(const char *data_dir)
@@ -240,16 +237,18 @@ int damage_finish(struct daemon *d, uint64_t raft_id)
 int damage_resume(struct daemon *d)
 {
     int rv = damage_forget(d->cfg.data_dir);
-    if (rv == 0) {
-        rv = discard(d, d->files.discard_index);
+    if (rv != 0) {
+        return rv;
     }
-    if (rv == 0) {
-        rv = fork_guard(d->cfg.data_dir, &d->files);
+    rv = discard(d, d->files.discard_index);
+    if (rv != 0) {
+        return rv;
     }
-    if (rv == 0) {
-        d->files.discard = d->files.discard_index = false;
-        d->files.fresh = true;
-        rv = host_files_store(d->cfg.data_dir, &d->files);
+    rv = fork_guard(d->cfg.data_dir, &d->files);
+    if (rv != 0) {
+        return rv;
     }
-    return rv;
+    d->files.discard = d->files.discard_index = false;
+    d->files.fresh = true;
+    return host_files_store(d->cfg.data_dir, &d->files);
 }

@@ -15,6 +15,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/old_text.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/sys/mounts.h"
 #include "tessera/sys/usable.h"
@@ -32,9 +33,8 @@ static struct {
 /* Follows the links in data_dir. A directory that does not exist keeps its name. */
 static bool resolve(const struct daemon *d, char out[PATH_BYTES])
 {
-    char *path = realpath(d->cfg.data_dir, NULL);
+    char_auto_t *path = realpath(d->cfg.data_dir, NULL);
     bool fits = str_copy(out, PATH_BYTES, path != NULL ? path : d->cfg.data_dir);
-    free(path);
     return fits && out[0] == '/';
 }
 

@@ -5,6 +5,7 @@
 
 #include "daemon/daemon.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/sys/cert.h"
 #include "tessera/sys/cert_about.h"
@@ -82,13 +83,12 @@ enum owner { OWNER_SELF, OWNER_OTHER, OWNER_NO_HOST };
 static enum owner owner_of(const struct host_files *f)
 {
     uint64_t host_id = 0;
-    json_t *about = cert_about(f->cert_pem);
+    json_auto_t *about = cert_about(f->cert_pem);
     const char *name = json_str_or(about, "subject", "");
     enum owner owner = peer_cert_parse(name, f->me.cluster_id, &host_id) && host_id == f->me.host_id
                            ? OWNER_SELF
                        : str_starts(name, "host-") ? OWNER_OTHER
                                                    : OWNER_NO_HOST;
-    json_decref(about);
     return owner;
 }
 
@@ -97,9 +97,8 @@ static enum owner owner_of(const struct host_files *f)
 static bool is_foreign(const struct host_files *f, enum owner owner)
 {
     static const char end[] = "-----END";
-    char *key = NULL;
+    char_auto_t *key = NULL;
     bool fits = cert_key_of(f->cert_pem, f->key_pem, &key) == 0;
-    free(key);
     return strstr(f->cert_pem, end) != NULL &&
            (owner == OWNER_NO_HOST || (!fits && strstr(f->key_pem, end) != NULL));
 }
@@ -139,7 +138,8 @@ static int load_certificates(const char *data_dir, struct host_files *out, struc
 
 int host_files_load(const char *data_dir, struct host_files *out, struct err *err)
 {
-    char path[PATH_BYTES], *text = NULL;
+    char_auto_t *text = NULL;
+    char path[PATH_BYTES];
     size_t size = 0;
     memset(out, 0, sizeof(*out));
     path_join(path, data_dir, "host.json");
@@ -150,8 +150,7 @@ int host_files_load(const char *data_dir, struct host_files *out, struct err *er
     if (rv != 0) {
         return err_set(err, rv, "%s cannot be read: %s", path, err_text(rv));
     }
-    json_t *j = json_parse(text, size);
-    free(text);
+    json_auto_t *j = json_parse(text, size);
     (void)str_copy(out->me.cluster_id, sizeof(out->me.cluster_id),
                    json_str_or(j, "cluster_id", ""));
     (void)str_copy(out->me.name, sizeof(out->me.name), json_str_or(j, "name", ""));
@@ -167,7 +166,6 @@ int host_files_load(const char *data_dir, struct host_files *out, struct err *er
                    json_str_or(rebuilt, "reason", ""));
     out->forking = json_bool(j, "forking", false);
     rv = lineage_parse(json_object_get(j, "lineage"), &out->lineage);
-    json_decref(j);
     if (rv != 0 || (out->forking && out->lineage.count == 0) || out->me.host_id == 0 ||
         out->me.raft_id == 0 || out->me.chunk_bytes == 0) {
         return lost(err, "host.json", "is damaged");
@@ -201,9 +199,10 @@ int host_files_store(const char *data_dir, const struct host_files *f)
         (rv = fs_sync_dir(fs_real(), data_dir)) != 0) {
         return rv;
     }
-    json_t *j = json_pack("{s:s,s:s,s:I,s:I,s:I}", "cluster_id", f->me.cluster_id, "name",
-                          f->me.name, "host_id", (json_int_t)f->me.host_id, "raft_id",
-                          (json_int_t)f->me.raft_id, "chunk_bytes", (json_int_t)f->me.chunk_bytes);
+    json_auto_t *j =
+        json_pack("{s:s,s:s,s:I,s:I,s:I}", "cluster_id", f->me.cluster_id, "name", f->me.name,
+                  "host_id", (json_int_t)f->me.host_id, "raft_id", (json_int_t)f->me.raft_id,
+                  "chunk_bytes", (json_int_t)f->me.chunk_bytes);
     if (f->lineage.count > 0) {
         json_object_set_new(j, "lineage", lineage_json(&f->lineage));
         json_set_bool(j, "forking", f->forking);
@@ -220,35 +219,34 @@ int host_files_store(const char *data_dir, const struct host_files *f)
             j, "rebuilt",
             json_pack("{s:s,s:s}", "code", f->rebuilt_code, "reason", f->rebuilt_reason));
     }
-    char *text = j != NULL ? json_text(j, NULL) : NULL;
-    json_decref(j);
+    char_auto_t *text = j != NULL ? json_text(j, NULL) : NULL;
     if (text == NULL) {
         return TSR_ENOMEM;
     }
-    rv = write_text(data_dir, "host.json", text);
-    free(text);
-    return rv;
+    return write_text(data_dir, "host.json", text);
 }
 
 /* While the certificate is being replaced, host.key has both keys. */
 int host_files_replace(const char *data_dir, const struct host_files *now,
                        const struct host_files *next)
 {
-    char certs[PATH_BYTES], *both = NULL;
+    char certs[PATH_BYTES];
     bool key = strcmp(now->key_pem, next->key_pem) != 0;
-    int rv = 0;
     path_join(certs, data_dir, "certs");
     if (key) {
+        char_auto_t *both = NULL;
         tsr_assert(asprintf(&both, "%s%s", next->key_pem, now->key_pem) >= 0);
-        rv = write_text(certs, "host.key", both);
-        free(both);
+        int rv = write_text(certs, "host.key", both);
+        if (rv != 0) {
+            return rv;
+        }
     }
-    if (rv == 0 && strcmp(now->ca_pem, next->ca_pem) != 0) {
-        rv = write_text(certs, "ca.pem", next->ca_pem);
+    int rv = strcmp(now->ca_pem, next->ca_pem) != 0 ? write_text(certs, "ca.pem", next->ca_pem) : 0;
+    if (rv != 0) {
+        return rv;
     }
-    if (rv == 0 && strcmp(now->cert_pem, next->cert_pem) != 0) {
-        rv = write_text(certs, "host.pem", next->cert_pem);
-    }
+    rv = strcmp(now->cert_pem, next->cert_pem) != 0 ? write_text(certs, "host.pem", next->cert_pem)
+                                                    : 0;
     if (rv == 0 && key) {
         (void)write_text(certs, "host.key", next->key_pem); /* an old key does no harm there */
     }

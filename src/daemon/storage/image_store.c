@@ -125,11 +125,19 @@ static int open_index_once(struct daemon *d, struct kv **out)
     char path[PATH_BYTES];
     path_join(path, d->cfg.data_dir, "index");
     int rv = may_have(&d->cfg, "disks.json") ? kv_fence(path) : 0;
-    rv = rv == 0 ? kv_fence_follow(path, sizeof(path)) : rv;
-    rv = rv == 0 ? fs_mkdirs(fs_real(), path) : rv;
-    return rv != 0 ? rv
-                   : kv_lmdb_open(path, index_map_bytes, chunk_index_databases,
-                                  chunk_index_database_count, KV_SYNC_EACH, out);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = kv_fence_follow(path, sizeof(path));
+    if (rv != 0) {
+        return rv;
+    }
+    rv = fs_mkdirs(fs_real(), path);
+    if (rv != 0) {
+        return rv;
+    }
+    return kv_lmdb_open(path, index_map_bytes, chunk_index_databases, chunk_index_database_count,
+                        KV_SYNC_EACH, out);
 }
 
 /* A damaged chunk index is moved away, because everything in it can be found again on the disks. */

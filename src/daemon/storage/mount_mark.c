@@ -6,6 +6,7 @@
 
 #include "tessera/base/digest.h"
 #include "tessera/base/log.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/sys/mounts.h"
 
@@ -29,13 +30,12 @@ void path_go_up(char *path)
 /* Skips a folder that does not exist, or that would vanish together with the disk. */
 static void add_inside(struct places *p, const char *folder)
 {
-    char *real = folder != NULL ? realpath(folder, NULL) : NULL;
+    char_auto_t *real = folder != NULL ? realpath(folder, NULL) : NULL;
     if (real != NULL && !mounts_below(real, p->mount)) {
         int size = snprintf(p->files[p->count], PATH_BYTES, "%s/.tessera-%08x",
                             strcmp(real, "/") == 0 ? "" : real, crc32c(0, p->dir, strlen(p->dir)));
         p->count += size < PATH_BYTES;
     }
-    free(real);
 }
 
 static void add_beside(struct places *p, const char *path)
@@ -64,25 +64,20 @@ static void list_places(const struct daemon *d, struct places *p)
 /* NULL: the file cannot be read, or is no JSON. */
 static json_t *read_mark(const char *file)
 {
-    char *text = NULL;
+    char_auto_t *text = NULL;
     size_t size = 0;
     if (fs_read_file(fs_real(), file, MARK_MAX, &text, &size) != 0) {
         return NULL;
     }
-    json_t *mark = json_parse(text, size);
-    free(text);
-    return mark;
+    return json_parse(text, size);
 }
 
 static bool store_mark(const char *file, json_t *mark)
 {
-    json_t *before = read_mark(file);
-    char *text = json_text(mark, NULL);
-    bool stored = json_equal(before, mark) ||
-                  (text != NULL && fs_write_file(fs_real(), file, text, strlen(text)) == 0);
-    free(text);
-    json_decref(before);
-    return stored;
+    json_auto_t *before = read_mark(file);
+    char_auto_t *text = json_text(mark, NULL);
+    return json_equal(before, mark) ||
+           (text != NULL && fs_write_file(fs_real(), file, text, strlen(text)) == 0);
 }
 
 /* Whether @dir is on a disk of its own that is permanent: neither the disk of all users' files nor
@@ -105,13 +100,12 @@ void mount_mark_write(const struct daemon *d, const char *dir)
     struct places places = {.dir = dir, .mount = m.path};
     list_places(d, &places);
     /* NULL: the path is not valid UTF-8 */
-    json_t *mark = json_pack("{s:s,s:s,s:s,s:s}", "data_dir", dir, "mount", m.path, "cluster_id",
-                             d->files.me.cluster_id, "host", d->files.me.name);
+    json_auto_t *mark = json_pack("{s:s,s:s,s:s,s:s}", "data_dir", dir, "mount", m.path,
+                                  "cluster_id", d->files.me.cluster_id, "host", d->files.me.name);
     bool stored = false;
     for (unsigned i = 0; mark != NULL && !stored && i < places.count; i++) {
         stored = store_mark(places.files[i], mark);
     }
-    json_decref(mark);
     if (!stored) {
         log_info("daemon",
                  "if %s is not mounted at a start, this host will look like a new one: set "
@@ -124,14 +118,13 @@ static bool find_among(const struct places *p, struct mount_mark *out)
 {
     bool found = false;
     for (unsigned i = 0; !found && i < p->count; i++) {
-        json_t *mark = read_mark(p->files[i]);
+        json_auto_t *mark = read_mark(p->files[i]);
         found = strcmp(json_str_or(mark, "data_dir", ""), p->dir) == 0 &&
                 strcmp(json_str_or(mark, "mount", ""), p->mount) == 0;
         if (found) {
             (void)str_copy(out->file, sizeof(out->file), p->files[i]);
             (void)str_copy(out->host, sizeof(out->host), json_str_or(mark, "host", "?"));
         }
-        json_decref(mark);
     }
     return found;
 }

@@ -30,13 +30,12 @@ int facts_open_meta(struct daemon *d, struct err *err)
                        err_text(rv));
     }
     rv = meta_open(kv, &d->meta, err);
-    if (rv == 0) {
-        kv_lmdb_reserve(kv, META_RESERVE);
+    if (rv != 0) {
+        return rv;
     }
-    if (rv == 0) {
-        damage_set(&d->damage, "", "");
-    }
-    return rv;
+    kv_lmdb_reserve(kv, META_RESERVE);
+    damage_set(&d->damage, "", "");
+    return 0;
 }
 
 static void net_send(struct consensus_net *net, uint64_t to, const char *address, const void *data,
@@ -212,12 +211,13 @@ int facts_open_consensus(struct daemon *d, struct err *err)
         .window_bytes = 4 * 1024 * 1024,
     };
     rv = consensus_open(&options, &d->consensus, err);
-    if (rv == 0) {
-        damage_set(&d->damage, "", "");
-        meta_attach(d->meta, d->consensus, d->control);
-        begin_life(d);
+    if (rv != 0) {
+        return rv;
     }
-    return rv;
+    damage_set(&d->damage, "", "");
+    meta_attach(d->meta, d->consensus, d->control);
+    begin_life(d);
+    return 0;
 }
 
 int facts_open(struct daemon *d, struct err *err)

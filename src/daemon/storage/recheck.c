@@ -18,6 +18,7 @@
 
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
+#include "tessera/base/scoped.h"
 #include "tessera/chunk.h"
 #include "tessera/consensus.h"
 #include "tessera/meta.h"
@@ -31,16 +32,15 @@ enum { BELIEVED_S = 3600, NOTE_MAX = 4096, READ_BYTES = 256 * 1024 };
 
 static bool looked_lately(const char *data_dir)
 {
-    char path[PATH_BYTES], *text = NULL;
+    char_auto_t *text = NULL;
+    char path[PATH_BYTES];
     size_t size = 0;
     path_join(path, data_dir, "second-look.json");
     if (fs_read_file(fs_real(), path, NOTE_MAX, &text, &size) != 0) {
         return false;
     }
-    json_t *note = json_parse(text, size);
-    free(text);
+    json_auto_t *note = json_parse(text, size);
     int64_t age = (int64_t)time(NULL) - json_int(note, "at", 0);
-    json_decref(note);
     return age >= -BELIEVED_S && age < BELIEVED_S;
 }
 
@@ -48,16 +48,13 @@ static int note_look(const char *data_dir)
 {
     char path[PATH_BYTES];
     size_t size = 0;
-    json_t *note = json_pack("{s:I}", "at", (json_int_t)time(NULL));
-    char *text = note != NULL ? json_text(note, &size) : NULL;
-    json_decref(note);
+    json_auto_t *note = json_pack("{s:I}", "at", (json_int_t)time(NULL));
+    char_auto_t *text = note != NULL ? json_text(note, &size) : NULL;
     if (text == NULL) {
         return TSR_ENOMEM;
     }
     path_join(path, data_dir, "second-look.json");
-    int rv = fs_write_file(fs_real(), path, text, size);
-    free(text);
-    return rv;
+    return fs_write_file(fs_real(), path, text, size);
 }
 
 static void forget_look(const char *data_dir)
@@ -99,7 +96,7 @@ static int read_records(struct fsm *fsm)
 {
     struct fsm_export *e = NULL;
     struct fsm_point at;
-    char *data = malloc(READ_BYTES);
+    char_auto_t *data = malloc(READ_BYTES);
     int rv = data == NULL ? TSR_ENOMEM : fsm->ops->export_open(fsm, &e, &at);
     long n = 1;
     while (rv == 0 && n > 0) {
@@ -109,7 +106,6 @@ static int read_records(struct fsm *fsm)
     if (e != NULL) {
         fsm->ops->export_close(e);
     }
-    free(data);
     return rv == TSR_EUNAVAILABLE ? 0 : rv; /* half of a snapshot, which will be received again */
 }
 
@@ -121,13 +117,15 @@ static int check_meta(const char *data_dir)
     struct err err = {0};
     path_join(path, data_dir, "meta");
     int rv = kv_lmdb_open_checked(path, meta_databases, meta_database_count, KV_SYNC_LATE, &kv);
-    if (rv == 0) {
-        rv = meta_open(kv, &meta, &err);
+    if (rv != 0) {
+        return rv;
     }
-    if (rv == 0) {
-        rv = read_records(meta_fsm(meta));
-        meta_close(meta);
+    rv = meta_open(kv, &meta, &err);
+    if (rv != 0) {
+        return rv;
     }
+    rv = read_records(meta_fsm(meta));
+    meta_close(meta);
     return rv;
 }
 
@@ -139,9 +137,10 @@ static void check_index(const char *data_dir)
     struct kv *kv = NULL;
     path_join(path, data_dir, "index");
     int rv = kv_fence_follow(path, sizeof(path));
-    rv = rv != 0 ? rv
-                 : kv_lmdb_open_checked(path, chunk_index_databases, chunk_index_database_count,
-                                        KV_SYNC_EACH, &kv);
+    if (rv == 0) {
+        rv = kv_lmdb_open_checked(path, chunk_index_databases, chunk_index_database_count,
+                                  KV_SYNC_EACH, &kv);
+    }
     if (rv == 0) {
         kv_close(kv);
     } else if (rv == TSR_ECORRUPT || rv == TSR_EIO) {

@@ -243,7 +243,6 @@ static int in_use(struct api_req *r, const char *user, const char *id)
 void ident_access_delete(struct api_req *r)
 {
     static const char action[] = "identity:delete_access_rule";
-    json_auto_t *record = NULL;
     if (!ident_self(r, r->args[0]) && !ident_admin(r, action)) {
         return;
     }
@@ -251,7 +250,8 @@ void ident_access_delete(struct api_req *r)
         ident_forbidden(r, action);
         return;
     }
-    if ((record = read_own(r)) == NULL) {
+    json_auto_t *record = read_own(r);
+    if (record == NULL) {
         return;
     }
     int rv = in_use(r, r->args[0], r->args[1]);

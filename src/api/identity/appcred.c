@@ -211,7 +211,6 @@ static void create_with(struct api_req *r, const char *hash)
 void ident_appcred_create(struct api_req *r)
 {
     json_t *given;
-    json_auto_t *roles = NULL;
     int64_t expires;
     if (!ident_self(r, r->args[0]) || r->caller.scope != SCOPE_PROJECT || ident_appcred_bound(r)) {
         ident_forbidden(r, "identity:create_application_credential");
@@ -220,7 +219,8 @@ void ident_appcred_create(struct api_req *r)
     if ((given = ident_body(r, "application_credential")) == NULL) {
         return;
     }
-    if (!fields_ok(r, given, &expires) || (roles = wanted_roles(r, given)) == NULL) {
+    json_auto_t *roles = fields_ok(r, given, &expires) ? wanted_roles(r, given) : NULL;
+    if (roles == NULL) {
         return;
     }
     const char *secret = chosen_secret(r, given);
@@ -234,7 +234,6 @@ void ident_appcred_create(struct api_req *r)
 void ident_appcred_delete(struct api_req *r)
 {
     static const char action[] = "identity:delete_application_credential";
-    json_auto_t *record = NULL;
     if (!ident_self(r, r->args[0]) && !ident_admin(r, action)) {
         return;
     }
@@ -242,7 +241,8 @@ void ident_appcred_delete(struct api_req *r)
         ident_forbidden(r, action);
         return;
     }
-    if ((record = read_own(r)) == NULL) {
+    json_auto_t *record = read_own(r);
+    if (record == NULL) {
         return;
     }
     ident_submit(

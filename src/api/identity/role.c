@@ -113,16 +113,15 @@ static bool role_allowed(const struct api_req *r, enum ident_right right, const 
 static bool ends_known(struct api_req *r, struct meta_view *view, enum ident_right right,
                        const struct grant *g)
 {
-    json_auto_t *target = NULL;
-    json_t *user = NULL;
     if (g->scope != SCOPE_SYSTEM) {
         enum dir_kind kind = g->scope == SCOPE_PROJECT ? DIR_PROJECT : DIR_DOMAIN;
-        if ((target = ident_get_for(r, view, right, kind, g->target)) == NULL) {
+        json_auto_t *target = ident_get_for(r, view, right, kind, g->target);
+        if (target == NULL) {
             return false;
         }
     }
-    user = ident_get_for(r, view, right, DIR_USER, g->user);
-    json_decref(user);
+    json_auto_t *user = ident_get_for(r, view, right, DIR_USER, g->user);
+
     return user != NULL;
 }
 

@@ -469,6 +469,13 @@ static void released_self(void *arg)
     timer_start(&m->timer, 1);
 }
 
+/* move_away would undo the move at once, and running transfers would be cut for nothing. */
+static bool would_return(struct cluster *c, const struct host *to, uint64_t holder)
+{
+    return to != NULL && to->resting && holder != 0 && health_fresh(c, holder) &&
+           !health_stops(c, holder) && !is_known_unfit(c, holder);
+}
+
 uint64_t lease_move_target(struct cluster_op *op, uint64_t holder)
 {
     struct cluster *c = op->c;
@@ -500,6 +507,12 @@ uint64_t lease_move_target(struct cluster_op *op, uint64_t holder)
     }
     if (health_stops(c, to)) {
         op_fail(op, TSR_EUNAVAILABLE, "that host is about to stop");
+        return 0;
+    }
+    if (op->done != moved_away && would_return(c, hosts_by_id(hosts, to), holder)) {
+        op_fail(op, TSR_ECONFLICT,
+                "host %s is in maintenance, so the admin endpoint would come back",
+                hosts_by_id(hosts, to)->name);
         return 0;
     }
     return to;

@@ -16,6 +16,8 @@
 #include "tessera/base/id.h"
 #include "tessera/base/image_status.h"
 #include "tessera/base/need.h"
+#include "tessera/image/pieces.h"
+#include "tessera/meta/scoped_view.h"
 #include "tessera/base/str.h"
 
 enum { PATCH_TRIES = IMAGE_ATTEMPTS };
@@ -104,13 +106,27 @@ static void patch_fetched_cb(void *arg, int status, json_t *result, const struct
     patch_answer(p, false, status, shown, &err);
 }
 
+static int find_to_patch(const struct patch_run *p, json_t **record_out, struct err *err)
+{
+    meta_view_auto_t *view = NULL;
+    int rv = meta_view_open(p->ctx->meta, &view);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = image_find(view, &p->caller, p->id, ACT_MODIFY, record_out, err);
+    if (rv == 0) {
+        (void)image_pieces_show_saving(view, *record_out);
+    }
+    return rv;
+}
+
 static void patch_try(struct patch_run *p, bool within_call)
 {
     struct err err = {0};
     json_auto_t *record = NULL, *source = NULL;
     json_t *command = NULL, *shown = NULL;
     p->tries++;
-    int rv = change_find(p->ctx, &p->caller, p->id, ACT_MODIFY, &record, &err);
+    int rv = find_to_patch(p, &record, &err);
     if (rv == 0) {
         rv = patch_evaluate(record, &p->caller, p->operations, p->v2_0, p->ctx->limits, &command,
                             &source, &err);

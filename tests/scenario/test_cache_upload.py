@@ -23,6 +23,7 @@ PIECE = 16 * lib.MIB
 DATA = bytes(lib.Body(1, lib.MIB))
 OCTETS = {"Content-Type": "application/octet-stream"}
 NOVA = {"User-Agent": "python-glanceclient", "Accept": "*/*"}
+PATCH = {"Content-Type": "application/openstack-images-v2.1-json-patch"}
 
 
 def blocks(count, first=0):
@@ -130,6 +131,9 @@ def running(results, cache, direct):
             second.upload(image, DATA).status, direct.upload(image, DATA).status,
             direct.call("PUT", upload + "/pieces", bytes(PIECE), piece).status, direct.call("POST", upload + "/seal").status,
             direct.call("PUT", f"/v1/images/{image}/stream", DATA, guess).status], [409, 409, 409, 409, 403])
+        qcow2 = [{"op": "replace", "path": "/disk_format", "value": "qcow2"}]
+        results.equal("the image is saving, and keeps its format", (
+            direct.show(image).json()["status"], direct.call("PATCH", f"/v2/images/{image}", qcow2, PATCH).status), ("saving", 403))
         results.check("and the first one ends well", finish().status == 204 and holds(direct, image, 18))
     image = new_image(direct)
     with half_sent(cache, direct, image) as finish:

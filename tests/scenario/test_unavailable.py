@@ -98,6 +98,23 @@ def body(cluster, results):
     os.rename(away, disk)
     must(cluster, HOLDER, "disk", "add", disk)
     results.check("with the disk, the image is back", lib.wait_until(lambda: downloads(cluster, image) == {200}, 60, 0.5))
+    only_disk_gone(cluster, results)
+
+
+def only_disk_gone(cluster, results):
+    """Such a host cannot look at its replicas, so their records still say `present`."""
+    def shown():
+        return "".join(remedy.on(cluster, "host1", "image", verb, image).stdout for verb in ("show", "locate"))
+
+    with lib.Client(cluster, "host2") as client:
+        image = client.create("second").json()["id"]
+        assert client.upload(image, lib.Body(2, 1000)).status == 204
+    holder = cluster.tessera("host1", "image", "locate", image)["replicas"][0]["host"]
+    blobs = os.path.join(cluster.host(holder)["data_dir"], "blobs")
+    os.rename(blobs, blobs + ".away")
+    results.check("show and locate do not call a replica on a missing disk present", lib.wait_until(lambda: "present" not in shown(), 30, 0.3), shown())
+    results.check("replica list --missing has its image", image in str(cluster.tessera("host1", "replica", "list", "--missing")))
+    os.rename(blobs + ".away", blobs)
 
 
 if __name__ == "__main__":

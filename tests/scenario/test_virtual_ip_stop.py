@@ -275,6 +275,9 @@ def commands_wait(lab, results):
         results.check(f"{words[1]} --wait lets a download end", waits and download.finish() and ends(command), command.communicate()[0])
         before, holder = holder, lab.holder()
         results.check("and then moves the address", holder is not before)
+    back = lab.command("admin-endpoint", "move", before.name, member=holder)
+    said = "".join(part or "" for part in back.communicate(timeout=60))
+    results.check("the address is not moved to a host in maintenance", back.returncode != 0 and "is in maintenance" in said, said)
     lab.command("host", "maintenance", before.name, "off", member=holder).communicate(timeout=60)
 
 

@@ -67,6 +67,10 @@ void image_pieces_end(struct image_ctx *ctx, const struct caller *caller, const 
                       image_cb cb, void *arg);
 /* TSR_ECONFLICT while an upload in pieces uses the image. */
 int image_pieces_free(struct meta_view *view, const char *image_id, struct err *err);
+/* The log keeps an image `queued` while a stream (image/stream.h) stands in for a PUT, but users
+ * must see what they would see during that PUT. This sets the status in the caller's copy of the
+ * @record, and returns whether it has. */
+bool image_pieces_show_saving(struct meta_view *view, json_t *record);
 
 /* --- one piece ------------------------------------------------------------------------------ */
 

@@ -11,6 +11,7 @@
 #include "tessera/base/reason.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
+#include "tessera/image/pieces.h"
 
 static void reply_image(struct api_req *r, int status, json_t *image)
 {
@@ -163,12 +164,16 @@ static void get_image(struct api_req *r)
     struct meta_text text;
     buf_auto_t out = {0};
     json_auto_t *record = NULL;
+    char_auto_t *saving = NULL;
     if (view == NULL) {
         return;
     }
     char_auto_t *store = image_store_text(r);
     int rv = store != NULL ? image_read(r, view, r->args[0], ACT_SHOW, &record, &err) : TSR_ENOMEM;
-    if (rv == 0) {
+    if (rv == 0 && image_pieces_show_saving(view, record)) {
+        text.text = saving = json_text(record, &text.size);
+        rv = saving != NULL ? 0 : TSR_ENOMEM;
+    } else if (rv == 0) {
         rv = meta_image_text(view, json_str_or(record, "id", ""), &text);
     }
     if (rv == 0) {

@@ -118,8 +118,12 @@ static json_t *render_replica(const struct listing *l, const json_t *image, cons
         json_set_bool(out, "damaged", true);
     }
     note_host_state(l, strtoll(host, NULL, 10), out);
-    if (damaged || strcmp(state, "present") != 0) {
-        note_unavailable(l, tolerance_host(&l->tolerance, strtoull(host, NULL, 10)), out);
+    uint64_t one = tolerance_host(&l->tolerance, strtoull(host, NULL, 10));
+    /* A host whose only disk is gone cannot look at its replicas, so its records stay. */
+    bool without_disk = l->hosts != NULL && json_str(out, "host_state") == NULL &&
+                        (one & l->tolerance.serving) == 0;
+    if (damaged || without_disk || strcmp(state, "present") != 0) {
+        note_unavailable(l, one, out);
     }
     return out;
 }
@@ -220,7 +224,8 @@ static void add_image(struct listing *l, const json_t *image, const struct meta_
     json_object_foreach(json_obj(image, "replicas"), id, state)
     {
         json_t *replica = render_replica(l, image, id);
-        missing = missing || strcmp(json_str_or(replica, "state", ""), "present") != 0;
+        missing = missing || strcmp(json_str_or(replica, "state", ""), "present") != 0 ||
+                  json_str(replica, "unavailable") != NULL;
         there = there || strcmp(id, l->host) == 0;
         json_set_bool(replica, "placed", is_placed(image, id));
         json_array_append_new(replicas, replica);

@@ -55,7 +55,10 @@ static void print_host(const json_t *host)
     char available[32], total[32];
     print_fact("Name", json_str(host, "name"));
     print_fact_format("ID", "%lld", (long long)json_int(host, "id", 0));
-    print_since("State", json_str_or(host, "state", "?"), json_str(host, "state_since"));
+    const char *state = json_str_or(host, "state", "?");
+    /* The time is that of the recorded state, and a suspicion is never recorded. */
+    print_since("State", state,
+                strcmp(state, "suspect") != 0 ? json_str(host, "state_since") : NULL);
     if (json_bool(host, "maintenance", false)) {
         print_since("Maintenance", "on", json_str(host, "maintenance_since"));
     }

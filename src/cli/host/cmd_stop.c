@@ -137,7 +137,8 @@ static void print_stop(const json_t *answer)
         hosts_print_names(json_arr(answer, "failed_disks"), 0);
     }
     if (json_array_size(json_arr(answer, "unanswered_hosts")) > 0) {
-        (void)puts("  These hosts are down, in maintenance or too old to confirm their replicas:");
+        (void)puts("  These hosts cannot confirm their replicas (they are down, in maintenance, "
+                   "too old or without their disk):");
         hosts_print_names(json_arr(answer, "unanswered_hosts"), 0);
     }
     if (risk > 0) {

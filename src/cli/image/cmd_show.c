@@ -7,6 +7,7 @@
 #include "cli/image/project.h"
 #include "cli/image/wrong_format.h"
 #include "cli/login/connect.h"
+#include "cli/replica/commands.h"
 #include "cli/terminal/table.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
@@ -205,7 +206,7 @@ static void print_image(struct cli *cli, json_t *image, const json_t *task, cons
     for (size_t i = 0; i < json_array_size(replicas); i++) {
         const json_t *r = json_array_get(replicas, i);
         (void)printf("%sreplica on %s: %s\n", i == 0 ? "\n" : "", json_str_or(r, "host", "?"),
-                     json_str_or(r, "state", "?"));
+                     cmd_replica_state(r));
     }
 }
 

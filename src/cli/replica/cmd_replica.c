@@ -12,7 +12,7 @@
 #include "tessera/base/width.h"
 
 /* Nobody can see what a host has that is not up, so its replica is not called present. */
-static const char *state_of(const json_t *replica)
+const char *cmd_replica_state(const json_t *replica)
 {
     const char *state = json_str_or(replica, "state", "?"), *host = json_str(replica, "host_state");
     if (json_str(replica, "unavailable") != NULL) {
@@ -35,8 +35,8 @@ static void name_hosts(const json_t *replicas, struct buf *out)
     json_array_foreach((json_t *)(uintptr_t)replicas, i, r)
     {
         (void)buf_printf(out, "%s%s", i > 0 ? " " : "", json_str_or(r, "host", "?"));
-        if (strcmp(state_of(r), "present") != 0) {
-            (void)buf_printf(out, " (%s)", state_of(r));
+        if (strcmp(cmd_replica_state(r), "present") != 0) {
+            (void)buf_printf(out, " (%s)", cmd_replica_state(r));
         } else if (!json_bool(r, "placed", true)) {
             (void)buf_printf(out, " (to go)");
         }
@@ -77,7 +77,7 @@ int cmd_image_locate(struct cli *cli)
         {
             char number[24];
             (void)snprintf(number, sizeof(number), "%lld", (long long)json_int(r, "host_id", 0));
-            const char *cells[] = {json_str(r, "host"), number, state_of(r)};
+            const char *cells[] = {json_str(r, "host"), number, cmd_replica_state(r)};
             table_row(t, cells);
         }
         table_print(t);

@@ -15,4 +15,7 @@ int cmd_scrub_start(struct cli *cli);
 int cmd_scrub_status(struct cli *cli);
 int cmd_orphans(struct cli *cli);
 
+/* What to call the state of a replica in GET /v1/images/ID/replicas. */
+const char *cmd_replica_state(const json_t *replica);
+
 #endif

@@ -329,8 +329,9 @@ static int restore(struct restore *r, json_t **result_out, struct err *err)
     if (!r->drill && json_str(r->backup.header, "cluster_key") == NULL) {
         (void)json_array_append_new(
             r->notes,
-            json_string("The backup has no secrets, so all caches on hypervisors are cut off, and "
-                        "Nova gets no images through them. If you have any, run `tessera cluster "
+            json_string("The backup has no secrets, so all caches on hypervisors are cut off. They "
+                        "serve only the public images that they have, unchecked, until their "
+                        "cache_offline ends. If you have any, run `tessera cluster "
                         "token create --role cache --uses 500` here, and `tessera cluster join "
                         "TOKEN` on each hypervisor."));
     }

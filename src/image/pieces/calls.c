@@ -5,6 +5,7 @@
 #include "image/change.h"
 #include "image/pieces/pieces.h"
 #include "image/upload/ledger.h"
+#include "tessera/base/image_status.h"
 #include "tessera/base/need.h"
 #include "tessera/base/reason.h"
 #include "tessera/base/str.h"
@@ -193,6 +194,19 @@ int image_pieces_free(struct meta_view *view, const char *image_id, struct err *
     }
     pieces_release(&u);
     return rv == TSR_ENOENT ? 0 : rv;
+}
+
+bool image_pieces_show_saving(struct meta_view *view, json_t *record)
+{
+    struct pieces_upload u = {0};
+    bool runs = image_status_in(record, IMAGE_QUEUED) &&
+                pieces_of_image(view, json_str_or(record, "id", ""), &u) == 0 && u.streamed &&
+                (u.state == PIECES_UPLOADING || u.state == PIECES_CHECKING);
+    pieces_release(&u);
+    if (runs) {
+        json_set_str(record, "status", image_status_name(IMAGE_SAVING));
+    }
+    return runs;
 }
 
 /* --- starting -------------------------------------------------------------------------------- */

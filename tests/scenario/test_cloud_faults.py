@@ -164,7 +164,7 @@ def strike(lab, load, fault, name, address=None):
 
     load.wait(f"{name} may be lost", lambda: lab.may_lose(name))
     load.results.note(f"waiting for transfers of {name}")
-    with lab.only(name):
+    with contextlib.nullcontext() if address else lab.only(name):  # a redirected download must reach its host
         lab.limit(down=SLOW_DOWN)
         load.wait("a boot downloads", load.nova.downloading)
         load.wanted.set()

@@ -129,7 +129,7 @@ struct cluster {
     struct symptoms watch;
     struct reach reach[CLUSTER_HOSTS_MAX * REACH_PORTS];
     size_t reach_count;
-    uint64_t reach_ms, reach_ports_ms, assessed_ms;
+    uint64_t reach_ms, reach_ports_ms, reach_serving_until_ms, assessed_ms;
     uint64_t minute_ms;
     uint64_t rotation_next_ms; /* certificates/rotation.c */
 

@@ -69,6 +69,7 @@ struct host_report {
 
     /* the network */
     bool endpoint_unfit; /* also if it does not say, because it lacks the setting or is older */
+    bool serving;        /* transfers at the virtual IP are making progress */
     json_t *endpoint, *unreached, *unreached_ports;
 
     /* two voters */

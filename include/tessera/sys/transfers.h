@@ -26,6 +26,8 @@ struct transfer {
 void transfers_begin(struct conn *c, bool upload, const char *image);
 /* Returns how many transfers run, and copies the oldest @room of them. */
 size_t transfers_list(bool virtual_ip_only, struct transfer *out, size_t room);
+/* Whether image data has just moved between the virtual IP and a client on another machine. */
+bool transfers_progress(void);
 
 /* The virtual IP will move: its replies end their connections, and new downloads should go to one
  * of these hosts, of which there may be none. */

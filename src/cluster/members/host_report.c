@@ -104,6 +104,7 @@ static void decode_network(struct host_report *r, const json_t *json)
 {
     r->endpoint = json_obj(json, "endpoint");
     r->endpoint_unfit = json_bool(r->endpoint, "unfit", true);
+    r->serving = json_bool(json, "serving", false);
     r->unreached = json_arr(json, "unreached");
     r->unreached_ports = json_arr(json, "unreached_ports");
     r->fences = json_bool(json, "fences", false);

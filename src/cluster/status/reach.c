@@ -5,7 +5,8 @@
  * least two hosts, and a majority of the reporters, cannot reach a host that still talks to the
  * leader, the leader believes them. Such a host tells load balancers so, and does not stay the
  * admin endpoint. If this would leave no host, the network between the hosts is at fault, and no
- * host is named.
+ * host is named. Neither is a host whose transfers make progress: a boot storm can fill its link so
+ * that the probes fail, and moving the virtual IP would cut every one of them.
  *
  * The ports that only hosts use are tried less often. A firewall may block one of them, and then
  * the host looks healthy to some hosts and dead to others. */
@@ -19,11 +20,13 @@
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
 #include "tessera/base/warning.h"
+#include "tessera/sys/transfers.h"
 
 enum {
     PROBE_EVERY_MS = 1000,
     PORTS_EVERY_MS = 2000,
     PROBE_MISSES = 3,
+    SERVING_COUNTS_MS = 3000, /* the probes need a while to succeed again */
     REPORTERS_MIN = 2,
     PORT_SHIFT = 56, /* probes get port and host in one number, as ids are small */
 };
@@ -135,6 +138,12 @@ void reach_report(struct cluster *c, json_t *report)
     if (json_array_size(ports) > 0) {
         json_object_set(report, "unreached_ports", ports);
     }
+    if (transfers_progress()) {
+        c->reach_serving_until_ms = cluster_now(c) + SERVING_COUNTS_MS;
+    }
+    if (cluster_now(c) < c->reach_serving_until_ms) {
+        json_object_set_new(report, "serving", json_true());
+    }
     endpoint_report(c, report);
 }
 
@@ -150,6 +159,9 @@ static bool has(const json_t *list, uint64_t host)
 
 static bool believed(struct cluster *c, uint64_t host)
 {
+    if (health_report(c, host)->serving) {
+        return false;
+    }
     unsigned reporters = 0, against = 0;
     for (size_t i = 0; i < c->seen_count; i++) {
         const struct host_seen *s = &c->seen[i];

@@ -7,6 +7,7 @@
 #include <linux/netlink.h>
 #include <linux/sock_diag.h>
 #include <linux/sockios.h>
+#include <netinet/tcp.h>
 #include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
@@ -18,7 +19,7 @@
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
 
-enum { CLOSED_MAX = 1024 };
+enum { CLOSED_MAX = 1024, PROGRESS_MS = 2000, LOOPBACK_MTU = 65535 };
 
 enum phase { PHASE_RUNS, PHASE_REPLIED, PHASE_CLOSED, PHASE_RESET };
 
@@ -223,6 +224,38 @@ size_t transfers_list(bool virtual_ip_only, struct transfer *out, size_t room)
     }
     pthread_mutex_unlock(&lock);
     return count;
+}
+
+/* Data that was sent proves nothing by itself, so the client's acknowledgement counts. */
+static bool socket_progresses(int fd, bool upload)
+{
+    struct tcp_info info = {0};
+    socklen_t size = sizeof(info);
+    if (getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &size) != 0 ||
+        info.tcpi_pmtu >= LOOPBACK_MTU) {
+        return false;
+    }
+    if (upload) {
+        return info.tcpi_last_data_recv < PROGRESS_MS;
+    }
+    return info.tcpi_last_data_sent < PROGRESS_MS && info.tcpi_last_ack_recv < PROGRESS_MS;
+}
+
+bool transfers_progress(void)
+{
+    bool seen = false;
+    pthread_mutex_lock(&lock);
+    list_each(node, &entries)
+    {
+        const struct transfer_entry *e = container_of(node, struct transfer_entry, link);
+        bool open = e->phase == PHASE_RUNS || e->phase == PHASE_REPLIED;
+        if (open && e->transfer.virtual_ip && socket_progresses(e->fd, e->transfer.upload)) {
+            seen = true;
+            break;
+        }
+    }
+    pthread_mutex_unlock(&lock);
+    return seen;
 }
 
 /* --- new transfers -------------------------------------------------------------------------- */

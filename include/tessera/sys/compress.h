@@ -1,0 +1,15 @@
+/* One zstd frame (RFC 8878) in memory, as for a chunk. Both calls take milliseconds for each
+ * megabyte. Thread: any except those of loops. */
+#ifndef TESSERA_SYS_COMPRESS_H
+#define TESSERA_SYS_COMPRESS_H
+
+#include <stddef.h>
+
+/* The caller frees *out. 0 or TSR_ENOMEM. */
+int compress_frame(const void *data, size_t size, char **out, size_t *size_out);
+/* The largest frame that @size bytes can become. */
+size_t compress_bound(size_t size);
+/* TSR_ECORRUPT unless @frame unpacks to exactly @size bytes. It writes no more than those. */
+int compress_unpack(const void *frame, size_t frame_size, void *out, size_t size);
+
+#endif

@@ -119,6 +119,15 @@ void digest_update_part(struct digest *d, const void *data, size_t size, uint8_t
     }
 }
 
+void digest_so_far(const struct digest *d, uint8_t *out)
+{
+    tsr_assert(d->ctx != NULL);
+    EVP_MD_CTX *copy = EVP_MD_CTX_new();
+    must(copy != NULL && EVP_MD_CTX_copy_ex(copy, d->ctx) == 1);
+    must(EVP_DigestFinal_ex(copy, out, NULL));
+    EVP_MD_CTX_free(copy);
+}
+
 /* The zeros come from a block that stays in the processor's cache. */
 void digest_add_zeros(struct digest *d, uint64_t count)
 {

@@ -65,6 +65,8 @@ static int open_threads(struct daemon *d, struct err *err)
         (rv = thread_pool_new("fetch", (unsigned)d->cfg.import_threads, &d->fetch_pool)) != 0 ||
         (rv = thread_pool_new("convert", (unsigned)d->cfg.import_convert_threads,
                               &d->convert_pool)) != 0 ||
+        (rv = import_budget_open(&d->import_budget, cores_or(d->cfg.cpu_threads),
+                                 (unsigned)d->cfg.import_convert_threads)) != 0 ||
         (rv = thread_pool_new("spool", SPOOL_THREADS, &d->spool_pool)) != 0 ||
         (rv = thread_pool_new("resolve", RESOLVE_THREADS, &d->resolve_pool)) != 0) {
         return err_set(err, rv, "cannot start threads");
@@ -367,6 +369,7 @@ static void free_all(struct daemon *d)
     thread_pool_free(d->cpu_pool);
     thread_pool_free(d->auth_pool);
     thread_pool_free(d->convert_pool);
+    import_budget_close(&d->import_budget);
     thread_pool_free(d->spool_pool);
     thread_pool_free(d->fetch_pool);
     import_shares_free(d->import_shares);

@@ -20,6 +20,7 @@
 #include "tessera/identity/rules.h"
 #include "tessera/image.h"
 #include "tessera/image/import.h"
+#include "tessera/image/import_turns.h"
 #include "tessera/image/pieces.h"
 #include "tessera/meta.h"
 #include "tessera/peer.h"
@@ -214,6 +215,7 @@ struct daemon {
     struct pool *fetch_pool, *resolve_pool; /* downloads of imports, and their names */
     struct import_shares *import_shares;    /* of the threads in fetch_pool */
     struct import_shares *lookup_shares;    /* of those in resolve_pool */
+    struct import_budget import_budget;     /* for unpacking and conversion */
     struct pool *convert_pool, *spool_pool; /* conversions of imports, and their files */
     char convert_dir[PATH_BYTES];
     struct worker workers[WORKERS_MAX];

@@ -284,6 +284,7 @@ int worker_open(struct daemon *d, unsigned number, struct worker *w, struct err 
         (rv = http_server_new(w->loop, &http, api_handle, w->api, &w->http)) != 0) {
         return err_set(err, rv, "cannot create worker %u", number);
     }
+    image_importer_limit(w->importer, &d->import_budget);
     if ((rv = listen_all(w, err)) != 0) {
         return rv;
     }

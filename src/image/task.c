@@ -7,6 +7,7 @@
 #include "tessera/base/redact.h"
 #include "tessera/base/str.h"
 #include "tessera/image/import.h"
+#include "tessera/image/import_turns.h"
 #include "tessera/meta/tasks.h"
 
 enum { IMAGE_TASKS_MAX = 1000 }; /* of an image; older ones are not listed */
@@ -24,6 +25,11 @@ static json_t *time_json(const json_t *task, const char *name)
 
 enum { MIB = 1 << 20 };
 
+bool image_task_waits(const json_t *task)
+{
+    return json_int(task, "bytes_done", -1) == 0 && json_int(task, "bytes_total", -1) == 0;
+}
+
 /* While it runs: numbers for programs, and a message for people, as Glance writes it. */
 static int put_progress(const json_t *task, json_t *out)
 {
@@ -32,7 +38,13 @@ static int put_progress(const json_t *task, json_t *out)
     if (done < 0) {
         return 0;
     }
-    if (total >= 0) {
+    if (image_task_waits(task)) {
+        (void)str_copy(text, sizeof(text), IMAGE_TASK_WAITS);
+        total = -1;
+        if (json_object_set_new(out, "waiting", json_true()) != 0) {
+            return TSR_ENOMEM;
+        }
+    } else if (total >= 0) {
         (void)snprintf(text, sizeof(text), "Copied %lld of %lld MiB", (long long)(done / MIB),
                        (long long)((total + MIB - 1) / MIB));
     } else {

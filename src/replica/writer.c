@@ -328,7 +328,7 @@ void writer_dispatch(struct replica_writer *w)
     list_push(&w->slots, &slot->node);
     if (!writer_digests_name(w)) {
         slot->work = (struct work){.loop = w->ctx->loop, .run = name_run, .done = name_done};
-        pool_submit(w->ctx->cpu_pool, &slot->work);
+        pool_submit(w->cpu_pool, &slot->work);
     }
     writer_digests_more(w);
 }
@@ -399,6 +399,7 @@ int replica_writer_open(struct replica_ctx *ctx, const struct replica_writer_opt
         return TSR_ENOMEM;
     }
     w->ctx = ctx;
+    w->cpu_pool = ctx->cpu_pool;
     w->options = *options;
     w->options.hosts = NULL; /* the caller's array is only valid during the call */
     w->options.image = w->options.request = NULL;

@@ -97,6 +97,7 @@ enum writer_phase { WRITER_OPEN, WRITER_FLUSHING, WRITER_SEALING, WRITER_ENDING 
 
 struct replica_writer {
     struct replica_ctx *ctx;
+    struct pool *cpu_pool;
     struct replica_writer_options options;
     struct writer_host hosts[REPLICA_HOSTS_MAX];
     size_t host_count;

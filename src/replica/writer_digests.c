@@ -11,6 +11,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/digest_parts.h"
 #include "tessera/base/sparse.h"
+#include "tessera/replica/hash_on.h"
 #include "tessera/replica/one_digest.h"
 
 static void chain_kick(struct writer_chain *chain);
@@ -67,7 +68,7 @@ static void chain_kick(struct writer_chain *chain)
         if (slot->n == chain->next) {
             chain->slot = slot;
             chain->work = (struct work){.loop = w->ctx->loop, .run = chain_run, .done = chain_done};
-            pool_submit(w->ctx->cpu_pool, &chain->work);
+            pool_submit(w->cpu_pool, &chain->work);
             return;
         }
     }
@@ -125,7 +126,7 @@ bool writer_digests_end(struct replica_writer *w)
     }
     w->busy++;
     chain->work = (struct work){.loop = w->ctx->loop, .run = zeros_run, .done = zeros_done};
-    pool_submit(w->ctx->cpu_pool, &chain->work);
+    pool_submit(w->cpu_pool, &chain->work);
     return true;
 }
 
@@ -150,6 +151,11 @@ void writer_digests_free(struct replica_writer *w)
     for (unsigned i = 0; i < w->chain_count; i++) {
         digest_free(w->chains[i].digest);
     }
+}
+
+void replica_writer_hash_on(struct replica_writer *w, struct pool *pool)
+{
+    w->cpu_pool = pool;
 }
 
 int replica_writer_one_digest(struct replica_writer *w)

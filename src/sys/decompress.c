@@ -13,6 +13,7 @@
 
 /* `zstd --long` packs with windows of 2^27 bytes, `xz -9` with 64 MiB. */
 enum { MEMORY_MAX = 128 << 20, ZSTD_WINDOW_LOG = 27, GZIP_WINDOW = 15 + 16 };
+enum { BZIP2_MEMORY = 3700 * 1000, GZIP_MEMORY = 44 << 10 }; /* at most, as their manuals say */
 enum { STEP_MAX = 1 << 30, TRAILER_MAX = 1 << 16 };
 
 struct decompress {
@@ -216,4 +217,18 @@ int decompress_step(struct decompress *u, const void **in, size_t *in_size, void
 bool decompress_ended(const struct decompress *u)
 {
     return u->ended;
+}
+
+size_t decompress_memory(const struct decompress *u)
+{
+    switch (u->kind) {
+    case UNPACK_XZ:
+        return (size_t)lzma_memusage(&u->xz);
+    case UNPACK_ZSTD:
+        return ZSTD_sizeof_DStream(u->zstd);
+    case UNPACK_BZIP2:
+        return BZIP2_MEMORY;
+    default:
+        return GZIP_MEMORY;
+    }
 }

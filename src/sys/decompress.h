@@ -14,5 +14,6 @@ void decompress_free(struct decompress *u);
 int decompress_step(struct decompress *u, const void **in, size_t *in_size, void *out,
                     size_t *out_size);
 bool decompress_ended(const struct decompress *u);
+size_t decompress_memory(const struct decompress *u);
 
 #endif

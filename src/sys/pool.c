@@ -1,25 +1,37 @@
-/* The real pool: POSIX threads that take works from one queue in the order of submission. */
+/* The real pool: POSIX threads that take works in the order of submission. If works come through
+ * several lanes, the lanes alternate. */
 #include <errno.h>
 #include <pthread.h>
 #include <stddef.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "tessera/base/assert.h"
+#include "tessera/base/digest.h"
 #include "tessera/base/err.h"
+#include "tessera/base/list.h"
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
 #include "tessera/sys/loop.h"
 #include "tessera/sys/pool_grow.h"
+#include "tessera/sys/pool_lanes.h"
 #include "tessera/sys/scheduling.h"
 
-enum { THREAD_NAME = 16, HOST_NAME = 64 };
+enum { THREAD_NAME = 16, HOST_NAME = 64, LANES = 64 };
+
+struct lane {
+    struct pool base;
+    struct thread_pool *pool;
+    struct list node; /* among the busy lanes, if it has works */
+    struct work *head, *tail;
+};
 
 struct thread_pool {
-    struct pool base;
-    bool batch;
-    pthread_mutex_t lock; /* guards all below but the names */
-    pthread_cond_t some;  /* the queue is not empty, or stopping */
-    struct work *head, *tail;
+    struct lane lanes[LANES]; /* the first one is the pool itself */
+    void (*prioritize)(void); /* each thread calls it first; may be NULL */
+    pthread_mutex_t lock;     /* guards all below but the names */
+    pthread_cond_t some;      /* the queue is not empty, or stopping */
+    struct list busy;
     size_t depth;
     bool stopping;
     unsigned count;
@@ -30,7 +42,7 @@ struct thread_pool {
 
 static struct thread_pool *self(struct pool *pool)
 {
-    return container_of(pool, struct thread_pool, base);
+    return container_of(pool, struct lane, base)->pool;
 }
 
 static void run_done(struct task *task)
@@ -43,18 +55,20 @@ static void run_done(struct task *task)
 static void op_submit(struct pool *pool, struct work *work)
 {
     struct thread_pool *p = self(pool);
+    struct lane *lane = container_of(pool, struct lane, base);
     tsr_assert(work->run != NULL && (work->loop == NULL || work->done != NULL));
     if (work->loop != NULL) {
         loop_expect(work->loop);
     }
     work->next = NULL;
     pthread_mutex_lock(&p->lock);
-    if (p->head == NULL) {
-        p->head = work;
+    if (lane->head == NULL) {
+        lane->head = work;
+        list_push(&p->busy, &lane->node);
     } else {
-        p->tail->next = work;
+        lane->tail->next = work;
     }
-    p->tail = work;
+    lane->tail = work;
     p->depth++;
     pthread_mutex_unlock(&p->lock);
     pthread_cond_signal(&p->some); /* so that the thread that wakes finds the lock free */
@@ -72,14 +86,18 @@ static size_t op_depth(struct pool *pool)
 /* Called with the lock held; NULL when stopping and nothing is left. */
 static struct work *next_work(struct thread_pool *p)
 {
-    while (p->head == NULL) {
+    while (list_empty(&p->busy)) {
         if (p->stopping) {
             return NULL;
         }
         pthread_cond_wait(&p->some, &p->lock);
     }
-    struct work *work = p->head;
-    p->head = work->next;
+    struct lane *lane = container_of(list_pop(&p->busy), struct lane, node);
+    struct work *work = lane->head;
+    lane->head = work->next;
+    if (lane->head != NULL) {
+        list_push(&p->busy, &lane->node);
+    }
     return work;
 }
 
@@ -88,8 +106,8 @@ static void *thread_main(void *arg)
     struct thread_pool *p = arg;
     (void)pthread_setname_np(pthread_self(), p->name);
     log_set_host(p->host);
-    if (p->batch) {
-        scheduling_set_batch();
+    if (p->prioritize != NULL) {
+        p->prioritize();
     }
     pthread_mutex_lock(&p->lock);
     for (struct work *work = next_work(p); work != NULL; work = next_work(p)) {
@@ -128,35 +146,50 @@ int thread_pool_grow(struct pool *pool, unsigned threads)
     return rv;
 }
 
-static int pool_new(const char *name, unsigned threads, bool batch, struct pool **pool_out)
+static int pool_new(const char *name, unsigned threads, void (*prioritize)(void),
+                    struct pool **pool_out)
 {
     tsr_assert(threads > 0);
     struct thread_pool *p = calloc(1, sizeof(*p));
     if (p == NULL) {
         return TSR_ENOMEM;
     }
-    p->base.ops = &thread_pool_ops;
-    p->batch = batch;
+    for (size_t n = 0; n < LANES; n++) {
+        p->lanes[n] = (struct lane){.base.ops = &thread_pool_ops, .pool = p};
+    }
+    struct pool *pool = &p->lanes[0].base;
+    list_init(&p->busy);
+    p->prioritize = prioritize;
     (void)pthread_mutex_init(&p->lock, NULL);
     (void)pthread_cond_init(&p->some, NULL);
     (void)str_copy(p->name, sizeof(p->name), name);
     (void)str_copy(p->host, sizeof(p->host), log_host());
-    if (thread_pool_grow(&p->base, threads) != 0) {
-        thread_pool_free(&p->base);
+    if (thread_pool_grow(pool, threads) != 0) {
+        thread_pool_free(pool);
         return TSR_ENOMEM;
     }
-    *pool_out = &p->base;
+    *pool_out = pool;
     return 0;
 }
 
 int thread_pool_new(const char *name, unsigned threads, struct pool **pool_out)
 {
-    return pool_new(name, threads, false, pool_out);
+    return pool_new(name, threads, NULL, pool_out);
 }
 
 int thread_pool_new_batch(const char *name, unsigned threads, struct pool **pool_out)
 {
-    return pool_new(name, threads, true, pool_out);
+    return pool_new(name, threads, scheduling_set_batch, pool_out);
+}
+
+int thread_pool_new_background(const char *name, unsigned threads, struct pool **pool_out)
+{
+    return pool_new(name, threads, scheduling_set_background, pool_out);
+}
+
+struct pool *thread_pool_lane(struct pool *pool, const char *name)
+{
+    return &self(pool)->lanes[crc32c(0, name, strlen(name)) % LANES].base;
 }
 
 void thread_pool_free(struct pool *pool)

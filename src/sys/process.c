@@ -207,6 +207,24 @@ static int no_status(const struct process_options *o, struct err *err)
                                    : "waitpid failed");
 }
 
+/* Without its libraries, which others share. 0: the system does not tell. */
+static uint64_t resident_bytes(pid_t pid)
+{
+    char text[128];
+    (void)snprintf(text, sizeof(text), "/proc/%d/statm", (int)pid);
+    int fd = open(text, O_RDONLY | O_CLOEXEC);
+    if (fd < 0) {
+        return 0;
+    }
+    ssize_t n = read(fd, text, sizeof(text) - 1);
+    (void)close(fd);
+    text[n > 0 ? n : 0] = '\0';
+    char *at = text;
+    (void)strtoull(at, &at, 10); /* the address space */
+    uint64_t resident = strtoull(at, &at, 10), shared = strtoull(at, &at, 10);
+    return resident > shared ? (resident - shared) * (uint64_t)sysconf(_SC_PAGESIZE) : 0;
+}
+
 /* Waits for its end, or makes it. */
 static int attend(pid_t pid, int fd, const struct process_options *o, struct err *err)
 {
@@ -230,6 +248,10 @@ static int attend(pid_t pid, int fd, const struct process_options *o, struct err
         }
         if (rv == 0 && o->stop != NULL && o->stop(o->arg)) {
             rv = err_set(err, TSR_ECANCELED, "%s was stopped", o->argv[0]);
+            (void)kill(-pid, SIGKILL);
+        } else if (rv == 0 && o->resident_max > 0 && resident_bytes(pid) > o->resident_max) {
+            rv = err_set(err, TSR_ETOOBIG, "%s needs more than %llu MiB of memory", o->argv[0],
+                         (unsigned long long)o->resident_max >> 20);
             (void)kill(-pid, SIGKILL);
         } else if (rv == 0 && now_ms() >= end) {
             rv = err_set(err, TSR_ETIMEOUT, "%s took longer than %llu s", o->argv[0],

@@ -16,6 +16,7 @@ enum {
     INTERACTIVE_SLICE_NS = 1300 * 1000, /* the default is 1.4 ms or more with several cores */
     BATCH_SLICE_NS = 1500 * 1000,
     BATCH_NICE_INCREMENT = 5,
+    BACKGROUND_NICE_INCREMENT = 15,
 };
 
 /* struct sched_attr, which older C libraries lack. */
@@ -43,13 +44,23 @@ void scheduling_set_interactive(void)
     }
 }
 
-void scheduling_set_batch(void)
+static void set_batch(int nice_increment)
 {
     struct attributes a;
     if (get_attributes(&a)) {
         a.policy = SCHED_BATCH;
-        a.nice += BATCH_NICE_INCREMENT; /* the kernel limits it to 19 */
+        a.nice += nice_increment; /* the kernel limits it to 19 */
         a.slice_ns = BATCH_SLICE_NS;
         (void)syscall(SYS_sched_setattr, 0, &a, 0);
     }
+}
+
+void scheduling_set_batch(void)
+{
+    set_batch(BATCH_NICE_INCREMENT);
+}
+
+void scheduling_set_background(void)
+{
+    set_batch(BACKGROUND_NICE_INCREMENT);
 }

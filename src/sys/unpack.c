@@ -84,6 +84,17 @@ void unpack_free(struct unpack *u)
     }
 }
 
+size_t unpack_memory(const struct unpack *u)
+{
+    enum { EXTRACT_MEMORY = 8 << 20 }; /* descriptors, manifests and the map of a sparse file */
+    size_t sum = 0;
+    for (; u != NULL; u = u->inner) {
+        sum += sizeof(*u) +
+               (u->decompress != NULL ? decompress_memory(u->decompress) : EXTRACT_MEMORY);
+    }
+    return sum;
+}
+
 struct inspect_hardware unpack_hardware(const struct unpack *u)
 {
     while (u != NULL && u->extract == NULL) {

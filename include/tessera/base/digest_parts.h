@@ -9,5 +9,7 @@
 struct digest *digest_new_for_parts(void);
 /* As digest_update, and also writes the SHA-256 of just these bytes. */
 void digest_update_part(struct digest *d, const void *data, size_t size, uint8_t part_out[32]);
+/* As digest_final, but more data may follow. Only for a digest of digest_new. */
+void digest_so_far(const struct digest *d, uint8_t *out);
 
 #endif

@@ -27,6 +27,7 @@ struct process_options {
     bool trusted;
     bool network;            /* it has the network of this process */
     uint64_t memory_max;     /* bytes of address space */
+    uint64_t resident_max;   /* bytes of memory in use, as seen ten times a second; 0: any */
     uint64_t file_max;       /* bytes of a file that it writes */
     uint64_t timeout_ms;     /* also the most CPU seconds that it may use */
     bool (*stop)(void *arg); /* asked ten times a second: true ends it. NULL: never */
@@ -34,7 +35,8 @@ struct process_options {
 };
 
 /* Until it has ended. 0: it ended with 0. TSR_ENOENT: there is no such program; TSR_ETIMEOUT;
- * TSR_ECANCELED: stopped; TSR_EIO: it failed, @err has what it said last; TSR_ENOMEM: no process.
+ * TSR_ECANCELED: stopped; TSR_ETOOBIG: it passed resident_max; TSR_EIO: it failed, @err has what it
+ * said last; TSR_ENOMEM: no process.
  */
 int process_run(const struct process_options *options, struct err *err);
 

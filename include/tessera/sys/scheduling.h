@@ -12,6 +12,8 @@ void scheduling_set_interactive(void);
 /* The calling thread preempts nobody, and gets a quarter of a core that it shares with a normal
  * thread. This cannot be undone. */
 void scheduling_set_batch(void);
+/* The same, but it gets a tenth of a core that it shares with a batch thread. */
+void scheduling_set_background(void);
 
 /* Like thread_pool_new, for long computations: its threads are batch threads. */
 int thread_pool_new_batch(const char *name, unsigned threads, struct pool **pool_out);

@@ -36,6 +36,8 @@ void unpack_free(struct unpack *u); /* NULL is fine */
  * TSR_EMEDIA, with a sentence in @err that says what is wrong with the data; TSR_ENOMEM. */
 int unpack_step(struct unpack *u, const void **in, size_t *in_size, bool last, void *out,
                 size_t *out_size, struct err *err);
+/* The bytes that all layers have allocated now. Imports are scheduled by this. */
+size_t unpack_memory(const struct unpack *u);
 /* What the descriptor of an OVA says, as far as it has been read. */
 struct inspect_hardware unpack_hardware(const struct unpack *u);
 

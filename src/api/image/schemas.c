@@ -138,6 +138,8 @@ static const struct property task_properties[] = {
                    "\"Bytes that have been copied, while the task runs\"}"},
     {"bytes_total", "{\"type\":[\"null\",\"integer\"],\"description\":"
                     "\"Bytes that are to be copied, if that is known\"}"},
+    {"waiting", "{\"type\":\"boolean\",\"description\":"
+                "\"The import waits for its turn to be unpacked or converted\"}"},
     {"expires_at", "{\"type\":[\"null\",\"string\"],\"description\":"
                    "\"Datetime when this resource would be subject to removal\"}"},
     {"created_at", TEXT("Datetime when this resource was created")},

@@ -15,6 +15,7 @@
 #include "tessera/base/redact.h"
 #include "tessera/base/str.h"
 #include "tessera/image/import.h"
+#include "tessera/image/import_turns.h"
 #include "tessera/image/visible.h"
 #include "tessera/meta/scoped_view.h"
 #include "tessera/meta/tasks.h"
@@ -49,7 +50,7 @@ static void put_progress(json_t *out, const json_t *task, bool runs)
     int64_t us = json_int(task, "updated_at", 0) - json_int(task, "created_at", 0);
     int64_t rate = runs && done > 0 && us > 0 ? (int64_t)((double)done / (double)us * 1e6) : -1;
     put_number(out, "bytes_done", done);
-    put_number(out, "bytes_total", total);
+    put_number(out, "bytes_total", image_task_waits(task) ? -1 : total);
     put_number(out, "bytes_per_second", rate);
     put_number(out, "seconds_left",
                rate > 0 && total >= done ? (total - done + rate - 1) / rate : -1);
@@ -124,6 +125,7 @@ static int import_job(const struct api_req *r, struct meta_view *view, const jso
         put_time(out, "ended_at", runs ? 0 : json_int(task, "updated_at", 0));
         (void)json_set_str(out, "message",
                            strcmp(state, "waiting") == 0 ? "Waiting for a host to take it over."
+                           : image_task_waits(task)      ? IMAGE_TASK_WAITS
                                                          : json_str_or(task, "message", ""));
     }
     out = redact_json(out); /* older versions stored passwords in messages */

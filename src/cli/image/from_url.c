@@ -131,10 +131,20 @@ static int await(struct cli *cli, const char *id)
     struct meter meter;
     json_auto_t *task = NULL;
     int rv = CLI_OK;
+    bool waited = false;
     unsigned pause_ms = FIRST_PAUSE_MS;
     meter_start(&meter, "imported", 0, cli->quiet);
     while (rv == CLI_OK && !has_status(task, "success") && !has_status(task, "failure")) {
-        meter_set(&meter, json_int(task, "bytes_done", 0), json_int(task, "bytes_total", 0));
+        bool waits = json_bool(task, "waiting", false);
+        if (!waits) {
+            meter_set(&meter, json_int(task, "bytes_done", 0), json_int(task, "bytes_total", 0));
+        } else if (!waited && !cli->quiet) {
+            meter_end(&meter);
+            (void)fputs("tessera: the import waits for its turn, because the host is unpacking or "
+                        "converting other images\n",
+                        stderr);
+        }
+        waited = waits;
         (void)usleep(pause_ms * 1000);
         pause_ms *= pause_ms < LONGEST_PAUSE_MS ? 2 : 1;
         json_decref(task);

@@ -238,6 +238,7 @@ static int run_qemu(struct import_job *job, struct err *err)
     struct process_options o = {.argv = argv,
                                 .dir = c->dir,
                                 .memory_max = MEMORY_BYTES,
+                                .resident_max = (uint64_t)CONVERT_MIB << 20,
                                 .file_max = c->size_max,
                                 .timeout_ms = job->ctx->import->convert_ms,
                                 .stop = must_stop,
@@ -257,6 +258,19 @@ static int run_qemu(struct import_job *job, struct err *err)
     if (rv != 0) {
         return err_wrap(err, rv, "The data could not be converted");
     }
+    return 0;
+}
+
+static int store_result(struct import_job *job, struct err *err)
+{
+    import_turn_finish(job);
+    return import_data_open_converted(job, err);
+}
+
+static int convert(struct import_job *job, struct err *err)
+{
+    (void)err;
+    import_job_work(job, job->ctx->convert_pool, run_qemu, store_result);
     return 0;
 }
 
@@ -286,6 +300,5 @@ int import_convert_begin(struct import_job *job, struct err *err)
     (void)str_copy(d->disk_format, sizeof(d->disk_format), job->ctx->import->convert_to);
     log_info("image", "import of image=%s task=%s is converted from %s to %s", job->id, job->task,
              c->from, d->disk_format);
-    import_job_work(job, job->ctx->convert_pool, run_qemu, import_data_open_converted);
-    return 0;
+    return import_turn_convert(job, convert, err);
 }

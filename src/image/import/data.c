@@ -51,6 +51,7 @@ static int record_format(struct import_job *job, struct err *err)
 static void on_sealed(void *arg)
 {
     struct import_job *job = arg;
+    import_turn_end(job);
     if (job->convert == NULL) {
         import_job_run(job, activate);
     } else {
@@ -95,7 +96,7 @@ int import_data_open(struct import_job *job, struct err *err)
     int rv = import_convert_open(job, &image.declared);
     job->spooling = job->convert != NULL;
     job->in_place = job->kind == IMPORT_DIRECT && !job->spooling;
-    job->received = 0;
+    job->received = job->replay.verified = job->replay.made = job->replay.stored = 0;
     job->unpack.detected = false;
     buf_clear(&job->unpack.in);
     return rv != 0 ? rv : replace_pipeline(job, &image, &job->digests, err);
@@ -105,21 +106,25 @@ int import_data_open_converted(struct import_job *job, struct err *err)
 {
     job->spooling = false;
     int rv = replace_pipeline(job, &job->image, NULL, err);
-    return rv != 0 ? rv : import_data_continue(job, err);
+    if (rv != 0) {
+        return rv;
+    }
+    pipeline_hash_on(job->pipeline, import_turn_pool(job));
+    return import_data_continue(job, err);
 }
 
 /* --- the data ------------------------------------------------------------------------------- */
 
 static bool ready(const struct import_job *job)
 {
-    return job->blocking == NULL && pipeline_ready(job->pipeline);
+    return job->blocking == NULL && !import_turn_waits(job) && pipeline_ready(job->pipeline);
 }
 
 int import_data_continue(struct import_job *job, struct err *err)
 {
     (void)err;
-    if (!ready(job)) {
-        return 0; /* the end of the work, or on_drain, leads here again */
+    if (job->blocking != NULL || import_turn_waits(job) || !import_turn_keep(job) || !ready(job)) {
+        return 0; /* the end of the work, the turn or on_drain leads here again */
     }
     if (job->unpack.stream != NULL && (job->unpack.in.size > 0 || job->eof)) {
         import_unpack_step(job);
@@ -133,19 +138,21 @@ int import_data_continue(struct import_job *job, struct err *err)
 
 int import_data_store(struct import_job *job, const void *data, size_t size)
 {
-    if (size == 0) {
+    size_t known = import_replay_skip(&job->replay.made, &job->replay.stored, size);
+    if (size == known) {
         return 0;
     }
-    (void)pipeline_store(job->pipeline, data, size);
-    return job->spooling ? import_convert_spool(job, data, size) : 0;
+    const char *rest = (const char *)data + known;
+    (void)pipeline_store(job->pipeline, rest, size - known);
+    return job->spooling ? import_convert_spool(job, rest, size - known) : 0;
 }
 
 bool import_data_write(struct import_job *job, const void *data, size_t size)
 {
     struct import_unpack *u = &job->unpack;
     struct err err = {0};
-    job->received += size;
-    (void)pipeline_receive(job->pipeline, data, size);
+    size_t known = import_replay_skip(&job->received, &job->replay.verified, size);
+    (void)pipeline_receive(job->pipeline, (const char *)data + known, size - known);
     bool plain = u->detected && u->stream == NULL;
     int rv = plain ? import_data_store(job, data, size) : buf_append(&u->in, data, size);
     if (rv == 0 && !u->detected && u->in.size >= UNPACK_HEAD) {

@@ -26,6 +26,12 @@ static void stop(struct import_job *job)
     }
 }
 
+static void abandon(struct import_job *job)
+{
+    job->download.abandoned = true;
+    stop(job);
+}
+
 static bool on_data(void *arg, const void *data, size_t size)
 {
     struct import_job *job = arg;
@@ -49,7 +55,7 @@ static void on_done(void *arg, int status, const struct http_fetch_result *reply
     struct err err = {0};
     d->fetch = NULL;
     import_share_give(job->ctx->shares, job->image.owner);
-    if (job->state == JOB_RUNNING) {
+    if (job->state == JOB_RUNNING && !d->abandoned) {
         const char *error = why->msg[0] != 0 ? why->msg : err_text(status);
         int rv = d->body.failed ? TSR_ENOMEM : d->on_reply(job, status, error, reply, &err);
         import_job_check(job, rv, &err);
@@ -113,6 +119,7 @@ int import_download(struct import_job *job, const char *url, bool buffered, impo
     d->url = strdup(url);
     d->redirects = d->attempts = 0;
     d->buffered = buffered;
+    d->abandoned = false;
     d->on_reply = on_reply;
     return d->url != NULL ? request(job, err) : TSR_ENOMEM;
 }
@@ -205,10 +212,15 @@ static int data_reply(struct import_job *job, int status, const char *error,
     return import_data_end(job, err);
 }
 
+static int request_data(struct import_job *job, struct err *err)
+{
+    return import_download(job, job->url, false, data_reply, err);
+}
+
 int import_download_data(struct import_job *job, struct err *err)
 {
     int rv = import_data_open(job, err);
-    return rv != 0 ? rv : import_download(job, job->url, false, data_reply, err);
+    return rv != 0 ? rv : request_data(job, err);
 }
 
 static int checksums_reply(struct import_job *job, int status, const char *error,
@@ -239,7 +251,8 @@ static int checksums_reply(struct import_job *job, int status, const char *error
 
 int import_download_begin(struct import_job *job, struct err *err)
 {
-    static const struct import_source source = {.resume = resume, .stop = stop};
+    static const struct import_source source = {
+        .resume = resume, .stop = abandon, .again = request_data};
     if (job->ctx->import == NULL || job->ctx->fetch_pool == NULL) {
         return err_set(err, TSR_EUNAVAILABLE, "Downloads are not available on this host.");
     }

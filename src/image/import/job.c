@@ -33,11 +33,13 @@ enum { CHECK_MS = 2000, CHECKS_PER_REPORT = 5 };
 static void job_free(struct task *task)
 {
     struct import_job *job = container_of(task, struct import_job, free_task);
+    unpack_free(job->unpack.stream);
+    import_turn_end(job);
     list_remove(&job->node);
     importer_check_closed(job->ctx->importer);
     json_decref(job->start);
     import_convert_free(job);
-    unpack_free(job->unpack.stream);
+    import_replay_free(&job->replay);
     buf_free(&job->unpack.in);
     buf_free(&job->unpack.out);
     buf_free(&job->download.body);
@@ -76,6 +78,7 @@ static void stop(struct import_job *job, enum job_state state)
 {
     job->state = state;
     timer_stop(&job->delay);
+    timer_stop(&job->turn.poll);
     pipeline_stop(job->pipeline);
     if (job->source != NULL) {
         job->source->stop(job);
@@ -228,22 +231,29 @@ int import_job_update(struct import_job *job, json_t *fields, json_t *props, imp
 static bool on_reported(void *arg, const struct attempt *attempt)
 {
     struct import_job *job = arg;
-    job->reported = attempt->status == 0 ? job->reported : 0;
+    job->report_failed = attempt->status != 0;
     return false;
 }
 
 /* Writes the progress into the task, so that any host can show it. Each report is a command in the
- * log, so they are rare. The first comes soon, for a user who has just begun the import. */
+ * log, so they are rare. The first comes soon, for a user who has just begun the import. So
+ * does the news that the import waits for its turn, or waits no longer. */
 static void report_progress(struct import_job *job)
 {
-    if (job->checks++ % CHECKS_PER_REPORT != 0 || job->state != JOB_RUNNING ||
-        job->report != NULL || job->received == job->reported) {
+    bool waits = import_turn_waits(job), due = job->checks++ % CHECKS_PER_REPORT == 0;
+    uint64_t bytes = waits ? 0 : job->received;
+    bool news =
+        waits != job->reported_waiting || (due && (bytes != job->reported || job->report_failed));
+    if (!news || job->state != JOB_RUNNING || job->report != NULL) {
         return;
     }
-    json_t *command = json_pack("{s:s, s:s, s:s, s:I, s:I}", "op", "import.progress", "id", job->id,
-                                "session", job->session_hex, "bytes", (json_int_t)job->received,
-                                "total", (json_int_t)job->total);
-    job->reported = job->received;
+    /* "0 of 0 bytes" stands for waiting (image_task_waits), which hosts of all versions store. */
+    int64_t total = waits ? 0 : job->total > 0 ? job->total : -1;
+    json_t *command =
+        json_pack("{s:s, s:s, s:s, s:I, s:I}", "op", "import.progress", "id", job->id, "session",
+                  job->session_hex, "bytes", (json_int_t)bytes, "total", (json_int_t)total);
+    job->reported = bytes;
+    job->reported_waiting = waits;
     resend_start(job->ctx, NULL, command, on_reported, job, &job->report);
 }
 
@@ -365,6 +375,7 @@ struct import_job *import_job_new(struct image_ctx *ctx, const char *image_id)
     timer_init(&job->delay, ctx->loop, on_delay);
     timer_init(&job->check, ctx->loop, on_check);
     timer_init(&job->wait, ctx->loop, on_wait);
+    import_turn_init(job);
     list_push(&ctx->importer->jobs, &job->node);
     return job;
 }

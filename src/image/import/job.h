@@ -8,10 +8,12 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/list.h"
 #include "tessera/image/import.h"
+#include "tessera/image/import_turns.h"
 #include "tessera/sys/http_fetch.h"
 #include "tessera/sys/unpack.h"
 
-enum { SHARE_MS = 500 }; /* until a project that has its share of threads asks again */
+enum { SHARE_MS = 500 };    /* until a project that has its share of threads asks again */
+enum { CONVERT_MIB = 160 }; /* the memory that qemu-img may use */
 
 enum import_kind {
     IMPORT_DIRECT, /* glance-direct: the staged data */
@@ -57,6 +59,7 @@ struct image_importer {
     struct image_ctx *ctx;
     struct list jobs;
     struct timer timer; /* looks for imports of this host */
+    struct import_budget budget;
     struct resend *reassignment;
     bool closing;
     struct task closed;
@@ -77,12 +80,14 @@ typedef int import_reply(struct import_job *job, int status, const char *error,
 struct import_source {
     void (*resume)(struct import_job *job);
     void (*stop)(struct import_job *job);
+    import_step *again; /* after a stop: delivers the same bytes from their beginning */
 };
 
 struct import_staged {
     struct chunk_id manifest;
     struct upload_hosts holders;
     struct replica_reader *reader;
+    bool reading; /* a call of the reader has not answered yet */
     unsigned attempts;
 };
 
@@ -93,18 +98,38 @@ struct import_download {
     import_reply *on_reply;
     unsigned redirects, attempts;
     bool buffered, too_long; /* the reply is no image data, and goes into `body` */
+    bool abandoned;          /* the end of `fetch` is of no interest */
     struct buf body;
 };
 
 struct import_unpack {
     bool required, forbidden; /* by the request; otherwise the operator's setting decides */
     bool detected;            /* it is known whether the data is packed */
-    struct unpack *stream;    /* NULL: there is nothing to unpack, or nothing more */
+    enum unpack_kind kind;
+    struct unpack *stream; /* NULL: there is nothing to unpack, or nothing more */
     struct buf in, out;
     size_t consumed;    /* of `in` */
     bool last, stalled; /* the step has the end of the input; it has used and produced nothing */
     uint64_t nonzero;   /* bytes of all output that take room */
     struct inspect_hardware hardware;
+};
+
+struct import_turn_of_job {
+    struct import_turn share;
+    unsigned mib; /* what it holds or waits for; 0: nothing */
+    enum import_use use;
+    import_step *granted; /* not NULL: it waits, and this step follows */
+    struct timer poll;
+    bool recalled, paused;    /* paused: the source is stopped, and must begin again */
+    uint64_t moved, moved_ms; /* when the data last advanced notably, and how far it was */
+    struct unpack *opened;    /* on its way from the pool */
+};
+
+struct import_replay {
+    struct digest *digest; /* of the input of this pass */
+    struct buf marks;
+    uint64_t hashed, made;     /* input and output of this pass */
+    uint64_t verified, stored; /* input and output that the pipeline has, from any pass */
 };
 
 enum job_state { JOB_STARTING, JOB_RUNNING, JOB_FINISHING, JOB_FAILING, JOB_ENDED };
@@ -144,6 +169,7 @@ struct import_job {
     struct timer check;                       /* of the session; it also reports the progress */
     unsigned checks;
     uint64_t reported;
+    bool reported_waiting, report_failed;
 
     /* `next` follows a delay, an update or blocking work, of which there is one at a time */
     import_step *next, *blocking;
@@ -164,6 +190,8 @@ struct import_job {
     struct import_staged staged;
     struct import_download download;
     struct import_unpack unpack;
+    struct import_turn_of_job turn;
+    struct import_replay replay;
     struct import_convert *convert; /* NULL: the data keeps its format */
     bool spooling;                  /* the data goes to the input file of the conversion */
 };
@@ -225,7 +253,35 @@ import_step import_data_end;
 void import_data_close(struct import_job *job);
 /* Decides by job->unpack.in whether the data must be unpacked. If not, it stores these bytes. */
 import_step import_unpack_detect;
+/* Blocking. TSR_ENOMEM. */
+int import_unpack_open(struct import_job *job, struct unpack **out);
 /* Unpacks and stores some of job->unpack.in, and calls import_data_continue afterwards. */
 void import_unpack_step(struct import_job *job);
+
+/* --- the host's budget: turn.c and replay.c ------------------------------------------------- */
+void import_turn_init(struct import_job *job);
+/* Where the job unpacks, and hashes what it has unpacked or converted. */
+struct pool *import_turn_pool(const struct import_job *job);
+/* Sets job->unpack.stream when it is the job's turn, and lets the data continue. */
+import_step import_turn_unpack;
+/* Between two steps: adapts the turn to the unpacker. False: the job has paused instead. */
+bool import_turn_keep(struct import_job *job);
+/* Runs @convert when it is the job's turn. */
+int import_turn_convert(struct import_job *job, import_step *convert, struct err *err);
+/* Keeps only what it takes to store a result. */
+void import_turn_finish(struct import_job *job);
+bool import_turn_waits(const struct import_job *job);
+/* Call it when the memory is free. */
+void import_turn_end(struct import_job *job);
+
+int import_replay_open(struct import_replay *r); /* TSR_ENOMEM */
+void import_replay_free(struct import_replay *r);
+/* Counts @size more bytes of a pass that is *@at bytes long. Returns how many of them an earlier
+ * pass has *@had. */
+size_t import_replay_skip(uint64_t *at, uint64_t *had, size_t size);
+/* Compares the new bytes of job->unpack.in with the earlier passes. It may run on the pool. */
+import_step import_replay_check;
+/* Ends a pass. */
+import_step import_replay_rewind;
 
 #endif

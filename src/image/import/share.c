@@ -1,68 +1,376 @@
-/* Shares the threads for downloads among projects, and those that look names up. A server may send
- * a byte a second for hours, and an import from it keeps its thread. So a project can begin another
- * download only while more threads are free than a third of its downloads. The first project gets
- * three quarters of the threads, the next one three quarters of the rest, and so on. The first
- * download of a project is never held back here. */
+/* Shares what a host has for imports among projects: the threads for downloads, those that look
+ * names up, and the memory for unpacking and conversion.
+ *
+ * A server may send a byte a second for hours, and an import from it keeps what it has. So a
+ * project gets more only while a third of what it has stays free. The first project gets three
+ * quarters, the next one three quarters of the rest, and so on.
+ *
+ * Threads have a queue in their pool, so the first one of a project is never held back here. Memory
+ * has its queue here, as turns (import_turns.h):
+ *
+ *   NONE --> WAITING --> HELD <--> RECALLED        Each state may lead back to NONE.
+ *               ^---------'-----------'
+ *
+ * Projects take turns, and those that hold nothing come first. The turns of a project come in their
+ * order. A turn that fits may pass one of another project that does not, until that project has
+ * waited for IMPORT_PATIENCE_MS. Then the turns that are in its way are recalled. A project that
+ * holds something can only recall turns that crawl. A recalled import must repeat work, so each
+ * recall doubles the time for which its next turn is safe, and every import ends. A turn that
+ * crawls gains that time only against those that were recalled as often.
+ *
+ * Nobody waits while holding a turn, so there is no deadlock. */
 #include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "tessera/base/map.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/map.h"
 #include "tessera/image/import.h"
+#include "tessera/image/import_turns.h"
+
+enum { DOUBLINGS_MAX = 20 };
+
+/* A project that holds something, or waits. */
+struct import_account {
+    struct list node; /* in the queue, if any of its turns waits */
+    struct list waiting;
+    int64_t held;
+    uint64_t since_ms; /* when it went to the end of the queue */
+    char project[];
+};
 
 struct import_shares {
     pthread_mutex_t lock; /* the importers of all loops share this */
-    struct map counts;    /* project -> how many of its downloads run, if any */
-    int64_t threads, running;
+    struct map accounts;  /* by project */
+    struct list queue;    /* of accounts */
+    struct list holders;  /* turns, the oldest first */
+    int64_t units, held;
+    int programs_free;
+    bool reserved;   /* what becomes free is for a project that has waited long */
+    uint64_t now_ms; /* the latest time that a loop has told */
 };
 
-struct import_shares *import_shares_new(unsigned threads)
+struct import_shares *import_shares_new_turns(unsigned units, unsigned programs)
 {
     struct import_shares *s = calloc(1, sizeof(*s));
     if (s != NULL) {
         pthread_mutex_init(&s->lock, NULL);
-        map_init(&s->counts);
-        s->threads = threads;
+        map_init(&s->accounts);
+        list_init(&s->queue);
+        list_init(&s->holders);
+        s->units = units;
+        s->programs_free = (int)programs;
     }
     return s;
 }
 
+struct import_shares *import_shares_new(unsigned threads)
+{
+    return import_shares_new_turns(threads, 0);
+}
+
 void import_shares_free(struct import_shares *s)
 {
-    if (s != NULL) {
-        map_free(&s->counts);
-        pthread_mutex_destroy(&s->lock);
-        free(s);
+    if (s == NULL) {
+        return;
+    }
+    tsr_assert(list_empty(&s->queue) && list_empty(&s->holders));
+    void *account;
+    for (size_t at = 0; map_next(&s->accounts, &at, NULL, NULL, &account);) {
+        free(account);
+    }
+    map_free(&s->accounts);
+    pthread_mutex_destroy(&s->lock);
+    free(s);
+}
+
+/* --- accounts ------------------------------------------------------------------------------- */
+
+static struct import_account *account_of(struct import_shares *s, const char *project)
+{
+    size_t size = strlen(project) + 1;
+    struct import_account *a = map_get(&s->accounts, project, size);
+    if (a != NULL) {
+        return a;
+    }
+    a = calloc(1, sizeof(*a) + size);
+    if (a == NULL || map_put(&s->accounts, project, size, a) != 0) {
+        tsr_out_of_memory();
+    }
+    memcpy(a->project, project, size);
+    list_init(&a->node);
+    list_init(&a->waiting);
+    return a;
+}
+
+static void account_close_if_idle(struct import_shares *s, struct import_account *a)
+{
+    if (a->held == 0 && list_empty(&a->waiting)) {
+        (void)map_del(&s->accounts, a->project, strlen(a->project) + 1);
+        free(a);
     }
 }
 
-/* Adds @step to the project's count. False: the project has its share already. */
-static bool count(struct import_shares *s, const char *project, int step)
+static void charge(struct import_shares *s, struct import_account *a, int64_t units)
 {
-    size_t size = strlen(project) + 1;
-    pthread_mutex_lock(&s->lock);
-    intptr_t own = (intptr_t)map_get(&s->counts, project, size);
-    bool may = step < 0 || own == 0 || s->running + (own + 2) / 3 < s->threads;
-    if (own + step == 0) {
-        (void)map_del(&s->counts, project, size);
-    } else if (may && map_put(&s->counts, project, size, (void *)(own + step)) != 0) {
-        tsr_out_of_memory();
+    a->held += units;
+    s->held += units;
+    tsr_assert(a->held >= 0); /* only what was taken is given back */
+}
+
+/* Whether a project that has @own of the @held units may have @more. */
+static bool fits(const struct import_shares *s, int64_t held, int64_t own, int64_t more)
+{
+    return held + more + (own + 2) / 3 <= s->units;
+}
+
+/* --- threads -------------------------------------------------------------------------------- */
+
+bool import_share_take(struct import_shares *s, const char *project)
+{
+    if (s == NULL) {
+        return true;
     }
-    s->running += may ? step : 0;
-    tsr_assert(s->running >= 0); /* only what was taken is given back */
+    pthread_mutex_lock(&s->lock);
+    struct import_account *a = account_of(s, project);
+    bool may = a->held == 0 || fits(s, s->held, a->held, 1);
+    charge(s, a, may);
     pthread_mutex_unlock(&s->lock);
     return may;
 }
 
-bool import_share_take(struct import_shares *s, const char *project)
-{
-    return s == NULL || count(s, project, 1);
-}
-
 void import_share_give(struct import_shares *s, const char *project)
 {
-    if (s != NULL) {
-        (void)count(s, project, -1);
+    if (s == NULL) {
+        return;
     }
+    pthread_mutex_lock(&s->lock);
+    struct import_account *a = account_of(s, project);
+    charge(s, a, -1);
+    account_close_if_idle(s, a);
+    pthread_mutex_unlock(&s->lock);
+}
+
+/* --- the queue ------------------------------------------------------------------------------ */
+
+static struct import_turn *turn_at(struct list *node)
+{
+    return container_of(node, struct import_turn, node);
+}
+
+static void go_to_end(struct import_shares *s, struct import_account *a)
+{
+    list_remove(&a->node);
+    a->since_ms = s->now_ms;
+    if (!list_empty(&a->waiting)) {
+        list_push(&s->queue, &a->node);
+    }
+}
+
+static void grant(struct import_shares *s, struct import_turn *t)
+{
+    list_remove(&t->node);
+    list_push(&s->holders, &t->node);
+    t->state = TURN_HELD;
+    t->granted_ms = s->now_ms;
+    t->crawls = false;
+    s->programs_free -= t->use == USE_PROGRAM;
+    charge(s, t->account, t->units);
+    go_to_end(s, t->account);
+    tsr_assert(s->held <= s->units && s->programs_free >= 0);
+}
+
+/* Takes the turn out of its list. Its account stays. */
+static void release(struct import_shares *s, struct import_turn *t)
+{
+    struct import_account *a = t->account;
+    list_remove(&t->node);
+    if (t->state != TURN_WAITING) {
+        s->programs_free += t->use == USE_PROGRAM;
+        charge(s, a, -t->units);
+    }
+    if (t->state != TURN_WAITING || list_empty(&a->waiting)) {
+        go_to_end(s, a);
+    }
+    t->state = TURN_NONE;
+}
+
+static void cancel_recalls(struct import_shares *s)
+{
+    list_each(node, &s->holders)
+    {
+        turn_at(node)->state = TURN_HELD;
+    }
+}
+
+/* The turn whose recall does the least harm: one that crawls, or else the youngest one of the
+ * project that holds most. NULL: there is none. */
+static struct import_turn *next_to_recall(struct import_shares *s, const struct import_turn *waiter)
+{
+    struct import_turn *best = NULL;
+    list_each(node, &s->holders)
+    {
+        struct import_turn *t = turn_at(node);
+        if (t->state != TURN_HELD || t->use != USE_UNPACK ||
+            (!t->crawls && waiter->account->held > 0)) {
+            continue;
+        }
+        if (best == NULL ||
+            (t->crawls != best->crawls ? t->crawls : t->account->held >= best->account->held)) {
+            best = t;
+        }
+    }
+    return best;
+}
+
+static bool is_safe(const struct import_shares *s, const struct import_turn *t,
+                    const struct import_turn *waiter)
+{
+    unsigned doublings = t->crawls && waiter->recalls < t->recalls ? waiter->recalls : t->recalls;
+    return s->now_ms - t->granted_ms < (uint64_t)IMPORT_PATIENCE_MS << doublings;
+}
+
+/* Whether recalls can make room for @waiter. They are made once none of those turns is safe. */
+static bool make_room(struct import_shares *s, const struct import_turn *waiter)
+{
+    int64_t held = s->held, own = waiter->account->held;
+    bool safe = false;
+    while (!fits(s, held, own, waiter->units)) {
+        struct import_turn *t = next_to_recall(s, waiter);
+        if (t == NULL) {
+            cancel_recalls(s);
+            return false;
+        }
+        t->state = TURN_RECALLED;
+        held -= t->units;
+        own -= t->account == waiter->account ? t->units : 0;
+        safe = safe || is_safe(s, t, waiter);
+    }
+    if (safe) {
+        cancel_recalls(s);
+    }
+    return true;
+}
+
+/* The turn to grant now among the projects that are @idle, or among the others. NULL: none.
+ * *@programs becomes false if a project has waited long for running programs to end. */
+static struct import_turn *choose(struct import_shares *s, bool idle, bool *programs)
+{
+    list_each(node, &s->queue)
+    {
+        struct import_account *a = container_of(node, struct import_account, node);
+        struct import_turn *t = turn_at(a->waiting.next);
+        bool may_run = t->use != USE_PROGRAM || *programs;
+        if ((a->held == 0) != idle || !may_run) {
+            continue;
+        }
+        if (fits(s, s->held, a->held, t->units)) {
+            return t;
+        }
+        if (s->now_ms - a->since_ms < IMPORT_PATIENCE_MS) {
+            continue;
+        }
+        s->reserved = make_room(s, t);
+        if (s->reserved) {
+            return NULL;
+        }
+        *programs = *programs && !idle;
+    }
+    return NULL;
+}
+
+/* Decides anew about all grants and recalls. */
+static void schedule(struct import_shares *s)
+{
+    cancel_recalls(s);
+    s->reserved = false;
+    for (;;) {
+        bool programs = s->programs_free > 0;
+        struct import_turn *t = choose(s, true, &programs);
+        t = t != NULL || s->reserved ? t : choose(s, false, &programs);
+        if (t == NULL) {
+            return;
+        }
+        grant(s, t);
+    }
+}
+
+/* --- turns ---------------------------------------------------------------------------------- */
+
+/* The clocks of the loops differ a little, and time must not run backwards. */
+static void lock_at(struct import_shares *s, uint64_t now_ms)
+{
+    pthread_mutex_lock(&s->lock);
+    s->now_ms = now_ms > s->now_ms ? now_ms : s->now_ms;
+}
+
+bool import_share_queue(struct import_shares *s, struct import_turn *turn, const char *project,
+                        unsigned units, enum import_use use, uint64_t now_ms)
+{
+    lock_at(s, now_ms);
+    struct import_account *a = account_of(s, project);
+    bool keeps_place = turn->state == TURN_HELD; /* it only needs more */
+    turn->recalls += turn->state == TURN_RECALLED && turn->recalls < DOUBLINGS_MAX;
+    if (turn->state != TURN_NONE) {
+        tsr_assert(turn->account == a);
+        release(s, turn);
+    }
+    turn->account = a;
+    turn->state = TURN_WAITING;
+    turn->use = use;
+    turn->units = units < s->units ? units : s->units;
+    tsr_assert(turn->units > 0);
+    bool first = list_empty(&a->waiting);
+    list_insert_before(keeps_place ? a->waiting.next : &a->waiting, &turn->node);
+    if (first) {
+        go_to_end(s, a);
+    }
+    schedule(s);
+    bool held = turn->state != TURN_WAITING;
+    pthread_mutex_unlock(&s->lock);
+    return held;
+}
+
+bool import_share_resize(struct import_shares *s, struct import_turn *turn, unsigned units,
+                         enum import_use use)
+{
+    pthread_mutex_lock(&s->lock);
+    tsr_assert(turn->state >= TURN_HELD && units > 0 && use != USE_PROGRAM);
+    struct import_account *a = turn->account;
+    int64_t want = units < s->units ? units : s->units, had = turn->units;
+    bool may = want <= had || (!s->reserved && fits(s, s->held - had, a->held - had, want));
+    if (may) {
+        s->programs_free += turn->use == USE_PROGRAM;
+        charge(s, a, want - had);
+        turn->units = want;
+        turn->use = use;
+        schedule(s);
+    }
+    pthread_mutex_unlock(&s->lock);
+    return may;
+}
+
+enum import_turn_state import_share_poll(struct import_shares *s, struct import_turn *turn,
+                                         bool crawls, uint64_t now_ms)
+{
+    lock_at(s, now_ms);
+    if (turn->state >= TURN_HELD) { /* these are few, and there is one whenever anybody waits */
+        turn->crawls = crawls;
+        schedule(s);
+    }
+    enum import_turn_state state = turn->state;
+    pthread_mutex_unlock(&s->lock);
+    return state;
+}
+
+void import_share_leave(struct import_shares *s, struct import_turn *turn, uint64_t now_ms)
+{
+    lock_at(s, now_ms);
+    if (turn->state != TURN_NONE) {
+        release(s, turn);
+        account_close_if_idle(s, turn->account);
+        turn->account = NULL;
+        schedule(s);
+    }
+    pthread_mutex_unlock(&s->lock);
 }

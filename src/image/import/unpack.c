@@ -38,11 +38,14 @@ int import_unpack_detect(struct import_job *job, struct err *err)
     if (rv != 0) {
         return rv;
     }
-    rv = buf_reserve(&u->out, STEP_BYTES);
-    if (rv != 0) {
-        return rv;
-    }
-    return unpack_new(kind, &u->stream);
+    u->kind = kind;
+    return import_turn_unpack(job, err);
+}
+
+int import_unpack_open(struct import_job *job, struct unpack **out)
+{
+    int rv = buf_reserve(&job->unpack.out, STEP_BYTES);
+    return rv != 0 ? rv : unpack_new(job->unpack.kind, out);
 }
 
 /* How many of the bytes take room on a disk. Blocks of zeros do not. */
@@ -62,8 +65,12 @@ static int unpack_some(struct import_job *job, struct err *err)
     struct import_unpack *u = &job->unpack;
     const void *in = u->in.data + u->consumed;
     size_t size = u->in.size - u->consumed, left = size;
+    int rv = import_replay_check(job, err);
+    if (rv != 0) {
+        return rv;
+    }
     u->out.size = STEP_BYTES;
-    int rv = unpack_step(u->stream, &in, &left, u->last, u->out.data, &u->out.size, err);
+    rv = unpack_step(u->stream, &in, &left, u->last, u->out.data, &u->out.size, err);
     u->consumed += size - left;
     u->stalled = left == size && u->out.size == 0;
     u->nonzero += rv == 0 ? stored_size(u->out.data, u->out.size) : 0;
@@ -95,5 +102,5 @@ static int store_output(struct import_job *job, struct err *err)
 void import_unpack_step(struct import_job *job)
 {
     job->unpack.last = job->eof;
-    import_job_work(job, job->ctx->replica->cpu_pool, unpack_some, store_output);
+    import_job_work(job, import_turn_pool(job), unpack_some, store_output);
 }

@@ -7,6 +7,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/str.h"
 #include "tessera/chunk/claims.h"
+#include "tessera/replica/hash_on.h"
 #include "tessera/replica/one_digest.h"
 #include "tessera/replica/spares.h"
 #include "tessera/replica/trade.h"
@@ -356,6 +357,13 @@ bool pipeline_write(struct pipeline *p, const void *data, size_t size)
 {
     (void)pipeline_receive(p, data, size);
     return pipeline_store(p, data, size);
+}
+
+void pipeline_hash_on(struct pipeline *p, struct pool *pool)
+{
+    if (p->writer != NULL) {
+        replica_writer_hash_on(p->writer, pool);
+    }
 }
 
 void pipeline_next_is(struct pipeline *p, const struct chunk_id *chunk)

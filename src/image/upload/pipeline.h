@@ -83,6 +83,8 @@ bool pipeline_write(struct pipeline *p, const void *data, size_t size);
  * arrived, which are verified, and the bytes of the image. */
 bool pipeline_receive(struct pipeline *p, const void *data, size_t size);
 bool pipeline_store(struct pipeline *p, const void *data, size_t size);
+/* See replica_writer_hash_on. It has no effect before the pipeline is open and has its hosts. */
+void pipeline_hash_on(struct pipeline *p, struct pool *pool);
 /* See replica_writer_next_is. */
 void pipeline_next_is(struct pipeline *p, const struct chunk_id *chunk);
 /* As pipeline_write, but see replica_writer_trade. */

@@ -58,7 +58,9 @@ static void progress_is_told_in_mebibytes(void **state)
         const char *more, *message;
         int64_t done, total;
     } rows[] = {
-        {"{\"bytes_done\":0,\"bytes_total\":0}", "Copied 0 of 0 MiB", 0, 0},
+        {"{\"bytes_done\":0,\"bytes_total\":0}",
+         "Waiting for its turn to be unpacked or converted.", 0, -1},
+        {"{\"bytes_done\":0,\"bytes_total\":1}", "Copied 0 of 1 MiB", 0, 1},
         {"{\"bytes_done\":1048575,\"bytes_total\":1048576}", "Copied 0 of 1 MiB", 1048575, 1048576},
         {"{\"bytes_done\":1048576,\"bytes_total\":1048577}", "Copied 1 of 2 MiB", 1048576, 1048577},
         {"{\"bytes_done\":2097152,\"bytes_total\":-1}", "Copied 2 MiB", 2097152, -1},

@@ -12,6 +12,7 @@
 #include "tessera/http.h"
 #include "tessera/image/webhook.h"
 #include "tessera/meta/directory.h"
+#include "tessera/sys/pool_lanes.h"
 
 /* --- the receiver ----------------------------------------------------------------------------- */
 
@@ -74,6 +75,18 @@ int thread_pool_new(const char *name, unsigned threads, struct pool **out)
     (void)name, (void)threads;
     *out = &w.c.v.pools[1].base;
     return 0;
+}
+
+/* The imports of image/ refer to these. */
+int thread_pool_new_background(const char *name, unsigned threads, struct pool **out)
+{
+    return thread_pool_new(name, threads, out);
+}
+
+struct pool *thread_pool_lane(struct pool *pool, const char *name)
+{
+    (void)name;
+    return pool;
 }
 
 void thread_pool_free(struct pool *pool)

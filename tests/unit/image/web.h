@@ -17,7 +17,8 @@ struct page {
     int status, fail;
     int64_t retry_after;
     const char *location;
-    const char *text; /* the body; NULL: @size bytes of an image */
+    const char *text;    /* the body; NULL: @size bytes of an image */
+    const uint8_t *data; /* these bytes, if it is not NULL */
     size_t size;
     size_t stalls; /* behind so many bytes, until go_on() */
     size_t piece;  /* 0: PIECE */
@@ -75,11 +76,12 @@ static void fetch_run(struct task *task)
     uint8_t data[PIECE];
     size_t most = p->piece > 0 ? p->piece : PIECE, n = size - f->at < most ? size - f->at : most;
     for (size_t i = 0; i < n; i++) {
-        data[i] = p->text != NULL ? (uint8_t)p->text[f->at + i]
-                                  : image_byte(p->image > 0 ? p->image : 5, f->at + i);
+        data[i] = p->text != NULL   ? (uint8_t)p->text[f->at + i]
+                  : p->data != NULL ? p->data[f->at + i]
+                                    : image_byte(p->image > 0 ? p->image : 5, f->at + i);
     }
     f->at += n;
-    f->paused = !f->o.on_data(f->o.arg, data, n);
+    f->paused = !f->o.on_data(f->o.arg, data, n) && !f->canceled;
     if (!f->paused) {
         loop_post(f->o.loop, &f->task);
     }

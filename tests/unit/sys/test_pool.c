@@ -7,6 +7,7 @@
 #include <sys/resource.h>
 #include <time.h>
 
+#include "tessera/sys/pool_lanes.h"
 #include "tessera/sys/scheduling.h"
 
 enum { WORKS = 1000 };
@@ -45,6 +46,31 @@ static void one_thread_keeps_the_order_of_submission(void **state)
     }
     check_int(pool_depth(pool), 0);
     thread_pool_free(pool);
+}
+
+static struct pool *shared;
+
+/* It runs on the only thread, so the others cannot begin before all are submitted. */
+static void fill_lanes(struct work *work)
+{
+    (void)work;
+    for (int i = 0; i < 6; i++) {
+        jobs[i] = (struct job){.work.run = run_in_order, .number = i};
+        pool_submit(thread_pool_lane(shared, i < 4 ? "a" : "b"), &jobs[i].work);
+    }
+}
+
+static void lanes_alternate(void **state)
+{
+    (void)state;
+    static const int order[] = {0, 4, 1, 5, 2, 3};
+    struct work first = {.run = fill_lanes};
+    ran_count = 0;
+    check_ok(thread_pool_new_background("lanes", 1, &shared));
+    pool_submit(shared, &first);
+    thread_pool_free(shared);
+    check_int(ran_count, 6);
+    check_mem(ran, order, sizeof(order));
 }
 
 static void run_slow(struct work *work)
@@ -133,4 +159,4 @@ TEST_MAIN(
     cmocka_unit_test_setup_teardown(freeing_a_pool_finishes_what_was_submitted, setup, teardown),
     cmocka_unit_test_setup_teardown(a_stopped_loop_waits_for_its_works_and_those_that_they_begin,
                                     setup, teardown),
-    cmocka_unit_test(all_files_are_closed))
+    cmocka_unit_test(lanes_alternate), cmocka_unit_test(all_files_are_closed))

@@ -69,6 +69,20 @@ static void it_runs_where_it_shall_and_tells_how_it_ended(void **state)
     check_code(process_run(&o, &err), TSR_EIO);
 }
 
+static void a_program_that_uses_too_much_memory_is_ended(void **state)
+{
+    (void)state;
+    struct err err = {0};
+    const char *argv[] = {"sh", "-c", "x=$(seq 2000000); sleep 60; :", NULL};
+    struct process_options o = {.argv = argv,
+                                .dir = "/",
+                                .memory_max = MEMORY_MAX,
+                                .resident_max = 8 << 20,
+                                .timeout_ms = 60000};
+    check_code(process_run(&o, &err), TSR_ETOOBIG);
+    check_str(err.msg, "sh needs more than 8 MiB of memory");
+}
+
 static void limits_hold(void **state)
 {
     (void)state;
@@ -366,7 +380,9 @@ static void nothing_odd_is_handed_on(void **state)
 }
 
 TEST_MAIN(cmocka_unit_test(it_runs_where_it_shall_and_tells_how_it_ended),
-          cmocka_unit_test(limits_hold), cmocka_unit_test(it_has_no_network_unless_it_needs_one),
+          cmocka_unit_test(limits_hold),
+          cmocka_unit_test(a_program_that_uses_too_much_memory_is_ended),
+          cmocka_unit_test(it_has_no_network_unless_it_needs_one),
           cmocka_unit_test(it_can_be_told_more_and_keep_the_network),
           cmocka_unit_test(it_can_be_stopped_with_all_it_started),
           cmocka_unit_test(an_end_without_a_status_is_a_failure),

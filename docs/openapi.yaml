@@ -1344,6 +1344,56 @@ paths:
         '403': {$ref: '#/components/responses/Forbidden'}
         default: {$ref: '#/components/responses/Failure'}
 
+  /v1/backup/images/{image}/manifest:
+    parameters:
+    - name: image
+      in: path
+      required: true
+      schema: {type: string}
+      description: The image's id.
+    get:
+      operationId: getManifestForBackup
+      tags: [Backups]
+      summary: Get the list of an image's chunks for a backup
+      description: This is like getManifest, but includes staged data. The caller also needs the right download_image.
+      x-access: admin
+      security:
+      - {token: [admin]}
+      responses:
+        '200': {description: OK, content: {application/octet-stream: {}}}
+        '204': {description: The image has no data.}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        '404': {$ref: '#/components/responses/NotFound'}
+        default: {$ref: '#/components/responses/Failure'}
+
+  /v1/backup/images/{image}/data:
+    parameters:
+    - name: image
+      in: path
+      required: true
+      schema: {type: string}
+      description: The image's id.
+    get:
+      operationId: getDataForBackup
+      tags: [Backups]
+      summary: Read an image's data for a backup
+      description: This is like a download, but includes staged data, and causes no image.send notice. The caller also needs the right download_image.
+      x-access: admin
+      security:
+      - {token: [admin]}
+      parameters:
+      - {name: Range, in: header, schema: {type: string}}
+      responses:
+        '200': {description: OK, content: {application/octet-stream: {}}}
+        '204': {description: The image has no data.}
+        '206': {description: The requested range., content: {application/octet-stream: {}}}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        '404': {$ref: '#/components/responses/NotFound'}
+        '416': {$ref: '#/components/responses/BadRange'}
+        default: {$ref: '#/components/responses/Failure'}
+
   /v1/restore:
     post:
       operationId: restoreBackup
@@ -1761,6 +1811,27 @@ paths:
                     type: [string, 'null']
                     description: Why the last import failed. An owner who may not read the task gets a text that does not name the source. Other projects get null.
         '401': {$ref: '#/components/responses/Unauthorized'}
+        '404': {$ref: '#/components/responses/NotFound'}
+        default: {$ref: '#/components/responses/Failure'}
+
+  /v1/images/{image}/manifest:
+    parameters:
+    - name: image
+      in: path
+      required: true
+      schema: {type: string}
+      description: The image's id.
+    get:
+      operationId: getManifest
+      tags: [Downloads]
+      summary: Get the list of an image's chunks
+      description: The caller needs the same rights as for a download. The ETag is the SHA-256 of the body, whose format is in formats.md.
+      x-access: user
+      responses:
+        '200': {description: OK, content: {application/octet-stream: {}}}
+        '204': {description: The image has no data.}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
         '404': {$ref: '#/components/responses/NotFound'}
         default: {$ref: '#/components/responses/Failure'}
 

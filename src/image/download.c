@@ -299,6 +299,12 @@ int image_download_open(struct image_ctx *ctx, const struct caller *caller, cons
     return 0;
 }
 
+void download_leave_uncounted(struct image_download *d)
+{
+    d->meter = NULL;
+    d->done = true;
+}
+
 /* --- reading -------------------------------------------------------------------------------- */
 
 static void piece_cb(void *arg, int status, const struct replica_piece *piece)

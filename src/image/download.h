@@ -7,4 +7,8 @@
 /* Whether the image's @record names a host with a complete replica. */
 bool download_has_replica(const json_t *record);
 
+/* Keeps a download that was just opened out of notices and of the count of downloads. */
+struct image_download;
+void download_leave_uncounted(struct image_download *d);
+
 #endif

@@ -119,6 +119,9 @@ PUT    /v1/images/{{id}}/origin <empty>    | cluster!       | 400
 POST   /v1/images/{{id}}/requeue <empty>   | cluster!       | 400
 PUT    /v1/images/{{id}}/format <raw>      | modify_image   | 409 not data; -
 POST   /v1/images/{{id}}/ticket            | download_image | 403 deactivated and not admin; 201
+GET    /v1/images/{{id}}/manifest          | download_image | 204 not data; 403 deactivated and not admin; 200
+GET    /v1/backup/images/{{id}}/manifest   | cluster!       | 200 data or uploading; 204
+GET    /v1/backup/images/{{id}}/data       | cluster!       | 200 data or uploading; 204
 GET    /v1/images/{{id}}/about             | get_image      | 200
 GET    /v1/downloads/none/image.raw        | anybody        | 404
 POST   /v1/images/{{id}}/links             | download_image | 403 deactivated and not admin; 409 deactivated or not data; -

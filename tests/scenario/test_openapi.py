@@ -140,6 +140,9 @@ def images(api):
     api("checkImages", {"images": [{"image": {"name": "good"}}, {"image": {"disk_format": "bad"}}]})
     api("getRights", images=image)
     api.words["manifest"] = api("getReplicas")["manifest"]
+    assert hashlib.sha256(api("getManifest")).hexdigest() == api.words["manifest"]
+    assert api("getManifestForBackup") == api("getManifest")
+    assert api("getDataForBackup", headers={"Range": "bytes=2-3"}) == b"23"
     api("recoverOrphan")
     api("getAboutImage")
     api.words["ticket"] = api("createTicket")["url"].split("/")[3]

@@ -89,7 +89,7 @@ SUMMARIES = ["/v1/status", "/v1/ok-to-stop?hosts=host1", "/v1/hosts/host1/ok-to-
              "/v1/caches", "/v1/cache-orders"]
 NO_LISTS = re.compile("|".join((
     r"/(versions|health|healthcheck|ui|identity|identity/v3|v2/(info|schemas)/.*)/?", r"/(ui|health)/.*",  # the same for everybody
-    r"/v2/images/\{\}/(file|locations)|/v2/cache/nodes/\{\}|/v1/(images|uploads|downloads|links|hosts)/\{\}/.*|/v1/(openrc|admin-endpoint|backup|reset)",  # one item
+    r"/v2/images/\{\}/(file|locations)|/v2/cache/nodes/\{\}|/v1/(images|backup/images|uploads|downloads|links|hosts)/\{\}/.*|/v1/(openrc|admin-endpoint|backup|reset)",  # one item
     r"/v1/cache-orders/\{\}",  # one item
     V3 + r"/auth/(tokens|domains|system|catalog)",  # where the caller may log in
     V3 + r"/(roles/\{\}/implies|role_inferences)",  # built in

@@ -13,6 +13,7 @@
 
 #include "api/image/face.h"
 #include "api/image/redirect.h"
+#include "image/download.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/digest.h"
 #include "tessera/base/id.h"
@@ -463,6 +464,9 @@ void api_image_send(struct api_req *r, const json_t *record)
     if (rv != 0) {
         api_error(r, rv, NULL);
         return;
+    }
+    if ((r->route->flags & API_ADMIN) != 0) { /* the route of backups */
+        download_leave_uncounted(d);
     }
     image_download_on_wanted(d, download_give_up, r);
     r->state = d;

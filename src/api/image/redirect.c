@@ -43,11 +43,11 @@ static bool is_proxied(const struct api_req *r)
 }
 
 /* Links are for any program, and a browser trusts a certificate and a page's script only for one
- * origin. */
+ * origin. A backup has its own route. */
 static bool client_follows(const struct api_req *r)
 {
-    return (r->route->flags & (API_LINK | API_TICKET)) == 0 && !has_header(r, "Origin") &&
-           !has_header(r, "Sec-Fetch-Mode") && !is_proxied(r) &&
+    return (r->route->flags & (API_LINK | API_TICKET | API_ADMIN)) == 0 &&
+           !has_header(r, "Origin") && !has_header(r, "Sec-Fetch-Mode") && !is_proxied(r) &&
            (!is_own_client(r) || has_header(r, "X-Tessera-Redirect"));
 }
 

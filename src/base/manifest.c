@@ -2,19 +2,20 @@
  *
  * The functions are pure. Everything that they read comes from outside (a disk or a peer), so they
  * compare counts with the size of the image and of the text before they allocate anything. */
-#include "tessera/chunk.h"
+#include "tessera/base/manifest.h"
 
 #include <stdlib.h>
 #include <string.h>
 
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
+#include "tessera/base/digest.h"
+#include "tessera/base/err.h"
 
 enum {
     MANIFEST_VERSION = 1,
     MANIFEST_HEAD = 32,
-    /* As many as fit into one peer frame: 2 TiB of 4 MiB chunks. */
-    MANIFEST_CHUNKS_MAX = (16 * 1024 * 1024 - MANIFEST_HEAD) / 32,
+    MANIFEST_CHUNKS_MAX = (MANIFEST_BYTES_MAX - MANIFEST_HEAD) / 32,
 };
 static const char magic[8] = {'T', 'S', 'R', 'M', 'A', 'N', '0', '1'};
 

@@ -217,7 +217,7 @@ paths:
             schema:
               type: object
               required: [value]
-              properties: {value: {type: [integer, 'null'], description: 'With null, the settings files apply again.'}}
+              properties: {value: {type: [integer, string, 'null'], description: 'With null, the settings files apply again. delete_delay takes seconds, or a text such as 7d.'}}
               additionalProperties: false
       responses:
         '204': {description: No content}
@@ -225,6 +225,7 @@ paths:
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
         '404': {$ref: '#/components/responses/NotFound'}
+        '409': {$ref: '#/components/responses/Conflict'}
         default: {$ref: '#/components/responses/Failure'}
 
   /v1/takeover:
@@ -1889,6 +1890,76 @@ paths:
         '416': {$ref: '#/components/responses/BadRange'}
         default: {$ref: '#/components/responses/Failure'}
 
+  /v1/deleted-images:
+    get:
+      operationId: listDeletedImages
+      tags: [Images]
+      summary: List the deleted images that can still be undeleted
+      description: A project sees its own, and administrators see all (undelete.md).
+      x-access: user
+      parameters:
+      - {name: marker, in: query, schema: {type: string}}
+      - {name: limit, in: query, schema: {type: integer, minimum: 1}, description: A page has at most 200 images.}
+      responses:
+        '200':
+          description: OK
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [deleted_images, delete_delay]
+                properties:
+                  deleted_images:
+                    type: array
+                    items:
+                      type: object
+                      required: [image, deleted_at, purge_at]
+                      properties:
+                        image: {type: object, additionalProperties: true, description: As the Image API showed it.}
+                        deleted_at: {type: string, format: date-time}
+                        purge_at: {type: string, format: date-time}
+                  delete_delay: {type: integer, description: The setting in seconds. It is 0 if images are deleted at once.}
+                  next: {type: string, description: The path of the next page. A page before the last one may be empty.}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        default: {$ref: '#/components/responses/Failure'}
+
+  /v1/deleted-images/{image}:
+    parameters:
+    - {name: image, in: path, required: true, schema: {type: string}, description: The image's id.}
+    delete:
+      operationId: purgeImage
+      tags: [Images]
+      summary: End the delay of a deleted image
+      description: The caller needs the right delete_image.
+      x-access: user
+      responses:
+        '204': {description: No content}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        '404': {$ref: '#/components/responses/NotFound'}
+        default: {$ref: '#/components/responses/Failure'}
+
+  /v1/deleted-images/{image}/undelete:
+    parameters:
+    - {name: image, in: path, required: true, schema: {type: string}, description: The image's id.}
+    post:
+      operationId: undeleteImage
+      tags: [Images]
+      summary: Bring a deleted image back
+      description: The caller needs the right delete_image, and the image must fit into its project's quota.
+      x-access: user
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {type: object, additionalProperties: true, description: As the Image API shows it.}}}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        '404': {$ref: '#/components/responses/NotFound'}
+        '413': {$ref: '#/components/responses/TooLarge'}
+        default: {$ref: '#/components/responses/Failure'}
+
   /v1/images/{image}/links:
     parameters:
     - name: image
@@ -3053,6 +3124,13 @@ components:
           description: The time since this host last had a quorum, or -1 if it never had one.
         warnings: {type: array, items: {$ref: '#/components/schemas/Warning'}}
         notes: {type: array, items: {$ref: '#/components/schemas/Warning'}}
+        deleted_images:
+          type: [object, 'null']
+          description: The images that can still be undeleted. Their size counts once, whatever their replicas take.
+          properties:
+            count: {type: integer}
+            bytes: {type: integer}
+            delete_delay: {type: integer, description: The setting in seconds.}
         hosts: {type: array, items: {$ref: '#/components/schemas/Host'}}
         admin_endpoint: {anyOf: [{$ref: '#/components/schemas/AdminEndpoint'}, {type: 'null'}]}
         authority_change: {$ref: '#/components/schemas/AuthorityChange'}

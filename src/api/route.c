@@ -15,7 +15,7 @@ static const struct api_route *const tables[] = {
     api_relay_routes,    api_uploads_routes,    api_scrub_routes,    api_backup_routes,
     api_format_routes,   api_migrate_routes,    api_certs_routes,    api_caches_routes,
     api_job_routes,      api_rights_routes,     api_reset_routes,    api_generation_routes,
-    api_disk_routes,     api_link_routes,       api_manifest_routes,
+    api_disk_routes,     api_link_routes,       api_undelete_routes, api_manifest_routes,
 };
 
 /* --- routing -------------------------------------------------------------------------------- */

@@ -97,6 +97,7 @@ static void on_duty_timer(struct timer *t)
     metadata_space_duty(c);
     planner_duty(c);
     imports_duty(c);
+    purger_duty(c);
     rotation_duty(c);
     events_duty(c);
     uint64_t now = cluster_now(c);

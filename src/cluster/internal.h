@@ -5,6 +5,7 @@
 #include "cluster/backfill.h"
 #include "cluster/staged.h"
 #include "cluster/members/voters.h"
+#include "cluster/purger.h"
 #include "tessera/cluster.h"
 #include "tessera/cluster/host.h"
 
@@ -131,6 +132,7 @@ struct cluster {
     size_t reach_count;
     uint64_t reach_ms, reach_ports_ms, reach_serving_until_ms, assessed_ms;
     uint64_t minute_ms;
+    struct purger purger;
     uint64_t rotation_next_ms; /* certificates/rotation.c */
 
     /* planner */

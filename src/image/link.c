@@ -25,21 +25,6 @@ static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXY
 /* --- reading -------------------------------------------------------------------------------- */
 
 /* A backup does not know which links were revoked after it, so a restore ends them all. */
-static int last_restore(struct meta_view *view, int64_t *at_out)
-{
-    json_auto_t *restores = NULL;
-    json_t *restore;
-    size_t i;
-    int rv = meta_dir_list(view, DIR_RESTORED, "", "", PAGE_LINKS, &restores);
-    *at_out = 0;
-    json_array_foreach(restores, i, restore)
-    {
-        int64_t at = json_int(restore, "at", 0);
-        *at_out = at > *at_out ? at : *at_out;
-    }
-    return rv;
-}
-
 static bool is_live(const json_t *link, int64_t restored_us, int64_t now_us)
 {
     return json_int(link, "restored_at", 0) == restored_us &&
@@ -51,7 +36,7 @@ int link_get(struct meta_view *view, const char *link_id, int64_t now_us, json_t
     json_auto_t *link = NULL;
     int64_t restored_us = 0;
     *out = NULL;
-    int rv = strlen(link_id) == LINK_ID_TEXT ? last_restore(view, &restored_us) : TSR_ENOENT;
+    int rv = strlen(link_id) == LINK_ID_TEXT ? meta_last_restore(view, &restored_us) : TSR_ENOENT;
     if (rv != 0) {
         return rv;
     }
@@ -148,7 +133,7 @@ int link_list(struct meta_view *view, const struct caller *caller, const char *i
     if (marker[0] != '\0' && (!str_starts(marker, prefix) || strlen(marker) >= ENTRY_ID)) {
         return err_set(err, TSR_EINVAL, "The marker does not belong to this list.");
     }
-    rv = last_restore(view, &restored_us);
+    rv = meta_last_restore(view, &restored_us);
     if (rv != 0) {
         return rv;
     }
@@ -271,7 +256,7 @@ int link_draft(struct image_ctx *ctx, struct meta_view *view, const struct calle
     if (rv != 0) {
         return rv;
     }
-    rv = last_restore(view, &restored_us);
+    rv = meta_last_restore(view, &restored_us);
     if (rv != 0) {
         return rv;
     }

@@ -19,6 +19,7 @@
 #include "tessera/image/pieces.h"
 #include "tessera/meta/scoped_view.h"
 #include "tessera/base/str.h"
+#include "tessera/meta/soft_delete.h"
 
 enum { PATCH_TRIES = IMAGE_ATTEMPTS };
 
@@ -183,11 +184,27 @@ static void checked_submit(struct image_ctx *ctx, const struct caller *caller, c
     change_submit_keyed(ctx, caller, command, RESULT_NONE, cb, arg);
 }
 
+/* A delay that cannot be read must not count as none. */
+static int read_delay(struct image_ctx *ctx, int64_t *seconds_out)
+{
+    meta_view_auto_t *view = NULL;
+    int rv = meta_view_open(ctx->meta, &view);
+    return rv != 0 ? rv : soft_delete_delay(view, seconds_out);
+}
+
 void image_delete(struct image_ctx *ctx, const struct caller *caller, const char *id, image_cb cb,
                   void *arg)
 {
-    checked_submit(ctx, caller, id, ACT_DELETE,
-                   json_pack("{s:s, s:s}", "op", "image.delete", "id", id), cb, arg);
+    int64_t delay = 0;
+    int rv = read_delay(ctx, &delay);
+    if (rv != 0) {
+        change_answer(ctx, rv, NULL, NULL, cb, arg);
+        return;
+    }
+    json_t *command = delay > 0 ? json_pack("{s:s, s:s, s:I}", "op", "image.soft_delete", "id", id,
+                                            "seconds", (json_int_t)delay)
+                                : json_pack("{s:s, s:s}", "op", "image.delete", "id", id);
+    checked_submit(ctx, caller, id, ACT_DELETE, command, cb, arg);
 }
 
 void image_tag(struct image_ctx *ctx, const struct caller *caller, const char *id, const char *tag,

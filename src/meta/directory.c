@@ -250,3 +250,15 @@ int meta_dir_with(struct meta_view *v, enum dir_kind kind, const char *part, jso
     *array_out = out;
     return 0;
 }
+
+int meta_last_restore(struct meta_view *v, int64_t *at_out)
+{
+    json_auto_t *restores = NULL;
+    int rv = meta_dir_list(v, DIR_RESTORED, "", "", SIZE_MAX, &restores);
+    *at_out = 0;
+    for (size_t i = 0; i < json_array_size(restores); i++) {
+        int64_t at = json_int(json_array_get(restores, i), "at", 0);
+        *at_out = at > *at_out ? at : *at_out;
+    }
+    return rv;
+}

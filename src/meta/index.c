@@ -5,6 +5,7 @@
 
 #include "tessera/base/digest.h"
 #include "tessera/base/str.h"
+#include "tessera/meta/soft_delete.h"
 
 enum { VALUE_MAX = 200, VALUE_HASH = 8 };
 
@@ -32,6 +33,11 @@ void index_bucket(struct key *k, bool hidden, char letter, const char *arg, cons
         key_text(k, arg2); /* a visibility: short */
     }
     key_byte(k, 0);
+}
+
+void index_deleted_bucket(struct key *k, const char *owner)
+{
+    index_bucket(k, false, owner != NULL ? 'e' : 'd', owner, NULL);
 }
 
 void index_value_text(struct key *k, const char *text)
@@ -217,6 +223,21 @@ static int add_buckets(struct writeset *w, struct index_keys *keys, const json_t
     return rv;
 }
 
+/* No listing of the Image API reads these buckets. */
+static int add_deleted(struct writeset *w, struct index_keys *keys, const json_t *image,
+                       const struct tails *tails)
+{
+    const char *owner = json_str(image, "owner");
+    struct key bucket;
+    index_deleted_bucket(&bucket, NULL);
+    int rv = add_one(w, keys, &bucket, tails, SORT_ID);
+    if (rv != 0 || owner == NULL) {
+        return rv;
+    }
+    index_deleted_bucket(&bucket, owner);
+    return add_one(w, keys, &bucket, tails, SORT_ID);
+}
+
 int index_keys_of(struct writeset *w, const json_t *image, const json_t *members,
                   struct index_keys *out)
 {
@@ -234,7 +255,8 @@ int index_keys_of(struct writeset *w, const json_t *image, const json_t *members
         key_init(&tails->of[s]);
         index_tail(&tails->of[s], image, (enum meta_sort)s);
     }
-    int rv = add_buckets(w, out, image, members, tails);
+    int rv = soft_delete_marks(image) ? add_deleted(w, out, image, tails)
+                                      : add_buckets(w, out, image, members, tails);
     if (rv == 0 && manifest != NULL) {
         key_of_manifest(&key, manifest, json_str_or(image, "id", ""));
         rv = add_key(w, out, DB_MANIFEST, &key);

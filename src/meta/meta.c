@@ -87,7 +87,7 @@ static int migrate(struct kv *kv, struct kv_txn *txn, int64_t format, struct err
     log_info("meta", "bringing the store from format %lld to %d", (long long)format, META_FORMAT);
     int rv = format == 1 ? count_usage(kv, txn) : 0;
     rv = rv == 0 ? drop_buckets_of_all(kv, txn) : rv;
-    rv = rv == 0 ? store_version_write(kv, txn) : rv;
+    rv = rv == 0 ? store_version_write(kv, txn, META_FORMAT) : rv;
     return rv == 0 ? 0
                    : err_set(err, rv, "the metadata store of format %lld cannot be read",
                              (long long)format);
@@ -116,10 +116,10 @@ static int check_version(struct kv *kv, struct kv_txn *txn, bool *migrated_out, 
     if (*migrated_out) {
         return migrate(kv, txn, format, err);
     }
-    if (format != META_FORMAT) {
+    if (format != META_FORMAT && format != META_FORMAT_SOFT_DELETE) {
         return err_set(err, TSR_ENOTSUP,
                        "the metadata store has format %lld, this program knows format %d",
-                       (long long)format, META_FORMAT);
+                       (long long)format, META_FORMAT_SOFT_DELETE);
     }
     return 0;
 }

@@ -1,5 +1,6 @@
 #include "meta/schema.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "tessera/base/assert.h"
@@ -334,13 +335,13 @@ int store_ring_read(struct kv *kv, struct kv_txn *txn, uint64_t index,
     return 0;
 }
 
-int store_version_write(struct kv *kv, struct kv_txn *txn)
+int store_version_write(struct kv *kv, struct kv_txn *txn, int format)
 {
-    static const char version[] = "{\"format\":3}";
-    _Static_assert(META_FORMAT == 3, "the text above says the format");
+    char version[32];
     struct key key;
+    int size = snprintf(version, sizeof(version), "{\"format\":%d}", format);
     key_of_text(&key, "version");
-    return put_record(kv, txn, DB_META, &key, version, sizeof(version) - 1);
+    return put_record(kv, txn, DB_META, &key, version, (size_t)size);
 }
 
 int store_format(struct kv *kv, struct kv_txn *txn)
@@ -350,7 +351,7 @@ int store_format(struct kv *kv, struct kv_txn *txn)
         rv = kv_drop(kv, txn, db);
     }
     if (rv == 0) {
-        rv = store_version_write(kv, txn);
+        rv = store_version_write(kv, txn, META_FORMAT);
     }
     if (rv == 0) {
         rv = store_point_write(kv, txn, &(struct store_point){0});

@@ -16,9 +16,10 @@
 enum {
     /* format of the store; older ones are upgraded at open, and newer ones refused */
     META_FORMAT = 3,
-    META_RING_SIZE = 4096,   /* (index, digest) pairs kept */
-    META_IMAGE_ID_SIZE = 36, /* text of a UUID */
-    ENDING_KEY_MARK = 0,     /* the first byte of an ending's key in DB_TOMBSTONE */
+    META_FORMAT_SOFT_DELETE = 4, /* the same, while it has images that can be undeleted */
+    META_RING_SIZE = 4096,       /* (index, digest) pairs kept */
+    META_IMAGE_ID_SIZE = 36,     /* text of a UUID */
+    ENDING_KEY_MARK = 0,         /* the first byte of an ending's key in DB_TOMBSTONE */
 };
 
 /* The primary databases come first. Only they are in a snapshot. The others are derived from them,
@@ -116,8 +117,7 @@ int store_point_write(struct kv *kv, struct kv_txn *txn, const struct store_poin
 int store_ring_write(struct kv *kv, struct kv_txn *txn, const struct fsm_point *at);
 int store_ring_read(struct kv *kv, struct kv_txn *txn, uint64_t index,
                     uint8_t digest_out[FSM_DIGEST_SIZE]);
-/* Notes that the store has this program's format. */
-int store_version_write(struct kv *kv, struct kv_txn *txn);
+int store_version_write(struct kv *kv, struct kv_txn *txn, int format);
 /* Empties all databases, and then writes the version and an empty point. */
 int store_format(struct kv *kv, struct kv_txn *txn);
 

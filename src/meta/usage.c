@@ -13,6 +13,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/image_status.h"
 #include "tessera/meta/directory.h"
+#include "tessera/meta/soft_delete.h"
 
 enum { USAGE_NUMBERS = 4, USAGE_SIZE = USAGE_NUMBERS * 8, CRC = 4 };
 #define MIB (INT64_C(1) << 20)
@@ -23,6 +24,7 @@ const char *const meta_limit_names[LIMIT_NUMBER] = {
     [LIMIT_STORAGE] = "user_storage_quota",
 };
 const char meta_quota_all[] = "*";
+const char usage_of_deleted[] = "\xff"; /* no valid UTF-8 */
 
 int meta_limit_find(const char *name)
 {
@@ -74,10 +76,15 @@ void meta_usage_of(const json_t *image, struct meta_usage *out)
     }
 }
 
+static const char *counted_for(const json_t *image)
+{
+    return soft_delete_marks(image) ? usage_of_deleted : json_str(image, "owner");
+}
+
 static struct meta_usage usage_for(const json_t *image, const char *owner)
 {
     struct meta_usage usage = {0};
-    const char *own = json_str(image, "owner");
+    const char *own = counted_for(image);
     if (own != NULL && strcmp(own, owner) == 0) {
         meta_usage_of(image, &usage);
     }
@@ -152,6 +159,16 @@ int meta_usage_get(struct meta_view *v, const char *project, struct meta_usage *
         return rv == TSR_ENOENT ? 0 : rv;
     }
     return usage_decode(&key, value, out) ? 0 : meta_report_damage(v->meta, DB_USAGE);
+}
+
+int usage_has_deleted(struct kv *kv, struct kv_txn *txn, bool *out)
+{
+    struct key key;
+    struct kv_val value;
+    usage_key(&key, usage_of_deleted);
+    int rv = kv_get(kv, txn, DB_USAGE, key_val(&key), &value);
+    *out = rv == 0;
+    return rv == TSR_ENOENT ? 0 : rv;
 }
 
 /* --- limits --------------------------------------------------------------------------------- */
@@ -272,6 +289,13 @@ static int usage_load(struct apply *a, const struct key *key, struct meta_usage 
     return rv == TSR_ENOENT ? 0 : rv;
 }
 
+int apply_usage_get(struct apply *a, const char *project, struct meta_usage *out)
+{
+    struct key key;
+    usage_key(&key, project);
+    return usage_load(a, &key, out);
+}
+
 static int change_of(struct apply *a, const char *owner, const json_t *old, const json_t *next)
 {
     struct meta_usage from = usage_for(old, owner), to = usage_for(next, owner), before, after;
@@ -286,7 +310,7 @@ static int change_of(struct apply *a, const char *owner, const json_t *old, cons
     }
     after = before;
     usage_move(&after, &from, &to);
-    rv = limits_check(a, owner, &before, &after, &to);
+    rv = owner == usage_of_deleted ? 0 : limits_check(a, owner, &before, &after, &to);
     if (rv != 0) {
         return rv;
     }
@@ -302,7 +326,7 @@ static int change_of(struct apply *a, const char *owner, const json_t *old, cons
 
 int apply_usage_change(struct apply *a, const json_t *old, const json_t *next)
 {
-    const char *from = json_str(old, "owner"), *to = json_str(next, "owner");
+    const char *from = counted_for(old), *to = counted_for(next);
     int rv = from != NULL ? change_of(a, from, old, next) : 0;
     if (rv == 0 && to != NULL && (from == NULL || strcmp(from, to) != 0)) {
         rv = change_of(a, to, old, next);
@@ -341,7 +365,7 @@ int apply_usage_room(struct apply *a, const json_t *image, int64_t *out)
 
 int usage_count(struct kv *kv, struct kv_txn *txn, const json_t *image)
 {
-    const char *owner = json_str(image, "owner");
+    const char *owner = counted_for(image);
     struct meta_usage usage = {0}, own, none = {0};
     struct kv_val value;
     struct key key;

@@ -6,6 +6,12 @@
 
 struct apply;
 
+/* Deleted images that can be undeleted count under this name, which no project can have. */
+extern const char usage_of_deleted[];
+/* Whether there are such images. For those who have no view. */
+int usage_has_deleted(struct kv *kv, struct kv_txn *txn, bool *out);
+int apply_usage_get(struct apply *a, const char *project, struct meta_usage *out);
+
 /* An image record changes from @old to @next (either may be NULL). Counts that, or refuses a change
  * that exceeds a limit (TSR_ETOOBIG). */
 int apply_usage_change(struct apply *a, const json_t *old, const json_t *next);

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "meta/index.h"
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
 #include "tessera/meta/directory.h"
@@ -143,16 +144,28 @@ static bool image_key(struct key *key, const char *id)
     return true;
 }
 
+int view_check_live(struct meta_view *v, const struct key *id)
+{
+    struct key key;
+    struct kv_val value;
+    index_deleted_bucket(&key, NULL);
+    key_bytes(&key, id->data, id->size);
+    int rv = kv_get(v->meta->kv, v->txn, DB_INDEX + SORT_ID, key_val(&key), &value);
+    return rv == TSR_ENOENT ? 0 : rv == 0 ? TSR_ENOENT : rv;
+}
+
 int meta_image_get(struct meta_view *v, const char *id, json_t **out)
 {
     struct key key;
-    return image_key(&key, id) ? view_get(v, DB_IMAGE, &key, out) : TSR_ENOENT;
+    int rv = image_key(&key, id) ? view_check_live(v, &key) : TSR_ENOENT;
+    return rv != 0 ? rv : view_get(v, DB_IMAGE, &key, out);
 }
 
 int meta_image_text(struct meta_view *v, const char *id, struct meta_text *out)
 {
     struct key key;
-    return image_key(&key, id) ? view_text(v, DB_IMAGE, &key, out) : TSR_ENOENT;
+    int rv = image_key(&key, id) ? view_check_live(v, &key) : TSR_ENOENT;
+    return rv != 0 ? rv : view_text(v, DB_IMAGE, &key, out);
 }
 
 bool meta_image_deleted(struct meta_view *v, const char *id)

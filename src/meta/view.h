@@ -14,6 +14,8 @@ struct meta_view {
 int view_get(struct meta_view *v, unsigned db, const struct key *key, json_t **out);
 /* The same, but gives the record's text, which is valid until the view ends. */
 int view_text(struct meta_view *v, unsigned db, const struct key *key, struct meta_text *out);
+/* TSR_ENOENT if the image with this key is deleted and can be undeleted. */
+int view_check_live(struct meta_view *v, const struct key *id);
 /* Parses a record that a cursor returned, and counts it if it is damaged. */
 int view_parse(struct meta_view *v, unsigned db, struct kv_val key, struct kv_val value,
                json_t **out);

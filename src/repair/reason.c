@@ -12,6 +12,7 @@
 #include "tessera/chunk/pieces.h"
 #include "tessera/meta/endings.h"
 #include "tessera/meta/image_status.h"
+#include "tessera/meta/soft_delete.h"
 
 enum { IMAGES_MAX = 8 }; /* that a manifest's claims name */
 
@@ -82,7 +83,7 @@ static int read_claim(struct inquiry *q, const struct meta_text *record, struct 
 static int find_image(struct inquiry *q, const char *id, struct chunk_claim *out)
 {
     struct meta_text record;
-    int rv = meta_image_text(q->view, id, &record);
+    int rv = soft_delete_any_text(q->view, id, &record);
     return rv != 0 ? rv : read_claim(q, &record, out);
 }
 

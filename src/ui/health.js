@@ -8,7 +8,7 @@ import { care } from './care.js';
 import { diskTable } from './disks.js';
 import { newest, readEvents, row } from './events.js';
 import { actions, drainButton, joinToken } from './hosts.js';
-import { bones, cap, copyButton, count, html, menu, moment, nothing, of, problem, span, trust } from './ui.js';
+import { bones, bytes, cap, copyButton, count, html, menu, moment, nothing, of, problem, span, trust } from './ui.js';
 
 const COLUMNS = 150; // of the map; more images share them
 let stops = [];
@@ -77,6 +77,8 @@ function answers(s) {
 }
 
 const notes = (s) => (s.notes ?? []).map((n) => html`<p class="mut">${cap(n.text).split('`').map((part, i) => (i % 2 ? html`<code>${part}</code>` : part))}.</p>`);
+
+const deleted = (kept) => (kept?.count ? html`<p class="mut">${count(kept.count, 'deleted image')} with ${bytes(kept.bytes)} can still be undeleted.</p>` : nothing);
 
 /** Hosts that run, and that this browser does not reach. */
 const strangers = () =>
@@ -196,6 +198,6 @@ export function view() {
   }
   return html`<div class="lead"><h1 role="status">${sentence(s)}</h1>${heard(s)}</div>
     ${answerList(answers(s))}
-    <div class="two"><section><h2>To do</h2>${s.warnings.length || !unreached.length ? cards(s) : nothing}${strangers()}${notes(s)}${charts()}</section><section><h2>Events ${newest ? html`<a class="link" href="#/activity">See all</a>` : nothing}</h2>${events(s)}</section></div>
+    <div class="two"><section><h2>To do</h2>${s.warnings.length || !unreached.length ? cards(s) : nothing}${strangers()}${notes(s)}${deleted(s.deleted_images)}${charts()}</section><section><h2>Events ${newest ? html`<a class="link" href="#/activity">See all</a>` : nothing}</h2>${events(s)}</section></div>
     ${hostTable(s)}${diskTable(s)}${cacheTable()}${map(s)}${newest ? care(s) : nothing}`;
 }

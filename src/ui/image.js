@@ -1,8 +1,8 @@
 // One image: the panel beside the list, and what can be done to images.
 import { Failure, call, each, lastTask, patch, projectName, session, site } from './api.js';
-import { ask, attempt, bytes, copyButton, count, day, fail, html, labelled, menu, nothing, open, problem, say, update } from './ui.js';
+import { ask, attempt, bytes, copyButton, count, day, fail, html, labelled, menu, nothing, open, problem, say, span, update } from './ui.js';
 import { actions, copiesOf, mayRetry, states, tiles } from './images.js';
-import { conditionOf, filter, find, forget, nameOf, ownerOf, readAbout, refresh } from './list.js';
+import { conditionOf, filter, find, forget, nameOf, now, ownerOf, readAbout, refresh } from './list.js';
 import { may, mayBe, mayNow } from './rights.js';
 import { FORMATS, retryImport } from './add.js';
 import { links, share } from './share.js';
@@ -43,9 +43,11 @@ const what = (images) => (images.length === 1 ? nameOf(images[0]) : count(images
 export function remove(selected, then = () => {}) {
   const images = selected.filter((i) => !i.protected);
   const kept = selected.length - images.length;
+  const undoable = now.deleteDelay > 0 && images.every((i) => ['active', 'deactivated'].includes(i.status));
+  const fate = undoable ? `You can undelete it for ${span(now.deleteDelay)}. Until then,` : 'The data is lost on all hosts, and';
   ask({
     title: `Delete ${what(images)}?`,
-    text: html`<p>The data is lost on all hosts, and no new VM can start from it. Running VMs are not affected.</p>${names(images)}
+    text: html`<p>${fate} no new VM can start from it. Running VMs are not affected.</p>${names(images)}
       ${kept ? html`<p>${count(kept, 'protected image is', 'protected images are')} not deleted.</p>` : nothing}`,
     yes: 'Delete',
     bad: true,

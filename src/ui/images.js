@@ -69,6 +69,7 @@ function clear() {
 const lazy = (path) => (name, ...args) => path().then((m) => m[name](...args));
 const act = lazy(() => import('./image.js'));
 const add = lazy(() => import('./add.js'));
+const deleted = lazy(() => import('./deleted.js'));
 
 export const mayRetry = (image) => image.status === 'queued' && conditionOf(image) === 'killed' && mayNow('upload_image', image);
 
@@ -369,7 +370,8 @@ function quotaLine() {
 
 export function view(id) {
   return html`<div class="hd"><h1>Images</h1>
-      <span class="mut">${now.list ? summary() : ''}</span><span class="sp"></span>${buttons()}</div>
+      <span class="mut">${now.list ? summary() : ''}</span><span class="sp"></span>
+      ${now.deleteDelay || now.hasDeleted ? html`<button class="btn" @click=${() => deleted('list')}>Deleted images</button>` : nothing}${buttons()}</div>
     ${now.error?.status || (now.error && !now.list) ? problem(now.error, refresh) : nothing}
     ${mayAdd() ? nothing : html`<div class="note"><p>On this project you may see images, ${may('download_image') ? 'and download them, ' : ''}but not add any. To upload and change them, ask an administrator for the role “member”.</p></div>`}
     ${quotaLine()}${sharedNotes()}${uploads()}${body()}${side(id)}`;

@@ -10,7 +10,7 @@ const WHOLE = 60000; // ms after which all is read again, for each 2,000 images
 const SOON = 20000; // ms after which it is, when so much happened that deletions were not heard of
 
 /** list: null before the first data; owners: names of projects that share images with this one; more: there are more than are held here; reading: the rest of the list is on its way. */
-export const now = { list: null, more: false, reading: false, error: null, shared: [], owners: new Map(), tasks: {}, usage: null };
+export const now = { list: null, more: false, reading: false, error: null, shared: [], owners: new Map(), tasks: {}, usage: null, deleteDelay: 0, hasDeleted: false };
 export const marked = new Set();
 
 let dueAt = 0; // when all is to be read again
@@ -90,7 +90,17 @@ async function pages(path, each = (_) => {}) {
   return { found, more: !!path };
 }
 
-const deletedIn = (heard) => new Set(heard?.events.filter((e) => e.kind === 'image.deleted').map((e) => e.object?.id));
+function deletedIn(heard) {
+  const gone = new Set();
+  for (const e of [...(heard?.events ?? [])].sort((a, b) => a.id - b.id)) {
+    if (e.kind === 'image.deleted') {
+      gone.add(e.object?.id);
+    } else if (e.kind === 'image.undeleted') {
+      gone.delete(e.object?.id);
+    }
+  }
+  return gone;
+}
 
 async function readAll() {
   const hearing = call('GET', `/v1/events?about=images&limit=${LATELY}`).catch(() => null);
@@ -154,8 +164,10 @@ export async function readAbout(image) {
   return reply;
 }
 
-/** The quota and the owners' names. The list works without them, so a failure keeps what was read before. */
-const readContext = () => Promise.allSettled([readDirectory(), session?.project && call('GET', '/v2/info/usage').then((reply) => (now.usage = reply.usage))]);
+const readDelay = () => call('GET', '/v1/deleted-images?limit=1', { quiet: true }).then((page) => Object.assign(now, { deleteDelay: page.delete_delay, hasDeleted: page.deleted_images.length > 0 }));
+
+/** The quota, the owners' names, and whether images can be undeleted. The list works without them, so a failure keeps what was read before. */
+const readContext = () => Promise.allSettled([readDirectory(), readDelay(), session?.project && call('GET', '/v2/info/usage').then((reply) => (now.usage = reply.usage))]);
 
 let turn = null;
 

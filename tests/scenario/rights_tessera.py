@@ -132,6 +132,9 @@ GET    /v1/links/none/image.raw            | anybody        | 404
 # what belongs to a project
 GET    /v1/openrc                    | token          | 200
 GET    /v1/openrc?project={{beta}}   | token          | 200
+GET    /v1/deleted-images            | token          | 200
+POST   /v1/deleted-images/none/undelete | token       | 404
+DELETE /v1/deleted-images/none       | token          | 404
 GET    /v1/events                    | some_project   | 200
 GET    /v1/jobs                      | some_project   | 200
 GET    /v1/jobs/scrub-none           | cluster        | 404

@@ -152,6 +152,16 @@ def images(api):
     api("downloadByLink", token=False)
     api("listLinks")
     api("revokeLink")
+    api.words["setting"] = "delete_delay"
+    api("setSetting", {"value": "1d"})
+    api.words["image"] = api.client.create("deleted").json()["id"]
+    api.client.upload(api.words["image"], b"data")
+    for operation in ("undeleteImage", "purgeImage"):
+        api.client.delete(api.words["image"])
+        api("listDeletedImages", limit="1")
+        api(operation)
+    api("setSetting", {"value": None})
+    api.words["image"] = image
     empty = api.client.create("empty").json()["id"]
     api.words["upload"] = api("startUpload", {"image": empty, "size": 10})["id"]
     api("cancelUpload")

@@ -20,6 +20,7 @@ enum ability {
     ABILITY_ORIGINS, /* of images: origins.c */
     ABILITY_REASONS, /* it deletes no data without one */
     ABILITY_REQUEUE, /* of empty images: origins.c */
+    ABILITY_SOFT_DELETE,
     ABILITY_STREAMS,
     ABILITY_VERIFIED_DROPS, /* placement/plan_hosts.c */
     ABILITY_OWNER_MESSAGES, /* of import.fail */

@@ -255,6 +255,9 @@ static int by_grant(struct granting *g)
     if (rv != 0) {
         return rv;
     }
+    if (g->terms.judged_us < json_int(g->record, "undeleted_at", 0)) {
+        return TSR_ENOENT; /* the grant ended when the image was deleted */
+    }
     rv = manifest_of(g->record, &manifest);
     if (rv != 0) {
         return rv;

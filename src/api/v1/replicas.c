@@ -8,6 +8,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/cluster/tolerance.h"
 #include "tessera/image/visible.h"
+#include "tessera/meta/soft_delete.h"
 #include "tessera/meta/walk.h"
 
 enum { PAGE = 500, LOOKED_AT = 4000 /* takes a few milliseconds */ };
@@ -137,7 +138,7 @@ static uint64_t find_hiders(const struct listing *l, struct meta_view *view, con
     struct meta_text record;
     struct image_group group;
     char id[UUID_TEXT + 1];
-    if (meta_image_text(view, image, &record) != 0 ||
+    if (soft_delete_any_text(view, image, &record) != 0 ||
         !tolerance_group(t, &record, l->damage, &group, id) ||
         (group.whole & t->serving & ~t->hiding) != 0) {
         return 0;

@@ -163,6 +163,18 @@ static void print_tolerance(const json_t *s)
     }
 }
 
+static void print_deleted(const json_t *s)
+{
+    const json_t *deleted = json_obj(s, "deleted_images");
+    int64_t count = json_int(deleted, "count", 0);
+    char size[32];
+    if (count > 0) {
+        format_bytes(json_int(deleted, "bytes", 0), size);
+        (void)printf("Deleted images  %lld, with %s, can still be undeleted\n", (long long)count,
+                     size);
+    }
+}
+
 /* @kind: the member of each entry that names it. */
 static void print_costs(const json_t *list, const char *kind, bool *first)
 {
@@ -224,6 +236,7 @@ static void print_cluster(const json_t *s)
                  json_str_or(s, "cluster_id", "?"));
     (void)printf("Health          %s\n", json_str_or(s, "health", "?"));
     print_tolerance(s);
+    print_deleted(s);
     (void)printf("Leader          %s, term %lld\n", json_str_or(s, "leader", "none"),
                  (long long)json_int(s, "term", 0));
     (void)printf("Admin endpoint  %s, epoch %lld\n", json_str_or(endpoint, "host", "none"),

@@ -3,12 +3,14 @@
 #include <string.h>
 
 #include "cli/image/commands.h"
+#include "cli/image/deleted.h"
 #include "cli/image/fields.h"
 #include "cli/image/image_patch.h"
 #include "cli/image/images.h"
 #include "cli/login/connect.h"
 #include "cli/terminal/confirm.h"
 #include "tessera/base/buf.h"
+#include "tessera/base/image_status.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 
@@ -95,10 +97,10 @@ int cmd_image_unset(struct cli *cli)
 /* --- verbs for several images --------------------------------------------------------------- */
 
 struct verb {
-    const char *method, *path; /* the path follows that of the image */
+    const char *method, *before, *after; /* the path has the image's id between them */
     const char *done;
     int (*read)(struct cli *cli, const char *word, json_t **image_out);
-    bool asks;
+    int (*confirm)(struct cli *cli, json_t *images); /* NULL: it does not ask */
 };
 
 /* Finds all images first, so that a mistyped name changes nothing. @images: by id. */
@@ -113,12 +115,12 @@ static int read_all(struct cli *cli, const struct verb *verb, json_t *images)
     return rv;
 }
 
-static int confirm_deletion(json_t *images)
+static int confirm_loss(const char *what, json_t *images)
 {
     buf_auto_t text = {0};
     const char *id;
     json_t *image;
-    (void)buf_append_str(&text, "This deletes, and cannot be undone:");
+    (void)buf_append_str(&text, what);
     json_object_foreach(images, id, image)
     {
         /* As JSON, a name cannot move the cursor. */
@@ -126,6 +128,26 @@ static int confirm_deletion(json_t *images)
         (void)buf_printf(&text, "\n  %s  %s", id, name != NULL ? name : "");
     }
     return cli_confirm_loss(false, tsr_need(text.data));
+}
+
+static int confirm_deletion(struct cli *cli, json_t *images)
+{
+    bool kept = deleted_delay(cli) > 0;
+    const char *id;
+    json_t *image;
+    json_object_foreach(images, id, image)
+    {
+        kept = kept && image_status_in(image, IMAGE_COMPLETE);
+    }
+    return confirm_loss(kept ? "This deletes, and `tessera image undelete` can undo it for a while:"
+                             : "This deletes, and cannot be undone:",
+                        images);
+}
+
+static int confirm_purge(struct cli *cli, json_t *images)
+{
+    (void)cli;
+    return confirm_loss("This purges, and cannot be undone:", images);
 }
 
 /* Goes on after a refusal, and returns the first one. */
@@ -138,7 +160,7 @@ static int apply_to_each(struct cli *cli, const struct verb *verb, json_t *image
     json_object_foreach(images, id, image)
     {
         char path[128];
-        (void)snprintf(path, sizeof(path), "/v2/images/%.64s%s", id, verb->path);
+        (void)snprintf(path, sizeof(path), "%s/%.64s%s", verb->before, id, verb->after);
         int rv = cli_call(cli, verb->method, path, NULL, NULL);
         if (rv != CLI_OK) {
             first = first == CLI_OK ? rv : first;
@@ -159,26 +181,40 @@ static int run_verb(struct cli *cli, const struct verb *verb)
 {
     json_auto_t *images = json_object();
     int rv = read_all(cli, verb, images);
-    if (rv == CLI_OK && verb->asks) {
-        rv = confirm_deletion(images);
+    if (rv == CLI_OK && verb->confirm != NULL) {
+        rv = verb->confirm(cli, images);
     }
     return rv == CLI_OK ? apply_to_each(cli, verb, images) : rv;
 }
 
 int cmd_image_delete(struct cli *cli)
 {
-    return run_verb(cli, &(struct verb){"DELETE", "", "was deleted", images_read_to_delete,
-                                        !cli_flag(cli, "--yes")});
+    return run_verb(cli,
+                    &(struct verb){"DELETE", "/v2/images", "", "was deleted", images_read_to_delete,
+                                   cli_flag(cli, "--yes") ? NULL : confirm_deletion});
+}
+
+int cmd_image_undelete(struct cli *cli)
+{
+    return run_verb(cli, &(struct verb){"POST", "/v1/deleted-images", "/undelete", "was undeleted",
+                                        deleted_read, NULL});
+}
+
+int cmd_image_purge(struct cli *cli)
+{
+    return run_verb(cli,
+                    &(struct verb){"DELETE", "/v1/deleted-images", "", "was purged", deleted_read,
+                                   cli_flag(cli, "--yes") ? NULL : confirm_purge});
 }
 
 int cmd_image_deactivate(struct cli *cli)
 {
-    return run_verb(
-        cli, &(struct verb){"POST", "/actions/deactivate", "is deactivated", images_read, false});
+    return run_verb(cli, &(struct verb){"POST", "/v2/images", "/actions/deactivate",
+                                        "is deactivated", images_read, NULL});
 }
 
 int cmd_image_reactivate(struct cli *cli)
 {
-    return run_verb(cli,
-                    &(struct verb){"POST", "/actions/reactivate", "is active", images_read, false});
+    return run_verb(cli, &(struct verb){"POST", "/v2/images", "/actions/reactivate", "is active",
+                                        images_read, NULL});
 }

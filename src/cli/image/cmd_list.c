@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "cli/image/commands.h"
+#include "cli/image/deleted.h"
 #include "cli/image/fields.h"
 #include "cli/image/images.h"
 #include "cli/image/order.h"
@@ -22,7 +23,7 @@
 struct filter {
     const char *text, *status, *format; /* NULL: any */
     json_t *fields;                     /* as of fields_take */
-    bool all, pending, wrong;
+    bool all, pending, wrong, deleted;
     bool failed; /* of the queued images, only those whose import has failed */
     struct order order;
     int64_t limit;
@@ -285,10 +286,53 @@ static bool take_filter(struct cli *cli, struct filter *f)
         return false;
     }
     f->failed = f->status != NULL && strcmp(f->status, "failed") == 0;
+    f->deleted = cli_flag(cli, "--deleted");
     f->pending = cli_flag(cli, "--pending");
     f->wrong = cli_flag(cli, "--wrong-format");
     f->all = cli_flag(cli, "--all") || f->wrong; /* guests are still started from hidden images */
+    if (f->deleted && (sort != NULL || f->pending || f->wrong)) {
+        (void)fputs("tessera: --deleted does not go with --sort, --pending or --wrong-format\n",
+                    stderr);
+        return false;
+    }
     return (sort == NULL || order_parse(sort, &f->order)) && cli->argc == 0;
+}
+
+/* The list of deleted images has no filters, so this does those of read_list. */
+static bool matches_deleted(const struct filter *f, const json_t *image)
+{
+    const json_t *wanted = json_arr(f->fields, "tags"), *tags = json_arr(image, "tags");
+    for (size_t i = 0; i < json_array_size(wanted); i++) {
+        bool has = false;
+        for (size_t k = 0; k < json_array_size(tags) && !has; k++) {
+            has = json_equal(json_array_get(wanted, i), json_array_get(tags, k)) != 0;
+        }
+        if (!has) {
+            return false;
+        }
+    }
+    return matches(f, image) &&
+           (json_bool(image, "os_hidden", false) || !json_bool(f->fields, "os_hidden", false)) &&
+           (f->status == NULL || strcmp(f->status, json_str_or(image, "status", "")) == 0) &&
+           (f->format == NULL || strcmp(f->format, json_str_or(image, "disk_format", "")) == 0);
+}
+
+static int list_deleted(struct cli *cli, const struct filter *f)
+{
+    json_auto_t *entries = json_array(), *chosen = json_array();
+    int rv = fields_resolve(cli, f->fields);
+    if (rv != CLI_OK || (rv = deleted_read_all(cli, entries)) != CLI_OK) {
+        return rv;
+    }
+    for (size_t i = 0; i < json_array_size(entries); i++) {
+        json_t *entry = json_array_get(entries, i);
+        if ((int64_t)json_array_size(chosen) < f->limit &&
+            matches_deleted(f, json_obj(entry, "image"))) {
+            (void)json_array_append(chosen, entry);
+        }
+    }
+    deleted_print(cli, chosen);
+    return CLI_OK;
 }
 
 int cmd_image_list(struct cli *cli)
@@ -300,6 +344,9 @@ int cmd_image_list(struct cli *cli)
         return CLI_USAGE;
     }
     int rv = cli_connect_image(cli);
+    if (rv == CLI_OK && f.deleted) {
+        return list_deleted(cli, &f);
+    }
     if (rv != CLI_OK || (rv = choose(cli, &f, images)) != CLI_OK) {
         return rv;
     }

@@ -3,10 +3,10 @@
 const struct cli_command cli_image_commands[] = {
     {
         .name = "image list",
-        .args =
-            "[--search TEXT] [--name NAME] [--status STATUS] [--disk-format F] [--tag TAG] "
-            "[--property KEY=VALUE] [--owner PROJECT] [--public] [--community] [--shared] "
-            "[--private] [--hidden] [--pending] [--all] [--wrong-format] [--sort KEYS] [--limit N]",
+        .args = "[--search TEXT] [--name NAME] [--status STATUS] [--disk-format F] [--tag TAG] "
+                "[--property KEY=VALUE] [--owner PROJECT] [--public] [--community] [--shared] "
+                "[--private] [--hidden] [--pending] [--all] [--deleted] [--wrong-format] [--sort "
+                "KEYS] [--limit N]",
         .group = CLI_GROUP_IMAGES,
         .help = "List images",
         .details = "An image must match all filters. A narrow terminal shows the end of each ID, "
@@ -25,6 +25,7 @@ const struct cli_command cli_image_commands[] = {
             {"--hidden", "List only hidden images"},
             {"--pending", "List images that wait for you to accept them"},
             {"--all", "Include hidden and community images"},
+            {"--deleted", "List deleted images that can still be undeleted"},
             {"--wrong-format", "List images that no guest can boot, with the remedy"},
             {"--sort KEYS", "Sort by these keys, such as name or owner,size:desc"},
             {"--limit N", "List only the first N images"}),
@@ -135,6 +136,26 @@ const struct cli_command cli_image_commands[] = {
         .options = CLI_OPTIONS({"--yes", "Do not ask on a terminal"}),
         .examples = CLI_EXAMPLES("tessera image delete debian-11 debian-12"),
         .run = cmd_image_delete,
+    },
+    {
+        .name = "image undelete",
+        .args = "IMAGE...",
+        .group = CLI_GROUP_IMAGES,
+        .help = "Bring deleted images back",
+        .details = "This works while the cluster's setting delete_delay keeps them. An image comes "
+                   "back with its ID, properties and members, but without its links.",
+        .examples = CLI_EXAMPLES("tessera image undelete debian-12"),
+        .run = cmd_image_undelete,
+    },
+    {
+        .name = "image purge",
+        .args = "IMAGE... [--yes]",
+        .group = CLI_GROUP_IMAGES,
+        .help = "End the delay of deleted images, and free their space",
+        .details = "IMAGE is one of those that `tessera image list --deleted` shows.",
+        .options = CLI_OPTIONS({"--yes", "Do not ask on a terminal"}),
+        .examples = CLI_EXAMPLES("tessera image purge debian-11"),
+        .run = cmd_image_purge,
     },
     {
         .name = "image deactivate",

@@ -13,6 +13,8 @@ int cmd_image_download(struct cli *cli);
 int cmd_image_set(struct cli *cli);
 int cmd_image_unset(struct cli *cli);
 int cmd_image_delete(struct cli *cli);
+int cmd_image_undelete(struct cli *cli);
+int cmd_image_purge(struct cli *cli);
 int cmd_image_deactivate(struct cli *cli);
 int cmd_image_reactivate(struct cli *cli);
 int cmd_image_share(struct cli *cli);

@@ -2,6 +2,7 @@
  * it. */
 #include "tessera/cluster/replicas.h"
 #include "tessera/meta/scoped_view.h"
+#include "tessera/meta/soft_delete.h"
 
 static unsigned bounded(int64_t replicas)
 {
@@ -32,7 +33,7 @@ unsigned cluster_image_replicas(struct meta *meta, const char *image_id, unsigne
     if (meta_view_open(meta, &view) != 0) {
         return bounded(own);
     }
-    json_auto_t *image = meta_image_text(view, image_id, &text) == 0
+    json_auto_t *image = soft_delete_any_text(view, image_id, &text) == 0
                              ? json_parse_members(text.text, text.size, members)
                              : NULL;
     int64_t replicas = json_int(image, "replicas_wanted", 0);

@@ -2,12 +2,15 @@
  * overrides the hosts' settings files. */
 #include <string.h>
 
+#include "cluster/abilities.h"
 #include "cluster/members/hosts.h"
 #include "cluster/placement/orders.h"
 #include "cluster/placement/planner.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/duration.h"
 #include "tessera/base/log.h"
 #include "tessera/meta/scoped_view.h"
+#include "tessera/meta/soft_delete.h"
 #include "tessera/repair/scrubber.h"
 #include "tessera/repair.h"
 
@@ -21,6 +24,8 @@ static const struct cluster_setting {
     {"repair_mib_per_second", 0, 1 << 20},
     /* within this time each host reads and verifies everything that it stores */
     {"scrub_days", 1, 365},
+    /* for so many seconds a deleted image can be undeleted */
+    {SOFT_DELETE_SETTING, 0, SOFT_DELETE_DELAY_MAX_S},
 };
 
 static const struct cluster_setting *find(const char *name)
@@ -99,6 +104,18 @@ static void setting_set(struct cluster *c, void *arg, int status, json_t *result
     op_done(arg, status, json_incref(result), err);
 }
 
+/* delete_delay also takes a time with a unit, such as "7d". -1: it is no such number. */
+static int64_t number_of(const char *name, const json_t *value)
+{
+    int64_t ms = 0;
+    if (strcmp(name, SOFT_DELETE_SETTING) == 0 && json_is_string(value)) {
+        const char *text = json_string_value(value);
+        bool has_unit = text[strspn(text, "0123456789 ")] != '\0';
+        return has_unit && duration_parse(text, &ms) == 0 && ms % 1000 == 0 ? ms / 1000 : -1;
+    }
+    return json_is_integer(value) ? json_integer_value(value) : -1;
+}
+
 /* Args: name, value (null: the hosts' settings files count again). */
 void setting_op_put(struct cluster_op *op)
 {
@@ -106,7 +123,8 @@ void setting_op_put(struct cluster_op *op)
     const struct cluster_setting *setting = find(name);
     json_t *value = json_object_get(op->args, "value");
     bool reset = value == NULL || json_is_null(value);
-    int64_t number = json_is_integer(value) ? json_integer_value(value) : -1;
+    int64_t number = number_of(name, value);
+    bool delay = strcmp(name, SOFT_DELETE_SETTING) == 0;
     hosts_auto_t *hosts = hosts_read_for(op);
     if (hosts == NULL) {
         return;
@@ -115,12 +133,15 @@ void setting_op_put(struct cluster_op *op)
     if (setting == NULL) {
         op_fail(op, TSR_ENOENT,
                 "%.64s cannot be set for the whole cluster: set it in the hosts' files", name);
+    } else if (!reset && delay && (number < setting->min || number > setting->max)) {
+        op_fail(op, TSR_EINVAL, "%s must be a time of at most 365 days, such as 12h or 7d", name);
     } else if (!reset && (number < setting->min || number > setting->max)) {
         op_fail(op, TSR_EINVAL, "%s must be a whole number from %lld to %lld", name,
                 (long long)setting->min, (long long)setting->max);
     } else if (!reset && strcmp(name, "replicas") == 0 && number < least && number < image_hosts) {
         op_fail(op, TSR_EINVAL, "%s cannot be less than write_replicas, which is %u", name, least);
-    } else {
+    } else if (!delay || number <= 0 ||
+               abilities_check(op, ABILITY_SOFT_DELETE, "cannot undelete images")) {
         log_info("cluster", "setting of the cluster name=%s value=%lld", name, (long long)number);
         cluster_submit_for(op,
                            json_pack("{s:s,s:s,s:o}", "op", "setting.put", "name", name, "value",

@@ -13,6 +13,7 @@
 #include "tessera/base/warning.h"
 #include "tessera/cluster/tolerance.h"
 #include "tessera/repair.h"
+#include "tessera/meta/soft_delete.h"
 
 enum { IMAGES_TOLD = 5 };
 
@@ -108,7 +109,7 @@ struct telling {
 
 static bool tell_image(void *arg, const struct meta_text *record)
 {
-    static const char *const members[] = {"id", NULL};
+    static const char *const members[] = {"deleted", "id", NULL};
     struct telling *t = arg;
     char name[IMAGE_NAME_SHOWN];
     char id[UUID_TEXT + 1];
@@ -125,7 +126,8 @@ static bool tell_image(void *arg, const struct meta_text *record)
     json_auto_t *image = json_parse_members(record->text, record->size, members);
     image_name_shown(record, name);
     warning_add_parts(t->list, (struct warning){.code = "DATA_LOST"},
-                      json_pack("[s,o,s]", "image ",
+                      json_pack("[s,o,s]",
+                                soft_delete_marks(image) ? "the deleted image " : "image ",
                                 warning_image_part(json_str_or(image, "id", "?"), name),
                                 " is damaged: no host has all of its data"));
     t->images++;

@@ -12,6 +12,7 @@
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/base/warning.h"
+#include "tessera/meta/soft_delete.h"
 
 struct lacking {
     uint64_t count;
@@ -76,7 +77,7 @@ static void add_images(struct cluster *c, struct lacking *l, json_t *parts)
         struct meta_text record;
         struct plan_record planned;
         char name[IMAGE_NAME_SHOWN] = "";
-        if (view != NULL && meta_image_text(view, l->ids[i], &record) == 0) {
+        if (view != NULL && soft_delete_any_text(view, l->ids[i], &record) == 0) {
             image_name_shown(&record, name);
             if (plan_record_read(&record, &planned) && planned.image.size > l->largest) {
                 l->largest = planned.image.size;

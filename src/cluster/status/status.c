@@ -15,6 +15,7 @@
 #include "tessera/base/str.h"
 #include "tessera/cluster/generation.h"
 #include "tessera/base/raft_id.h"
+#include "tessera/meta/soft_delete.h"
 
 static const char *role_name(enum consensus_role role)
 {
@@ -199,6 +200,17 @@ static json_t *render_notes(struct cluster *c, struct meta_view *view, const str
     return notes;
 }
 
+static json_t *render_deleted(struct meta_view *view)
+{
+    struct meta_usage kept;
+    int64_t delay = 0;
+    if (soft_delete_usage(view, &kept) != 0 || soft_delete_delay(view, &delay) != 0) {
+        return json_null();
+    }
+    return json_pack("{s:I,s:I,s:I}", "count", (json_int_t)kept.count, "bytes",
+                     (json_int_t)kept.size, "delete_delay", (json_int_t)delay);
+}
+
 void status_op(struct cluster_op *op)
 {
     struct cluster *c = op->c;
@@ -224,6 +236,7 @@ void status_op(struct cluster_op *op)
             json_set_str(endpoint, "host", name_of(records, holder));
         }
         json_object_set_new(out, "notes", render_notes(c, view, records));
+        json_object_set_new(out, "deleted_images", render_deleted(view));
         meta_view_close(view);
     }
     json_object_set_new(out, "admin_endpoint", endpoint != NULL ? endpoint : json_null());

@@ -176,7 +176,7 @@
       "Every host that may have an image's data can read its disks, and lacks a part of it. "      \
       "Downloads of the image fail. The text names the image, or some of them if there are many.", \
       "Upload the same data again as a new image, or start a host that still has it. The damaged " \
-      "image then heals automatically. Otherwise delete it.")                                      \
+      "image then heals automatically. Otherwise delete it, and purge it if it is kept.")          \
     X(FEW_IMAGE_HOSTS, WARNING,                                                                    \
       "There are fewer image hosts than `replicas` asks for. Drained hosts do not count.",         \
       "Add hosts. If this number of hosts is intended, say so with `tessera config set replicas "  \

@@ -28,24 +28,29 @@ static size_t row_of(const char *code)
 }
 
 /* A value that the status does not have is left out, because 0 would say that all is well. */
-static int render_tolerance(const json_t *tolerance, struct buf *out)
+static int render_gauges(const json_t *status, struct buf *out)
 {
     static const struct {
-        const char *name, *help, *object, *key;
+        const char *name, *help, *part, *object, *key;
     } gauges[] = {
-        {"tessera_survives_host_loss", "1 if any one host can fail now without harm", NULL,
-         "any_host"},
-        {"tessera_survives_zone_loss", "1 if any one zone can fail now without harm", NULL,
-         "any_zone"},
-        {"tessera_images_unavailable", "Images that no host serves", "images", "unavailable"},
+        {"tessera_survives_host_loss", "1 if any one host can fail now without harm", "tolerance",
+         NULL, "any_host"},
+        {"tessera_survives_zone_loss", "1 if any one zone can fail now without harm", "tolerance",
+         NULL, "any_zone"},
+        {"tessera_images_unavailable", "Images that no host serves", "tolerance", "images",
+         "unavailable"},
         {"tessera_images_few_replicas", "Images that lack replicas which no host can make",
-         "images", "few_replicas"},
-        {"tessera_images_few_zones", "Images in too few zones", "images", "few_zones"},
+         "tolerance", "images", "few_replicas"},
+        {"tessera_images_few_zones", "Images in too few zones", "tolerance", "images", "few_zones"},
+        {"tessera_deleted_images", "Deleted images that can still be undeleted", "deleted_images",
+         NULL, "count"},
+        {"tessera_deleted_images_bytes", "The size of those images", "deleted_images", NULL,
+         "bytes"},
     };
     int rv = 0;
     for (size_t i = 0; i < array_len(gauges) && rv == 0; i++) {
-        const json_t *in =
-            gauges[i].object != NULL ? json_obj(tolerance, gauges[i].object) : tolerance;
+        const json_t *part = json_obj(status, gauges[i].part);
+        const json_t *in = gauges[i].object != NULL ? json_obj(part, gauges[i].object) : part;
         const json_t *value = json_object_get(in, gauges[i].key);
         if (json_is_boolean(value) || json_is_integer(value)) {
             rv = buf_printf(out, "# HELP %s %s\n# TYPE %s gauge\n%s %lld\n", gauges[i].name,
@@ -69,5 +74,5 @@ int warning_metric_render(const json_t *status, struct buf *out)
         rv = buf_printf(out, "tessera_warnings{code=\"%s\",severity=\"%s\"} %u\n", rows[i].code,
                         rows[i].severity, counts[i]);
     }
-    return rv == 0 ? render_tolerance(json_obj(status, "tolerance"), out) : rv;
+    return rv == 0 ? render_gauges(status, out) : rv;
 }

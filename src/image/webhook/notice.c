@@ -13,6 +13,7 @@
 #include "tessera/base/str.h"
 #include "tessera/meta/directory.h"
 #include "tessera/meta/scoped_view.h"
+#include "tessera/meta/soft_delete.h"
 
 enum { PAYLOAD_MAX = 128 * 1024 }; /* beside a command of up to 1.5 MiB */
 
@@ -30,6 +31,8 @@ static const struct {
     {"image.activate", {"image.upload", "image.activate"}},
     {"import.finish", {"image.upload", "image.activate"}},
     {"image.delete", {"image.delete", NULL}},
+    {"image.soft_delete", {"image.delete", NULL}},
+    {"image.undelete", {"image.create", "image.activate"}},
     {"member.add", {"image.member.create", NULL}},
     {"member.status", {"image.member.update", NULL}},
     {"member.remove", {"image.member.delete", NULL}},
@@ -38,6 +41,11 @@ static const struct {
 static bool is(const json_t *command, const char *op)
 {
     return strcmp(json_str_or(command, "op", ""), op) == 0;
+}
+
+static bool deletes(const json_t *command)
+{
+    return is(command, "image.delete") || is(command, "image.soft_delete");
 }
 
 /* --- the image after the change --------------------------------------------------------------- */
@@ -114,7 +122,7 @@ json_t *notice_image(const json_t *record, const json_t *command, int64_t now_us
         (void)json_set_str(image, "status", image_status_name(IMAGE_SAVING));
     } else if (is(command, "import.start")) {
         (void)json_set_str(image, "status", image_status_name(IMAGE_IMPORTING));
-    } else if (!is(command, "image.delete")) {
+    } else if (!deletes(command) && !is(command, "image.undelete")) {
         take_data(image, command);
     }
     (void)json_set_int(image, "updated_at", now_us);
@@ -224,13 +232,15 @@ static json_t *payload_of(struct meta_view *view, const json_t *change, int64_t 
     if (is(change, "image.saving") && strcmp(json_str_or(change, "kind", ""), "stage") == 0) {
         return NULL; /* its import will be told */
     }
-    if (view != NULL && json_str(change, "id") != NULL) {
+    if (view != NULL && is(change, "image.undelete")) {
+        (void)soft_delete_get(view, json_str(change, "id"), &record);
+    } else if (view != NULL && json_str(change, "id") != NULL) {
         (void)meta_image_get(view, json_str(change, "id"), &record);
     }
     if (is(change, "import.fail")) {
         payload = failure_payload(view, record, change, now_us);
     } else if ((image = notice_image(record, change, now_us)) != NULL) {
-        payload = notice_payload(image, is(change, "image.delete"), now_us);
+        payload = notice_payload(image, deletes(change), now_us);
         fit(payload);
     }
     return payload;

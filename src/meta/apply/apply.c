@@ -19,6 +19,7 @@
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
 #include "tessera/meta/kinds.h"
+#include "tessera/meta/soft_delete.h"
 
 /* --- the table ------------------------------------------------------------------------------ */
 
@@ -142,7 +143,7 @@ bool field_text_ok(const char *text, bool empty_ok, size_t max)
     return size <= 4 * max && utf8_length(text) <= max;
 }
 
-int apply_image(struct apply *a, const char *id, json_t **out)
+int apply_image_any(struct apply *a, const char *id, json_t **out)
 {
     struct key key;
     if (id == NULL || strlen(id) != META_IMAGE_ID_SIZE) {
@@ -154,6 +155,20 @@ int apply_image(struct apply *a, const char *id, json_t **out)
         return apply_refuse(a, TSR_ENOENT, "No image found with ID %s", id);
     }
     return rv;
+}
+
+int apply_image(struct apply *a, const char *id, json_t **out)
+{
+    json_auto_t *image = NULL;
+    int rv = apply_image_any(a, id, &image);
+    if (rv != 0) {
+        return rv;
+    }
+    if (soft_delete_marks(image)) {
+        return apply_refuse(a, TSR_ENOENT, "No image found with ID %s", id);
+    }
+    *out = json_incref(image);
+    return 0;
 }
 
 int apply_host(struct apply *a, uint64_t id, json_t **out)
@@ -410,6 +425,10 @@ static int outcome_again(struct apply *a, struct fsm_command *c, const struct re
     int rv = writeset_get_json(&a->w, DB_IMAGE, &key, &image);
     if (rv != 0 && rv != TSR_ENOENT) {
         return rv;
+    }
+    if (soft_delete_marks(image)) {
+        json_decref(image);
+        image = NULL;
     }
     rv = result_whole(old, image, &whole);
     if (rv == TSR_EGONE) {

@@ -42,6 +42,8 @@ void apply_result(struct apply *a, const char *key, json_t *value);
 /* Reads a record by id. If it is missing, the command is refused (TSR_ENOENT, "No image found with
  * ID ..."). The result is a new reference. */
 int apply_image(struct apply *a, const char *id, json_t **out);
+/* The same, but it also finds an image that is deleted and can still be undeleted. */
+int apply_image_any(struct apply *a, const char *id, json_t **out);
 int apply_host(struct apply *a, uint64_t id, json_t **out);
 
 /* Setters. a->w.error keeps their failure. */
@@ -61,6 +63,10 @@ bool field_text_ok(const char *text, bool empty_ok, size_t max);
 /* Replaces @old (NULL: there is none) by @next (NULL: delete it), with its indexes.
  * apply/image.c */
 int apply_image_store(struct apply *a, const json_t *old, json_t *next);
+/* As apply_image, but it refuses an image that may not be deleted. */
+int apply_image_deletable(struct apply *a, const char *id, json_t **out);
+/* Deletes @image for good, with its members, and writes its tombstone. */
+int apply_image_erase(struct apply *a, json_t *image);
 /* Increases the version, and also sets updated_at if the change is @visible to users. */
 void apply_image_touch(struct apply *a, json_t *image, bool visible);
 /* Whether @image, which may be NULL, is `active` or `deactivated`. */
@@ -130,47 +136,50 @@ void result_fingerprint(const char *fp, struct result_record *out);
 bool result_of_another(struct meta_view *v, const uint8_t id[COMMAND_ID_SIZE],
                        const uint8_t fp[RESULT_FP_SIZE]);
 
-#define APPLY_COMMANDS(X)                 \
-    X("cluster.init", cluster_init)       \
-    X("host.add", host_add)               \
-    X("host.update", host_update)         \
-    X("host.state", host_state)           \
-    X("host.remove", host_remove)         \
-    X("endpoint.grant", endpoint_grant)   \
-    X("setting.put", setting_put)         \
-    X("dir.put", dir_put)                 \
-    X("dir.delete", dir_delete)           \
-    X("metadef.put", metadef_put)         \
-    X("metadef.delete", metadef_delete)   \
-    X("image.create", image_create)       \
-    X("image.update", image_update)       \
-    X("image.tag", image_tag)             \
-    X("image.delete", image_delete)       \
-    X("image.saving", image_saving)       \
-    X("image.activate", image_activate)   \
-    X("image.abort", image_abort)         \
-    X("image.status", image_status)       \
-    X("image.place", image_place)         \
-    X("image.replica", image_replica)     \
-    X("image.reserve", image_reserve)     \
-    X("image.stored", image_stored)       \
-    X("quota.check", quota_check)         \
-    X("image.stage", image_stage)         \
-    X("image.format", image_format)       \
-    X("image.unstage", image_unstage)     \
-    X("image.origin", image_origin)       \
-    X("image.requeue", image_requeue)     \
-    X("image.replicas", image_replicas)   \
-    X("import.start", import_start)       \
-    X("import.assign", import_assign)     \
-    X("import.claim", import_claim)       \
-    X("import.progress", import_progress) \
-    X("import.finish", import_finish)     \
-    X("import.fail", import_fail)         \
-    X("task.expire", task_expire)         \
-    X("member.add", member_add)           \
-    X("member.status", member_status)     \
-    X("member.remove", member_remove)     \
+#define APPLY_COMMANDS(X)                     \
+    X("cluster.init", cluster_init)           \
+    X("host.add", host_add)                   \
+    X("host.update", host_update)             \
+    X("host.state", host_state)               \
+    X("host.remove", host_remove)             \
+    X("endpoint.grant", endpoint_grant)       \
+    X("setting.put", setting_put)             \
+    X("dir.put", dir_put)                     \
+    X("dir.delete", dir_delete)               \
+    X("metadef.put", metadef_put)             \
+    X("metadef.delete", metadef_delete)       \
+    X("image.create", image_create)           \
+    X("image.update", image_update)           \
+    X("image.tag", image_tag)                 \
+    X("image.delete", image_delete)           \
+    X("image.soft_delete", image_soft_delete) \
+    X("image.undelete", image_undelete)       \
+    X("image.purge", image_purge)             \
+    X("image.saving", image_saving)           \
+    X("image.activate", image_activate)       \
+    X("image.abort", image_abort)             \
+    X("image.status", image_status)           \
+    X("image.place", image_place)             \
+    X("image.replica", image_replica)         \
+    X("image.reserve", image_reserve)         \
+    X("image.stored", image_stored)           \
+    X("quota.check", quota_check)             \
+    X("image.stage", image_stage)             \
+    X("image.format", image_format)           \
+    X("image.unstage", image_unstage)         \
+    X("image.origin", image_origin)           \
+    X("image.requeue", image_requeue)         \
+    X("image.replicas", image_replicas)       \
+    X("import.start", import_start)           \
+    X("import.assign", import_assign)         \
+    X("import.claim", import_claim)           \
+    X("import.progress", import_progress)     \
+    X("import.finish", import_finish)         \
+    X("import.fail", import_fail)             \
+    X("task.expire", task_expire)             \
+    X("member.add", member_add)               \
+    X("member.status", member_status)         \
+    X("member.remove", member_remove)         \
     X("batch", batch)
 
 #define X(name, fn) int apply_##fn(struct apply *a, const json_t *cmd);

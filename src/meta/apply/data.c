@@ -520,7 +520,7 @@ int apply_image_place(struct apply *a, const json_t *cmd)
     const json_t *version = json_object_get(cmd, "version");
     json_t *old = NULL, *next = NULL, *placement = NULL;
     int64_t images;
-    int rv = apply_image(a, json_str(cmd, "id"), &old);
+    int rv = apply_image_any(a, json_str(cmd, "id"), &old);
     if (rv == 0 && json_is_integer(version) &&
         json_integer_value(version) != json_int(old, "version", 0)) {
         rv = apply_refuse(a, TSR_EVERSION, "The image was changed meanwhile.");
@@ -559,7 +559,7 @@ typedef void (*image_edit_fn)(struct apply *a, json_t *image, const json_t *cmd)
 static int edit_one(struct apply *a, const char *id, image_edit_fn edit, const json_t *cmd)
 {
     json_t *old = NULL;
-    int rv = apply_image(a, id, &old);
+    int rv = apply_image_any(a, id, &old);
     json_t *next = rv == 0 ? apply_copy(a, old) : NULL;
     if (next != NULL) {
         edit(a, next, cmd);

@@ -530,34 +530,42 @@ static void delete_members(struct apply *a, const char *id, const json_t *member
     }
 }
 
+int apply_image_deletable(struct apply *a, const char *id, json_t **out)
+{
+    int rv = apply_image(a, id, out);
+    if (rv == 0 && json_bool(*out, "protected", false)) {
+        return apply_refuse(a, TSR_EFORBIDDEN, "Image %s is protected and cannot be deleted.", id);
+    }
+    return rv;
+}
+
+int apply_image_erase(struct apply *a, json_t *image)
+{
+    const char *id = json_str(image, "id");
+    json_auto_t *members = NULL, *tombstone = json_object();
+    struct key key;
+    int rv = apply_members(a, id, &members);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = apply_image_store(a, image, NULL);
+    if (rv != 0) {
+        return rv;
+    }
+    apply_import_end(a, image, "The image was deleted during the import.");
+    delete_members(a, id, members);
+    deleted_note(a, image, members);
+    put_int(a, tombstone, "deleted_at", apply_time(a, json_int(image, "updated_at", 0)));
+    key_of_text(&key, id);
+    if (a->w.error == 0) {
+        writeset_put_json(&a->w, DB_TOMBSTONE, &key, tombstone);
+    }
+    return a->w.error;
+}
+
 int apply_image_delete(struct apply *a, const json_t *cmd)
 {
-    const char *id = json_str(cmd, "id");
-    json_t *image = NULL, *members = NULL;
-    struct key key;
-    int rv = apply_image(a, id, &image);
-    if (rv == 0 && json_bool(image, "protected", false)) {
-        rv = apply_refuse(a, TSR_EFORBIDDEN, "Image %s is protected and cannot be deleted.", id);
-    }
-    if (rv == 0) {
-        rv = apply_members(a, id, &members);
-    }
-    if (rv == 0) {
-        rv = apply_image_store(a, image, NULL);
-    }
-    json_t *tombstone = rv == 0 ? json_object() : NULL;
-    if (tombstone != NULL) {
-        apply_import_end(a, image, "The image was deleted during the import.");
-        delete_members(a, id, members);
-        deleted_note(a, image, members);
-        put_int(a, tombstone, "deleted_at", apply_time(a, json_int(image, "updated_at", 0)));
-        key_of_text(&key, id);
-        writeset_put_json(&a->w, DB_TOMBSTONE, &key, tombstone);
-    } else if (rv == 0) {
-        a->w.error = TSR_ENOMEM;
-    }
-    json_decref(tombstone);
-    json_decref(members);
-    json_decref(image);
-    return rv;
+    json_auto_t *image = NULL;
+    int rv = apply_image_deletable(a, json_str(cmd, "id"), &image);
+    return rv != 0 ? rv : apply_image_erase(a, image);
 }

@@ -5,7 +5,9 @@
 #include "meta/events/events.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/image_status.h"
+#include "tessera/base/str.h"
 #include "tessera/meta/event_text.h"
+#include "tessera/meta/soft_delete.h"
 
 /* --- what decides who sees an event ---------------------------------------------------------- */
 
@@ -121,7 +123,11 @@ void event_of_image(const struct event_change *c)
     event_name(o.name != NULL && o.name[0] != '\0' ? o.name : o.id, name);
     if (c->old == NULL) {
         event_tell(c, "image.created", &o, "Image \"%s\" was created.", name);
-    } else if (c->next == NULL) {
+    } else if (c->next == NULL && soft_delete_marks(c->old)) {
+        event_tell(c, "image.purged", &o, "The deleted image \"%s\" was purged.", name);
+    } else if (soft_delete_marks(c->old) && !soft_delete_marks(c->next)) {
+        event_tell(c, "image.undeleted", &o, "Image \"%s\" was undeleted.", name);
+    } else if (c->next == NULL || soft_delete_marks(c->old) != soft_delete_marks(c->next)) {
         event_tell(c, "image.deleted", &o, "Image \"%s\" was deleted.", name);
     } else if (strcmp(json_str_or(c->old, "status", ""), json_str_or(c->next, "status", "")) != 0) {
         tell_status(c, &o, name);
@@ -137,7 +143,7 @@ void event_of_member(const struct event_change *c)
     const char *status = json_str_or(c->next, "status", "");
     char name[NOTE_NAME], project[NOTE_NAME];
     struct key key;
-    if (strcmp(c->op, "image.delete") == 0) {
+    if (str_starts(c->op, "image.")) {
         return; /* its members are deleted with it */
     }
     key_of_text(&key, json_str_or(member, "image_id", ""));

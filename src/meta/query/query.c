@@ -242,7 +242,10 @@ static int ids_step(struct meta_list *r)
         return 0;
     }
     key_of_text(&id, f->values[i]);
-    int rv = candidate(r, &id, &text);
+    int rv = view_check_live(r->v, &id);
+    if (rv == 0) {
+        rv = candidate(r, &id, &text);
+    }
     return rv == 1 ? pick_offer(r, &text, r->want) : rv == TSR_ENOENT ? 0 : rv;
 }
 

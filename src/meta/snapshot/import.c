@@ -179,22 +179,9 @@ static int import_image(struct import *im, const json_t *image)
 static int parse_image(struct kv_val key, struct kv_val value, json_t **out)
 {
     static const char *const members[] = {
-        "container_format",
-        "created_at",
-        "disk_format",
-        "id",
-        "manifest",
-        "name",
-        "os_hidden",
-        "owner",
-        "session",
-        "size",
-        "staged",
-        "status",
-        "tags",
-        "updated_at",
-        "visibility",
-        NULL,
+        "container_format", "created_at", "deleted", "disk_format", "id",     "manifest", "name",
+        "os_hidden",        "owner",      "session", "size",        "staged", "status",   "tags",
+        "updated_at",       "visibility", NULL,
     };
     const char *text;
     size_t size;
@@ -277,6 +264,13 @@ static int import_end(struct import *im, const struct fsm_point *at)
     return rv == 0 ? import_commit(im) : rv;
 }
 
+static int import_format(struct import *im)
+{
+    bool deleted = false;
+    int rv = usage_has_deleted(im->kv, im->txn, &deleted);
+    return rv == 0 && deleted ? store_version_write(im->kv, im->txn, META_FORMAT_SOFT_DELETE) : rv;
+}
+
 static int import_store(struct import *im, struct stream_reader *s, struct fsm_point *at)
 {
     struct store_point point = {.importing = true};
@@ -295,6 +289,9 @@ static int import_store(struct import *im, struct stream_reader *s, struct fsm_p
     }
     if (rv == 0) {
         rv = import_derived(im);
+    }
+    if (rv == 0) {
+        rv = import_format(im);
     }
     if (rv == 0) {
         rv = import_end(im, at);

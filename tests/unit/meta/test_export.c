@@ -155,6 +155,7 @@ static void check_import(size_t run_bytes)
     store_open_lmdb(&b, test_dir());
     b.m->run_bytes = run_bytes;
     fill(&a, 60);
+    check_ok(run(&a, "{'op':'image.soft_delete','id':'%s','seconds':60}", uuid(1)));
     create(&b, uuid(5000)); /* to be replaced */
     struct buf stream = stream_of(&a, 1000);
     struct fsm_point at, pa = point(&a), pb;
@@ -254,7 +255,7 @@ static void a_damaged_or_cut_stream_changes_nothing(void **state)
     check_code(fsm->ops->import_file(fsm, fs_real(), "/nowhere/at/all", &at), TSR_ENOENT);
     stream.size = whole;
     check_int(stream.data[8], 1);
-    stream.data[8] = 2; /* not damaged, of a newer version */
+    stream.data[8] = 3; /* not damaged, of a newer version */
     check_code(fsm->ops->import_file(fsm, fs_real(), save(&stream), &at), TSR_ENOTSUP);
     log_set_sink(NULL, NULL);
     after = point(&b);

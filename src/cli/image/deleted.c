@@ -1,0 +1,136 @@
+#include "cli/image/deleted.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "cli/image/images.h"
+#include "cli/image/project.h"
+#include "cli/terminal/table.h"
+#include "tessera/base/assert.h"
+#include "tessera/base/need.h"
+#include "tessera/base/scoped.h"
+#include "tessera/base/str.h"
+
+static const char list_path[] = "/v1/deleted-images";
+
+static int later_first(const void *a, const void *b)
+{
+    return strcmp(json_str_or(*(json_t *const *)b, "deleted_at", ""),
+                  json_str_or(*(json_t *const *)a, "deleted_at", ""));
+}
+
+int deleted_read_all(struct cli *cli, json_t *entries)
+{
+    json_auto_t *read = json_array();
+    int rv = images_read_pages(cli, list_path, "deleted_images", read);
+    size_t count = json_array_size(read);
+    json_t **sorted = tsr_need(calloc(count + 1, sizeof(json_t *)));
+    for (size_t i = 0; i < count; i++) {
+        sorted[i] = json_array_get(read, i);
+    }
+    qsort(sorted, count, sizeof(json_t *), later_first);
+    for (size_t i = 0; i < count; i++) {
+        (void)json_array_append(entries, sorted[i]);
+    }
+    free(sorted);
+    return rv;
+}
+
+int64_t deleted_delay(struct cli *cli)
+{
+    json_auto_t *page = NULL;
+    return cli_try(cli, "GET", list_path, NULL, &page) == 200 ? json_int(page, "delete_delay", 0)
+                                                              : 0;
+}
+
+/* --- finding -------------------------------------------------------------------------------- */
+
+static bool is_meant(const json_t *image, const char *word)
+{
+    const char *id = json_str_or(image, "id", "");
+    size_t size = strlen(word), all = strlen(id);
+    if (strcmp(json_str_or(image, "name", ""), word) == 0) {
+        return size > 0;
+    }
+    return images_may_be_id_part(word) &&
+           (str_starts(id, word) || (all > size && strcmp(id + all - size, word) == 0));
+}
+
+static void explain_mismatch(const char *word, const json_t *found)
+{
+    if (json_array_size(found) == 0) {
+        (void)fprintf(stderr,
+                      "tessera: no deleted image has the ID or name \"%s\". Only those that "
+                      "`tessera image list --deleted` shows are still kept.\n",
+                      word);
+        return;
+    }
+    (void)fprintf(stderr, "tessera: several deleted images match \"%s\". Use an ID:\n", word);
+    for (size_t i = 0; i < json_array_size(found); i++) {
+        const json_t *entry = json_array_get(found, i);
+        (void)fprintf(stderr, "  %s  deleted %s\n", json_str_or(json_obj(entry, "image"), "id", ""),
+                      json_str_or(entry, "deleted_at", ""));
+    }
+}
+
+int deleted_read(struct cli *cli, const char *word, json_t **image_out)
+{
+    json_auto_t *entries = json_array(), *found = json_array();
+    int rv = deleted_read_all(cli, entries);
+    if (rv != CLI_OK) {
+        return rv;
+    }
+    for (size_t i = 0; i < json_array_size(entries); i++) {
+        json_t *entry = json_array_get(entries, i), *image = json_obj(entry, "image");
+        if (strcmp(json_str_or(image, "id", ""), word) == 0) {
+            *image_out = json_incref(image);
+            return CLI_OK;
+        }
+        if (is_meant(image, word)) {
+            (void)json_array_append(found, entry);
+        }
+    }
+    if (json_array_size(found) != 1) {
+        explain_mismatch(word, found);
+        return CLI_REFUSED;
+    }
+    *image_out = json_incref(json_obj(json_array_get(found, 0), "image"));
+    return CLI_OK;
+}
+
+/* --- printing ------------------------------------------------------------------------------- */
+
+void deleted_print(struct cli *cli, const json_t *entries)
+{
+    static const char *const titles[] = {"ID", "NAME", "SIZE", "DELETED?", "KEPT UNTIL", "OWNER?"};
+    if (json_array_size(entries) == 0 && deleted_delay(cli) == 0) {
+        (void)fputs("tessera: this cluster keeps no deleted images, because the setting "
+                    "delete_delay is off\n",
+                    stderr);
+    }
+    if (cli->json) {
+        print_json(entries);
+        return;
+    }
+    json_auto_t *images = json_array();
+    for (size_t i = 0; i < json_array_size(entries); i++) {
+        (void)json_array_append(images, json_obj(json_array_get(entries, i), "image"));
+    }
+    json_auto_t *names = project_names(cli, images);
+    struct table *t = table_new(titles, array_len(titles));
+    for (size_t i = 0; i < json_array_size(entries); i++) {
+        const json_t *entry = json_array_get(entries, i), *image = json_obj(entry, "image");
+        const char *owner = json_str_or(image, "owner", "-");
+        char size[32];
+        format_bytes(json_int(image, "size", -1), size);
+        const char *cells[] = {json_str(image, "id"),
+                               json_str(image, "name"),
+                               size,
+                               json_str(entry, "deleted_at"),
+                               json_str(entry, "purge_at"),
+                               json_str_or(names, owner, owner)};
+        table_row(t, cells);
+    }
+    table_print(t);
+}

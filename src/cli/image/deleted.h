@@ -1,0 +1,16 @@
+/* Deleted images that can still be undeleted. Each function prints the reason of a failure and
+ * returns an exit code. */
+#ifndef CLI_IMAGE_DELETED_H
+#define CLI_IMAGE_DELETED_H
+
+#include "cli/cli.h"
+
+/* Appends {image, deleted_at, purge_at} for each of them to @entries, the last deleted first. */
+int deleted_read_all(struct cli *cli, json_t *entries);
+/* Reads the one with this id, name, or start or end of an id. */
+int deleted_read(struct cli *cli, const char *word, json_t **image_out);
+void deleted_print(struct cli *cli, const json_t *entries);
+/* For how many seconds a deletion can be undone. 0: not at all, or nobody can say. */
+int64_t deleted_delay(struct cli *cli);
+
+#endif

@@ -77,10 +77,29 @@ groups:
           summary: Disk {{ $labels.path }} of {{ $labels.instance }} still works, but had errors in the last hour.
           description: Read the kernel log of that host. Drain the disk while it can be read.
 
+      - alert: TesseraRunFailed
+        expr: max by (cluster, job, kind, subject) (tessera_run_failed) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: The last {{ $labels.kind }} of the image library has failed ({{ $labels.subject }}).
+          description: Run `tessera status`. It names the cause and the last good run.
+
+      # A host that is cut off hears of no further runs, so this looks for the host that is best off.
+      - alert: TesseraRunOverdue
+        expr: min by (cluster, job, kind, subject) (tessera_run_overdue) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: A {{ $labels.kind }} of the image library is overdue ({{ $labels.subject }}).
+          description: Check the timer and the log on the machine that runs it. `tessera status` names the last good run.
+
       # STARTING ends by itself, and EVEN_VOTERS is a choice.
       - alert: TesseraWarning
         expr: >-
-          max by (cluster, job, code) (tessera_warnings{code!~"STARTING|EVEN_VOTERS|NO_QUORUM|NO_ROOM|DATA_LOST|IMAGES_UNAVAILABLE|HOST_DOWN|WITNESS_DOWN|QUORUM_AT_RISK|DISK_FULL|DISK_NEARFULL|DISK_GONE|DISK_ERRORS|CHUNK_BAD|LOG_DAMAGED|STATE_DAMAGED"})
+          max by (cluster, job, code) (tessera_warnings{code!~"STARTING|EVEN_VOTERS|NO_QUORUM|NO_ROOM|DATA_LOST|IMAGES_UNAVAILABLE|HOST_DOWN|WITNESS_DOWN|QUORUM_AT_RISK|DISK_FULL|DISK_NEARFULL|DISK_GONE|DISK_ERRORS|CHUNK_BAD|LOG_DAMAGED|STATE_DAMAGED|RUN_FAILED|RUN_OVERDUE"})
           > 0
         for: 1h
         labels:

@@ -137,3 +137,29 @@ tests:
             exp_annotations:
               summary: The slowest 1% of requests (list) takes 2.485s or longer.
               description: Check the disks, the load and the network of the hosts. `tessera status` shows slow hosts.
+
+  - name: a backup fails, and is overdue first for one host that is cut off, and then for all
+    interval: 1m
+    input_series:
+      - {series: 'tessera_run_failed{job="t", instance="a", kind="backup", run="backup-1", subject="/b"}', values: 0 0 1x10 0x70}
+      - {series: 'tessera_run_overdue{job="t", instance="a", kind="backup", run="backup-1", subject="/b"}', values: 1x80}
+      - {series: 'tessera_run_overdue{job="t", instance="b", kind="backup", run="backup-1", subject="/b"}', values: 0x20 1x60}
+      - {series: 'tessera_warnings{job="t", instance="a", code="RUN_OVERDUE", severity="warning"}', values: 1x80}
+    alert_rule_test:
+      - alertname: TesseraRunFailed
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: t, kind: backup, subject: /b}
+            exp_annotations:
+              summary: The last backup of the image library has failed (/b).
+              description: Run `tessera status`. It names the cause and the last good run.
+      - {alertname: TesseraRunFailed, eval_time: 15m}
+      - {alertname: TesseraRunOverdue, eval_time: 15m}
+      - alertname: TesseraRunOverdue
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: t, kind: backup, subject: /b}
+            exp_annotations:
+              summary: A backup of the image library is overdue (/b).
+              description: Check the timer and the log on the machine that runs it. `tessera status` names the last good run.
+      - {alertname: TesseraWarning, eval_time: 75m}

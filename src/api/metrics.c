@@ -7,6 +7,7 @@
 #include "tessera/base/metric.h"
 #include "tessera/base/scoped.h"
 #include "tessera/cluster/disk_metric.h"
+#include "tessera/cluster/runs.h"
 #include "tessera/cluster/warning_metric.h"
 
 struct metrics_call {
@@ -25,6 +26,10 @@ static int render(const json_t *status, struct buf *text)
         return rv;
     }
     rv = warning_metric_render(status, text);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = runs_metric_render(json_arr(status, "runs"), text);
     if (rv != 0) {
         return rv;
     }

@@ -74,6 +74,8 @@ const table = {
   VOLUME_DELETED: [(h) => `Give up the deleted volume of ${h}`, 'tessera volume list'],
   VOLUME_FAILED: [(h) => `Check the volumes of ${h}`, 'tessera volume list'],
   CACHE_TROUBLE: [() => 'Check the caches on the hypervisors', 'tessera cache list'],
+  RUN_FAILED: ['Correct the cause, and run the command again', 'tessera status'],
+  RUN_OVERDUE: ['Check the timer of the command', 'systemctl list-timers'],
   CHUNK_BAD: [(h) => `Check the disk of ${h}`, kernel],
 };
 export const codes = Object.keys(table);

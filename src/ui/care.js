@@ -1,6 +1,6 @@
 // Work on all that is stored: rebalance, scrub and backup.
 import { Failure, call, every, session, site, takesChanges } from './api.js';
-import { ask, bytes, count, fail, html, nothing, open, problem, say, update } from './ui.js';
+import { ask, bytes, count, fail, html, moment, nothing, open, problem, say, span, update } from './ui.js';
 
 // ---- rebalance --------------------------------------------------------------------------------
 
@@ -86,8 +86,13 @@ function backup() {
   });
 }
 
+/** The last good run of a backup, or of another command under a timer. */
+const lastRun = (run) => html`<p class="run">Last good ${run.kind}:
+  ${run.good_at ? `${moment(run.good_at)}, ${span(run.age_seconds)} ago` : 'none yet'} <span class="mut">(${run.subject})</span></p>`;
+
 /** @param {any} s what the hosts say of themselves */
 export const care = (s) => html`<section class="sec"><h2>Stored data ${checking(s)}</h2>
+  ${(s.runs ?? []).map(lastRun)}
   <div class="do">
     ${takesChanges() ? html`<button class="btn sm" @click=${rebalance}>Rebalance…</button> <button class="btn sm" @click=${() => scrub(s.hosts)}>Scrub…</button>` : nothing}
     <button class="btn sm" @click=${backup}>Save a backup…</button></div></section>`;

@@ -82,6 +82,8 @@
       FIELDS("at", "", "")) \
     X(BACKUP, "backup", DIRECTORY, NEVER, DIR_ALONE, MATTERS, TOLD(tell_backup), \
       FIELDS("at secrets", "", "")) \
+    X(RUN, "run", DIRECTORY, NEVER, DIR_ALONE, ROUTINE, SILENT, \
+      FIELDS("kind every_ms since ended_at good_at facts", "subject error", "")) \
     X(JOB, "job", DIRECTORY, NEVER, DIR_ALONE, MATTERS, TOLD(tell_rebalance), \
       FIELDS("state plan begun_at by bytes at", "", "")) \
     X(SCRUB, "scrub", DIRECTORY, NEVER, DIR_ALONE, ROUTINE, TOLD(tell_scrub), \

@@ -7,6 +7,7 @@
 #include "cli/disk/commands.h"
 #include "cli/host/hosts.h"
 #include "cli/health/commands.h"
+#include "cli/terminal/meter.h"
 #include "tessera/base/reason.h"
 #include "tessera/base/str.h"
 
@@ -228,6 +229,22 @@ static void advise_new_host(struct cli *cli)
     }
 }
 
+static void print_runs(const json_t *runs)
+{
+    for (size_t i = 0; i < json_array_size(runs); i++) {
+        const json_t *run = json_array_get(runs, i);
+        char age[32];
+        (void)printf("Last %-10s ", json_str_or(run, "kind", "run"));
+        if (json_str(run, "good_at") != NULL) {
+            format_duration((uint64_t)json_int(run, "age_seconds", 0), age);
+            (void)printf("%s, %s ago", json_str(run, "good_at"), age);
+        } else {
+            (void)printf("no good one yet");
+        }
+        (void)printf(": %s (%s)\n", json_str_or(run, "subject", "?"), json_str_or(run, "id", "?"));
+    }
+}
+
 static void print_cluster(const json_t *s)
 {
     json_t *endpoint = json_obj(s, "admin_endpoint");
@@ -241,6 +258,7 @@ static void print_cluster(const json_t *s)
                  (long long)json_int(s, "term", 0));
     (void)printf("Admin endpoint  %s, epoch %lld\n", json_str_or(endpoint, "host", "none"),
                  (long long)json_int(endpoint, "epoch", 0));
+    print_runs(json_arr(s, "runs"));
     (void)printf("Answered by     %s, applied %lld", json_str_or(s, "answered_by", "?"),
                  (long long)json_int(s, "applied", 0));
     if (!json_bool(s, "ready", false)) {

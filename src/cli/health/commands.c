@@ -83,5 +83,15 @@ const struct cli_command cli_health_commands[] = {
         .examples = CLI_EXAMPLES("tessera job cancel 3f2a9c1e"),
         .run = cmd_job_cancel,
     },
+    {
+        .name = "run forget",
+        .args = "ID",
+        .group = CLI_GROUP_HEALTH,
+        .help = "Stop expecting a backup or another timed command",
+        .details = "The status shows the id. Its line and its warnings go away, until the command "
+                   "runs again.",
+        .examples = CLI_EXAMPLES("tessera run forget backup-3f2a9c1e"),
+        .run = cmd_run_forget,
+    },
     {0},
 };

@@ -14,6 +14,7 @@ int cmd_job_show(struct cli *cli);
 int cmd_job_pause(struct cli *cli);
 int cmd_job_resume(struct cli *cli);
 int cmd_job_cancel(struct cli *cli);
+int cmd_run_forget(struct cli *cli);
 
 /* Whether a cache has given this answer to GET /v1/status. */
 bool cmd_status_is_cache(const json_t *status);

@@ -242,6 +242,13 @@
     X(CACHE_TROUBLE, WARNING,                                                                      \
       "A cache on a hypervisor reports trouble, so first boots there may be slow.",                \
       "Look at the list of caches, which says what is wrong with each.")                           \
+    X(RUN_FAILED, WARNING, "The last run of a backup, or of a similar command, has failed.",       \
+      "Correct the cause, and run that command again. If it is no longer wanted, run "             \
+      "`tessera run forget ID` with the first word of the text.")                                  \
+    X(RUN_OVERDUE, WARNING,                                                                        \
+      "A command under a timer, such as a backup, has not ended for one and a half intervals.",    \
+      "Check its timer and its log on the machine that runs it. If it is no longer wanted, run "   \
+      "`tessera run forget ID` with the first word of the text.")                                  \
     X(CHUNK_BAD, WARNING,                                                                          \
       "A host found damaged chunks, quarantined them, and fetched them again. The warning stays "  \
       "for a day after the last one.",                                                             \

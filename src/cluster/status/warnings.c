@@ -16,6 +16,9 @@
 #include "cluster/status/warning_codes.h"
 #include "tessera/base/str.h"
 #include "tessera/base/warning.h"
+#include "tessera/cluster/runs.h"
+#include "tessera/meta/directory.h"
+#include "tessera/meta/scoped_view.h"
 
 enum {
     MAINTENANCE_LONG = 4, /* times repair_after, which is an hour by default */
@@ -258,6 +261,20 @@ static struct hosts *hosts_to_assess(const struct cluster *c, const json_t *all)
     return hosts_decode(chosen);
 }
 
+/* Entries that cannot be read leave the status without `runs`, and STATE_DAMAGED follows. */
+static void add_runs(struct cluster *c, json_t *list, json_t *out)
+{
+    meta_view_auto_t *view = NULL;
+    json_auto_t *entries = NULL;
+    if (c->watch.removed || meta_view_open(c->o.meta, &view) != 0 ||
+        meta_dir_list(view, DIR_RUN, "", "", SIZE_MAX, &entries) != 0) {
+        return;
+    }
+    json_t *runs = runs_render(entries, loop_wall_us(c->o.loop));
+    runs_warnings(runs, list);
+    json_object_set_new(out, "runs", runs);
+}
+
 void warnings_add(struct cluster *c, const struct consensus_status *st, const struct outlook *o,
                   const struct hosts *records, const json_t *all, json_t *out)
 {
@@ -281,6 +298,7 @@ void warnings_add(struct cluster *c, const struct consensus_status *st, const st
         pair_warnings(c, list, records);
     }
     caches_warnings(c, list);
+    add_runs(c, list, out);
     /* otherwise nobody has told this host about the others */
     bool joined = json_array_size(all) > 0;
     if (joined && !c->watch.removed) {

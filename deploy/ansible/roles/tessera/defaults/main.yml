@@ -24,4 +24,5 @@ tessera_patience: 900
 # Warnings of `tessera status` that are printed, but do not fail the run. These follow from the number of hosts or from
 # the hardware, or they end by themselves. A cache in trouble fails only its own part of the run.
 tessera_accepted_warnings: [EVEN_VOTERS, FEW_IMAGE_HOSTS, FEW_ZONES, ZONE_HAS_MAJORITY, ONE_REPLICA, REPLICAS_LOW,
-                            FSYNC_SLOW, HOST_SLOW, DISK_NEARFULL, LEADER_FLAPPING, CERT_EXPIRES, NEW_GENERATION, CACHE_TROUBLE]
+                            FSYNC_SLOW, HOST_SLOW, DISK_NEARFULL, LEADER_FLAPPING, CERT_EXPIRES, NEW_GENERATION, CACHE_TROUBLE,
+                            RUN_FAILED, RUN_OVERDUE]

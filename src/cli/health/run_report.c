@@ -1,0 +1,79 @@
+#include "cli/health/run_report.h"
+
+#include <string.h>
+
+#include "cli/terminal/progress.h"
+#include "tessera/base/duration.h"
+#include "tessera/base/reason.h"
+#include "tessera/base/redact.h"
+#include "tessera/base/str.h"
+
+enum { TEXT_MAX = 255, REPORT_MS = 15000, EVERY_MIN_MS = 1000 };
+static const int64_t every_max_ms = INT64_C(366) * 24 * 3600 * 1000;
+
+bool run_report_option(struct cli *cli, struct run_report *run)
+{
+    const char *every = cli_option(cli, "--every");
+    if (every != NULL && (duration_parse(every, &run->every_ms) != 0 ||
+                          run->every_ms < EVERY_MIN_MS || run->every_ms > every_max_ms)) {
+        (void)fputs("tessera: --every needs a duration between 1s and 366d, such as 24h\n", stderr);
+        return false;
+    }
+    return true;
+}
+
+/* A path may be long, and need not be UTF-8. */
+static json_t *short_text(const char *text)
+{
+    char copy[TEXT_MAX + 1];
+    size_t size = strnlen(text, TEXT_MAX);
+    bool valid = utf8_valid(text, size);
+    for (size_t i = 0; i < size; i++) {
+        unsigned char c = (unsigned char)text[i];
+        copy[i] = text[i];
+        if (c < ' ' || c == 0x7f || (c > 0x7f && !valid)) {
+            copy[i] = '?';
+        }
+    }
+    return json_stringn(copy, size);
+}
+
+static void send_report(struct cli *cli, const struct run_report *run, const char *outcome,
+                        json_t *body)
+{
+    char subject[1024];
+    json_auto_t *answer = NULL;
+    struct cli call = *cli;
+    bool url = strstr(run->subject, "://") != NULL;
+    call.timeout_ms = REPORT_MS;
+    call.look = NULL; /* an interrupted run is reported, too */
+    json_set_str(body, "kind", run->kind);
+    json_set_str(body, "outcome", outcome);
+    json_object_set_new(
+        body, "subject",
+        short_text(url ? redact_url(run->subject, subject, sizeof(subject)) : run->subject));
+    json_set_int(body, "every_ms", run->every_ms);
+    int status = cli_try(&call, "POST", "/v1/runs", body, &answer);
+    bool older = reason_of_reply(status, answer) == REASON_UNKNOWN_REQUEST;
+    if (status != 204 && strcmp(outcome, "started") != 0 && !(older && run->every_ms == 0)) {
+        (void)fprintf(stderr, "tessera: warning: the status will not show this run: %s\n",
+                      older ? "the host runs an older version" : cli_trouble(cli, status, answer));
+    }
+}
+
+void run_report_begin(struct cli *cli, struct run_report *run)
+{
+    run->began_ms = progress_now();
+    if (run->every_ms > 0) { /* so that it becomes overdue even if no run ever ends */
+        json_auto_t *body = json_object();
+        send_report(cli, run, "started", body);
+    }
+}
+
+void run_report_end(struct cli *cli, const struct run_report *run, const char *error, json_t *facts)
+{
+    uint64_t took_ms = run->began_ms != 0 ? progress_now() - run->began_ms : 0;
+    json_auto_t *body = json_pack("{s:I,s:o*,s:o*}", "took_ms", (json_int_t)took_ms, "facts", facts,
+                                  "error", error != NULL ? short_text(error) : NULL);
+    send_report(cli, run, error == NULL ? "good" : "failed", body);
+}

@@ -1,0 +1,33 @@
+/* A command that runs under a timer tells the cluster how it went. The status, the web page and the
+ * metrics then show its last good run, and warn if it has failed or is overdue.
+ *
+ *     struct run_report run = {.kind = "backup", .subject = dir};
+ *     if (!run_report_option(cli, &run)) return CLI_USAGE;
+ *     ... cli_connect ...
+ *     run_report_begin(cli, &run);
+ *     ... the work ...
+ *     run_report_end(cli, &run, good ? NULL : "the disk is full", json_pack("{s:I}", "images", n));
+ *
+ * A report that does not arrive is a warning on standard error, and changes no exit code. */
+#ifndef CLI_HEALTH_RUN_REPORT_H
+#define CLI_HEALTH_RUN_REPORT_H
+
+#include "cli/cli.h"
+
+struct run_report {
+    const char *kind;    /* one word in lower case */
+    const char *subject; /* what tells runs of one kind apart: an absolute path, or a URL */
+    int64_t every_ms;    /* the timer's interval; 0: somebody started it by hand */
+    uint64_t began_ms;   /* private */
+};
+
+/* Takes `--every DURATION` out of the words. False: it is no interval, and that was printed. */
+bool run_report_option(struct cli *cli, struct run_report *run);
+/* Call this before the work reads anything, because a good run's age counts from here. */
+void run_report_begin(struct cli *cli, struct run_report *run);
+/* @error: NULL for a good run, or else a short cause that names no image. @facts: NULL, or at most
+ * 16 whole numbers under names such as "new_bytes". Takes the reference. */
+void run_report_end(struct cli *cli, const struct run_report *run, const char *error,
+                    json_t *facts);
+
+#endif

@@ -1,0 +1,292 @@
+#include "tessera/cluster/runs.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "tessera/base/assert.h"
+#include "tessera/base/digest.h"
+#include "tessera/base/id.h"
+#include "tessera/base/need.h"
+#include "tessera/base/str.h"
+#include "tessera/base/warning.h"
+#include "tessera/meta/kinds.h"
+
+enum { WORD_MAX = 32, TEXT_MAX = 255, FACTS_MAX = 16, ID_TEXT = WORD_MAX + 16, US = 1000000 };
+static const int64_t year_ms = INT64_C(366) * 24 * 3600 * 1000;
+
+/* --- a report ------------------------------------------------------------------------------- */
+
+static bool is_word(const char *text)
+{
+    size_t size = text != NULL ? strlen(text) : 0;
+    return size > 0 && size <= WORD_MAX && strspn(text, "abcdefghijklmnopqrstuvwxyz_") == size;
+}
+
+static bool is_line(const char *text)
+{
+    for (const char *p = text; p != NULL && *p != '\0'; p++) {
+        if ((unsigned char)*p < ' ' || *p == 0x7f) {
+            return false;
+        }
+    }
+    return text != NULL && strlen(text) <= TEXT_MAX;
+}
+
+static bool is_duration(const json_t *report, const char *key)
+{
+    int64_t ms = json_int(report, key, -1);
+    return json_object_get(report, key) == NULL || (ms >= 0 && ms <= year_ms);
+}
+
+static bool are_facts(json_t *facts)
+{
+    const char *name;
+    json_t *value;
+    json_object_foreach(facts, name, value)
+    {
+        if (!is_word(name) || !json_is_integer(value)) {
+            return false;
+        }
+    }
+    return facts == NULL || (json_is_object(facts) && json_object_size(facts) <= FACTS_MAX);
+}
+
+static bool has_outcome(const json_t *report, const char *outcome)
+{
+    return strcmp(json_str_or(report, "outcome", ""), outcome) == 0;
+}
+
+static int check_report(const json_t *report, struct err *err)
+{
+    bool failed = has_outcome(report, "failed");
+    if (!is_word(json_str(report, "kind")) || !is_line(json_str(report, "subject"))) {
+        return err_set(err, TSR_EINVAL,
+                       "A run needs a kind of one word, and a subject of at most %d bytes.",
+                       TEXT_MAX);
+    }
+    if (!failed && !has_outcome(report, "good") && !has_outcome(report, "started")) {
+        return err_set(err, TSR_EINVAL, "The outcome must be started, good or failed.");
+    }
+    if (failed ? !is_line(json_str(report, "error")) : json_object_get(report, "error") != NULL) {
+        return err_set(err, TSR_EINVAL,
+                       "A failed run, and no other, has an error of at most %d bytes.", TEXT_MAX);
+    }
+    if (!is_duration(report, "every_ms") || !is_duration(report, "took_ms")) {
+        return err_set(err, TSR_EINVAL, "every_ms and took_ms must be between 0 and a year.");
+    }
+    if (!are_facts(json_object_get(report, "facts"))) {
+        return err_set(err, TSR_EINVAL, "facts must be at most %d whole numbers with plain names.",
+                       FACTS_MAX);
+    }
+    return 0;
+}
+
+static const json_t *find_entry(const json_t *entries, const char *id)
+{
+    for (size_t i = 0; i < json_array_size(entries); i++) {
+        if (strcmp(json_str_or(json_array_get(entries, i), "id", ""), id) == 0) {
+            return json_array_get(entries, i);
+        }
+    }
+    return NULL;
+}
+
+static void schedule_id(const json_t *report, char out[ID_TEXT])
+{
+    const char *subject = json_str(report, "subject");
+    uint8_t digest[32];
+    char hex[9];
+    digest_of(DIGEST_SHA256, subject, strlen(subject), digest);
+    hex_encode(digest, 4, hex);
+    (void)snprintf(out, ID_TEXT, "%s-%s", json_str(report, "kind"), hex);
+}
+
+static void note_report(json_t *entry, const json_t *report, int64_t now_us)
+{
+    json_set_str(entry, "kind", json_str(report, "kind"));
+    json_set_str(entry, "subject", json_str(report, "subject"));
+    if (json_int(report, "every_ms", 0) > 0) {
+        json_set_int(entry, "every_ms", json_int(report, "every_ms", 0));
+    }
+    if (has_outcome(report, "started")) {
+        json_set_int(entry, "since", json_int(entry, "since", now_us));
+        return;
+    }
+    json_set_int(entry, "ended_at", now_us);
+    json_set_str(entry, "error", json_str(report, "error"));
+    json_t *facts = json_obj(report, "facts");
+    json_object_set_new(entry, "facts", facts != NULL ? json_deep_copy(facts) : json_object());
+    if (has_outcome(report, "good")) {
+        json_set_int(entry, "good_at", now_us - json_int(report, "took_ms", 0) * 1000);
+    }
+}
+
+static json_t *entry_command(const char *op, const char *id, const json_t *old)
+{
+    return tsr_need(json_pack("{s:s,s:s,s:s,s:I}", "op", op, "kind", dir_kind_name(DIR_RUN), "id",
+                              id, "version", (json_int_t)json_int(old, "version", 0)));
+}
+
+/* The runs by hand were trials of the schedule that begins now. */
+static bool is_trial(const json_t *by_hand, const json_t *report)
+{
+    return json_equal(json_object_get(by_hand, "subject"), json_object_get(report, "subject"));
+}
+
+int runs_command(const json_t *entries, const json_t *report, int64_t now_us, json_t **out,
+                 struct err *err)
+{
+    char own[ID_TEXT];
+    *out = NULL;
+    int rv = check_report(report, err);
+    if (rv != 0) {
+        return rv;
+    }
+    schedule_id(report, own);
+    const char *kind = json_str(report, "kind");
+    bool scheduled = json_int(report, "every_ms", 0) > 0 || find_entry(entries, own) != NULL;
+    const char *id = scheduled ? own : kind;
+    const json_t *old = find_entry(entries, id), *by_hand = find_entry(entries, kind);
+    bool adopts = scheduled && old == NULL && is_trial(by_hand, report);
+    if (old == NULL && !adopts && json_array_size(entries) >= RUNS_MAX) {
+        return err_set(err, TSR_ECONFLICT, "The cluster keeps the runs of at most %d schedules.",
+                       RUNS_MAX);
+    }
+    const json_t *before = adopts ? by_hand : old;
+    json_auto_t *entry = tsr_need(before != NULL ? json_deep_copy(before) : json_object());
+    note_report(entry, report, now_us);
+    if (has_outcome(report, "started") && (!scheduled || json_equal(entry, old))) {
+        return 0;
+    }
+    json_set_str(entry, "id", id);
+    json_set_int(entry, "version", json_int(old, "version", 0) + 1);
+    *out = entry_command("dir.put", id, old);
+    json_object_set(*out, "value", entry);
+    if (adopts) {
+        *out = tsr_need(json_pack("{s:s,s:[o,o]}", "op", "batch", "commands",
+                                  entry_command("dir.delete", kind, by_hand), *out));
+    }
+    return 0;
+}
+
+/* --- the status ----------------------------------------------------------------------------- */
+
+/* A stored number that is out of range counts as absent. */
+static int64_t bounded(const json_t *entry, const char *key, int64_t max)
+{
+    int64_t value = json_int(entry, key, 0);
+    return value > 0 && value <= max ? value : 0;
+}
+
+static json_t *time_or_null(int64_t us)
+{
+    char text[TIME_TEXT];
+    time_format_seconds(us, text);
+    return us > 0 ? json_string(text) : json_null();
+}
+
+static json_t *render_entry(const json_t *entry, int64_t now_us)
+{
+    const int64_t latest_us = 1000 * year_ms * 1000;
+    int64_t every_us = bounded(entry, "every_ms", year_ms) * 1000;
+    int64_t ended = bounded(entry, "ended_at", latest_us);
+    int64_t good = bounded(entry, "good_at", latest_us), since = bounded(entry, "since", latest_us);
+    int64_t due = every_us > 0 ? (ended > since ? ended : since) + every_us : 0;
+    json_t *facts = json_obj(entry, "facts");
+    /* Runs differ in length, so one is overdue only after half an interval more. */
+    return json_pack(
+        "{s:s,s:s,s:s,s:o,s:o,s:o,s:o,s:o,s:s?,s:b,s:o}", "id", json_str_or(entry, "id", ""),
+        "kind", json_str_or(entry, "kind", ""), "subject", json_str_or(entry, "subject", ""),
+        "every_seconds", every_us > 0 ? json_integer(every_us / US) : json_null(), "ended_at",
+        time_or_null(ended), "good_at", time_or_null(good), "age_seconds",
+        good > 0 ? json_integer(now_us > good ? (now_us - good) / US : 0) : json_null(), "due_at",
+        time_or_null(due), "error", json_str(entry, "error"), "overdue",
+        due > 0 && now_us > due + every_us / 2, "facts",
+        facts != NULL && are_facts(facts) ? json_deep_copy(facts) : json_object());
+}
+
+json_t *runs_render(const json_t *entries, int64_t now_us)
+{
+    json_t *runs = tsr_need(json_array());
+    for (size_t i = 0; i < json_array_size(entries); i++) {
+        json_array_append_new(runs, render_entry(json_array_get(entries, i), now_us));
+    }
+    return runs;
+}
+
+void runs_warnings(const json_t *runs, json_t *list)
+{
+    for (size_t i = 0; i < json_array_size(runs); i++) {
+        const json_t *run = json_array_get(runs, i);
+        const char *error = json_str(run, "error"), *good = json_str(run, "good_at");
+        const char *id = json_str(run, "id"), *subject = json_str(run, "subject");
+        const char *last = good != NULL ? "the last good run began at " : "no run was good yet";
+        struct warning w = {.code = error != NULL ? "RUN_FAILED" : "RUN_OVERDUE",
+                            .reason = json_str(run, "kind"),
+                            .detail = error};
+        good = good != NULL ? good : "";
+        if (error != NULL) {
+            warning_add(list, w, "%s (%s) has failed: %s; %s%s", id, subject, error, last, good);
+        } else if (json_bool(run, "overdue", false)) {
+            warning_add(list, w, "%s (%s) was due at %s; %s%s", id, subject,
+                        json_str(run, "due_at"), last, good);
+        }
+    }
+}
+
+/* --- the metrics ---------------------------------------------------------------------------- */
+
+static void put_label(struct buf *out, const char *name, const char *value)
+{
+    (void)buf_printf(out, "%s=\"", name);
+    for (const char *p = value; *p != '\0'; p++) {
+        (void)buf_printf(out, *p == '"' || *p == '\\' ? "\\%c" : "%c", *p != '\n' ? *p : ' ');
+    }
+    (void)buf_append_str(out, "\"");
+}
+
+static void put_sample(struct buf *out, const char *metric, const json_t *run, const char *fact,
+                       int64_t value)
+{
+    (void)buf_printf(out, "%s{", metric);
+    put_label(out, "kind", json_str_or(run, "kind", ""));
+    put_label(out, ",run", json_str_or(run, "id", ""));
+    put_label(out, ",subject", json_str_or(run, "subject", ""));
+    if (fact != NULL) {
+        put_label(out, ",fact", fact);
+    }
+    (void)buf_printf(out, "} %lld\n", (long long)value);
+}
+
+static void put_samples(struct buf *out, const char *metric, const json_t *run, const char *key)
+{
+    json_t *value = json_object_get(run, key), *number;
+    const char *fact;
+    json_object_foreach(value, fact, number)
+    {
+        put_sample(out, metric, run, fact, json_integer_value(number));
+    }
+    if (json_is_integer(value)) {
+        put_sample(out, metric, run, NULL, json_integer_value(value));
+    } else if (json_is_boolean(value) || strcmp(key, "error") == 0) {
+        put_sample(out, metric, run, NULL, json_is_true(value) || json_is_string(value));
+    }
+}
+
+int runs_metric_render(const json_t *runs, struct buf *out)
+{
+    static const char *const gauges[][3] = {
+        {"tessera_run_age_seconds", "age_seconds", "Time since the last good run began"},
+        {"tessera_run_failed", "error", "1 if the last run has failed"},
+        {"tessera_run_overdue", "overdue", "1 if no run has ended in time"},
+        {"tessera_run_fact", "facts", "Numbers that the last run has reported"},
+    };
+    for (size_t g = 0; g < array_len(gauges) && json_array_size(runs) > 0; g++) {
+        (void)buf_printf(out, "# HELP %s %s\n# TYPE %s gauge\n", gauges[g][0], gauges[g][2],
+                         gauges[g][0]);
+        for (size_t i = 0; i < json_array_size(runs); i++) {
+            put_samples(out, gauges[g][0], json_array_get(runs, i), gauges[g][1]);
+        }
+    }
+    return out->failed ? TSR_ENOMEM : 0;
+}

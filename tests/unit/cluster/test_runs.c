@@ -1,0 +1,128 @@
+/* Reports of timed commands, and what the status makes of them. */
+#include "test.h"
+
+#include <string.h>
+
+#include "tessera/cluster/runs.h"
+
+enum { HOUR_MS = 3600 * 1000 };
+static const int64_t hour_us = INT64_C(1000) * HOUR_MS, start_us = INT64_C(1800000000000000);
+
+static void apply(json_t *entries, const json_t *command)
+{
+    const json_t *parts = json_arr(command, "commands");
+    for (size_t i = 0; i < json_array_size(parts); i++) {
+        apply(entries, json_array_get(parts, i));
+    }
+    for (size_t i = 0; parts == NULL && i < json_array_size(entries); i++) {
+        const json_t *old = json_array_get(entries, i);
+        if (json_equal(json_object_get(old, "id"), json_object_get(command, "id"))) {
+            check_int(json_int(command, "version", -1), json_int(old, "version", 0));
+            check_ok(json_array_remove(entries, i));
+        }
+    }
+    if (json_obj(command, "value") != NULL) {
+        check_ok(json_array_append(entries, json_obj(command, "value")));
+    }
+}
+
+static int send_json(json_t *entries, const json_t *body, int64_t now_us)
+{
+    struct err err = {0};
+    json_auto_t *command = NULL;
+    int rv = runs_command(entries, body, now_us, &command, &err);
+    if (command != NULL) {
+        apply(entries, command);
+    }
+    return rv;
+}
+
+static int report(json_t *entries, const char *subject, const char *outcome, int every_ms,
+                  int64_t now_us)
+{
+    json_auto_t *body =
+        json_pack("{s:s,s:s,s:s,s:i,s:s*}", "kind", "backup", "subject", subject, "outcome",
+                  outcome, "every_ms", every_ms, "error", outcome[0] == 'f' ? "full" : NULL);
+    return send_json(entries, body, now_us);
+}
+
+static void check_warning(const json_t *entries, int64_t now_us, const char *code)
+{
+    json_auto_t *runs = runs_render(entries, now_us), *list = json_array();
+    runs_warnings(runs, list);
+    check_int(json_array_size(list), code[0] != '\0');
+    check_str(json_str_or(json_array_get(list, 0), "code", ""), code);
+}
+
+static void runs_that_only_start_become_overdue(void **state)
+{
+    json_auto_t *entries = json_array();
+    (void)state;
+    check_ok(report(entries, "/a", "started", HOUR_MS, start_us));
+    check_ok(report(entries, "/a", "started", HOUR_MS, start_us + hour_us));
+    check_warning(entries, start_us + hour_us * 3 / 2, "");
+    check_warning(entries, start_us + hour_us * 3 / 2 + 1, "RUN_OVERDUE");
+    check_ok(report(entries, "/a", "good", 0, start_us + 2 * hour_us));
+    check_warning(entries, start_us + 3 * hour_us, "");
+    check_warning(entries, start_us + 4 * hour_us, "RUN_OVERDUE");
+}
+
+static void another_subject_hides_no_failure(void **state)
+{
+    json_auto_t *entries = json_array();
+    (void)state;
+    check_ok(report(entries, "/a", "failed", HOUR_MS, start_us));
+    check_ok(report(entries, "/b", "good", HOUR_MS, start_us));
+    check_ok(report(entries, "/c", "good", 0, start_us));
+    check_warning(entries, start_us, "RUN_FAILED");
+    check_ok(report(entries, "/a", "good", 0, start_us));
+    check_warning(entries, start_us, "");
+}
+
+static void runs_by_hand_leave_one_entry(void **state)
+{
+    json_auto_t *entries = json_array();
+    (void)state;
+    check_ok(report(entries, "/typo", "failed", 0, start_us));
+    check_warning(entries, start_us, "RUN_FAILED");
+    check_ok(report(entries, "/a", "good", 0, start_us));
+    check_warning(entries, start_us + 999 * hour_us, "");
+    check_ok(report(entries, "/a", "started", HOUR_MS, start_us + hour_us));
+    check_int(json_array_size(entries), 1);
+    check_int(json_int(json_array_get(entries, 0), "good_at", 0), start_us);
+}
+
+static void schedules_are_limited(void **state)
+{
+    json_auto_t *entries = json_array();
+    (void)state;
+    for (int i = 0; i <= RUNS_MAX; i++) {
+        char subject[] = {'/', (char)('0' + i), '\0'};
+        check_int(report(entries, subject, "good", HOUR_MS, start_us),
+                  i < RUNS_MAX ? 0 : TSR_ECONFLICT);
+    }
+    check_ok(report(entries, "/0", "good", HOUR_MS, start_us));
+}
+
+static void bad_reports_are_refused(void **state)
+{
+    static const char *const changes[] = {
+        "{\"kind\":\"Back up\"}",   "{\"kind\":\"\"}",         "{\"subject\":\"a\\nb\"}",
+        "{\"subject\":7}",          "{\"outcome\":\"fine\"}",  "{\"outcome\":\"failed\"}",
+        "{\"error\":\"x\"}",        "{\"every_ms\":-1}",       "{\"took_ms\":9223372036854775807}",
+        "{\"facts\":{\"a\":\"\"}}", "{\"facts\":{\"a b\":1}}", "{\"facts\":[]}"};
+    json_auto_t *entries = json_array();
+    (void)state;
+    for (size_t i = 0; i < sizeof(changes) / sizeof(changes[0]); i++) {
+        json_auto_t *body =
+            json_pack("{s:s,s:s,s:s}", "kind", "backup", "subject", "/a", "outcome", "good");
+        check_ok(json_object_update_new(body, json_parse(changes[i], strlen(changes[i]))));
+        check_int(send_json(entries, body, start_us), TSR_EINVAL);
+    }
+    check_int(json_array_size(entries), 0);
+}
+
+TEST_MAIN(cmocka_unit_test(runs_that_only_start_become_overdue),
+          cmocka_unit_test(another_subject_hides_no_failure),
+          cmocka_unit_test(runs_by_hand_leave_one_entry), cmocka_unit_test(schedules_are_limited),
+          cmocka_unit_test(bad_reports_are_refused))

@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "api/face.h"
+#include "api/v1/refill.h"
 #include "api/v1/runs.h"
 #include "tessera/base/assert.h"
 #include "tessera/identity/asker.h"
@@ -405,6 +406,7 @@ const struct api_route api_backup_routes[] = {
     {HTTP_METHOD_GET, "/v1/backup", backup_get, API_ADMIN | API_READ | API_NO_BODY},
     {HTTP_METHOD_POST, "/v1/restore", restore_post, API_LOCAL | API_UNFORMED},
     {HTTP_METHOD_POST, "/v1/restore/drill", drill_post, API_LOCAL | API_UNFORMED},
+    {HTTP_METHOD_PUT, "/v1/images/{}/data", api_refill_put, API_ADMIN | API_READ},
     {HTTP_METHOD_POST, "/v1/runs", api_runs_post, API_ADMIN | API_READ | API_JSON},
     {HTTP_METHOD_DELETE, "/v1/runs/{}", api_runs_delete, API_ADMIN | API_READ | API_NO_BODY},
     {0},

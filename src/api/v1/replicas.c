@@ -146,6 +146,35 @@ static uint64_t find_hiders(const struct listing *l, struct meta_view *view, con
     return tolerance_hiders(t, &group);
 }
 
+static bool is_placed(const json_t *image, const char *id)
+{
+    size_t i;
+    json_t *v;
+    json_array_foreach(json_arr(image, "placement"), i, v)
+    {
+        if (json_integer_value(v) == strtoll(id, NULL, 10)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Hosts outside the placement keep their replicas until those of the placement have theirs. */
+static json_t *render_others(const struct listing *l, const json_t *image)
+{
+    json_t *list = json_array(), *state;
+    const char *id;
+    json_object_foreach(json_obj(image, "replicas"), id, state)
+    {
+        if (!is_placed(image, id) && json_str(l->names, id) != NULL) {
+            json_t *replica = render_replica(l, image, id);
+            json_set_int(replica, "host_id", strtoll(id, NULL, 10));
+            json_array_append_new(list, replica);
+        }
+    }
+    return list;
+}
+
 static void reply_image(struct listing *l, struct meta_view *view)
 {
     struct api_req *r = l->r;
@@ -173,6 +202,7 @@ static void reply_image(struct listing *l, struct meta_view *view)
                             json_str(image, "manifest"), "replicas", list, "replicas_wanted",
                             json_object_get(image, "replicas_wanted"), "replicas_of_others",
                             (json_int_t)l->tolerance.replicas);
+    json_object_set_new(out, "other_replicas", render_others(l, image));
     note_unavailable(l, hiders, out);
     api_json(r, 200, out);
 }
@@ -183,19 +213,6 @@ void api_image_replicas(struct api_req *r)
 }
 
 /* --- all images ----------------------------------------------------------------------------- */
-
-static bool is_placed(const json_t *image, const char *id)
-{
-    size_t i;
-    json_t *v;
-    json_array_foreach(json_arr(image, "placement"), i, v)
-    {
-        if (json_integer_value(v) == strtoll(id, NULL, 10)) {
-            return true;
-        }
-    }
-    return false;
-}
 
 static json_t *render_lacks(const struct listing *l, const struct meta_text *record)
 {

@@ -24,6 +24,7 @@
 #include "tessera/consensus/restore.h"
 #include "tessera/meta/backup.h"
 #include "tessera/sys/cert.h"
+#include "tessera/sys/cert_about.h"
 #include "tessera/meta/kinds.h"
 #include "tessera/base/raft_id.h"
 
@@ -306,6 +307,20 @@ static int write_files(struct restore *r, const json_t *batch)
     return fork_begin(d, &r->files, next);
 }
 
+/* A reset or empty host cannot know what happened after the backup, so this is always said. */
+static void note_authority(const struct restore *r)
+{
+    char when[TIME_TEXT];
+    json_auto_t *about = cert_about(r->files.ca_pem);
+    time_format_seconds(json_int(r->backup.header, "made_at", 0), when);
+    (void)json_array_append_new(
+        r->notes,
+        json_sprintf("The backup brings back the CA of %s, with the fingerprint %s. If the CA was "
+                     "replaced since, that is undone: clients need this host's certs/ca.pem, and "
+                     "the old keys work again. Then rotate the CA once more (docs/network.md).",
+                     when, json_str_or(about, "fingerprint", "?")));
+}
+
 static int restore(struct restore *r, json_t **result_out, struct err *err)
 {
     struct daemon *d = r->d;
@@ -334,6 +349,9 @@ static int restore(struct restore *r, json_t **result_out, struct err *err)
                         "cache_offline ends. If you have any, run `tessera cluster "
                         "token create --role cache --uses 500` here, and `tessera cluster join "
                         "TOKEN` on each hypervisor."));
+    }
+    if (!r->drill && json_str(r->backup.header, "cluster_key") != NULL) {
+        note_authority(r);
     }
     form_password(d->control, password);
     if ((rv = form_remove_leftovers(d)) == 0 &&

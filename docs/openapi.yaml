@@ -1148,6 +1148,10 @@ paths:
                   replicas: {type: array, items: {$ref: '#/components/schemas/Replica'}}
                   replicas_wanted: {type: [integer, 'null']}
                   replicas_of_others: {type: integer}
+                  other_replicas:
+                    type: array
+                    items: {$ref: '#/components/schemas/Replica'}
+                    description: Replicas on hosts outside the placement.
                   unavailable: {type: string, description: 'The hosts and disks that may have data of the image, and cannot be read.'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
@@ -1393,6 +1397,58 @@ paths:
         '403': {$ref: '#/components/responses/Forbidden'}
         '404': {$ref: '#/components/responses/NotFound'}
         '416': {$ref: '#/components/responses/BadRange'}
+        default: {$ref: '#/components/responses/Failure'}
+
+  /v1/runs:
+    post:
+      operationId: reportRun
+      tags: [Backups]
+      summary: Report a run of a timed command
+      x-access: admin
+      security:
+      - {token: [admin]}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [kind, subject, outcome]
+              properties:
+                kind: {type: string, pattern: '^[a-z_]{1,32}$'}
+                subject: {type: string, maxLength: 255, description: What tells schedules of one kind apart.}
+                outcome: {type: string, enum: [started, good, failed]}
+                error: {type: string, maxLength: 255, description: The cause. Only a failed run has it.}
+                every_ms: {type: integer, minimum: 0, description: The timer's interval. 0 is a run by hand.}
+                took_ms: {type: integer, minimum: 0}
+                facts: {type: object, maxProperties: 16, additionalProperties: {type: integer}}
+      responses:
+        '204': {description: No content}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        '409': {$ref: '#/components/responses/Conflict'}
+        default: {$ref: '#/components/responses/Failure'}
+
+  /v1/runs/{run}:
+    parameters:
+    - name: run
+      in: path
+      required: true
+      schema: {type: string}
+      description: The id of one of the runs in the status.
+    delete:
+      operationId: forgetRun
+      tags: [Backups]
+      summary: Stop expecting a timed command
+      x-access: admin
+      security:
+      - {token: [admin]}
+      responses:
+        '204': {description: No content}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        '404': {$ref: '#/components/responses/NotFound'}
         default: {$ref: '#/components/responses/Failure'}
 
   /v1/restore:
@@ -1703,6 +1759,34 @@ paths:
                 created_at: {type: string, format: date-time}
                 updated_at: {type: string, format: date-time}
               additionalProperties: false
+      responses:
+        '204': {description: No content}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        '404': {$ref: '#/components/responses/NotFound'}
+        '409': {$ref: '#/components/responses/Conflict'}
+        default: {$ref: '#/components/responses/Failure'}
+
+  /v1/images/{image}/data:
+    parameters:
+    - name: image
+      in: path
+      required: true
+      schema: {type: string}
+      description: The image's id.
+    put:
+      operationId: refillImage
+      tags: [Replicas]
+      summary: Give an image its lost data back
+      description: The body must have a Content-Length, and be exactly the data that the image had.
+      x-access: admin
+      security:
+      - {token: [admin]}
+      requestBody:
+        required: true
+        content:
+          application/octet-stream: {}
       responses:
         '204': {description: No content}
         '400': {$ref: '#/components/responses/BadRequest'}
@@ -3145,6 +3229,23 @@ components:
             at: {type: string, format: date-time}
             drill: {type: boolean}
         tolerance: {$ref: '#/components/schemas/Tolerance'}
+        runs:
+          type: array
+          items:
+            type: object
+            required: [id, kind, subject, every_seconds, ended_at, good_at, age_seconds, due_at, error, overdue, facts]
+            properties:
+              id: {type: string}
+              kind: {type: string}
+              subject: {type: string}
+              every_seconds: {type: [integer, 'null']}
+              ended_at: {type: [string, 'null'], format: date-time}
+              good_at: {type: [string, 'null'], format: date-time, description: When the last good run began.}
+              age_seconds: {type: [integer, 'null']}
+              due_at: {type: [string, 'null'], format: date-time}
+              error: {type: [string, 'null']}
+              overdue: {type: boolean}
+              facts: {type: object, additionalProperties: {type: integer}}
     StopCheck:
       type: object
       required: [ok, majority, address, host, unavailable_image, hosts, separate_hosts, not_counted_on, unanswered_hosts, unavailable_images,

@@ -80,6 +80,8 @@ GET    /v1/certs                     | cluster        | 200
 POST   /v1/certs/renew <empty>       | cluster        | -
 POST   /v1/certs/authority <empty>   | cluster        | 400
 GET    /v1/backup                    | cluster        | 200
+POST   /v1/runs <empty>              | cluster        | 400
+DELETE /v1/runs/none                 | cluster        | 404
 POST   /v1/keystone/unregister       | cluster        | -
 POST   /v1/keystone/register         | cluster        | -
 GET    /v1/quota                     | token          | 200
@@ -116,6 +118,7 @@ PUT    /v1/images/{{id}}/replicas <empty>  | cluster!       | 400
 GET    /v1/images/{{id}}/inspect           | cluster!       | -
 POST   /v1/images/{{id}}/verify <empty>    | cluster!       | 400
 PUT    /v1/images/{{id}}/origin <empty>    | cluster!       | 400
+PUT    /v1/images/{{id}}/data <empty>      | cluster!       | 409 queued; 400
 POST   /v1/images/{{id}}/requeue <empty>   | cluster!       | 400
 PUT    /v1/images/{{id}}/format <raw>      | modify_image   | 409 not data; -
 POST   /v1/images/{{id}}/ticket            | download_image | 403 deactivated and not admin; 201

@@ -134,6 +134,7 @@ def images(api):
     assert lib.wait_until(lambda: api("getUpload")["state"] == "complete", 60)
     api("setFormat", {"disk_format": "raw"})
     api("setReplicas", {"replicas": 2})
+    api("refillImage", b"0123456789")
     api("verifyReplica", {"host": "host1"})
     api("setOrigin", {"from": "elsewhere", "created_at": "2020-01-01T00:00:00Z", "updated_at": "2020-01-01T00:00:00Z"})
     api("listOrigins", all="true")
@@ -192,6 +193,9 @@ def administration(api):
         api.words.update(cache="hv1", order=api("createCacheOrder", {"tag": "golden", "on": ["hv1"]})["id"])
         for name in ("listCaches", "listCacheOrders", "getCacheOrder", "deleteCacheOrder", "removeCache"):
             api(name)
+    api("reportRun", {"kind": "backup", "subject": "/b", "outcome": "good", "facts": {"images": 1}})
+    api.words["run"] = api("getStatus")["runs"][0]["id"]
+    api("forgetRun")
     api("checkFence")
     api("moveAdminEndpoint")
     api("startScrub")

@@ -62,6 +62,7 @@ def messages(results):
             subprocess.run([os.path.join(lib.BIN, "tessera"), "--socket", f"{folder}/data/admin.sock", "cluster", "init"],
                            stdout=subprocess.DEVNULL, check=True)
             heard = manager.hear(20, "WATCHDOG=1")
+            told(results, "a restart within the process is not watched", ["WATCHDOG_USEC=0", "STATUS=Restarting"] in heard, heard)
             told(results, "a host of a cluster is ready, and is watched", heard and {
                 "READY=1", f"WATCHDOG_USEC={WATCHDOG_SECONDS * 1000000}"} <= set(heard[-1]), heard)
             heard = manager.hear(2 * WATCHDOG_SECONDS)
@@ -93,6 +94,7 @@ def unit(results):
                               check=False)
         exposure = re.search(r"Overall exposure level for \S+: ([\d.]+)", said.stdout)
         results.check("it is exposed to little", exposure and float(exposure.group(1)) <= EXPOSURE_MAX, exposure and exposure.group(0))
+    results.check("it ends before network disks are unmounted", re.search(r"^After=.*\bremote-fs\.target", text, re.MULTILINE))
     operator = {line.split()[1] for line in documented_codes() if "operator needed" in line or "newer version" in line}
     results.equal("exit codes that are for the operator start nothing again",
                   set(re.search(r"^RestartPreventExitStatus=(.*)$", text, re.MULTILINE).group(1).split()), operator)

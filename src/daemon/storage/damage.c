@@ -26,6 +26,7 @@
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/sys/fs.h"
+#include "tessera/sys/notify.h"
 #include "tessera/sys/signal.h"
 #include "tessera/base/raft_id.h"
 
@@ -130,6 +131,8 @@ void damage_follow(struct daemon *d, const struct generation_statement *other, c
 void exec_self(char **argv)
 {
     char path[PATH_BYTES];
+    /* Opening a large store may take longer than the watchdog waits. manager_serving arms it. */
+    (void)notify_send("WATCHDOG_USEC=0\nSTATUS=Restarting");
     signals_pass_on();
     ssize_t n = readlink("/proc/self/exe", path, sizeof(path) - 1);
     if (n > 0) {

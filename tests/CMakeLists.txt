@@ -67,6 +67,12 @@ endforeach()
 target_link_options(unit_replica_test_threads PRIVATE
     "LINKER:--whole-archive,$<TARGET_FILE:tsr_replica>,$<TARGET_FILE:tsr_chunk>,--no-whole-archive")
 
+# unit/cli/volume_world.h plays what is outside of `tessera volume`.
+foreach(played http_client_call clouds_find cli_try_checked disk_host_connect disk_host_await_report volume_settings_load
+        records_prepare fs_read_file fs_write_file unlink geteuid time sleep usleep)
+    target_link_options(unit_cli_test_volume_sync PRIVATE "LINKER:--wrap=${played}")
+endforeach()
+
 # For the scenarios: what a newer version would leave in a log.
 add_executable(append_entry scenario/append_entry.c)
 target_include_directories(append_entry PRIVATE ${CMAKE_SOURCE_DIR}/src)

@@ -188,12 +188,14 @@ class RealCinder:
 
 
 class Proxy(http.server.ThreadingHTTPServer):
-    """Stands before a Cinder without Keystone. hook(method, path, answer) may change each answer, or return another (status, answer)."""
+    """Stands before a Cinder without Keystone. hook(method, path, answer) may change each answer, or return another (status, answer).
+    before(method, path, body) may return one instead of Cinder, which then does not get the request."""
 
     class Handler(http.server.BaseHTTPRequestHandler):
         def forward(self):
             body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
-            status, answer = exchange(self.server.target, self.command, self.path, body, dict(self.headers))
+            status, answer = (self.server.before and self.server.before(self.command, self.path, body)) or exchange(
+                self.server.target, self.command, self.path, body, dict(self.headers))
             status, answer = (self.server.hook and self.server.hook(self.command, self.path, answer)) or (status, answer)
             with contextlib.suppress(OSError):
                 self.send_response_only(status)
@@ -204,5 +206,5 @@ class Proxy(http.server.ThreadingHTTPServer):
 
     def __init__(self, cinder, address="127.0.0.1"):
         super().__init__((address, 0), self.Handler)
-        self.target, self.hook = cinder.port, None
+        self.target, self.before, self.hook = cinder.port, None, None
         threading.Thread(target=self.serve_forever, daemon=True).start()

@@ -111,7 +111,7 @@ def other_disks(site, results, cinder, proxy):
         results.check("another file system at the path is not mounted", "left untouched" in said and not volumes.mounts(), said)
         proxy.hook = None
         volumes.must("sync")
-        results.check("a new attachment finds the volume, and the other disk is unchanged", host.serves(image) and other.stat().st_mtime_ns == written)
+        results.check("the service names the right path again, and the other disk is unchanged", host.serves(image) and other.stat().st_mtime_ns == written)
 
 
 def unusable(site, results, cinder, proxy):
@@ -121,13 +121,20 @@ def unusable(site, results, cinder, proxy):
         for what, settings, proxy.hook, cause in (
                 ("an old service", {}, lambda _, path, answer: answer["versions"][-1].update(version="3.50") if path == "/" else None, "3.54"),
                 ("a type without a back end", {"type": "nowhere"}, None, "backend"),
-                ("a protocol without a connector", {}, connection_says(driver_volume_type="pigeon"), "pigeon"),
                 ("a qcow2 file", {}, connection_says(format="qcow2"), "qcow2"),
-                ("a read-only attachment", {}, connection_says(access_mode="ro"), "read-only"),
-                ("a connector that fails and quotes its input", {"connector": talks}, None, "auth_password")):
+                ("a read-only attachment", {}, connection_says(access_mode="ro"), "read-only")):
             volumes.configure(**settings)
             refused(results, what, volumes.run("sync"), cause)
             results.equal("nothing is left", cinder.all("volumes") + cinder.all("attachments"), [])
+        for what, settings, proxy.hook, cause in (
+                ("a protocol without a connector", {}, connection_says(driver_volume_type="pigeon"), "pigeon"),
+                ("a connector that fails and quotes its input", {"connector": talks}, None, "auth_password")):
+            volumes.configure(**settings)
+            refused(results, what, volumes.run("sync"), cause)
+        (waiting,) = cinder.all("volumes")
+        volumes.configure()
+        volumes.must("sync")
+        results.equal("their one volume is used when the connector works", volumes.mounts(), [waiting["id"]])
         results.check("no secret was shown", real_cinder.SECRET not in volumes.heard + host.warns("VOLUME_FAILED") + host.log())
 
 

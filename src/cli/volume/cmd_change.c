@@ -79,9 +79,12 @@ static int add(struct volume_host *h, struct err *err)
     if (rv != 0) {
         return rv;
     }
-    for (struct volume *v = h->volumes; rv == 0 && v != NULL; v = v->next) {
+    for (struct volume *v = h->volumes; v != NULL; v = v->next) {
         if (v->stage == VOLUME_NEW) { /* an earlier command was interrupted */
-            return reconcile_volume(h, v, err);
+            rv = reconcile_volume(h, v, err);
+            if (rv != 0 || !v->gone) {
+                return rv;
+            }
         }
         count += v->stage < VOLUME_DRAINING && volume_refresh(h, v, NULL) != TSR_EGONE;
     }
@@ -230,10 +233,14 @@ static int adopt(struct volume_host *h, const char *id, bool is_off, struct err 
     if (rv != 0) {
         return rv;
     }
-    if (v->stage != VOLUME_NEW) {
+    rv = volume_recover_attachment(h, v, err);
+    if (rv != 0) {
+        return rv;
+    }
+    if (!record_is_unformatted(v->stage)) {
         /* The claim comes before the fence, or the former owner could attach the volume again. */
         v->stage = VOLUME_ADOPTED;
-        rv = reconcile_claim(h, v, err);
+        rv = volume_claim(h, v, err);
         if (rv != 0) {
             return rv;
         }

@@ -79,12 +79,18 @@ static void sync_volumes(struct sync *s)
                    note(s, NULL, volumes_discover(h, &err), &err);
     }
     for (struct volume *v = h->volumes; v != NULL; v = v->next) {
-        if (!note(s, v, reconcile_volume(h, v, &err), &err) && v->stage == VOLUME_NEW) {
+        bool is_new = v->stage == VOLUME_NEW;
+        if (!note(s, v, reconcile_volume(h, v, &err), &err) && is_new) {
             complete = false; /* another new one would fail in the same way */
         }
     }
+    for (struct volume *v = h->volumes; v != NULL; v = v->next) {
+        if (wanted && h->cinder.down.code == 0) {
+            (void)note(s, v, volume_grow(h, v, &err), &err);
+        }
+    }
     if (wanted && complete && h->cinder.down.code == 0) {
-        (void)note(s, NULL, volumes_grow(h, &err), &err);
+        (void)note(s, NULL, volumes_make_room(h, &err), &err);
     }
     if (h->cinder.down.code != 0) {
         warn(s, "VOLUME_API_DOWN", &h->cinder.down);

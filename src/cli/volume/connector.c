@@ -34,7 +34,12 @@ static enum kind kind_of(const struct volume_settings *s, const json_t *connecti
     if (str_ieq(protocol_of(connection), "nfs")) {
         return BY_NFS;
     }
-    return str_ieq(protocol_of(connection), "local") && is_automatic(s) ? BY_PATH : BY_PROGRAM;
+    return connector_is_by_path(connection) && is_automatic(s) ? BY_PATH : BY_PROGRAM;
+}
+
+bool connector_is_by_path(const json_t *connection)
+{
+    return str_ieq(protocol_of(connection), "local");
 }
 
 bool connector_is_exact(const json_t *connection)
@@ -103,6 +108,9 @@ static int program_call(const struct volume_settings *s, const char *action, jso
     size_t size;
     program_path(s, path);
     (void)json_set_bool(request, "multipath", s->multipath);
+    if (s->lock_path[0] != '\0') {
+        (void)json_set_str(request, "lock_path", s->lock_path);
+    }
     char_auto_t *input = tsr_need(json_text(request, &size));
     int rv = device_tool((const char *[]){path, action, NULL}, input, &output, &why);
     json_auto_t *answer = rv == 0 && output.size > 0 ? json_parse(output.data, output.size) : NULL;
@@ -121,20 +129,9 @@ static int program_call(const struct volume_settings *s, const char *action, jso
     return rv;
 }
 
-static json_t *request_of(const json_t *connection)
+static json_t *request_of(const json_t *connection, const json_t *device)
 {
-    return tsr_need(json_pack("{s:O?}", "connection_info", connection));
-}
-
-static int program_connect(const struct volume_settings *s, const json_t *connection, json_t **out,
-                           struct err *err)
-{
-    struct err why = {0};
-    if (program_call(s, "check", request_of(connection), NULL, &why) != 0) {
-        return err_set(err, TSR_ENOTSUP, "it needs %.20s, and %s", protocol_of(connection),
-                       why.msg);
-    }
-    return program_call(s, "connect", request_of(connection), out, err);
+    return tsr_need(json_pack("{s:O?,s:O*}", "connection_info", connection, "device", device));
 }
 
 /* --- this machine --------------------------------------------------------------------------- */
@@ -166,8 +163,8 @@ static void own_address(const char *url, char out[NI_MAXHOST])
     freeaddrinfo(all);
 }
 
-int connector_properties(const struct volume_settings *s, const char *url, json_t **out,
-                         struct err *err)
+int connector_properties(const struct volume_settings *s, const json_t *connection, const char *url,
+                         json_t **out, struct err *err)
 {
     struct utsname machine = {0};
     char address[NI_MAXHOST];
@@ -176,7 +173,8 @@ int connector_properties(const struct volume_settings *s, const char *url, json_
     json_t *basic = tsr_need(json_pack("{s:s,s:s,s:s,s:s}", "host", machine.nodename, "ip", address,
                                        "platform", machine.machine, "os_type", "linux"));
     int rv = program_call(s, "properties", json_incref(basic), out, err);
-    if (rv != 0 && is_automatic(s)) { /* the built-in connectors need no more */
+    bool may_be_built_in = connection == NULL || kind_of(s, connection) != BY_PROGRAM;
+    if (rv != 0 && is_automatic(s) && may_be_built_in) { /* those connectors need no more */
         *out = basic;
         return 0;
     }
@@ -184,17 +182,40 @@ int connector_properties(const struct volume_settings *s, const char *url, json_
     return rv;
 }
 
-int connector_check(const struct volume_settings *s, const json_t *connection, struct err *err)
+static int check(const struct volume_settings *s, const json_t *connection, json_t **answer,
+                 struct err *err)
 {
+    struct err why = {0};
     bool needed = connection != NULL ? kind_of(s, connection) == BY_PROGRAM
                                      : !is_automatic(s) || s->multipath;
     int rv = device_tools_check(err);
-    return rv != 0 || !needed ? rv : program_call(s, "check", request_of(connection), NULL, err);
+    if (rv != 0 || !needed) {
+        return rv;
+    }
+    rv = program_call(s, "check", request_of(connection, NULL), answer, &why);
+    if (rv != 0 && connection != NULL) {
+        return err_set(err, TSR_ENOTSUP, "it needs %.20s, and %s", protocol_of(connection),
+                       why.msg);
+    }
+    return rv == 0 ? 0 : err_set(err, rv, "%s", why.msg);
+}
+
+int connector_check(const struct volume_settings *s, const json_t *connection, struct err *err)
+{
+    return check(s, connection, NULL, err);
+}
+
+int connector_check_any(const struct volume_settings *s, struct err *err)
+{
+    json_auto_t *answer = NULL;
+    int rv = check(s, NULL, &answer, err);
+    const char *warning = json_str(answer, "warning");
+    return warning != NULL ? err_set(err, TSR_ENOTSUP, "%s", warning) : rv;
 }
 
 /* --- connections ---------------------------------------------------------------------------- */
 
-static int check_usable(const json_t *connection, struct err *err)
+int connector_accepts(const json_t *connection, struct err *err)
 {
     const char *format = json_str_or(connection, "format", "raw");
     if (json_bool(connection, "encrypted", false)) {
@@ -211,49 +232,57 @@ static int check_usable(const json_t *connection, struct err *err)
 }
 
 int connector_connect(const struct volume_settings *s, const json_t *connection,
-                      char device_out[VOLUME_PATH], struct err *err)
+                      json_t **device_out, struct err *err)
 {
-    json_auto_t *answer = NULL;
-    const char *path = json_str_or(connection, "device_path", "");
-    int rv = check_usable(connection, err);
+    char loop[VOLUME_PATH] = "";
+    json_auto_t *device = NULL;
+    int rv = connector_accepts(connection, err);
     if (rv != 0) {
         return rv;
     }
-    if (kind_of(s, connection) == BY_NFS) {
-        return nfs_connect(s, connection, device_out, err);
-    }
-    if (kind_of(s, connection) == BY_PROGRAM) {
-        rv = program_connect(s, connection, &answer, err);
-        path = json_str_or(answer, "path", "");
+    switch (kind_of(s, connection)) {
+    case BY_NFS:
+        rv = nfs_connect(s, connection, loop, err);
+        device = json_pack("{s:s}", "path", loop);
+        break;
+    case BY_PROGRAM:
+        rv = program_call(s, "connect", request_of(connection, NULL), &device, err);
+        break;
+    default:
+        device = json_pack("{s:s}", "path", json_str_or(connection, "device_path", ""));
     }
     if (rv != 0) {
         return rv;
     }
-    if (path[0] != '/' || !str_copy(device_out, VOLUME_PATH, path)) {
+    const char *path = json_str_or(device, "path", "");
+    if (path[0] != '/' || strlen(path) >= VOLUME_PATH) {
         return err_set(err, TSR_EPROTO, "the connector names no device");
     }
+    *device_out = json_incref(device);
     return 0;
 }
 
-int connector_disconnect(const struct volume_settings *s, const json_t *connection, struct err *err)
+int connector_disconnect(const struct volume_settings *s, const json_t *connection,
+                         const json_t *device, struct err *err)
 {
     switch (kind_of(s, connection)) {
     case BY_NFS:
         return nfs_disconnect(s, connection, err);
     case BY_PROGRAM:
-        return program_call(s, "disconnect", request_of(connection), NULL, err);
+        return program_call(s, "disconnect", request_of(connection, device), NULL, err);
     default:
         return 0;
     }
 }
 
-int connector_extend(const struct volume_settings *s, const json_t *connection, struct err *err)
+int connector_extend(const struct volume_settings *s, const json_t *connection,
+                     const json_t *device, struct err *err)
 {
     switch (kind_of(s, connection)) {
     case BY_NFS:
         return nfs_extend(s, connection, err);
     case BY_PROGRAM:
-        return program_call(s, "extend", request_of(connection), NULL, err);
+        return program_call(s, "extend", request_of(connection, device), NULL, err);
     default:
         return 0;
     }

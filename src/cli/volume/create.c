@@ -11,27 +11,38 @@
 #include "cli/volume/connector.h"
 #include "cli/volume/device.h"
 #include "cli/volume/host.h"
+#include "tessera/base/assert.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/sys/fs.h"
 
-enum { LATE_ANSWER_S = 3, PAUSE_S = 3600 };
+enum { LATE_ANSWER_S = 3, PAUSE_S = 3600, REFUSALS_MAX = 10 };
+
+static const char *state_file(const struct volume_host *h, const char *name, char out[VOLUME_PATH])
+{
+    (void)snprintf(out, VOLUME_PATH, "%s/.state/%s", h->settings.mount_dir, name);
+    return out;
+}
 
 struct order {
     char file[VOLUME_PATH];
     char number[UUID_TEXT + 1]; /* empty: no request is open */
 };
 
-static struct order order_read(const struct volume_host *h)
+static int order_read(const struct volume_host *h, struct order *order, struct err *err)
 {
-    struct order order = {.number = ""};
     char_auto_t *text = NULL;
     size_t size;
-    (void)snprintf(order.file, sizeof(order.file), "%s/.state/order", h->settings.mount_dir);
-    if (fs_read_file(fs_real(), order.file, VOLUME_TEXT, &text, &size) == 0 && uuid_valid(text)) {
-        (void)str_copy(order.number, sizeof(order.number), text);
+    order->number[0] = '\0';
+    int rv =
+        fs_read_file(fs_real(), state_file(h, "order", order->file), VOLUME_TEXT, &text, &size);
+    if (rv == 0 && uuid_valid(text)) {
+        (void)str_copy(order->number, sizeof(order->number), text);
     }
-    return order;
+    if (rv != 0 && rv != TSR_ENOENT && rv != TSR_ETOOBIG) {
+        return err_set(err, rv, "%s cannot be read: %s", order->file, err_text(rv));
+    }
+    return 0;
 }
 
 static int order_open(struct order *order, struct err *err)
@@ -56,10 +67,31 @@ static void order_close(struct order *order)
 
 /* --- the pause after an unusable volume ------------------------------------------------------- */
 
-static const char *pause_file(const struct volume_host *h, char out[VOLUME_PATH])
+/* The service may lack room only for a moment, so it gets several tries before a pause. */
+static bool is_refused_often(const struct volume_host *h)
 {
-    (void)snprintf(out, VOLUME_PATH, "%s/.state/unusable", h->settings.mount_dir);
-    return out;
+    char path[VOLUME_PATH], number[24];
+    char_auto_t *text = NULL;
+    size_t size;
+    int64_t count = 0;
+    if (fs_read_file(fs_real(), state_file(h, "refused", path), VOLUME_TEXT, &text, &size) == 0) {
+        (void)str_to_i64(text, 0, REFUSALS_MAX, &count);
+    }
+    if (count + 1 >= REFUSALS_MAX) {
+        return true;
+    }
+    (void)snprintf(number, sizeof(number), "%lld", (long long)count + 1);
+    (void)fs_write_file(fs_real(), path, number, strlen(number));
+    return false;
+}
+
+void volumes_note_unusable(const struct volume_host *h, const struct err *cause)
+{
+    char path[VOLUME_PATH];
+    if (cause->code == TSR_ENOTSUP || is_refused_often(h)) {
+        (void)fs_write_file(fs_real(), state_file(h, "unusable", path), cause->msg,
+                            strlen(cause->msg));
+    }
 }
 
 static bool is_before(struct timespec a, struct timespec b)
@@ -73,7 +105,7 @@ int volumes_check_pause(const struct volume_host *h, struct err *err)
     char_auto_t *cause = NULL;
     struct stat failure, config;
     size_t size;
-    if (stat(pause_file(h, path), &failure) != 0 || stat(h->config, &config) != 0 ||
+    if (stat(state_file(h, "unusable", path), &failure) != 0 || stat(h->config, &config) != 0 ||
         !is_before(config.st_ctim, failure.st_mtim) ||
         llabs(time(NULL) - failure.st_mtime) >= PAUSE_S ||
         fs_read_file(fs_real(), path, ERR_MSG_SIZE, &cause, &size) != 0) {
@@ -84,6 +116,26 @@ int volumes_check_pause(const struct volume_host *h, struct err *err)
 }
 
 /* --- finding -------------------------------------------------------------------------------- */
+
+static void describe_order(const struct volume_settings *s, char out[VOLUME_PATH])
+{
+    (void)snprintf(out, VOLUME_PATH, "size=%lldGiB type=%s zone=%s", (long long)s->size_gib,
+                   s->type, s->zone);
+}
+
+bool volume_is_as_wanted(const struct volume_host *h, const struct volume *v)
+{
+    char wanted[VOLUME_PATH];
+    describe_order(&h->settings, wanted);
+    return h->settings.count_max > 0 && (v->ordered[0] == '\0' || strcmp(v->ordered, wanted) == 0);
+}
+
+static struct volume *add_new(struct volume_host *h, const char *id)
+{
+    struct volume *v = records_add(&h->settings, &h->volumes, id, VOLUME_NEW);
+    describe_order(&h->settings, v->ordered);
+    return v;
+}
 
 static bool has_order(const json_t *volume, const char *number)
 {
@@ -116,7 +168,7 @@ static int take(struct volume_host *h, const json_t *all, const json_t *volume,
     }
     bool ordered = is_new && has_order(volume, order->number);
     return record_save(
-        records_add(&h->settings, &h->volumes, id, ordered ? VOLUME_NEW : VOLUME_IN_USE), err);
+        ordered ? add_new(h, id) : records_add(&h->settings, &h->volumes, id, VOLUME_IN_USE), err);
 }
 
 static int discover(struct volume_host *h, struct order *order, struct err *err)
@@ -134,8 +186,12 @@ static int discover(struct volume_host *h, struct order *order, struct err *err)
 
 int volumes_discover(struct volume_host *h, struct err *err)
 {
-    struct order order = order_read(h);
-    int rv = discover(h, &order, err);
+    struct order order;
+    int rv = order_read(h, &order, err);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = discover(h, &order, err);
     if (rv == 0 && order.number[0] != '\0') { /* the service may still work on the request */
         (void)sleep(LATE_ANSWER_S);
         rv = discover(h, &order, err);
@@ -180,8 +236,7 @@ static int create(struct volume_host *h, struct order *order, struct err *err)
         rv = cinder_call(&h->cinder, "POST", request_of(h, order), &answer, err, "volumes");
     }
     const char *id = json_str_or(json_obj(answer, "volume"), "id", "");
-    struct volume *v =
-        uuid_valid(id) ? records_add(&h->settings, &h->volumes, id, VOLUME_NEW) : NULL;
+    struct volume *v = uuid_valid(id) ? add_new(h, id) : NULL;
     if (rv != 0 && err_http_status(rv) < 500 && !repeated) {
         order_close(order);
     }
@@ -202,8 +257,12 @@ static int create(struct volume_host *h, struct order *order, struct err *err)
 
 int volumes_add(struct volume_host *h, struct err *err)
 {
-    struct order order = order_read(h);
-    int rv = connector_check(&h->settings, NULL, err);
+    struct order order;
+    int rv = order_read(h, &order, err);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = connector_check(&h->settings, NULL, err);
     if (rv != 0) {
         return err_wrap(err, rv, "new volume");
     }
@@ -216,47 +275,21 @@ int volumes_add(struct volume_host *h, struct err *err)
 
 /* --- formatting ----------------------------------------------------------------------------- */
 
-/* An empty device has no identity. So the attachment is always a new one: the device path of an
- * earlier run may lead to another disk by now. */
-static int attach_and_format(struct volume_host *h, struct volume *v, struct err *err)
-{
-    char device[VOLUME_PATH];
-    if (cinder_status_is(v->cloud, "error")) {
-        return cinder_explain(&h->cinder, v->id, err);
-    }
-    if (json_bool(v->cloud, "encrypted", false)) {
-        return err_set(err, TSR_ENOTSUP, "type %s is encrypted: choose a type without encryption",
-                       json_str_or(v->cloud, "volume_type", ""));
-    }
-    v->size_gib = json_int(v->cloud, "size", 0);
-    int rv = volume_attach(h, v, device, err);
-    if (rv != 0) {
-        return rv;
-    }
-    rv = device_await_size(device, v->size_gib, err);
-    if (rv != 0) {
-        return rv;
-    }
-    return device_format(device, v->id, err);
-}
-
 int volume_format(struct volume_host *h, struct volume *v, struct err *err)
 {
     char path[VOLUME_PATH];
-    int rv = attach_and_format(h, v, err);
-    if (rv == TSR_ENOTSUP) {
-        (void)fs_write_file(fs_real(), pause_file(h, path), err->msg, strlen(err->msg));
+    tsr_assert(record_is_unformatted(v->stage));
+    v->size_gib = json_int(v->cloud, "size", 0);
+    int rv = device_await_size(record_device(v), v->size_gib, err);
+    if (rv != 0) {
+        return rv;
     }
-    if (rv == 0) {
-        (void)unlink(pause_file(h, path));
-        host_say(h, v, "was created with %lld GiB", (long long)v->size_gib);
-        return record_enter(v, VOLUME_IN_USE, err);
+    rv = device_format(record_device(v), v->id, err);
+    if (rv != 0) {
+        return rv;
     }
-    if (rv == TSR_EEXIST || rv == TSR_ECONFLICT) {
-        /* Somebody else has used it, so from now on only the operator deletes it. */
-        (void)record_enter(v, VOLUME_IN_USE, NULL);
-    } else if (h->cinder.down.code == 0) {
-        (void)volume_destroy(h, v, NULL); /* after a failure the next run tries again */
-    }
-    return rv;
+    (void)unlink(state_file(h, "unusable", path));
+    (void)unlink(state_file(h, "refused", path));
+    host_say(h, v, "was created with %lld GiB", (long long)v->size_gib);
+    return record_enter(v, VOLUME_IN_USE, err);
 }

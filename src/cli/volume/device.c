@@ -8,8 +8,10 @@
 #include <string.h>
 #include <sys/ioctl.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
+#include "cli/disk/owner.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
@@ -69,7 +71,8 @@ static int check_readable(const char *device, struct err *err)
     char block[4096];
     int fd = open(device, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
     if (fd < 0) {
-        return err_set(err, TSR_EIO, "%s cannot be opened: %s", device, strerror(errno));
+        return err_set(err, errno == ENOENT ? TSR_ENOENT : TSR_EIO, "%s cannot be opened: %s",
+                       device, strerror(errno));
     }
     bool readable = ioctl(fd, BLKFLSBUF, 0) == 0 && read(fd, block, sizeof(block)) > 0;
     (void)close(fd);
@@ -97,6 +100,9 @@ int device_probe(const char *device, struct device_content *out, struct err *err
     int rv = check_readable(device, err);
     if (rv == 0) {
         rv = process_run(&options, err);
+        if (rv == TSR_ENOENT) {
+            rv = err_set(err, TSR_EIO, "blkid is not installed");
+        }
     }
     *out = (struct device_content){.empty = code == BLKID_NOTHING, .type = "unknown"};
     take_field(&output, "\nPTTYPE=", out->type);
@@ -147,7 +153,10 @@ int device_format(const char *device, const char *volume_id, struct err *err)
     struct device_content content;
     char uuid[64];
     if (!await_unused(device)) {
-        return err_set(err, TSR_EEXIST, "%s is in use, so it is not formatted", device);
+        return err_set(err, TSR_EBUSY,
+                       "%s is in use, so it is not formatted yet; if multipathd has taken it, set "
+                       "multipath = yes",
+                       device);
     }
     int rv = device_probe(device, &content, err);
     if (rv != 0) {
@@ -169,6 +178,32 @@ bool device_is_mounted(const char *dir)
 {
     struct mount found;
     return mounts_find(dir, &found) == 0 && strcmp(found.path, dir) == 0;
+}
+
+bool device_is_working(const char *dir)
+{
+    struct stat st;
+    return stat(dir, &st) == 0;
+}
+
+struct device_space device_space(const char *dir)
+{
+    struct statvfs st;
+    if (statvfs(dir, &st) != 0) {
+        return (struct device_space){0, 0};
+    }
+    return (struct device_space){.used = (double)(st.f_blocks - st.f_bavail) * (double)st.f_frsize,
+                                 .total = (double)st.f_blocks * (double)st.f_frsize};
+}
+
+int device_give(const char *dir, uid_t uid, gid_t gid, struct err *err)
+{
+    int error = disk_owner_give(dir, uid, gid);
+    if (error != 0 || chmod(dir, 0700) != 0) {
+        return err_set(err, TSR_EIO, "it cannot be given to the user of tesserad: %s",
+                       strerror(error != 0 ? error : errno));
+    }
+    return 0;
 }
 
 int device_of_mount(const char *dir, char out[VOLUME_PATH], struct err *err)

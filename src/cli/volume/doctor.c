@@ -12,8 +12,8 @@
 static int check_connectors(const struct volume_settings *s, struct err *err)
 {
     struct volume *all = NULL;
-    int rv = connector_check(s, NULL, err);
     (void)records_load(s, &all, NULL); /* there may be none yet */
+    int rv = all == NULL ? connector_check_any(s, err) : connector_check(s, NULL, err);
     for (const struct volume *v = all; v != NULL && rv == 0; v = v->next) {
         rv = connector_check(s, v->connection, err);
     }

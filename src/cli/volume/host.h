@@ -51,38 +51,58 @@ bool host_owns(const struct volume_host *h, const json_t *volume);
 int volume_refresh(struct volume_host *h, struct volume *v, struct err *err);
 /* Whether v->cloud shows our attachment as complete. */
 bool volume_is_attached(const struct volume *v);
-/* Makes a new attachment in place of ours, and connects it. TSR_ECONFLICT: another machine has one.
- */
-int volume_attach(struct volume_host *h, struct volume *v, char device_out[VOLUME_PATH],
-                  struct err *err);
-/* Unmounts, disconnects, and deletes our attachment, in this order. */
+/* Whether our attachment exists, complete or not. */
+int volume_find_attachment(struct volume_host *h, const struct volume *v, bool *exists,
+                           struct err *err);
+/* Replaces our attachment by a new one. TSR_ECONFLICT: another machine has one. */
+int volume_attach(struct volume_host *h, struct volume *v, struct err *err);
+/* Disconnects, and asks the service again how to connect under the same attachment. */
+int volume_update(struct volume_host *h, struct volume *v, struct err *err);
+/* Sets v->device. */
+int volume_connect(struct volume_host *h, struct volume *v, struct err *err);
+int volume_complete(struct volume_host *h, const struct volume *v, struct err *err);
+/* Makes v->device name the mounted device. A record of release 0.3.0 names none. */
+int volume_note_device(struct volume *v, struct err *err);
+int volume_unmount(struct volume *v, bool lazily, struct err *err);
+/* Unmounts, disconnects, and deletes our attachment. Each needs the one before to have worked. */
 int volume_detach(struct volume_host *h, struct volume *v, struct err *err);
 /* Deletes the attachments that a killed run left, and with @fence those of other machines. */
 int volume_clear(struct volume_host *h, struct volume *v, bool fence, struct err *err);
+/* Puts an attachment back into a record that has lost it, if its device is on this machine. */
+int volume_recover_attachment(struct volume_host *h, struct volume *v, struct err *err);
 /* Stops using a volume that was taken from this machine. */
-void volume_abandon(struct volume_host *h, struct volume *v);
+int volume_abandon(struct volume_host *h, struct volume *v, struct err *err);
 
 /* create.c. Adds the records that this host's volumes in the cloud lack. */
 int volumes_discover(struct volume_host *h, struct err *err);
 /* Creates one more volume and brings it into use. */
 int volumes_add(struct volume_host *h, struct err *err);
-/* Fails with the cause while the last new volume shows that another would be unusable, too. */
+/* A new volume is deleted for this cause. TSR_ENOTSUP in it: another would be the same. */
+void volumes_note_unusable(const struct volume_host *h, const struct err *cause);
+/* Fails with the cause while the last new volumes show that another would be unusable, too. */
 int volumes_check_pause(const struct volume_host *h, struct err *err);
-/* Takes a new volume to the stage IN_USE, or deletes it if it cannot be used. */
+/* Whether the settings would still order a volume like this new one. */
+bool volume_is_as_wanted(const struct volume_host *h, const struct volume *v);
+/* Takes a connected new volume to the stage IN_USE. */
 int volume_format(struct volume_host *h, struct volume *v, struct err *err);
 
 /* reconcile.c. Does whatever the volume needs next, as far as the service and the daemon answer. */
 int reconcile_volume(struct volume_host *h, struct volume *v, struct err *err);
-/* Writes this host's metadata to the volume. */
-int reconcile_claim(struct volume_host *h, struct volume *v, struct err *err);
 
-/* grow.c. TSR_ENOTSUP: the back end cannot extend an attached volume. */
+/* serve.c. @checked: this run has seen that the mounted device is the volume. */
+int volume_serve(struct volume_host *h, struct volume *v, bool checked, struct err *err);
+/* Writes this host's metadata to the volume. */
+int volume_claim(struct volume_host *h, struct volume *v, struct err *err);
+
+/* grow.c. TSR_ENOTSUP: the service did not extend it. */
 int volume_extend(struct volume_host *h, struct volume *v, int64_t gib, struct err *err);
 /* Grows the file system to the size of the volume. */
 int volume_fit(struct volume_host *h, struct volume *v, struct err *err);
 int64_t volume_next_size(const struct volume_host *h, const struct volume *v);
-/* Extends or adds volumes as the settings say. */
-int volumes_grow(struct volume_host *h, struct err *err);
+/* Extends the volume if the settings say that it is full. */
+int volume_grow(struct volume_host *h, struct volume *v, struct err *err);
+/* Adds a volume if there is none, or if they are full and none of them grows. */
+int volumes_make_room(struct volume_host *h, struct err *err);
 
 /* retire.c. */
 int volume_retire(struct volume_host *h, struct volume *v, bool accept_loss, struct err *err);

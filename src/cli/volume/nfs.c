@@ -12,7 +12,7 @@
 #include "tessera/base/str.h"
 #include "tessera/sys/fs.h"
 
-enum { MD5_BYTES = 16, WORDS_MAX = 32 };
+enum { MD5_BYTES = 16, WORDS_MAX = 32, DETACH_WAIT_MS = 5000, PAUSE_MS = 250 };
 
 struct share {
     const char *export;
@@ -94,6 +94,24 @@ static int loop_change(const struct share *share, const char *option, struct err
                : device_tool((const char *[]){"losetup", option, device, NULL}, NULL, NULL, err);
 }
 
+/* The kernel keeps a loop device until its last user has closed it, although losetup succeeds. */
+static int loop_detach(const struct share *share, struct err *err)
+{
+    char device[VOLUME_PATH];
+    int rv = loop_change(share, "--detach", err);
+    for (int ms = 0; rv == 0; ms += PAUSE_MS) {
+        rv = loop_find(share, device, err);
+        if (rv != 0 || device[0] == '\0') {
+            return rv;
+        }
+        if (ms >= DETACH_WAIT_MS) {
+            return err_set(err, TSR_EBUSY, "%s is still in use", device);
+        }
+        (void)usleep(PAUSE_MS * 1000);
+    }
+    return rv;
+}
+
 int nfs_connect(const struct volume_settings *s, const json_t *connection,
                 char device_out[VOLUME_PATH], struct err *err)
 {
@@ -122,7 +140,7 @@ int nfs_disconnect(const struct volume_settings *s, const json_t *connection, st
     if (locate(s, connection, &share, NULL) != 0) {
         return 0; /* so it was never connected */
     }
-    int rv = loop_change(&share, "--detach", err);
+    int rv = loop_detach(&share, err);
     if (rv == 0 && share.own) {
         /* This fails while another volume uses the share. */
         (void)device_tool((const char *[]){"umount", share.dir, NULL}, NULL, NULL, NULL);

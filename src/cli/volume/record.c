@@ -18,7 +18,11 @@
 
 enum { FORMAT = 1, RECORD_BYTES_MAX = 1 << 20, LOCK_WAIT_MS = 600000, LOCK_PAUSE_MS = 100 };
 
-static const char *const stages[] = {"new", "adopted", "in-use", "draining", "released"};
+/* Release 0.3.0 must neither format nor delete an occupied volume, so a flag tells that stage. */
+static const char *const stages[] = {
+    [VOLUME_NEW] = "new",       [VOLUME_OCCUPIED] = "in-use",   [VOLUME_ADOPTED] = "adopted",
+    [VOLUME_IN_USE] = "in-use", [VOLUME_DRAINING] = "draining", [VOLUME_RELEASED] = "released",
+};
 
 /* --- the directory -------------------------------------------------------------------------- */
 
@@ -142,9 +146,16 @@ void records_free(struct volume **list)
         struct volume *v = *list;
         *list = v->next;
         json_decref(v->connection);
+        json_decref(v->device);
         json_decref(v->cloud);
         free(v);
     }
+}
+
+static int64_t count_of(const json_t *record, const char *key)
+{
+    int64_t count = json_int(record, key, 0);
+    return count < 0 ? 0 : count > INT32_MAX ? INT32_MAX : count;
 }
 
 static int record_load(struct volume *v, struct err *err)
@@ -164,11 +175,19 @@ static int record_load(struct volume *v, struct err *err)
             v->stage = (enum volume_stage)i;
         }
     }
+    if (v->stage == VOLUME_IN_USE && json_bool(in, "occupied", false)) {
+        v->stage = VOLUME_OCCUPIED;
+    }
+    (void)str_copy(v->ordered, sizeof(v->ordered), json_str_or(in, "ordered", ""));
     (void)str_copy(v->project, sizeof(v->project), json_str_or(in, "project", ""));
     (void)str_copy(v->attachment, sizeof(v->attachment), json_str_or(in, "attachment", ""));
     v->connection = json_incref(json_obj(in, "connection"));
     v->size_gib = json_int(in, "size_gib", 0);
-    v->fixed_size = json_bool(in, "fixed_size", false);
+    v->device = json_incref(json_obj(in, "device"));
+    v->untried = json_bool(in, "untried", false);
+    v->failed_mounts = count_of(in, "failed_mounts");
+    v->failed_growths = count_of(in, "failed_growths");
+    v->failed_growth_s = json_int(in, "failed_growth_s", 0);
     v->trimmed_s = json_int(in, "trimmed_s", 0);
     return rv;
 }
@@ -197,11 +216,17 @@ int records_load(const struct volume_settings *s, struct volume **list, struct e
 int record_save(const struct volume *v, struct err *err)
 {
     size_t size;
-    json_auto_t *out =
-        tsr_need(json_pack("{s:i,s:s,s:s,s:s,s:O?,s:I,s:b,s:I}", "format", FORMAT, "stage",
-                           stages[v->stage], "project", v->project, "attachment", v->attachment,
-                           "connection", v->connection, "size_gib", (json_int_t)v->size_gib,
-                           "fixed_size", v->fixed_size, "trimmed_s", (json_int_t)v->trimmed_s));
+    json_auto_t *out = tsr_need(json_pack(
+        "{s:i,s:s,s:s,s:s,s:O?,s:O?}", "format", FORMAT, "stage", stages[v->stage], "project",
+        v->project, "attachment", v->attachment, "connection", v->connection, "device", v->device));
+    (void)json_set_bool(out, "occupied", v->stage == VOLUME_OCCUPIED);
+    (void)json_set_bool(out, "untried", v->untried);
+    (void)json_set_str(out, "ordered", v->ordered);
+    (void)json_set_int(out, "size_gib", v->size_gib);
+    (void)json_set_int(out, "trimmed_s", v->trimmed_s);
+    (void)json_set_int(out, "failed_mounts", v->failed_mounts);
+    (void)json_set_int(out, "failed_growths", v->failed_growths);
+    (void)json_set_int(out, "failed_growth_s", v->failed_growth_s);
     char_auto_t *text = tsr_need(json_text(out, &size));
     int rv = fs_write_file(fs_real(), v->file, text, size);
     return rv == 0 ? 0 : err_set(err, rv, "%s cannot be written: %s", v->file, err_text(rv));
@@ -209,8 +234,23 @@ int record_save(const struct volume *v, struct err *err)
 
 int record_enter(struct volume *v, enum volume_stage stage, struct err *err)
 {
+    enum volume_stage former = v->stage;
     v->stage = stage;
-    return record_save(v, err);
+    int rv = record_save(v, err);
+    if (rv != 0) {
+        v->stage = former;
+    }
+    return rv;
+}
+
+bool record_is_unformatted(enum volume_stage stage)
+{
+    return stage == VOLUME_NEW || stage == VOLUME_OCCUPIED;
+}
+
+const char *record_device(const struct volume *v)
+{
+    return json_str_or(v->device, "path", "");
 }
 
 void record_forget(struct volume *v)

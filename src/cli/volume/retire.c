@@ -5,9 +5,11 @@ int volume_destroy(struct volume_host *h, struct volume *v, struct err *err)
 {
     int rv = volume_refresh(h, v, err);
     if (rv == TSR_EGONE || (rv == 0 && !volume_is_attached(v) && !host_owns(h, v->cloud))) {
-        volume_abandon(h, v);
-        record_forget(v);
-        return 0;
+        rv = volume_abandon(h, v, err);
+        if (rv == 0) {
+            record_forget(v);
+        }
+        return rv;
     }
     if (rv != 0) {
         return rv;

@@ -37,6 +37,7 @@ static const struct key {
     {"zone", KEY_TEXT, offsetof(struct volume_settings, zone), 0},
     {"mount_dir", KEY_TEXT, offsetof(struct volume_settings, mount_dir), 0},
     {"connector", KEY_TEXT, offsetof(struct volume_settings, connector), 0},
+    {"lock_path", KEY_TEXT, offsetof(struct volume_settings, lock_path), 0},
     {"size", KEY_SIZE, offsetof(struct volume_settings, size_gib), 0},
     {"size_max", KEY_SIZE, offsetof(struct volume_settings, size_max_gib), 0},
     {"count_max", KEY_NUMBER, offsetof(struct volume_settings, count_max), VOLUME_COUNT_MAX},
@@ -117,6 +118,9 @@ static int check(const struct volume_settings *s, struct err *err)
     }
     if (s->mount_dir[0] != '/' || s->mount_dir[strspn(s->mount_dir, "/")] == '\0') {
         return err_set(err, TSR_EINVAL, "mount_dir must be an absolute path below /");
+    }
+    if (s->lock_path[0] != '\0' && s->lock_path[0] != '/') {
+        return err_set(err, TSR_EINVAL, "lock_path must be an absolute path");
     }
     if (s->connector[0] != '/' && strcmp(s->connector, "auto") != 0 &&
         strcmp(s->connector, "os-brick") != 0) {

@@ -14,7 +14,7 @@ extern const char volume_settings_file[];
 
 struct volume_settings {
     char cloud[VOLUME_TEXT], type[VOLUME_TEXT], zone[VOLUME_TEXT];
-    char mount_dir[VOLUME_TEXT], connector[VOLUME_TEXT];
+    char mount_dir[VOLUME_TEXT], connector[VOLUME_TEXT], lock_path[VOLUME_TEXT];
     int64_t size_gib, size_max_gib, count_max, grow_at_percent;
     bool multipath;
 };

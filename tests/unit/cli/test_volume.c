@@ -44,6 +44,7 @@ static void a_mistake_is_named(void **state)
         {"cloud=a\nsize=5TiB", "size_max"},
         {"cloud=a\nmount_dir=//", "mount_dir"},
         {"cloud=a\nconnector=iscsi", "os-brick"},
+        {"cloud=a\nlock_path=locks", "lock_path"},
     };
     (void)state;
     for (size_t i = 0; i < array_len(cases); i++) {

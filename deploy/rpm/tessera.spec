@@ -35,6 +35,7 @@ Recommends: logrotate
 Recommends: qemu-img
 Suggests: tessera-doc
 Suggests: dmidecode, python3-os-brick, xfsprogs
+Suggests: ceph-common, device-mapper-multipath, iscsi-initiator-utils, lsscsi, nfs-utils, nvme-cli
 
 %description server
 %{about}

@@ -7,7 +7,7 @@
 #include "image/import/job.h"
 #include "tessera/base/backoff.h"
 
-enum { REDIRECTS_MAX = 5, DOCUMENT_MAX = 1 << 20 };
+enum { REDIRECTS_MAX = 5, DOCUMENT_MAX = CHECKSUMS_MAX };
 enum { BUSY_ATTEMPTS = 4, BUSY_FIRST_MS = 2000, BUSY_MAX_MS = 60000 };
 
 /* --- one request ---------------------------------------------------------------------------- */
@@ -238,7 +238,7 @@ static int checksums_reply(struct import_job *job, int status, const char *error
         }
         return 0;
     }
-    int rv = checksums_find(d->body.data, d->body.size, job->url, &sum, err);
+    int rv = checksums_find_url(d->body.data, d->body.size, job->url, "checksum_url", &sum, err);
     if (rv != 0) {
         return rv;
     }

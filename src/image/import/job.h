@@ -2,10 +2,10 @@
 #ifndef IMAGE_IMPORT_JOB_H
 #define IMAGE_IMPORT_JOB_H
 
-#include "image/checksums.h"
 #include "image/upload/ledger.h"
 #include "image/upload/pipeline.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/checksums.h"
 #include "tessera/base/list.h"
 #include "tessera/image/import.h"
 #include "tessera/image/import_turns.h"

@@ -1,7 +1,8 @@
 /* The checksums that vendors publish, in the forms that their tools write. */
 #include "test.h"
 
-#include "image/checksums.h"
+#include "tessera/base/buf.h"
+#include "tessera/base/checksums.h"
 
 #define A "0123456789abcdef0123456789abcdef"
 #define UPPER "0123456789ABCDEF0123456789ABCDEF"
@@ -22,6 +23,12 @@ static void the_line_of_the_file_is_found(void **state)
         B B "  arm/my disk.img\n" A A "  x86/my disk.img\n",
         "-----BEGIN PGP SIGNED MESSAGE-----\nHash: SHA256\n\n" OTHER A A "  my disk.img\n"
         "-----BEGIN PGP SIGNATURE-----\n\niQIzBAEBCAAdFiEE\n=abcd\n-----END PGP SIGNATURE-----\n",
+        "- " A A "  my disk.img\n" OTHER,
+        "# BLAKE2B HASH\n" B B B B "  my disk.img\n# SHA256 HASH\n" A A "  my disk.img\n",
+        "### SHA256SUMS:\n" A A "  my disk.img\n\n### B3SUMS:\n" B B "  my disk.img\n",
+        "# SHA3_512\n" B B B B "  my disk.img\nSHA256 (my disk.img) = " A A,
+        "BLAKE2b (my disk.img) = " B B B B "\n" OTHER A A "  my disk.img",
+        "# b2.img: 5 bytes\n# blake3-tools\n" OTHER A A "  my disk.img",
         A A "\n",
         A A "  the name that it had on the build host\n",
     };
@@ -34,9 +41,9 @@ static void the_line_of_the_file_is_found(void **state)
             wide[2 + 2 * k] = list[k];
         }
         if (n % 2 == 1 && list[0] != '\xef') {
-            check_ok(checksums_find(wide, 2 + 2 * strlen(list), URL, &sum, &err));
+            check_ok(checksums_find_url(wide, 2 + 2 * strlen(list), URL, "x", &sum, &err));
         } else {
-            check_ok(checksums_find(list, strlen(list), URL, &sum, &err));
+            check_ok(checksums_find_url(list, strlen(list), URL, "x", &sum, &err));
         }
         check_str(sum.algo, "sha256");
         check_str(sum.hex, A A);
@@ -50,6 +57,7 @@ static void nothing_is_guessed(void **state)
         {"", "not a list"},
         {"<html>Not Found (404) = sorry</html>", "not a list"},
         {A "0  my disk.img", "not a list"},
+        {"# BLAKE2B HASH\n" A A A A "  my disk.img", "not a list of MD5, SHA-1"},
         {OTHER A A "  not my disk.img", "no checksum"},
         {A A "  my disk.img\n" B B "  my disk.img", "different checksums"},
         {A A "  arm/my disk.img\n" B B "  ppc/my disk.img", "different checksums"},
@@ -57,8 +65,47 @@ static void nothing_is_guessed(void **state)
     for (size_t n = 0; n < array_len(rows); n++) {
         struct checksum sum;
         struct err err = {0};
-        check_code(checksums_find(rows[n][0], strlen(rows[n][0]), URL, &sum, &err), TSR_EINVAL);
+        check_code(checksums_find_url(rows[n][0], strlen(rows[n][0]), URL, "x", &sum, &err),
+                   TSR_EINVAL);
         check(strstr(err.msg, rows[n][1]) != NULL);
+    }
+}
+
+/* Sections of several algorithms in any order and either style, each with the same three files. */
+static void the_strongest_known_section_counts(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *name;
+        int digits;
+        bool known;
+    } algos[] = {{"MD5", 32, true},     {"SHA1", 40, true},       {"SHA256", 64, true},
+                 {"SHA512", 128, true}, {"BLAKE2B", 128, false},  {"BLAKE3", 64, false},
+                 {"RMD160", 40, false}, {"WHIRLPOOL", 128, false}};
+    static const char *const files[] = {"disk.img.sig", "disk.img", "other disk.img"};
+    uint64_t seed = 1;
+    for (int round = 0; round < 2000; round++) {
+        struct buf list = {0};
+        char want[129] = "", hex[129];
+        for (int section = 0; section < 4; section++) {
+            seed = seed * 6364136223846793005u + 1442695040888963407u;
+            size_t a = (seed >> 33) % array_len(algos);
+            bool bsd = seed >> 63;
+            check_ok(bsd ? 0 : buf_printf(&list, "# %s HASH\n", algos[a].name));
+            for (size_t f = 0; f < array_len(files); f++) {
+                (void)snprintf(hex, sizeof(hex), "%0*zx", algos[a].digits, 16 * a + f);
+                check_ok(bsd ? buf_printf(&list, "%s (%s) = %s\n", algos[a].name, files[f], hex)
+                             : buf_printf(&list, "%s  %s\r\n", hex, files[f]));
+                if (f == 1 && algos[a].known && strlen(hex) > strlen(want)) {
+                    memcpy(want, hex, sizeof(want));
+                }
+            }
+        }
+        struct checksum sum = {0};
+        int rv = checksums_find(list.data, list.size, "disk.img", "x", &sum, &(struct err){0});
+        check_int(rv, want[0] != 0 ? 0 : TSR_EINVAL);
+        check_str(sum.hex, want);
+        buf_free(&list);
     }
 }
 
@@ -76,4 +123,5 @@ static void a_value_names_its_algorithm_or_shows_it_by_its_length(void **state)
 }
 
 TEST_MAIN(cmocka_unit_test(the_line_of_the_file_is_found), cmocka_unit_test(nothing_is_guessed),
+          cmocka_unit_test(the_strongest_known_section_counts),
           cmocka_unit_test(a_value_names_its_algorithm_or_shows_it_by_its_length))

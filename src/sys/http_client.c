@@ -18,6 +18,7 @@
 #include <string.h>
 #include <strings.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "sys/net/tls.h"
@@ -273,6 +274,11 @@ static bool set_trust(struct call *call)
         return SET(CURLOPT_CAINFO, NULL) && SET(CURLOPT_CAPATH, NULL) &&
                SET(CURLOPT_SSL_VERIFYHOST, 0L) && SET(CURLOPT_SSL_CTX_DATA, call) &&
                SET(CURLOPT_SSL_CTX_FUNCTION, pin_setup_cb);
+    }
+    struct stat st;
+    if (r->ca_pem == NULL && r->ca_file != NULL && stat(r->ca_file, &st) == 0 &&
+        S_ISDIR(st.st_mode)) { /* as `openssl rehash` prepares it */
+        return SET(CURLOPT_CAINFO, NULL) && SET(CURLOPT_CAPATH, r->ca_file);
     }
     if (r->ca_pem != NULL) {
         struct curl_blob blob = {(void *)(uintptr_t)r->ca_pem, strlen(r->ca_pem), CURL_BLOB_COPY};

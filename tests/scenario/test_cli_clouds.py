@@ -56,6 +56,13 @@ SAME = {
     "OS_CLOUD beside an RC file": cloud(AUTH, **RC),
     "cacert in the home folder": cloud(f"cacert: ~/ca.pem, {TLS}"),
     "REQUESTS_CA_BUNDLE": cloud(f"cacert: null, {TLS}", REQUESTS_CA_BUNDLE="ca.pem"),
+    "CURL_CA_BUNDLE": cloud(TLS, CURL_CA_BUNDLE="ca.pem"),
+    "REQUESTS_CA_BUNDLE before CURL_CA_BUNDLE": cloud(TLS, REQUESTS_CA_BUNDLE="ca.pem", CURL_CA_BUNDLE="client.pem"),
+    "a directory as cacert": cloud(f"cacert: authorities, {TLS}"),
+    "a directory in a variable": cloud(f"verify: true, {TLS}", CURL_CA_BUNDLE="authorities"),
+    "verify with a path": cloud(f"verify: ca.pem, {TLS}", CURL_CA_BUNDLE="client.pem"),
+    "verify with a directory": cloud(f"verify: authorities, {TLS}"),
+    "cacert before verify": cloud(f"verify: client.pem, cacert: ca.pem, {TLS}"),
     "verify: false": cloud(f"verify: false, {TLS}"),
     "insecure: true": cloud(f"insecure: true, {TLS}"),
     "a client certificate": cloud(f"cacert: ca.pem, cert: ~/client.pem, key: client.key, {TLS}"),
@@ -71,6 +78,8 @@ REFUSED = [
     (cloud(f"region_name: b, {AUTH}"), 3, "image service in region b"),
     (cloud(f"interface: private, {AUTH}"), 3, "no private endpoint"),
     (cloud(TLS), 4, "does not know the authority"),
+    (cloud(f"cacert: .config, {TLS}"), 4, "does not know the authority"),
+    (cloud(f"verify: missing.pem, {TLS}", CURL_CA_BUNDLE="ca.pem"), 4, "must name a readable file"),
     (cloud("auth: {auth_url: '@/v3', username: rc}", **RC), 3, "has no password"),  # that of the RC file is for another service
     ({"OS_CLOUD": "c", "clouds.yaml": "a: &a [*a, *a, *a]"}, 2, "expands to more than"),
 ]
@@ -136,6 +145,9 @@ class Stage:
         authority = pki.Certificate(os.path.join(home, "pki"), "authority")
         leaf = pki.Certificate(os.path.join(home, "pki"), "server", authority, names=["IP:127.0.0.1"])
         os.symlink(authority.file, "ca.pem")
+        os.mkdir("authorities")
+        os.symlink(authority.file, "authorities/ca.pem")
+        pki.openssl("rehash", "authorities")
         pki.openssl(*"req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=client -keyout client.key -out client.pem".split())
         context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH, cafile="client.pem")
         context.verify_mode = ssl.CERT_OPTIONAL

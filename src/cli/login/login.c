@@ -113,7 +113,8 @@ json_t *login_body(const json_t *cloud)
 void login_transport(const json_t *cloud, struct http_client_request *request)
 {
     const char *ca_file = settings_text(cloud, "cacert");
-    request->ca_file = ca_file != NULL ? ca_file : clouds_getenv("REQUESTS_CA_BUNDLE");
+    ca_file = ca_file != NULL ? ca_file : clouds_getenv("REQUESTS_CA_BUNDLE");
+    request->ca_file = ca_file != NULL ? ca_file : clouds_getenv("CURL_CA_BUNDLE");
     request->any_certificate = !settings_verifies(cloud);
     request->cert_file = settings_text(cloud, "cert");
     request->key_file = settings_text(cloud, "key");

@@ -48,10 +48,11 @@ static bool is_one_of(const json_t *cloud, const char *key, const char *const *w
     return *words != NULL;
 }
 
+static const char *const no[] = {"false", "no", "off", NULL};
+static const char *const yes[] = {"true", "yes", "on", NULL};
+
 bool settings_verifies(const json_t *cloud)
 {
-    static const char *const no[] = {"false", "no", "off", NULL};
-    static const char *const yes[] = {"true", "yes", "on", NULL};
     return !is_one_of(cloud, "verify", no) && !is_one_of(cloud, "insecure", yes);
 }
 
@@ -237,6 +238,12 @@ int settings_finish(json_t *cloud, struct err *err)
     }
     if (method != CLOUDS_FIXED_TOKEN && !has(cloud, "auth_url")) {
         return err_set(err, TSR_EINVAL, "there is no auth_url");
+    }
+    /* Any other text is the path of the authorities. A number is a truth value, too. */
+    const char *verify = json_str_or(cloud, "verify", "");
+    if (!is_one_of(cloud, "verify", no) && !is_one_of(cloud, "verify", yes) &&
+        verify[strspn(verify, "0123456789")] != '\0') {
+        set_if_missing(cloud, "cacert", "verify");
     }
     expand_all(cloud);
     return 0;

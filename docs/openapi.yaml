@@ -2138,8 +2138,9 @@ paths:
       - {name: Range, in: header, schema: {type: string}}
       - {name: If-Range, in: header, schema: {type: string}}
       - {name: If-None-Match, in: header, schema: {type: string}}
+      - {name: If-Modified-Since, in: header, schema: {type: string}}
       responses:
-        '200': {description: OK, content: {application/octet-stream: {}}}
+        '200': {description: 'The whole file, also for a request with several ranges.', content: {application/octet-stream: {}}}
         '206': {description: The requested range., content: {application/octet-stream: {}}}
         '304': {description: Not modified}
         '400': {$ref: '#/components/responses/BadRequest'}

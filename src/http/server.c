@@ -11,6 +11,7 @@
 #include "http/session.h"
 #include "tessera/base/metric.h"
 #include "tessera/base/str.h"
+#include "tessera/http/date.h"
 
 struct server_listener {
     struct list link;
@@ -173,19 +174,10 @@ size_t http_server_connections(const struct http_server *s)
 /* RFC 9110 section 5.6.7; made again at most once a second. */
 const char *server_date(struct http_server *s)
 {
-    static const char days[7][4] = {"Sun", "Mon", "Tue", "Wed", "Thu", "Fri", "Sat"};
-    static const char months[12][4] = {"Jan", "Feb", "Mar", "Apr", "May", "Jun",
-                                       "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"};
     uint64_t now_ms = loop_now_ms(s->loop);
     if (s->date[0] == 0 || now_ms - s->date_ms >= 1000) {
-        time_t seconds = (time_t)(loop_wall_us(s->loop) / 1000000);
-        struct tm tm;
-        gmtime_r(&seconds, &tm);
         s->date_ms = now_ms;
-        size_t n = strftime(s->date, sizeof s->date, "   , %d     %Y %H:%M:%S GMT", &tm);
-        tsr_assert(n == strlen("Thu, 01 Jan 1970 00:00:00 GMT"));
-        memcpy(s->date, days[tm.tm_wday], 3);
-        memcpy(s->date + 8, months[tm.tm_mon], 3);
+        http_date_format(loop_wall_us(s->loop) / 1000000, s->date);
     }
     return s->date;
 }

@@ -1,8 +1,10 @@
 #!/usr/bin/env python3
 """Links give an image to whoever has the URL, on every host, and give nothing away once they have ended."""
+import email.utils
 import json
 import pathlib
 import random
+import subprocess
 
 import lib
 from test_tenants_day import Shell
@@ -53,6 +55,25 @@ class Links:
         self.results.check(f"a link works {when}", all(self.get(link["path"], host).data == DATA for host in self.cluster.names()))
 
 
+def dates(links, results, link):
+    """What tools expect of an ordinary web server."""
+    def get(**headers):
+        reply = links.get(link["path"], **{name.replace("_", "-"): value for name, value in headers.items()})
+        return reply.status, len(reply.data)
+
+    date = {k.lower(): v for k, v in links.get(link["path"], method="HEAD").headers.items()}["last-modified"]
+    earlier, later = (email.utils.formatdate(email.utils.parsedate_to_datetime(date).timestamp() + n, usegmt=True) for n in (-1, 1))
+    whole, unchanged = (200, len(DATA)), (304, 0)
+    results.equal("If-Modified-Since", [get(If_Modified_Since=d) for d in (earlier, date, later, "soon")], [whole, unchanged, unchanged, whole])
+    results.equal("If-None-Match goes before it", get(If_Modified_Since=date, If_None_Match='"other"'), whole)
+    results.equal("If-Range with a date", [get(If_Range=d, Range="bytes=5-9") for d in (earlier, date, later)], [whole, (206, 5), whole])
+    results.equal("several ranges get the whole file", get(Range="bytes=0-1,5-9"), whole)
+    wget = ["wget", "-N", "--no-proxy", "--ca-certificate", f"{links.cluster.dir}/ca.pem", "-P", links.cluster.dir, link["url"]]
+    said = [subprocess.run(wget + more, capture_output=True, text=True, timeout=60, check=True, env={"LC_ALL": "C"}).stderr
+            for more in ([], [], ["--no-if-modified-since"])]
+    results.equal("wget -N downloads it once", [" saved " in text for text in said], [True, False, False])
+
+
 def requests(links, results, owner, image):
     route, link = f"/v1/images/{image}/links", links.make(owner, image)
     path = link["path"]
@@ -61,6 +82,7 @@ def requests(links, results, owner, image):
     part, head = links.get(path, Range="bytes=5-9"), links.get(path, method="HEAD")
     results.equal("Range", (part.status, part.data), (206, DATA[5:10]))
     results.equal("HEAD", (head.status, {k.lower(): v for k, v in head.headers.items()}["content-length"]), (200, str(len(DATA))))
+    dates(links, results, link)
     results.equal("it only reads", [links.get(path, method=m).status for m in ("PUT", "DELETE")], [405, 405])
     seed = lib.seed_from_environment()
     dice = random.Random(seed)

@@ -18,6 +18,7 @@
 #include "tessera/base/digest.h"
 #include "tessera/base/id.h"
 #include "tessera/base/str.h"
+#include "tessera/http/date.h"
 #include "tessera/image/import.h"
 #include "tessera/sys/transfers.h"
 
@@ -403,22 +404,51 @@ static bool etag_listed(const char *list, const char *etag)
     return false;
 }
 
+/* The data of an image never changes, so links state the image's creation as Last-Modified. */
+static int64_t modified_at(const json_t *record)
+{
+    return json_int(record, "created_at", 0) / 1000000;
+}
+
+/* Whether this is a link, and @date (may be NULL) is its Last-Modified, or @later than that. */
+static bool link_has_date(const struct api_req *r, const json_t *record, const char *date,
+                          bool later)
+{
+    int64_t seconds;
+    return r->link != NULL && date != NULL && http_date_parse(date, &seconds) &&
+           (seconds == modified_at(record) || (later && seconds > modified_at(record)));
+}
+
+/* Links serve tools that expect an ordinary web server, which may answer several ranges with the
+ * whole file (RFC 9110 section 14.2). The Image API refuses them. */
+static void link_prepare(struct api_req *r, const json_t *record, const char **range)
+{
+    char date[HTTP_DATE_TEXT];
+    int64_t first, length;
+    http_date_format(modified_at(record), date);
+    http_set_header(r->http, "Last-Modified", date);
+    if (http_range_parse(*range, INT64_MAX, &first, &length) == HTTP_RANGE_MANY) {
+        *range = NULL;
+    }
+}
+
 /* Answers a client that has the data already. True: the reply was made. If the data has changed
  * since the client began, it gets no range of it. */
 static bool download_unchanged(struct api_req *r, const json_t *record, const char **range)
 {
     const char *known = http_header(r->http, "If-None-Match");
     const char *begun = http_header(r->http, "If-Range");
+    bool recent = link_has_date(r, record, http_header(r->http, "If-Modified-Since"), true);
     struct image_download_info info;
     struct err err = {0};
-    if ((known == NULL && begun == NULL) ||
+    if ((known == NULL && begun == NULL && !recent) ||
         image_download_plan(&r->caller, record, NULL, &info, &err) != 0 || info.etag[0] == '\0') {
         return false;
     }
-    if (begun != NULL && strcmp(begun, info.etag) != 0) {
+    if (begun != NULL && strcmp(begun, info.etag) != 0 && !link_has_date(r, record, begun, false)) {
         *range = NULL;
     }
-    if (known == NULL || !etag_listed(known, info.etag)) {
+    if (known != NULL ? !etag_listed(known, info.etag) : !recent) {
         return false;
     }
     http_set_header(r->http, "ETag", info.etag);
@@ -446,6 +476,9 @@ void api_image_send(struct api_req *r, const json_t *record)
     if (!prefer_ok(r)) {
         api_errorf(r, TSR_EINVAL, "A store named by prefer does not exist.");
         return;
+    }
+    if (r->link != NULL) {
+        link_prepare(r, record, &range);
     }
     if (download_unchanged(r, record, &range)) {
         return;

@@ -1,5 +1,6 @@
 #include "tessera/sys/compress.h"
 
+#include <limits.h>
 #include <stdlib.h>
 #include <zstd.h>
 
@@ -32,4 +33,10 @@ int compress_unpack(const void *frame, size_t frame_size, void *out, size_t size
 {
     return frame_size > 0 && ZSTD_decompress(out, size, frame, frame_size) == size ? 0
                                                                                    : TSR_ECORRUPT;
+}
+
+long compress_plain_size(const void *frame, size_t frame_size)
+{
+    unsigned long long size = ZSTD_getFrameContentSize(frame, frame_size);
+    return size <= LONG_MAX ? (long)size : TSR_ECORRUPT; /* its errors are larger */
 }

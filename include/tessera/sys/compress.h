@@ -11,5 +11,7 @@ int compress_frame(const void *data, size_t size, char **out, size_t *size_out);
 size_t compress_bound(size_t size);
 /* TSR_ECORRUPT unless @frame unpacks to exactly @size bytes. It writes no more than those. */
 int compress_unpack(const void *frame, size_t frame_size, void *out, size_t size);
+/* The size that @frame claims to unpack to, or TSR_ECORRUPT. */
+long compress_plain_size(const void *frame, size_t frame_size);
 
 #endif

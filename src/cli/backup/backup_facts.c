@@ -89,6 +89,17 @@ int backup_facts(struct fs *fs, const char *path, json_t **out, struct err *err)
     return rv;
 }
 
+static bool agree(const json_t *a, const json_t *b, const char *key)
+{
+    const json_t *x = json_object_get(a, key), *y = json_object_get(b, key);
+    return x == y || json_equal(x, y);
+}
+
+bool backup_facts_same_history(const json_t *a, const json_t *b)
+{
+    return agree(a, b, "cluster_id") && agree(a, b, "history") && agree(a, b, "generation");
+}
+
 struct source {
     struct fs *fs;
     struct fs_file *file;

@@ -15,6 +15,10 @@
  *   which changes with each restore of the cluster. */
 int backup_facts(struct fs *fs, const char *path, json_t **out, struct err *err);
 
+/* After a restore or a recovery the log continues from an earlier index, so indexes of two
+ * histories say nothing about each other. */
+bool backup_facts_same_history(const json_t *a, const json_t *b);
+
 /* Writes a copy of the backup at @from, whose head says that it may be stale, and syncs it. */
 int backup_facts_copy_as_stale(struct fs *fs, const char *from, const char *to, int64_t *size_out);
 

@@ -124,19 +124,6 @@ static struct found found_of(const char *name, const json_t *facts)
     return f;
 }
 
-static bool agree(const json_t *a, const json_t *b, const char *key)
-{
-    const json_t *x = json_object_get(a, key), *y = json_object_get(b, key);
-    return x == y || json_equal(x, y);
-}
-
-/* After a restore or a recovery the log continues from an earlier index, so indexes of two
- * histories say nothing about each other. */
-static bool same_history(const json_t *a, const json_t *b)
-{
-    return agree(a, b, "cluster_id") && agree(a, b, "history") && agree(a, b, "generation");
-}
-
 static int note_backup(void *arg, const char *name, bool is_dir)
 {
     struct survey *s = arg;
@@ -153,7 +140,8 @@ static int note_backup(void *arg, const char *name, bool is_dir)
     if (rv != 0 && rv != TSR_ENOENT) { /* another host's command may have deleted it just now */
         (void)fprintf(stderr, "tessera: warning: %s is kept, and does not count: %s\n", path,
                       err.msg);
-    } else if (rv == 0 && same_history(facts, s->facts) && newest_first(&s->made, &f) < 0) {
+    } else if (rv == 0 && backup_facts_same_history(facts, s->facts) &&
+               newest_first(&s->made, &f) < 0) {
         struct found *older = tsr_need(realloc(s->older, (s->count + 1) * sizeof(*older)));
         s->older = older;
         s->older[s->count++] = f;

@@ -1,0 +1,352 @@
+#include "cli/backup/backup_dir.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "cli/backup/backup_facts.h"
+#include "tessera/base/assert.h"
+#include "tessera/base/need.h"
+#include "tessera/base/scoped.h"
+#include "tessera/base/str.h"
+#include "tessera/sys/backup_file.h"
+
+enum { FORMAT_VERSION = 1, FORMAT_MAX = 65536 };
+static const char format_name[] = "tessera-backup";
+
+const char *backup_dir_path(const struct backup_dir *dir, const char *name,
+                            char out[USER_FILE_ROOM])
+{
+    (void)snprintf(out, USER_FILE_ROOM, "%s/%.300s", dir->path, name);
+    return out;
+}
+
+static bool has_file(const struct backup_dir *dir, const char *name)
+{
+    char path[USER_FILE_ROOM];
+    return access(backup_dir_path(dir, name, path), F_OK) == 0;
+}
+
+static bool ends_with(const char *name, const char *end)
+{
+    size_t size = strlen(name), end_size = strlen(end);
+    return size > end_size && strcmp(name + size - end_size, end) == 0;
+}
+
+/* --- format.json ---------------------------------------------------------------------------- */
+
+int backup_dir_parse_format(const char *text, size_t size, char cluster_id_out[64])
+{
+    json_auto_t *format = json_parse(text, size);
+    int64_t version = json_int(format, "version", 0);
+    const char *id = json_str_or(format, "cluster_id", "");
+    cluster_id_out[0] = '\0';
+    if (strcmp(json_str_or(format, "format", ""), format_name) != 0 || version < 1) {
+        return TSR_ECORRUPT;
+    }
+    if (version > FORMAT_VERSION) {
+        return TSR_ENOTSUP;
+    }
+    if (id[0] == '\0' || strlen(id) >= 64 || id[strspn(id, "0123456789abcdef-")] != '\0') {
+        return TSR_ECORRUPT;
+    }
+    (void)str_copy(cluster_id_out, 64, id);
+    return 0;
+}
+
+static int read_format(struct backup_dir *dir)
+{
+    char path[USER_FILE_ROOM];
+    char_auto_t *text = NULL;
+    size_t size = 0;
+    dir->cluster_id[0] = '\0';
+    int rv = fs_read_file(fs_real(), backup_dir_path(dir, "format.json", path), FORMAT_MAX, &text,
+                          &size);
+    if (rv != 0) {
+        return rv == TSR_ETOOBIG ? TSR_ECORRUPT : rv;
+    }
+    return backup_dir_parse_format(text, size, dir->cluster_id);
+}
+
+/* A host's image directory has folders of the same names, but also an identity. */
+static bool has_objects(const struct backup_dir *dir)
+{
+    return has_file(dir, "manifests") && has_file(dir, "lock") && !has_file(dir, "identity");
+}
+
+bool backup_dir_is(const char *path)
+{
+    struct backup_dir dir;
+    if (!str_copy(dir.path, sizeof(dir.path), path)) {
+        return false;
+    }
+    int rv = read_format(&dir);
+    return rv == 0 || rv == TSR_ENOTSUP || has_objects(&dir);
+}
+
+int backup_dir_init(struct backup_dir *dir, const char *cluster_id, struct err *err)
+{
+    char path[USER_FILE_ROOM], text[200];
+    int size = snprintf(text, sizeof(text),
+                        "{\"format\": \"%s\", \"version\": %d, \"cluster_id\": \"%.64s\"}\n",
+                        format_name, FORMAT_VERSION, cluster_id);
+    int rv = backup_dir_parse_format(text, (size_t)size, dir->cluster_id);
+    if (rv != 0) {
+        return err_set(err, TSR_EINVAL, "the backup names no cluster");
+    }
+    (void)chmod(dir->path, 0700); /* some file systems have no modes */
+    rv = fs_write_file(fs_real(), backup_dir_path(dir, "format.json", path), text, (size_t)size);
+    return rv == 0 ? 0 : err_set(err, rv, "format.json cannot be written: %s", err_text(rv));
+}
+
+/* --- opening -------------------------------------------------------------------------------- */
+
+static int refuse_foreign(void *arg, const char *name, bool is_dir)
+{
+    static const char *const harmless[] = {"lock", "lost+found", "format.json.tmp"};
+    (void)arg;
+    (void)is_dir;
+    for (size_t i = 0; i < array_len(harmless); i++) {
+        if (strcmp(name, harmless[i]) == 0) {
+            return 0;
+        }
+    }
+    return name[0] == '.' || ends_with(name, ".backup.part") ? 0 : TSR_EEXIST;
+}
+
+/* Later runs delete files here, so it must be empty, or be ours and have lost its format.json. */
+static int check_for_init(const struct backup_dir *dir, struct err *err)
+{
+    int rv = has_objects(dir) ? 0 : fs_list(fs_real(), dir->path, refuse_foreign, NULL);
+    if (rv == TSR_EEXIST) {
+        return err_set(err, rv, "--init needs an empty directory");
+    }
+    return rv == 0 ? 0 : err_set(err, rv, "it cannot be listed: %s", err_text(rv));
+}
+
+static int check_format(struct backup_dir *dir, enum backup_dir_use use, struct err *err)
+{
+    int rv = read_format(dir);
+    if (rv == TSR_ENOTSUP) {
+        return err_set(err, rv, "a newer version of Tessera wrote this directory");
+    }
+    if (rv == 0 || (use == BACKUP_DIR_READ && rv != TSR_EFORBIDDEN && has_objects(dir))) {
+        return 0;
+    }
+    if (rv != TSR_ENOENT && rv != TSR_ECORRUPT) {
+        return err_set(err, rv, "format.json cannot be read: %s", err_text(rv));
+    }
+    if (use == BACKUP_DIR_INIT) {
+        return check_for_init(dir, err);
+    }
+    if (has_objects(dir)) {
+        return err_set(err, TSR_ECORRUPT,
+                       "format.json is %s; `tessera backup create --data --init` writes it again",
+                       rv == TSR_ENOENT ? "missing" : "damaged");
+    }
+    return err_set(
+        err, TSR_ENOENT,
+        "this is no directory of backups with image data, because it has no valid format.json. Is "
+        "its disk mounted?%s",
+        use == BACKUP_DIR_WRITE ? " `tessera backup create --data --init` makes a new one" : "");
+}
+
+int backup_dir_check_lock(const struct backup_dir *dir, struct err *err)
+{
+    char path[USER_FILE_ROOM];
+    struct stat named, held;
+    if (stat(backup_dir_path(dir, "lock", path), &named) != 0 || fstat(dir->lock, &held) != 0 ||
+        named.st_ino != held.st_ino || named.st_dev != held.st_dev) {
+        return err_set(
+            err, TSR_ECONFLICT,
+            "its file `lock` was removed or replaced during the run. Is its disk still mounted?");
+    }
+    return 0;
+}
+
+/* Returns 0 or errno. */
+static int take_lock(struct backup_dir *dir, bool alone)
+{
+    char path[USER_FILE_ROOM];
+    int how = alone ? LOCK_EX : LOCK_SH;
+    dir->lock = open(backup_dir_path(dir, "lock", path),
+                     (alone ? O_RDWR : O_RDONLY) | O_CREAT | O_CLOEXEC, 0600);
+    if (dir->lock < 0) {
+        return errno;
+    }
+    if (flock(dir->lock, how | LOCK_NB) == 0) {
+        return 0;
+    }
+    if (errno != EWOULDBLOCK) {
+        return errno;
+    }
+    (void)fprintf(stderr, "tessera: waiting for another program, which holds %s\n", path);
+    return flock(dir->lock, how) == 0 ? 0 : errno;
+}
+
+int backup_dir_open(struct backup_dir *dir, const char *path, enum backup_dir_use use,
+                    struct err *err)
+{
+    *dir = (struct backup_dir){.lock = -1};
+    if (path[0] == '\0' || !str_copy(dir->path, sizeof(dir->path), path)) {
+        return err_set(err, TSR_EINVAL, "the path is empty or too long");
+    }
+    int rv = check_format(dir, use, err); /* first, so that other directories get no lock file */
+    if (rv != 0) {
+        return rv;
+    }
+    int error = take_lock(dir, use != BACKUP_DIR_READ);
+    if (error != 0 && use != BACKUP_DIR_READ) {
+        return err_set(err, TSR_EIO, "it cannot be locked: %s", strerror(error));
+    }
+    if (use != BACKUP_DIR_READ && (rv = backup_dir_check_lock(dir, err)) != 0) {
+        return rv;
+    }
+    return check_format(dir, use, err);
+}
+
+void backup_dir_close(struct backup_dir *dir)
+{
+    if (dir->path[0] != '\0' && dir->lock >= 0) {
+        (void)close(dir->lock);
+    }
+    dir->lock = -1;
+}
+
+/* --- the backups ---------------------------------------------------------------------------- */
+
+struct listed {
+    json_t *facts;
+    int64_t history_us; /* when the last backup of its history was made */
+};
+
+struct listing {
+    const struct backup_dir *dir;
+    struct listed *all;
+    size_t count;
+};
+
+static int note_backup(void *arg, const char *name, bool is_dir)
+{
+    struct listing *l = arg;
+    char path[USER_FILE_ROOM];
+    struct err err = {0};
+    json_t *facts = NULL;
+    if (is_dir || !ends_with(name, ".backup")) {
+        return 0;
+    }
+    int rv = backup_facts(fs_real(), backup_dir_path(l->dir, name, path), &facts, &err);
+    (void)json_object_set_new(facts, "file", json_string_nocheck(name));
+    (void)json_set_bool(facts, "partial", str_starts(name, "partial-"));
+    (void)json_set_str(facts, "error", rv != 0 ? err.msg : NULL);
+    l->all = tsr_need(realloc(l->all, (l->count + 1) * sizeof(*l->all)));
+    l->all[l->count++] = (struct listed){.facts = facts, .history_us = -1};
+    return 0;
+}
+
+/* Within a history the log's index decides, whatever the clocks showed. */
+static int newest_first(const void *left, const void *right)
+{
+    const struct listed *a = left, *b = right;
+    int64_t x = json_int(a->facts, "index", 0), y = json_int(b->facts, "index", 0);
+    if (a->history_us != b->history_us) {
+        return a->history_us > b->history_us ? -1 : 1;
+    }
+    return x != y ? (x > y ? -1 : 1)
+                  : strcmp(json_str(b->facts, "file"), json_str(a->facts, "file"));
+}
+
+static void sort_backups(struct listing *l)
+{
+    for (size_t i = 0; i < l->count; i++) {
+        struct listed *one = &l->all[i];
+        for (size_t k = 0; k < l->count && json_bool(one->facts, "whole", false); k++) {
+            int64_t made_us = json_int(l->all[k].facts, "made_at_us", 0);
+            if (made_us > one->history_us &&
+                backup_facts_same_history(one->facts, l->all[k].facts)) {
+                one->history_us = made_us;
+            }
+        }
+    }
+    if (l->count > 0) {
+        qsort(l->all, l->count, sizeof(*l->all), newest_first);
+    }
+}
+
+int backup_dir_list(const struct backup_dir *dir, json_t **out, struct err *err)
+{
+    struct listing l = {.dir = dir};
+    json_auto_t *list = tsr_need(json_array());
+    int rv = fs_list(fs_real(), dir->path, note_backup, &l);
+    sort_backups(&l);
+    for (size_t i = 0; i < l.count; i++) {
+        if (json_array_append_new(list, l.all[i].facts) != 0) {
+            rv = TSR_ENOMEM;
+        }
+    }
+    free(l.all);
+    if (rv != 0) {
+        return err_set(err, rv, "it cannot be listed: %s", err_text(rv));
+    }
+    *out = json_incref(list);
+    return 0;
+}
+
+/* --- the images of one ---------------------------------------------------------------------- */
+
+struct walk {
+    backup_image_fn fn;
+    void *arg;
+    int said; /* by @fn */
+    bool damaged;
+};
+
+static bool visit_record(void *arg, const struct backup_record *record)
+{
+    static const char *const members[] = {"id", "manifest", "name", "size", NULL};
+    struct walk *w = arg;
+    if (record->db != STREAM_DB_IMAGE) {
+        return true;
+    }
+    json_auto_t *value = json_parse_members(record->text, record->size, members);
+    const char *hex = json_str(value, "manifest");
+    struct backup_image image = {.id = json_str_or(value, "id", ""),
+                                 .name = json_str_or(value, "name", ""),
+                                 .has_data = hex != NULL,
+                                 .size = json_int(value, "size", -1),
+                                 .text = record->text,
+                                 .text_size = record->size};
+    w->damaged =
+        !uuid_valid(image.id) ||
+        (hex != NULL && (image.size < 0 || hex_decode(hex, strlen(hex), image.manifest.bytes,
+                                                      sizeof(image.manifest.bytes)) != 0));
+    if (!w->damaged) {
+        w->said = w->fn(w->arg, &image);
+    }
+    return !w->damaged && w->said == 0;
+}
+
+int backup_dir_each_image(const struct backup_dir *dir, const char *file, backup_image_fn fn,
+                          void *arg, struct err *err)
+{
+    char path[USER_FILE_ROOM];
+    struct backup_file opened;
+    struct walk w = {.fn = fn, .arg = arg};
+    int rv = backup_file_open(fs_real(), backup_dir_path(dir, file, path), &opened, err);
+    json_decref(opened.header);
+    opened.header = NULL;
+    if (rv != 0) {
+        return err_wrap(err, rv, file);
+    }
+    rv = backup_file_scan(fs_real(), path, &opened, visit_record, &w);
+    if (w.damaged) {
+        rv = TSR_ECORRUPT;
+    }
+    return rv == 0 ? w.said
+                   : err_set(err, rv, "%.100s: its records cannot be read: %s", file, err_text(rv));
+}

@@ -1,0 +1,65 @@
+/* A directory of backups with image data (docs/formats.md): opening it, its lock, and its backups.
+ * backup_objects.h has the chunks and manifests.
+ *
+ * Calls block. They print nothing, except that they wait for the lock. Their messages name files
+ * relative to the directory. Thread: any. */
+#ifndef CLI_BACKUP_BACKUP_DIR_H
+#define CLI_BACKUP_BACKUP_DIR_H
+
+#include "cli/user_file.h"
+#include "tessera/base/id.h"
+
+struct backup_dir {
+    char path[USER_FILE_ROOM - 320];
+    /* "": format.json is missing or damaged. Readers go on, because digests prove what they read.
+     */
+    char cluster_id[64];
+    int lock; /* -1: none is held */
+};
+
+enum backup_dir_use {
+    BACKUP_DIR_READ,  /* shares the lock, and does without it where the medium has none */
+    BACKUP_DIR_WRITE, /* holds the lock alone */
+    BACKUP_DIR_INIT,  /* the same, and accepts an empty directory, for backup_dir_init */
+};
+
+/* Whether @path is such a directory, even if it has lost its format.json. */
+bool backup_dir_is(const char *path);
+/* Waits for the lock. TSR_ENOENT: it is no such directory; TSR_ENOTSUP: a newer version wrote it.
+ * Call backup_dir_close in either case. */
+int backup_dir_open(struct backup_dir *dir, const char *path, enum backup_dir_use use,
+                    struct err *err);
+void backup_dir_close(struct backup_dir *dir);
+#define backup_dir_auto_t struct backup_dir __attribute__((cleanup(backup_dir_close)))
+/* Writes format.json. */
+int backup_dir_init(struct backup_dir *dir, const char *cluster_id, struct err *err);
+/* Fails if the lock that is held is no longer the directory's, as after an unmount. */
+int backup_dir_check_lock(const struct backup_dir *dir, struct err *err);
+/* Returns @out, the path of the file @name in the directory. */
+const char *backup_dir_path(const struct backup_dir *dir, const char *name,
+                            char out[USER_FILE_ROOM]);
+
+/* Reads and checks all files *.backup. *out is a new array of their backup_facts, with `file` (the
+ * name), `partial` (it lacked data when it was made), and `error` unless it is `whole`. The newest
+ * comes first, and those that are not whole come last. */
+int backup_dir_list(const struct backup_dir *dir, json_t **out, struct err *err);
+
+/* An image of a backup. It is valid during the callback. */
+struct backup_image {
+    const char *id, *name; /* name: "" if it has none */
+    bool has_data;         /* complete or staged; only then the next two are set */
+    struct chunk_id manifest;
+    int64_t size;
+    const char *text; /* its whole record as JSON (docs/metadata.md) */
+    size_t text_size;
+};
+/* Checks the backup @file, and calls @fn for each image in the order of ids. If @fn does not return
+ * 0, it stops and returns that value, and leaves @err alone. */
+typedef int (*backup_image_fn)(void *arg, const struct backup_image *image);
+int backup_dir_each_image(const struct backup_dir *dir, const char *file, backup_image_fn fn,
+                          void *arg, struct err *err);
+
+/* Pure. Gets the cluster's id from the text of format.json. TSR_ECORRUPT or TSR_ENOTSUP. */
+int backup_dir_parse_format(const char *text, size_t size, char cluster_id_out[64]);
+
+#endif

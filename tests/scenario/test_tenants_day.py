@@ -88,6 +88,30 @@ def first_hour(results, ann, bob):
     results.equal("nothing is left", ann.names("--all"), [])
 
 
+def checksums(results, ann, folder):
+    """Each way to name a checksum, for each kind of source. The lists are signed, and have BLAKE2B sums too."""
+    ann(f"""mkdir sums; cd sums; gzip -c ../debian.qcow2 > cloud.img.gz; cp ../debian.qcow2 cloud.img; echo other > other.img
+        {{ printf -- '-----BEGIN PGP SIGNED MESSAGE-----\\nHash: SHA512\\n\\n# BLAKE2B HASH\\n'; b2sum *.img*; echo '# SHA512 HASH'; sha512sum *.img*; }} > GOOD
+        sha256sum --tag *.img* | sed 's/= .../= 000/' > BAD; mkdir {folder}/moved; cp GOOD {folder}/moved/index.html; cp BAD {folder}""")
+    before, web = ann.names("--all"), '"${URL%/*}"'
+    sources = (('tessera image upload "$URL"', "cloud.img"), ("tessera image upload cloud.img", "cloud.img"),
+               ("cat cloud.img | tessera image upload - --name cloud.img", "cloud.img"),
+               ("tessera image upload cloud.img.gz --unpack", "cloud.img.gz"))
+    for command, file in sources:
+        good = (f"--sha512 $(sha512sum < {file} | cut -c-128)", f"--checksum md5:$(md5sum < {file} | cut -c-32)",
+                "--checksum-url GOOD", f"--checksum-url {web}/moved")  # the server redirects to the folder's index
+        images = [ann(f"cd sums; {command} {option}").strip() for option in good]
+        results.equal(f"`{command}` with right checksums", [ann.fields(image, "status") for image in images], [["active"]] * len(good))
+        ann(f"tessera image delete {' '.join(images)}")
+        for option in (f"--sha512 {'0' * 128}", f"--checksum-url {web}/BAD"):
+            ann.refused(f"cd sums; {command} {option}", 1, "sha")
+    for line, code, reason in (("debian.qcow2 --checksum-url sums/GOOD", 1, "no checksum for"), ("debian.qcow2 --checksum-url none", 1, "none"),
+                               (f"debian.qcow2 --checksum-url {web}/gone", 1, "404"), ("debian.qcow2 --checksum-url /dev/zero", 1, "larger than"),
+                               (f"debian.qcow2 --sha512 {'0' * 64}", 2, "128"), (f"debian.qcow2 --sha256 {'0' * 64} --checksum-url x", 2, "exclude")):
+        ann.refused(f"tessera image upload {line}", code, reason)
+    results.equal("data with a wrong checksum leaves no image", ann.names("--all"), before)
+
+
 def mistakes(results, ann):
     ann("tessera image upload debian.qcow2 --name rescue --private --property 'a/b~=c=d' --tag 'x/y z'")
     results.check("the page on links", "Revoked 1 link" in ann.types("Links", "links.md") + ann("cmp rescue.qcow2 debian.qcow2"))
@@ -182,6 +206,7 @@ def body(folder, port, cluster, results):
                                    "SUM": hashlib.sha256((admin.home / "debian.qcow2").read_bytes()).hexdigest()})
     bob = Shell(cluster, results, {**rc, "OS_USERNAME": "bob", "OS_PASSWORD": "bobs-secret", "OS_PROJECT_NAME": "partners"})
     first_hour(results, ann, bob)
+    checksums(results, ann, folder)
     mistakes(results, ann)
     targets(results, ann)
     lists(cluster, results, ann)

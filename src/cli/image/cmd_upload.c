@@ -42,8 +42,10 @@ struct source {
     struct err finding;        /* in an image that is not bare */
     struct inspect *probe;     /* of a stream that is taken for raw until its end is known */
     struct unpacked *unpacked; /* NULL: the data is sent as it is */
-    struct err err;            /* why the data cannot be read or must not be stored */
-    char head[FORMAT_HEAD];    /* of a pipe: what was read to find the format, and is sent first */
+    struct vendor_sum sum;
+    struct stat was;        /* the file, before anything was read */
+    struct err err;         /* why the data cannot be read or must not be stored */
+    char head[FORMAT_HEAD]; /* of a pipe: what was read to find the format, and is sent first */
     size_t head_size, head_sent;
     off_t begin;           /* where the data begins in its file; -1: it cannot be read twice */
     struct digest *sha512; /* of what one request has sent */
@@ -136,13 +138,24 @@ static int verdict_of_file(struct source *s, const char *format, bool found)
 
 /* --- in one request ------------------------------------------------------------------------- */
 
+static long read_plain(struct source *s, void *data, size_t size)
+{
+    ssize_t n = read(s->fd, data, size);
+    if (n > 0 && s->sum.digest != NULL) {
+        digest_update(s->sum.digest, data, (size_t)n);
+    }
+    return n >= 0 ? n : err_from_errno(errno);
+}
+
+/* A stream has no end unless it matches its vendor's checksum. */
 static long read_data(struct source *s, void *data, size_t size)
 {
-    if (s->unpacked != NULL) {
-        return s->err.code != 0 ? s->err.code : unpacked_read(s->unpacked, data, size, &s->err);
+    if (s->err.code != 0) {
+        return s->err.code;
     }
-    ssize_t n = read(s->fd, data, size);
-    return n >= 0 ? n : err_from_errno(errno);
+    long n = s->unpacked != NULL ? unpacked_read(s->unpacked, data, size, &s->err)
+                                 : read_plain(s, data, size);
+    return n == 0 ? vendor_sum_end(&s->sum, &s->err) : n;
 }
 
 /* An error breaks the request off, so that the image never becomes active. */
@@ -340,12 +353,12 @@ static int upload_pieces(struct pieces *p, const json_t *body, bool known)
 
 static int upload(struct cli *cli, const json_t *body, struct source *s, char *id, size_t id_size)
 {
-    struct pieces p = {
-        .cli = cli, .fd = s->fd, .path = s->path, .size = s->size, .stall = s->stall};
-    if (fstat(s->fd, &p.was) != 0) {
-        (void)fprintf(stderr, "tessera: %s: %s\n", s->path, strerror(errno));
-        return CLI_FAILED;
-    }
+    struct pieces p = {.cli = cli,
+                       .fd = s->fd,
+                       .path = s->path,
+                       .size = s->size,
+                       .stall = s->stall,
+                       .was = s->was};
     enum pieces_found found = s->size > PIECES_FROM ? pieces_find(&p, body) : PIECES_NOT_TAKEN;
     if (found == PIECES_NO_ANSWER) {
         return CLI_UNAVAILABLE;
@@ -435,9 +448,12 @@ static bool source_open(struct source *s, const char *path)
     s->path = standard ? "standard input" : path;
     s->size = -1; /* A part of standard input may have been read already. */
     s->fd = standard ? dup(0) : user_file_read(path, &s->size);
-    struct stat st;
-    bool is_file =
-        s->fd >= 0 && fstat(s->fd, &st) == 0 && (S_ISREG(st.st_mode) || S_ISBLK(st.st_mode));
+    if (s->fd >= 0 && fstat(s->fd, &s->was) != 0) {
+        user_file_complain(s->path, errno);
+        (void)close(s->fd);
+        return false;
+    }
+    bool is_file = s->fd >= 0 && (S_ISREG(s->was.st_mode) || S_ISBLK(s->was.st_mode));
     s->begin = is_file ? lseek(s->fd, 0, SEEK_CUR) : -1;
     return s->fd >= 0;
 }
@@ -492,20 +508,31 @@ static void unpack_begin(struct source *s)
     char head[UNPACK_HEAD];
     ssize_t n = s->size >= 0 ? pread(s->fd, head, sizeof(head), 0) : -1;
     if (n < 0 || unpack_detect(head, (size_t)n) != UNPACK_NONE) {
-        s->unpacked = unpacked_new(s->fd);
+        vendor_sum_begin(&s->sum);
+        s->unpacked = unpacked_new(s->fd, s->sum.digest);
         s->size = s->begin = -1;
     }
+}
+
+/* A plain file is compared before anything is sent, and a stream while it is read. */
+static int check_sum(const struct cli *cli, struct source *s)
+{
+    if (s->size >= 0) {
+        return vendor_sum_check_file(&s->sum, s->fd, s->size, s->path, cli->quiet);
+    }
+    if (s->unpacked == NULL) {
+        vendor_sum_begin(&s->sum);
+    }
+    return CLI_OK;
 }
 
 static int upload_file(struct cli *cli, const struct upload_options *o, struct source *s,
                        json_t *fields, char id[CLI_IMAGE_ID])
 {
     json_auto_t *body = NULL;
-    if (o->sha256 != NULL) {
-        (void)fputs("tessera: --sha256 is for URLs. Check a file with sha256sum\n", stderr);
-        return CLI_USAGE;
-    }
-    if (!source_open(s, o->source)) {
+    bool nameless = user_file_is_standard(o->source) && o->name != NULL;
+    if (vendor_sum_look_up(&s->sum, nameless ? o->name : o->source) != CLI_OK ||
+        !source_open(s, o->source)) {
         return CLI_FAILED;
     }
     const char *name = o->name != NULL ? o->name : base_name(s->path);
@@ -517,7 +544,9 @@ static int upload_file(struct cli *cli, const struct upload_options *o, struct s
     if (o->unpack) {
         unpack_begin(s);
     }
-    int rv = describe(s, name, o->format, o->container != NULL ? o->container : "bare", &body);
+    const char *container = o->container != NULL ? o->container : "bare";
+    int rv = check_sum(cli, s);
+    rv = rv == CLI_OK ? describe(s, name, o->format, container, &body) : rv;
     rv = rv == CLI_OK ? cli_connect_image(cli) : rv;
     rv = rv == CLI_OK ? fields_resolve(cli, fields) : rv;
     (void)json_object_update(body, fields);
@@ -529,6 +558,7 @@ static int upload_file(struct cli *cli, const struct upload_options *o, struct s
     inspect_free(s->inspect);
     inspect_free(s->probe);
     unpacked_free(s->unpacked);
+    digest_free(s->sum.digest);
     (void)close(s->fd);
     return rv;
 }
@@ -540,12 +570,13 @@ int cmd_image_upload(struct cli *cli)
     json_auto_t *fields = json_object();
     o.format = cli_option(cli, "--disk-format");
     o.container = cli_option(cli, "--container-format");
-    o.sha256 = cli_option(cli, "--sha256");
+    struct source s = {.fd = -1};
+    o.sum = &s.sum;
+    bool good = vendor_sum_take(cli, o.sum);
     const char *minutes = cli_option(cli, "--wait");
-    bool good = fields_take(cli, fields);
+    good = good && fields_take(cli, fields);
     o.unpack = cli_flag(cli, "--unpack");
-    o.strict = cli_flag(cli, "--strict");
-    struct source s = {.fd = -1, .strict = o.strict};
+    s.strict = o.strict = cli_flag(cli, "--strict");
     int rv = CLI_USAGE;
     if (good && cli->argc == 1 && stall_begin(&s.stall, minutes, cli->quiet)) {
         o.source = cli->argv[0];

@@ -48,7 +48,8 @@ const struct cli_command cli_image_commands[] = {
         .name = "image upload",
         .args = "FILE|URL|- [--name NAME] [--disk-format F] [--container-format F] [--property "
                 "KEY=VALUE] [--tag TAG] [--min-disk SIZE] [--min-ram SIZE] [--public] "
-                "[--community] [--shared] [--private] [--owner PROJECT] [--sha256 SUM] [--unpack] "
+                "[--community] [--shared] [--private] [--owner PROJECT] [--sha256 SUM] [--sha512 "
+                "SUM] [--checksum SUM] [--checksum-url URL] [--unpack] "
                 "[--strict] [--wait MINUTES]",
         .group = CLI_GROUP_IMAGES,
         .help = "Create an image from a file, a URL or a pipe",
@@ -68,7 +69,10 @@ const struct cli_command cli_image_commands[] = {
             {"--shared", "Show it to the projects that you share it with"},
             {"--private", "Show it only to its own project"},
             {"--owner PROJECT", "Give it to this project (administrators only)"},
-            {"--sha256 SUM", "Fail unless the file at the URL has this checksum"},
+            {"--sha256 SUM", "Fail unless the data has this SHA-256, before any unpacking"},
+            {"--sha512 SUM", "The same with a SHA-512"},
+            {"--checksum SUM", "The same with either of them, an MD5 or a SHA-1"},
+            {"--checksum-url URL", "Take the checksum from a list such as SHA512SUMS; also a file"},
             {"--unpack", "Store the disk inside a compressed file or archive"},
             {"--strict", "Fail if the data is not a complete disk"},
             {"--wait MINUTES", "Wait this long for hosts and for free space, when sending a file"}),

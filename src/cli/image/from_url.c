@@ -13,7 +13,6 @@
 #include "cli/terminal/meter.h"
 #include "cli/terminal/progress.h"
 #include "tessera/base/assert.h"
-#include "tessera/base/id.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
@@ -79,15 +78,15 @@ static int create(struct cli *cli, const struct upload_options *import, json_t *
 
 /* Glance and Tessera 0.2 accept a checksum and ignore it. Links came with the first version that
  * verifies it, and every owner of an image may list them. */
-static int check_service(struct cli *cli, const char *id)
+static int check_service(struct cli *cli, const char *id, const char *option)
 {
     char path[PATH_TEXT];
     (void)snprintf(path, sizeof(path), "/v1/images/%s/links", id);
     int status = cli_try(cli, "GET", path, NULL, NULL);
     if (status == 404 || status == 300) {
-        (void)fputs("tessera: this service would ignore --sha256 and --unpack, which need Tessera "
-                    "0.3 or later\n",
-                    stderr);
+        (void)fprintf(stderr,
+                      "tessera: this service would ignore %s, which needs Tessera 0.3 or later\n",
+                      option);
         return CLI_REFUSED;
     }
     return status == 200 ? CLI_OK : cli_call(cli, "GET", path, NULL, NULL);
@@ -95,11 +94,18 @@ static int check_service(struct cli *cli, const char *id)
 
 static int begin(struct cli *cli, const struct upload_options *import, const char *id)
 {
+    const struct vendor_sum *sum = import->sum;
     char path[PATH_TEXT];
-    json_auto_t *body = json_pack("{s:{s:s,s:s,s:s*,s:o*}}", "method", "name", "web-download",
-                                  "uri", import->source, "checksum", import->sha256, "unpack",
-                                  import->unpack ? json_true() : NULL);
-    int rv = import->sha256 != NULL || import->unpack ? check_service(cli, id) : CLI_OK;
+    json_auto_t *body =
+        json_pack("{s:{s:s,s:s,s:s*,s:o*}}", "method", "name", "web-download", "uri",
+                  import->source, "checksum", sum->algo != NULL ? sum->hex : NULL, "unpack",
+                  import->unpack ? json_true() : NULL);
+    if (sum->list != NULL &&
+        json_set_str(json_obj(body, "method"), "checksum_url", sum->list) != 0) {
+        tsr_out_of_memory();
+    }
+    const char *option = sum->option != NULL ? sum->option : import->unpack ? "--unpack" : NULL;
+    int rv = option != NULL ? check_service(cli, id, option) : CLI_OK;
     (void)snprintf(path, sizeof(path), "/v2/images/%s/import", id);
     return rv == CLI_OK ? cli_call(cli, "POST", path, body, NULL) : rv;
 }
@@ -199,12 +205,15 @@ static int settle_format(struct cli *cli, const struct upload_options *import, c
 int from_url_import(struct cli *cli, const struct upload_options *import, json_t *fields,
                     char id_out[CLI_IMAGE_ID])
 {
-    uint8_t sum[32];
+    const char *list = import->sum->list;
     json_auto_t *image = NULL;
-    if (import->sha256 != NULL &&
-        hex_decode(import->sha256, strlen(import->sha256), sum, sizeof(sum)) != 0) {
-        (void)fputs("tessera: --sha256 takes 64 hexadecimal digits\n", stderr);
+    if (list != NULL && !utf8_valid(list, strlen(list))) {
         return CLI_USAGE;
+    }
+    /* The host downloads a list itself, because only it may be able to reach the vendor. */
+    if (list != NULL && !from_url_is_web(list) &&
+        vendor_sum_look_up(import->sum, import->source) != CLI_OK) {
+        return CLI_FAILED;
     }
     int rv =
         utf8_valid(import->source, strlen(import->source)) ? cli_connect_image(cli) : CLI_USAGE;

@@ -3,10 +3,12 @@
 #define CLI_IMAGE_FROM_URL_H
 
 #include "cli/cli.h"
+#include "cli/image/vendor_sum.h"
 
 struct upload_options {
-    const char *source;                             /* a file or a URL */
-    const char *name, *format, *container, *sha256; /* NULL: not given */
+    const char *source;                    /* a file or a URL */
+    const char *name, *format, *container; /* NULL: not given */
+    struct vendor_sum *sum;
     bool unpack, strict;
 };
 

@@ -6,10 +6,12 @@
 #include <unistd.h>
 
 #include "tessera/base/assert.h"
+#include "tessera/base/digest.h"
 #include "tessera/base/need.h"
 
 struct unpacked {
     int fd;
+    struct digest *digest;
     bool begun, ended;
     struct unpack *unpack; /* NULL: the data is not packed */
     const void *next;      /* the rest of `input` */
@@ -17,10 +19,11 @@ struct unpacked {
     char input[1 << 18];
 };
 
-struct unpacked *unpacked_new(int fd)
+struct unpacked *unpacked_new(int fd, struct digest *digest)
 {
     struct unpacked *u = tsr_need(calloc(1, sizeof(*u)));
     u->fd = fd;
+    u->digest = digest;
     return u;
 }
 
@@ -49,6 +52,9 @@ static int fill(struct unpacked *u, struct err *err)
         ssize_t n = read(u->fd, u->input + u->left, sizeof(u->input) - u->left);
         if (n < 0) {
             return err_set(err, err_from_errno(errno), "%s", strerror(errno));
+        }
+        if (u->digest != NULL) {
+            digest_update(u->digest, u->input + u->left, (size_t)n);
         }
         u->ended = n == 0;
         u->left += (size_t)n;

@@ -4,10 +4,11 @@
 
 #include "tessera/sys/unpack.h"
 
+struct digest;
 struct unpacked;
 
-/* @fd stays the caller's. */
-struct unpacked *unpacked_new(int fd);
+/* @fd and @digest stay the caller's. @digest gets all that is read, and may be NULL. */
+struct unpacked *unpacked_new(int fd, struct digest *digest);
 void unpacked_free(struct unpacked *u); /* NULL is fine */
 /* Returns the number of bytes; 0 at the end, when all data was verified; or an error code, with the
  * cause in @err. */

@@ -23,6 +23,7 @@ enum {
     STREAM_VALUE_MAX = 2 * 1024 * 1024,
     /* numbers of databases; meta/schema.h has all of them */
     STREAM_DB_IMAGE = 0,
+    STREAM_DB_MEMBER = 2,
     STREAM_DB_HOST = 3,
     STREAM_DB_DIRECTORY = 7,
     STREAM_DB_COUNT = 9,

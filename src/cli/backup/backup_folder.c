@@ -14,32 +14,44 @@
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
 
-static const char prefix[] = "tessera-", stale_prefix[] = "stale-";
+static const char prefix[] = "tessera-", stale_prefix[] = "stale-", partial_prefix[] = "partial-";
 
 /* --- names ---------------------------------------------------------------------------------- */
 
+static void add_prefix(char path[USER_FILE_ROOM], const char *word)
+{
+    char *name = strrchr(path, '/') + 1, old[64];
+    (void)str_copy(old, sizeof(old), name);
+    /* backup_folder_reserve left the room */
+    (void)snprintf(name, USER_FILE_ROOM - (size_t)(name - path), "%s%s", word, old);
+}
+
 void backup_folder_stale_name(char path[USER_FILE_ROOM])
 {
-    char *name = strrchr(path, '/') + 1;
-    size_t more = sizeof(stale_prefix) - 1;
-    memmove(name + more, name, strlen(name) + 1); /* backup_folder_reserve left the room */
-    memcpy(name, stale_prefix, more);
+    add_prefix(path, stale_prefix);
+}
+
+void backup_folder_partial_name(char path[USER_FILE_ROOM])
+{
+    add_prefix(path, partial_prefix);
 }
 
 /* Makes the part of a backup that nobody else has made or makes. Other errors than the name's are
  * reported when it is opened. */
 static bool reserve(const char *path)
 {
-    char part[USER_FILE_ROOM + 8], stale[USER_FILE_ROOM];
+    char part[USER_FILE_ROOM + 8], stale[USER_FILE_ROOM], partial[USER_FILE_ROOM];
     (void)snprintf(part, sizeof(part), "%s.part", path);
     (void)str_copy(stale, sizeof(stale), path);
     backup_folder_stale_name(stale);
+    (void)str_copy(partial, sizeof(partial), path);
+    backup_folder_partial_name(partial);
     int fd = open(part, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     if (fd < 0) {
         return errno != EEXIST;
     }
     (void)close(fd);
-    if (access(path, F_OK) == 0 || access(stale, F_OK) == 0) {
+    if (access(path, F_OK) == 0 || access(stale, F_OK) == 0 || access(partial, F_OK) == 0) {
         (void)unlink(part);
         return false;
     }
@@ -106,6 +118,8 @@ struct survey {
     json_t *facts; /* of the new backup */
     struct found made, *older;
     size_t count;
+    backup_has_data_fn has_data;
+    void *arg;
 };
 
 /* The index of the log orders backups, whatever the clocks showed. Two of one index have the same
@@ -131,8 +145,10 @@ static int note_backup(void *arg, const char *name, bool is_dir)
     struct stat st;
     struct err err = {0};
     json_auto_t *facts = NULL;
-    if (is_dir || !is_ours(name, ".backup") || strcmp(name, s->made.name) == 0 ||
-        lstat(path_in(s->dir, name, path), &st) != 0 || !S_ISREG(st.st_mode)) {
+    bool partial = s->has_data != NULL && str_starts(name, partial_prefix);
+    if (is_dir || !is_ours(name + (partial ? strlen(partial_prefix) : 0), ".backup") ||
+        strcmp(name, s->made.name) == 0 || lstat(path_in(s->dir, name, path), &st) != 0 ||
+        !S_ISREG(st.st_mode)) {
         return 0;
     }
     int rv = backup_facts(fs_real(), path, &facts, &err);
@@ -159,7 +175,9 @@ static bool delete_oldest(struct survey *s, size_t keep)
     }
     for (size_t i = 0; i < s->count; i++) {
         if (kept < keep) {
-            kept += !s->older[i].stale;
+            const struct found *f = &s->older[i];
+            kept += !f->stale && !str_starts(f->name, partial_prefix) &&
+                    (s->has_data == NULL || s->has_data(s->arg, f->name));
         } else if (unlink(path_in(s->dir, s->older[i].name, path)) != 0 && errno != ENOENT) {
             (void)fprintf(stderr, "tessera: %s cannot be deleted: %s\n", path, strerror(errno));
             done = false;
@@ -168,9 +186,10 @@ static bool delete_oldest(struct survey *s, size_t keep)
     return done;
 }
 
-bool backup_folder_prune(const char *dir, const char *made, size_t keep)
+bool backup_folder_prune(const char *dir, const char *made, size_t keep,
+                         backup_has_data_fn has_data, void *arg)
 {
-    struct survey s = {.dir = dir};
+    struct survey s = {.dir = dir, .has_data = has_data, .arg = arg};
     struct err err = {0};
     int rv = backup_facts(fs_real(), made, &s.facts, &err);
     s.made = found_of(strrchr(made, '/') + 1, s.facts);

@@ -1,17 +1,17 @@
 /* tessera backup create | show. A backup gets its name only after it was synced and read back
  * whole, and only its owner can read it. */
 #include <errno.h>
-#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "cli/backup/backup_data.h"
+#include "cli/backup/backup_dir.h"
 #include "cli/backup/backup_facts.h"
 #include "cli/backup/backup_folder.h"
 #include "cli/terminal/interrupt.h"
-#include "cli/transfer/transfer.h"
 #include "cli/backup/commands.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/quote.h"
@@ -23,50 +23,10 @@ enum { KEEP_MAX = 10000 };
 /* --- create --------------------------------------------------------------------------------- */
 
 struct creation {
-    struct cli *cli;
-    struct output to;
-    bool in_folder, secrets, stale;
+    struct backup_fetch file;
+    bool in_folder;
     bool diverted; /* the named file has a current backup, so the stale one is beside it */
-    int64_t bytes;
 };
-
-/* An older host says only in its reply that a backup may be stale. */
-static int mark_stale(struct creation *c)
-{
-    char copy[USER_FILE_ROOM + 16];
-    (void)snprintf(copy, sizeof(copy), "%s.head", c->to.part);
-    int rv = backup_facts_copy_as_stale(fs_real(), c->to.part, copy, &c->bytes);
-    if (rv == 0) {
-        rv = fs_rename(fs_real(), copy, c->to.part);
-    }
-    if (rv != 0) {
-        (void)unlink(copy);
-    }
-    return rv;
-}
-
-/* Reads the part from the disk, not from the page cache. One of a newer format cannot be checked,
- * and `--keep` then deletes nothing. */
-static bool read_back(struct creation *c, int fd)
-{
-    struct err err = {0};
-    json_auto_t *facts = NULL;
-    if (fdatasync(fd) != 0 && errno != EINVAL && errno != ENOTSUP) {
-        (void)fprintf(stderr, "tessera: %s: %s\n", c->to.path, strerror(errno));
-        return false;
-    }
-    (void)posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
-    int rv = backup_facts(fs_real(), c->to.part, &facts, &err);
-    bool marked = json_bool(facts, "stale", false);
-    if (rv == 0 && c->stale && !marked && (rv = mark_stale(c)) != 0) {
-        (void)err_set(&err, rv, "its header cannot be written: %s", err_text(rv));
-    }
-    c->stale = c->stale || marked;
-    if (rv != 0 && rv != TSR_ENOTSUP) {
-        (void)fprintf(stderr, "tessera: %s was not written: %s\n", c->to.path, err.msg);
-    }
-    return rv == 0 || rv == TSR_ENOTSUP;
-}
 
 /* A file that cannot be read, or is of a newer format, may be a current backup, too. */
 static bool may_be_current(const char *path)
@@ -81,64 +41,50 @@ static bool may_be_current(const char *path)
 static void rename_stale(struct creation *c)
 {
     if (c->in_folder) {
-        backup_folder_stale_name(c->to.path);
-    } else if (may_be_current(c->to.path)) {
-        size_t size = strlen(c->to.path); /* the kernel took it with ".part" */
-        (void)str_copy(c->to.path + size, sizeof(c->to.path) - size, ".stale");
+        backup_folder_stale_name(c->file.to.path);
+    } else if (may_be_current(c->file.to.path)) {
+        size_t size = strlen(c->file.to.path); /* the kernel took it with ".part" */
+        (void)str_copy(c->file.to.path + size, sizeof(c->file.to.path) - size, ".stale");
         c->diverted = true;
     }
 }
 
 static int write_backup(struct creation *c, const char *path)
 {
-    struct cli *cli = c->cli;
-    char url[700];
-    (void)snprintf(url, sizeof(url), "%s/v1/backup%s", cli->base,
-                   c->secrets ? "?secrets=true" : "");
-    int fd = output_find(&c->to, path) ? output_open(&c->to, 0600) : -1;
+    struct output *to = &c->file.to;
+    int fd = output_find(to, path) ? output_open(to, 0600) : -1;
     if (fd < 0) {
         return CLI_FAILED;
     }
     interrupt_catch();
-    cli->told_age = true; /* the warning about a stale backup says more */
-    int rv = cli_receive(cli, url, fd, c->to.path, &c->bytes);
-    c->stale = cli->stale;
-    if (rv == CLI_OK && cli->removed) { /* an older host sends a backup all the same */
-        (void)fputs("tessera: this host was removed from the cluster, so what it knows is out of "
-                    "date: make the backup on another host\n",
-                    stderr);
-        rv = CLI_UNAVAILABLE;
-    }
-    if (rv == CLI_OK && !c->to.direct && !read_back(c, fd)) {
-        rv = CLI_FAILED;
-    }
-    if (rv == CLI_OK && !c->to.direct && c->stale) {
+    int rv = backup_fetch(&c->file, fd);
+    if (rv == CLI_OK && !to->direct && c->file.stale) {
         rename_stale(c);
     }
-    return output_close(&c->to, fd, rv == CLI_OK) || rv != CLI_OK ? rv : CLI_FAILED;
+    return output_close(to, fd, rv == CLI_OK) || rv != CLI_OK ? rv : CLI_FAILED;
 }
 
 static void print_created(const struct creation *c, const char *path)
 {
     char size[32];
-    if (c->stale) {
+    if (c->file.stale) {
         (void)fprintf(stderr,
                       "tessera: warning: the backup in %s may be stale, because this host has no "
                       "quorum. %s\n",
-                      c->to.path,
+                      c->file.to.path,
                       c->diverted ? "The named file keeps its earlier backup"
                                   : "No current backup was deleted for it");
     }
-    if (c->to.standard) {
+    if (c->file.to.standard) {
         return; /* nothing but the backup goes there */
     }
-    if (c->cli->json) {
+    if (c->file.cli->json) {
         json_auto_t *out =
-            json_pack("{s:s,s:I,s:b,s:b}", "file", path, "bytes", (json_int_t)c->bytes, "secrets",
-                      c->secrets, "stale", c->stale);
+            json_pack("{s:s,s:I,s:b,s:b}", "file", path, "bytes", (json_int_t)c->file.bytes,
+                      "secrets", c->file.secrets, "stale", c->file.stale);
         print_json(out);
-    } else if (!c->cli->quiet) {
-        format_bytes(c->bytes, size);
+    } else if (!c->file.cli->quiet) {
+        format_bytes(c->file.bytes, size);
         (void)printf("%s: %s\n", path, size);
     }
 }
@@ -182,16 +128,36 @@ static bool means_directory(const char *target, bool keeps)
            (access(target, F_OK) != 0 && (keeps || target[strlen(target) - 1] == '/'));
 }
 
+static int create_with_data(struct backup_fetch *file, const char *target, bool init, size_t keep)
+{
+    int rv = cli_connect(file->cli);
+    if (rv != CLI_OK) {
+        return rv;
+    }
+    return init && !make_directory(target) ? CLI_FAILED
+                                           : backup_data_create(file, target, init, keep);
+}
+
 int cmd_backup_create(struct cli *cli)
 {
     const char *keep = cli_option(cli, "--keep");
-    struct creation c = {.cli = cli, .secrets = cli_flag(cli, "--with-secrets")};
+    struct creation c = {.file = {.cli = cli, .secrets = cli_flag(cli, "--with-secrets")}};
+    bool data = cli_flag(cli, "--data"), init = cli_flag(cli, "--init");
     char path[USER_FILE_ROOM];
     int64_t count = 0;
-    if (cli->argc != 1 || (keep != NULL && str_to_i64(keep, 1, KEEP_MAX, &count) != 0)) {
+    if (cli->argc != 1 || (init && !data) ||
+        (keep != NULL && str_to_i64(keep, 1, KEEP_MAX, &count) != 0)) {
         return CLI_USAGE;
     }
     const char *target = cli->argv[0];
+    if (data) {
+        return create_with_data(&c.file, target, init, (size_t)count);
+    }
+    if (backup_dir_is(target)) {
+        (void)fprintf(stderr, "tessera: %s holds backups with image data, so it needs --data\n",
+                      target);
+        return CLI_FAILED;
+    }
     c.in_folder = means_directory(target, keep != NULL);
     if (keep != NULL && !c.in_folder) {
         (void)fprintf(stderr, "tessera: --keep needs a directory, but %s is not one\n", target);
@@ -213,8 +179,9 @@ int cmd_backup_create(struct cli *cli)
     if (c.in_folder) {
         backup_folder_tidy(target);
     }
-    bool pruned = keep == NULL || backup_folder_prune(target, c.to.path, (size_t)count);
-    print_created(&c, c.in_folder || c.diverted ? c.to.path : path);
+    bool pruned =
+        keep == NULL || backup_folder_prune(target, c.file.to.path, (size_t)count, NULL, NULL);
+    print_created(&c, c.in_folder || c.diverted ? c.file.to.path : path);
     return c.diverted ? CLI_UNAVAILABLE : pruned ? CLI_OK : CLI_FAILED;
 }
 
@@ -248,7 +215,7 @@ static void print_facts(json_t *facts)
     }
     if (json_bool(facts, "whole", false)) {
         format_bytes(json_int(facts, "image_bytes", 0), size);
-        (void)printf("%-12s %s (not in the backup)\n", "image data", size);
+        (void)printf("%-12s %s (not in this file)\n", "image data", size);
     }
     if (json_str(facts, "generation") != NULL) {
         print_fact("generation", json_object_get(facts, "generation"));
@@ -264,6 +231,9 @@ int cmd_backup_show(struct cli *cli)
     int64_t size = 0;
     if (cli->argc != 1) {
         return CLI_USAGE;
+    }
+    if (is_directory(cli->argv[0])) {
+        return cmd_backup_show_directory(cli);
     }
     int fd = user_file_read(cli->argv[0], &size);
     if (fd < 0) {

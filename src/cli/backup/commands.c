@@ -3,28 +3,66 @@
 const struct cli_command cli_backup_commands[] = {
     {
         .name = "backup create",
-        .args = "FILE|DIRECTORY [--with-secrets] [--keep N]",
+        .args = "FILE|DIRECTORY [--data [--init]] [--with-secrets] [--keep N]",
         .group = CLI_GROUP_BACKUP,
-        .help = "Back up the cluster's metadata",
-        .details =
-            "A backup is a snapshot of image records, projects, users and quotas, without image "
-            "data. In a directory, the file is named after the current time. A missing directory "
-            "is created if its name ends with a slash or --keep is given; its parent must exist.",
+        .help = "Back up the cluster's metadata, or its images too",
+        .details = "A backup is a snapshot of image records, projects, users and quotas. With "
+                   "--data it also has the image "
+                   "data, of which each run reads only what the directory lacks. In a directory, "
+                   "the file is named after the current time. A missing directory "
+                   "is created by --init, or without --data if its name ends with a slash or "
+                   "--keep is given; its parent must exist.",
         .options = CLI_OPTIONS(
+            {"--data", "Include the image data; this needs a directory"},
+            {"--init", "Prepare a new or empty directory for --data"},
             {"--with-secrets", "Include passwords and keys; this works only over the local socket"},
             {"--keep N", "Keep only the newest N backups in the directory"}),
         .examples = CLI_EXAMPLES("tessera backup create tessera.backup",
-                                 "tessera backup create /srv/backups --keep 14"),
+                                 "tessera backup create /srv/backups --keep 14",
+                                 "tessera backup create /srv/images --data --init"),
         .run = cmd_backup_create,
     },
     {
         .name = "backup show",
-        .args = "FILE",
+        .args = "FILE|DIRECTORY",
         .group = CLI_GROUP_BACKUP,
         .help = "Verify a backup and show what it contains",
-        .details = "This needs no cluster.",
+        .details = "This needs no cluster. For a directory with image data, it lists the backups "
+                   "as `backup verify --quick` does.",
         .examples = CLI_EXAMPLES("tessera backup show tessera.backup"),
         .run = cmd_backup_show,
+    },
+    {
+        .name = "backup verify",
+        .args = "DIRECTORY [--quick]",
+        .group = CLI_GROUP_BACKUP,
+        .help = "Check that backups with image data can be restored",
+        .details = "This reads all files, and needs no cluster. It moves damaged chunks aside, so "
+                   "that the next backup fetches them again.",
+        .options = CLI_OPTIONS({"--quick", "Only check that the chunks exist"}),
+        .examples = CLI_EXAMPLES("tessera backup verify /srv/images"),
+        .run = cmd_backup_verify,
+    },
+    {
+        .name = "backup extract",
+        .args = "DIRECTORY IMAGE OUT [--backup FILE]",
+        .group = CLI_GROUP_BACKUP,
+        .help = "Get one image out of a backup",
+        .details = "This needs no cluster. It takes the image with this id or name from the newest "
+                   "backup that has it, and writes the directory OUT for `image import`.",
+        .options = CLI_OPTIONS({"--backup FILE", "Use this backup of the directory"}),
+        .examples = CLI_EXAMPLES("tessera backup extract /srv/images debian-12 debian-12.export"),
+        .run = cmd_backup_extract,
+    },
+    {
+        .name = "backup prune",
+        .args = "DIRECTORY",
+        .group = CLI_GROUP_BACKUP,
+        .help = "Delete image data that no backup needs",
+        .details = "Each complete backup does this too. Use it when the disk is full, after you "
+                   "have deleted old backups. It needs no cluster.",
+        .examples = CLI_EXAMPLES("tessera backup prune /srv/images"),
+        .run = cmd_backup_prune,
     },
     {
         .name = "restore",

@@ -1,19 +1,16 @@
 /* tessera image export: an image with all that is known of it, as a directory of two files, to be
  * carried to another cluster: image.json (the image as the API shows it, and its members) and
  * data. */
-#include <dirent.h>
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include "cli/transfer/download.h"
 #include "cli/image/commands.h"
+#include "cli/image/export_folder.h"
 #include "cli/image/images.h"
-#include "tessera/base/scoped.h"
-#include "tessera/sys/fs.h"
 
 enum { PATH_ROOM = 4096 };
 
@@ -58,42 +55,9 @@ static int write_data(struct cli *cli, const char *dir, const json_t *image)
     return rv;
 }
 
-static int write_record(const char *dir, json_t *image)
+static int export_to(void *arg, const char *dir)
 {
-    char path[PATH_ROOM];
-    (void)snprintf(path, sizeof(path), "%.4000s/image.json", dir);
-    char_auto_t *text = json_dumps(image, JSON_INDENT(2) | JSON_SORT_KEYS);
-    int rv = text == NULL ? TSR_ENOMEM : fs_write_file(fs_real(), path, text, strlen(text));
-    if (rv != 0) {
-        (void)fprintf(stderr, "tessera: %s: %s\n", path, err_text(rv));
-    }
-    return rv == 0 ? CLI_OK : CLI_FAILED;
-}
-
-/* Whether the directory is empty, or has only the part of the data that an interrupted export left.
- * A new file system has lost+found. Prints why not. */
-static bool is_usable(const char *dir)
-{
-    DIR *list = access(dir, W_OK) == 0 ? opendir(dir) : NULL;
-    const struct dirent *entry;
-    bool empty = true;
-    if (list == NULL) {
-        (void)fprintf(stderr, "tessera: %s: %s\n", dir, strerror(errno));
-        return false;
-    }
-    while (empty && (entry = readdir(list)) != NULL) {
-        empty = entry->d_name[0] == '.' || strcmp(entry->d_name, "data.part") == 0 ||
-                strcmp(entry->d_name, "lost+found") == 0;
-    }
-    (void)closedir(list);
-    if (!empty) {
-        (void)fprintf(stderr, "tessera: %s exists, and is not empty\n", dir);
-    }
-    return empty;
-}
-
-static int export_to(struct cli *cli, const char *dir)
-{
+    struct cli *cli = arg;
     json_auto_t *image = NULL;
     int rv = cli_connect(cli);
     if (rv != CLI_OK || (rv = images_read(cli, cli->argv[0], &image)) != CLI_OK) {
@@ -108,7 +72,7 @@ static int export_to(struct cli *cli, const char *dir)
     if (has_data && (rv = write_data(cli, dir, image)) != CLI_OK) {
         return rv;
     }
-    return write_record(dir, image);
+    return export_folder_write_record(dir, image);
 }
 
 int cmd_image_export(struct cli *cli)
@@ -116,18 +80,5 @@ int cmd_image_export(struct cli *cli)
     if (cli->argc != 2) {
         return CLI_USAGE;
     }
-    const char *dir = cli->argv[1];
-    bool made = mkdir(dir, 0777) == 0;
-    if (!made && errno != EEXIST) {
-        (void)fprintf(stderr, "tessera: %s: %s\n", dir, strerror(errno));
-        return CLI_FAILED;
-    }
-    if (!made && !is_usable(dir)) {
-        return CLI_FAILED;
-    }
-    int rv = export_to(cli, dir);
-    if (rv != CLI_OK && made) {
-        (void)rmdir(dir); /* if nothing is in it */
-    }
-    return rv;
+    return export_folder_fill(cli->argv[1], export_to, cli);
 }

@@ -1,0 +1,217 @@
+/* A run holds the directory's lock. It fetches the metadata into a part, copies the data that the
+ * part names, and then looks whether all of it is there. If not, an image may have been deleted
+ * meanwhile, so it repeats that with newer metadata. Renaming the part is the commit, and nothing
+ * is deleted before it. */
+#include "cli/backup/backup_data.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "cli/backup/backup_copy.h"
+#include "cli/backup/backup_facts.h"
+#include "cli/backup/backup_folder.h"
+#include "cli/backup/backup_survey.h"
+#include "cli/migrate/site_own.h"
+#include "cli/terminal/interrupt.h"
+#include "tessera/base/need.h"
+#include "tessera/base/str.h"
+
+enum { ROUNDS_MAX = 10 };
+
+struct data_run {
+    struct backup_fetch *file;
+    struct backup_dir dir;
+    struct site site;
+    struct backup_copy copy;
+    json_t *lacking; /* in the last round */
+    bool committed;
+    int64_t images, freed;
+};
+
+static int complain(const struct data_run *r, const struct err *err)
+{
+    int code = err->code;
+    (void)fprintf(stderr, "tessera: no backup was made in %s: %s\n", r->dir.path, err->msg);
+    if (code == TSR_ENOSPC) {
+        (void)fputs("tessera: make room, or delete old backups and run `tessera backup prune`. The "
+                    "next run continues from here\n",
+                    stderr);
+    }
+    return code == TSR_ECONNECT || code == TSR_ETIMEOUT ? CLI_UNAVAILABLE
+           : code == TSR_EUNAUTHORIZED                  ? CLI_REFUSED
+                                                        : CLI_FAILED;
+}
+
+static const char *name_of(const char *path)
+{
+    return strrchr(path, '/') + 1;
+}
+
+/* Makes sure that the directory belongs to the part's cluster. */
+static int claim_directory(struct data_run *r, struct err *err)
+{
+    json_auto_t *facts = NULL;
+    int rv = backup_facts(fs_real(), r->file->to.part, &facts, err);
+    const char *cluster = json_str_or(facts, "cluster_id", "");
+    r->images = json_int(facts, "images", 0);
+    if (rv != 0) {
+        return rv;
+    }
+    if (r->dir.cluster_id[0] == '\0') {
+        return backup_dir_init(&r->dir, cluster, err);
+    }
+    if (strcmp(r->dir.cluster_id, cluster) != 0) {
+        return err_set(err, TSR_ECONFLICT, "it belongs to another cluster, %s", r->dir.cluster_id);
+    }
+    return 0;
+}
+
+static int fetch_data(struct data_run *r, json_t **lacking_out, struct err *err)
+{
+    backup_survey_auto_t survey = {.dir = &r->dir};
+    const char *part = name_of(r->file->to.part);
+    int rv = claim_directory(r, err);
+    if (rv != 0 || (rv = backup_objects_prepare(&r->dir, err)) != 0 ||
+        (rv = backup_copy_run(&r->copy, part, err)) != 0 ||
+        (rv = backup_objects_sync(&r->dir, err)) != 0 ||
+        (rv = backup_survey_lacking(&survey, part, lacking_out, err)) != 0) {
+        return rv;
+    }
+    for (size_t i = 0; i < json_array_size(*lacking_out); i++) {
+        json_t *image = json_array_get(*lacking_out, i);
+        const char *why = json_str(r->copy.reasons, json_str_or(image, "id", ""));
+        if (why != NULL) {
+            (void)json_set_str(image, "error", why);
+        }
+    }
+    return backup_dir_check_lock(&r->dir, err);
+}
+
+/* Commits the backup, unless it lacks data and another round may help. */
+static int run_round(struct data_run *r, bool last)
+{
+    char path[USER_FILE_ROOM];
+    struct output *to = &r->file->to;
+    struct err err = {0};
+    json_auto_t *lacking = NULL;
+    backup_folder_reserve(r->dir.path, path);
+    int fd = output_find(to, path) ? output_open(to, 0600) : -1;
+    if (fd < 0) {
+        return CLI_FAILED;
+    }
+    int rv = backup_fetch(r->file, fd);
+    if (rv == CLI_OK && fetch_data(r, &lacking, &err) != 0) {
+        rv = complain(r, &err);
+    }
+    bool partial = json_array_size(lacking) > 0;
+    bool commits = rv == CLI_OK && (!partial || last || json_equal(lacking, r->lacking));
+    json_decref(r->lacking);
+    r->lacking = json_incref(lacking);
+    if (partial) {
+        backup_folder_partial_name(to->path);
+    } else if (r->file->stale) {
+        backup_folder_stale_name(to->path);
+    }
+    r->committed = output_close(to, fd, commits);
+    if (!r->committed) {
+        return commits ? CLI_FAILED : rv;
+    }
+    rv = fs_sync_dir(fs_real(), r->dir.path);
+    if (rv != 0 && rv != TSR_EINVAL) {
+        (void)fprintf(stderr, "tessera: %s cannot be synced: %s\n", r->dir.path, err_text(rv));
+        return CLI_FAILED;
+    }
+    return CLI_OK;
+}
+
+static bool has_data(void *arg, const char *name)
+{
+    json_auto_t *lacking = NULL;
+    return backup_survey_lacking(arg, name, &lacking, NULL) == 0 && json_array_size(lacking) == 0;
+}
+
+static bool prune(struct data_run *r, size_t keep)
+{
+    backup_survey_auto_t survey = {.dir = &r->dir};
+    return keep == 0 || backup_folder_prune(r->dir.path, r->file->to.path, keep, has_data, &survey);
+}
+
+/* An unreadable older backup does not make the new one worse, so that is only a warning. */
+static bool clean_up(struct data_run *r, size_t keep)
+{
+    struct err err = {0};
+    bool pruned = prune(r, keep);
+    int rv = backup_survey_collect(&r->dir, &r->freed, &err);
+    if (rv == TSR_EAGAIN) {
+        (void)fprintf(stderr,
+                      "tessera: warning: no image data in %s is deleted until this backup is "
+                      "repaired or removed: %s\n",
+                      r->dir.path, err.msg);
+    } else if (rv != 0) {
+        (void)fprintf(stderr, "tessera: %s: %s\n", r->dir.path, err.msg);
+    }
+    return pruned && (rv == 0 || rv == TSR_EAGAIN);
+}
+
+static void print_result(const struct data_run *r)
+{
+    const struct backup_fetch *file = r->file;
+    char images[COUNT_TEXT], fetched[32], written[32], freed[32];
+    bool partial = json_array_size(r->lacking) > 0;
+    backup_survey_print(name_of(file->to.path), r->lacking);
+    if (partial || file->stale) {
+        (void)fprintf(stderr, "tessera: warning: the backup in %s %s. Nothing was deleted for it\n",
+                      file->to.path,
+                      partial ? "is partial" : "may be stale, because this host has no quorum");
+    }
+    if (file->cli->json) {
+        json_auto_t *out =
+            json_pack("{s:s,s:I,s:b,s:b,s:b,s:O,s:I,s:I,s:I,s:I,s:I}", "file", file->to.path,
+                      "bytes", (json_int_t)file->bytes, "secrets", file->secrets, "stale",
+                      file->stale, "partial", partial, "lacking", r->lacking, "images",
+                      (json_int_t)r->images, "new_chunks", (json_int_t)r->copy.chunks, "read_bytes",
+                      (json_int_t)r->copy.read_bytes, "written_bytes",
+                      (json_int_t)r->copy.written_bytes, "freed_bytes", (json_int_t)r->freed);
+        print_json(out);
+    } else if (!file->cli->quiet) {
+        format_bytes(r->copy.read_bytes, fetched);
+        format_bytes(r->copy.written_bytes, written);
+        format_bytes(r->freed, freed);
+        (void)printf("%s: %s; read %s of new data, wrote %s, freed %s\n", file->to.path,
+                     str_count(images, r->images, "image"), fetched, written, freed);
+    }
+}
+
+static int run_locked(struct data_run *r, size_t keep)
+{
+    struct err err = {0};
+    if (site_own_open(&r->site, r->file->cli, &err) != 0) {
+        return complain(r, &err);
+    }
+    interrupt_catch();
+    backup_folder_tidy(r->dir.path);
+    for (unsigned round = 1; !r->committed; round++) {
+        int rv = run_round(r, round == ROUNDS_MAX);
+        if (rv != CLI_OK) {
+            return rv;
+        }
+    }
+    bool good = json_array_size(r->lacking) == 0 && (r->file->stale || clean_up(r, keep));
+    print_result(r);
+    return good ? CLI_OK : CLI_FAILED;
+}
+
+int backup_data_create(struct backup_fetch *file, const char *path, bool init, size_t keep)
+{
+    struct err err = {0};
+    json_auto_t *reasons = tsr_need(json_object());
+    struct data_run r = {.file = file};
+    r.copy = (struct backup_copy){
+        .dir = &r.dir, .site = &r.site, .quiet = file->cli->quiet, .reasons = reasons};
+    int rv = backup_dir_open(&r.dir, path, init ? BACKUP_DIR_INIT : BACKUP_DIR_WRITE, &err) == 0
+                 ? run_locked(&r, keep)
+                 : complain(&r, &err);
+    backup_dir_close(&r.dir);
+    json_decref(r.lacking);
+    return rv;
+}

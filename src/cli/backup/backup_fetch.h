@@ -1,0 +1,21 @@
+/* Gets a backup of the metadata from a host. */
+#ifndef CLI_BACKUP_BACKUP_FETCH_H
+#define CLI_BACKUP_BACKUP_FETCH_H
+
+#include "cli/cli.h"
+#include "cli/user_file.h"
+
+struct backup_fetch {
+    struct cli *cli;
+    struct output to;
+    bool secrets;
+    /* results */
+    bool stale;
+    int64_t bytes;
+};
+
+/* Writes it to @fd, which output_open returned for c->to, syncs it and reads it back. Prints the
+ * reason for a failure, and returns an exit code. */
+int backup_fetch(struct backup_fetch *c, int fd);
+
+#endif

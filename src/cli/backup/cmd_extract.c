@@ -1,0 +1,238 @@
+/* tessera backup extract: writes one image of a backup as `tessera image export` would, without a
+ * cluster. image.json comes last, so an export that has it is complete. */
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "cli/backup/backup_objects.h"
+#include "cli/backup/commands.h"
+#include "cli/image/export_folder.h"
+#include "cli/terminal/meter.h"
+#include "cli/transfer/sink.h"
+#include "tessera/base/need.h"
+#include "tessera/base/scoped.h"
+#include "tessera/base/str.h"
+#include "tessera/sys/backup_file.h"
+
+struct extraction {
+    const struct cli *cli;
+    const struct backup_dir *dir;
+    const char *word; /* an id or a name */
+    const char *file; /* the backup */
+    json_t *record;
+    bool has_data, by_id;
+    struct chunk_id manifest;
+    unsigned namesakes;
+};
+
+static int complain(const char *path, const struct err *err)
+{
+    (void)fprintf(stderr, "tessera: %s: %s\n", path, err->msg);
+    return CLI_FAILED;
+}
+
+/* --- finding the image ---------------------------------------------------------------------- */
+
+static int match_image(void *arg, const struct backup_image *image)
+{
+    struct extraction *x = arg;
+    bool by_id = str_ieq(image->id, x->word);
+    if (!x->by_id && (by_id || (image->name[0] != '\0' && strcmp(image->name, x->word) == 0))) {
+        json_decref(x->record);
+        x->record = json_parse(image->text, image->text_size);
+        x->has_data = image->has_data;
+        x->manifest = image->manifest;
+        x->by_id = by_id;
+        x->namesakes = by_id ? 1 : x->namesakes + 1;
+    }
+    return 0;
+}
+
+/* Takes it from the newest backup that has it, or from @only. */
+static int find_image(struct extraction *x, const json_t *backups, const char *only,
+                      struct err *err)
+{
+    for (size_t i = 0; i < json_array_size(backups) && x->record == NULL; i++) {
+        const json_t *backup = json_array_get(backups, i);
+        x->file = json_str_or(backup, "file", "");
+        if (only != NULL && strcmp(only, x->file) != 0) {
+            continue;
+        }
+        int rv = backup_dir_each_image(x->dir, x->file, match_image, x, err);
+        if (rv != 0) {
+            return err_wrap(err, rv, "no intact backup has the image");
+        }
+    }
+    if (x->record == NULL) {
+        return err_set(err, TSR_ENOENT, "no backup%s has an image with this id or name",
+                       only != NULL ? " of that name" : "");
+    }
+    return x->namesakes == 1
+               ? 0
+               : err_set(err, TSR_ECONFLICT, "%u images in %.100s have this name: use the id",
+                         x->namesakes, x->file);
+}
+
+/* --- image.json ----------------------------------------------------------------------------- */
+
+static void copy_time(json_t *to, const json_t *from, const char *key)
+{
+    char text[TIME_TEXT];
+    time_format_seconds(json_int(from, key, 0), text);
+    (void)json_set_str(to, key, text);
+}
+
+static bool add_member(void *arg, const struct backup_record *record)
+{
+    json_t *image = arg;
+    json_auto_t *member =
+        record->db == STREAM_DB_MEMBER ? json_parse(record->text, record->size) : NULL;
+    if (member != NULL &&
+        json_equal(json_object_get(member, "image_id"), json_object_get(image, "id"))) {
+        copy_time(member, member, "created_at");
+        copy_time(member, member, "updated_at");
+        (void)json_array_append(json_arr(image, "members"), member);
+    }
+    return true;
+}
+
+static int add_members(const struct extraction *x, json_t *image, struct err *err)
+{
+    char path[USER_FILE_ROOM];
+    struct backup_file file;
+    if (strcmp(json_str_or(image, "visibility", ""), "shared") != 0) {
+        return 0;
+    }
+    (void)json_object_set_new(image, "members", tsr_need(json_array()));
+    int rv = backup_file_open(fs_real(), backup_dir_path(x->dir, x->file, path), &file, err);
+    if (rv == 0 && (rv = backup_file_scan(fs_real(), path, &file, add_member, image)) != 0) {
+        (void)err_set(err, rv, "the image's members cannot be read: %s", err_text(rv));
+    }
+    json_decref(file.header);
+    return rv;
+}
+
+/* The record in the form of the Image API. Staged data becomes that of an active image. */
+static json_t *shown_of(const json_t *record)
+{
+    static const char *const plain[] = {
+        "id",           "name",          "status",         "visibility",       "protected",
+        "os_hidden",    "owner",         "disk_format",    "container_format", "min_disk",
+        "min_ram",      "tags",          "size",           "virtual_size",     "checksum",
+        "os_hash_algo", "os_hash_value", "replicas_wanted"};
+    const json_t *staged = json_obj(record, "staged");
+    json_t *image = tsr_need(json_object());
+    (void)json_object_update(image, json_obj(record, "props"));
+    for (size_t i = 0; i < array_len(plain); i++) {
+        json_t *value = json_object_get(staged, plain[i]);
+        (void)json_object_set(image, plain[i],
+                              value != NULL ? value : json_object_get(record, plain[i]));
+    }
+    if (staged != NULL) {
+        (void)json_set_str(image, "status", "active");
+    }
+    copy_time(image, record, "created_at");
+    copy_time(image, record, "updated_at");
+    return image;
+}
+
+/* --- the data ------------------------------------------------------------------------------- */
+
+static int copy_chunks(const struct extraction *x, const struct manifest *m, int fd,
+                       struct checksum *sum, struct err *err)
+{
+    char_auto_t *chunk = tsr_need(malloc(m->chunk_bytes));
+    struct sink *sink = tsr_need(sink_open(fd, 0, sum));
+    struct meter meter;
+    int rv = 0, error = 0;
+    meter_start(&meter, NULL, 0, x->cli->quiet);
+    for (uint32_t n = 0; n < m->count && rv == 0 && error == 0; n++) {
+        rv = backup_objects_read_chunk(x->dir, m, n, chunk, err);
+        if (rv == 0) {
+            error = sink_add(sink, chunk, manifest_chunk_size(m, n));
+        }
+        meter_set(&meter, (int64_t)n * m->chunk_bytes, (int64_t)m->size);
+    }
+    error = sink_close(sink);
+    meter_end(&meter);
+    if (error == 0 && rv == 0 && ftruncate(fd, (off_t)m->size) != 0) { /* it may end with a hole */
+        error = errno;
+    }
+    if (error != 0) {
+        return err_set(err, TSR_EIO, "the export cannot be written: %s", strerror(error));
+    }
+    if (rv == 0 && checksum_finish(sum) != 0) {
+        return err_set(err, TSR_ECORRUPT, "the data does not have the image's size and checksum");
+    }
+    return rv;
+}
+
+static int write_data(const struct extraction *x, const json_t *image, const char *out)
+{
+    char path[USER_FILE_ROOM];
+    struct output to;
+    struct err err = {0};
+    struct manifest m = {0};
+    struct checksum sum;
+    (void)snprintf(path, sizeof(path), "%.4000s/data", out);
+    int fd = output_find(&to, path) ? output_open(&to, 0600) : -1;
+    if (fd < 0) {
+        return CLI_FAILED;
+    }
+    bool good = checksum_init(&sum, image, &err) == 0 &&
+                backup_objects_read_manifest(x->dir, &x->manifest, &m, &err) == 0 &&
+                copy_chunks(x, &m, fd, &sum, &err) == 0;
+    if (!good) {
+        (void)complain(x->dir->path, &err);
+    }
+    checksum_free(&sum);
+    manifest_free(&m);
+    return output_close(&to, fd, good) ? CLI_OK : CLI_FAILED;
+}
+
+static int write_export(void *arg, const char *out)
+{
+    const struct extraction *x = arg;
+    struct err err = {0};
+    json_auto_t *image = shown_of(x->record);
+    if (add_members(x, image, &err) != 0) {
+        return complain(x->dir->path, &err);
+    }
+    int rv = x->has_data ? write_data(x, image, out) : CLI_OK;
+    if (rv != CLI_OK || (rv = export_folder_write_record(out, image)) != CLI_OK) {
+        return rv;
+    }
+    const char *id = json_str_or(image, "id", "");
+    if (x->cli->json) {
+        json_auto_t *result =
+            json_pack("{s:s,s:s,s:b}", "id", id, "backup", x->file, "has_data", x->has_data);
+        print_json(result);
+    } else if (!x->cli->quiet) {
+        (void)printf("%s: image %s from %s%s\n", out, id, x->file,
+                     x->has_data ? "" : ", where it has no data");
+    }
+    return CLI_OK;
+}
+
+int cmd_backup_extract(struct cli *cli)
+{
+    const char *only = cli_option(cli, "--backup");
+    struct err err = {0};
+    backup_dir_auto_t dir = {.lock = -1};
+    json_auto_t *backups = NULL;
+    if (cli->argc != 3) {
+        return CLI_USAGE;
+    }
+    if (only != NULL && strrchr(only, '/') != NULL) {
+        only = strrchr(only, '/') + 1;
+    }
+    struct extraction x = {.cli = cli, .dir = &dir, .word = cli->argv[1]};
+    bool found = backup_dir_open(&dir, cli->argv[0], BACKUP_DIR_READ, &err) == 0 &&
+                 backup_dir_list(&dir, &backups, &err) == 0 &&
+                 find_image(&x, backups, only, &err) == 0;
+    int rv =
+        found ? export_folder_fill(cli->argv[2], write_export, &x) : complain(cli->argv[0], &err);
+    json_decref(x.record);
+    return rv;
+}

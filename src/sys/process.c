@@ -207,21 +207,43 @@ static int no_status(const struct process_options *o, struct err *err)
                                    : "waitpid failed");
 }
 
-/* Without its libraries, which others share. 0: the system does not tell. */
+enum { PROC_TEXT = 256, STAT_FLAGS_FIELD = 7 /* behind the name */, FORKED_WITHOUT_EXEC = 0x40 };
+
+/* The beginning of /proc/@pid/@name, or "". */
+static void proc_read(pid_t pid, const char *name, char out[PROC_TEXT])
+{
+    (void)snprintf(out, PROC_TEXT, "/proc/%d/%s", (int)pid, name);
+    int fd = open(out, O_RDONLY | O_CLOEXEC);
+    ssize_t n = fd >= 0 ? read(fd, out, PROC_TEXT - 1) : 0;
+    out[n > 0 ? n : 0] = '\0';
+    if (fd >= 0) {
+        (void)close(fd);
+    }
+}
+
+static bool has_executed(pid_t pid)
+{
+    char text[PROC_TEXT];
+    proc_read(pid, "stat", text);
+    const char *at = strrchr(text, ')');
+    for (int n = 0; n < STAT_FLAGS_FIELD && at != NULL; n++) {
+        at = strchr(at + 1, ' ');
+    }
+    return at != NULL && (strtoull(at, NULL, 10) & FORKED_WITHOUT_EXEC) == 0;
+}
+
+/* Without its libraries, which others share. 0: the system does not tell, or the child is still a
+ * copy of this process, and shows our memory. */
 static uint64_t resident_bytes(pid_t pid)
 {
-    char text[128];
-    (void)snprintf(text, sizeof(text), "/proc/%d/statm", (int)pid);
-    int fd = open(text, O_RDONLY | O_CLOEXEC);
-    if (fd < 0) {
+    char text[PROC_TEXT], *at = text;
+    if (!has_executed(pid)) {
         return 0;
     }
-    ssize_t n = read(fd, text, sizeof(text) - 1);
-    (void)close(fd);
-    text[n > 0 ? n : 0] = '\0';
-    char *at = text;
+    proc_read(pid, "statm", text);
     (void)strtoull(at, &at, 10); /* the address space */
-    uint64_t resident = strtoull(at, &at, 10), shared = strtoull(at, &at, 10);
+    uint64_t resident = strtoull(at, &at, 10);
+    uint64_t shared = strtoull(at, &at, 10);
     return resident > shared ? (resident - shared) * (uint64_t)sysconf(_SC_PAGESIZE) : 0;
 }
 

@@ -17,6 +17,7 @@
 #include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
+#include <pthread.h>
 #include <time.h>
 
 #include "tessera/sys/fs.h"
@@ -81,6 +82,35 @@ static void a_program_that_uses_too_much_memory_is_ended(void **state)
                                 .timeout_ms = 60000};
     check_code(process_run(&o, &err), TSR_ETOOBIG);
     check_str(err.msg, "sh needs more than 8 MiB of memory");
+}
+
+static bool children_are_late;
+
+static void delay_child(void)
+{
+    (void)nanosleep(&(struct timespec){.tv_nsec = children_are_late ? 400000000 : 0}, NULL);
+}
+
+/* On a busy machine, a child may take long to get to its exec. */
+static void the_memory_of_the_parent_does_not_count(void **state)
+{
+    (void)state;
+    enum { OWN = 32 << 20 };
+    struct err err = {0};
+    const char *argv[] = {"true", NULL};
+    struct process_options o = {.argv = argv,
+                                .dir = "/",
+                                .memory_max = MEMORY_MAX,
+                                .resident_max = OWN / 2,
+                                .timeout_ms = 60000};
+    char *volatile own = malloc(OWN);
+    memset(own, 1, OWN);
+    check_int(pthread_atfork(NULL, NULL, delay_child), 0);
+    children_are_late = true;
+    int rv = process_run(&o, &err);
+    children_are_late = false;
+    free(own);
+    check_ok(rv);
 }
 
 static void limits_hold(void **state)
@@ -380,7 +410,7 @@ static void nothing_odd_is_handed_on(void **state)
 }
 
 TEST_MAIN(cmocka_unit_test(it_runs_where_it_shall_and_tells_how_it_ended),
-          cmocka_unit_test(limits_hold),
+          cmocka_unit_test(limits_hold), cmocka_unit_test(the_memory_of_the_parent_does_not_count),
           cmocka_unit_test(a_program_that_uses_too_much_memory_is_ended),
           cmocka_unit_test(it_has_no_network_unless_it_needs_one),
           cmocka_unit_test(it_can_be_told_more_and_keep_the_network),

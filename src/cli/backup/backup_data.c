@@ -54,7 +54,7 @@ static int claim_directory(struct data_run *r, struct err *err)
     int rv = backup_facts(fs_real(), r->file->to.part, &facts, err);
     const char *cluster = json_str_or(facts, "cluster_id", "");
     r->images = json_int(facts, "images", 0);
-    if (rv != 0) {
+    if (rv != 0 || (rv = backup_dir_check_lock(&r->dir, err)) != 0) {
         return rv;
     }
     if (r->dir.cluster_id[0] == '\0') {

@@ -59,7 +59,7 @@ int volume_find_attachment(struct volume_host *h, const struct volume *v, bool *
     if (*exists || v->attachment[0] == '\0') {
         return 0;
     }
-    int rv = cinder_call(&h->cinder, "GET", NULL, NULL, err, "attachments/%s", v->attachment);
+    int rv = cinder_item(&h->cinder, "GET", "attachments", v->attachment, NULL, err);
     *exists = rv == 0;
     return rv == TSR_ENOENT ? 0 : rv;
 }
@@ -171,7 +171,7 @@ static int disconnect(struct volume_host *h, struct volume *v, bool exported, st
 
 static int delete_attachment(struct volume_host *h, const char *id, struct err *err)
 {
-    int rv = cinder_call(&h->cinder, "DELETE", NULL, NULL, err, "attachments/%s", id);
+    int rv = cinder_item(&h->cinder, "DELETE", "attachments", id, NULL, err);
     return rv == TSR_ENOENT ? 0 : rv;
 }
 

@@ -245,6 +245,27 @@ int cinder_list(struct cinder *c, const char *what, json_t **out, struct err *er
     return 0;
 }
 
+int cinder_item(struct cinder *c, const char *method, const char *what, const char *id,
+                json_t **out, struct err *err)
+{
+    json_auto_t *all = NULL;
+    int rv = cinder_call(c, method, NULL, out, err, "%s/%s", what, id);
+    if (rv != TSR_ENOENT) {
+        return rv;
+    }
+    rv = cinder_list(c, strcmp(what, "volumes") == 0 ? "volumes/detail" : what, &all, err);
+    if (rv != 0) {
+        return rv;
+    }
+    for (size_t i = 0; i < json_array_size(all); i++) {
+        if (strcmp(json_str(json_array_get(all, i), "id"), id) == 0) {
+            return err_set(err, TSR_EIO, "the block storage service lists %s, but does not find it",
+                           id);
+        }
+    }
+    return TSR_ENOENT;
+}
+
 /* --- volumes -------------------------------------------------------------------------------- */
 
 int cinder_volume(struct cinder *c, const char *id, json_t **volume, struct err *err)
@@ -252,7 +273,7 @@ int cinder_volume(struct cinder *c, const char *id, json_t **volume, struct err 
     uint64_t end = progress_now() + SETTLE_MS, pause = 0;
     do {
         json_auto_t *answer = NULL;
-        int rv = cinder_call(c, "GET", NULL, &answer, err, "volumes/%s", id);
+        int rv = cinder_item(c, "GET", "volumes", id, &answer, err);
         json_decref(*volume);
         *volume = json_incref(json_obj(answer, "volume"));
         if (rv == 0 && strcmp(json_str_or(*volume, "id", ""), id) != 0) {
@@ -276,7 +297,7 @@ int cinder_delete(struct cinder *c, const char *id, struct err *err)
     if (rv != 0) {
         return rv == TSR_ENOENT ? 0 : rv;
     }
-    rv = cinder_call(c, "DELETE", NULL, NULL, err, "volumes/%s", id);
+    rv = cinder_item(c, "DELETE", "volumes", id, NULL, err);
     if (rv != 0) {
         return rv == TSR_ENOENT ? 0 : rv;
     }
@@ -284,9 +305,8 @@ int cinder_delete(struct cinder *c, const char *id, struct err *err)
     if (rv != 0) {
         return rv == TSR_ENOENT ? 0 : rv;
     }
-    rv = err_set(err, TSR_EIO, "the block storage service did not delete it: its status is %s",
-                 json_str_or(volume, "status", "unknown"));
-    return rv == TSR_ENOENT ? 0 : rv;
+    return err_set(err, TSR_EIO, "the block storage service did not delete it: its status is %s",
+                   json_str_or(volume, "status", "unknown"));
 }
 
 int cinder_explain(struct cinder *c, const char *id, struct err *err)

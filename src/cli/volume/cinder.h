@@ -27,6 +27,10 @@ int cinder_call(struct cinder *c, const char *method, json_t *body, json_t **out
 /* All pages of "volumes/detail", "attachments" or "messages". Each item has a valid id. Callers
  * choose from them, because a cloud may forbid any filter. */
 int cinder_list(struct cinder *c, const char *what, json_t **out, struct err *err);
+/* Calls "volumes" or "attachments" with this id, without a body. TSR_ENOENT only if the list lacks
+ * it too: one 404, for example from a late replica of the database, does not prove a deletion. */
+int cinder_item(struct cinder *c, const char *method, const char *what, const char *id,
+                json_t **out, struct err *err);
 /* Replaces *@volume by the volume's description, as soon as the service has stopped creating,
  * extending or deleting it. */
 int cinder_volume(struct cinder *c, const char *id, json_t **volume, struct err *err);

@@ -111,10 +111,17 @@ static int stop(struct run *r, struct err *err)
     return r->trouble.code == 0 ? 0 : err_set(err, r->trouble.code, "%s", r->trouble.msg);
 }
 
+/* A new volume that the service has never shown may only be late, so its record waits for a run. */
 static int abandon(struct run *r, struct err *err)
 {
-    if (volume_abandon(r->h, r->v, NULL) == 0 && r->v->stage == VOLUME_NEW) {
-        record_forget(r->v);
+    struct volume *v = r->v;
+    if (volume_abandon(r->h, v, NULL) != 0 || v->stage != VOLUME_NEW) {
+        return stop(r, err);
+    }
+    if (v->project[0] == '\0' && v->failed_mounts++ == 0) {
+        (void)record_save(v, NULL); /* otherwise it waits for another run */
+    } else {
+        record_forget(v);
     }
     return stop(r, err);
 }

@@ -175,6 +175,14 @@ static int changed_settings(void)
     return 5;
 }
 
+static int late_database(void)
+{
+    w.is_late = true;
+    check(run_sync() != CLI_OK);
+    w.is_late = false;
+    return 2;
+}
+
 static int retirement(void)
 {
     const struct lun *l = in_use();
@@ -185,9 +193,9 @@ static int retirement(void)
     return 0;
 }
 
-static int (*const stories[])(void) = {first_volume,   full_volume,           rebooted,
-                                       moved_target,   shut_down_file_system, deleted_attachment,
-                                       deleted_volume, changed_settings,      retirement};
+static int (*const stories[])(void) = {
+    first_volume,       full_volume,    rebooted,         moved_target,  shut_down_file_system,
+    deleted_attachment, deleted_volume, changed_settings, late_database, retirement};
 
 /* Returns whether the story has a call with that number. */
 static bool fail_call(int (*story)(void), int number, enum outcome outcome, int times)

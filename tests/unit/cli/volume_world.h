@@ -29,7 +29,8 @@ struct lun {
     bool exported, connected, mounted, broken, has_data;
 };
 
-enum outcome { WORKS, REFUSES, IS_DOWN, LOSES_ANSWER, KILLS_BEFORE, KILLS_AFTER, OUTCOMES };
+/* DENIES: Cinder answers 404, as one does whose replica of the database is late. */
+enum outcome { WORKS, REFUSES, DENIES, IS_DOWN, LOSES_ANSWER, KILLS_BEFORE, KILLS_AFTER, OUTCOMES };
 
 static struct world {
     struct lun luns[LUNS_MAX];
@@ -37,9 +38,9 @@ static struct world {
     struct volume_settings settings;
     char project[VOLUME_TEXT];
     time_t now;
-    bool wanted, pool_full, is_killed;
-    const char *always_fails; /* the beginning of the names of calls, or NULL */
-    const char *harm;         /* the first thing that must never happen */
+    bool wanted, pool_full, is_killed, is_late; /* late: Cinder shows no volume yet */
+    const char *always_fails;                   /* the beginning of the names of calls, or NULL */
+    const char *harm;                           /* the first thing that must never happen */
 
     /* Call number @at fails, and so do the next ones of its name. Or any call does, by chance. */
     int calls, at, times, chance_percent;
@@ -128,7 +129,7 @@ static json_t *show_list(const char *path)
     bool volumes = str_starts(path, "volumes"), first_page = strchr(path, '?') == NULL;
     json_t *items = json_array();
     for (const struct lun *l = w.luns; first_page && l < w.luns + w.count; l++) {
-        if ((volumes ? l->status : l->attach_status) != NULL) {
+        if (!w.is_late && (volumes ? l->status : l->attach_status) != NULL) {
             (void)json_array_append_new(items, volumes ? show_volume(l) : show_attachment(l));
         }
     }
@@ -159,7 +160,7 @@ static int serve_volume(const char *method, const char *path, json_t *body, json
                         ? lun_create((int)json_int(order, "size", 0), json_obj(order, "metadata"))
                         : lun_in(path);
     int gib = (int)json_int(json_obj(body, "os-extend"), "new_size", 0);
-    if (l == NULL || l->status == NULL) {
+    if (l == NULL || l->status == NULL || (w.is_late && order == NULL)) {
         return 404;
     }
     if ((strcmp(method, "DELETE") == 0 && l->attach_status != NULL) ||
@@ -244,11 +245,11 @@ PLAYED(int, http_client_call, const struct http_client_request *request,
                    : lun_in(path) != NULL ? "one"
                                           : "");
     enum outcome outcome = fate(name);
-    *reply = (struct http_client_reply){.status = 500};
+    *reply = (struct http_client_reply){.status = outcome == DENIES ? 404 : 500};
     if (acts(outcome)) {
         reply->status = serve_cinder(request->method, path, body, &answer);
     }
-    if (outcome != WORKS && outcome != REFUSES) {
+    if (outcome >= IS_DOWN) {
         return err_set(err, TSR_ECONNECT, "a played failure");
     }
     size_t size;

@@ -184,7 +184,7 @@ class RealCinder:
         for things in ("attachments", "volumes"):
             for thing in self.all(things):
                 self.call("DELETE", f"{things}/{thing['id']}")
-        lib.wait_for(lambda: not self.all("volumes"), 60, 0.2)
+        lib.wait_for(lambda: not self.call("GET", "volumes")["volumes"], 60, 0.2)  # the marker of a second page may vanish
 
 
 class Proxy(http.server.ThreadingHTTPServer):

@@ -260,6 +260,19 @@ def lost_data(site, results):
     results.check("and goes in its turn", site.create("--keep", 1).returncode == 0 and len(files(site.dir, "*.backup")) == 1)
 
 
+def delayed_deletion(site, results):
+    site.ends("deletions are delayed", site.run("config", "set", "delete_delay", "1d"), 0)
+    data = small()
+    image = site.add(data)
+    before = site.create().json["images"]
+    site.delete(image)
+    site.delete(site.add(small()))
+    done = site.create()
+    results.equal("images that can be undeleted are left out", (done.returncode, done.json["images"], done.json["read_bytes"]), (0, before - 1, 0))
+    out = site.extract(image)
+    results.check("extract takes such an image from an older backup", out and (out / "data").read_bytes() == data)
+
+
 def stored_format(site, results):
     with tarfile.open(os.path.join(lib.ROOT, "tests", "scenario", "stored", "backup-directory-1.tgz")) as archive:
         archive.extractall(site.root / "stored")
@@ -272,7 +285,7 @@ def stored_format(site, results):
 
 def main(cluster, results):
     site = Site(cluster, results)
-    for part in (first_backup, kills, during_a_run, full_disk, damage, lost_data, stored_format):
+    for part in (first_backup, kills, during_a_run, full_disk, damage, lost_data, delayed_deletion, stored_format):
         results.note(part.__name__)
         part(site, results)
 

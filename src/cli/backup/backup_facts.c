@@ -17,16 +17,16 @@ struct counts {
 
 static bool count_record(void *arg, const struct backup_record *record)
 {
-    static const char *const members[] = {"size", "state", NULL};
+    static const char *const members[] = {"deleted", "size", "state", NULL};
     struct counts *n = arg;
     if (record->db == STREAM_DB_IMAGE || record->db == STREAM_DB_HOST) {
         json_auto_t *value = json_parse_members(record->text, record->size, members);
         int64_t size = json_int(value, "size", 0);
-        if (record->db == STREAM_DB_IMAGE) {
+        if (record->db == STREAM_DB_HOST) {
+            n->hosts += !hosts_left(value);
+        } else if (json_obj(value, "deleted") == NULL) {
             n->images++;
             n->image_bytes += size > 0 && size <= INT64_MAX - n->image_bytes ? size : 0;
-        } else {
-            n->hosts += !hosts_left(value);
         }
     }
     n->users += strcmp(record->kind, "user") == 0;

@@ -38,14 +38,19 @@ static int match_image(void *arg, const struct backup_image *image)
 {
     struct extraction *x = arg;
     bool by_id = str_ieq(image->id, x->word);
-    if (!x->by_id && (by_id || (image->name[0] != '\0' && strcmp(image->name, x->word) == 0))) {
-        json_decref(x->record);
-        x->record = json_parse(image->text, image->text_size);
-        x->has_data = image->has_data;
-        x->manifest = image->manifest;
-        x->by_id = by_id;
-        x->namesakes = by_id ? 1 : x->namesakes + 1;
+    if (x->by_id || !(by_id || (image->name[0] != '\0' && strcmp(image->name, x->word) == 0))) {
+        return 0;
     }
+    json_auto_t *record = json_parse(image->text, image->text_size);
+    if (record == NULL || json_obj(record, "deleted") != NULL) {
+        return 0; /* an older backup may have it with its data */
+    }
+    json_decref(x->record);
+    x->record = json_incref(record);
+    x->has_data = image->has_data;
+    x->manifest = image->manifest;
+    x->by_id = by_id;
+    x->namesakes = by_id ? 1 : x->namesakes + 1;
     return 0;
 }
 

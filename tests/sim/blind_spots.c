@@ -44,10 +44,12 @@ static bool has_formed(struct world *w)
     return !operator_decides(w) && check_formed(w);
 }
 
+/* Hosts stop when they meet another history of what they have committed, and may then need an
+ * operator (docs/recovery.md). The invariant holds all the same. */
 static void await_cluster(struct world *w)
 {
     char why[200] = "";
-    if (!world_wait(w, has_formed, 200, HEAL_MS)) {
+    if (!world_wait(w, has_formed, 200, HEAL_MS) && !w->two_histories) {
         check_settled_why(w, why, sizeof(why));
         world_fail(w, "the cluster does not form within %d s of healing: %s", HEAL_MS / 1000, why);
     }

@@ -23,7 +23,7 @@ struct saved_host {
 struct snapshot {
     struct world *w;
     enum sim_fault fault;
-    unsigned host_count;
+    unsigned host_count, log_rollbacks;
     struct sim_host *only; /* NULL: all hosts */
     struct saved_host hosts[SIM_HOSTS_MAX + 1];
 };
@@ -137,6 +137,10 @@ static void restore(void *arg)
         }
         owed_damage_end(w);
         fault_happened(w, s->fault);
+        w->two_histories =
+            w->two_histories || (s->only != NULL && s->hosts[s->only->n].raft_fs != NULL &&
+                                 s->log_rollbacks != w->log_rollbacks);
+        w->log_rollbacks += s->only == NULL;
     }
     if (may && s->only != NULL && s->hosts[s->only->n].raft_fs != NULL && hosts_live(w) > 1) {
         fault_hurt(s->only);
@@ -152,7 +156,11 @@ static struct snapshot *snapshot_new(struct world *w, struct sim_host *only, enu
     }
     struct snapshot *s = calloc(1, sizeof(*s));
     tsr_assert(s != NULL);
-    *s = (struct snapshot){.w = w, .fault = fault, .host_count = w->host_count, .only = only};
+    *s = (struct snapshot){.w = w,
+                           .fault = fault,
+                           .host_count = w->host_count,
+                           .log_rollbacks = w->log_rollbacks,
+                           .only = only};
     for (unsigned n = 1; n <= w->host_count; n++) {
         s->hosts[n].raft_id = w->hosts[n].raft_id;
     }

@@ -163,11 +163,13 @@ struct draining {
     bool over;
 };
 
+/* The disks of a host that may merely stop can still have orphans, and the command says so. */
 static void drain_shown(void *arg, int status, json_t *result)
 {
     struct draining *d = arg;
     struct world *w = d->h->w;
-    if (!d->over && status == 0 && json_bool(result, "may_stop", false) && may_lose_host(w)) {
+    if (!d->over && status == 0 && json_bool(result, "may_stop", false) &&
+        json_bool(result, "may_remove", false) && may_lose_host(w)) {
         d->over = true;
         w->retiring = false;
         operator_destroy_host(d->h, "host.drain.show");

@@ -394,7 +394,9 @@ struct world {
     bool rolled_back;                /* some log was, so the hosts have no single history */
     uint64_t rolled_back_ms;
     bool formed;
-    bool written_off; /* some data was lost, and the faults explain it */
+    bool written_off;       /* some data was lost, and the faults explain it */
+    unsigned log_rollbacks; /* of all hosts together */
+    bool two_histories;     /* a host has returned to a log that all had left by such a rollback */
     uint64_t last_check_ms;
     unsigned holder;
     uint64_t holder_changes, leaders;

@@ -73,6 +73,7 @@ const left = (p, most) => html`<p role="status">${count(p.images_left, 'image')}
 const needed = (p) => html`<p>No image needs it any more, but without it ${p.majority ? 'no host would hold the virtual IP' : 'the cluster would lose its quorum'}.
   ${!p.majority && p.may_remove ? 'Remove it while it runs.' : 'First fix what the health page shows.'}</p>`;
 
+const looseChunks = (p) => (p?.orphan_chunks > 0 ? html`<div class="note"><p>The host keeps ${count(p.orphan_chunks, 'chunk')} of no known image, so its disk may still be needed. <code>tessera orphans</code> shows them.</p></div>` : nothing);
 const soleOrphans = (p) => (p?.orphans > 0 ? html`<div class="note"><p>No other host has the data of ${count(p.orphans, 'image')} (${bytes(p.orphan_bytes)}) that the cluster does not know.
   Before you give up this disk, keep the data with <code>tessera orphans --recover</code>.</p></div>` : nothing);
 
@@ -99,7 +100,7 @@ function drain(name) {
   const p = () => now.plan;
   open(
     (close) => html`<header><h1>${p()?.may_stop ? `${name} may be switched off` : p()?.empty ? `${name} must keep running` : p()?.drain ? `${name} is draining` : `Drain ${name}?`}</h1></header>
-      <div class="in">${problem(now.error)}${soleOrphans(p())}${!p() ? nothing : p().may_stop ? html`<p>No image needs it any more. If it stays away for good, remove it.</p>` : p().empty ? needed(p()) : p().drain ? left(p(), now.most) : plan(p())}</div>
+      <div class="in">${problem(now.error)}${soleOrphans(p())}${looseChunks(p())}${!p() ? nothing : p().may_stop ? html`<p>No image needs it any more. If it stays away for good, remove it.</p>` : p().empty ? needed(p()) : p().drain ? left(p(), now.most) : plan(p())}</div>
       <footer>
         ${p()?.drain ? html`<button class="btn" ?disabled=${now.busy} @click=${set(false)}>${p().may_stop || p().empty ? 'Use it again' : 'Stop draining'}</button>` : nothing}
         <span class="sp"></span><button class="btn" @click=${close}>Close</button>

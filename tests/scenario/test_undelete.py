@@ -12,6 +12,7 @@ import browser
 import caches
 import lib
 import machines
+import remedy
 import test_upgrade
 from test_faults_slow import preloaded
 from test_links import DATA, V3, Links
@@ -79,6 +80,8 @@ def gone_and_back(cluster, results, api, admin, owner, ann):
     api.dead("the image was deleted in between", link)
     api.works("that is made afterwards", api.make(owner, image))
     ann("tessera image delete debian-12")
+    refusal = ann.refused("tessera image undelete debian-21", 3, "no deleted image")
+    results.check("its advice finds the image", image in remedy.follow(cluster, results, "are still kept", refusal, "host1").stdout)
     ann.types("Purge", "undelete.md")
     results.check("a purge frees the space", lib.wait_until(lambda: cluster.chunk_bytes("host1") == 0, 60))
     events = lib.wait_until(lambda: [e["kind"] for e in api.ok(owner, "GET", "/v1/events?about=images&limit=5")["events"]][:1] == ["image.purged"] and

@@ -139,7 +139,7 @@ static int confirm_deletion(struct cli *cli, json_t *images)
     {
         kept = kept && image_status_in(image, IMAGE_COMPLETE);
     }
-    return confirm_loss(kept ? "This deletes, and `tessera image undelete` can undo it for a while:"
+    return confirm_loss(kept ? "This deletes, and can be undone for a while:"
                              : "This deletes, and cannot be undone:",
                         images);
 }

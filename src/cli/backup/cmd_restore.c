@@ -1,13 +1,32 @@
-/* tessera restore: sends a backup to a host that is in no cluster, over its local socket. */
+/* tessera restore: sends a backup to a host that is in no cluster, over its local socket, and then
+ * the image data, if the backup's directory has it. The cluster's generation says from which backup
+ * it began, so a second run recognizes its own work without a file of its own. */
+#include <libgen.h>
 #include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
+#include "cli/backup/backup_facts.h"
+#include "cli/backup/commands.h"
+#include "cli/backup/fill.h"
+#include "cli/backup/restore_choice.h"
+#include "cli/migrate/retry.h"
 #include "cli/transfer/transfer.h"
 #include "cli/user_file.h"
-#include "cli/backup/commands.h"
+#include "tessera/base/reason.h"
 #include "tessera/base/str.h"
 
-static void print_restored(const json_t *a)
+enum { RESTART_MS = 5000, LOOK_MS = 100 };
+
+struct restore {
+    struct cli *cli;
+    const struct backup_dir *dir; /* NULL: the backup has no image data */
+    char file[USER_FILE_ROOM];
+    bool drill, no_data;
+};
+
+static void print_restored(const struct restore *r, const json_t *a)
 {
     char when[TIME_TEXT], images[COUNT_TEXT];
     time_format_seconds(json_int(a, "made_at_us", 0), when);
@@ -22,55 +41,171 @@ static void print_restored(const json_t *a)
         (void)printf(
             "This is a drill: it leaves the real cluster, Keystone's catalog, webhooks, the "
             "endpoint hook\nand the virtual IP alone. `tessera host reset` ends it.\n");
-        return;
+    } else if (r->dir == NULL) {
+        (void)printf(
+            "Next: run `tessera host reset` and then `tessera cluster join TOKEN` on each other "
+            "host. Then\n`tessera image verify --all --quick` lists the images whose data is "
+            "missing, and `tessera orphans`\nshows data that is newer than the backup.\n");
     }
-    (void)printf(
-        "Next: run `tessera host reset` and then `tessera cluster join TOKEN` on each other "
-        "host. Then\n`tessera image verify --all --quick` lists the images whose data is "
-        "missing, and `tessera orphans`\nshows data that is newer than the backup.\n");
 }
 
-static int send_backup(struct cli *cli, int fd, int64_t size, bool drill)
+/* --- the metadata --------------------------------------------------------------------------- */
+
+/* *answer_out is set even if the host is slow to start: nothing else has the new password. */
+static int send_backup(const struct restore *r, int fd, int64_t size, json_t **answer_out)
 {
     char url[700];
     json_auto_t *answer = NULL;
-    (void)snprintf(url, sizeof(url), "%s/v1/restore%s", cli->base, drill ? "/drill" : "");
-    int rv = cli_send(cli, "POST", url, fd, cli->argv[0], size, "", &answer);
-    if (rv == CLI_OK) { /* even if the host is slow to start: nothing else has the new password */
-        rv = cli_wait_ready(cli);
-        if (cli->json) {
-            print_json(answer);
-        } else {
-            print_restored(answer);
+    (void)snprintf(url, sizeof(url), "%s/v1/restore%s", r->cli->base, r->drill ? "/drill" : "");
+    int rv = cli_send(r->cli, "POST", url, fd, r->file, size, "", &answer);
+    if (rv != CLI_OK) {
+        return rv;
+    }
+    if (!r->cli->json) {
+        print_restored(r, answer);
+        (void)fflush(stdout);
+    }
+    *answer_out = json_incref(answer);
+    return cli_wait_ready(r->cli);
+}
+
+/* NULL: the host is in no cluster, or does not answer. An earlier run may have just made it
+ * restart. */
+static json_t *ask_status(struct cli *cli)
+{
+    for (unsigned ms = 0; ms < RESTART_MS; ms += LOOK_MS) {
+        json_auto_t *answer = NULL;
+        int status = cli_try(cli, "GET", "/v1/status", NULL, &answer);
+        enum reason reason = reason_of_reply(status, answer);
+        if (status == 200 || reason == REASON_NO_CLUSTER || reason == REASON_NEW_HOST) {
+            return status == 200 ? json_incref(answer) : NULL;
         }
+        retry_pause(LOOK_MS);
+    }
+    return NULL;
+}
+
+static bool same_text(const json_t *a, const char *key, const json_t *b, const char *other_key)
+{
+    return strcmp(json_str_or(a, key, ""), json_str_or(b, other_key, "")) == 0;
+}
+
+static bool began_from(const struct restore *r, const json_t *status, const json_t *facts)
+{
+    const json_t *generation = json_obj(status, "generation");
+    return strcmp(json_str_or(generation, "cause", ""), "restore") == 0 &&
+           json_int(generation, "index", 0) == json_int(facts, "index", -1) &&
+           json_bool(generation, "drill", false) == r->drill &&
+           same_text(generation, "parent", facts, "generation");
+}
+
+/* What a restore would answer, if the host was restored from this backup already; or NULL. */
+static json_t *find_earlier_run(const struct restore *r)
+{
+    struct err err = {0};
+    json_auto_t *facts = NULL, *starting = ask_status(r->cli);
+    if (starting == NULL || backup_facts(fs_real(), r->file, &facts, &err) != 0 ||
+        !began_from(r, starting, facts) || cli_wait_ready(r->cli) != CLI_OK) {
+        return NULL;
+    }
+    json_auto_t *status = ask_status(r->cli);
+    if (!began_from(r, status, facts) || !same_text(status, "cluster_id", facts, "cluster_id")) {
+        return NULL;
+    }
+    if (!r->cli->json) {
+        (void)printf("The metadata was restored from this backup at %s, and stays as it is now.\n",
+                     json_str_or(json_obj(status, "generation"), "at", "?"));
+    }
+    return json_pack("{s:s?,s:s?,s:O?,s:O?,s:b,s:b}", "cluster_id", json_str(status, "cluster_id"),
+                     "host", json_str(status, "answered_by"), "made_at_us",
+                     json_object_get(facts, "made_at_us"), "images",
+                     json_object_get(facts, "images"), "drill", r->drill, "continued", true);
+}
+
+/* --- all of it ------------------------------------------------------------------------------ */
+
+static int restore_data(const struct restore *r, json_t *answer)
+{
+    json_t *data = NULL;
+    int rv = r->no_data ? CLI_OK : fill_run(r->cli, r->dir, false, &data);
+    json_object_set_new(answer, "data", data != NULL ? data : json_null());
+    if (utf8_valid(r->file, strlen(r->file))) {
+        json_set_str(answer, "file", r->file);
+    }
+    if (rv == CLI_OK && !r->cli->json && !r->drill) {
+        (void)printf("Next: let the other hosts join%s (docs/restore.md).\n",
+                     r->no_data ? ", and then fill in the image data" : "");
     }
     return rv;
 }
 
-int cmd_restore(struct cli *cli)
+static int restore_from(const struct restore *r, int fd, int64_t size)
 {
-    int64_t size = 0;
-    bool drill = cli_flag(cli, "--drill");
-    if (cli->argc != 1) {
+    struct cli *cli = r->cli;
+    int rv = cli_connect(cli);
+    if (rv != CLI_OK) {
+        return rv;
+    }
+    if (cli->socket == NULL) {
+        (void)fprintf(
+            stderr, "tessera: this works only on the host itself; name its socket with --socket\n");
         return CLI_USAGE;
     }
-    int fd = user_file_read(cli->argv[0], &size);
+    if (r->dir != NULL && !cli->json) {
+        (void)printf("Restoring %s\n", r->file);
+    }
+    json_auto_t *answer = r->dir != NULL ? find_earlier_run(r) : NULL;
+    if (answer == NULL) {
+        rv = send_backup(r, fd, size, &answer);
+    }
+    if (rv == CLI_OK && r->dir != NULL) {
+        rv = restore_data(r, answer);
+    }
+    if (answer != NULL && cli->json) {
+        print_json(answer);
+    }
+    return rv;
+}
+
+static int restore_file(const struct restore *r)
+{
+    int64_t size = 0;
+    int fd = user_file_read(r->file, &size);
     if (fd < 0) {
         return CLI_FAILED;
     }
     if (size < 0) {
         (void)fprintf(stderr, "tessera: %s is not a regular file: save the backup in one first\n",
-                      cli->argv[0]);
-        (void)close(fd);
-        return CLI_FAILED;
+                      r->file);
     }
-    int rv = cli_connect(cli);
-    if (rv == CLI_OK && cli->socket == NULL) {
-        (void)fprintf(
-            stderr, "tessera: this works only on the host itself; name its socket with --socket\n");
-        rv = CLI_USAGE;
-    }
-    rv = rv == CLI_OK ? send_backup(cli, fd, size, drill) : rv;
+    int rv = size < 0 ? CLI_FAILED : restore_from(r, fd, size);
     (void)close(fd);
     return rv;
+}
+
+int cmd_restore(struct cli *cli)
+{
+    struct restore r = {
+        .cli = cli, .drill = cli_flag(cli, "--drill"), .no_data = cli_flag(cli, "--no-data")};
+    char parent[USER_FILE_ROOM];
+    struct stat st;
+    struct err err = {0};
+    if (cli->argc != 1 || !str_copy(r.file, sizeof(r.file), cli->argv[0])) {
+        return CLI_USAGE;
+    }
+    bool chooses = !user_file_is_standard(r.file) && stat(r.file, &st) == 0 && S_ISDIR(st.st_mode);
+    const char *folder = chooses ? cli->argv[0] : dirname(memcpy(parent, r.file, sizeof(parent)));
+    if (!chooses && (user_file_is_standard(r.file) || !backup_dir_is(folder))) {
+        return restore_file(&r);
+    }
+    backup_dir_auto_t dir = {.lock = -1};
+    int rv = backup_dir_open(&dir, folder, BACKUP_DIR_READ, &err);
+    if (rv != 0) {
+        (void)fprintf(stderr, "tessera: %s: %s%s\n", folder, err.msg,
+                      rv == TSR_ENOENT ? " To restore only the metadata, name a backup's file."
+                                       : "");
+        return CLI_FAILED;
+    }
+    r.dir = &dir;
+    return !chooses || restore_choice_find(&dir, r.file) ? restore_file(&r) : CLI_FAILED;
 }

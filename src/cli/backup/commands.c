@@ -65,15 +65,30 @@ const struct cli_command cli_backup_commands[] = {
         .run = cmd_backup_prune,
     },
     {
+        .name = "backup fill",
+        .args = "DIRECTORY [--quick]",
+        .group = CLI_GROUP_BACKUP,
+        .help = "Give images their lost data back from a backup",
+        .details = "This sends the data of each image that has no whole replica on a running host. "
+                   "It exits with 0 only if every image can be served afterwards.",
+        .options = CLI_OPTIONS({"--quick", "Do not hash the replicas that are there"}),
+        .examples = CLI_EXAMPLES("tessera backup fill /srv/backups"),
+        .run = cmd_backup_fill,
+    },
+    {
         .name = "restore",
-        .args = "FILE [--drill]",
+        .args = "FILE|DIRECTORY [--drill] [--no-data]",
         .group = CLI_GROUP_BACKUP,
         .help = "Restore a cluster from a backup",
-        .details = "Run this on a host that is not in a cluster.",
-        .options =
-            CLI_OPTIONS({"--drill", "Rehearse the restore without affecting the real cluster, "
-                                    "Keystone's catalog, webhooks or the virtual IP"}),
-        .examples = CLI_EXAMPLES("tessera restore tessera.backup --drill"),
+        .details = "Run this on a host that is not in a cluster. Of a directory with image data, "
+                   "it restores the newest complete backup and all data. After an interruption, "
+                   "the same command continues.",
+        .options = CLI_OPTIONS(
+            {"--drill", "Rehearse the restore without affecting the real cluster, "
+                        "Keystone's catalog, webhooks or the virtual IP"},
+            {"--no-data", "Restore only the metadata, so that more hosts can join first"}),
+        .examples =
+            CLI_EXAMPLES("tessera restore /srv/backups", "tessera restore tessera.backup --drill"),
         .run = cmd_restore,
     },
     {0},

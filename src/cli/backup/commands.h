@@ -12,6 +12,7 @@ int cmd_backup_show_directory(struct cli *cli);
 int cmd_backup_verify(struct cli *cli);
 int cmd_backup_extract(struct cli *cli);
 int cmd_backup_prune(struct cli *cli);
+int cmd_backup_fill(struct cli *cli);
 int cmd_restore(struct cli *cli);
 
 #endif

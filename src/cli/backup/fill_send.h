@@ -1,0 +1,33 @@
+/* Sends the data of one image from a backup directory to the cluster. It prints nothing. */
+#ifndef CLI_BACKUP_FILL_SEND_H
+#define CLI_BACKUP_FILL_SEND_H
+
+#include "cli/backup/backup_dir.h"
+#include "cli/migrate/site.h"
+#include "tessera/base/manifest.h"
+
+enum fill_sent {
+    FILL_STORED,
+    FILL_FAILED, /* the backup lacks the data, or the cluster has refused it */
+    FILL_NO_ROOM,
+    FILL_NOT_NOW,   /* another attempt may succeed */
+    FILL_NO_ANSWER, /* the host is gone */
+};
+
+struct fill_send {
+    struct site_link *link;
+    const struct backup_dir *dir;
+    const char *image, *manifest; /* its id, and the digest in hexadecimal digits */
+    int64_t too_large;            /* data that takes so much room is known not to fit */
+    void (*progress)(void *arg, int64_t done);
+    void *arg;
+    /* out */
+    int64_t stored; /* the room that it takes */
+    struct err err; /* unless it was stored */
+};
+enum fill_sent fill_send(struct fill_send *s);
+
+/* Whether the directory has the files of all chunks, which are not read. */
+int fill_send_check_names(const struct backup_dir *dir, const struct manifest *m, struct err *err);
+
+#endif

@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """docs/monitoring.md, timed commands: every host shows the last good run, and warns of a failed or overdue one."""
+import os
 import subprocess
 
 import blame
@@ -43,5 +44,26 @@ def reports(site, results):
     results.equal("an id that is gone is refused", one.command("run", "forget", run["id"])[0], 3)
 
 
+def backups(site, results):
+    host, = site.cluster(1)
+    host.upload(1)
+    folder = os.path.join(site.dir, "backups")
+
+    def runs():
+        return [(run["subject"], run["every_seconds"], run["good_at"] is not None, run["error"] is not None) for run in host.status()["runs"]]
+    host.backup("plain")
+    results.equal("a plain backup is no run, and a bad interval is refused", (host.command("backup", "create", folder, "--every", "soon")[0], runs()), (2, []))
+    host.must("backup", "create", folder, "--data", "--init")
+    host.must("backup", "create", folder + "/", "--data", "--every", "24h")
+    results.equal("a backup with data is one", (runs(), host.status()["runs"][0]["facts"]["images"]), ([(folder, 86400, True, False)], 1))
+    os.rename(folder, folder + ".away")
+    results.equal("it fails without its disk", host.command("backup", "create", folder, "--data", "--every", "24h")[0], 1)
+    host.backup("plain", "--every", "1h")
+    results.check("the status says why, although another schedule works", "mounted" in host.warns("RUN_FAILED") and len(runs()) == 2, str(runs()))
+    os.rename(folder + ".away", folder)
+    host.must("backup", "create", folder, "--data")
+    results.check("a good run by hand ends the warning", "RUN_FAILED" not in host.warnings() and (folder, 86400, True, False) in runs())
+
+
 if __name__ == "__main__":
-    raise SystemExit(machines.run("runs", reports))
+    raise SystemExit(machines.run("runs", reports, backups))

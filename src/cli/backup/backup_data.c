@@ -26,11 +26,13 @@ struct data_run {
     json_t *lacking; /* in the last round */
     bool committed;
     int64_t images, freed;
+    struct err failure; /* why no backup was made, if that is known here */
 };
 
-static int complain(const struct data_run *r, const struct err *err)
+static int complain(struct data_run *r, const struct err *err)
 {
     int code = err->code;
+    r->failure = *err;
     (void)fprintf(stderr, "tessera: no backup was made in %s: %s\n", r->dir.path, err->msg);
     if (code == TSR_ENOSPC) {
         (void)fputs("tessera: make room, or delete old backups and run `tessera backup prune`. The "
@@ -201,7 +203,32 @@ static int run_locked(struct data_run *r, size_t keep)
     return good ? CLI_OK : CLI_FAILED;
 }
 
-int backup_data_create(struct backup_fetch *file, const char *path, bool init, size_t keep)
+/* NULL: the run was good. The text names no image, because it is not filtered for its readers. */
+static const char *cause_of(const struct data_run *r, int code)
+{
+    if (!r->committed) {
+        return r->failure.code != 0 ? r->failure.msg : "the metadata could not be saved";
+    }
+    if (json_array_size(r->lacking) > 0) {
+        return "the backup is partial, because the data of some images cannot be read";
+    }
+    if (r->file->stale) {
+        return "the backup may be stale, because the host had no quorum";
+    }
+    return code != CLI_OK ? "the directory could not be synced or pruned" : NULL;
+}
+
+static void report_end(const struct data_run *r, const struct run_report *run, int code)
+{
+    run_report_end(r->file->cli, run, cause_of(r, code),
+                   json_pack("{s:I,s:I,s:I,s:I}", "images", (json_int_t)r->images, "lacking_images",
+                             (json_int_t)json_array_size(r->lacking), "read_bytes",
+                             (json_int_t)r->copy.read_bytes, "written_bytes",
+                             (json_int_t)r->copy.written_bytes));
+}
+
+int backup_data_create(struct backup_fetch *file, const char *path, bool init, size_t keep,
+                       const struct run_report *run)
 {
     struct err err = {0};
     json_auto_t *reasons = tsr_need(json_object());
@@ -212,6 +239,7 @@ int backup_data_create(struct backup_fetch *file, const char *path, bool init, s
                  ? run_locked(&r, keep)
                  : complain(&r, &err);
     backup_dir_close(&r.dir);
+    report_end(&r, run, rv);
     json_decref(r.lacking);
     return rv;
 }

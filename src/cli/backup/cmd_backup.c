@@ -128,61 +128,100 @@ static bool means_directory(const char *target, bool keeps)
            (access(target, F_OK) != 0 && (keeps || target[strlen(target) - 1] == '/'));
 }
 
-static int create_with_data(struct backup_fetch *file, const char *target, bool init, size_t keep)
+static int create_with_data(struct backup_fetch *file, const char *target, bool init, size_t keep,
+                            struct run_report *run)
 {
     int rv = cli_connect(file->cli);
     if (rv != CLI_OK) {
         return rv;
     }
-    return init && !make_directory(target) ? CLI_FAILED
-                                           : backup_data_create(file, target, init, keep);
+    if (init && !make_directory(target)) {
+        return CLI_FAILED;
+    }
+    run_report_begin(file->cli, run);
+    return backup_data_create(file, target, init, keep, run);
+}
+
+static int write_and_prune(struct creation *c, const char *target, size_t keep)
+{
+    char path[USER_FILE_ROOM];
+    if (c->in_folder && !make_directory(target)) {
+        return CLI_FAILED;
+    }
+    if (c->in_folder) {
+        backup_folder_reserve(target, path);
+    }
+    int rv = write_backup(c, c->in_folder ? path : target);
+    if (rv != CLI_OK) {
+        return rv;
+    }
+    if (c->in_folder) {
+        backup_folder_tidy(target);
+    }
+    bool pruned = keep == 0 || backup_folder_prune(target, c->file.to.path, keep, NULL, NULL);
+    print_created(c, c->in_folder || c->diverted ? c->file.to.path : target);
+    return c->diverted ? CLI_UNAVAILABLE : pruned ? CLI_OK : CLI_FAILED;
+}
+
+/* Such a backup is reported only if it has a schedule, so that it hides no failed one with data. */
+static int create_without_data(struct creation *c, const char *target, size_t keep,
+                               struct run_report *run)
+{
+    if (backup_dir_is(target)) {
+        (void)fprintf(stderr, "tessera: %s holds backups with image data, so it needs --data\n",
+                      target);
+        return CLI_FAILED;
+    }
+    c->in_folder = means_directory(target, keep > 0);
+    if (keep > 0 && !c->in_folder) {
+        (void)fprintf(stderr, "tessera: --keep needs a directory, but %s is not one\n", target);
+        return CLI_FAILED;
+    }
+    if (!c->in_folder && strlen(target) >= USER_FILE_ROOM) {
+        return CLI_USAGE;
+    }
+    int rv = cli_connect(c->file.cli);
+    if (rv != CLI_OK) {
+        return rv;
+    }
+    run_report_begin(c->file.cli, run);
+    rv = write_and_prune(c, target, keep);
+    if (run->every_ms > 0) {
+        const char *cause = rv != CLI_OK ? "the command's output has the cause" : NULL;
+        run_report_end(c->file.cli, run, c->file.stale ? "the backup may be stale" : cause, NULL);
+    }
+    return rv;
+}
+
+/* Links are not followed, so that the name stays the same while the disk is not mounted. */
+static const char *absolute_path(const char *target, char out[USER_FILE_ROOM])
+{
+    char_auto_t *here = target[0] != '/' ? getcwd(NULL, 0) : NULL;
+    (void)snprintf(out, USER_FILE_ROOM, "%s%s%s", here != NULL ? here : "",
+                   here != NULL && here[1] != '\0' ? "/" : "",
+                   target + (str_starts(target, "./") ? 2 : 0));
+    for (size_t size = strlen(out); size > 1 && out[size - 1] == '/'; size--) {
+        out[size - 1] = '\0';
+    }
+    return out;
 }
 
 int cmd_backup_create(struct cli *cli)
 {
     const char *keep = cli_option(cli, "--keep");
     struct creation c = {.file = {.cli = cli, .secrets = cli_flag(cli, "--with-secrets")}};
+    struct run_report run = {.kind = "backup"};
     bool data = cli_flag(cli, "--data"), init = cli_flag(cli, "--init");
-    char path[USER_FILE_ROOM];
+    char subject[USER_FILE_ROOM];
     int64_t count = 0;
-    if (cli->argc != 1 || (init && !data) ||
+    if (!run_report_option(cli, &run) || cli->argc != 1 || (init && !data) ||
         (keep != NULL && str_to_i64(keep, 1, KEEP_MAX, &count) != 0)) {
         return CLI_USAGE;
     }
     const char *target = cli->argv[0];
-    if (data) {
-        return create_with_data(&c.file, target, init, (size_t)count);
-    }
-    if (backup_dir_is(target)) {
-        (void)fprintf(stderr, "tessera: %s holds backups with image data, so it needs --data\n",
-                      target);
-        return CLI_FAILED;
-    }
-    c.in_folder = means_directory(target, keep != NULL);
-    if (keep != NULL && !c.in_folder) {
-        (void)fprintf(stderr, "tessera: --keep needs a directory, but %s is not one\n", target);
-        return CLI_FAILED;
-    }
-    if (!c.in_folder && !str_copy(path, sizeof(path), target)) {
-        return CLI_USAGE;
-    }
-    int rv = cli_connect(cli);
-    if (rv == CLI_OK && c.in_folder) {
-        if (!make_directory(target)) {
-            return CLI_FAILED;
-        }
-        backup_folder_reserve(target, path);
-    }
-    if (rv != CLI_OK || (rv = write_backup(&c, path)) != CLI_OK) {
-        return rv;
-    }
-    if (c.in_folder) {
-        backup_folder_tidy(target);
-    }
-    bool pruned =
-        keep == NULL || backup_folder_prune(target, c.file.to.path, (size_t)count, NULL, NULL);
-    print_created(&c, c.in_folder || c.diverted ? c.file.to.path : path);
-    return c.diverted ? CLI_UNAVAILABLE : pruned ? CLI_OK : CLI_FAILED;
+    run.subject = absolute_path(target, subject);
+    return data ? create_with_data(&c.file, target, init, (size_t)count, &run)
+                : create_without_data(&c, target, (size_t)count, &run);
 }
 
 /* --- show ----------------------------------------------------------------------------------- */

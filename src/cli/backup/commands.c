@@ -3,7 +3,7 @@
 const struct cli_command cli_backup_commands[] = {
     {
         .name = "backup create",
-        .args = "FILE|DIRECTORY [--data [--init]] [--with-secrets] [--keep N]",
+        .args = "FILE|DIRECTORY [--data [--init]] [--with-secrets] [--keep N] [--every TIME]",
         .group = CLI_GROUP_BACKUP,
         .help = "Back up the cluster's metadata, or its images too",
         .details = "A backup is a snapshot of image records, projects, users and quotas. With "
@@ -16,7 +16,9 @@ const struct cli_command cli_backup_commands[] = {
             {"--data", "Include the image data; this needs a directory"},
             {"--init", "Prepare a new or empty directory for --data"},
             {"--with-secrets", "Include passwords and keys; this works only over the local socket"},
-            {"--keep N", "Keep only the newest N backups in the directory"}),
+            {"--keep N", "Keep only the newest N backups in the directory"},
+            {"--every TIME",
+             "A timer runs this so often, such as 24h; the status warns if it stops"}),
         .examples = CLI_EXAMPLES("tessera backup create tessera.backup",
                                  "tessera backup create /srv/backups --keep 14",
                                  "tessera backup create /srv/images --data --init"),

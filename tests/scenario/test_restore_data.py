@@ -124,10 +124,11 @@ def site_is_lost(site, results):
     set_passwords(one, site)
     results.check("each user gets the same bytes and the same refusals", as_users(one, images) == rights)
 
+    everything = one.files()  # for a moment after their join, the records say that the others have their old replicas
     two.start().join(one)
     three.start().join(one)
     results.check("hosts that join later get their replicas, and the cluster is healthy",
-                  lib.wait_until(lambda: not one.call("GET", "/v1/replicas?missing=true").json()["images"] and
+                  lib.wait_until(lambda: two.files() | three.files() >= everything and not one.call("GET", "/v1/replicas?missing=true").json()["images"] and
                                  not set(one.warnings()) - {"FSYNC_SLOW", "HOST_SLOW"}, 90, 0.3), str(one.warnings()))
     results.check("nothing is an orphan", not one.status()["notes"], str(one.status()["notes"]))
     machines.settle(one, two, three)

@@ -82,7 +82,5 @@ const struct inspect_verdict *inspect_verdict(const struct inspect *i);
 struct inspect_hardware {
     const char *firmware, *disk_bus;
 };
-/* What the descriptor of an OVA says of the machine. */
-struct inspect_hardware inspect_ovf(const char *text, size_t size);
 
 #endif

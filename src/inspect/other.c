@@ -5,6 +5,7 @@
 #include <strings.h>
 
 #include "inspect/private.h"
+#include "tessera/base/assert.h"
 #include "tessera/base/str.h"
 
 enum { TAR_AT_MAGIC = 257, TAR_NAME = 100, TAR_AT_SUM = 148, TAR_SUM = 8 };
@@ -15,7 +16,7 @@ struct start {
     const char *name;
 };
 
-static const struct start starts[] = {
+static const struct start packings[] = {
     {"\x1f\x8b\x08", 3, "packed with gzip"},
     {"\xfd"
      "7zXZ",
@@ -32,16 +33,33 @@ static const struct start starts[] = {
     {"PK\x03\x04", 4, "a zip archive"},
     {"Rar!\x1a\x07", 6, "a rar archive"},
     {"VMA\0", 4, "a backup of Proxmox VE"},
+};
+
+/* Data that was stored as a raw disk is not marked for these. They matter for unpacking. */
+static const struct start rare_packings[] = {
+    {"07070", 5, "a cpio archive"},
+    {"!<arch>\n", 8, "an ar archive"},
+    {"MSCF\0\0\0\0", 8, "a cab archive"},
+    {"MSWIM\0\0\0", 8, "a wim archive"},
+    {"xar!\0", 5, "a xar archive"},
+    {"PK\x07\x08", 4, "one part of a split zip archive"},
+    {"PK00PK", 6, "one part of a split zip archive"},
+    {"PK\x05\x06", 4, "an empty zip archive"},
+    {"\x02\x21\x4c\x18", 4, "packed with lz4"},
+};
+
+static const struct start documents[] = {
     {"%PDF-", 5, "a PDF document"},
     {"<?xml", 5, "an XML document"},
     {"version https://git-lfs", 23, "a pointer of Git LFS"},
 };
 
-static const struct start *find_start(const uint8_t *head, size_t size)
+static const char *find_start(const struct start *starts, size_t count, const uint8_t *head,
+                              size_t size)
 {
-    for (size_t n = 0; n < sizeof(starts) / sizeof(starts[0]); n++) {
+    for (size_t n = 0; n < count; n++) {
         if (size >= starts[n].size && memcmp(head, starts[n].bytes, starts[n].size) == 0) {
-            return &starts[n];
+            return starts[n].name;
         }
     }
     return NULL;
@@ -49,16 +67,23 @@ static const struct start *find_start(const uint8_t *head, size_t size)
 
 /* Old archives have no magic number, but the sum of all bytes, in which the sum itself counts as
  * spaces. */
-static bool is_tar(const uint8_t *head)
+bool inspect_is_tar(const uint8_t *head, size_t size)
 {
+    if (size < INSPECT_SECTOR) {
+        return false;
+    }
     char text[TAR_SUM + 1] = "";
     unsigned long sum = TAR_SUM * ' ';
     memcpy(text, head + TAR_AT_SUM, TAR_SUM);
     for (size_t n = 0; n < INSPECT_SECTOR; n++) {
         sum += n < TAR_AT_SUM || n >= TAR_AT_SUM + TAR_SUM ? head[n] : 0;
     }
-    return memcmp(head + TAR_AT_MAGIC, "ustar", 5) == 0 ||
-           (head[0] != 0 && strtoul(text, NULL, 8) == sum);
+    return head[0] != 0 && strtoul(text, NULL, 8) == sum;
+}
+
+static bool is_tar(const uint8_t *head)
+{
+    return memcmp(head + TAR_AT_MAGIC, "ustar", 5) == 0 || inspect_is_tar(head, INSPECT_SECTOR);
 }
 
 /* lzma has no magic number. Its header has the usual properties, a dictionary of 2^n or 3 * 2^n
@@ -123,13 +148,22 @@ bool inspect_is_text(const uint8_t *head, size_t size)
     return beyond_ascii <= size / 4 || utf8_valid((const char *)head, size);
 }
 
+static const char *usual_packing(const uint8_t *head, size_t size)
+{
+    const char *name = find_start(packings, array_len(packings), head, size);
+    name = name != NULL ? name : archive_name(head, size);
+    return name == NULL && is_lzma(head, size) ? "packed with lzma" : name;
+}
+
+const char *inspect_packing(const uint8_t *head, size_t size)
+{
+    const char *name = usual_packing(head, size);
+    return name != NULL ? name : find_start(rare_packings, array_len(rare_packings), head, size);
+}
+
 const char *inspect_other_name(const uint8_t *head, size_t size)
 {
-    const struct start *start = find_start(head, size);
-    const char *archive = archive_name(head, size);
-    return start != NULL         ? start->name
-           : archive != NULL     ? archive
-           : is_lzma(head, size) ? "packed with lzma"
-           : is_page(head, size) ? "an HTML page"
-                                 : NULL;
+    const char *name = usual_packing(head, size);
+    name = name != NULL ? name : find_start(documents, array_len(documents), head, size);
+    return name == NULL && is_page(head, size) ? "an HTML page" : name;
 }

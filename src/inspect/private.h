@@ -9,6 +9,7 @@
 #define INSPECT_PRIVATE_H
 
 #include "tessera/inspect.h"
+#include "tessera/inspect/other.h"
 #include "tessera/base/reason.h"
 
 enum {
@@ -151,8 +152,6 @@ const char *inspect_mbr_trouble(const uint8_t *sector);
 /* Returns a name for data that has none of the formats, for messages: "packed with gzip", "an HTML
  * page". NULL: it is unknown. @size of @head: up to INSPECT_HEAD. */
 const char *inspect_other_name(const uint8_t *head, size_t size);
-/* Is this the beginning of a text, such as the error message of a server? */
-bool inspect_is_text(const uint8_t *head, size_t size);
 /* Does the data begin with a text that QEMU takes for a vmdk descriptor? @size: at most a
  * sector. */
 bool inspect_vmdk_text_found(const uint8_t *data, size_t size);

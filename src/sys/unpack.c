@@ -7,9 +7,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "sys/archive/extract.h"
 #include "sys/decompress.h"
-#include "sys/extract.h"
 #include "tessera/base/assert.h"
+#include "tessera/inspect/other.h"
 
 enum { BETWEEN_BYTES = 1 << 18 };
 
@@ -19,6 +20,13 @@ struct unpack {
     bool decided; /* whether there is an inner layer */
     bool drained; /* this layer has produced everything */
     struct unpack *inner;
+    uint64_t size_max;
+    /* of the outermost layer */
+    bool unchecked; /* `head` must still pass unpack_check_plain */
+    bool judged;    /* the output has ended, and was found good */
+    uint8_t head[UNPACK_HEAD];
+    size_t head_size;
+
     size_t at, size; /* what `between` has for the inner layer, or for the caller */
     uint8_t between[BETWEEN_BYTES];
 };
@@ -39,6 +47,10 @@ static const struct {
 
 enum unpack_kind unpack_detect(const void *head, size_t size)
 {
+    if (inspect_is_tar(head,
+                       size)) { /* it begins with a name, which may look like a magic number */
+        return UNPACK_TAR;
+    }
     for (size_t n = 0; n < array_len(magic); n++) {
         if (size >= magic[n].at + magic[n].size &&
             memcmp((const char *)head + magic[n].at, magic[n].bytes, magic[n].size) == 0) {
@@ -52,6 +64,18 @@ const char *unpack_name(enum unpack_kind kind)
 {
     static const char *const names[] = {"none", "gzip", "xz", "zstd", "bzip2", "tar", "zip"};
     return names[kind];
+}
+
+int unpack_check_plain(const void *head, size_t size, struct err *err)
+{
+    const char *is = inspect_packing(head, size);
+    if (is == NULL) {
+        return 0;
+    }
+    return err_set(err, TSR_EMEDIA,
+                   "What cannot be unpacked any further is %.*s: no guest can boot it. Unpack all "
+                   "its layers yourself, and upload the disk.",
+                   (int)strcspn(is, ":"), is);
 }
 
 static bool is_archive(enum unpack_kind kind)
@@ -69,6 +93,7 @@ int unpack_new(enum unpack_kind kind, struct unpack **out)
         free(u);
         return rv;
     }
+    u->size_max = UINT64_MAX;
     *out = u;
     return 0;
 }
@@ -86,21 +111,49 @@ void unpack_free(struct unpack *u)
 
 size_t unpack_memory(const struct unpack *u)
 {
-    enum { EXTRACT_MEMORY = 8 << 20 }; /* descriptors, manifests and the map of a sparse file */
     size_t sum = 0;
     for (; u != NULL; u = u->inner) {
-        sum += sizeof(*u) +
-               (u->decompress != NULL ? decompress_memory(u->decompress) : EXTRACT_MEMORY);
+        sum += sizeof(*u) + (u->decompress != NULL ? decompress_memory(u->decompress)
+                                                   : extract_memory(u->extract));
     }
     return sum;
 }
 
-struct inspect_hardware unpack_hardware(const struct unpack *u)
+void unpack_demand_plain(struct unpack *u)
+{
+    u->unchecked = true;
+}
+
+void unpack_limit(struct unpack *u, uint64_t size_max)
+{
+    u->size_max = size_max;
+    if (u->extract != NULL) {
+        extract_limit(u->extract, size_max);
+    }
+}
+
+/* NULL: no layer is an archive. */
+static struct extract *archive_of(const struct unpack *u)
 {
     while (u != NULL && u->extract == NULL) {
         u = u->inner;
     }
-    return u != NULL ? extract_hardware(u->extract) : (struct inspect_hardware){0};
+    return u != NULL ? u->extract : NULL;
+}
+
+bool unpack_paused(const struct unpack *u)
+{
+    return archive_of(u) != NULL && extract_paused(archive_of(u));
+}
+
+int64_t unpack_size(const struct unpack *u)
+{
+    return archive_of(u) != NULL ? extract_size(archive_of(u)) : -1;
+}
+
+struct inspect_hardware unpack_hardware(const struct unpack *u)
+{
+    return archive_of(u) != NULL ? extract_hardware(archive_of(u)) : (struct inspect_hardware){0};
 }
 
 /* A step of this layer alone. */
@@ -110,6 +163,9 @@ static int own_step(struct unpack *u, const void **in, size_t *in_size, bool las
     size_t given = *in_size;
     int rv = u->extract != NULL ? extract_step(u->extract, in, in_size, last, out, out_size, err)
                                 : decompress_step(u->decompress, in, in_size, out, out_size);
+    if (u->extract != NULL && (rv != 0 || extract_paused(u->extract))) {
+        return rv;
+    }
     if (rv == 0 && *out_size == 0 && *in_size == given && given > 0) {
         rv = TSR_ECORRUPT;
     }
@@ -136,9 +192,13 @@ static int decide(struct unpack *u)
     int rv = unpack_new(kind, &u->inner);
     if (rv == 0) {
         u->inner->decided = u->extract != NULL;
+        unpack_limit(u->inner, u->size_max);
     }
     return rv;
 }
+
+static int layers_step(struct unpack *u, const void **in, size_t *in_size, bool last, void *out,
+                       size_t *out_size, struct err *err);
 
 /* Passes on what `between` has. */
 static int pass_on(struct unpack *u, void *out, size_t *out_size, struct err *err)
@@ -147,7 +207,7 @@ static int pass_on(struct unpack *u, void *out, size_t *out_size, struct err *er
     size_t left = u->size - u->at;
     int rv = 0;
     if (u->inner != NULL) {
-        rv = unpack_step(u->inner, &from, &left, u->drained, out, out_size, err);
+        rv = layers_step(u->inner, &from, &left, u->drained, out, out_size, err);
     } else {
         *out_size = left < *out_size ? left : *out_size;
         memcpy(out, from, *out_size);
@@ -160,8 +220,8 @@ static int pass_on(struct unpack *u, void *out, size_t *out_size, struct err *er
     return rv;
 }
 
-int unpack_step(struct unpack *u, const void **in, size_t *in_size, bool last, void *out,
-                size_t *out_size, struct err *err)
+static int layers_step(struct unpack *u, const void **in, size_t *in_size, bool last, void *out,
+                       size_t *out_size, struct err *err)
 {
     size_t room = *out_size, given = *in_size;
     for (;;) {
@@ -172,7 +232,7 @@ int unpack_step(struct unpack *u, const void **in, size_t *in_size, bool last, v
         if (u->decided) {
             size_t had = u->size;
             int rv = pass_on(u, out, out_size, err);
-            if (rv != 0 || *out_size > 0 || (had == 0 && u->drained)) {
+            if (rv != 0 || *out_size > 0 || (had == 0 && u->drained) || unpack_paused(u->inner)) {
                 return rv;
             }
             if (had > 0) {
@@ -193,4 +253,36 @@ int unpack_step(struct unpack *u, const void **in, size_t *in_size, bool last, v
             return rv;
         }
     }
+}
+
+static int check_head(struct unpack *u, const void *out, size_t size, bool ended, struct err *err)
+{
+    size_t n = size < UNPACK_HEAD - u->head_size ? size : UNPACK_HEAD - u->head_size;
+    memcpy(u->head + u->head_size, out, n);
+    u->head_size += n;
+    u->unchecked = u->head_size < UNPACK_HEAD && !ended;
+    return u->unchecked ? 0 : unpack_check_plain(u->head, u->head_size, err);
+}
+
+int unpack_step(struct unpack *u, const void **in, size_t *in_size, bool last, void *out,
+                size_t *out_size, struct err *err)
+{
+    size_t given = *in_size;
+    int rv = layers_step(u, in, in_size, last, out, out_size, err);
+    bool ended = last && given == 0 && *out_size == 0 && !unpack_paused(u);
+    if (rv == 0 && u->unchecked) {
+        rv = check_head(u, out, *out_size, ended, err);
+    }
+    struct extract *archive = archive_of(u);
+    if (rv != 0 || archive == NULL || u->judged) {
+        return rv;
+    }
+    if (!ended) {
+        extract_unpacked(archive, out, *out_size);
+        return 0;
+    }
+    tsr_assert(extract_ended(archive));
+    rv = extract_verdict(archive, err);
+    u->judged = rv == 0;
+    return rv;
 }

@@ -33,7 +33,7 @@ static struct result run(struct fuzz_in in, enum unpack_kind kind, uint32_t seed
         struct err err = {0};
         r.rv = unpack_step(u, &at, &left, r.used + left == in.size, out, &made, &err);
         fuzz_check(left <= given && made <= room);
-        if (r.rv != 0 || (left == given && made == 0)) {
+        if (r.rv != 0 || (left == given && made == 0 && !unpack_paused(u))) {
             r.ended = r.rv == 0;
             break;
         }

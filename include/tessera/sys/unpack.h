@@ -7,6 +7,7 @@
 
 #include <stdbool.h>
 #include <stddef.h>
+#include <stdint.h>
 
 #include "tessera/inspect.h"
 
@@ -26,18 +27,30 @@ enum { UNPACK_HEAD = 512 }; /* the bytes that reveal the kind */
 /* Of data that begins with @head. */
 enum unpack_kind unpack_detect(const void *head, size_t size);
 const char *unpack_name(enum unpack_kind kind);
+/* TSR_EMEDIA if data that begins with @head is compressed or an archive, of whatever kind. For one
+ * who has asked for a disk, that is a refusal once nothing more can be unpacked. */
+int unpack_check_plain(const void *head, size_t size, struct err *err);
 
 /* TSR_ENOMEM. */
 int unpack_new(enum unpack_kind kind, struct unpack **out);
 void unpack_free(struct unpack *u); /* NULL is fine */
+/* Before the first step: the output must pass unpack_check_plain. */
+void unpack_demand_plain(struct unpack *u);
+/* Before the first step: an archive that announces a larger disk is refused with TSR_ETOOBIG. */
+void unpack_limit(struct unpack *u, uint64_t size_max);
 /* One step. *@in and *@in_size move past the bytes that were used, and *@out_size becomes the
  * number of bytes written to @out. @last: no input follows this. If nothing was used and nothing
- * written, more input is needed; with @last, all data has then been unpacked and verified.
+ * written, and it has not paused, more input is needed; with @last, all data has then been unpacked
+ * and verified. Until then, the output may be a part of the disk, or the wrong file.
  * TSR_EMEDIA, with a sentence in @err that says what is wrong with the data; TSR_ENOMEM. */
 int unpack_step(struct unpack *u, const void **in, size_t *in_size, bool last, void *out,
                 size_t *out_size, struct err *err);
 /* The bytes that all layers have allocated now. Imports are scheduled by this. */
 size_t unpack_memory(const struct unpack *u);
+/* Whether the last step ended only to stay short, so that the next one has more to do. */
+bool unpack_paused(const struct unpack *u);
+/* The size of all output, if a header that was read has announced it, or -1. */
+int64_t unpack_size(const struct unpack *u);
 /* What the descriptor of an OVA says, as far as it has been read. */
 struct inspect_hardware unpack_hardware(const struct unpack *u);
 

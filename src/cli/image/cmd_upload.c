@@ -73,10 +73,7 @@ static void verdict_print(struct source *s, const char *id)
         (void)fprintf(stderr, "tessera: %s%s %s empty: no guest can boot it\n", level, s->path,
                       s->size == 0 ? "is" : "was");
     } else if (is[0] != 0) {
-        if (s->unpacked != NULL && is_container(is)) {
-            (void)str_copy(text, sizeof(text),
-                           "unpack all its layers yourself, and upload the disk");
-        } else if ((id != NULL && s->bare) || !wrong_format_is_known(is)) {
+        if ((id != NULL && s->bare) || !wrong_format_is_known(is)) {
             wrong_format_advice(is, id, text);
         }
         (void)fprintf(
@@ -205,12 +202,18 @@ static void progress(void *arg, int64_t sent, int64_t send_total, int64_t receiv
 
 static int send_whole(struct cli *cli, const char *id, struct source *s)
 {
-    char url[1200], header[8300];
-    const char *headers[1];
+    char url[1200], header[8300], size_header[64];
+    const char *headers[2];
     struct http_client_request req;
     struct http_client_reply reply = {0};
     struct err err = {0};
     cli_request(cli, &req, headers, header, sizeof(header));
+    if (s->unpacked != NULL && unpacked_size(s->unpacked) >= 0) { /* so that limits apply at once */
+        (void)snprintf(size_header, sizeof(size_header), "X-OpenStack-Image-Size: %lld",
+                       (long long)unpacked_size(s->unpacked));
+        headers[req.header_count++] = size_header;
+        req.headers = headers;
+    }
     (void)snprintf(url, sizeof(url), "%s/v2/images/%s/file", cli->base, id);
     req.method = "PUT";
     req.url = url;
@@ -507,7 +510,7 @@ static void unpack_begin(struct source *s)
 {
     char head[UNPACK_HEAD];
     ssize_t n = s->size >= 0 ? pread(s->fd, head, sizeof(head), 0) : -1;
-    if (n < 0 || unpack_detect(head, (size_t)n) != UNPACK_NONE) {
+    if (n < 0 || unpack_check_plain(head, (size_t)n, &(struct err){0}) != 0) {
         vendor_sum_begin(&s->sum);
         s->unpacked = unpacked_new(s->fd, s->sum.digest);
         s->size = s->begin = -1;
@@ -552,6 +555,9 @@ static int upload_file(struct cli *cli, const struct upload_options *o, struct s
     (void)json_object_update(body, fields);
     rv = rv == CLI_OK ? upload(cli, body, s, id, CLI_IMAGE_ID) : rv;
     rv = rv == CLI_OK ? correct_format(cli, id, s) : rv;
+    if (rv == CLI_OK && s->unpacked != NULL) {
+        rv = unpacked_add_hardware(cli, s->unpacked, body, id);
+    }
     if (rv == CLI_OK && !s->warned) {
         verdict_print(s, id); /* before the id, as scripts take the last line for it */
     }

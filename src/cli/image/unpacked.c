@@ -5,6 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "cli/image/image_patch.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/digest.h"
 #include "tessera/base/need.h"
@@ -40,9 +41,48 @@ struct inspect_hardware unpacked_hardware(const struct unpacked *u)
     return unpack_hardware(u->unpack);
 }
 
+int64_t unpacked_size(const struct unpacked *u)
+{
+    return unpack_size(u->unpack);
+}
+
+int unpacked_add_hardware(struct cli *cli, const struct unpacked *u, const json_t *created,
+                          const char *id)
+{
+    struct inspect_hardware found = unpacked_hardware(u);
+    const char *const properties[][2] = {{"hw_firmware_type", found.firmware},
+                                         {"hw_disk_bus", found.disk_bus}};
+    json_auto_t *changes = tsr_need(json_array());
+    for (size_t n = 0; n < array_len(properties); n++) {
+        if (properties[n][1] != NULL && json_object_get(created, properties[n][0]) == NULL) {
+            json_auto_t *value = tsr_need(json_string(properties[n][1]));
+            image_patch_add(changes, "add", properties[n][0], value);
+        }
+    }
+    int rv = image_patch_call(cli, id, changes);
+    if (rv != CLI_OK) {
+        cli_discard_image(cli, id); /* its guests might not boot */
+    }
+    return rv;
+}
+
 bool unpacked_was_packed(const struct unpacked *u)
 {
     return u->unpack != NULL;
+}
+
+static int begin(struct unpacked *u, struct err *err)
+{
+    enum unpack_kind kind = unpack_detect(u->input, u->left);
+    u->begun = true;
+    if (kind == UNPACK_NONE) {
+        return unpack_check_plain(u->input, u->left, err);
+    }
+    if (unpack_new(kind, &u->unpack) != 0) {
+        return err_set(err, TSR_ENOMEM, "%s", err_text(TSR_ENOMEM));
+    }
+    unpack_demand_plain(u->unpack);
+    return 0;
 }
 
 static int fill(struct unpacked *u, struct err *err)
@@ -59,11 +99,7 @@ static int fill(struct unpacked *u, struct err *err)
         u->ended = n == 0;
         u->left += (size_t)n;
     }
-    enum unpack_kind kind = u->begun ? UNPACK_NONE : unpack_detect(u->input, u->left);
-    u->begun = true;
-    return kind == UNPACK_NONE || unpack_new(kind, &u->unpack) == 0
-               ? 0
-               : err_set(err, TSR_ENOMEM, "%s", err_text(TSR_ENOMEM));
+    return u->begun ? 0 : begin(u, err);
 }
 
 long unpacked_read(struct unpacked *u, void *data, size_t size, struct err *err)
@@ -79,7 +115,7 @@ long unpacked_read(struct unpacked *u, void *data, size_t size, struct err *err)
             u->next = (const char *)u->next + made;
             u->left -= made;
         }
-        if (rv != 0 || made > 0 || (u->ended && had == 0)) {
+        if (rv != 0 || made > 0 || (u->ended && had == 0 && !unpack_paused(u->unpack))) {
             return rv != 0 ? rv : (long)made;
         }
     }

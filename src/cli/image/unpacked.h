@@ -2,6 +2,7 @@
 #ifndef CLI_IMAGE_UNPACKED_H
 #define CLI_IMAGE_UNPACKED_H
 
+#include "cli/cli.h"
 #include "tessera/sys/unpack.h"
 
 struct digest;
@@ -14,6 +15,12 @@ void unpacked_free(struct unpacked *u); /* NULL is fine */
  * cause in @err. */
 long unpacked_read(struct unpacked *u, void *data, size_t size, struct err *err);
 struct inspect_hardware unpacked_hardware(const struct unpacked *u);
+/* See unpack_size. */
+int64_t unpacked_size(const struct unpacked *u);
+/* After the upload: sets what a descriptor behind the disk has said, unless the image was @created
+ * with these properties. If that fails, the image is deleted. */
+int unpacked_add_hardware(struct cli *cli, const struct unpacked *u, const json_t *created,
+                          const char *id);
 /* This is known after the first read. */
 bool unpacked_was_packed(const struct unpacked *u);
 

@@ -22,6 +22,10 @@ int import_unpack_detect(struct import_job *job, struct err *err)
     bool possible = !is_signed && strcmp(image->declared.container_format, "bare") == 0;
     bool wanted = u->required || (possible && !u->forbidden && job->ctx->import->decompress);
     u->detected = true;
+    if (kind == UNPACK_NONE && u->required &&
+        unpack_check_plain(u->in.data, u->in.size, err) != 0) {
+        return err->code;
+    }
     if (kind == UNPACK_NONE || !wanted) {
         int rv = import_data_store(job, u->in.data, u->in.size);
         buf_free(&u->in);
@@ -45,7 +49,18 @@ int import_unpack_detect(struct import_job *job, struct err *err)
 int import_unpack_open(struct import_job *job, struct unpack **out)
 {
     int rv = buf_reserve(&job->unpack.out, STEP_BYTES);
-    return rv != 0 ? rv : unpack_new(job->unpack.kind, out);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = unpack_new(job->unpack.kind, out);
+    if (rv != 0) {
+        return rv;
+    }
+    unpack_limit(*out, (uint64_t)job->ctx->limits->image_size_cap);
+    if (job->unpack.required) {
+        unpack_demand_plain(*out);
+    }
+    return 0;
 }
 
 /* How many of the bytes take room on a disk. Blocks of zeros do not. */
@@ -72,7 +87,7 @@ static int unpack_some(struct import_job *job, struct err *err)
     u->out.size = STEP_BYTES;
     rv = unpack_step(u->stream, &in, &left, u->last, u->out.data, &u->out.size, err);
     u->consumed += size - left;
-    u->stalled = left == size && u->out.size == 0;
+    u->stalled = left == size && u->out.size == 0 && !unpack_paused(u->stream);
     u->nonzero += rv == 0 ? stored_size(u->out.data, u->out.size) : 0;
     return rv;
 }

@@ -1,13 +1,21 @@
-#include "sys/trailer.h"
+#include "sys/archive/trailer.h"
 
-#include <stdbool.h>
+#include <stdlib.h>
 #include <string.h>
 
-enum { TAR_BLOCK = 512 };
+enum { TAR_BLOCK = 512, TAR_AT_TYPE = 156 };
+/* The header of a file in a zip (APPNOTE 4.3.7). */
+enum {
+    LOCAL_MAGIC = 0x04034b50,
+    LOCAL_SIZE = 30,
+    LOCAL_AT_NAME_SIZE = 26,
+    LOCAL_AT_EXTRA_SIZE = 28
+};
 /* The last record of a zip, and the two that zip64 puts before it (APPNOTE 4.3.14 to 4.3.16). */
 enum {
     END_MAGIC = 0x06054b50,
     END_SIZE = 22,
+    END_AT_ENTRIES = 10,
     END_AT_LENGTH = 12,
     END_AT_OFFSET = 16,
     END_AT_COMMENT = 20,
@@ -61,7 +69,7 @@ static bool ends_first_zip(const struct trailer *t, uint64_t at)
            (uint32_t)at;
 }
 
-enum trailer_state trailer_of_zip(const struct trailer *t)
+enum trailer_state trailer_of_zip(const struct trailer *t, uint64_t entries)
 {
     enum trailer_state state = TRAILER_MISSING;
     uint64_t oldest = t->size > TRAILER_KEPT ? t->size - TRAILER_KEPT : 0;
@@ -74,9 +82,33 @@ enum trailer_state trailer_of_zip(const struct trailer *t)
             continue;
         }
         if (end >= t->zeros_from && ends_first_zip(t, at)) {
-            return TRAILER_GOOD;
+            uint64_t listed = number(t, at + END_AT_ENTRIES, 2);
+            return listed == (uint16_t)entries || listed == UINT16_MAX ? TRAILER_GOOD
+                                                                       : TRAILER_OTHER_FILES;
         }
         state = TRAILER_FOLLOWED;
     }
     return state;
+}
+
+char *trailer_zip_name(const struct trailer *t, uint64_t end)
+{
+    for (uint64_t size = LOCAL_SIZE; size <= end && t->size - end + size <= TRAILER_KEPT; size++) {
+        uint64_t at = end - size, length = number(t, at + LOCAL_AT_NAME_SIZE, 2);
+        if (number(t, at, 4) != LOCAL_MAGIC ||
+            LOCAL_SIZE + length + number(t, at + LOCAL_AT_EXTRA_SIZE, 2) != size) {
+            continue;
+        }
+        char *name = calloc(1, length + 1);
+        for (uint64_t n = 0; name != NULL && n < length; n++) {
+            name[n] = (char)number(t, at + LOCAL_SIZE + n, 1);
+        }
+        return name;
+    }
+    return NULL;
+}
+
+bool trailer_tar_continues(const struct trailer *t, uint64_t end)
+{
+    return end >= TAR_BLOCK && number(t, end - TAR_BLOCK + TAR_AT_TYPE, 1) == 'M';
 }

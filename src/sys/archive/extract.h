@@ -1,7 +1,7 @@
 /* Extracts the one disk of a tar or zip archive while the archive streams by. Only this module uses
  * libarchive. Private to sys/; the calls behave like those of unpack.h. */
-#ifndef SYS_EXTRACT_H
-#define SYS_EXTRACT_H
+#ifndef SYS_ARCHIVE_EXTRACT_H
+#define SYS_ARCHIVE_EXTRACT_H
 
 #include "tessera/sys/unpack.h"
 
@@ -9,10 +9,19 @@ struct extract;
 
 int extract_new(enum unpack_kind kind, struct extract **out);
 void extract_free(struct extract *x);
+void extract_limit(struct extract *x, uint64_t size_max);
 /* @last: no input follows this. */
 int extract_step(struct extract *x, const void **in, size_t *in_size, bool last, void *out,
                  size_t *out_size, struct err *err);
+bool extract_paused(const struct extract *x);
 bool extract_ended(const struct extract *x);
+/* Takes the output again after its decompression, or as it is if it needs none. */
+void extract_unpacked(struct extract *x, const void *data, size_t size);
+/* Call it once, after the end and the last extract_unpacked. Only if it returns 0 was the output
+ * the archive's one whole disk. */
+int extract_verdict(struct extract *x, struct err *err);
+size_t extract_memory(const struct extract *x);
+int64_t extract_size(const struct extract *x);
 struct inspect_hardware extract_hardware(const struct extract *x);
 
 #endif

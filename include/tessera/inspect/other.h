@@ -1,0 +1,16 @@
+/* Recognizes data that is no disk, by its first @size bytes. Pure. */
+#ifndef TESSERA_INSPECT_OTHER_H
+#define TESSERA_INSPECT_OTHER_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+/* Is this the beginning of a text, such as the error message of a server? */
+bool inspect_is_text(const uint8_t *head, size_t size);
+/* Is this a header of any kind of tar, with the right checksum? */
+bool inspect_is_tar(const uint8_t *head, size_t size);
+/* What compressed data or an archive is: "packed with lz4", "a 7z archive". NULL: it is neither. */
+const char *inspect_packing(const uint8_t *head, size_t size);
+
+#endif

@@ -1,0 +1,257 @@
+#include "sys/archive/member.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+
+#include "sys/decompress.h"
+#include "tessera/base/assert.h"
+#include "tessera/base/scoped.h"
+#include "tessera/base/str.h"
+#include "tessera/inspect/other.h"
+
+#define DIGITS "0123456789"
+
+enum { SECTOR = 512, PEEK = 1 << 16, CHUNK_DIGITS = 9 };
+
+static const char *const packed_endings[] = {".gz", ".xz", ".zst", ".bz2", ".lz4",
+                                             ".lz", ".7z", ".zip", NULL};
+static const char *const disk_endings[] = {".raw",  ".img", ".qcow2", ".qcow", ".vmdk", ".vhd",
+                                           ".vhdx", ".vdi", ".iso",   ".ova",  NULL};
+
+/* --- the name ------------------------------------------------------------------------------- */
+
+static bool ends(const char *text, size_t size, const char *ending)
+{
+    size_t n = strlen(ending);
+    return size >= n && strncasecmp(text + size - n, ending, n) == 0;
+}
+
+/* @size without the first of @endings that the text has. */
+static size_t without(const char *text, size_t size, const char *const *endings)
+{
+    for (; *endings != NULL; endings++) {
+        if (ends(text, size, *endings)) {
+            return size - strlen(*endings);
+        }
+    }
+    return size;
+}
+
+static size_t without_any(const char *text, size_t size, const char *characters)
+{
+    while (size > 0 && strchr(characters, text[size - 1]) != NULL) {
+        size--;
+    }
+    return size;
+}
+
+static bool is_disk_name(const char *path, size_t size)
+{
+    size = without(path, size, packed_endings);
+    return without(path, size, disk_endings) < size;
+}
+
+/* split(1) counts aa, ab and so on. */
+static size_t without_letters(const char *path, size_t size)
+{
+    return size > 2 && path[size - 2] == 'a' && path[size - 1] >= 'a' && path[size - 1] <= 'z'
+               ? size - 2
+               : size;
+}
+
+/* The length of @path without a suffix such as .001, .part2 or _aa, if that marks a part. Dates
+ * and versions do not, as in disk.img.20240101 and ubuntu-22.04. */
+static size_t without_slice(const char *path, size_t size)
+{
+    static const char *const words[] = {"part", "chunk", "split", "segment", NULL};
+    size_t end = without(path, size, packed_endings), count = without_any(path, end, DIGITS);
+    bool numbered = count < end;
+    count = numbered ? count : without_letters(path, end);
+    size_t gap = without_any(path, count, "._-"), word = without(path, gap, words);
+    size_t stem = without_any(path, word, "._-");
+    if (count == end) {
+        return size;
+    }
+    if (is_disk_name(path, stem)) {
+        return !numbered || word < gap || path[count] == '0' ? stem : size;
+    }
+    bool padded = end - count >= 3 && path[count] == '0' && gap < count && path[gap] == '.';
+    return numbered && padded ? stem : size;
+}
+
+/* Cuts from @path what marks it as a piece of a disk. */
+static void take_whole(struct member *m, char *path)
+{
+    size_t size = strlen(path), count = without_any(path, size, DIGITS);
+    if (size - count == CHUNK_DIGITS && ends(path, count, ".")) {
+        m->chunk = strtol(path + count, NULL, 10);
+        m->slice = true;
+        path[count - 1] = 0;
+    } else if (ends(path, size, ".vmdk")) {
+        size_t stem = size - strlen(".vmdk");
+        count = without_any(path, stem, DIGITS);
+        m->slice = stem - count == 3 && (ends(path, count, "-s") || ends(path, count, "-f"));
+        if (m->slice || ends(path, stem, "-flat")) {
+            memmove(path + stem - strlen("-flat"), path + stem, sizeof(".vmdk"));
+        }
+    } else {
+        count = without_slice(path, size);
+        m->slice = count < size;
+        path[count] = 0;
+    }
+}
+
+/* Changes @path. */
+static uint64_t family_of(char *path)
+{
+    size_t size = without(path, strlen(path), packed_endings), kept = 0;
+    size = is_disk_name(path, size) ? size : without_letters(path, size);
+    for (size_t n = 0; n < size; n++) {
+        path[kept] = path[n];
+        kept += strchr(DIGITS "._-", path[n]) == NULL;
+    }
+    return name_of("", path, kept).path;
+}
+
+/* A root file system may have one folder around it, such as rootfs. */
+static unsigned system_of(const char *path)
+{
+    static const char *const folders[] = {"bin/", "boot/", "dev/",  "etc/",  "home/", "lib/",
+                                          "opt/", "proc/", "root/", "sbin/", "usr/",  "var/"};
+    while (path[0] == '/' || str_starts(path, "./")) {
+        path++;
+    }
+    for (unsigned depth = 0; depth < 2 && strchr(path, '/') != NULL; depth++) {
+        for (unsigned n = 0; n < array_len(folders); n++) {
+            if (str_starts(path, folders[n])) {
+                return 1u << n;
+            }
+        }
+        path = strchr(path, '/') + 1;
+    }
+    return 0;
+}
+
+static enum member_role role_of_name(const char *base)
+{
+    static const char *const texts[] = {".txt", NULL};
+    static const char *const lists[] = {".md5",   ".sha1",    ".sha256",   ".sha512",
+                                        "md5sum", "sha1sum",  "sha256sum", "sha512sum",
+                                        "shasum", "checksum", NULL};
+    size_t size = strlen(base), stem = without(base, size, texts);
+    stem -= ends(base, stem, "sums");
+    return ends(base, size, ".ovf")            ? MEMBER_OVF
+           : ends(base, size, ".mf")           ? MEMBER_MANIFEST
+           : ends(base, size, ".cert")         ? MEMBER_CERTIFICATE
+           : without(base, stem, lists) < stem ? MEMBER_LIST
+                                               : MEMBER_OTHER;
+}
+
+/* --- the first bytes ------------------------------------------------------------------------ */
+
+static bool has(const uint8_t *head, size_t size, size_t at, const char *mark, size_t mark_size)
+{
+    return size >= at + mark_size && memcmp(head + at, mark, mark_size) == 0;
+}
+
+/* ext2 to ext4 with a plausible block size, XFS, or a volume of LVM. */
+static bool is_volume(const uint8_t *head, size_t size)
+{
+    return (has(head, size, 1080, "\x53\xef", 2) && has(head, size, 1049, "\0\0\0", 3)) ||
+           has(head, size, 0, "XFSB", 4) || has(head, size, SECTOR, "LABELONE", 8);
+}
+
+/* Kernels and their initial file systems are often named .img. */
+static bool is_boot_file(const char *base, const uint8_t *head, size_t size)
+{
+    bool img = ends(base, without(base, strlen(base), packed_endings), ".img");
+    return has(head, size, 0, "07070", 5) || has(head, size, 0, "\177ELF", 4) ||
+           has(head, size, 0x202, "HdrS", 4) ||
+           (img && (strcasestr(base, "initrd") != NULL || strcasestr(base, "initramfs") != NULL));
+}
+
+static int look_at(struct member *m, const char *base, const uint8_t *head, size_t size)
+{
+    struct err ignored = {0}; /* the caller inspects the disk, and says what is wrong with it */
+    int64_t virtual_size;
+    struct inspect *i = inspect_new("", "bare");
+    if (i == NULL) {
+        return TSR_ENOMEM;
+    }
+    if (inspect_write(i, head, size, &ignored) == 0) {
+        (void)inspect_finish(i, size, &virtual_size, &ignored);
+    }
+    const char *format = inspect_found_name(i);
+    m->is = inspect_found_other(i);
+    inspect_free(i);
+    m->is = m->is != NULL || strcmp(format, "raw") != 0 ? m->is : inspect_packing(head, size);
+    m->iso = strcmp(format, "iso") == 0;
+    m->text = size > 0 && inspect_is_text(head, size < SECTOR ? size : SECTOR);
+    m->disk_head = strcmp(format, "raw") != 0 || (m->is == NULL && is_volume(head, size));
+    if (strcmp(format, "vmdk") == 0 && m->text) {
+        m->role = m->compression == UNPACK_NONE ? MEMBER_EXTENTS : MEMBER_NO_DISK;
+        m->is = "the descriptor of a VMDK";
+    } else if (m->disk_head) {
+        m->role = MEMBER_DISK;
+    } else if (is_boot_file(base, head, size)) {
+        m->is = "a kernel, an initramfs or a program";
+    } else if (m->disk_name) {
+        m->is = m->is == NULL && m->text && size < SECTOR ? "a text" : m->is;
+        m->role = m->is != NULL ? MEMBER_NO_DISK : MEMBER_DISK;
+    }
+    return 0;
+}
+
+/* Damage is not reported here, as it matters only if the file is unpacked. */
+static int look_inside(struct member *m, const char *base, const void *head, size_t size)
+{
+    struct decompress *d = NULL;
+    char_auto_t *inside = malloc(PEEK);
+    int rv = inside != NULL ? decompress_new(m->compression, &d) : TSR_ENOMEM;
+    size_t have = 0;
+    for (bool moved = true; rv == 0 && moved && have < PEEK;) {
+        size_t had = size, made = PEEK - have;
+        rv = decompress_step(d, &head, &size, inside + have, &made);
+        have += rv == 0 ? made : 0;
+        moved = made > 0 || size < had;
+    }
+    decompress_free(d);
+    return rv == TSR_ENOMEM ? rv : look_at(m, base, (const uint8_t *)inside, have);
+}
+
+int member_identify(struct member *m, const char *path, const char *link, const void *head,
+                    size_t size, struct name *unpacked_out)
+{
+    char_auto_t *copy = strdup(path);
+    if (copy == NULL) {
+        return TSR_ENOMEM;
+    }
+    const char *base = name_base(path);
+    *m = (struct member){.name = name_of("", path, strlen(path)),
+                         .role = link != NULL ? MEMBER_LINK : role_of_name(base),
+                         .chunk = -1,
+                         .system = system_of(path),
+                         .xva = str_starts(path, "Ref:") || strstr(path, "/Ref:") != NULL};
+    m->family = family_of(copy);
+    memcpy(copy, path, strlen(path) + 1);
+    take_whole(m, copy);
+    m->whole = name_of("", copy, strlen(copy));
+    m->disk_name = is_disk_name(copy, strlen(copy));
+    *unpacked_out = name_of("", copy, without(copy, strlen(copy), packed_endings));
+    if (link != NULL) {
+        m->target = name_of("", link, strlen(link));
+    }
+    if (m->role != MEMBER_OTHER || size == 0 || m->chunk > 0) {
+        return 0;
+    }
+    if (size < SECTOR && memchr(head, 0, size) == NULL) {
+        m->target = name_of(path, head, size);
+    }
+    enum unpack_kind kind = unpack_detect(head, size);
+    if (kind == UNPACK_NONE || kind == UNPACK_TAR || kind == UNPACK_ZIP) {
+        return look_at(m, base, head, size < PEEK ? size : PEEK);
+    }
+    m->compression = kind;
+    return look_inside(m, base, head, size);
+}

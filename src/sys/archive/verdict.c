@@ -1,0 +1,390 @@
+#include "sys/archive/verdict.h"
+
+#include <string.h>
+
+#include "tessera/base/str.h"
+
+#define EACH_MEMBER(m, c) \
+    for (const struct member *m = (c)->members; m != NULL && m < (c)->members + (c)->count; m++)
+
+/* What the end of the archive has shown of its disk. */
+struct outcome {
+    const struct member *first;
+    struct sums joined, unpacked;
+    bool has_tables, cut_short; /* its own tables say where it ends; it ends before that */
+};
+
+static bool same_content(const struct member *a, const struct member *b)
+{
+    return a->size == b->size && memcmp(&a->sums, &b->sums, sizeof(a->sums)) == 0;
+}
+
+/* The file that is most like @name or @or_name, or NULL. *@twice_out: a different one is as like.
+ */
+static const struct member *most_like(const struct contents *c, const struct name *name,
+                                      const struct name *or_name, bool *twice_out)
+{
+    const struct member *best = NULL;
+    enum likeness most = LIKE_NOT;
+    EACH_MEMBER(m, c)
+    {
+        enum likeness like = name_likeness(name, &m->name);
+        enum likeness other = or_name != NULL ? name_likeness(or_name, &m->name) : LIKE_NOT;
+        like = other > like ? other : like;
+        if (like > most) {
+            best = m;
+            most = like;
+            *twice_out = false;
+        } else if (like == most && best != NULL && !same_content(best, m)) {
+            *twice_out = true;
+        }
+    }
+    return best;
+}
+
+/* The same, but it follows a link. */
+static const struct member *find(const struct contents *c, const struct name *name,
+                                 const struct name *or_name, bool *twice_out)
+{
+    *twice_out = false;
+    const struct member *m = most_like(c, name, or_name, twice_out);
+    if (m != NULL && m->role == MEMBER_LINK && !*twice_out) {
+        m = most_like(c, &m->target, NULL, twice_out);
+    }
+    return m != NULL && m->role != MEMBER_LINK ? m : NULL;
+}
+
+static int refuse_twice(const struct name *name, struct err *err)
+{
+    return contents_refuse(err, "it has more than one file named %s", name->shown);
+}
+
+static int refuse_split(const struct member *m, struct err *err)
+{
+    return contents_refuse(err,
+                           "its disk is split into several files, such as %s. Unpack it, and "
+                           "join them",
+                           m->name.shown);
+}
+
+/* --- one disk ------------------------------------------------------------------------------- */
+
+/* A vendor's bundle may have bin/ and lib/ too, but it has its disk elsewhere. */
+static bool is_root_file_system(const struct contents *c)
+{
+    unsigned folders = 0;
+    bool disk_apart = false;
+    EACH_MEMBER(m, c)
+    {
+        folders |= m->system;
+        disk_apart = disk_apart || (m->role == MEMBER_DISK && m->disk_head && m->system == 0);
+    }
+    return c->ovf.disk == NULL && __builtin_popcount(folders) >= (disk_apart ? 5 : 2);
+}
+
+/* The one extent of a VMDK may be named like the first of several. */
+static bool is_loose_slice(const struct contents *c, const struct member *m)
+{
+    if (!m->slice || (c->has_extents && name_likeness(&c->extents.file, &m->name) != LIKE_NOT)) {
+        return false;
+    }
+    if (m->chunk >= 0) {
+        return !contents_is_referenced(c, m);
+    }
+    return c->ovf.disk == NULL || ovf_likeness(c->ovf.disk, &m->name) == LIKE_NOT;
+}
+
+int verdict_so_far(const struct contents *c, struct err *err)
+{
+    const struct member *disk = NULL;
+    if (is_root_file_system(c)) {
+        return contents_refuse(err, "it has no disk, but the files of a root file system");
+    }
+    EACH_MEMBER(m, c)
+    {
+        bool ignored = c->ovf.disk != NULL && !contents_is_referenced(c, m);
+        if (is_loose_slice(c, m) && (m->disk_name || m->disk_head) && !ignored) {
+            return refuse_split(m, err);
+        }
+    }
+    EACH_MEMBER(m, c)
+    {
+        if (!contents_is_disk(c, m)) {
+            continue;
+        }
+        if (disk != NULL) {
+            return contents_refuse(err, "it has more than one disk: %s and %s", disk->name.shown,
+                                   m->name.shown);
+        }
+        disk = m;
+    }
+    return 0;
+}
+
+static int refuse_no_disk(const struct contents *c, struct err *err)
+{
+    const struct member *clue = NULL;
+    EACH_MEMBER(m, c)
+    {
+        if (contents_is_disk(c, m) && m->size > 0) {
+            return contents_refuse(err,
+                                   "only its descriptor shows that %s is the disk, and the "
+                                   "descriptor comes too late. Put it first",
+                                   m->name.shown);
+        }
+        if (m->is != NULL && (clue == NULL || m->size > clue->size)) {
+            clue = m;
+        }
+    }
+    return clue != NULL ? contents_refuse(err, "it has no disk: %s is %.*s", clue->name.shown,
+                                          (int)strcspn(clue->is, ":"), clue->is)
+                        : contents_refuse(err, "it has no disk");
+}
+
+/* Another file may be a second disk, a newer version of the disk, or the rest of it. */
+static int check_neighbor(const struct contents *c, const struct outcome *o, const struct member *m,
+                          struct err *err)
+{
+    const struct member *disk = o->first;
+    bool is_link = name_likeness(&m->target, &disk->name) >= LIKE_BASE;
+    if (m->name.path == disk->name.path && !(is_link && m->role == MEMBER_LINK)) {
+        return refuse_twice(&m->name, err);
+    }
+    if (is_link || contents_is_referenced(c, m) || m->size == 0) {
+        return 0;
+    }
+    if (m->role == MEMBER_NO_DISK && c->ovf.disk == NULL) {
+        return contents_refuse(err, "it has more than one disk: %s and %s", disk->name.shown,
+                               m->name.shown);
+    }
+    bool unknown = m->role == MEMBER_OTHER && m->is == NULL;
+    if (unknown && (m->family == disk->family || (o->cut_short && !m->text))) {
+        return refuse_split(m, err);
+    }
+    return 0;
+}
+
+/* --- descriptors ---------------------------------------------------------------------------- */
+
+static bool is_chunk_of(const struct ovf_file *file, const struct member *m)
+{
+    return m->chunk >= 0 && ovf_likeness(file, &m->whole) != LIKE_NOT;
+}
+
+/* Without a size in the descriptor, a last chunk of the full size may not be the last. */
+static bool end_is_certain(const struct contents *c, const struct outcome *o,
+                           const struct ovf_file *file, const struct member *last, uint64_t full)
+{
+    return file->size >= 0 || last->size < full || o->first->compression != UNPACK_NONE ||
+           o->has_tables || ova_manifest_algos(&c->manifest, &last->name) != 0;
+}
+
+/* *@first_out stays NULL if the file has no chunks. */
+static int check_chunks(const struct contents *c, const struct outcome *o,
+                        const struct ovf_file *file, const struct member **first_out,
+                        uint64_t *size_out, struct err *err)
+{
+    const struct member *last = NULL;
+    uint64_t full = 0;
+    EACH_MEMBER(m, c)
+    {
+        if (!is_chunk_of(file, m)) {
+            continue;
+        }
+        if (m->chunk != (last != NULL ? last->chunk + 1 : 0) || m->role == MEMBER_LINK) {
+            return contents_refuse(err, "the chunks of %s are incomplete or out of order",
+                                   file->href.shown);
+        }
+        if (last == NULL) {
+            *first_out = m;
+            full = file->chunk_size > 0 ? (uint64_t)file->chunk_size : m->size;
+        }
+        if (m->size > full || (last != NULL && last->size != full)) {
+            return contents_refuse(err, "the chunks of %s do not have the size in its descriptor",
+                                   file->href.shown);
+        }
+        *size_out += m->size;
+        last = m;
+    }
+    if (last == NULL || *first_out != o->first) {
+        return 0;
+    }
+    if (last->chunk + 1 != (int64_t)c->disk.parts || (o->cut_short && last->size == full)) {
+        return contents_refuse(err, "the chunks of %s are incomplete", file->href.shown);
+    }
+    return end_is_certain(c, o, file, last, full)
+               ? 0
+               : contents_refuse(err, "no size and no manifest shows that %s is the last chunk",
+                                 last->name.shown);
+}
+
+static int check_file(const struct contents *c, const struct outcome *o,
+                      const struct ovf_file *file, struct err *err)
+{
+    const struct member *m = NULL;
+    uint64_t size = 0;
+    bool twice;
+    int rv = check_chunks(c, o, file, &m, &size, err);
+    const struct member *single = find(c, &file->href, &file->decoded, &twice);
+    if (rv != 0) {
+        return rv;
+    }
+    if (twice || (m != NULL && single != NULL)) {
+        return refuse_twice(&file->href, err);
+    }
+    if (m == NULL && single == NULL) {
+        return contents_refuse(err, "its descriptor names %s, which is missing", file->href.shown);
+    }
+    size = m != NULL ? size : single->size;
+    m = m != NULL ? m : single;
+    if (file->compression[0] != 0 && !str_ieq(file->compression, unpack_name(m->compression))) {
+        return contents_refuse(err, "%s is not compressed as its descriptor says", m->name.shown);
+    }
+    /* The standard means the compressed size, but some tools write the other one. */
+    bool as_unpacked =
+        m == o->first && m->compression != UNPACK_NONE && (uint64_t)file->size == c->disk.unpacked;
+    if (file->size >= 0 && (uint64_t)file->size != size && !as_unpacked) {
+        return contents_refuse(err, "%s has %llu bytes, but its descriptor says %lld",
+                               file->href.shown, (unsigned long long)size, (long long)file->size);
+    }
+    return 0;
+}
+
+static int check_extents(const struct contents *c, const struct outcome *o, struct err *err)
+{
+    bool twice;
+    if (find(c, &c->extents.file, NULL, &twice) != o->first) {
+        return contents_refuse(err, "the descriptor of its VMDK names %s, which is not its disk",
+                               c->extents.file.shown);
+    }
+    if (c->disk.unpacked != c->extents.size) {
+        return contents_refuse(err, "%s has %llu bytes, but its descriptor says %llu",
+                               o->first->name.shown, (unsigned long long)c->disk.unpacked,
+                               (unsigned long long)c->extents.size);
+    }
+    return 0;
+}
+
+/* --- checksums ------------------------------------------------------------------------------ */
+
+/* A line may also mean the disk with its chunks joined, or after its decompression. */
+static const struct sums *sums_of_disk(const struct contents *c, const struct outcome *o,
+                                       const struct name *name)
+{
+    if (o->first->chunk == 0 && name_likeness(name, &o->first->whole) != LIKE_NOT) {
+        return &o->joined;
+    }
+    bool unpacked = o->first->compression != UNPACK_NONE &&
+                    name_likeness(name, &c->disk.unpacked_name) != LIKE_NOT;
+    return unpacked ? &o->unpacked : NULL;
+}
+
+/* Only the chunks of the disk are joined, so those of other files need lines of their own. */
+static bool has_listed_chunks(const struct contents *c, const struct name *name)
+{
+    EACH_MEMBER(m, c)
+    {
+        if (m->chunk == 0 && name_likeness(name, &m->whole) != LIKE_NOT) {
+            return ova_manifest_algos(&c->manifest, &m->name) != 0;
+        }
+    }
+    return false;
+}
+
+static int check_line(const struct contents *c, const struct outcome *o,
+                      const struct ova_manifest_line *line, struct err *err)
+{
+    const char *name = line->name.shown;
+    bool twice;
+    const struct member *m = find(c, &line->name, NULL, &twice);
+    const struct sums *sums = m != NULL ? &m->sums : sums_of_disk(c, o, &line->name);
+    if (sums == NULL) {
+        return line->required && !has_listed_chunks(c, &line->name)
+                   ? contents_refuse(err, "its manifest lists %s, which is missing", name)
+                   : 0;
+    }
+    if (twice) {
+        return refuse_twice(&line->name, err);
+    }
+    if (line->algo == SUM_ALGOS) {
+        return contents_refuse(
+            err, "its manifest has a checksum for %s that is no MD5, SHA-1, SHA-256 or SHA-512",
+            name);
+    }
+    if ((sums->known & 1u << line->algo) == 0) {
+        return contents_refuse(
+            err, "a manifest comes too late to verify its checksum for %s. Put it first", name);
+    }
+    if (memcmp(sums->values[line->algo], line->value, sizeof(line->value)) != 0) {
+        return contents_refuse(err, "%s is damaged, as the checksum in its manifest shows", name);
+    }
+    return 0;
+}
+
+bool verdict_all_listed(const struct contents *c)
+{
+    bool twice, required = false;
+    EACH_MEMBER(m, c)
+    {
+        bool needs_line = m->role != MEMBER_MANIFEST && m->role != MEMBER_CERTIFICATE;
+        if (needs_line && ova_manifest_algos(&c->manifest, &m->name) == 0) {
+            return false;
+        }
+    }
+    for (size_t n = 0; n < c->manifest.count; n++) {
+        const struct ova_manifest_line *line = &c->manifest.lines[n];
+        if (find(c, &line->name, NULL, &twice) == NULL && !has_listed_chunks(c, &line->name)) {
+            return false;
+        }
+        required = required || line->required;
+    }
+    return required;
+}
+
+/* --- the whole ------------------------------------------------------------------------------ */
+
+static struct outcome finish_disk(struct contents *c)
+{
+    struct chosen_disk *d = &c->disk;
+    struct outcome o = {.first = &c->members[d->first],
+                        .joined = sums_end(&d->joining),
+                        .unpacked = sums_end(&d->unpacking)};
+    struct err ignored = {0};
+    int64_t virtual_size;
+    if (d->inspect != NULL &&
+        inspect_finish(d->inspect, d->unpacked, &virtual_size, &ignored) == 0) {
+        o.has_tables = strcmp(inspect_disk_format(d->inspect), "raw") != 0;
+        o.cut_short = inspect_verdict(d->inspect)->missing_bytes > 0;
+    }
+    return o;
+}
+
+/* A file that a descriptor misses explains best why there is no disk. */
+static int check_without_disk(const struct contents *c, struct err *err)
+{
+    const struct outcome none = {0};
+    int rv = c->ovf.disk != NULL ? check_file(c, &none, c->ovf.disk, err) : 0;
+    return rv != 0 ? rv : refuse_no_disk(c, err);
+}
+
+int verdict_final(struct contents *c, struct err *err)
+{
+    int rv = verdict_so_far(c, err);
+    if (rv != 0) {
+        return rv;
+    }
+    if (c->disk.parts == 0 || !contents_is_disk(c, &c->members[c->disk.first])) {
+        return check_without_disk(c, err);
+    }
+    struct outcome o = finish_disk(c);
+    for (size_t n = 0; rv == 0 && n < c->manifest.count; n++) {
+        rv = check_line(c, &o, &c->manifest.lines[n], err);
+    }
+    for (size_t n = 0; rv == 0 && n < c->ovf.file_count; n++) {
+        rv = check_file(c, &o, &c->ovf.files[n], err);
+    }
+    for (size_t n = 0; rv == 0 && n < c->count; n++) {
+        rv = n != c->disk.first ? check_neighbor(c, &o, &c->members[n], err) : 0;
+    }
+    return rv == 0 && c->has_extents ? check_extents(c, &o, err) : rv;
+}

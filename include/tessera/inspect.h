@@ -21,6 +21,10 @@ struct inspect;
  * NULL: out of memory. */
 struct inspect *inspect_new(const char *disk_format, const char *container_format);
 void inspect_free(struct inspect *i);
+/* The declared format is only a guess. The data is treated as if it had been declared in its own
+ * format, which inspect_disk_format names after inspect_finish. The guess still holds for data
+ * that is no disk, such as a web page. */
+void inspect_guessed(struct inspect *i);
 /* Refuses data that is declared `raw` but that QEMU would open as another format. Partition tables,
  * ISO images and LUKS volumes stay allowed, because raw disks contain them. */
 void inspect_raw_strict(struct inspect *i);

@@ -46,6 +46,13 @@ void inspect_free(struct inspect *i)
     }
 }
 
+void inspect_guessed(struct inspect *i)
+{
+    (void)str_copy(i->guess, sizeof(i->guess), i->declared[0] != 0 ? i->declared : "raw");
+    i->declared[0] = 0;
+    i->want_tail = true;
+}
+
 void inspect_raw_strict(struct inspect *i)
 {
     i->raw_strict = true;
@@ -334,7 +341,7 @@ static int step_sector(struct inspect *i, struct err *err)
     if (trouble != NULL) {
         rv = inspect_unsafe(err, trouble);
     }
-    if (rv == 0) {
+    if (rv == 0 && i->guess[0] == 0) { /* otherwise the format is known only at the end */
         rv = inspect_nova_sector(i, err);
     }
     if (rv == 0 && inspect_found(i, INSPECT_VHDX)) {
@@ -351,12 +358,17 @@ static int step_head(struct inspect *i, struct err *err)
     i->head_seen = true;
     if (i->head_size == INSPECT_HEAD) {
         const uint8_t *volume = i->head + INSPECT_VOLUME;
-        found_add(i, INSPECT_ISO,
-                  inspect_iso_found(volume) ||
-                      (declared_is(i, "iso") && inspect_udf_found(volume)));
+        bool disc = declared_is(i, "iso") || strcmp(i->guess, "iso") == 0;
+        found_add(i, INSPECT_ISO, inspect_iso_found(volume) || (disc && inspect_udf_found(volume)));
     }
     if (inspect_found(i, INSPECT_ISO)) {
         inspect_extent_iso(i);
+    }
+    if (i->guess[0] != 0) {
+        bool no_disk = inspect_found_other(i) != NULL ||
+                       (i->found == 0 && inspect_is_text(i->head, i->head_size));
+        (void)str_copy(i->declared, sizeof(i->declared),
+                       no_disk ? i->guess : inspect_disk_format(i));
     }
     return check_declared(i, true, err);
 }
@@ -493,6 +505,9 @@ static int finish_vhd(struct inspect *i, uint64_t size, struct err *err)
         i->tail_size >= INSPECT_SECTOR && size > INSPECT_SECTOR) {
         i->fixed_vhd = inspect_vhd_fixed(footer, size, &i->virtual_size);
     }
+    if (i->fixed_vhd && i->guess[0] != 0) {
+        (void)str_copy(i->declared, sizeof(i->declared), "vhd");
+    }
     bool good = inspect_found(i, INSPECT_VHD) || i->fixed_vhd;
     return good || !declared_is(i, "vhd")
                ? 0
@@ -541,6 +556,9 @@ int inspect_finish(struct inspect *i, uint64_t size, int64_t *virtual_size_out, 
     }
     if (rv == 0 && i->want_tail) {
         rv = finish_vhd(i, size, err);
+    }
+    if (rv == 0 && i->guess[0] != 0) {
+        rv = inspect_nova_sector(i, err);
     }
     if (rv != 0) {
         return rv;

@@ -76,7 +76,8 @@ struct inspect {
     bool raw_strict, nova_strict, may_be_empty, refuse_cut_off;
     const char *nova; /* why Nova refuses the image; NULL: no reason is known */
     char declared[16];
-    uint64_t at; /* how many bytes have been seen */
+    char guess[16]; /* see inspect_guessed, or "". `declared` is "" until the head was seen. */
+    uint64_t at;    /* how many bytes have been seen */
     bool sector_seen, head_seen;
     unsigned found; /* a set of enum inspect_format */
     int64_t virtual_size;

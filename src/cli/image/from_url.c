@@ -42,8 +42,8 @@ static char *file_name(const char *url)
     return name;
 }
 
-/* A name such as "disk.img" tells nothing. The host notes what such data is, and settle_format
- * corrects the record. */
+/* This is only a guess, which the host corrects by the data. One before 0.4 only notes what data
+ * that was taken for raw is, and settle_format then corrects the record. */
 static const char *format_of_name(const char *name)
 {
     static const char *const formats[][2] = {
@@ -97,9 +97,10 @@ static int begin(struct cli *cli, const struct upload_options *import, const cha
     const struct vendor_sum *sum = import->sum;
     char path[PATH_TEXT];
     json_auto_t *body =
-        json_pack("{s:{s:s,s:s,s:s*,s:o*}}", "method", "name", "web-download", "uri",
+        json_pack("{s:{s:s,s:s,s:s*,s:o*,s:o*}}", "method", "name", "web-download", "uri",
                   import->source, "checksum", sum->algo != NULL ? sum->hex : NULL, "unpack",
-                  import->unpack ? json_true() : NULL);
+                  import->unpack ? json_true() : NULL, "detect_format",
+                  import->format == NULL ? json_true() : NULL);
     if (sum->list != NULL &&
         json_set_str(json_obj(body, "method"), "checksum_url", sum->list) != 0) {
         tsr_out_of_memory();

@@ -61,12 +61,15 @@ int import_convert_open(struct import_job *job, struct declared *declared)
     const struct image_ctx *ctx = job->ctx;
     const char *target = ctx->import->convert_to, *from = qemu_name(declared->disk_format);
     if (ctx->convert_pool == NULL || target == NULL || strcmp(target, "none") == 0 ||
-        from == NULL || strcmp(declared->container_format, "bare") != 0 ||
+        (from == NULL && !declared->guessed) || strcmp(declared->container_format, "bare") != 0 ||
         job->image.signature.size > 0) {
         return 0;
     }
-    if (strcmp(declared->disk_format, target) == 0) {
+    /* A guess of qcow2 spares the input file. Raw is also the guess for names that say nothing. */
+    if (strcmp(declared->disk_format, target) == 0 &&
+        !(declared->guessed && strcmp(target, "raw") == 0)) {
         if (!job->taken_over) {
+            declared->guessed = false; /* it could not be converted if it were something else */
             return 0;
         }
         /* The host that ran the import before may have noted the new format without finishing. */
@@ -81,7 +84,7 @@ int import_convert_open(struct import_job *job, struct declared *declared)
     (void)snprintf(c->in, sizeof(c->in), "%s/in", c->dir);
     (void)snprintf(c->out, sizeof(c->out), "%s/out", c->dir);
     c->chunks = ctx->replica->chunks;
-    c->from = from;
+    c->from = declared->guessed ? NULL : from;
     c->size_max = (uint64_t)ctx->limits->image_size_cap;
     job->convert = c;
     return 0;
@@ -287,7 +290,10 @@ int import_convert_begin(struct import_job *job, struct err *err)
     c->offset = 0;
     /* An ISO image can begin a disk, and then boots from any format. */
     const char *not_raw = inspect_wrong_raw(input->inspect);
-    if (c->file == NULL || (not_raw != NULL && strcmp(not_raw, "iso") != 0)) {
+    bool as_found =
+        input->declared.guessed && (qemu_name(d->disk_format) == NULL ||
+                                    strcmp(d->disk_format, job->ctx->import->convert_to) == 0);
+    if (c->file == NULL || as_found || (not_raw != NULL && strcmp(not_raw, "iso") != 0)) {
         return import_data_open_converted(job, err); /* the input is the result */
     }
     if (inspect_verdict(input->inspect)->cut_off) { /* QEMU would take zeros for the rest */

@@ -1,6 +1,8 @@
 /* Connects an import's source to a pipeline. The data is unpacked on the way if it is packed.
  * Staged data that stays as it is only passes the verification and the inspection. So does data
  * that will be converted, and the result then takes a second pipeline. */
+#include <string.h>
+
 #include "image/import/job.h"
 #include "tessera/base/log.h"
 
@@ -52,8 +54,14 @@ static void on_sealed(void *arg)
 {
     struct import_job *job = arg;
     import_turn_end(job);
+    const struct declared *found = &pipeline_result(job->pipeline)->inspection.declared;
+    struct declared *d = &job->image.declared;
+    bool corrected = found->guessed && strcmp(found->disk_format, d->disk_format) != 0;
+    if (corrected) {
+        memcpy(d->disk_format, found->disk_format, sizeof(d->disk_format));
+    }
     if (job->convert == NULL) {
-        import_job_run(job, activate);
+        import_job_run(job, corrected ? record_format : activate);
     } else {
         import_job_run(job, job->spooling ? import_convert_begin : record_format);
     }
@@ -93,6 +101,8 @@ static int replace_pipeline(struct import_job *job, const struct pipeline_image 
 int import_data_open(struct import_job *job, struct err *err)
 {
     struct pipeline_image image = job->image;
+    image.declared.guessed =
+        job->detect_format && strcmp(image.declared.container_format, "bare") == 0;
     int rv = import_convert_open(job, &image.declared);
     job->spooling = job->convert != NULL;
     job->in_place = job->kind == IMPORT_DIRECT && !job->spooling;

@@ -351,6 +351,7 @@ int import_job_configure(struct import_job *job, const char *url, const json_t *
                          const json_t *validation)
 {
     const char *list = json_str(method, "checksum_url");
+    job->detect_format = json_bool(method, "detect_format", false);
     job->unpack.required = json_bool(method, "unpack", false);
     job->unpack.forbidden = !json_bool(method, "unpack", true);
     job->url = url != NULL ? strdup(url) : NULL;

@@ -180,6 +180,7 @@ struct import_job {
 
     /* the data */
     struct pipeline_image image;     /* as when the import began, but with its present formats */
+    bool detect_format;              /* its disk_format is only a guess */
     bool has_firmware, has_disk_bus; /* properties that an OVA must not replace */
     const struct import_source *source;
     struct pipeline *pipeline;

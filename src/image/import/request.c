@@ -96,7 +96,7 @@ static int remote_parse(const struct import_rules *rules, const json_t *method,
     return 0;
 }
 
-/* Our own members of "method": checksum, checksum_url and unpack. */
+/* Our own members of "method": checksum, checksum_url, unpack and detect_format. */
 static int options_parse(const json_t *method, struct import_request *out, struct err *err)
 {
     const json_t *value = json_object_get(method, "checksum");
@@ -114,7 +114,8 @@ static int options_parse(const json_t *method, struct import_request *out, struc
                        "'checksum' must be an md5, sha1, sha256 or sha512 in hexadecimal digits, "
                        "as in 'sha256:9f86...'.");
     }
-    return flag_check(method, "unpack", err);
+    int rv = flag_check(method, "unpack", err);
+    return rv != 0 ? rv : flag_check(method, "detect_format", err);
 }
 
 /* Other unknown members are accepted, as Glance does. */

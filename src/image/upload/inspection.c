@@ -31,6 +31,9 @@ int inspection_begin(struct inspection *s, const struct image_ctx *ctx,
     if (s->inspect == NULL) {
         return TSR_ENOMEM;
     }
+    if (declared->guessed) {
+        inspect_guessed(s->inspect);
+    }
     if (ctx->limits->raw_strict) {
         inspect_raw_strict(s->inspect);
     }
@@ -53,7 +56,12 @@ int inspection_write(struct inspection *s, const void *data, size_t size, struct
 
 int inspection_finish(struct inspection *s, uint64_t size, struct err *err)
 {
-    return s->inspect != NULL ? inspect_finish(s->inspect, size, &s->virtual_size, err) : 0;
+    int rv = s->inspect != NULL ? inspect_finish(s->inspect, size, &s->virtual_size, err) : 0;
+    if (rv == 0 && s->declared.guessed) {
+        (void)str_copy(s->declared.disk_format, sizeof(s->declared.disk_format),
+                       inspect_disk_format(s->inspect));
+    }
+    return rv;
 }
 
 bool inspection_knows_rest(const struct inspection *s)

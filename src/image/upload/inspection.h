@@ -13,6 +13,7 @@
 /* What an image's record says about its data. */
 struct declared {
     char disk_format[64], container_format[64]; /* "": any */
+    bool guessed; /* the data decides on disk_format, which inspection_finish then corrects */
     bool may_be_empty;
     bool marked; /* the record has a mark already, because it was copied from another image */
 };

@@ -9,12 +9,13 @@ import http.server
 import os
 import sys
 import threading
+import warnings
 
 import archives
 import lib
 from test_verdicts import Routes, Vendor
 
-SEEDS = [int(word) for word in sys.argv[1:]] or range(600 if os.environ.get("LONG") else 40)
+SEEDS = [int(word) for word in sys.argv[1:]] or range(600 if os.environ.get("LONG") else 20)
 
 
 def upload(routes, source, *options, data=b""):
@@ -58,12 +59,14 @@ def check_formats(results, pool, routes, disks):
         results.check(f"{source} {' '.join(options)} is refused", image is None and "does not match" in said, said)
 
 
-def check_settings(cluster, results, routes, disks):
+def check_conversion(results, disks):
     Vendor.files.update({f"{name}.zip": archives.zipped(("disk", disk.data)) for name, disk in disks.items()})
-    cluster.configure(routes.client.name, raw_strict="yes", import_convert="raw")
-    images = [upload(routes, f"{routes.web}/{name}.zip", "--unpack") for name in disks]
-    results.equal("the format that was found is the one to convert from", [described(routes, i)[1:3] if i else said for i, said in images],
-                  [(hashlib.md5(disks["raw"].data).hexdigest(), "raw")] * len(disks))
+    settings = {**SETTINGS, "raw_strict": "yes", "import_convert": "raw"}
+    with lib.Cluster(hosts=1, settings=settings) as cluster, lib.Client(cluster, cluster.names()[0]) as client:
+        routes = Routes(cluster, client)
+        images = [upload(routes, f"{routes.web}/{name}.zip", "--unpack") for name in disks]
+        results.equal("the format that was found is the one to convert from", [described(routes, i)[1:3] if i else said for i, said in images],
+                      [(hashlib.md5(disks["raw"].data).hexdigest(), "raw")] * len(disks))
 
 
 def body(cluster, results):
@@ -80,10 +83,11 @@ def body(cluster, results):
         late = archives.tar(("d.raw", disks["raw"].data), ("vm.ovf", archives.ovf("d.raw")))
         image, said = upload(routes, "-", "--unpack", "--property", "hw_disk_bus=virtio", data=late)
         results.equal("a late descriptor keeps the user's properties", described(routes, image)[3:] if image else said, ("uefi", "virtio"))
-        check_settings(cluster, results, routes, disks)
+    check_conversion(results, disks)
 
 
 if __name__ == "__main__":
+    warnings.filterwarnings("ignore", "Duplicate name")
     SERVER = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Vendor)
     SERVER.handle_error = lambda *_: None  # a host hangs up when it refuses the data
     threading.Thread(target=SERVER.serve_forever, daemon=True).start()

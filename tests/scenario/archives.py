@@ -121,6 +121,7 @@ def appliances(d):
     chunked = ("vm.ovf", ovf(("d.raw", {"chunkSize": 1 << 18})))
     return {
         "oVirt": Case(tar(("vm.ovf", ovf("6f1c").replace(b'"file0"', b'"group/file0"')), ("6f1c", d["qcow2"].data)), d["qcow2"], None, UEFI),
+        "a box of Packer": Case(tar(("box.ovf", vm[1]), disk, ("vm.mf", manifest(vm, disk))), vmdk, None, UEFI),
         "a long descriptor": Case(tar(("vm.ovf", ovf("d.vmdk", text="word " * 500_000)), disk), vmdk, None, UEFI),
         "a descriptor for each hypervisor": Case(zipped(("a.ovf", vm[1]), disk, ("b.ovf", vm[1])), vmdk, None, UEFI),
         "a CD before the disk": Case(tar(with_cd, large_cd, disk), vmdk, None, UEFI),
@@ -164,7 +165,7 @@ def other_archives(d, folder):
     nfd = unicodedata.normalize("NFD", "Grüße.qcow2")
 
     def sums(name, data):
-        return f"{hashlib.md5(data).hexdigest()}  {name}\n{'0' * 32}  elsewhere.iso\n".encode()
+        return f"{hashlib.md5(data).hexdigest()}  {name}\n{'0' * 32}  elsewhere.iso\n{'0' * 32}  MD5SUMS\n".encode()
 
     return {
         "GCE": Case(gnu_tar(folder, "-Sz", "--format=oldgnu"), d["raw"]),

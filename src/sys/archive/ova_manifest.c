@@ -8,6 +8,9 @@
 
 static void add(struct ova_manifest *m, struct name name, const struct checksum *sum)
 {
+    if (name.path == m->own_name.path) { /* as after `sha256sum * >SHA256SUMS` */
+        return;
+    }
     if (m->count == MANIFEST_LINES_MAX) {
         m->trouble = "its manifest is too long";
         return;
@@ -83,6 +86,7 @@ static void take(void *arg, char c)
 void ova_manifest_begin(struct ova_manifest *m, const char *path, bool required)
 {
     m->path = path;
+    m->own_name = name_of("", path, strlen(path));
     m->required = required;
     m->input = (struct text){.take = take, .arg = m};
 }

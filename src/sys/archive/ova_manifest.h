@@ -23,6 +23,7 @@ struct ova_manifest {
 
     /* of the file that is being read */
     const char *path;
+    struct name own_name;
     bool required;
     struct text input;
     size_t line_size;

@@ -291,6 +291,19 @@ static bool has_listed_chunks(const struct contents *c, const struct name *name)
     return false;
 }
 
+/* Packer renames the descriptor of a Vagrant box to box.ovf, and leaves the manifest as it was. */
+static bool is_of_renamed_descriptor(const struct contents *c, const struct ova_manifest_line *line)
+{
+    EACH_MEMBER(m, c)
+    {
+        if (m->role == MEMBER_OVF && line->algo != SUM_ALGOS &&
+            memcmp(m->sums.values[line->algo], line->value, sizeof(line->value)) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static int check_line(const struct contents *c, const struct outcome *o,
                       const struct ova_manifest_line *line, struct err *err)
 {
@@ -299,7 +312,8 @@ static int check_line(const struct contents *c, const struct outcome *o,
     const struct member *m = find(c, &line->name, NULL, &twice);
     const struct sums *sums = m != NULL ? &m->sums : sums_of_disk(c, o, &line->name);
     if (sums == NULL) {
-        return line->required && !has_listed_chunks(c, &line->name)
+        return line->required && !has_listed_chunks(c, &line->name) &&
+                       !is_of_renamed_descriptor(c, line)
                    ? contents_refuse(err, "its manifest lists %s, which is missing", name)
                    : 0;
     }

@@ -4,9 +4,6 @@
 
 #include "tessera/base/str.h"
 
-#define EACH_MEMBER(m, c) \
-    for (const struct member *m = (c)->members; m != NULL && m < (c)->members + (c)->count; m++)
-
 /* What the end of the archive has shown of its disk. */
 struct outcome {
     const struct member *first;
@@ -26,8 +23,8 @@ static const struct member *most_like(const struct contents *c, const struct nam
 {
     const struct member *best = NULL;
     enum likeness most = LIKE_NOT;
-    EACH_MEMBER(m, c)
-    {
+    for (size_t n = 0; n < c->count; n++) {
+        const struct member *m = &c->members[n];
         enum likeness like = name_likeness(name, &m->name);
         enum likeness other = or_name != NULL ? name_likeness(or_name, &m->name) : LIKE_NOT;
         like = other > like ? other : like;
@@ -74,8 +71,8 @@ static bool is_root_file_system(const struct contents *c)
 {
     unsigned folders = 0;
     bool disk_apart = false;
-    EACH_MEMBER(m, c)
-    {
+    for (size_t n = 0; n < c->count; n++) {
+        const struct member *m = &c->members[n];
         folders |= m->system;
         disk_apart = disk_apart || (m->role == MEMBER_DISK && m->disk_head && m->system == 0);
     }
@@ -100,15 +97,15 @@ int verdict_so_far(const struct contents *c, struct err *err)
     if (is_root_file_system(c)) {
         return contents_refuse(err, "it has no disk, but the files of a root file system");
     }
-    EACH_MEMBER(m, c)
-    {
+    for (size_t n = 0; n < c->count; n++) {
+        const struct member *m = &c->members[n];
         bool ignored = c->ovf.disk != NULL && !contents_is_referenced(c, m);
         if (is_loose_slice(c, m) && (m->disk_name || m->disk_head) && !ignored) {
             return refuse_split(m, err);
         }
     }
-    EACH_MEMBER(m, c)
-    {
+    for (size_t n = 0; n < c->count; n++) {
+        const struct member *m = &c->members[n];
         if (!contents_is_disk(c, m)) {
             continue;
         }
@@ -124,8 +121,8 @@ int verdict_so_far(const struct contents *c, struct err *err)
 static int refuse_no_disk(const struct contents *c, struct err *err)
 {
     const struct member *clue = NULL;
-    EACH_MEMBER(m, c)
-    {
+    for (size_t n = 0; n < c->count; n++) {
+        const struct member *m = &c->members[n];
         if (contents_is_disk(c, m) && m->size > 0) {
             return contents_refuse(err,
                                    "only its descriptor shows that %s is the disk, and the "
@@ -186,8 +183,8 @@ static int check_chunks(const struct contents *c, const struct outcome *o,
 {
     const struct member *last = NULL;
     uint64_t full = 0;
-    EACH_MEMBER(m, c)
-    {
+    for (size_t n = 0; n < c->count; n++) {
+        const struct member *m = &c->members[n];
         if (!is_chunk_of(file, m)) {
             continue;
         }
@@ -282,8 +279,8 @@ static const struct sums *sums_of_disk(const struct contents *c, const struct ou
 /* Only the chunks of the disk are joined, so those of other files need lines of their own. */
 static bool has_listed_chunks(const struct contents *c, const struct name *name)
 {
-    EACH_MEMBER(m, c)
-    {
+    for (size_t n = 0; n < c->count; n++) {
+        const struct member *m = &c->members[n];
         if (m->chunk == 0 && name_likeness(name, &m->whole) != LIKE_NOT) {
             return ova_manifest_algos(&c->manifest, &m->name) != 0;
         }
@@ -294,8 +291,8 @@ static bool has_listed_chunks(const struct contents *c, const struct name *name)
 /* Packer renames the descriptor of a Vagrant box to box.ovf, and leaves the manifest as it was. */
 static bool is_of_renamed_descriptor(const struct contents *c, const struct ova_manifest_line *line)
 {
-    EACH_MEMBER(m, c)
-    {
+    for (size_t n = 0; n < c->count; n++) {
+        const struct member *m = &c->members[n];
         if (m->role == MEMBER_OVF && line->algo != SUM_ALGOS &&
             memcmp(m->sums.values[line->algo], line->value, sizeof(line->value)) == 0) {
             return true;
@@ -338,8 +335,8 @@ static int check_line(const struct contents *c, const struct outcome *o,
 bool verdict_all_listed(const struct contents *c)
 {
     bool twice, required = false;
-    EACH_MEMBER(m, c)
-    {
+    for (size_t n = 0; n < c->count; n++) {
+        const struct member *m = &c->members[n];
         bool needs_line = m->role != MEMBER_MANIFEST && m->role != MEMBER_CERTIFICATE;
         if (needs_line && ova_manifest_algos(&c->manifest, &m->name) == 0) {
             return false;

@@ -18,6 +18,9 @@ static int refusal(const struct by_manifest *from, int status, struct http_clien
 {
     const char *name = from->link->site->name;
     struct err said = {0};
+    if (status == TSR_ECONNECT && from->link->site->socket != NULL) {
+        return err_set(err, status, "tesserad does not answer at %.200s", from->link->site->socket);
+    }
     if (status < 0) {
         return err_set(err, status, "%s: %s", name,
                        why->msg[0] != '\0' ? why->msg : err_text(status));

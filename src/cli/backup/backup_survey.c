@@ -105,7 +105,7 @@ void backup_survey_print(const char *file, const json_t *lacking)
 
 /* --- what no backup needs ------------------------------------------------------------------- */
 
-/* A set of the first 8 bytes of ids, which takes at most 22 bytes for a chunk of 4 MiB. If two ids
+/* A set of the first 8 bytes of ids, which takes at most 32 bytes for a chunk of 4 MiB. If two ids
  * share them, garbage stays, and nothing is lost. */
 struct marks {
     uint64_t *slots; /* 0: free */

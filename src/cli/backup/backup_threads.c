@@ -5,7 +5,7 @@
 #include <unistd.h>
 
 /* Some threads wait for the disk or the host, so there are more than cores. Each needs about
- * 24 MiB. */
+ * 20 MiB. */
 enum { THREADS_MAX = 6, THREADS_WAITING = 2, NICE = 15 };
 
 struct task_for_all {

@@ -1828,6 +1828,183 @@ paths:
         '409': {$ref: '#/components/responses/Conflict'}
         default: {$ref: '#/components/responses/Failure'}
 
+  /v1/mirror:
+    get:
+      operationId: listMirrored
+      tags: [Images]
+      summary: List mirrored and promoted images
+      x-access: admin
+      security:
+      - {token: [admin]}
+      parameters:
+      - {name: marker, in: query, schema: {type: string}}
+      responses:
+        '200':
+          description: OK
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [cluster, generation, drill, images, next]
+                properties:
+                  cluster: {type: string}
+                  generation: {type: string, description: Empty in the cluster's first generation.}
+                  drill: {type: boolean}
+                  images: {type: array, items: {$ref: '#/components/schemas/MirrorMark'}}
+                  next: {type: [string, 'null']}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        default: {$ref: '#/components/responses/Failure'}
+
+  /v1/mirror/deletions/{image}:
+    parameters:
+    - name: image
+      in: path
+      required: true
+      schema: {type: string}
+      description: The image's id.
+    get:
+      operationId: getDeletion
+      tags: [Images]
+      summary: Say whether this cluster has a record of deleting an image
+      x-access: admin
+      security:
+      - {token: [admin]}
+      responses:
+        '200':
+          description: OK
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [cluster, generation, drill, gone]
+                properties:
+                  cluster: {type: string}
+                  generation: {type: string, description: Empty in the cluster's first generation.}
+                  drill: {type: boolean}
+                  gone:
+                    enum: [pending, deleted, null]
+                    description: With pending it can still be undeleted. An image that exists and an unknown id both have null.
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        default: {$ref: '#/components/responses/Failure'}
+
+  /v1/mirror/images/{image}:
+    parameters:
+    - name: image
+      in: path
+      required: true
+      schema: {type: string}
+      description: The image's id.
+    get:
+      operationId: getMirrorMark
+      tags: [Images]
+      summary: Say where an image is mirrored from
+      x-access: admin
+      security:
+      - {token: [admin]}
+      responses:
+        '200':
+          description: OK
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [cluster, generation, drill, mark]
+                properties:
+                  cluster: {type: string}
+                  generation: {type: string, description: Empty in the cluster's first generation.}
+                  drill: {type: boolean}
+                  mark: {oneOf: [{$ref: '#/components/schemas/MirrorMark'}, {type: 'null'}]}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        default: {$ref: '#/components/responses/Failure'}
+    put:
+      operationId: setMirrorMark
+      tags: [Images]
+      summary: Mark an image as a read-only copy of another cluster's
+      x-access: admin
+      security:
+      - {token: [admin]}
+      description: Only administrators who send the source's cluster id in the header X-Tessera-Mirror can change the image afterwards.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [cluster, generation, from]
+              properties:
+                cluster: {type: string}
+                generation: {type: string}
+                from: {type: string, description: The source's URL.}
+                create: {type: boolean, description: 'Creates the image, private and without an owner.'}
+                name: {type: [string, 'null'], description: The name of the image that is created.}
+                adopt: {type: boolean, description: The image need not be a copy from that cluster yet.}
+                data: {type: boolean, description: Its data has the source's checksums.}
+                gone: {enum: [pending, deleted]}
+                created_at: {type: string}
+                updated_at: {type: string}
+      responses:
+        '204': {description: No content}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        '404': {$ref: '#/components/responses/NotFound'}
+        '409': {$ref: '#/components/responses/Conflict'}
+        default: {$ref: '#/components/responses/Failure'}
+    delete:
+      operationId: promoteImage
+      tags: [Images]
+      summary: Make a mirrored image this cluster's own
+      x-access: admin
+      security:
+      - {token: [admin]}
+      responses:
+        '204': {description: No content}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        '404': {$ref: '#/components/responses/NotFound'}
+        '409': {$ref: '#/components/responses/Conflict'}
+        default: {$ref: '#/components/responses/Failure'}
+
+  /v1/images/{image}/compressed:
+    parameters:
+    - name: image
+      in: path
+      required: true
+      schema: {type: string}
+      description: The image's id.
+    get:
+      operationId: getCompressed
+      tags: [Images]
+      summary: Download a range of an image's data as one zstd frame
+      x-access: user
+      security:
+      - {token: []}
+      description: It needs the rights of a download. A host serves 16 such requests of administrators and 4 of other users at a time.
+      parameters:
+      - name: Range
+        in: header
+        description: One range of at most 4 MiB. A smaller image needs none.
+        schema: {type: string}
+      responses:
+        '200':
+          description: OK
+          content:
+            application/zstd:
+              schema: {type: string, format: binary}
+        '204': {description: The image has no data.}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        '404': {$ref: '#/components/responses/NotFound'}
+        default: {$ref: '#/components/responses/Failure'}
+
   /v1/origins:
     get:
       operationId: listOrigins
@@ -2746,6 +2923,20 @@ components:
       description: Another error, such as 503 with Retry-After when there is no quorum.
       content: {application/json: {schema: {$ref: '#/components/schemas/Error'}}}
   schemas:
+    MirrorMark:
+      type: object
+      required: [id, name, status, cluster, promoted, generation, from, whole, gone, gone_ms]
+      properties:
+        id: {type: string}
+        name: {type: [string, 'null']}
+        status: {type: string}
+        cluster: {type: string, description: The source's id.}
+        promoted: {type: boolean}
+        generation: {type: [string, 'null'], description: The generation in which the source last showed the image.}
+        from: {type: [string, 'null']}
+        whole: {type: boolean, description: Its data was compared with the source's checksums.}
+        gone: {enum: [pending, deleted, null]}
+        gone_ms: {type: integer, description: How long this cluster has known of the deletion.}
     Caches:
       type: object
       required: [caches]

@@ -62,6 +62,7 @@ struct caller {
     uint8_t key_id[16];
     char key_fp[65];  /* fingerprint of the body, because a key is for one request */
     bool local_admin; /* came over the local socket: administrator of the cluster without a token */
+    char mirror_of[65]; /* X-Tessera-Mirror: the cluster whose mirror sends this request, or "" */
     /* Of the request: events and logs of all hosts tell them (identity/asker.h). */
     char request_id[72];
     uint64_t host; /* that got it; 0: not known */

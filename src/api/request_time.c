@@ -25,8 +25,9 @@ enum request_kind api_request_kind(const struct api_route *route)
     if ((route->flags & (API_DATA | API_HEAR_OUT)) != 0) {
         return REQUEST_upload;
     }
-    if (route->method == HTTP_METHOD_GET && (ends_with(path, "/file") || ends_with(path, "/data") ||
-                                             (route->flags & (API_TICKET | API_LINK)) != 0)) {
+    if (route->method == HTTP_METHOD_GET &&
+        (ends_with(path, "/file") || ends_with(path, "/compressed") || ends_with(path, "/data") ||
+         (route->flags & (API_TICKET | API_LINK)) != 0)) {
         return REQUEST_download;
     }
     if (str_starts(path, "/identity")) {

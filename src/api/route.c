@@ -5,17 +5,19 @@
 #include <string.h>
 
 #include "api/v1/manifest.h"
+#include "api/v1/mirror.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/str.h"
 
 static const struct api_route *const tables[] = {
-    api_image_routes,    api_image_file_routes, api_metadef_routes,  api_identity_routes,
-    api_cluster_routes,  api_quota_routes,      api_openrc_routes,   api_health_routes,
-    api_keystone_routes, api_ui_routes,         api_site_routes,     api_ticket_routes,
-    api_relay_routes,    api_uploads_routes,    api_scrub_routes,    api_backup_routes,
-    api_format_routes,   api_migrate_routes,    api_certs_routes,    api_caches_routes,
-    api_job_routes,      api_rights_routes,     api_reset_routes,    api_generation_routes,
-    api_disk_routes,     api_link_routes,       api_undelete_routes, api_manifest_routes,
+    api_image_routes,    api_image_file_routes, api_metadef_routes, api_identity_routes,
+    api_cluster_routes,  api_quota_routes,      api_openrc_routes,  api_health_routes,
+    api_keystone_routes, api_ui_routes,         api_site_routes,    api_ticket_routes,
+    api_relay_routes,    api_uploads_routes,    api_scrub_routes,   api_backup_routes,
+    api_format_routes,   api_migrate_routes,    api_mirror_routes,  api_compressed_routes,
+    api_certs_routes,    api_caches_routes,     api_job_routes,     api_rights_routes,
+    api_reset_routes,    api_generation_routes, api_disk_routes,    api_link_routes,
+    api_undelete_routes, api_manifest_routes,
 };
 
 /* --- routing -------------------------------------------------------------------------------- */

@@ -12,14 +12,15 @@
 #include "cli/image/commands.h"
 #include "cli/login/commands.h"
 #include "cli/migrate/commands.h"
+#include "cli/mirror/commands.h"
 #include "cli/replica/commands.h"
 #include "cli/volume/commands.h"
 
 static const struct cli_command *const tables[] = {
-    cli_image_commands, cli_login_commands,   cli_identity_commands, cli_health_commands,
-    cli_host_commands,  cli_replica_commands, cli_disk_commands,     cli_volume_commands,
-    cli_cache_commands, cli_cluster_commands, cli_backup_commands,   cli_migrate_commands,
-    cli_help_commands,
+    cli_image_commands,  cli_login_commands,   cli_identity_commands, cli_health_commands,
+    cli_host_commands,   cli_replica_commands, cli_disk_commands,     cli_volume_commands,
+    cli_cache_commands,  cli_cluster_commands, cli_backup_commands,   cli_migrate_commands,
+    cli_mirror_commands, cli_help_commands,
 };
 
 const struct cli_command *cli_command_at(size_t index)

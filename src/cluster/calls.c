@@ -106,6 +106,8 @@ static const struct method {
     {"image.replicas", image_replicas_op_set, ON_LEADER},
     {"image.requeue", origins_op_requeue, ON_LEADER},
     {"image.origin", origins_op_set, ON_LEADER},
+    {"image.mirror", origins_op_mirror, ON_LEADER},
+    {"image.promote", origins_op_promote, ON_LEADER},
 };
 
 static const struct method *find(const char *name)

@@ -1,9 +1,11 @@
 /* A migration says at its end where an image came from, and how old it is. The command for this is
  * newer than the first release, whose hosts would stop at it. So it is sent only when all hosts
- * have reported that they know it. */
+ * have reported that they know it. The same goes for the commands of a mirror. */
 #include "cluster/origins.h"
 
 #include "cluster/abilities.h"
+#include "tessera/meta/scoped_view.h"
+#include "tessera/meta/walk.h"
 
 static void on_applied(struct cluster *c, void *arg, int status, json_t *result,
                        const struct err *err)
@@ -32,6 +34,72 @@ void origins_op_requeue(struct cluster_op *op)
         cluster_submit_for(
             op,
             json_pack("{s:s,s:s}", "op", "image.requeue", "id", json_str_or(op->args, "id", "")),
+            on_applied, op);
+    }
+}
+
+/* --- mirrors -------------------------------------------------------------------------------- */
+
+static bool find_mirrored(void *arg, const struct meta_text *record)
+{
+    static const char *const members[] = {"mirror", "promoted", NULL};
+    bool *found = arg;
+    json_auto_t *image = json_parse_members(record->text, record->size, members);
+    *found = json_object_size(image) > 0;
+    return !*found;
+}
+
+/* Whether the log has had a command of mirrors: for this image, or for one of the first ones. */
+static bool has_mirrored(struct cluster_op *op)
+{
+    enum { LOOKED_AT = 2000 };
+    meta_view_auto_t *view = NULL;
+    struct meta_walk walk = {0};
+    struct meta_text record;
+    bool found = false;
+    if (meta_view_open(op->c->o.meta, &view) != 0) {
+        return false;
+    }
+    if (meta_image_text(view, json_str_or(op->args, "id", ""), &record) == 0) {
+        (void)find_mirrored(&found, &record);
+    }
+    if (!found) {
+        (void)meta_walk_step_in(&walk, view, LOOKED_AT, find_mirrored, &found);
+    }
+    return found;
+}
+
+/* An older host would let users change a mirrored image. But once the log has such a command, a
+ * host that is down must hold up neither the mirror nor a promotion. */
+static bool mirrors_known(struct cluster_op *op)
+{
+    return (abilities_known(op->c, ABILITY_MIRRORS) == HOSTS_UNHEARD && has_mirrored(op)) ||
+           abilities_check(op, ABILITY_MIRRORS, "does not know mirrored images");
+}
+
+void origins_op_mirror(struct cluster_op *op)
+{
+    if (!mirrors_known(op)) {
+        return;
+    }
+    const char *id = json_str_or(op->args, "id", "");
+    json_t *command = json_pack("{s:s,s:s}", "op", "image.mirror", "id", id);
+    (void)json_object_update_missing(command, json_obj(op->args, "mirror"));
+    if (json_bool(op->args, "create", false)) { /* nobody can change it before it is marked */
+        (void)json_set_bool(command, "adopt", true);
+        command = json_pack("{s:s,s:[{s:s,s:{s:s,s:s?,s:s}},o]}", "op", "batch", "commands", "op",
+                            "image.create", "image", "id", id, "name", json_str(op->args, "name"),
+                            "visibility", "private", command);
+    }
+    cluster_submit_for(op, command, on_applied, op);
+}
+
+void origins_op_promote(struct cluster_op *op)
+{
+    if (mirrors_known(op)) {
+        cluster_submit_for(
+            op,
+            json_pack("{s:s,s:s}", "op", "image.promote", "id", json_str_or(op->args, "id", "")),
             on_applied, op);
     }
 }

@@ -8,5 +8,9 @@
 void origins_op_set(struct cluster_op *op);
 /* Args: id. Returns an image of 0 bytes to the status "queued". */
 void origins_op_requeue(struct cluster_op *op);
+/* Args: id, mirror (the members of the command image.mirror), create, name. */
+void origins_op_mirror(struct cluster_op *op);
+/* Args: id. */
+void origins_op_promote(struct cluster_op *op);
 
 #endif

@@ -126,6 +126,43 @@ static int check_deactivated(const struct caller *caller, enum image_action acti
                    "The requested image has been deactivated. Image data download is forbidden.");
 }
 
+/* Where this cluster keeps the data is its own business, so caching counts as no change. */
+static bool leaves_unchanged(enum image_action action)
+{
+    return action == ACT_SHOW || action == ACT_DOWNLOAD || action == ACT_MEMBER_GET ||
+           action == ACT_MEMBER_LIST || action == ACT_LOCATIONS_READ ||
+           action == ACT_LOCATIONS_SHOWN || action == ACT_CACHE_LIST || action == ACT_CACHE_IMAGE ||
+           action == ACT_CACHE_DELETE || action == ACT_METRICS || action == ACT_LIST ||
+           action == ACT_METADEF_READ || action == ACT_STORES_DETAIL || action == ACT_TASKS;
+}
+
+/* Only the mirror changes a mirrored image, and it changes no other, such as one that was promoted
+ * while it ran. Users get the data once it has compared the checksums and copied the status. */
+static int check_mirrored(const struct caller *caller, enum image_action action,
+                          const json_t *image, struct err *err)
+{
+    const json_t *mirror = json_obj(image, "mirror");
+    const char *from = json_str_or(mirror, "from", "");
+    if (mirror != NULL && action == ACT_DOWNLOAD && !is_admin(caller) &&
+        image_status_in(image, IMAGE_COMPLETE) && !json_bool(mirror, "whole", false)) {
+        return err_set(err, TSR_EFORBIDDEN, "The image is still being mirrored from %s.", from);
+    }
+    /* A copy that the mirror has deleted can be undeleted or purged like any other image. */
+    if (image == NULL || leaves_unchanged(action) || json_obj(image, "deleted") != NULL) {
+        return 0;
+    }
+    if (is_admin(caller) && caller->mirror_of[0] != '\0') {
+        return strcmp(caller->mirror_of, json_str_or(mirror, "cluster", "")) == 0
+                   ? 0
+                   : err_set(err, TSR_EFORBIDDEN, "The image is no mirror of that cluster.");
+    }
+    return mirror == NULL ? 0
+                          : err_set(err, TSR_EFORBIDDEN,
+                                    "The image is mirrored from %s, and is read-only here. Change "
+                                    "it there.",
+                                    from);
+}
+
 /* If @image is NULL, the rule is about the caller's own project. */
 static bool allowed(const struct caller *caller, enum rule rule, const json_t *image,
                     bool is_member)
@@ -248,7 +285,8 @@ int policy_image(const struct caller *caller, enum image_action action, const js
                   (!ok || (asked < 0 && is_for_viewers(rule) && !is_admin(caller))) &&
                   asked_rules(caller, ACT_SHOW, image, is_member) == 0;
     if (ok && rule == RULE_SERVICE) {
-        return 0; /* services may read locations of images that their project cannot see */
+        /* services may read locations of images that their project cannot see */
+        return check_mirrored(caller, action, image, err);
     }
     if (image != NULL && !needs_no_visible_image(action) &&
         (hidden || !policy_image_visible(caller, image, is_member))) {
@@ -258,7 +296,8 @@ int policy_image(const struct caller *caller, enum image_action action, const js
     if (!ok) {
         return refuse(action, err);
     }
-    return check_deactivated(caller, action, image, err);
+    int rv = check_deactivated(caller, action, image, err);
+    return rv != 0 ? rv : check_mirrored(caller, action, image, err);
 }
 
 bool policy_image_certain(const struct caller *caller, enum image_action action,

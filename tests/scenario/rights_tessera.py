@@ -91,6 +91,11 @@ GET    /v1/quotas/{{alpha}}          | cluster        | 200
 PUT    /v1/quotas/{{alpha}} <limits> | cluster        | -
 DELETE /v1/quotas/{{alpha}}          | cluster        | -
 GET    /v1/origins                   | cluster        | 200
+GET    /v1/mirror                    | cluster        | 200
+GET    /v1/mirror/deletions/{{id}}   | cluster!       | 200
+GET    /v1/mirror/images/{{id}}      | cluster!       | 200
+PUT    /v1/mirror/images/{{id}} <empty> | cluster!    | 400
+DELETE /v1/mirror/images/{{id}}      | cluster!       | 409
 POST   /v1/images/check <empty>      | cluster        | 400
 
 # one host without a cluster, over the local socket only; and a join token instead of a login
@@ -121,6 +126,7 @@ PUT    /v1/images/{{id}}/origin <empty>    | cluster!       | 400
 PUT    /v1/images/{{id}}/data <empty>      | cluster!       | 409 queued; 400
 POST   /v1/images/{{id}}/requeue <empty>   | cluster!       | 400
 PUT    /v1/images/{{id}}/format <raw>      | modify_image   | 409 not data; -
+GET    /v1/images/{{id}}/compressed        | download_image | 204 not data; 403 deactivated and not admin; 200
 POST   /v1/images/{{id}}/ticket            | download_image | 403 deactivated and not admin; 201
 GET    /v1/images/{{id}}/manifest          | download_image | 204 not data; 403 deactivated and not admin; 200
 GET    /v1/backup/images/{{id}}/manifest   | cluster!       | 200 data or uploading; 204

@@ -138,6 +138,10 @@ def images(api):
     api("verifyReplica", {"host": "host1"})
     api("setOrigin", {"from": "elsewhere", "created_at": "2020-01-01T00:00:00Z", "updated_at": "2020-01-01T00:00:00Z"})
     api("listOrigins", all="true")
+    api("getCompressed", headers={"Range": "bytes=2-3"})
+    api("setMirrorMark", {"cluster": "c", "generation": "", "from": "elsewhere", "adopt": True, "data": True})
+    for name in ("listMirrored", "getMirrorMark", "getDeletion", "promoteImage"):
+        api(name)
     api("checkImages", {"images": [{"image": {"name": "good"}}, {"image": {"disk_format": "bad"}}]})
     api("getRights", images=image)
     api.words["manifest"] = api("getReplicas")["manifest"]

@@ -66,6 +66,7 @@ LISTS = [
     ("/v1/uploads", "uploads", lambda u: [f"/v1/uploads/{u['id']}", IMAGE.format(u["image"])]),
     ("/v1/replicas", "images", by("id", IMAGE, "/v1/images/{}/replicas")),
     ("/v1/origins?from=elsewhere", "images", by("id", IMAGE)),
+    ("/v1/mirror", "images", by("id", IMAGE, "/v1/mirror/images/{}")),
     ("/v1/quotas", "quotas", by("project_id", "/v1/quotas/{}")),
     ("/v1/rights?images={images}", "images", lambda image: [IMAGE.format(image)]),
     (V3 + "/projects", "projects", by("id", V3 + "/projects/{}")),
@@ -90,7 +91,7 @@ SUMMARIES = ["/v1/status", "/v1/ok-to-stop?hosts=host1", "/v1/hosts/host1/ok-to-
 NO_LISTS = re.compile("|".join((
     r"/(versions|health|healthcheck|ui|identity|identity/v3|v2/(info|schemas)/.*)/?", r"/(ui|health)/.*",  # the same for everybody
     r"/v2/images/\{\}/(file|locations)|/v2/cache/nodes/\{\}|/v1/(images|backup/images|uploads|downloads|links|hosts)/\{\}/.*|/v1/(openrc|admin-endpoint|backup|reset)",  # one item
-    r"/v1/cache-orders/\{\}",  # one item
+    r"/v1/(cache-orders|mirror/deletions|mirror/images)/\{\}",  # one item
     V3 + r"/auth/(tokens|domains|system|catalog)",  # where the caller may log in
     V3 + r"/(roles/\{\}/implies|role_inferences)",  # built in
     V3 + r"/(OS-.*|groups.*|credentials.*|policies|limits|registered_limits|users/\{\}/(groups|credentials/OS-EC2))",  # always empty
@@ -136,6 +137,9 @@ class Stock:
             queued = self.create(f"queued-{classified}", classified)
             world.ask("member", "POST", "/v1/uploads", {"image": queued, "size": 10})
         world.patch(self.image("given-away", "no", "private"), owner=world.words["beta"])
+        for classified in ("yes", "no"):
+            world.ask("admin", "PUT", f"/v1/mirror/images/{self.create(f'mirrored-{classified}', classified)}",
+                      {"cluster": "c", "generation": "", "from": "elsewhere", "adopt": True})
         self.namespaces = [self.namespace("private"), self.namespace("public")]
         self.identities()
         self.plain = next(image for image, name in self.names.items() if name == "shared-no")

@@ -17,6 +17,7 @@ enum ability {
     ABILITY_LINKS,
     ABILITY_LISTS_TRANSFERS,
     ABILITY_METADEF_ENTRIES,
+    ABILITY_MIRRORS, /* mirrored images are read-only: origins.c */
     ABILITY_ORIGINS, /* of images: origins.c */
     ABILITY_REASONS, /* it deletes no data without one */
     ABILITY_REQUEUE, /* of empty images: origins.c */

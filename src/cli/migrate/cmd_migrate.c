@@ -1,17 +1,15 @@
 /* tessera migrate glance: copies everything from a Glance into this cluster, while Glance stays in
  * use. Every run first compares both services. So the next run copies what has changed since, and
  * what an earlier run left out. */
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "cli/login/clouds.h"
 #include "cli/terminal/confirm.h"
-#include "cli/login/connect.h"
 #include "cli/terminal/interrupt.h"
 #include "cli/migrate/data.h"
 #include "cli/migrate/report.h"
+#include "cli/migrate/site_own.h"
 #include "cli/migrate/commands.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/str.h"
@@ -24,39 +22,13 @@ struct options {
     int64_t jobs;
 };
 
-static int say(const struct err *err)
-{
-    (void)fprintf(stderr, "tessera: %s\n", err->msg);
-    return err->code == TSR_EUNAVAILABLE || err->code == TSR_ECONNECT || err->code == TSR_ETIMEOUT
-               ? CLI_UNAVAILABLE
-           : err->code == TSR_EFORBIDDEN || err->code == TSR_EUNAUTHORIZED ? CLI_REFUSED
-                                                                           : CLI_FAILED;
-}
-
 /* --- the two sides -------------------------------------------------------------------------- */
-
-/* Finds Tessera in the same way as the other commands. */
-static int renew_tessera(void *arg, char out[SITE_TOKEN], struct err *err)
-{
-    struct cli *cli = arg;
-    if (connect_login_again(cli) != CLI_OK || !str_copy(out, SITE_TOKEN, cli->token)) {
-        return err_set(err, TSR_EUNAUTHORIZED, "Tessera: the login failed");
-    }
-    return 0;
-}
 
 static int open_tessera(struct migration *m, struct err *err)
 {
     struct cli *cli = m->cli;
     json_auto_t *status = NULL;
-    m->tessera = (struct site){
-        .name = "Tessera", .socket = cli->socket, .ca_file = cli->ca_file, .cloud = cli->cloud};
-    site_add_server(&m->tessera, cli->base);
-    if (cli->token != NULL) {
-        m->tessera.login = renew_tessera;
-        m->tessera.arg = cli;
-    }
-    int rv = site_open(&m->tessera, err);
+    int rv = site_own_open(&m->tessera, cli, err);
     if (rv != 0) {
         return rv;
     }
@@ -96,8 +68,7 @@ static int64_t measure(struct migration *m)
 /* Handles images that came from this Glance and have been deleted there since. */
 static void remove_deleted(struct migration *m)
 {
-    struct worker w = {
-        .m = m, .glance = site_link_new(&m->glance.site), .tessera = site_link_new(&m->tessera)};
+    struct worker w = migration_worker(m);
     json_t *left = json_array(), *image;
     size_t i;
     json_array_foreach(m->deleted, i, image)
@@ -113,8 +84,7 @@ static void remove_deleted(struct migration *m)
     }
     json_decref(m->deleted);
     m->deleted = left;
-    site_link_free(&w.glance);
-    site_link_free(&w.tessera);
+    migration_worker_free(&w);
 }
 
 static int compare_item(struct worker *w, struct item *i, struct err *err)
@@ -178,7 +148,7 @@ static int move(struct migration *m, const struct options *o)
     }
     report_end(m, false);
     bool undone = report_left_out(m) > 0 || (o->remove && json_array_size(m->deleted) > 0);
-    return rv != 0 ? say(&err) : undone ? CLI_FAILED : CLI_OK;
+    return rv != 0 ? migration_say(&err) : undone ? CLI_FAILED : CLI_OK;
 }
 
 static int run(struct migration *m, const struct options *o)
@@ -186,22 +156,22 @@ static int run(struct migration *m, const struct options *o)
     struct err err = {0};
     int rv = migration_projects(m, &err);
     if (rv != 0) {
-        return say(&err);
+        return migration_say(&err);
     }
     rv = migration_survey(m, &err);
     if (rv != 0) {
-        return say(&err);
+        return migration_say(&err);
     }
     rv = migration_metadefs(m, true, &err);
     if (rv != 0) {
-        return say(&err);
+        return migration_say(&err);
     }
     if (o->check) {
         return check(m);
     }
     rv = migration_quotas(m, &err);
     if (rv != 0) {
-        return say(&err);
+        return migration_say(&err);
     }
     struct site_link link = site_link_new(&m->tessera);
     int64_t room = migration_room(m, &link), bytes = report_bytes_to_copy(m);
@@ -233,56 +203,18 @@ static int run(struct migration *m, const struct options *o)
 
 /* --- the command ---------------------------------------------------------------------------- */
 
-static void migration_free(struct migration *m)
-{
-    for (size_t n = 0; n < m->count; n++) {
-        free(m->items[n].name);
-        free(m->items[n].why);
-        free(m->items[n].listed);
-    }
-    free(m->items);
-    map_free(&m->here);
-    json_decref(m->projects);
-    json_decref(m->unknown);
-    json_decref(m->deleted);
-    json_decref(m->metadefs);
-    glance_close(&m->glance);
-}
-
-static bool take_pins(struct cli *cli, struct site_pins *pins)
-{
-    const char *text;
-    while ((text = cli_option(cli, "--fingerprint")) != NULL) {
-        if (!site_pins_add(pins, text)) {
-            (void)fprintf(stderr,
-                          "tessera: --fingerprint takes the SHA-256 of a certificate as 64 "
-                          "hexadecimal digits, up to %d times\n",
-                          SITE_SERVERS);
-            return false;
-        }
-    }
-    return true;
-}
-
 static int connect_and_run(struct migration *m, const struct options *o, struct site_pins *pins)
 {
     struct err err = {0};
-    if (glance_open(&m->glance, o->from, pins, &err) != 0 ||
+    if (glance_open(&m->glance, "Glance", "Keystone", o->from, pins, &err) != 0 ||
         site_open(&m->glance.keystone, &err) != 0) {
-        return say(&err);
+        return migration_say(&err);
     }
-    if (strcmp(o->from, clouds_variables) == 0 && m->cli->url == NULL) {
-        (void)unsetenv("OS_AUTH_URL"); /* it belongs to Glance, and Tessera is on this host */
-    }
-    if (m->cli->url == NULL) {
-        (void)unsetenv("OS_CLOUD"); /* it may be set for other programs */
-        (void)unsetenv("OS_ENDPOINT");
-    }
-    int rv = cli_connect(m->cli);
+    int rv = migration_connect(m->cli, o->from);
     if (rv != CLI_OK) {
         return rv;
     }
-    return open_tessera(m, &err) == 0 ? run(m, o) : say(&err);
+    return open_tessera(m, &err) == 0 ? run(m, o) : migration_say(&err);
 }
 
 int cmd_migrate_glance(struct cli *cli)
@@ -297,17 +229,12 @@ int cmd_migrate_glance(struct cli *cli)
                         .jobs = JOBS};
     struct migration m = {.cli = cli, .plan = o.plan};
     struct site_pins pins = {0};
-    if (!take_pins(cli, &pins) || o.from == NULL || cli->argc != 0 || (o.plan && o.check) ||
-        (jobs != NULL && str_to_i64(jobs, 1, JOBS_MAX, &o.jobs) != 0)) {
+    if (!migration_take_pins(cli, &pins) || o.from == NULL || cli->argc != 0 ||
+        (o.plan && o.check) || (jobs != NULL && str_to_i64(jobs, 1, JOBS_MAX, &o.jobs) != 0)) {
         return CLI_USAGE;
     }
-    (void)signal(SIGPIPE, SIG_IGN); /* between the two transfers of an image */
     m.jobs = (unsigned)o.jobs;
-    m.unknown = json_object();
-    m.deleted = json_array();
-    m.metadefs = json_array();
-    map_init(&m.here);
-    atomic_store(&m.room_left, INT64_MAX);
+    migration_init(&m);
     int rv = connect_and_run(&m, &o, &pins);
     migration_free(&m);
     return rv;

@@ -17,7 +17,7 @@
 enum { TRIES = 3, TRY_AGAIN_MS = 1000, SENDING_MS = 20000, LOOK_MS = 250, LISTED_MS = 600000 };
 enum { RESERVE_BYTES = 64 << 20 /* each host keeps them free */ };
 
-static int code_of(int status)
+int migration_code(int status)
 {
     return status < 0 ? status : status < 300 ? 0 : TSR_EINVAL;
 }
@@ -39,7 +39,7 @@ int migration_read(struct site_link *link, const char *id, json_t **image_out, s
             *err = why;
         }
     }
-    return status == 404 ? 0 : code_of(status);
+    return status == 404 ? 0 : migration_code(status);
 }
 
 /* --- data ----------------------------------------------------------------------------------- */
@@ -87,7 +87,7 @@ static int create(struct worker *w, const json_t *glance, json_t **out, struct e
         json_decref(*out);
         *out = NULL;
     }
-    return status == 409 ? TSR_EEXIST : code_of(status);
+    return status == 409 ? TSR_EEXIST : migration_code(status);
 }
 
 static int change(struct worker *w, const json_t *glance, const json_t *tessera, struct err *err)
@@ -100,7 +100,7 @@ static int change(struct worker *w, const json_t *glance, const json_t *tessera,
         (void)snprintf(path, sizeof(path), "/v2/images/%.64s", json_str_or(glance, "id", ""));
         status = site_call(&w->tessera, "PATCH", path, patch, NULL, err);
     }
-    return code_of(status);
+    return migration_code(status);
 }
 
 int migration_tell_changes(struct worker *w, struct item *i, struct err *err)
@@ -125,16 +125,22 @@ int migration_tell_changes(struct worker *w, struct item *i, struct err *err)
     return 0;
 }
 
-static int set_state(struct worker *w, const json_t *glance, const json_t *tessera, struct err *err)
+int migration_set_active(struct worker *w, const char *id, bool active, struct err *err)
 {
     char path[128];
+    (void)snprintf(path, sizeof(path), "/v2/images/%.64s/actions/%s", id,
+                   active ? "reactivate" : "deactivate");
+    return migration_code(site_call(&w->tessera, "POST", path, NULL, NULL, err));
+}
+
+static int set_state(struct worker *w, const json_t *glance, const json_t *tessera, struct err *err)
+{
     enum image_status want = image_status_of(glance);
-    if (!metadata_has_data(glance) || want == image_status_of(tessera)) {
+    if (!metadata_has_data(glance) || !metadata_has_data(tessera) ||
+        want == image_status_of(tessera)) {
         return 0;
     }
-    (void)snprintf(path, sizeof(path), "/v2/images/%.64s/actions/%s", json_str_or(glance, "id", ""),
-                   want == IMAGE_DEACTIVATED ? "deactivate" : "reactivate");
-    return code_of(site_call(&w->tessera, "POST", path, NULL, NULL, err));
+    return migration_set_active(w, json_str_or(glance, "id", ""), want != IMAGE_DEACTIVATED, err);
 }
 
 /* With the age of @like, which is the image in one of the two services. */
@@ -146,7 +152,7 @@ static int set_origin(struct worker *w, const json_t *like, struct err *err)
                                   json_object_get(like, "updated_at"));
     (void)snprintf(path, sizeof(path), "/v1/images/%.64s/origin", json_str_or(like, "id", ""));
     int status = site_call(&w->tessera, "PUT", path, body, NULL, err);
-    return code_of(status);
+    return migration_code(status);
 }
 
 static int renew_origin(struct worker *w, const char *id, struct err *err)
@@ -156,8 +162,7 @@ static int renew_origin(struct worker *w, const char *id, struct err *err)
     return rv == 0 && image != NULL ? set_origin(w, image, err) : rv;
 }
 
-/* Copies what @tessera still lacks of an image that both have. */
-static int complete(struct worker *w, const json_t *glance, const json_t *tessera, struct err *err)
+int migration_align(struct worker *w, const json_t *glance, const json_t *tessera, struct err *err)
 {
     const char *id = json_str_or(glance, "id", "");
     int rv = change(w, glance, tessera, err);
@@ -170,11 +175,7 @@ static int complete(struct worker *w, const json_t *glance, const json_t *tesser
     if (rv != 0) {
         return rv;
     }
-    rv = set_state(w, glance, tessera, err);
-    if (rv != 0) {
-        return rv;
-    }
-    return set_origin(w, glance, err);
+    return set_state(w, glance, tessera, err);
 }
 
 /* --- an image ------------------------------------------------------------------------------- */
@@ -189,7 +190,7 @@ static int requeue(struct worker *w, const struct item *i, json_t **tessera, str
     }
     json_auto_t *body = json_pack("{s:i}", "size", 0);
     (void)snprintf(path, sizeof(path), "/v1/images/%s/requeue", i->id);
-    int rv = code_of(site_call(&w->tessera, "POST", path, body, NULL, err));
+    int rv = migration_code(site_call(&w->tessera, "POST", path, body, NULL, err));
     if (rv != 0) {
         return err_wrap(err, rv, "its empty copy cannot be replaced");
     }
@@ -269,7 +270,8 @@ static int take_step(struct worker *w, struct item *i, const json_t *glance, jso
     if (rv != 0) {
         return rv;
     }
-    return complete(w, glance, *tessera, err);
+    rv = migration_align(w, glance, *tessera, err);
+    return rv == 0 ? set_origin(w, glance, err) : rv;
 }
 
 static int copy_once(struct worker *w, struct item *i, struct err *err)
@@ -313,7 +315,7 @@ static int check_deleted(struct site_link *glance, const char *id, struct err *e
     if (image != NULL) {
         return err_set(err, TSR_ECONFLICT, "Glance still has it");
     }
-    rv = code_of(site_call(glance, "GET", "/v2/images?limit=1", NULL, &page, err));
+    rv = migration_code(site_call(glance, "GET", "/v2/images?limit=1", NULL, &page, err));
     if (rv != 0) {
         return rv;
     }
@@ -323,19 +325,21 @@ static int check_deleted(struct site_link *glance, const char *id, struct err *e
     return 0;
 }
 
-int migration_remove(struct worker *w, const char *id, struct err *err)
+int migration_delete(struct worker *w, const char *id, struct err *err)
 {
     static const char patch[] = "[{\"op\":\"replace\",\"path\":\"/protected\",\"value\":false}]";
     char path[128];
-    int rv = check_deleted(&w->glance, id, err);
-    if (rv != 0) {
-        return rv;
-    }
     json_auto_t *unprotect = json_parse(patch, sizeof(patch) - 1);
     (void)snprintf(path, sizeof(path), "/v2/images/%.64s", id);
     (void)site_call(&w->tessera, "PATCH", path, unprotect, NULL, NULL);
     int status = site_call(&w->tessera, "DELETE", path, NULL, NULL, err);
-    return status == 404 ? 0 : code_of(status);
+    return status == 404 ? 0 : migration_code(status);
+}
+
+int migration_remove(struct worker *w, const char *id, struct err *err)
+{
+    int rv = check_deleted(&w->glance, id, err);
+    return rv == 0 ? migration_delete(w, id, err) : rv;
 }
 
 int64_t migration_room(struct migration *m, struct site_link *tessera)
@@ -397,6 +401,16 @@ void migration_stop_without_glance(struct worker *w)
     struct err why = {0};
     if (is_gone(&w->glance, "/v2/images?limit=1", &why)) {
         stop(w->m, &why);
+    }
+}
+
+void migration_stop_without_sites(struct worker *w)
+{
+    struct err why = {0};
+    if (tessera_is_gone(w, &why) && !comes_back(w, &why)) {
+        stop(w->m, &why);
+    } else {
+        migration_stop_without_glance(w);
     }
 }
 

@@ -118,10 +118,10 @@ static int log_in(void *arg, char out[SITE_TOKEN], struct err *err)
                                           .timeout_ms = LOGIN_MS};
     int status = site_transfer(&link, "/v3/auth/tokens", &request, &reply, &why), rv = 0;
     if (status == TSR_EUNAUTHORIZED) {
-        return err_set(err, status, "Keystone: %s", why.msg);
+        return err_set(err, status, "%s: %s", g->keystone.name, why.msg);
     }
     if (status < 0) {
-        return err_set(err, status, "Keystone at %.100s does not answer: %.120s",
+        return err_set(err, status, "%s at %.100s does not answer: %.120s", g->keystone.name,
                        g->keystone.servers[0].url, why.msg);
     }
     if (reply.status != 201 || !http_client_header(&reply, "X-Subject-Token", out, SITE_TOKEN)) {
@@ -148,16 +148,17 @@ static int check_found(struct glance *g, const char *name, struct err *err)
     }
     if (!g->admin) {
         return err_set(err, TSR_EFORBIDDEN,
-                       "%s does not have the role admin in cloud %.40s, so Glance would hide the "
+                       "%s does not have the role admin in cloud %.40s, so %s would hide the "
                        "images of other projects",
-                       g->who, name);
+                       g->who, name, g->site.name);
     }
     return 0;
 }
 
-int glance_open(struct glance *g, const char *name, const struct site_pins *pins, struct err *err)
+int glance_open(struct glance *g, const char *service, const char *identity, const char *name,
+                const struct site_pins *pins, struct err *err)
 {
-    *g = (struct glance){.site = {.name = "Glance"}, .keystone = {.name = "Keystone"}};
+    *g = (struct glance){.site = {.name = service}, .keystone = {.name = identity}};
     g->cloud = clouds_find(name, err);
     if (g->cloud == NULL) {
         return TSR_ENOENT;

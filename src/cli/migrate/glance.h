@@ -15,8 +15,10 @@ struct glance {
     json_t *cloud, *token;
 };
 
-/* Logs in to the cloud @name and finds its image service. */
-int glance_open(struct glance *g, const char *name, const struct site_pins *pins, struct err *err);
+/* Logs in to the cloud @name and finds its image service. Messages call the two services @service
+ * and @identity. */
+int glance_open(struct glance *g, const char *service, const char *identity, const char *name,
+                const struct site_pins *pins, struct err *err);
 /* Takes the URLs that the catalog had before `keystone register`. False: it does not say them. */
 bool glance_before_register(struct glance *g);
 void glance_close(struct glance *g);

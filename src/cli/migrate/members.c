@@ -97,11 +97,12 @@ int migration_members_fit(struct worker *w, const char *id, struct err *err)
 int migration_members(struct worker *w, const char *id, bool look, struct err *err)
 {
     json_auto_t *have = NULL, *want = NULL;
-    int rv = read_members(&w->glance, id, w->m->projects, &want, err);
+    int rv =
+        read_members(&w->tessera, id, NULL, &have, err); /* first, or we may undo a newer run */
     if (rv != 0) {
         return rv;
     }
-    rv = read_members(&w->tessera, id, NULL, &have, err);
+    rv = read_members(&w->glance, id, w->m->projects, &want, err);
     if (rv != 0) {
         return rv;
     }

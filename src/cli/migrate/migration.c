@@ -1,5 +1,6 @@
 #include "cli/migrate/migration.h"
 
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -7,6 +8,8 @@
 
 #include "cli/terminal/progress.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/need.h"
+#include "tessera/base/str.h"
 #include "tessera/sys/loop.h"
 
 enum { JOBS_MAX = 32, LOOK_MS = 100 };
@@ -22,6 +25,56 @@ struct job {
     struct work work;
     struct round *round;
 };
+
+void migration_init(struct migration *m)
+{
+    (void)signal(SIGPIPE, SIG_IGN); /* between the two transfers of an image */
+    m->unknown = json_object();
+    m->deleted = json_array();
+    m->metadefs = json_array();
+    map_init(&m->here);
+    atomic_store(&m->room_left, INT64_MAX);
+}
+
+void migration_free(struct migration *m)
+{
+    for (size_t n = 0; n < m->count; n++) {
+        free(m->items[n].name);
+        free(m->items[n].why);
+        free(m->items[n].listed);
+    }
+    free(m->items);
+    map_free(&m->here);
+    json_decref(m->projects);
+    json_decref(m->unknown);
+    json_decref(m->deleted);
+    json_decref(m->metadefs);
+    glance_close(&m->glance);
+}
+
+struct item *migration_add(struct migration *m, const char *id, const char *name)
+{
+    if (m->count == m->room) {
+        m->room = m->room * 2 + 64;
+        m->items = tsr_need(realloc(m->items, m->room * sizeof(*m->items)));
+    }
+    struct item *i = &m->items[m->count++];
+    *i = (struct item){.name = tsr_need(strdup(name))};
+    (void)str_copy(i->id, sizeof(i->id), id);
+    return i;
+}
+
+struct worker migration_worker(struct migration *m)
+{
+    return (struct worker){
+        .m = m, .glance = site_link_new(&m->glance.site), .tessera = site_link_new(&m->tessera)};
+}
+
+void migration_worker_free(struct worker *w)
+{
+    site_link_free(&w->glance);
+    site_link_free(&w->tessera);
+}
 
 bool migration_to_copy(const struct item *i)
 {
@@ -39,8 +92,7 @@ static void job_run(struct work *work)
     struct job *job = container_of(work, struct job, work);
     struct round *r = job->round;
     struct migration *m = r->m;
-    struct worker w = {
-        .m = m, .glance = site_link_new(&m->glance.site), .tessera = site_link_new(&m->tessera)};
+    struct worker w = migration_worker(m);
     size_t n;
     while (!atomic_load(&m->stopped) && (n = atomic_fetch_add(&r->next, 1)) < m->count) {
         struct item *i = &m->items[n];
@@ -51,8 +103,7 @@ static void job_run(struct work *work)
         }
         (void)atomic_fetch_add(&m->images_ended, counts);
     }
-    site_link_free(&w.glance);
-    site_link_free(&w.tessera);
+    migration_worker_free(&w);
     (void)atomic_fetch_add(&r->ended, 1);
 }
 

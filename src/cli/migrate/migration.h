@@ -63,6 +63,22 @@ struct worker {
     struct site_link glance, tessera;
 };
 
+/* Call it when `cli` is set. */
+void migration_init(struct migration *m);
+void migration_free(struct migration *m);
+/* Adds an item, which may move the others. */
+struct item *migration_add(struct migration *m, const char *id, const char *name);
+struct worker migration_worker(struct migration *m);
+void migration_worker_free(struct worker *w);
+
+/* command.c: takes all --fingerprint out of the words. False: one is invalid, and that was printed.
+ */
+bool migration_take_pins(struct cli *cli, struct site_pins *pins);
+/* As cli_connect, after the source @from was opened, whose variables must not select the target. */
+int migration_connect(struct cli *cli, const char *from);
+/* Prints @err, and returns its exit code. */
+int migration_say(const struct err *err);
+
 /* Calls @fn for each item, from several threads. @progress: show how far it is. If @fn fails, the
  * item keeps the reason in `why`. The call ends early when the migration is stopped. */
 void migration_each(struct migration *m,
@@ -89,12 +105,20 @@ int migration_quotas(struct migration *m, struct err *err);
 int migration_copy(struct worker *w, struct item *i, struct err *err);
 /* Stops the migration if Glance fails whatever it is asked for. */
 void migration_stop_without_glance(struct worker *w);
+/* The same if either service does. */
+void migration_stop_without_sites(struct worker *w);
+/* Gives an image that both have the properties, members and status that it has in Glance. */
+int migration_align(struct worker *w, const json_t *glance, const json_t *tessera, struct err *err);
+int migration_set_active(struct worker *w, const char *id, bool active, struct err *err);
+/* Deletes an image in Tessera, even a protected one. The caller has the evidence. */
+int migration_delete(struct worker *w, const char *id, struct err *err);
+/* 0 for a result of site_call that means success, and otherwise a code. */
+int migration_code(int status);
 /* Says how an image that is left as it is differs from that in Glance. */
 int migration_tell_changes(struct worker *w, struct item *i, struct err *err);
 /* Reads an image of either service. *image_out is NULL if the service answers that it has none. */
 int migration_read(struct site_link *link, const char *id, json_t **image_out, struct err *err);
-/* Deletes an image in Tessera, even a protected one, if Glance says now that it does not have it.
- */
+/* Deletes an image in Tessera if Glance says now that it does not have it. */
 int migration_remove(struct worker *w, const char *id, struct err *err);
 /* How much image data the cluster can still take, counting each image once; -1: unknown. */
 int64_t migration_room(struct migration *m, struct site_link *tessera);

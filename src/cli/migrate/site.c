@@ -123,15 +123,18 @@ static int call_once(struct site_link *link, struct http_client_request *request
 {
     struct site *s = link->site;
     char header[HEADER_ROOM];
-    const char *headers[2];
-    const char *more = request->header_count > 0 ? request->headers[0] : NULL;
+    const char *headers[4];
     size_t count = 0;
+    tsr_assert(request->header_count <= 2);
     if (s->login != NULL && !link->anonymous) {
         *login_out = take_token(s, header);
         headers[count++] = header;
     }
-    if (more != NULL) {
-        headers[count++] = more;
+    if (s->header != NULL) {
+        headers[count++] = s->header;
+    }
+    for (size_t n = 0; n < request->header_count; n++) {
+        headers[count++] = request->headers[n];
     }
     struct http_client_request r = *request;
     r.session = link->session;
@@ -269,6 +272,7 @@ int site_call(struct site_link *link, const char *method, const char *path, cons
 {
     struct http_client_reply reply = {0};
     struct err why = {0};
+    char age[64];
     size_t size = 0;
     char_auto_t *text = body != NULL ? json_text(body, &size) : NULL;
     struct http_client_request request = {.method = method,
@@ -277,12 +281,19 @@ int site_call(struct site_link *link, const char *method, const char *path, cons
                                           .content_type =
                                               text != NULL ? type_of(method, path) : NULL,
                                           .read_size = -1,
+                                          .stall_timeout_ms = link->site->stall_ms,
                                           .timeout_ms = CALL_MS};
     int status = site_transfer(link, path, &request, &reply, &why);
     if (status < 0) {
         (void)err_set(err, status, "%s%s: %s", link->site->name,
                       status == TSR_EUNAUTHORIZED ? "" : " does not answer", why.msg);
         return status;
+    }
+    if (link->site->needs_quorum &&
+        http_client_header(&reply, "X-Tessera-Stale", age, sizeof(age))) {
+        http_client_reply_free(&reply);
+        return err_set(err, TSR_EUNAVAILABLE, "%s has no quorum, so its answers may be old",
+                       link->site->name);
     }
     if (status >= 300) {
         site_refusal_at(link, path, &reply, err);
@@ -340,11 +351,22 @@ static int each_listed(struct site_link *link, const char *path,
     return rv;
 }
 
+int site_each_image_with(struct site_link *link, const char *filter,
+                         int (*fn)(void *arg, const json_t *image), void *arg, struct err *err)
+{
+    char path[256];
+    (void)snprintf(path, sizeof(path), "/v2/images?visibility=all&limit=500%s", filter);
+    int rv = each_listed(link, path, fn, arg, err);
+    if (rv != 0) {
+        return rv;
+    }
+    (void)snprintf(path, sizeof(path), "/v2/images?visibility=all&os_hidden=true&limit=500%s",
+                   filter);
+    return each_listed(link, path, fn, arg, err);
+}
+
 int site_each_image(struct site_link *link, int (*fn)(void *arg, const json_t *image), void *arg,
                     struct err *err)
 {
-    int rv = each_listed(link, "/v2/images?visibility=all&limit=500", fn, arg, err);
-    return rv != 0 ? rv
-                   : each_listed(link, "/v2/images?visibility=all&os_hidden=true&limit=500", fn,
-                                 arg, err);
+    return site_each_image_with(link, "", fn, arg, err);
 }

@@ -36,6 +36,9 @@ struct site {
     const struct site_pins *pins; /* may be NULL */
     const json_t *cloud;          /* how it is reached and trusted; may be NULL */
     const char *socket, *ca_file; /* these go before @cloud */
+    const char *header;           /* every request has it; may be NULL */
+    bool needs_quorum;            /* site_call fails if a host answers from an old state */
+    uint64_t stall_ms; /* how long site_call bears silence; 0: as long as a call may take */
     /* Writes a new token to @out. NULL: the service needs none. */
     int (*login)(void *arg, char out[SITE_TOKEN], struct err *err);
     void *arg;
@@ -68,8 +71,9 @@ void site_link_free(struct site_link *link);
  * NULL) has a message. */
 int site_call(struct site_link *link, const char *method, const char *path, const json_t *body,
               json_t **out, struct err *err);
-/* A call that sends or receives data. @request has everything except the session, URL, headers and
- * trust. @reply is as with http_client_call; free it if the status is not negative. */
+/* A call that sends or receives data. @request has everything except the session, URL, token and
+ * trust, and at most two headers. @reply is as with http_client_call; free it if the status is not
+ * negative. */
 int site_transfer(struct site_link *link, const char *path, struct http_client_request *request,
                   struct http_client_reply *reply, struct err *err);
 /* Gets the message of a refusal, from JSON or from the text of an HTML page, and its code:
@@ -83,5 +87,8 @@ void site_refusal_at(const struct site_link *link, const char *path,
  * If @fn does not return 0, it stops and returns that value. */
 int site_each_image(struct site_link *link, int (*fn)(void *arg, const json_t *image), void *arg,
                     struct err *err);
+/* The same with further parameters of the query, such as "&status=active". */
+int site_each_image_with(struct site_link *link, const char *filter,
+                         int (*fn)(void *arg, const json_t *image), void *arg, struct err *err);
 
 #endif

@@ -101,18 +101,6 @@ static enum step compare(struct survey *s, const json_t *image, const char *id)
     return metadata_step(image, there, s->m->projects);
 }
 
-static struct item *item_new(struct migration *m)
-{
-    if (m->count == m->room) {
-        m->room = m->room * 2 + 64;
-        struct item *items = tsr_need(realloc(m->items, m->room * sizeof(*items)));
-        m->items = items;
-    }
-    struct item *i = &m->items[m->count++];
-    memset(i, 0, sizeof(*i));
-    return i;
-}
-
 static bool is_in_ceph(const json_t *image)
 {
     bool found = str_starts(json_str_or(image, "direct_url", ""), "rbd://");
@@ -159,9 +147,7 @@ static int note_here(void *arg, const json_t *image)
         return 0; /* it was hidden while we read the lists */
     }
     tsr_assert(map_put(&m->here, id, strlen(id), (void *)(uintptr_t)(m->count + 1)) == 0);
-    struct item *i = item_new(m);
-    (void)str_copy(i->id, sizeof(i->id), id);
-    i->name = tsr_need(strdup(json_str_or(image, "name", "")));
+    struct item *i = migration_add(m, id, json_str_or(image, "name", ""));
     (void)str_copy(i->owner, sizeof(i->owner), json_str_or(image, "owner", ""));
     i->size = metadata_has_data(image) ? json_int(image, "size", 0) : 0;
     i->shared = strcmp(json_str_or(image, "visibility", ""), "shared") == 0;
@@ -196,10 +182,8 @@ static bool once_had(struct site_link *glance, const char *id)
 /* Names an image that Glance does not list, and that must stay in Tessera all the same. */
 static void note_kept(struct migration *m, const json_t *image, const char *why)
 {
-    struct item *i = item_new(m);
-    (void)str_copy(i->id, sizeof(i->id), json_str_or(image, "id", ""));
+    struct item *i = migration_add(m, json_str_or(image, "id", ""), json_str_or(image, "name", ""));
     i->step = STEP_BUSY;
-    i->name = tsr_need(strdup(json_str_or(image, "name", "")));
     i->why = tsr_need(strdup(why));
 }
 

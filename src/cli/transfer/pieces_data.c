@@ -35,7 +35,7 @@ static bool reads_zero(int fd, int64_t from, int64_t to)
     return true;
 }
 
-static void add(struct piece_data *d, int64_t from, int64_t to)
+void piece_data_add(struct piece_data *d, int64_t from, int64_t to)
 {
     if (d->count > 0 && d->parts[d->count - 1].to == from) {
         d->parts[d->count - 1].to = to;
@@ -57,7 +57,7 @@ void piece_data_find(int fd, int64_t from, int64_t to, struct piece_data *out)
     for (int64_t at = from; at < to; at += block) {
         int64_t end = at + block < to ? at + block : to;
         if (!piece_data_is_hole(fd, at, end) && !reads_zero(fd, at, end)) {
-            add(out, at, end);
+            piece_data_add(out, at, end);
         }
     }
 }
@@ -65,7 +65,7 @@ void piece_data_find(int fd, int64_t from, int64_t to, struct piece_data *out)
 void piece_data_all(int64_t from, int64_t to, struct piece_data *out)
 {
     *out = (struct piece_data){0};
-    add(out, from, to);
+    piece_data_add(out, from, to);
 }
 
 void piece_data_header(const struct piece_data *d, int64_t from, char out[PIECE_DATA_HEADER])

@@ -21,6 +21,8 @@ struct piece_data {
 bool piece_data_is_hole(int fd, int64_t from, int64_t to);
 /* Of the bytes from @from to before @to of a file. */
 void piece_data_find(int fd, int64_t from, int64_t to, struct piece_data *out);
+/* Adds a part behind the others. Parts that touch become one. */
+void piece_data_add(struct piece_data *d, int64_t from, int64_t to);
 /* As if there were no zeros. */
 void piece_data_all(int64_t from, int64_t to, struct piece_data *out);
 /* @from: where the piece begins. */

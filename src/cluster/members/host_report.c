@@ -16,6 +16,7 @@ static const char *const ability_keys[ABILITY_COUNT] = {
     [ABILITY_LINKS] = "links",
     [ABILITY_LISTS_TRANSFERS] = "lists_transfers",
     [ABILITY_METADEF_ENTRIES] = "metadef_entries",
+    [ABILITY_MIRRORS] = "mirrors",
     [ABILITY_ORIGINS] = "origins",
     [ABILITY_REASONS] = "reasons",
     [ABILITY_REQUEUE] = "requeue",

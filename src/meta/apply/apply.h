@@ -169,6 +169,8 @@ bool result_of_another(struct meta_view *v, const uint8_t id[COMMAND_ID_SIZE],
     X("image.unstage", image_unstage)         \
     X("image.origin", image_origin)           \
     X("image.requeue", image_requeue)         \
+    X("image.mirror", image_mirror)           \
+    X("image.promote", image_promote)         \
     X("image.replicas", image_replicas)       \
     X("import.start", import_start)           \
     X("import.assign", import_assign)         \

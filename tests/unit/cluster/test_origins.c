@@ -59,6 +59,38 @@ static void no_image_is_queued_again_while_a_host_is_older(void **state)
     service_close();
 }
 
+static int mirror_creates(unsigned n)
+{
+    ask("image.mirror",
+        "{'id':'%s','create':true,'mirror':{'cluster':'c','generation':'','from':'u'}}", uuid(n));
+    return answered(9000);
+}
+
+static void a_mirror_needs_all_hosts_only_for_its_first_image(void **state)
+{
+    (void)state;
+    service_open(3, 3);
+    w.hosts[2].told = json_pack("{s:b}", "mirrors", 1);
+    passes(2000);
+    check_code(mirror_creates(1), TSR_ECONFLICT);
+    check(strstr(last.why, "host3 runs an older version") != NULL);
+    w.hosts[3].told = json_pack("{s:b}", "mirrors", 1);
+    for (int first = 1; first >= 0; first--) {
+        w.hosts[3].silent = true;
+        leads(true); /* which forgets the reports before */
+        passes(1000);
+        check_code(mirror_creates(2), first ? TSR_EUNAVAILABLE : 0);
+        if (first) {
+            w.hosts[3].silent = false;
+            passes(9000);
+            check_ok(mirror_creates(1));
+        }
+    }
+    ask("image.promote", "{'id':'%s'}", uuid(2));
+    check_ok(answered(9000));
+    service_close();
+}
+
 /* The table of hosts tells the workers whether they may use a newer command. */
 static void what_all_hosts_know_is_told_to_the_workers(void **state)
 {
@@ -88,7 +120,8 @@ static void what_all_hosts_know_is_told_to_the_workers(void **state)
     }
 }
 
-TEST_MAIN(cmocka_unit_test(no_image_is_queued_again_while_a_host_is_older),
+TEST_MAIN(cmocka_unit_test(a_mirror_needs_all_hosts_only_for_its_first_image),
+          cmocka_unit_test(no_image_is_queued_again_while_a_host_is_older),
           cmocka_unit_test(older_hosts_are_never_sent_an_origin),
           cmocka_unit_test(what_all_hosts_know_is_told_to_the_workers),
           cmocka_unit_test(a_host_that_was_never_heard_may_be_an_older_one))

@@ -199,6 +199,14 @@ static const struct life_entry life[] = {
             ",'replicas':[1,2],'placement':[1,2],'write_replicas':2}",
      0},
     {"{'op':'image.requeue','id':'" IMAGE(6) "'}", 0},
+
+    {"{'op':'image.mirror','id':'" IMAGE(3) "','cluster':'c','generation':'','from':'u','adopt':"
+                                            "true,'data':true,'created_at':1000000,'updated_at':@}",
+     0},
+    {"{'op':'image.mirror','id':'" IMAGE(
+         3) "','cluster':'c','generation':'g','from':'u','gone':'deleted'}",
+     0},
+    {"{'op':'image.promote','id':'" IMAGE(3) "'}", 0},
 };
 enum { LIFE = sizeof(life) / sizeof(life[0]) };
 

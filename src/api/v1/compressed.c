@@ -1,0 +1,196 @@
+/* GET /v1/images/{}/compressed: a range of an image's data as one zstd frame, for slow links.
+ *
+ * It has the rights of a download. The caller names a place in an image and never a digest, so it
+ * cannot ask about the chunks of others. The range is collected in memory, so a host serves only a
+ * few such requests at a time, and keeps most of these slots for administrators. */
+#include <stdatomic.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "api/image/face.h"
+#include "api/v1/mirror.h"
+#include "tessera/base/assert.h"
+#include "tessera/base/need.h"
+#include "tessera/sys/compress.h"
+
+enum { RANGE_MAX = 4 * 1024 * 1024, SLOTS_OF_ADMINS = 16, SLOTS_OF_USERS = 4 };
+
+struct packing {
+    struct api_req *r; /* NULL: the client is gone */
+    atomic_int *slots;
+    struct image_download *download;
+    char *plain, *packed;
+    size_t size, got, packed_size;
+    struct work work;
+    bool working; /* the pool has it */
+    int status;
+};
+
+static atomic_int *slot_take(const struct caller *caller)
+{
+    static atomic_int of_admins, of_users;
+    bool admin = caller_is_admin(caller);
+    atomic_int *slots = admin ? &of_admins : &of_users;
+    if (atomic_fetch_add(slots, 1) < (admin ? SLOTS_OF_ADMINS : SLOTS_OF_USERS)) {
+        return slots;
+    }
+    (void)atomic_fetch_sub(slots, 1);
+    return NULL;
+}
+
+static void packing_free(struct packing *p)
+{
+    (void)atomic_fetch_sub(p->slots, 1);
+    free(p->plain);
+    free(p->packed);
+    free(p);
+}
+
+/* Detaches the state from its request. */
+static void packing_stop(struct api_req *r)
+{
+    struct packing *p = r->state;
+    r->state = NULL;
+    r->on_dead = NULL;
+    p->r = NULL;
+    if (p->download != NULL) {
+        image_download_close(p->download);
+    }
+    if (!p->working) {
+        packing_free(p);
+    }
+}
+
+static void written(struct http_req *http, int status)
+{
+    struct api_req *r = http_data(http);
+    if (status == 0 && r->state != NULL) { /* otherwise the abort callback follows */
+        packing_stop(r);
+        http_end(http);
+        api_replied(r);
+    }
+}
+
+static void pack(struct work *work)
+{
+    struct packing *p = container_of(work, struct packing, work);
+    p->status = compress_frame(p->plain, p->size, &p->packed, &p->packed_size);
+    free(p->plain);
+    p->plain = NULL;
+}
+
+static void packed(struct work *work)
+{
+    struct packing *p = container_of(work, struct packing, work);
+    struct api_req *r = p->r;
+    int status = p->status;
+    p->working = false;
+    if (r == NULL) {
+        packing_free(p);
+    } else if (status != 0) {
+        packing_stop(r);
+        api_error(r, status, NULL);
+    } else {
+        api_set_stale(r);
+        http_begin(r->http, 200, "application/zstd", (int64_t)p->packed_size);
+        http_write(r->http, p->packed, p->packed_size, written);
+    }
+}
+
+static void take_piece(void *arg, int status, const struct replica_piece *piece)
+{
+    struct packing *p = arg;
+    struct api_req *r = p->r;
+    if (status != 0) {
+        packing_stop(r);
+        api_errorf(r, TSR_EUNAVAILABLE, "The data of this image cannot be read at present.");
+        return;
+    }
+    if (piece->size > 0) {
+        tsr_assert(piece->size <= p->size - p->got);
+        memcpy(p->plain + p->got, piece->data, piece->size);
+        p->got += piece->size;
+        image_download_next(p->download, take_piece, p);
+        return;
+    }
+    tsr_assert(p->got == p->size);
+    image_download_close(p->download);
+    p->download = NULL;
+    p->working = true;
+    p->work = (struct work){.loop = r->o->loop, .run = pack, .done = packed};
+    pool_submit(r->o->image->replica->cpu_pool, &p->work);
+}
+
+static void opened(void *arg, int status, const struct image_download_info *info,
+                   const struct err *err)
+{
+    struct packing *p = arg;
+    struct api_req *r = p->r;
+    (void)info;
+    if (status == 0) {
+        image_download_next(p->download, take_piece, p);
+        return;
+    }
+    struct err why = *err;
+    packing_stop(r);
+    if (status == TSR_ENOENT && r->stale) {
+        api_errorf(r, TSR_ENOQUORUM, "This host cannot tell at present which hosts have the data.");
+    } else {
+        api_error(r, status, &why);
+    }
+}
+
+static void packing_start(struct api_req *r, const json_t *record, const char *range, size_t size)
+{
+    atomic_int *slots = slot_take(&r->caller);
+    if (slots == NULL) {
+        api_errorf(r, TSR_EBUSY, "This host is compressing as much data as it can.");
+        return;
+    }
+    struct packing *p = tsr_need(calloc(1, sizeof(*p)));
+    *p = (struct packing){.r = r, .slots = slots, .plain = malloc(size), .size = size};
+    int rv = p->plain == NULL ? TSR_ENOMEM
+                              : image_download_open(r->o->image, &r->caller, record, range, false,
+                                                    opened, p, &p->download);
+    if (rv != 0) {
+        packing_free(p);
+        api_error(r, rv, NULL);
+        return;
+    }
+    r->state = p;
+    r->on_dead = packing_stop;
+}
+
+static void compressed_get(struct api_req *r)
+{
+    const char *range = http_header(r->http, "Range");
+    struct image_download_info info;
+    struct err err = {0};
+    json_auto_t *record = NULL;
+    struct meta_view *view = api_view(r);
+    if (view == NULL) {
+        return;
+    }
+    int rv = image_read(r, view, r->args[0], ACT_DOWNLOAD, &record, &err);
+    meta_view_close(view);
+    if (rv == 0) {
+        rv = image_download_plan(&r->caller, record, range, &info, &err);
+    }
+    if (rv != 0) {
+        api_error(r, rv, &err);
+    } else if (info.empty && r->stale) {
+        api_errorf(r, TSR_ENOQUORUM,
+                   "This host cannot tell at present whether the image has data.");
+    } else if (info.length == 0) {
+        api_empty(r, 204);
+    } else if (info.length > RANGE_MAX) {
+        api_errorf(r, TSR_EINVAL, "The header Range must name at most %d bytes.", RANGE_MAX);
+    } else {
+        packing_start(r, record, range, (size_t)info.length);
+    }
+}
+
+const struct api_route api_compressed_routes[] = {
+    {HTTP_METHOD_GET, "/v1/images/{}/compressed", compressed_get, API_READ | API_NO_BODY},
+    {0},
+};

@@ -1,0 +1,277 @@
+/* tessera mirror: makes this cluster follow the images of another one. A run copies deactivations
+ * first, then all other metadata, and last the data. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "cli/health/run_report.h"
+#include "cli/migrate/retry.h"
+#include "cli/migrate/site_own.h"
+#include "cli/mirror/commands.h"
+#include "cli/mirror/mirror.h"
+#include "cli/mirror/stock.h"
+#include "cli/terminal/interrupt.h"
+#include "tessera/base/assert.h"
+#include "tessera/base/duration.h"
+#include "tessera/base/redact.h"
+#include "tessera/base/str.h"
+#include "tessera/sys/loop.h"
+
+enum { JOBS = 4, RATE_MIN = 16 * 1024, LOOK_MS = 30000, NAP_MS = 50 };
+static const int64_t delay_ms = INT64_C(7) * 24 * 3600 * 1000;
+
+/* --- the data ------------------------------------------------------------------------------- */
+
+struct watcher {
+    struct work work;
+    struct mirror *mi;
+    atomic_bool ended;
+};
+
+/* Data may take hours, during which the timer starts no other run. A failure here shows in the
+ * transfer, or in the next run. */
+static void watch_deactivations(struct work *work)
+{
+    struct watcher *watcher = container_of(work, struct watcher, work);
+    struct worker w = migration_worker(&watcher->mi->m);
+    w.glance.impatient = w.tessera.impatient = true;
+    for (uint64_t last = progress_now(); !atomic_load(&watcher->ended); retry_pause(NAP_MS)) {
+        if (progress_now() - last >= (uint64_t)watcher->mi->look_ms) {
+            struct err ignored = {0};
+            (void)mirror_deactivations(&w, &ignored);
+            last = progress_now();
+        }
+    }
+    migration_worker_free(&w);
+}
+
+static bool needs(const struct mirror *mi, size_t n, enum action action)
+{
+    return mi->m.items[n].why == NULL && mi->outcomes[n].action == action;
+}
+
+/* One image at a time, so that each finds the chunks of those before. Returns whether all came. */
+static bool copy_each(struct mirror *mi, enum action action)
+{
+    struct migration *m = &mi->m;
+    struct worker w = migration_worker(m);
+    bool all = true;
+    for (size_t n = 0; n < m->count && !atomic_load(&m->stopped); n++) {
+        struct err err = {0};
+        if (!needs(mi, n, action)) {
+            continue;
+        }
+        mi->bytes_later -= m->items[n].size;
+        if (mirror_follow(&w, &m->items[n], &err) != 0) {
+            m->items[n].why = strdup(err.msg);
+            all = false;
+        }
+        mi->images_left--;
+    }
+    migration_worker_free(&w);
+    return all && !atomic_load(&m->stopped);
+}
+
+static int copy_data(struct mirror *mi, struct err *err)
+{
+    struct watcher watcher = {.work = {.run = watch_deactivations}, .mi = mi};
+    struct stock stock;
+    struct pool *pool = NULL;
+    bool all = false;
+    for (size_t n = 0; n < mi->m.count; n++) {
+        if (needs(mi, n, ACTION_FILL) || needs(mi, n, ACTION_CREATE)) {
+            mi->images_left++;
+            mi->bytes_later += mi->m.items[n].size;
+        }
+    }
+    if (mi->images_left == 0) {
+        return 0;
+    }
+    if (thread_pool_new("watch", 1, &pool) != 0) {
+        return err_set(err, TSR_ENOMEM, "no thread can be started");
+    }
+    pool_submit(pool, &watcher.work);
+    int rv = stock_open(&stock, &mi->m, mi->spool, mi->rate, err);
+    if (rv == 0) {
+        mi->stock = &stock;
+        all = copy_each(mi, ACTION_FILL); /* what has begun comes first */
+        all = copy_each(mi, ACTION_CREATE) && all;
+        mi->stock = NULL;
+        progress_end(mi->m.cli, &mi->progress);
+    }
+    mi->link_bytes = atomic_load(&stock.link_bytes);
+    mi->reused_bytes = atomic_load(&stock.reused_bytes);
+    stock_close(&stock, all);
+    atomic_store(&watcher.ended, true);
+    thread_pool_free(pool);
+    return rv;
+}
+
+/* --- a run ---------------------------------------------------------------------------------- */
+
+/* A cluster that was restored from the source's backup has its id, but another generation. */
+static int meet(struct mirror *mi, struct worker *w, struct err *err)
+{
+    char url[SITE_URL];
+    int rv;
+    if ((rv = mirror_history(&w->tessera, &mi->own, err)) != 0 ||
+        (rv = mirror_history(&w->glance, &mi->source, err)) != 0) {
+        return rv;
+    }
+    (void)str_copy(mi->from, sizeof(mi->from),
+                   redact_url(mi->m.glance.site.servers[0].url, url, sizeof(url)));
+    if (strcmp(mi->own.cluster, mi->source.cluster) == 0 &&
+        strcmp(mi->own.generation, mi->source.generation) == 0) {
+        return err_set(err, TSR_EINVAL,
+                       "the source at %.120s is this cluster itself: name the other one's URL as "
+                       "image_endpoint_override",
+                       mi->from);
+    }
+    if (mi->source.drill) {
+        return err_set(err, TSR_EINVAL, "the source at %.120s is the drill of a restore", mi->from);
+    }
+    (void)snprintf(mi->header, sizeof(mi->header), "X-Tessera-Mirror: %s", mi->source.cluster);
+    mi->m.tessera.header = mi->header;
+    return 0;
+}
+
+static int prepare(struct mirror *mi, struct err *err)
+{
+    struct worker w = migration_worker(&mi->m);
+    int rv = meet(mi, &w, err);
+    if (rv == 0) {
+        rv = mirror_deactivations(&w, err);
+    }
+    migration_worker_free(&w);
+    if (rv == 0) {
+        rv = migration_projects(&mi->m, err);
+    }
+    return rv == 0 ? mirror_survey(mi, err) : rv;
+}
+
+/* Returns the exit code. If that is not CLI_OK, @err says why. */
+static int run(struct mirror *mi, json_t **facts_out, struct err *err)
+{
+    struct migration *m = &mi->m;
+    char images[COUNT_TEXT];
+    if (site_own_open(&m->tessera, m->cli, err) != 0 || site_open(&m->glance.keystone, err) != 0) {
+        return migration_say(err);
+    }
+    m->tessera.name = "this cluster";
+    m->tessera.needs_quorum = m->glance.site.needs_quorum = true;
+    m->glance.site.stall_ms = STOCK_STALL_MS;
+    if (prepare(mi, err) != 0) {
+        return migration_say(err);
+    }
+    interrupt_say("\ntessera: interrupted. The next run continues\n");
+    migration_each(m, mirror_follow, false);
+    int rv = atomic_load(&m->stopped) ? 0 : copy_data(mi, err);
+    *facts_out = mirror_summary(mi);
+    if (rv != 0) {
+        return migration_say(err);
+    }
+    if (atomic_load(&m->stopped)) {
+        (void)err_set(err, TSR_EUNAVAILABLE, "%s", m->stopped_by.msg);
+        return migration_say(err);
+    }
+    int64_t left_out = json_int(*facts_out, "left_out", 0);
+    (void)err_set(err, TSR_ECONFLICT, "the output of the run names %s that it could not mirror",
+                  str_count(images, left_out, "image"));
+    return left_out > 0 ? CLI_FAILED : CLI_OK;
+}
+
+/* --- the command ---------------------------------------------------------------------------- */
+
+static bool refuse(const char *text)
+{
+    (void)fprintf(stderr, "tessera: %s\n", text);
+    return false;
+}
+
+static bool take_options(struct cli *cli, struct mirror *mi)
+{
+    const char *jobs = cli_option(cli, "--jobs"), *rate = cli_option(cli, "--rate");
+    const char *delay = cli_option(cli, "--delete-after"), *tag;
+    int64_t count = JOBS;
+    mi->adopt = cli_flag(cli, "--adopt");
+    mi->spool = cli_option(cli, "--spool");
+    while ((tag = cli_option(cli, "--tag")) != NULL) {
+        if (mi->tag_count == MIRROR_TAGS || tag[0] == '\0') {
+            return refuse("--tag needs a tag, and can be given up to 32 times");
+        }
+        mi->tags[mi->tag_count++] = tag;
+    }
+    if (jobs != NULL && str_to_i64(jobs, 1, STOCK_WORKERS_MAX, &count) != 0) {
+        return refuse("--jobs needs a number from 1 to 8");
+    }
+    mi->m.jobs = (unsigned)count;
+    if (rate != NULL && (str_to_size(rate, &mi->rate) != 0 || mi->rate < RATE_MIN)) {
+        return refuse("--rate needs the bytes for each second, such as 10MiB, and at least 16KiB");
+    }
+    /* Somebody who types 7 does not mean milliseconds. */
+    if (delay != NULL &&
+        (delay[strspn(delay, "0123456789")] == '\0' || duration_parse(delay, &mi->delay_ms) != 0)) {
+        return refuse("--delete-after needs a duration with its unit, such as 7d or 0s");
+    }
+    return true;
+}
+
+static bool choose_spool(struct mirror *mi, char *memory, size_t room)
+{
+    const char *cache = getenv("XDG_CACHE_HOME"), *home = getenv("HOME");
+    if (mi->spool != NULL) {
+        return true;
+    }
+    mi->spool = memory;
+    if (cache != NULL && cache[0] == '/') {
+        (void)snprintf(memory, room, "%s/tessera-mirror", cache);
+    } else if (home != NULL && home[0] == '/') {
+        (void)snprintf(memory, room, "%s/.cache/tessera-mirror", home);
+    } else {
+        return refuse("HOME is not set: name a directory with --spool");
+    }
+    return true;
+}
+
+/* A source that does not answer is a failed run, which this cluster must hear of. */
+static int connect_and_run(struct mirror *mi, struct run_report *report,
+                           const struct site_pins *pins)
+{
+    struct cli *cli = mi->m.cli;
+    struct err err = {0};
+    json_t *facts = NULL;
+    bool opened = glance_open(&mi->m.glance, "the source", "the source's identity service",
+                              report->subject, pins, &err) == 0;
+    int code = opened ? CLI_OK : migration_say(&err);
+    int rv = migration_connect(cli, report->subject);
+    if (rv != CLI_OK) {
+        return rv;
+    }
+    run_report_begin(cli, report);
+    if (opened) {
+        code = run(mi, &facts, &err);
+    }
+    run_report_end(cli, report, code == CLI_OK ? NULL : err.msg, facts);
+    return code;
+}
+
+int cmd_mirror(struct cli *cli)
+{
+    struct mirror mi = {.m = {.cli = cli}, .delay_ms = delay_ms, .look_ms = LOOK_MS};
+    struct run_report report = {.kind = "mirror", .subject = cli_option(cli, "--from")};
+    struct site_pins pins = {0};
+    char spool[4096];
+    if (!take_options(cli, &mi) || !migration_take_pins(cli, &pins) ||
+        !run_report_option(cli, &report) || report.subject == NULL || cli->argc != 0 ||
+        !choose_spool(&mi, spool, sizeof(spool))) {
+        return CLI_USAGE;
+    }
+    if (report.every_ms > 0 && report.every_ms < mi.look_ms) {
+        mi.look_ms = report.every_ms;
+    }
+    migration_init(&mi.m);
+    int rv = connect_and_run(&mi, &report, &pins);
+    migration_free(&mi.m);
+    free(mi.outcomes);
+    return rv;
+}

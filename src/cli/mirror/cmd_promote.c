@@ -1,0 +1,157 @@
+/* tessera mirror list and tessera mirror promote. Neither needs the source. */
+#include <stdio.h>
+#include <string.h>
+
+#include "cli/migrate/site_own.h"
+#include "cli/mirror/commands.h"
+#include "cli/mirror/mirror.h"
+#include "cli/terminal/confirm.h"
+#include "tessera/base/assert.h"
+#include "tessera/base/image_status.h"
+#include "tessera/base/str.h"
+
+static void collect(void *arg, const json_t *mark)
+{
+    if (!json_bool(mark, "promoted", false)) {
+        (void)json_array_append(arg, (json_t *)(uintptr_t)mark);
+    }
+}
+
+static int read_marks(struct cli *cli, json_t *marks)
+{
+    struct site site;
+    struct err err = {0};
+    if (site_own_open(&site, cli, &err) != 0) {
+        return migration_say(&err);
+    }
+    site.name = "this cluster";
+    site_link_auto_t link = site_link_new(&site);
+    return mirror_each_mark(&link, collect, marks, &err) == 0 ? CLI_OK : migration_say(&err);
+}
+
+static const char *state_of(const json_t *mark, char *memory, size_t room)
+{
+    const char *gone = json_str(mark, "gone");
+    if (gone == NULL) {
+        return json_bool(mark, "whole", false) ? "copied" : "no data yet";
+    }
+    if (strcmp(gone, "deleted") != 0) {
+        return "deletion pending at the source";
+    }
+    (void)snprintf(memory, room, "deleted at the source, noted %lld h ago",
+                   (long long)(json_int(mark, "gone_ms", 0) / 3600000));
+    return memory;
+}
+
+int cmd_mirror_list(struct cli *cli)
+{
+    static const char *const titles[] = {"ID", "NAME", "STATUS", "SOURCE?", "MIRROR!"};
+    json_auto_t *marks = json_array();
+    int rv = cli->argc == 0 ? cli_connect(cli) : CLI_USAGE;
+    if (rv != CLI_OK || (rv = read_marks(cli, marks)) != CLI_OK) {
+        return rv;
+    }
+    if (cli->json) {
+        json_auto_t *out = json_pack("{s:O}", "images", marks);
+        print_json(out);
+        return CLI_OK;
+    }
+    struct table *t = table_new(titles, array_len(titles));
+    for (size_t n = 0; n < json_array_size(marks); n++) {
+        const json_t *mark = json_array_get(marks, n);
+        char state[64];
+        const char *cells[] = {json_str(mark, "id"), json_str(mark, "name"),
+                               json_str(mark, "status"), json_str(mark, "from"),
+                               state_of(mark, state, sizeof(state))};
+        table_row(t, cells);
+    }
+    table_print(t);
+    return CLI_OK;
+}
+
+/* --- promoting ------------------------------------------------------------------------------ */
+
+/* Finds all images first, so that a mistyped name promotes none. */
+static int read_named(struct cli *cli, json_t *marks)
+{
+    for (int n = 0; n < cli->argc; n++) {
+        char id[CLI_IMAGE_ID], path[128];
+        json_auto_t *answer = NULL;
+        int rv = cli_find_image(cli, cli->argv[n], id);
+        if (rv != CLI_OK) {
+            return rv;
+        }
+        (void)snprintf(path, sizeof(path), "/v1/mirror/images/%s", id);
+        rv = cli_call(cli, "GET", path, NULL, &answer);
+        if (rv != CLI_OK) {
+            return rv;
+        }
+        if (json_obj(answer, "mark") == NULL) {
+            (void)fprintf(stderr, "tessera: this cluster has no mirrored image %s\n", id);
+            return CLI_FAILED;
+        }
+        collect(marks, json_obj(answer, "mark"));
+    }
+    return CLI_OK;
+}
+
+/* Adds the ids to @result, and to its lists of those that users cannot download yet. */
+static int promote_each(struct cli *cli, const json_t *marks, json_t *result)
+{
+    for (size_t n = 0; n < json_array_size(marks); n++) {
+        const json_t *mark = json_array_get(marks, n);
+        json_t *id = json_object_get(mark, "id");
+        char path[128];
+        (void)snprintf(path, sizeof(path), "/v1/mirror/images/%.64s", json_str_or(mark, "id", ""));
+        int rv = cli_call(cli, "DELETE", path, NULL, NULL);
+        if (rv != CLI_OK) {
+            return rv;
+        }
+        (void)json_array_append(json_arr(result, "promoted"), id);
+        if (!metadata_has_data(mark)) {
+            (void)json_array_append(json_arr(result, "without_data"), id);
+        } else if (image_status_in(mark, IMAGE_DEACTIVATED) || !json_bool(mark, "whole", false)) {
+            (void)json_array_append(json_arr(result, "deactivated"), id);
+        }
+    }
+    return CLI_OK;
+}
+
+static void print_promoted(const json_t *result)
+{
+    char images[COUNT_TEXT];
+    const json_t *deactivated = json_arr(result, "deactivated");
+    const json_t *empty = json_arr(result, "without_data");
+    printf("Promoted %s.\n",
+           str_count(images, (int64_t)json_array_size(json_arr(result, "promoted")), "image"));
+    for (size_t n = 0; n < json_array_size(deactivated); n++) {
+        printf("%s is deactivated.\n", json_string_value(json_array_get(deactivated, n)));
+    }
+    for (size_t n = 0; n < json_array_size(empty); n++) {
+        printf("%s has no data.\n", json_string_value(json_array_get(empty, n)));
+    }
+}
+
+int cmd_mirror_promote(struct cli *cli)
+{
+    char text[160], images[COUNT_TEXT];
+    bool all = cli_flag(cli, "--all"), yes = cli_flag(cli, "--yes");
+    json_auto_t *marks = json_array();
+    json_auto_t *result = json_pack("{s:[],s:[],s:[]}", "promoted", "deactivated", "without_data");
+    int rv = all == (cli->argc == 0) ? cli_connect(cli) : CLI_USAGE;
+    if (rv != CLI_OK || (rv = all ? read_marks(cli, marks) : read_named(cli, marks)) != CLI_OK) {
+        return rv;
+    }
+    (void)snprintf(text, sizeof(text), "%s will stop following the source.",
+                   str_count(images, (int64_t)json_array_size(marks), "image"));
+    if (all && json_array_size(marks) > 0 && (rv = cli_confirm_loss(yes, text)) != CLI_OK) {
+        return rv;
+    }
+    rv = promote_each(cli, marks, result);
+    if (cli->json) {
+        print_json(result);
+    } else if (!cli->quiet) {
+        print_promoted(result);
+    }
+    return rv;
+}

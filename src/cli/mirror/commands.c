@@ -1,0 +1,53 @@
+#include "cli/mirror/commands.h"
+
+const struct cli_command cli_mirror_commands[] = {
+    {
+        .name = "mirror",
+        .args = "--from CLOUD [--tag TAG] [--rate SIZE] [--delete-after DURATION] [--adopt] "
+                "[--every DURATION] [--jobs N] [--spool DIR] [--fingerprint SHA256]",
+        .group = CLI_GROUP_BACKUP,
+        .help = "Follow the images of another cluster",
+        .details = "Each run copies what has changed at the source. The copies are read-only here "
+                   "until they are promoted. The unit tessera-mirror runs this command under a "
+                   "timer.",
+        .options = CLI_OPTIONS(
+            {"--from CLOUD",
+             "Read from this cloud of clouds.yaml; envvars stands for the OS_* variables"},
+            {"--tag TAG", "Copy only images with this tag; may be repeated for any of several"},
+            {"--rate SIZE", "Receive at most so many bytes a second"},
+            {"--delete-after DURATION",
+             "Keep an image so long after the source has deleted it (default: 7d)"},
+            {"--adopt", "Let the source take over images here that have its ids and data"},
+            {"--every DURATION", "Warn in the status if no run succeeds at this interval"},
+            {"--jobs N", "Send N requests at a time (default: 4, at most 8)"},
+            {"--spool DIR",
+             "Keep chunks here until they are stored (default: ~/.cache/tessera-mirror)"},
+            {"--fingerprint SHA256",
+             "Trust the server certificate with this fingerprint; may be repeated"}),
+        .examples = CLI_EXAMPLES("tessera mirror --from source",
+                                 "tessera mirror --from source --tag golden --rate 10MiB"),
+        .run = cmd_mirror,
+    },
+    {
+        .name = "mirror list",
+        .args = "",
+        .group = CLI_GROUP_BACKUP,
+        .help = "List the mirrored images",
+        .examples = CLI_EXAMPLES("tessera mirror list"),
+        .run = cmd_mirror_list,
+    },
+    {
+        .name = "mirror promote",
+        .args = "IMAGE... | --all [--yes]",
+        .group = CLI_GROUP_BACKUP,
+        .help = "Make mirrored images this cluster's own",
+        .details = "They can then be changed here, and follow the source no more. The source need "
+                   "not answer.",
+        .options = CLI_OPTIONS({"--all", "Promote all mirrored images"},
+                               {"--yes", "Do not ask for confirmation"}),
+        .examples =
+            CLI_EXAMPLES("tessera mirror promote debian-12", "tessera mirror promote --all"),
+        .run = cmd_mirror_promote,
+    },
+    {0},
+};

@@ -1,0 +1,177 @@
+/* Lists both clusters, to find the images that need a look. A list only saves work: follow.c asks
+ * about each image again before it changes anything. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "cli/mirror/mirror.h"
+#include "tessera/base/assert.h"
+#include "tessera/base/id.h"
+#include "tessera/base/need.h"
+#include "tessera/base/str.h"
+
+/* An id that one of the lists has named. */
+struct known {
+    uint8_t digest[32]; /* of the image here */
+    char *name;         /* NULL: it needs no look if the source does not list it */
+    enum here here;
+    bool current; /* its mark is */
+    bool done;    /* it has an item, or needs none */
+};
+
+struct survey {
+    struct mirror *mi;
+    struct map known;
+    struct err *err;
+};
+
+static struct known *known_of(struct survey *s, const json_t *image)
+{
+    const char *id = json_str_or(image, "id", "");
+    struct known *k = map_get(&s->known, id, strlen(id));
+    if (k == NULL) {
+        k = tsr_need(calloc(1, sizeof(*k)));
+        tsr_assert(map_put(&s->known, id, strlen(id), k) == 0);
+    }
+    return k;
+}
+
+static int note_local(void *arg, const json_t *image)
+{
+    struct known *k = known_of(arg, image);
+    k->here = HERE_OWN;
+    metadata_mark(image, NULL, k->digest);
+    return 0;
+}
+
+static void note_mark(void *arg, const json_t *mark)
+{
+    struct survey *s = arg;
+    struct mirror *mi = s->mi;
+    struct known *k = known_of(s, mark);
+    k->here = mirror_here(mi, mark);
+    k->current = mirror_mark_is_current(mi, mark);
+    if (k->here == HERE_COPY || strcmp(json_str_or(mark, "from", ""), mi->from) == 0) {
+        free(k->name);
+        k->name = tsr_need(strdup(json_str_or(mark, "name", "")));
+    }
+    if (k->here == HERE_COPY &&
+        strcmp(json_str_or(mark, "generation", ""), mi->source.generation) != 0) {
+        mi->new_generation = true;
+    }
+}
+
+/* Two clusters may mirror each other. The source's copies of our images must not come back. */
+static void note_their_mark(void *arg, const json_t *mark)
+{
+    struct survey *s = arg;
+    if (!json_bool(mark, "promoted", false) &&
+        strcmp(json_str_or(mark, "cluster", ""), s->mi->own.cluster) == 0) {
+        known_of(s, mark)->done = true;
+    }
+}
+
+bool mirror_selects(const struct mirror *mi, const json_t *image)
+{
+    const json_t *tags = json_arr(image, "tags");
+    for (size_t i = 0; i < json_array_size(tags); i++) {
+        const char *tag = json_string_value(json_array_get(tags, i));
+        for (size_t n = 0; n < mi->tag_count && tag != NULL; n++) {
+            if (strcmp(tag, mi->tags[n]) == 0) {
+                return true;
+            }
+        }
+    }
+    return mi->tag_count == 0;
+}
+
+static struct item *add_item(struct mirror *mi, const char *id, const char *name,
+                             struct outcome outcome)
+{
+    size_t room = mi->m.room;
+    struct item *i = migration_add(&mi->m, id, name);
+    if (mi->m.room != room) {
+        mi->outcomes = tsr_need(realloc(mi->outcomes, mi->m.room * sizeof(*mi->outcomes)));
+    }
+    mi->outcomes[mi->m.count - 1] = outcome;
+    i->step = STEP_CHANGED;
+    return i;
+}
+
+static int note_source(void *arg, const json_t *image)
+{
+    struct survey *s = arg;
+    struct mirror *mi = s->mi;
+    const char *id = json_str_or(image, "id", "");
+    uint8_t digest[32];
+    if (!uuid_valid(id)) {
+        return err_set(s->err, TSR_EPROTO, "the source lists an image without a valid id");
+    }
+    struct known *k = known_of(s, image);
+    bool selected = mirror_selects(mi, image);
+    if (k->done || (!selected && k->name == NULL)) {
+        return 0;
+    }
+    k->done = true;
+    metadata_mark(image, mi->m.projects, digest);
+    bool same = k->current && memcmp(digest, k->digest, sizeof(digest)) == 0;
+    bool is_new = k->here == HERE_NOTHING && metadata_has_data(image);
+    struct outcome outcome = {.action = is_new ? ACTION_CREATE
+                                        : same ? ACTION_ALIGN
+                                               : ACTION_IGNORE,
+                              .untagged = !selected};
+    struct item *i = add_item(mi, id, json_str_or(image, "name", ""), outcome);
+    i->step = is_new ? STEP_NEW : same ? STEP_SAME : STEP_CHANGED;
+    i->shared = strcmp(json_str_or(image, "visibility", ""), "shared") == 0;
+    i->size = metadata_has_data(image) ? json_int(image, "size", 0) : 0;
+    (void)str_copy(i->owner, sizeof(i->owner), json_str_or(image, "owner", ""));
+    return 0;
+}
+
+/* Adds the copies that the source has not listed, and frees the map. */
+static void add_unlisted(struct survey *s)
+{
+    const void *key;
+    size_t at = 0, size;
+    void *value;
+    while (map_next(&s->known, &at, &key, &size, &value) != 0) {
+        struct known *k = value;
+        char id[CLI_IMAGE_ID] = "";
+        if (!k->done && k->name != NULL && size < sizeof(id)) {
+            memcpy(id, key, size);
+            (void)add_item(s->mi, id, k->name, (struct outcome){.action = ACTION_IGNORE});
+        }
+        free(k->name);
+        free(k);
+    }
+    map_free(&s->known);
+}
+
+static int list_both(struct survey *s)
+{
+    site_link_auto_t here = site_link_new(&s->mi->m.tessera);
+    site_link_auto_t source = site_link_new(&s->mi->m.glance.site);
+    struct history after;
+    int rv;
+    if ((rv = site_each_image(&here, note_local, s, s->err)) != 0 ||
+        (rv = mirror_each_mark(&here, note_mark, s, s->err)) != 0 ||
+        (rv = mirror_each_mark(&source, note_their_mark, s, s->err)) != 0 ||
+        (rv = site_each_image(&source, note_source, s, s->err)) != 0 ||
+        (rv = mirror_history(&source, &after, s->err)) != 0) {
+        return rv;
+    }
+    if (strcmp(after.cluster, s->mi->source.cluster) != 0 ||
+        strcmp(after.generation, s->mi->source.generation) != 0) {
+        return err_set(s->err, TSR_EUNAVAILABLE,
+                       "the source was restored or replaced while its images were listed");
+    }
+    return 0;
+}
+
+int mirror_survey(struct mirror *mi, struct err *err)
+{
+    struct survey s = {.mi = mi, .err = err};
+    map_init(&s.known);
+    int rv = list_both(&s);
+    add_unlisted(&s);
+    return rv;
+}

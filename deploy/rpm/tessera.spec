@@ -92,8 +92,9 @@ fi
 
 %preun server
 if [ "$1" = 0 ]; then
-    systemctl --quiet --no-reload disable tessera-volumes.timer tesserad.service || :
-    [ ! -d /run/systemd/system ] || systemctl stop tessera-volumes.timer tessera-volumes.service tesserad.service || :
+    systemctl --quiet --no-reload disable tessera-backup.timer tessera-volumes.timer tesserad.service || :
+    [ ! -d /run/systemd/system ] || systemctl stop tessera-backup.timer tessera-backup.service \
+        tessera-volumes.timer tessera-volumes.service tesserad.service || :
 fi
 
 %postun server

@@ -14,6 +14,14 @@ tessera_host_volumes: {}
 tessera_volume_cloud: {}
 # What hosts with volumes need. Add the packages of your connector.
 tessera_volume_packages: [xfsprogs]
+# The directory of the nightly backup with image data. Set it for one host. Empty: the role sets up no backup.
+tessera_backup_directory: ""
+# How many backups are kept, and further options of the command, such as --with-secrets.
+tessera_backup_keep: 14
+tessera_backup_options: ""
+# When the backup runs, as OnCalendar of systemd, and the interval that this gives.
+tessera_backup_calendar: "03:00"
+tessera_backup_every: 24h
 # What a host is for: image or witness. site.yml gives the group tessera_caches the role cache.
 tessera_role: image
 # Password of user admin in a new cluster. Empty: one is made, and printed.

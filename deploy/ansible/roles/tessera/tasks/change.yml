@@ -32,6 +32,10 @@
   ansible.builtin.include_tasks: volumes.yml
   when: tessera_role == 'image' and [tessera_volumes, tessera_host_volumes, tessera_volume_cloud] | select | list | length > 0
 
+- name: Set up the nightly backup
+  ansible.builtin.include_tasks: backup.yml
+  when: tessera_backup_directory | length > 0
+
 - name: Check the whole cluster after the last host
   ansible.builtin.include_tasks: verify.yml
   when: inventory_hostname == ansible_play_hosts_all | last

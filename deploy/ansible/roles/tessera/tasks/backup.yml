@@ -1,0 +1,44 @@
+- name: See whether the host backs up to this directory already
+  ansible.builtin.command:
+    argv: [grep, -qxF, "DIRECTORY={{ tessera_backup_directory | quote }}", /etc/tessera/backup.conf]
+  register: tessera_backup_known
+  changed_when: false
+  failed_when: false
+
+# Only for a new directory, because one that is empty later may be a disk that is not mounted.
+- name: Make the first backup
+  ansible.builtin.command: tessera backup create {{ tessera_backup_directory | quote }} --data --init {{ tessera_backup_options }}
+  changed_when: true
+  when: tessera_backup_known.rc != 0
+
+- name: Write the settings of the backup
+  ansible.builtin.copy:
+    content: |
+      DIRECTORY={{ tessera_backup_directory | quote }}
+      KEEP={{ tessera_backup_keep }}
+      EVERY={{ tessera_backup_every }}
+      OPTIONS={{ tessera_backup_options | quote }}
+    dest: /etc/tessera/backup.conf
+    mode: "0644"
+
+- name: Make the directory of the timer's settings
+  ansible.builtin.file:
+    path: /etc/systemd/system/tessera-backup.timer.d
+    state: directory
+    mode: "0755"
+
+- name: Write the times of the backup
+  ansible.builtin.copy:
+    content: |
+      [Timer]
+      OnCalendar=
+      OnCalendar={{ tessera_backup_calendar }}
+    dest: /etc/systemd/system/tessera-backup.timer.d/ansible.conf
+    mode: "0644"
+
+- name: Start the timer of the backup
+  ansible.builtin.systemd:
+    name: tessera-backup.timer
+    daemon_reload: true
+    state: started
+    enabled: true

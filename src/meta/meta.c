@@ -116,10 +116,10 @@ static int check_version(struct kv *kv, struct kv_txn *txn, bool *migrated_out, 
     if (*migrated_out) {
         return migrate(kv, txn, format, err);
     }
-    if (format != META_FORMAT && format != META_FORMAT_SOFT_DELETE) {
+    if (format != META_FORMAT && format != META_FORMAT_MARKS) {
         return err_set(err, TSR_ENOTSUP,
                        "the metadata store has format %lld, this program knows format %d",
-                       (long long)format, META_FORMAT_SOFT_DELETE);
+                       (long long)format, META_FORMAT_MARKS);
     }
     return 0;
 }

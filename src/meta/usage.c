@@ -25,6 +25,7 @@ const char *const meta_limit_names[LIMIT_NUMBER] = {
 };
 const char meta_quota_all[] = "*";
 const char usage_of_deleted[] = "\xff"; /* no valid UTF-8 */
+static const char usage_of_marked[] = "\xfe";
 
 int meta_limit_find(const char *name)
 {
@@ -81,11 +82,18 @@ static const char *counted_for(const json_t *image)
     return soft_delete_marks(image) ? usage_of_deleted : json_str(image, "owner");
 }
 
+static bool is_marked(const json_t *image)
+{
+    return soft_delete_marks(image) || json_obj(image, "mirror") != NULL;
+}
+
 static struct meta_usage usage_for(const json_t *image, const char *owner)
 {
     struct meta_usage usage = {0};
     const char *own = counted_for(image);
-    if (own != NULL && strcmp(own, owner) == 0) {
+    if (owner == usage_of_marked) {
+        usage.count = is_marked(image);
+    } else if (own != NULL && strcmp(own, owner) == 0) {
         meta_usage_of(image, &usage);
     }
     return usage;
@@ -161,11 +169,11 @@ int meta_usage_get(struct meta_view *v, const char *project, struct meta_usage *
     return usage_decode(&key, value, out) ? 0 : meta_report_damage(v->meta, DB_USAGE);
 }
 
-int usage_has_deleted(struct kv *kv, struct kv_txn *txn, bool *out)
+int usage_has_marked(struct kv *kv, struct kv_txn *txn, bool *out)
 {
     struct key key;
     struct kv_val value;
-    usage_key(&key, usage_of_deleted);
+    usage_key(&key, usage_of_marked);
     int rv = kv_get(kv, txn, DB_USAGE, key_val(&key), &value);
     *out = rv == 0;
     return rv == TSR_ENOENT ? 0 : rv;
@@ -289,13 +297,6 @@ static int usage_load(struct apply *a, const struct key *key, struct meta_usage 
     return rv == TSR_ENOENT ? 0 : rv;
 }
 
-int apply_usage_get(struct apply *a, const char *project, struct meta_usage *out)
-{
-    struct key key;
-    usage_key(&key, project);
-    return usage_load(a, &key, out);
-}
-
 static int change_of(struct apply *a, const char *owner, const json_t *old, const json_t *next)
 {
     struct meta_usage from = usage_for(old, owner), to = usage_for(next, owner), before, after;
@@ -310,7 +311,8 @@ static int change_of(struct apply *a, const char *owner, const json_t *old, cons
     }
     after = before;
     usage_move(&after, &from, &to);
-    rv = owner == usage_of_deleted ? 0 : limits_check(a, owner, &before, &after, &to);
+    bool limited = owner != usage_of_deleted && owner != usage_of_marked;
+    rv = !limited ? 0 : limits_check(a, owner, &before, &after, &to);
     if (rv != 0) {
         return rv;
     }
@@ -324,6 +326,22 @@ static int change_of(struct apply *a, const char *owner, const json_t *old, cons
     return a->w.error;
 }
 
+static int change_marked(struct apply *a, const json_t *old, const json_t *next)
+{
+    struct meta_usage marked;
+    struct key key;
+    usage_key(&key, usage_of_marked);
+    int rv = change_of(a, usage_of_marked, old, next);
+    if (rv != 0 || (rv = usage_load(a, &key, &marked)) != 0) {
+        return rv;
+    }
+    json_auto_t *version = json_object();
+    put_int(a, version, "format", marked.count > 0 ? META_FORMAT_MARKS : META_FORMAT);
+    key_of_text(&key, "version");
+    writeset_put_json(&a->w, DB_META, &key, version);
+    return a->w.error;
+}
+
 int apply_usage_change(struct apply *a, const json_t *old, const json_t *next)
 {
     const char *from = counted_for(old), *to = counted_for(next);
@@ -331,7 +349,7 @@ int apply_usage_change(struct apply *a, const json_t *old, const json_t *next)
     if (rv == 0 && to != NULL && (from == NULL || strcmp(from, to) != 0)) {
         rv = change_of(a, to, old, next);
     }
-    return rv;
+    return rv == 0 && is_marked(old) != is_marked(next) ? change_marked(a, old, next) : rv;
 }
 
 int apply_usage_room(struct apply *a, const json_t *image, int64_t *out)
@@ -363,15 +381,11 @@ int apply_usage_room(struct apply *a, const json_t *image, int64_t *out)
 
 /* --- counting again ------------------------------------------------------------------------- */
 
-int usage_count(struct kv *kv, struct kv_txn *txn, const json_t *image)
+static int count_for(struct kv *kv, struct kv_txn *txn, const json_t *image, const char *owner)
 {
-    const char *owner = counted_for(image);
-    struct meta_usage usage = {0}, own, none = {0};
+    struct meta_usage usage = {0}, own = usage_for(image, owner), none = {0};
     struct kv_val value;
     struct key key;
-    if (owner == NULL) {
-        return 0;
-    }
     usage_key(&key, owner);
     int rv = kv_get(kv, txn, DB_USAGE, key_val(&key), &value);
     if (rv == 0 && !usage_decode(&key, value, &usage)) {
@@ -380,9 +394,15 @@ int usage_count(struct kv *kv, struct kv_txn *txn, const json_t *image)
     if (rv != 0 && rv != TSR_ENOENT) {
         return rv;
     }
-    meta_usage_of(image, &own);
     usage_move(&usage, &none, &own);
     uint8_t out[USAGE_SIZE + CRC];
     usage_encode(&key, &usage, out);
     return kv_put(kv, txn, DB_USAGE, key_val(&key), kv_val_of(out, sizeof(out)));
+}
+
+int usage_count(struct kv *kv, struct kv_txn *txn, const json_t *image)
+{
+    const char *owner = counted_for(image);
+    int rv = owner != NULL ? count_for(kv, txn, image, owner) : 0;
+    return rv == 0 && is_marked(image) ? count_for(kv, txn, image, usage_of_marked) : rv;
 }

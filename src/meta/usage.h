@@ -8,9 +8,9 @@ struct apply;
 
 /* Deleted images that can be undeleted count under this name, which no project can have. */
 extern const char usage_of_deleted[];
-/* Whether there are such images. For those who have no view. */
-int usage_has_deleted(struct kv *kv, struct kv_txn *txn, bool *out);
-int apply_usage_get(struct apply *a, const char *project, struct meta_usage *out);
+/* Whether there are images that release 0.3.0 would misread. It would show one that can be
+ * undeleted, and let users change a mirrored one. The store has META_FORMAT_MARKS then. */
+int usage_has_marked(struct kv *kv, struct kv_txn *txn, bool *out);
 
 /* An image record changes from @old to @next (either may be NULL). Counts that, or refuses a change
  * that exceeds a limit (TSR_ETOOBIG). */

@@ -16,7 +16,7 @@
 
 enum {
     STREAM_VERSION = 1,
-    STREAM_VERSION_SOFT_DELETE = 2, /* the same, with images that can be undeleted */
+    STREAM_VERSION_MARKS = 2, /* the same, with mirrored images or such that can be undeleted */
     STREAM_MAGIC_SIZE = 8,
     STREAM_RECORD = 1,
     STREAM_END = 2,

@@ -5,31 +5,12 @@
 #include <string.h>
 
 #include "meta/apply/apply.h"
-#include "meta/usage.h"
 #include "tessera/meta/kinds.h"
-
-/* An older release would show the deleted images, so the store's format keeps it out while there
- * are any. */
-static int note_format(struct apply *a)
-{
-    struct meta_usage deleted;
-    struct key key;
-    int rv = apply_usage_get(a, usage_of_deleted, &deleted);
-    if (rv != 0) {
-        return rv;
-    }
-    json_auto_t *version = json_object();
-    put_int(a, version, "format", deleted.count > 0 ? META_FORMAT_SOFT_DELETE : META_FORMAT);
-    key_of_text(&key, "version");
-    writeset_put_json(&a->w, DB_META, &key, version);
-    return a->w.error;
-}
 
 static int store(struct apply *a, const json_t *old, json_t *next)
 {
     apply_image_touch(a, next, true);
-    int rv = a->w.error != 0 ? a->w.error : apply_image_store(a, old, next);
-    return rv != 0 ? rv : note_format(a);
+    return a->w.error != 0 ? a->w.error : apply_image_store(a, old, next);
 }
 
 /* An image without data has nothing to bring back, and goes at once. */
@@ -126,9 +107,5 @@ int apply_image_purge(struct apply *a, const json_t *cmd)
 {
     json_auto_t *image = NULL;
     int rv = find_deleted(a, cmd, &image);
-    if (rv != 0) {
-        return rv;
-    }
-    rv = apply_image_erase(a, image);
-    return rv != 0 ? rv : note_format(a);
+    return rv != 0 ? rv : apply_image_erase(a, image);
 }

@@ -40,13 +40,13 @@ void meta_export_close(struct fsm_export *e)
 
 static int export_header(struct fsm_export *e, const struct fsm_point *at)
 {
-    bool deleted = false;
-    int rv = usage_has_deleted(e->meta->kv, e->txn, &deleted);
+    bool marked = false;
+    int rv = usage_has_marked(e->meta->kv, e->txn, &marked);
     if (rv != 0) {
         return rv;
     }
     buf_append(&e->out, STREAM_MAGIC, STREAM_MAGIC_SIZE);
-    buf_put_u32(&e->out, deleted ? STREAM_VERSION_SOFT_DELETE : STREAM_VERSION);
+    buf_put_u32(&e->out, marked ? STREAM_VERSION_MARKS : STREAM_VERSION);
     buf_put_u64(&e->out, at->index);
     buf_put_u64(&e->out, at->term);
     buf_append(&e->out, at->digest, FSM_DIGEST_SIZE);

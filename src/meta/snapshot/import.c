@@ -179,9 +179,9 @@ static int import_image(struct import *im, const json_t *image)
 static int parse_image(struct kv_val key, struct kv_val value, json_t **out)
 {
     static const char *const members[] = {
-        "container_format", "created_at", "deleted", "disk_format", "id",     "manifest", "name",
-        "os_hidden",        "owner",      "session", "size",        "staged", "status",   "tags",
-        "updated_at",       "visibility", NULL,
+        "container_format", "created_at", "deleted",   "disk_format", "id",         "manifest",
+        "mirror",           "name",       "os_hidden", "owner",       "session",    "size",
+        "staged",           "status",     "tags",      "updated_at",  "visibility", NULL,
     };
     const char *text;
     size_t size;
@@ -266,9 +266,9 @@ static int import_end(struct import *im, const struct fsm_point *at)
 
 static int import_format(struct import *im)
 {
-    bool deleted = false;
-    int rv = usage_has_deleted(im->kv, im->txn, &deleted);
-    return rv == 0 && deleted ? store_version_write(im->kv, im->txn, META_FORMAT_SOFT_DELETE) : rv;
+    bool marked = false;
+    int rv = usage_has_marked(im->kv, im->txn, &marked);
+    return rv == 0 && marked ? store_version_write(im->kv, im->txn, META_FORMAT_MARKS) : rv;
 }
 
 static int import_store(struct import *im, struct stream_reader *s, struct fsm_point *at)

@@ -156,6 +156,9 @@ static void check_import(size_t run_bytes)
     b.m->run_bytes = run_bytes;
     fill(&a, 60);
     check_ok(run(&a, "{'op':'image.soft_delete','id':'%s','seconds':60}", uuid(1)));
+    check_ok(run(
+        &a, "{'op':'image.mirror','id':'%s','cluster':'c','from':'u','generation':'','adopt':true}",
+        uuid(3)));
     create(&b, uuid(5000)); /* to be replaced */
     struct buf stream = stream_of(&a, 1000);
     struct fsm_point at, pa = point(&a), pb;

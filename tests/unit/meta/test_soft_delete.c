@@ -113,7 +113,7 @@ static void check_all(struct model *m)
 {
     int64_t live = count_of(m, LIVE, NULL), deleted = count_of(m, DELETED, NULL), with_data = 0;
     struct meta_usage usage;
-    check_int(format_of(&m->s), deleted > 0 ? META_FORMAT_SOFT_DELETE : META_FORMAT);
+    check_int(format_of(&m->s), deleted > 0 ? META_FORMAT_MARKS : META_FORMAT);
     struct meta_view *v = view(&m->s);
     for (unsigned n = 0; n < IMAGES; n++) {
         check_image(m, v, n);
@@ -225,5 +225,21 @@ static void a_restore_starts_the_delay_again(void **state)
     store_close(&s);
 }
 
-TEST_MAIN(cmocka_unit_test(clients_lose_a_deleted_image_and_hosts_keep_it),
+static void a_mirrored_image_keeps_older_releases_out_too(void **state)
+{
+    (void)state;
+    struct store s;
+    store_open(&s);
+    create(&s, uuid(1));
+    check_ok(run(
+        &s, "{'op':'image.mirror','id':'%s','cluster':'c','from':'u','generation':'','adopt':true}",
+        uuid(1)));
+    check_int(format_of(&s), META_FORMAT_MARKS);
+    check_ok(run(&s, "{'op':'image.promote','id':'%s'}", uuid(1)));
+    check_int(format_of(&s), META_FORMAT);
+    store_close(&s);
+}
+
+TEST_MAIN(cmocka_unit_test(a_mirrored_image_keeps_older_releases_out_too),
+          cmocka_unit_test(clients_lose_a_deleted_image_and_hosts_keep_it),
           cmocka_unit_test(a_restore_starts_the_delay_again))

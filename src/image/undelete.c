@@ -38,6 +38,13 @@ int undelete_find(struct meta_view *view, const struct caller *caller, const cha
     return rv;
 }
 
+int undelete_find_any(struct meta_view *view, const struct caller *caller, const char *id,
+                      enum image_action action, json_t **image_out, struct err *err)
+{
+    int rv = undelete_find(view, caller, id, action, image_out, err);
+    return rv == TSR_ENOENT ? image_find(view, caller, id, action, image_out, err) : rv;
+}
+
 /* --- the list ------------------------------------------------------------------------------- */
 
 /* The times stand beside the image, because a property may have any name. */

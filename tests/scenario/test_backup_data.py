@@ -264,13 +264,15 @@ def delayed_deletion(site, results):
     site.ends("deletions are delayed", site.run("config", "set", "delete_delay", "1d"), 0)
     data = small()
     image = site.add(data)
-    before = site.create().json["images"]
+    site.create()
     site.delete(image)
-    site.delete(site.add(small()))
+    unsaved = small()
+    other = site.add(unsaved)
+    site.delete(other)
     done = site.create()
-    results.equal("images that can be undeleted are left out", (done.returncode, done.json["images"], done.json["read_bytes"]), (0, before - 1, 0))
-    out = site.extract(image)
-    results.check("extract takes such an image from an older backup", out and (out / "data").read_bytes() == data)
+    results.equal("images that can be undeleted are in a backup", (done.returncode, done.json["read_bytes"]), (0, len(unsaved)))
+    outs = site.extract(image), site.extract(other)
+    results.check("and can be extracted", all(outs) and [(out / "data").read_bytes() for out in outs] == [data, unsaved])
 
 
 def stored_format(site, results):

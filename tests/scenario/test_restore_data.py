@@ -150,7 +150,7 @@ def hosts_first(site, results):
     two.join(one)
     machines.settle(one, two)
     remedy.follow_page(site, results, "If one host has no room for all images", two.name, only="tessera backup", DIRECTORY=folder)
-    results.equal("both hosts have all data", [len(host.files()) for host in (one, two)] + wrong(one, images), [6, 6])
+    results.equal("both hosts have all data, also that of the deleted image", [len(host.files()) for host in (one, two)] + wrong(one, images), [8, 8])
 
 
 def holder_dies(site, results):

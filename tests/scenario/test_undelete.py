@@ -162,6 +162,20 @@ def after_a_restore(site, results):
     results.check("and the image comes back", one.serves(image))
 
 
+def after_the_loss_of_all_hosts(site, results):
+    one, = site.cluster(1)
+    one.must("config", "set", "delete_delay", "1h")
+    image, folder = one.upload(1), os.path.join(site.dir, "backups")
+    one.must("image", "delete", image[0])
+    one.must("backup", "create", folder, "--data", "--init")
+    one.kill()
+    empty = site.machine().start()
+    empty.must("restore", folder)
+    results.equal("a backup with data keeps a deleted image deleted", empty.call("GET", f"/v2/images/{image[0]}/file").status, 404)
+    empty.must("image", "undelete", image[0])
+    results.check("and has its data", empty.serves(image))
+
+
 def clock_set_ahead(site, results):
     with contextlib.chdir(site.dir):
         one = site.machine().start(LD_PRELOAD=preloaded(site.dir))
@@ -200,5 +214,5 @@ def older_release(site, results):
 
 
 if __name__ == "__main__":
-    stories = [kept_like_others, after_a_restore, clock_set_ahead, *([older_release] if os.environ.get("LONG") else [])]
+    stories = [kept_like_others, after_a_restore, after_the_loss_of_all_hosts, clock_set_ahead, *([older_release] if os.environ.get("LONG") else [])]
     raise SystemExit(lib.run_test("undelete", clients, hosts=1) | machines.run("undelete hosts", *stories))

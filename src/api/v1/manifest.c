@@ -1,6 +1,6 @@
 /* Reading an image by its manifest. A manifest tells which data an image has, so it needs exactly
  * the rights of a download. The routes below /v1/backup are for administrators: they also give
- * staged data, and nobody is billed for them. */
+ * staged data and that of images which can be undeleted, and nobody is billed for them. */
 #include "api/v1/manifest.h"
 
 #include <stdio.h>
@@ -13,6 +13,7 @@
 #include "tessera/base/image_status.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
+#include "tessera/image/undelete.h"
 
 struct search_state {
     struct source_set sources;
@@ -30,13 +31,18 @@ static json_t *find_record(struct api_req *r)
     if (view == NULL) {
         return NULL;
     }
-    int rv = image_read(r, view, r->args[0], ACT_DOWNLOAD, &record, &err);
+    bool backup = (r->route->flags & API_ADMIN) != 0;
+    int rv = backup ? undelete_find(view, &r->caller, r->args[0], ACT_DOWNLOAD, &record, &err)
+                    : TSR_ENOENT;
+    if (rv == TSR_ENOENT) {
+        rv = image_read(r, view, r->args[0], ACT_DOWNLOAD, &record, &err);
+    }
     meta_view_close(view);
     if (rv != 0) {
         api_error(r, rv, &err);
         return NULL;
     }
-    if ((r->route->flags & API_ADMIN) == 0 || json_obj(record, "staged") == NULL) {
+    if (!backup || json_obj(record, "staged") == NULL) {
         return json_incref(record);
     }
     json_t *complete = tsr_need(json_copy(record));

@@ -2,6 +2,7 @@
 #include "api/v1/refill.h"
 
 #include "tessera/image/refill.h"
+#include "tessera/image/undelete.h"
 #include "tessera/sys/transfers.h"
 
 static struct image_refill *forget(struct api_req *r)
@@ -60,7 +61,7 @@ void api_refill_put(struct api_req *r)
     if (view == NULL) {
         return;
     }
-    int rv = image_find(view, &r->caller, r->args[0], ACT_SHOW, &record, &err);
+    int rv = undelete_find_any(view, &r->caller, r->args[0], ACT_SHOW, &record, &err);
     meta_view_close(view);
     if (rv != 0) {
         api_error(r, rv, &err);

@@ -7,6 +7,7 @@
 #include "api/v1/cluster.h"
 #include "tessera/base/assert.h"
 #include "tessera/cluster/tolerance.h"
+#include "tessera/image/undelete.h"
 #include "tessera/image/visible.h"
 #include "tessera/meta/soft_delete.h"
 #include "tessera/meta/walk.h"
@@ -181,7 +182,7 @@ static void reply_image(struct listing *l, struct meta_view *view)
     json_auto_t *image = NULL;
     json_t *host;
     size_t i;
-    int rv = image_find(view, &r->caller, r->args[0], ACT_SHOW, &image, NULL);
+    int rv = undelete_find_any(view, &r->caller, r->args[0], ACT_SHOW, &image, NULL);
     uint64_t hiders = rv == 0 ? find_hiders(l, view, r->args[0]) : 0;
     meta_view_close(view);
     if (rv != 0) {

@@ -5,6 +5,7 @@
 #include "api/face.h"
 #include "tessera/image/recover.h"
 #include "tessera/base/hosts.h"
+#include "tessera/meta/soft_delete.h"
 
 /* POST /v1/scrub: makes all hosts read and hash everything that they store, beginning now. */
 static void scrub_start(struct api_req *r)
@@ -45,6 +46,9 @@ static void replica_verify(struct api_req *r)
         return;
     }
     int rv = meta_image_get(view, r->args[0], &image);
+    if (rv == TSR_ENOENT) {
+        rv = soft_delete_get(view, r->args[0], &image);
+    }
     json_int_t id = host_named(view, host);
     meta_view_close(view);
     const char *manifest = json_str(image, "manifest");

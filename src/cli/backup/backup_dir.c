@@ -308,14 +308,13 @@ struct walk {
 
 static bool visit_record(void *arg, const struct backup_record *record)
 {
-    static const char *const members[] = {"deleted", "id", "manifest", "name", "size", NULL};
+    static const char *const members[] = {"id", "manifest", "name", "size", NULL};
     struct walk *w = arg;
     if (record->db != STREAM_DB_IMAGE) {
         return true;
     }
     json_auto_t *value = json_parse_members(record->text, record->size, members);
-    /* No backup has the data of a deleted image, although it may still be undeleted. */
-    const char *hex = json_obj(value, "deleted") == NULL ? json_str(value, "manifest") : NULL;
+    const char *hex = json_str(value, "manifest");
     struct backup_image image = {.id = json_str_or(value, "id", ""),
                                  .name = json_str_or(value, "name", ""),
                                  .has_data = hex != NULL,

@@ -42,8 +42,8 @@ static int match_image(void *arg, const struct backup_image *image)
         return 0;
     }
     json_auto_t *record = json_parse(image->text, image->text_size);
-    if (record == NULL || json_obj(record, "deleted") != NULL) {
-        return 0; /* an older backup may have it with its data */
+    if (record == NULL || (!by_id && json_obj(record, "deleted") != NULL)) {
+        return 0; /* a name means no image that its owner had deleted by then */
     }
     json_decref(x->record);
     x->record = json_incref(record);

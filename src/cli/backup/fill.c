@@ -185,6 +185,25 @@ static int list_image(void *arg, const json_t *image)
     return 0;
 }
 
+static int list_deleted(struct fill *f)
+{
+    json_auto_t *path = json_string("/v1/deleted-images");
+    while (json_is_string(path)) {
+        json_auto_t *page = NULL;
+        int status = site_call(&f->link, "GET", json_string_value(path), NULL, &page, &f->err);
+        if (status != 200) {
+            return status < 0 ? status : f->err.code;
+        }
+        const json_t *entries = json_arr(page, "deleted_images");
+        for (size_t i = 0; i < json_array_size(entries); i++) {
+            (void)list_image(f, json_obj(json_array_get(entries, i), "image"));
+        }
+        json_decref(path);
+        path = json_incref(json_object_get(page, "next"));
+    }
+    return 0;
+}
+
 static int run_round(struct fill *f)
 {
     json_auto_t *before = f->images;
@@ -194,7 +213,10 @@ static int run_round(struct fill *f)
     (void)json_array_clear(f->unserved);
     f->sent = f->busy = false;
     f->with_data = f->images_left = f->bytes_left = 0;
-    int rv = site_each_image(&f->link, list_image, f, &f->err);
+    int rv = list_deleted(f);
+    if (rv == 0) {
+        rv = site_each_image(&f->link, list_image, f, &f->err);
+    }
     if (rv != 0) {
         return rv;
     }

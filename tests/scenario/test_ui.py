@@ -388,6 +388,9 @@ def flow_events(me):
 def flow_care(me):
     """Work on all that is stored."""
     page = me.page
+    with lib.Client(me.cluster, "host1") as client:
+        client.call("POST", "/v1/runs", {"kind": "backup", "subject": "/srv/images", "outcome": "good", "took_ms": 7200_000})
+    me.check("the last good backup is shown", page.wait(r"/Last good backup: .* ago \(.srv.images\)/.test(document.querySelector('.run')?.innerText)", 30))
     page.press("Rebalance…")
     me.check("the plan is shown", page.wait("/would be moved|nothing has to be moved/.test(document.querySelector('dialog')?.innerText)", 30))
     me.picture("rebalance")

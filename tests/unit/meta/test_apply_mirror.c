@@ -1,6 +1,8 @@
 /* The marks of mirrored images. */
 #include "fixture.h"
 
+#include "meta/internal.h"
+
 static int mark(struct store *s, const char *more)
 {
     return run(s, "{'op':'image.mirror','id':'%s','cluster':'c','from':'u',%s}", uuid(1), more);
@@ -79,6 +81,41 @@ static void a_run_cannot_take_a_promoted_image_back_by_itself(void **state)
     store_close(&s);
 }
 
-TEST_MAIN(cmocka_unit_test(the_delay_counts_from_the_first_note_of_a_deletion),
+static int64_t format_of(struct store *s)
+{
+    struct kv_txn *txn = NULL;
+    struct kv_val value;
+    struct key key;
+    json_auto_t *version = NULL;
+    key_of_text(&key, "version");
+    check_ok(kv_begin(s->kv, false, &txn));
+    check_ok(kv_get(s->kv, txn, DB_META, key_val(&key), &value));
+    check_ok(record_parse(key_val(&key), value, &version));
+    kv_abort(s->kv, txn);
+    return json_int(version, "format", 0);
+}
+
+static void older_releases_stay_out_while_there_is_a_copy(void **state)
+{
+    (void)state;
+    static const char *const ends[] = {"image.promote", "image.delete", "image.soft_delete"};
+    for (size_t i = 0; i < array_len(ends); i++) {
+        struct store s;
+        open_with_copy(&s);
+        check_int(format_of(&s), META_FORMAT_MARKS);
+        check_ok(run(&s, "{'op':'%s','id':'%s','seconds':9}", ends[i], uuid(1)));
+        if (i == 2) {
+            json_int_t at = s.now;
+            check_ok(run(&s, "{'op':'image.undelete','id':'%s','deleted_at':%lld}", uuid(1), at));
+            check_int(format_of(&s), META_FORMAT_MARKS);
+            check_ok(promote(&s));
+        }
+        check_int(format_of(&s), META_FORMAT);
+        store_close(&s);
+    }
+}
+
+TEST_MAIN(cmocka_unit_test(older_releases_stay_out_while_there_is_a_copy),
+          cmocka_unit_test(the_delay_counts_from_the_first_note_of_a_deletion),
           cmocka_unit_test(data_that_was_never_compared_is_deactivated_by_a_promotion),
           cmocka_unit_test(a_run_cannot_take_a_promoted_image_back_by_itself))

@@ -92,8 +92,8 @@ fi
 
 %preun server
 if [ "$1" = 0 ]; then
-    systemctl --quiet --no-reload disable tessera-backup.timer tessera-volumes.timer tesserad.service || :
-    [ ! -d /run/systemd/system ] || systemctl stop tessera-backup.timer tessera-backup.service \
+    systemctl --quiet --no-reload disable tessera-backup.timer tessera-mirror.timer tessera-volumes.timer tesserad.service || :
+    [ ! -d /run/systemd/system ] || systemctl stop tessera-backup.timer tessera-backup.service tessera-mirror.timer tessera-mirror.service \
         tessera-volumes.timer tessera-volumes.service tesserad.service || :
 fi
 

@@ -293,7 +293,7 @@ def promotion(s):
 
     own = upload(s.here, "of the second site", b"own")
     code, result, err = Mirror(s.target, s.source, s.target.host("host1")["api_url"]).run("--adopt")
-    s.results.check("the other direction copies only what is not its own", (code, result.get("images")) == (0, 1), f"{result} {err}")
+    s.results.check("the other direction copies only that image and the second source's", (code, result.get("images")) == (0, 2), f"{result} {err}")
     s.run("and this one does not take it back", "--adopt")
     s.results.equal("so it stays writable", s.here.call("PUT", f"/v2/images/{own}/tags/t").status, 204)
     code, _, err = Mirror(s.target, s.target, s.target.host("host1")["api_url"]).run()
@@ -305,6 +305,19 @@ def promotion(s):
     s.results.equal("all are promoted without the source", (len(promoted["promoted"]), s.target.tessera("host1", "mirror", "list")),
                     (len(listed), {"images": []}))
     s.results.equal("the deactivated ones are named", sorted(promoted["deactivated"]), sorted([s.made["private"], s.made["large"]]))
+
+
+def second_source(s):
+    """It has smaller chunks than this cluster. The copies from the first source are none of its business."""
+    with lib.Cluster(hosts=1, settings={"chunk_bytes": MIB}) as other, lib.Client(other, "host1") as client:
+        data = bytes(29 * MIB) + bytes(lib.Body(5, 5 * MIB)) + bytes(MIB)
+        image, mirror = upload(client, "odd", data), Mirror(other, s.target, other.host("host1")["api_url"])
+        code, _, err = mirror.run(spool=mirror.config)
+        s.results.check("a spool that is no directory is named", code == 1 and "spool directory" in err, err.strip())
+        code, result, err = mirror.run()
+        s.results.equal("a second source with other chunks", (code, err, s.here.download(image)[1], result.get("link_bytes", 0) // MIB),
+                        (0, "", hashlib.sha256(data).hexdigest(), 5))
+    s.mirror.write(s.mirror.url)
 
 
 def migration(s):
@@ -320,7 +333,7 @@ def body(target, results):
     with lib.Cluster(hosts=1, plain=True) as source:
         s = Sites(source, target, results)
         for part in (first_run, credential, compressed, read_only, changes, interrupted, damage_and_rate, two_at_once, deletions, undeletion,
-                     migration, promotion):
+                     migration, second_source, promotion):
             results.note(part.__name__)
             part(s)
 

@@ -104,7 +104,7 @@ bool gather_is_zero(const struct gather *g, uint64_t offset, size_t size)
     return true;
 }
 
-/* The two clusters may cut data differently, so a chunk can reach beyond the part. */
+/* A part need not begin or end with a chunk. */
 static void place(const struct part *p, uint32_t n, const char *chunk)
 {
     const struct manifest *m = &p->g->manifest;

@@ -19,6 +19,7 @@ import tarfile
 import threading
 
 import lib
+import remedy
 
 TESSERA = os.path.join(lib.BIN, "tessera")
 CHUNK = 4 * lib.MIB
@@ -211,7 +212,9 @@ def full_disk(site, results):
     site.ends("a full disk fails the run", done, 1, "no space left")
     site.delete(image)
     results.check("and the old backup is intact", site.restorable(after))
-    results.check("prune frees what the run has left", site.run("backup", "prune", after).json["freed_bytes"] > 0 and site.restorable(after))
+    left = files(after, "**/*")
+    remedy.follow(site.cluster, results, "make room, or delete old backups", done.stderr.replace(str(mount), str(after)), "host1")
+    results.check("prune frees what the run has left", files(after, "**/*") < left and site.restorable(after))
 
 
 def flip(path):
@@ -229,6 +232,10 @@ def damage(site, results):
         site.ends(f"verify names {pattern} when {how}", site.verify(of=to), 1, "no backup" if (pattern, how) == ("*.backup", "missing") else victim.name)
         if pattern == "format.json":
             results.check("images can still be extracted, but not backed up", site.extract(min(site.images), to) and site.create(to=to).returncode == 1)
+            if how == "missing":
+                remedy.follow(site.cluster, results, "--init` replaces it", site.verify(of=to).stderr, "host1")
+            else:
+                remedy.follow(site.cluster, results, "--init` writes it again", site.create(to=to).stderr, "host1")
         elif pattern == "*.backup" and how != "missing":
             stray = to / "chunks" / "00" / ("0" * 63 + "1.zst")
             stray.parent.mkdir(exist_ok=True)

@@ -15,7 +15,7 @@ REASON = "newer version"
 
 
 def newer_store(store):
-    """The store's record of its format says 4, with a right checksum."""
+    """The store's record of its format says 5, with a right checksum."""
     with open(store, "rb") as f:
         data = bytearray(f.read())
     found, at = 0, data.find(b"version")
@@ -23,7 +23,7 @@ def newer_store(store):
         value = at + len(b"version")
         text = bytes(data[value + 4:value + 16])
         if text == b'{"format":3}' and crc32c(b"version" + text) == struct.unpack("<I", data[value:value + 4])[0]:
-            text = text.replace(b"3", b"4")
+            text = text.replace(b"3", b"5")
             data[value:value + 16] = struct.pack("<I", crc32c(b"version" + text)) + text
             found += 1
         at = data.find(b"version", at + 1)
@@ -56,7 +56,7 @@ def alone(cluster, results):
     saved = data + ".saved"
     shutil.copytree(data, saved)
     for what, change, reason in (
-            ("a newer format of the store", lambda: newer_store(store), "format 4, this program knows format 3"),
+            ("a newer format of the store", lambda: newer_store(store), "format 5, this program knows format 4"),
             ("a newer command in the log", lambda: append(raft, 1, '{"op":"image.fly"}'), REASON),
             ("a newer version of a command", lambda: append(raft, 1, '{"op":"batch","commands":[],"v":2}'), REASON),
             ("a newer form of an entry", lambda: append(raft, 2, '{"op":"batch","commands":[]}'), REASON),

@@ -66,6 +66,7 @@ LISTS = [
     ("/v1/uploads", "uploads", lambda u: [f"/v1/uploads/{u['id']}", IMAGE.format(u["image"])]),
     ("/v1/replicas", "images", by("id", IMAGE, "/v1/images/{}/replicas")),
     ("/v1/origins?from=elsewhere", "images", by("id", IMAGE)),
+    ("/v1/deleted-images", "deleted_images", lambda _: []),  # they have no single request, so only wrong_texts judges them
     ("/v1/mirror", "images", by("id", IMAGE, "/v1/mirror/images/{}")),
     ("/v1/quotas", "quotas", by("project_id", "/v1/quotas/{}")),
     ("/v1/rights?images={images}", "images", lambda image: [IMAGE.format(image)]),
@@ -287,6 +288,7 @@ def scenario(cluster, results, url):
         cluster.configure("host1", **{setting: os.path.join(folder, setting) if text else "" for setting, text in files.items()})
 
     configure(OPEN)
+    cluster.tessera("host1", "config", "set", "delete_delay", "1d")
     world = rights_world.World(cluster, test_rights.embedded(cluster), 1)
     stock, counts = Stock(world, url), {}
     assert lib.wait_until(lambda: sum(e["kind"] == "image.upload_failed" for e in world.ask("admin", "GET", "/v1/events")["events"]) == 2, 60)

@@ -35,9 +35,11 @@ static int complain(struct data_run *r, const struct err *err)
     r->failure = *err;
     (void)fprintf(stderr, "tessera: no backup was made in %s: %s\n", r->dir.path, err->msg);
     if (code == TSR_ENOSPC) {
-        (void)fputs("tessera: make room, or delete old backups and run `tessera backup prune`. The "
-                    "next run continues from here\n",
-                    stderr);
+        (void)fprintf(
+            stderr,
+            "tessera: make room, or delete old backups and run `tessera backup prune %s`. The "
+            "next run continues from here\n",
+            r->dir.path);
     }
     return code == TSR_ECONNECT || code == TSR_ETIMEOUT ? CLI_UNAVAILABLE
            : code == TSR_EUNAUTHORIZED                  ? CLI_REFUSED

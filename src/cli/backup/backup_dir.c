@@ -145,15 +145,16 @@ static int check_format(struct backup_dir *dir, enum backup_dir_use use, struct 
         return check_for_init(dir, err);
     }
     if (has_objects(dir)) {
-        return err_set(err, TSR_ECORRUPT,
-                       "format.json is %s; `tessera backup create --data --init` writes it again",
-                       rv == TSR_ENOENT ? "missing" : "damaged");
+        return err_set(
+            err, TSR_ECORRUPT,
+            "format.json is %s; `tessera backup create %s --data --init` writes it again",
+            rv == TSR_ENOENT ? "missing" : "damaged", dir->path);
     }
     return err_set(
         err, TSR_ENOENT,
         "this is no directory of backups with image data, because it has no valid format.json. Is "
         "its disk mounted?%s",
-        use == BACKUP_DIR_WRITE ? " `tessera backup create --data --init` makes a new one" : "");
+        use == BACKUP_DIR_WRITE ? " To make a new one, add --init" : "");
 }
 
 int backup_dir_check_lock(const struct backup_dir *dir, struct err *err)

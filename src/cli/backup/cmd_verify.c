@@ -171,9 +171,11 @@ static int report(const struct cli *cli, const struct scan *scan, bool quick)
                       dir->path);
     }
     if (dir->cluster_id[0] == '\0') {
-        (void)fputs("tessera: format.json is missing or damaged; `tessera backup create --data "
-                    "--init` writes it again\n",
-                    stderr);
+        (void)fprintf(
+            stderr,
+            "tessera: format.json is missing or damaged; `tessera backup create %s --data "
+            "--init` replaces it\n",
+            dir->path);
     }
     if (cli->json) {
         json_auto_t *out =
@@ -184,8 +186,7 @@ static int report(const struct cli *cli, const struct scan *scan, bool quick)
     } else if (!cli->quiet) {
         print_backups(backups);
         if (quick) {
-            (void)puts(
-                "The chunks were not read. `tessera backup verify` without --quick does that.");
+            (void)puts("The chunks were not read. To check them too, leave out --quick.");
         }
     }
     return good ? CLI_OK : CLI_FAILED;

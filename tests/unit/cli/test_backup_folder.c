@@ -94,7 +94,8 @@ static void only_older_backups_of_this_history_are_deleted(void **state)
             kinds[i] = i == made && kinds[i] > STALE && kinds[i] != CUT ? CURRENT : kinds[i];
             write_backup(path_of(dir, i), kinds[i], i);
         }
-        check_int(backup_folder_prune(dir, path_of(dir, made), (size_t)keep), kinds[made] != CUT);
+        check_int(backup_folder_prune(dir, path_of(dir, made), (size_t)keep, NULL, NULL),
+                  kinds[made] != CUT);
         for (int i = FILES - 1; i >= 0; i--) {
             bool goes = kinds[made] == CURRENT && kinds[i] <= STALE && newer >= keep;
             check_int(exists(path_of(dir, i)), !goes);
@@ -111,10 +112,10 @@ static void two_commands_do_not_delete_each_others_backup(void **state)
     const char *dir = test_dir();
     write_backup(path_of(dir, 1), CURRENT, 7);
     write_backup(path_of(dir, 2), CURRENT, 7);
-    check(backup_folder_prune(dir, path_of(dir, 2), 1));
+    check(backup_folder_prune(dir, path_of(dir, 2), 1, NULL, NULL));
     check(exists(path_of(dir, 1)) && exists(path_of(dir, 2)));
-    check(backup_folder_prune(dir, path_of(dir, 1), 1));
-    check(backup_folder_prune(dir, path_of(dir, 2), 1));
+    check(backup_folder_prune(dir, path_of(dir, 1), 1, NULL, NULL));
+    check(backup_folder_prune(dir, path_of(dir, 2), 1, NULL, NULL));
     check(exists(path_of(dir, 1)) && !exists(path_of(dir, 2)));
 }
 
@@ -126,9 +127,9 @@ static void the_operators_own_files_stay_and_links_do_not_count(void **state)
     check_int(symlink("before-upgrade.backup", path_of(dir, 5)), 0);
     write_backup(path_of(dir, 4), CURRENT, 4);
     write_backup(path_of(dir, 9), CURRENT, 9);
-    check(backup_folder_prune(dir, path_of(dir, 9), 2));
+    check(backup_folder_prune(dir, path_of(dir, 9), 2, NULL, NULL));
     check(exists(path_of(dir, 4)));
-    check(backup_folder_prune(dir, path_of(dir, 9), 1));
+    check(backup_folder_prune(dir, path_of(dir, 9), 1, NULL, NULL));
     check(!exists(path_of(dir, 4)) && exists(path_of(dir, 5)));
 }
 

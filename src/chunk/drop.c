@@ -112,8 +112,9 @@ static int drop_commit_step(struct chunk_req *req, void *txn)
     if (rv == 0) {
         rv = index_manifest_del(&ix, &drop->id);
     }
-    /* A disk that is away still has the manifest, and the claims explain it when it returns. */
-    if (rv == 0 && chunks_see_all_disks(c)) {
+    /* The claims explain a manifest that returns, with a disk that is away or after a failed sync.
+     */
+    if (rv == 0 && chunks_see_all_disks(c) && req->cause == 0) {
         rv = claims_clear(&ix, &drop->id);
     }
     map_del(&c->marks, drop->id.bytes, 32);
@@ -184,6 +185,7 @@ static void drop_run(struct work *work)
         if (rv != 0) { /* the file may or may not come back, so the next start decides */
             atomic_store(&req->chunks->untidy, true);
             manifest_free(&drop->manifest);
+            req->cause = rv;
             rv = 0;
         }
     }

@@ -65,6 +65,7 @@ bool req_begin(struct chunks *c, struct chunk_req *req, struct loop *loop,
     req->chunks = c;
     req->loop = loop;
     req->deliver = deliver;
+    req->cause = 0;
     loop_expect(req->loop);
     if (atomic_load(&c->closing)) {
         req_finish(req, TSR_ECANCELED);

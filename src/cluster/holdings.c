@@ -31,7 +31,8 @@ static void finish(struct batch *b, int status, json_t *result)
 {
     struct cluster_op *op = b->op;
     free(b);
-    if (status == 0 && chunks_partly_hidden(op->c->o.chunks)) {
+    struct chunks *chunks = op->c->o.chunks;
+    if (status == 0 && (chunks_partly_hidden(chunks) || chunks_withhold_files(chunks))) {
         json_set_bool(result, "failed_disk", true);
     }
     if (status == 0) {

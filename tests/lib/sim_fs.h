@@ -27,6 +27,8 @@
 
 struct fs *sim_fs_new(uint64_t seed);
 void sim_fs_free(struct fs *fs);
+/* Files get their times from this clock. Without one, the times only grow. */
+void sim_fs_clock(struct fs *fs, uint64_t (*now_ns)(void *arg), void *arg);
 
 /* --- crashes ---------------------------------------------------------------------------------- */
 

@@ -56,6 +56,12 @@ void sim_fs_copy_on_write(struct fs *fs, bool on)
     sim_of(fs)->copy_on_write = on;
 }
 
+void sim_fs_clock(struct fs *fs, uint64_t (*now_ns)(void *arg), void *arg)
+{
+    sim_of(fs)->clock_ns = now_ns;
+    sim_of(fs)->clock_arg = arg;
+}
+
 void sim_fs_limit(struct fs *fs, int64_t bytes)
 {
     sim_of(fs)->limit = bytes;

@@ -70,7 +70,7 @@ struct sim_node *sim_node_new(struct sim_fs *s, bool is_dir)
     n->inode = s->next_inode++;
     n->is_dir = is_dir;
     n->ops_tail = &n->ops;
-    n->mtime_ns = n->ctime_ns = (int64_t)(s->tick += 1000);
+    sim_touch(s, n);
     n->next = s->nodes;
     s->nodes = n;
     return n;
@@ -78,7 +78,9 @@ struct sim_node *sim_node_new(struct sim_fs *s, bool is_dir)
 
 void sim_touch(struct sim_fs *s, struct sim_node *n)
 {
-    n->mtime_ns = n->ctime_ns = (int64_t)(s->tick += 1000);
+    uint64_t now = s->clock_ns != NULL ? s->clock_ns(s->clock_arg) : 0;
+    s->tick = now > s->tick ? now : s->tick + 1;
+    n->mtime_ns = n->ctime_ns = (int64_t)s->tick;
 }
 
 static void ops_clear(struct sim_node *n)
@@ -315,6 +317,7 @@ static void names_copy(struct sim_fs *s, struct sim_node *dir, const struct sim_
         const struct sim_node *from = name->node;
         struct sim_node *n = sim_node_new(s, from->is_dir);
         n->bad_sector = from->bad_sector;
+        n->mtime_ns = from->mtime_ns;
         sim_bytes_copy(&n->live, &from->live);
         sim_bytes_copy(&n->disk, &from->live);
         list_set(s, &dir->live_list, name->text, n, true);

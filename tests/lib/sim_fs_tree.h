@@ -66,6 +66,8 @@ struct sim_fs {
     uint64_t random;
     uint64_t life; /* grows with each crash */
     uint64_t next_inode, tick;
+    uint64_t (*clock_ns)(void *arg);
+    void *clock_arg;
     struct sim_node *nodes, *root;
     struct sim_name_op *name_ops, **name_ops_tail;
     unsigned open_files;

@@ -159,8 +159,8 @@ static int64_t sim_loop_wall_us(struct loop *loop)
 {
     struct sim_loop *l = loop_of(loop);
     int64_t drifted_us = (int64_t)((l->sim->now_ns - l->drift_from_ns) / 1000) * l->drift_ppm;
-    return 1767225600000000 + (int64_t)(l->sim->now_ns / 1000) + l->wall_us + /* from 2026 on */
-           drifted_us / 1000000 + l->correction_us;
+    return SIM_START_US + (int64_t)(l->sim->now_ns / 1000) + l->wall_us + drifted_us / 1000000 +
+           l->correction_us;
 }
 
 static void loop_wake(struct sim_loop *l)

@@ -21,6 +21,7 @@ struct sim *sim_new(uint64_t seed);
 void sim_free(struct sim *sim);
 
 uint64_t sim_now_ms(const struct sim *sim);
+#define SIM_START_US INT64_C(1767225600000000) /* the wall clock begins with 2026 */
 uint64_t sim_now_ns(const struct sim *sim);
 /* The host whose event runs, or ran last. For log lines. */
 unsigned sim_running_group(const struct sim *sim);

@@ -34,6 +34,11 @@ const char *sim_disk_path(const struct sim_disk *d, const char *name, char buffe
     return buffer;
 }
 
+static uint64_t true_time_ns(void *sim)
+{
+    return (uint64_t)SIM_START_US * 1000 + sim_now_ns(sim);
+}
+
 struct sim_disk *sim_disk_new(struct sim_host *h)
 {
     if (h->disk_count == SIM_DISKS_MAX) {
@@ -42,6 +47,7 @@ struct sim_disk *sim_disk_new(struct sim_host *h)
     struct sim_disk *d = &h->disks[h->disk_count++];
     *d =
         (struct sim_disk){.h = h, .fs = sim_fs_new(world_below(h->w, UINT64_MAX)), .root = "blobs"};
+    sim_fs_clock(d->fs, true_time_ns, h->w->sim);
     if (d != h->disks) { /* the operator makes the directory, durably */
         (void)snprintf(d->root, sizeof(d->root), "/d%u/blobs", h->disk_count);
         d->mount_size = strlen(d->root) - strlen("blobs");

@@ -98,6 +98,8 @@ bool chunks_have_adopted(struct chunks *c);
 /* Whether what this host does not find may be on a failed disk, or in a file that it may not open.
  * That lasts until the disk is back or removed. */
 bool chunks_partly_hidden(struct chunks *c);
+/* Whether a disk that works has files that could not be read. One of them may be an only copy. */
+bool chunks_withhold_files(struct chunks *c);
 /* A directory for temporary files that depends on none of the disks. NULL: there is only blobs/. */
 const char *chunks_scratch_dir(struct chunks *c);
 

@@ -232,6 +232,20 @@ bool chunks_partly_hidden(struct chunks *c)
     return c->disk == CHUNK_DISK_GONE;
 }
 
+bool chunks_withhold_files(struct chunks *c)
+{
+    struct disk_group all = {0};
+    if (c->disks != NULL) {
+        disks_members(c->disks, &all);
+    }
+    for (size_t i = 0; i < all.count; i++) {
+        if (all.at[i]->health == DISK_OK && aside_withholds_any(all.at[i]->store)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 bool chunks_volumes_wanted(struct chunks *c)
 {
     return c->disks != NULL && c->disks->volumes_wanted;

@@ -493,6 +493,7 @@ static void a_burst_of_read_errors_moves_no_file_and_passes(void **state)
             virtual_sleep(&v, 60 * 1000);
             check_int(stats().lost_count, array_len(image));
             check_int(files_in("quarantine", 0), 0);
+            check(chunks_withhold_files(e.chunks));
             fail_reads(false);
             if (restart) {
                 env_close(&e);
@@ -500,6 +501,7 @@ static void a_burst_of_read_errors_moves_no_file_and_passes(void **state)
             }
             virtual_sleep(&v, 40 * 1000);
             check_int(stats().bad_count, 0);
+            check(!chunks_withhold_files(e.chunks));
             check_whole();
         }
     }

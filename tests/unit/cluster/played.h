@@ -326,6 +326,12 @@ const char *disk_state_name(enum disk_state state)
     return "";
 }
 
+bool chunks_withhold_files(struct chunks *chunks)
+{
+    (void)chunks;
+    return false;
+}
+
 bool chunks_partly_hidden(struct chunks *chunks)
 {
     (void)chunks;

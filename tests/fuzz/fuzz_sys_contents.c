@@ -8,7 +8,7 @@
 static int take_file(struct contents *c, struct fuzz_in *in, struct err *err)
 {
     struct fuzz_in name = fuzz_until(in, 0xff), bytes = fuzz_until(in, 0xfe);
-    char *path = strndup((const char *)name.data, name.size), *link = strchr(path, '>');
+    char *path = fuzz_text(name), *link = strchr(path, '>');
     if (link != NULL) {
         *link++ = 0;
         bytes.size = 0;

@@ -69,9 +69,10 @@ def not_mounted(cluster, results, data, image_id, image):
 def emptied(cluster, results, data):
     """What operators do to begin anew works as ever, on the same mount."""
     cluster.stop("host1")
-    run("umount", data)
-    results.check("another disk is mounted in its place", run("mkfs.ext4", "-q", "-F", "-m", "0", data + ".img")
-                  and run("mount", "-o", "loop", data + ".img", data))
+    size = os.path.getsize(data + ".img")
+    os.unlink(data + ".img")  # another test's mount namespace may keep the old file system alive, and mount would find it again
+    results.check("another disk is mounted in its place", run("umount", data) and run("truncate", "-s", str(size), data + ".img")
+                  and run("mkfs.ext4", "-q", "-F", "-m", "0", data + ".img") and run("mount", "-o", "loop", data + ".img", data))
     cluster.start("host1")
     code, text = command(cluster, "status")
     results.check("the host says that it is new, and where its data would be", code != 0 and "not part of a cluster yet" in text

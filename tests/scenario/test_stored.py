@@ -161,7 +161,8 @@ def situation(results, archive, name):
 def main():
     results = lib.Results("stored data")
     stored.own_network()
-    archives = [name for name in sorted(os.listdir(stored.FOLDER)) if name.startswith(os.environ.get("VERSION", ""))]
+    archives = [name for name in sorted(os.listdir(stored.FOLDER))
+                if name.endswith(".tar.xz") and name.startswith(os.environ.get("VERSION", ""))]
     for archive in archives:
         for name in stored.SITUATIONS:
             situation(results, os.path.join(stored.FOLDER, archive), name)

@@ -92,6 +92,19 @@ static void runs_by_hand_leave_one_entry(void **state)
     check_int(json_int(json_array_get(entries, 0), "good_at", 0), start_us);
 }
 
+static void a_good_run_counts_only_for_its_subject(void **state)
+{
+    json_auto_t *entries = json_array();
+    (void)state;
+    check_ok(report(entries, "/a", "good", 0, start_us));
+    check_ok(report(entries, "/typo", "failed", 0, start_us));
+    json_auto_t *by_hand = runs_render(entries, start_us);
+    check_str(json_str(json_array_get(by_hand, 0), "good_subject"), "/a");
+    check_ok(report(entries, "/typo", "started", HOUR_MS, start_us));
+    json_auto_t *timed = runs_render(entries, start_us);
+    check(json_is_null(json_object_get(json_array_get(timed, 0), "good_at")));
+}
+
 static void schedules_are_limited(void **state)
 {
     json_auto_t *entries = json_array();
@@ -124,5 +137,6 @@ static void bad_reports_are_refused(void **state)
 
 TEST_MAIN(cmocka_unit_test(runs_that_only_start_become_overdue),
           cmocka_unit_test(another_subject_hides_no_failure),
-          cmocka_unit_test(runs_by_hand_leave_one_entry), cmocka_unit_test(schedules_are_limited),
-          cmocka_unit_test(bad_reports_are_refused))
+          cmocka_unit_test(runs_by_hand_leave_one_entry),
+          cmocka_unit_test(a_good_run_counts_only_for_its_subject),
+          cmocka_unit_test(schedules_are_limited), cmocka_unit_test(bad_reports_are_refused))

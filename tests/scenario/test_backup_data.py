@@ -3,6 +3,7 @@
 damaged, and exit code 0 means that its images can be read back."""
 import contextlib
 import fcntl
+import hashlib
 import itertools
 import json
 import os
@@ -135,7 +136,15 @@ def first_backup(site, results):
     done = site.run("image", "import", out, "--new-id")
     site.ends("it can be imported", done, 0)
     site.client.delete(done.stdout.strip())
-    site.ends("an ambiguous name is refused", site.run("backup", "extract", site.dir, "image", site.root / "no"), 1, "use the id")
+    done = site.run("backup", "extract", site.dir, "image", site.root / "no")
+    site.ends("an ambiguous name is refused", done, 1, "use the id")
+    results.equal("with the ids to choose from", {image for image in site.images if image in done.stderr}, set(site.images) - {large})
+    backup = min(files(site.dir, "*.backup"))
+    for code, says, *words in ((1, "needs --data", "create", site.dir / "plain.backup"), (2, "--init needs", "create", site.dir, "--init"),
+                               (2, "--keep needs", "create", site.dir, "--keep", 0), (1, "this is a file", "verify", backup),
+                               (1, "this is a file", "extract", backup, large, out), (2, "standard output", "extract", site.dir, large, "-"),
+                               (1, "no backup named typo", "extract", site.dir, large, out, "--backup", "typo")):
+        site.ends(f"a mistake with {words[0]} gets its cause: {says}", site.run("backup", *words), code, says)
     site.ends("a backup without data is refused there", site.run("backup", "create", site.dir, "--keep", 1), 1, "--data")
     results.equal("a run without changes reads nothing", site.create().json["read_bytes"], 0)
     results.equal("show lists the backups", [b["complete"] for b in site.run("backup", "show", site.dir).json["backups"]], [True, True])
@@ -237,9 +246,10 @@ def damage(site, results):
             else:
                 remedy.follow(site.cluster, results, "--init` writes it again", site.create(to=to).stderr, "host1")
         elif pattern == "*.backup" and how != "missing":
-            stray = to / "chunks" / "00" / ("0" * 63 + "1.zst")
+            digest = hashlib.sha256(b"needed?").hexdigest()  # perhaps by the damaged backup
+            stray = to / "chunks" / digest[:2] / f"{digest}.zst"
             stray.parent.mkdir(exist_ok=True)
-            stray.write_bytes(b"perhaps the damaged backup needs this")
+            stray.write_bytes(bytes.fromhex("28b52ffd2007390000") + b"needed?")
             results.check("no data is deleted beside it", site.create("--keep", 1, to=to).returncode == 0 and stray.exists() and victim.exists())
             victim.unlink()
         results.check("the next run repairs it", site.create("--init", to=to).returncode == 0 and site.verify(of=to).returncode == 0)
@@ -250,6 +260,26 @@ def damage(site, results):
     for change, says in (({"version": 2}, "newer version"), ({"cluster_id": "0123"}, "another cluster")):
         (to / "format.json").write_text(json.dumps(json.loads((site.dir / "format.json").read_text()) | change))
         site.ends(f"a directory of {says} is refused", site.create("--init", to=to), 1, says)
+
+
+def copies(site, results):
+    """A copy of the directory was interrupted, or went wrong."""
+    for how, harm in (("cut off", lambda path: os.truncate(path, 100)), ("flipped", flip)):
+        to = site.copy()
+        victim = max(files(to), key=lambda path: path.stat().st_size)
+        before = victim.stat()
+        harm(victim)
+        os.utime(victim, ns=(before.st_atime_ns, before.st_mtime_ns))
+        site.ends(f"a run notices a chunk that was {how} since the last one", site.create("--keep", 1, to=to), 0, victim.name)
+        results.check("and its backup can be restored", site.restorable(to))
+    ended = max(path.stat().st_mtime_ns for path in files(to, "*.backup"))
+    results.check("the next run need not read what that one wrote", all(path.stat().st_ctime_ns <= ended for path in files(to)))
+    for backup in files(to, "*.backup"):
+        backup.unlink()
+    chunks = files(to)
+    site.ends("prune refuses a directory without backups", site.run("backup", "prune", to), 1, "--force")
+    results.equal("and deletes nothing", files(to), chunks)
+    results.equal("unless it is forced", (site.run("backup", "prune", to, "--force").returncode, files(to)), (0, set()))
 
 
 def lost_data(site, results):
@@ -274,12 +304,13 @@ def delayed_deletion(site, results):
     site.create()
     site.delete(image)
     unsaved = small()
-    other = site.add(unsaved)
+    other = site.add(unsaved, "unsaved")
     site.delete(other)
     done = site.create()
     results.equal("images that can be undeleted are in a backup", (done.returncode, done.json["read_bytes"]), (0, len(unsaved)))
     outs = site.extract(image), site.extract(other)
     results.check("and can be extracted", all(outs) and [(out / "data").read_bytes() for out in outs] == [data, unsaved])
+    site.ends("the name of such an image leads to its id", site.run("backup", "extract", site.dir, "unsaved", site.root / "no"), 1, other)
 
 
 def stored_format(site, results):
@@ -294,7 +325,7 @@ def stored_format(site, results):
 
 def main(cluster, results):
     site = Site(cluster, results)
-    for part in (first_backup, kills, during_a_run, full_disk, damage, lost_data, delayed_deletion, stored_format):
+    for part in (first_backup, kills, during_a_run, full_disk, damage, copies, lost_data, delayed_deletion, stored_format):
         results.note(part.__name__)
         part(site, results)
 

@@ -177,7 +177,7 @@ def holder_dies(site, results):
 def interrupted(site, results):
     host, = site.cluster(1)
     images = [host.upload(seed) for seed in range(3)]
-    folder, _ = back_up(host, site)
+    folder, backup = back_up(host, site)
     preload, mark = os.path.join(site.dir, "nth_call.so"), host.dir / "syncs"
     subprocess.run(["cc", "-shared", "-fPIC", "-D_GNU_SOURCE", "-o", preload, os.path.join(lib.ROOT, "tests", "scenario", "nth_call.c"), "-ldl"], check=True)
 
@@ -210,6 +210,13 @@ def interrupted(site, results):
     command.kill()
     command.wait()
     again("the command is killed")
+    destroy(host)
+    reply = host.start().call("POST", "/v1/restore", backup.read_bytes())
+    said = b""
+    with contextlib.suppress(OSError, http.client.HTTPException):  # it may be restarting already
+        said = host.call("GET", "/v1/status").data
+    results.check("a host that has just been restored does not claim to be in no cluster", reply.status == 200 and b"not part of" not in said, str(said))
+    again("the command is killed before the host restarts")
 
 
 # ---- damage ----
@@ -235,7 +242,9 @@ def damage(site, results):
     flip(chunk_of(host.data / "blobs", first))
     done = remedy.follow_page(site, results, "also heals a running cluster", host.name, DIRECTORY=folder)
     results.check("a running cluster gets only its rotten image back", "97.7 KiB came" in done.stdout and not wrong(host, [first, second]), done.stdout)
-    results.equal("a restore leaves it alone", restore(host, folder)[0], 3)
+    code, _, said = restore(host, folder)
+    results.equal("a restore leaves it alone", code, 3)
+    remedy.follow(site, results, "to keep this cluster", said, host.name)
 
     flip(broken)
     chunk = chunk_of(folder, second)
@@ -254,8 +263,24 @@ def damage(site, results):
         code, result, said = restore(host, partial)
         results.equal(f"a named backup with a {what} chunk: the one image is named, and the other served",
                       (code, [image["id"] for image in result["data"]["unserved"]], second[0] in said, wrong(host, [first])), (1, [second[0]], True, []))
+    code, result, said = restore(host, folder)
+    results.equal("a restore continues with its backup, although an older one is complete", (code, result.get("file")), (1, str(partial)))
     chunk.write_bytes(good)
     results.equal("when the chunk is back, so is the image", (restore(host, partial)[0], wrong(host, [second])), (0, []))
+
+
+def wrong_cluster(site, results):
+    host, = site.cluster(1)
+    host.upload(1)
+    folder, real = back_up(host, site)
+    destroy(host)
+    host.start().must("restore", folder, "--drill")
+    code, said = host.command("backup", "create", folder, "--data", "--keep", "1")
+    results.equal("a drill adds no backup to the real ones", (code, "drill" in said, list(folder.glob("*.backup"))), (1, True, [real]))
+    results.equal("but to a directory of its own", [host.command("backup", "create", f"{folder}.drill", "--data", "--init")[0] for _ in range(2)], [0, 0])
+    destroy(host)
+    host.start().must("cluster", "init")
+    results.check("a fill warns of another cluster's directory", "another cluster" in host.must("backup", "fill", folder))
 
 
 def no_room(site, results):
@@ -281,5 +306,5 @@ def no_room(site, results):
 
 
 if __name__ == "__main__":
-    raise SystemExit(machines.run("restore_data", site_is_lost, hosts_first, interrupted, damage, no_room,
+    raise SystemExit(machines.run("restore_data", site_is_lost, hosts_first, interrupted, damage, wrong_cluster, no_room,
                                   *([holder_dies] if lib.LONG else [])))

@@ -6,10 +6,12 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "cli/backup/backup_copy.h"
 #include "cli/backup/backup_facts.h"
 #include "cli/backup/backup_folder.h"
+#include "cli/backup/backup_scan.h"
 #include "cli/backup/backup_survey.h"
 #include "cli/migrate/site_own.h"
 #include "cli/terminal/interrupt.h"
@@ -24,7 +26,7 @@ struct data_run {
     struct site site;
     struct backup_copy copy;
     json_t *lacking; /* in the last round */
-    bool committed;
+    bool scanned, committed;
     int64_t images, freed;
     struct err failure; /* why no backup was made, if that is known here */
 };
@@ -51,6 +53,21 @@ static const char *name_of(const char *path)
     return strrchr(path, '/') + 1;
 }
 
+/* A drill's backup would be the newest one, and a restore would take it. */
+static int check_for_drill(const struct backup_dir *dir, struct err *err)
+{
+    json_auto_t *backups = NULL;
+    int rv = backup_dir_list(dir, &backups, err);
+    for (size_t i = 0; i < json_array_size(backups); i++) {
+        if (!json_bool(json_array_get(backups, i), "drill", false)) {
+            return err_set(err, TSR_ECONFLICT,
+                           "this cluster is a drill, and the directory has backups of the real "
+                           "one. Use another directory");
+        }
+    }
+    return rv;
+}
+
 /* Makes sure that the directory belongs to the part's cluster. */
 static int claim_directory(struct data_run *r, struct err *err)
 {
@@ -59,6 +76,9 @@ static int claim_directory(struct data_run *r, struct err *err)
     const char *cluster = json_str_or(facts, "cluster_id", "");
     r->images = json_int(facts, "images", 0);
     if (rv != 0 || (rv = backup_dir_check_lock(&r->dir, err)) != 0) {
+        return rv;
+    }
+    if (json_bool(facts, "drill", false) && (rv = check_for_drill(&r->dir, err)) != 0) {
         return rv;
     }
     if (r->dir.cluster_id[0] == '\0') {
@@ -70,12 +90,32 @@ static int claim_directory(struct data_run *r, struct err *err)
     return 0;
 }
 
+/* A file that another program has written since the last run may be cut off, as by an interrupted
+ * copy. Reading all files would take too long, and is left to `backup verify`. */
+static int check_changed_files(struct data_run *r, struct err *err)
+{
+    if (r->scanned) {
+        return 0;
+    }
+    r->scanned = true;
+    struct backup_scan scan = {.dir = &r->dir, .since_us = backup_dir_last_run_us(&r->dir)};
+    backup_scan_run(&scan, r->file->cli->quiet);
+    map_free(&scan.bad);
+    if (scan.unlisted) {
+        return err_set(err, TSR_EIO, "one of its folders cannot be listed");
+    }
+    return scan.left_bad == 0
+               ? 0
+               : err_set(err, TSR_EIO, "it has files that cannot be read. Repair or delete them");
+}
+
 static int fetch_data(struct data_run *r, json_t **lacking_out, struct err *err)
 {
     backup_survey_auto_t survey = {.dir = &r->dir};
     const char *part = name_of(r->file->to.part);
     int rv = claim_directory(r, err);
     if (rv != 0 || (rv = backup_objects_prepare(&r->dir, err)) != 0 ||
+        (rv = check_changed_files(r, err)) != 0 ||
         (rv = backup_copy_run(&r->copy, part, err)) != 0 ||
         (rv = backup_objects_sync(&r->dir, err)) != 0 ||
         (rv = backup_survey_lacking(&survey, part, lacking_out, err)) != 0) {
@@ -116,6 +156,7 @@ static int run_round(struct data_run *r, bool last)
     } else if (r->file->stale) {
         backup_folder_stale_name(to->path);
     }
+    (void)futimens(fd, NULL); /* for backup_dir_last_run_us; an earlier time only costs reads */
     r->committed = output_close(to, fd, commits);
     if (!r->committed) {
         return commits ? CLI_FAILED : rv;

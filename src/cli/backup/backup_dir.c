@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <libgen.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -87,6 +88,13 @@ bool backup_dir_is(const char *path)
     }
     int rv = read_format(&dir);
     return rv == 0 || rv == TSR_ENOTSUP || has_objects(&dir);
+}
+
+bool backup_dir_holds(const char *file, char dir_out[USER_FILE_ROOM])
+{
+    char copy[USER_FILE_ROOM];
+    return !user_file_is_standard(file) && str_copy(copy, sizeof(copy), file) &&
+           str_copy(dir_out, USER_FILE_ROOM, dirname(copy)) && backup_dir_is(dir_out);
 }
 
 int backup_dir_init(struct backup_dir *dir, const char *cluster_id, struct err *err)
@@ -197,6 +205,10 @@ int backup_dir_open(struct backup_dir *dir, const char *path, enum backup_dir_us
     if (path[0] == '\0' || !str_copy(dir->path, sizeof(dir->path), path)) {
         return err_set(err, TSR_EINVAL, "the path is empty or too long");
     }
+    struct stat st;
+    if (stat(path, &st) == 0 && !S_ISDIR(st.st_mode)) {
+        return err_set(err, TSR_EINVAL, "this is a file, but a directory of backups is needed");
+    }
     int rv = check_format(dir, use, err); /* first, so that other directories get no lock file */
     if (rv != 0) {
         return rv;
@@ -296,6 +308,38 @@ int backup_dir_list(const struct backup_dir *dir, json_t **out, struct err *err)
     }
     *out = json_incref(list);
     return 0;
+}
+
+int64_t backup_dir_time_us(const struct timespec *time)
+{
+    bool fits = time->tv_sec > 0 && time->tv_sec < INT64_MAX / 1000000;
+    return fits ? (int64_t)time->tv_sec * 1000000 + time->tv_nsec / 1000 : 0;
+}
+
+struct last_run {
+    const struct backup_dir *dir;
+    int64_t us;
+};
+
+/* A file that claims to be from the future says nothing. */
+static int note_run(void *arg, const char *name, bool is_dir)
+{
+    struct last_run *last = arg;
+    char path[USER_FILE_ROOM];
+    struct stat st;
+    if (!is_dir && ends_with(name, ".backup") &&
+        stat(backup_dir_path(last->dir, name, path), &st) == 0 && st.st_mtime <= time(NULL) + 1) {
+        int64_t us = backup_dir_time_us(&st.st_mtim);
+        last->us = us > last->us ? us : last->us;
+    }
+    return 0;
+}
+
+int64_t backup_dir_last_run_us(const struct backup_dir *dir)
+{
+    struct last_run last = {.dir = dir};
+    (void)fs_list(fs_real(), dir->path, note_run, &last);
+    return last.us;
 }
 
 /* --- the images of one ---------------------------------------------------------------------- */

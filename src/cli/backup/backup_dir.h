@@ -6,6 +6,8 @@
 #ifndef CLI_BACKUP_BACKUP_DIR_H
 #define CLI_BACKUP_BACKUP_DIR_H
 
+#include <time.h>
+
 #include "cli/user_file.h"
 #include "tessera/base/id.h"
 
@@ -25,6 +27,8 @@ enum backup_dir_use {
 
 /* Whether @path is such a directory, even if it has lost its format.json. */
 bool backup_dir_is(const char *path);
+/* Whether the path @file is in such a directory, which is then in @dir_out. */
+bool backup_dir_holds(const char *file, char dir_out[USER_FILE_ROOM]);
 /* Waits for the lock. TSR_ENOENT: it is no such directory; TSR_ENOTSUP: a newer version wrote it.
  * Call backup_dir_close in either case. */
 int backup_dir_open(struct backup_dir *dir, const char *path, enum backup_dir_use use,
@@ -43,6 +47,11 @@ const char *backup_dir_path(const struct backup_dir *dir, const char *name,
  * name), `partial` (it lacked data when it was made), and `error` unless it is `whole`. The newest
  * comes first, and those that are not whole come last. */
 int backup_dir_list(const struct backup_dir *dir, json_t **out, struct err *err);
+/* When the last run ended, which is its backup's time of modification. It goes by the clock of the
+ * directory's file system. 0: that is not known. */
+int64_t backup_dir_last_run_us(const struct backup_dir *dir);
+/* Pure. A file's time in microseconds, or 0 if it is out of range. */
+int64_t backup_dir_time_us(const struct timespec *time);
 
 /* An image of a backup. It is valid during the callback. */
 struct backup_image {

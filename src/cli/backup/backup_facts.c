@@ -13,6 +13,7 @@ struct counts {
     int64_t images, image_bytes, hosts, users, projects;
     uint32_t history;
     char generation[33]; /* "": the first one */
+    bool drill;
 };
 
 static bool count_record(void *arg, const struct backup_record *record)
@@ -38,6 +39,7 @@ static bool count_record(void *arg, const struct backup_record *record)
         json_auto_t *lineage = json_parse(record->text, record->size);
         const json_t *newest = json_array_get(json_arr(lineage, "generations"), 0);
         (void)str_copy(n->generation, sizeof(n->generation), json_str_or(newest, "id", ""));
+        n->drill = json_bool(lineage, "drill", false);
     }
     return true;
 }
@@ -82,6 +84,7 @@ int backup_facts(struct fs *fs, const char *path, json_t **out, struct err *err)
         (void)json_set_int(facts, "users", n.users);
         (void)json_set_int(facts, "projects", n.projects);
         (void)json_set_int(facts, "history", n.history);
+        (void)json_set_bool(facts, "drill", n.drill);
         (void)json_set_str(facts, "generation", n.generation[0] != '\0' ? n.generation : NULL);
     }
     json_decref(file.header);

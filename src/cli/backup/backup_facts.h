@@ -11,8 +11,8 @@
  *
  *   whole; from the head, as far as there is one: cluster_id, name, made_at, made_at_us, index,
  *   version, secrets, stale (null if the head does not say), and members that begin with
- *   "generation"; of a whole file: images, image_bytes, hosts, users, projects, and `history`,
- *   which changes with each restore of the cluster. */
+ *   "generation"; of a whole file: images, image_bytes, hosts, users, projects, drill, and
+ *   `history`, which changes with each restore of the cluster. */
 int backup_facts(struct fs *fs, const char *path, json_t **out, struct err *err);
 
 /* After a restore or a recovery the log continues from an earlier index, so indexes of two

@@ -143,6 +143,16 @@ int64_t backup_objects_size(const struct backup_dir *dir, enum backup_kind kind,
     return S_ISREG(st.st_mode) && st.st_size > 0 ? st.st_size : TSR_ENOENT;
 }
 
+/* A copy can keep the time of the last modification, but not that of the last change. */
+bool backup_objects_changed(const struct backup_dir *dir, enum backup_kind kind,
+                            const struct chunk_id *id, int64_t since_us)
+{
+    char path[USER_FILE_ROOM];
+    struct stat st;
+    return since_us == 0 || stat(path_of(dir, kind, id, path), &st) != 0 ||
+           backup_dir_time_us(&st.st_ctim) >= since_us;
+}
+
 struct walk {
     enum backup_kind kind;
     unsigned folder;

@@ -29,6 +29,9 @@ int backup_objects_check(const struct backup_dir *dir, enum backup_kind kind,
 /* Returns the size of the object's file without reading it. An empty file counts as missing. */
 int64_t backup_objects_size(const struct backup_dir *dir, enum backup_kind kind,
                             const struct chunk_id *id);
+/* False only if the file is known to be as it was before that time, in this place. */
+bool backup_objects_changed(const struct backup_dir *dir, enum backup_kind kind,
+                            const struct chunk_id *id, int64_t since_us);
 
 /* The objects are spread over folders by the first byte of their names. This calls @fn for those in
  * one folder, until it does not return 0. Files with other names are left out. */

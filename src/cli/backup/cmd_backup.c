@@ -167,9 +167,11 @@ static int write_and_prune(struct creation *c, const char *target, size_t keep)
 static int create_without_data(struct creation *c, const char *target, size_t keep,
                                struct run_report *run)
 {
-    if (backup_dir_is(target)) {
+    char parent[USER_FILE_ROOM];
+    bool inside = !is_directory(target) && backup_dir_holds(target, parent);
+    if (inside || backup_dir_is(target)) {
         (void)fprintf(stderr, "tessera: %s holds backups with image data, so it needs --data\n",
-                      target);
+                      inside ? parent : target);
         return CLI_FAILED;
     }
     c->in_folder = means_directory(target, keep > 0);
@@ -214,8 +216,15 @@ int cmd_backup_create(struct cli *cli)
     bool data = cli_flag(cli, "--data"), init = cli_flag(cli, "--init");
     char subject[USER_FILE_ROOM];
     int64_t count = 0;
-    if (!run_report_option(cli, &run) || cli->argc != 1 || (init && !data) ||
-        (keep != NULL && str_to_i64(keep, 1, KEEP_MAX, &count) != 0)) {
+    if (!run_report_option(cli, &run) || cli->argc != 1) {
+        return CLI_USAGE;
+    }
+    if (init && !data) {
+        (void)fputs("tessera: --init needs --data\n", stderr);
+        return CLI_USAGE;
+    }
+    if (keep != NULL && str_to_i64(keep, 1, KEEP_MAX, &count) != 0) {
+        (void)fprintf(stderr, "tessera: --keep needs a number between 1 and %d\n", KEEP_MAX);
         return CLI_USAGE;
     }
     const char *target = cli->argv[0];
@@ -258,6 +267,9 @@ static void print_facts(json_t *facts)
     }
     if (json_str(facts, "generation") != NULL) {
         print_fact("generation", json_object_get(facts, "generation"));
+    }
+    if (json_bool(facts, "drill", false)) {
+        print_fact("drill", json_true());
     }
     print_fact("whole", json_object_get(facts, "whole"));
 }

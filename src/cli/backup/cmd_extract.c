@@ -23,7 +23,8 @@ struct extraction {
     json_t *record;
     bool has_data, by_id;
     struct chunk_id manifest;
-    unsigned namesakes;
+    json_t *namesakes; /* the ids of the images that fit */
+    json_t *deleted;   /* the same for deleted ones of that name */
 };
 
 static int complain(const char *path, const struct err *err)
@@ -34,6 +35,22 @@ static int complain(const char *path, const struct err *err)
 
 /* --- finding the image ---------------------------------------------------------------------- */
 
+static void add_id(json_t *ids, const char *id)
+{
+    (void)json_object_set_new(ids, id, json_true());
+}
+
+/* Without a cluster, nothing else tells the ids. */
+static void print_ids(json_t *ids)
+{
+    const char *id;
+    json_t *unused;
+    json_object_foreach(ids, id, unused)
+    {
+        (void)fprintf(stderr, "  %s\n", id);
+    }
+}
+
 static int match_image(void *arg, const struct backup_image *image)
 {
     struct extraction *x = arg;
@@ -42,7 +59,11 @@ static int match_image(void *arg, const struct backup_image *image)
         return 0;
     }
     json_auto_t *record = json_parse(image->text, image->text_size);
-    if (record == NULL || (!by_id && json_obj(record, "deleted") != NULL)) {
+    if (record == NULL) {
+        return 0;
+    }
+    if (!by_id && json_obj(record, "deleted") != NULL) {
+        add_id(x->deleted, image->id);
         return 0; /* a name means no image that its owner had deleted by then */
     }
     json_decref(x->record);
@@ -50,7 +71,10 @@ static int match_image(void *arg, const struct backup_image *image)
     x->has_data = image->has_data;
     x->manifest = image->manifest;
     x->by_id = by_id;
-    x->namesakes = by_id ? 1 : x->namesakes + 1;
+    if (by_id) {
+        (void)json_object_clear(x->namesakes);
+    }
+    add_id(x->namesakes, image->id);
     return 0;
 }
 
@@ -58,25 +82,34 @@ static int match_image(void *arg, const struct backup_image *image)
 static int find_image(struct extraction *x, const json_t *backups, const char *only,
                       struct err *err)
 {
+    bool looked = false;
     for (size_t i = 0; i < json_array_size(backups) && x->record == NULL; i++) {
         const json_t *backup = json_array_get(backups, i);
         x->file = json_str_or(backup, "file", "");
         if (only != NULL && strcmp(only, x->file) != 0) {
             continue;
         }
+        looked = true;
         int rv = backup_dir_each_image(x->dir, x->file, match_image, x, err);
         if (rv != 0) {
             return err_wrap(err, rv, "no intact backup has the image");
         }
     }
+    if (!looked) {
+        return err_set(err, TSR_ENOENT, "it holds no backup%s%.100s", only != NULL ? " named " : "",
+                       only != NULL ? only : "");
+    }
+    if (x->record == NULL && json_object_size(x->deleted) > 0) {
+        return err_set(err, TSR_ENOENT, "only deleted images have this name: use the id");
+    }
     if (x->record == NULL) {
         return err_set(err, TSR_ENOENT, "no backup%s has an image with this id or name",
                        only != NULL ? " of that name" : "");
     }
-    return x->namesakes == 1
-               ? 0
-               : err_set(err, TSR_ECONFLICT, "%u images in %.100s have this name: use the id",
-                         x->namesakes, x->file);
+    size_t count = json_object_size(x->namesakes);
+    return count == 1 ? 0
+                      : err_set(err, TSR_ECONFLICT,
+                                "%zu images in %.100s have this name: use the id", count, x->file);
 }
 
 /* --- image.json ----------------------------------------------------------------------------- */
@@ -145,7 +178,7 @@ static json_t *shown_of(const json_t *record)
 /* --- the data ------------------------------------------------------------------------------- */
 
 static int copy_chunks(const struct extraction *x, const struct manifest *m, int fd,
-                       struct checksum *sum, struct err *err)
+                       struct checksum *sum, const char *out, struct err *err)
 {
     char_auto_t *chunk = tsr_need(malloc(m->chunk_bytes));
     struct sink *sink = tsr_need(sink_open(fd, 0, sum));
@@ -165,7 +198,8 @@ static int copy_chunks(const struct extraction *x, const struct manifest *m, int
         error = errno;
     }
     if (error != 0) {
-        return err_set(err, TSR_EIO, "the export cannot be written: %s", strerror(error));
+        return err_set(err, TSR_EIO, "the export cannot be written to %.100s: %s", out,
+                       strerror(error));
     }
     if (rv == 0 && checksum_finish(sum) != 0) {
         return err_set(err, TSR_ECORRUPT, "the data does not have the image's size and checksum");
@@ -187,7 +221,7 @@ static int write_data(const struct extraction *x, const json_t *image, const cha
     }
     bool good = checksum_init(&sum, image, &err) == 0 &&
                 backup_objects_read_manifest(x->dir, &x->manifest, &m, &err) == 0 &&
-                copy_chunks(x, &m, fd, &sum, &err) == 0;
+                copy_chunks(x, &m, fd, &sum, out, &err) == 0;
     if (!good) {
         (void)complain(x->dir->path, &err);
     }
@@ -232,12 +266,22 @@ int cmd_backup_extract(struct cli *cli)
     if (only != NULL && strrchr(only, '/') != NULL) {
         only = strrchr(only, '/') + 1;
     }
-    struct extraction x = {.cli = cli, .dir = &dir, .word = cli->argv[1]};
+    if (user_file_is_standard(cli->argv[2])) {
+        (void)fputs("tessera: an export is a directory, so it cannot go to standard output\n",
+                    stderr);
+        return CLI_USAGE;
+    }
+    json_auto_t *namesakes = tsr_need(json_object()), *deleted = tsr_need(json_object());
+    struct extraction x = {
+        .cli = cli, .dir = &dir, .word = cli->argv[1], .namesakes = namesakes, .deleted = deleted};
     bool found = backup_dir_open(&dir, cli->argv[0], BACKUP_DIR_READ, &err) == 0 &&
                  backup_dir_list(&dir, &backups, &err) == 0 &&
                  find_image(&x, backups, only, &err) == 0;
     int rv =
         found ? export_folder_fill(cli->argv[2], write_export, &x) : complain(cli->argv[0], &err);
+    if (!found) {
+        print_ids(x.record != NULL ? namesakes : deleted);
+    }
     json_decref(x.record);
     return rv;
 }

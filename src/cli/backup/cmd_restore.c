@@ -1,7 +1,6 @@
 /* tessera restore: sends a backup to a host that is in no cluster, over its local socket, and then
  * the image data, if the backup's directory has it. The cluster's generation says from which backup
  * it began, so a second run recognizes its own work without a file of its own. */
-#include <libgen.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -85,36 +84,33 @@ static json_t *ask_status(struct cli *cli)
     return NULL;
 }
 
-static bool same_text(const json_t *a, const char *key, const json_t *b, const char *other_key)
-{
-    return strcmp(json_str_or(a, key, ""), json_str_or(b, other_key, "")) == 0;
-}
-
 static bool began_from(const struct restore *r, const json_t *status, const json_t *facts)
 {
-    const json_t *generation = json_obj(status, "generation");
-    return strcmp(json_str_or(generation, "cause", ""), "restore") == 0 &&
-           json_int(generation, "index", 0) == json_int(facts, "index", -1) &&
-           json_bool(generation, "drill", false) == r->drill &&
-           same_text(generation, "parent", facts, "generation");
+    return restore_choice_began(status, facts) &&
+           json_bool(json_obj(status, "generation"), "drill", false) == r->drill;
 }
 
 /* What a restore would answer, if the host was restored from this backup already; or NULL. */
-static json_t *find_earlier_run(const struct restore *r)
+static json_t *find_earlier_run(const struct restore *r, const json_t *starting)
 {
     struct err err = {0};
-    json_auto_t *facts = NULL, *starting = ask_status(r->cli);
+    json_auto_t *facts = NULL;
     if (starting == NULL || backup_facts(fs_real(), r->file, &facts, &err) != 0 ||
         !began_from(r, starting, facts) || cli_wait_ready(r->cli) != CLI_OK) {
         return NULL;
     }
     json_auto_t *status = ask_status(r->cli);
-    if (!began_from(r, status, facts) || !same_text(status, "cluster_id", facts, "cluster_id")) {
+    if (!began_from(r, status, facts) ||
+        !json_equal(json_object_get(status, "cluster_id"), json_object_get(facts, "cluster_id"))) {
         return NULL;
     }
     if (!r->cli->json) {
         (void)printf("The metadata was restored from this backup at %s, and stays as it is now.\n",
                      json_str_or(json_obj(status, "generation"), "at", "?"));
+        if (!json_bool(facts, "secrets", false)) {
+            (void)puts("If you did not get the new password of user admin then, set one "
+                       "(docs/restore.md).");
+        }
     }
     return json_pack("{s:s?,s:s?,s:O?,s:O?,s:b,s:b}", "cluster_id", json_str(status, "cluster_id"),
                      "host", json_str(status, "answered_by"), "made_at_us",
@@ -132,31 +128,30 @@ static int restore_data(const struct restore *r, json_t *answer)
     if (utf8_valid(r->file, strlen(r->file))) {
         json_set_str(answer, "file", r->file);
     }
-    if (rv == CLI_OK && !r->cli->json && !r->drill) {
+    if (rv == CLI_OK && !r->cli->json && (!r->drill || r->no_data)) {
         (void)printf("Next: let the other hosts join%s (docs/restore.md).\n",
                      r->no_data ? ", and then fill in the image data" : "");
     }
     return rv;
 }
 
-static int restore_from(const struct restore *r, int fd, int64_t size)
+static int restore_from(const struct restore *r, const json_t *status, int fd, int64_t size)
 {
     struct cli *cli = r->cli;
-    int rv = cli_connect(cli);
-    if (rv != CLI_OK) {
-        return rv;
-    }
-    if (cli->socket == NULL) {
-        (void)fprintf(
-            stderr, "tessera: this works only on the host itself; name its socket with --socket\n");
-        return CLI_USAGE;
-    }
+    int rv = CLI_OK;
     if (r->dir != NULL && !cli->json) {
         (void)printf("Restoring %s\n", r->file);
+        (void)fflush(stdout);
     }
-    json_auto_t *answer = r->dir != NULL ? find_earlier_run(r) : NULL;
+    json_auto_t *answer = r->dir != NULL ? find_earlier_run(r, status) : NULL;
     if (answer == NULL) {
         rv = send_backup(r, fd, size, &answer);
+    }
+    if (rv == CLI_REFUSED && r->dir != NULL && status != NULL) {
+        (void)fprintf(stderr,
+                      "tessera: to keep this cluster, and only give its images their missing data, "
+                      "run `tessera backup fill %s`\n",
+                      r->dir->path);
     }
     if (rv == CLI_OK && r->dir != NULL) {
         rv = restore_data(r, answer);
@@ -167,7 +162,18 @@ static int restore_from(const struct restore *r, int fd, int64_t size)
     return rv;
 }
 
-static int restore_file(const struct restore *r)
+static int connect_locally(struct cli *cli)
+{
+    int rv = cli_connect(cli);
+    if (rv == CLI_OK && cli->socket == NULL) {
+        (void)fprintf(
+            stderr, "tessera: this works only on the host itself; name its socket with --socket\n");
+        return CLI_USAGE;
+    }
+    return rv;
+}
+
+static int restore_file(const struct restore *r, const json_t *status)
 {
     int64_t size = 0;
     int fd = user_file_read(r->file, &size);
@@ -178,9 +184,25 @@ static int restore_file(const struct restore *r)
         (void)fprintf(stderr, "tessera: %s is not a regular file: save the backup in one first\n",
                       r->file);
     }
-    int rv = size < 0 ? CLI_FAILED : restore_from(r, fd, size);
+    int rv = size < 0 ? CLI_FAILED : r->dir == NULL ? connect_locally(r->cli) : CLI_OK;
+    if (rv == CLI_OK) {
+        rv = restore_from(r, status, fd, size);
+    }
     (void)close(fd);
     return rv;
+}
+
+static int restore_directory(struct restore *r, bool chooses)
+{
+    int rv = connect_locally(r->cli);
+    if (rv != CLI_OK) {
+        return rv;
+    }
+    json_auto_t *status = ask_status(r->cli);
+    if (chooses && !restore_choice_find(r->dir, status, r->file)) {
+        return CLI_FAILED;
+    }
+    return restore_file(r, status);
 }
 
 int cmd_restore(struct cli *cli)
@@ -194,9 +216,9 @@ int cmd_restore(struct cli *cli)
         return CLI_USAGE;
     }
     bool chooses = !user_file_is_standard(r.file) && stat(r.file, &st) == 0 && S_ISDIR(st.st_mode);
-    const char *folder = chooses ? cli->argv[0] : dirname(memcpy(parent, r.file, sizeof(parent)));
-    if (!chooses && (user_file_is_standard(r.file) || !backup_dir_is(folder))) {
-        return restore_file(&r);
+    const char *folder = chooses ? cli->argv[0] : parent;
+    if (!chooses && !backup_dir_holds(r.file, parent)) {
+        return restore_file(&r, NULL);
     }
     backup_dir_auto_t dir = {.lock = -1};
     int rv = backup_dir_open(&dir, folder, BACKUP_DIR_READ, &err);
@@ -207,5 +229,5 @@ int cmd_restore(struct cli *cli)
         return CLI_FAILED;
     }
     r.dir = &dir;
-    return !chooses || restore_choice_find(&dir, r.file) ? restore_file(&r) : CLI_FAILED;
+    return restore_directory(&r, chooses);
 }

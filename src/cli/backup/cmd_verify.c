@@ -1,81 +1,17 @@
 /* tessera backup verify | show | prune, for a directory with image data. They need no cluster. */
-#include <pthread.h>
 #include <stdio.h>
 #include <string.h>
 
+#include "cli/backup/backup_scan.h"
 #include "cli/backup/backup_survey.h"
-#include "cli/backup/backup_threads.h"
 #include "cli/backup/commands.h"
-#include "cli/terminal/meter.h"
-#include "tessera/base/need.h"
+#include "tessera/base/assert.h"
 #include "tessera/base/quote.h"
-#include "tessera/base/scoped.h"
 
 static int complain(const char *path, const struct err *err)
 {
     (void)fprintf(stderr, "tessera: %s: %s\n", path, err->msg);
     return CLI_FAILED;
-}
-
-/* --- reading all files ---------------------------------------------------------------------- */
-
-struct scan {
-    const struct backup_dir *dir;
-    pthread_mutex_t lock; /* for the rest */
-    unsigned next;        /* folder */
-    struct map bad;
-    int64_t files, bytes;
-    bool unlisted;
-    struct meter meter;
-};
-
-struct scanner {
-    struct scan *scan;
-    void *scratch;
-};
-
-/* A file that was not named by any backup is checked too, because the next one may rely on it. A
- * read error proves no damage, so such a file stays. */
-static int check_object(void *arg, enum backup_kind kind, const struct chunk_id *id)
-{
-    const struct scanner *t = arg;
-    struct scan *s = t->scan;
-    struct err err = {0};
-    int64_t size = backup_objects_size(s->dir, kind, id);
-    int rv = backup_objects_check(s->dir, kind, id, t->scratch, &err);
-    bool moved = rv == TSR_ECORRUPT && s->dir->cluster_id[0] != '\0' &&
-                 backup_objects_set_aside(s->dir, kind, id) == 0;
-    (void)pthread_mutex_lock(&s->lock);
-    s->files++;
-    s->bytes += size > 0 ? size : 0;
-    meter_set(&s->meter, s->bytes, 0);
-    if (rv != 0) {
-        (void)fprintf(stderr, "tessera: %s%s\n", err.msg,
-                      moved ? ", and was moved to the folder `damaged`" : "");
-        if (map_put(&s->bad, id, sizeof(*id), s) != 0) {
-            tsr_out_of_memory();
-        }
-    }
-    (void)pthread_mutex_unlock(&s->lock);
-    return 0;
-}
-
-static void scan_folders(void *arg)
-{
-    struct scan *s = arg;
-    char_auto_t *scratch = tsr_need(malloc(CHUNK_BYTES_MAX));
-    struct scanner t = {.scan = s, .scratch = scratch};
-    for (int rv = 0;;) {
-        (void)pthread_mutex_lock(&s->lock);
-        unsigned n = s->next++;
-        s->unlisted = s->unlisted || rv != 0;
-        (void)pthread_mutex_unlock(&s->lock);
-        if (n >= 2 * BACKUP_FOLDERS) {
-            return;
-        }
-        rv = backup_objects_each(s->dir, n < BACKUP_FOLDERS ? BACKUP_CHUNK : BACKUP_MANIFEST,
-                                 n % BACKUP_FOLDERS, check_object, &t);
-    }
 }
 
 /* --- judging the backups -------------------------------------------------------------------- */
@@ -155,7 +91,7 @@ static void print_backups(const json_t *backups)
     table_print(t);
 }
 
-static int report(const struct cli *cli, const struct scan *scan, bool quick)
+static int report(const struct cli *cli, const struct backup_scan *scan, bool quick)
 {
     const struct backup_dir *dir = scan->dir;
     struct err err = {0};
@@ -196,14 +132,12 @@ static int verify(const struct cli *cli, bool quick)
 {
     struct err err = {0};
     backup_dir_auto_t dir = {.lock = -1};
-    struct scan scan = {.dir = &dir, .lock = PTHREAD_MUTEX_INITIALIZER};
+    struct backup_scan scan = {.dir = &dir};
     if (backup_dir_open(&dir, cli->argv[0], BACKUP_DIR_READ, &err) != 0) {
         return complain(cli->argv[0], &err);
     }
     if (!quick) {
-        meter_start(&scan.meter, "checked", 0, cli->quiet);
-        backup_threads_run(scan_folders, &scan);
-        meter_end(&scan.meter);
+        backup_scan_run(&scan, cli->quiet);
     }
     int rv = report(cli, &scan, quick);
     map_free(&scan.bad);
@@ -221,16 +155,31 @@ int cmd_backup_show_directory(struct cli *cli)
     return verify(cli, true);
 }
 
+/* A copy of the directory may have its data before its backups. */
+static int check_has_backup(const struct backup_dir *dir, struct err *err)
+{
+    json_auto_t *backups = NULL;
+    int rv = backup_dir_list(dir, &backups, err);
+    if (rv == 0 && json_array_size(backups) == 0) {
+        return err_set(err, TSR_ENOENT,
+                       "it holds no backup, so all of its image data would be deleted. If you want "
+                       "that, add --force");
+    }
+    return rv;
+}
+
 int cmd_backup_prune(struct cli *cli)
 {
     char size[32];
     struct err err = {0};
     backup_dir_auto_t dir = {.lock = -1};
     int64_t freed = 0;
+    bool force = cli_flag(cli, "--force");
     if (cli->argc != 1) {
         return CLI_USAGE;
     }
-    if (backup_dir_open(&dir, cli->argv[0], BACKUP_DIR_WRITE, &err) != 0) {
+    if (backup_dir_open(&dir, cli->argv[0], BACKUP_DIR_WRITE, &err) != 0 ||
+        (!force && check_has_backup(&dir, &err) != 0)) {
         return complain(cli->argv[0], &err);
     }
     int rv = backup_survey_collect(&dir, &freed, &err);

@@ -58,11 +58,13 @@ const struct cli_command cli_backup_commands[] = {
     },
     {
         .name = "backup prune",
-        .args = "DIRECTORY",
+        .args = "DIRECTORY [--force]",
         .group = CLI_GROUP_BACKUP,
         .help = "Delete image data that no backup needs",
         .details = "Each complete backup does this too. Use it when the disk is full, after you "
                    "have deleted old backups. It needs no cluster.",
+        .options =
+            CLI_OPTIONS({"--force", "Delete all image data if the directory holds no backup"}),
         .examples = CLI_EXAMPLES("tessera backup prune /srv/images"),
         .run = cmd_backup_prune,
     },

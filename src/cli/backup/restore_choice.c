@@ -3,6 +3,7 @@
 #include "cli/backup/restore_choice.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #include "cli/backup/backup_objects.h"
 #include "cli/backup/fill_send.h"
@@ -11,6 +12,7 @@
 
 struct survey {
     const struct backup_dir *dir;
+    const json_t *status;
     struct map whole; /* manifests; most backups have the same ones */
     int64_t lacking;  /* images of the present backup */
 };
@@ -41,6 +43,14 @@ static void warn_unreadable(const struct backup_dir *dir, const char *file, cons
                   backup_dir_path(dir, file, path), why);
 }
 
+bool restore_choice_began(const json_t *status, const json_t *facts)
+{
+    const json_t *generation = json_obj(status, "generation");
+    return strcmp(json_str_or(generation, "cause", ""), "restore") == 0 &&
+           json_int(generation, "index", 0) == json_int(facts, "index", -1) &&
+           strcmp(json_str_or(generation, "parent", ""), json_str_or(facts, "generation", "")) == 0;
+}
+
 static const char *choose(struct survey *s, const json_t *backups)
 {
     const char *newest = NULL;
@@ -52,14 +62,22 @@ static const char *choose(struct survey *s, const json_t *backups)
         if (!json_bool(json_array_get(backups, i), "whole", false)) {
             continue;
         }
+        if (restore_choice_began(s->status, json_array_get(backups, i))) {
+            return file;
+        }
         if (backup_dir_each_image(s->dir, file, check_image, s, &err) != 0) {
             warn_unreadable(s->dir, file, err.msg);
             continue;
         }
+        if (s->lacking == 0 && newest != NULL) {
+            (void)fprintf(stderr,
+                          "tessera: warning: an older backup is used, so later changes are left "
+                          "out. To restore a newer one with the data that it has, name its file\n");
+        }
         if (s->lacking == 0) {
             return file;
         }
-        (void)fprintf(stderr, "tessera: warning: %s is partial: it lacks data of %s\n",
+        (void)fprintf(stderr, "tessera: warning: %s lacks data of %s\n",
                       backup_dir_path(s->dir, file, path), str_count(images, s->lacking, "image"));
         newest = newest != NULL ? newest : file;
     }
@@ -69,10 +87,11 @@ static const char *choose(struct survey *s, const json_t *backups)
     return newest;
 }
 
-bool restore_choice_find(const struct backup_dir *dir, char path_out[USER_FILE_ROOM])
+bool restore_choice_find(const struct backup_dir *dir, const json_t *status,
+                         char path_out[USER_FILE_ROOM])
 {
     struct err err = {0};
-    struct survey s = {.dir = dir};
+    struct survey s = {.dir = dir, .status = status};
     json_auto_t *backups = NULL;
     if (backup_dir_list(dir, &backups, &err) != 0) {
         (void)fprintf(stderr, "tessera: %s: %s\n", dir->path, err.msg);

@@ -539,6 +539,11 @@ static void on_form(void *arg, const char *verb, const json_t *args, struct loop
         a->status = do_join(form, args, &a->result, &a->err);
     }
     form->formed = form->formed || a->status == 0;
+    if (a->status == 0) { /* for the requests that come before the restart */
+        (void)str_copy(form->why, sizeof(form->why),
+                       "This host is starting as a host of its cluster.");
+        form->why_reason = REASON_NONE;
+    }
     if (a->status != 0) {
         log_warn("form", "%s failed: %s", verb,
                  a->err.msg[0] != '\0' ? a->err.msg : err_text(a->status));

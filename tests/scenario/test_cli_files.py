@@ -127,6 +127,8 @@ def reads(results, tessera):
         for name, reason in (("folder", "folder"), ("nothing", "nothing")):
             code, _, err = tessera(*words, name)
             reasons = ("Is a directory", "No such file", "not found", "neither an image nor a file")
+            if (what, name) == ("restore", "folder"):  # it takes a directory too, but not this one
+                reasons = ("no directory of backups",)
             results.check(f"{what} of {name} names it and the reason", code == 1 and reason in err and any(r in err for r in reasons),
                           f"{code} {err}")
 

@@ -143,7 +143,8 @@ static void the_facts_count_the_records_and_hide_the_key(void **state)
     check_ok(backup_facts(fs_real(), path, &facts, &err));
     json_object_del(facts, "history");
     char *text = json_text(facts, NULL);
-    check_str(text, "{\"cluster_id\":\"ours\",\"generation\":\"g1\",\"hosts\":1,\"image_bytes\":5,"
+    check_str(text, "{\"cluster_id\":\"ours\",\"drill\":false,\"generation\":\"g1\",\"hosts\":1,"
+                    "\"image_bytes\":5,"
                     "\"images\":2,\"index\":3,\"made_at\":\"1970-01-01T00:00:00Z\","
                     "\"made_at_us\":997,\"name\":null,\"projects\":0,\"secrets\":false,"
                     "\"stale\":true,\"users\":1,\"version\":null,\"whole\":true}");

@@ -153,7 +153,7 @@ def split_disks(d):
     return {**cases,
             "only the first part": Case(tar(("d.img.001", raw[:1 << 19])), None, "is split"),
             "XVA": Case(tar(("ova.xml", b"<value/>"), ("Ref:7/00000000", raw)), None, "XVA"),
-            "a flat VMDK": Case(tar(("d-flat.vmdk", raw), ("d.vmdk", flat), ("vm.ovf", ovf("d.vmdk"))), d["raw"], None, UEFI),
+            "a flat VMDK": Case(tar(("d-flat.vmdk", raw), ("d.vmdk", flat.ljust(512, b"\0")), ("vm.ovf", ovf("d.vmdk"))), d["raw"], None, UEFI),
             "a short flat VMDK": Case(tar(("d.vmdk", flat), ("d-flat.vmdk", raw[:-512])), None, "its descriptor says"),
             "one of two extents": Case(tar(("d-f001.vmdk", raw[:1 << 19]), ("d.vmdk", half + b'RW 1024 FLAT "d-f002.vmdk" 0\n')), None, "is split")}
 

@@ -189,7 +189,8 @@ static int look_at(struct member *m, const char *base, const uint8_t *head, size
     m->iso = strcmp(format, "iso") == 0;
     m->text = size > 0 && inspect_is_text(head, size < SECTOR ? size : SECTOR);
     m->disk_head = strcmp(format, "raw") != 0 || (m->is == NULL && is_volume(head, size));
-    if (strcmp(format, "vmdk") == 0 && m->text) {
+    bool has_data = has(head, size, 0, "KDMV", 4) || has(head, size, 0, "COWD", 4);
+    if (strcmp(format, "vmdk") == 0 && !has_data) {
         m->role = m->compression == UNPACK_NONE ? MEMBER_EXTENTS : MEMBER_NO_DISK;
         m->is = "the descriptor of a VMDK";
     } else if (m->disk_head) {

@@ -16,6 +16,7 @@ import remedy
 import test_upgrade
 from test_faults_slow import preloaded
 from test_links import DATA, V3, Links
+from test_migrate import clouds, migrate
 from test_tenants_day import Shell
 from ui_person import Person
 
@@ -89,6 +90,33 @@ def gone_and_back(cluster, results, api, admin, owner, ann):
     results.equal("the events tell it", [e["kind"] for e in events], ["image.purged", "image.deleted", "image.link_created", "image.undeleted", "image.deleted"])
 
 
+def advice(cluster, results, api, admin):
+    """A command that wants the id of a deleted image names the undeletion for as long as that works."""
+    folder = os.path.join(cluster.dir, "export")
+    with lib.Cluster(hosts=1) as old, lib.Client(old, "host1") as client:
+        image, config = client.create("moved").json()["id"], clouds(old.dir, old=old.rc("admin"))
+        client.upload(image, DATA)
+        results.equal("an image is migrated", migrate(cluster, config)[0], 0)
+        results.equal("and exported", remedy.on(cluster, "host1", "image", "export", image, folder).returncode, 0)
+
+        def said():
+            runs = [migrate(cluster, config, *words) for words in (["--plan"], ["--check"], [])]
+            done = remedy.on(cluster, "host1", "image", "import", folder)
+            results.equal("no command takes its id", [run[0] for run in runs] + [done.returncode], [0, 1, 1, 3])
+            return [run[1] for run in runs] + [done.stderr]
+        api.ok(admin, "DELETE", f"/v2/images/{image}")
+        plan, check, run, imported = said()
+        results.equal("each names the undeletion", [t for t in (plan, check, run, imported) if f"`tessera image undelete {image}`" not in t], [])
+        results.check("the plan copies nothing", "image to copy" not in plan, plan)
+        remedy.follow(cluster, results, "was deleted here, and is still kept", check, "host1")
+        results.equal("then the migration succeeds", migrate(cluster, config)[0], 0)
+        api.ok(admin, "DELETE", f"/v2/images/{image}")
+        remedy.follow(cluster, results, "import a second one", imported, "host1")
+        api.ok(admin, "DELETE", f"/v2/images/{image}")
+        api.ok(admin, "DELETE", f"{DELETED}/{image}")
+        results.equal("after a purge none does", [t for t in said() if "undelete" in t.replace(cluster.dir, "") or "was deleted" not in t], [])
+
+
 def in_the_page(cluster, results, api, owner):
     first, second = api.image(owner, "first"), api.image(owner, "second")
     with browser.Browser() as b:
@@ -116,6 +144,7 @@ def clients(cluster, results):
     the_setting(results, api, owner, operator, ann)
     gone_and_back(cluster, results, api, admin, owner, ann)
     in_the_page(cluster, results, api, owner)
+    advice(cluster, results, api, admin)
 
 
 # ---- hosts -------------------------------------------------------------------------------------------

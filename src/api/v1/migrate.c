@@ -7,6 +7,7 @@
 #include "tessera/base/str.h"
 #include "tessera/image/visible.h"
 #include "tessera/image.h"
+#include "tessera/meta/soft_delete.h"
 #include "tessera/meta/walk.h"
 
 /* --- would it be refused? ------------------------------------------------------------------- */
@@ -24,6 +25,13 @@ static int check_item(struct api_req *r, struct meta_view *view, const json_t *i
     int rv = image_create_check(limits, &r->caller, image, err);
     if (rv != 0) {
         return rv;
+    }
+    json_auto_t *kept = NULL;
+    if (id != NULL && soft_delete_get(view, id, &kept) == 0) {
+        return err_set(err, TSR_EEXIST,
+                       "An image with this id was deleted here, and is still kept. `tessera image "
+                       "undelete %s` brings it back.",
+                       id);
     }
     if (id != NULL && meta_image_deleted(view, id)) {
         return err_set(err, TSR_EEXIST,

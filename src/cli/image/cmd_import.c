@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "cli/image/deleted.h"
 #include "cli/image/image_patch.h"
 #include "cli/login/connect.h"
 #include "cli/image/exported.h"
@@ -340,7 +341,16 @@ static void tell_deleted(struct cli *cli, int status, const char *id)
 {
     char path[600];
     (void)snprintf(path, sizeof(path), "/v2/images/%.255s", id != NULL ? id : "");
-    if (status == 409 && id != NULL && cli_try(cli, "GET", path, NULL, NULL) == 404) {
+    if (status != 409 || id == NULL || cli_try(cli, "GET", path, NULL, NULL) != 404) {
+        return;
+    }
+    if (deleted_is_kept(cli, id)) {
+        (void)fprintf(
+            stderr,
+            "tessera: the image with this id was deleted, and is still kept. Bring it back with "
+            "`tessera image undelete %s`, or import a second one with --new-id\n",
+            id);
+    } else {
         (void)fputs("tessera: the image with this id was deleted: import it with --new-id\n",
                     stderr);
     }

@@ -46,6 +46,29 @@ int64_t deleted_delay(struct cli *cli)
 
 /* --- finding -------------------------------------------------------------------------------- */
 
+bool deleted_is_kept(struct cli *cli, const char *id)
+{
+    char path[256];
+    (void)str_copy(path, sizeof(path), list_path);
+    for (;;) {
+        json_auto_t *page = NULL;
+        if (cli_try(cli, "GET", path, NULL, &page) != 200) {
+            return false;
+        }
+        const json_t *entries = json_arr(page, "deleted_images");
+        for (size_t i = 0; i < json_array_size(entries); i++) {
+            if (str_ieq(json_str_or(json_obj(json_array_get(entries, i), "image"), "id", ""), id)) {
+                return true;
+            }
+        }
+        const char *next = json_str_or(page, "next", ""); /* its marker rises */
+        if (!str_starts(next, list_path) || strcmp(next, path) <= 0 ||
+            !str_copy(path, sizeof(path), next)) {
+            return false;
+        }
+    }
+}
+
 static bool is_meant(const json_t *image, const char *word)
 {
     const char *id = json_str_or(image, "id", "");

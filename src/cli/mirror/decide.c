@@ -17,6 +17,10 @@ static enum action for_foreign(const struct facts *f)
     if (f->here == HERE_OTHER && f->same_url) {
         return ACTION_KEEP_REPLACED;
     }
+    /* The record has only the id, and does not prove that the source had this image. */
+    if (f->adopt && f->here != HERE_OTHER && f->there >= THERE_PENDING) {
+        return ACTION_LEAVE_OWN;
+    }
     if (!wanted) {
         return ACTION_IGNORE;
     }
@@ -63,6 +67,9 @@ enum action decide_action(const struct facts *f)
     }
     if (f->there != THERE_PRESENT || !f->selected) {
         return ACTION_IGNORE;
+    }
+    if (f->gone_here >= THERE_PENDING) {
+        return f->gone_here == THERE_PENDING ? ACTION_LEAVE_UNDELETABLE : ACTION_LEAVE_DELETED;
     }
     return awaits_data(f) ? ACTION_AWAIT_DATA : ACTION_CREATE;
 }

@@ -33,6 +33,7 @@ struct facts {
     enum there noted;  /* the deletion that this cluster has noted, or THERE_UNKNOWN */
     int64_t noted_ms;  /* for how long */
     int64_t delay_ms;
+    enum there gone_here; /* this cluster's own deletion of the id, or THERE_UNKNOWN */
 };
 
 enum action {
@@ -49,6 +50,9 @@ enum action {
     ACTION_AWAIT_PURGE,
     ACTION_AWAIT_DELAY,
     ACTION_LEAVE_PROMOTED,
+    ACTION_LEAVE_OWN,         /* the source has deleted an image that is this cluster's own */
+    ACTION_LEAVE_UNDELETABLE, /* this cluster has deleted it, and still keeps it */
+    ACTION_LEAVE_DELETED,     /* this cluster has deleted it for good */
     /* These change nothing, and need an operator. */
     ACTION_KEEP_UNPROVEN,
     ACTION_KEEP_RESTORED,

@@ -44,13 +44,26 @@ static enum there there_of(const json_t *said)
                                           : THERE_UNKNOWN;
 }
 
+static int read_deletion(struct site_link *link, const char *id, json_t **out, struct err *err)
+{
+    char path[128];
+    (void)snprintf(path, sizeof(path), "/v1/mirror/deletions/%.64s", id);
+    return migration_code(site_call(link, "GET", path, NULL, out, err));
+}
+
+static int ask_for_own_deletion(struct worker *w, const char *id, enum there *out, struct err *err)
+{
+    json_auto_t *answer = NULL;
+    int rv = read_deletion(&w->tessera, id, &answer, err);
+    *out = rv == 0 ? there_of(answer) : THERE_UNKNOWN;
+    return rv;
+}
+
 /* The answer names its own history, because the source may have changed since the run began. */
 static int ask_for_deletion(struct worker *w, const char *id, struct look *l, struct err *err)
 {
-    char path[128];
     json_auto_t *answer = NULL;
-    (void)snprintf(path, sizeof(path), "/v1/mirror/deletions/%.64s", id);
-    int rv = migration_code(site_call(&w->glance, "GET", path, NULL, &answer, err));
+    int rv = read_deletion(&w->glance, id, &answer, err);
     if (rv != 0) {
         return rv;
     }
@@ -90,12 +103,12 @@ static int look_at(struct worker *w, const char *id, struct look *l, struct err 
                               .noted_ms = json_int(l->mark, "gone_ms", 0),
                               .delay_ms = mi->delay_ms};
     if (l->source == NULL) {
-        return l->facts.here == HERE_COPY ? ask_for_deletion(w, id, l, err) : 0;
+        return l->facts.here == HERE_COPY || mi->adopt ? ask_for_deletion(w, id, l, err) : 0;
     }
     l->facts.there = THERE_PRESENT;
     l->facts.selected = mirror_selects(mi, l->source);
     l->facts.step = step_of(mi, l->source, l->local);
-    return 0;
+    return l->local == NULL ? ask_for_own_deletion(w, id, &l->facts.gone_here, err) : 0;
 }
 
 /* --- the steps ------------------------------------------------------------------------------ */
@@ -107,22 +120,16 @@ static int deactivate(struct worker *w, const char *id, struct err *err)
     return rv;
 }
 
+/* After a conflict, mirror_follow looks again. */
 static int create(struct worker *w, const char *id, const struct look *l, struct err *err)
 {
     json_auto_t *local = NULL;
     int rv = mirror_mark(
         mirror_of(w), &w->tessera, id,
         json_pack("{s:b,s:s?}", "create", true, "name", json_str(l->source, "name")), err);
-    if (rv != TSR_ECONFLICT || migration_read(&w->tessera, id, &local, NULL) != 0) {
-        return rv;
-    }
-    if (local != NULL) {
-        return 0; /* another run was faster */
-    }
-    struct err why = *err;
-    return err_set(err, rv,
-                   "it cannot be created, and an id that was deleted here is not used again: %s",
-                   why.msg);
+    bool overtaken = rv == TSR_ECONFLICT && migration_read(&w->tessera, id, &local, NULL) == 0 &&
+                     local != NULL; /* by another run */
+    return overtaken ? 0 : rv;
 }
 
 /* A patch cannot change the format of an image with data. */
@@ -176,6 +183,25 @@ static int withdraw(struct worker *w, const char *id, const struct look *l, stru
                        err);
 }
 
+static bool is_shared(const json_t *image)
+{
+    return strcmp(json_str_or(image, "visibility", ""), "shared") == 0;
+}
+
+/* A restored source undoes what people did after its backup, so the summary names each change. */
+static void note_changes(struct worker *w, const char *id, const struct look *l, struct outcome *o)
+{
+    struct err ignored = {0}; /* align meets the same failure */
+    if (strcmp(json_str_or(l->mark, "generation", ""), mirror_of(w)->source.generation) != 0) {
+        o->restored = true;
+        o->updated = o->updated || (is_shared(l->source) && is_shared(l->local) &&
+                                    migration_members(w, id, true, &ignored) == TSR_ECONFLICT);
+    }
+    o->updated = o->updated || l->facts.step != STEP_SAME;
+    o->reactivated = o->reactivated || (image_status_in(l->local, IMAGE_DEACTIVATED) &&
+                                        image_status_in(l->source, IMAGE_ACTIVE));
+}
+
 static int take_step(struct worker *w, const char *id, struct outcome *o, struct err *err)
 {
     struct mirror *mi = mirror_of(w);
@@ -201,7 +227,7 @@ static int take_step(struct worker *w, const char *id, struct outcome *o, struct
     case ACTION_WITHDRAW:
         return withdraw(w, id, &l, err);
     case ACTION_ALIGN:
-        o->updated = o->updated || l.facts.step != STEP_SAME;
+        note_changes(w, id, &l, o);
         return align(w, id, &l, err);
     case ACTION_DELETE:
         return migration_delete(w, id, err);
@@ -222,15 +248,24 @@ static int take_steps(struct worker *w, const struct item *i, struct outcome *o,
     return err_set(err, TSR_ECONFLICT, "it keeps changing while it is mirrored");
 }
 
+/* A new image waits for the stock, unless it cannot be created at all. */
+static int begin_new(struct worker *w, const struct item *i, struct outcome *o, struct err *err)
+{
+    enum there gone;
+    int rv = ask_for_own_deletion(w, i->id, &gone, err);
+    return rv == 0 && gone != THERE_UNKNOWN ? take_steps(w, i, o, err) : rv;
+}
+
 int mirror_follow(struct worker *w, struct item *i, struct err *err)
 {
     struct mirror *mi = mirror_of(w);
     struct outcome *o = &mi->outcomes[i - mi->m.items];
-    if ((i->step == STEP_NEW && mi->stock == NULL) || (i->step == STEP_SAME && !i->shared)) {
+    if (i->step == STEP_SAME && !i->shared) {
         return 0;
     }
-    int rv =
-        i->step == STEP_SAME ? migration_members(w, i->id, false, err) : take_steps(w, i, o, err);
+    int rv = i->step == STEP_SAME                       ? migration_members(w, i->id, false, err)
+             : i->step == STEP_NEW && mi->stock == NULL ? begin_new(w, i, o, err)
+                                                        : take_steps(w, i, o, err);
     if (rv != 0) {
         migration_stop_without_sites(w);
     }

@@ -19,7 +19,9 @@ struct history {
 struct outcome {
     enum action action; /* the last one */
     bool untagged;      /* it is followed, although it has none of the tags any more */
-    bool copied, updated;
+    bool rescued;       /* the source has promoted its copy of this cluster's image */
+    bool restored;      /* this run is the first to see it in the source's new generation */
+    bool copied, updated, reactivated;
 };
 
 struct mirror {

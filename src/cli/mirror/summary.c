@@ -16,6 +16,18 @@ static const struct {
                             "it was deleted at the source, which can still undelete it"},
     [ACTION_AWAIT_DELAY] = {"deleted", "it was deleted at the source, and is kept for the delay"},
     [ACTION_LEAVE_PROMOTED] = {"promoted", "it was promoted, and follows the source no more"},
+    [ACTION_LEAVE_OWN] =
+        {"deleted_at_source",
+         "the source has deleted an image with this id, but the one here is no copy, so it stays. "
+         "If it is the same, run `tessera image delete ID` here"},
+    [ACTION_LEAVE_UNDELETABLE] =
+        {"undeletable_here", "it was deleted here, so it is not copied. Delete it at the source "
+                             "too, or bring it back here with `tessera image undelete ID`"},
+    [ACTION_LEAVE_DELETED] =
+        {"deleted_here",
+         "its id was deleted here for good, so it is not copied. Delete it at the source too, or "
+         "first give it a new id there: `tessera image export ID DIRECTORY`, `tessera image import "
+         "DIRECTORY --new-id`, `tessera image delete ID`"},
     [ACTION_KEEP_UNPROVEN] = {"no_record",
                               "the source shows neither the image nor a record of its deletion, so "
                               "it stays. Does a policy hide it?"},
@@ -42,6 +54,33 @@ static void count(json_t *facts, const char *name, bool yes)
     (void)json_set_int(facts, name, json_int(facts, name, 0) + yes);
 }
 
+static bool is_deleted_here(const struct outcome *o)
+{
+    return o->action == ACTION_LEAVE_UNDELETABLE || o->action == ACTION_LEAVE_DELETED;
+}
+
+/* The way back is not complete without an image that only the source has saved. Other runs do not
+ * fail for an id that was deleted here, because none of them could ever copy it. */
+static bool is_problem(const struct mirror *mi, const struct outcome *o)
+{
+    return o->action >= ACTION_KEEP_UNPROVEN || (is_deleted_here(o) && o->rescued && mi->adopt);
+}
+
+static void add_change(json_t *notes, const struct item *i, const struct outcome *o)
+{
+    if (o->reactivated) {
+        add_remark(notes, i, "reactivated",
+                   o->restored
+                       ? "it is active again, because the source was restored or recovered. If it "
+                         "was deactivated or deleted after the backup, repeat that there"
+                       : "it is active again, as at the source");
+    } else if (o->restored && o->updated && !o->copied) {
+        add_remark(notes, i, "reverted",
+                   "it now has the properties and members of the restored or recovered source, "
+                   "which may be older");
+    }
+}
+
 static void add_item(const struct mirror *mi, size_t n, json_t *facts, json_t *result)
 {
     const struct item *i = &mi->m.items[n];
@@ -52,33 +91,49 @@ static void add_item(const struct mirror *mi, size_t n, json_t *facts, json_t *r
     count(facts, "copied", aligned && o->copied);
     count(facts, "updated", aligned && o->updated && !o->copied);
     count(facts, "deleted", i->why == NULL && o->action == ACTION_DELETE);
+    count(facts, "reactivated", aligned && o->reactivated);
+    count(facts, "deleted_here", i->why == NULL && is_deleted_here(o));
     count(facts, "unfinished", o->action == ACTION_CREATE || o->action == ACTION_FILL);
     if (i->why != NULL) {
         add_remark(json_arr(result, "problems"), i, "failed", i->why);
     } else if (remarks[o->action].code != NULL) {
-        add_remark(json_arr(result, o->action >= ACTION_KEEP_UNPROVEN ? "problems" : "notes"), i,
+        add_remark(json_arr(result, is_problem(mi, o) ? "problems" : "notes"), i,
                    remarks[o->action].code, remarks[o->action].why);
     } else if (aligned && o->untagged) {
         add_remark(json_arr(result, "notes"), i, "untagged",
                    "it has none of the tags any more; it stays, and still follows the source");
+    }
+    if (aligned) {
+        add_change(json_arr(result, "notes"), i, o);
     }
     if (aligned && project != NULL) {
         (void)json_set_str(json_obj(result, "missing_projects"), i->owner, project);
     }
 }
 
+/* Whether the next run will not say it again. */
+static bool is_said_once(const json_t *remark)
+{
+    const char *code = json_str(remark, "code");
+    return strcmp(code, "reactivated") == 0 || strcmp(code, "reverted") == 0 ||
+           strcmp(code, remarks[ACTION_LEAVE_OWN].code) == 0;
+}
+
 /* A source that was replaced would fill the log with one line for each image, in every run. */
 static void print_remarks(const json_t *list)
 {
     enum { LINES_MAX = 20 };
-    size_t size = json_array_size(list);
-    for (size_t n = 0; n < size && n < LINES_MAX; n++) {
+    size_t repeated = 0;
+    for (size_t n = 0; n < json_array_size(list); n++) {
         const json_t *r = json_array_get(list, n);
+        if (!is_said_once(r) && ++repeated > LINES_MAX) {
+            continue;
+        }
         char_auto_t *name = print_safe(json_str(r, "name")), *why = print_safe(json_str(r, "why"));
         (void)fprintf(stderr, "tessera: %s (%s): %s\n", json_str(r, "id"), name, why);
     }
-    if (size > LINES_MAX) {
-        (void)fprintf(stderr, "tessera: and %zu more; -o json lists all\n", size - LINES_MAX);
+    if (repeated > LINES_MAX) {
+        (void)fprintf(stderr, "tessera: and %zu more; -o json lists all\n", repeated - LINES_MAX);
     }
 }
 
@@ -113,10 +168,11 @@ static void print_result(const struct mirror *mi, json_t *result)
 
 json_t *mirror_summary(const struct mirror *mi)
 {
-    json_t *facts = json_pack(
-        "{s:i,s:i,s:i,s:i,s:i,s:I,s:I,s:I}", "images", 0, "copied", 0, "updated", 0, "deleted", 0,
-        "unfinished", 0, "deactivated", (json_int_t)atomic_load(&mi->deactivated), "link_bytes",
-        (json_int_t)mi->link_bytes, "reused_bytes", (json_int_t)mi->reused_bytes);
+    json_t *facts =
+        json_pack("{s:i,s:i,s:i,s:i,s:i,s:i,s:i,s:I,s:I,s:I}", "images", 0, "copied", 0, "updated",
+                  0, "deleted", 0, "reactivated", 0, "deleted_here", 0, "unfinished", 0,
+                  "deactivated", (json_int_t)atomic_load(&mi->deactivated), "link_bytes",
+                  (json_int_t)mi->link_bytes, "reused_bytes", (json_int_t)mi->reused_bytes);
     json_auto_t *result =
         json_pack("{s:s,s:s,s:s,s:b,s:[],s:[],s:{}}", "from", mi->from, "cluster",
                   mi->source.cluster, "generation", mi->source.generation, "new_generation",

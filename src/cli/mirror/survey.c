@@ -15,6 +15,7 @@ struct known {
     char *name;         /* NULL: it needs no look if the source does not list it */
     enum here here;
     bool current; /* its mark is */
+    bool rescued; /* as in struct outcome */
     bool done;    /* it has an item, or needs none */
 };
 
@@ -35,10 +36,15 @@ static struct known *known_of(struct survey *s, const json_t *image)
     return k;
 }
 
+/* On the way back, the source may have deleted any image of this cluster. */
 static int note_local(void *arg, const json_t *image)
 {
-    struct known *k = known_of(arg, image);
+    struct survey *s = arg;
+    struct known *k = known_of(s, image);
     k->here = HERE_OWN;
+    if (s->mi->adopt && k->name == NULL) {
+        k->name = tsr_need(strdup(json_str_or(image, "name", "")));
+    }
     metadata_mark(image, NULL, k->digest);
     return 0;
 }
@@ -64,9 +70,10 @@ static void note_mark(void *arg, const json_t *mark)
 static void note_their_mark(void *arg, const json_t *mark)
 {
     struct survey *s = arg;
-    if (!json_bool(mark, "promoted", false) &&
-        strcmp(json_str_or(mark, "cluster", ""), s->mi->own.cluster) == 0) {
-        known_of(s, mark)->done = true;
+    if (strcmp(json_str_or(mark, "cluster", ""), s->mi->own.cluster) == 0) {
+        struct known *k = known_of(s, mark);
+        k->rescued = json_bool(mark, "promoted", false);
+        k->done = !k->rescued;
     }
 }
 
@@ -118,7 +125,8 @@ static int note_source(void *arg, const json_t *image)
     struct outcome outcome = {.action = is_new ? ACTION_CREATE
                                         : same ? ACTION_ALIGN
                                                : ACTION_IGNORE,
-                              .untagged = !selected};
+                              .untagged = !selected,
+                              .rescued = k->rescued};
     struct item *i = add_item(mi, id, json_str_or(image, "name", ""), outcome);
     i->step = is_new ? STEP_NEW : same ? STEP_SAME : STEP_CHANGED;
     i->shared = strcmp(json_str_or(image, "visibility", ""), "shared") == 0;
@@ -127,7 +135,7 @@ static int note_source(void *arg, const json_t *image)
     return 0;
 }
 
-/* Adds the copies that the source has not listed, and frees the map. */
+/* Adds the images that the source has not listed, and frees the map. */
 static void add_unlisted(struct survey *s)
 {
     const void *key;

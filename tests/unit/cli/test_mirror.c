@@ -38,6 +38,7 @@ static void no_facts_lead_to_a_change_without_its_reason(void **state)
         f.served = dice(2);
         f.noted_ms = dice(3);
         f.delay_ms = dice(3);
+        f.gone_here = (enum there)dice(THERE_DELETED + 1);
         enum action a = decide_action(&f);
         bool proven = f.here == HERE_COPY && f.same_history && f.there >= THERE_PENDING;
         bool due = f.there == THERE_DELETED && f.noted == THERE_DELETED && f.noted_ms >= f.delay_ms;
@@ -52,6 +53,9 @@ static void no_facts_lead_to_a_change_without_its_reason(void **state)
         check(!changes(a) || f.here == HERE_COPY ||
               (f.here == HERE_NOTHING ? a == ACTION_CREATE : a == ACTION_ADOPT && f.adopt));
         check(f.here != HERE_COPY || a != ACTION_IGNORE); /* a copy is followed or reported */
+        check(a != ACTION_CREATE || f.gone_here < THERE_PENDING);
+        bool own = f.here == HERE_OWN || f.here == HERE_PROMOTED;
+        check((a == ACTION_LEAVE_OWN) == (own && f.adopt && f.there >= THERE_PENDING));
     }
     for (int a = 0; a < ACTION_COUNT; a++) {
         check(seen[a] > 0);

@@ -1420,6 +1420,7 @@ paths:
                 outcome: {type: string, enum: [started, good, failed]}
                 error: {type: string, maxLength: 255, description: The cause. Only a failed run has it.}
                 every_ms: {type: integer, minimum: 0, description: The timer's interval. 0 is a run by hand.}
+                own_line: {type: boolean, description: A run by hand does not share its line with other subjects.}
                 took_ms: {type: integer, minimum: 0}
                 facts: {type: object, maxProperties: 16, additionalProperties: {type: integer}}
       responses:

@@ -1,6 +1,7 @@
 /* What commands under a timer, such as backups, report about their runs. Each schedule has one
  * entry of the kind `run`, by its kind and subject. All runs of one kind that were started by hand
- * share one more entry, so that they leave no trail of warnings. Thread: any. */
+ * share one more entry, so that they leave no trail of warnings, unless they ask for their own.
+ * Thread: any. */
 #ifndef TESSERA_CLUSTER_RUNS_H
 #define TESSERA_CLUSTER_RUNS_H
 

@@ -18,6 +18,7 @@ struct run_report {
     const char *kind;    /* one word in lower case */
     const char *subject; /* what tells runs of one kind apart: an absolute path, or a URL */
     int64_t every_ms;    /* the timer's interval; 0: somebody started it by hand */
+    bool own_line;       /* even by hand, so that no run with another subject hides a failure */
     uint64_t began_ms;   /* private */
 };
 

@@ -74,6 +74,10 @@ static int check_report(const json_t *report, struct err *err)
     if (!is_duration(report, "every_ms") || !is_duration(report, "took_ms")) {
         return err_set(err, TSR_EINVAL, "every_ms and took_ms must be between 0 and a year.");
     }
+    const json_t *own_line = json_object_get(report, "own_line");
+    if (own_line != NULL && !json_is_boolean(own_line)) {
+        return err_set(err, TSR_EINVAL, "own_line must be true or false.");
+    }
     if (!are_facts(json_object_get(report, "facts"))) {
         return err_set(err, TSR_EINVAL, "facts must be at most %d whole numbers with plain names.",
                        FACTS_MAX);
@@ -103,6 +107,9 @@ static void schedule_id(const json_t *report, char out[ID_TEXT])
 
 static void note_report(json_t *entry, const json_t *report, int64_t now_us)
 {
+    if (!json_equal(json_object_get(entry, "subject"), json_object_get(report, "subject"))) {
+        json_object_del(entry, "good_at"); /* it says nothing about this subject */
+    }
     json_set_str(entry, "kind", json_str(report, "kind"));
     json_set_str(entry, "subject", json_str(report, "subject"));
     if (json_int(report, "every_ms", 0) > 0) {
@@ -145,7 +152,8 @@ int runs_command(const json_t *entries, const json_t *report, int64_t now_us, js
     }
     schedule_id(report, own);
     const char *kind = json_str(report, "kind");
-    bool scheduled = json_int(report, "every_ms", 0) > 0 || find_entry(entries, own) != NULL;
+    bool scheduled = json_int(report, "every_ms", 0) > 0 || json_bool(report, "own_line", false) ||
+                     find_entry(entries, own) != NULL;
     const char *id = scheduled ? own : kind;
     const json_t *old = find_entry(entries, id), *by_hand = find_entry(entries, kind);
     bool adopts = scheduled && old == NULL && is_trial(by_hand, report);

@@ -105,6 +105,17 @@ static void a_good_run_counts_only_for_its_subject(void **state)
     check(json_is_null(json_object_get(json_array_get(timed, 0), "good_at")));
 }
 
+static void a_good_time_belongs_to_its_subject(void **state)
+{
+    json_auto_t *entries = json_array();
+    (void)state;
+    check_ok(report(entries, "/a", "good", 0, start_us));
+    check_ok(report(entries, "/a", "failed", 0, start_us + hour_us));
+    check_int(json_int(json_array_get(entries, 0), "good_at", 0), start_us);
+    check_ok(report(entries, "/b", "failed", 0, start_us + hour_us));
+    check_int(json_int(json_array_get(entries, 0), "good_at", 0), 0);
+}
+
 static void schedules_are_limited(void **state)
 {
     json_auto_t *entries = json_array();
@@ -139,4 +150,5 @@ TEST_MAIN(cmocka_unit_test(runs_that_only_start_become_overdue),
           cmocka_unit_test(another_subject_hides_no_failure),
           cmocka_unit_test(runs_by_hand_leave_one_entry),
           cmocka_unit_test(a_good_run_counts_only_for_its_subject),
+          cmocka_unit_test(a_good_time_belongs_to_its_subject),
           cmocka_unit_test(schedules_are_limited), cmocka_unit_test(bad_reports_are_refused))

@@ -1,5 +1,7 @@
 #!/usr/bin/env python3
-"""docs/mirror.md: the way back after a failover in which both sites deleted images, and a source whose restore undoes changes."""
+"""docs/mirror.md: the way back after a failover in which both sites deleted images, and a source whose restore undoes changes.
+Also the hints of the commands, and the status of several sources."""
+import json
 import os
 
 import lib
@@ -76,6 +78,7 @@ def restored_source(first, second, results):
         a.patch(public, [{"op": "replace", "path": "/visibility", "value": "public"}])
         a.call("POST", f"/v2/images/{shared}/members", {"member": "guests"})
         must(first, "backup", "create", "--with-secrets", backup)
+        late = upload(a, "after the backup", b"late")
         results.equal("more images are copied", remarks(mirror), (0, {}, {}))
         must(first, "image", "deactivate", *off)
         must(first, "image", "delete", purged, pending, "--yes")
@@ -86,13 +89,50 @@ def restored_source(first, second, results):
     restore(first, backup)
     code, _, said = Mirror.finish(mirror.start())
     named = {words: {line.split()[1] for line in said.splitlines() if words in line} for words in ("active again, because the source was restored", "may be older")}
-    results.equal("a line names each image that a restored source changes", (code, *named.values()), (0, {purged, pending, *off}, {public, shared}))
+    results.equal("a line names each image that a restored source changes", (code, *named.values()), (1, {purged, pending, *off}, {public, shared}))
+    result = mirror.run()[1]
+    results.equal("an image that it lacks stays", codes(result, "problems"), {late: "source_restored"})
+    remedy.follow(second, results, "To keep or delete it yourself", why(result, late), "host1", ID=late)
     results.equal("the next run has nothing to say", remarks(mirror), (0, {}, {}))
+
+
+def hints(first, second, results):
+    mirror = mirror_of(first, second)
+    with lib.Client(first, "host1") as a, lib.Client(second, "host1") as b:
+        image, shared = upload(a, "undeleted", b"u"), upload(a, "shared", b"s", visibility="shared")
+        project = a.call("POST", "/identity/v3/projects", {"project": {"name": "only here"}}).json()["project"]["id"]
+        a.call("POST", f"/v2/images/{shared}/members", {"member": project})
+        results.equal("each run names a member that is missing", [mirror.run()[1]["missing_projects"] for _ in range(2)], [{project: "only here"}] * 2)
+        a.delete(image)
+        must(first, "image", "purge", image, "--yes")
+        results.equal("the mirror deletes an image", mirror.run("--delete-after", "0s")[1]["deleted"], 1)
+        remedy.follow(second, results, "is still mirrored", remedy.on(second, "host1", "image", "undelete", image).stderr, "host1")
+        results.equal("after the advice its undeletion lasts", (mirror.run("--delete-after", "0s")[1]["deleted"], b.show(image).json()["status"]), (0, "active"))
+        results.equal("an image that is named twice counts once", second.tessera("host1", "mirror", "promote", shared, "shared")["promoted"], [shared])
+
+
+def status(first, second, results):
+    def runs(cluster):
+        return {run["subject"]: (run["error"] is not None, run["good_at"] is not None) for run in cluster.status("host1")["runs"]}
+
+    def run(mirror, cloud, *words):
+        return remedy.on(mirror.target, "host1", "mirror", "--from", cloud, "--spool", mirror.spool, *words,
+                         env={**os.environ, "OS_CLIENT_CONFIG_FILE": mirror.config}).returncode
+    mirror, before = mirror_of(first, second), runs(first)
+    with open(mirror.config, encoding="utf-8") as f:
+        good = json.load(f)["clouds"]["source"]
+    with open(mirror.config, "w", encoding="utf-8") as f:
+        json.dump({"clouds": {"source": good, "other": {**good, "auth": {**good["auth"], "application_credential_secret": "wrong"}}}}, f)
+    results.equal("runs from two sources, and a mistyped one", [run(mirror, cloud) == 0 for cloud in ("other", "source", "sorce")], [False, True, False])
+    results.equal("the good one does not hide the failure", runs(second), {"other": (True, False), "source": (False, True)})
+    itself = mirror_of(first, first)
+    results.equal("a slip on the source leaves no warning", (run(itself, "source"), runs(first)), (1, before))
+    results.equal("but a timer's does", (run(itself, "source", "--every", "1h"), runs(first)["source"][0]), (1, True))
 
 
 def body(first, results):
     with lib.Cluster(hosts=1) as second:
-        for part in (way_back, restored_source):
+        for part in (way_back, restored_source, hints, status):
             results.note(part.__name__)
             part(first, second, results)
 

@@ -101,6 +101,7 @@ struct verb {
     const char *done;
     int (*read)(struct cli *cli, const char *word, json_t **image_out);
     int (*confirm)(struct cli *cli, json_t *images); /* NULL: it does not ask */
+    void (*advise)(struct cli *cli, const char *id); /* after a success; may be NULL */
 };
 
 /* Finds all images first, so that a mistyped name changes nothing. @images: by id. */
@@ -150,6 +151,22 @@ static int confirm_purge(struct cli *cli, json_t *images)
     return confirm_loss("This purges, and cannot be undone:", images);
 }
 
+/* Only administrators can read the mark, and only they can promote. */
+static void advise_promotion(struct cli *cli, const char *id)
+{
+    char path[128];
+    json_auto_t *answer = NULL;
+    (void)snprintf(path, sizeof(path), "/v1/mirror/images/%.64s", id);
+    if (cli_try(cli, "GET", path, NULL, &answer) == 200 &&
+        json_str(json_obj(answer, "mark"), "gone") != NULL) {
+        (void)fprintf(stderr,
+                      "tessera: the image is still mirrored, so a run will delete it again unless "
+                      "the source has it. To keep it, run `tessera mirror promote %s` and `tessera "
+                      "image reactivate %s`\n",
+                      id, id);
+    }
+}
+
 /* Goes on after a refusal, and returns the first one. */
 static int apply_to_each(struct cli *cli, const struct verb *verb, json_t *images)
 {
@@ -169,6 +186,9 @@ static int apply_to_each(struct cli *cli, const struct verb *verb, json_t *image
                 done, json_pack("{s:s,s:s?}", "id", id, "name", json_str(image, "name")));
         } else {
             images_tell(image, verb->done);
+        }
+        if (rv == CLI_OK && verb->advise != NULL) {
+            verb->advise(cli, id);
         }
     }
     if (cli->json) {
@@ -191,30 +211,30 @@ int cmd_image_delete(struct cli *cli)
 {
     return run_verb(cli,
                     &(struct verb){"DELETE", "/v2/images", "", "was deleted", images_read_to_delete,
-                                   cli_flag(cli, "--yes") ? NULL : confirm_deletion});
+                                   cli_flag(cli, "--yes") ? NULL : confirm_deletion, NULL});
 }
 
 int cmd_image_undelete(struct cli *cli)
 {
     return run_verb(cli, &(struct verb){"POST", "/v1/deleted-images", "/undelete", "was undeleted",
-                                        deleted_read, NULL});
+                                        deleted_read, NULL, advise_promotion});
 }
 
 int cmd_image_purge(struct cli *cli)
 {
     return run_verb(cli,
                     &(struct verb){"DELETE", "/v1/deleted-images", "", "was purged", deleted_read,
-                                   cli_flag(cli, "--yes") ? NULL : confirm_purge});
+                                   cli_flag(cli, "--yes") ? NULL : confirm_purge, NULL});
 }
 
 int cmd_image_deactivate(struct cli *cli)
 {
     return run_verb(cli, &(struct verb){"POST", "/v2/images", "/actions/deactivate",
-                                        "is deactivated", images_read, NULL});
+                                        "is deactivated", images_read, NULL, NULL});
 }
 
 int cmd_image_reactivate(struct cli *cli)
 {
     return run_verb(cli, &(struct verb){"POST", "/v2/images", "/actions/reactivate", "is active",
-                                        images_read, NULL});
+                                        images_read, NULL, NULL});
 }

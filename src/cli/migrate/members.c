@@ -94,6 +94,20 @@ int migration_members_fit(struct worker *w, const char *id, struct err *err)
     return rv;
 }
 
+static void note_strangers(struct worker *w, json_t *members)
+{
+    const char *project;
+    json_t *status;
+    json_object_foreach(w->strangers != NULL ? members : NULL, project, status)
+    {
+        const char *name = json_str(w->m->unknown, project);
+        if (name != NULL) {
+            *w->strangers = *w->strangers != NULL ? *w->strangers : json_object();
+            (void)json_set_str(*w->strangers, project, name);
+        }
+    }
+}
+
 int migration_members(struct worker *w, const char *id, bool look, struct err *err)
 {
     json_auto_t *have = NULL, *want = NULL;
@@ -106,6 +120,7 @@ int migration_members(struct worker *w, const char *id, bool look, struct err *e
     if (rv != 0) {
         return rv;
     }
+    note_strangers(w, want);
     if (!json_equal(have, want)) {
         rv = look ? err_set(err, TSR_ECONFLICT, "its members differ")
                   : change_members(&w->tessera, id, have, want, err);

@@ -61,6 +61,9 @@ struct migration {
 struct worker {
     struct migration *m;
     struct site_link glance, tessera;
+    /* If not NULL, migration_members adds the members that are in `unknown` to the object there,
+     * which it makes when it finds one. */
+    json_t **strangers;
 };
 
 /* Call it when `cli` is set. */

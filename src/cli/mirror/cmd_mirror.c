@@ -122,6 +122,7 @@ static int meet(struct mirror *mi, struct worker *w, struct err *err)
                    redact_url(mi->m.glance.site.servers[0].url, url, sizeof(url)));
     if (strcmp(mi->own.cluster, mi->source.cluster) == 0 &&
         strcmp(mi->own.generation, mi->source.generation) == 0) {
+        mi->no_source = true;
         return err_set(err, TSR_EINVAL,
                        "the source at %.120s is this cluster itself: name the other one's URL as "
                        "image_endpoint_override",
@@ -233,7 +234,8 @@ static bool choose_spool(struct mirror *mi, char *memory, size_t room)
     return true;
 }
 
-/* A source that does not answer is a failed run, which this cluster must hear of. */
+/* A source that does not answer is a failed run, which this cluster must hear of. A slip at the
+ * keyboard is none, because no good run would ever end its warning. */
 static int connect_and_run(struct mirror *mi, struct run_report *report,
                            const struct site_pins *pins)
 {
@@ -242,6 +244,7 @@ static int connect_and_run(struct mirror *mi, struct run_report *report,
     json_t *facts = NULL;
     bool opened = glance_open(&mi->m.glance, "the source", "the source's identity service",
                               report->subject, pins, &err) == 0;
+    mi->no_source = mi->m.glance.cloud == NULL;
     int code = opened ? CLI_OK : migration_say(&err);
     int rv = migration_connect(cli, report->subject);
     if (rv != CLI_OK) {
@@ -251,6 +254,9 @@ static int connect_and_run(struct mirror *mi, struct run_report *report,
     if (opened) {
         code = run(mi, &facts, &err);
     }
+    if (mi->no_source && report->every_ms == 0) {
+        return code;
+    }
     run_report_end(cli, report, code == CLI_OK ? NULL : err.msg, facts);
     return code;
 }
@@ -258,7 +264,8 @@ static int connect_and_run(struct mirror *mi, struct run_report *report,
 int cmd_mirror(struct cli *cli)
 {
     struct mirror mi = {.m = {.cli = cli}, .delay_ms = delay_ms, .look_ms = LOOK_MS};
-    struct run_report report = {.kind = "mirror", .subject = cli_option(cli, "--from")};
+    struct run_report report = {
+        .kind = "mirror", .subject = cli_option(cli, "--from"), .own_line = true};
     struct site_pins pins = {0};
     char spool[4096];
     if (!take_options(cli, &mi) || !migration_take_pins(cli, &pins) ||
@@ -271,6 +278,9 @@ int cmd_mirror(struct cli *cli)
     }
     migration_init(&mi.m);
     int rv = connect_and_run(&mi, &report, &pins);
+    for (size_t n = 0; n < mi.m.count; n++) {
+        json_decref(mi.outcomes[n].strangers);
+    }
     migration_free(&mi.m);
     free(mi.outcomes);
     return rv;

@@ -6,6 +6,7 @@
 #include "cli/mirror/commands.h"
 #include "cli/mirror/mirror.h"
 #include "cli/terminal/confirm.h"
+#include "cli/terminal/meter.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/image_status.h"
 #include "tessera/base/str.h"
@@ -38,8 +39,9 @@ static const char *state_of(const json_t *mark, char *memory, size_t room)
     if (strcmp(gone, "deleted") != 0) {
         return "deletion pending at the source";
     }
-    (void)snprintf(memory, room, "deleted at the source, noted %lld h ago",
-                   (long long)(json_int(mark, "gone_ms", 0) / 3600000));
+    char age[32];
+    format_duration((uint64_t)json_int(mark, "gone_ms", 0) / 1000, age);
+    (void)snprintf(memory, room, "deleted at the source, noted %s ago", age);
     return memory;
 }
 
@@ -59,7 +61,7 @@ int cmd_mirror_list(struct cli *cli)
     struct table *t = table_new(titles, array_len(titles));
     for (size_t n = 0; n < json_array_size(marks); n++) {
         const json_t *mark = json_array_get(marks, n);
-        char state[64];
+        char state[80];
         const char *cells[] = {json_str(mark, "id"), json_str(mark, "name"),
                                json_str(mark, "status"), json_str(mark, "from"),
                                state_of(mark, state, sizeof(state))};
@@ -70,6 +72,16 @@ int cmd_mirror_list(struct cli *cli)
 }
 
 /* --- promoting ------------------------------------------------------------------------------ */
+
+static bool has_mark(const json_t *marks, const char *id)
+{
+    for (size_t n = 0; n < json_array_size(marks); n++) {
+        if (strcmp(json_str_or(json_array_get(marks, n), "id", ""), id) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
 
 /* Finds all images first, so that a mistyped name promotes none. */
 static int read_named(struct cli *cli, json_t *marks)
@@ -90,7 +102,9 @@ static int read_named(struct cli *cli, json_t *marks)
             (void)fprintf(stderr, "tessera: this cluster has no mirrored image %s\n", id);
             return CLI_FAILED;
         }
-        collect(marks, json_obj(answer, "mark"));
+        if (!has_mark(marks, id)) {
+            collect(marks, json_obj(answer, "mark"));
+        }
     }
     return CLI_OK;
 }

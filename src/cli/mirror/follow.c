@@ -260,6 +260,7 @@ int mirror_follow(struct worker *w, struct item *i, struct err *err)
 {
     struct mirror *mi = mirror_of(w);
     struct outcome *o = &mi->outcomes[i - mi->m.items];
+    w->strangers = &o->strangers;
     if (i->step == STEP_SAME && !i->shared) {
         return 0;
     }

@@ -22,6 +22,7 @@ struct outcome {
     bool rescued;       /* the source has promoted its copy of this cluster's image */
     bool restored;      /* this run is the first to see it in the source's new generation */
     bool copied, updated, reactivated;
+    json_t *strangers; /* as in struct worker */
 };
 
 struct mirror {
@@ -36,6 +37,7 @@ struct mirror {
     char from[ORIGIN_TEXT]; /* the source's URL */
     char header[MIRROR_ID + 32];
     struct outcome *outcomes;
+    bool no_source;      /* --from names no cloud, or this cluster */
     bool new_generation; /* the source has had copies in another one */
     struct stock *stock; /* NULL: no data is copied yet */
     atomic_llong deactivated;

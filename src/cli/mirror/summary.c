@@ -8,6 +8,8 @@
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 
+#define SETTLE " To keep or delete it yourself, run `tessera mirror promote ID`"
+
 static const struct {
     const char *code, *why;
 } remarks[ACTION_COUNT] = {
@@ -30,12 +32,12 @@ static const struct {
          "DIRECTORY --new-id`, `tessera image delete ID`"},
     [ACTION_KEEP_UNPROVEN] = {"no_record",
                               "the source shows neither the image nor a record of its deletion, so "
-                              "it stays. Does a policy hide it?"},
+                              "it stays. Does a policy hide it?" SETTLE},
     [ACTION_KEEP_RESTORED] = {"source_restored",
                               "the source was restored or recovered, and has not shown the image "
-                              "since, so it stays"},
-    [ACTION_KEEP_REPLACED] = {"source_replaced",
-                              "another cluster answers at the source's URL now, so it stays"},
+                              "since, so it stays." SETTLE},
+    [ACTION_KEEP_REPLACED] =
+        {"source_replaced", "another cluster answers at the source's URL now, so it stays." SETTLE},
     [ACTION_KEEP_OWN] = {"id_taken", "this cluster has an image with this id that is no copy from "
                                      "the source; --adopt lets the source take it over"},
     [ACTION_KEEP_CLASH] = {"other_data", "its data here does not have the checksums that the "
@@ -106,6 +108,9 @@ static void add_item(const struct mirror *mi, size_t n, json_t *facts, json_t *r
     if (aligned) {
         add_change(json_arr(result, "notes"), i, o);
     }
+    if (o->strangers != NULL) {
+        (void)json_object_update(json_obj(result, "missing_projects"), o->strangers);
+    }
     if (aligned && project != NULL) {
         (void)json_set_str(json_obj(result, "missing_projects"), i->owner, project);
     }
@@ -151,8 +156,8 @@ static void print_result(const struct mirror *mi, json_t *result)
     {
         char_auto_t *name = print_safe(json_string_value(project));
         (void)fprintf(stderr,
-                      "tessera: this cluster has no project %s, so only administrators see its "
-                      "private images\n",
+                      "tessera: this cluster has no project %s, so its users lack the private "
+                      "images that it owns or that are shared with it\n",
                       name);
     }
     print_remarks(json_arr(result, "notes"));

@@ -172,6 +172,50 @@ static int add_size(struct cli *cli, const json_t *image, void *arg)
     return CLI_OK;
 }
 
+/* A mark of damage comes from a host's report, which outlasts a repair by a moment. And a host
+ * outside the placement may have the only replica. So this reads those before an image is given
+ * up. */
+static bool find_whole(struct cli *cli, struct verify *v, const char *id, const json_t *about)
+{
+    const json_t *lists[] = {json_arr(about, "replicas"), json_arr(about, "other_replicas")};
+    for (size_t n = 0; n < array_len(lists); n++) {
+        for (size_t i = 0; i < json_array_size(lists[n]); i++) {
+            const json_t *replica = json_array_get(lists[n], i);
+            const char *host = json_str_or(replica, "host", "");
+            json_auto_t *why = NULL;
+            bool unread = json_bool(replica, "damaged", false) || (n > 0 && is_present(replica));
+            if (unread && strcmp(json_str_or(replica, "host_state", ""), "down") != 0 &&
+                verify_replica(cli, v, id, host, true, &why) == 0 &&
+                (v->quick || verify_replica(cli, v, id, host, false, &why) == 0)) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+/* Judges an image of which no whole replica was seen so far. False: that was canceled. */
+static bool judge_image(struct cli *cli, struct verify *v, const char *id, const json_t *about)
+{
+    const char *cause = json_str(about, "unavailable");
+    if (cause == NULL && v->size.replicas > 0) {
+        return true; /* its replicas are in `found` */
+    }
+    bool whole = find_whole(cli, v, id, about);
+    if (is_canceled(v)) {
+        return false;
+    }
+    if (whole) {
+        v->replicas++;
+        json_set_bool(v->whole, id, true);
+    } else if (cause != NULL) {
+        json_set_str(v->unavailable, id, cause);
+    } else {
+        (void)json_array_append_new(v->missing, json_string(id));
+    }
+    return true;
+}
+
 static int verify_image(struct cli *cli, const json_t *image, void *arg)
 {
     struct verify *v = arg;
@@ -219,10 +263,8 @@ static int verify_image(struct cli *cli, const json_t *image, void *arg)
             json_set_bool(v->whole, id, true);
         }
     }
-    if (json_str(answer, "unavailable") != NULL && !json_bool(v->whole, id, false)) {
-        json_set_str(v->unavailable, id, json_str(answer, "unavailable"));
-    } else if (present == 0) {
-        (void)json_array_append_new(v->missing, json_string(id));
+    if (!json_bool(v->whole, id, false) && !judge_image(cli, v, id, answer)) {
+        return CLI_FAILED;
     }
     v->images++;
     v->size.ended += v->size.image;

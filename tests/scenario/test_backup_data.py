@@ -272,6 +272,15 @@ def copies(site, results):
         os.utime(victim, ns=(before.st_atime_ns, before.st_mtime_ns))
         site.ends(f"a run notices a chunk that was {how} since the last one", site.create("--keep", 1, to=to), 0, victim.name)
         results.check("and its backup can be restored", site.restorable(to))
+    shared = shutil.copytree(to, site.root / "shared")
+    site.create(to=shared)
+    for chunk in files(shared):
+        chunk.unlink()
+    said = site.verify(of=shared).stderr
+    results.check("verify names each image once, and each backup", {said.count(image) for image, data in site.images.items() if data} == {1} and
+                  [backup.name in said for backup in files(shared, "*.backup")] == [True, True], said)
+    done = site.create(to=to, through=site.root / "no socket")
+    results.equal("a run without a host gives its cause once", (done.returncode, done.stderr.count("is not running")), (4, 1))
     ended = max(path.stat().st_mtime_ns for path in files(to, "*.backup"))
     results.check("the next run need not read what that one wrote", all(path.stat().st_ctime_ns <= ended for path in files(to)))
     for backup in files(to, "*.backup"):

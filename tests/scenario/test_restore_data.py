@@ -11,6 +11,7 @@ import random
 import shutil
 import signal
 import subprocess
+import time
 
 import lib
 import machines
@@ -51,6 +52,16 @@ def restore(host, *words):
     """(exit code, JSON result, standard error)"""
     done = remedy.tessera("restore", *words, "-o", "json", socket=host.socket)
     return done.returncode, json.loads(done.stdout or "{}"), done.stderr
+
+
+def given_up(host):
+    """The images that `image verify` calls unavailable or missing."""
+    found = json.loads(remedy.tessera("image", "verify", "--all", "-o", "json", socket=host.socket).stdout)
+    return [*found["unavailable"], *found["missing"]]
+
+
+def last_backups(host):
+    return [(run["good_subject"], run["good_at"]) for run in host.status()["runs"]]
 
 
 # ---- the loss of the site ----
@@ -119,6 +130,7 @@ def site_is_lost(site, results):
 
     done = remedy.follow_page(site, results, "1. On one host, run `tessera restore DIRECTORY`", one.start().name, DIRECTORY=folder)
     results.check("it prints the new password, and what came back", "password of user admin" in done.stdout and "14 of 14 images" in done.stdout, done.stdout)
+    results.equal("a verification finds every image at once", given_up(one), [])
     results.equal("one empty host serves every image at once", wrong(one, images), [])
     results.check("all records are as they were", records(one, images) == listed)
     set_passwords(one, site)
@@ -142,15 +154,35 @@ def hosts_first(site, results):
     images = [old[0].upload(seed) for seed in range(3)]
     lib.wait_for(lambda: old[0].command("config", "set", "delete_delay", "1d")[0] == 0, 30, 0.2)
     old[0].call("DELETE", f"/v2/images/{old[0].upload(3)[0]}")
-    folder, _ = back_up(old[0], site)
+    folder, backup = back_up(old[0], site)
     destroy(*old)
     one, two = site.machine().start(), site.machine().start()
     done = remedy.follow_page(site, results, "If one host has no room for all images", one.name, only="tessera restore", DIRECTORY=folder)
     results.equal("no data was sent, and a deleted image makes no backup partial", (one.files(), done.stderr), (set(), ""))
+    facts = json.loads(one.must("backup", "show", backup, "-o", "json"))
+    results.check("the restore counts the images as the backup does", facts["images"] == 3 and ": 3 images" in done.stdout, done.stdout)
+    (subject, _), = last_backups(one)
+    age, since = one.status()["runs"][0]["age_seconds"], time.time() - facts["made_at_us"] / 1e6
+    results.check("the status has the restored backup as the last one", subject == str(folder) and age <= since + 1, f"{subject} {age} {since}")
     two.join(one)
     machines.settle(one, two)
-    remedy.follow_page(site, results, "If one host has no room for all images", two.name, only="tessera backup", DIRECTORY=folder)
+    done = remedy.follow_page(site, results, "If one host has no room for all images", two.name, only="tessera backup", DIRECTORY=folder)
+    results.check("the fill says why it counts one more", "4 of 4" in done.stdout and "1 deleted image," in done.stdout, done.stdout)
     results.equal("both hosts have all data, also that of the deleted image", [len(host.files()) for host in (one, two)] + wrong(one, images), [8, 8])
+
+
+def reported_as_lost(site, results):
+    """The host's report that it lacks the data outlasts the fill."""
+    host, = site.cluster(1)
+    images = [host.upload(seed) for seed in range(3)]
+    folder, _ = back_up(host, site)
+    destroy(host)
+    host.start().must("restore", folder, "--no-data")
+    lib.wait_for(lambda: "DATA_LOST" in host.warnings(), 60, 0.1)
+    results.equal("without their data, a verification gives the images up", sorted(given_up(host)), sorted(image for image, _ in images))
+    host.must("restore", folder)
+    results.equal("it finds them intact as soon as the restore has ended", host.command("image", "verify", "--all"),
+                  (0, "3 images with 3 replicas verified: all are intact"))
 
 
 def holder_dies(site, results):
@@ -263,6 +295,7 @@ def damage(site, results):
         code, result, said = restore(host, partial)
         results.equal(f"a named backup with a {what} chunk: the one image is named, and the other served",
                       (code, [image["id"] for image in result["data"]["unserved"]], second[0] in said, wrong(host, [first])), (1, [second[0]], True, []))
+    results.check("such a backup is not reported as good", host.status()["runs"][0]["facts"]["images"] == 1, str(host.status()["runs"]))
     code, result, said = restore(host, folder)
     results.equal("a restore continues with its backup, although an older one is complete", (code, result.get("file")), (1, str(partial)))
     chunk.write_bytes(good)
@@ -275,9 +308,14 @@ def wrong_cluster(site, results):
     folder, real = back_up(host, site)
     destroy(host)
     host.start().must("restore", folder, "--drill")
+    code, said = host.command("restore", folder)
+    results.equal("a drill is told how to continue, and not to reset all hosts", (code, "--drill" in said, "reset" in said), (3, True, False))
     code, said = host.command("backup", "create", folder, "--data", "--keep", "1")
     results.equal("a drill adds no backup to the real ones", (code, "drill" in said, list(folder.glob("*.backup"))), (1, True, [real]))
     results.equal("but to a directory of its own", [host.command("backup", "create", f"{folder}.drill", "--data", "--init")[0] for _ in range(2)], [0, 0])
+    later = last_backups(host)
+    host.must("restore", folder, "--drill")
+    results.equal("a second restore leaves a later backup in the status", last_backups(host), later)
     destroy(host)
     host.start().must("cluster", "init")
     results.check("a fill warns of another cluster's directory", "another cluster" in host.must("backup", "fill", folder))
@@ -306,5 +344,5 @@ def no_room(site, results):
 
 
 if __name__ == "__main__":
-    raise SystemExit(machines.run("restore_data", site_is_lost, hosts_first, interrupted, damage, wrong_cluster, no_room,
+    raise SystemExit(machines.run("restore_data", site_is_lost, hosts_first, reported_as_lost, interrupted, damage, wrong_cluster, no_room,
                                   *([holder_dies] if lib.LONG else [])))

@@ -195,19 +195,6 @@ static int create_without_data(struct creation *c, const char *target, size_t ke
     return rv;
 }
 
-/* Links are not followed, so that the name stays the same while the disk is not mounted. */
-static const char *absolute_path(const char *target, char out[USER_FILE_ROOM])
-{
-    char_auto_t *here = target[0] != '/' ? getcwd(NULL, 0) : NULL;
-    (void)snprintf(out, USER_FILE_ROOM, "%s%s%s", here != NULL ? here : "",
-                   here != NULL && here[1] != '\0' ? "/" : "",
-                   target + (str_starts(target, "./") ? 2 : 0));
-    for (size_t size = strlen(out); size > 1 && out[size - 1] == '/'; size--) {
-        out[size - 1] = '\0';
-    }
-    return out;
-}
-
 int cmd_backup_create(struct cli *cli)
 {
     const char *keep = cli_option(cli, "--keep");
@@ -228,7 +215,7 @@ int cmd_backup_create(struct cli *cli)
         return CLI_USAGE;
     }
     const char *target = cli->argv[0];
-    run.subject = absolute_path(target, subject);
+    run.subject = run_report_path(target, subject);
     return data ? create_with_data(&c.file, target, init, (size_t)count, &run)
                 : create_without_data(&c, target, (size_t)count, &run);
 }

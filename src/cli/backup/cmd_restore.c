@@ -4,12 +4,15 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "cli/backup/backup_facts.h"
+#include "cli/backup/backup_survey.h"
 #include "cli/backup/commands.h"
 #include "cli/backup/fill.h"
 #include "cli/backup/restore_choice.h"
+#include "cli/health/run_report.h"
 #include "cli/migrate/retry.h"
 #include "cli/transfer/transfer.h"
 #include "cli/user_file.h"
@@ -118,6 +121,42 @@ static json_t *find_earlier_run(const struct restore *r, const json_t *starting)
                      json_object_get(facts, "images"), "drill", r->drill, "continued", true);
 }
 
+/* --- the last backup in the status ---------------------------------------------------------- */
+
+static bool knows_later_backup(const json_t *status, const json_t *facts)
+{
+    const json_t *runs = json_arr(status, "runs");
+    for (size_t i = 0; i < json_array_size(runs); i++) {
+        const json_t *run = json_array_get(runs, i);
+        if (strcmp(json_str_or(run, "kind", ""), "backup") == 0 &&
+            strcmp(json_str_or(run, "ended_at", ""), json_str_or(facts, "made_at", "")) > 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A backup is older than the report of its own run, so the restored cluster has not heard of it. */
+static void report_backup(const struct restore *r)
+{
+    char subject[USER_FILE_ROOM];
+    struct err err = {0};
+    struct timespec now;
+    const char *slash = strrchr(r->file, '/');
+    backup_survey_auto_t survey = {.dir = r->dir};
+    json_auto_t *facts = NULL, *lacking = NULL, *status = ask_status(r->cli);
+    if (status == NULL || backup_facts(fs_real(), r->file, &facts, &err) != 0 ||
+        json_bool(facts, "stale", false) || knows_later_backup(status, facts) ||
+        backup_survey_lacking(&survey, slash != NULL ? slash + 1 : r->file, &lacking, &err) != 0 ||
+        json_array_size(lacking) > 0 || clock_gettime(CLOCK_REALTIME, &now) != 0) {
+        return;
+    }
+    struct run_report run = {.kind = "backup", .subject = run_report_path(r->dir->path, subject)};
+    run_report_past(
+        r->cli, &run, (backup_dir_time_us(&now) - json_int(facts, "made_at_us", 0)) / 1000,
+        json_pack("{s:O,s:i}", "images", json_object_get(facts, "images"), "lacking_images", 0));
+}
+
 /* --- all of it ------------------------------------------------------------------------------ */
 
 static int restore_data(const struct restore *r, json_t *answer)
@@ -127,6 +166,9 @@ static int restore_data(const struct restore *r, json_t *answer)
     json_object_set_new(answer, "data", data != NULL ? data : json_null());
     if (utf8_valid(r->file, strlen(r->file))) {
         json_set_str(answer, "file", r->file);
+    }
+    if (rv == CLI_OK) {
+        report_backup(r);
     }
     if (rv == CLI_OK && !r->cli->json && (!r->drill || r->no_data)) {
         (void)printf("Next: let the other hosts join%s (docs/restore.md).\n",
@@ -199,6 +241,12 @@ static int restore_directory(struct restore *r, bool chooses)
         return rv;
     }
     json_auto_t *status = ask_status(r->cli);
+    if (!r->drill && json_bool(json_obj(status, "generation"), "drill", false)) {
+        (void)fputs("tessera: this host is part of a drill. To continue the drill's restore, add "
+                    "--drill. For a real restore, end the drill first (docs/restore.md)\n",
+                    stderr);
+        return CLI_REFUSED;
+    }
     if (chooses && !restore_choice_find(r->dir, status, r->file)) {
         return CLI_FAILED;
     }

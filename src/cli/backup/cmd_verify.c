@@ -6,7 +6,9 @@
 #include "cli/backup/backup_survey.h"
 #include "cli/backup/commands.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/need.h"
 #include "tessera/base/quote.h"
+#include "tessera/base/str.h"
 
 static int complain(const char *path, const struct err *err)
 {
@@ -32,10 +34,32 @@ static bool judge(struct backup_survey *survey, json_t *backup)
     return complete;
 }
 
+/* Backups share most of their images, so each is named once. @told: its keys are those ids. */
+static void print_lacking(const char *file, const json_t *lacking, json_t *told)
+{
+    char images[COUNT_TEXT];
+    json_auto_t *untold = tsr_need(json_array());
+    for (size_t i = 0; i < json_array_size(lacking); i++) {
+        json_t *image = json_array_get(lacking, i);
+        const char *id = json_str_or(image, "id", "");
+        if (json_object_get(told, id) == NULL) {
+            (void)json_set_bool(told, id, true);
+            (void)json_array_append(untold, image);
+        }
+    }
+    backup_survey_print(file, untold);
+    size_t again = json_array_size(lacking) - json_array_size(untold);
+    if (again > 0) {
+        (void)fprintf(stderr, "tessera: %s lacks data of %s, as a newer backup does\n", file,
+                      str_count(images, (int64_t)again, "image"));
+    }
+}
+
 /* A backup that was partial from the start is no fault once a newer one is complete. */
 static bool judge_all(struct backup_survey *survey, json_t *backups)
 {
     char file[600];
+    json_auto_t *told = tsr_need(json_object());
     bool good = true, has_complete = false;
     for (size_t i = 0; i < json_array_size(backups); i++) {
         json_t *backup = json_array_get(backups, i);
@@ -50,7 +74,7 @@ static bool judge_all(struct backup_survey *survey, json_t *backups)
             (void)fprintf(stderr, "tessera: %s and format.json name different clusters\n", file);
             good = false;
         } else if (!complete && !(has_complete && json_bool(backup, "partial", false))) {
-            backup_survey_print(file, json_arr(backup, "lacking"));
+            print_lacking(file, json_arr(backup, "lacking"), told);
             good = false;
         }
         has_complete = has_complete || complete;

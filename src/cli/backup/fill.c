@@ -27,14 +27,15 @@ struct fill {
     bool busy;         /* the cluster has refused something for now */
     bool no_room;      /* an image did not fit */
     int64_t too_large; /* images that need as much room as that one are not tried */
-    json_t *images;    /* of this round, by id: {name, size} */
+    json_t *images;    /* of this round, by id: {name, size, deleted} */
     json_t *hashed;    /* its keys are manifests whose data a host has hashed during this run */
     json_t *hopeless;  /* by manifest: why sending it again would not help */
     json_t *filled;    /* by manifest: its size */
     json_t *unserved;  /* of this round */
     struct progress progress;
     int64_t with_data, images_left, bytes_left;
-    struct err err; /* why the cluster could not be asked */
+    int64_t deleted; /* those of `with_data` that can only be undeleted */
+    struct err err;  /* why the cluster could not be asked */
 };
 
 static void show(void *arg, int64_t done)
@@ -153,6 +154,7 @@ static int fill_image(struct fill *f, const char *id, int64_t size, const char *
         return status < 0 ? status : f->err.code;
     }
     f->with_data++;
+    f->deleted += json_bool(json_obj(f->images, id), "deleted", false);
     int whole = check_image(f, id, about);
     if (whole != 0) {
         return whole < 0 ? whole : 0;
@@ -196,7 +198,12 @@ static int list_deleted(struct fill *f)
         }
         const json_t *entries = json_arr(page, "deleted_images");
         for (size_t i = 0; i < json_array_size(entries); i++) {
-            (void)list_image(f, json_obj(json_array_get(entries, i), "image"));
+            const json_t *image = json_obj(json_array_get(entries, i), "image");
+            (void)list_image(f, image);
+            json_t *listed = json_obj(f->images, json_str_or(image, "id", ""));
+            if (listed != NULL) {
+                json_set_bool(listed, "deleted", true);
+            }
         }
         json_decref(path);
         path = json_incref(json_object_get(page, "next"));
@@ -212,7 +219,7 @@ static int run_round(struct fill *f)
     f->images = tsr_need(json_object());
     (void)json_array_clear(f->unserved);
     f->sent = f->busy = false;
-    f->with_data = f->images_left = f->bytes_left = 0;
+    f->with_data = f->deleted = f->images_left = f->bytes_left = 0;
     int rv = list_deleted(f);
     if (rv == 0) {
         rv = site_each_image(&f->link, list_image, f, &f->err);
@@ -283,6 +290,10 @@ static void print_result(const struct fill *f, const json_t *result)
         format_bytes(json_int(result, "bytes", 0), size);
         (void)printf("%s came from the backup, and %zu of %s can be served.\n", size,
                      all - unserved, str_count(images, (int64_t)all, "image"));
+        if (f->deleted > 0) {
+            (void)printf("That count includes %s, which can be undeleted.\n",
+                         str_count(images, f->deleted, "deleted image"));
+        }
     }
 }
 

@@ -1,11 +1,13 @@
 #include "cli/health/run_report.h"
 
 #include <string.h>
+#include <unistd.h>
 
 #include "cli/terminal/progress.h"
 #include "tessera/base/duration.h"
 #include "tessera/base/reason.h"
 #include "tessera/base/redact.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 
 enum { TEXT_MAX = 255, REPORT_MS = 15000, EVERY_MIN_MS = 1000 };
@@ -20,6 +22,19 @@ bool run_report_option(struct cli *cli, struct run_report *run)
         return false;
     }
     return true;
+}
+
+/* Links are not followed, so that the name stays the same while the disk is not mounted. */
+const char *run_report_path(const char *path, char out[USER_FILE_ROOM])
+{
+    char_auto_t *here = path[0] != '/' ? getcwd(NULL, 0) : NULL;
+    const char *rest = str_starts(path, "./") ? path + 2 : strcmp(path, ".") == 0 ? "" : path;
+    (void)snprintf(out, USER_FILE_ROOM, "%s%s%s", here != NULL ? here : "",
+                   here != NULL && here[1] != '\0' ? "/" : "", rest);
+    for (size_t size = strlen(out); size > 1 && out[size - 1] == '/'; size--) {
+        out[size - 1] = '\0';
+    }
+    return out;
 }
 
 /* A path may be long, and need not be UTF-8. */
@@ -56,10 +71,17 @@ static void send_report(struct cli *cli, const struct run_report *run, const cha
     json_set_bool(body, "own_line", run->own_line);
     int status = cli_try(&call, "POST", "/v1/runs", body, &answer);
     bool older = reason_of_reply(status, answer) == REASON_UNKNOWN_REQUEST;
-    if (status != 204 && strcmp(outcome, "started") != 0 && !(older && run->every_ms == 0)) {
-        (void)fprintf(stderr, "tessera: warning: the status will not show this run: %s\n",
-                      older ? "the host runs an older version" : cli_trouble(cli, status, answer));
+    if (status == 204 || strcmp(outcome, "started") == 0 || (older && run->every_ms == 0)) {
+        return;
     }
+    /* A run that failed without a host has printed that cause already. */
+    if (strcmp(outcome, "failed") == 0 && (status < 0 || status == 503)) {
+        (void)fputs("tessera: warning: this failure could not be reported to the cluster\n",
+                    stderr);
+        return;
+    }
+    (void)fprintf(stderr, "tessera: warning: the status will not show this run: %s\n",
+                  older ? "the host runs an older version" : cli_trouble(cli, status, answer));
 }
 
 void run_report_begin(struct cli *cli, struct run_report *run)
@@ -77,4 +99,12 @@ void run_report_end(struct cli *cli, const struct run_report *run, const char *e
     json_auto_t *body = json_pack("{s:I,s:o*,s:o*}", "took_ms", (json_int_t)took_ms, "facts", facts,
                                   "error", error != NULL ? short_text(error) : NULL);
     send_report(cli, run, error == NULL ? "good" : "failed", body);
+}
+
+void run_report_past(struct cli *cli, const struct run_report *run, int64_t age_ms, json_t *facts)
+{
+    json_auto_t *body = json_pack("{s:I,s:o*}", "took_ms", (json_int_t)age_ms, "facts", facts);
+    if (age_ms >= 0 && age_ms <= every_max_ms) {
+        send_report(cli, run, "good", body);
+    }
 }

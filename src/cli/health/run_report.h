@@ -13,6 +13,7 @@
 #define CLI_HEALTH_RUN_REPORT_H
 
 #include "cli/cli.h"
+#include "cli/user_file.h"
 
 struct run_report {
     const char *kind;    /* one word in lower case */
@@ -24,11 +25,15 @@ struct run_report {
 
 /* Takes `--every DURATION` out of the words. False: it is no interval, and that was printed. */
 bool run_report_option(struct cli *cli, struct run_report *run);
+/* The subject for a file or directory. Returns @out. */
+const char *run_report_path(const char *path, char out[USER_FILE_ROOM]);
 /* Call this before the work reads anything, because a good run's age counts from here. */
 void run_report_begin(struct cli *cli, struct run_report *run);
 /* @error: NULL for a good run, or else a short cause that names no image. @facts: NULL, or at most
  * 16 whole numbers under names such as "new_bytes". Takes the reference. */
 void run_report_end(struct cli *cli, const struct run_report *run, const char *error,
                     json_t *facts);
+/* Reports a good run that began @age_ms ago, unless that is in the future or over a year ago. */
+void run_report_past(struct cli *cli, const struct run_report *run, int64_t age_ms, json_t *facts);
 
 #endif

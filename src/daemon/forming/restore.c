@@ -23,6 +23,7 @@
 #include "tessera/cluster/returning.h"
 #include "tessera/consensus/restore.h"
 #include "tessera/meta/backup.h"
+#include "tessera/meta/soft_delete.h"
 #include "tessera/sys/cert.h"
 #include "tessera/sys/cert_about.h"
 #include "tessera/meta/kinds.h"
@@ -53,8 +54,11 @@ static void keep(json_t **slot, json_t *value)
 
 static void note_image(struct restore *r, const struct meta_text *record)
 {
-    static const char *const members[] = {"manifest", NULL};
+    static const char *const members[] = {"deleted", "manifest", NULL};
     json_auto_t *image = json_parse_members(record->text, record->size, members);
+    if (soft_delete_marks(image)) {
+        return; /* `backup show` does not count it either */
+    }
     r->images++;
     r->with_data += json_str(image, "manifest") != NULL;
 }

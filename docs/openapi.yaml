@@ -3434,7 +3434,6 @@ components:
               every_seconds: {type: [integer, 'null']}
               ended_at: {type: [string, 'null'], format: date-time}
               good_at: {type: [string, 'null'], format: date-time, description: When the last good run began.}
-              good_subject: {type: [string, 'null'], description: The subject of that run. Runs by hand may each have another one.}
               age_seconds: {type: [integer, 'null']}
               due_at: {type: [string, 'null'], format: date-time}
               error: {type: [string, 'null']}

@@ -61,7 +61,7 @@ def given_up(host):
 
 
 def last_backups(host):
-    return [(run["good_subject"], run["good_at"]) for run in host.status()["runs"]]
+    return [(run["subject"], run["good_at"]) for run in host.status()["runs"]]
 
 
 # ---- the loss of the site ----

@@ -241,9 +241,7 @@ static void print_runs(const json_t *runs)
         } else {
             (void)printf("no good one yet");
         }
-        (void)printf(": %s (%s)\n",
-                     json_str_or(run, "good_subject", json_str_or(run, "subject", "?")),
-                     json_str_or(run, "id", "?"));
+        (void)printf(": %s (%s)\n", json_str_or(run, "subject", "?"), json_str_or(run, "id", "?"));
     }
 }
 

@@ -125,7 +125,6 @@ static void note_report(json_t *entry, const json_t *report, int64_t now_us)
     json_object_set_new(entry, "facts", facts != NULL ? json_deep_copy(facts) : json_object());
     if (has_outcome(report, "good")) {
         json_set_int(entry, "good_at", now_us - json_int(report, "took_ms", 0) * 1000);
-        json_set_str(entry, "good_subject", json_str(report, "subject"));
     }
 }
 
@@ -163,11 +162,6 @@ int runs_command(const json_t *entries, const json_t *report, int64_t now_us, js
     }
     const json_t *before = adopts ? by_hand : old;
     json_auto_t *entry = tsr_need(before != NULL ? json_deep_copy(before) : json_object());
-    if (adopts &&
-        !json_equal(json_object_get(entry, "good_subject"), json_object_get(report, "subject"))) {
-        (void)json_object_del(entry, "good_at"); /* none of the trials was good */
-        (void)json_object_del(entry, "good_subject");
-    }
     note_report(entry, report, now_us);
     if (has_outcome(report, "started") && (!scheduled || json_equal(entry, old))) {
         return 0;
@@ -209,11 +203,10 @@ static json_t *render_entry(const json_t *entry, int64_t now_us)
     json_t *facts = json_obj(entry, "facts");
     /* Runs differ in length, so one is overdue only after half an interval more. */
     return json_pack(
-        "{s:s,s:s,s:s,s:s?,s:o,s:o,s:o,s:o,s:o,s:s?,s:b,s:o}", "id", json_str_or(entry, "id", ""),
+        "{s:s,s:s,s:s,s:o,s:o,s:o,s:o,s:o,s:s?,s:b,s:o}", "id", json_str_or(entry, "id", ""),
         "kind", json_str_or(entry, "kind", ""), "subject", json_str_or(entry, "subject", ""),
-        "good_subject", json_str(entry, "good_subject"), "every_seconds",
-        every_us > 0 ? json_integer(every_us / US) : json_null(), "ended_at", time_or_null(ended),
-        "good_at", time_or_null(good), "age_seconds",
+        "every_seconds", every_us > 0 ? json_integer(every_us / US) : json_null(), "ended_at",
+        time_or_null(ended), "good_at", time_or_null(good), "age_seconds",
         good > 0 ? json_integer(now_us > good ? (now_us - good) / US : 0) : json_null(), "due_at",
         time_or_null(due), "error", json_str(entry, "error"), "overdue",
         due > 0 && now_us > due + every_us / 2, "facts",

@@ -99,7 +99,8 @@ static void a_good_run_counts_only_for_its_subject(void **state)
     check_ok(report(entries, "/a", "good", 0, start_us));
     check_ok(report(entries, "/typo", "failed", 0, start_us));
     json_auto_t *by_hand = runs_render(entries, start_us);
-    check_str(json_str(json_array_get(by_hand, 0), "good_subject"), "/a");
+    check_str(json_str(json_array_get(by_hand, 0), "subject"), "/typo");
+    check(json_is_null(json_object_get(json_array_get(by_hand, 0), "good_at")));
     check_ok(report(entries, "/typo", "started", HOUR_MS, start_us));
     json_auto_t *timed = runs_render(entries, start_us);
     check(json_is_null(json_object_get(json_array_get(timed, 0), "good_at")));

@@ -47,18 +47,19 @@ static char *plain_copy(const char *list, size_t size)
  * Lists that mix them have headings: "# BLAKE2B HASH" (Gentoo), "### B2SUMS:" (Clonezilla). */
 static const struct {
     const char *name; /* its letters and digits, without "sum" or "sums" */
-    bool known;
-} headings[] = {
-    {"md5", true},         {"sha1", true},        {"sha256", true},      {"sha512", true},
-    {"sha2256", true},     {"sha2512", true},     {"b2", false},         {"b3", false},
-    {"blake2", false},     {"blake2b", false},    {"blake2b256", false}, {"blake2b512", false},
-    {"blake2s", false},    {"blake2s256", false}, {"blake3", false},     {"sha3", false},
-    {"sha3256", false},    {"sha3512", false},    {"sha512256", false},  {"whirlpool", false},
-    {"rmd160", false},     {"ripemd160", false},  {"sm3", false},        {"streebog256", false},
-    {"streebog512", false}};
+    const char *algorithm;
+} headings[] = {{"md5", "md5"},           {"sha1", "sha1"},        {"sha256", "sha256"},
+                {"sha2256", "sha256"},    {"sha384", "sha384"},    {"sha2384", "sha384"},
+                {"sha512", "sha512"},     {"sha2512", "sha512"},   {"b2", "blake2b"},
+                {"blake2", "blake2b"},    {"blake2b", "blake2b"},  {"blake2b512", "blake2b"},
+                {"b3", "other"},          {"blake2b256", "other"}, {"blake2s", "other"},
+                {"blake2s256", "other"},  {"blake3", "other"},     {"sha224", "other"},
+                {"sha3", "other"},        {"sha3256", "other"},    {"sha3384", "other"},
+                {"sha3512", "other"},     {"sha512256", "other"},  {"whirlpool", "other"},
+                {"rmd160", "other"},      {"ripemd160", "other"},  {"sm3", "other"},
+                {"streebog256", "other"}, {"streebog512", "other"}};
 
-/* Sets *@known if the first word of @line names an algorithm. */
-static void read_heading(const char *line, bool *known)
+const char *checksums_algorithm(const char *line)
 {
     char word[24];
     size_t size = 0;
@@ -75,9 +76,38 @@ static void read_heading(const char *line, bool *known)
         }
         const char *rest = word + strlen(headings[n].name);
         if (*rest == 0 || strcmp(rest, "sum") == 0 || strcmp(rest, "sums") == 0) {
-            *known = headings[n].known;
+            return headings[n].algorithm;
         }
     }
+    return NULL;
+}
+
+const char *checksums_algorithm_of_list(const char *path)
+{
+    char name[48];
+    size_t end = strcspn(path, "?"), at = end;
+    while (at > 0 && path[at - 1] != '/' && end - at < sizeof(name) - 1) {
+        at--;
+    }
+    (void)snprintf(name, sizeof(name), "%.*s", (int)(end - at), path + at);
+    char *dot = strrchr(name, '.');
+    if (dot != NULL && (str_ieq(dot, ".txt") || str_ieq(dot, ".asc"))) {
+        *dot = 0;
+        dot = strrchr(name, '.');
+    }
+    const char *word = dot != NULL ? dot + 1 : name, *dash = strrchr(word, '-');
+    const char *algorithm = strchr(word, ' ') == NULL ? checksums_algorithm(word) : NULL;
+    if (algorithm == NULL && dash != NULL && strcasestr(dash, "sum") != NULL) {
+        return checksums_algorithm(dash); /* as in release-B2SUMS */
+    }
+    return algorithm;
+}
+
+/* Whether base/checksum.h has @algorithm, or none is named. */
+static bool is_known(const char *algorithm)
+{
+    return algorithm == NULL || str_ieq(algorithm, "md5") || str_ieq(algorithm, "sha1") ||
+           str_ieq(algorithm, "sha256") || str_ieq(algorithm, "sha512");
 }
 
 /* --- the search ----------------------------------------------------------------------------- */
@@ -88,6 +118,7 @@ struct search {
     size_t count, unknown_count, best_rank;
     bool ambiguous;
     struct checksum best;
+    const char *best_name;
 };
 
 static void read_line(struct search *s, char *line)
@@ -96,8 +127,9 @@ static void read_line(struct search *s, char *line)
     line += str_starts(line, "- ") ? 2 : 0; /* a signed text may escape any line (RFC 4880) */
     line += strspn(line, " \t\\");
     bool tagged = strspn(line, "0123456789abcdefABCDEF") < 2 * digest_size(DIGEST_MD5);
-    if (tagged && strstr(line, ") =") == NULL && strstr(line, ")=") == NULL) {
-        read_heading(line, &s->known);
+    if (tagged && strstr(line, ") =") == NULL && strstr(line, ")=") == NULL &&
+        checksums_algorithm(line) != NULL) {
+        s->known = is_known(checksums_algorithm(line));
     }
     const char *name = checksum_parse_line(line, &sum);
     if (name == NULL) {
@@ -111,22 +143,38 @@ static void read_line(struct search *s, char *line)
     s->count++;
     if (rank > s->best_rank) {
         s->best = sum;
+        s->best_name = name;
         s->best_rank = rank;
         s->ambiguous = false;
     }
     s->ambiguous = s->ambiguous || (rank == s->best_rank && strcmp(s->best.hex, sum.hex) != 0);
 }
 
-int checksums_find(const char *list, size_t size, const char *path, const char *where,
-                   struct checksum *out, struct err *err)
+static void show_name(const char *name, char out[CHECKSUMS_NAME])
 {
+    size_t size = strlen(name);
+    (void)str_copy(out, CHECKSUMS_NAME,
+                   name + (size < CHECKSUMS_NAME ? 0 : size - CHECKSUMS_NAME + 1));
+    for (char *c = out; *c != 0; c++) {
+        if (*c < ' ' || *c > '~') {
+            *c = '?';
+        }
+    }
+}
+
+int checksums_find(const struct checksums_list *list, const char *path, struct checksums_found *out,
+                   struct err *err)
+{
+    const char *where = list->where;
     size_t room = strlen(path) + 2;
-    char_auto_t *text = plain_copy(list, size), *rooted = malloc(room);
+    char_auto_t *text = plain_copy(list->text, list->size), *rooted = malloc(room);
     if (text == NULL || rooted == NULL) {
         return TSR_ENOMEM;
     }
     (void)snprintf(rooted, room, "/%s", path);
-    struct search s = {.path = rooted, .known = true};
+    struct search s = {.path = rooted,
+                       .best_name = "",
+                       .known = is_known(checksums_algorithm_of_list(list->name))};
     char *rest = NULL;
     for (char *line = strtok_r(text, "\r\n", &rest); line != NULL;
          line = strtok_r(NULL, "\r\n", &rest)) {
@@ -134,19 +182,22 @@ int checksums_find(const char *list, size_t size, const char *path, const char *
     }
     if (s.count == 0) {
         return err_set(err, TSR_EINVAL, "The file at %s is not a list of %schecksums.", where,
-                       s.unknown_count > 0 ? "MD5, SHA-1, SHA-256 or SHA-512 " : "");
+                       s.unknown_count > 0 || !s.known ? "MD5, SHA-1, SHA-256 or SHA-512 " : "");
     }
-    bool listed = s.best_rank >= sizeof(out->hex);
+    bool listed = s.best_rank >= sizeof(out->sum.hex);
     if (s.count > 1 && (!listed || s.ambiguous)) {
         return err_set(err, TSR_EINVAL, "The list at %s has %s for a file of this name.", where,
                        listed ? "different checksums" : "no checksum");
     }
-    *out = s.best;
+    *out = (struct checksums_found){.sum = s.best};
+    if (!listed && strcmp(s.best_name, "-") != 0) {
+        show_name(s.best_name, out->other_file);
+    }
     return 0;
 }
 
-int checksums_find_url(const char *list, size_t size, const char *url, const char *where,
-                       struct checksum *out, struct err *err)
+int checksums_find_url(const struct checksums_list *list, const char *url,
+                       struct checksums_found *out, struct err *err)
 {
     size_t url_size = strcspn(url, "?#");
     char_auto_t *path = calloc(1, url_size + 1);
@@ -156,5 +207,5 @@ int checksums_find_url(const char *list, size_t size, const char *url, const cha
     if (percent_decode(url, url_size, false, path) < 0) {
         memcpy(path, url, url_size);
     }
-    return checksums_find(list, size, path, where, out, err);
+    return checksums_find(list, path, out, err);
 }

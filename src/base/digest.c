@@ -8,6 +8,7 @@
 
 #include "base/sha256_pair.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/digest_blake2b.h"
 #include "tessera/base/digest_parts.h"
 #include "tessera/base/fips.h"
 
@@ -54,17 +55,30 @@ static void must(int rv)
     }
 }
 
-struct digest *digest_new(enum digest_kind kind)
+static struct digest *new_of(const EVP_MD *md)
 {
     struct digest *d = calloc(1, sizeof(*d));
     if (d == NULL) {
         return NULL;
     }
     d->ctx = EVP_MD_CTX_new();
-    if (d->ctx == NULL || EVP_DigestInit_ex(d->ctx, kind_md(kind), NULL) != 1) {
+    if (d->ctx == NULL || EVP_DigestInit_ex(d->ctx, md, NULL) != 1) {
         digest_free(d);
         return NULL;
     }
+    return d;
+}
+
+struct digest *digest_new(enum digest_kind kind)
+{
+    return new_of(kind_md(kind));
+}
+
+struct digest *digest_new_blake2b(void)
+{
+    EVP_MD *md = fetch("BLAKE2B-512");
+    struct digest *d = md != NULL ? new_of(md) : NULL;
+    EVP_MD_free(md);
     return d;
 }
 

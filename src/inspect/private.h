@@ -150,9 +150,6 @@ bool inspect_mbr_found(const uint8_t *sector);
 bool inspect_mbr_signed(const uint8_t *sector);
 /* Returns why other programs refuse this partition table, or NULL if they accept it. */
 const char *inspect_mbr_trouble(const uint8_t *sector);
-/* Returns a name for data that has none of the formats, for messages: "packed with gzip", "an HTML
- * page". NULL: it is unknown. @size of @head: up to INSPECT_HEAD. */
-const char *inspect_other_name(const uint8_t *head, size_t size);
 /* Does the data begin with a text that QEMU takes for a vmdk descriptor? @size: at most a
  * sector. */
 bool inspect_vmdk_text_found(const uint8_t *data, size_t size);

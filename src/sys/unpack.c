@@ -11,6 +11,7 @@
 #include "sys/decompress.h"
 #include "tessera/base/assert.h"
 #include "tessera/inspect/other.h"
+#include "tessera/sys/plain.h"
 
 enum { BETWEEN_BYTES = 1 << 18 };
 
@@ -22,10 +23,9 @@ struct unpack {
     struct unpack *inner;
     uint64_t size_max;
     /* of the outermost layer */
-    bool unchecked; /* `head` must still pass unpack_check_plain */
-    bool judged;    /* the output has ended, and was found good */
-    uint8_t head[UNPACK_HEAD];
-    size_t head_size;
+    bool must_be_plain;
+    bool judged; /* the output has ended, and was found good */
+    struct plain plain;
 
     size_t at, size; /* what `between` has for the inner layer, or for the caller */
     uint8_t between[BETWEEN_BYTES];
@@ -64,18 +64,6 @@ const char *unpack_name(enum unpack_kind kind)
 {
     static const char *const names[] = {"none", "gzip", "xz", "zstd", "bzip2", "tar", "zip"};
     return names[kind];
-}
-
-int unpack_check_plain(const void *head, size_t size, struct err *err)
-{
-    const char *is = inspect_packing(head, size);
-    if (is == NULL) {
-        return 0;
-    }
-    return err_set(err, TSR_EMEDIA,
-                   "What cannot be unpacked any further is %.*s: no guest can boot it. Unpack all "
-                   "its layers yourself, and upload the disk.",
-                   (int)strcspn(is, ":"), is);
 }
 
 static bool is_archive(enum unpack_kind kind)
@@ -121,7 +109,7 @@ size_t unpack_memory(const struct unpack *u)
 
 void unpack_demand_plain(struct unpack *u)
 {
-    u->unchecked = true;
+    u->must_be_plain = true;
 }
 
 void unpack_limit(struct unpack *u, uint64_t size_max)
@@ -255,13 +243,13 @@ static int layers_step(struct unpack *u, const void **in, size_t *in_size, bool 
     }
 }
 
-static int check_head(struct unpack *u, const void *out, size_t size, bool ended, struct err *err)
+/* An archive knows best why it gave nothing. */
+static int judge(struct unpack *u, struct err *err)
 {
-    size_t n = size < UNPACK_HEAD - u->head_size ? size : UNPACK_HEAD - u->head_size;
-    memcpy(u->head + u->head_size, out, n);
-    u->head_size += n;
-    u->unchecked = u->head_size < UNPACK_HEAD && !ended;
-    return u->unchecked ? 0 : unpack_check_plain(u->head, u->head_size, err);
+    struct extract *archive = archive_of(u);
+    tsr_assert(archive == NULL || extract_ended(archive));
+    int rv = archive != NULL ? extract_verdict(archive, err) : 0;
+    return rv == 0 && u->must_be_plain ? plain_end(&u->plain, err) : rv;
 }
 
 int unpack_step(struct unpack *u, const void **in, size_t *in_size, bool last, void *out,
@@ -270,19 +258,16 @@ int unpack_step(struct unpack *u, const void **in, size_t *in_size, bool last, v
     size_t given = *in_size;
     int rv = layers_step(u, in, in_size, last, out, out_size, err);
     bool ended = last && given == 0 && *out_size == 0 && !unpack_paused(u);
-    if (rv == 0 && u->unchecked) {
-        rv = check_head(u, out, *out_size, ended, err);
-    }
-    struct extract *archive = archive_of(u);
-    if (rv != 0 || archive == NULL || u->judged) {
+    if (rv != 0 || u->judged) {
         return rv;
     }
-    if (!ended) {
-        extract_unpacked(archive, out, *out_size);
-        return 0;
+    if (ended) {
+        rv = judge(u, err);
+        u->judged = rv == 0;
+        return rv;
     }
-    tsr_assert(extract_ended(archive));
-    rv = extract_verdict(archive, err);
-    u->judged = rv == 0;
-    return rv;
+    if (archive_of(u) != NULL) {
+        extract_unpacked(archive_of(u), out, *out_size);
+    }
+    return u->must_be_plain ? plain_write(&u->plain, out, *out_size, err) : 0;
 }

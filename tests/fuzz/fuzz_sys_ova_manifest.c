@@ -8,7 +8,7 @@ static struct ova_manifest *read_in_pieces(const uint8_t *data, size_t size, siz
 {
     struct ova_manifest *m = calloc(1, sizeof(*m));
     fuzz_check(m != NULL);
-    ova_manifest_begin(m, "vm/a.mf", true);
+    ova_manifest_begin(m, "vm/a.mf", (enum ova_manifest_kind)(size % (MANIFEST_NOTE + 1)));
     for (size_t at = 0; at < size; at += piece) {
         ova_manifest_write(m, data + at, size - at < piece ? size - at : piece);
     }

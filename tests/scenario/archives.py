@@ -126,7 +126,11 @@ def appliances(d):
         "a descriptor for each hypervisor": Case(zipped(("a.ovf", vm[1]), disk, ("b.ovf", vm[1])), vmdk, None, UEFI),
         "a CD before the disk": Case(tar(with_cd, large_cd, disk), vmdk, None, UEFI),
         "a small CD, the disk, its descriptor": Case(tar(cd, disk, with_cd), vmdk, None, UEFI),
-        "a disk that the descriptor omits": Case(tar(vm, ("e.raw", raw), disk), vmdk, None, UEFI),
+        "a disk that the descriptor omits": Case(tar(vm, ("e.raw", raw), disk), None, "more than one disk"),
+        "a disk that the descriptor calls a file": Case(tar(("vm.ovf", ovf("d.vmdk", "e")), disk, ("e", d["qcow2"].data)), None, "more than one disk"),
+        "a floppy, and a CD that the descriptor omits": Case(tar(("vm.ovf", ovf("d.vmdk", "a.flp")), ("a.flp", raw.ljust(1440 << 10)), cd, disk),
+                                                             vmdk, None, UEFI),
+        "a disk that is a hard link": Case(tar(vm, ("x.vmdk", vmdk.data), ("d.vmdk", Link("x.vmdk", tarfile.LNKTYPE))), None, "only a link to x.vmdk"),
         "a sum of all chunks": Case(tar(chunked, *parts, ("vm.mf", manifest(*parts, ("d.raw", raw)))), d["raw"], None, UEFI),
         "a wrong sum of all chunks": Case(tar(chunked, *parts, ("vm.mf", manifest(*parts, ("d.raw", b"")))), None, "d.raw is damaged"),
         "a large CD, the disk, its descriptor": Case(tar(large_cd, disk, with_cd), None, "Put it first"),
@@ -141,6 +145,73 @@ def appliances(d):
         "an unknown checksum": Case(tar(vm, ("vm.mf", manifest(disk, algo="sha3_256")), disk), None, "is no MD5"),
         "hundreds of descriptors": Case(zipped(*((f"{n}.ovf", vm[1]) for n in range(300)), disk), None, "more than 16 descriptors"),
         "an OVA in a zip": Case(zipped(("vm.ova", tar(vm, disk))), None, "vm.ova is an OVA")}
+
+
+def described_disks(d):
+    """Only its descriptor can show that some bytes are not the raw disk."""
+    raw, vmdk, half = d["raw"].data, d["vmdk"].data, d["raw"].data[:1 << 19]
+    stream, sparse = (f'ovf:format="http://www.vmware.com/interfaces/specifications/vmdk.html#{kind}"' for kind in ("streamOptimized", "sparse"))
+    in_gib = 'ovf:capacity="{}" ovf:capacityAllocationUnits="byte * 2^30"'
+    rows = {"half the capacity": (half[512:], {}, f'ovf:capacity="{len(raw)}"', None, "less than the capacity"),
+            "half the capacity and the partitions": (half, {"size": len(half)}, f'ovf:capacity="{len(raw)}"', None, "less than the capacity"),
+            "less than a capacity in GiB": (raw, {}, in_gib.format(2), None, "less than the capacity"),
+            "its capacity": (raw, {}, f'ovf:capacity="{len(raw)}"', d["raw"], None),
+            "a capacity that oVirt has rounded up": (raw, {}, f"{in_gib.format(1)} {sparse}", d["raw"], None),
+            "its size and room to grow": (raw, {"size": len(raw)}, in_gib.format(8), d["raw"], None),
+            "a variable capacity": (raw, {}, in_gib.format("${size}"), d["raw"], None),
+            "tables and room to grow": (vmdk, {}, f"{in_gib.format(8)} {stream}", d["vmdk"], None),
+            "a lost VMDK header": (bytes(512) + vmdk[512:], {}, stream, None, "is no VMDK"),
+            "no qcow2 header": (raw, {}, 'ovf:format="http://www.gnome.org/~markmc/qcow-image-format.html"', None, "is no qcow2")}
+    return {f"a described disk with {name}": Case(tar(("vm.ovf", ovf(("d", file_has), disk_has=disk_has)), ("d", data)), disk, words, UEFI)
+            for name, (data, file_has, disk_has, disk, words) in rows.items()}
+
+
+def checksum_lists(d):
+    """Each list is tried with the disk's checksum and with another one, and half of them come before the disk."""
+    disk, cases = ("d.vmdk", d["vmdk"].data), {}
+    rows = (("SHA256", "sha256", "{}  d.vmdk"), ("d.vmdk.DIGESTS", "sha512", "# SHA512 HASH\n{}  build/7.vmdk"),
+            ("SHA256SUMS.asc", "sha256", "-----BEGIN PGP SIGNED MESSAGE-----\nHash: SHA512\n\n{} *d.vmdk\n-----BEGIN PGP SIGNATURE-----"),
+            ("README", "sha1", "Read me.\n" * 9999 + "x" * 70_000 + "\n\n    {}  ./d.vmdk\n"), ("SHA384SUMS", "sha384", "{}  d.vmdk"),
+            ("B2SUMS", "blake2b", "{}  d.vmdk"), ("hashes.txt", "blake2b", "{}  d.vmdk"), ("d.sha256", "sha256", "{}"),
+            ("checksum.md5", "md5", "{}  -"), ("d.vmdk.sha256", "sha256", "{}  build-17.vmdk"), ("release.yaml", "sha256", "d.vmdk: {}"),
+            ("verify.txt", "sha256", "Algorithm Hash Path\r\nSHA256    {}    C:\\out\\d.vmdk\r\n"),
+            ("inventory", "md5", "".join(f"{n:032}  usr/{n}\n" for n in range(12_000)) + "{}  d.vmdk"))
+    for n, (name, algo, text) in enumerate(rows):
+        for data, outcome in ((disk[1], (d["vmdk"],)), (b"other", (None, "is damaged"))):
+            files = (disk, (name, text.format(hashlib.new(algo, data).hexdigest()).encode("utf-16" if name == "verify.txt" else "utf-8")))
+            cases[f"{algo} in {name}, {'right' if outcome[0] else 'wrong'}"] = Case(tar(*files[::1 if n % 2 else -1]), *outcome)
+    sha3 = ("SHA3-256SUMS", f"{hashlib.sha3_256(disk[1]).hexdigest()}  d.vmdk".encode())
+    readme = ("README", b"Read me.")
+    no_sums = f"{'0' * 32}  usr/share/README\nd.vmdk {'1' * 40}\n{'2' * 64}\nRSA-SHA256(d.vmdk)= {'3' * 512}\n".encode()
+    return {**cases,
+            "only an unknown list": Case(tar(disk, sha3), None, "is no MD5"),
+            "an unknown list and a known one": Case(tar(sha3, disk, ("SHA256SUMS", manifest(disk))), d["vmdk"]),
+            "digits that are no checksums of these files": Case(tar(disk, readme, ("build.log", no_sums)), d["vmdk"]),
+            "the list of a form that was left out": Case(tar(disk, ("d.vmdk.sha256", b"0" * 64 + b"  d.vmdk.xz")), d["vmdk"]),
+            "the nameless sum of another file": Case(tar(disk, ("d.txt", b"a"), ("d.md5", hashlib.md5(b"a").hexdigest().encode())), d["vmdk"]),
+            "a disk that is named like a list": Case(tar(("b2", disk[1])), d["vmdk"])}
+
+
+def second_disks(d):
+    raw, noise = d["raw"].data, random.Random(1).randbytes(1 << 17)
+    btrfs = bytes(0x10040) + b"_BHRfS_M"
+    seconds = (("sdb.dd", noise), ("disk1", noise), ("data.bin", noise), ("disk1.gz", gzip.compress(noise, 1)), ("home.fs", btrfs))
+    firmware = (("OVMF_CODE.img", bytes(40) + b"_FVH" + noise[44:]), ("bios.bin", noise), ("vm.nvram", noise), ("Image", b"MZ" + noise[2:]),
+                ("installer", noise[1:]), ("padding", bytes(1 << 17)))
+    return {**{f"a second disk {name}": Case(tar(("disk0.raw", raw), (name, data)), None, name) for name, data in seconds},
+            "firmware and other files": Case(tar(*firmware, ("disk0.raw", raw)), d["raw"])}
+
+
+def no_disks(d):
+    whole, page = zipped(("d.raw", d["raw"].data)), b"<!DOCTYPE html><html>Please log in"
+    return {"the last part of a split zip": Case(whole[9000:-18] + b"\2" + whole[-17:], None, "the last part of a split zip"),
+            "a zip that extracts itself": Case(b"MZ" + bytes(5000) + whole, None, "behind other data"),
+            "a signed one, compressed": Case(gzip.compress(b"MZ" + bytes(5000) + whole + b"signature" * 999, 1), None, "behind other data"),
+            "an empty tar": Case(tar(), None, "an empty tar"),
+            "an empty tar.gz": Case(gzip.compress(tar()), None, "an empty tar"),
+            "an empty gz": Case(gzip.compress(b""), None, "it is empty"),
+            "a page": Case(page, None, "an HTML page"),
+            "a compressed page": Case(gzip.compress(page), None, "an HTML page")}
 
 
 def split_disks(d):
@@ -195,7 +266,8 @@ def other_archives(d, folder):
 
 
 def table(disks, folder):
-    return {**appliances(disks), **split_disks(disks), **other_archives(disks, folder)}
+    return {**appliances(disks), **described_disks(disks), **checksum_lists(disks), **second_disks(disks), **no_disks(disks),
+            **split_disks(disks), **other_archives(disks, folder)}
 
 
 class Appliance:

@@ -4,6 +4,7 @@
 usage: test_archives.py [SEED...]     only these generated archives
 """
 import concurrent.futures
+import gzip
 import hashlib
 import http.server
 import os
@@ -59,6 +60,34 @@ def check_formats(results, pool, routes, disks):
         results.check(f"{source} {' '.join(options)} is refused", image is None and "does not match" in said, said)
 
 
+def check_reasons(results, routes, disks):
+    """What the command says of a refusal, and its exit code."""
+    data, sums = disks["raw"].data, routes.path + ".sums"
+    right, wrong = hashlib.sha256(data).hexdigest(), "1" * 64
+    Vendor.files.update({"d.raw": data, "OTHER": f"{wrong}  e.raw".encode(), "B2SUMS": f"{hashlib.blake2b(data).hexdigest()}  d.raw".encode(),
+                         "empty.tar": archives.tar()})
+    for path, content in ((routes.path, data), (sums, Vendor.files["OTHER"])):
+        with open(path, "wb") as f:
+            f.write(content)
+    rows = ((("--sha256", wrong), 1, (right, wrong)), (("--checksum-url", f"{routes.web}/OTHER"), 1, ("another file: e.raw",)),
+            (("--checksum-url", sums), 1, ("another file: e.raw",)), (("--checksum-url", f"{routes.web}/B2SUMS"), 1, ("not a list of MD5",)),
+            (("--checksum-url", ""), 2, ("takes the URL",)))
+    for options, code, words in rows:
+        got = [routes.tessera("image", "upload", source, *options) for source in (routes.path, f"{routes.web}/d.raw")]
+        results.check(f"{options[0]}: {words[0]}", all(c == code and all(w in said for w in words) for c, _, said in got), got)
+    results.equal("a refusal exits with 3, and a failed import with 1",
+                  [routes.tessera("image", "upload", source, "--unpack", data=archives.tar())[0] for source in ("-", f"{routes.web}/empty.tar")], [3, 1])
+
+
+def check_quota(cluster, results, routes, disks):
+    raw = disks["raw"].data
+    Vendor.files.update({"sparse.tar": archives.sparse_tar("d.raw", 900 << 30, raw[:512]) + bytes(1024), "long.gz": gzip.compress(raw + bytes(32 << 20), 1)})
+    cluster.tessera(cluster.names()[0], "quota", "set", "--default", "image_size_total=4")
+    for name, words in (("sparse.tar", f"needs {900 << 10}."), ("long.gz", "only its data so far")):
+        image, said = upload(routes, f"{routes.web}/{name}", "--unpack")
+        results.check(f"{name} over the quota: {words}", image is None and words in said, said)
+
+
 def check_conversion(results, disks):
     Vendor.files.update({f"{name}.zip": archives.zipped(("disk", disk.data)) for name, disk in disks.items()})
     settings = {**SETTINGS, "raw_strict": "yes", "import_convert": "raw"}
@@ -79,10 +108,12 @@ def body(cluster, results):
         for name, case in archives.table(disks, cluster.dir).items():
             check_case(results, pool, routes, name, case)
         check_formats(results, pool, routes, disks)
+        check_reasons(results, routes, disks)
         results.equal("refusals leave no image", client.list("limit=1000"), [])
         late = archives.tar(("d.raw", disks["raw"].data), ("vm.ovf", archives.ovf("d.raw")))
         image, said = upload(routes, "-", "--unpack", "--property", "hw_disk_bus=virtio", data=late)
         results.equal("a late descriptor keeps the user's properties", described(routes, image)[3:] if image else said, ("uefi", "virtio"))
+        check_quota(cluster, results, routes, disks)
     check_conversion(results, disks)
 
 

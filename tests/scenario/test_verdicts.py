@@ -289,7 +289,7 @@ def check_labels(results, routes, folder):
     ovf, compressed = ("--container-format", "ovf"), ("--container-format", "compressed")
     rows = (("is missing", qcow2[:-150_000], "qcow2", ovf), ("does not match", stream, "qcow2", ovf), (None, qcow2, "qcow2", ovf),
             (None, gz, "qcow2", compressed), ("is bare", gz, None, (*compressed, "--unpack")),
-            ("lzma: no guest", lzma.compress(qcow2, lzma.FORMAT_ALONE, preset=0), None, ("--unpack",)),
+            ("remains is packed with lzma", lzma.compress(qcow2, lzma.FORMAT_ALONE, preset=0), None, ("--unpack",)),
             ("all its layers", gzip.compress(gz, 1), None, ("--unpack",)))
     for words, data, disk_format, options in rows:
         got = [route(data, disk_format, "--strict", *options) for route in (routes.file, routes.pipe)]

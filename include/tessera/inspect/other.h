@@ -12,5 +12,7 @@ bool inspect_is_text(const uint8_t *head, size_t size);
 bool inspect_is_tar(const uint8_t *head, size_t size);
 /* What compressed data or an archive is: "packed with lz4", "a 7z archive". NULL: it is neither. */
 const char *inspect_packing(const uint8_t *head, size_t size);
+/* What data is that users often take for a disk: "packed with gzip", "an HTML page". Or NULL. */
+const char *inspect_other_name(const uint8_t *head, size_t size);
 
 #endif

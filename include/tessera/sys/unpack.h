@@ -27,14 +27,11 @@ enum { UNPACK_HEAD = 512 }; /* the bytes that reveal the kind */
 /* Of data that begins with @head. */
 enum unpack_kind unpack_detect(const void *head, size_t size);
 const char *unpack_name(enum unpack_kind kind);
-/* TSR_EMEDIA if data that begins with @head is compressed or an archive, of whatever kind. For one
- * who has asked for a disk, that is a refusal once nothing more can be unpacked. */
-int unpack_check_plain(const void *head, size_t size, struct err *err);
 
 /* TSR_ENOMEM. */
 int unpack_new(enum unpack_kind kind, struct unpack **out);
 void unpack_free(struct unpack *u); /* NULL is fine */
-/* Before the first step: the output must pass unpack_check_plain. */
+/* Before the first step: the output must pass the check of sys/plain.h. */
 void unpack_demand_plain(struct unpack *u);
 /* Before the first step: an archive that announces a larger disk is refused with TSR_ETOOBIG. */
 void unpack_limit(struct unpack *u, uint64_t size_max);

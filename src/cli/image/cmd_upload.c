@@ -508,9 +508,7 @@ static int describe(struct source *s, const char *name, const char *format, cons
 /* A file that is not packed keeps the advantages of a file. */
 static void unpack_begin(struct source *s)
 {
-    char head[UNPACK_HEAD];
-    ssize_t n = s->size >= 0 ? pread(s->fd, head, sizeof(head), 0) : -1;
-    if (n < 0 || unpack_check_plain(head, (size_t)n, &(struct err){0}) != 0) {
+    if (s->size < 0 || !unpacked_is_plain_file(s->fd, s->size)) {
         vendor_sum_begin(&s->sum);
         s->unpacked = unpacked_new(s->fd, s->sum.digest);
         s->size = s->begin = -1;

@@ -216,6 +216,11 @@ int from_url_import(struct cli *cli, const struct upload_options *import, json_t
         vendor_sum_look_up(import->sum, import->source) != CLI_OK) {
         return CLI_FAILED;
     }
+    if (import->sum->other_file[0] != 0) { /* the host gets only the digits, and cannot say so */
+        (void)fprintf(stderr,
+                      "tessera: warning: the list's only checksum is for another file: %s\n",
+                      import->sum->other_file);
+    }
     int rv =
         utf8_valid(import->source, strlen(import->source)) ? cli_connect_image(cli) : CLI_USAGE;
     if (rv != CLI_OK || (rv = fields_resolve(cli, fields)) != CLI_OK) {

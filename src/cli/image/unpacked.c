@@ -9,6 +9,8 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/digest.h"
 #include "tessera/base/need.h"
+#include "tessera/base/scoped.h"
+#include "tessera/sys/plain.h"
 
 struct unpacked {
     int fd;
@@ -17,6 +19,7 @@ struct unpacked {
     struct unpack *unpack; /* NULL: the data is not packed */
     const void *next;      /* the rest of `input` */
     size_t left;
+    struct plain plain; /* of data that is not packed */
     char input[1 << 18];
 };
 
@@ -71,12 +74,32 @@ bool unpacked_was_packed(const struct unpacked *u)
     return u->unpack != NULL;
 }
 
+static bool is_plain_part(struct plain *plain, int fd, int64_t at, int64_t end)
+{
+    char_auto_t *data = tsr_need(malloc(PLAIN_TAIL));
+    size_t size = (size_t)(end - at);
+    return pread(fd, data, size, at) == (ssize_t)size &&
+           plain_write(plain, data, size, &(struct err){0}) == 0;
+}
+
+bool unpacked_is_plain_file(int fd, int64_t size)
+{
+    struct plain *plain = tsr_need(calloc(1, sizeof(*plain)));
+    int64_t head_end = size < PLAIN_HEAD ? size : PLAIN_HEAD;
+    int64_t tail_at = size - PLAIN_TAIL > head_end ? size - PLAIN_TAIL : head_end;
+    bool is_plain = is_plain_part(plain, fd, 0, head_end) &&
+                    is_plain_part(plain, fd, tail_at, size) &&
+                    plain_end(plain, &(struct err){0}) == 0;
+    free(plain);
+    return is_plain;
+}
+
 static int begin(struct unpacked *u, struct err *err)
 {
     enum unpack_kind kind = unpack_detect(u->input, u->left);
     u->begun = true;
     if (kind == UNPACK_NONE) {
-        return unpack_check_plain(u->input, u->left, err);
+        return 0;
     }
     if (unpack_new(kind, &u->unpack) != 0) {
         return err_set(err, TSR_ENOMEM, "%s", err_text(TSR_ENOMEM));
@@ -99,7 +122,12 @@ static int fill(struct unpacked *u, struct err *err)
         u->ended = n == 0;
         u->left += (size_t)n;
     }
-    return u->begun ? 0 : begin(u, err);
+    int rv = u->begun ? 0 : begin(u, err);
+    if (rv != 0 || u->unpack != NULL) {
+        return rv;
+    }
+    rv = plain_write(&u->plain, u->input, u->left, err);
+    return rv == 0 && u->ended ? plain_end(&u->plain, err) : rv;
 }
 
 long unpacked_read(struct unpacked *u, void *data, size_t size, struct err *err)

@@ -23,5 +23,7 @@ int unpacked_add_hardware(struct cli *cli, const struct unpacked *u, const json_
                           const char *id);
 /* This is known after the first read. */
 bool unpacked_was_packed(const struct unpacked *u);
+/* Whether a file of @size bytes has nothing to unpack, and nothing that unpacked_read refuses. */
+bool unpacked_is_plain_file(int fd, int64_t size);
 
 #endif

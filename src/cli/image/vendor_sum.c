@@ -16,6 +16,7 @@
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
+#include "tessera/base/version.h"
 #include "tessera/sys/http_client.h"
 
 enum { REDIRECTS_MAX = 5, LIST_MS = 120000, LOCATION_MAX = 4096 };
@@ -37,6 +38,10 @@ bool vendor_sum_take(struct cli *cli, struct vendor_sum *out)
     };
     out->list = cli_option(cli, "--checksum-url");
     out->option = out->list != NULL ? "--checksum-url" : NULL;
+    if (out->list != NULL && out->list[0] == 0) {
+        (void)fputs("tessera: --checksum-url takes the URL or the path of a list\n", stderr);
+        return false;
+    }
     for (size_t n = 0; n < array_len(options); n++) {
         struct checksum sum;
         const char *name = options[n].name, *algo = options[n].algo, *text = cli_option(cli, name);
@@ -87,10 +92,14 @@ static int read_list(const char *path, struct buf *out)
  * cloud's, so it gets no token, and the cloud's authority does not apply. */
 static int get(char **url, struct buf *out, bool *moved_out, struct err *err)
 {
-    char location[LOCATION_MAX];
+    char location[LOCATION_MAX], agent[128];
+    const char *const headers[] = {agent}; /* some servers refuse clients without a name */
+    (void)snprintf(agent, sizeof(agent), "User-Agent: Tessera/%s", tsr_version);
     const char *bundle = getenv("CURL_CA_BUNDLE");
     struct http_client_reply reply;
     struct http_client_request request = {.url = *url,
+                                          .headers = headers,
+                                          .header_count = array_len(headers),
                                           .ca_file = bundle != NULL && *bundle != 0 ? bundle : NULL,
                                           .proxy_from_environment = true,
                                           .timeout_ms = LIST_MS,
@@ -135,25 +144,26 @@ static int download_list(const char *first_url, struct buf *out)
 
 int vendor_sum_look_up(struct vendor_sum *v, const char *source)
 {
-    buf_auto_t list = {0};
-    struct checksum sum;
+    buf_auto_t text = {0};
+    struct checksums_found found;
     struct err err = {0};
     if (v->list == NULL) {
         return CLI_OK;
     }
-    int rv = from_url_is_web(v->list) ? download_list(v->list, &list) : read_list(v->list, &list);
+    int rv = from_url_is_web(v->list) ? download_list(v->list, &text) : read_list(v->list, &text);
     if (rv != CLI_OK) {
         return rv;
     }
-    rv = from_url_is_web(source)
-             ? checksums_find_url(list.data, list.size, source, v->option, &sum, &err)
-             : checksums_find(list.data, list.size, source, v->option, &sum, &err);
+    struct checksums_list list = {text.data, text.size, v->list, v->option};
+    rv = from_url_is_web(source) ? checksums_find_url(&list, source, &found, &err)
+                                 : checksums_find(&list, source, &found, &err);
     if (rv != 0) {
         (void)fprintf(stderr, "tessera: %s\n", err.msg[0] != 0 ? err.msg : err_text(rv));
         return CLI_FAILED;
     }
     v->list = NULL;
-    expect(v, &sum);
+    memcpy(v->other_file, found.other_file, sizeof(v->other_file));
+    expect(v, &found.sum);
     return CLI_OK;
 }
 
@@ -171,10 +181,19 @@ static enum digest_kind kind_of(const struct vendor_sum *v)
 
 static int compare(const struct vendor_sum *v, const char *hex, struct err *err)
 {
-    return strcmp(hex, v->hex) == 0
-               ? 0
-               : err_set(err, TSR_ECORRUPT, "the data does not match the checksum: its %s is %s",
-                         v->algo, hex);
+    enum { SHOWN = 64 }; /* a message has no room for two whole SHA-512 */
+    if (strcmp(hex, v->hex) == 0) {
+        return 0;
+    }
+    if (v->other_file[0] != 0) {
+        return err_set(err, TSR_ECORRUPT,
+                       "the data does not match the list's only checksum, which is for another "
+                       "file: %s",
+                       v->other_file);
+    }
+    return err_set(err, TSR_ECORRUPT,
+                   "the data does not match the checksum: its %s is %s, and not %.*s%s", v->algo,
+                   hex, SHOWN, v->hex, strlen(v->hex) > SHOWN ? "..." : "");
 }
 
 int vendor_sum_check_file(const struct vendor_sum *v, int fd, int64_t size, const char *path,

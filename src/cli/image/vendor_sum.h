@@ -5,6 +5,7 @@
 #define CLI_IMAGE_VENDOR_SUM_H
 
 #include "cli/cli.h"
+#include "tessera/base/checksums.h"
 #include "tessera/base/digest.h"
 #include "tessera/base/err.h"
 
@@ -14,7 +15,8 @@ struct vendor_sum {
     const char *list;   /* a URL or a path, until the list has been read */
     const char *algo;   /* NULL: no checksum is known */
     char hex[2 * DIGEST_MAX + 1];
-    struct digest *digest; /* of the data so far */
+    char other_file[CHECKSUMS_NAME]; /* see checksums_found */
+    struct digest *digest;           /* of the data so far */
 };
 
 /* Takes --sha256, --sha512, --checksum and --checksum-url. False: they are wrong, as it says. */

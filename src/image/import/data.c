@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "image/import/job.h"
+#include "image/upload/ledger.h"
 #include "tessera/base/log.h"
 
 /* --- what the pipeline reports -------------------------------------------------------------- */
@@ -11,6 +12,22 @@
 static void on_drain(void *arg)
 {
     import_job_run(arg, import_data_continue);
+}
+
+/* Whether the job knows more about a failure than its pipeline, and has put that into @err. */
+static bool explain(struct import_job *job, int status, struct err *err)
+{
+    if (status == TSR_ETOOBIG && job->unpack.announced > 0) {
+        return quota_check(job->ctx, job->id, job->unpack.announced, err) == TSR_ETOOBIG;
+    }
+    if (status != TSR_EINVAL || job->other_file[0] == 0 || job->image.signature.size > 0) {
+        return false;
+    }
+    (void)err_set(err, status,
+                  "The data does not have the only checksum of the list at checksum_url, which is "
+                  "for another file: %s.",
+                  job->other_file);
+    return true;
 }
 
 /* If import.finish is refused for one of these reasons, the import is not this job's any more. */
@@ -21,7 +38,8 @@ static void on_fail(void *arg, int status, const struct err *err)
                                         status == TSR_ECONFLICT || status == TSR_ECANCELED)) {
         import_job_end(job);
     } else {
-        import_job_check_data(job, status, err);
+        struct err better = {0};
+        import_job_check_data(job, status, explain(job, status, &better) ? &better : err);
     }
 }
 
@@ -164,7 +182,7 @@ bool import_data_write(struct import_job *job, const void *data, size_t size)
     size_t known = import_replay_skip(&job->received, &job->replay.verified, size);
     (void)pipeline_receive(job->pipeline, (const char *)data + known, size - known);
     bool plain = u->detected && u->stream == NULL;
-    int rv = plain ? import_data_store(job, data, size) : buf_append(&u->in, data, size);
+    int rv = plain ? import_unpack_pass(job, data, size, &err) : buf_append(&u->in, data, size);
     if (rv == 0 && !u->detected && u->in.size >= UNPACK_HEAD) {
         rv = import_unpack_detect(job, &err);
     }
@@ -179,5 +197,8 @@ int import_data_end(struct import_job *job, struct err *err)
 {
     job->eof = true;
     int rv = job->unpack.detected ? 0 : import_unpack_detect(job, err);
+    if (rv == 0 && job->unpack.plain != NULL) {
+        rv = plain_end(job->unpack.plain, err);
+    }
     return rv != 0 ? rv : import_data_continue(job, err);
 }

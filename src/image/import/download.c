@@ -227,7 +227,8 @@ static int checksums_reply(struct import_job *job, int status, const char *error
                            const struct http_fetch_result *reply, struct err *err)
 {
     const struct import_download *d = &job->download;
-    struct checksum sum;
+    struct checksums_list list = {d->body.data, d->body.size, job->checksum_url, "checksum_url"};
+    struct checksums_found found;
     if (d->too_long) {
         return err_set(err, TSR_EINVAL, "The file at checksum_url is larger than 1 MiB.");
     }
@@ -238,11 +239,12 @@ static int checksums_reply(struct import_job *job, int status, const char *error
         }
         return 0;
     }
-    int rv = checksums_find_url(d->body.data, d->body.size, job->url, "checksum_url", &sum, err);
+    int rv = checksums_find_url(&list, job->url, &found, err);
     if (rv != 0) {
         return rv;
     }
-    rv = verifier_digests_parse(sum.algo, sum.hex, NULL, &job->digests, err);
+    memcpy(job->other_file, found.other_file, sizeof(job->other_file));
+    rv = verifier_digests_parse(found.sum.algo, found.sum.hex, NULL, &job->digests, err);
     if (rv != 0) {
         return rv;
     }

@@ -40,6 +40,7 @@ static void job_free(struct task *task)
     json_decref(job->start);
     import_convert_free(job);
     import_replay_free(&job->replay);
+    free(job->unpack.plain);
     buf_free(&job->unpack.in);
     buf_free(&job->unpack.out);
     buf_free(&job->download.body);

@@ -4,12 +4,14 @@
 
 #include "image/upload/ledger.h"
 #include "image/upload/pipeline.h"
+#include "tessera/base/checksums.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/checksums.h"
 #include "tessera/base/list.h"
 #include "tessera/image/import.h"
 #include "tessera/image/import_turns.h"
 #include "tessera/sys/http_fetch.h"
+#include "tessera/sys/plain.h"
 #include "tessera/sys/unpack.h"
 
 enum { SHARE_MS = 500 };    /* until a project that has its share of threads asks again */
@@ -107,6 +109,8 @@ struct import_unpack {
     bool detected;            /* it is known whether the data is packed */
     enum unpack_kind kind;
     struct unpack *stream; /* NULL: there is nothing to unpack, or nothing more */
+    struct plain *plain;   /* of data that was to be unpacked, but is not packed; or NULL */
+    int64_t announced;     /* see unpack_size */
     struct buf in, out;
     size_t consumed;    /* of `in` */
     bool last, stalled; /* the step has the end of the input; it has used and produced nothing */
@@ -150,6 +154,7 @@ struct import_job {
     enum import_kind kind;
     char *url, *checksum_url;        /* each may be NULL */
     struct expected_digests digests; /* of the data as it arrives */
+    char other_file[CHECKSUMS_NAME]; /* see checksums_found */
     struct err invalid; /* why the import fails as soon as it runs; code 0: no reason is known */
     /* What the image's owner may know of the failure, without the source. NULL: nothing. It is
      * `failure.msg` for failures whose own text does not name the source. */
@@ -254,6 +259,8 @@ import_step import_data_end;
 void import_data_close(struct import_job *job);
 /* Decides by job->unpack.in whether the data must be unpacked. If not, it stores these bytes. */
 import_step import_unpack_detect;
+/* Stores data that is not unpacked. */
+int import_unpack_pass(struct import_job *job, const void *data, size_t size, struct err *err);
 /* Blocking. TSR_ENOMEM. */
 int import_unpack_open(struct import_job *job, struct unpack **out);
 /* Unpacks and stores some of job->unpack.in, and calls import_data_continue afterwards. */

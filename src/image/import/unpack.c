@@ -4,6 +4,7 @@
  * quota as it grows. The part of it that takes room on disks is also compared with the input.
  *
  * Signed data is stored as it is, because the signature is for these bytes. */
+#include <stdlib.h>
 #include <string.h>
 
 #include "image/import/job.h"
@@ -12,6 +13,12 @@
 
 enum { STEP_BYTES = 1 << 20, BLOCK_BYTES = 4096 };
 #define FREE_BYTES (UINT64_C(64) << 20) /* any data may unpack to this much */
+
+int import_unpack_pass(struct import_job *job, const void *data, size_t size, struct err *err)
+{
+    int rv = job->unpack.plain != NULL ? plain_write(job->unpack.plain, data, size, err) : 0;
+    return rv != 0 ? rv : import_data_store(job, data, size);
+}
 
 int import_unpack_detect(struct import_job *job, struct err *err)
 {
@@ -22,12 +29,13 @@ int import_unpack_detect(struct import_job *job, struct err *err)
     bool possible = !is_signed && strcmp(image->declared.container_format, "bare") == 0;
     bool wanted = u->required || (possible && !u->forbidden && job->ctx->import->decompress);
     u->detected = true;
-    if (kind == UNPACK_NONE && u->required &&
-        unpack_check_plain(u->in.data, u->in.size, err) != 0) {
-        return err->code;
+    free(u->plain);
+    u->plain = NULL;
+    if (kind == UNPACK_NONE && u->required && (u->plain = calloc(1, sizeof(*u->plain))) == NULL) {
+        return TSR_ENOMEM;
     }
     if (kind == UNPACK_NONE || !wanted) {
-        int rv = import_data_store(job, u->in.data, u->in.size);
+        int rv = import_unpack_pass(job, u->in.data, u->in.size, err);
         buf_free(&u->in);
         return rv;
     }
@@ -96,6 +104,7 @@ static int store_output(struct import_job *job, struct err *err)
 {
     struct import_unpack *u = &job->unpack;
     unsigned long long ratio_max = job->ctx->import->decompress_max;
+    u->announced = unpack_size(u->stream);
     if (u->nonzero > FREE_BYTES && u->nonzero / ratio_max > job->received) {
         return err_set(err, TSR_ETOOBIG,
                        "The compressed data unpacks to more than %llu times its size.", ratio_max);

@@ -94,6 +94,10 @@ static void refused(struct reservation *r, int status, const struct err *err)
     meta_view_close(view);
     if (r->refusals++ < allowed) {
         timer_start(&r->timer, AGAIN_MS);
+    } else if (status == TSR_ETOOBIG) {
+        struct err so_far = {0};
+        (void)err_set(&so_far, status, "%s That counts only its data so far.", err->msg);
+        r->on_refused(r->arg, status, &so_far);
     } else {
         r->on_refused(r->arg, status, err);
     }

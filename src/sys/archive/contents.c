@@ -3,6 +3,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "sys/archive/verdict.h"
 
@@ -57,11 +58,12 @@ bool contents_is_disk(const struct contents *c, const struct member *m)
     return c->ovf.file_count == 0 || contents_is_referenced(c, m);
 }
 
-/* Hashing with every algorithm is slow, so a manifest that came first decides for large files. */
+/* Hashing with every algorithm is slow, so the manifest of an OVA decides for large files if it
+ * came first. Lists do not, because they often come in several algorithms. */
 static unsigned lasting_sums(const struct contents *c, const struct member *m,
                              const struct name *name, unsigned otherwise)
 {
-    bool listed = ova_manifest_algos(&c->manifest, &m->name) != 0;
+    bool listed = ova_manifest_lists(&c->manifest, &m->name);
     unsigned algos = ova_manifest_algos(&c->manifest, name);
     return listed ? algos : algos | otherwise;
 }
@@ -144,6 +146,21 @@ static int make_room(struct contents *c, struct err *err)
     return 0;
 }
 
+static bool has_checksums(const struct member *m)
+{
+    return m->role == MEMBER_MANIFEST || m->role == MEMBER_LIST || m->note;
+}
+
+static void count_changes(struct member *m, const char *data, size_t size)
+{
+    if (size == 0 || memcmp(data, data + 1, size - 1) == 0) {
+        return;
+    }
+    for (size_t n = 1; n < size && m->changes < MEMBER_CHANGES; n++) {
+        m->changes += data[n] != data[n - 1];
+    }
+}
+
 static int begin_reader(struct contents *c, const struct member *m, const char *path,
                         const void *head, size_t size, struct err *err)
 {
@@ -152,8 +169,11 @@ static int begin_reader(struct contents *c, const struct member *m, const char *
             return contents_refuse(err, "it has more than %d descriptors", DESCRIPTORS_MAX);
         }
         ovf_begin(&c->ovf, path);
-    } else if (m->role == MEMBER_MANIFEST || m->role == MEMBER_LIST) {
-        ova_manifest_begin(&c->manifest, path, m->role == MEMBER_MANIFEST);
+    } else if (has_checksums(m)) {
+        ova_manifest_begin(&c->manifest, path,
+                           m->note                  ? MANIFEST_NOTE
+                           : m->role == MEMBER_LIST ? MANIFEST_LIST
+                                                    : MANIFEST_OF_OVA);
     } else if (m->role == MEMBER_EXTENTS) {
         if (c->has_extents || size == MEMBER_HEAD) {
             return contents_refuse(err, c->has_extents ? "it has more than one disk"
@@ -189,7 +209,7 @@ int contents_begin(struct contents *c, const char *path, const char *link, const
     c->in_disk = *use_out == CONTENTS_PASS_ON;
     /* Looking into a compressed file may have cost as much as unpacking a whole head. */
     c->other_bytes += !c->in_disk && m->compression != UNPACK_NONE ? MEMBER_HEAD : 0;
-    unsigned lasting = size == MEMBER_HEAD ? lasting_sums(c, m, &m->name, SUMS_ALL) : SUMS_ALL;
+    unsigned lasting = size == MEMBER_HEAD ? lasting_sums(c, m, &m->name, SUMS_COMMON) : SUMS_ALL;
     return sums_begin(&c->summing, lasting) == 0 ? 0 : no_memory(err);
 }
 
@@ -207,10 +227,11 @@ int contents_write(struct contents *c, const void *data, size_t size, struct err
                    : 0;
     }
     c->other_bytes += size;
+    count_changes(m, data, size);
     if (m->role == MEMBER_OVF) {
         c->text_bytes += size;
         ovf_write(&c->ovf, data, size);
-    } else if (m->role == MEMBER_MANIFEST || m->role == MEMBER_LIST) {
+    } else if (has_checksums(m)) {
         c->text_bytes += size;
         ova_manifest_write(&c->manifest, data, size);
     }
@@ -226,7 +247,7 @@ int contents_end(struct contents *c, struct err *err)
     m->sums = sums_end(&c->summing);
     if (m->role == MEMBER_OVF) {
         ovf_end(&c->ovf);
-    } else if (m->role == MEMBER_MANIFEST || m->role == MEMBER_LIST) {
+    } else if (has_checksums(m)) {
         ova_manifest_end(&c->manifest);
     }
     const char *trouble = c->ovf.trouble != NULL        ? c->ovf.trouble

@@ -1,23 +1,26 @@
 #include "sys/archive/member.h"
 
+#include <ctype.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
 #include "sys/decompress.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/checksums.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/inspect/other.h"
 
 #define DIGITS "0123456789"
 
-enum { SECTOR = 512, PEEK = 1 << 16, CHUNK_DIGITS = 9 };
+enum { SECTOR = 512, PEEK = 68 << 10, CHUNK_DIGITS = 9 };
 
 static const char *const packed_endings[] = {".gz", ".xz", ".zst", ".bz2", ".lz4",
                                              ".lz", ".7z", ".zip", NULL};
-static const char *const disk_endings[] = {".raw",  ".img", ".qcow2", ".qcow", ".vmdk", ".vhd",
-                                           ".vhdx", ".vdi", ".iso",   ".ova",  NULL};
+static const char *const disk_endings[] = {".raw", ".img",  ".qcow2", ".qcow", ".vmdk",
+                                           ".vhd", ".vhdx", ".vdi",   ".iso",  ".ova",
+                                           ".dd",  ".hdd",  ".dsk",   ".qed",  NULL};
 
 /* --- the name ------------------------------------------------------------------------------- */
 
@@ -46,10 +49,31 @@ static size_t without_any(const char *text, size_t size, const char *characters)
     return size;
 }
 
-static bool is_disk_name(const char *path, size_t size)
+bool member_is_packed_name(const char *path, size_t size)
+{
+    return without(path, size, packed_endings) < size;
+}
+
+bool member_is_disk_name(const char *path, size_t size)
 {
     size = without(path, size, packed_endings);
     return without(path, size, disk_endings) < size;
+}
+
+/* Firmware is often named .bin, and has no mark of its own. */
+static bool is_nondescript(const char *base)
+{
+    static const char *const endings[] = {".bin",  ".dat",   ".data", ".disk",
+                                          ".dump", ".image", ".vol",  NULL};
+    static const char *const firmware[] = {"bios",  "uefi",   "firmware", "flash",
+                                           "nvram", "u-boot", "vars"};
+    for (size_t n = 0; n < array_len(firmware); n++) {
+        if (strcasestr(base, firmware[n]) != NULL) {
+            return false;
+        }
+    }
+    size_t size = without_any(base, without(base, strlen(base), packed_endings), DIGITS ".");
+    return memchr(base, '.', size) == NULL || without(base, size, endings) < size;
 }
 
 /* split(1) counts aa, ab and so on. */
@@ -73,7 +97,7 @@ static size_t without_slice(const char *path, size_t size)
     if (count == end) {
         return size;
     }
-    if (is_disk_name(path, stem)) {
+    if (member_is_disk_name(path, stem)) {
         return !numbered || word < gap || path[count] == '0' ? stem : size;
     }
     bool padded = end - count >= 3 && path[count] == '0' && gap < count && path[gap] == '.';
@@ -106,7 +130,7 @@ static void take_whole(struct member *m, char *path)
 static uint64_t family_of(char *path)
 {
     size_t size = without(path, strlen(path), packed_endings), kept = 0;
-    size = is_disk_name(path, size) ? size : without_letters(path, size);
+    size = member_is_disk_name(path, size) ? size : without_letters(path, size);
     for (size_t n = 0; n < size; n++) {
         path[kept] = path[n];
         kept += strchr(DIGITS "._-", path[n]) == NULL;
@@ -133,19 +157,24 @@ static unsigned system_of(const char *path)
     return 0;
 }
 
+static bool is_list_name(const char *base)
+{
+    static const char *const texts[] = {".txt", ".asc", NULL};
+    static const char *const lists[] = {"md5sum",  "sha1sum",  "sha256sum", "sha512sum",
+                                        "shasum",  "checksum", ".sum",      "digest",
+                                        "digests", ".hash",    "hashes",    NULL};
+    size_t size = without(base, strlen(base), texts);
+    size -= ends(base, size, "sums");
+    return without(base, size, lists) < size || checksums_algorithm_of_list(base) != NULL;
+}
+
 static enum member_role role_of_name(const char *base)
 {
-    static const char *const texts[] = {".txt", NULL};
-    static const char *const lists[] = {".md5",   ".sha1",    ".sha256",   ".sha512",
-                                        "md5sum", "sha1sum",  "sha256sum", "sha512sum",
-                                        "shasum", "checksum", NULL};
-    size_t size = strlen(base), stem = without(base, size, texts);
-    stem -= ends(base, stem, "sums");
-    return ends(base, size, ".ovf")            ? MEMBER_OVF
-           : ends(base, size, ".mf")           ? MEMBER_MANIFEST
-           : ends(base, size, ".cert")         ? MEMBER_CERTIFICATE
-           : without(base, stem, lists) < stem ? MEMBER_LIST
-                                               : MEMBER_OTHER;
+    size_t size = strlen(base);
+    return ends(base, size, ".ovf")    ? MEMBER_OVF
+           : ends(base, size, ".mf")   ? MEMBER_MANIFEST
+           : ends(base, size, ".cert") ? MEMBER_CERTIFICATE
+                                       : MEMBER_OTHER;
 }
 
 /* --- the first bytes ------------------------------------------------------------------------ */
@@ -155,19 +184,42 @@ static bool has(const uint8_t *head, size_t size, size_t at, const char *mark, s
     return size >= at + mark_size && memcmp(head + at, mark, mark_size) == 0;
 }
 
-/* ext2 to ext4 with a plausible block size, XFS, or a volume of LVM. */
+/* ext2 to ext4 with a plausible block size, XFS, Btrfs, swap space, or a volume of LVM. */
 static bool is_volume(const uint8_t *head, size_t size)
 {
     return (has(head, size, 1080, "\x53\xef", 2) && has(head, size, 1049, "\0\0\0", 3)) ||
-           has(head, size, 0, "XFSB", 4) || has(head, size, SECTOR, "LABELONE", 8);
+           has(head, size, 0, "XFSB", 4) || has(head, size, 0x10040, "_BHRfS_M", 8) ||
+           has(head, size, 4086, "SWAPSPACE2", 10) || has(head, size, SECTOR, "LABELONE", 8);
 }
 
-/* Kernels and their initial file systems are often named .img. */
+/* In any encoding: UTF-16 has a zero byte in most characters. */
+static bool is_any_text(const uint8_t *head, size_t size)
+{
+    size = size < SECTOR ? size : SECTOR;
+    for (size_t n = 0; n < size; n++) {
+        if (head[n] != 0 && head[n] < '\t' && head[0] < 0xfe) {
+            return false;
+        }
+    }
+    return memmem(head, size, "\0\0\0", 3) == NULL;
+}
+
+static bool has_digits_of_a_sum(const uint8_t *head, size_t size)
+{
+    size_t run = 0, shortest = sums_digits(SUM_MD5);
+    for (size_t n = 0; n < size && run < shortest; n++) {
+        run = head[n] == 0 ? run : isxdigit(head[n]) ? run + 1 : 0;
+    }
+    return run == shortest;
+}
+
+/* Kernels, their initial file systems and firmware are often named .img. */
 static bool is_boot_file(const char *base, const uint8_t *head, size_t size)
 {
     bool img = ends(base, without(base, strlen(base), packed_endings), ".img");
     return has(head, size, 0, "07070", 5) || has(head, size, 0, "\177ELF", 4) ||
-           has(head, size, 0x202, "HdrS", 4) ||
+           has(head, size, 0x202, "HdrS", 4) || has(head, size, 56, "ARMd", 4) ||
+           has(head, size, 0, "MZ", 2) || has(head, size, 40, "_FVH", 4) ||
            (img && (strcasestr(base, "initrd") != NULL || strcasestr(base, "initramfs") != NULL));
 }
 
@@ -232,18 +284,27 @@ int member_identify(struct member *m, const char *path, const char *link, const 
     *m = (struct member){.name = name_of("", path, strlen(path)),
                          .role = link != NULL ? MEMBER_LINK : role_of_name(base),
                          .chunk = -1,
+                         .nondescript = is_nondescript(base),
                          .system = system_of(path),
                          .xva = str_starts(path, "Ref:") || strstr(path, "/Ref:") != NULL};
     m->family = family_of(copy);
     memcpy(copy, path, strlen(path) + 1);
     take_whole(m, copy);
     m->whole = name_of("", copy, strlen(copy));
-    m->disk_name = is_disk_name(copy, strlen(copy));
-    *unpacked_out = name_of("", copy, without(copy, strlen(copy), packed_endings));
+    m->disk_name = member_is_disk_name(copy, strlen(copy));
+    size_t unpacked = without(copy, strlen(copy), packed_endings);
+    *unpacked_out = name_of("", copy, unpacked);
+    copy[without(copy, unpacked, disk_endings)] = 0;
+    m->stem = name_of("", copy, strlen(copy));
+    m->stem_family = family_of(copy);
     if (link != NULL) {
         m->target = name_of("", link, strlen(link));
     }
     if (m->role != MEMBER_OTHER || size == 0 || m->chunk > 0) {
+        return 0;
+    }
+    if (!m->disk_name && m->chunk < 0 && is_any_text(head, size) && is_list_name(base)) {
+        m->role = MEMBER_LIST;
         return 0;
     }
     if (size < SECTOR && memchr(head, 0, size) == NULL) {
@@ -251,7 +312,10 @@ int member_identify(struct member *m, const char *path, const char *link, const 
     }
     enum unpack_kind kind = unpack_detect(head, size);
     if (kind == UNPACK_NONE || kind == UNPACK_TAR || kind == UNPACK_ZIP) {
-        return look_at(m, base, head, size < PEEK ? size : PEEK);
+        int rv = look_at(m, base, head, size < PEEK ? size : PEEK);
+        m->note = m->role == MEMBER_OTHER && kind == UNPACK_NONE && size < MEMBER_HEAD &&
+                  is_any_text(head, size) && has_digits_of_a_sum(head, size);
+        return rv;
     }
     m->compression = kind;
     return look_inside(m, base, head, size);

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "tessera/base/assert.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 
@@ -69,6 +70,35 @@ static void take_file(struct ovf *o, struct xml *x)
                    str_ieq(compression, "identity") ? "" : compression);
 }
 
+/* The unit is "byte" or "byte * 2^N". A capacity may also be a variable, which says nothing. */
+static uint64_t least_capacity(struct xml *x)
+{
+    int64_t count, shift = 0;
+    if (str_to_i64(xml_attribute(x, "capacity"), 1, INT64_MAX, &count) != 0) {
+        return 0;
+    }
+    const char *unit = xml_attribute(x, "capacityAllocationUnits"), *power = strstr(unit, "2^");
+    bool known = power != NULL ? str_to_i64(power + 2, 0, 62, &shift) == 0
+                               : unit[0] == 0 || is(unit, "byte");
+    return known && count <= INT64_MAX >> shift ? ((uint64_t)(count - 1) << shift) + 1 : 0;
+}
+
+/* oVirt calls raw disks "vmdk.html#sparse", so that says nothing. */
+static const char *format_of(const char *url)
+{
+    static const char *const formats[][2] = {{"#streamOptimized", "VMDK"},
+                                             {"#compressed", "VMDK"},
+                                             {"qcow", "qcow2"},
+                                             {"vhd", "VHD"},
+                                             {"bb676673", "VHD"}};
+    for (size_t n = 0; n < array_len(formats); n++) {
+        if (strcasestr(url, formats[n][0]) != NULL) {
+            return formats[n][1];
+        }
+    }
+    return NULL;
+}
+
 /* A disk without a file is created empty when the appliance is deployed. */
 static void take_disk(struct ovf *o, struct xml *x)
 {
@@ -81,6 +111,9 @@ static void take_disk(struct ovf *o, struct xml *x)
     } else if (xml_attribute(x, "parentRef")[0] != 0) {
         refuse(o, "its disk has only the changes to another disk");
     }
+    uint64_t capacity = least_capacity(x);
+    o->least_capacity = capacity > o->least_capacity ? capacity : o->least_capacity;
+    o->format = o->format != NULL ? o->format : format_of(xml_attribute(x, "format"));
     o->disk_file = file;
     o->disk_id = name_from("", xml_attribute(x, "diskId"));
 }

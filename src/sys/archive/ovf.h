@@ -29,6 +29,8 @@ struct ovf {
     size_t descriptors, file_count;
     struct ovf_file files[OVF_FILES_MAX];
     const struct ovf_file *disk; /* NULL: no descriptor says which file is the disk */
+    const char *format;          /* of the disk, if it is said to be one with tables, or NULL */
+    uint64_t least_capacity;     /* in bytes, as the capacity may be rounded up; 0: not given */
     struct inspect_hardware hardware;
     const char *trouble; /* why the archive must be refused, or NULL */
 

@@ -2,17 +2,17 @@
 
 #include <string.h>
 
+#include "tessera/base/digest_blake2b.h"
 #include "tessera/base/err.h"
 
 enum { SMALL = 64 << 20 };
 
 static const struct {
     const char *name;
-    enum digest_kind kind;
-} algos[SUM_ALGOS] = {{"md5", DIGEST_MD5},
-                      {"sha1", DIGEST_SHA1},
-                      {"sha256", DIGEST_SHA256},
-                      {"sha512", DIGEST_SHA512}};
+    enum digest_kind kind; /* for BLAKE2b, one of the same size */
+} algos[SUM_ALGOS] = {{"md5", DIGEST_MD5},       {"sha1", DIGEST_SHA1},
+                      {"sha256", DIGEST_SHA256}, {"sha512", DIGEST_SHA512},
+                      {"sha384", DIGEST_SHA384}, {"blake2b", DIGEST_SHA512}};
 
 enum sum_algo sums_algo(const char *name)
 {
@@ -23,10 +23,25 @@ enum sum_algo sums_algo(const char *name)
     return (enum sum_algo)n;
 }
 
+size_t sums_digits(enum sum_algo algo)
+{
+    return 2 * digest_size(algos[algo].kind);
+}
+
+enum sum_algo sums_algo_of_digits(size_t digits)
+{
+    unsigned n = 0;
+    while (n < SUM_ALGOS && sums_digits((enum sum_algo)n) != digits) {
+        n++;
+    }
+    return (enum sum_algo)n;
+}
+
 int sums_begin(struct summing *s, unsigned lasting)
 {
     *s = (struct summing){.lasting = lasting};
-    for (unsigned n = 0; n < SUM_ALGOS; n++) {
+    s->digests[SUM_BLAKE2B] = digest_new_blake2b(); /* without it, that checksum stays unknown */
+    for (unsigned n = 0; n < SUM_BLAKE2B; n++) {
         if ((s->digests[n] = digest_new(algos[n].kind)) == NULL) {
             return TSR_ENOMEM;
         }

@@ -4,6 +4,8 @@
 
 #include "tessera/base/str.h"
 
+enum { SECTOR = 512, DISK_MIN = 64 << 10 };
+
 /* What the end of the archive has shown of its disk. */
 struct outcome {
     const struct member *first;
@@ -64,6 +66,12 @@ static int refuse_split(const struct member *m, struct err *err)
                            m->name.shown);
 }
 
+static int refuse_second(const struct member *disk, const struct member *m, struct err *err)
+{
+    return contents_refuse(err, "it has more than one disk: %s and %s", disk->name.shown,
+                           m->name.shown);
+}
+
 /* --- one disk ------------------------------------------------------------------------------- */
 
 /* A vendor's bundle may have bin/ and lib/ too, but it has its disk elsewhere. */
@@ -110,8 +118,7 @@ int verdict_so_far(const struct contents *c, struct err *err)
             continue;
         }
         if (disk != NULL) {
-            return contents_refuse(err, "it has more than one disk: %s and %s", disk->name.shown,
-                                   m->name.shown);
+            return refuse_second(disk, m, err);
         }
         disk = m;
     }
@@ -129,6 +136,11 @@ static int refuse_no_disk(const struct contents *c, struct err *err)
                                    "descriptor comes too late. Put it first",
                                    m->name.shown);
         }
+        if (m->role == MEMBER_LINK && c->ovf.disk != NULL &&
+            ovf_likeness(c->ovf.disk, &m->name) != LIKE_NOT) {
+            return contents_refuse(err, "its disk %s is only a link to %s. Pack the file itself",
+                                   m->name.shown, m->target.shown);
+        }
         if (m->is != NULL && (clue == NULL || m->size > clue->size)) {
             clue = m;
         }
@@ -136,6 +148,36 @@ static int refuse_no_disk(const struct contents *c, struct err *err)
     return clue != NULL ? contents_refuse(err, "it has no disk: %s is %.*s", clue->name.shown,
                                           (int)strcspn(clue->is, ":"), clue->is)
                         : contents_refuse(err, "it has no disk");
+}
+
+static bool is_floppy(const struct member *m)
+{
+    return m->size == 720 << 10 || m->size == 1200 << 10 || m->size == 1440 << 10 ||
+           m->size == 2880 << 10;
+}
+
+/* A descriptor makes CDs and floppies harmless, but no other disk that it does not call one. */
+static bool is_second_disk(const struct contents *c, const struct member *disk,
+                           const struct member *m)
+{
+    if (m->role == MEMBER_NO_DISK) {
+        return !contents_is_referenced(c, m);
+    }
+    if (m->role != MEMBER_DISK || m->iso || is_floppy(m) || same_content(disk, m)) {
+        return false;
+    }
+    return m->disk_head || !contents_is_referenced(c, m);
+}
+
+/* Any bytes may be a raw disk: whole sectors with some data count as one, unless their name or
+ * their beginning says what else they are. Of a compressed file, only the name is known. */
+static bool may_be_raw_disk(const struct member *disk, const struct member *m)
+{
+    if (m->text || !m->nondescript || m->changes < MEMBER_CHANGES) {
+        return false;
+    }
+    return m->compression != UNPACK_NONE ? m->family == disk->stem_family
+                                         : m->size >= DISK_MIN && m->size % SECTOR == 0;
 }
 
 /* Another file may be a second disk, a newer version of the disk, or the rest of it. */
@@ -147,18 +189,23 @@ static int check_neighbor(const struct contents *c, const struct outcome *o, con
     if (m->name.path == disk->name.path && !(is_link && m->role == MEMBER_LINK)) {
         return refuse_twice(&m->name, err);
     }
-    if (is_link || contents_is_referenced(c, m) || m->size == 0) {
+    if (is_link || m->size == 0) {
         return 0;
     }
-    if (m->role == MEMBER_NO_DISK && c->ovf.disk == NULL) {
-        return contents_refuse(err, "it has more than one disk: %s and %s", disk->name.shown,
-                               m->name.shown);
+    if (is_second_disk(c, disk, m)) {
+        return refuse_second(disk, m, err);
     }
-    bool unknown = m->role == MEMBER_OTHER && m->is == NULL;
-    if (unknown && (m->family == disk->family || (o->cut_short && !m->text))) {
+    if (m->role != MEMBER_OTHER || m->is != NULL || contents_is_referenced(c, m)) {
+        return 0;
+    }
+    if (m->family == disk->family || (o->cut_short && !m->text)) {
         return refuse_split(m, err);
     }
-    return 0;
+    return may_be_raw_disk(disk, m)
+               ? contents_refuse(
+                     err, "%s may be a second disk beside %s. Unpack it, and upload the disk",
+                     m->name.shown, disk->name.shown)
+               : 0;
 }
 
 /* --- descriptors ---------------------------------------------------------------------------- */
@@ -247,6 +294,29 @@ static int check_file(const struct contents *c, const struct outcome *o,
     return 0;
 }
 
+/* Any bytes pass for a raw disk, so only the descriptor can show that they are not the disk. Data
+ * that shows its format is checked by its own tables. A descriptor may ask for more room than the
+ * disk has, but then a size or a checksum must show that the file is meant to be so short. */
+static int check_raw_disk(const struct contents *c, const struct outcome *o, struct err *err)
+{
+    const struct ovf_file *file = c->ovf.disk;
+    const struct member *m = o->first;
+    if (file == NULL || o->has_tables || c->disk.inspect == NULL) {
+        return 0;
+    }
+    if (c->ovf.format != NULL) {
+        return contents_refuse(err, "%s is no %s, although its descriptor says so", m->name.shown,
+                               c->ovf.format);
+    }
+    bool meant = file->size >= 0 || ova_manifest_lists(&c->manifest, &m->name);
+    if (c->disk.unpacked < c->ovf.least_capacity && (!meant || o->cut_short)) {
+        return contents_refuse(
+            err, "%s has %llu bytes, which is less than the capacity in its descriptor",
+            m->name.shown, (unsigned long long)c->disk.unpacked);
+    }
+    return 0;
+}
+
 static int check_extents(const struct contents *c, const struct outcome *o, struct err *err)
 {
     bool twice;
@@ -301,35 +371,116 @@ static bool is_of_renamed_descriptor(const struct contents *c, const struct ova_
     return false;
 }
 
+/* The file that a line is about. */
+struct subject {
+    const struct sums *sums; /* NULL: it is not in the archive */
+    const struct name *name;
+    bool twice;
+    bool guessed; /* the line does not name it */
+};
+
+static struct subject subject_named(const struct contents *c, const struct outcome *o,
+                                    const struct name *name, enum ova_manifest_kind kind)
+{
+    struct subject s = {.name = name};
+    const struct member *m = find(c, name, NULL, &s.twice);
+    if (m == NULL) {
+        s.sums = sums_of_disk(c, o, name);
+    } else if (kind != MANIFEST_NOTE || m->whole.path == o->first->whole.path ||
+               name_likeness(name, &m->name) == LIKE_PATH) { /* and not any README of the guest */
+        s.sums = &m->sums;
+    }
+    return s;
+}
+
+/* d.vmdk.sha256 often has the name that the disk had when it was built, and d.sha256 or SHA256SUM
+ * may have no name. But a line for d.vmdk.xz means a compressed form, which may be left out. */
+static struct subject subject_of(const struct contents *c, const struct outcome *o,
+                                 const struct ova_manifest_line *line)
+{
+    const struct member *disk = o->first;
+    struct subject s = subject_named(c, o, &line->name, line->kind);
+    if (s.sums != NULL || line->kind != MANIFEST_LIST ||
+        (line->packed && disk->compression == UNPACK_NONE)) {
+        return s;
+    }
+    if (!line->nameless) {
+        s = subject_named(c, o, &line->implied, line->kind);
+    } else if (strcmp(line->name.shown, MANIFEST_NO_NAME) == 0 ||
+               name_likeness(&line->name, &disk->stem) != LIKE_NOT) {
+        s = subject_named(c, o, disk->chunk == 0 ? &disk->whole : &disk->name, line->kind);
+    }
+    s.guessed = true;
+    return s;
+}
+
+static bool has_value(const struct sums *sums, enum sum_algo algo, const uint8_t *value)
+{
+    return (sums->known & 1u << algo) != 0 && memcmp(sums->values[algo], value, DIGEST_MAX) == 0;
+}
+
+/* The digits of b2sum look like a SHA-512. */
+static bool matches(const struct sums *sums, const struct ova_manifest_line *line)
+{
+    return has_value(sums, line->algo, line->value) ||
+           (line->algo == SUM_SHA512 && has_value(sums, SUM_BLAKE2B, line->value));
+}
+
+static bool matches_any(const struct contents *c, const struct outcome *o,
+                        const struct ova_manifest_line *line)
+{
+    for (size_t n = 0; n < c->count; n++) {
+        if (matches(&c->members[n].sums, line)) {
+            return true;
+        }
+    }
+    return matches(&o->joined, line) || matches(&o->unpacked, line);
+}
+
+/* Vendors put B3SUMS beside SHA256SUMS, and the latter shows that the file is theirs. */
+static bool is_verified_otherwise(const struct contents *c, const struct subject *s,
+                                  const struct ova_manifest_line *line)
+{
+    for (size_t n = 0; n < c->manifest.count && line->kind != MANIFEST_OF_OVA; n++) {
+        if (matches(s->sums, &c->manifest.lines[n])) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static int check_line(const struct contents *c, const struct outcome *o,
                       const struct ova_manifest_line *line, struct err *err)
 {
-    const char *name = line->name.shown;
-    bool twice;
-    const struct member *m = find(c, &line->name, NULL, &twice);
-    const struct sums *sums = m != NULL ? &m->sums : sums_of_disk(c, o, &line->name);
-    if (sums == NULL) {
-        return line->required && !has_listed_chunks(c, &line->name) &&
+    struct subject s = subject_of(c, o, line);
+    const char *name = s.name->shown;
+    if (s.sums == NULL) {
+        return line->kind == MANIFEST_OF_OVA && !has_listed_chunks(c, &line->name) &&
                        !is_of_renamed_descriptor(c, line)
                    ? contents_refuse(err, "its manifest lists %s, which is missing", name)
                    : 0;
     }
-    if (twice) {
-        return refuse_twice(&line->name, err);
+    if (s.twice) {
+        return refuse_twice(s.name, err);
     }
-    if (line->algo == SUM_ALGOS) {
-        return contents_refuse(
-            err, "its manifest has a checksum for %s that is no MD5, SHA-1, SHA-256 or SHA-512",
-            name);
+    if (matches(s.sums, line) || (s.guessed && matches_any(c, o, line))) {
+        return 0;
     }
-    if ((sums->known & 1u << line->algo) == 0) {
-        return contents_refuse(
-            err, "a manifest comes too late to verify its checksum for %s. Put it first", name);
-    }
-    if (memcmp(sums->values[line->algo], line->value, sizeof(line->value)) != 0) {
+    bool unknown = line->algo == SUM_ALGOS || line->doubtful;
+    if (!unknown && (s.sums->known & 1u << line->algo) != 0) {
         return contents_refuse(err, "%s is damaged, as the checksum in its manifest shows", name);
     }
-    return 0;
+    if (is_verified_otherwise(c, &s, line)) {
+        return 0;
+    }
+    if (unknown) {
+        return contents_refuse(err,
+                               "its manifest has a checksum for %s that is no MD5, SHA-1, SHA-256, "
+                               "SHA-384, SHA-512 or BLAKE2b",
+                               name);
+    }
+    return contents_refuse(
+        err, "a manifest comes too late to verify its checksum for %s. Put it first", name);
 }
 
 bool verdict_all_listed(const struct contents *c)
@@ -344,10 +495,11 @@ bool verdict_all_listed(const struct contents *c)
     }
     for (size_t n = 0; n < c->manifest.count; n++) {
         const struct ova_manifest_line *line = &c->manifest.lines[n];
-        if (find(c, &line->name, NULL, &twice) == NULL && !has_listed_chunks(c, &line->name)) {
+        if (line->kind != MANIFEST_NOTE && find(c, &line->name, NULL, &twice) == NULL &&
+            !has_listed_chunks(c, &line->name)) {
             return false;
         }
-        required = required || line->required;
+        required = required || line->kind == MANIFEST_OF_OVA;
     }
     return required;
 }
@@ -397,5 +549,8 @@ int verdict_final(struct contents *c, struct err *err)
     for (size_t n = 0; rv == 0 && n < c->count; n++) {
         rv = n != c->disk.first ? check_neighbor(c, &o, &c->members[n], err) : 0;
     }
-    return rv == 0 && c->has_extents ? check_extents(c, &o, err) : rv;
+    if (rv != 0) {
+        return rv;
+    }
+    return c->has_extents ? check_extents(c, &o, err) : check_raw_disk(c, &o, err);
 }

@@ -10,6 +10,8 @@
 #define OTHER B B "  my disk.img.xz\n"
 #define URL "https://example.org/x86/my%20disk.img?sig=a/b"
 
+#define LIST(text, size) (&(struct checksums_list){text, size, "SUMS", "x"})
+
 static void the_line_of_the_file_is_found(void **state)
 {
     (void)state;
@@ -33,7 +35,7 @@ static void the_line_of_the_file_is_found(void **state)
         A A "  the name that it had on the build host\n",
     };
     for (size_t n = 0; n < 2 * array_len(lists); n++) {
-        struct checksum sum;
+        struct checksums_found found;
         struct err err = {0};
         const char *list = lists[n / 2];
         char wide[1000] = "\xff\xfe"; /* UTF-16 */
@@ -41,12 +43,15 @@ static void the_line_of_the_file_is_found(void **state)
             wide[2 + 2 * k] = list[k];
         }
         if (n % 2 == 1 && list[0] != '\xef') {
-            check_ok(checksums_find_url(wide, 2 + 2 * strlen(list), URL, "x", &sum, &err));
+            check_ok(checksums_find_url(LIST(wide, 2 + 2 * strlen(list)), URL, &found, &err));
         } else {
-            check_ok(checksums_find_url(list, strlen(list), URL, "x", &sum, &err));
+            check_ok(checksums_find_url(LIST(list, strlen(list)), URL, &found, &err));
         }
-        check_str(sum.algo, "sha256");
-        check_str(sum.hex, A A);
+        check_str(found.sum.algo, "sha256");
+        check_str(found.sum.hex, A A);
+        check_str(found.other_file, strstr(list, "build host") != NULL
+                                        ? "the name that it had on the build host"
+                                        : "");
     }
 }
 
@@ -63,11 +68,34 @@ static void nothing_is_guessed(void **state)
         {A A "  arm/my disk.img\n" B B "  ppc/my disk.img", "different checksums"},
     };
     for (size_t n = 0; n < array_len(rows); n++) {
-        struct checksum sum;
+        struct checksums_found found;
         struct err err = {0};
-        check_code(checksums_find_url(rows[n][0], strlen(rows[n][0]), URL, "x", &sum, &err),
+        check_code(checksums_find_url(LIST(rows[n][0], strlen(rows[n][0])), URL, &found, &err),
                    TSR_EINVAL);
         check(strstr(err.msg, rows[n][1]) != NULL);
+    }
+}
+
+static void the_name_of_a_list_may_say_its_algorithm(void **state)
+{
+    (void)state;
+    static const char *const rows[][2] = {{"B2SUMS", "blake2b"},
+                                          {"https://h/b3/b2sums.txt?a=b/c.md5", "blake2b"},
+                                          {"v1.2/disk.img.b3", "other"},
+                                          {"release-SHA384SUMS.asc", "sha384"},
+                                          {"SHA3-256SUMS", "other"},
+                                          {"disk.img.sha512", "sha512"},
+                                          {"b2/CHECKSUM", NULL},
+                                          {"release-b2.txt", NULL},
+                                          {"b2.img", NULL},
+                                          {"", NULL}};
+    for (size_t n = 0; n < array_len(rows); n++) {
+        struct checksums_found found;
+        struct checksums_list list = {A A A A "  disk.img", 138, rows[n][0], "x"};
+        bool usable = rows[n][1] == NULL || strcmp(rows[n][1], "sha512") == 0;
+        check_str(checksums_algorithm_of_list(rows[n][0]), rows[n][1]);
+        check_code(checksums_find(&list, "disk.img", &found, &(struct err){0}),
+                   usable ? 0 : TSR_EINVAL);
     }
 }
 
@@ -101,10 +129,10 @@ static void the_strongest_known_section_counts(void **state)
                 }
             }
         }
-        struct checksum sum = {0};
-        int rv = checksums_find(list.data, list.size, "disk.img", "x", &sum, &(struct err){0});
+        struct checksums_found found = {0};
+        int rv = checksums_find(LIST(list.data, list.size), "disk.img", &found, &(struct err){0});
         check_int(rv, want[0] != 0 ? 0 : TSR_EINVAL);
-        check_str(sum.hex, want);
+        check_str(found.sum.hex, want);
         buf_free(&list);
     }
 }
@@ -123,5 +151,6 @@ static void a_value_names_its_algorithm_or_shows_it_by_its_length(void **state)
 }
 
 TEST_MAIN(cmocka_unit_test(the_line_of_the_file_is_found), cmocka_unit_test(nothing_is_guessed),
+          cmocka_unit_test(the_name_of_a_list_may_say_its_algorithm),
           cmocka_unit_test(the_strongest_known_section_counts),
           cmocka_unit_test(a_value_names_its_algorithm_or_shows_it_by_its_length))

@@ -155,6 +155,13 @@ static void a_checksum_that_was_not_computed_is_not_passed_over(void **state)
     pack(&p, "disk.raw", "\1", 64 * MIB + 1);
     pack_text(&p, "b.mf", "MD5(disk.raw)= 00000000000000000000000000000000");
     check_refused(unpack_packed(&p, UINT64_MAX), "comes too late");
+
+    pack_begin(&p,
+               ARCHIVE_FORMAT_TAR_PAX_INTERCHANGE); /* a list does not narrow what is computed */
+    pack_text(&p, "SHA1SUMS", line);
+    pack(&p, "disk.raw", "\1", 64 * MIB + 1);
+    pack_text(&p, "MD5SUMS", "00000000000000000000000000000000  disk.raw");
+    check_refused(unpack_packed(&p, UINT64_MAX), "is damaged");
 }
 
 /* --- names and texts ------------------------------------------------------------------------ */

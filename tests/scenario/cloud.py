@@ -112,10 +112,12 @@ def add_member(keystone):
 
 class Cloud(contextlib.ExitStack):
     """Use it as a context. @url: the image service in the catalog; by default the first host. @cache: what Nova uses instead, with a `url`
-    and a `ca_file`. @nova_settings: more lines for nova.conf, with their sections."""
+    and a `ca_file`. @nova_settings: more lines for nova.conf, with their sections. @cinder_settings: the same for cinder.conf. @ceph: a
+    real_ceph.Ceph that the guests may reach."""
 
-    def __init__(self, cluster, keystone, cache=None, url=None, volumes=False, nova_settings=""):
+    def __init__(self, cluster, keystone, cache=None, url=None, volumes=False, nova_settings="", cinder_settings="", ceph=None):
         super().__init__()
+        self.cinder_settings, self.ceph = cinder_settings, ceph
         self.cluster, self.keystone, self.cache, self.volumes, self.nova_settings = cluster, keystone, cache, volumes, nova_settings
         self.url = url or cluster.hosts()[0]["api_url"]
         self.ca_file = os.path.join(cluster.dir, "ca.pem")
@@ -125,10 +127,11 @@ class Cloud(contextlib.ExitStack):
         with contextlib.ExitStack() as started:
             self.keystone.endpoint("glance", "image", self.url)
             if self.volumes:
-                self.cinder = started.enter_context(RealCinder(self.keystone, f"glance_ca_certificates_file = {self.ca_file}", PROJECT))
+                settings = f"glance_ca_certificates_file = {self.ca_file}\n{self.cinder_settings}"
+                self.cinder = started.enter_context(RealCinder(self.keystone, settings, PROJECT))
             images = f"endpoint_override = {self.cache.url}\ncafile = {self.cache.ca_file}" if self.cache else f"cafile = {self.ca_file}"
             self.token = add_member(self.keystone)  # Nova finds the other services in its catalog
-            self.nova = started.enter_context(real_nova.RealNova(self.keystone, self.token, f"[glance]\n{images}\n{self.nova_settings}"))
+            self.nova = started.enter_context(real_nova.RealNova(self.keystone, self.token, f"[glance]\n{images}\n{self.nova_settings}", self.ceph))
             self.push(started.pop_all())
         self.callback(self.keep_logs)
         return self
@@ -188,9 +191,9 @@ class Cloud(contextlib.ExitStack):
             raise lib.ClusterFailure(f"volume {volume} has failed")
         return volume
 
-    def volume(self, image):
+    def volume(self, image, volume_type="loop"):
         """Begins to make a volume from an image, and returns its id. available() waits for it."""
-        return self.cinder.call("POST", "volumes", {"volume": {"size": 1, "imageRef": image, "volume_type": "loop"}})["volume"]["id"]
+        return self.cinder.call("POST", "volumes", {"volume": {"size": 1, "imageRef": image, "volume_type": volume_type}})["volume"]["id"]
 
     def image_of(self, volume):
         """Begins to make an image from a volume, and returns its id. stored() waits for it."""

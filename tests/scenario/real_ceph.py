@@ -1,10 +1,11 @@
-"""A real Ceph with cephx: one monitor and one OSD, which keeps its data in memory. There is no manager, so `ceph df` shows nothing.
+"""A real Ceph with cephx: one monitor and one OSD, which keeps its data in memory.
 
     with real_ceph.Ceph() as ceph:
         assert ceph.rbd("ls", "images").stdout == ""
 
 Clients take `conf`, which names the keyring with the keys of all USERS."""
 import contextlib
+import json
 import pathlib
 import shutil
 import subprocess
@@ -22,7 +23,7 @@ USERS = {  # their rights at the monitor and at the OSD
     "nova": ("profile rbd", "profile rbd pool=vms, profile rbd pool=images, profile rbd pool=volumes"),
     "cinder": ("profile rbd", "profile rbd pool=vms, profile rbd pool=volumes, profile rbd-read-only pool=images"),
 }
-PORTS = 10
+PORTS = 20
 CALL_SECONDS = 180
 
 SETTINGS = """[global]
@@ -126,6 +127,13 @@ class Ceph(contextlib.ExitStack):
             [program, "-f", "-c", self.conf, *words], stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
             preexec_fn=netlab.end_with_parent))
         self.callback(self.processes[name].kill)
+
+    def start_manager(self):
+        """Nova and Cinder ask how much room the pools have, and only a manager knows that."""
+        self.must("ceph", "auth", "get-or-create", "mgr.a", "mon", "allow profile mgr", "osd", "allow *", "-o", self.dir / "mgr.keyring")
+        self.launch("mgr", "ceph-mgr", "-i", "a", f"--keyring={self.dir}/mgr.keyring", f"--mgr-data={self.dir}")
+        lib.wait_for(lambda: [pool["stats"]["max_avail"] > 0 for pool in json.loads(self.must("ceph", "df", "--format=json"))["pools"]
+                              if pool["name"] in self.pools] == [True] * len(self.pools), CALL_SECONDS, 1)
 
     def start(self):
         osd, monitor, monitors = str(uuid.uuid4()), f"v2:{self.address}:{self.port}", self.dir / "monmap"

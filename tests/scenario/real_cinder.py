@@ -89,7 +89,7 @@ class RealCinder:
     """Use it as a context, before any host starts: it gives this process mounts of its own."""
 
     def __init__(self, keystone=None, settings="", project="volumes"):
-        """@settings: more lines for its [DEFAULT]. @project: the name of the one in which call() acts, with a Keystone."""
+        """@settings: more lines for its [DEFAULT], and then other sections. @project: the name of the one in which call() acts, with a Keystone."""
         self.settings, self.project_name = settings, project
         self.keystone, self.port, self.process = keystone, real_keystone.free_port(), None
         self.project = uuid.uuid4().hex

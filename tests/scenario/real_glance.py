@@ -70,8 +70,9 @@ class GlanceFailure(Exception):
 class RealGlance:
     """Use it as a context."""
 
-    def __init__(self, keystone, workers=2, in_catalog=True):
-        self.keystone, self.workers, self.in_catalog = keystone, workers, in_catalog
+    def __init__(self, keystone, workers=2, in_catalog=True, settings=""):
+        """@settings: more lines for its file, with their sections."""
+        self.keystone, self.workers, self.in_catalog, self.settings = keystone, workers, in_catalog, settings
         self.dir = self.process = self.port = None
 
     @property
@@ -88,7 +89,7 @@ class RealGlance:
                 self.register()
             self.config = os.path.join(self.dir, "glance-api.conf")
             with open(self.config, "w", encoding="utf-8") as f:
-                f.write(CONFIG.format(port=self.port, dir=self.dir, workers=self.workers, keystone=self.keystone.url))
+                f.write(CONFIG.format(port=self.port, dir=self.dir, workers=self.workers, keystone=self.keystone.url) + self.settings)
             done = subprocess.run(["glance-manage", "--config-file", self.config, "db_sync"], stdin=subprocess.DEVNULL,
                                   stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=START_SECONDS, check=False)
             if done.returncode != 0:

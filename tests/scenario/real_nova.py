@@ -127,8 +127,10 @@ remember_owner = 0
 stdio_handler = "file"
 """
 
+SECRET = "<secret ephemeral='no' private='no'><uuid>{uuid}</uuid><usage type='ceph'><name>nova</name></usage></secret>"
+
 # The shell stays, because the first process of a namespace must reap the guests. libvirt gets no drivers for this machine's networks
-# and devices.
+# and devices. It has no network either, unless its guests' disks are in Ceph.
 START = """set -eu
 python=$1 service=$2 dir=$3
 mount -t tmpfs tmpfs /run
@@ -140,7 +142,7 @@ mkdir /run/drivers
 for driver in qemu secret; do
     ln -s /usr/lib/*/libvirt/connection-driver/libvirt_driver_$driver.so /run/drivers
 done
-LIBVIRT_DRIVER_DIR=/run/drivers unshare --net libvirtd &
+LIBVIRT_DRIVER_DIR=/run/drivers $6 libvirtd &
 "$python" "$service" placement "$dir" "$4" &
 "$python" "$service" nova "$dir" "$5"
 exit 1
@@ -160,10 +162,11 @@ class NovaFailure(lib.ClusterFailure):
 
 
 class RealNova:
-    """Use it as a context. @token: that of the user who owns the servers. @settings: more lines for nova.conf, with their sections."""
+    """Use it as a context. @token: that of the user who owns the servers. @settings: more lines for nova.conf, with their sections.
+    @ceph: a real_ceph.Ceph. libvirt gets the key of its user nova, as a secret whose UUID is the FSID."""
 
-    def __init__(self, keystone, token, settings=""):
-        self.keystone, self.token, self.settings, self.process = keystone, token, settings, None
+    def __init__(self, keystone, token, settings="", ceph=None):
+        self.keystone, self.token, self.settings, self.ceph, self.process = keystone, token, settings, ceph, None
         self.port, self.placement, self.neutron = (caches.free_port() for _ in range(3))
         self.dir = pathlib.Path(tempfile.mkdtemp(prefix="tessera-nova-", dir=os.environ.get("TESSERA_SCENARIO_DIR")))
 
@@ -171,6 +174,8 @@ class RealNova:
         try:
             shutil.copytree(real_keystone.made_once("nova", self.make_databases, SERVICE), self.dir, dirs_exist_ok=True)
             self.write_files(self.dir)
+            if self.ceph:
+                self.write_secret()
             self.keystone.service_user("nova", "nova")
             self.keystone.endpoint("nova", "compute", f"http://127.0.0.1:{self.port}/v2.1")
             self.start()
@@ -197,6 +202,12 @@ class RealNova:
                            ("libvirt/etc/qemu.conf", QEMU), ("libvirt/etc/libvirtd.conf", 'auth_unix_ro = "none"\nauth_unix_rw = "none"\n')):
             (folder / name).write_text(text)
 
+    def write_secret(self):
+        folder = self.dir / "libvirt/etc/secrets"
+        folder.mkdir()
+        (folder / f"{self.ceph.fsid}.xml").write_text(SECRET.format(uuid=self.ceph.fsid))
+        (folder / f"{self.ceph.fsid}.base64").write_text(self.ceph.key("nova"))
+
     def make_databases(self, folder):
         self.write_files(pathlib.Path(folder))
         done = subprocess.run([PYTHON, SERVICE, "databases", folder, "0"], stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
@@ -208,7 +219,7 @@ class RealNova:
         with open(self.dir / "nova.log", "ab") as log:
             self.process = subprocess.Popen(  # pylint: disable=subprocess-popen-preexec-fn
                 ["unshare", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc", "sh", "-c", START, "sh",
-                 PYTHON, SERVICE, self.dir, str(self.placement), str(self.neutron)],
+                 PYTHON, SERVICE, self.dir, str(self.placement), str(self.neutron), "env" if self.ceph else "unshare --net"],
                 env={"PATH": debian.ENVIRONMENT["PATH"], "LC_ALL": "C.UTF-8"}, stdin=subprocess.DEVNULL, stdout=log, stderr=log, preexec_fn=netlab.end_with_parent)
         ready = lib.wait_until(lambda: self.process.poll() is not None or self.call("GET", "/flavors"), real_keystone.START_SECONDS, 0.3)
         if not ready or self.process.poll() is not None:

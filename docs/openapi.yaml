@@ -2152,6 +2152,154 @@ paths:
         '416': {$ref: '#/components/responses/BadRange'}
         default: {$ref: '#/components/responses/Failure'}
 
+  /v1/ceph:
+    get:
+      operationId: getCeph
+      tags: [Images]
+      summary: Tell `tessera ceph sync` whether it has work on this host
+      x-access: admin
+      responses:
+        '200':
+          description: OK
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [pool, holder, drill, applied, temp_prefix]
+                properties:
+                  pool: {type: [string, 'null'], description: The setting ceph_pool.}
+                  holder: {type: boolean, description: This host holds the admin endpoint.}
+                  drill: {type: boolean}
+                  applied: {type: integer, description: Images and entries do not change while this log index stays.}
+                  temp_prefix: {type: string, description: The start of this cluster's temporary names in the pool. A restore changes it.}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        default: {$ref: '#/components/responses/Failure'}
+
+  /v1/ceph/images:
+    get:
+      operationId: listCephImages
+      tags: [Images]
+      summary: List all images, and whether the pool should have them
+      x-access: admin
+      parameters:
+      - {name: marker, in: query, schema: {type: string}}
+      responses:
+        '200':
+          description: OK
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [images, next]
+                properties:
+                  images:
+                    type: array
+                    items:
+                      type: object
+                      properties:
+                        id: {type: string}
+                        name: {type: [string, 'null']}
+                        status: {type: string}
+                        size: {type: [integer, 'null']}
+                        hash: {type: [string, 'null'], description: The SHA-512 of its data.}
+                        wanted: {type: boolean, description: 'It is active, raw and not empty.'}
+                  next: {type: [string, 'null'], description: The marker of the next page. A page before the last one may be empty.}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        default: {$ref: '#/components/responses/Failure'}
+
+  /v1/ceph/images/{image}:
+    parameters:
+    - {name: image, in: path, required: true, schema: {type: string}, description: The image's id.}
+    get:
+      operationId: getCephImage
+      tags: [Images]
+      summary: Say whether an image is in the Ceph pool, and why not
+      description: The answer is 404 without the setting ceph_pool.
+      x-access: user
+      responses:
+        '200':
+          description: OK
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [state, clones, reason]
+                properties:
+                  state: {type: string, enum: [ready, waiting, writing, posted, failed, unsuitable]}
+                  clones: {type: boolean, description: Nova and Cinder can clone it now.}
+                  reason: {type: [string, 'null'], description: A sentence for people.}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        '404': {$ref: '#/components/responses/NotFound'}
+        default: {$ref: '#/components/responses/Failure'}
+
+  /v1/ceph/entries:
+    get:
+      operationId: listCephEntries
+      tags: [Images]
+      summary: List the entries of the copies in the pool
+      x-access: admin
+      parameters:
+      - {name: marker, in: query, schema: {type: string}}
+      responses:
+        '200':
+          description: OK
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [entries, next]
+                properties:
+                  entries: {type: array, items: {$ref: '#/components/schemas/CephEntry'}}
+                  next: {type: [string, 'null'], description: The marker of the next page. A page before the last one may be empty.}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        default: {$ref: '#/components/responses/Failure'}
+
+  /v1/ceph/entries/{image}:
+    parameters:
+    - {name: image, in: path, required: true, schema: {type: string}, description: The image's id.}
+    put:
+      operationId: putCephEntry
+      tags: [Images]
+      summary: Replace the entry of a copy
+      description: >-
+        `version` is the one that was read, or 0. Only the holder of the admin endpoint accepts this, and no drill does. A posted entry
+        can only become ready, and a ready one needs the image's hash.
+      x-access: local
+      security: []
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/CephEntry'}
+      responses:
+        '200':
+          description: OK
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/CephEntry'}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '404': {$ref: '#/components/responses/NotFound'}
+        '409': {$ref: '#/components/responses/Conflict'}
+        default: {$ref: '#/components/responses/Failure'}
+    delete:
+      operationId: deleteCephEntry
+      tags: [Images]
+      summary: Delete the entry of an image that is deleted for good
+      x-access: local
+      security: []
+      parameters:
+      - {name: version, in: query, required: true, schema: {type: integer, minimum: 1}}
+      responses:
+        '204': {description: No content}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '404': {$ref: '#/components/responses/NotFound'}
+        '409': {$ref: '#/components/responses/Conflict'}
+        default: {$ref: '#/components/responses/Failure'}
+
   /v1/deleted-images:
     get:
       operationId: listDeletedImages
@@ -3401,6 +3549,13 @@ components:
           description: The time since this host last had a quorum, or -1 if it never had one.
         warnings: {type: array, items: {$ref: '#/components/schemas/Warning'}}
         notes: {type: array, items: {$ref: '#/components/schemas/Warning'}}
+        ceph:
+          type: object
+          description: Only with the setting ceph_pool. The numbers are what `tessera ceph sync` has last reported.
+          required: [pool]
+          properties:
+            pool: {type: string}
+          additionalProperties: {type: integer}
         deleted_images:
           type: [object, 'null']
           description: The images that can still be undeleted. Their size counts once, whatever their replicas take.
@@ -3536,6 +3691,21 @@ components:
         pieces: {type: object, additionalProperties: {$ref: '#/components/schemas/Ranges'}}
         missing: {$ref: '#/components/schemas/Ranges'}
       description: A caller who may not read the image gets only id and state from the seal.
+    CephEntry:
+      type: object
+      required: [version, state]
+      properties:
+        id: {type: string}
+        version: {type: integer}
+        state: {type: string, enum: [posted, writing, ready, failed]}
+        pool: {type: string}
+        hash: {type: string, description: The SHA-512 that the command has computed of the copy.}
+        rbd_id: {type: string, description: Ceph's id of the RBD image. A name with another id is not the copy.}
+        temp: {type: string, description: The temporary name that is being filled.}
+        error: {type: string}
+        refused: {type: boolean, description: 'The error is a refusal of the upload, which the image''s users may read.'}
+        image: {type: string, enum: [present, kept, deleted, unknown], description: Only a deleted image's copy is removed.}
+        inherited: {type: boolean, description: 'It was written before the last restore, so nothing is removed for it.'}
     Warning:
       type: object
       required: [code, text]

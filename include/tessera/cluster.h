@@ -131,6 +131,7 @@ struct cluster_options {
     /* this host's present addresses; NULL: the recorded ones are right */
     const char *peer_address, *raft_address;
     const char *zone;
+    const char *ceph_pool;      /* for the status; NULL: there is none */
     const uint8_t *cluster_key; /* 32 bytes */
     uint8_t ca_fingerprint[32]; /* the authority that a joining host must trust, for join tokens */
     int64_t join_token_life_us;

@@ -62,6 +62,9 @@ struct caller {
     uint8_t key_id[16];
     char key_fp[65];  /* fingerprint of the body, because a key is for one request */
     bool local_admin; /* came over the local socket: administrator of the cluster without a token */
+    bool reads_back;  /* it is `tessera ceph sync`, and uploads a posted snapshot */
+    /* A valid X-Service-Token came along. That is only checked where it matters (API_SERVICE). */
+    bool with_service;
     char mirror_of[65]; /* X-Tessera-Mirror: the cluster whose mirror sends this request, or "" */
     /* Of the request: events and logs of all hosts tell them (identity/asker.h). */
     char request_id[72];

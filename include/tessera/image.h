@@ -21,6 +21,7 @@
 /* What clients see of an image in addition to its record. */
 struct image_shown {
     const char *store_id, *cluster_id;
+    const char *ceph_pool;      /* FSID/POOL (image/ceph.h); NULL: there is none */
     bool locations, direct_url; /* show_multiple_locations, show_image_direct_url */
 };
 

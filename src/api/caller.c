@@ -71,7 +71,14 @@ int api_credentials_check(const struct api_options *o, const struct api_credenti
     if (rv != 0) {
         return rv;
     }
+    out->with_service = given->asks_service && has_service(o, given, view);
     return access_check(o, given, view, out);
+}
+
+bool api_asks_service(const struct api_req *r)
+{
+    return r->route != NULL && (r->route->flags & API_SERVICE) != 0 &&
+           r->o->image->limits->shown.ceph_pool != NULL;
 }
 
 int api_token_check(struct api_req *r)
@@ -80,6 +87,7 @@ int api_token_check(struct api_req *r)
                                           .service_token = http_header(r->http, "X-Service-Token"),
                                           .method = http_method_text(r->http),
                                           .path = http_path(r->http),
+                                          .asks_service = api_asks_service(r),
                                           .flags = r->route->flags};
     struct caller caller = {0};
     int rv = api_credentials_check(r->o, &given, &caller);

@@ -255,6 +255,7 @@ static void step_token(struct api_req *r)
     const char *token = api_request_token(r);
     if (token == NULL && r->local) {
         r->caller.local_admin = true;
+        r->caller.reads_back = http_header(r->http, "X-Tessera-Ceph") != NULL;
         r->caller.scope = SCOPE_SYSTEM;
         r->caller.roles = ROLE_ADMIN | ROLE_MEMBER | ROLE_READER;
         step_body(r);

@@ -27,6 +27,7 @@ enum api_flags {
     API_LONG = 4096,
     API_LINK = 16384, /* with API_OPEN: the path has a secret that stands for a user's rights */
     API_ABOUT_TOKEN = 8192, /* the access rules of an application credential do not apply */
+    API_SERVICE = 32768,    /* with a Ceph pool, the reply depends on X-Service-Token */
 };
 
 /* Pattern: "/v2/images/{}/file"; {} matches one non-empty segment, decoded into r->args[n]. */
@@ -152,6 +153,8 @@ void api_route_find(struct api_req *r, struct api_match *m);
 bool api_client_repeats(const struct api_req *r);
 /* The token of the request without white space around it, or NULL. */
 const char *api_request_token(const struct api_req *r);
+/* caller.c: whether the check of the token has to find out caller.with_service. */
+bool api_asks_service(const struct api_req *r);
 /* keystone.c: asks an external Keystone for the caller, fills r->caller, and calls @next or sends
  * the refusal. */
 void api_keystone_step(struct api_req *r, api_fn next);

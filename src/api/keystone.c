@@ -65,8 +65,11 @@ void api_keystone_step(struct api_req *r, api_fn next)
         return;
     }
     r->check_next = next;
-    r->check = (struct keystone_check){
-        .loop = r->o->loop, .method = http_method_text(r->http), .cb = check_cb, .arg = r};
+    r->check = (struct keystone_check){.loop = r->o->loop,
+                                       .method = http_method_text(r->http),
+                                       .asks_service = api_asks_service(r),
+                                       .cb = check_cb,
+                                       .arg = r};
     if (!take_texts(r, token, http_header(r->http, "X-Service-Token"))) {
         api_error(r, TSR_ENOMEM, NULL);
         return;

@@ -16,6 +16,7 @@ void api_aborted(struct http_req *http);
 struct api_credentials {
     const char *token, *service_token; /* the second may be NULL */
     const char *method, *path;         /* for access rules */
+    bool asks_service;                 /* also find out caller.with_service */
     unsigned flags;                    /* of the route */
 };
 /* caller.c: what this host knows now about one of our own tokens. */

@@ -9,6 +9,7 @@
 #include "tessera/base/buf.h"
 #include "tessera/base/duration.h"
 #include "tessera/base/err.h"
+#include "tessera/base/id.h"
 #include "tessera/base/network.h"
 #include "tessera/base/redact.h"
 #include "tessera/base/str.h"
@@ -540,9 +541,33 @@ static int check_proxy(const struct config *cfg, struct err *err)
                          "import_proxy: this is not a URL such as http://proxy.example.org:3128");
 }
 
+/* Nova compares the FSID as text, and the pool's name goes into URLs as it is. */
+static int check_ceph(const struct config *cfg, struct err *err)
+{
+    static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-";
+    const char *text = cfg->ceph_pool, *pool = strchr(text, '/');
+    char fsid[UUID_TEXT + 1];
+    if (text[0] == '\0') {
+        return 0;
+    }
+    (void)str_copy(fsid, sizeof(fsid), text);
+    if (pool == NULL || pool - text != UUID_TEXT || !uuid_valid(fsid) ||
+        strpbrk(fsid, "ABCDEF") != NULL || pool[1] == '\0' || pool[1] == '-' ||
+        strspn(pool + 1, plain) != strlen(pool + 1)) {
+        return err_set(err, TSR_EINVAL,
+                       "ceph_pool: this is not FSID/POOL, with what `ceph fsid` prints and a name "
+                       "of letters, digits and ._-");
+    }
+    return strcmp(cfg->store_id, "ceph") != 0
+               ? 0
+               : err_set(err, TSR_EINVAL,
+                         "store_id cannot be ceph, which is the store of ceph_pool");
+}
+
 int config_check(const struct config *cfg, struct err *err)
 {
     int rv = check_listen(cfg, err);
+    rv = rv != 0 ? rv : check_ceph(cfg, err);
     rv = rv != 0 ? rv : check_proxy(cfg, err);
     rv = rv != 0 ? rv : check_endpoint("public_endpoint", cfg->public_endpoint, err);
     rv = rv != 0 ? rv : check_endpoint("internal_endpoint", cfg->internal_endpoint, err);

@@ -166,6 +166,7 @@ static int open_cluster(struct daemon *d, struct err *err)
         .renew = certificate_order,
         .on_twice = on_twice,
         .on_clock = on_clock,
+        .ceph_pool = d->cfg.ceph_pool[0] != '\0' ? d->cfg.ceph_pool : NULL,
         .warn = notices_warn,
         .arg = d,
     };

@@ -7,6 +7,7 @@
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/identity/rules.h"
+#include "tessera/image/ceph.h"
 #include "tessera/image/visible.h"
 
 enum {
@@ -17,6 +18,7 @@ enum {
 };
 
 struct image_listing {
+    struct meta_view *view;
     struct query q;
     struct meta_image_query meta; /* the query of q, with the caller */
     const struct image_param *params;
@@ -114,6 +116,7 @@ int image_listing_open(struct meta_view *view, const struct caller *caller,
     if (l == NULL) {
         return TSR_ENOMEM;
     }
+    l->view = view;
     l->params = params;
     l->count = count;
     l->caller = *caller;
@@ -154,6 +157,14 @@ static int link_add(struct buf *out, const char *name, char *link)
     return rv;
 }
 
+static int write_image(struct image_listing *l, const struct meta_text *record,
+                       const struct image_shown *face, const char *store)
+{
+    char id[64] = "";
+    int rv = face->ceph_pool != NULL ? id_of(record, id) : 0;
+    return rv != 0 ? rv : ceph_render_seen(face, l->view, &l->caller, id, record, store, &l->text);
+}
+
 /* Writes images until the limit of a step is reached. TSR_EAGAIN: there are more. */
 static int write_images(struct image_listing *l, const struct meta_text *records, size_t count,
                         const struct image_shown *face, const char *store)
@@ -165,7 +176,7 @@ static int write_images(struct image_listing *l, const struct meta_text *records
             return TSR_EAGAIN;
         }
         (void)buf_append_str(out, l->shown == 0 ? "{\"images\":[" : ",");
-        int rv = image_render_seen(face, &l->caller, &records[l->shown++], store, out);
+        int rv = write_image(l, &records[l->shown++], face, store);
         if (rv != 0) {
             return rv;
         }

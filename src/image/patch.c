@@ -10,6 +10,7 @@
 #include "tessera/base/image_status.h"
 #include "tessera/base/str.h"
 #include "tessera/identity/rules.h"
+#include "tessera/image/ceph.h"
 
 struct patch {
     const json_t *record;
@@ -241,7 +242,8 @@ static bool is_echo(const struct patch *p, const char *verb, const char *name, c
 {
     return is(name, "stores") && !is(verb, "remove") && json_is_string(value) &&
            p->limits->shown.store_id != NULL &&
-           is(json_string_value(value), p->limits->shown.store_id);
+           (is(json_string_value(value), p->limits->shown.store_id) ||
+            ceph_is_both_stores(&p->limits->shown, json_string_value(value)));
 }
 
 /* The member @key of @op, or the member @exact if the image has a property of that name. */

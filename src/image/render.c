@@ -232,10 +232,15 @@ void image_show(const struct image_shown *shown, const struct caller *caller, js
     image_protect(caller, rendered, rendered);
 }
 
+bool image_shows_record(const struct image_shown *shown, const struct caller *caller)
+{
+    return caller->properties == NULL && !shown->locations && !shown->direct_url;
+}
+
 int image_render_seen(const struct image_shown *shown, const struct caller *caller,
                       const struct meta_text *record, const char *store, struct buf *out)
 {
-    if (caller->properties == NULL && !shown->locations && !shown->direct_url) {
+    if (image_shows_record(shown, caller)) {
         return image_render_text(record, store, out);
     }
     json_auto_t *parsed = json_parse(record->text, record->size), *image = image_render(parsed);

@@ -16,6 +16,7 @@
 #include "tessera/base/id.h"
 #include "tessera/base/image_status.h"
 #include "tessera/base/need.h"
+#include "tessera/image/ceph.h"
 #include "tessera/image/pieces.h"
 #include "tessera/meta/scoped_view.h"
 #include "tessera/base/str.h"
@@ -107,18 +108,28 @@ static void patch_fetched_cb(void *arg, int status, json_t *result, const struct
     patch_answer(p, false, status, shown, &err);
 }
 
-static int find_to_patch(const struct patch_run *p, json_t **record_out, struct err *err)
+/* Finds the image, and makes the patch's command, or else names the source of the image's data. */
+static int evaluate(const struct patch_run *p, json_t **record_out, json_t **command_out,
+                    json_t **source_out, struct err *err)
 {
+    const struct image_limits *limits = p->ctx->limits;
     meta_view_auto_t *view = NULL;
     int rv = meta_view_open(p->ctx->meta, &view);
     if (rv != 0) {
         return rv;
     }
     rv = image_find(view, &p->caller, p->id, ACT_MODIFY, record_out, err);
-    if (rv == 0) {
-        (void)image_pieces_show_saving(view, *record_out);
+    if (rv != 0) {
+        return rv;
     }
-    return rv;
+    (void)image_pieces_show_saving(view, *record_out);
+    const json_t *posted = ceph_posted_location(&limits->shown, p->operations);
+    if (posted != NULL) {
+        return ceph_post_command(&limits->shown, view, &p->caller, *record_out, posted, command_out,
+                                 err);
+    }
+    return patch_evaluate(*record_out, &p->caller, p->operations, p->v2_0, limits, command_out,
+                          source_out, err);
 }
 
 static void patch_try(struct patch_run *p, bool within_call)
@@ -127,11 +138,7 @@ static void patch_try(struct patch_run *p, bool within_call)
     json_auto_t *record = NULL, *source = NULL;
     json_t *command = NULL, *shown = NULL;
     p->tries++;
-    int rv = find_to_patch(p, &record, &err);
-    if (rv == 0) {
-        rv = patch_evaluate(record, &p->caller, p->operations, p->v2_0, p->ctx->limits, &command,
-                            &source, &err);
-    }
+    int rv = evaluate(p, &record, &command, &source, &err);
     if (source != NULL) {
         location_fetch(p->ctx, &p->caller, p->id, source, p->request_id, patch_fetched_cb, p);
         return;

@@ -76,6 +76,10 @@ const table = {
   CACHE_TROUBLE: [() => 'Check the caches on the hypervisors', 'tessera cache list'],
   RUN_FAILED: ['Correct the cause, and run the command again', 'tessera status'],
   RUN_OVERDUE: ['Check the timer of the command', 'systemctl list-timers'],
+  CEPH_NOT_SYNCED: ['Start the unit that fills the Ceph pool', 'systemctl enable --now tessera-ceph'],
+  CEPH_ONLY_COPY: ['Find out why the snapshot was not read back from Ceph', 'tessera ceph list'],
+  CEPH_COPY_FAILED: ['Find out why the image is not in the Ceph pool', 'tessera ceph list'],
+  CEPH_STRAYS: ['Adopt the images that the Ceph pool already has', 'tessera ceph sync --adopt'],
   CHUNK_BAD: [(h) => `Check the disk of ${h}`, kernel],
 };
 export const codes = Object.keys(table);

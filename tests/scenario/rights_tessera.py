@@ -96,6 +96,12 @@ GET    /v1/mirror/deletions/{{id}}   | cluster!       | 200
 GET    /v1/mirror/images/{{id}}      | cluster!       | 200
 PUT    /v1/mirror/images/{{id}} <empty> | cluster!    | 400
 DELETE /v1/mirror/images/{{id}}      | cluster!       | 409
+GET    /v1/ceph                      | cluster        | 200
+GET    /v1/ceph/images               | cluster        | 200
+GET    /v1/ceph/images/none          | token          | 404
+GET    /v1/ceph/entries              | cluster        | 200
+PUT    /v1/ceph/entries/none <empty> | anybody        | 404
+DELETE /v1/ceph/entries/none         | anybody        | 404
 POST   /v1/images/check <empty>      | cluster        | 400
 
 # one host without a cluster, over the local socket only; and a join token instead of a login

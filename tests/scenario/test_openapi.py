@@ -167,6 +167,9 @@ def images(api):
         api(operation)
     api("setSetting", {"value": None})
     api.words["image"] = image
+    api("getCephImage")
+    api("putCephEntry", {"version": 0, "state": "failed", "error": "The pool is full."})
+    api("listCephEntries")
     empty = api.client.create("empty").json()["id"]
     api.words["upload"] = api("startUpload", {"image": empty, "size": 10})["id"]
     api("cancelUpload")
@@ -245,4 +248,4 @@ def run(cluster, results):
 
 
 if __name__ == "__main__":
-    raise SystemExit(lib.run_test("openapi", run))
+    raise SystemExit(lib.run_test("openapi", run, settings={"ceph_pool": "0f0f0f0f-0f0f-4f0f-8f0f-0f0f0f0f0f0f/images"}))

@@ -13,6 +13,7 @@ import os
 import re
 import threading
 
+import caches
 import lib
 import rights
 import rights_world
@@ -68,6 +69,8 @@ LISTS = [
     ("/v1/origins?from=elsewhere", "images", by("id", IMAGE)),
     ("/v1/deleted-images", "deleted_images", lambda _: []),  # they have no single request, so only wrong_texts judges them
     ("/v1/mirror", "images", by("id", IMAGE, "/v1/mirror/images/{}")),
+    ("/v1/ceph/images", "images", by("id", IMAGE)),
+    ("/v1/ceph/entries", "entries", by("id", IMAGE)),
     ("/v1/quotas", "quotas", by("project_id", "/v1/quotas/{}")),
     ("/v1/rights?images={images}", "images", lambda image: [IMAGE.format(image)]),
     (V3 + "/projects", "projects", by("id", V3 + "/projects/{}")),
@@ -88,11 +91,11 @@ LISTS = [
 SUMMARIES = ["/v1/status", "/v1/ok-to-stop?hosts=host1", "/v1/hosts/host1/ok-to-stop", "/v1/hosts/host1/drain",
              "/v1/hosts", "/v1/rebalance", "/v1/hosts/host1/orphans", "/v1/settings", "/v1/endpoints", "/v1/certs", "/metrics",
              "/v2/info/usage", "/v2/metadefs/resource_types", "/v1/images/{image}/replicas", "/v1/quota", "/v1/host/disks", "/v1/history",
-             "/v1/caches", "/v1/cache-orders"]
+             "/v1/caches", "/v1/cache-orders", "/v1/ceph"]
 NO_LISTS = re.compile("|".join((
     r"/(versions|health|healthcheck|ui|identity|identity/v3|v2/(info|schemas)/.*)/?", r"/(ui|health)/.*",  # the same for everybody
     r"/v2/images/\{\}/(file|locations)|/v2/cache/nodes/\{\}|/v1/(images|backup/images|uploads|downloads|links|hosts)/\{\}/.*|/v1/(openrc|admin-endpoint|backup|reset)",  # one item
-    r"/v1/(cache-orders|mirror/deletions|mirror/images)/\{\}",  # one item
+    r"/v1/(cache-orders|ceph/images|mirror/deletions|mirror/images)/\{\}",  # one item
     V3 + r"/auth/(tokens|domains|system|catalog)",  # where the caller may log in
     V3 + r"/(roles/\{\}/implies|role_inferences)",  # built in
     V3 + r"/(OS-.*|groups.*|credentials.*|policies|limits|registered_limits|users/\{\}/(groups|credentials/OS-EC2))",  # always empty
@@ -129,6 +132,7 @@ class Stock:
 
     def __init__(self, world, url):
         self.world, self.names, self.deleted = world, {}, {}
+        self.socket = world.cluster.host("host1")["admin_socket"]
         for classified in ("yes", "no"):
             self.image(f"shared-{classified}", classified, "shared")
             self.image(f"public-{classified}", classified, "public")
@@ -161,6 +165,7 @@ class Stock:
         ask("member", "PUT", path + "/stage", name.encode(), rights_world.OCTETS)
         ask("member", "POST", path + "/import", {"method": {"name": "glance-direct"}})
         assert lib.wait_until(lambda: ask("member", "GET", path)["status"] == "active", 60)
+        assert caches.local(self.socket, "PUT", f"/v1/ceph/entries/{image}", {"version": 0, "state": "failed", "error": "full"}).status == 200
         ask("admin", "PUT", f"/v2/cache/{image}")
         ask("admin", "POST", "/v1/cache-orders", {"image": image, "all": True})
         ask("admin", "PUT", f"/v1/images/{image}/origin",
@@ -311,7 +316,8 @@ def main():
     with http.server.HTTPServer(("127.0.0.1", 0), Empty) as source:
         threading.Thread(target=source.serve_forever, daemon=True).start()
         return lib.run_test("rights of lists", lambda c, r: scenario(c, r, f"http://127.0.0.1:{source.server_port}/image"), hosts=1, plain=True,
-                            settings={"import_ports": source.server_port, "import_addresses_allowed": "127.0.0.1"})
+                            settings={"import_ports": source.server_port, "import_addresses_allowed": "127.0.0.1",
+                                      "ceph_pool": "0f0f0f0f-0f0f-4f0f-8f0f-0f0f0f0f0f0f/images"})
 
 
 if __name__ == "__main__":

@@ -173,7 +173,7 @@ struct err;
     X(webhook_keep_ms, DURATION, "7d", CONFIG_MINUTE, 365 * CONFIG_DAY, "time", CLUSTER, RESTART, \
       "How long messages stay queued while webhook_url does not accept them. After that they are dropped.") \
     X(import_methods, LIST, "glance-direct, web-download, copy-image", 0, 8, "methods", CLUSTER, RESTART, \
-      "Enabled import methods: glance-direct (data uploaded to .../stage first), web-download (from a URL), copy-image (does nothing, because there is only one store), glance-download (from glance_regions). Empty: none.") \
+      "Enabled import methods: glance-direct (data uploaded to .../stage first), web-download (from a URL), copy-image (lets Nova wait for ceph_pool, and otherwise does nothing), glance-download (from glance_regions). Empty: none.") \
     X(glance_regions, LIST, "", 0, 64, "name=url", CLUSTER, RESTART, \
       "Image services of other regions for glance-download, like West=https://images.west.example.org:9292. They see the user's token.") \
     X(locations_by_owners, BOOL, "no", 0, 0, "", CLUSTER, LIVE, \
@@ -182,6 +182,8 @@ struct err;
       "Images show locations, and a patch of /locations may add one: its data is fetched and kept (docs/compatibility.md).") \
     X(show_image_direct_url, BOOL, "no", 0, 0, "", CLUSTER, LIVE, \
       "Images show direct_url, the URL of their first location.") \
+    X(ceph_pool, STRING, "", 0, 160, "", CLUSTER, RESTART, \
+      "The Ceph pool, as FSID/POOL, that `tessera ceph sync` fills with raw images, so that Nova and Cinder clone them (docs/ceph.md). Empty: none.") \
     X(import_schemes, LIST, "http, https", 0, 2, "schemes", CLUSTER, RESTART, \
       "URL schemes for web-download.") \
     X(import_ports, LIST, "80, 443", 0, 64, "ports", CLUSTER, RESTART, \

@@ -42,6 +42,7 @@ struct keystone_check {
     const char *token;         /* borrowed until the end, as all texts here */
     const char *service_token; /* X-Service-Token, or NULL */
     const char *method, *path; /* of the request, for access rules */
+    bool asks_service;         /* also find out caller.with_service */
     void (*cb)(struct keystone_check *check, int status); /* status as described below */
     void *arg;
     struct caller caller; /* out, on 0 */

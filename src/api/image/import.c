@@ -5,7 +5,9 @@
 
 #include "api/image/face.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/need.h"
 #include "tessera/base/str.h"
+#include "tessera/image/ceph.h"
 #include "tessera/image/import.h"
 #include "tessera/image/visible.h"
 
@@ -71,8 +73,22 @@ void image_import_post(struct api_req *r)
     image_change(r, &step);
 }
 
+/* Newer versions of Nova post the location that older ones add with a patch. */
+static void post_snapshot(struct api_req *r)
+{
+    json_auto_t *operations =
+        tsr_need(json_pack("[{s:s,s:s,s:O}]", "op", "add", "path", "locations", "value", r->body));
+    api_hold(r);
+    image_patch(r->o->image, &r->caller, r->args[0], operations, false, http_request_id(r->http),
+                accepted_cb, r);
+}
+
 static void location_run(struct api_req *r)
 {
+    if (ceph_is_location(&r->o->image->limits->shown, json_str_or(r->body, "url", ""))) {
+        post_snapshot(r);
+        return;
+    }
     struct image_import_options options = {
         .caller = &r->caller,
         .id = r->args[0],

@@ -5,6 +5,7 @@
 #include "api/image/face.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/image_status.h"
+#include "tessera/image/ceph.h"
 #include "tessera/image/import.h"
 #include "tessera/meta/scoped_view.h"
 #include "tessera/meta/usage.h"
@@ -31,11 +32,20 @@ static void name_cluster(struct api_req *r)
     }
 }
 
+static bool has_pool(const struct api_req *r)
+{
+    return r->o->image->limits->shown.ceph_pool != NULL;
+}
+
 void image_info_stores(struct api_req *r)
 {
     name_cluster(r);
-    api_json(r, 200,
-             json_pack("{s:[{s:s, s:s}]}", "stores", "id", r->o->store_id, "default", "true"));
+    json_t *stores = json_pack("[{s:s, s:s}]", "id", r->o->store_id, "default", "true");
+    if (has_pool(r)) {
+        json_array_append_new(stores,
+                              json_pack("{s:s, s:s}", "id", CEPH_STORE, "read-only", "true"));
+    }
+    api_json(r, 200, json_pack("{s:o}", "stores", stores));
 }
 
 void image_info_stores_detail(struct api_req *r)
@@ -46,9 +56,14 @@ void image_info_stores_detail(struct api_req *r)
         api_error(r, rv, &err);
         return;
     }
-    api_json(r, 200,
-             json_pack("{s:[{s:s, s:s, s:s, s:i, s:{}}]}", "stores", "id", r->o->store_id,
-                       "default", "true", "type", "file", "weight", 0, "properties"));
+    json_t *stores = json_pack("[{s:s, s:s, s:s, s:i, s:{}}]", "id", r->o->store_id, "default",
+                               "true", "type", "file", "weight", 0, "properties");
+    if (has_pool(r)) {
+        json_array_append_new(stores,
+                              json_pack("{s:s, s:s, s:s, s:i, s:{}}", "id", CEPH_STORE, "read-only",
+                                        "true", "type", "rbd", "weight", 0, "properties"));
+    }
+    api_json(r, 200, json_pack("{s:o}", "stores", stores));
 }
 
 /* Bytes in MiB, rounded up; counts as they are. */
@@ -135,6 +150,10 @@ void image_store_delete(struct api_req *r)
         api_error(r, TSR_EFORBIDDEN, &err);
         return;
     }
+    if (has_pool(r) && strcmp(r->args[0], CEPH_STORE) == 0) {
+        api_errorf(r, TSR_EFORBIDDEN, "An image leaves the Ceph pool only when it is deleted.");
+        return;
+    }
     if (strcmp(r->args[0], r->o->store_id) != 0) {
         api_errorf(r, TSR_ECONFLICT, "The selected store is not available on this host.");
         return;
@@ -152,12 +171,27 @@ void image_store_delete(struct api_req *r)
                "The image has data in one store only; delete the image instead.");
 }
 
+/* A service that acts for a user gets only the location in Ceph, unless the user may read all. */
 void image_locations_list(struct api_req *r)
 {
-    json_auto_t *image = find(r, 0, ACT_LOCATIONS_READ);
-    if (image != NULL) {
-        const struct image_shown *shown = &r->o->image->limits->shown;
-        json_t *list = shown->locations ? image_locations(shown, image) : json_array();
-        api_json(r, 200, list);
+    const struct image_shown *shown = &r->o->image->limits->shown;
+    meta_view_auto_t *view = api_view(r);
+    json_auto_t *image = NULL;
+    struct err err = {0};
+    if (view == NULL) {
+        return;
     }
+    int rv = image_read(r, view, r->args[0], ACT_LOCATIONS_READ, &image, &err);
+    json_auto_t *list = rv == 0 && shown->locations ? image_locations(shown, image) : json_array();
+    if (rv == TSR_EFORBIDDEN && r->caller.with_service) {
+        rv = image_read(r, view, r->args[0], ACT_SHOW, &image, &err);
+    }
+    if (rv == 0) {
+        rv = ceph_locations(shown, view, &r->caller, image, &list);
+    }
+    if (rv != 0) {
+        api_error(r, rv, &err);
+        return;
+    }
+    api_json(r, 200, json_incref(list));
 }

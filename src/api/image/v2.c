@@ -11,11 +11,19 @@
 #include "tessera/base/reason.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
+#include "tessera/image/ceph.h"
 #include "tessera/image/pieces.h"
+#include "tessera/meta/scoped_view.h"
 
 static void reply_image(struct api_req *r, int status, json_t *image)
 {
-    image_show(&r->o->image->limits->shown, &r->caller, image);
+    const struct image_shown *shown = &r->o->image->limits->shown;
+    meta_view_auto_t *view = NULL;
+    image_show(shown, &r->caller, image);
+    /* The change is made, so a failure here must not turn the reply into an error. */
+    if (shown->ceph_pool != NULL && image != NULL && meta_view_open(r->o->meta, &view) == 0) {
+        (void)ceph_show(shown, view, &r->caller, image);
+    }
     api_json(r, status, image);
 }
 
@@ -177,7 +185,8 @@ static void get_image(struct api_req *r)
         rv = meta_image_text(view, json_str_or(record, "id", ""), &text);
     }
     if (rv == 0) {
-        rv = image_render_seen(&r->o->image->limits->shown, &r->caller, &text, store, &out);
+        rv = ceph_render_seen(&r->o->image->limits->shown, view, &r->caller,
+                              json_str_or(record, "id", ""), &text, store, &out);
     }
     meta_view_close(view);
     if (rv != 0) {
@@ -342,8 +351,8 @@ const struct api_route api_image_routes[] = {
     {HTTP_METHOD_GET, "/versions/", get_versions, API_OPEN | API_UNFORMED},
     {HTTP_METHOD_GET, "/v2/images", image_index, API_READ},
     {HTTP_METHOD_POST, "/v2/images", post_image, API_JSON},
-    {HTTP_METHOD_GET, "/v2/images/{}", get_image, API_READ | API_NO_BODY},
-    {HTTP_METHOD_PATCH, "/v2/images/{}", patch_image, 0},
+    {HTTP_METHOD_GET, "/v2/images/{}", get_image, API_READ | API_NO_BODY | API_SERVICE},
+    {HTTP_METHOD_PATCH, "/v2/images/{}", patch_image, API_SERVICE},
     {HTTP_METHOD_DELETE, "/v2/images/{}", delete_image, API_NO_BODY},
     {HTTP_METHOD_GET, "/v2/images/{}/members", image_members_list, API_READ | API_NO_BODY},
     {HTTP_METHOD_POST, "/v2/images/{}/members", image_members_add, API_JSON},
@@ -359,8 +368,9 @@ const struct api_route api_image_routes[] = {
     {HTTP_METHOD_GET, "/v2/tasks", image_task_index, API_READ},
     {HTTP_METHOD_POST, "/v2/tasks", image_task_post, API_JSON},
     {HTTP_METHOD_GET, "/v2/tasks/{}", image_task_show, API_READ | API_NO_BODY},
-    {HTTP_METHOD_GET, "/v2/images/{}/locations", image_locations_list, API_READ | API_NO_BODY},
-    {HTTP_METHOD_POST, "/v2/images/{}/locations", image_locations_post, API_JSON},
+    {HTTP_METHOD_GET, "/v2/images/{}/locations", image_locations_list,
+     API_READ | API_NO_BODY | API_SERVICE},
+    {HTTP_METHOD_POST, "/v2/images/{}/locations", image_locations_post, API_JSON | API_SERVICE},
     {HTTP_METHOD_GET, "/v2/info/import", image_info_import, API_NO_BODY},
     {HTTP_METHOD_GET, "/v2/info/stores", image_info_stores, API_NO_BODY},
     {HTTP_METHOD_GET, "/v2/info/stores/detail", image_info_stores_detail, API_READ | API_NO_BODY},

@@ -249,6 +249,23 @@
       "A command under a timer, such as a backup, has not ended for one and a half intervals.",    \
       "Check its timer and its log on the machine that runs it. If it is no longer wanted, run "   \
       "`tessera run forget ID` with the first word of the text.")                                  \
+    X(CEPH_NOT_SYNCED, WARNING,                                                                    \
+      "ceph_pool is set, but nothing fills the pool, so no image is cloned.",                      \
+      "Start the unit tessera-ceph.service on every host.")                                        \
+    X(CEPH_ONLY_COPY, WARNING,                                                                     \
+      "A direct snapshot could not be read back from Ceph, so it has no replicas and no backup. "  \
+      "It may be all that is left of a shelved server.",                                           \
+      "`tessera ceph list` shows the cause. Correct it, for example by raising the project's "     \
+      "quota.")                                                                                    \
+    X(CEPH_COPY_FAILED, WARNING,                                                                   \
+      "An image could not be copied into the Ceph pool, so servers and volumes get a full copy "   \
+      "of it.",                                                                                    \
+      "`tessera ceph list` shows the cause. The copy is tried again by itself.")                   \
+    X(CEPH_STRAYS, WARNING,                                                                        \
+      "The Ceph pool has RBD images that this cluster does not manage, as after a migration or a " \
+      "restore. They are left alone.",                                                             \
+      "`tessera ceph sync --adopt` takes over those that have an image's id and data, and names "  \
+      "the others.")                                                                               \
     X(CHUNK_BAD, WARNING,                                                                          \
       "A host found damaged chunks, quarantined them, and fetched them again. The warning stays "  \
       "for a day after the last one.",                                                             \

@@ -19,6 +19,8 @@ struct record {
     struct list link;
     char path[64];
     uint8_t token[TOKEN_HASH];
+    bool in_ceph;                /* it has a location in Ceph, which is only for */
+    uint8_t service[TOKEN_HASH]; /* the service with this token */
     uint64_t at_ms;
     int status;
     size_t size;
@@ -43,9 +45,9 @@ static bool is_kept(const struct http_req *req)
 }
 
 /* Replies other than an image's record are the same for all tokens. */
-static void hash_token(const struct http_req *req, uint8_t out[TOKEN_HASH])
+static void hash_token(const struct http_req *req, const char *header, uint8_t out[TOKEN_HASH])
 {
-    const char *token = http_header(req, "X-Auth-Token");
+    const char *token = http_header(req, header);
     token = token != NULL && image_of(http_path(req)) != NULL ? token : "";
     digest_of(DIGEST_SHA256, token, strlen(token), out);
 }
@@ -93,7 +95,9 @@ void records_note(struct records *records, const struct http_req *req, int statu
     }
     *record = (struct record){.at_ms = loop_now_ms(http_loop(req)), .status = status, .size = size};
     (void)str_copy(record->path, sizeof(record->path), http_path(req));
-    hash_token(req, record->token);
+    hash_token(req, "X-Auth-Token", record->token);
+    hash_token(req, "X-Service-Token", record->service);
+    record->in_ceph = memmem(body, size, "\"rbd://", strlen("\"rbd://")) != NULL;
     memcpy(record->body, body, size);
     struct record *older = find(records, record->path, record->token);
     list_push(&records->list, &record->link);
@@ -145,7 +149,7 @@ bool records_answer(struct records *records, struct cache *cache, struct http_re
 {
     const char *path = http_path(req), *image = image_of(path);
     const struct record *newest = is_kept(req) ? find(records, path, NULL) : NULL;
-    uint8_t token[TOKEN_HASH];
+    uint8_t token[TOKEN_HASH], service[TOKEN_HASH];
     uint64_t granted_ms = 0;
     char age[32];
     if (newest == NULL ||
@@ -153,8 +157,12 @@ bool records_answer(struct records *records, struct cache *cache, struct http_re
          !cache_offline_allows(cache, image, http_header(req, "X-Auth-Token"), &granted_ms))) {
         return false;
     }
-    hash_token(req, token);
+    hash_token(req, "X-Auth-Token", token);
+    hash_token(req, "X-Service-Token", service);
     const struct record *own = find(records, path, token);
+    if (own != NULL && own->in_ceph && memcmp(own->service, service, TOKEN_HASH) != 0) {
+        own = NULL;
+    }
     uint64_t age_ms = loop_now_ms(http_loop(req)) - (own != NULL ? own : newest)->at_ms;
     (void)snprintf(age, sizeof(age), "%llu", (unsigned long long)(age_ms / 1000));
     http_set_header(req, "X-Tessera-Stale", age);

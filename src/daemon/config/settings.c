@@ -33,6 +33,7 @@ void settings_limits(const struct daemon *d, const struct config *cfg, struct im
         .upload_idle_ms = cfg->upload_idle_ms,
         .shown = {.store_id = cfg->store_id,
                   .cluster_id = d->files.me.cluster_id,
+                  .ceph_pool = cfg->ceph_pool[0] != '\0' ? cfg->ceph_pool : NULL,
                   .locations = cfg->show_multiple_locations,
                   .direct_url = cfg->show_image_direct_url},
     };

@@ -133,9 +133,10 @@ static bool is_service(const struct known_token *token)
 }
 
 /* Copies the other roles, because the remembered token may be deleted before the request ends. */
-static int take_caller(struct keystone_check *c, const struct known_token *token)
+static int take_caller(struct keystone_check *c, const struct known_token *token, bool service)
 {
     c->caller = token->caller;
+    c->caller.with_service = service && c->asks_service;
     if (token->other_roles != NULL) {
         c->caller.other_roles = c->other_roles = strdup(token->other_roles);
         return c->other_roles != NULL ? 0 : TSR_ENOMEM;
@@ -152,8 +153,9 @@ static int decide(struct keystone *k, struct keystone_check *c, enum lookup *nee
     if (user == NULL) {
         return TSR_EAGAIN;
     }
-    if (user->good && access_rules_allow(&user->rules, "image", c->method, c->path)) {
-        return take_caller(c, user);
+    bool alone = user->good && access_rules_allow(&user->rules, "image", c->method, c->path);
+    if (alone && (!c->asks_service || c->service_token == NULL)) {
+        return take_caller(c, user, false);
     }
     if (c->service_token == NULL) {
         return TSR_EUNAUTHORIZED;
@@ -164,10 +166,10 @@ static int decide(struct keystone *k, struct keystone_check *c, enum lookup *nee
         return TSR_EAGAIN;
     }
     if (!is_service(service)) {
-        return TSR_EUNAUTHORIZED;
+        return alone ? take_caller(c, user, false) : TSR_EUNAUTHORIZED;
     }
     if (user->good) { /* access rules limit users, not the services that act for them */
-        return take_caller(c, user);
+        return take_caller(c, user, true);
     }
     *need = LOOKUP_EXPIRED;
     expired = find(k, c->token, true);
@@ -177,7 +179,7 @@ static int decide(struct keystone *k, struct keystone_check *c, enum lookup *nee
     if (!expired->good) {
         return TSR_EUNAUTHORIZED;
     }
-    return take_caller(c, expired);
+    return take_caller(c, expired, true);
 }
 
 /* --- flights -------------------------------------------------------------------------------- */

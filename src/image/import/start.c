@@ -6,6 +6,8 @@
 #include "image/import/job.h"
 #include "image/location.h"
 #include "tessera/base/str.h"
+#include "tessera/image/ceph.h"
+#include "tessera/meta/scoped_view.h"
 
 /* A name without an address is no reason to refuse the request, because Glance accepts it, too
  * (Tempest checks that). The name is looked up and checked again for the download, and the task
@@ -141,7 +143,7 @@ static int start_checks(struct image_ctx *ctx, const struct image_import_options
     if (rv != 0) {
         return rv;
     }
-    rv = upload_check_pieces(ctx, o->id, err);
+    rv = upload_check_free(ctx, o->caller, o->id, err);
     if (rv != 0) {
         return rv;
     }
@@ -190,8 +192,34 @@ static void copy_nothing(struct image_ctx *ctx, const struct image_import_option
                   NULL, RESULT_NONE, o->cb, o->arg);
 }
 
+/* Nova asks this for an image that it cannot clone yet, and then waits for `stores` to change. */
+static bool asks_for_ceph(const struct image_ctx *ctx, const struct image_import_options *o)
+{
+    struct import_request q;
+    struct err err = {0};
+    bool named = o->header_store != NULL || json_array_size(json_arr(o->body, "stores")) > 0;
+    return ctx->limits->shown.ceph_pool != NULL && named &&
+           import_request_parse(ctx->import, o->body, o->header_store, CEPH_STORE, &q, &err) == 0 &&
+           q.kind == IMPORT_COPY && q.unknown_store == NULL;
+}
+
+static void copy_to_ceph(struct image_ctx *ctx, const struct image_import_options *o)
+{
+    meta_view_auto_t *view = NULL;
+    struct err err = {0};
+    int rv = meta_view_open(ctx->meta, &view);
+    if (rv == 0) {
+        rv = ceph_check_copy(view, o->caller, o->id, &err);
+    }
+    change_answer(ctx, rv, NULL, &err, o->cb, o->arg);
+}
+
 void image_import_start(struct image_ctx *ctx, const struct image_import_options *options)
 {
+    if (asks_for_ceph(ctx, options)) {
+        copy_to_ceph(ctx, options);
+        return;
+    }
     struct import_request q;
     struct http_client_url url = {0};
     struct err err = {0};

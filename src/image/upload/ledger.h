@@ -14,8 +14,10 @@ json_t *ledger_sessions(struct meta_view *view);
 /* May @image receive data? Returns TSR_EINVAL if its formats are not set, and TSR_ECONFLICT if it
  * is not queued. */
 int upload_check_record(const json_t *image, bool stage, struct err *err);
-/* Returns TSR_ECONFLICT if the image has an upload in pieces. */
-int upload_check_pieces(struct image_ctx *ctx, const char *id, struct err *err);
+/* Returns TSR_ECONFLICT if the image has an upload in pieces, or waits for its snapshot in Ceph.
+ * @caller may be NULL. */
+int upload_check_free(struct image_ctx *ctx, const struct caller *caller, const char *id,
+                      struct err *err);
 /* Returns TSR_ETOOBIG if @size is more than any image may have. */
 int upload_check_cap(const struct image_ctx *ctx, uint64_t size, struct err *err);
 /* Checks the sizes that the client states. Returns TSR_ETOOBIG, or TSR_EINVAL if they contradict

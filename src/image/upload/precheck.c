@@ -4,6 +4,7 @@
 #include "image/upload/ledger.h"
 #include "tessera/base/image_status.h"
 #include "tessera/base/json.h"
+#include "tessera/image/ceph.h"
 #include "tessera/image/pieces.h"
 #include "tessera/meta/scoped_view.h"
 
@@ -28,11 +29,16 @@ int upload_check_record(const json_t *image, bool stage, struct err *err)
     return 0;
 }
 
-int upload_check_pieces(struct image_ctx *ctx, const char *id, struct err *err)
+int upload_check_free(struct image_ctx *ctx, const struct caller *caller, const char *id,
+                      struct err *err)
 {
     meta_view_auto_t *view = NULL;
     int rv = meta_view_open(ctx->meta, &view);
-    return rv == 0 ? image_pieces_free(view, id, err) : rv;
+    if (rv != 0) {
+        return rv;
+    }
+    rv = ceph_check_upload(view, caller, id, err);
+    return rv != 0 ? rv : image_pieces_free(view, id, err);
 }
 
 int upload_check_cap(const struct image_ctx *ctx, uint64_t size, struct err *err)
@@ -68,7 +74,7 @@ int upload_check(struct image_ctx *ctx, const json_t *record, const struct image
     if (rv != 0) {
         return rv;
     }
-    rv = upload_check_pieces(ctx, id, err);
+    rv = upload_check_free(ctx, o->caller, id, err);
     if (rv != 0) {
         return rv;
     }

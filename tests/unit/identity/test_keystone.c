@@ -227,6 +227,33 @@ static void a_service_acts_with_a_token_that_has_ended_lately(void **state)
     check_code(answer("t", "svc"), TSR_EUNAUTHORIZED); /* longer ago than is allowed */
 }
 
+static bool comes_with_service(const char *service)
+{
+    struct asked a = {.check = {.loop = loop,
+                                .token = "t",
+                                .service_token = service,
+                                .method = "GET",
+                                .path = "/v2/images",
+                                .asks_service = true,
+                                .cb = asked_cb,
+                                .arg = &a}};
+    check_ok(settle(&a, keystone_check(k, &a.check)));
+    return a.check.caller.with_service;
+}
+
+static void a_service_token_is_looked_up_only_if_it_matters(void **state)
+{
+    (void)state;
+    issue("t", "member", 3600);
+    issue("svc", "service", 3600);
+    check_ok(answer("t", "svc"));
+    check_int(ks.looked_up, 1);
+    check(comes_with_service("svc"));
+    check(!comes_with_service("t"));
+    check(!comes_with_service("nobody"));
+    check(!comes_with_service(NULL));
+}
+
 static void access_rules_bind_users_and_no_services(void **state)
 {
     (void)state;
@@ -476,6 +503,7 @@ TEST_MAIN(with(a_token_is_asked_about_once), with(a_token_of_any_length_is_asked
           with(texts_that_are_no_tokens_are_refused_unasked),
           with(a_service_acts_with_a_token_that_has_ended_lately),
           with(access_rules_bind_users_and_no_services),
+          with(a_service_token_is_looked_up_only_if_it_matters),
           with(a_service_token_that_is_refused_is_renewed_once),
           with(the_service_token_is_renewed_before_its_end), with(each_trouble_has_its_sentence),
           with(trouble_is_logged_when_it_begins_and_once_a_minute),

@@ -1,0 +1,95 @@
+#include "cluster/status/ceph.h"
+
+#include <string.h>
+
+#include "cluster/status/image_name.h"
+#include "tessera/base/image_status.h"
+#include "tessera/base/need.h"
+#include "tessera/base/warning.h"
+#include "tessera/meta/directory.h"
+
+enum { NAMED_MAX = 3 };
+
+/* The images that one warning is about. */
+struct troubled {
+    size_t count;
+    json_t *parts;
+};
+
+static void note(struct troubled *t, const char *id, const struct meta_text *record)
+{
+    char name[IMAGE_NAME_SHOWN];
+    if (t->count++ < NAMED_MAX) {
+        image_name_shown(record, name);
+        json_array_append_new(t->parts, json_string(t->count == 1 ? ": " : ", "));
+        json_array_append_new(t->parts, warning_image_part(id, name));
+    }
+}
+
+static void warn(json_t *warnings, const char *code, const struct troubled *t, const char *what)
+{
+    if (t->count == 0) {
+        return;
+    }
+    json_array_insert_new(t->parts, 0,
+                          json_sprintf("%s %zu image%s", what, t->count, t->count == 1 ? "" : "s"));
+    if (t->count > NAMED_MAX) {
+        json_array_append_new(t->parts, json_sprintf(" and %zu more", t->count - NAMED_MAX));
+    }
+    warning_add_parts(warnings, (struct warning){.code = code}, json_incref(t->parts));
+}
+
+/* The entries say this themselves, so it holds while no command runs. */
+static void warn_of_entries(struct meta_view *view, json_t *warnings)
+{
+    static const char *const status[] = {"status", NULL};
+    json_auto_t *entries = NULL, *alone = tsr_need(json_array()), *lacking = tsr_need(json_array());
+    struct troubled only_copy = {.parts = alone}, failed = {.parts = lacking};
+    (void)meta_dir_with(view, DIR_CEPH, "\"error\"", &entries); /* STATE_DAMAGED tells a failure */
+    for (size_t i = 0; i < json_array_size(entries); i++) {
+        const json_t *entry = json_array_get(entries, i);
+        const char *id = json_str_or(entry, "id", "");
+        struct meta_text record;
+        if (json_str(entry, "error") != NULL && meta_image_text(view, id, &record) == 0) {
+            json_auto_t *image = json_parse_members(record.text, record.size, status);
+            note(image_status_in(image, IMAGE_COMPLETE) ? &failed : &only_copy, id, &record);
+        }
+    }
+    warn(warnings, "CEPH_ONLY_COPY", &only_copy, "only the Ceph pool has the data of");
+    warn(warnings, "CEPH_COPY_FAILED", &failed, "the Ceph pool has no usable copy of");
+}
+
+/* The run of this pool that has ended last, or NULL. Their times sort as text. */
+static const json_t *last_run(const json_t *runs, const char *pool)
+{
+    const json_t *last = NULL;
+    for (size_t i = 0; i < json_array_size(runs); i++) {
+        const json_t *run = json_array_get(runs, i);
+        if (strcmp(json_str_or(run, "kind", ""), "ceph") == 0 &&
+            strcmp(json_str_or(run, "subject", ""), pool) == 0 &&
+            strcmp(json_str_or(run, "ended_at", ""), json_str_or(last, "ended_at", "")) >= 0) {
+            last = run;
+        }
+    }
+    return last;
+}
+
+void ceph_status_add(struct meta_view *view, const char *pool, json_t *status, json_t *warnings)
+{
+    const json_t *run = last_run(json_arr(status, "runs"), pool);
+    json_t *facts = json_obj(run, "facts");
+    json_t *ceph = tsr_need(facts != NULL ? json_copy(facts) : json_object());
+    long long strays = json_int(facts, "strays", 0);
+    json_set_str(ceph, "pool", pool);
+    json_object_set_new(status, "ceph", ceph);
+    if (run == NULL) {
+        warning_add(warnings, (struct warning){.code = "CEPH_NOT_SYNCED"},
+                    "`tessera ceph sync` has not run for the pool %s yet", pool);
+    }
+    if (strays > 0) {
+        warning_add(warnings, (struct warning){.code = "CEPH_STRAYS"},
+                    "the Ceph pool has %lld RBD image%s that this cluster does not manage", strays,
+                    strays == 1 ? "" : "s");
+    }
+    warn_of_entries(view, warnings);
+}

@@ -1,0 +1,21 @@
+/* Locations in the pool, and who may deal with them. Private to image/ceph/. */
+#ifndef IMAGE_CEPH_LOCATION_H
+#define IMAGE_CEPH_LOCATION_H
+
+#include "tessera/base/need.h"
+#include "tessera/image/ceph.h"
+
+/* The URL of the RBD image @name, as JSON. A new reference. */
+static inline json_t *location_in_pool(const struct image_shown *shown, const char *name)
+{
+    return tsr_need(json_sprintf("rbd://%s/%s/snap", shown->ceph_pool, name));
+}
+
+/* Whether a service makes the request, for a user or for itself. */
+static inline bool location_for_service(const struct caller *caller)
+{
+    return !caller->rights_ended && (caller->with_service || (caller->scope == SCOPE_PROJECT &&
+                                                              (caller->roles & ROLE_SERVICE) != 0));
+}
+
+#endif

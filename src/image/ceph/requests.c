@@ -1,0 +1,117 @@
+/* What Nova asks for when its disks are in Ceph: direct snapshots, and copy-image. */
+#include <string.h>
+#include <strings.h>
+
+#include "image/ceph/location.h"
+#include "image/change.h"
+#include "tessera/base/image_status.h"
+#include "tessera/image/pieces.h"
+
+bool ceph_is_location(const struct image_shown *shown, const char *url)
+{
+    return shown->ceph_pool != NULL && strncasecmp(url, "rbd://", strlen("rbd://")) == 0;
+}
+
+const json_t *ceph_posted_location(const struct image_shown *shown, const json_t *operations)
+{
+    const json_t *op = json_array_get(operations, 0), *value = json_object_get(op, "value");
+    if (json_array_size(value) == 1) { /* a client may replace the empty list */
+        value = json_array_get(value, 0);
+    }
+    bool posts = json_array_size(operations) == 1 &&
+                 strcmp(json_str_or(op, "path", ""), "locations") == 0 &&
+                 ceph_is_location(shown, json_str_or(value, "url", ""));
+    return posts ? value : NULL;
+}
+
+/* Tenants choose image ids, and so could name another's RBD image. A service vouches that it has
+ * just made this one. */
+static int check_location(const struct image_shown *shown, const struct caller *caller,
+                          const char *id, const json_t *location, struct err *err)
+{
+    json_auto_t *own = location_in_pool(shown, id);
+    if (!location_for_service(caller)) {
+        return err_set(err, TSR_EFORBIDDEN,
+                       "A location in Ceph needs a service's token in X-Service-Token.");
+    }
+    if (!json_equal(json_object_get(location, "url"), own)) {
+        return err_set(err, TSR_EINVAL, "Invalid location: in Ceph, this image can only be at %s",
+                       json_string_value(own));
+    }
+    if (json_object_size(json_object_get(location, "validation_data")) > 0) {
+        return err_set(err, TSR_EINVAL,
+                       "Invalid location: 'validation_data' is not checked for one in Ceph.");
+    }
+    return 0;
+}
+
+/* Nova may declare another format, but an RBD image is always raw. The version makes the command
+ * fail if an upload begins first. */
+static json_t *format_command(const json_t *image)
+{
+    return json_pack("{s:s,s:O,s:O,s:{s:s,s:s}}", "op", "image.update", "id",
+                     json_object_get(image, "id"), "version", json_object_get(image, "version"),
+                     "set", "disk_format", "raw", "container_format",
+                     json_str_or(image, "container_format", "bare"));
+}
+
+int ceph_post_command(const struct image_shown *shown, struct meta_view *view,
+                      const struct caller *caller, const json_t *image, const json_t *location,
+                      json_t **out, struct err *err)
+{
+    const char *id = json_str_or(image, "id", "");
+    json_auto_t *old = NULL, *entry = tsr_need(json_pack("{s:s}", "state", "posted"));
+    json_t *put = NULL;
+    *out = NULL;
+    int rv = check_location(shown, caller, id, location, err);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = ceph_entry_get(view, id, &old);
+    if (rv != 0 || ceph_entry_is(old, "posted")) {
+        return rv;
+    }
+    if (!image_status_in(image, IMAGE_QUEUED)) {
+        return err_set(err, TSR_ECONFLICT,
+                       "Only a queued image can get a location in Ceph, and this one is %s.",
+                       json_str_or(image, "status", ""));
+    }
+    rv = image_pieces_free(view, id, err);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = ceph_entry_put_command(shown, view, id, old, entry, &put);
+    if (rv != 0) {
+        return rv;
+    }
+    *out = change_batch(format_command(image), 0, put);
+    return *out != NULL ? 0 : TSR_ENOMEM;
+}
+
+int ceph_check_upload(struct meta_view *view, const struct caller *caller, const char *id,
+                      struct err *err)
+{
+    json_auto_t *entry = NULL;
+    int rv = ceph_entry_get(view, id, &entry);
+    if (rv != 0 || !ceph_entry_is(entry, "posted") || (caller != NULL && caller->reads_back)) {
+        return rv;
+    }
+    return err_set(err, TSR_ECONFLICT,
+                   "The image's data is a snapshot in Ceph, which is read back from there.");
+}
+
+/* After 409 Nova downloads the image, but 403 fails the boot. */
+int ceph_check_copy(struct meta_view *view, const struct caller *caller, const char *id,
+                    struct err *err)
+{
+    json_auto_t *image = NULL;
+    int rv = image_find(view, caller, id, ACT_DOWNLOAD, &image, err);
+    if (rv == TSR_EFORBIDDEN) {
+        return err_set(err, TSR_ECONFLICT, "Copying an image needs the right to download it.");
+    }
+    if (rv == 0 && !ceph_wants(image)) {
+        return err_set(err, TSR_ECONFLICT, "Only active raw images are copied to the store %s.",
+                       CEPH_STORE);
+    }
+    return rv;
+}

@@ -71,7 +71,7 @@ const char *checksums_algorithm(const char *line)
     }
     word[size] = 0;
     for (size_t n = 0; n < array_len(headings) && *line != '.'; n++) { /* or it is a file's name */
-        if (!str_starts(word, headings[n].name)) {
+        if (word[0] != headings[n].name[0] || !str_starts(word, headings[n].name)) {
             continue;
         }
         const char *rest = word + strlen(headings[n].name);

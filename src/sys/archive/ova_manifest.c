@@ -12,6 +12,8 @@
 #define HEX_DIGITS "0123456789abcdefABCDEF"
 #define BLANKS " \t"
 
+enum { SHORTEST_SUM = 16 };
+
 /* --- the forms of a line -------------------------------------------------------------------- */
 
 struct parts {
@@ -24,7 +26,6 @@ struct parts {
 /* "HEX NAME", or the digits alone. */
 static bool is_digits_first(const char *line, struct parts *out)
 {
-    enum { SHORTEST_SUM = 16 };
     size_t digits = strspn(line, HEX_DIGITS);
     if (digits < SHORTEST_SUM || (line[digits] != 0 && strchr(BLANKS, line[digits]) == NULL)) {
         return false;
@@ -158,8 +159,10 @@ static void read_line(struct ova_manifest *m, const char *line)
     struct parts p;
     line += str_starts(line, "- ") ? 2 : 0; /* a signed text may escape any line (RFC 4880) */
     line += strspn(line, BLANKS "\\");
-    if (line[0] != '#' && (is_digits_first(line, &p) || is_tagged(line, &p) ||
-                           is_algorithm_first(line, &p) || is_name_first(line, &p))) {
+    bool may_have_sum =
+        line[0] != '#' && (m->kind != MANIFEST_NOTE || strlen(line) >= SHORTEST_SUM);
+    if (may_have_sum && (is_digits_first(line, &p) || is_tagged(line, &p) ||
+                         is_algorithm_first(line, &p) || is_name_first(line, &p))) {
         add(m, &p);
     } else if (strchr(line, '(') == NULL && checksums_algorithm(line) != NULL) {
         m->algorithm = checksums_algorithm(line);

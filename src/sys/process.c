@@ -115,7 +115,7 @@ static void child(const struct process_options *o, int errors, int output, pid_t
             break;
         }
     }
-    int input = input_open(o->input, o->trusted);
+    int input = o->input_fd > 0 ? o->input_fd : input_open(o->input, o->trusted);
     errors = fcntl(errors, F_DUPFD, STDERR_FILENO + 1); /* not one of those that are replaced */
     output = output >= 0 ? fcntl(output, F_DUPFD, STDERR_FILENO + 1) : errors;
     signals_default();
@@ -313,8 +313,9 @@ static int output_read(int fd, const struct process_options *o, struct err *err)
 {
     char piece[4096];
     ssize_t n;
+    off_t most = o->output_max > 0 ? (off_t)o->output_max : OUTPUT_MAX;
     for (off_t at = 0; (n = pread(fd, piece, sizeof(piece), at)) > 0; at += n) {
-        if (at >= OUTPUT_MAX || buf_append(o->output, piece, (size_t)n) != 0) {
+        if (at >= most || buf_append(o->output, piece, (size_t)n) != 0) {
             return err_set(err, TSR_EIO, "the output of %s is too long", o->argv[0]);
         }
     }
@@ -324,7 +325,7 @@ static int output_read(int fd, const struct process_options *o, struct err *err)
 int process_run(const struct process_options *options, struct err *err)
 {
     if (options->output == NULL) {
-        return run(options, -1, err);
+        return run(options, options->output_fd > 0 ? options->output_fd : -1, err);
     }
     int output = memfd_create("output", MFD_CLOEXEC);
     if (output < 0) {

@@ -22,6 +22,9 @@ struct process_options {
     const char *input;  /* its standard input, shorter than PROCESS_INPUT_MAX; NULL: none */
     int *code_out;      /* NULL, or gets its exit code if it ends by itself in time */
     struct buf *output; /* NULL, or gets its standard output, which @err then does not quote */
+    size_t output_max;  /* of @output; 0: 1 MiB */
+    /* Descriptors above 2 in place of @input and @output, which stay the caller's; 0: none. */
+    int input_fd, output_fd;
     /* A tool of the administrator: only its time is limited, its input may be longer, and its PATH
      * has the sbin directories. */
     bool trusted;

@@ -2267,7 +2267,7 @@ paths:
       summary: Replace the entry of a copy
       description: >-
         `version` is the one that was read, or 0. Only the holder of the admin endpoint accepts this, and no drill does. A posted entry
-        can only become ready, and a ready one needs the image's hash.
+        stays so until its image has data, and a ready one needs the image's hash.
       x-access: local
       security: []
       requestBody:

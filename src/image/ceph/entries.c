@@ -148,9 +148,7 @@ static int check_transition(const json_t *image, const json_t *old, const json_t
     if (ceph_entry_is(entry, "posted")) {
         return was_posted ? 0 : err_set(err, TSR_ECONFLICT, "Only a service can post a snapshot.");
     }
-    if (was_posted && !ceph_entry_is(entry, "ready")) {
-        return err_set(err, TSR_ECONFLICT, "A posted snapshot can only become ready.");
-    }
+    /* So a posted snapshot keeps its entry for as long as it is the only copy. */
     if (!image_status_in(image, IMAGE_COMPLETE)) {
         return err_set(err, TSR_ECONFLICT, "The image has no data.");
     }

@@ -3,6 +3,7 @@
 
 #include "cli/backup/commands.h"
 #include "cli/cache/commands.h"
+#include "cli/ceph/commands.h"
 #include "cli/cluster/commands.h"
 #include "cli/disk/commands.h"
 #include "cli/health/commands.h"
@@ -17,10 +18,10 @@
 #include "cli/volume/commands.h"
 
 static const struct cli_command *const tables[] = {
-    cli_image_commands,  cli_login_commands,   cli_identity_commands, cli_health_commands,
-    cli_host_commands,   cli_replica_commands, cli_disk_commands,     cli_volume_commands,
-    cli_cache_commands,  cli_cluster_commands, cli_backup_commands,   cli_migrate_commands,
-    cli_mirror_commands, cli_help_commands,
+    cli_image_commands,   cli_login_commands,   cli_identity_commands, cli_health_commands,
+    cli_host_commands,    cli_replica_commands, cli_disk_commands,     cli_volume_commands,
+    cli_ceph_commands,    cli_cache_commands,   cli_cluster_commands,  cli_backup_commands,
+    cli_migrate_commands, cli_mirror_commands,  cli_help_commands,
 };
 
 const struct cli_command *cli_command_at(size_t index)

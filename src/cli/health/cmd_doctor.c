@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "cli/health/doctor.h"
+#include "cli/ceph/commands.h"
 #include "cli/cluster/two_hosts.h"
 #include "cli/health/commands.h"
 #include "cli/login/clouds.h"
@@ -177,6 +178,9 @@ static int examine(struct doctor *d)
         json_decref(fresh ? status : later);
         status = fresh ? later : status;
         check_cluster(d, status);
+        if (json_obj(status, "ceph") != NULL && d->cli->url == NULL) {
+            ceph_check_for_doctor(d);
+        }
     } else if (http > 0 && config_is_cache(&d->cfg)) {
         doctor_find(d, "NO_CLUSTER", "See docs/hypervisors.md.", "%s",
                     json_str_or(json_obj(status, "error"), "message", "the cache refuses"));

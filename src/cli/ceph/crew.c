@@ -1,0 +1,327 @@
+#include "cli/ceph/crew.h"
+
+#include <errno.h>
+#include <poll.h>
+#include <string.h>
+#include <sys/eventfd.h>
+#include <sys/socket.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#include "cli/ceph/job.h"
+#include "cli/terminal/interrupt.h"
+#include "cli/terminal/progress.h"
+#include "cli/user_file.h"
+#include "tessera/base/assert.h"
+#include "tessera/base/backoff.h"
+#include "tessera/base/digest.h"
+#include "tessera/base/map.h"
+#include "tessera/base/need.h"
+#include "tessera/base/scoped.h"
+#include "tessera/base/str.h"
+#include "tessera/sys/loop.h"
+
+enum {
+    WORKERS = 4,
+    TRIES = 3, /* of a failure that may pass, before the entry tells it */
+    PAUSE_FIRST_MS = 2000,
+    PAUSE_MAX_MS = 15 * 60 * 1000,
+    AT_ONCE_MS = 5000,
+};
+
+/* What is known about a name that has a task. */
+struct memo {
+    enum ceph_action action;
+    unsigned tries;
+    uint64_t due_ms;
+    unsigned survey; /* the last one that had a task for the name */
+    enum { OPEN, RUNNING, TRIED /* since that survey */, CLAIMED, POSTPONED, GIVEN_UP } stage;
+};
+
+struct worker {
+    struct work work;
+    struct ceph_crew *crew;
+    struct ceph_job job;
+    struct memo *memo; /* NULL: it is free */
+    bool urgent;
+    int claim, rv;
+    atomic_bool canceled, ended;
+};
+
+struct ceph_crew {
+    struct cli *cli;
+    bool for_ever;
+    struct pool *threads;
+    int bell; /* an eventfd that workers ring */
+    struct worker workers[WORKERS];
+    struct map memos;
+    unsigned survey;
+};
+
+/* --- other commands on this host ------------------------------------------------------------ */
+
+/* The service and a command by hand would take an image from each other in turns. A name in the
+ * kernel's table of sockets keeps them apart, needs no directory, and ends with its process. Safety
+ * does not depend on it (job.h). False: another has the name. */
+static bool claim(const struct cli *cli, const char *name, int *fd_out)
+{
+    char text[USER_FILE_ROOM + CEPH_NAME];
+    char_auto_t *host = realpath(cli->socket, NULL);
+    uint8_t sum[DIGEST_MAX];
+    struct sockaddr_un address = {.sun_family = AF_UNIX, .sun_path = "\0tessera-ceph-"};
+    (void)snprintf(text, sizeof(text), "%s %s", name, host != NULL ? host : cli->socket);
+    digest_of(DIGEST_SHA256, text, strlen(text), sum);
+    hex_encode(sum, digest_size(DIGEST_SHA256), strchr(address.sun_path + 1, '\0'));
+    *fd_out = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    if (*fd_out >= 0 && bind(*fd_out, (struct sockaddr *)&address, sizeof(address)) != 0 &&
+        errno == EADDRINUSE) {
+        (void)close(*fd_out);
+        return false;
+    }
+    return true;
+}
+
+/* --- one job -------------------------------------------------------------------------------- */
+
+static bool is_canceled(void *arg)
+{
+    struct worker *w = arg;
+    return atomic_load(&w->canceled) || interrupt_came();
+}
+
+static void work(struct work *work)
+{
+    struct worker *w = container_of(work, struct worker, work);
+    int bell = w->crew->bell;
+    w->rv = ceph_job_run(&w->job);
+    atomic_store(&w->ended, true);
+    (void)eventfd_write(bell, 1);
+}
+
+static bool begin(struct ceph_crew *crew, struct worker *w, const struct ceph_task *t,
+                  const struct ceph_survey *s, const struct ceph_rbd *r)
+{
+    struct memo *m = map_get(&crew->memos, t->name, strlen(t->name));
+    int fd = -1;
+    if (!claim(crew->cli, t->name, &fd)) {
+        m->stage = CLAIMED;
+        return false;
+    }
+    m->stage = RUNNING;
+    *w = (struct worker){.work.run = work, .crew = crew, .memo = m, .claim = fd};
+    w->urgent = t->urgent;
+    w->job = (struct ceph_job){.action = t->action,
+                               .image = json_deep_copy(t->c.image),
+                               .entry = json_deep_copy(t->c.entry),
+                               .listed = t->c.listed,
+                               .temp_listed = t->c.temp_listed,
+                               .last_try = m->tries + 1 >= TRIES,
+                               .cli = *crew->cli,
+                               .rbd = *r};
+    w->job.cli.look = w->job.rbd.stop = is_canceled;
+    w->job.cli.look_arg = w->job.rbd.arg = w;
+    (void)str_copy(w->job.name, sizeof(w->job.name), t->name);
+    ceph_catalog_temporary(&s->catalog, w->job.temp, sizeof(w->job.temp));
+    return true;
+}
+
+static void tell(const struct ceph_crew *crew, const struct ceph_job *job, const char *text)
+{
+    if (text != NULL && !crew->cli->quiet && !crew->cli->json) {
+        (void)printf("%s: %s\n", job->name, text);
+        (void)fflush(stdout);
+    }
+}
+
+/* Even a success counts as a try, so that a task that comes back at once cannot spin. */
+static void judge(struct ceph_crew *crew, const struct ceph_job *job, int rv, struct memo *m)
+{
+    static const char *const done[] = {[CEPH_WITHDRAW] = "the pool has no whole copy of it",
+                                       [CEPH_READ_BACK] = "read back from the pool",
+                                       [CEPH_FINISH] = "copied into the pool",
+                                       [CEPH_FILL] = "copied into the pool",
+                                       [CEPH_ADOPT] = "adopted",
+                                       [CEPH_REMOVE] = "its copy has left the pool",
+                                       [CEPH_SWEEP] = "this unfinished copy has left the pool"};
+    bool waits = rv == TSR_EBUSY && job->action >= CEPH_REMOVE;
+    m->stage = TRIED;
+    if (rv == TSR_ECANCELED) {
+        return;
+    }
+    m->due_ms = progress_now() + backoff_after(m->tries++, PAUSE_FIRST_MS, PAUSE_MAX_MS);
+    if (rv == 0) {
+        tell(crew, job, done[job->action]);
+    } else if (waits) {
+        tell(crew, job, m->tries == 1 ? "it leaves the pool when nothing uses it any more" : NULL);
+    } else if (rv != TSR_ECONFLICT || job->last_try) {
+        (void)fprintf(stderr, "tessera: %s: %s\n", job->name, job->err.msg);
+    }
+    if (!crew->for_ever && (waits || job->lasting || job->last_try)) {
+        m->stage = waits ? POSTPONED : GIVEN_UP;
+    }
+}
+
+static void end(struct ceph_crew *crew, struct worker *w)
+{
+    judge(crew, &w->job, w->rv, w->memo);
+    json_decref(w->job.image);
+    json_decref(w->job.entry);
+    if (w->claim >= 0) {
+        (void)close(w->claim);
+    }
+    w->memo = NULL;
+}
+
+/* --- all jobs ------------------------------------------------------------------------------- */
+
+struct ceph_crew *ceph_crew_new(struct cli *cli, bool for_ever)
+{
+    struct ceph_crew *crew = tsr_need(calloc(1, sizeof(*crew)));
+    crew->cli = cli;
+    crew->for_ever = for_ever;
+    crew->bell = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+    map_init(&crew->memos);
+    if (crew->bell < 0 || thread_pool_new("ceph", WORKERS, &crew->threads) != 0) {
+        tsr_out_of_memory();
+    }
+    return crew;
+}
+
+static void forget_memos(struct ceph_crew *crew)
+{
+    const void *name;
+    void *value;
+    size_t size;
+    for (size_t at = 0; map_next(&crew->memos, &at, &name, &size, &value);) {
+        const struct memo *m = value;
+        if (m->survey != crew->survey && m->stage != RUNNING) {
+            free(map_del(&crew->memos, name, size));
+        }
+    }
+}
+
+void ceph_crew_free(struct ceph_crew *crew)
+{
+    ceph_crew_cancel(crew);
+    thread_pool_free(crew->threads);
+    (void)ceph_crew_wait(crew, 0);
+    crew->survey++;
+    forget_memos(crew);
+    map_free(&crew->memos);
+    (void)close(crew->bell);
+    free(crew);
+}
+
+void ceph_crew_cancel(struct ceph_crew *crew)
+{
+    for (size_t i = 0; i < WORKERS; i++) {
+        atomic_store(&crew->workers[i].canceled, true);
+    }
+}
+
+static void note_task(struct ceph_crew *crew, const struct ceph_task *t)
+{
+    struct memo *m = map_get(&crew->memos, t->name, strlen(t->name));
+    if (m == NULL) {
+        m = tsr_need(calloc(1, sizeof(*m)));
+        if (map_put(&crew->memos, t->name, strlen(t->name), m) != 0) {
+            tsr_out_of_memory();
+        }
+    }
+    /* A copy that fails at its rename is finished next, and keeps its count of tries. */
+    enum ceph_action action = t->action == CEPH_FINISH ? CEPH_FILL : t->action;
+    if (m->action != action && m->stage != RUNNING) {
+        *m = (struct memo){.action = action};
+    }
+    if (m->stage == TRIED || m->stage == CLAIMED) {
+        m->stage = OPEN;
+    }
+    m->survey = crew->survey;
+}
+
+void ceph_crew_plan(struct ceph_crew *crew, const struct ceph_survey *s)
+{
+    crew->survey++;
+    for (size_t i = 0; i < s->count; i++) {
+        note_task(crew, &s->tasks[i]);
+    }
+    forget_memos(crew);
+    for (size_t i = 0; i < WORKERS; i++) {
+        struct worker *w = &crew->workers[i];
+        if (w->memo != NULL && w->job.image != NULL &&
+            json_object_get(s->catalog.images, w->job.name) == NULL) { /* it was deleted */
+            atomic_store(&w->canceled, true);
+        }
+    }
+}
+
+/* A service keeps one worker from the work that nobody waits for. */
+static struct worker *free_worker(struct ceph_crew *crew, const struct ceph_task *t)
+{
+    struct worker *found = NULL;
+    size_t patient = 0;
+    for (size_t i = 0; i < WORKERS; i++) {
+        struct worker *w = &crew->workers[i];
+        found = w->memo == NULL ? w : found;
+        patient += w->memo != NULL && !w->urgent;
+    }
+    return t->urgent || !crew->for_ever || patient < WORKERS - 1 ? found : NULL;
+}
+
+bool ceph_crew_start(struct ceph_crew *crew, const struct ceph_survey *s, const struct ceph_rbd *r)
+{
+    uint64_t now_ms = progress_now();
+    bool ended = false;
+    for (size_t i = 0; i < s->count && !interrupt_came(); i++) {
+        const struct ceph_task *t = &s->tasks[i];
+        const struct memo *m = map_get(&crew->memos, t->name, strlen(t->name));
+        struct worker here, *w = ceph_plan_runs_rbd(t->action) ? free_worker(crew, t) : &here;
+        if (m->stage != OPEN || m->due_ms > now_ms || w == NULL || !begin(crew, w, t, s, r)) {
+            continue;
+        }
+        if (w != &here) {
+            pool_submit(crew->threads, &w->work);
+            continue;
+        }
+        w->rv = ceph_job_run(&w->job);
+        end(crew, w);
+        ended = true;
+        if (progress_now() - now_ms >= AT_ONCE_MS) {
+            break;
+        }
+    }
+    return ended;
+}
+
+bool ceph_crew_wait(struct ceph_crew *crew, uint64_t ms)
+{
+    eventfd_t rings;
+    bool ended = false;
+    (void)poll(&(struct pollfd){.fd = crew->bell, .events = POLLIN}, 1, (int)ms);
+    (void)eventfd_read(crew->bell, &rings);
+    for (size_t i = 0; i < WORKERS; i++) {
+        struct worker *w = &crew->workers[i];
+        if (w->memo != NULL && atomic_load(&w->ended)) {
+            end(crew, w);
+            ended = true;
+        }
+    }
+    return ended;
+}
+
+struct ceph_outlook ceph_crew_outlook(const struct ceph_crew *crew, const struct ceph_survey *s)
+{
+    struct ceph_outlook o = {0};
+    uint64_t now_ms = progress_now();
+    for (size_t i = 0; i < WORKERS; i++) {
+        o.running += crew->workers[i].memo != NULL;
+    }
+    for (size_t i = 0; i < s->count; i++) {
+        const struct memo *m = map_get(&crew->memos, s->tasks[i].name, strlen(s->tasks[i].name));
+        o.due += m->stage == OPEN && m->due_ms <= now_ms;
+        o.pausing += m->stage == OPEN && m->due_ms > now_ms;
+        o.claimed += m->stage == CLAIMED;
+        o.failed += m->stage == GIVEN_UP;
+    }
+    return o;
+}

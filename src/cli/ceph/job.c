@@ -1,0 +1,361 @@
+#include "cli/ceph/job.h"
+
+#include <string.h>
+
+#include "cli/ceph/catalog.h"
+#include "cli/ceph/copy.h"
+#include "tessera/base/assert.h"
+#include "tessera/base/str.h"
+
+static const char *field(const struct ceph_job *j, const char *key)
+{
+    return json_str(j->entry, key);
+}
+
+static bool is_posted(const struct ceph_job *j)
+{
+    return strcmp(json_str_or(j->entry, "state", ""), "posted") == 0;
+}
+
+/* Whether the entry is about the pool of this job. */
+static bool is_here(const struct ceph_job *j)
+{
+    char pool[UUID_TEXT + CEPH_NAME + 2];
+    (void)snprintf(pool, sizeof(pool), "%s/%s", j->rbd.fsid, j->rbd.pool);
+    return strcmp(json_str_or(j->entry, "pool", ""), pool) == 0;
+}
+
+static bool is_own(const struct ceph_job *j, const struct ceph_info *info)
+{
+    return field(j, "rbd_id") != NULL ? strcmp(field(j, "rbd_id"), info->id) == 0 : is_posted(j);
+}
+
+static int put(struct ceph_job *j, json_t *fields)
+{
+    return ceph_catalog_put(&j->cli, j->name, &j->entry, fields, &j->err);
+}
+
+static int put_ready(struct ceph_job *j, const char *rbd_id, const char *hash)
+{
+    return put(j, json_pack("{s:s,s:s,s:s}", "state", "ready", "rbd_id", rbd_id, "hash", hash));
+}
+
+static int fail_for_good(struct ceph_job *j, int code, const char *text)
+{
+    j->lasting = true;
+    return err_set(&j->err, code, "%s", text);
+}
+
+static int fail_as_taken(struct ceph_job *j)
+{
+    return fail_for_good(j, TSR_EEXIST,
+                         "the pool has an RBD image of this name that the cluster has not made; "
+                         "`tessera ceph sync --adopt` takes it over if it has the same data");
+}
+
+/* --- into the pool -------------------------------------------------------------------------- */
+
+/* The image answers to both names. If the old one is still listed, the rename was cut off. */
+static int repeat_rename(struct ceph_job *j)
+{
+    json_auto_t *names = NULL;
+    int rv = ceph_rbd_list(&j->rbd, &names, &j->err);
+    if (rv != 0 || json_object_get(names, field(j, "temp")) == NULL) {
+        return rv;
+    }
+    rv = ceph_rbd_unlink(&j->rbd, j->name, &j->err);
+    if (rv != 0) {
+        return rv;
+    }
+    return ceph_rbd_rename(&j->rbd, field(j, "temp"), j->name, &j->err);
+}
+
+/* Returns 0 if the image's name has the entry's copy already. */
+static int recognize(struct ceph_job *j, bool rename_refused)
+{
+    struct ceph_info info;
+    int rv = ceph_rbd_info(&j->rbd, j->name, false, &info, &j->err);
+    if (rv != 0) {
+        return rv;
+    }
+    if (!is_own(j, &info)) {
+        return fail_as_taken(j);
+    }
+    rv = ceph_rbd_info(&j->rbd, j->name, true, &info, &j->err);
+    if (rv != 0) {
+        return rv;
+    }
+    if (!info.is_protected) {
+        return fail_for_good(j, TSR_EIO, "the snapshot of its RBD image is no longer protected");
+    }
+    return rename_refused ? repeat_rename(j) : 0;
+}
+
+static int finish(struct ceph_job *j)
+{
+    int rv = TSR_ENOENT;
+    if (j->temp_listed) {
+        rv = ceph_rbd_rename(&j->rbd, field(j, "temp"), j->name, &j->err);
+    }
+    if (rv == TSR_ENOENT || rv == TSR_EEXIST) {
+        rv = recognize(j, rv == TSR_EEXIST);
+    }
+    return rv != 0 ? rv : put_ready(j, field(j, "rbd_id"), field(j, "hash"));
+}
+
+static int write_copy(struct ceph_job *j, struct ceph_info *info)
+{
+    int rv = ceph_copy_in(&j->cli, &j->rbd, j->image, j->temp, &j->err);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = ceph_rbd_snapshot(&j->rbd, j->temp, &j->err);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = ceph_rbd_protect(&j->rbd, j->temp, &j->err);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = ceph_rbd_info(&j->rbd, j->temp, true, info, &j->err);
+    if (rv == 0 && (info->size != json_int(j->image, "size", -1) || !info->is_protected)) {
+        return err_set(&j->err, TSR_EIO, "the new RBD image has another size, or is not protected");
+    }
+    return rv;
+}
+
+/* An earlier error stays during the copy, so that its warning does not come and go. */
+static int fill(struct ceph_job *j)
+{
+    struct ceph_info info;
+    int rv = put(j, json_pack("{s:s,s:s,s:s*}", "state", "writing", "temp", j->temp, "error",
+                              is_here(j) ? field(j, "error") : NULL));
+    if (rv != 0) {
+        return rv;
+    }
+    rv = write_copy(j, &info);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = put(j, json_pack("{s:s,s:s,s:s,s:s}", "state", "writing", "temp", j->temp, "rbd_id",
+                          info.id, "hash", json_str(j->image, "hash")));
+    j->temp_listed = true;
+    return rv != 0 ? rv : finish(j);
+}
+
+/* --- copies that others have made ----------------------------------------------------------- */
+
+static int find_snapshot(struct ceph_job *j, struct ceph_info *info)
+{
+    int rv = ceph_rbd_info(&j->rbd, j->name, true, info, &j->err);
+    if (rv == TSR_ENOENT) {
+        j->lasting = true;
+        return err_wrap(&j->err, rv, "its RBD image has no snapshot `snap`");
+    }
+    return rv;
+}
+
+/* Data of another size is not even read. */
+static int compare(struct ceph_job *j, const struct ceph_info *info, char hash[CEPH_HASH])
+{
+    hash[0] = '\0';
+    if (info->size == json_int(j->image, "size", -1)) {
+        int rv = ceph_copy_hash(&j->rbd, j->name, info->size, hash, &j->err);
+        if (rv != 0) {
+            return rv;
+        }
+    }
+    if (strcmp(hash, json_str_or(j->image, "hash", "none")) != 0) {
+        return fail_for_good(j, TSR_EEXIST, "the RBD image of this name has other data");
+    }
+    return 0;
+}
+
+/* @hash is of what was read under the name, so that must still be the image of @before. */
+static int accept_copy(struct ceph_job *j, const struct ceph_info *before, const char *hash)
+{
+    struct ceph_info now;
+    int rv = ceph_rbd_info(&j->rbd, j->name, true, &now, &j->err);
+    if (rv != 0) {
+        return rv;
+    }
+    if (strcmp(now.id, before->id) != 0) {
+        return err_set(&j->err, TSR_EIO, "its RBD image was replaced while it was read");
+    }
+    rv = now.is_protected ? 0 : ceph_rbd_protect(&j->rbd, j->name, &j->err);
+    return rv != 0 ? rv : put_ready(j, now.id, hash);
+}
+
+static int adopt(struct ceph_job *j)
+{
+    struct ceph_info info;
+    char hash[CEPH_HASH];
+    int rv = find_snapshot(j, &info);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = compare(j, &info, hash);
+    return rv != 0 ? rv : accept_copy(j, &info, hash);
+}
+
+static int read_back(struct ceph_job *j)
+{
+    struct ceph_info info;
+    char hash[CEPH_HASH];
+    if (!j->listed) {
+        return fail_for_good(j, TSR_ENOENT, "the RBD image that was posted is not in the pool");
+    }
+    int rv = find_snapshot(j, &info);
+    if (rv != 0) {
+        return rv;
+    }
+    if (!is_own(j, &info)) {
+        return fail_for_good(j, TSR_EEXIST, "the RBD image that was posted has been replaced");
+    }
+    if (field(j, "rbd_id") == NULL) {
+        rv = put(j, json_pack("{s:s,s:s}", "state", "posted", "rbd_id", info.id));
+        if (rv != 0) {
+            return rv;
+        }
+    }
+    if (json_str(j->image, "hash") != NULL) {
+        rv = compare(j, &info, hash);
+    } else {
+        rv = ceph_copy_back(&j->cli, &j->rbd, j->name, info.size, hash, &j->err);
+        j->lasting = rv == TSR_EUNPROCESSABLE;
+    }
+    return rv != 0 ? rv : accept_copy(j, &info, hash);
+}
+
+/* --- out of the pool ------------------------------------------------------------------------ */
+
+/* A killed rbd leaves names that cannot be opened, but removed. TSR_EEXIST: the name is another's.
+ */
+static int remove_name(struct ceph_job *j, const char *name)
+{
+    struct ceph_info info;
+    int rv = ceph_rbd_info(&j->rbd, name, false, &info, &j->err);
+    if (rv != 0 && rv != TSR_ENOENT) {
+        return rv;
+    }
+    if (rv == 0 && j->action != CEPH_SWEEP && !is_own(j, &info)) {
+        return err_set(&j->err, TSR_EEXIST, "the name belongs to another RBD image");
+    }
+    rv = ceph_rbd_remove(&j->rbd, name, rv == 0 ? &info : NULL, &j->err);
+    if (rv == TSR_ENOENT) { /* the next listing tells whether another command was faster */
+        j->err.code = rv = TSR_ECONFLICT;
+    }
+    return rv;
+}
+
+/* The entry stays until a listing shows that the names are gone. The temporary name comes first,
+ * because a rename may be on its way. */
+static int remove_copy(struct ceph_job *j)
+{
+    int rv = j->temp_listed ? remove_name(j, field(j, "temp")) : 0;
+    if (rv != 0 && rv != TSR_EEXIST) {
+        return rv;
+    }
+    rv = remove_name(j, j->name);
+    if (rv == TSR_EEXIST) {
+        return ceph_catalog_delete(&j->cli, j->name, j->entry, &j->err);
+    }
+    return rv == TSR_ECONFLICT && !j->listed ? 0 : rv;
+}
+
+/* --- all of it ------------------------------------------------------------------------------ */
+
+/* A verified copy that comes back under its name is known by its id again. */
+static int withdraw(struct ceph_job *j)
+{
+    const char *hash = field(j, "hash");
+    return put(j, json_pack("{s:s,s:s*,s:s*}", "state", "writing", "hash", hash, "rbd_id",
+                            hash != NULL ? field(j, "rbd_id") : NULL));
+}
+
+static int act(struct ceph_job *j)
+{
+    switch (j->action) {
+    case CEPH_WITHDRAW:
+        return withdraw(j);
+    case CEPH_REFRESH:
+        return put(j, json_deep_copy(j->entry));
+    case CEPH_FORGET:
+        return ceph_catalog_delete(&j->cli, j->name, j->entry, &j->err);
+    case CEPH_TAKEN:
+        return fail_as_taken(j);
+    case CEPH_ELSEWHERE:
+        return fail_for_good(j, TSR_ENOENT, "it was posted to another pool than ceph_pool names");
+    case CEPH_READ_BACK:
+        return read_back(j);
+    case CEPH_FINISH:
+        return finish(j);
+    case CEPH_FILL:
+        return fill(j);
+    case CEPH_ADOPT:
+        return adopt(j);
+    case CEPH_REMOVE:
+        return remove_copy(j);
+    case CEPH_SWEEP:
+        return remove_name(j, j->name);
+    case CEPH_NOTHING:
+        break;
+    }
+    return 0;
+}
+
+/* The daemon takes one line of UTF-8, and a long message may have been cut within a character. */
+static void tidy(char *text)
+{
+    bool valid = utf8_valid(text, strlen(text));
+    size_t size = 0;
+    for (const char *at = text; *at != '\0'; at++) {
+        unsigned char c = (unsigned char)*at;
+        bool blank = c <= ' ' || c == 0x7f;
+        if (!blank || (size > 0 && text[size - 1] != ' ')) {
+            text[size++] = (char)(blank ? ' ' : c > 0x7f && !valid ? '?' : *at);
+        }
+    }
+    text[size > 0 && text[size - 1] == ' ' ? size - 1 : size] = '\0';
+}
+
+/* A verified copy stays with its entry, unless its name is taken. Half a copy becomes garbage. */
+static json_t *failed_entry(const struct ceph_job *j, int rv)
+{
+    if (is_posted(j) && (is_here(j) || j->action == CEPH_ELSEWHERE)) {
+        return json_pack("{s:s,s:s*,s:s,s:b}", "state", "posted", "rbd_id", field(j, "rbd_id"),
+                         "error", j->err.msg, "refused", rv == TSR_EUNPROCESSABLE);
+    }
+    bool taken = rv == TSR_EEXIST && (j->action == CEPH_FINISH || j->action == CEPH_FILL);
+    const json_t *kept = is_here(j) && field(j, "rbd_id") != NULL && !taken ? j->entry : NULL;
+    return json_pack("{s:s,s:s,s:s*,s:s*,s:s*}", "state", "failed", "error", j->err.msg, "rbd_id",
+                     json_str(kept, "rbd_id"), "hash", json_str(kept, "hash"), "temp",
+                     json_str(kept, "temp"));
+}
+
+/* If this fails too, the next try repeats it. */
+static void record_failure(struct ceph_job *j, int rv)
+{
+    json_auto_t *entry = failed_entry(j, rv);
+    bool known = json_equal(json_object_get(entry, "error"), json_object_get(j->entry, "error")) &&
+                 json_equal(json_object_get(entry, "state"), json_object_get(j->entry, "state"));
+    if (!known || !is_here(j)) {
+        (void)ceph_catalog_put(&j->cli, j->name, &j->entry, json_incref(entry), NULL);
+    }
+}
+
+int ceph_job_run(struct ceph_job *j)
+{
+    int rv = act(j);
+    if (rv == 0) {
+        return 0;
+    }
+    tidy(j->err.msg);
+    bool about_copy = j->action != CEPH_WITHDRAW && j->action != CEPH_REFRESH &&
+                      (json_bool(j->image, "wanted", false) || is_posted(j)) && j->image != NULL;
+    if (about_copy && rv != TSR_ECONFLICT && rv != TSR_ECANCELED &&
+        (j->lasting || j->last_try || field(j, "error") != NULL)) {
+        record_failure(j, rv);
+    }
+    return rv;
+}

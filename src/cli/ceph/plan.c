@@ -1,0 +1,121 @@
+#include "cli/ceph/plan.h"
+
+#include <string.h>
+
+#include "tessera/base/str.h"
+
+static bool has(const json_t *object, const char *key, const char *value)
+{
+    return strcmp(json_str_or(object, key, ""), value) == 0;
+}
+
+const json_t *ceph_plan_entry(const struct ceph_case *c)
+{
+    return has(c->entry, "pool", c->pool) ? c->entry : NULL;
+}
+
+static bool claims_name(const json_t *entry)
+{
+    return json_str(entry, "rbd_id") != NULL || has(entry, "state", "posted");
+}
+
+static bool has_data(const struct ceph_case *c)
+{
+    return json_str(c->image, "hash") != NULL;
+}
+
+static bool is_verified(const struct ceph_case *c, const json_t *entry)
+{
+    return has_data(c) && claims_name(entry) && has(entry, "hash", json_str(c->image, "hash"));
+}
+
+static enum ceph_action for_deleted(const struct ceph_case *c, const json_t *entry)
+{
+    bool removes = claims_name(entry) && !json_bool(entry, "inherited", false);
+    return removes && (c->listed || c->temp_listed) ? CEPH_REMOVE : CEPH_FORGET;
+}
+
+/* The image is there, and the pool has no copy that is offered. */
+static enum ceph_action for_lacking(const struct ceph_case *c, const json_t *entry)
+{
+    bool wanted = json_bool(c->image, "wanted", false);
+    if (is_verified(c, entry) && (c->listed || c->temp_listed)) {
+        return CEPH_FINISH;
+    }
+    if (c->listed && c->adopt && has_data(c)) {
+        return CEPH_ADOPT;
+    }
+    if (!wanted) {
+        return entry != NULL && c->temp_listed ? CEPH_WITHDRAW : CEPH_NOTHING;
+    }
+    if (c->listed) {
+        return has(entry, "state", "failed") ? CEPH_NOTHING : CEPH_TAKEN;
+    }
+    return CEPH_FILL;
+}
+
+enum ceph_action ceph_plan_decide(const struct ceph_case *c)
+{
+    const json_t *entry = ceph_plan_entry(c);
+    if (has(c->entry, "image", "deleted")) {
+        return for_deleted(c, entry);
+    }
+    if (c->entry != NULL && !has(c->entry, "image", "present") && !has(c->entry, "image", "kept")) {
+        return CEPH_NOTHING;
+    }
+    if (has(entry, "state", "ready") && !c->listed) {
+        return CEPH_WITHDRAW;
+    }
+    if (json_bool(entry, "inherited", false)) {
+        return CEPH_REFRESH;
+    }
+    if (c->image == NULL || has(c->entry, "image", "kept")) {
+        return c->temp_listed && entry != NULL && !claims_name(entry) ? CEPH_WITHDRAW
+                                                                      : CEPH_NOTHING;
+    }
+    if (has(entry, "state", "posted")) {
+        return has_data(c) && !c->listed ? CEPH_WITHDRAW : CEPH_READ_BACK;
+    }
+    if (has(c->entry, "state", "posted") && !has_data(c)) {
+        return json_str(c->entry, "error") == NULL ? CEPH_ELSEWHERE : CEPH_NOTHING;
+    }
+    return has(entry, "state", "ready") && is_verified(c, entry) ? CEPH_NOTHING
+                                                                 : for_lacking(c, entry);
+}
+
+enum ceph_state ceph_plan_state(const struct ceph_case *c)
+{
+    const json_t *entry = ceph_plan_entry(c);
+    if (c->image == NULL) {
+        return has(c->entry, "image", "deleted") ? CEPH_REMOVING : CEPH_KEPT;
+    }
+    if (has(entry, "state", "ready") && is_verified(c, entry)) {
+        return CEPH_READY;
+    }
+    if (has(c->entry, "state", "posted") && !has_data(c)) {
+        return CEPH_POSTED;
+    }
+    if (!json_bool(c->image, "wanted", false)) {
+        return CEPH_UNSUITABLE;
+    }
+    if (json_str(entry, "error") != NULL) {
+        return CEPH_FAILED;
+    }
+    return json_str(entry, "temp") != NULL || has(entry, "state", "posted") ? CEPH_WRITING
+                                                                            : CEPH_WAITING;
+}
+
+/* Nova makes a snapshot in the pool before it posts the location. */
+bool ceph_plan_expects(const struct ceph_case *c)
+{
+    return claims_name(ceph_plan_entry(c)) || (c->image != NULL && !has_data(c));
+}
+
+bool ceph_plan_is_temporary(const char *name, const char *prefix)
+{
+    if (prefix[0] == '\0' || !str_starts(name, prefix)) {
+        return false;
+    }
+    const char *rest = name + strlen(prefix);
+    return rest[0] != '\0' && rest[strspn(rest, "0123456789abcdef")] == '\0';
+}

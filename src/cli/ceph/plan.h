@@ -1,0 +1,62 @@
+/* Decides what one image needs, from the image, its entry and the pool's listing. Pure.
+ *
+ * Tenants choose the ids of images, so a name in the pool proves nothing. Only an entry's `rbd_id`
+ * does, or a service's word that it has just made the name ("posted"). */
+#ifndef CLI_CEPH_PLAN_H
+#define CLI_CEPH_PLAN_H
+
+#include "tessera/base/json.h"
+
+struct ceph_case {
+    const json_t *image, *entry; /* either may be NULL */
+    const char *pool;            /* today's FSID/POOL */
+    /* Whether the pool has the image's id, and the entry's temporary name. The listing must be
+     * newer than the entry. */
+    bool listed, temp_listed;
+    bool adopt;
+};
+
+enum ceph_action {
+    CEPH_NOTHING,
+    /* These change only the entry. */
+    CEPH_WITHDRAW,  /* it names a copy that is gone, or half a copy that nobody needs */
+    CEPH_REFRESH,   /* it is older than the cluster's last restore */
+    CEPH_FORGET,    /* its image is deleted, and nothing is left that may be removed */
+    CEPH_TAKEN,     /* the pool has something else under the image's id */
+    CEPH_ELSEWHERE, /* the snapshot was posted to another pool than today's */
+    /* These run rbd. */
+    CEPH_READ_BACK,
+    CEPH_FINISH, /* a command has ended after it had verified its copy */
+    CEPH_FILL,
+    CEPH_ADOPT,
+    CEPH_REMOVE,
+    CEPH_SWEEP, /* a temporary name that no entry has; ceph_plan_decide never says this */
+};
+
+enum ceph_state {
+    CEPH_READY,
+    CEPH_WAITING,
+    CEPH_WRITING,
+    CEPH_POSTED,
+    CEPH_FAILED,
+    CEPH_UNSUITABLE,
+    CEPH_KEPT,     /* the image is deleted, but its copy stays */
+    CEPH_REMOVING, /* the image is deleted for good */
+};
+
+enum ceph_action ceph_plan_decide(const struct ceph_case *c);
+/* Does not look at the listing. */
+enum ceph_state ceph_plan_state(const struct ceph_case *c);
+/* The entry if it is about today's pool, or else NULL. */
+const json_t *ceph_plan_entry(const struct ceph_case *c);
+/* Whether this cluster has a reason to expect the image's id in the pool. */
+bool ceph_plan_expects(const struct ceph_case *c);
+/* Whether @name is @prefix and then only hexadecimal digits. */
+bool ceph_plan_is_temporary(const char *name, const char *prefix);
+
+static inline bool ceph_plan_runs_rbd(enum ceph_action action)
+{
+    return action >= CEPH_READ_BACK;
+}
+
+#endif

@@ -1,0 +1,312 @@
+#include "cli/ceph/rbd.h"
+
+#include <errno.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "cli/health/run_report.h"
+#include "tessera/base/assert.h"
+#include "tessera/base/duration.h"
+#include "tessera/base/need.h"
+#include "tessera/base/scoped.h"
+#include "tessera/base/str.h"
+#include "tessera/sys/process.h"
+
+enum {
+    TIMEOUT_MS = 60000,
+    TIMEOUT_MIN_MS = 1000,
+    TIMEOUT_MAX_MS = 24 * 3600 * 1000,
+    OUTPUT_MAX = 256 << 20,
+    WORDS_MAX = 24,
+    SPEC = 2 * CEPH_NAME + 8,
+};
+static const uint64_t no_deadline_ms = UINT64_MAX / 2;
+static const int64_t removed_in_a_timeout = INT64_C(16) << 30;
+
+#define WORDS(...) ((const char *const[]){__VA_ARGS__, NULL})
+
+bool ceph_rbd_options(struct cli *cli, struct ceph_rbd *out)
+{
+    const char *user = cli_option(cli, "--ceph-user"), *timeout = cli_option(cli, "--timeout");
+    int64_t ms = TIMEOUT_MS;
+    if (timeout != NULL &&
+        (duration_parse(timeout, &ms) != 0 || ms < TIMEOUT_MIN_MS || ms > TIMEOUT_MAX_MS)) {
+        (void)fputs("tessera: --timeout needs a duration between 1s and 24h, such as 60s\n",
+                    stderr);
+        return false;
+    }
+    user = user == NULL ? "tessera" : str_starts(user, "client.") ? strchr(user, '.') + 1 : user;
+    *out = (struct ceph_rbd){.user = user, .timeout_ms = (uint64_t)ms};
+    out->conf = cli_option(cli, "--ceph-conf");
+    out->keyring = cli_option(cli, "--keyring");
+    return true;
+}
+
+int ceph_rbd_choose(struct ceph_rbd *r, const char *setting, struct err *err)
+{
+    if (strcspn(setting, "/") != UUID_TEXT || setting[UUID_TEXT] != '/' ||
+        !str_copy(r->pool, sizeof(r->pool), setting + UUID_TEXT + 1)) {
+        return err_set(err, TSR_EINVAL, "ceph_pool is not FSID/POOL");
+    }
+    (void)str_copy(r->fsid, sizeof(r->fsid), setting);
+    return 0;
+}
+
+/* --- one call ------------------------------------------------------------------------------- */
+
+static int code_of(int exit_code)
+{
+    switch (exit_code) {
+    case ENOENT:
+        return TSR_ENOENT;
+    case EEXIST:
+        return TSR_EEXIST;
+    case EBUSY:
+    case ENOTEMPTY:
+        return TSR_EBUSY;
+    case EPERM:
+    case EACCES:
+        return TSR_EFORBIDDEN;
+    default:
+        return TSR_EIO;
+    }
+}
+
+/* Ceph's programs find their defaults in these. */
+static void pass_variables(const char **out)
+{
+    for (size_t i = 0, count = 0; environ[i] != NULL && count < PROCESS_VARIABLES_MAX; i++) {
+        if (str_starts(environ[i], "CEPH_")) {
+            out[count++] = environ[i];
+        }
+    }
+}
+
+/* @o has what is special about this call. */
+static int run(const struct ceph_rbd *r, const char *const *words, struct process_options o,
+               struct err *err)
+{
+    const char *argv[WORDS_MAX] = {0}, *variables[PROCESS_VARIABLES_MAX + 1] = {0};
+    char conf[USER_FILE_ROOM], keyring[USER_FILE_ROOM];
+    const char *const options[][2] = {
+        {"--id", r->user},
+        {"--conf", r->conf != NULL ? run_report_path(r->conf, conf) : NULL},
+        {"--keyring", r->keyring != NULL ? run_report_path(r->keyring, keyring) : NULL}};
+    size_t count = 0;
+    int exit_code = 0;
+    for (; words[count] != NULL; count++) {
+        argv[count] = words[count];
+    }
+    tsr_assert(count + 2 * array_len(options) + 2 < WORDS_MAX);
+    for (size_t i = 0; i < array_len(options); i++) {
+        if (options[i][1] != NULL) {
+            argv[count++] = options[i][0];
+            argv[count++] = options[i][1];
+        }
+    }
+    argv[count++] = "--log-to-stderr=false"; /* its log would bury its one line about the cause */
+    argv[count] = "--err-to-stderr=false";
+    pass_variables(variables);
+    o.argv = argv;
+    o.environment = variables;
+    o.dir = "/";
+    o.trusted = o.network = true;
+    o.code_out = &exit_code;
+    o.output_max = OUTPUT_MAX;
+    o.timeout_ms = o.timeout_ms != 0 ? o.timeout_ms : r->timeout_ms;
+    o.stop = r->stop;
+    o.arg = r->arg;
+    int rv = process_run(&o, err);
+    if (rv == TSR_ENOENT) {
+        return err_set(err, TSR_ENOTSUP, "%s is not installed: install the package ceph-common",
+                       words[0]);
+    }
+    if (rv == TSR_ETIMEOUT) {
+        return err_set(err, rv, "Ceph has not answered `%s %s` within %llu s", words[0], words[1],
+                       (unsigned long long)o.timeout_ms / 1000);
+    }
+    if (rv == TSR_EIO && err != NULL) {
+        err->code = code_of(exit_code);
+    }
+    return rv == TSR_EIO ? code_of(exit_code) : rv;
+}
+
+static int command(const struct ceph_rbd *r, const char *const *words, struct err *err)
+{
+    return run(r, words, (struct process_options){0}, err);
+}
+
+/* Other people name images too, and a name that is not UTF-8 must not spoil the whole answer. */
+static int ask(const struct ceph_rbd *r, const char *const *words, json_t **out, struct err *err)
+{
+    buf_auto_t text = {0};
+    int rv = run(r, words, (struct process_options){.output = &text}, err);
+    if (rv != 0) {
+        return rv;
+    }
+    if (!utf8_valid(text.data, text.size)) {
+        for (size_t i = 0; i < text.size; i++) {
+            text.data[i] = (char)((unsigned char)text.data[i] < 0x80 ? text.data[i] : '?');
+        }
+    }
+    *out = text.size > 0 ? json_parse(text.data, text.size) : NULL;
+    return *out != NULL ? 0 : err_set(err, TSR_EIO, "`%s %s` printed no JSON", words[0], words[1]);
+}
+
+static const char *spec_of(const struct ceph_rbd *r, const char *name, bool snapshot,
+                           char out[SPEC])
+{
+    (void)snprintf(out, SPEC, "%s/%.255s%s", r->pool, name, snapshot ? "@snap" : "");
+    return out;
+}
+
+/* --- reading -------------------------------------------------------------------------------- */
+
+int ceph_rbd_verify(const struct ceph_rbd *r, struct err *err)
+{
+    json_auto_t *answer = NULL;
+    int rv = ask(r, WORDS("ceph", "fsid", "--format", "json"), &answer, err);
+    const char *fsid = json_str_or(answer, "fsid", "none");
+    if (rv == TSR_EFORBIDDEN || rv == TSR_EIO) {
+        char hint[CEPH_NAME];
+        (void)snprintf(hint, sizeof(hint), "check ceph.conf and the key of client.%.64s", r->user);
+        return err_wrap(err, rv, hint);
+    }
+    if (rv == 0 && !str_ieq(fsid, r->fsid)) {
+        return err_set(err, TSR_ECONFLICT,
+                       "the Ceph that answers has the FSID %.40s, but ceph_pool names %s", fsid,
+                       r->fsid);
+    }
+    return rv;
+}
+
+static int ask_names(const struct ceph_rbd *r, const char *const *words, json_t **out,
+                     struct err *err)
+{
+    json_auto_t *list = NULL, *names = tsr_need(json_object());
+    int rv = ask(r, words, &list, err);
+    if (rv != 0) {
+        return rv;
+    }
+    bool good = json_is_array(list);
+    for (size_t i = 0; good && i < json_array_size(list); i++) {
+        good = json_object_set(names, json_string_value(json_array_get(list, i)), json_true()) == 0;
+    }
+    if (!good) {
+        return err_set(err, TSR_EIO, "`%s %s` printed no list of names", words[0], words[1]);
+    }
+    *out = json_incref(names);
+    return 0;
+}
+
+int ceph_rbd_list(const struct ceph_rbd *r, json_t **out, struct err *err)
+{
+    return ask_names(r, WORDS("rbd", "ls", "--pool", r->pool, "--format", "json"), out, err);
+}
+
+int ceph_rbd_pools(const struct ceph_rbd *r, json_t **out, struct err *err)
+{
+    return ask_names(r, WORDS("ceph", "osd", "pool", "ls", "--format", "json"), out, err);
+}
+
+int ceph_rbd_info(const struct ceph_rbd *r, const char *name, bool snapshot, struct ceph_info *out,
+                  struct err *err)
+{
+    char spec[SPEC];
+    json_auto_t *info = NULL;
+    int rv = ask(r, WORDS("rbd", "info", spec_of(r, name, snapshot, spec), "--format", "json"),
+                 &info, err);
+    if (rv != 0) {
+        return rv;
+    }
+    *out = (struct ceph_info){.size = json_int(info, "size", -1),
+                              .has_snapshots = json_int(info, "snapshot_count", 1) > 0,
+                              .is_protected =
+                                  strcmp(json_str_or(info, "protected", ""), "true") == 0 ||
+                                  json_bool(info, "protected", false)};
+    if (!str_copy(out->id, sizeof(out->id), json_str_or(info, "id", "")) || out->id[0] == '\0' ||
+        out->size < 0) {
+        return err_set(err, TSR_EIO, "`rbd info` tells no id or size, as for RBD's old format 1");
+    }
+    return 0;
+}
+
+/* --- changing ------------------------------------------------------------------------------- */
+
+int ceph_rbd_create(const struct ceph_rbd *r, const char *name, struct err *err)
+{
+    char spec[SPEC];
+    return command(r, WORDS("rbd", "create", spec_of(r, name, false, spec), "--size", "1"), err);
+}
+
+int ceph_rbd_snapshot(const struct ceph_rbd *r, const char *name, struct err *err)
+{
+    char spec[SPEC];
+    return command(r, WORDS("rbd", "snap", "create", spec_of(r, name, true, spec)), err);
+}
+
+int ceph_rbd_protect(const struct ceph_rbd *r, const char *name, struct err *err)
+{
+    char spec[SPEC];
+    int rv = command(r, WORDS("rbd", "snap", "protect", spec_of(r, name, true, spec)), err);
+    return rv == TSR_EBUSY ? 0 : rv;
+}
+
+int ceph_rbd_rename(const struct ceph_rbd *r, const char *from, const char *to, struct err *err)
+{
+    char old[SPEC], new[SPEC];
+    return command(
+        r, WORDS("rbd", "rename", spec_of(r, from, false, old), spec_of(r, to, false, new)), err);
+}
+
+int ceph_rbd_unlink(const struct ceph_rbd *r, const char *name, struct err *err)
+{
+    char object[SPEC];
+    (void)snprintf(object, sizeof(object), "rbd_id.%.255s", name);
+    return command(r, WORDS("rados", "rm", object, "--pool", r->pool), err);
+}
+
+/* Clones of format 1 keep the snapshot protected. Those of format 2 let it be purged, and keep the
+ * image. A snapshot that is absent or not protected makes the first call fail too. */
+static int remove_snapshots(const struct ceph_rbd *r, const char *id, struct process_options slow,
+                            struct err *err)
+{
+    int rv = command(
+        r, WORDS("rbd", "snap", "unprotect", "--pool", r->pool, "--image-id", id, "--snap", "snap"),
+        err);
+    if (rv != 0 && rv != TSR_ENOENT && rv != TSR_EIO) {
+        return rv;
+    }
+    return run(r,
+               WORDS("rbd", "snap", "purge", "--pool", r->pool, "--image-id", id, "--no-progress"),
+               slow, err);
+}
+
+int ceph_rbd_remove(const struct ceph_rbd *r, const char *name, const struct ceph_info *info,
+                    struct err *err)
+{
+    enum { TIMEOUTS_MAX = 1000 };
+    char spec[SPEC];
+    int64_t more = info != NULL ? info->size / removed_in_a_timeout : 0;
+    struct process_options slow = {
+        .timeout_ms = r->timeout_ms * (uint64_t)(1 + (more < TIMEOUTS_MAX ? more : TIMEOUTS_MAX))};
+    int rv = info != NULL && info->has_snapshots ? remove_snapshots(r, info->id, slow, err) : 0;
+    if (rv != 0) {
+        return rv;
+    }
+    return run(r, WORDS("rbd", "rm", spec_of(r, name, false, spec), "--no-progress"), slow, err);
+}
+
+int ceph_rbd_import(const struct ceph_rbd *r, const char *name, int fd, struct err *err)
+{
+    char spec[SPEC];
+    return run(r, WORDS("rbd", "import", "-", spec_of(r, name, false, spec), "--no-progress"),
+               (struct process_options){.input_fd = fd, .timeout_ms = no_deadline_ms}, err);
+}
+
+int ceph_rbd_export(const struct ceph_rbd *r, const char *name, int fd, struct err *err)
+{
+    char spec[SPEC];
+    return run(r, WORDS("rbd", "export", spec_of(r, name, true, spec), "-", "--no-progress"),
+               (struct process_options){.output_fd = fd, .timeout_ms = no_deadline_ms}, err);
+}

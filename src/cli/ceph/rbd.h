@@ -1,0 +1,64 @@
+/* Runs Ceph's own programs, each with a deadline. Calls block, and any thread may make them.
+ *
+ * They return 0, TSR_ETIMEOUT, TSR_ECANCELED, TSR_ENOTSUP (not installed), or what the program's
+ * exit code means: TSR_EEXIST, TSR_EBUSY (clones or a client use the image), TSR_EFORBIDDEN,
+ * TSR_ENOENT or TSR_EIO. A missing keyring or pool also gives TSR_ENOENT, so only a listing proves
+ * that a name is absent. */
+#ifndef CLI_CEPH_RBD_H
+#define CLI_CEPH_RBD_H
+
+#include "cli/cli.h"
+#include "tessera/base/buf.h"
+#include "tessera/base/id.h"
+
+enum { CEPH_NAME = 256, CEPH_RBD_ID = 64 };
+
+struct ceph_rbd {
+    const char *conf, *keyring, *user; /* the files may be NULL */
+    uint64_t timeout_ms;
+    char fsid[UUID_TEXT + 1], pool[CEPH_NAME];
+    bool (*stop)(void *arg); /* true ends a call; may be NULL */
+    void *arg;
+};
+
+struct ceph_info {
+    char id[CEPH_RBD_ID];
+    int64_t size;
+    bool has_snapshots;
+    bool is_protected; /* the snapshot that was asked for */
+};
+
+/* Takes --ceph-conf, --ceph-user, --keyring and --timeout out of the words. False: the timeout is
+ * no duration, and that was printed. */
+bool ceph_rbd_options(struct cli *cli, struct ceph_rbd *out);
+/* @setting is FSID/POOL. */
+int ceph_rbd_choose(struct ceph_rbd *r, const char *setting, struct err *err);
+/* TSR_ECONFLICT: the Ceph that answers has another FSID. rbd itself ignores the FSID. */
+int ceph_rbd_verify(const struct ceph_rbd *r, struct err *err);
+/* The names of the images, or of the pools, as the keys of a new object. */
+int ceph_rbd_list(const struct ceph_rbd *r, json_t **out, struct err *err);
+int ceph_rbd_pools(const struct ceph_rbd *r, json_t **out, struct err *err);
+/* About the image, or with @snapshot about its snapshot `snap`. */
+int ceph_rbd_info(const struct ceph_rbd *r, const char *name, bool snapshot, struct ceph_info *out,
+                  struct err *err);
+
+/* Makes an empty image of the smallest size. */
+int ceph_rbd_create(const struct ceph_rbd *r, const char *name, struct err *err);
+int ceph_rbd_snapshot(const struct ceph_rbd *r, const char *name, struct err *err);
+/* A snapshot that is protected already is no error. */
+int ceph_rbd_protect(const struct ceph_rbd *r, const char *name, struct err *err);
+int ceph_rbd_rename(const struct ceph_rbd *r, const char *from, const char *to, struct err *err);
+/* A rename that was cut off leaves the image under both names, and lists only the old one. This
+ * takes the new one away again. */
+int ceph_rbd_unlink(const struct ceph_rbd *r, const char *name, struct err *err);
+/* Removes the snapshots of the image that has info->id, and then @name, unless that has snapshots.
+ * So a late call cannot harm a finished copy that has the name by then. @info is NULL for the
+ * remains of an image that cannot be opened. */
+int ceph_rbd_remove(const struct ceph_rbd *r, const char *name, const struct ceph_info *info,
+                    struct err *err);
+
+/* These have no deadline but r->stop. The import succeeds even if @fd ends too early. */
+int ceph_rbd_import(const struct ceph_rbd *r, const char *name, int fd, struct err *err);
+int ceph_rbd_export(const struct ceph_rbd *r, const char *name, int fd, struct err *err);
+
+#endif

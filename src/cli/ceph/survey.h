@@ -1,0 +1,36 @@
+/* Compares the daemon's catalog with the pool, and lists the work that follows from it. */
+#ifndef CLI_CEPH_SURVEY_H
+#define CLI_CEPH_SURVEY_H
+
+#include "cli/ceph/catalog.h"
+#include "cli/ceph/plan.h"
+#include "cli/ceph/rbd.h"
+
+struct ceph_task {
+    enum ceph_action action;
+    const char *name; /* the image's id, or the name to sweep */
+    struct ceph_case c;
+    bool urgent; /* somebody may wait for it: it is no part of filling a whole pool */
+};
+
+/* Zero-initialise it. Tasks point into it, and last until the next ceph_survey_take. */
+struct ceph_survey {
+    struct ceph_catalog catalog;
+    bool adopt;
+    struct ceph_task *tasks; /* in the order in which they should begin */
+    size_t count;
+    json_t *facts;  /* for the status */
+    json_t *strays; /* names in the pool that this cluster does not manage */
+    bool unsure;    /* a new name is unexplained, and the next survey tells what it is */
+    /* private */
+    json_t *names, *names_before;
+    json_t *backlog; /* the ids of the images that the first survey found with data */
+};
+
+/* Call ceph_catalog_ask first. TSR_EUNAVAILABLE is the daemon's failure, and any other is Ceph's.
+ * There are no tasks after a failure. */
+int ceph_survey_take(struct ceph_survey *s, struct cli *cli, const struct ceph_rbd *r,
+                     struct err *err);
+void ceph_survey_free(struct ceph_survey *s);
+
+#endif

@@ -1,0 +1,192 @@
+#!/usr/bin/env python3
+"""docs/ceph.md with a real Ceph: `tessera ceph sync` fills the pool, reads snapshots back, adopts and removes, and touches nothing that is
+another's. test_ceph_faults.py has the crashes and outages."""
+import contextlib
+import json
+import os
+import shutil
+import struct
+import uuid
+
+import ceph_sync
+import lib
+import machines
+import real_ceph
+import remedy
+from ceph_sync import data_of, sha512
+from test_ceph_api import Cloud
+
+MIB = 1 << 20
+QCOW2 = struct.pack(">4sIQIIQIIQQIIQ", b"QFI\xfb", 2, 0, 0, 16, 65536, 0, 1, 0x30000, 0x10000, 1, 0, 0).ljust(0x40000, b"\0")
+NO_PARTITIONS = (bytes(510) + b"\x55\xaa").ljust(8 * MIB, b"\0")
+
+
+class Story:
+    def __init__(self, cluster, results, ceph, command):
+        self.cluster, self.results, self.ceph, self.command = cluster, results, ceph, command
+        self.cloud, self.pool = Cloud(cluster, results), ceph_sync.Pool(ceph)
+
+    def offered(self, image):
+        return self.cloud.seen(image, self.cloud.admin) == f"rbd://{self.ceph.pool}/{image}/snap"
+
+    def post(self, data):
+        """As Nova's direct snapshot. Without @data the RBD image is missing."""
+        image = self.cloud.queued()
+        if data:
+            self.pool.make(data, image)
+        assert self.cloud.post(image, f"rbd://{self.ceph.pool}/{image}/snap", self.cloud.nova) == 202
+        return image
+
+    def tenants(self, data, image):
+        self.cloud.ok(self.cloud.owner, "POST", "/v2/images", {"id": image, "disk_format": "raw", "container_format": "bare"})
+        self.cloud.ok(self.cloud.owner, "PUT", f"/v2/images/{image}/file", data, headers=ceph_sync.OCTETS)
+
+    def listed(self):
+        return {row["id"]: row["state"] for row in json.loads(self.command.run("ceph", "list", "-o", "json").stdout)["images"]}
+
+    def must(self, *words):
+        done = self.command.run(*words)
+        assert done.returncode == 0, done
+
+
+def checks(story, results, command, _pool):
+    def doctor(user):
+        findings = json.loads(command.run("doctor", "-o", "json", TESSERA_CEPH_OPTIONS=f"--ceph-user {user}").stdout)["findings"]
+        return {f["code"]: f for f in findings}
+
+    results.check("the doctor finds a key that opens other pools", "vms" in doctor("nova")["CEPH_KEY_TOO_WIDE"]["text"])
+    found = doctor("cinder")
+    results.check("and one that only reads", "cannot be written" in found["CEPH_UNUSABLE"]["text"])
+    good = remedy.follow(story.cluster, results, "repeats this test", found["CEPH_UNUSABLE"]["remedy"], "host1")
+    results.equal("the right key gets no warning", good.stderr, "")
+    remedy.follow(story.cluster, results, "has not run for the pool", found["CEPH_NOT_SYNCED"]["text"], "host1")
+    results.equal("after which the status is quiet", command.warnings(), set())
+
+
+def wrong_fsid(story, results, _command, _pool):
+    with contextlib.closing(machines.Site()) as site:
+        host, = site.cluster(1, ceph_pool=f"{uuid.uuid4()}/images")
+        with ceph_sync.Command(story.ceph, host.socket) as command:
+            lib.wait_for(command.holds, 60)
+            image, done = command.upload(data_of(1)), command.sync()
+            results.equal("a wrong FSID writes nothing", (done.returncode, story.ceph.fsid in done.stderr, command.calls(), command.entry(image)), (1, True, [], {}))
+            results.check("and the status says so", "RUN_FAILED" in command.warnings())
+    shutil.rmtree(site.dir)
+
+
+def clones(story, results, command, pool):
+    sparse = data_of(2, MIB) + bytes(62 * MIB) + b"an odd end"
+    first, second, qcow2 = command.upload(sparse), story.cloud.image(story.cloud.owner), command.upload(QCOW2, disk_format="qcow2")
+    done = command.sync()
+    results.equal("raw images enter the pool", (done.returncode, done.facts, pool.names()), (0, {"ready": 2, "unsuitable": 1}, {first, second}))
+    results.check("with their data, and Nova is told", pool.has(first, sparse) and story.offered(second))
+    used = sum(extent["length"] for extent in json.loads(pool.must("diff", f"images/{first}@snap", "--format", "json")))
+    results.check("a sparse image stays sparse", used <= 8 * MIB, used)
+    results.equal("the list shows them", story.listed(), {first: "ready", second: "ready", qcow2: "unsuitable"})
+    command.calls()
+    results.equal("an idle pass only lists the pool", (command.sync().returncode, command.calls()), (0, []))
+
+    children = [pool.clone(first, 1), pool.clone(second, 2)]
+    story.must("config", "set", "delete_delay", "1h")
+    command.delete(first)
+    story.must("config", "set", "delete_delay", "0")
+    command.sync()
+    results.equal("delete_delay postpones the removal", (command.calls(), story.listed()[first]), ([], "kept"))
+    assert command.call("DELETE", f"/v1/deleted-images/{first}").status == 204
+    command.delete(second, qcow2)
+    done = command.sync()
+    results.equal("images wait for their clones of both formats", (done.returncode, done.facts, pool.names()), (0, {"removing": 2}, {first, second}))
+    results.check("which keep their data", pool.must("export", children[0], "-") == sparse and pool.must("export", children[1], "-"))
+    for child in children:
+        pool.must("rm", child)
+    results.equal("and leave with the last one", (command.sync().facts, pool.names(), story.listed()), ({}, set(), {}))
+
+
+def foreign(story, results, command, pool):
+    secret, glances, cluster = data_of(3), data_of(4), story.cluster
+    migrated = pool.make(glances, protect=False)
+    made = pool.info(migrated)["id"]
+    story.tenants(glances, migrated)
+    command.calls()
+    done = command.sync()
+    results.equal("a name that is taken is not even read", (done.returncode, done.facts, command.calls()), (1, {"failed": 1, "strays": 1}, []))
+    advice = remedy.of(cluster, "host1", "CEPH_STRAYS")
+    remedy.follow(cluster, results, "shows the cause. The copy", remedy.of(cluster, "host1", "CEPH_COPY_FAILED"), "host1")
+    remedy.follow(cluster, results, "shows what has failed", done.stderr, "host1")
+    remedy.follow(cluster, results, "takes it over if", done.stderr, "host1", only="tessera ceph sync")
+    remedy.follow(cluster, results, "takes over those that have", advice, "host1")
+    info = pool.info(migrated)
+    results.equal("it is adopted without a copy, and protected", (story.offered(migrated), info["id"], info["protected"], command.warnings()), (True, made, "true", set()))
+
+    victim = pool.make(secret, protect=False)
+    story.tenants(data_of(5), victim)
+    done = command.sync("--adopt")
+    results.equal("one with other data is not", (done.returncode, story.offered(victim), pool.info(victim)["protected"]), (1, False, "false"))
+    results.check("and is named", f"does not manage images/{victim}" in done.stderr)
+    command.delete(victim)
+    results.equal("a tenant's deletion leaves the other alone", (command.sync().facts, pool.has(victim, secret)), ({"ready": 1, "strays": 1}, True))
+    pool.remove(migrated)
+    pool.must("rename", f"images/{victim}", f"images/{migrated}")
+    command.delete(migrated)
+    results.equal("and also one that has replaced our copy", (command.sync().facts, pool.has(migrated, secret)), ({"strays": 1}, True))
+    pool.remove(migrated)
+
+
+def snapshots(story, results, command, pool):
+    data = data_of(6, 5 * MIB)
+    good, unsafe, missing = story.post(data), story.post(NO_PARTITIONS), story.post(None)
+    done = command.sync()
+    results.equal("a snapshot is read back", (command.state(good), command.hash(good), story.offered(good)), ("ready", sha512(data), True))
+    results.equal("one that the inspection refuses stays", (command.entry(unsafe).get("refused"), story.offered(unsafe), pool.has(unsafe, NO_PARTITIONS)), (True,) * 3)
+    results.check("a missing one is reported", done.returncode == 1 and "not in the pool" in command.entry(missing)["error"]
+                  and "CEPH_ONLY_COPY" in command.warnings(), done.stderr)
+    shown = remedy.follow(story.cluster, results, "shows the cause. Correct it", remedy.of(story.cluster, "host1", "CEPH_ONLY_COPY"), "host1")
+    results.check("the list tells both causes", "partition table" in shown.stdout and "not in the pool" in shown.stdout)
+    command.delete(unsafe, missing)
+    pool.remove(good)
+    command.trap("import*", ceph_sync.HOLD)
+    service = command.start("--watch")
+    command.await_file("held")
+    results.equal("a copy that is gone is no longer offered", story.offered(good), False)
+    newer = command.upload(data_of(7))
+    results.check("a slow image does not hold up a new one", command.becomes(newer, "ready") and command.state(good) == "writing")
+    command.release()
+    results.check("the pool is filled again", command.becomes(good, "ready") and pool.has(good, data))
+    results.check("and nothing else is left", lib.wait_until(lambda: pool.names() == {good, newer}, 60, 0.5))
+    service.terminate()
+    results.equal("the service ends in order", service.wait(60), 0)
+    command.delete(good, newer)
+
+
+def cut_short(_story, results, command, pool):
+    data = data_of(8)
+    image = command.upload(data)
+    command.trap("rename*", ceph_sync.KILL_AFTER)
+    results.equal("a killed command offers nothing", (command.sync().returncode, command.state(image)), (-9, "writing"))
+    command.calls()
+    results.equal("the next one knows its copy", (command.sync().facts, [c for c in command.calls() if c.startswith("import")]), ({"ready": 1}, []))
+    cut = command.upload(data)
+    command.trap("import*", 'head -c 1000 | $real "$@"; cat >/dev/null; exit 0')
+    done = command.sync()
+    results.equal("an import that succeeds with a part of the data is repeated", (done.returncode, pool.has(cut, data), pool.names()), (0, True, {image, cut}))
+
+
+def run(name, *stories):
+    if real_ceph.unavailable():
+        return lib.skip_all(name, real_ceph.unavailable())
+
+    def body(cluster, results):
+        with ceph_sync.Command(ceph, cluster.host("host1")["admin_socket"]) as command:
+            story = Story(cluster, results, ceph, command)
+            for part in stories:
+                results.note(part.__name__)
+                part(story, results, command, story.pool)
+                command.disarm()
+
+    with real_ceph.Ceph() as ceph:
+        os.environ["CEPH_CONF"] = ceph.conf  # for the remedies, which name no file
+        return lib.run_test(name, body, hosts=1, settings={"ceph_pool": ceph.pool})
+
+
+if __name__ == "__main__":
+    raise SystemExit(run("ceph", checks, wrong_fsid, clones, foreign, snapshots, cut_short))

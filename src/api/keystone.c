@@ -180,15 +180,6 @@ static void start(struct registration *g)
     keystone_register(r->o->keystone, &g->job);
 }
 
-/* A drill must not send the clients of the real cluster to itself. */
-static int read_drill(struct meta_view *view, bool *drill_out)
-{
-    json_auto_t *lineage = NULL;
-    int rv = meta_dir_get(view, DIR_GENERATION, "current", &lineage);
-    *drill_out = json_bool(lineage, "drill", false);
-    return rv == TSR_ENOENT ? 0 : rv;
-}
-
 /* {region?, public_url?, internal_url?, admin_url?}. Acts in Keystone as the caller, or as the
  * service user over the local socket, where there is no caller. */
 static void change_catalog(struct api_req *r, bool undo)
@@ -209,8 +200,8 @@ static void change_catalog(struct api_req *r, bool undo)
     }
     g->r = r;
     g->job.undo = undo;
-    bool drill = false;
-    int rv = read_drill(view, &drill);
+    bool drill = false; /* it must not send the clients of the real cluster to itself */
+    int rv = meta_is_drill(view, &drill);
     if (rv == 0) {
         rv = read_urls(g, view);
     }

@@ -251,6 +251,14 @@ int meta_dir_with(struct meta_view *v, enum dir_kind kind, const char *part, jso
     return 0;
 }
 
+int meta_is_drill(struct meta_view *v, bool *drill_out)
+{
+    json_auto_t *lineage = NULL;
+    int rv = meta_dir_get(v, DIR_GENERATION, "current", &lineage);
+    *drill_out = json_bool(lineage, "drill", false);
+    return rv == TSR_ENOENT ? 0 : rv;
+}
+
 int meta_last_restore(struct meta_view *v, int64_t *at_out)
 {
     json_auto_t *restores = NULL;

@@ -17,6 +17,8 @@ int meta_dir_find(struct meta_view *v, enum dir_kind kind, const char *domain, c
  * limit work as for meta_image_walk. */
 int meta_dir_list(struct meta_view *v, enum dir_kind kind, const char *prefix, const char *after,
                   size_t limit, json_t **array_out);
+/* Whether the cluster only tries a backup, and so must not act on the outside. */
+int meta_is_drill(struct meta_view *v, bool *drill_out);
 /* When the cluster was last restored from a backup; 0: never. */
 int meta_last_restore(struct meta_view *v, int64_t *at_out);
 

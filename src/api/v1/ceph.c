@@ -7,7 +7,6 @@
 #include "api/image/face.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
-#include "tessera/cluster/generation.h"
 #include "tessera/image/ceph.h"
 #include "tessera/image/visible.h"
 #include "tessera/meta/directory.h"
@@ -27,11 +26,6 @@ static int check_pool(const struct api_req *r, int code, struct err *err)
     return shown_of(r)->ceph_pool != NULL
                ? 0
                : err_set(err, code, "This host does not have the setting ceph_pool.");
-}
-
-static bool is_drill(const struct api_req *r)
-{
-    return cluster_lineage(r->o->cluster)->drill;
 }
 
 static bool is_holder(const struct api_req *r)
@@ -60,16 +54,20 @@ static void get_pool(struct api_req *r)
 {
     meta_view_auto_t *view = api_view(r);
     int64_t restored_at = 0;
+    bool drill = false;
     if (view == NULL) {
         return;
     }
     int rv = meta_last_restore(view, &restored_at);
+    if (rv == 0) {
+        rv = meta_is_drill(view, &drill);
+    }
     json_t *prefix = json_sprintf("tessera-%.8s-%llx-", shown_of(r)->cluster_id,
                                   (unsigned long long)restored_at);
     answer(r, rv,
            json_pack("{s:s?,s:b,s:b,s:I,s:o}", "pool", shown_of(r)->ceph_pool, "holder",
-                     is_holder(r), "drill", is_drill(r), "applied",
-                     (json_int_t)meta_view_index(view), "temp_prefix", prefix),
+                     is_holder(r), "drill", drill, "applied", (json_int_t)meta_view_index(view),
+                     "temp_prefix", prefix),
            NULL);
 }
 
@@ -161,9 +159,14 @@ static void get_image(struct api_req *r)
 /* --- changing ------------------------------------------------------------------------------- */
 
 /* The versions of the entries keep two commands apart. This only ends the work of the wrong one. */
-static int check_may_change(const struct api_req *r, struct err *err)
+static int check_may_change(const struct api_req *r, struct meta_view *view, struct err *err)
 {
-    if (is_drill(r)) {
+    bool drill = false;
+    int rv = meta_is_drill(view, &drill);
+    if (rv != 0) {
+        return rv;
+    }
+    if (drill) {
         return err_set(err, TSR_ECONFLICT,
                        "This cluster is a drill, which changes nothing in Ceph.");
     }
@@ -181,7 +184,7 @@ static void put_entry(struct api_req *r)
     if (view == NULL) {
         return;
     }
-    int rv = check_may_change(r, &err);
+    int rv = check_may_change(r, view, &err);
     if (rv == 0) {
         rv = ceph_entry_change(shown_of(r), view, r->args[0], r->body, &command, &err);
     }
@@ -209,7 +212,7 @@ static void delete_entry(struct api_req *r)
     if (view == NULL) {
         return;
     }
-    int rv = check_may_change(r, &err);
+    int rv = check_may_change(r, view, &err);
     if (rv == 0) {
         rv = ceph_entry_delete(view, r->args[0], version, &command, &err);
     }

@@ -70,7 +70,7 @@ BuildArch: noarch
 This package has the manual.
 
 %post server
-systemd-sysusers tessera.conf || exit 1
+systemd-sysusers tessera.conf tessera-ceph.conf || exit 1
 if [ "$1" = 1 ]; then
     systemctl --quiet --no-reload enable tesserad.service || :
 fi
@@ -81,6 +81,7 @@ if why=$(/usr/sbin/tesserad --check-config /etc/tessera/tesserad.conf 2>&1); the
     if systemctl --quiet is-enabled tesserad.service || systemctl --quiet is-active tesserad.service; then
         systemctl restart tesserad.service || :
     fi
+    systemctl try-restart tessera-ceph.service || :
 else
     echo "$why" >&2
     if systemctl --quiet is-active tesserad.service; then
@@ -92,9 +93,9 @@ fi
 
 %preun server
 if [ "$1" = 0 ]; then
-    systemctl --quiet --no-reload disable tessera-backup.timer tessera-mirror.timer tessera-volumes.timer tesserad.service || :
+    systemctl --quiet --no-reload disable tessera-backup.timer tessera-ceph.service tessera-mirror.timer tessera-volumes.timer tesserad.service || :
     [ ! -d /run/systemd/system ] || systemctl stop tessera-backup.timer tessera-backup.service tessera-mirror.timer tessera-mirror.service \
-        tessera-volumes.timer tessera-volumes.service tesserad.service || :
+        tessera-ceph.service tessera-volumes.timer tessera-volumes.service tesserad.service || :
 fi
 
 %postun server

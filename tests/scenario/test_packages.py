@@ -131,6 +131,15 @@ def conversion(service):
     check("qemu-img converts it within the unit's limits", done and shown["disk_format"] == "raw", lambda: f"{shown}\n{service.log()}")
 
 
+def optional_units(service):
+    """The units that an operator must ask for are installed, with their user, and off."""
+    def states(unit):
+        return [service.system.run("systemctl", "show", "-P", what, unit).stdout.strip() for what in ("UnitFileState", "ActiveState")]
+    for unit in ("tessera-ceph.service", "tessera-mirror.timer"):
+        service.results.equal(f"{unit} is off", states(unit), ["disabled", "inactive"])
+    service.results.equal("tessera-ceph is a user", service.system.run("id", "-nG", "tessera-ceph", check=False).stdout, "tessera-ceph\n")
+
+
 def new_host(service):
     """What systemd does for a host, from its first start on."""
     system, check = service.system, service.check
@@ -140,6 +149,7 @@ def new_host(service):
     said = system.run("tessera", "cluster", "init", check=False)
     check("root makes a cluster", said.returncode == 0 and service.writable(), said.stdout)
     check("the local socket is for group tessera", system.run("stat", "-c", "%G %a", f"{DATA}/admin.sock").stdout == "tessera 660\n")
+    optional_units(service)
     conversion(service)
     fields = journal(system, "TESSERA_IMAGE")
     check("the journal has requests, images and this host as fields", fields.get("TESSERA_REQUEST", "").startswith("req-") and
@@ -335,6 +345,7 @@ def rpms(service, folder):
     install = ["rpm", "--force-debian", "--nodeps", "-U", *system.copy(*glob.glob(f"{folder}/tessera-[cds]*.rpm"))]
     system.run(*install)
     check("rpm starts and enables the service", (service.property("ActiveState"), service.property("UnitFileState")) == ("active", "enabled"), service.log)
+    optional_units(service)
     intact = cluster_with_image(service)
     before = service.property("MainPID")
     service.settings("replicas = many\n")

@@ -80,6 +80,15 @@ const notes = (s) => (s.notes ?? []).map((n) => html`<p class="mut">${cap(n.text
 
 const deleted = (kept) => (kept?.count ? html`<p class="mut">${count(kept.count, 'deleted image')} with ${bytes(kept.bytes)} can still be undeleted.</p>` : nothing);
 
+const CEPH_FACTS = { waiting: 'waiting', posted: 'being read back', failed: 'failed', unsuitable: 'not suitable', removing: 'deleted but still cloned' };
+
+/** The numbers are those of the last run of `tessera ceph sync`. */
+function ceph(c) {
+  const others = Object.entries(CEPH_FACTS).filter(([fact]) => c[fact]).map(([fact, words]) => `, ${c[fact]} ${words}`);
+  const text = Number.isInteger(c.ready) ? `${count(c.ready, 'image')} ready${others.join('')}` : 'its images have not been counted';
+  return html`<p class="mut">Ceph pool ${c.pool.split('/').pop()}: ${text}.</p>`;
+}
+
 /** Hosts that run, and that this browser does not reach. */
 const strangers = () =>
   unreached.length
@@ -198,6 +207,6 @@ export function view() {
   }
   return html`<div class="lead"><h1 role="status">${sentence(s)}</h1>${heard(s)}</div>
     ${answerList(answers(s))}
-    <div class="two"><section><h2>To do</h2>${s.warnings.length || !unreached.length ? cards(s) : nothing}${strangers()}${notes(s)}${deleted(s.deleted_images)}${charts()}</section><section><h2>Events ${newest ? html`<a class="link" href="#/activity">See all</a>` : nothing}</h2>${events(s)}</section></div>
+    <div class="two"><section><h2>To do</h2>${s.warnings.length || !unreached.length ? cards(s) : nothing}${strangers()}${notes(s)}${deleted(s.deleted_images)}${s.ceph ? ceph(s.ceph) : nothing}${charts()}</section><section><h2>Events ${newest ? html`<a class="link" href="#/activity">See all</a>` : nothing}</h2>${events(s)}</section></div>
     ${hostTable(s)}${diskTable(s)}${cacheTable()}${map(s)}${newest ? care(s) : nothing}`;
 }

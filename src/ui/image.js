@@ -170,13 +170,29 @@ function edit(image) {
 
 // ---- the panel --------------------------------------------------------------------------------
 
-const shown = { id: '', stamp: undefined, image: null, error: null, members: [], failure: null };
+const shown = { id: '', stamp: undefined, image: null, error: null, members: [], failure: null, ceph: null };
 
 /** Why the last import failed. A host of an older version only has the tasks. */
 const failureOf = (image) =>
   readAbout(image)
     .then((about) => about.import_failure, () => lastTask(image.id).then((task) => (task?.status === 'failure' ? task.message : null)))
     .catch(() => null);
+
+let cephTimer = 0;
+
+/** Whether the image is in the Ceph pool. A new copy there does not change the image, so this asks again while it is being made. */
+async function readCeph(id) {
+  const { stores } = await call('GET', '/v2/info/stores', { quiet: true });
+  if (stores.some((store) => store.id === 'ceph') && location.hash.endsWith(id)) {
+    const ceph = await call('GET', `/v1/ceph/images/${id}`, { quiet: true });
+    if (shown.id === id) {
+      shown.ceph = { ...ceph, id };
+      clearTimeout(cephTimer);
+      cephTimer = ['waiting', 'writing', 'posted'].includes(ceph.state) && setTimeout(() => readCeph(id).catch(() => {}), 3000);
+      update();
+    }
+  }
+}
 
 async function load(id) {
   Object.assign(shown, { id, image: find(id) ?? (shown.image?.id === id ? shown.image : null), error: null });
@@ -185,6 +201,7 @@ async function load(id) {
     const [members, failure] = await Promise.all([
       image.visibility === 'shared' && image.owner === session.project?.id ? call('GET', `/v2/images/${id}/members`).then((m) => m.members) : [],
       failureOf(image),
+      readCeph(id).catch(() => {}), // the panel works without it
     ]);
     if (shown.id === id) {
       Object.assign(shown, { image, members, failure });
@@ -207,12 +224,15 @@ function isOld(id) {
 const fact = (label, value) => (value || value === 0 ? html`<dt>${label}</dt><dd>${value}</dd>` : nothing);
 const code = (value, what) => html`<span class="mono">${value}</span> ${copyButton(value, what, 'link')}`;
 
+const inCeph = (c) => `${['ready', 'posted'].includes(c.state) ? 'In the pool.' : 'Not in the pool.'} ${c.reason ?? ''}`;
+
 const facts = (i) => html`<dl class="facts">
   ${fact('Status', states[conditionOf(i)]?.[0] ?? i.status)}${fact('Visible to', audiences[i.visibility])} ${fact('ID', code(i.id, 'ID'))}
   ${fact('Owner', ownerOf(i))}
   ${fact('Format', [i.disk_format, i.container_format !== 'bare' && i.container_format].filter(Boolean).join(' in '))} ${fact('Size', i.size !== null && bytes(i.size))}
   ${fact('Virtual size', i.virtual_size && bytes(i.virtual_size))}${fact('Minimum disk', i.min_disk ? `${i.min_disk} GiB` : '')}${fact('Minimum RAM', i.min_ram ? `${i.min_ram} MiB` : '')}
   ${fact('Replicas', copiesOf(i.id) && html`${tiles(i.id)} ${Object.keys(copiesOf(i.id)).join(', ')}`)} ${fact('VM', i.instance_uuid && html`<span class="mono">${i.instance_uuid}</span>`)}
+  ${fact('Ceph', shown.ceph?.id === i.id && inCeph(shown.ceph))}
   ${fact('Created', day(i.created_at))}${fact('Changed', day(i.updated_at))}${fact('Hidden', i.os_hidden && 'Lists leave it out')}${fact('Protected', i.protected && 'It cannot be deleted')} ${fact('MD5', i.checksum && code(i.checksum, 'MD5'))}
   ${fact(i.os_hash_algo?.toUpperCase() ?? '', i.os_hash_value && code(i.os_hash_value, 'hash'))}
 </dl>`;

@@ -8,6 +8,7 @@
 #include "cli/host/hosts.h"
 #include "cli/health/commands.h"
 #include "cli/terminal/meter.h"
+#include "tessera/base/assert.h"
 #include "tessera/base/reason.h"
 #include "tessera/base/str.h"
 
@@ -176,6 +177,32 @@ static void print_deleted(const json_t *s)
     }
 }
 
+/* The numbers are those of the last run of `tessera ceph sync`. */
+static void print_ceph(const json_t *ceph)
+{
+    static const char *const facts[][2] = {{"waiting", "waiting"},
+                                           {"posted", "being read back"},
+                                           {"failed", "failed"},
+                                           {"unsuitable", "not suitable"},
+                                           {"removing", "deleted but still cloned"}};
+    char ready[COUNT_TEXT];
+    if (ceph == NULL) {
+        return;
+    }
+    (void)printf("Ceph            %s: ", json_str_or(ceph, "pool", "?"));
+    if (json_int(ceph, "ready", -1) < 0) {
+        (void)puts("its images have not been counted");
+        return;
+    }
+    (void)printf("%s ready", str_count(ready, json_int(ceph, "ready", 0), "image"));
+    for (size_t i = 0; i < array_len(facts); i++) {
+        if (json_int(ceph, facts[i][0], 0) > 0) {
+            (void)printf(", %lld %s", (long long)json_int(ceph, facts[i][0], 0), facts[i][1]);
+        }
+    }
+    (void)putchar('\n');
+}
+
 /* @kind: the member of each entry that names it. */
 static void print_costs(const json_t *list, const char *kind, bool *first)
 {
@@ -254,6 +281,7 @@ static void print_cluster(const json_t *s)
     (void)printf("Health          %s\n", json_str_or(s, "health", "?"));
     print_tolerance(s);
     print_deleted(s);
+    print_ceph(json_obj(s, "ceph"));
     (void)printf("Leader          %s, term %lld\n", json_str_or(s, "leader", "none"),
                  (long long)json_int(s, "term", 0));
     (void)printf("Admin endpoint  %s, epoch %lld\n", json_str_or(endpoint, "host", "none"),

@@ -141,6 +141,25 @@ static json_t *read_task(struct cli *cli, const json_t *image)
     return json_incref(found);
 }
 
+/* Whether the image is in the Ceph pool. NULL if the cluster has none. */
+static json_t *read_ceph(struct cli *cli, const json_t *image)
+{
+    char path[128];
+    json_auto_t *reply = NULL;
+    (void)snprintf(path, sizeof(path), "/v1/ceph/images/%.64s", json_str_or(image, "id", ""));
+    return cli_try(cli, "GET", path, NULL, &reply) == 200 ? json_incref(reply) : NULL;
+}
+
+static void print_ceph(const json_t *ceph)
+{
+    const char *reason = json_str(ceph, "reason"), *state = json_str_or(ceph, "state", "");
+    bool in_pool = strcmp(state, "ready") == 0 || strcmp(state, "posted") == 0;
+    if (ceph != NULL) {
+        print_fact_format("Ceph", "%s%s%s", in_pool ? "In the pool." : "Not in the pool.",
+                          reason != NULL ? " " : "", reason != NULL ? reason : "");
+    }
+}
+
 /* The last import may be an operator's, whose task the owner does not see. */
 static void print_import(const json_t *image, const json_t *task, const json_t *about)
 {
@@ -192,13 +211,15 @@ static void print_members(struct cli *cli, const char *id, const json_t *names)
     }
 }
 
-static void print_image(struct cli *cli, json_t *image, const json_t *task, const json_t *replicas)
+static void print_image(struct cli *cli, json_t *image, const json_t *task, const json_t *replicas,
+                        const json_t *ceph)
 {
     json_auto_t *alone = json_pack("[O]", image);
     json_auto_t *names = project_names(cli, alone);
     json_auto_t *about = images_about(cli, image);
     print_facts(image,
                 json_str_or(names, json_str_or(image, "owner", ""), json_str(about, "owner_name")));
+    print_ceph(ceph);
     print_properties(image);
     print_advice(image);
     print_import(image, task, about);
@@ -226,12 +247,16 @@ int cmd_image_show(struct cli *cli)
     (void)snprintf(path, sizeof(path), "/v1/images/%.64s/replicas", json_str_or(image, "id", ""));
     (void)cli_try(cli, "GET", path, NULL, &placed);
     json_auto_t *task = read_task(cli, image);
+    json_auto_t *ceph = read_ceph(cli, image);
     if (cli->json) {
         (void)json_object_set(image, "replicas", json_arr(placed, "replicas"));
         (void)json_object_set(image, "task", task);
+        if (ceph != NULL) {
+            (void)json_object_set(image, "ceph", ceph);
+        }
         print_json(image);
     } else {
-        print_image(cli, image, task, json_arr(placed, "replicas"));
+        print_image(cli, image, task, json_arr(placed, "replicas"), ceph);
     }
     return CLI_OK;
 }

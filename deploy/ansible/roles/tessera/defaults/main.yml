@@ -22,6 +22,15 @@ tessera_backup_options: ""
 # When the backup runs, as OnCalendar of systemd, and the interval that this gives.
 tessera_backup_calendar: "03:00"
 tessera_backup_every: 24h
+# The Ceph pool in which Nova and Cinder clone images, as FSID/POOL. It becomes the setting ceph_pool, which earlier versions
+# refuse: upgrade all hosts to 0.4.0 in one run, and set it in the next. Empty: the role sets up nothing for Ceph.
+tessera_ceph_pool: ""
+# The text of ceph.conf, and of the keyring of this Ceph user. Empty: the hosts have the file in /etc/ceph.
+tessera_ceph_conf: ""
+tessera_ceph_keyring: ""
+tessera_ceph_user: tessera
+# What brings the program rbd.
+tessera_ceph_packages: [ceph-common]
 # What a host is for: image or witness. site.yml gives the group tessera_caches the role cache.
 tessera_role: image
 # Password of user admin in a new cluster. Empty: one is made, and printed.
@@ -30,7 +39,7 @@ tessera_admin_password: ""
 # seconds.
 tessera_patience: 900
 # Warnings of `tessera status` that are printed, but do not fail the run. These follow from the number of hosts or from
-# the hardware, or they end by themselves. A cache in trouble fails only its own part of the run.
+# the hardware or from single images, or they end by themselves. A cache in trouble fails only its own part of the run.
 tessera_accepted_warnings: [EVEN_VOTERS, FEW_IMAGE_HOSTS, FEW_ZONES, ZONE_HAS_MAJORITY, ONE_REPLICA, REPLICAS_LOW,
                             FSYNC_SLOW, HOST_SLOW, DISK_NEARFULL, LEADER_FLAPPING, CERT_EXPIRES, NEW_GENERATION, CACHE_TROUBLE,
-                            RUN_FAILED, RUN_OVERDUE]
+                            RUN_FAILED, RUN_OVERDUE, CEPH_COPY_FAILED, CEPH_ONLY_COPY, CEPH_STRAYS]

@@ -36,6 +36,10 @@
   ansible.builtin.include_tasks: backup.yml
   when: tessera_backup_directory | length > 0
 
+- name: Set up the copies in Ceph
+  ansible.builtin.include_tasks: ceph.yml
+  when: tessera_ceph_pool | length > 0
+
 - name: Check the whole cluster after the last host
   ansible.builtin.include_tasks: verify.yml
   when: inventory_hostname == ansible_play_hosts_all | last

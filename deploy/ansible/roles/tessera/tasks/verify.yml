@@ -2,7 +2,7 @@
   vars:
     tessera_asked: "{{ ansible_play_hosts_all }}"
     # A run with --limit changes the settings of some hosts only.
-    tessera_accepted: "{{ tessera_accepted_warnings + (['SETTINGS_DIFFER'] if groups['tessera'] | difference(tessera_asked) else []) }}"
+    tessera_accepted: "{{ tessera_accepted_warnings + (['SETTINGS_DIFFER', 'CEPH_NOT_SYNCED'] if groups['tessera'] | difference(tessera_asked) else []) }}"
     tessera_warnings: "{{ tessera_views | map(attribute='warnings') | flatten | unique | list }}"
     tessera_troubles: "{{ tessera_warnings | rejectattr('code', 'in', tessera_accepted) | list }}"
   block:

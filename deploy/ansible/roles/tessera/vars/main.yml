@@ -11,9 +11,15 @@ tessera_kinds:
     other_package: tessera-server
     settings: {role: cache, data_dir: /var/lib/tessera-cache}
 tessera_kind: "{{ tessera_kinds['cache' if tessera_role == 'cache' else 'host'] }}"
-tessera_wanted: "{{ tessera_kind.settings | combine(tessera_settings, tessera_host_settings) }}"
+tessera_wanted: "{{ tessera_kind.settings | combine(tessera_ceph_setting, tessera_settings, tessera_host_settings) }}"
+tessera_socket_group: "{{ tessera_wanted.group | default('tessera', true) }}"
 tessera_wanted_volumes: "{{ {'cloud': 'tessera'} | combine(tessera_volumes, tessera_host_volumes) }}"
 tessera_data_dir: "{{ tessera_wanted.data_dir | default('/var/lib/tessera') }}"
+tessera_ceph_setting: "{{ {'ceph_pool': tessera_ceph_pool} if tessera_ceph_pool and tessera_role != 'cache' else {} }}"
+# The role's own file, so that other programs' ceph.conf stays as it is.
+tessera_ceph_conf_file: "/etc/ceph/{{ 'tessera' if tessera_ceph_conf else 'ceph' }}.conf"
+tessera_ceph_keyring_file: /etc/ceph/ceph.client.{{ tessera_ceph_user }}.keyring
+tessera_ceph_options: [--ceph-conf, "{{ tessera_ceph_conf_file }}", --ceph-user, "{{ tessera_ceph_user }}", --keyring, "{{ tessera_ceph_keyring_file }}"]
 tessera_tries: "{{ [tessera_patience | int // 2, 1] | max }}"
 
 # Both managers keep the written settings when a package brings its own.

@@ -72,10 +72,10 @@ static json_t *warnings_of(const struct migration *m)
         (void)json_array_append_new(
             warnings,
             json_pack("{s:s,s:s}", "code", "CEPH", "message",
-                      "Glance keeps images in Ceph (rbd:// locations). With Tessera, copy-on-write "
-                      "boots end, and snapshots of servers that were cloned in Ceph fail. Before "
-                      "you switch, flatten their disks, or take away Nova's right to write to the "
-                      "images pool (migration.md, section Ceph)."));
+                      "Glance keeps images in Ceph (rbd:// locations). Before you switch, set "
+                      "ceph_pool, so that Tessera can take over the pool (ceph.md). Otherwise "
+                      "copy-on-write boots end, and snapshots of servers that were cloned in Ceph "
+                      "fail, unless you flatten their disks (migration.md, section Ceph)."));
     }
     if (m->unproven > 0) {
         (void)json_array_append_new(

@@ -101,8 +101,8 @@ class System:
         if below == ["/"]:
             for wants in glob.glob(self.path("/etc/systemd/system/*.wants")):
                 shutil.rmtree(wants)
-            # Without lists, hooks and an index of man pages, apt-get takes a second instead of ten.
-            for folder in ("/var/lib/apt/lists", "/etc/apt/sources.list.d", "/etc/apt/apt.conf.d"):
+            # Without lists, hooks and an index of man pages, apt-get takes a second instead of ten. Tests expect an empty /srv.
+            for folder in ("/srv", "/var/lib/apt/lists", "/etc/apt/sources.list.d", "/etc/apt/apt.conf.d"):
                 shutil.rmtree(self.path(folder), ignore_errors=True)
                 os.makedirs(self.path(folder))
             for file in ("/usr/sbin/policy-rc.d", "/etc/apt/sources.list", "/var/lib/man-db/auto-update"):

@@ -61,8 +61,8 @@ def manual_lines():
 
 
 def refusal(line):
-    """Why the program does not understand the command in this shell line, or None. It runs in an empty directory, without a login and
-    with a socket that does not exist, so that it reaches nothing."""
+    """Why the program does not understand the command in this shell line, or None. It runs in an empty directory, to which its absolute paths
+    are moved, without a login and with a socket that does not exist, so that it reaches nothing."""
     typed = re.split(r" [|<>&]", re.search(r"\btessera (.*)", re.sub(r"^[^ ]*\$\((.*)\)$", r"\1", line))[1])[0]
     typed = re.sub(r"--(url|os-cloud|socket|config) \S+", "", typed)
     typed = re.sub(r"SHA256|\$SUM", "0" * 64, typed).replace("$URL", "https://host/disk.img")
@@ -70,6 +70,7 @@ def refusal(line):
     if words[:1] == ["doctor"] or words[:2] == ["host", "reset"]:  # they would look for this machine's own host
         words += ["--config", "none.conf"]
     with tempfile.TemporaryDirectory() as folder:
+        words = [re.sub(r"^(--[a-z-]+=)?/", lambda found: f"{found[1] or ''}{folder}/", word) for word in words]
         done = remedy.tessera(*words, socket="none.sock", cwd=folder, env={"HOME": folder, "OS_CLIENT_CONFIG_FILE": "/dev/null"})
     if done.returncode < 0:
         return f"signal {-done.returncode}"

@@ -125,7 +125,9 @@ static void child(const struct process_options *o, int errors, int output, pid_t
     close_others();
     ok = ok && (o->trusted || limits_set(o)) && chdir(o->dir) == 0;
     (void)umask(077);
-    (void)setpriority(PRIO_PROCESS, 0, NICE);
+    if (!o->urgent) {
+        (void)setpriority(PRIO_PROCESS, 0, NICE);
+    }
     if (!ok) {
         give_up("its limits or its directory cannot be set");
     }

@@ -28,6 +28,7 @@ struct process_options {
     /* A tool of the administrator: only its time is limited, its input may be longer, and its PATH
      * has the sbin directories. */
     bool trusted;
+    bool urgent;             /* it has the priority of this process, and not a low one */
     bool network;            /* it has the network of this process */
     uint64_t memory_max;     /* bytes of address space */
     uint64_t resident_max;   /* bytes of memory in use, as seen ten times a second; 0: any */

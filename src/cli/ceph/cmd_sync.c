@@ -33,7 +33,9 @@ struct sync {
     char pool[UUID_TEXT + 1 + CEPH_NAME];
     struct err trouble; /* why no work can begin; code 0: it can */
     bool outdated;      /* a job has ended since the survey */
-    uint64_t next_look_ms, listed_ms, verified_ms, held_ms, reported_ms;
+    bool had_turn;
+    uint64_t lapsed_ms; /* since when it is not this host's turn; 0: it is */
+    uint64_t next_look_ms, listed_ms, verified_ms, reported_ms;
     json_t *reported, *strays_told;
 };
 
@@ -64,7 +66,7 @@ static int check_turn(struct sync *s, struct err *err)
                        "only the host that holds the admin endpoint works on the pool, and this "
                        "one does not");
     }
-    s->held_ms = progress_now();
+    s->had_turn = true;
     if (strcmp(pool, s->pool) == 0) {
         return 0;
     }
@@ -116,7 +118,11 @@ static void note_trouble(struct sync *s, int rv, const struct err *err)
     }
     s->trouble = *err;
     s->trouble.code = rv;
-    if (rv != 0 && !is_about_ceph(rv) && progress_now() - s->held_ms >= LAPSE_MS) {
+    if (rv == 0 || is_about_ceph(rv)) {
+        s->lapsed_ms = 0;
+    } else if (s->lapsed_ms == 0) {
+        s->lapsed_ms = progress_now();
+    } else if (progress_now() - s->lapsed_ms >= LAPSE_MS) {
         ceph_crew_cancel(s->crew);
     }
 }
@@ -251,7 +257,7 @@ static int watch(struct sync *s)
 /* A host whose turn it is not has nothing to do, unless that was asked for or has begun. */
 static int code_of_trouble(const struct sync *s)
 {
-    if (s->trouble.code == TSR_ENOTLEADER && s->held_ms == 0) {
+    if (s->trouble.code == TSR_ENOTLEADER && !s->had_turn) {
         return s->survey.adopt ? CLI_REFUSED : CLI_OK;
     }
     return s->trouble.code == TSR_EUNAVAILABLE ? CLI_UNAVAILABLE : CLI_FAILED;

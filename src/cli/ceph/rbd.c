@@ -110,7 +110,7 @@ static int run(const struct ceph_rbd *r, const char *const *words, struct proces
     o.argv = argv;
     o.environment = variables;
     o.dir = "/";
-    o.trusted = o.network = true;
+    o.trusted = o.network = o.urgent = true;
     o.code_out = &exit_code;
     o.output_max = OUTPUT_MAX;
     o.timeout_ms = o.timeout_ms != 0 ? o.timeout_ms : r->timeout_ms;

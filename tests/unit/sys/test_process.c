@@ -113,6 +113,37 @@ static void the_memory_of_the_parent_does_not_count(void **state)
     check_ok(rv);
 }
 
+static void it_uses_the_descriptors_of_the_caller(void **state)
+{
+    (void)state;
+    int in[2] = {-1, -1}, out[2] = {-1, -1};
+    char got[8] = "";
+    check(pipe(in) == 0 && pipe(out) == 0 && write(in[1], "data", 4) == 4 && close(in[1]) == 0);
+    struct process_options o = {.argv = (const char *[]){"sh", "-c", "echo log >&2; cat", NULL},
+                                .dir = "/",
+                                .trusted = true,
+                                .network = true,
+                                .timeout_ms = 60000,
+                                .input_fd = in[0],
+                                .output_fd = out[1]};
+    check_ok(process_run(&o, NULL));
+    check(close(in[0]) == 0 && close(out[1]) == 0);
+    check_int(read(out[0], got, sizeof(got) - 1), 4);
+    check_str(got, "data");
+    check_int(close(out[0]), 0);
+
+    struct buf text = {0};
+    o.argv = (const char *[]){"head", "-c", "2000000", "/dev/zero", NULL};
+    o.input_fd = o.output_fd = 0;
+    o.output = &text;
+    check_code(process_run(&o, NULL), TSR_EIO);
+    buf_clear(&text);
+    o.output_max = 2000000;
+    check_ok(process_run(&o, NULL));
+    check_int(text.size, 2000000);
+    buf_free(&text);
+}
+
 static void limits_hold(void **state)
 {
     (void)state;
@@ -410,7 +441,8 @@ static void nothing_odd_is_handed_on(void **state)
 }
 
 TEST_MAIN(cmocka_unit_test(it_runs_where_it_shall_and_tells_how_it_ended),
-          cmocka_unit_test(limits_hold), cmocka_unit_test(the_memory_of_the_parent_does_not_count),
+          cmocka_unit_test(it_uses_the_descriptors_of_the_caller), cmocka_unit_test(limits_hold),
+          cmocka_unit_test(the_memory_of_the_parent_does_not_count),
           cmocka_unit_test(a_program_that_uses_too_much_memory_is_ended),
           cmocka_unit_test(it_has_no_network_unless_it_needs_one),
           cmocka_unit_test(it_can_be_told_more_and_keep_the_network),

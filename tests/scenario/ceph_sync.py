@@ -40,7 +40,7 @@ class Command(contextlib.ExitStack):
 
     def __init__(self, ceph, socket):
         super().__init__()
-        self.ceph, self.socket = ceph, socket
+        self.ceph, self.socket, self.calls_seen = ceph, socket, 0
         self.dir = pathlib.Path(self.enter_context(tempfile.TemporaryDirectory(prefix="tessera-rbd-")))
         (self.dir / "rbd").write_text(WRAPPER.format(here=self.dir, real=shutil.which("rbd")), encoding="utf-8")
         (self.dir / "rbd").chmod(0o755)
@@ -75,7 +75,7 @@ class Command(contextlib.ExitStack):
         """The calls of rbd since this was asked last, without the listings."""
         path = self.dir / "calls"
         lines = path.read_text(encoding="utf-8").splitlines() if path.exists() else []
-        path.write_text("", encoding="utf-8")
+        lines, self.calls_seen = lines[self.calls_seen:], len(lines)
         return [line.split(" --id ")[0] for line in lines if not line.startswith("ls ")]
 
     def trap(self, pattern, action, once=True):

@@ -114,6 +114,8 @@ def clones(cloud, results):
     results.equal("a half copy is not offered", (entries.put(image, "writing", temp="t"), cloud.seen(image)), (200, url("none")))
     results.equal("a failed one ends Nova's wait", (entries.put(image, "failed", error="rbd: secret"), cloud.seen(image),
                                                     cloud.show(image, headers=cloud.nova)["os_glance_failed_import"]), (200, url("none"), "ceph"))
+    declared = cloud.ok(cloud.owner, "GET", "/v2/schemas/image")["properties"]
+    results.check("Nova reads only what the schema declares", all(declared[name].get("is_base", True) for name in ("stores", "os_glance_failed_import")))
     blame.only(cloud.cluster, results, "a copy that failed", ["host1"], "CEPH_COPY_FAILED", besides=ALONE)
     results.equal("the status names it", cloud.warnings().get("CEPH_COPY_FAILED"), [image])
     results.equal("only administrators read what Ceph said", ["secret" in cloud.why(image, who)["reason"] for who in (cloud.owner, cloud.admin)], [False, True])

@@ -211,16 +211,15 @@ char *schema_text(const char *name)
     return buf_detach(&b, NULL);
 }
 
-/* Adds the disk format that an operator may offer in addition. Takes @text; NULL: out of memory. */
-static char *with_gpt(char *text)
+/* Inserts @addition after each @last. Takes @text; NULL: out of memory. */
+static char *with_addition(char *text, const char *last, const char *addition)
 {
-    static const char last[] = "\"ploop\"";
     buf_auto_t b = {0};
     const char *at = text, *next;
     while ((next = strstr(at, last)) != NULL) {
-        next += sizeof(last) - 1;
+        next += strlen(last);
         (void)buf_append(&b, at, (size_t)(next - at));
-        (void)buf_append_str(&b, ",\"gpt\"");
+        (void)buf_append_str(&b, addition);
         at = next;
     }
     (void)buf_append_str(&b, at);
@@ -235,7 +234,14 @@ void image_schema(struct api_req *r)
 {
     char_auto_t *text = schema_text(r->args[0]);
     if (text != NULL && r->o->image->limits->gpt_allowed) {
-        text = with_gpt(text);
+        text = with_addition(text, "\"ploop\"", ",\"gpt\"");
+    }
+    /* Nova sees that copy-image has failed only if the schema has this property. Otherwise it waits
+     * until its timeout. */
+    if (text != NULL && r->o->image->limits->shown.ceph_pool != NULL) {
+        text = with_addition(text, "{\"name\":\"image\",\"properties\":{",
+                             "\"os_glance_failed_import\":" READ_ONLY(
+                                 "The stores that the image could not be imported into") ",");
     }
     if (text == NULL) {
         api_errorf(r, TSR_ENOENT, "The resource could not be found.");

@@ -104,6 +104,21 @@ def half_done(story, results, command, pool):
     assert settles(command, pool, set())
 
 
+def half_removed(story, results, command, pool):
+    """Without an object map, rbd takes seconds to remove a large image, which is listed meanwhile but cannot be opened."""
+    image = story.post(None)
+    pool.must("create", f"images/{image}", "--size", "100G", "--image-feature", "layering")
+    command.delete(image)
+    command.trap("rm*", '$real "$@" & await_go')
+    process = command.start()
+    lib.wait_for(lambda: story.ceph.rbd("info", f"images/{image}").returncode != 0, 120)
+    process.terminate()
+    process.wait(60)
+    results.check("a removal that is cut off leaves its remains", pool.names() == {image} and command.entry(image))
+    results.check("the next command finishes it", settles(command, pool, set()) and not command.entry(image)
+                  and "rbd_header" not in story.ceph.must("rados", "-p", "images", "ls"))
+
+
 def two_commands(story, results, command, pool):
     datas = [data_of(20 + n) for n in range(12)]
     images = [command.upload(data) for data in datas[:9]] + [story.post(data) for data in datas[9:]]
@@ -291,5 +306,5 @@ def full(site, results):
 
 
 if __name__ == "__main__":
-    raise SystemExit(test_ceph.run("ceph faults", kills, half_done, two_commands, backs_off, outages)
+    raise SystemExit(test_ceph.run("ceph faults", kills, half_done, half_removed, two_commands, backs_off, outages)
                      | (0 if real_ceph.unavailable() else machines.run("ceph faults of clusters", moving_endpoint, restores, full)))

@@ -27,7 +27,7 @@ static int check_writing(const struct ceph_rbd *r, const struct ceph_catalog *c,
     if (rv != 0) {
         return err_wrap(err, rv, "the pool cannot be written");
     }
-    rv = ceph_rbd_remove(r, name, NULL, err);
+    rv = ceph_rbd_remove(r, name, &(struct ceph_info){.size = 0}, err);
     return rv == TSR_ENOENT || rv == TSR_EBUSY ? 0 : rv;
 }
 

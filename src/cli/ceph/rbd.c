@@ -285,9 +285,9 @@ static int remove_snapshots(const struct ceph_rbd *r, const char *id, struct pro
 int ceph_rbd_remove(const struct ceph_rbd *r, const char *name, const struct ceph_info *info,
                     struct err *err)
 {
-    enum { TIMEOUTS_MAX = 1000 };
+    enum { TIMEOUTS_MAX = 1000, TIMEOUTS_UNKNOWN_SIZE = 60 };
     char spec[SPEC];
-    int64_t more = info != NULL ? info->size / removed_in_a_timeout : 0;
+    int64_t more = info != NULL ? info->size / removed_in_a_timeout : TIMEOUTS_UNKNOWN_SIZE;
     struct process_options slow = {
         .timeout_ms = r->timeout_ms * (uint64_t)(1 + (more < TIMEOUTS_MAX ? more : TIMEOUTS_MAX))};
     int rv = info != NULL && info->has_snapshots ? remove_snapshots(r, info->id, slow, err) : 0;

@@ -53,7 +53,7 @@ int ceph_rbd_rename(const struct ceph_rbd *r, const char *from, const char *to, 
 int ceph_rbd_unlink(const struct ceph_rbd *r, const char *name, struct err *err);
 /* Removes the snapshots of the image that has info->id, and then @name, unless that has snapshots.
  * So a late call cannot harm a finished copy that has the name by then. @info is NULL for the
- * remains of an image that cannot be opened. */
+ * remains of an image that cannot be opened. The deadline grows with the size. */
 int ceph_rbd_remove(const struct ceph_rbd *r, const char *name, const struct ceph_info *info,
                     struct err *err);
 

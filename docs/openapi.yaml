@@ -2202,7 +2202,7 @@ paths:
                         name: {type: [string, 'null']}
                         status: {type: string}
                         size: {type: [integer, 'null']}
-                        hash: {type: [string, 'null'], description: The SHA-512 of its data.}
+                        sha512: {type: [string, 'null'], description: The SHA-512 of its data.}
                         wanted: {type: boolean, description: 'It is active, raw and not empty.'}
                   next: {type: [string, 'null'], description: The marker of the next page. A page before the last one may be empty.}
         '401': {$ref: '#/components/responses/Unauthorized'}
@@ -3699,7 +3699,7 @@ components:
         version: {type: integer}
         state: {type: string, enum: [posted, writing, ready, failed]}
         pool: {type: string}
-        hash: {type: string, description: The SHA-512 that the command has computed of the copy.}
+        sha512: {type: string, description: The SHA-512 that the command has computed of the copy.}
         rbd_id: {type: string, description: Ceph's id of the RBD image. A name with another id is not the copy.}
         temp: {type: string, description: The temporary name that is being filled.}
         error: {type: string}

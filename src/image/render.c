@@ -232,7 +232,7 @@ void image_show(const struct image_shown *shown, const struct caller *caller, js
     image_protect(caller, rendered, rendered);
 }
 
-bool image_shows_record(const struct image_shown *shown, const struct caller *caller)
+bool render_shows_record(const struct image_shown *shown, const struct caller *caller)
 {
     return caller->properties == NULL && !shown->locations && !shown->direct_url;
 }
@@ -240,7 +240,7 @@ bool image_shows_record(const struct image_shown *shown, const struct caller *ca
 int image_render_seen(const struct image_shown *shown, const struct caller *caller,
                       const struct meta_text *record, const char *store, struct buf *out)
 {
-    if (image_shows_record(shown, caller)) {
+    if (render_shows_record(shown, caller)) {
         return image_render_text(record, store, out);
     }
     json_auto_t *parsed = json_parse(record->text, record->size), *image = image_render(parsed);

@@ -8,6 +8,6 @@
 json_t *render_member(const json_t *member);
 
 /* Whether image_show adds only `stores` for @caller, and removes nothing. */
-bool image_shows_record(const struct image_shown *shown, const struct caller *caller);
+bool render_shows_record(const struct image_shown *shown, const struct caller *caller);
 
 #endif

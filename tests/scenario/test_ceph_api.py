@@ -44,7 +44,7 @@ class Entries:
         return self.call("PUT", f"/v1/ceph/entries/{image}", {"version": self.get(image).get("version", 0), "state": state, **fields}).status
 
     def ready(self, image, digest=HASH):
-        return self.put(image, "ready", hash=digest, rbd_id="10ab")
+        return self.put(image, "ready", sha512=digest, rbd_id="10ab")
 
     def delete(self, image, version=None):
         return self.call("DELETE", f"/v1/ceph/entries/{image}?version={version or self.get(image)['version']}").status

@@ -33,7 +33,7 @@ class Library:
 
     def make_ready(self, image):
         digest = self.local("GET", f"/v2/images/{image}")["os_hash_value"]
-        self.local("PUT", f"/v1/ceph/entries/{image}", version=0, state="ready", hash=digest, rbd_id="10a4c2")
+        self.local("PUT", f"/v1/ceph/entries/{image}", version=0, state="ready", sha512=digest, rbd_id="10a4c2")
 
 
 def line(text):

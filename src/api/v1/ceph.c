@@ -89,7 +89,7 @@ static bool note_image(void *arg, const struct meta_text *record)
             l->images,
             tsr_need(json_pack("{s:s?,s:s?,s:s?,s:O?,s:s?,s:b}", "id", json_str(image, "id"),
                                "name", json_str(image, "name"), "status", json_str(image, "status"),
-                               "size", json_object_get(image, "size"), "hash",
+                               "size", json_object_get(image, "size"), "sha512",
                                json_str(image, "os_hash_value"), "wanted", ceph_wants(image))));
     }
     return l->status == 0;

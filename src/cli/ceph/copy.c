@@ -184,7 +184,7 @@ int ceph_copy_in(struct cli *cli, const struct ceph_rbd *r, const json_t *image,
     struct checksum sum;
     json_auto_t *record =
         tsr_need(json_pack("{s:I,s:s}", "size", (json_int_t)json_int(image, "size", 0),
-                           "os_hash_value", json_str_or(image, "hash", "none")));
+                           "os_hash_value", json_str_or(image, "sha512", "none")));
     int rv = checksum_init(&sum, record, err);
     if (rv == 0) {
         rv = pipe_open(&p, err);

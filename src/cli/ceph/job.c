@@ -37,7 +37,7 @@ static int put(struct ceph_job *j, json_t *fields)
 
 static int put_ready(struct ceph_job *j, const char *rbd_id, const char *hash)
 {
-    return put(j, json_pack("{s:s,s:s,s:s}", "state", "ready", "rbd_id", rbd_id, "hash", hash));
+    return put(j, json_pack("{s:s,s:s,s:s}", "state", "ready", "rbd_id", rbd_id, "sha512", hash));
 }
 
 static int fail_for_good(struct ceph_job *j, int code, const char *text)
@@ -100,7 +100,7 @@ static int finish(struct ceph_job *j)
     if (rv == TSR_ENOENT || rv == TSR_EEXIST) {
         rv = recognize(j, rv == TSR_EEXIST);
     }
-    return rv != 0 ? rv : put_ready(j, field(j, "rbd_id"), field(j, "hash"));
+    return rv != 0 ? rv : put_ready(j, field(j, "rbd_id"), field(j, "sha512"));
 }
 
 static int write_copy(struct ceph_job *j, struct ceph_info *info)
@@ -138,7 +138,7 @@ static int fill(struct ceph_job *j)
         return rv;
     }
     rv = put(j, json_pack("{s:s,s:s,s:s,s:s}", "state", "writing", "temp", j->temp, "rbd_id",
-                          info.id, "hash", json_str(j->image, "hash")));
+                          info.id, "sha512", json_str(j->image, "sha512")));
     j->temp_listed = true;
     return rv != 0 ? rv : finish(j);
 }
@@ -165,7 +165,7 @@ static int compare(struct ceph_job *j, const struct ceph_info *info, char hash[C
             return rv;
         }
     }
-    if (strcmp(hash, json_str_or(j->image, "hash", "none")) != 0) {
+    if (strcmp(hash, json_str_or(j->image, "sha512", "none")) != 0) {
         return fail_for_good(j, TSR_EEXIST, "the RBD image of this name has other data");
     }
     return 0;
@@ -218,7 +218,7 @@ static int read_back(struct ceph_job *j)
             return rv;
         }
     }
-    if (json_str(j->image, "hash") != NULL) {
+    if (json_str(j->image, "sha512") != NULL) {
         rv = compare(j, &info, hash);
     } else {
         rv = ceph_copy_back(&j->cli, &j->rbd, j->name, info.size, hash, &j->err);
@@ -268,8 +268,8 @@ static int remove_copy(struct ceph_job *j)
 /* A verified copy that comes back under its name is known by its id again. */
 static int withdraw(struct ceph_job *j)
 {
-    const char *hash = field(j, "hash");
-    return put(j, json_pack("{s:s,s:s*,s:s*}", "state", "writing", "hash", hash, "rbd_id",
+    const char *hash = field(j, "sha512");
+    return put(j, json_pack("{s:s,s:s*,s:s*}", "state", "writing", "sha512", hash, "rbd_id",
                             hash != NULL ? field(j, "rbd_id") : NULL));
 }
 
@@ -329,7 +329,7 @@ static json_t *failed_entry(const struct ceph_job *j, int rv)
     bool taken = rv == TSR_EEXIST && (j->action == CEPH_FINISH || j->action == CEPH_FILL);
     const json_t *kept = is_here(j) && field(j, "rbd_id") != NULL && !taken ? j->entry : NULL;
     return json_pack("{s:s,s:s,s:s*,s:s*,s:s*}", "state", "failed", "error", j->err.msg, "rbd_id",
-                     json_str(kept, "rbd_id"), "hash", json_str(kept, "hash"), "temp",
+                     json_str(kept, "rbd_id"), "sha512", json_str(kept, "sha512"), "temp",
                      json_str(kept, "temp"));
 }
 

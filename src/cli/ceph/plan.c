@@ -21,12 +21,12 @@ static bool claims_name(const json_t *entry)
 
 static bool has_data(const struct ceph_case *c)
 {
-    return json_str(c->image, "hash") != NULL;
+    return json_str(c->image, "sha512") != NULL;
 }
 
 static bool is_verified(const struct ceph_case *c, const json_t *entry)
 {
-    return has_data(c) && claims_name(entry) && has(entry, "hash", json_str(c->image, "hash"));
+    return has_data(c) && claims_name(entry) && has(entry, "sha512", json_str(c->image, "sha512"));
 }
 
 static enum ceph_action for_deleted(const struct ceph_case *c, const json_t *entry)

@@ -105,7 +105,7 @@ static void consider_all(struct ceph_survey *s)
     s->backlog = first ? tsr_need(json_object()) : s->backlog;
     json_object_foreach(s->catalog.images, key, value)
     {
-        if (first && json_str(value, "hash") != NULL) {
+        if (first && json_str(value, "sha512") != NULL) {
             (void)json_object_set(s->backlog, key, json_true());
         }
         consider_image(s, key);

@@ -107,7 +107,7 @@ static bool is_line(const json_t *value)
 
 static int take_fields(const json_t *body, json_t *entry, struct err *err)
 {
-    static const char *const texts[] = {"state", "hash", "rbd_id", "temp", "error"};
+    static const char *const texts[] = {"state", "sha512", "rbd_id", "temp", "error"};
     for (size_t i = 0; i < array_len(texts); i++) {
         json_t *value = json_object_get(body, texts[i]);
         if (value == NULL || json_is_null(value)) {
@@ -124,12 +124,12 @@ static int take_fields(const json_t *body, json_t *entry, struct err *err)
     }
     bool complete = ceph_entry_is(entry, "posted") || ceph_entry_is(entry, "writing") ||
                     (ceph_entry_is(entry, "failed") && json_str(entry, "error") != NULL) ||
-                    (ceph_entry_is(entry, "ready") && json_str(entry, "hash") != NULL &&
+                    (ceph_entry_is(entry, "ready") && json_str(entry, "sha512") != NULL &&
                      json_str(entry, "rbd_id") != NULL);
     if (!complete || json_int(body, "version", -1) < 0) {
         return err_set(err, TSR_EINVAL,
                        "An entry needs a version, and the state posted, writing, failed with an "
-                       "error, or ready with hash and rbd_id.");
+                       "error, or ready with sha512 and rbd_id.");
     }
     return 0;
 }
@@ -153,7 +153,7 @@ static int check_transition(const json_t *image, const json_t *old, const json_t
         return err_set(err, TSR_ECONFLICT, "The image has no data.");
     }
     if (ceph_entry_is(entry, "ready") &&
-        !json_equal(json_object_get(entry, "hash"), json_object_get(image, "os_hash_value"))) {
+        !json_equal(json_object_get(entry, "sha512"), json_object_get(image, "os_hash_value"))) {
         return err_set(err, TSR_ECONFLICT, "The copy in the pool does not have the image's hash.");
     }
     return 0;

@@ -32,7 +32,7 @@ static enum state state_of(const struct image_shown *shown, const json_t *image,
         entry = NULL;
     }
     if (ceph_entry_is(entry, "ready") && image_status_in(image, IMAGE_COMPLETE) &&
-        json_equal(json_object_get(entry, "hash"), json_object_get(image, "os_hash_value"))) {
+        json_equal(json_object_get(entry, "sha512"), json_object_get(image, "os_hash_value"))) {
         return READY;
     }
     /* Once the image has data, only the hash proves that the snapshot has the same. */
@@ -153,7 +153,7 @@ int ceph_render_seen(const struct image_shown *shown, struct meta_view *view,
     if (shown->ceph_pool == NULL) {
         return image_render_seen(shown, caller, record, store, out);
     }
-    if (image_shows_record(shown, caller) && !location_for_service(caller)) {
+    if (render_shows_record(shown, caller) && !location_for_service(caller)) {
         return render_text(shown, view, id, record, store, out);
     }
     json_auto_t *parsed = json_parse(record->text, record->size), *image = image_render(parsed);

@@ -291,7 +291,7 @@ static json_t *page_of(const char *what)
     for (struct image *i = w.images; i < w.images + IMAGES; i++) {
         if (strcmp(what, "images") == 0 && is(i, "present")) {
             (void)json_array_append_new(list, json_pack("{s:s,s:i,s:s?,s:b}", "id", i->id, "size",
-                                                        SIZE, "hash", i->has_data ? i->id : NULL,
+                                                        SIZE, "sha512", i->has_data ? i->id : NULL,
                                                         "wanted", i->has_data));
         } else if (strcmp(what, "entries") == 0 && i->entry != NULL) {
             json_t *shown = json_deep_copy(i->entry);
@@ -553,7 +553,7 @@ static void crashes_and_two_commands_harm_nothing(void **state)
 static enum ceph_action decide(const char *entry_text, bool listed)
 {
     json_auto_t *entry = json_loads(entry_text, 0, NULL);
-    json_auto_t *image = json_pack("{s:s,s:b}", "hash", "h", "wanted", true);
+    json_auto_t *image = json_pack("{s:s,s:b}", "sha512", "h", "wanted", true);
     bool present = strcmp(json_str_or(entry, "image", "present"), "present") == 0;
     if (entry != NULL && json_str(entry, "pool") == NULL) {
         (void)json_set_str(entry, "pool", POOL);

@@ -562,7 +562,7 @@ static enum ceph_action decide(const char *entry_text, bool listed)
         .image = present ? image : NULL, .entry = entry, .pool = POOL, .listed = listed});
 }
 
-#define READY "{\"state\":\"ready\",\"rbd_id\":\"1\",\"hash\":\"h\","
+#define READY "{\"state\":\"ready\",\"rbd_id\":\"1\",\"sha512\":\"h\","
 
 static void only_a_deletion_of_this_cluster_removes(void **state)
 {

@@ -149,9 +149,12 @@ def standard_streams(cluster, results, image_id, data):
     code, out, err = tessera("backup", "create", "-", shell="> backup")
     with open(tessera.path("backup"), "rb") as f:
         written = f.read()
-    code, _, err = tessera("backup", "create", "same")
-    results.check("a backup to - is the backup and nothing else", code == 0 and abs(len(written) - os.path.getsize(tessera.path("same"))) < 500
-                  and b"standard output" not in written, f"{code} {err}")
+    for name, content in (("before", b"\n" + written), ("behind", written + b"\n")):
+        with open(tessera.path(name), "wb") as f:
+            f.write(content)
+    valid = [tessera("backup", "show", name)[0] == 0 for name in ("backup", "before", "behind")]
+    results.check("a backup to - is the backup and nothing else: one more byte would be noticed", code == 0 and valid == [True, False, False]
+                  and b"standard output" not in written, f"{code} {err} {valid}")
     for words, shell, wanted in ((("image", "inspect", "-"), "< data", "-: ok"),
                                  (("metadef", "load", "-"), "< space", "1 namespace loaded"),
                                  (("image", "upload", "-"), "< data", "-"),
@@ -164,7 +167,7 @@ def standard_streams(cluster, results, image_id, data):
     results.check("a namespace from a device", code == 0 and "1 namespace loaded" in out, f"{code} {out} {err}")
     code, out, err = tessera("image", "download", image_id, "--file", "./-")
     results.check("./- is a file", code == 0 and tessera.hash("-") == data.sha256, f"{code} {err}")
-    results.equal("no other file was made", sorted(os.listdir(tessera.folder)), ["-", "backup", "data", "got", "same", "secret", "space"])
+    results.equal("no other file was made", sorted(os.listdir(tessera.folder)), ["-", "backup", "before", "behind", "data", "got", "secret", "space"])
 
 
 def named_as_options(results, tessera):

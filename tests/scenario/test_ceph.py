@@ -79,7 +79,7 @@ def clones(story, results, command, pool):
     first, second, qcow2 = command.upload(sparse), story.cloud.image(story.cloud.owner), command.upload(QCOW2, disk_format="qcow2")
     done = command.sync()
     results.equal("raw images enter the pool", (done.returncode, done.facts, pool.names()), (0, {"ready": 2, "unsuitable": 1}, {first, second}))
-    results.check("with their data, and Nova is told", pool.has(first, sparse) and story.offered(second))
+    results.check("they have their data, and Nova sees their locations", pool.has(first, sparse) and story.offered(second))
     used = sum(extent["length"] for extent in json.loads(pool.must("diff", f"images/{first}@snap", "--format", "json")))
     results.check("a sparse image stays sparse", used <= 8 * MIB, used)
     results.equal("the list shows them", story.listed(), {first: "ready", second: "ready", qcow2: "unsuitable"})

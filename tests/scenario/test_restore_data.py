@@ -309,7 +309,7 @@ def wrong_cluster(site, results):
     destroy(host)
     host.start().must("restore", folder, "--drill")
     code, said = host.command("restore", folder)
-    results.equal("a drill is told how to continue, and not to reset all hosts", (code, "--drill" in said, "reset" in said), (3, True, False))
+    results.equal("on a drill, restore advises --drill, and no reset of the hosts", (code, "--drill" in said, "reset" in said), (3, True, False))
     code, said = host.command("backup", "create", folder, "--data", "--keep", "1")
     results.equal("a drill adds no backup to the real ones", (code, "drill" in said, list(folder.glob("*.backup"))), (1, True, [real]))
     results.equal("but to a directory of its own", [host.command("backup", "create", f"{folder}.drill", "--data", "--init")[0] for _ in range(2)], [0, 0])

@@ -1,6 +1,6 @@
-/* Checks that data is a disk as it is, for one who has asked to unpack it: it must not be
- * compressed, an archive of whatever kind, a document or empty. Errors are TSR_EMEDIA with a
- * sentence. Pure. */
+/* Checks that data is a plain disk, after a user has asked to unpack it. It must not be
+ * compressed, an archive of any kind, a document or empty. Errors are TSR_EMEDIA with a sentence.
+ * Pure. */
 #ifndef TESSERA_SYS_PLAIN_H
 #define TESSERA_SYS_PLAIN_H
 

@@ -211,8 +211,10 @@ void replicator_check_sealed(struct replicator *r)
         struct backoff *b = map_get(&r->backoffs, ids[i].bytes, 32);
         if (b != NULL) { /* an upload has stored it, so check it now */
             b->due_ms = b->room_ms = 0;
+            replicator_check(r, &ids[i], 1);
+        } else {
+            replicator_check_later(r, &ids[i]);
         }
-        replicator_check_later(r, &ids[i]);
     }
     free(ids);
 }

@@ -155,6 +155,7 @@ static void repaired_cb(void *arg, int status)
     hex_encode(job->manifest.bytes, 32, hex);
     r->running_count--;
     job->pace->used = false;
+    bool had_failures = r->backoffs.count > 0;
     if (status == 0) {
         free(map_del(&r->backoffs, job->manifest.bytes, 32));
         note_whole(r, &job->manifest);
@@ -181,6 +182,9 @@ static void repaired_cb(void *arg, int status)
     if (r->closing) {
         replicator_maybe_free(r);
         return;
+    }
+    if (had_failures && r->backoffs.count == 0) {
+        replicator_publish(r); /* a restore waits for this */
     }
     /* Changes that came meanwhile were left to this job. */
     replicator_check_later(r, &id);
@@ -422,6 +426,9 @@ static void changed_cb(struct meta_watch *watch, unsigned kinds)
         memcpy(id.bytes, watch->manifests[i], sizeof id.bytes);
         replicator_check(r, &id, 1);
         replicator_audit(r, &id, false);
+    }
+    if (r->backoffs.count > 0) { /* the change may report data that has come back */
+        replicator_check_sealed(r);
     }
     if ((kinds & META_HOSTS) != 0 && r->doubted) {
         r->doubted = false;

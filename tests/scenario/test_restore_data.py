@@ -172,7 +172,7 @@ def hosts_first(site, results):
 
 
 def reported_as_lost(site, results):
-    """The host's report that it lacks the data outlasts the fill."""
+    """The host's report that it lacks the data is older than the fill."""
     host, = site.cluster(1)
     images = [host.upload(seed) for seed in range(3)]
     folder, _ = back_up(host, site)
@@ -181,7 +181,8 @@ def reported_as_lost(site, results):
     lib.wait_for(lambda: "DATA_LOST" in host.warnings(), 60, 0.1)
     results.equal("without their data, a verification gives the images up", sorted(given_up(host)), sorted(image for image, _ in images))
     host.must("restore", folder)
-    results.equal("it finds them intact as soon as the restore has ended", host.command("image", "verify", "--all"),
+    results.equal("the status is current when the restore ends", set(host.warnings()) & {"DATA_LOST", "IMAGES_UNAVAILABLE"}, set())
+    results.equal("a verification finds them intact", host.command("image", "verify", "--all"),
                   (0, "3 images with 3 replicas verified: all are intact"))
 
 

@@ -16,6 +16,8 @@
 #include "tessera/base/str.h"
 
 enum { ROUNDS = 5, PAUSE_MS = 2000 };
+enum { LOOK_MS = 100, STATUS_WAIT_MS = 30000 };
+enum { PASSED_ON_MS = 1000 }; /* a report reaches the leader, and from there the other hosts */
 
 struct fill {
     struct cli *cli;
@@ -255,6 +257,47 @@ static int run_rounds(struct fill *f)
     }
 }
 
+/* --- the status ----------------------------------------------------------------------------- */
+
+static bool denies_data(const json_t *status)
+{
+    const json_t *warnings = json_arr(status, "warnings");
+    for (size_t i = 0; i < json_array_size(warnings); i++) {
+        const char *code = json_str_or(json_array_get(warnings, i), "code", "");
+        if (strcmp(code, "DATA_LOST") == 0 || strcmp(code, "IMAGES_UNAVAILABLE") == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The status rests on the hosts' reports, which may be older than the fill. The replicas were just
+ * checked, so a status that does not follow is no failure. */
+static void await_status(struct fill *f)
+{
+    bool changed = json_object_size(f->filled) > 0;
+    for (int waited_ms = 0, calm_ms = 0; waited_ms < STATUS_WAIT_MS; waited_ms += LOOK_MS) {
+        json_auto_t *status = NULL;
+        f->link.impatient = true;
+        int code = site_call(&f->link, "GET", "/v1/status", NULL, &status, NULL);
+        f->link.impatient = false;
+        if (code != 200) {
+            break;
+        }
+        bool spreads = changed && json_array_size(json_arr(status, "hosts")) > 1;
+        if (denies_data(status)) {
+            changed = true;
+            calm_ms = 0;
+        } else if (!spreads || (calm_ms += LOOK_MS) > PASSED_ON_MS) {
+            return;
+        }
+        retry_pause(LOOK_MS);
+    }
+    (void)fputs("tessera: warning: every image has a whole replica, but the status does not "
+                "confirm that yet\n",
+                stderr);
+}
+
 /* --- the result ----------------------------------------------------------------------------- */
 
 static json_t *make_result(const struct fill *f)
@@ -305,6 +348,9 @@ static int fill_and_tell(struct fill *f, json_t **result_out)
         (void)fprintf(stderr, "tessera: %s\ntessera: run the same command again to continue\n",
                       f->err.msg);
         return rv == TSR_EUNAUTHORIZED || rv == TSR_EFORBIDDEN ? CLI_REFUSED : CLI_UNAVAILABLE;
+    }
+    if (json_array_size(f->unserved) == 0) {
+        await_status(f);
     }
     *result_out = make_result(f);
     print_result(f, *result_out);

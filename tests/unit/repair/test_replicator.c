@@ -207,6 +207,29 @@ static void data_that_no_host_has_is_told_until_it_is_back(void **state)
     check(whole(3, &id, 1));
 }
 
+static void data_that_is_stored_again_is_not_called_lost_for_long(void **state)
+{
+    (void)state;
+    uint8_t data[TEST_CHUNK];
+    saving(1);
+    struct chunk_id id = cluster_store(&c, 1, 1, image_size, three, 3);
+    activate(1, &id, "[1,2,3]", "[1,2,3]");
+    struct chunk_id chunk = second_chunk(1, data);
+    start(3);
+    for (unsigned host = 1; host <= 3; host++) {
+        lose(host, &chunk);
+    }
+    virtual_sleep(&c.v, 60000);
+    check_int(lost_count(3), 1);
+    struct upload u;
+    upload_open(&u, &c, 1, 200, 1, image_size, three, 3, 3);
+    while (upload_step(&u, 1)) {
+    }
+    check_ok(upload_finish(&u));
+    virtual_sleep(&c.v, 1100);
+    check_int(lost_count(3), 0);
+}
+
 /* One chunk is lost everywhere: that is no reason to look at all other images again and again. */
 static void a_chunk_that_is_lost_for_good_costs_the_others_nothing(void **state)
 {
@@ -846,6 +869,7 @@ TEST_MAIN(CASE(a_host_that_missed_an_upload_is_filled),
           CASE(what_an_interrupted_repair_has_goes_with_the_image),
           CASE(what_is_not_wanted_any_more_is_not_fetched),
           CASE(data_that_no_host_has_is_told_until_it_is_back),
+          CASE(data_that_is_stored_again_is_not_called_lost_for_long),
           CASE(a_chunk_that_is_lost_for_good_costs_the_others_nothing),
           CASE(a_recorded_replica_that_is_gone_is_fetched_again),
           CASE(a_recorded_replica_that_never_came_is_fetched_at_once),

@@ -3,6 +3,7 @@
 #define CLUSTER_INTERNAL_H
 
 #include "cluster/backfill.h"
+#include "cluster/endpoint/move_cause.h"
 #include "cluster/staged.h"
 #include "cluster/members/voters.h"
 #include "cluster/purger.h"
@@ -289,7 +290,8 @@ void lease_on_release(struct cluster_op *op); /* admin endpoint: give the role b
 /* leader: grant the role again after the lease has ended */
 void lease_duty(struct cluster *c);
 void lease_op_show(struct cluster_op *op);
-void lease_op_move(struct cluster_op *op);
+void lease_op_move(struct cluster_op *op); /* for an operator, or for a holder that `stops` */
+void lease_move(struct cluster_op *op, enum move_cause cause);
 bool lease_held(struct cluster *c);
 
 /* members/membership.c */

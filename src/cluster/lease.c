@@ -20,9 +20,9 @@
  * One of two voters extends its lease by itself (members/pair.c), so that reads go on when the
  * other one is gone. The role then moves only when the holder has given it back. */
 #include <stdlib.h>
-#include <string.h>
 
 #include "cluster/endpoint/endpoint.h"
+#include "cluster/endpoint/move_cause.h"
 #include "cluster/members/hosts.h"
 #include "cluster/members/pair.h"
 #include "cluster/internal.h"
@@ -37,10 +37,6 @@ _Static_assert((int)LEASE_EXPIRY_MS > (int)LEASE_VALID_MS + (int)LEASE_RENEW_MS 
                "the leader must wait longer than the holder acts");
 
 enum { AWAY_PAUSE_MS = 3000 };
-
-/* The previous holder had the virtual IP and has removed it, so the new one may set it at once. */
-static const char moved_reason[] = "moved by operator";
-static const char moved_unsure_reason[] = "moved by operator, without the virtual IP";
 
 static json_t *read_endpoint(struct cluster *c)
 {
@@ -110,7 +106,7 @@ void lease_renew(struct cluster *c)
     json_auto_t *endpoint = read_endpoint(c);
     uint64_t holder = (uint64_t)json_int(endpoint, "host", 0);
     uint64_t epoch = (uint64_t)json_int(endpoint, "epoch", 0);
-    bool handed_over = strcmp(json_str_or(endpoint, "reason", ""), moved_reason) == 0;
+    bool handed_over = move_cause_handed_over(json_str_or(endpoint, "reason", ""));
     uint64_t leader = cluster_leader_host(c);
     if (holder != c->o.self || epoch <= c->released_epoch || c->stopping) {
         return;
@@ -327,8 +323,8 @@ static void moved_away(struct cluster_op *op, int status, json_t *result, const 
     op->c->away_next_ms = cluster_now(op->c) + AWAY_PAUSE_MS;
 }
 
-/* Moves the role as an operator would. */
-static void move_asking(struct cluster *c)
+/* Moves the role after its holder has given it back. */
+static void move_asking(struct cluster *c, enum move_cause cause)
 {
     if (cluster_now(c) < c->away_next_ms) {
         return;
@@ -336,7 +332,7 @@ static void move_asking(struct cluster *c)
     struct cluster_op *op = tsr_need(calloc(1, sizeof(*op)));
     *op = (struct cluster_op){.c = c, .args = json_object(), .from = c->o.self, .done = moved_away};
     c->away_next_ms = cluster_now(c) + AWAY_PAUSE_MS;
-    lease_op_move(op);
+    lease_move(op, cause);
 }
 
 /* Moves the role if its holder is alive but unfit, and there is a better host. */
@@ -344,7 +340,9 @@ static void move_away(struct cluster *c, uint64_t holder)
 {
     uint64_t next = is_known_unfit(c, holder) ? pick(c, holder) : 0;
     if (next != 0 && !is_known_unfit(c, next)) {
-        move_asking(c);
+        move_asking(c, endpoint_unfit(c, holder) ? MOVE_NO_ADDRESS
+                       : reach_cut(c, holder)    ? MOVE_OUT_OF_REACH
+                                                 : MOVE_REST);
     }
 }
 
@@ -375,7 +373,7 @@ void lease_duty(struct cluster *c)
         next = pick(c, 0);
     }
     if (next != 0 && next != host && host != 0 && pair_holder_may_stay(c, host)) {
-        move_asking(c);
+        move_asking(c, MOVE_NO_RENEWAL);
     } else if (next != 0) {
         c->granting = true;
         grant(c, next, epoch + 1, "holder lost its lease", NULL);
@@ -414,16 +412,26 @@ void lease_op_show(struct cluster_op *op)
 struct move {
     struct cluster_op *op;
     uint64_t from, to, epoch, term;
+    enum move_cause cause;
     bool had_address; /* the previous holder, which has removed it */
     struct timer timer;
 };
+
+/* Before 0.4.0, which also began to list transfers, a new holder sets the virtual IP at once only
+ * after an operator's move. Clients shall not wait longer for the sake of a text. */
+static const char *move_reason(struct cluster *c, const struct move *m)
+{
+    bool handed_over = m->had_address || c->o.endpoint == NULL;
+    bool older = m->to != c->o.self && !health_report(c, m->to)->able[ABILITY_LISTS_TRANSFERS];
+    return move_cause_reason(older && m->had_address ? MOVE_OPERATOR : m->cause, handed_over);
+}
 
 static void move_grant(struct move *m)
 {
     struct cluster *c = m->op->c;
     struct cluster_op *op = m->op;
     uint64_t to = m->to, epoch = m->epoch;
-    bool sure = m->had_address || c->o.endpoint == NULL;
+    const char *reason = move_reason(c, m);
     bool same = c->leader && c->leader_term == m->term;
     free(m);
     if (!same) { /* the present leader has its own view of the lease */
@@ -431,7 +439,7 @@ static void move_grant(struct move *m)
         cluster_unpend(c);
         return;
     }
-    grant(c, to, epoch + 1, sure ? moved_reason : moved_unsure_reason, op);
+    grant(c, to, epoch + 1, reason, op);
     cluster_unpend(c);
 }
 
@@ -518,7 +526,7 @@ uint64_t lease_move_target(struct cluster_op *op, uint64_t holder)
     return to;
 }
 
-void lease_op_move(struct cluster_op *op)
+void lease_move(struct cluster_op *op, enum move_cause cause)
 {
     struct cluster *c = op->c;
     json_auto_t *endpoint = read_endpoint(c);
@@ -533,7 +541,8 @@ void lease_op_move(struct cluster_op *op)
         return;
     }
     struct move *m = tsr_need(calloc(1, sizeof(*m)));
-    *m = (struct move){.op = op, .from = holder, .to = to, .epoch = epoch, .term = c->leader_term};
+    *m = (struct move){
+        .op = op, .from = holder, .to = to, .epoch = epoch, .term = c->leader_term, .cause = cause};
     timer_init(&m->timer, c->o.loop, on_move_timer);
     c->granting = true;
     c->pending++;
@@ -546,4 +555,9 @@ void lease_op_move(struct cluster_op *op)
                  json_pack("{s:s,s:{s:I}}", "method", "endpoint.release", "args", "epoch",
                            (json_int_t)epoch),
                  1000 + VIRTUAL_IP_GRACE_MS, released, m);
+}
+
+void lease_op_move(struct cluster_op *op)
+{
+    lease_move(op, json_bool(op->args, "stops", false) ? MOVE_STOP : MOVE_OPERATOR);
 }

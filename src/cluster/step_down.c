@@ -92,7 +92,7 @@ static void give_endpoint(struct step_down *d)
     }
     struct cluster_op *op = tsr_need(calloc(1, sizeof(*op)));
     op->c = c;
-    op->args = json_object();
+    op->args = tsr_need(json_pack("{s:b}", "stops", true));
     op->from = c->o.self;
     op->done = on_endpoint_moved;
     op->arg = d;

@@ -383,7 +383,7 @@ def left_over(lab, results, watch, trials):
     time.sleep(0.2)
     gap, (allowed, why) = watch.gap(began), busy.allowed(1)
     move = lib.wait_until(lambda: moved_from(lab, holder), 15, 0.2) or "no event"
-    results.check("a host that stops hands the address over", "moved by operator" in move and gap < allowed, f"{move} {gap * 1000:.0f} ms{why}")
+    results.check("a host that stops hands the address over", move.endswith("moved because the holder stops.") and gap < allowed, f"{move} {gap * 1000:.0f} ms{why}")
     member.process.wait(60)
     member.start()
 

@@ -214,7 +214,7 @@ static void move_endpoint(struct departure *d)
                               .from = d->op->c->o.self,
                               .done = endpoint_moved,
                               .arg = d};
-    lease_op_move(op);
+    lease_move(op, MOVE_DEPARTURE);
 }
 
 static void passed_on(struct cluster *c, void *arg, int status, json_t *result)

@@ -174,6 +174,12 @@ size_t health_hosts(struct cluster *cluster, struct placement_host out[CLUSTER_H
     return host_count;
 }
 
+struct host_seen *health_seen(struct cluster *cluster, uint64_t id)
+{
+    (void)cluster, (void)id;
+    return NULL;
+}
+
 bool health_stops(struct cluster *cluster, uint64_t id)
 {
     (void)cluster, (void)id;

@@ -146,11 +146,57 @@ static void the_role_goes_to_hosts_that_can_take_the_address(void **state)
     }
     check_int(json_int(command("endpoint.grant"), "host", 0), 4);
     check_str(json_str(command("endpoint.grant"), "reason"),
-              "moved by operator, without the virtual IP");
+              "moved because the holder cannot set the address, without the virtual IP");
     end();
 }
 
+/* Host 1 holds the role, and loses it for @cause. */
+static void give_cause(enum move_cause cause)
+{
+    static bool stopped;
+    if (cause == MOVE_STOP) {
+        w.transfer_refused = TSR_EUNAVAILABLE; /* of the leadership */
+        cluster_step_down(w.c, noted, &stopped);
+    } else if (cause == MOVE_REST) {
+        ask("host.drain", "{'host':'host1'}");
+    } else {
+        ask("endpoint.move", "{}");
+    }
+    for (unsigned ms = 0; command("endpoint.grant") == NULL && ms < 5000; ms += 250) {
+        passes(250);
+    }
+}
+
+static void a_grant_tells_its_cause_unless_that_delays_an_older_host(void **state)
+{
+    (void)state;
+    static const struct {
+        enum move_cause cause;
+        bool older;
+        const char *reason;
+    } rows[] = {{MOVE_OPERATOR, false, "moved by operator"},
+                {MOVE_STOP, false, "moved because the holder stops"},
+                {MOVE_REST, false, "moved because the holder is drained or in maintenance"},
+                {MOVE_STOP, true, "moved by operator"}};
+    for (size_t i = 0; i < array_len(rows); i++) {
+        begin(4);
+        for (unsigned id = 2; id <= 4; id++) {
+            w.hosts[id].told = json_pack("{s:{s:b},s:b}", "endpoint", "unfit", 0, "lists_transfers",
+                                         !rows[i].older);
+        }
+        passes(5000);
+        give_cause(rows[i].cause);
+        check_str(json_str(command("endpoint.grant"), "reason"), rows[i].reason);
+        end();
+    }
+    for (unsigned cause = 0; cause < MOVE_CAUSE_COUNT; cause++) {
+        check(move_cause_handed_over(move_cause_reason(cause, true)));
+        check(!move_cause_handed_over(move_cause_reason(cause, false)));
+    }
+}
+
 TEST_MAIN(cmocka_unit_test(the_address_is_gone_before_another_host_has_the_role),
+          cmocka_unit_test(a_grant_tells_its_cause_unless_that_delays_an_older_host),
           cmocka_unit_test(a_new_holder_has_the_address_at_once),
           cmocka_unit_test(without_a_majority_the_address_goes),
           cmocka_unit_test(the_role_goes_to_hosts_that_can_take_the_address))

@@ -211,6 +211,16 @@ static void on_answer(void *arg, int status, json_t *result, const struct err *e
     free(w);
 }
 
+static void on_grown(void *arg, int status, json_t *result, const struct err *err)
+{
+    if (status == TSR_ETOOBIG) {
+        struct err so_far = quota_refusal_so_far(err);
+        on_answer(arg, status, result, &so_far);
+    } else {
+        on_answer(arg, status, result, err);
+    }
+}
+
 static int wrong_length(const struct pieces_upload *u, int64_t size, struct err *err)
 {
     if (u->open) {
@@ -238,7 +248,11 @@ static int check_piece(struct image_ctx *ctx, const struct pieces_upload *u, int
     if (rv != 0) {
         return rv;
     }
-    return quota_check(ctx, u->image, end, err);
+    rv = quota_check(ctx, u->image, end, err);
+    if (rv == TSR_ETOOBIG) {
+        *err = quota_refusal_so_far(err);
+    }
+    return rv;
 }
 
 void image_stream_extend(struct image_ctx *ctx, const struct image_stream *s, uint32_t number,
@@ -254,7 +268,7 @@ void image_stream_extend(struct image_ctx *ctx, const struct image_stream *s, ui
     }
     if (rv == 0 && size > 0 && from + size > u.size) {
         json_t *command = quota_guard(ctx, u.image, from + size, pieces_grow(ctx, &u, from + size));
-        change_submit(ctx, command, NULL, RESULT_NONE, on_answer, waiter_new(cb, arg));
+        change_submit(ctx, command, NULL, RESULT_NONE, on_grown, waiter_new(cb, arg));
     } else if (rv == 0 && u.state == PIECES_UPLOADING &&
                expiry - u.expires_at > life / RENEW_PART) {
         change_submit(ctx, pieces_set_expiry(&u, expiry), NULL, RESULT_NONE, on_answer,

@@ -13,6 +13,13 @@ int quota_check(struct image_ctx *ctx, const char *image_id, int64_t size, struc
     return rv == 0 ? meta_quota_fit(view, image_id, size, err) : rv;
 }
 
+struct err quota_refusal_so_far(const struct err *refusal)
+{
+    struct err so_far = {0};
+    (void)err_set(&so_far, TSR_ETOOBIG, "%s That counts only its data so far.", refusal->msg);
+    return so_far;
+}
+
 /* If the store cannot say it, the log will. */
 static bool may_have_limits(struct image_ctx *ctx, const char *image_id)
 {

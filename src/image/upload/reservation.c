@@ -95,8 +95,7 @@ static void refused(struct reservation *r, int status, const struct err *err)
     if (r->refusals++ < allowed) {
         timer_start(&r->timer, AGAIN_MS);
     } else if (status == TSR_ETOOBIG) {
-        struct err so_far = {0};
-        (void)err_set(&so_far, status, "%s That counts only its data so far.", err->msg);
+        struct err so_far = quota_refusal_so_far(err);
         r->on_refused(r->arg, status, &so_far);
     } else {
         r->on_refused(r->arg, status, err);

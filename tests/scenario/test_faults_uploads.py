@@ -13,7 +13,9 @@ import lib
 SLOW = True
 IDLE_MS = 2000
 BACK_SECONDS = 10
-MEMORY_MIB = 400
+# The 64 uploads bring each host 512 MiB, which is much more than these buffers hold.
+BUFFERS = {"buffers_upload_bytes": "64MiB", "buffers_peer_bytes": "64MiB"}
+MEMORY_MIB = 256
 
 
 def wrapped(cluster, name):
@@ -346,5 +348,5 @@ def body(cluster, results):
 if __name__ == "__main__":
     NAME = os.path.basename(__file__)
     # So many clients at once may each wait for a processor longer than IDLE_MS.
-    FAILED = [lib.run_test(NAME, body, settings={"upload_idle_ms": IDLE_MS}), lib.run_test(f"{NAME} many", many)]
+    FAILED = [lib.run_test(NAME, body, settings={"upload_idle_ms": IDLE_MS}), lib.run_test(f"{NAME} many", many, settings=BUFFERS)]
     raise SystemExit(any(FAILED))

@@ -1421,6 +1421,7 @@ paths:
                 error: {type: string, maxLength: 255, description: The cause. Only a failed run has it.}
                 every_ms: {type: integer, minimum: 0, description: The timer's interval. 0 is a run by hand.}
                 own_line: {type: boolean, description: A run by hand does not share its line with other subjects.}
+                one_line: {type: boolean, description: 'The kind has one subject at a time, so a new subject replaces the last.'}
                 took_ms: {type: integer, minimum: 0}
                 facts: {type: object, maxProperties: 16, additionalProperties: {type: integer}}
       responses:
@@ -2169,6 +2170,8 @@ paths:
                 properties:
                   pool: {type: [string, 'null'], description: The setting ceph_pool.}
                   holder: {type: boolean, description: This host holds the admin endpoint.}
+                  chosen: {type: boolean, description: 'The log names this host as the holder, so it is that or will be soon.'}
+                  chosen_host: {type: [string, 'null'], description: The name of the host that the log names.}
                   drill: {type: boolean}
                   applied: {type: integer, description: Images and entries do not change while this log index stays.}
                   temp_prefix: {type: string, description: The start of this cluster's temporary names in the pool. A restore changes it.}
@@ -2227,7 +2230,7 @@ paths:
                 type: object
                 required: [state, clones, reason]
                 properties:
-                  state: {type: string, enum: [ready, waiting, writing, posted, failed, unsuitable]}
+                  state: {type: string, enum: [ready, waiting, writing, posted, missing, failed, unsuitable]}
                   clones: {type: boolean, description: Nova and Cinder can clone it now.}
                   reason: {type: [string, 'null'], description: A sentence for people.}
         '401': {$ref: '#/components/responses/Unauthorized'}
@@ -3704,6 +3707,7 @@ components:
         temp: {type: string, description: The temporary name that is being filled.}
         error: {type: string}
         refused: {type: boolean, description: 'The error is a refusal of the upload, which the image''s users may read.'}
+        missing: {type: boolean, description: The pool no longer has the snapshot that was posted.}
         image: {type: string, enum: [present, kept, deleted, unknown], description: Only a deleted image's copy is removed.}
         inherited: {type: boolean, description: 'It was written before the last restore, so nothing is removed for it.'}
     Warning:

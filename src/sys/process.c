@@ -147,10 +147,12 @@ static void child(const struct process_options *o, int errors, int output, pid_t
 struct last_words {
     char text[SAID_MAX + 1];
     size_t size;
+    bool cut;
 };
 
 static void hear(struct last_words *s, const char *data, size_t size)
 {
+    s->cut = s->cut || s->size + size > SAID_MAX;
     if (size >= SAID_MAX) {
         data += size - SAID_MAX;
         size = SAID_MAX;
@@ -198,7 +200,10 @@ static int outcome(int status, const struct process_options *o, const struct las
         return err_set(err, TSR_EIO, "%s failed: exit code %d, and no output", o->argv[0],
                        WEXITSTATUS(status));
     }
-    return err_set(err, TSR_EIO, "%s failed: %.*s", o->argv[0], (int)s->size, s->text);
+    const char *blank = s->cut ? memchr(s->text, ' ', s->size / 2) : NULL; /* after half a word */
+    const char *text = blank != NULL ? blank : s->text;
+    return err_set(err, TSR_EIO, "%s failed: %s%.*s", o->argv[0], s->cut ? "..." : "",
+                   (int)(s->text + s->size - text), text);
 }
 
 /* Without a status nobody knows whether its work is whole. */
@@ -334,7 +339,11 @@ int process_run(const struct process_options *options, struct err *err)
         return err_set(err, TSR_ENOMEM, "no file for the output of %s", options->argv[0]);
     }
     int rv = run(options, output, err);
-    rv = rv != 0 ? rv : output_read(output, options, err);
+    if (rv == 0) {
+        rv = output_read(output, options, err);
+    } else if (options->output_despite_failure) {
+        (void)output_read(output, options, NULL);
+    }
     (void)close(output);
     return rv;
 }

@@ -77,6 +77,7 @@ const table = {
   RUN_FAILED: ['Correct the cause, and run the command again', 'tessera status'],
   RUN_OVERDUE: ['Check the timer of the command', 'systemctl list-timers'],
   CEPH_NOT_SYNCED: ['Start the unit that fills the Ceph pool', 'systemctl enable --now tessera-ceph'],
+  CEPH_SNAPSHOT_MISSING: ['Find the snapshot that has left the Ceph pool', 'tessera ceph list'],
   CEPH_ONLY_COPY: ['Find out why the snapshot was not read back from Ceph', 'tessera ceph list'],
   CEPH_COPY_FAILED: ['Find out why the image is not in the Ceph pool', 'tessera ceph list'],
   CEPH_STRAYS: ['Adopt the images that the Ceph pool already has', 'tessera ceph sync --adopt'],

@@ -71,6 +71,11 @@ def wrong_fsid(story, results, _command, _pool):
             image, done = command.upload(data_of(1)), command.sync()
             results.equal("a wrong FSID writes nothing", (done.returncode, story.ceph.fsid in done.stderr, command.calls(), command.entry(image)), (1, True, [], {}))
             results.check("and the status says so", "RUN_FAILED" in command.warnings())
+            host.stop()
+            host.configure(ceph_pool=story.ceph.pool)
+            host.start()
+            results.equal("until the setting is right", (command.sync().facts, command.warnings()), ({"ready": 1}, set()))
+            story.pool.remove(image)
     shutil.rmtree(site.dir)
 
 
@@ -139,10 +144,26 @@ def snapshots(story, results, command, pool):
     results.equal("a snapshot is read back", (command.state(good), command.hash(good), story.offered(good)), ("ready", sha512(data), True))
     results.equal("one that the inspection refuses stays", (command.entry(unsafe).get("refused"), story.offered(unsafe), pool.has(unsafe, NO_PARTITIONS)), (True,) * 3)
     results.check("a missing one is reported", done.returncode == 1 and "not in the pool" in command.entry(missing)["error"]
-                  and "CEPH_ONLY_COPY" in command.warnings(), done.stderr)
+                  and command.warnings() == {"CEPH_ONLY_COPY", "CEPH_SNAPSHOT_MISSING"}, done.stderr)
+    results.equal("neither counts as being read back", done.facts, {"ready": 1, "failed": 2})
+    remedy.follow(story.cluster, results, "says what became of it", remedy.of(story.cluster, "host1", "CEPH_SNAPSHOT_MISSING"), "host1")
     shown = remedy.follow(story.cluster, results, "shows the cause. Correct it", remedy.of(story.cluster, "host1", "CEPH_ONLY_COPY"), "host1")
     results.check("the list tells both causes", "partition table" in shown.stdout and "not in the pool" in shown.stdout)
-    command.delete(unsafe, missing)
+    command.delete(missing)
+    pool.must("trash", "move", f"images/{unsafe}")
+    command.sync()
+    results.equal("an only copy that leaves the pool is missing", (command.state(unsafe), story.offered(unsafe), command.warnings()),
+                  ("missing", False, {"CEPH_SNAPSHOT_MISSING"}))
+    pool.must("trash", "restore", f"images/{command.entry(unsafe)['rbd_id']}")
+    command.sync()
+    results.equal("until it is put back", (command.state(unsafe), story.offered(unsafe), command.warnings()), ("posted", True, {"CEPH_ONLY_COPY"}))
+    story.must("config", "set", "delete_delay", "1h")
+    command.delete(unsafe)
+    story.must("config", "set", "delete_delay", "0")
+    command.sync()
+    story.must("image", "undelete", unsafe)
+    results.equal("delete_delay keeps an only copy", (story.offered(unsafe), pool.has(unsafe, NO_PARTITIONS)), (True, True))
+    command.delete(unsafe)
     pool.remove(good)
     command.trap("import*", ceph_sync.HOLD)
     service = command.start("--watch")
@@ -156,6 +177,31 @@ def snapshots(story, results, command, pool):
     service.terminate()
     results.equal("the service ends in order", service.wait(60), 0)
     command.delete(good, newer)
+
+
+def meddling(story, results, command, pool):
+    """Others can write to the pool."""
+    data, other = data_of(9), data_of(10)
+    images = unprotected, bare, rewritten, replaced = [command.upload(data) for _ in range(4)]
+    command.sync()
+    for image in (unprotected, bare, rewritten):
+        pool.must("snap", "unprotect", f"images/{image}@snap")
+    for image in (bare, rewritten):
+        pool.must("snap", "rm", f"images/{image}@snap")
+    pool.must("bench", "--io-type", "write", "--io-total", "4K", f"images/{rewritten}")
+    pool.remove(replaced)
+    pool.make(other, replaced)
+    pool.must("create", "images/zz-remains", "--size", "1")
+    story.ceph.must("rados", "-p", "images", "rm", "rbd_header." + json.loads(pool.must("info", "images/zz-remains", "--format", "json"))["id"])
+    results.equal("only copies with the image's data stay offered", (command.sync().returncode, [story.offered(image) for image in images]),
+                  (1, [True, True, False, False]))
+    results.check("their snapshots are protected again", all(pool.has(image, data) and pool.info(image)["protected"] == "true" for image in images[:2]))
+    results.check("the others are left alone, with a warning", pool.has(replaced, other) and "CEPH_COPY_FAILED" in command.warnings())
+    for name in (rewritten, replaced):
+        pool.remove(name)
+    pool.must("rm", "images/zz-remains")
+    results.equal("and are copied again once they are removed", (command.sync().facts, pool.has(rewritten, data)), ({"ready": 4}, True))
+    command.delete(*images)
 
 
 def cut_short(_story, results, command, pool):
@@ -189,4 +235,4 @@ def run(name, *stories):
 
 
 if __name__ == "__main__":
-    raise SystemExit(run("ceph", checks, wrong_fsid, clones, foreign, snapshots, cut_short))
+    raise SystemExit(run("ceph", checks, wrong_fsid, clones, foreign, snapshots, meddling, cut_short))

@@ -156,6 +156,9 @@ def snapshots(cloud, results, other, send, accepted):
         cloud.call(cloud.owner, "POST", f"/v2/images/{image}/import", {"method": {"name": "web-download", "uri": "ftp://none.invalid/"}}).status,
         entries.upload(image, b"x")], [409] * 5)
     results.equal("its entry cannot be given up", (entries.put(image, "failed", error="x"), entries.ready(image), entries.delete(image)), (409,) * 3)
+    results.equal("a missing snapshot has no location", (entries.put(image, "posted", error="gone", missing=True), cloud.seen(image), cloud.why(image)["state"]),
+                  (200, None, "missing"))
+    blame.only(cloud.cluster, results, "a missing snapshot", ["host1"], "CEPH_SNAPSHOT_MISSING", besides=ALONE)
     results.equal("a refused snapshot stays", (entries.put(image, "posted", error="over the quota", refused=True), cloud.seen(image)), (200, url(image)))
     blame.only(cloud.cluster, results, "a refused snapshot", ["host1"], "CEPH_ONLY_COPY", besides=ALONE)
     results.check("its owner and the status say so", "over the quota" in cloud.why(image)["reason"] and cloud.warnings()["CEPH_ONLY_COPY"] == [image])

@@ -23,6 +23,7 @@ struct process_options {
     int *code_out;      /* NULL, or gets its exit code if it ends by itself in time */
     struct buf *output; /* NULL, or gets its standard output, which @err then does not quote */
     size_t output_max;  /* of @output; 0: 1 MiB */
+    bool output_despite_failure;
     /* Descriptors above 2 in place of @input and @output, which stay the caller's; 0: none. */
     int input_fd, output_fd;
     /* A tool of the administrator: only its time is limited, its input may be longer, and its PATH

@@ -192,7 +192,8 @@ static void put_file(struct api_req *r)
         return;
     }
     if (store != NULL && strcmp(store, r->o->store_id) != 0) {
-        api_errorf(r, TSR_EINVAL, "The store named by X-Image-Meta-Store does not exist.");
+        api_errorf(r, TSR_EINVAL,
+                   "The store named by X-Image-Meta-Store does not exist, or is read-only.");
         return;
     }
     image_change(r, &step);

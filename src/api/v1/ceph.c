@@ -48,6 +48,17 @@ static void answer(struct api_req *r, int status, json_t *reply, const struct er
 
 /* --- reading -------------------------------------------------------------------------------- */
 
+/* The host that holds the admin endpoint or is about to, or NULL. A new reference. */
+static json_t *chosen_host(struct meta_view *view)
+{
+    json_auto_t *endpoint = NULL;
+    json_t *host = NULL;
+    if (meta_endpoint_get(view, &endpoint) == 0) {
+        (void)meta_host_get(view, (uint64_t)json_int(endpoint, "host", 0), &host);
+    }
+    return host;
+}
+
 /* A restored cluster has other temporary names than the one that made the backup, which may still
  * be at work. */
 static void get_pool(struct api_req *r)
@@ -64,10 +75,13 @@ static void get_pool(struct api_req *r)
     }
     json_t *prefix = json_sprintf("tessera-%.8s-%llx-", shown_of(r)->cluster_id,
                                   (unsigned long long)restored_at);
+    json_auto_t *chosen = chosen_host(view);
+    bool is_chosen = chosen != NULL && (uint64_t)json_int(chosen, "id", 0) == r->o->self;
     answer(r, rv,
-           json_pack("{s:s?,s:b,s:b,s:I,s:o}", "pool", shown_of(r)->ceph_pool, "holder",
-                     is_holder(r), "drill", drill, "applied", (json_int_t)meta_view_index(view),
-                     "temp_prefix", prefix),
+           json_pack("{s:s?,s:b,s:b,s:s?,s:b,s:I,s:o}", "pool", shown_of(r)->ceph_pool, "holder",
+                     is_holder(r), "chosen", is_chosen, "chosen_host", json_str(chosen, "name"),
+                     "drill", drill, "applied", (json_int_t)meta_view_index(view), "temp_prefix",
+                     prefix),
            NULL);
 }
 

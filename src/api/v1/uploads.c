@@ -257,7 +257,8 @@ static void stream_begin(struct api_req *r)
         !size_of(http_header(r->http, "x-openstack-image-size"), &put.size_header)) {
         api_errorf(r, TSR_EINVAL, "length and x-openstack-image-size must be numbers of bytes.");
     } else if (store != NULL && strcmp(store, r->o->store_id) != 0) {
-        api_errorf(r, TSR_EINVAL, "The store named by X-Image-Meta-Store does not exist.");
+        api_errorf(r, TSR_EINVAL,
+                   "The store named by X-Image-Meta-Store does not exist, or is read-only.");
     } else if (stream_of(r, &s)) {
         api_hold(r);
         image_stream_begin(r->o->image, &s, &put, started_cb, r);

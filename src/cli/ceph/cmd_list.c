@@ -12,6 +12,9 @@ static const char *reason_of_state(const struct ceph_case *c, enum ceph_state st
     case CEPH_UNSUITABLE:
         return json_int(c->image, "size", 0) == 0 ? "it has no data"
                                                   : "only active raw images are copied";
+    case CEPH_MISSING:
+        return ceph_plan_entry(c) != NULL ? json_str(c->entry, "error")
+                                          : "it was made in another pool";
     case CEPH_KEPT:
         return "its image may come back";
     case CEPH_REMOVING:
@@ -24,17 +27,18 @@ static const char *reason_of_state(const struct ceph_case *c, enum ceph_state st
 static void add_row(json_t *rows, const struct ceph_catalog *catalog, const char *id)
 {
     static const char *const names[] = {
-        [CEPH_READY] = "ready",   [CEPH_WAITING] = "waiting",  [CEPH_WRITING] = "writing",
-        [CEPH_POSTED] = "posted", [CEPH_FAILED] = "failed",    [CEPH_UNSUITABLE] = "unsuitable",
-        [CEPH_KEPT] = "kept",     [CEPH_REMOVING] = "removing"};
+        [CEPH_READY] = "ready",           [CEPH_WAITING] = "waiting", [CEPH_WRITING] = "writing",
+        [CEPH_POSTED] = "posted",         [CEPH_MISSING] = "missing", [CEPH_FAILED] = "failed",
+        [CEPH_UNSUITABLE] = "unsuitable", [CEPH_KEPT] = "kept",       [CEPH_REMOVING] = "removing"};
     struct ceph_case c = {.image = json_object_get(catalog->images, id),
                           .entry = json_object_get(catalog->entries, id),
                           .pool = json_str(catalog->service, "pool")};
     enum ceph_state state = ceph_plan_state(&c);
-    (void)json_array_append_new(
-        rows, json_pack("{s:s,s:s?,s:O?,s:s,s:s?}", "id", id, "name", json_str(c.image, "name"),
-                        "size", json_object_get(c.image, "size"), "state", names[state], "reason",
-                        reason_of_state(&c, state)));
+    (void)json_array_append_new(rows, json_pack("{s:s,s:s?,s:O?,s:s,s:s?,s:s?}", "id", id, "name",
+                                                json_str(c.image, "name"), "size",
+                                                json_object_get(c.image, "size"), "state",
+                                                names[state], "reason", reason_of_state(&c, state),
+                                                "pool", json_str(c.entry, "pool")));
 }
 
 static void print_rows(const json_t *rows)

@@ -14,11 +14,13 @@
 #include "tessera/base/str.h"
 
 enum {
-    LOOK_MS = 2000,    /* between two questions to the daemon */
-    LIST_MS = 10000,   /* between two listings while nothing changes */
-    VERIFY_MS = 10000, /* work begins only this long after the FSID was seen */
-    LAPSE_MS = 10000,  /* jobs go on this long on a host that may have lost the admin endpoint */
-    REST_FACTOR = 4,   /* surveys of a large library take at most a fifth of the time */
+    LOOK_MS = 2000,         /* between two questions to the daemon */
+    LIST_MS = 10000,        /* between two listings while nothing changes */
+    AUDIT_MS = 60000,       /* between two audits, at least */
+    AUDIT_REST_FACTOR = 50, /* audits of a large pool take at most a fiftieth of the time */
+    VERIFY_MS = 10000,      /* work begins only this long after the FSID was seen */
+    LAPSE_MS = 10000, /* jobs go on this long on a host that may have lost the admin endpoint */
+    REST_FACTOR = 4,  /* surveys of a large library take at most a fifth of the time */
     REPORT_MIN_MS = 2000,
     REPORT_MAX_MS = 30000,
     REPORT_EVERY_MS = 120000,
@@ -34,8 +36,9 @@ struct sync {
     struct err trouble; /* why no work can begin; code 0: it can */
     bool outdated;      /* a job has ended since the survey */
     bool had_turn;
+    bool taking_over;   /* the admin endpoint is on its way to this host */
     uint64_t lapsed_ms; /* since when it is not this host's turn; 0: it is */
-    uint64_t next_look_ms, listed_ms, verified_ms, reported_ms;
+    uint64_t next_look_ms, next_audit_ms, listed_ms, verified_ms, reported_ms;
     json_t *reported, *strays_told;
 };
 
@@ -52,6 +55,7 @@ static int check_turn(struct sync *s, struct err *err)
     int rv = ceph_catalog_ask(s->cli, &s->survey.catalog, err);
     const json_t *service = s->survey.catalog.service;
     const char *pool = json_str(service, "pool");
+    s->taking_over = false;
     if (rv != 0) {
         return rv;
     }
@@ -61,17 +65,22 @@ static int check_turn(struct sync *s, struct err *err)
     if (json_bool(service, "drill", true)) {
         return err_set(err, TSR_ENOTLEADER, "this cluster is a drill, and leaves the pool alone");
     }
+    s->taking_over = !json_bool(service, "holder", false) && json_bool(service, "chosen", false);
+    if (s->taking_over) {
+        return err_set(err, TSR_EUNAVAILABLE, "this host is still taking over the admin endpoint");
+    }
     if (!json_bool(service, "holder", false)) {
-        return err_set(err, TSR_ENOTLEADER,
-                       "only the host that holds the admin endpoint works on the pool, and this "
-                       "one does not");
+        return err_set(
+            err, TSR_ENOTLEADER,
+            "only the host that holds the admin endpoint works on the pool, and that is %s",
+            json_str_or(service, "chosen_host", "not this one"));
     }
     s->had_turn = true;
     if (strcmp(pool, s->pool) == 0) {
         return 0;
     }
     ceph_crew_cancel(s->crew);
-    s->verified_ms = s->listed_ms = 0;
+    s->verified_ms = s->listed_ms = s->next_audit_ms = 0;
     rv = ceph_rbd_choose(&s->rbd, pool, err);
     (void)str_copy(s->pool, sizeof(s->pool), rv == 0 ? pool : "");
     return rv;
@@ -100,7 +109,12 @@ static int look(struct sync *s, struct err *err)
     }
     s->outdated = false;
     s->listed_ms = progress_now();
+    bool audits = s->survey.audit = s->listed_ms >= s->next_audit_ms;
     rv = ceph_survey_take(&s->survey, s->cli, &s->rbd, err);
+    if (audits && !s->survey.audit) {
+        uint64_t rest_ms = (progress_now() - s->listed_ms) * AUDIT_REST_FACTOR;
+        s->next_audit_ms = progress_now() + (rest_ms > AUDIT_MS && rv == 0 ? rest_ms : AUDIT_MS);
+    }
     if (rv == 0) {
         ceph_crew_plan(s->crew, &s->survey);
     }
@@ -150,7 +164,8 @@ static void tell_strays(struct sync *s, size_t most)
 
 static void report(struct sync *s, bool last)
 {
-    struct run_report run = {.kind = "ceph", .subject = s->pool, .every_ms = REPORT_EVERY_MS};
+    struct run_report run = {
+        .kind = "ceph", .subject = s->pool, .one_line = true, .every_ms = REPORT_EVERY_MS};
     int code = s->trouble.code;
     uint64_t age_ms = progress_now() - s->reported_ms;
     if (s->pool[0] == '\0' || (code != 0 && !is_about_ceph(code)) || interrupt_came()) {
@@ -171,14 +186,7 @@ static void report(struct sync *s, bool last)
 static int conclude(struct sync *s, const struct ceph_outlook *o)
 {
     const json_t *facts = s->survey.facts;
-    size_t failed = o->failed;
-    const char *id;
-    json_t *entry;
-    json_object_foreach(s->survey.catalog.entries, id, entry)
-    {
-        failed += json_str(entry, "error") != NULL &&
-                  json_object_get(s->survey.catalog.images, id) != NULL;
-    }
+    size_t failed = o->failed + (size_t)json_int(facts, "failed", 0);
     if (s->cli->json) {
         json_auto_t *all = tsr_need(json_deep_copy(facts));
         (void)json_set_str(all, "pool", s->pool);
@@ -227,7 +235,8 @@ static struct ceph_outlook advance(struct sync *s)
         uint64_t rest_ms = rv == 0 ? (progress_now() - began_ms) * REST_FACTOR : LIST_MS / 2;
         rest_ms = rest_ms < REPORT_MAX_MS ? rest_ms : REPORT_MAX_MS;
         s->next_look_ms =
-            progress_now() + (rest_ms > LOOK_MS && rv != TSR_ENOTLEADER ? rest_ms : LOOK_MS);
+            progress_now() +
+            (rest_ms > LOOK_MS && rv != TSR_ENOTLEADER && !s->taking_over ? rest_ms : LOOK_MS);
         note_trouble(s, rv, &err);
     }
     start_work(s);
@@ -268,6 +277,10 @@ static int pass(struct sync *s)
     uint64_t busy_ms = progress_now();
     while (!interrupt_came()) {
         struct ceph_outlook o = advance(s);
+        if (s->taking_over && progress_now() - busy_ms < s->rbd.timeout_ms) {
+            await_news(s, &o);
+            continue;
+        }
         if (s->trouble.code != 0) {
             report(s, true);
             return code_of_trouble(s);

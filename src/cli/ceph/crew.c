@@ -138,7 +138,7 @@ static void judge(struct ceph_crew *crew, const struct ceph_job *job, int rv, st
 {
     static const char *const done[] = {[CEPH_WITHDRAW] = "the pool has no whole copy of it",
                                        [CEPH_READ_BACK] = "read back from the pool",
-                                       [CEPH_FINISH] = "copied into the pool",
+                                       [CEPH_FINISH] = "its copy in the pool is ready",
                                        [CEPH_FILL] = "copied into the pool",
                                        [CEPH_ADOPT] = "adopted",
                                        [CEPH_REMOVE] = "its copy has left the pool",

@@ -46,11 +46,36 @@ static int fail_for_good(struct ceph_job *j, int code, const char *text)
     return err_set(&j->err, code, "%s", text);
 }
 
+/* The name does not have what it should. Only a posted entry records that. */
+static int fail_as_missing(struct ceph_job *j, int code, const char *text)
+{
+    j->missing = true;
+    return fail_for_good(j, code, text);
+}
+
 static int fail_as_taken(struct ceph_job *j)
 {
     return fail_for_good(j, TSR_EEXIST,
-                         "the pool has an RBD image of this name that the cluster has not made; "
+                         "the pool has an RBD image of this name that is not the cluster's copy; "
                          "`tessera ceph sync --adopt` takes it over if it has the same data");
+}
+
+/* Data of another size is not even read. */
+static int compare(struct ceph_job *j, const struct ceph_info *info, char hash[CEPH_HASH])
+{
+    hash[0] = '\0';
+    if (info->size == json_int(j->image, "size", -1)) {
+        int rv = ceph_copy_hash(&j->rbd, j->name, info->size, hash, &j->err);
+        if (rv != 0) {
+            return rv;
+        }
+    }
+    if (strcmp(hash, json_str_or(j->image, "sha512", "none")) != 0) {
+        return fail_for_good(j, TSR_EEXIST,
+                             "the RBD image of this name has other data; if nothing needs that, "
+                             "remove it from the pool");
+    }
+    return 0;
 }
 
 /* --- into the pool -------------------------------------------------------------------------- */
@@ -70,6 +95,23 @@ static int repeat_rename(struct ceph_job *j)
     return ceph_rbd_rename(&j->rbd, field(j, "temp"), j->name, &j->err);
 }
 
+/* Somebody has removed or unprotected the snapshot of our copy, and may have changed its data. */
+static int repair_snapshot(struct ceph_job *j, bool absent)
+{
+    struct ceph_info info;
+    char hash[CEPH_HASH];
+    int rv = absent ? ceph_rbd_snapshot(&j->rbd, j->name, &j->err) : 0;
+    if (rv != 0 && rv != TSR_EEXIST) {
+        return rv;
+    }
+    rv = ceph_rbd_info(&j->rbd, j->name, true, &info, &j->err);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = compare(j, &info, hash);
+    return rv != 0 ? rv : ceph_rbd_protect(&j->rbd, j->name, &j->err);
+}
+
 /* Returns 0 if the image's name has the entry's copy already. */
 static int recognize(struct ceph_job *j, bool rename_refused)
 {
@@ -82,13 +124,11 @@ static int recognize(struct ceph_job *j, bool rename_refused)
         return fail_as_taken(j);
     }
     rv = ceph_rbd_info(&j->rbd, j->name, true, &info, &j->err);
-    if (rv != 0) {
-        return rv;
+    if (rv == TSR_ENOENT ||
+        (rv == 0 && (!info.is_protected || info.size != json_int(j->image, "size", -1)))) {
+        rv = repair_snapshot(j, rv == TSR_ENOENT);
     }
-    if (!info.is_protected) {
-        return fail_for_good(j, TSR_EIO, "the snapshot of its RBD image is no longer protected");
-    }
-    return rename_refused ? repeat_rename(j) : 0;
+    return rv == 0 && rename_refused ? repeat_rename(j) : rv;
 }
 
 static int finish(struct ceph_job *j)
@@ -148,27 +188,7 @@ static int fill(struct ceph_job *j)
 static int find_snapshot(struct ceph_job *j, struct ceph_info *info)
 {
     int rv = ceph_rbd_info(&j->rbd, j->name, true, info, &j->err);
-    if (rv == TSR_ENOENT) {
-        j->lasting = true;
-        return err_wrap(&j->err, rv, "its RBD image has no snapshot `snap`");
-    }
-    return rv;
-}
-
-/* Data of another size is not even read. */
-static int compare(struct ceph_job *j, const struct ceph_info *info, char hash[CEPH_HASH])
-{
-    hash[0] = '\0';
-    if (info->size == json_int(j->image, "size", -1)) {
-        int rv = ceph_copy_hash(&j->rbd, j->name, info->size, hash, &j->err);
-        if (rv != 0) {
-            return rv;
-        }
-    }
-    if (strcmp(hash, json_str_or(j->image, "sha512", "none")) != 0) {
-        return fail_for_good(j, TSR_EEXIST, "the RBD image of this name has other data");
-    }
-    return 0;
+    return rv == TSR_ENOENT ? fail_as_missing(j, rv, "its RBD image has no snapshot `snap`") : rv;
 }
 
 /* @hash is of what was read under the name, so that must still be the image of @before. */
@@ -202,17 +222,14 @@ static int read_back(struct ceph_job *j)
 {
     struct ceph_info info;
     char hash[CEPH_HASH];
-    if (!j->listed) {
-        return fail_for_good(j, TSR_ENOENT, "the RBD image that was posted is not in the pool");
-    }
     int rv = find_snapshot(j, &info);
     if (rv != 0) {
         return rv;
     }
     if (!is_own(j, &info)) {
-        return fail_for_good(j, TSR_EEXIST, "the RBD image that was posted has been replaced");
+        return fail_as_missing(j, TSR_EEXIST, "the RBD image that was posted has been replaced");
     }
-    if (field(j, "rbd_id") == NULL) {
+    if (field(j, "rbd_id") == NULL || json_bool(j->entry, "missing", false)) {
         rv = put(j, json_pack("{s:s,s:s}", "state", "posted", "rbd_id", info.id));
         if (rv != 0) {
             return rv;
@@ -284,8 +301,8 @@ static int act(struct ceph_job *j)
         return ceph_catalog_delete(&j->cli, j->name, j->entry, &j->err);
     case CEPH_TAKEN:
         return fail_as_taken(j);
-    case CEPH_ELSEWHERE:
-        return fail_for_good(j, TSR_ENOENT, "it was posted to another pool than ceph_pool names");
+    case CEPH_MISS:
+        return fail_as_missing(j, TSR_ENOENT, "the RBD image that was posted is not in the pool");
     case CEPH_READ_BACK:
         return read_back(j);
     case CEPH_FINISH:
@@ -322,9 +339,10 @@ static void tidy(char *text)
 /* A verified copy stays with its entry, unless its name is taken. Half a copy becomes garbage. */
 static json_t *failed_entry(const struct ceph_job *j, int rv)
 {
-    if (is_posted(j) && (is_here(j) || j->action == CEPH_ELSEWHERE)) {
-        return json_pack("{s:s,s:s*,s:s,s:b}", "state", "posted", "rbd_id", field(j, "rbd_id"),
-                         "error", j->err.msg, "refused", rv == TSR_EUNPROCESSABLE);
+    if (is_posted(j) && is_here(j)) {
+        return json_pack("{s:s,s:s*,s:s,s:b,s:b}", "state", "posted", "rbd_id", field(j, "rbd_id"),
+                         "error", j->err.msg, "refused", rv == TSR_EUNPROCESSABLE, "missing",
+                         j->missing || json_bool(j->entry, "missing", false));
     }
     bool taken = rv == TSR_EEXIST && (j->action == CEPH_FINISH || j->action == CEPH_FILL);
     const json_t *kept = is_here(j) && field(j, "rbd_id") != NULL && !taken ? j->entry : NULL;

@@ -24,6 +24,7 @@ struct ceph_job {
     /* After a failure: */
     struct err err;
     bool lasting; /* another try soon would fail in the same way */
+    bool missing; /* the pool does not have the snapshot */
 };
 
 /* TSR_EBUSY: a removal must wait for clones or a client. TSR_ECONFLICT: something else came first,

@@ -54,6 +54,17 @@ static enum ceph_action for_lacking(const struct ceph_case *c, const json_t *ent
     return CEPH_FILL;
 }
 
+static enum ceph_action for_posted(const struct ceph_case *c, const json_t *entry)
+{
+    if (c->listed) {
+        return CEPH_READ_BACK;
+    }
+    if (has_data(c)) {
+        return CEPH_WITHDRAW;
+    }
+    return json_bool(entry, "missing", false) ? CEPH_NOTHING : CEPH_MISS;
+}
+
 enum ceph_action ceph_plan_decide(const struct ceph_case *c)
 {
     const json_t *entry = ceph_plan_entry(c);
@@ -63,7 +74,7 @@ enum ceph_action ceph_plan_decide(const struct ceph_case *c)
     if (c->entry != NULL && !has(c->entry, "image", "present") && !has(c->entry, "image", "kept")) {
         return CEPH_NOTHING;
     }
-    if (has(entry, "state", "ready") && !c->listed) {
+    if (has(entry, "state", "ready") && (!c->listed || c->damaged)) {
         return CEPH_WITHDRAW;
     }
     if (json_bool(entry, "inherited", false)) {
@@ -74,10 +85,7 @@ enum ceph_action ceph_plan_decide(const struct ceph_case *c)
                                                                       : CEPH_NOTHING;
     }
     if (has(entry, "state", "posted")) {
-        return has_data(c) && !c->listed ? CEPH_WITHDRAW : CEPH_READ_BACK;
-    }
-    if (has(c->entry, "state", "posted") && !has_data(c)) {
-        return json_str(c->entry, "error") == NULL ? CEPH_ELSEWHERE : CEPH_NOTHING;
+        return for_posted(c, entry);
     }
     return has(entry, "state", "ready") && is_verified(c, entry) ? CEPH_NOTHING
                                                                  : for_lacking(c, entry);
@@ -93,7 +101,7 @@ enum ceph_state ceph_plan_state(const struct ceph_case *c)
         return CEPH_READY;
     }
     if (has(c->entry, "state", "posted") && !has_data(c)) {
-        return CEPH_POSTED;
+        return entry != NULL && !json_bool(entry, "missing", false) ? CEPH_POSTED : CEPH_MISSING;
     }
     if (!json_bool(c->image, "wanted", false)) {
         return CEPH_UNSUITABLE;

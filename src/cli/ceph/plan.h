@@ -13,20 +13,21 @@ struct ceph_case {
     /* Whether the pool has the image's id, and the entry's temporary name. The listing must be
      * newer than the entry. */
     bool listed, temp_listed;
+    bool damaged; /* an audit has not found the copy as this version of the entry tells it */
     bool adopt;
 };
 
 enum ceph_action {
     CEPH_NOTHING,
     /* These change only the entry. */
-    CEPH_WITHDRAW,  /* it names a copy that is gone, or half a copy that nobody needs */
-    CEPH_REFRESH,   /* it is older than the cluster's last restore */
-    CEPH_FORGET,    /* its image is deleted, and nothing is left that may be removed */
-    CEPH_TAKEN,     /* the pool has something else under the image's id */
-    CEPH_ELSEWHERE, /* the snapshot was posted to another pool than today's */
+    CEPH_WITHDRAW, /* it names a copy that is gone or damaged, or half a copy that nobody needs */
+    CEPH_REFRESH,  /* it is older than the cluster's last restore */
+    CEPH_FORGET,   /* its image is deleted, and nothing is left that may be removed */
+    CEPH_TAKEN,    /* the pool has something else under the image's id */
+    CEPH_MISS,     /* the snapshot that was posted has left the pool */
     /* These run rbd. */
     CEPH_READ_BACK,
-    CEPH_FINISH, /* a command has ended after it had verified its copy */
+    CEPH_FINISH, /* a copy was verified once, but is not offered */
     CEPH_FILL,
     CEPH_ADOPT,
     CEPH_REMOVE,
@@ -38,6 +39,7 @@ enum ceph_state {
     CEPH_WAITING,
     CEPH_WRITING,
     CEPH_POSTED,
+    CEPH_MISSING, /* it was posted and never read back, and today's pool lacks it */
     CEPH_FAILED,
     CEPH_UNSUITABLE,
     CEPH_KEPT,     /* the image is deleted, but its copy stays */

@@ -17,6 +17,7 @@ enum {
     TIMEOUT_MIN_MS = 1000,
     TIMEOUT_MAX_MS = 24 * 3600 * 1000,
     OUTPUT_MAX = 256 << 20,
+    OPENED_IN_A_TIMEOUT = 1000,
     WORDS_MAX = 24,
     SPEC = 2 * CEPH_NAME + 8,
 };
@@ -136,12 +137,15 @@ static int command(const struct ceph_rbd *r, const char *const *words, struct er
     return run(r, words, (struct process_options){0}, err);
 }
 
-/* Other people name images too, and a name that is not UTF-8 must not spoil the whole answer. */
-static int ask(const struct ceph_rbd *r, const char *const *words, json_t **out, struct err *err)
+/* Other people name images too, and a name that is not UTF-8 must not spoil the whole answer.
+ * @gaps: the answer counts even if rbd ends with ENOENT, because it could not open some image. */
+static int ask_despite(const struct ceph_rbd *r, const char *const *words, bool gaps, json_t **out,
+                       struct err *err)
 {
     buf_auto_t text = {0};
-    int rv = run(r, words, (struct process_options){.output = &text}, err);
-    if (rv != 0) {
+    int rv = run(r, words,
+                 (struct process_options){.output = &text, .output_despite_failure = gaps}, err);
+    if (rv != 0 && (rv != TSR_ENOENT || text.size == 0)) {
         return rv;
     }
     if (!utf8_valid(text.data, text.size)) {
@@ -151,6 +155,11 @@ static int ask(const struct ceph_rbd *r, const char *const *words, json_t **out,
     }
     *out = text.size > 0 ? json_parse(text.data, text.size) : NULL;
     return *out != NULL ? 0 : err_set(err, TSR_EIO, "`%s %s` printed no JSON", words[0], words[1]);
+}
+
+static int ask(const struct ceph_rbd *r, const char *const *words, json_t **out, struct err *err)
+{
+    return ask_despite(r, words, false, out, err);
 }
 
 static const char *spec_of(const struct ceph_rbd *r, const char *name, bool snapshot,
@@ -204,6 +213,35 @@ int ceph_rbd_list(const struct ceph_rbd *r, json_t **out, struct err *err)
     return ask_names(r, WORDS("rbd", "ls", "--pool", r->pool, "--format", "json"), out, err);
 }
 
+static bool is_protected(const json_t *snapshot)
+{
+    return strcmp(json_str_or(snapshot, "protected", ""), "true") == 0 ||
+           json_bool(snapshot, "protected", false);
+}
+
+int ceph_rbd_list_protected(const struct ceph_rbd *r, size_t count, json_t **out, struct err *err)
+{
+    struct ceph_rbd slow = *r;
+    json_auto_t *rows = NULL;
+    slow.timeout_ms *= 1 + count / OPENED_IN_A_TIMEOUT;
+    int rv = ask_despite(&slow, WORDS("rbd", "ls", "--long", "--pool", r->pool, "--format", "json"),
+                         true, &rows, err);
+    if (rv != 0) {
+        return rv;
+    }
+    if (!json_is_array(rows)) {
+        return err_set(err, TSR_EIO, "`rbd ls --long` printed no list");
+    }
+    *out = tsr_need(json_object());
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        json_t *row = json_array_get(rows, i);
+        if (strcmp(json_str_or(row, "snapshot", ""), "snap") == 0 && is_protected(row)) {
+            (void)json_object_set(*out, json_str_or(row, "image", ""), row);
+        }
+    }
+    return 0;
+}
+
 int ceph_rbd_pools(const struct ceph_rbd *r, json_t **out, struct err *err)
 {
     return ask_names(r, WORDS("ceph", "osd", "pool", "ls", "--format", "json"), out, err);
@@ -221,9 +259,7 @@ int ceph_rbd_info(const struct ceph_rbd *r, const char *name, bool snapshot, str
     }
     *out = (struct ceph_info){.size = json_int(info, "size", -1),
                               .has_snapshots = json_int(info, "snapshot_count", 1) > 0,
-                              .is_protected =
-                                  strcmp(json_str_or(info, "protected", ""), "true") == 0 ||
-                                  json_bool(info, "protected", false)};
+                              .is_protected = is_protected(info)};
     if (!str_copy(out->id, sizeof(out->id), json_str_or(info, "id", "")) || out->id[0] == '\0' ||
         out->size < 0) {
         return err_set(err, TSR_EIO, "`rbd info` tells no id or size, as for RBD's old format 1");

@@ -38,6 +38,9 @@ int ceph_rbd_verify(const struct ceph_rbd *r, struct err *err);
 /* The names of the images, or of the pools, as the keys of a new object. */
 int ceph_rbd_list(const struct ceph_rbd *r, json_t **out, struct err *err);
 int ceph_rbd_pools(const struct ceph_rbd *r, json_t **out, struct err *err);
+/* The images whose snapshot `snap` is protected, as name: {id, size}. This opens each image, so the
+ * deadline grows with their @count. */
+int ceph_rbd_list_protected(const struct ceph_rbd *r, size_t count, json_t **out, struct err *err);
 /* About the image, or with @snapshot about its snapshot `snap`. */
 int ceph_rbd_info(const struct ceph_rbd *r, const char *name, bool snapshot, struct ceph_info *out,
                   struct err *err);

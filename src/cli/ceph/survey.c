@@ -21,18 +21,21 @@ static struct ceph_case case_of(const struct ceph_survey *s, const char *id)
                           .listed = json_object_get(s->names, id) != NULL,
                           .adopt = s->adopt};
     c.temp_listed = json_object_get(s->names, json_str(ceph_plan_entry(&c), "temp")) != NULL;
+    c.damaged = json_equal(json_object_get(s->damaged, id), json_object_get(c.entry, "version"));
     return c;
 }
 
 static void consider_image(struct ceph_survey *s, const char *id)
 {
     static const char *const facts[] = {
-        [CEPH_READY] = "ready",       [CEPH_WAITING] = "waiting", [CEPH_WRITING] = "waiting",
-        [CEPH_POSTED] = "posted",     [CEPH_FAILED] = "failed",   [CEPH_UNSUITABLE] = "unsuitable",
-        [CEPH_REMOVING] = "removing", [CEPH_KEPT] = NULL};
+        [CEPH_READY] = "ready",           [CEPH_WAITING] = "waiting",   [CEPH_WRITING] = "waiting",
+        [CEPH_POSTED] = "posted",         [CEPH_MISSING] = "failed",    [CEPH_FAILED] = "failed",
+        [CEPH_UNSUITABLE] = "unsuitable", [CEPH_REMOVING] = "removing", [CEPH_KEPT] = NULL};
     struct ceph_task task = {.name = id, .c = case_of(s, id)};
     enum ceph_state state = ceph_plan_state(&task.c);
-    if (facts[state] != NULL) {
+    if (state == CEPH_POSTED && json_str(task.c.entry, "error") != NULL) {
+        count(s, "failed");
+    } else if (facts[state] != NULL) {
         count(s, facts[state]);
     }
     task.action = ceph_plan_decide(&task.c);
@@ -124,6 +127,45 @@ static void consider_all(struct ceph_survey *s)
     qsort(s->tasks, s->count, sizeof(*s->tasks), compare_tasks);
 }
 
+/* This finds only suspects. The job that offers a copy again looks at it by itself. */
+static int audit(struct ceph_survey *s, const struct ceph_rbd *r, struct err *err)
+{
+    json_auto_t *found = NULL;
+    const char *id;
+    json_t *entry;
+    int rv = ceph_rbd_list_protected(r, json_object_size(s->names), &found, err);
+    if (rv != 0) {
+        return rv;
+    }
+    json_decref(s->damaged);
+    s->damaged = tsr_need(json_object());
+    json_object_foreach(s->catalog.entries, id, entry)
+    {
+        const json_t *copy = json_object_get(found, id);
+        const char *rbd_id = json_str_or(entry, "rbd_id", ""); /* an old rbd lists no ids */
+        int64_t size = json_int(copy, "size", -1);
+        if (copy == NULL || strcmp(json_str_or(copy, "id", rbd_id), rbd_id) != 0 ||
+            json_int(json_object_get(s->catalog.images, id), "size", size) != size) {
+            (void)json_object_set(s->damaged, id, json_object_get(entry, "version"));
+        }
+    }
+    return 0;
+}
+
+static bool offers_a_copy(const struct ceph_survey *s)
+{
+    const char *id;
+    json_t *entry;
+    json_object_foreach(s->catalog.entries, id, entry)
+    {
+        if (strcmp(json_str_or(entry, "state", ""), "ready") == 0 &&
+            json_object_get(s->names, id) != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
 int ceph_survey_take(struct ceph_survey *s, struct cli *cli, const struct ceph_rbd *r,
                      struct err *err)
 {
@@ -136,6 +178,10 @@ int ceph_survey_take(struct ceph_survey *s, struct cli *cli, const struct ceph_r
         return rv;
     }
     rv = ceph_rbd_list(r, &s->names, err);
+    if (rv == 0 && s->audit) {
+        s->audit = false;
+        rv = offers_a_copy(s) ? audit(s, r, err) : 0;
+    }
     if (rv == 0) {
         consider_all(s);
     }
@@ -150,5 +196,6 @@ void ceph_survey_free(struct ceph_survey *s)
     json_decref(s->strays);
     json_decref(s->names);
     json_decref(s->names_before);
+    json_decref(s->damaged);
     json_decref(s->backlog);
 }

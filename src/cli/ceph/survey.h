@@ -17,6 +17,8 @@ struct ceph_task {
 struct ceph_survey {
     struct ceph_catalog catalog;
     bool adopt;
+    /* The next survey also opens each RBD image, which is slow, and then clears this. */
+    bool audit;
     struct ceph_task *tasks; /* in the order in which they should begin */
     size_t count;
     json_t *facts;  /* for the status */
@@ -24,6 +26,7 @@ struct ceph_survey {
     bool unsure;    /* a new name is unexplained, and the next survey tells what it is */
     /* private */
     json_t *names, *names_before;
+    json_t *damaged; /* by id, the version of the entry whose copy the last audit has not found */
     json_t *backlog; /* the ids of the images that the first survey found with data */
 };
 

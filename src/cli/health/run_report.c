@@ -69,6 +69,7 @@ static void send_report(struct cli *cli, const struct run_report *run, const cha
         short_text(url ? redact_url(run->subject, subject, sizeof(subject)) : run->subject));
     json_set_int(body, "every_ms", run->every_ms);
     json_set_bool(body, "own_line", run->own_line);
+    json_set_bool(body, "one_line", run->one_line);
     int status = cli_try(&call, "POST", "/v1/runs", body, &answer);
     bool older = reason_of_reply(status, answer) == REASON_UNKNOWN_REQUEST;
     if (status == 204 || strcmp(outcome, "started") == 0 || (older && run->every_ms == 0)) {

@@ -20,6 +20,7 @@ struct run_report {
     const char *subject; /* what tells runs of one kind apart: an absolute path, or a URL */
     int64_t every_ms;    /* the timer's interval; 0: somebody started it by hand */
     bool own_line;       /* even by hand, so that no run with another subject hides a failure */
+    bool one_line;       /* a cluster has one subject at a time, so a new one replaces the last */
     uint64_t began_ms;   /* private */
 };
 

@@ -16,9 +16,17 @@ struct troubled {
     json_t *parts;
 };
 
+struct troubles {
+    const char *pool;
+    struct troubled missing, only_copy, failed;
+};
+
 static void note(struct troubled *t, const char *id, const struct meta_text *record)
 {
     char name[IMAGE_NAME_SHOWN];
+    if (t->count == 0) {
+        t->parts = tsr_need(json_array());
+    }
     if (t->count++ < NAMED_MAX) {
         image_name_shown(record, name);
         json_array_append_new(t->parts, json_string(t->count == 1 ? ": " : ", "));
@@ -26,6 +34,7 @@ static void note(struct troubled *t, const char *id, const struct meta_text *rec
     }
 }
 
+/* Takes t->parts. */
 static void warn(json_t *warnings, const char *code, const struct troubled *t, const char *what)
 {
     if (t->count == 0) {
@@ -36,27 +45,55 @@ static void warn(json_t *warnings, const char *code, const struct troubled *t, c
     if (t->count > NAMED_MAX) {
         json_array_append_new(t->parts, json_sprintf(" and %zu more", t->count - NAMED_MAX));
     }
-    warning_add_parts(warnings, (struct warning){.code = code}, json_incref(t->parts));
+    warning_add_parts(warnings, (struct warning){.code = code}, t->parts);
+}
+
+static void note_entry(struct meta_view *view, const json_t *entry, struct troubles *t)
+{
+    static const char *const status[] = {"status", NULL};
+    const char *id = json_str_or(entry, "id", "");
+    bool is_here = strcmp(json_str_or(entry, "pool", ""), t->pool) == 0;
+    bool has_error = json_str(entry, "error") != NULL;
+    struct meta_text record;
+    if (meta_image_text(view, id, &record) != 0) {
+        return;
+    }
+    json_auto_t *image = json_parse_members(record.text, record.size, status);
+    if (image_status_in(image, IMAGE_COMPLETE)) {
+        if (is_here && has_error) {
+            note(&t->failed, id, &record);
+        }
+    } else if (!is_here || json_bool(entry, "missing", false)) {
+        note(&t->missing, id, &record);
+    } else if (has_error) {
+        note(&t->only_copy, id, &record);
+    }
+}
+
+/* Of the entries whose text has @word, this notes those with an error, or those without one. */
+static void note_entries(struct meta_view *view, const char *word, bool with_error,
+                         struct troubles *t)
+{
+    json_auto_t *entries = NULL;
+    (void)meta_dir_with(view, DIR_CEPH, word, &entries); /* STATE_DAMAGED tells a failure */
+    for (size_t i = 0; i < json_array_size(entries); i++) {
+        const json_t *entry = json_array_get(entries, i);
+        if ((json_str(entry, "error") != NULL) == with_error) {
+            note_entry(view, entry, t);
+        }
+    }
 }
 
 /* The entries say this themselves, so it holds while no command runs. */
-static void warn_of_entries(struct meta_view *view, json_t *warnings)
+static void warn_of_entries(struct meta_view *view, const char *pool, json_t *warnings)
 {
-    static const char *const status[] = {"status", NULL};
-    json_auto_t *entries = NULL, *alone = tsr_need(json_array()), *lacking = tsr_need(json_array());
-    struct troubled only_copy = {.parts = alone}, failed = {.parts = lacking};
-    (void)meta_dir_with(view, DIR_CEPH, "\"error\"", &entries); /* STATE_DAMAGED tells a failure */
-    for (size_t i = 0; i < json_array_size(entries); i++) {
-        const json_t *entry = json_array_get(entries, i);
-        const char *id = json_str_or(entry, "id", "");
-        struct meta_text record;
-        if (json_str(entry, "error") != NULL && meta_image_text(view, id, &record) == 0) {
-            json_auto_t *image = json_parse_members(record.text, record.size, status);
-            note(image_status_in(image, IMAGE_COMPLETE) ? &failed : &only_copy, id, &record);
-        }
-    }
-    warn(warnings, "CEPH_ONLY_COPY", &only_copy, "only the Ceph pool has the data of");
-    warn(warnings, "CEPH_COPY_FAILED", &failed, "the Ceph pool has no usable copy of");
+    struct troubles t = {.pool = pool};
+    note_entries(view, "\"error\"", true, &t);
+    note_entries(view, "\"posted\"", false, &t);
+    warn(warnings, "CEPH_SNAPSHOT_MISSING", &t.missing,
+         "neither the hosts nor the Ceph pool have the data of");
+    warn(warnings, "CEPH_ONLY_COPY", &t.only_copy, "only the Ceph pool has the data of");
+    warn(warnings, "CEPH_COPY_FAILED", &t.failed, "the Ceph pool has no usable copy of");
 }
 
 /* The run of this pool that has ended last, or NULL. Their times sort as text. */
@@ -91,5 +128,5 @@ void ceph_status_add(struct meta_view *view, const char *pool, json_t *status, j
                     "the Ceph pool has %lld RBD image%s that this cluster does not manage", strays,
                     strays == 1 ? "" : "s");
     }
-    warn_of_entries(view, warnings);
+    warn_of_entries(view, pool, warnings);
 }

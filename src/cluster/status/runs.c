@@ -38,6 +38,11 @@ static bool is_duration(const json_t *report, const char *key)
     return json_object_get(report, key) == NULL || (ms >= 0 && ms <= year_ms);
 }
 
+static bool is_flag(const json_t *report, const char *key)
+{
+    return json_object_get(report, key) == NULL || json_is_boolean(json_object_get(report, key));
+}
+
 static bool are_facts(json_t *facts)
 {
     const char *name;
@@ -74,9 +79,8 @@ static int check_report(const json_t *report, struct err *err)
     if (!is_duration(report, "every_ms") || !is_duration(report, "took_ms")) {
         return err_set(err, TSR_EINVAL, "every_ms and took_ms must be between 0 and a year.");
     }
-    const json_t *own_line = json_object_get(report, "own_line");
-    if (own_line != NULL && !json_is_boolean(own_line)) {
-        return err_set(err, TSR_EINVAL, "own_line must be true or false.");
+    if (!is_flag(report, "own_line") || !is_flag(report, "one_line")) {
+        return err_set(err, TSR_EINVAL, "own_line and one_line must be true or false.");
     }
     if (!are_facts(json_object_get(report, "facts"))) {
         return err_set(err, TSR_EINVAL, "facts must be at most %d whole numbers with plain names.",
@@ -100,6 +104,10 @@ static void schedule_id(const json_t *report, char out[ID_TEXT])
     const char *subject = json_str(report, "subject");
     uint8_t digest[32];
     char hex[9];
+    if (json_bool(report, "one_line", false)) {
+        (void)str_copy(out, ID_TEXT, json_str(report, "kind"));
+        return;
+    }
     digest_of(DIGEST_SHA256, subject, strlen(subject), digest);
     hex_encode(digest, 4, hex);
     (void)snprintf(out, ID_TEXT, "%s-%s", json_str(report, "kind"), hex);

@@ -252,6 +252,10 @@
     X(CEPH_NOT_SYNCED, WARNING,                                                                    \
       "ceph_pool is set, but nothing fills the pool, so no image is cloned.",                      \
       "Start the unit tessera-ceph.service on every host.")                                        \
+    X(CEPH_SNAPSHOT_MISSING, WARNING,                                                              \
+      "A direct snapshot was never read back, and the Ceph pool no longer has it. It may have "    \
+      "been all that was left of a shelved server.",                                               \
+      "`tessera ceph list` says what became of it. Put its RBD image back, or delete the image.")  \
     X(CEPH_ONLY_COPY, WARNING,                                                                     \
       "A direct snapshot could not be read back from Ceph, so it has no replicas and no backup. "  \
       "It may be all that is left of a shelved server.",                                           \

@@ -1,6 +1,7 @@
 /* The entries of copies in Ceph, and the changes that are allowed.
  *
- * posted   Nova has made the copy. Until the image has data, it is the only one.
+ * posted   Nova has made the copy. Until the image has data, it is the only one. With `missing`,
+ *          the command has not found it.
  * writing  A command fills a temporary name.
  * ready    A command has found the image's hash in the copy. Only this state needs the hash.
  * failed   The pool has no usable copy.
@@ -121,6 +122,9 @@ static int take_fields(const json_t *body, json_t *entry, struct err *err)
     }
     if (json_bool(body, "refused", false)) {
         json_set_bool(entry, "refused", true);
+    }
+    if (ceph_entry_is(entry, "posted") && json_bool(body, "missing", false)) {
+        json_set_bool(entry, "missing", true);
     }
     bool complete = ceph_entry_is(entry, "posted") || ceph_entry_is(entry, "writing") ||
                     (ceph_entry_is(entry, "failed") && json_str(entry, "error") != NULL) ||

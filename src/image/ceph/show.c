@@ -7,7 +7,7 @@
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 
-enum state { UNSUITABLE, WAITING, WRITING, POSTED, FAILED, READY };
+enum state { UNSUITABLE, WAITING, WRITING, POSTED, MISSING, FAILED, READY };
 
 static bool is_raw(const json_t *image)
 {
@@ -28,16 +28,16 @@ static bool is_of_pool(const struct image_shown *shown, const json_t *entry)
 static enum state state_of(const struct image_shown *shown, const json_t *image,
                            const json_t *entry)
 {
+    /* Once the image has data, only the hash proves that the snapshot has the same. */
+    if (ceph_entry_is(entry, "posted") && !image_status_in(image, IMAGE_COMPLETE)) {
+        return is_of_pool(shown, entry) && !json_bool(entry, "missing", false) ? POSTED : MISSING;
+    }
     if (!is_of_pool(shown, entry)) {
         entry = NULL;
     }
     if (ceph_entry_is(entry, "ready") && image_status_in(image, IMAGE_COMPLETE) &&
         json_equal(json_object_get(entry, "sha512"), json_object_get(image, "os_hash_value"))) {
         return READY;
-    }
-    /* Once the image has data, only the hash proves that the snapshot has the same. */
-    if (ceph_entry_is(entry, "posted") && !image_status_in(image, IMAGE_COMPLETE)) {
-        return POSTED;
     }
     if (!ceph_wants(image)) {
         return UNSUITABLE;
@@ -180,6 +180,15 @@ static json_t *why_unsuitable(const json_t *image)
     return json_string("The image is deactivated.");
 }
 
+static json_t *why_missing(const json_t *entry, const char *error, bool admin)
+{
+    if (json_bool(entry, "missing", false) && error != NULL) {
+        return json_sprintf("The snapshot was never read back, and has left the pool: %s", error);
+    }
+    return json_sprintf("The snapshot was never read back, and was made in another pool%s%s.",
+                        admin ? ", " : "", admin ? json_str_or(entry, "pool", "?") : "");
+}
+
 /* What Ceph has said is for administrators, because it may name what else the pool has. */
 static json_t *why(enum state state, const json_t *image, const json_t *entry, bool admin)
 {
@@ -197,6 +206,8 @@ static json_t *why(enum state state, const json_t *image, const json_t *entry, b
                              : json_sprintf("Only the pool has this snapshot, because it could not "
                                             "be read back: %s",
                                             error);
+    case MISSING:
+        return why_missing(entry, error, admin);
     case FAILED:
         return json_sprintf("The image could not be copied into the pool: %s", error);
     case READY:
@@ -210,9 +221,13 @@ static json_t *why(enum state state, const json_t *image, const json_t *entry, b
 int ceph_explain(const struct image_shown *shown, struct meta_view *view,
                  const struct caller *caller, const json_t *image, json_t **out)
 {
-    static const char *const names[] = {
-        [UNSUITABLE] = "unsuitable", [WAITING] = "waiting", [WRITING] = "writing",
-        [POSTED] = "posted",         [FAILED] = "failed",   [READY] = "ready"};
+    static const char *const names[] = {[UNSUITABLE] = "unsuitable",
+                                        [WAITING] = "waiting",
+                                        [WRITING] = "writing",
+                                        [POSTED] = "posted",
+                                        [MISSING] = "missing",
+                                        [FAILED] = "failed",
+                                        [READY] = "ready"};
     json_auto_t *entry = NULL;
     int rv = ceph_entry_get(view, json_str_or(image, "id", ""), &entry);
     if (rv != 0) {

@@ -217,7 +217,8 @@ int import_request_check(const struct import_request *q, const json_t *image, st
                                                                    : "disk_format");
     }
     if (q->unknown_store != NULL) {
-        return err_set(err, TSR_ECONFLICT, "A store that is named does not exist.");
+        return err_set(err, TSR_ECONFLICT,
+                       "A store that is named does not exist, or is read-only.");
     }
     return 0;
 }

@@ -306,7 +306,9 @@ json_t *notice_with(struct meta *meta, struct loop *loop, json_t *command)
     }
     bool failure = is(change, "import.fail");
     json_t *batch = json_deep_copy(command);
-    for (unsigned n = 0; n < 2 && types[n] != NULL; n++) {
+    /* A snapshot that only Ceph has comes back queued. */
+    bool queued = is(change, "image.undelete") && image_status_in(payload, IMAGE_QUEUED);
+    for (unsigned n = 0; n < (queued ? 1 : 2) && types[n] != NULL; n++) {
         json_t *value =
             json_pack("{s:s, s:I, s:O, s:s*}", "type", types[n], "at", (json_int_t)now_us,
                       "payload", payload, "priority", failure ? "ERROR" : NULL);

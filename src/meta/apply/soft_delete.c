@@ -13,6 +13,16 @@ static int store(struct apply *a, const json_t *old, json_t *next)
     return a->w.error != 0 ? a->w.error : apply_image_store(a, old, next);
 }
 
+/* Whether Nova has made the image's data in Ceph. A purge would remove it there. */
+static bool is_posted(struct apply *a, const char *id)
+{
+    struct key key;
+    json_auto_t *entry = NULL;
+    key_of_dir(&key, dir_kind_name(DIR_CEPH), id);
+    return writeset_get_json(&a->w, DB_DIR, &key, &entry) == 0 &&
+           strcmp(json_str_or(entry, "state", ""), "posted") == 0;
+}
+
 /* An image without data has nothing to bring back, and goes at once. */
 int apply_image_soft_delete(struct apply *a, const json_t *cmd)
 {
@@ -26,13 +36,16 @@ int apply_image_soft_delete(struct apply *a, const json_t *cmd)
     if (rv != 0) {
         return rv;
     }
-    if (!apply_image_is_active(old)) {
-        return apply_image_erase(a, old);
+    if (!apply_image_is_active(old) && !is_posted(a, id)) {
+        return a->w.error != 0 ? a->w.error : apply_image_erase(a, old);
     }
     rv = apply_members(a, id, &members);
     json_auto_t *next = rv == 0 ? apply_copy(a, old) : NULL;
     if (next == NULL) {
         return rv != 0 ? rv : TSR_ENOMEM;
+    }
+    if (!apply_image_is_active(old)) { /* it may be being read back */
+        apply_data_drop(a, next);
     }
     json_int_t at = apply_time(a, json_int(old, "updated_at", 0));
     put_value(a, next, "deleted",

@@ -23,6 +23,7 @@ struct rbd_image {
     const char *data;
     bool snap, is_protected, cloned;
     bool foreign;
+    bool meddled; /* somebody has removed or unprotected its snapshot */
 };
 
 struct image {
@@ -138,6 +139,22 @@ int ceph_rbd_list(const struct ceph_rbd *r, json_t **out, struct err *err)
     for (size_t i = 0; rv == 0 && i < w.made; i++) {
         if (w.pool[i].name[0] != '\0') {
             (void)json_object_set(*out, w.pool[i].name, json_true());
+        }
+    }
+    return rv;
+}
+
+int ceph_rbd_list_protected(const struct ceph_rbd *r, size_t count, json_t **out, struct err *err)
+{
+    (void)r;
+    (void)count;
+    int rv = outcome(step() ? 0 : TSR_EIO, err);
+    *out = rv == 0 ? json_object() : NULL;
+    for (size_t i = 0; rv == 0 && i < w.made; i++) {
+        if (w.pool[i].name[0] != '\0' && w.pool[i].is_protected) {
+            (void)json_object_set_new(
+                *out, w.pool[i].name,
+                json_pack("{s:o,s:i}", "id", json_sprintf("%zu", i), "size", SIZE));
         }
     }
     return rv;
@@ -379,6 +396,7 @@ static bool pass(struct ceph_survey *s)
     struct cli cli = {0};
     struct ceph_rbd r = {.fsid = FSID, .pool = "images"};
     struct err err = {0};
+    s->audit = self == NULL || chance(3);
     if (ceph_catalog_ask(&cli, &s->catalog, &err) != 0 ||
         ceph_survey_take(s, &cli, &r, &err) != 0) {
         return true;
@@ -441,6 +459,10 @@ static void something_happens(struct image *image)
         create(image);
     } else if (offered && chance(2)) {
         there->cloned = !there->cloned;
+    } else if (offered && !there->foreign && !there->cloned && chance(2)) {
+        there->meddled = true;
+        there->is_protected = false;
+        there->snap = there->snap && chance(2);
     } else if (there != NULL && !there->foreign && !there->cloned && image->has_data && chance(3)) {
         there->name[0] = '\0';
     } else if (chance(4)) {
@@ -454,7 +476,8 @@ static void check_offers(void)
     for (struct image *i = w.images; i < w.images + IMAGES; i++) {
         if (in_state(i->entry, "ready") && !is(i, "deleted")) {
             const struct rbd_image *copy = &w.pool[strtol(json_str(i->entry, "rbd_id"), NULL, 10)];
-            rule(copy->data == i->id && copy->is_protected, "half an image is offered");
+            rule(copy->data == i->id && (copy->is_protected || copy->meddled),
+                 "half an image is offered");
             rule(copy->name[0] == '\0' || copy == named(i->id), "it is offered before its rename");
         }
     }
@@ -497,6 +520,17 @@ static void storm(void)
     }
 }
 
+/* While no command runs, because none can guard against a swap between two of its calls. */
+static void replace_a_copy(const struct image *image)
+{
+    struct rbd_image *there = named(image->id);
+    if (there != NULL && is(image, "present") && in_state(image->entry, "ready")) {
+        there->name[0] = '\0';
+        there = make(image->id, "secret");
+        there->snap = there->is_protected = there->foreign = true;
+    }
+}
+
 static void check_the_end(void)
 {
     for (const struct rbd_image *r = w.pool; r < w.pool + w.made; r++) {
@@ -509,7 +543,8 @@ static void check_the_end(void)
         const struct rbd_image *there = named(i->id);
         bool taken = there != NULL && there->foreign;
         rule(!is(i, "deleted") || i->entry == NULL, "an entry is left");
-        rule(!is(i, "present") || (there != NULL && in_state(i->entry, "ready")) ||
+        rule(!is(i, "present") ||
+                 (!taken && there != NULL && there->is_protected && in_state(i->entry, "ready")) ||
                  (taken && in_state(i->entry, "failed")),
              "an image is not in the pool");
         json_decref(i->entry);
@@ -529,6 +564,7 @@ static void crashes_and_two_commands_harm_nothing(void **state)
                            "0000000%u-aaaa-bbbb-cccc-dddddddddddd", i);
         }
         storm();
+        replace_a_copy(&w.images[seed % IMAGES]);
         struct ceph_survey s = {.adopt = w.adopt};
         for (size_t i = 0; i < w.made; i++) {
             w.pool[i].cloned = false;
@@ -587,7 +623,8 @@ static void an_entry_of_another_pool_proves_nothing(void **state)
     json_auto_t *posted =
         json_pack("{s:s,s:s,s:s}", "state", "posted", "image", "present", "pool", "other");
     struct ceph_case c = {.image = queued, .entry = posted, .pool = POOL, .listed = true};
-    check_int(ceph_plan_decide(&c), CEPH_ELSEWHERE);
+    check_int(ceph_plan_decide(&c), CEPH_NOTHING);
+    check_int(ceph_plan_state(&c), CEPH_MISSING);
 }
 
 static void temporary_names_are_no_other_words_for_rbd(void **state)

@@ -79,6 +79,23 @@ static void another_subject_hides_no_failure(void **state)
     check_warning(entries, start_us, "");
 }
 
+static void a_kind_with_one_line_forgets_its_former_subject(void **state)
+{
+    json_auto_t *entries = json_array();
+    json_auto_t *body =
+        json_pack("{s:s,s:s,s:s,s:i,s:s,s:b}", "kind", "ceph", "subject", "typo", "outcome",
+                  "failed", "every_ms", HOUR_MS, "error", "no pool", "one_line", true);
+    (void)state;
+    check_ok(send_json(entries, body, start_us));
+    check_warning(entries, start_us, "RUN_FAILED");
+    json_set_str(body, "subject", "images");
+    json_set_str(body, "outcome", "good");
+    json_object_del(body, "error");
+    check_ok(send_json(entries, body, start_us + 9 * hour_us));
+    check_warning(entries, start_us + 9 * hour_us, "");
+    check_warning(entries, start_us + 11 * hour_us, "RUN_OVERDUE");
+}
+
 static void runs_by_hand_leave_one_entry(void **state)
 {
     json_auto_t *entries = json_array();
@@ -149,6 +166,7 @@ static void bad_reports_are_refused(void **state)
 
 TEST_MAIN(cmocka_unit_test(runs_that_only_start_become_overdue),
           cmocka_unit_test(another_subject_hides_no_failure),
+          cmocka_unit_test(a_kind_with_one_line_forgets_its_former_subject),
           cmocka_unit_test(runs_by_hand_leave_one_entry),
           cmocka_unit_test(a_good_run_counts_only_for_its_subject),
           cmocka_unit_test(a_good_time_belongs_to_its_subject),

@@ -131,7 +131,8 @@ static void the_image_must_be_ready_for_the_method(void **state)
          "Image needs to be in 'queued' state to use m method, it is 'active'."},
         {IMPORT_DIRECT, "'status':'uploading',", NULL,
          "The data of the image is still being staged."},
-        {IMPORT_WEB, "'status':'queued',", "x", "A store that is named does not exist."},
+        {IMPORT_WEB, "'status':'queued',", "x",
+         "A store that is named does not exist, or is read-only."},
     };
     struct err err = {0};
     for (size_t i = 0; i < array_len(rows); i++) {

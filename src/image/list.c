@@ -4,11 +4,14 @@
 
 #include "image/query.h"
 #include "tessera/base/buf.h"
+#include "tessera/base/image_status.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/identity/rules.h"
 #include "tessera/image/ceph.h"
+#include "tessera/image/pieces.h"
 #include "tessera/image/visible.h"
+#include "tessera/meta/uploads.h"
 
 enum {
     STEP_CANDIDATES = 128,  /* a step takes less than a millisecond, ... */
@@ -28,6 +31,9 @@ struct image_listing {
     size_t shown;           /* how many of its images are written */
     struct buf text;
     struct caller caller;
+    bool ruled;   /* the operator's rules decide about each image */
+    bool uploads; /* some image has an upload in pieces, which may be a stream */
+    struct query_unfinished unfinished;
 };
 
 static int id_of(const struct meta_text *record, char id[64])
@@ -84,12 +90,76 @@ static bool marker_hidden(const struct image_listing *l, struct meta_view *view)
            image_visible(view, &l->caller, id) == 0;
 }
 
+/* --- images that a cache uploads -------------------------------------------------------------- */
+
+static bool note_upload(void *arg, const struct meta_text *upload)
+{
+    (void)upload;
+    ((struct image_listing *)arg)->uploads = true;
+    return false;
+}
+
+/* The search spares most records from being read member by member. */
+static bool is_queued(const struct meta_text *record)
+{
+    static const char status[] = "\"status\":\"queued\"";
+    struct json_member m;
+    char name[16];
+    if (memmem(record->text, record->size, status, sizeof(status) - 1) == NULL) {
+        return false;
+    }
+    for (size_t at = 0; json_member_next(record->text, record->size, &at, &m);) {
+        if (json_member_is(&m, "status", 6)) {
+            return json_member_plain(&m, name, sizeof(name)) &&
+                   image_status_find(name) == IMAGE_QUEUED;
+        }
+    }
+    return false;
+}
+
+/* 1, 0, or an error. */
+static int is_streamed(const struct image_listing *l, const struct meta_text *record)
+{
+    char id[64];
+    int rv = id_of(record, id);
+    return rv != 0 ? rv : image_pieces_stream_runs(l->view, id);
+}
+
+/* What the indexes cannot decide: 1, 0, or an error. */
+static int is_wanted(void *arg, struct meta_view *view, const struct meta_text *record)
+{
+    const struct image_listing *l = arg;
+    const struct query_unfinished *u = &l->unfinished;
+    if (u->differ && is_queued(record)) {
+        int streamed = is_streamed(l, record);
+        if (streamed < 0 || !(streamed == 1 ? u->saving : u->queued)) {
+            return streamed < 0 ? streamed : 0;
+        }
+    }
+    return l->ruled ? is_allowed(arg, view, record) : 1;
+}
+
+/* Without any upload, a list does no further work for streams. */
+static int look_for_uploads(struct image_listing *l)
+{
+    int rv = meta_upload_scan(l->view, NULL, note_upload, l);
+    if (rv != 0 && rv != TSR_ECORRUPT) { /* a damaged upload does not keep images from a list */
+        return rv;
+    }
+    l->uploads = l->uploads || rv != 0;
+    return l->uploads ? query_admit_queued(&l->q, &l->unfinished) : 0;
+}
+
 /* --- opening ---------------------------------------------------------------------------------- */
 
 /* Even a page without images checks its marker. */
 static int open_list(struct image_listing *l, struct meta_view *view, const struct caller *caller,
                      struct err *err)
 {
+    int rv = look_for_uploads(l);
+    if (rv != 0) {
+        return rv;
+    }
     l->meta = l->q.meta;
     l->meta.project = caller->project_id[0] != '\0' ? caller->project_id : NULL;
     l->meta.admin = caller_is_admin(caller);
@@ -97,11 +167,10 @@ static int open_list(struct image_listing *l, struct meta_view *view, const stru
     l->meta.public_domain =
         caller->public_in_domain && !l->meta.admin ? l->caller.project_domain_id : NULL;
     l->meta.limit = l->meta.limit > 0 ? l->meta.limit : 1;
-    l->meta.also = has_rules(l) ? is_allowed : NULL;
+    l->ruled = has_rules(l);
+    l->meta.also = l->ruled || l->unfinished.differ ? is_wanted : NULL;
     l->meta.also_arg = l;
-    int rv = l->meta.also != NULL && marker_hidden(l, view)
-                 ? TSR_EINVAL
-                 : meta_list_open(view, &l->meta, &l->list);
+    rv = l->ruled && marker_hidden(l, view) ? TSR_EINVAL : meta_list_open(view, &l->meta, &l->list);
     if (rv == TSR_EINVAL) {
         return err_set(err, rv, "Invalid marker. Image could not be found.");
     }
@@ -165,6 +234,22 @@ static int write_image(struct image_listing *l, const struct meta_text *record,
     return rv != 0 ? rv : ceph_render_seen(face, l->view, &l->caller, id, record, store, &l->text);
 }
 
+static int write_listed(struct image_listing *l, const struct meta_text *record,
+                        const struct image_shown *face, const char *store)
+{
+    int streamed = l->uploads && is_queued(record) ? is_streamed(l, record) : 0;
+    if (streamed <= 0) {
+        return streamed < 0 ? streamed : write_image(l, record, face, store);
+    }
+    json_auto_t *image = json_parse(record->text, record->size);
+    if (image == NULL || json_set_str(image, "status", image_status_name(IMAGE_SAVING)) != 0) {
+        return TSR_ENOMEM;
+    }
+    size_t size = 0;
+    char_auto_t *text = json_text(image, &size);
+    return text == NULL ? TSR_ENOMEM : write_image(l, &(struct meta_text){text, size}, face, store);
+}
+
 /* Writes images until the limit of a step is reached. TSR_EAGAIN: there are more. */
 static int write_images(struct image_listing *l, const struct meta_text *records, size_t count,
                         const struct image_shown *face, const char *store)
@@ -176,7 +261,7 @@ static int write_images(struct image_listing *l, const struct meta_text *records
             return TSR_EAGAIN;
         }
         (void)buf_append_str(out, l->shown == 0 ? "{\"images\":[" : ",");
-        int rv = write_image(l, &records[l->shown++], face, store);
+        int rv = write_listed(l, &records[l->shown++], face, store);
         if (rv != 0) {
             return rv;
         }

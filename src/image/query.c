@@ -8,6 +8,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
 #include "tessera/base/id.h"
+#include "tessera/base/image_status.h"
 #include "tessera/base/str.h"
 
 static bool is(const char *a, const char *b)
@@ -477,6 +478,33 @@ static int parameter(struct query *q, const char *name, const char *value, size_
         return 0;
     }
     return filter(q, name, value, err);
+}
+
+static bool admits(const struct meta_filter *f, enum image_status status)
+{
+    return in_list(f->values, f->value_count, image_status_name(status));
+}
+
+int query_admit_queued(struct query *q, struct query_unfinished *out)
+{
+    *out = (struct query_unfinished){.queued = true, .saving = true};
+    for (size_t i = 0; i < q->filter_count; i++) {
+        struct meta_filter *f = &q->filters[i];
+        if (!is(f->field, "status")) {
+            continue;
+        }
+        bool queued = admits(f, IMAGE_QUEUED), saving = admits(f, IMAGE_SAVING);
+        out->queued = out->queued && queued;
+        out->saving = out->saving && saving;
+        out->differ = out->differ || queued != saving;
+        if (saving && !queued) {
+            f->compare = CMP_IN;
+            if (value_add(f, image_status_name(IMAGE_QUEUED)) != 0) {
+                return TSR_ENOMEM;
+            }
+        }
+    }
+    return 0;
 }
 
 int query_parse(struct query *q, const struct image_param *params, size_t count,

@@ -31,6 +31,16 @@ struct query {
 int query_parse(struct query *q, const struct image_param *params, size_t count,
                 size_t limit_default, size_t limit_max, struct err *err);
 void query_free(struct query *q);
+
+/* Which of the statuses `queued` and `saving` the filters admit. */
+struct query_unfinished {
+    bool queued, saving;
+    bool differ; /* some filter admits only one of them */
+};
+/* A record that is `queued` may be shown as `saving`. This makes the filters that admit `saving`
+ * admit `queued` too, and says what they admitted before. TSR_ENOMEM. */
+int query_admit_queued(struct query *q, struct query_unfinished *out);
+
 /* "/v2/images?..." with every parameter of the request but `marker`, then @marker if not NULL.
  * malloc'ed; NULL when out of memory. */
 char *query_link(const struct image_param *params, size_t count, const char *marker);

@@ -71,6 +71,8 @@ int image_pieces_free(struct meta_view *view, const char *image_id, struct err *
  * must see what they would see during that PUT. This sets the status in the caller's copy of the
  * @record, and returns whether it has. */
 bool image_pieces_show_saving(struct meta_view *view, json_t *record);
+/* Whether a stream stands in for a PUT to the image: 1, 0, or an error of the store. */
+int image_pieces_stream_runs(struct meta_view *view, const char *image_id);
 
 /* --- one piece ------------------------------------------------------------------------------ */
 

@@ -196,13 +196,19 @@ int image_pieces_free(struct meta_view *view, const char *image_id, struct err *
     return rv == TSR_ENOENT ? 0 : rv;
 }
 
+int image_pieces_stream_runs(struct meta_view *view, const char *image_id)
+{
+    struct pieces_upload u;
+    int rv = pieces_of_image(view, image_id, &u);
+    bool runs = u.streamed && (u.state == PIECES_UPLOADING || u.state == PIECES_CHECKING);
+    pieces_release(&u);
+    return rv == 0 || rv == TSR_ENOENT || rv == TSR_ECORRUPT ? runs : rv;
+}
+
 bool image_pieces_show_saving(struct meta_view *view, json_t *record)
 {
-    struct pieces_upload u = {0};
     bool runs = image_status_in(record, IMAGE_QUEUED) &&
-                pieces_of_image(view, json_str_or(record, "id", ""), &u) == 0 && u.streamed &&
-                (u.state == PIECES_UPLOADING || u.state == PIECES_CHECKING);
-    pieces_release(&u);
+                image_pieces_stream_runs(view, json_str_or(record, "id", "")) == 1;
     if (runs) {
         json_set_str(record, "status", image_status_name(IMAGE_SAVING));
     }

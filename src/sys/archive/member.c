@@ -15,6 +15,7 @@
 #define DIGITS "0123456789"
 
 enum { SECTOR = 512, PEEK = 68 << 10, CHUNK_DIGITS = 9 };
+enum { FIRMWARE_MAX = 64 << 20 }; /* the flash of an ARM machine */
 
 static const char *const packed_endings[] = {".gz", ".xz", ".zst", ".bz2", ".lz4",
                                              ".lz", ".7z", ".zip", NULL};
@@ -61,19 +62,41 @@ bool member_is_disk_name(const char *path, size_t size)
 }
 
 /* Firmware is often named .bin, and has no mark of its own. */
+static bool is_firmware_name(const char *base)
+{
+    static const char *const words[] = {"bios",  "uefi",   "firmware", "flash",
+                                        "nvram", "u-boot", "vars"};
+    for (size_t n = 0; n < array_len(words); n++) {
+        if (strcasestr(base, words[n]) != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static bool is_nondescript(const char *base)
 {
     static const char *const endings[] = {".bin",  ".dat",   ".data", ".disk",
                                           ".dump", ".image", ".vol",  NULL};
-    static const char *const firmware[] = {"bios",  "uefi",   "firmware", "flash",
-                                           "nvram", "u-boot", "vars"};
-    for (size_t n = 0; n < array_len(firmware); n++) {
-        if (strcasestr(base, firmware[n]) != NULL) {
-            return false;
-        }
-    }
     size_t size = without_any(base, without(base, strlen(base), packed_endings), DIGITS ".");
-    return memchr(base, '.', size) == NULL || without(base, size, endings) < size;
+    return !is_firmware_name(base) &&
+           (memchr(base, '.', size) == NULL || without(base, size, endings) < size);
+}
+
+/* Firmware, the saved state of a machine, packages, databases and documents. */
+static uint64_t explained_size(const char *base)
+{
+    static const char *const endings[] = {
+        ".fd",  ".rom", ".nvram", ".efi", ".vmem", ".vmss", ".vmsn", ".vswp", ".vmgs",   ".vmrs",
+        ".sav", ".mem", ".rpm",   ".msi", ".exe",  ".dll",  ".tar",  ".db",   ".sqlite", ".pdf",
+        ".doc", ".xls", ".ppt",   ".png", ".jpg",  ".bmp",  ".mp4",  NULL};
+    size_t size = without(base, strlen(base), packed_endings);
+    bool boots = strcasestr(base, "vmlinu") != NULL || strcasestr(base, "initrd") != NULL ||
+                 strcasestr(base, "initramfs") != NULL;
+    if (boots || without(base, size, endings) < size) {
+        return UINT64_MAX;
+    }
+    return is_firmware_name(base) ? FIRMWARE_MAX : 0;
 }
 
 /* split(1) counts aa, ab and so on. */
@@ -204,6 +227,16 @@ static bool is_any_text(const uint8_t *head, size_t size)
     return memmem(head, size, "\0\0\0", 3) == NULL;
 }
 
+static bool is_text_throughout(const uint8_t *head, size_t size)
+{
+    for (size_t at = 0; at < size; at += SECTOR) {
+        if (!is_any_text(head + at, size - at)) {
+            return false;
+        }
+    }
+    return size > 0;
+}
+
 static bool has_digits_of_a_sum(const uint8_t *head, size_t size)
 {
     size_t run = 0, shortest = sums_digits(SUM_MD5);
@@ -240,6 +273,7 @@ static int look_at(struct member *m, const char *base, const uint8_t *head, size
     m->is = m->is != NULL || strcmp(format, "raw") != 0 ? m->is : inspect_packing(head, size);
     m->iso = strcmp(format, "iso") == 0;
     m->text = size > 0 && inspect_is_text(head, size < SECTOR ? size : SECTOR);
+    m->explained = is_text_throughout(head, size) ? UINT64_MAX : explained_size(base);
     m->disk_head = strcmp(format, "raw") != 0 || (m->is == NULL && is_volume(head, size));
     bool has_data = has(head, size, 0, "KDMV", 4) || has(head, size, 0, "COWD", 4);
     if (strcmp(format, "vmdk") == 0 && !has_data) {

@@ -38,6 +38,7 @@ struct member {
     bool note;        /* a small text that may have checksums, although its name does not say so */
     bool nondescript; /* its name does not say what it is, as disk1 and data.bin do not */
     bool xva;         /* it belongs to an export of XenServer */
+    uint64_t explained; /* up to this size, its name or its text says that it is no disk */
     uint64_t size;
     unsigned changes; /* how often a byte differs from the one before, up to MEMBER_CHANGES */
     struct sums sums;

@@ -4,7 +4,7 @@
 
 #include "tessera/base/str.h"
 
-enum { SECTOR = 512, DISK_MIN = 64 << 10 };
+enum { SECTOR = 512, DISK_MIN = 64 << 10, LARGE = 2 << 20 };
 
 /* What the end of the archive has shown of its disk. */
 struct outcome {
@@ -180,6 +180,13 @@ static bool may_be_raw_disk(const struct member *disk, const struct member *m)
                                          : m->size >= DISK_MIN && m->size % SECTOR == 0;
 }
 
+/* Where no descriptor names the disk, a large file counts as one unless it is of a known kind. */
+static bool is_large_stranger(const struct contents *c, const struct member *m)
+{
+    return c->ovf.disk == NULL && m->size >= LARGE && m->size > m->explained && !is_floppy(m) &&
+           (m->compression != UNPACK_NONE || m->size % SECTOR == 0);
+}
+
 /* Another file may be a second disk, a newer version of the disk, or the rest of it. */
 static int check_neighbor(const struct contents *c, const struct outcome *o, const struct member *m,
                           struct err *err)
@@ -201,7 +208,7 @@ static int check_neighbor(const struct contents *c, const struct outcome *o, con
     if (m->family == disk->family || (o->cut_short && !m->text)) {
         return refuse_split(m, err);
     }
-    return may_be_raw_disk(disk, m)
+    return may_be_raw_disk(disk, m) || is_large_stranger(c, m)
                ? contents_refuse(
                      err, "%s may be a second disk beside %s. Unpack it, and upload the disk",
                      m->name.shown, disk->name.shown)

@@ -12,6 +12,7 @@ import lib
 import test_ansible
 import test_backup_service
 import test_ceph_service
+import test_mirror_role
 import test_volumes_service
 
 LONG_ONLY = True
@@ -56,9 +57,9 @@ def first_day(results, hosts):
                        "tessera_accepted_warnings": ["FSYNC_SLOW", "HOST_SLOW", "DISK_NEARFULL", "LEADER_FLAPPING"],
                        "tessera_settings": {"replicas": 2, "data_dir": "/srv/images", "log_file": "/srv/log/tesserad.log", "group": "adm"}}
     defaults = pathlib.Path(test_ansible.FOLDER, "roles", "tessera", "defaults", "main.yml").read_text(encoding="utf-8")
-    results.equal("this test, backup_service, ceph_service or volumes_service changes each variable", set(re.findall(r"^\w+", defaults, re.MULTILINE)) -
+    results.equal("this test, backup_service, ceph_service, mirror_role or volumes_service changes each variable", set(re.findall(r"^\w+", defaults, re.MULTILINE)) -
                   {"tessera_role", *hosts.variables, *one.variables, *two.variables, *test_volumes_service.variables({}, ""), *test_backup_service.VARIABLES,
-                   *test_ceph_service.variables("", "", "")}, set())
+                   *test_ceph_service.variables("", "", ""), *test_mirror_role.variables("")}, set())
     plays(results, hosts, "the first run succeeds")
     seen = views(hosts)
     results.equal("there is one cluster", len({view["cluster_id"] for view in seen}), 1)

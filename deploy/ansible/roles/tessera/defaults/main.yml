@@ -22,6 +22,13 @@ tessera_backup_options: ""
 # When the backup runs, as OnCalendar of systemd, and the interval that this gives.
 tessera_backup_calendar: "03:00"
 tessera_backup_every: 24h
+# The cluster whose images this one mirrors, as an entry of clouds.yaml. Set it for one host. Empty: the role sets up no mirror.
+tessera_mirror_source: {}
+# The text of the source's CA certificate. Empty: the entry says whom to trust.
+tessera_mirror_ca: ""
+# The pause between two runs, such as 5min or 1h, and further options of the command, such as --tag golden.
+tessera_mirror_every: 5min
+tessera_mirror_options: ""
 # The Ceph pool in which Nova and Cinder clone images, as FSID/POOL. It becomes the setting ceph_pool, which earlier versions
 # refuse: upgrade all hosts to 0.4.0 in one run, and set it in the next. Empty: the role sets up nothing for Ceph.
 tessera_ceph_pool: ""

@@ -36,6 +36,10 @@
   ansible.builtin.include_tasks: backup.yml
   when: tessera_backup_directory | length > 0
 
+- name: Set up the mirror of another site
+  ansible.builtin.include_tasks: mirror.yml
+  when: tessera_mirror_source | length > 0
+
 - name: Set up the copies in Ceph
   ansible.builtin.include_tasks: ceph.yml
   when: tessera_ceph_pool | length > 0

@@ -20,6 +20,8 @@ tessera_ceph_setting: "{{ {'ceph_pool': tessera_ceph_pool} if tessera_ceph_pool 
 tessera_ceph_conf_file: "/etc/ceph/{{ 'tessera' if tessera_ceph_conf else 'ceph' }}.conf"
 tessera_ceph_keyring_file: /etc/ceph/ceph.client.{{ tessera_ceph_user }}.keyring
 tessera_ceph_options: [--ceph-conf, "{{ tessera_ceph_conf_file }}", --ceph-user, "{{ tessera_ceph_user }}", --keyring, "{{ tessera_ceph_keyring_file }}"]
+tessera_mirror_ca_file: /etc/tessera/source-ca.pem
+tessera_wanted_mirror: "{{ tessera_mirror_source | combine({'cacert': tessera_mirror_ca_file} if tessera_mirror_ca else {}) }}"
 tessera_tries: "{{ [tessera_patience | int // 2, 1] | max }}"
 
 # Both managers keep the written settings when a package brings its own.

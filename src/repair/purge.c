@@ -6,7 +6,9 @@
  *
  * An entry also goes if no host refers to it, provided that the hosts which answered have a replica
  * of every image between them. Then no image has that chunk, and a host that is down delays
- * nothing. All other entries stay, and a host that lacks one fetches it from here. */
+ * nothing. That needs all disks of this host, because one that is away may have manifests that the
+ * log has forgotten, whose chunks are spread over the others. All other entries stay, and a host
+ * that lacks one fetches it from here. */
 #include "repair/private.h"
 
 #include <stdlib.h>
@@ -126,7 +128,7 @@ static void purge_batch(struct purge *p)
     size_t count = 0;
     for (size_t i = 0; i < p->count; i++) {
         bool goes = p->states[i] == ENTRY_ELSEWHERE ||
-                    (p->states[i] == ENTRY_UNUSED && p->coverage == COVERAGE_ALL);
+                    (p->states[i] == ENTRY_UNUSED && p->coverage == COVERAGE_ALL && !p->unsure[0]);
         chunks_trash_mark(chunks, &p->entries[i], 1, !goes);
         if (goes) {
             p->asked[count++] = p->entries[i];

@@ -189,6 +189,10 @@ def after_a_restore(site, results):
     results.check("a restore starts the delay again", after["deleted_at"] == before["deleted_at"] and after["purge_at"] > before["purge_at"])
     one.must("image", "undelete", image[0])
     results.check("and the image comes back", one.serves(image))
+    one.must("image", "delete", image[0])
+    next(one.data.glob("blobs/chunks/*/*")).write_bytes(b"rotten")
+    code, said = one.command("image", "verify", "--all")
+    results.check("a verification of all images finds damage in a deleted one", code == 1 and image[0] in said, said)
 
 
 def after_the_loss_of_all_hosts(site, results):

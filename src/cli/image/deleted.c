@@ -8,6 +8,7 @@
 #include "cli/image/project.h"
 #include "cli/terminal/table.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/image_status.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
@@ -34,6 +35,21 @@ int deleted_read_all(struct cli *cli, json_t *entries)
         (void)json_array_append(entries, sorted[i]);
     }
     free(sorted);
+    return rv;
+}
+
+int deleted_each(struct cli *cli, int (*fn)(struct cli *cli, const json_t *image, void *arg),
+                 void *arg)
+{
+    json_auto_t *entries = json_array();
+    if (cli_try(cli, "GET", list_path, NULL, NULL) == 404) {
+        return CLI_OK;
+    }
+    int rv = images_read_pages(cli, list_path, "deleted_images", entries);
+    for (size_t i = 0; rv == CLI_OK && i < json_array_size(entries); i++) {
+        const json_t *image = json_obj(json_array_get(entries, i), "image");
+        rv = image_status_in(image, IMAGE_COMPLETE) ? fn(cli, image, arg) : CLI_OK;
+    }
     return rv;
 }
 

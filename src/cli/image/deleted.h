@@ -7,6 +7,10 @@
 
 /* Appends {image, deleted_at, purge_at} for each of them to @entries, the last deleted first. */
 int deleted_read_all(struct cli *cli, json_t *entries);
+/* Calls @fn for each of them that has data, until it fails. A cluster of an older version has none.
+ */
+int deleted_each(struct cli *cli, int (*fn)(struct cli *cli, const json_t *image, void *arg),
+                 void *arg);
 /* Reads the one with this id, name, or start or end of an id. */
 int deleted_read(struct cli *cli, const char *word, json_t **image_out);
 /* Whether the user sees one with this id. Prints nothing. */

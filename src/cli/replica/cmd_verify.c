@@ -7,6 +7,7 @@
 #include <sys/random.h>
 #include <unistd.h>
 
+#include "cli/image/deleted.h"
 #include "cli/cli.h"
 #include "cli/terminal/interrupt.h"
 #include "cli/terminal/meter.h"
@@ -125,11 +126,11 @@ static int64_t verify_replica(struct cli *cli, struct verify *v, const char *id,
     return damaged;
 }
 
-/* Whether somebody has deleted the image since it was listed. */
+/* Whether the image has been deleted for good since it was listed. */
 static bool is_deleted(struct cli *cli, const char *id)
 {
     char path[600];
-    (void)snprintf(path, sizeof(path), "/v2/images/%.255s", id);
+    (void)snprintf(path, sizeof(path), "/v1/images/%.255s/replicas", id);
     return cli_try(cli, "GET", path, NULL, NULL) == 404;
 }
 
@@ -434,14 +435,21 @@ static void tell(const struct verify *v, unsigned left)
     }
 }
 
+static int each_image(struct cli *cli, int (*fn)(struct cli *cli, const json_t *image, void *arg),
+                      struct verify *v)
+{
+    int rv = cli_each_image(cli, fn, v);
+    return rv != CLI_OK ? rv : deleted_each(cli, fn, v);
+}
+
 /* Verifies all images, or those behind one. It can take days, so it can be continued. */
 static int verify_all(struct cli *cli, struct verify *v)
 {
     const char *after = v->after;
-    int rv = cli_each_image(cli, add_size, v);
+    int rv = each_image(cli, add_size, v);
     v->after = after;
     interrupt_catch();
-    rv = rv == CLI_OK ? cli_each_image(cli, verify_image, v) : rv;
+    rv = rv == CLI_OK ? each_image(cli, verify_image, v) : rv;
     if (rv == CLI_OK && v->after != NULL) {
         (void)fprintf(stderr, "tessera: there is no image %s to continue after\n", after);
         return CLI_REFUSED;

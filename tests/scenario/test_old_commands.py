@@ -83,9 +83,9 @@ def second_release(o, image, folder):
                   "config list", "config set repair_mib_per_second 500", "config get replicas", "status --check", "scrub start", "scrub status",
                   "orphans", "orphans --remove --yes", "host maintenance host2 on", "host maintenance host2 off", "image list --wrong-format",
                   "image locate IMAGE", "image verify IMAGE", "image verify --all --quick", "image set-replicas IMAGE default"):
-        if words == "scrub status":  # a pass that still runs has other fields than one that has ended
-            assert lib.wait_until(lambda: not re.search('"(now|asked|scrub_percent)"', o.run(["scrub", "status", "-o", "json"])[1]), 60, 0.5)
         o.does(words, *words.replace("IMAGE", image).split())
+        if words == "scrub status":  # a pass that still runs has other fields than one that has ended
+            assert lib.wait_until(lambda: not re.search('"(now|asked|scrub_percent)"', json.dumps(o.does("scrub status", "scrub", "status"))), 60, 0.5)
     os.mkdir(f"{folder}/backups")
     o.does("backup create", "backup", "create", f"{folder}/backups", "--keep", "1")
     o.does("image export", "image", "export", image, f"{folder}/export", text=False)

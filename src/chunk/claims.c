@@ -94,12 +94,8 @@ int claims_take_over(struct index *ix, const struct chunk_id *manifest, const st
     struct chunk_claim *claims = NULL;
     size_t count = 0;
     int rv = list(ix, manifest, &claims, &count);
-    bool closed = count == 0;
-    for (size_t i = 0; i < count; i++) {
-        closed = closed || claims[i].kind == CLAIM_REMOVED;
-    }
     free(claims);
-    for (size_t i = 0; rv == 0 && !closed && i < on_disks->size / sizeof(*found); i++) {
+    for (size_t i = 0; rv == 0 && count > 0 && i < on_disks->size / sizeof(*found); i++) {
         uint8_t key[KEY_MAX];
         struct kv_val val;
         rv = kv_get(ix->kv, ix->txn, DB_CLAIM, key_of(manifest, &found[i], key), &val);
@@ -270,14 +266,15 @@ static int change_step(struct chunk_req *req, void *txn)
         change->to_disks = false; /* it was dropped meanwhile */
         return 0;
     }
+    /* These come first, because a manifest without claims takes none over. */
+    for (size_t i = 0; rv == 0 && i < change->added_count; i++) {
+        rv = claims_add(&ix, &change->manifest, &change->added[i]);
+    }
     if (rv == 0) {
         rv = claims_take_over(&ix, &change->manifest, &change->on_disks, &change->found_more);
     }
     for (size_t i = 0; rv == 0 && i < change->removed_count; i++) {
         rv = remove_claim(&ix, &change->manifest, &change->removed[i]);
-    }
-    for (size_t i = 0; rv == 0 && i < change->added_count; i++) {
-        rv = claims_add(&ix, &change->manifest, &change->added[i]);
     }
     req->chunks->sync_wanted = true;
     return rv == 0 && change->to_disks ? list_for_disks(&ix, change) : rv;
@@ -318,12 +315,8 @@ void claims_change(struct chunks *c, struct chunk_claims_change *req)
 {
     req->on_disks = (struct buf){0};
     req->found_more = false;
-    if (!claims_change_begin(c, req)) {
-        return;
-    }
-    if (req->to_disks) {
+    req->to_disks = true;
+    if (claims_change_begin(c, req)) {
         disk_step(&req->base, read_run);
-    } else {
-        index_step(&req->base, change_step, change_then);
     }
 }

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "chunk/chunks.h"
+#include "chunk/claim_files.h"
 #include "tessera/base/buf.h"
 
 /* --- listing -------------------------------------------------------------------------------- */
@@ -146,6 +147,10 @@ static void remove_run(struct work *work)
                                        r->written_before_us);
         r->chunk_count =
             keep_older(req->chunks, CHUNK_DATA, r->chunks, r->chunk_count, r->written_before_us);
+    }
+    /* A claim that the disks have afterwards is one that the operator has not seen. */
+    for (size_t i = 0; i < r->manifest_count; i++) {
+        claim_files_remove(req->chunks, &r->manifests[i]);
     }
     index_step(req, remove_step, req_finish_then);
 }

@@ -91,7 +91,8 @@ static void unreadable(struct image_recovery *r, int status)
         fail(r, TSR_EGONE, "A part of the data is missing or damaged on every host.");
     } else {
         fail(r, TSR_EUNAVAILABLE,
-             "A part of the data is on no host that answers. Start the hosts that are down.");
+             "A part of the data is on no host that answers. "
+             "Start the hosts that are down, and mount the disks that are missing.");
     }
 }
 

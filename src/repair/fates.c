@@ -52,7 +52,6 @@ static void settle(struct replicator *r, const struct chunk_id *id, struct reaso
         .removed_count = reason->removed.size / sizeof(struct chunk_claim),
         .added = (const struct chunk_claim *)(void *)reason->added.data,
         .added_count = reason->added.size / sizeof(struct chunk_claim),
-        .to_disks = reason->to_disks,
     };
     r->busy++;
     r->settling++;

@@ -239,8 +239,6 @@ static int plan_change(struct inquiry *q, const struct chunk_claim *claims, cons
             (void)buf_append(&out->added, &q->images[i], sizeof(q->images[i]));
         }
     }
-    /* After an upgrade all manifests get their first claims, and the disks are spared that. */
-    out->to_disks = count > 0;
     return out->removed.failed || out->added.failed ? TSR_ENOMEM : 0;
 }
 

@@ -5,6 +5,7 @@ import json
 import lib
 import machines
 import remedy
+import test_reasons
 
 ONE_COPY = {"replicas": 1, "write_replicas": 1}
 
@@ -50,6 +51,25 @@ def kept_by_the_drain(site, results):
     two.stop()
     remedy.follow(site, results, "If it stays away", said, "host1")
     results.check("the host is gone, and its data is not", list(one.hosts()) == ["host1"] and one.serves(known) and serves_data(one, sole))
+
+
+def on_a_witness(site, results):
+    """The backup is from before the witness became an image host."""
+    one, two = site.cluster(2, **ONE_COPY)
+    three = site.machine(**ONE_COPY).start()
+    three.join(one, "--role", "witness")
+    backup = one.backup("backup", "--with-secrets")
+    one.must("host", "role", "host3", "image")
+    machines.settle(one, two, three)
+    sole = test_reasons.put_on(three, bytes(lib.Body(3, 100_000)))
+    for host in (one, two, three):
+        host.reset().start()
+    one.must("restore", backup)
+    two.join(one), three.join(one)
+    lib.wait_for(lambda: test_reasons.noted(site.named(one.status()["leader"])), 60, 0.2)
+    code, said = one.command("host", "remove", "host3", "--force", "--yes")
+    results.check("a witness with orphans is not removed", one.hosts()["host3"]["roles"][0] != "image" and code == 3 and "data of 1 image" in said, said)
+    results.check("and they can be recovered", test_reasons.recovers(one, sole[1]))
 
 
 def kept_by_the_refusal(site, results):
@@ -103,5 +123,5 @@ def moved_since_the_backup(site, results):
 
 
 if __name__ == "__main__":
-    raise SystemExit(machines.run("guards of orphans", kept_by_the_drain,
+    raise SystemExit(machines.run("guards of orphans", kept_by_the_drain, on_a_witness,
                                   *([kept_by_the_refusal, given_up, given_up_before_a_stop, doubtful_copies, moved_since_the_backup] if lib.LONG else [])))

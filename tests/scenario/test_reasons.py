@@ -74,8 +74,7 @@ def rolled_back_data_dir(site, results):
     shutil.copytree(host.stop().data, f"{site.dir}/snapshot")
     host.start().ready()
     newer = [host.upload(2), put(host, again[1]), put(host, known[1])]
-    shutil.rmtree(host.stop().data)
-    shutil.copytree(f"{site.dir}/snapshot", host.data)
+    roll_back(host, f"{site.dir}/snapshot")
     host.start().ready()
     host.call("DELETE", f"/v2/images/{known[0]}")
     collects(host, disk)
@@ -116,6 +115,66 @@ def disk_comes_later(site, results):
     results.check("the disk's data is an orphan when it returns", lib.wait_until(lambda: orphans(host)[0]["count"] == 1, 60, 0.2))
     collects(host, disk)
     results.equal("and is kept", on_disk(disk, data, "chunks/*/*"), digests(data))
+
+
+def roll_back(host, snapshot):
+    shutil.rmtree(host.stop().data)
+    shutil.copytree(snapshot, host.data)
+
+
+def recovers(host, data):
+    image = host.must("orphans", "--recover").split()[0]
+    return host.call("GET", f"/v2/images/{image}/file").data == data
+
+
+def deletion_while_a_disk_is_away(site, results):
+    host, = site.cluster(1, **ONE)
+    disk = add_disk(site, host, "disk", drain=False)
+    older = put(host, bytes(lib.Body(1, 20 * CHUNK)))
+    shutil.copytree(host.stop().data, f"{site.dir}/snapshot")
+    host.start().ready()
+    _, newer = put(host, older[1] + bytes(lib.Body(2, 20 * CHUNK)))
+    shutil.copytree(host.data / "blobs/chunks", f"{site.dir}/snapshot/blobs/chunks", dirs_exist_ok=True)  # only the newer manifest is forgotten
+    roll_back(host, f"{site.dir}/snapshot")
+    disk.rename(f"{site.dir}/away")
+    host.start().ready()
+    host.call("DELETE", f"/v2/images/{older[0]}")
+    lib.wait_for(lambda: not on_disk(host.data, older[1], "chunks/*/*"), 60, 0.2)
+    results.check("nothing leaves the trash while a disk is away", not lib.wait_until(lambda: not on_disk(host.data, older[1]), 5, 0.2))
+    pathlib.Path(site.dir, "away").rename(disk)
+    lib.wait_for(lambda: orphans(host)[0]["count"] == 1, 60, 0.2)
+    results.check("so the forgotten image on that disk still has the chunks that it shares", recovers(host, newer))
+
+
+def data_without_claims(site, results):
+    """As an earlier release has left it."""
+    host, = site.cluster(1, **ONE)
+    known, backup = host.upload(1), host.backup("backup")
+    twin, _ = put(host, known[1])
+    for folder in (host.stop().data / "index", host.data / "blobs/claims"):
+        shutil.rmtree(folder)
+    host.start().ready()
+    results.check("old data gets its claims on the disk", lib.wait_until(
+        lambda: any(twin in path.read_text(encoding="utf-8") for path in host.data.glob("blobs/claims/" + "?" * 64)), 60, 0.2))
+    host.reset().start().must("restore", backup)
+    host.call("DELETE", f"/v2/images/{known[0]}")
+    results.check("so a twin that a restore has forgotten is an orphan", lib.wait_until(lambda: noted(host), 30, 0.2) and recovers(host, known[1]))
+
+
+def removal_returns_with_a_rollback(site, results):
+    host, = site.cluster(1, **ONE)
+    disk = add_disk(site, host, "disk")
+    backup, (_, data) = host.backup("backup"), host.upload(1)
+    host.reset().start().must("restore", backup)
+    host.must("orphans", "--remove", "--yes")
+    shutil.copytree(host.stop().data, f"{site.dir}/snapshot")
+    host.start().ready()
+    lib.wait_for(lambda: not on_disk(disk, data), 60, 0.2)
+    image, _ = put(host, data)
+    lib.wait_for(lambda: any(image in path.read_text(encoding="utf-8") for path in disk.glob("claims/" + "?" * 64)), 60, 0.2)
+    roll_back(host, f"{site.dir}/snapshot")
+    host.start().ready()
+    results.check("a removal does not cover a later image with the same data", lib.wait_until(lambda: noted(host), 30, 0.2) and recovers(host, data))
 
 
 def put_on(host, data):
@@ -184,5 +243,5 @@ def ordinary_life(site, results):
 
 
 if __name__ == "__main__":
-    raise SystemExit(machines.run("reasons", rolled_back_data_dir, removal_is_undone, disk_comes_later, damaged_manifest_on_an_adopted_disk,
-                                  shared_chunk, ordinary_life))
+    raise SystemExit(machines.run("reasons", rolled_back_data_dir, removal_is_undone, disk_comes_later, deletion_while_a_disk_is_away,
+                                  data_without_claims, removal_returns_with_a_rollback, damaged_manifest_on_an_adopted_disk, shared_chunk, ordinary_life))

@@ -15,16 +15,17 @@
 int claims_read(struct chunks *c, const struct chunk_id *manifest, struct chunk_claim **out,
                 size_t *count_out);
 
-/* Removes some claims and then adds others. Claims that a seal has added meanwhile stay. */
+/* Adds some claims and removes others. Claims that a seal has added meanwhile stay. The disks then
+ * get a copy of all claims of images, forgotten ones too. */
 struct chunk_claims_change {
     CHUNK_REQ_FIELDS(chunk_claims_change);
     struct chunk_id manifest;
     const struct chunk_claim *removed, *added;
     size_t removed_count, added_count;
-    bool to_disks; /* the disks then get a copy of all claims of images, forgotten ones too */
     /* out */
     bool found_more; /* the disks had claims that the index did not know */
     /* private */
+    bool to_disks;
     struct buf on_disks;
 };
 void claims_change(struct chunks *c, struct chunk_claims_change *req);

@@ -35,7 +35,6 @@ struct reason {
     enum fate fate;
     /* Arrays of struct chunk_claim: the change after which the claims name the present images. */
     struct buf removed, added;
-    bool to_disks;  /* the disks shall note that change too */
     bool forgotten; /* it is in use, but also has a claim that the log does not explain */
 };
 /* After 0 the caller frees @out. */

@@ -12,6 +12,7 @@
 #include "cli/replica/commands.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
+#include "tessera/base/hosts.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 
@@ -116,6 +117,19 @@ static void ask_host(struct survey *s, const char *host, int64_t id)
     json_decref(answer);
 }
 
+/* A restore can make a witness of a host that has image data. */
+static bool witness_has_orphans(struct cli *cli, const char *host)
+{
+    char path[900];
+    char_auto_t *name = cli_encode(host);
+    json_auto_t *answer = NULL;
+    (void)snprintf(path, sizeof(path), "/v1/hosts/%.765s/orphans", name);
+    return cli_try(cli, "GET", path, NULL, &answer) == 200 &&
+           json_int(answer, "count", 0) + json_int(answer, "pieces", 0) +
+                   json_int(answer, "chunks", 0) >
+               0;
+}
+
 static int ask_hosts(struct survey *s)
 {
     json_auto_t *answer = NULL;
@@ -124,8 +138,10 @@ static int ask_hosts(struct survey *s)
     int rv = cli_call(s->cli, "GET", "/v1/hosts", NULL, &answer);
     json_array_foreach(json_arr(rv == CLI_OK ? answer : NULL, "hosts"), i, host)
     {
-        if (cmd_scrub_host_has_images(host)) {
-            ask_host(s, json_str_or(host, "name", "?"), json_int(host, "id", 0));
+        const char *name = json_str_or(host, "name", "?");
+        if (cmd_scrub_host_has_images(host) ||
+            (!hosts_down_or_left(host) && witness_has_orphans(s->cli, name))) {
+            ask_host(s, name, json_int(host, "id", 0));
         }
     }
     return rv;

@@ -115,10 +115,12 @@ int guard_orphans_step(struct guard_check *k)
     for (; o->subject < k->subjects.count; next_subject(o)) {
         uint64_t host = k->subjects.ids[o->subject];
         int at = guard_host_index(k->hosts, k->host_count, host);
-        if (at < 0 || (k->idle & guard_bit(o->subject)) != 0) {
+        /* A restore can make a witness of a host that has image data. */
+        bool stores = at >= 0 || health_report(k->c, host)->orphans > 0;
+        if (!stores || (k->idle & guard_bit(o->subject)) != 0) {
             continue;
         }
-        if (!k->hosts[at].readable) {
+        if (at >= 0 ? !k->hosts[at].readable : !health_fresh(k->c, host)) {
             note_unseen(k);
             continue;
         }

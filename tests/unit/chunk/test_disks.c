@@ -291,8 +291,7 @@ static void claims_follow_their_manifest_to_a_new_disk(void **state)
     struct chunk_claim claim = {.kind = CLAIM_IMAGE,
                                 .name = "82929ede-c6a0-451f-83c4-b2873e733414"};
     store_image(1);
-    struct chunk_claims_change note = {
-        .manifest = image, .added = &claim, .added_count = 1, .to_disks = true};
+    struct chunk_claims_change note = {.manifest = image, .added = &claim, .added_count = 1};
     check_ok(wait_call(&e, claims_change, &note));
     check_ok(change(DISK_ADD, "/d1"));
     settle();

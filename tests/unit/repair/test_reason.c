@@ -1,5 +1,6 @@
 /* A host deletes data only for a reason, whatever happens to the log. One host gets seeded uploads
  * of a few contents, so the same bytes return, and its log is rolled back to any earlier state. */
+#include "chunk/chunks.h"
 #include "replicas.h"
 #include "tessera/base/log.h"
 #include "tessera/chunk/orphans.h"
@@ -203,13 +204,13 @@ static void an_older_ending_does_not_cover_the_same_bytes_again(void **state)
 /* Only the disk then knows whose data it is, as after `host reset`. */
 static void stops_and_loses_claims(const struct chunk_id *manifest)
 {
-    struct chunk_claims_change forget = {.manifest = *manifest};
-    struct chunk_claim *claims;
+    struct chunks *chunks = w.c.envs[1].chunks;
+    struct kv_txn *txn;
     stops(1);
-    check_ok(claims_read(w.c.envs[1].chunks, manifest, &claims, &forget.removed_count));
-    forget.removed = claims;
-    check_ok(wait_call(&w.c.envs[1], claims_change, &forget));
-    free(claims);
+    check_ok(kv_begin(chunks->index, true, &txn));
+    struct index ix = index_of(chunks, txn);
+    check_ok(claims_clear(&ix, manifest));
+    check_ok(kv_commit(chunks->index, txn));
 }
 
 static void the_disk_remembers_a_forgotten_image_when_its_bytes_come_again(void **state)

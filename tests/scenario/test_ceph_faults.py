@@ -12,6 +12,7 @@ import lib
 import machines
 import real_ceph
 import test_ceph
+import test_rollback
 from ceph_sync import HOLD, HOLD_AFTER, KILL_AFTER, KILL_BEFORE, OUTLIVE, data_of, sha512
 
 LONG_ONLY = True
@@ -293,6 +294,21 @@ def restores(site, results):
                     results.check("what is deleted afterwards leaves", settles(command, pool, names - {kept}))
 
 
+def split(site, results):
+    with real_ceph.Ceph() as ceph:
+        good, back, _ = test_rollback.cold_rollback(site, ceph_pool=ceph.pool)
+        test_rollback.boot(back, 1)
+        with commands_on(ceph, back) as (command,):
+            lib.wait_for(command.holds, 60)
+            command.sync()
+            image, = ceph_sync.Pool(ceph).names()
+            command.delete(image)
+            good.start()
+            lib.wait_for(lambda: back.warns("GENERATION_SPLIT") and command.holds(), 90)
+            done = command.sync()
+            results.equal("one side of a split removes nothing", (done.returncode, "GENERATION_SPLIT" in done.stderr, ceph_sync.Pool(ceph).names()), (1, True, {image}))
+
+
 def full(site, results):
     with real_ceph.Ceph() as ceph:
         (host,), pool = site.cluster(1, ceph_pool=ceph.pool), ceph_sync.Pool(ceph)
@@ -319,4 +335,4 @@ def full(site, results):
 
 if __name__ == "__main__":
     raise SystemExit(test_ceph.run("ceph faults", kills, half_done, half_removed, two_commands, backs_off, outages)
-                     | (0 if real_ceph.unavailable() else machines.run("ceph faults of clusters", moving_endpoint, restores, full)))
+                     | (0 if real_ceph.unavailable() else machines.run("ceph faults of clusters", moving_endpoint, restores, split, full)))

@@ -26,6 +26,10 @@ int ceph_catalog_put(struct cli *cli, const char *id, json_t **entry, json_t *fi
                      struct err *err);
 int ceph_catalog_delete(struct cli *cli, const char *id, const json_t *entry, struct err *err);
 
+/* TSR_EAGAIN: the cluster has split, and both sides use the pool. What one side has deleted may be
+ * in use on the other. */
+int ceph_catalog_check_undivided(struct cli *cli, struct err *err);
+
 /* A new name with c->service's prefix for temporary ones. @out has @size bytes. */
 void ceph_catalog_temporary(const struct ceph_catalog *c, char *out, size_t size);
 /* Connects, and asks. Prints the reason and returns an exit code if that fails, or if the host has

@@ -131,7 +131,8 @@ static int transfer(struct cli *cli, const char *id, struct http_client_request 
     http_client_reply_free(&reply);
     if (rv != 0) {
         return err_set(err, is_canceled(p) ? TSR_ECANCELED : TSR_EUNAVAILABLE,
-                       "the %s has failed: %s", what, why.msg);
+                       "the %s has failed: %s", what,
+                       rv == TSR_ECONNECT ? "tesserad does not answer" : why.msg);
     }
     if (status < 300) {
         return 0;

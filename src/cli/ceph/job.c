@@ -185,10 +185,18 @@ static int fill(struct ceph_job *j)
 
 /* --- copies that others have made ----------------------------------------------------------- */
 
+/* Ceph also answers ENOENT for a pool that is gone. */
 static int find_snapshot(struct ceph_job *j, struct ceph_info *info)
 {
     int rv = ceph_rbd_info(&j->rbd, j->name, true, info, &j->err);
-    return rv == TSR_ENOENT ? fail_as_missing(j, rv, "its RBD image has no snapshot `snap`") : rv;
+    if (rv != TSR_ENOENT) {
+        return rv;
+    }
+    rv = ceph_rbd_info(&j->rbd, j->name, false, info, &j->err);
+    return rv != 0 ? rv
+                   : fail_as_missing(j, TSR_ENOENT,
+                                     "its RBD image has no snapshot `snap`; if its data is "
+                                     "unchanged, make one with `rbd snap create`");
 }
 
 /* @hash is of what was read under the name, so that must still be the image of @before. */
@@ -218,16 +226,34 @@ static int adopt(struct ceph_job *j)
     return rv != 0 ? rv : accept_copy(j, &info, hash);
 }
 
+/* Nova can clone a posted snapshot, so it must be the one that was posted, and protected. */
+static int check_posted(struct ceph_job *j, struct ceph_info *info)
+{
+    int rv = find_snapshot(j, info);
+    if (rv != 0) {
+        return rv;
+    }
+    if (!is_own(j, info)) {
+        return fail_as_missing(j, TSR_EEXIST, "the RBD image that was posted has been replaced");
+    }
+    return info->is_protected ? 0 : ceph_rbd_protect(&j->rbd, j->name, &j->err);
+}
+
+/* The entry's new version ends the audit's suspicion. */
+static int check(struct ceph_job *j)
+{
+    struct ceph_info info;
+    int rv = check_posted(j, &info);
+    return rv != 0 ? rv : put(j, json_deep_copy(j->entry));
+}
+
 static int read_back(struct ceph_job *j)
 {
     struct ceph_info info;
     char hash[CEPH_HASH];
-    int rv = find_snapshot(j, &info);
+    int rv = check_posted(j, &info);
     if (rv != 0) {
         return rv;
-    }
-    if (!is_own(j, &info)) {
-        return fail_as_missing(j, TSR_EEXIST, "the RBD image that was posted has been replaced");
     }
     if (field(j, "rbd_id") == NULL || json_bool(j->entry, "missing", false)) {
         rv = put(j, json_pack("{s:s,s:s}", "state", "posted", "rbd_id", info.id));
@@ -269,12 +295,18 @@ static int remove_name(struct ceph_job *j, const char *name)
  * because a rename may be on its way. */
 static int remove_copy(struct ceph_job *j)
 {
-    int rv = j->temp_listed ? remove_name(j, field(j, "temp")) : 0;
+    int rv = ceph_catalog_check_undivided(&j->cli, &j->err);
+    if (rv != 0) {
+        j->lasting = rv == TSR_EAGAIN;
+        return rv;
+    }
+    rv = j->temp_listed ? remove_name(j, field(j, "temp")) : 0;
     if (rv != 0 && rv != TSR_EEXIST) {
         return rv;
     }
     rv = remove_name(j, j->name);
     if (rv == TSR_EEXIST) {
+        j->action = CEPH_FORGET;
         return ceph_catalog_delete(&j->cli, j->name, j->entry, &j->err);
     }
     return rv == TSR_ECONFLICT && !j->listed ? 0 : rv;
@@ -303,6 +335,8 @@ static int act(struct ceph_job *j)
         return fail_as_taken(j);
     case CEPH_MISS:
         return fail_as_missing(j, TSR_ENOENT, "the RBD image that was posted is not in the pool");
+    case CEPH_CHECK:
+        return check(j);
     case CEPH_READ_BACK:
         return read_back(j);
     case CEPH_FINISH:
@@ -369,8 +403,9 @@ int ceph_job_run(struct ceph_job *j)
         return 0;
     }
     tidy(j->err.msg);
-    bool about_copy = j->action != CEPH_WITHDRAW && j->action != CEPH_REFRESH &&
-                      (json_bool(j->image, "wanted", false) || is_posted(j)) && j->image != NULL;
+    bool about_copy = (j->missing && is_posted(j)) ||
+                      (j->action != CEPH_WITHDRAW && j->action != CEPH_REFRESH &&
+                       (json_bool(j->image, "wanted", false) || is_posted(j)) && j->image != NULL);
     if (about_copy && rv != TSR_ECONFLICT && rv != TSR_ECANCELED &&
         (j->lasting || j->last_try || field(j, "error") != NULL)) {
         record_failure(j, rv);

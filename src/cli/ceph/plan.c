@@ -24,6 +24,11 @@ static bool has_data(const struct ceph_case *c)
     return json_str(c->image, "sha512") != NULL;
 }
 
+static bool is_present(const struct ceph_case *c)
+{
+    return c->image != NULL && !has(c->entry, "image", "kept");
+}
+
 static bool is_verified(const struct ceph_case *c, const json_t *entry)
 {
     return has_data(c) && claims_name(entry) && has(entry, "sha512", json_str(c->image, "sha512"));
@@ -56,13 +61,14 @@ static enum ceph_action for_lacking(const struct ceph_case *c, const json_t *ent
 
 static enum ceph_action for_posted(const struct ceph_case *c, const json_t *entry)
 {
-    if (c->listed) {
-        return CEPH_READ_BACK;
+    bool missing = json_bool(entry, "missing", false);
+    if (!c->listed) {
+        return has_data(c) ? CEPH_WITHDRAW : missing ? CEPH_NOTHING : CEPH_MISS;
     }
-    if (has_data(c)) {
-        return CEPH_WITHDRAW;
+    if (c->damaged && !missing) {
+        return CEPH_CHECK;
     }
-    return json_bool(entry, "missing", false) ? CEPH_NOTHING : CEPH_MISS;
+    return is_present(c) ? CEPH_READ_BACK : CEPH_NOTHING;
 }
 
 enum ceph_action ceph_plan_decide(const struct ceph_case *c)
@@ -74,18 +80,22 @@ enum ceph_action ceph_plan_decide(const struct ceph_case *c)
     if (c->entry != NULL && !has(c->entry, "image", "present") && !has(c->entry, "image", "kept")) {
         return CEPH_NOTHING;
     }
+    /* The backup may be older than an undeletion, so this entry never gets to remove its copy. */
+    if (has(c->entry, "image", "kept") && json_bool(entry, "inherited", false)) {
+        return CEPH_NOTHING;
+    }
     if (has(entry, "state", "ready") && (!c->listed || c->damaged)) {
         return CEPH_WITHDRAW;
     }
     if (json_bool(entry, "inherited", false)) {
         return CEPH_REFRESH;
     }
-    if (c->image == NULL || has(c->entry, "image", "kept")) {
-        return c->temp_listed && entry != NULL && !claims_name(entry) ? CEPH_WITHDRAW
-                                                                      : CEPH_NOTHING;
-    }
     if (has(entry, "state", "posted")) {
         return for_posted(c, entry);
+    }
+    if (!is_present(c)) {
+        return c->temp_listed && entry != NULL && !claims_name(entry) ? CEPH_WITHDRAW
+                                                                      : CEPH_NOTHING;
     }
     return has(entry, "state", "ready") && is_verified(c, entry) ? CEPH_NOTHING
                                                                  : for_lacking(c, entry);

@@ -26,6 +26,7 @@ enum ceph_action {
     CEPH_TAKEN,    /* the pool has something else under the image's id */
     CEPH_MISS,     /* the snapshot that was posted has left the pool */
     /* These run rbd. */
+    CEPH_CHECK, /* the snapshot that was posted may have been changed */
     CEPH_READ_BACK,
     CEPH_FINISH, /* a copy was verified once, but is not offered */
     CEPH_FILL,
@@ -58,7 +59,7 @@ bool ceph_plan_is_temporary(const char *name, const char *prefix);
 
 static inline bool ceph_plan_runs_rbd(enum ceph_action action)
 {
-    return action >= CEPH_READ_BACK;
+    return action >= CEPH_CHECK;
 }
 
 #endif

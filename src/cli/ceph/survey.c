@@ -144,6 +144,9 @@ static int audit(struct ceph_survey *s, const struct ceph_rbd *r, struct err *er
         const json_t *copy = json_object_get(found, id);
         const char *rbd_id = json_str_or(entry, "rbd_id", ""); /* an old rbd lists no ids */
         int64_t size = json_int(copy, "size", -1);
+        if (rbd_id[0] == '\0') {
+            continue;
+        }
         if (copy == NULL || strcmp(json_str_or(copy, "id", rbd_id), rbd_id) != 0 ||
             json_int(json_object_get(s->catalog.images, id), "size", size) != size) {
             (void)json_object_set(s->damaged, id, json_object_get(entry, "version"));
@@ -152,14 +155,13 @@ static int audit(struct ceph_survey *s, const struct ceph_rbd *r, struct err *er
     return 0;
 }
 
-static bool offers_a_copy(const struct ceph_survey *s)
+static bool has_a_copy(const struct ceph_survey *s)
 {
     const char *id;
     json_t *entry;
     json_object_foreach(s->catalog.entries, id, entry)
     {
-        if (strcmp(json_str_or(entry, "state", ""), "ready") == 0 &&
-            json_object_get(s->names, id) != NULL) {
+        if (json_str(entry, "rbd_id") != NULL && json_object_get(s->names, id) != NULL) {
             return true;
         }
     }
@@ -180,7 +182,7 @@ int ceph_survey_take(struct ceph_survey *s, struct cli *cli, const struct ceph_r
     rv = ceph_rbd_list(r, &s->names, err);
     if (rv == 0 && s->audit) {
         s->audit = false;
-        rv = offers_a_copy(s) ? audit(s, r, err) : 0;
+        rv = has_a_copy(s) ? audit(s, r, err) : 0;
     }
     if (rv == 0) {
         consider_all(s);

@@ -91,7 +91,7 @@ static void warn_of_entries(struct meta_view *view, const char *pool, json_t *wa
     note_entries(view, "\"error\"", true, &t);
     note_entries(view, "\"posted\"", false, &t);
     warn(warnings, "CEPH_SNAPSHOT_MISSING", &t.missing,
-         "neither the hosts nor the Ceph pool have the data of");
+         "the Ceph pool no longer has the snapshot that was the only copy of");
     warn(warnings, "CEPH_ONLY_COPY", &t.only_copy, "only the Ceph pool has the data of");
     warn(warnings, "CEPH_COPY_FAILED", &t.failed, "the Ceph pool has no usable copy of");
 }

@@ -176,7 +176,8 @@
       "Every host that may have an image's data can read its disks, and lacks a part of it. "      \
       "Downloads of the image fail. The text names the image, or some of them if there are many.", \
       "Upload the same data again as a new image, or start a host that still has it. The damaged " \
-      "image then heals automatically. Otherwise delete it, and purge it if it is kept.")          \
+      "image then heals automatically. With ceph_pool, you may be able to export the data from "   \
+      "Ceph. Otherwise delete it, and purge it if it is kept.")                                    \
     X(FEW_IMAGE_HOSTS, WARNING,                                                                    \
       "There are fewer image hosts than `replicas` asks for. Drained hosts do not count.",         \
       "Add hosts. If this number of hosts is intended, say so with `tessera config set replicas "  \
@@ -255,7 +256,7 @@
     X(CEPH_SNAPSHOT_MISSING, WARNING,                                                              \
       "A direct snapshot was never read back, and the Ceph pool no longer has it. It may have "    \
       "been all that was left of a shelved server.",                                               \
-      "`tessera ceph list` says what became of it. Put its RBD image back, or delete the image.")  \
+      "`tessera ceph list` says what became of it. Put it back, or delete the image.")             \
     X(CEPH_ONLY_COPY, WARNING,                                                                     \
       "A direct snapshot could not be read back from Ceph, so it has no replicas and no backup. "  \
       "It may be all that is left of a shelved server.",                                           \

@@ -183,7 +183,8 @@ static json_t *why_unsuitable(const json_t *image)
 static json_t *why_missing(const json_t *entry, const char *error, bool admin)
 {
     if (json_bool(entry, "missing", false) && error != NULL) {
-        return json_sprintf("The snapshot was never read back, and has left the pool: %s", error);
+        return json_sprintf("The snapshot was never read back, and the pool no longer has it: %s",
+                            error);
     }
     return json_sprintf("The snapshot was never read back, and was made in another pool%s%s.",
                         admin ? ", " : "", admin ? json_str_or(entry, "pool", "?") : "");

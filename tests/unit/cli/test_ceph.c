@@ -609,7 +609,8 @@ static void only_a_deletion_of_this_cluster_removes(void **state)
     check_int(decide(READY "\"image\":\"unknown\"}", true), CEPH_NOTHING);
     check_int(decide(READY "\"image\":\"a later word\"}", true), CEPH_NOTHING);
     check_int(decide(READY "\"image\":\"kept\"}", true), CEPH_NOTHING);
-    check_int(decide(READY "\"image\":\"kept\",\"inherited\":true}", true), CEPH_REFRESH);
+    check_int(decide(READY "\"image\":\"kept\",\"inherited\":true}", true), CEPH_NOTHING);
+    check_int(decide(READY "\"image\":\"present\",\"inherited\":true}", true), CEPH_REFRESH);
     check_int(decide("{\"state\":\"writing\",\"image\":\"deleted\"}", true), CEPH_FORGET);
 }
 

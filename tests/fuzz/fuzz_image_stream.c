@@ -24,7 +24,6 @@ static struct sender {
     int64_t size;          /* of the record, when it was last seen; 0: there was none yet */
     int64_t sent[NUMBERS]; /* the size of each piece that a host has stored */
     int64_t sealed;        /* the size in a seal that was true; 0: there was none */
-    uint64_t safe_ms;      /* until then it cannot have expired */
     bool ended;
 } sender;
 
@@ -174,8 +173,7 @@ static void call(struct fuzz_in *in)
     } else if (kind == PAUSE) {
         virtual_sleep(&s.w.c.v, (uint64_t)how * 10);
     }
-    bool may_be_over = sender.ended || loop_now_ms(ctx->loop) >= sender.safe_ms;
-    fuzz_check(!wrong || rv == TSR_EFORBIDDEN || (may_be_over && rv == TSR_ECONFLICT));
+    fuzz_check(!wrong || rv == TSR_EFORBIDDEN || (sender.ended && rv == TSR_ECONFLICT));
 }
 
 static void check_state(void)
@@ -207,7 +205,6 @@ static void open_sender(struct fuzz_in *in)
     struct err err = {0};
     unsigned length = (unsigned)fuzz_uint(in, 2);
     sender = (struct sender){.length = length == 0 ? -1 : (int64_t)(length - 1) * CAP / 60000};
-    sender.safe_ms = loop_now_ms(s.w.ctx.loop) + IMAGE_STREAM_LEASE_MS;
     world_create(&s.w, raw_body, sender.image);
     memset(grant, 'a', 64);
     fuzz_check(image_stream_init(&sender.right, sender.image, grant, &err) == 0);

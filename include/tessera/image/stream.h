@@ -13,9 +13,6 @@
 #include "tessera/image.h"
 
 enum { IMAGE_STREAM_PIECE_BYTES = 16 * 1024 * 1024 };
-/* A stream ends if its sender is silent for three quarters of the lease, or at the latest for all
- * of it. A sender renews it at the second interval. */
-enum { IMAGE_STREAM_LEASE_MS = 60 * 1000, IMAGE_STREAM_RENEW_MS = 5000 };
 
 struct image_stream {
     const char *image;

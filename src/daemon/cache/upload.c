@@ -5,14 +5,11 @@
  *   state      the call             leaves when                       to
  *   BEGINNING  begins the stream    a host agrees                     SENDING
  *                                   a host refuses                    (the request is passed on)
- *   SENDING    a piece              all pieces are stored             SEALING
+ *   SENDING    a piece, a renewal   all pieces are stored             SEALING
  *   SEALING    the seal, repeated   the image is active               (204)
  *   DROPPING   none                 the body has ended                ENDING
  *   ENDING     cancels the stream   after one round over the hosts    (the outcome is replied)
  *   EMPTY      a PUT without data   it is answered                    (that is replied)
- *
- * From SENDING until ENDING, a second caller renews the stream's lease, because neither a client
- * that pauses nor a piece on a slow link shows the hosts that this cache lives.
  *
  * A failure leads to ENDING. As on a host, it first leads to DROPPING if the client would send the
  * rest of its body again (ADR 0009), and an upload whose client leaves after the end of the body
@@ -34,7 +31,7 @@
 #include "tessera/image/stream.h"
 
 enum { UPLOADS_MAX = 16 }; /* that hold memory; more are passed on */
-enum { POLL_MS = 200, CLOSE_MS = 3000, END_WAIT_MS = 15 * 60 * 1000 };
+enum { POLL_MS = 200, RENEW_MS = 20000, CLOSE_MS = 3000, END_WAIT_MS = 15 * 60 * 1000 };
 enum { SURPLUS_BYTES = 1 << 20 }; /* more than one read from the client brings */
 
 enum upload_state { BEGINNING, SENDING, SEALING, DROPPING, ENDING, EMPTY };
@@ -52,9 +49,8 @@ struct upload {
     struct list link;
     struct cache_role *role;
     struct http_req *req; /* NULL: it was answered, or the client is gone */
-    struct http_caller *caller, *renewer;
-    struct timer timer; /* until the next question about the check */
-    struct timer renewal;
+    struct http_caller *caller;
+    struct timer timer; /* until the next renewal, or the next question about the check */
     enum upload_state state;
     char image[UUID_TEXT + 1], grant[UPLOAD_GRANT_TEXT + 1];
     struct buf fields;       /* the header lines of all calls */
@@ -78,9 +74,7 @@ static void upload_free(struct upload *u)
     struct cache_role *r = u->role;
     list_remove(&u->link);
     timer_stop(&u->timer);
-    timer_stop(&u->renewal);
     http_caller_free(u->caller);
-    http_caller_free(u->renewer);
     http_kept_free(u->reply);
     digest_free(u->digest);
     buf_free(&u->fields);
@@ -103,8 +97,8 @@ static void finish(struct upload *u)
 /* --- calls to the hosts --------------------------------------------------------------------- */
 
 /* @rest: what follows "/stream" in the target. @more: further header lines. */
-static void call_by(struct upload *u, struct http_caller *caller, const char *method,
-                    const char *rest, const char *more, struct http_call c)
+static void call(struct upload *u, const char *method, const char *rest, const char *more,
+                 struct http_call c)
 {
     buf_auto_t head = {0};
     (void)buf_printf(&head, "%s /v1/images/%s/stream%s HTTP/1.1\r\n%s%sContent-Length: %zu\r\n\r\n",
@@ -112,14 +106,8 @@ static void call_by(struct upload *u, struct http_caller *caller, const char *me
     c.head = tsr_need(head.failed ? NULL : head.data);
     c.new_route = u->state != BEGINNING;
     c.arg = u;
-    http_caller_start(caller, &c);
-}
-
-static void call(struct upload *u, const char *method, const char *rest, const char *more,
-                 struct http_call c)
-{
     timer_stop(&u->timer);
-    call_by(u, u->caller, method, rest, more, c);
+    http_caller_start(u->caller, &c);
 }
 
 /* The body of a reply that has the @wanted status, or NULL. */
@@ -235,8 +223,6 @@ static void on_ended(void *arg, int status)
 static void end_stream(struct upload *u)
 {
     u->state = ENDING;
-    timer_stop(&u->renewal);
-    http_caller_cancel(u->renewer);
     call_end(u, u->outcome == OUTCOME_EMPTY ? (uint64_t)u->role->cfg->cache_wait_ms : 0, on_ended);
     buf_free(&u->filling);
     buf_free(&u->sending);
@@ -250,6 +236,7 @@ static void fail(struct upload *u)
         return;
     }
     u->state = DROPPING;
+    timer_stop(&u->timer);
     buf_free(&u->filling);
     buf_free(&u->sending);
     http_body_resume(u->req);
@@ -288,11 +275,6 @@ static void call_seal(struct upload *u)
     call(u, "POST", rest, "", (struct http_call){.wait_ms = body_wait_ms(u), .cb = on_sealed});
 }
 
-static void on_poll(struct timer *timer)
-{
-    call_seal(container_of(timer, struct upload, timer));
-}
-
 static void seal(struct upload *u)
 {
     uint8_t sum[DIGEST_MAX];
@@ -325,7 +307,7 @@ static void on_stored(void *arg, int status)
     u->stored += (int64_t)u->sending.size;
     u->number++;
     buf_clear(&u->sending);
-    timer_start(&u->renewal, IMAGE_STREAM_RENEW_MS);
+    timer_start(&u->timer, RENEW_MS);
     advance(u);
 }
 
@@ -368,23 +350,26 @@ static void advance(struct upload *u)
     }
 }
 
-/* If no host answers, the next piece will wait for one. A piece or a seal that is under way gets
- * the refusal too. */
+/* If no host answers, the next piece will wait for one. */
 static void on_renewed(void *arg, int status)
 {
     struct upload *u = arg;
-    timer_start(&u->renewal, IMAGE_STREAM_RENEW_MS);
-    if (status >= 400 && status < 500 && u->state == SENDING && u->sending.size == 0) {
-        u->reply = http_caller_take(u->renewer);
-        u->outcome = OUTCOME_REPLY;
+    if (status >= 400 && status < 500) {
+        take_outcome(u, OUTCOME_SILENT);
         fail(u);
+    } else {
+        timer_start(&u->timer, RENEW_MS);
     }
 }
 
-static void on_renewal(struct timer *timer)
+static void on_timer(struct timer *timer)
 {
-    struct upload *u = container_of(timer, struct upload, renewal);
-    call_by(u, u->renewer, "POST", "/renew", "", (struct http_call){.cb = on_renewed});
+    struct upload *u = container_of(timer, struct upload, timer);
+    if (u->state == SEALING) {
+        call_seal(u);
+    } else {
+        call(u, "POST", "/renew", "", (struct http_call){.cb = on_renewed});
+    }
 }
 
 static void on_body(struct http_req *req, int status, const char *data, size_t size)
@@ -436,7 +421,7 @@ static void on_begun(void *arg, int status)
     if (u->req != NULL && bytes > 0 && bytes <= IMAGE_STREAM_PIECE_BYTES) {
         u->state = SENDING;
         u->piece_bytes = (size_t)bytes;
-        timer_start(&u->renewal, IMAGE_STREAM_RENEW_MS);
+        timer_start(&u->timer, RENEW_MS);
         http_body_stream(u->req, on_body);
         return;
     }
@@ -524,14 +509,12 @@ static struct upload *upload_new(struct cache_role *r, const char *grant, const 
     struct upload *u = tsr_need(malloc(sizeof(*u)));
     *u = (struct upload){.role = r,
                          .caller = http_caller_new(&options),
-                         .renewer = http_caller_new(&options),
                          .digest = tsr_need(digest_new(DIGEST_SHA256))};
     (void)str_copy(u->image, sizeof(u->image), image);
     (void)str_copy(u->grant, sizeof(u->grant), grant);
     (void)buf_printf(&u->fields, "X-Tessera-Grant: %s\r\n", grant);
     list_insert_before(&r->uploads.list, &u->link);
-    timer_init(&u->timer, r->loop, on_poll);
-    timer_init(&u->renewal, r->loop, on_renewal);
+    timer_init(&u->timer, r->loop, on_timer);
     return u;
 }
 

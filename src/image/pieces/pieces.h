@@ -85,7 +85,7 @@ int pieces_each(struct meta_view *view, const char *project, pieces_each_cb cb, 
 
 /* When an upload expires that has 1/@part of its life left. 0: never. */
 int64_t pieces_expiry(const struct image_ctx *ctx, unsigned part);
-/* The same for a stream that takes data. Its life is short because nobody can resume it. */
+/* The same for a stream, whose whole life is short because nobody can resume it. */
 int64_t pieces_stream_expiry(const struct image_ctx *ctx);
 
 /* A change of state, which also restarts the upload's life. Only `state` is required. */
@@ -110,11 +110,6 @@ json_t *pieces_expire(const struct pieces_upload *u);
 json_t *pieces_delete(const struct pieces_upload *u);
 /* Sends such a command and ignores its outcome. */
 void pieces_submit(struct image_ctx *ctx, json_t *command);
-
-/* --- stream.c -------------------------------------------------------------------------------- */
-
-/* As pieces_delete, but it leaves the mark of a broken PUT on the queued image (ADR 0009). */
-json_t *pieces_cut(struct image_ctx *ctx, const struct pieces_upload *u);
 
 /* --- calls.c --------------------------------------------------------------------------------- */
 
@@ -228,21 +223,17 @@ struct tracked_upload {
     struct pieces_upload upload;
     struct assembly *assembly; /* NULL: this host does not check it */
     uint64_t directory;        /* the last state of the store in which it was seen */
-    int64_t changed_us;        /* when this host first saw this version */
 };
 
 struct pieces_supervisor {
     struct image_ctx *ctx;
     struct timer timer;
-    struct map uploads; /* id -> struct tracked_upload */
-    uint64_t directory; /* the meta_view_directory that `uploads` shows; 0: none */
-    size_t cursor;      /* in `uploads`: where the next round begins */
-    int64_t round_us;   /* wall clock of the last round */
-    int64_t back_us;    /* when this host started, or came back from a pause or a lost quorum */
-    int64_t grace_us;   /* until then, no upload from before back_us expires */
-    int64_t cut_off_us; /* when `probe` last found no quorum */
-    struct meta_barrier probe;
-    bool probing;
+    struct map uploads;     /* id -> struct tracked_upload */
+    uint64_t directory;     /* the meta_view_directory that `uploads` shows; 0: none */
+    size_t cursor;          /* in `uploads`: where the next round begins */
+    int64_t round_us;       /* wall clock of the last round */
+    int64_t back_us;        /* when this host started, or came back from a pause or a lost quorum */
+    int64_t grace_us;       /* until then, no upload from before back_us expires */
     struct resend *command; /* of the coordinator */
     bool dropping;
     char orphan[UUID_TEXT + 1]; /* the upload whose pieces are being dropped */

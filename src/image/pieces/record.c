@@ -26,7 +26,7 @@
 
 enum { COMPLETE_PART = 24 }; /* of its life is left to an upload, so that clients see its end */
 enum { NUMBER_TEXT = 16 };
-enum { OUTCOME_MS = 15 * 60 * 1000 }; /* for the sender of a stream to learn how it has ended */
+enum { STREAM_LIFE_MS = 15 * 60 * 1000 }; /* as long as the mark of a broken PUT (ADR 0009) */
 
 static const char *const names[] = {[PIECES_UPLOADING] = "uploading",
                                     [PIECES_CHECKING] = "checking",
@@ -313,15 +313,11 @@ int64_t pieces_expiry(const struct image_ctx *ctx, unsigned part)
     return life_us == 0 ? 0 : loop_wall_us(ctx->loop) + life_us / (int64_t)part;
 }
 
-static int64_t expiry_within(const struct image_ctx *ctx, int64_t most_ms)
-{
-    int64_t life_ms = ctx->pieces->life_ms;
-    return loop_wall_us(ctx->loop) + (life_ms > 0 && life_ms < most_ms ? life_ms : most_ms) * 1000;
-}
-
 int64_t pieces_stream_expiry(const struct image_ctx *ctx)
 {
-    return expiry_within(ctx, IMAGE_STREAM_LEASE_MS);
+    int64_t life_ms = ctx->pieces->life_ms;
+    return loop_wall_us(ctx->loop) +
+           (life_ms > 0 && life_ms < STREAM_LIFE_MS ? life_ms : STREAM_LIFE_MS) * 1000;
 }
 
 json_t *pieces_create(const struct pieces_upload *u, json_t *reply)
@@ -356,8 +352,7 @@ json_t *pieces_change(struct image_ctx *ctx, const struct pieces_upload *u,
     bool complete = to.state == PIECES_COMPLETE;
     unsigned life_part = to.drop ? PIECES_NO_ROOM_PART : complete ? COMPLETE_PART : 1;
     bool brief = u->streamed && to.state != PIECES_CHECKING;
-    int64_t brief_ms = to.state == PIECES_UPLOADING ? IMAGE_STREAM_LEASE_MS : OUTCOME_MS;
-    int64_t expiry = brief ? expiry_within(ctx, brief_ms) : pieces_expiry(ctx, life_part);
+    int64_t expiry = brief ? pieces_stream_expiry(ctx) : pieces_expiry(ctx, life_part);
     json_t *value =
         json_pack("{s:s, s:I, s:s?, s:o?, s:s?, s:o?, s:I, s:s*, s:o*}", "state", names[to.state],
                   "host", (json_int_t)to.host, "error", e != NULL ? e->msg : NULL, "error_status",

@@ -297,8 +297,8 @@ void image_stream_seal(struct image_ctx *ctx, const struct image_stream *s, int6
     pieces_release(&u);
 }
 
-/* A session that begins and is cut in one step leaves the mark. */
-json_t *pieces_cut(struct image_ctx *ctx, const struct pieces_upload *u)
+/* A session that begins and is cut in one step leaves the mark that a broken PUT leaves. */
+static json_t *with_cut(struct image_ctx *ctx, const struct pieces_upload *u, json_t *command)
 {
     uint8_t id[SESSION_ID_SIZE];
     char session[2 * SESSION_ID_SIZE + 1];
@@ -309,7 +309,7 @@ json_t *pieces_cut(struct image_ctx *ctx, const struct pieces_upload *u)
                                "length", (json_int_t)u->length, "who", pieces_asker(u));
     json_t *cut = json_pack("{s:s, s:s, s:s, s:b, s:o*}", "op", "image.abort", "id", u->image,
                             "session", session, "cut", true, "who", pieces_asker(u));
-    return change_batch(change_batch(saving, SIZE_MAX, cut), SIZE_MAX, pieces_delete(u));
+    return change_batch(change_batch(saving, SIZE_MAX, cut), SIZE_MAX, command);
 }
 
 void image_stream_end(struct image_ctx *ctx, const struct image_stream *s, bool cut, image_cb cb,
@@ -322,7 +322,7 @@ void image_stream_end(struct image_ctx *ctx, const struct image_stream *s, bool 
     if (rv == 0) {
         bool marks = cut && change_read(ctx, u.image, &image) == 0 &&
                      strcmp(json_str_or(image, "status", ""), "queued") == 0;
-        json_t *command = marks ? pieces_cut(ctx, &u) : pieces_delete(&u);
+        json_t *command = marks ? with_cut(ctx, &u, pieces_delete(&u)) : pieces_delete(&u);
         change_submit(ctx, command, NULL, RESULT_NONE, on_answer, waiter_new(cb, arg));
     } else {
         change_answer(ctx, rv == TSR_ENOENT ? 0 : rv, NULL, &err, cb, arg);

@@ -30,7 +30,7 @@ enum {
 
 static void maybe_closed(struct pieces_supervisor *s)
 {
-    if (s->close_cb != NULL && !s->dropping && !s->probing) {
+    if (s->close_cb != NULL && !s->dropping) {
         s->close_cb(s->close_arg);
     }
 }
@@ -64,7 +64,6 @@ static bool track(void *arg, const struct meta_text *record)
         }
         pieces_release(&t->upload);
         t->upload = pieces_parse(parsed);
-        t->changed_us = s->round_us;
         if (t->assembly != NULL) {
             assembly_update(t->assembly, &t->upload);
         }
@@ -174,50 +173,10 @@ static void grant_grace(struct pieces_supervisor *s, int64_t away_us)
     s->grace_us = until > s->grace_us ? until : s->grace_us;
 }
 
-static bool is_leased(const struct pieces_upload *u)
+static bool is_overdue(const struct pieces_supervisor *s, const struct pieces_upload *u)
 {
-    return u->streamed && u->state == PIECES_UPLOADING;
-}
-
-static int64_t lease_us(const struct pieces_supervisor *s)
-{
-    return pieces_stream_expiry(s->ctx) - loop_wall_us(s->ctx->loop);
-}
-
-static void on_probed(struct meta_barrier *barrier, int status)
-{
-    struct pieces_supervisor *s = barrier->arg;
-    s->probing = false;
-    if (status != 0) {
-        s->cut_off_us = loop_wall_us(s->ctx->loop);
-    }
-    maybe_closed(s);
-}
-
-/* A lease is short, so an outage may end just before it does. While a renewal is late, each host
- * therefore looks whether one could have been stored. */
-static void probe_if_late(struct pieces_supervisor *s, const struct tracked_upload *t)
-{
-    if (s->probing || !is_leased(&t->upload) || s->round_us - t->changed_us < lease_us(s) / 2) {
-        return;
-    }
-    s->probing = true;
-    s->probe = (struct meta_barrier){.loop = s->ctx->loop, .cb = on_probed, .arg = s};
-    meta_barrier(s->ctx->meta, &s->probe);
-}
-
-/* This host's own clock must agree, because that of the host that renewed a lease may be behind. */
-static bool lease_lasts(const struct pieces_supervisor *s, const struct tracked_upload *t)
-{
-    int64_t since_us = t->changed_us > s->cut_off_us ? t->changed_us : s->cut_off_us;
-    return is_leased(&t->upload) && s->round_us - since_us < lease_us(s);
-}
-
-static bool is_overdue(const struct pieces_supervisor *s, const struct tracked_upload *t)
-{
-    const struct pieces_upload *u = &t->upload;
-    bool spared = lease_lasts(s, t) || (u->state != PIECES_COMPLETE && u->created_at < s->back_us &&
-                                        s->round_us < s->grace_us);
+    bool spared =
+        u->state != PIECES_COMPLETE && u->created_at < s->back_us && s->round_us < s->grace_us;
     return u->expired || (u->expires_at != 0 && s->round_us >= u->expires_at && !spared);
 }
 
@@ -265,25 +224,12 @@ static bool image_unwanted(struct meta_view *view, const struct pieces_upload *u
     return unwanted;
 }
 
-/* The client of a stream's sender may still send the rest of its body elsewhere. That danger ends
- * with time, so an image that cannot be marked does not keep its stream for ever. */
-static json_t *end_command(struct pieces_supervisor *s, struct meta_view *view,
-                           const struct pieces_upload *u)
-{
-    json_auto_t *image = NULL;
-    bool marks = is_leased(u) && s->round_us - u->expires_at < GRACE_US &&
-                 meta_image_get(view, u->image, &image) == 0 &&
-                 image_status_in(image, IMAGE_QUEUED);
-    return marks ? pieces_cut(s->ctx, u) : pieces_delete(u);
-}
-
 /* Returns the command that the upload needs next, or NULL. */
 static json_t *next_command(struct pieces_supervisor *s, struct meta_view *view,
-                            const struct tracked_upload *t)
+                            const struct pieces_upload *u)
 {
-    const struct pieces_upload *u = &t->upload;
     struct meta_text image;
-    bool damaged = u->state == PIECES_DAMAGED, overdue = is_overdue(s, t);
+    bool damaged = u->state == PIECES_DAMAGED, overdue = is_overdue(s, u);
     bool unfinished = u->state < PIECES_UNKNOWN && u->state != PIECES_COMPLETE;
     int found = damaged ? 0 : meta_image_text(view, u->image, &image);
     if (overdue && unfinished && image_unwanted(view, u)) {
@@ -300,7 +246,7 @@ static json_t *next_command(struct pieces_supervisor *s, struct meta_view *view,
                  damaged   ? "its record is damaged"
                  : overdue ? "no data arrived for too long"
                            : "its image is gone");
-        return end_command(s, view, u);
+        return pieces_delete(u);
     }
     if (u->state == PIECES_CHECKING && u->host != s->ctx->self && host_down(view, u->host)) {
         struct pieces_transition to = {
@@ -344,8 +290,8 @@ static void visit_uploads(struct pieces_supervisor *s, struct meta_view *view)
         if (t->assembly == NULL && !t->upload.expired && checks_here(s->ctx, &t->upload)) {
             (void)assembly_start(s->ctx, &t->upload, &t->assembly);
         }
-        probe_if_late(s, t);
-        json_t *command = coordinator && s->command == NULL ? next_command(s, view, t) : NULL;
+        json_t *command =
+            coordinator && s->command == NULL ? next_command(s, view, &t->upload) : NULL;
         if (command != NULL) {
             resend_start(s->ctx, NULL, command, on_submitted, s, &s->command);
         }

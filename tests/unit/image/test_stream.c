@@ -1,4 +1,4 @@
-/* What others see of an image while a cache sends its data as a stream, and when that ends. */
+/* What others see of an image while a cache sends its data as a stream. */
 #include "site.h"
 
 #include "tessera/cluster/streams.h"
@@ -76,76 +76,6 @@ static void lists_show_and_filter_it_as_saving(void **state)
     check_str(listed("saving", NULL), "");
 }
 
-static bool runs(const struct sender *sender)
-{
-    struct meta_view *view;
-    check_ok(meta_view_open(s.w.meta, &view));
-    int rv = image_pieces_stream_runs(view, sender->image);
-    meta_view_close(view);
-    return rv == 1;
-}
-
-static int renew(const struct sender *sender)
-{
-    struct answer a = {0};
-    image_stream_extend(&s.ctx[3], &sender->stream, 0, 0, answer_cb, &a);
-    return outcome(&a);
-}
-
-static void a_stream_lasts_while_it_is_renewed_and_then_ends_as_a_broken_put(void **state)
-{
-    (void)state;
-    struct sender sender;
-    begin(&sender);
-    for (unsigned ms = 0; ms < 10 * IMAGE_STREAM_LEASE_MS; ms += 40000) {
-        virtual_sleep(&s.w.c.v, 40000);
-        check_ok(renew(&sender));
-    }
-    virtual_sleep(&s.w.c.v, IMAGE_STREAM_LEASE_MS - 1000);
-    check(runs(&sender));
-    virtual_sleep(&s.w.c.v, 2000);
-    check(!runs(&sender));
-    check_code(renew(&sender), TSR_ECONFLICT);
-    json_auto_t *image = world_record(&s.w, sender.image);
-    check_str(json_str(image, "status"), "queued");
-    check(json_obj(image, "cut") != NULL);
-}
-
-static void time_without_a_quorum_does_not_count(void **state)
-{
-    (void)state;
-    struct sender sender;
-    begin(&sender);
-    fake.read_status = TSR_ENOQUORUM;
-    virtual_sleep(&s.w.c.v, IMAGE_STREAM_LEASE_MS - 1000);
-    fake.read_status = 0;
-    virtual_sleep(&s.w.c.v, IMAGE_STREAM_LEASE_MS - 2000);
-    check(runs(&sender));
-    virtual_sleep(&s.w.c.v, 4000);
-    check(!runs(&sender));
-}
-
-static void a_renewal_by_a_host_whose_clock_is_behind_counts(void **state)
-{
-    (void)state;
-    struct sender sender;
-    begin(&sender);
-    for (unsigned n = 0; n < 8; n++) {
-        struct pieces_upload u;
-        struct err err = {0};
-        check_ok(pieces_find(&s.ctx[3], NULL, sender.stream.id, &u, &err));
-        int64_t behind_us = INT64_C(300) * 1000 * 1000;
-        pieces_submit(&s.ctx[3],
-                      pieces_set_expiry(&u, pieces_stream_expiry(&s.ctx[3]) - behind_us));
-        pieces_release(&u);
-        virtual_sleep(&s.w.c.v, 20000);
-    }
-    check(runs(&sender));
-}
-
 #define CASE(f) cmocka_unit_test_setup_teardown(f, site_open, site_close)
 
-TEST_MAIN(CASE(lists_show_and_filter_it_as_saving),
-          CASE(a_stream_lasts_while_it_is_renewed_and_then_ends_as_a_broken_put),
-          CASE(time_without_a_quorum_does_not_count),
-          CASE(a_renewal_by_a_host_whose_clock_is_behind_counts))
+TEST_MAIN(CASE(lists_show_and_filter_it_as_saving))

@@ -21,7 +21,6 @@ struct consensus {
     const char *match; /* commands with this text ... */
     int lose, refuse;  /* ... so many are done but answered TSR_ETIMEOUT; so many not even done */
     int full;          /* so many more are refused afterwards, because the log has no room */
-    int read_status;   /* of read barriers */
     unsigned submits;
     size_t bytes; /* of all commands */
 };
@@ -83,7 +82,7 @@ void consensus_submit(struct consensus *c, struct consensus_submit *req)
 static void reading_answer(struct task *task)
 {
     struct proposal *p = container_of(task, struct proposal, task);
-    p->read->cb(p->read, p->status);
+    p->read->cb(p->read, 0);
     free(p);
 }
 
@@ -93,7 +92,6 @@ void consensus_read_index(struct consensus *c, struct consensus_read *req)
     struct proposal *p = calloc(1, sizeof(*p));
     heap_pause(false);
     p->read = req;
-    p->status = c->read_status;
     p->task.run = reading_answer;
     loop_post(c->loop, &p->task);
 }

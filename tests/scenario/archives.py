@@ -199,8 +199,8 @@ def second_disks(d):
     firmware = (("OVMF_CODE.img", bytes(40) + b"_FVH" + noise[44:]), ("bios.bin", noise), ("vm.nvram", noise), ("Image", b"MZ" + noise[2:]),
                 ("installer", noise[1:]), ("padding", bytes(1 << 17)))
     large = random.Random(2).randbytes(2 << 20)
-    seconds += (("vm.hd2", large), ("scratch", bytes(len(large))), ("labeled", b"a label\n" * 64 + large), ("var.lv.gz", gzip.compress(large, 1)))
-    firmware += (("flash1.bin", large), ("vm.vmem", large), ("build.out", b"a line.\n" * (1 << 18)), ("tools.pkg", large + b"1"))
+    seconds += (("vm.hd2", large), ("labeled", b"a label\n" * 64 + large), ("var.lv.gz", gzip.compress(large, 1)))
+    firmware += (("flash1.bin", large), ("scratch", bytes(len(large))), ("vm.vmem", large), ("build.out", b"a line.\n" * (1 << 18)), ("tools.pkg", large + b"1"))
     return {**{f"a second disk {name}": Case(tar(("disk0.raw", raw), (name, data)), None, name) for name, data in seconds},
             "firmware and other files": Case(tar(*firmware, ("disk0.raw", raw)), d["raw"])}
 

@@ -180,11 +180,12 @@ static bool may_be_raw_disk(const struct member *disk, const struct member *m)
                                          : m->size >= DISK_MIN && m->size % SECTOR == 0;
 }
 
-/* Where no descriptor names the disk, a large file counts as one unless it is of a known kind. */
+/* Where no descriptor names the disk, a large file with data counts as one unless its kind is
+ * known. */
 static bool is_large_stranger(const struct contents *c, const struct member *m)
 {
     return c->ovf.disk == NULL && m->size >= LARGE && m->size > m->explained && !is_floppy(m) &&
-           (m->compression != UNPACK_NONE || m->size % SECTOR == 0);
+           m->changes >= MEMBER_CHANGES && (m->compression != UNPACK_NONE || m->size % SECTOR == 0);
 }
 
 /* Another file may be a second disk, a newer version of the disk, or the rest of it. */

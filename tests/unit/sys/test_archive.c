@@ -94,7 +94,7 @@ static void steps_stay_short_while_a_file_is_skipped(void **state)
     (void)state;
     struct packer p;
     pack_begin(&p, ARCHIVE_FORMAT_TAR_PAX_INTERCHANGE);
-    pack(&p, "notes", "\1", 32 * MIB + 1); /* whole sectors may be a disk */
+    pack(&p, "notes", "\1", 32 * MIB);
     pack(&p, "disk.raw", "\1", MIB);
     struct run r = unpack_packed(&p, MIB);
     check_ok(r.rv);

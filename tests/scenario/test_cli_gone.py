@@ -89,8 +89,9 @@ def verifies(results):
     answers = {"/v2/images": [(200, {"images": images})], "/v2/images/a": [(200, images[0])], "/v2/images/b": [NO_IMAGE],
                "/v2/images/c": [(200, images[2])], **{f"/v1/images/{i}/replicas": [replicas] for i in "abc"},
                **{f"/v1/images/{i}/verify": [whole] for i in "abc"}}
-    for what, changed in (("before its turn", {"/v1/images/b/replicas": [NO_IMAGE]}), ("while it is read", {"/v1/images/b/verify": [NO_IMAGE]}),
-                          ("while it heals", {"/v2/images/b": [(200, images[1]), NO_IMAGE], "/v1/images/b/verify": [damaged, NO_IMAGE]})):
+    for what, changed in (("before its turn", {"/v1/images/b/replicas": [NO_IMAGE]}),
+                          ("while it is read", {"/v1/images/b/replicas": [replicas, NO_IMAGE], "/v1/images/b/verify": [NO_IMAGE]}),
+                          ("while it heals", {"/v1/images/b/replicas": [replicas, replicas, NO_IMAGE], "/v1/images/b/verify": [damaged, NO_IMAGE]})):
         code, out, err = run({**answers, **changed}, "image", "verify", "--all")
         results.check(f"an image is deleted {what}: the others are verified", code == 0 and "all are intact" in out and "a" in out, out + err)
 

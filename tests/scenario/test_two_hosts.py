@@ -219,7 +219,7 @@ def changed_hooks(site, results, agent, *hosts):
         results.check("and still after a restart", lib.wait_until(
             lambda: "is not installed" in two.hosts()[one.name]["report"].get("fence_error", ""), 20, 0.1))
     mark(agent, "repeats")
-    options.write_text(f"token={'SESAME' * 30}\nip=192.0.2.7\npassword=HUNTER2\r\nbmc_pin = G\u00e4TE77 \nlanplus=1\n", encoding="utf-8")
+    options.write_text(f"token={'SESAME ' * 30}opens\nip=192.0.2.7\npassword=HUNTER2\r\nbmc_pin = G\u00e4TE77 \nlanplus=1\n", encoding="utf-8")
     os.rename(agent + ".away", agent)
     results.check("a hook's error keeps what is no secret", hooks_show(hosts, "*** ip=192.0.2.7 password=***  bmc_pin = ***  lanplus=1"),
                   str(one.warnings()))

@@ -59,7 +59,7 @@ static void it_runs_where_it_shall_and_tells_how_it_ended(void **state)
     check(strstr(err.msg, "bad things") != NULL);
     check_code(run_sh(dir, "seq 10000; printf 'last\\twords\\n'; exit 3", 10000, NULL, &err),
                TSR_EIO);
-    check(strncmp(err.msg, "sh failed: ... 9973 9974 ", 25) == 0);
+    check(strncmp(err.msg, "sh failed: ... 9972 9973 ", 25) == 0);
     check_str(err.msg + strlen(err.msg) - 17, "10000 last words ");
     check_code(run_sh(dir, "kill -9 $$", 10000, NULL, &err), TSR_EIO);
     const char *argv[] = {"no-such-program-is-there", NULL};

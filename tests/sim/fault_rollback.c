@@ -23,6 +23,7 @@ struct saved_host {
 struct snapshot {
     struct world *w;
     enum sim_fault fault;
+    uint64_t taken_ms;
     unsigned host_count, log_rollbacks;
     struct sim_host *only; /* NULL: all hosts */
     struct saved_host hosts[SIM_HOSTS_MAX + 1];
@@ -118,6 +119,22 @@ static void restore_host(struct sim_host *h, const struct saved_host *saved)
     }
 }
 
+/* A bit for each host that has gone back with its log and all its disks. */
+static unsigned hosts_that_forget(const struct snapshot *s)
+{
+    unsigned hosts = 0;
+    for (unsigned n = 1; n <= s->host_count; n++) {
+        struct sim_host *h = &s->w->hosts[n];
+        bool whole = !h->gone && s->hosts[n].raft_fs != NULL;
+        each_disk(d, h)
+        {
+            whole = whole && s->hosts[n].disks[d - h->disks] != NULL;
+        }
+        hosts |= (unsigned)whole << n;
+    }
+    return hosts;
+}
+
 static void restore(void *arg)
 {
     struct snapshot *s = arg;
@@ -136,6 +153,7 @@ static void restore(void *arg)
             }
         }
         owed_damage_end(w);
+        owed_hosts_forget(w, hosts_that_forget(s), s->taken_ms);
         fault_happened(w, s->fault);
         w->two_histories =
             w->two_histories || (s->only != NULL && s->hosts[s->only->n].raft_fs != NULL &&
@@ -158,6 +176,7 @@ static struct snapshot *snapshot_new(struct world *w, struct sim_host *only, enu
     tsr_assert(s != NULL);
     *s = (struct snapshot){.w = w,
                            .fault = fault,
+                           .taken_ms = world_ms(w),
                            .host_count = w->host_count,
                            .log_rollbacks = w->log_rollbacks,
                            .only = only};

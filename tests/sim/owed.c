@@ -205,6 +205,26 @@ void owed_damage_end(struct world *w)
     }
 }
 
+void owed_hosts_forget(struct world *w, unsigned hosts, uint64_t at_ms)
+{
+    each_debt(debt, w)
+    {
+        if (hosts == 0 || debt->told_ms <= at_ms || !is_open(w, debt)) {
+            continue;
+        }
+        unsigned older = 0, held = 0;
+        for (unsigned n = 1; n <= w->host_count; n++) {
+            unsigned there = good_on(&w->hosts[n], debt->content);
+            if ((hosts >> n & 1) != 0) {
+                older |= there;
+            } else if ((there & 1) != 0) {
+                held |= there;
+            }
+        }
+        debt->stray |= older & ~held;
+    }
+}
+
 /* Nobody can know what an image lacks if it has no record or no manifest, or if a replica that
  * lacks something has not been found out. */
 static void note_belief(struct world *w, struct debt *debt)

@@ -24,6 +24,9 @@ void owed_destroy(struct sim_disk *d, const char *advice);
 /* Around a fault that destroys files without regard for the last copy. */
 void owed_damage_begin(struct world *w);
 void owed_damage_end(struct world *w);
+/* These @hosts, a bit for each, are as they were at @at_ms. What they have of a later upload was
+ * stored for another image, so it is a stray copy unless another host has the manifest. */
+void owed_hosts_forget(struct world *w, unsigned hosts, uint64_t at_ms);
 void owed_look(struct world *w); /* a few times a second */
 
 /* Whether a disk has a good copy, also in its trash or its quarantine. */

@@ -103,7 +103,7 @@ void event_of_host(const struct event_change *c)
 
 void event_of_endpoint(const struct event_change *c)
 {
-    char name[NOTE_NAME], id[24], reason[NOTE_NAME];
+    char name[NOTE_NAME], id[24], reason[NOTE_TEXT];
     struct key key;
     int64_t host = json_int(c->next, "host", 0);
     if (c->next == NULL || host == json_int(c->old, "host", 0)) {
@@ -114,7 +114,7 @@ void event_of_endpoint(const struct event_change *c)
     struct event_object o = {
         .ring = EVENTS_CLUSTER, .type = "host", .id = id, .name = json_str(record, "name")};
     (void)snprintf(id, sizeof(id), "%lld", (long long)host);
-    event_name(json_str(c->next, "reason"), reason);
+    event_phrase(json_str(c->next, "reason"), reason);
     event_tell(c, "endpoint.moved", &o, "The admin endpoint is now host %s%s%s.",
                event_name(o.name, name), reason[0] != '\0' ? ": " : "", reason);
     json_decref(record);

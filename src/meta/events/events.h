@@ -63,6 +63,8 @@ void event_tell(const struct event_change *c, const char *kind, const struct eve
                 const char *fmt, ...) __attribute__((format(printf, 4, 5)));
 /* Returns @name in a form that fits into a sentence: short, and without control characters. */
 const char *event_name(const char *name, char out[NOTE_NAME]);
+/* The same for a part of a sentence, which may be longer. */
+const char *event_phrase(const char *text, char out[NOTE_TEXT]);
 /* Returns a record as it was before the command, as a new reference. NULL: there was none. */
 json_t *event_record(struct apply *a, unsigned db, const struct key *key);
 /* The same for the directory. @id comes from a command, so it may be anything, or NULL. */

@@ -40,12 +40,12 @@ static bool is_allowed(const struct apply *a, enum event_ring ring)
 
 /* --- one note ------------------------------------------------------------------------------- */
 
-const char *event_name(const char *name, char out[NOTE_NAME])
+static const char *shorten(const char *name, size_t most, char *out)
 {
     size_t at = 0, shown = 0;
     for (const char *p = name != NULL ? name : ""; *p != '\0'; p++) {
         bool begins = ((unsigned char)*p & 0xc0) != 0x80;
-        if (begins && ++shown > 48) { /* each has at most 4 bytes */
+        if (begins && ++shown > most) { /* each has at most 4 bytes */
             memcpy(out + at, "...", 3);
             at += 3;
             break;
@@ -56,6 +56,16 @@ const char *event_name(const char *name, char out[NOTE_NAME])
     }
     out[at] = '\0';
     return out;
+}
+
+const char *event_name(const char *name, char out[NOTE_NAME])
+{
+    return shorten(name, 48, out);
+}
+
+const char *event_phrase(const char *text, char out[NOTE_TEXT])
+{
+    return shorten(text, 120, out);
 }
 
 json_t *event_record(struct apply *a, unsigned db, const struct key *key)

@@ -116,10 +116,11 @@ def moved_since_the_backup(site, results):
     two.reset().start()
     one.reset().start().must("restore", backup)
     two.join(one)
-    results.check("the host is removed in the end", lib.wait_until(
-        lambda: one.command("host", "remove", "host2", "--force", "--yes")[0] == 0, 60, 0.2))
+    removal = ("host", "remove", "host2", "--force", "--yes")
+    if one.command(*removal)[0] != 0:  # the image may have been copied to host1, or placed on host2
+        one.must("drain", "host2", "--yes"), one.must(*removal)
     two.kill()
-    results.check("but the image is not given away with it", one.serves(image))
+    results.check("the image is not given away with the host", one.serves(image))
 
 
 if __name__ == "__main__":

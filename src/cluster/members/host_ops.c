@@ -378,8 +378,8 @@ static void look_further(struct departure *d)
         depart_fail(d, rv == TSR_EAGAIN ? TSR_ETIMEOUT : rv, text);
     } else if (d->sole.count > 0) {
         (void)snprintf(text, sizeof(text),
-                       "the host has the only replica of %s (%s is one): start it and "
-                       "wait until they are copied%s",
+                       "the host has the only replica of %s (%s is one): drain it "
+                       "first, while it runs%s",
                        str_count(images, (int64_t)d->sole.count, "image"), d->sole.first,
                        d->role == HOST_NO_ROLE ? ", or remove it with --lose-images" : "");
         depart_fail(d, TSR_ECONFLICT, text);

@@ -181,7 +181,7 @@ static void a_host_with_the_only_replica_stays_unless_that_is_wanted(void **stat
     check_refused(
         TSR_ECONFLICT,
         "the host has the only replica of 2 images (00000000-0000-4000-8000-000000000002 is one): "
-        "start it and wait until they are copied, or remove it with --lose-images");
+        "drain it first, while it runs, or remove it with --lose-images");
     ask("host.remove", "{'host':'host3','force':true,'lose_images':true}");
     check_ok(answered(9000));
     service_close();

@@ -86,7 +86,7 @@ static void note_unseen_disks(struct world *w)
 {
     for (unsigned n = 1; n <= w->host_count; n++) {
         struct sim_host *h = &w->hosts[n];
-        h->missed_a_disk = h->missed_a_disk || (h->up && !chunks_see_all_disks(h->chunks));
+        h->may_keep_orphans = h->may_keep_orphans || (h->up && !chunks_see_all_disks(h->chunks));
     }
 }
 

@@ -109,12 +109,13 @@ static void nudge(struct world *w)
     json_decref(body);
 }
 
-/* What a returning disk brings may be an orphan. It must then be listed, and go when it is removed.
+/* What a returning disk brings, or a lost manifest leaves, may be an orphan. It must then be
+ * listed, and go when it is removed.
  */
 static void remove_expected_orphans(struct world *w)
 {
     for (unsigned n = 1; n <= w->host_count; n++) {
-        if (!w->hosts[n].gone && w->hosts[n].missed_a_disk) {
+        if (!w->hosts[n].gone && w->hosts[n].may_keep_orphans) {
             (void)fault_orphans(&w->hosts[n]);
         }
     }

@@ -77,7 +77,7 @@ void sim_disk_destroy(struct sim_disk *d)
 void sim_disk_away(struct sim_disk *d, bool away)
 {
     d->away = away;
-    d->h->missed_a_disk = d->h->missed_a_disk || away;
+    d->h->may_keep_orphans = d->h->may_keep_orphans || away;
     sim_fs_away(d->fs, away);
 }
 

@@ -181,7 +181,7 @@ bool fault_blob_away(struct sim_host *h)
     struct sim_disk *d = sim_disk_any(h);
     world_note(h->w, "host %u: %s is unmounted", h->n, d->root);
     h->io_error = true;
-    d->h->missed_a_disk = true;
+    d->h->may_keep_orphans = true;
     sim_fs_away(d->fs, true);
     fault_later(h->w, 500, 10000, blobs_back, d);
     return true;
@@ -339,6 +339,7 @@ bool fault_blob_lost(struct sim_host *h)
     }
     w->damaged = h->n;
     w->unscrubbed = true;
+    h->may_keep_orphans = true;
     bad_write(h, sim_disk_any(h)->fs, FAULT_blob_lost,
               world_below(w, 2) == 0 ? SIM_FS_LOST : SIM_FS_MISDIRECTED);
     return false;

@@ -408,7 +408,7 @@ void host_start(struct sim_host *h)
     h->up = true;
     h->failing = h->stopping;
     h->io_error = sim_disks_away(h);
-    h->missed_a_disk = h->missed_a_disk || !chunks_see_all_disks(h->chunks);
+    h->may_keep_orphans = h->may_keep_orphans || !chunks_see_all_disks(h->chunks);
     net_started(h->w, h->n);
     rv = consensus_start(h->consensus);
     if (rv != 0) {

@@ -209,8 +209,8 @@ struct sim_host {
     bool io_error;        /* calls on its blobs or their index failed since it started */
     bool rotten;          /* its log was damaged: it may refuse to start */
     bool rejoining, wants_join;
-    bool gone;          /* removed for good */
-    bool missed_a_disk; /* it has run without one, so it may not know why that has its data */
+    bool gone;             /* removed for good */
+    bool may_keep_orphans; /* it has run without a disk, or may have lost a manifest */
     unsigned replaced_by;
     bool log_full; /* its log's disk has no room, or had none since it started */
     bool fragile;  /* a write is missing on its disk and shows with the next power cut */

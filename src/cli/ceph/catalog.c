@@ -115,19 +115,25 @@ int ceph_catalog_delete(struct cli *cli, const char *id, const json_t *entry, st
     return call(cli, "DELETE", path, NULL, NULL, err);
 }
 
-int ceph_catalog_check_undivided(struct cli *cli, struct err *err)
+int ceph_catalog_check_not_split(struct cli *cli, struct err *err)
 {
     json_auto_t *status = NULL;
     int rv = call(cli, "GET", "/v1/status", NULL, &status, err);
+    if (rv != 0) {
+        return rv;
+    }
     const json_t *warnings = json_arr(status, "warnings");
+    if (cli->stale || warnings == NULL) {
+        return err_set(err, TSR_EUNAVAILABLE, "this host has no current status");
+    }
     for (size_t i = 0; i < json_array_size(warnings); i++) {
         if (strcmp(json_str_or(json_array_get(warnings, i), "code", ""), "GENERATION_SPLIT") == 0) {
             return err_set(
                 err, TSR_EAGAIN,
-                "its copy stays in the pool while the status warns with GENERATION_SPLIT");
+                "its copy stays in the pool while the cluster is split (GENERATION_SPLIT)");
         }
     }
-    return rv;
+    return 0;
 }
 
 void ceph_catalog_temporary(const struct ceph_catalog *c, char *out, size_t size)

@@ -27,8 +27,8 @@ int ceph_catalog_put(struct cli *cli, const char *id, json_t **entry, json_t *fi
 int ceph_catalog_delete(struct cli *cli, const char *id, const json_t *entry, struct err *err);
 
 /* TSR_EAGAIN: the cluster has split, and both sides use the pool. What one side has deleted may be
- * in use on the other. */
-int ceph_catalog_check_undivided(struct cli *cli, struct err *err);
+ * in use on the other. TSR_EUNAVAILABLE: this host cannot tell. */
+int ceph_catalog_check_not_split(struct cli *cli, struct err *err);
 
 /* A new name with c->service's prefix for temporary ones. @out has @size bytes. */
 void ceph_catalog_temporary(const struct ceph_catalog *c, char *out, size_t size);

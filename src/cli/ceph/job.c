@@ -71,9 +71,7 @@ static int compare(struct ceph_job *j, const struct ceph_info *info, char hash[C
         }
     }
     if (strcmp(hash, json_str_or(j->image, "sha512", "none")) != 0) {
-        return fail_for_good(j, TSR_EEXIST,
-                             "the RBD image of this name has other data; if nothing needs that, "
-                             "remove it from the pool");
+        return fail_for_good(j, TSR_EEXIST, "the RBD image of this name has other data");
     }
     return 0;
 }
@@ -295,7 +293,7 @@ static int remove_name(struct ceph_job *j, const char *name)
  * because a rename may be on its way. */
 static int remove_copy(struct ceph_job *j)
 {
-    int rv = ceph_catalog_check_undivided(&j->cli, &j->err);
+    int rv = ceph_catalog_check_not_split(&j->cli, &j->err);
     if (rv != 0) {
         j->lasting = rv == TSR_EAGAIN;
         return rv;

@@ -139,8 +139,8 @@ static int command(const struct ceph_rbd *r, const char *const *words, struct er
 
 /* Other people name images too, and a name that is not UTF-8 must not spoil the whole answer.
  * @gaps: the answer counts even if rbd ends with ENOENT, because it could not open some image. */
-static int ask_despite(const struct ceph_rbd *r, const char *const *words, bool gaps, json_t **out,
-                       struct err *err)
+static int ask_allowing_gaps(const struct ceph_rbd *r, const char *const *words, bool gaps,
+                             json_t **out, struct err *err)
 {
     buf_auto_t text = {0};
     int rv = run(r, words,
@@ -159,7 +159,7 @@ static int ask_despite(const struct ceph_rbd *r, const char *const *words, bool 
 
 static int ask(const struct ceph_rbd *r, const char *const *words, json_t **out, struct err *err)
 {
-    return ask_despite(r, words, false, out, err);
+    return ask_allowing_gaps(r, words, false, out, err);
 }
 
 static const char *spec_of(const struct ceph_rbd *r, const char *name, bool snapshot,
@@ -224,8 +224,9 @@ int ceph_rbd_list_protected(const struct ceph_rbd *r, size_t count, json_t **out
     struct ceph_rbd slow = *r;
     json_auto_t *rows = NULL;
     slow.timeout_ms *= 1 + count / OPENED_IN_A_TIMEOUT;
-    int rv = ask_despite(&slow, WORDS("rbd", "ls", "--long", "--pool", r->pool, "--format", "json"),
-                         true, &rows, err);
+    int rv = ask_allowing_gaps(&slow,
+                               WORDS("rbd", "ls", "--long", "--pool", r->pool, "--format", "json"),
+                               true, &rows, err);
     if (rv != 0) {
         return rv;
     }

@@ -43,6 +43,7 @@ static struct world {
     unsigned seed, dice;
     int steps;
     bool calm, adopt;
+    const char *status; /* NULL: one without warnings */
     const char *broken; /* the first rule that was */
 } w;
 
@@ -357,6 +358,8 @@ int cli_try(struct cli *cli, const char *method, const char *path, const json_t 
     } else if (strcmp(path, "/v1/ceph") == 0) {
         *out = json_pack("{s:s,s:s,s:I}", "pool", POOL, "temp_prefix", PREFIX, "applied",
                          (json_int_t)w.applied);
+    } else if (strcmp(path, "/v1/status") == 0) {
+        *out = json_loads(w.status != NULL ? w.status : "{\"warnings\":[]}", 0, NULL);
     } else {
         *out = page_of(strrchr(path, '/') + 1);
     }
@@ -614,6 +617,23 @@ static void only_a_deletion_of_this_cluster_removes(void **state)
     check_int(decide("{\"state\":\"writing\",\"image\":\"deleted\"}", true), CEPH_FORGET);
 }
 
+static int check_for_split(const char *status, bool stale)
+{
+    struct cli cli = {.stale = stale};
+    w = (struct world){.status = status};
+    return ceph_catalog_check_not_split(&cli, NULL);
+}
+
+static void only_a_current_status_rules_out_a_split(void **state)
+{
+    (void)state;
+    check_ok(check_for_split(NULL, false));
+    check_int(check_for_split(NULL, true), TSR_EUNAVAILABLE);
+    check_int(check_for_split("{}", false), TSR_EUNAVAILABLE);
+    check_int(check_for_split("{\"warnings\":[{\"code\":\"GENERATION_SPLIT\"}]}", false),
+              TSR_EAGAIN);
+}
+
 static void an_entry_of_another_pool_proves_nothing(void **state)
 {
     (void)state;
@@ -640,5 +660,6 @@ static void temporary_names_are_no_other_words_for_rbd(void **state)
 
 TEST_MAIN(cmocka_unit_test(crashes_and_two_commands_harm_nothing),
           cmocka_unit_test(only_a_deletion_of_this_cluster_removes),
+          cmocka_unit_test(only_a_current_status_rules_out_a_split),
           cmocka_unit_test(an_entry_of_another_pool_proves_nothing),
           cmocka_unit_test(temporary_names_are_no_other_words_for_rbd))

@@ -38,7 +38,7 @@ const struct cli_command cli_replica_commands[] = {
         .help = "Verify the replicas of images and repair damage",
         .details = "Every host reads and hashes its replicas of these images.",
         .options =
-            CLI_OPTIONS({"--all", "Verify all images"},
+            CLI_OPTIONS({"--all", "Verify all images, including those that can be undeleted"},
                         {"--quick", "Check only that the data is present, without hashing it"},
                         {"--after ID", "Resume an interrupted --all after this image"}),
         .examples =

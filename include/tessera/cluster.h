@@ -11,6 +11,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "tessera/base/buf.h"
 #include "tessera/chunk.h"
 #include "tessera/consensus.h"
 #include "tessera/meta.h"
@@ -57,6 +58,8 @@ size_t placement_repair(const struct placement_host *hosts, size_t count, const 
 /* How many replicas are wanted: the cluster's setting, or else @own from this host's settings file.
  * Any thread. */
 unsigned cluster_replicas(struct meta *meta, unsigned own);
+/* The number of this image, if it has one of its own, or else cluster_replicas. */
+unsigned cluster_image_replicas(struct meta *meta, const char *image_id, unsigned own);
 
 /* --- forming -------------------------------------------------------------------------------- */
 /* What a host stores about itself in <data>/host.json. */
@@ -76,6 +79,11 @@ struct join_token {
 };
 int join_token_parse(const char *text, struct join_token *out);
 
+/* The API addresses in a token: first that of the host that made it, then those of others, which
+ * tokens of older versions lack. An array of strings; free it with json_decref. NULL: the text is
+ * no token. */
+json_t *join_token_addresses(const char *text);
+
 /* --- what is known of the hosts' load, shared with the workers ------------------------------ */
 /* The control loop writes it, and any thread can read it, by a lock-free sequence counter. */
 struct cluster_load;
@@ -94,6 +102,30 @@ bool cluster_load_claim_if(struct cluster_load *load, int64_t seen, int64_t more
 enum hosts_know { HOSTS_UNHEARD, HOSTS_KNOW, HOSTS_LACK };
 enum hosts_know cluster_load_divides(struct cluster_load *load);
 void cluster_load_divides_set(struct cluster_load *load, enum hosts_know know);
+
+/* Whether all hosts know streams (image/stream.h). */
+enum hosts_know cluster_load_streams(struct cluster_load *load);
+void cluster_load_streams_set(struct cluster_load *load, enum hosts_know know);
+
+/* Whether all hosts store the `owner_message` of import.fail. */
+bool cluster_owner_messages_known(struct cluster_load *load);
+void cluster_owner_messages_known_set(struct cluster_load *load, bool known);
+
+/* Whether all hosts know the commands quota.check and image.stored. */
+bool cluster_ledger_known(struct cluster_load *load);
+void cluster_ledger_known_set(struct cluster_load *load, bool known);
+/* Returns image.stored for data of @size bytes whose replicas take @stored bytes. NULL: a host may
+ * not know the command, or the difference is not worth recording. */
+json_t *cluster_stored_command(struct cluster_load *load, const struct chunk_id *manifest,
+                               uint64_t size, uint64_t stored);
+
+/* Which hosts have lately failed to answer an upload of this host, so that the next uploads need
+ * not wait as long for them. @ms: the monotonic time at which the host failed to answer, or 0 if it
+ * has answered. */
+void cluster_unanswered_set(struct cluster_load *load, uint64_t host, uint64_t ms);
+/* Returns that time, or 0 if it is not known. */
+uint64_t cluster_unanswered_ms(struct cluster_load *load, uint64_t host);
+
 /* Sorts @hosts for reading: this host first, then the same zone, and hosts that are up before
  * others. In place. Any thread. */
 void cluster_read_order(struct cluster_load *load, uint64_t self, const char *zone, uint64_t *hosts,
@@ -185,6 +217,14 @@ void cluster_certificate(struct cluster *c, int64_t expires_s, const uint8_t ca_
 /* Applies settings that can change while running: times, replicas, life of join tokens. Control
  * loop. */
 void cluster_reconfigure(struct cluster *c, const struct cluster_options *options);
+
+/* Lets the transfers at the virtual IP finish before this host stops. Call it before
+ * cluster_step_down: the host stays a full member meanwhile, and keeps the address. @cb runs when
+ * no transfer runs there, or after drain_timeout_ms. It may run inside this call. */
+void finish_before_stop(struct cluster *c, void (*cb)(void *arg), void *arg);
+/* Writes a warning for each running transfer, because it is about to be cut. */
+void finish_log_cut(bool virtual_ip_only);
+
 /* For SIGTERM: hands over the admin endpoint and leadership, if this host has them, and then calls
  * @cb. */
 void cluster_step_down(struct cluster *c, void (*cb)(void *arg), void *arg);
@@ -237,5 +277,12 @@ struct cluster_call {
     struct err err;
 };
 void cluster_call(struct cluster *c, struct cluster_call *call);
+/* Appends how many warnings of each code @status has, as Prometheus text. @status is the result of
+ * the method "status". Codes without a warning are shown as 0. Warnings that only another version
+ * knows are counted as OTHER. The figures of its `tolerance` follow. Returns 0 or TSR_ENOMEM. */
+int warning_metric_render(const json_t *status, struct buf *out);
+/* Appends the disks of the host that answers, as Prometheus text. Thread: any. @status: the result
+ * of the method "status". */
+int disk_metric_render(const json_t *status, struct buf *out);
 
 #endif

@@ -181,6 +181,10 @@ void consensus_close(struct consensus *c, void (*cb)(void *arg), void *arg);
 int consensus_receive(struct consensus *c, uint64_t from, const void *data, size_t size);
 /* The connection from @from is gone, so its late replies are dropped. */
 void consensus_disconnected(struct consensus *c, uint64_t from);
+/* Replaces a leader without waiting for the election time-out. The process of @id has ended. If
+ * that is wrong, it costs a pre-vote, which fails unless a majority was told the same. Safety never
+ * depends on it. */
+void consensus_peer_ended(struct consensus *c, uint64_t id);
 
 /* --- changes ---------------------------------------------------------------------------------- */
 
@@ -209,6 +213,16 @@ struct consensus_submit {
  * the same id after a change of leader. The callback runs once this host has applied the
  * command. */
 void consensus_submit(struct consensus *c, struct consensus_submit *req);
+
+/* Private to consensus: the word in a request's state that has the answer. */
+enum { CONSENSUS_UNSETTLED = 11 };
+
+/* Call it in the callback of consensus_submit when the status is not 0. True: the command may still
+ * be applied. Submit it again with the same id to find out. False: it will never be applied. */
+static inline bool consensus_unsettled(const struct consensus_submit *req)
+{
+    return req->state[CONSENSUS_UNSETTLED] != NULL;
+}
 
 /* --- linearizable reads --------------------------------------------------------------------- */
 

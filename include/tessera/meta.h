@@ -59,6 +59,13 @@ int meta_space(struct meta *m, struct kv_stat *out);
  * Thread: any. */
 void meta_refuse_creates(struct meta *m, bool refuse);
 
+/* Lets a higher layer add to the commands that any part of this host proposes. Takes the reference
+ * to @command, and returns the command to propose; NULL: out of memory. It must not change
+ * @command, which its maker may send again. It runs on @loop, the maker's. */
+typedef json_t *(*meta_amend_fn)(struct meta *m, struct loop *loop, json_t *command);
+/* Thread: any. */
+void meta_amend_with(struct meta *m, meta_amend_fn amend);
+
 struct meta_submit;
 /* @status 0: the command was applied, and @result is borrowed and never NULL, but perhaps {}. A
  * negative code with @err: apply refused it, or its outcome could not be determined (TSR_ENOQUORUM,
@@ -147,6 +154,17 @@ void meta_watch_remove(struct meta *m, struct meta_watch *watch);
 struct meta_view;
 int meta_view_open(struct meta *m, struct meta_view **out);
 void meta_view_close(struct meta_view *v); /* NULL is fine */
+
+/* A view that closes when its block ends (see base/scoped.h). The block must end before anything is
+ * submitted, and before a callback runs that may close the store. */
+static inline void scoped_view_close(struct meta_view **view)
+{
+    meta_view_close(*view);
+}
+
+/* `meta_view_auto_t *view = NULL;` */
+#define meta_view_auto_t struct meta_view __attribute__((cleanup(scoped_view_close)))
+
 uint64_t meta_view_index(struct meta_view *v);
 /* A number for the state of the directory (without tasks) and settings when the view was opened.
  * Views with the same number show the same state, so what was read through one can be reused with

@@ -234,6 +234,9 @@ void raft_links_send(struct raft_links *links, uint64_t to, const char *address,
  * with each message. */
 void raft_links_note_address(struct raft_links *links, uint64_t to, const char *address);
 size_t raft_links_queued(const struct raft_links *links, uint64_t to);
+/* Whether this host reaches no other host, and at least one has shown certificates of an authority
+ * that this host does not trust, for a while. */
+bool raft_links_distrusted(const struct raft_links *links);
 void raft_links_set_tls(struct raft_links *links, struct tls *server_tls, struct tls *client_tls);
 /* `receive` and `disconnected` are not called any more. @cb runs when all connections are
  * closed. */

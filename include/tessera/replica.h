@@ -110,6 +110,29 @@ void replica_writer_finish(struct replica_writer *w, replica_writer_cb cb, void 
 /* Gives up. Pending calls are canceled, and the reservations on all hosts end. Then @cb runs,
  * unless it is NULL. */
 void replica_writer_abort(struct replica_writer *w, void (*cb)(void *arg), void *arg);
+
+/* Names hosts that stand in when a host of the upload fails or hangs. Call it right after opening
+ * the writer. @hosts are in order of preference, and hear nothing of the upload unless they are
+ * needed. Those that do not fit into the set are ignored. */
+void replica_writer_spares(struct replica_writer *w, const uint64_t *hosts, size_t count);
+/* Call it right after opening the writer. Fewer than seals_min replicas are then enough if all
+ * other hosts have failed, unless one of them has only run out of room. */
+void replica_writer_may_settle(struct replica_writer *w);
+/* Lists the hosts on which the session must end. Call it in the callback of a finish. */
+size_t replica_writer_hosts(const struct replica_writer *w, uint64_t out[REPLICA_HOSTS_MAX]);
+/* Whether a host that answers a put or a seal with @status has said that its disk does not work. */
+bool replica_disk_failed(int status);
+
+/* For a piece of an upload, the writer computes one SHA-256 instead of the two digests that an
+ * image has. Call it right after opening the writer. */
+int replica_writer_one_digest(struct replica_writer *w);
+/* The digest of everything that was written. Call it once, in the callback of a finish with status
+ * 0. */
+void replica_writer_digest(struct replica_writer *w, uint8_t out[32]);
+
+/* For data whose hashing must not delay uploads. The writer computes its further digests on @pool,
+ * instead of the context's cpu_pool. */
+void replica_writer_hash_on(struct replica_writer *w, struct pool *pool);
 /* Ends the reservations of a session on these hosts, as far as they can be reached. Reservations
  * also expire. */
 void replica_session_end(struct replica_ctx *ctx, const uint8_t session[SESSION_ID_SIZE],
@@ -170,5 +193,31 @@ typedef bool (*replica_give_up_fn)(void *arg, size_t *again_out);
 void replica_reader_on_wanted(struct replica_reader *r, replica_give_up_fn give_up, void *arg);
 /* May be called at any time. A pending callback does not run any more. */
 void replica_reader_close(struct replica_reader *r);
+
+/* A reader's chunks can come from its owner, and not from the hosts' stores. */
+typedef void (*replica_supplied_cb)(void *arg, int status, size_t size);
+struct replica_supplier {
+    /* Fills @buffer with the verified chunk @n, and calls @cb later. Returns what `cancel` takes,
+     * or NULL if there is no memory. */
+    void *(*get)(struct replica_supplier *s, uint32_t n, void *buffer, replica_supplied_cb cb,
+                 void *arg);
+    /* The callback does not run any more. The buffer goes back to relay_buffers when it is free. */
+    void (*cancel)(void *request);
+};
+
+/* The reader is open at once. It borrows @manifest and @supplier until it is closed. @ctx has only
+ * a loop and relay_buffers. NULL: out of memory. */
+struct replica_reader *replica_reader_supplied(struct replica_ctx *ctx,
+                                               const struct manifest *manifest, uint64_t offset,
+                                               uint64_t length, struct replica_supplier *supplier);
+
+/* A whole chunk can pass from a reader to a writer without being copied: the two trade buffers. */
+
+/* Where the reader keeps the buffer of the piece that it has just given. It does not read that
+ * buffer again, if the piece is a whole chunk and there is no replica_reader_on_wanted. */
+void **replica_reader_buffer(struct replica_reader *r);
+/* As replica_writer_write, for data that begins at *@buffer, which is a relay buffer of the
+ * writer's context. The writer may keep it, and put one of its own there. */
+bool replica_writer_trade(struct replica_writer *w, void **buffer, size_t size);
 
 #endif

@@ -4,7 +4,7 @@
 
 #include "api/request.h"
 #include "tessera/base/str.h"
-#include "tessera/meta/scoped_view.h"
+#include "tessera/meta.h"
 
 void api_caller_policy(const struct api_options *o, struct caller *caller)
 {

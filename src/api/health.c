@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "api/face.h"
-#include "tessera/meta/scoped_view.h"
+#include "tessera/meta.h"
 
 static void answer(struct api_req *r, bool good, const char *why_not)
 {

@@ -6,9 +6,8 @@
 #include "tessera/base/buf.h"
 #include "tessera/base/metric.h"
 #include "tessera/base/scoped.h"
-#include "tessera/cluster/disk_metric.h"
+#include "tessera/cluster.h"
 #include "tessera/cluster/runs.h"
-#include "tessera/cluster/warning_metric.h"
 
 struct metrics_call {
     struct cluster_call call;

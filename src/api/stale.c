@@ -14,7 +14,7 @@
 #include <string.h>
 
 #include "tessera/base/assert.h"
-#include "tessera/meta/scoped_view.h"
+#include "tessera/meta.h"
 
 /* For requests without a read barrier: hosts elect a new leader within seconds, which is no reason
  * to refuse. */

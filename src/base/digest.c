@@ -8,8 +8,6 @@
 
 #include "base/sha256_pair.h"
 #include "tessera/base/assert.h"
-#include "tessera/base/digest_blake2b.h"
-#include "tessera/base/digest_parts.h"
 #include "tessera/base/fips.h"
 
 struct digest {
@@ -17,9 +15,13 @@ struct digest {
     struct sha256_pair pair;
 };
 
-static const char *const names[] = {
-    [DIGEST_MD5] = "MD5",       [DIGEST_SHA1] = "SHA1",     [DIGEST_SHA224] = "SHA224",
-    [DIGEST_SHA256] = "SHA256", [DIGEST_SHA384] = "SHA384", [DIGEST_SHA512] = "SHA512"};
+static const char *const names[] = {[DIGEST_MD5] = "MD5",
+                                    [DIGEST_SHA1] = "SHA1",
+                                    [DIGEST_SHA224] = "SHA224",
+                                    [DIGEST_SHA256] = "SHA256",
+                                    [DIGEST_SHA384] = "SHA384",
+                                    [DIGEST_SHA512] = "SHA512",
+                                    [DIGEST_BLAKE2B] = "BLAKE2B-512"};
 
 /* Prefers the system's choice of provider, which has no MD5 in FIPS mode. */
 static EVP_MD *fetch(const char *name)
@@ -55,9 +57,10 @@ static void must(int rv)
     }
 }
 
-static struct digest *new_of(const EVP_MD *md)
+struct digest *digest_new(enum digest_kind kind)
 {
-    struct digest *d = calloc(1, sizeof(*d));
+    const EVP_MD *md = kind_md(kind);
+    struct digest *d = md != NULL ? calloc(1, sizeof(*d)) : NULL;
     if (d == NULL) {
         return NULL;
     }
@@ -66,19 +69,6 @@ static struct digest *new_of(const EVP_MD *md)
         digest_free(d);
         return NULL;
     }
-    return d;
-}
-
-struct digest *digest_new(enum digest_kind kind)
-{
-    return new_of(kind_md(kind));
-}
-
-struct digest *digest_new_blake2b(void)
-{
-    EVP_MD *md = fetch("BLAKE2B-512");
-    struct digest *d = md != NULL ? new_of(md) : NULL;
-    EVP_MD_free(md);
     return d;
 }
 
@@ -172,6 +162,7 @@ size_t digest_size(enum digest_kind kind)
     case DIGEST_SHA256:
         return 32;
     case DIGEST_SHA512:
+    case DIGEST_BLAKE2B:
         return 64;
     case DIGEST_SHA224:
         return 28;

@@ -2,7 +2,7 @@
 #ifndef CHUNK_FILE_STORE_H
 #define CHUNK_FILE_STORE_H
 
-#include "tessera/chunk/owner.h"
+#include "tessera/chunk/store.h"
 
 enum { PATH_MAX_BYTES = 1024, IDENTITY_MAX = 512, OBJECT_MAX = 16 * 1024 * 1024 + 64 };
 enum { READ_ATTEMPTS = 3 }; /* one failed read is no evidence against a file */

@@ -7,7 +7,7 @@
 
 #include "cluster/internal.h"
 #include "cluster/placement/plan_walk.h"
-#include "tessera/cluster/ledger.h"
+#include "tessera/cluster.h"
 
 enum {
     DELAY_MS = 60 * 1000, /* after a start or a failover, other work is more urgent */

@@ -14,8 +14,8 @@
 #include "tessera/base/str.h"
 #include "tessera/meta/directory.h"
 #include "tessera/base/hosts.h"
-#include "tessera/meta/image_status.h"
-#include "tessera/meta/scoped_view.h"
+#include "tessera/base/image_status.h"
+#include "tessera/meta.h"
 
 enum {
     IMPORT_EVERY_MS = 1000,

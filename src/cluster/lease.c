@@ -31,7 +31,7 @@
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
-#include "tessera/meta/scoped_view.h"
+#include "tessera/meta.h"
 
 _Static_assert((int)LEASE_EXPIRY_MS > (int)LEASE_VALID_MS + (int)LEASE_RENEW_MS / 2,
                "the leader must wait longer than the holder acts");

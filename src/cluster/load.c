@@ -6,10 +6,6 @@
 
 #include "tessera/base/need.h"
 #include "tessera/cluster.h"
-#include "tessera/cluster/ledger.h"
-#include "tessera/cluster/owner_messages.h"
-#include "tessera/cluster/streams.h"
-#include "tessera/cluster/unanswered.h"
 
 /* An entry of `unanswered` is a time, followed by the id of its host in this many bits. */
 enum { HOST_BITS = 16 };

@@ -4,7 +4,7 @@
 #include "cluster/origins.h"
 
 #include "cluster/abilities.h"
-#include "tessera/meta/scoped_view.h"
+#include "tessera/meta.h"
 #include "tessera/meta/walk.h"
 
 static void on_applied(struct cluster *c, void *arg, int status, json_t *result,

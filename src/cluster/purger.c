@@ -9,7 +9,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
-#include "tessera/meta/scoped_view.h"
+#include "tessera/meta.h"
 #include "tessera/meta/soft_delete.h"
 
 enum { EVERY_MS = 1000, SLICE = 100, JUMP_MS = 10000, STEADY_MS = 3600 * 1000 };

@@ -10,10 +10,8 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/metric.h"
 #include "tessera/base/need.h"
-#include "tessera/cluster/ledger.h"
+#include "tessera/cluster.h"
 #include "tessera/base/raft_id.h"
-#include "tessera/cluster/owner_messages.h"
-#include "tessera/cluster/streams.h"
 
 enum {
     /* Answers wait until the host has caught up. It applies as many entries in a fraction of a

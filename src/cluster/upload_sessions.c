@@ -6,8 +6,8 @@
 #include "cluster/leading.h"
 #include "tessera/base/id.h"
 #include "tessera/base/log.h"
-#include "tessera/meta/image_status.h"
-#include "tessera/meta/scoped_view.h"
+#include "tessera/base/image_status.h"
+#include "tessera/meta.h"
 
 enum { SESSIONS_EVERY_MS = 10000 };
 

@@ -16,7 +16,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
 #include "tessera/base/log.h"
-#include "tessera/consensus/ended.h"
+#include "tessera/consensus.h"
 #include "tessera/base/raft_id.h"
 
 /* --- small things that all parts use ---------------------------------------------------------- */

@@ -19,7 +19,7 @@
 #include "consensus/batch.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/backoff.h"
-#include "tessera/consensus/submit.h"
+#include "tessera/consensus.h"
 
 enum {
     REFUSED_MS = 100,

@@ -9,7 +9,7 @@
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
 #include "tessera/base/warning.h"
-#include "tessera/peer/distrust.h"
+#include "tessera/peer.h"
 #include "tessera/sys/built.h"
 
 enum { REBUILT_TOLD_MS = 70 * 1000 };

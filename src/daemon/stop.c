@@ -9,7 +9,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
-#include "tessera/cluster/finish.h"
+#include "tessera/cluster.h"
 #include "tessera/sys/signal.h"
 #include "tessera/repair.h"
 

@@ -10,7 +10,7 @@
 #include "http/session.h"
 #include "tessera/base/log.h"
 #include "tessera/base/metric.h"
-#include "tessera/sys/net_moving.h"
+#include "tessera/sys/net.h"
 
 void http_set_header(struct http_req *req, const char *name, const char *value)
 {

@@ -15,7 +15,7 @@
 #include <stdlib.h>
 
 #include "tessera/base/metric.h"
-#include "tessera/sys/net_moving.h"
+#include "tessera/sys/net.h"
 
 static void session_pump(struct session *s, const char *data, size_t size);
 

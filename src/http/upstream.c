@@ -8,7 +8,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
-#include "tessera/sys/net_patient.h"
+#include "tessera/sys/net.h"
 
 enum { CONNECT_MS = 3000, QUIET_MS = 2000, IDLE_MS = 20000 };
 

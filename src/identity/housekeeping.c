@@ -9,7 +9,7 @@
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
 #include "tessera/meta/directory.h"
-#include "tessera/meta/scoped_view.h"
+#include "tessera/meta.h"
 
 static const int64_t second_us = 1000000;
 enum { DAY_S = 24 * 3600, GRACE_S = 5 * 60, SWEEP_MAX = 500, SWEEP_READ = 1000 };

@@ -20,7 +20,7 @@
 #include "tessera/base/quote.h"
 #include "tessera/base/str.h"
 #include "tessera/meta/directory.h"
-#include "tessera/meta/scoped_view.h"
+#include "tessera/meta.h"
 
 struct login {
     struct identity_login *req;

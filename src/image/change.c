@@ -11,7 +11,7 @@
 #include "tessera/base/str.h"
 #include "tessera/identity/asker.h"
 #include "tessera/identity/repeat.h"
-#include "tessera/meta/scoped_view.h"
+#include "tessera/meta.h"
 
 struct change {
     struct meta_submit submit;

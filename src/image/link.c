@@ -14,7 +14,7 @@
 #include "tessera/base/str.h"
 #include "tessera/identity/grant.h"
 #include "tessera/meta/directory.h"
-#include "tessera/meta/scoped_view.h"
+#include "tessera/meta.h"
 
 enum { USUAL_S = 3600, LONGEST_S = 365 * 24 * 3600, FILE_NAME_MAX = 100, ENTRY_ID = 160 };
 enum { PAGE_LINKS = 1000, PROJECT_LINKS_MAX = 1000 /* to one image */ };

@@ -19,7 +19,7 @@
 #include "image/upload/inspection.h"
 #include "tessera/base/image_status.h"
 #include "tessera/base/need.h"
-#include "tessera/meta/scoped_view.h"
+#include "tessera/meta.h"
 #include "tessera/repair/reason.h"
 #include "tessera/base/hosts.h"
 

@@ -6,7 +6,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/id.h"
 #include "tessera/base/str.h"
-#include "tessera/meta/scoped_view.h"
+#include "tessera/meta.h"
 #include "tessera/meta/soft_delete.h"
 
 /* The members of a deleted image have lost it, and so has everybody if it was public. */

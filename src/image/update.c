@@ -18,7 +18,7 @@
 #include "tessera/base/need.h"
 #include "tessera/image/ceph.h"
 #include "tessera/image/pieces.h"
-#include "tessera/meta/scoped_view.h"
+#include "tessera/meta.h"
 #include "tessera/base/str.h"
 #include "tessera/meta/soft_delete.h"
 

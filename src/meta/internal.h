@@ -7,7 +7,7 @@
 
 #include "meta/events/events.h"
 #include "meta/schema.h"
-#include "tessera/meta/amend.h"
+#include "tessera/meta.h"
 #include "tessera/meta/backup.h"
 #include "tessera/base/list.h"
 

@@ -13,7 +13,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/id.h"
 #include "tessera/base/need.h"
-#include "tessera/consensus/submit.h"
+#include "tessera/consensus.h"
 
 /* --- back on the caller's loop -------------------------------------------------------------- */
 

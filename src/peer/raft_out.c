@@ -9,8 +9,8 @@
 #include "tessera/base/log.h"
 #include "tessera/base/metric.h"
 #include "tessera/base/str.h"
-#include "tessera/peer/distrust.h"
-#include "tessera/sys/refused.h"
+#include "tessera/peer.h"
+#include "tessera/sys/net.h"
 #include "tessera/base/raft_id.h"
 
 enum {

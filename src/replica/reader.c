@@ -21,8 +21,7 @@
 
 #include "tessera/base/assert.h"
 #include "tessera/base/list.h"
-#include "tessera/replica/supplier.h"
-#include "tessera/replica/trade.h"
+#include "tessera/replica.h"
 
 enum {
     WINDOW = 5,

@@ -15,7 +15,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/chunk/disks.h"
-#include "tessera/replica/spares.h"
+#include "tessera/replica.h"
 
 enum {
     SEAL_TIMEOUT_MS = 120 * 1000,

@@ -9,7 +9,7 @@
 #include "replica/wire.h"
 #include "tessera/base/buf.h"
 #include "tessera/base/digest.h"
-#include "tessera/replica/spares.h"
+#include "tessera/replica.h"
 
 enum {
     WRITER_TICK_MS = 1000,
@@ -136,7 +136,7 @@ struct replica_writer {
     uint64_t away_ms; /* for how long no host of one of these sets has answered */
 
     struct list slots;
-    struct writer_chain chains[2]; /* MD5 and SHA-512, or SHA-256 alone (one_digest.h) */
+    struct writer_chain chains[2]; /* MD5 and SHA-512, or SHA-256 alone for a piece */
     unsigned chain_count;
     uint8_t one_digest[32]; /* the result of SHA-256 alone */
     bool digests_ended;

@@ -9,10 +9,9 @@
 #include "replica/writer.h"
 
 #include "tessera/base/assert.h"
-#include "tessera/base/digest_parts.h"
+#include "tessera/base/digest.h"
 #include "tessera/base/sparse.h"
-#include "tessera/replica/hash_on.h"
-#include "tessera/replica/one_digest.h"
+#include "tessera/replica.h"
 
 static void chain_kick(struct writer_chain *chain);
 

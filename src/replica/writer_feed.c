@@ -17,7 +17,7 @@
 
 #include "tessera/base/assert.h"
 #include "tessera/base/sparse.h"
-#include "tessera/replica/trade.h"
+#include "tessera/replica.h"
 
 enum {
     BUFFERS_MIN = 2,

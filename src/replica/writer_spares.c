@@ -10,7 +10,7 @@
  *
  * No host needs to have all chunks. But the upload fails early if the only hosts that have one of
  * them cannot be reached for 15 s. */
-#include "tessera/replica/spares.h"
+#include "tessera/replica.h"
 
 #include "replica/writer.h"
 #include "tessera/base/assert.h"

@@ -13,8 +13,6 @@
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
 #include "tessera/sys/loop.h"
-#include "tessera/sys/pool_grow.h"
-#include "tessera/sys/pool_lanes.h"
 #include "tessera/sys/scheduling.h"
 
 enum { THREAD_NAME = 16, HOST_NAME = 64, LANES = 64 };

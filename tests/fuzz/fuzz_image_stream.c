@@ -11,7 +11,7 @@
 #include "fuzz.h"
 #include "tessera/base/digest.h"
 #include "tessera/base/log.h"
-#include "tessera/cluster/streams.h"
+#include "tessera/cluster.h"
 #include "tessera/image/stream.h"
 
 enum { CALLS_MAX = 40, NUMBERS = 6, CAP = 4 * PIECE + PIECE / 2, DATA = 3 };

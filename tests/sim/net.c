@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "tessera/base/digest.h"
-#include "tessera/consensus/ended.h"
+#include "tessera/consensus.h"
 #include "world.h"
 
 struct packet {

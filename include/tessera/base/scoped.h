@@ -1,6 +1,6 @@
 /* Locals that release themselves when their block ends, like jansson's json_auto_t, so that a
  * function can return early. Give each a value where you declare it, and do not jump past it with
- * `goto` or `case`. For views, see meta/scoped_view.h. */
+ * `goto` or `case`. For views, see meta.h. */
 #ifndef TESSERA_BASE_SCOPED_H
 #define TESSERA_BASE_SCOPED_H
 

@@ -3,7 +3,7 @@
 #ifndef TESSERA_CHUNK_HOME_H
 #define TESSERA_CHUNK_HOME_H
 
-#include "tessera/chunk/owner.h"
+#include "tessera/chunk/store.h"
 
 enum { CHUNK_HOME_PATH = 1100 };
 

@@ -51,6 +51,10 @@ static inline bool host_has_drain(const struct host *host)
     return host->leaving || host->paused;
 }
 
+/* The command that ends the drain of a host, and with @rest also its maintenance. NULL: neither
+ * was ordered. */
+json_t *host_orders_end(const struct host *host, bool rest);
+
 /* --- lists ---------------------------------------------------------------------------------- */
 
 /* A list is never NULL where it stands for "no hosts". NULL means that the hosts are unknown, and

@@ -110,6 +110,15 @@ struct uv_loop_s *uv_loop_native(struct loop *loop); /* for sys/ only */
 
 /* @threads threads named @name. Returns 0 or TSR_ENOMEM. */
 int thread_pool_new(const char *name, unsigned threads, struct pool **pool_out);
+/* Gives a pool of thread_pool_new at least @threads. Thread: any. */
+int thread_pool_grow(struct pool *pool, unsigned threads);
+
+/* Like thread_pool_new_batch, but its threads yield to batch threads, too. */
+int thread_pool_new_background(const char *name, unsigned threads, struct pool **pool_out);
+/* A queue of @pool for the party @name, which lives as long as the pool. The threads take one work
+ * from each lane in turn. There are 64 lanes, so two names may have the same. Thread: any. */
+struct pool *thread_pool_lane(struct pool *pool, const char *name);
+
 /* Finishes everything that was submitted, and then joins the threads. The loops of pending works
  * must still run. */
 void thread_pool_free(struct pool *pool);

@@ -80,6 +80,8 @@ typedef void (*conn_accept_cb)(struct listener *l, void *arg, struct conn *c);
  * reader then gets TSR_EPROTO. */
 int conn_open(struct loop *loop, const char *address, struct tls *tls, const char *server_name,
               uint64_t timeout_ms, conn_connect_cb cb, void *arg, struct conn **conn_out);
+/* After conn_open has failed: whether the machine answered that nothing listens on that port. */
+bool conn_refused(const struct conn *c);
 
 /* Start or resume reading. Pausing is how back-pressure works. */
 void conn_read_start(struct conn *c, conn_read_cb cb, void *arg);
@@ -97,6 +99,10 @@ size_t conn_pending(const struct conn *c);
 void conn_resend_soon(struct conn *c);
 /* Lets the kernel hold only so many unsent bytes, so that a write ends when it has nearly left. */
 void conn_limit_unsent(struct conn *c, int bytes);
+/* For a connection whose owner finds out by itself whether the other side is alive. An outgoing
+ * connection breaks when the other side takes no data for 15 s. This lifts that limit for an open
+ * one. */
+void conn_be_patient(struct conn *c);
 /* Tell the other side that no more comes (FIN, TLS close_notify), after queued writes. */
 void conn_shutdown(struct conn *c);
 /* Give up the connection; @cb (may be NULL) runs later, after which @c is gone. */
@@ -117,6 +123,14 @@ int conn_peer_cred(const struct conn *c, unsigned *uid_out, unsigned *gid_out);
  * authority counts only if it really signed the leaf: TSR_EUNAUTHORIZED otherwise; TSR_ENOTSUP
  * without TLS, TSR_ENOENT without a certificate. */
 int conn_peer_fingerprints(const struct conn *c, uint8_t leaf_out[32], uint8_t root_out[32]);
+
+/* Connections that were accepted at a virtual IP end when it moves. Before a planned move, their
+ * owner gets a moment to finish what it has begun. Other connections ignore the next two calls. */
+
+/* A request has begun or ended on @c. A planned move waits only for recent ones. */
+void conn_set_busy(struct conn *c, bool busy);
+/* Whether the address of @c is about to move, so that no further request should begin on it. */
+bool conn_is_leaving(const struct conn *c);
 
 /* Listen; several loops may listen on one TCP address (SO_REUSEPORT). New connections have finished
  * their TLS handshake (at most 10 s) before @cb. "unix:/path" replaces a stale socket, mode 0660.

@@ -12,7 +12,7 @@
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/cache/tracker.h"
-#include "tessera/meta/scoped_view.h"
+#include "tessera/meta.h"
 
 struct cache_service {
     struct api_caches_options o;

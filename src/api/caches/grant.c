@@ -15,7 +15,7 @@
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
-#include "tessera/meta/scoped_view.h"
+#include "tessera/meta.h"
 
 struct granting {
     struct cache_call *call;

@@ -13,7 +13,7 @@
 #include "tessera/base/need.h"
 #include "tessera/base/readings.h"
 #include "tessera/base/scoped.h"
-#include "tessera/meta/scoped_view.h"
+#include "tessera/meta.h"
 
 enum { PROOF_BYTES = 16, PROOF_TEXT = 2 * PROOF_BYTES + 1 };
 static const int64_t clock_error_max_us = INT64_C(3600) * 1000000;

@@ -10,7 +10,7 @@
 #include "tessera/base/digest.h"
 #include "tessera/base/str.h"
 #include "tessera/meta/directory.h"
-#include "tessera/meta/scoped_view.h"
+#include "tessera/meta.h"
 
 enum { RULES_MAX = 256, PATH_MAX_CHARACTERS = 225, SERVICE_MAX = 255 };
 

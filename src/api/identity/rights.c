@@ -10,7 +10,7 @@
  * unknown id. All other callers get 403, whatever the id. */
 #include "api/identity/face.h"
 #include "tessera/meta/directory.h"
-#include "tessera/meta/scoped_view.h"
+#include "tessera/meta.h"
 
 #include <string.h>
 

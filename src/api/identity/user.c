@@ -2,7 +2,7 @@
  * administrators and readers. Passwords are hashed before they are submitted. */
 #include "api/identity/face.h"
 #include "tessera/meta/directory.h"
-#include "tessera/meta/scoped_view.h"
+#include "tessera/meta.h"
 
 #include <stdio.h>
 #include <stdlib.h>

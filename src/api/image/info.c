@@ -7,7 +7,7 @@
 #include "tessera/base/image_status.h"
 #include "tessera/image/ceph.h"
 #include "tessera/image/import.h"
-#include "tessera/meta/scoped_view.h"
+#include "tessera/meta.h"
 #include "tessera/meta/usage.h"
 
 void image_info_import(struct api_req *r)

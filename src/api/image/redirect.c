@@ -12,7 +12,7 @@
 #include "tessera/base/buf.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
-#include "tessera/meta/scoped_view.h"
+#include "tessera/meta.h"
 #include "tessera/sys/http_client.h"
 #include "tessera/sys/transfers.h"
 

@@ -6,7 +6,7 @@
 #include "api/image/face.h"
 #include "tessera/base/digest.h"
 #include "tessera/base/id.h"
-#include "tessera/meta/scoped_view.h"
+#include "tessera/meta.h"
 
 struct compare {
     struct digest *digest;

@@ -13,7 +13,7 @@
 #include "tessera/base/str.h"
 #include "tessera/image/ceph.h"
 #include "tessera/image/pieces.h"
-#include "tessera/meta/scoped_view.h"
+#include "tessera/meta.h"
 
 static void reply_image(struct api_req *r, int status, json_t *image)
 {

@@ -5,7 +5,7 @@
 #include "tessera/base/image_status.h"
 #include "tessera/base/str.h"
 #include "tessera/image/visible.h"
-#include "tessera/meta/scoped_view.h"
+#include "tessera/meta.h"
 
 enum { TEXT_MAX = 255 };
 

@@ -10,7 +10,7 @@
 #include "tessera/image/ceph.h"
 #include "tessera/image/visible.h"
 #include "tessera/meta/directory.h"
-#include "tessera/meta/scoped_view.h"
+#include "tessera/meta.h"
 #include "tessera/meta/soft_delete.h"
 #include "tessera/meta/walk.h"
 

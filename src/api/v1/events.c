@@ -14,7 +14,7 @@
 #include "tessera/base/str.h"
 #include "tessera/image/visible.h"
 #include "tessera/meta/events.h"
-#include "tessera/meta/scoped_view.h"
+#include "tessera/meta.h"
 
 enum { LIMIT_DEFAULT = 100, LIMIT_MAX = 1000, WAIT_MAX_S = 25, STEP_EVENTS = 20 };
 

@@ -3,7 +3,7 @@
 #include "api/v1/cluster.h"
 #include "tessera/base/assert.h"
 #include "tessera/image/visible.h"
-#include "tessera/meta/scoped_view.h"
+#include "tessera/meta.h"
 
 /* Takes the ids of images that the caller does not see out of @ids, which may be NULL. */
 static int hide_ids(struct meta_view *view, const struct caller *caller, json_t *ids)

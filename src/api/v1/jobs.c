@@ -17,7 +17,7 @@
 #include "tessera/image/import.h"
 #include "tessera/image/import_turns.h"
 #include "tessera/image/visible.h"
-#include "tessera/meta/scoped_view.h"
+#include "tessera/meta.h"
 #include "tessera/meta/tasks.h"
 #include "tessera/meta/directory.h"
 

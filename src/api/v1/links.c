@@ -13,7 +13,7 @@
 #include "tessera/base/str.h"
 #include "tessera/identity/grant.h"
 #include "tessera/image/link.h"
-#include "tessera/meta/scoped_view.h"
+#include "tessera/meta.h"
 
 /* --- asking Keystone about the maker of r->link --------------------------------------------- */
 

@@ -10,7 +10,7 @@
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
-#include "tessera/meta/scoped_view.h"
+#include "tessera/meta.h"
 #include "tessera/meta/usage.h"
 #include "tessera/meta/directory.h"
 

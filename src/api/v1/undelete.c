@@ -3,7 +3,7 @@
 
 #include "api/image/face.h"
 #include "tessera/base/str.h"
-#include "tessera/meta/scoped_view.h"
+#include "tessera/meta.h"
 
 static void list(struct api_req *r)
 {

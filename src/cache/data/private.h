@@ -19,7 +19,7 @@
 #include "tessera/cache/swarm.h"
 #include "tessera/chunk/scratch.h"
 #include "tessera/replica/evict.h"
-#include "tessera/replica/supplier.h"
+#include "tessera/replica.h"
 
 enum { DISK_HANGS_MS = 5000, IMAGE_TOKENS = 16 };
 

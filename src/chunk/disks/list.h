@@ -3,7 +3,7 @@
 #define CHUNK_DISKS_LIST_H
 
 #include "tessera/chunk/disks.h"
-#include "tessera/chunk/owner.h"
+#include "tessera/chunk/store.h"
 
 #define DISK_BLOBS "blobs"
 #define DISK_LIST_FILE "disks.json"

@@ -20,7 +20,7 @@
 #include "tessera/cache/protocol.h"
 #include "tessera/cluster/authority.h"
 #include "tessera/cluster/generation.h"
-#include "tessera/meta/scoped_view.h"
+#include "tessera/meta.h"
 #include "tessera/sys/cert.h"
 
 enum { CSR_MAX = 4096, QUEUED_MAX_MS = 10000 };

@@ -13,7 +13,7 @@
 #include "tessera/sys/cert.h"
 #include "tessera/sys/cert_about.h"
 #include "tessera/meta/directory.h"
-#include "tessera/meta/image_status.h"
+#include "tessera/base/image_status.h"
 
 enum {
     TROUBLES_MAX = 8,

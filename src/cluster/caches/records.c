@@ -8,7 +8,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/cache/protocol.h"
 #include "tessera/meta/directory.h"
-#include "tessera/meta/scoped_view.h"
+#include "tessera/meta.h"
 
 enum { SWEEP_MAX = 100 };
 

@@ -9,7 +9,7 @@
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
 #include "tessera/meta/directory.h"
-#include "tessera/meta/scoped_view.h"
+#include "tessera/meta.h"
 
 enum {
     MISSED_MAX = 3, /* reports in a row */

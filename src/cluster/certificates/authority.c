@@ -16,7 +16,6 @@
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/meta.h"
-#include "tessera/meta/scoped_view.h"
 #include "tessera/sys/cert.h"
 #include "tessera/sys/cert_about.h"
 #include "tessera/meta/directory.h"

@@ -1,4 +1,4 @@
-#include "tessera/cluster/disk_metric.h"
+#include "tessera/cluster.h"
 
 #include <string.h>
 

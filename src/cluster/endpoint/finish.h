@@ -3,7 +3,7 @@
 #define CLUSTER_ENDPOINT_FINISH_H
 
 #include "tessera/base/list.h"
-#include "tessera/cluster/finish.h"
+#include "tessera/cluster.h"
 #include "tessera/sys/loop.h"
 
 struct cluster_op;

@@ -14,7 +14,7 @@
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/meta/directory.h"
-#include "tessera/meta/scoped_view.h"
+#include "tessera/meta.h"
 
 static const char no_source_text[] = "The hosts that have the data are down.";
 

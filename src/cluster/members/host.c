@@ -4,7 +4,6 @@
 
 #include "tessera/base/assert.h"
 #include "tessera/base/hosts.h"
-#include "tessera/cluster/orders.h"
 
 enum { WEIGHT_DEFAULT = 100 };
 

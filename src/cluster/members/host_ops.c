@@ -20,8 +20,8 @@
 #include "tessera/base/need.h"
 #include "tessera/base/reason.h"
 #include "tessera/base/str.h"
-#include "tessera/cluster/orders.h"
-#include "tessera/meta/scoped_view.h"
+#include "tessera/cluster/host.h"
+#include "tessera/meta.h"
 
 enum {
     DOUBT_MS = 100,

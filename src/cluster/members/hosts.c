@@ -5,7 +5,7 @@
 
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
-#include "tessera/meta/scoped_view.h"
+#include "tessera/meta.h"
 
 struct hosts *hosts_decode(const json_t *json)
 {

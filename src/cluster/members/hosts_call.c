@@ -2,7 +2,7 @@
 #include "cluster/internal.h"
 #include "cluster/members/hosts.h"
 #include "tessera/base/raft_id.h"
-#include "tessera/meta/scoped_view.h"
+#include "tessera/meta.h"
 
 const char hosts_unreadable[] = "the records of the hosts cannot be read";
 

@@ -29,7 +29,7 @@
 #include "tessera/base/need.h"
 #include "tessera/cluster/generation.h"
 #include "tessera/base/raft_id.h"
-#include "tessera/meta/scoped_view.h"
+#include "tessera/meta.h"
 
 enum {
     CHECK_EVERY_MS = 5000,

@@ -7,7 +7,7 @@
 #include "cluster/members/hosts.h"
 #include "cluster/placement/last_replica.h"
 #include "tessera/base/json.h"
-#include "tessera/meta/scoped_view.h"
+#include "tessera/meta.h"
 
 enum { SOLE_SLICE = 4096 /* a few milliseconds */ };
 

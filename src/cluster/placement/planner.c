@@ -9,7 +9,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/meta/directory.h"
-#include "tessera/meta/scoped_view.h"
+#include "tessera/meta.h"
 
 enum {
     SLICE = 1024, /* takes much less than a millisecond, if no replica must move */

@@ -1,7 +1,7 @@
 /* How many replicas each image should have. This is a separate file, because every upload needs
  * it. */
-#include "tessera/cluster/replicas.h"
-#include "tessera/meta/scoped_view.h"
+#include "tessera/cluster.h"
+#include "tessera/meta.h"
 #include "tessera/meta/soft_delete.h"
 
 static unsigned bounded(int64_t replicas)

@@ -9,7 +9,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/duration.h"
 #include "tessera/base/log.h"
-#include "tessera/meta/scoped_view.h"
+#include "tessera/meta.h"
 #include "tessera/meta/soft_delete.h"
 #include "tessera/repair/scrubber.h"
 #include "tessera/repair.h"

@@ -7,7 +7,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/map.h"
 #include "tessera/base/need.h"
-#include "tessera/meta/scoped_view.h"
+#include "tessera/meta.h"
 #include "tessera/meta/walk.h"
 
 enum {

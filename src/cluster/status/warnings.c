@@ -19,7 +19,7 @@
 #include "tessera/base/warning.h"
 #include "tessera/cluster/runs.h"
 #include "tessera/meta/directory.h"
-#include "tessera/meta/scoped_view.h"
+#include "tessera/meta.h"
 
 enum {
     MAINTENANCE_LONG = 4, /* times repair_after, which is an hour by default */

@@ -9,7 +9,7 @@
 #include "tessera/base/id.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
-#include "tessera/meta/scoped_view.h"
+#include "tessera/meta.h"
 #include "tessera/sys/cert.h"
 
 enum { AGAIN_MS = 5000 /* there is no leader, or it runs an older version */ };

@@ -12,7 +12,7 @@
 #include "daemon/daemon.h"
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
-#include "tessera/meta/scoped_view.h"
+#include "tessera/meta.h"
 #include "tessera/sys/interfaces.h"
 
 /* Text of an interface's address, or false for kinds that are none. */

@@ -12,7 +12,7 @@
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
 #include "tessera/cluster/returning.h"
-#include "tessera/meta/scoped_view.h"
+#include "tessera/meta.h"
 
 struct renaming {
     struct cluster_call call;

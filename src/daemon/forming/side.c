@@ -11,7 +11,7 @@
 #include "tessera/cluster/returning.h"
 #include "tessera/consensus/rollback.h"
 #include "tessera/base/raft_id.h"
-#include "tessera/meta/scoped_view.h"
+#include "tessera/meta.h"
 #include "tessera/meta/walk.h"
 
 enum {

@@ -9,7 +9,7 @@
 #include "tessera/chunk/disks.h"
 #include "tessera/sys/clock.h"
 #include "tessera/sys/kv_fence.h"
-#include "tessera/sys/pool_grow.h"
+#include "tessera/sys/loop.h"
 
 enum {
     CHUNK_RESERVE = 64 * 1024 * 1024, /* left free on each disk */

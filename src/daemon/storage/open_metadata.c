@@ -7,7 +7,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
-#include "tessera/consensus/ended.h"
+#include "tessera/consensus.h"
 #include "tessera/base/raft_id.h"
 
 enum {

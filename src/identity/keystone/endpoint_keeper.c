@@ -15,7 +15,7 @@
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
 #include "tessera/identity/keystone.h"
-#include "tessera/meta/scoped_view.h"
+#include "tessera/meta.h"
 
 enum {
     TICK_MS = 500,

@@ -16,7 +16,7 @@
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
 #include "tessera/meta/directory.h"
-#include "tessera/meta/scoped_view.h"
+#include "tessera/meta.h"
 
 enum { SCAN_MS = 1000, EPOCHS_MAX = 2 };
 

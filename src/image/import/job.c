@@ -24,7 +24,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
-#include "tessera/cluster/owner_messages.h"
+#include "tessera/cluster.h"
 
 enum { CHECK_MS = 2000, CHECKS_PER_REPORT = 5 };
 

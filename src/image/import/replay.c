@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "image/import/job.h"
-#include "tessera/base/digest_parts.h"
+#include "tessera/base/digest.h"
 
 struct mark {
     uint64_t size;

@@ -15,7 +15,7 @@
 #include "tessera/base/redact.h"
 #include "tessera/base/str.h"
 #include "tessera/image/import.h"
-#include "tessera/meta/scoped_view.h"
+#include "tessera/meta.h"
 
 /* --- addresses ------------------------------------------------------------------------------ */
 

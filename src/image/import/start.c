@@ -7,7 +7,7 @@
 #include "image/location.h"
 #include "tessera/base/str.h"
 #include "tessera/image/ceph.h"
-#include "tessera/meta/scoped_view.h"
+#include "tessera/meta.h"
 
 /* A name without an address is no reason to refuse the request, because Glance accepts it, too
  * (Tempest checks that). The name is looked up and checked again for the download, and the task

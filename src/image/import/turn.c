@@ -10,7 +10,7 @@
  * Its threads have a lower priority than those that hash uploads. */
 #include "image/import/job.h"
 #include "tessera/base/log.h"
-#include "tessera/sys/pool_lanes.h"
+#include "tessera/sys/loop.h"
 
 /* Memory, in MiB. */
 enum {

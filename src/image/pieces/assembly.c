@@ -31,8 +31,8 @@
 #include "tessera/base/metric.h"
 #include "tessera/base/reason.h"
 #include "tessera/base/str.h"
-#include "tessera/meta/image_status.h"
-#include "tessera/replica/trade.h"
+#include "tessera/base/image_status.h"
+#include "tessera/replica.h"
 
 enum {
     POLL_MS = 300,

@@ -14,7 +14,7 @@
 #include "image/upload/pipeline.h"
 #include "tessera/base/digest.h"
 #include "tessera/base/need.h"
-#include "tessera/cluster/streams.h"
+#include "tessera/cluster.h"
 #include "tessera/identity/asker.h"
 #include "tessera/meta/endings.h"
 

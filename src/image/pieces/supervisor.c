@@ -19,7 +19,7 @@
 #include "tessera/meta/endings.h"
 #include "tessera/meta/uploads.h"
 #include "tessera/base/hosts.h"
-#include "tessera/meta/image_status.h"
+#include "tessera/base/image_status.h"
 
 enum {
     ROUND_MS = 250,

@@ -9,7 +9,7 @@
 #include "image/upload/pipeline_private.h"
 #include "tessera/base/backoff.h"
 #include "tessera/base/need.h"
-#include "tessera/cluster/ledger.h"
+#include "tessera/cluster.h"
 
 enum {
     ATTEMPT_MS = 4000,          /* one attempt, if a client waits */

@@ -6,7 +6,7 @@
 #include "image/upload/pipeline_private.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
-#include "tessera/cluster/unanswered.h"
+#include "tessera/cluster.h"
 
 enum {
     ANSWER_MS = 1500, /* a broken connection is opened again within a second */

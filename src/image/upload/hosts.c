@@ -6,7 +6,7 @@
 #include "tessera/base/id.h"
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
-#include "tessera/cluster/replicas.h"
+#include "tessera/cluster.h"
 
 enum { SPARES_MAX = 4 };
 

@@ -19,8 +19,8 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
-#include "tessera/meta/scoped_view.h"
-#include "tessera/replica/spares.h"
+#include "tessera/meta.h"
+#include "tessera/replica.h"
 
 enum {
     AGAIN_MS = 500,

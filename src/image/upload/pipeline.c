@@ -7,10 +7,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/str.h"
 #include "tessera/chunk/claims.h"
-#include "tessera/replica/hash_on.h"
-#include "tessera/replica/one_digest.h"
-#include "tessera/replica/spares.h"
-#include "tessera/replica/trade.h"
+#include "tessera/replica.h"
 
 void pipeline_enter(struct pipeline *p, enum pipeline_state state)
 {

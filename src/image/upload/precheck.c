@@ -6,7 +6,7 @@
 #include "tessera/base/json.h"
 #include "tessera/image/ceph.h"
 #include "tessera/image/pieces.h"
-#include "tessera/meta/scoped_view.h"
+#include "tessera/meta.h"
 
 int upload_check_record(const json_t *image, bool stage, struct err *err)
 {

@@ -2,8 +2,8 @@
 #include "image/change.h"
 #include "image/upload/ledger.h"
 #include "image/webhook/notice.h"
-#include "tessera/cluster/ledger.h"
-#include "tessera/meta/scoped_view.h"
+#include "tessera/cluster.h"
+#include "tessera/meta.h"
 #include "tessera/meta/usage.h"
 
 int quota_check(struct image_ctx *ctx, const char *image_id, int64_t size, struct err *err)

@@ -5,8 +5,8 @@
 #include "image/upload/ledger.h"
 #include "image/webhook/notice.h"
 #include "tessera/base/assert.h"
-#include "tessera/cluster/ledger.h"
-#include "tessera/meta/scoped_view.h"
+#include "tessera/cluster.h"
+#include "tessera/meta.h"
 #include "tessera/meta/usage.h"
 
 /* A reservation asks for a share of what the project has left ahead of its need, so that little is

@@ -13,7 +13,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/image_status.h"
 #include "tessera/base/log.h"
-#include "tessera/meta/scoped_view.h"
+#include "tessera/meta.h"
 #include "tessera/meta/uploads.h"
 
 enum {

@@ -12,7 +12,7 @@
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/meta/directory.h"
-#include "tessera/meta/scoped_view.h"
+#include "tessera/meta.h"
 #include "tessera/meta/soft_delete.h"
 
 enum { PAYLOAD_MAX = 128 * 1024 }; /* beside a command of up to 1.5 MiB */

@@ -19,8 +19,7 @@
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/image/webhook.h"
-#include "tessera/meta/amend.h"
-#include "tessera/meta/scoped_view.h"
+#include "tessera/meta.h"
 #include "tessera/sys/http_client.h"
 #include "tessera/meta/directory.h"
 

@@ -2,17 +2,17 @@
 
 #include <string.h>
 
-#include "tessera/base/digest_blake2b.h"
+#include "tessera/base/digest.h"
 #include "tessera/base/err.h"
 
 enum { SMALL = 64 << 20 };
 
 static const struct {
     const char *name;
-    enum digest_kind kind; /* for BLAKE2b, one of the same size */
+    enum digest_kind kind;
 } algos[SUM_ALGOS] = {{"md5", DIGEST_MD5},       {"sha1", DIGEST_SHA1},
                       {"sha256", DIGEST_SHA256}, {"sha512", DIGEST_SHA512},
-                      {"sha384", DIGEST_SHA384}, {"blake2b", DIGEST_SHA512}};
+                      {"sha384", DIGEST_SHA384}, {"blake2b", DIGEST_BLAKE2B}};
 
 enum sum_algo sums_algo(const char *name)
 {
@@ -40,7 +40,7 @@ enum sum_algo sums_algo_of_digits(size_t digits)
 int sums_begin(struct summing *s, unsigned lasting)
 {
     *s = (struct summing){.lasting = lasting};
-    s->digests[SUM_BLAKE2B] = digest_new_blake2b(); /* without it, that checksum stays unknown */
+    s->digests[SUM_BLAKE2B] = digest_new(DIGEST_BLAKE2B); /* the system may lack it */
     for (unsigned n = 0; n < SUM_BLAKE2B; n++) {
         if ((s->digests[n] = digest_new(algos[n].kind)) == NULL) {
             return TSR_ENOMEM;

@@ -13,7 +13,7 @@
 #include "sys/net/conn.h"
 #include "sys/net/neighbours.h"
 #include "sys/net/syn_filter.h"
-#include "tessera/sys/net_moving.h"
+#include "tessera/sys/net.h"
 
 _Static_assert((int)VIRTUAL_IP_SOCKET_TEXT == (int)NET_ADDRESS_TEXT, "net_address_text fills it");
 

@@ -19,8 +19,7 @@
 #include <openssl/err.h>
 
 #include "tessera/base/str.h"
-#include "tessera/sys/refused.h"
-#include "tessera/sys/net_patient.h"
+#include "tessera/sys/net.h"
 
 /* --- addresses ------------------------------------------------------------------------------ */
 

@@ -4,7 +4,6 @@
 
 #include "base/crc32c.h"
 #include "tessera/base/digest.h"
-#include "tessera/base/digest_parts.h"
 #include "tessera/base/id.h"
 
 static void check_digest(enum digest_kind kind, const char *want)

@@ -3,7 +3,7 @@
 #include "fixture.h"
 #include "tessera/base/sparse.h"
 #include "tessera/base/str.h"
-#include "tessera/chunk/owner.h"
+#include "tessera/chunk/store.h"
 
 static struct fs *disk;
 static struct chunk_store *s;

@@ -5,7 +5,7 @@
 #include "tessera/base/id.h"
 #include "tessera/base/str.h"
 #include "tessera/cluster/authority.h"
-#include "tessera/cluster/token.h"
+#include "tessera/cluster.h"
 #include "tessera/sys/cert.h"
 
 static char *csr;

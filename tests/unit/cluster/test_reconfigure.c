@@ -1,7 +1,7 @@
 /* Settings and records that change while a host runs: they count at once, and without a restart. */
 #include "service.h"
 
-#include "tessera/cluster/token.h"
+#include "tessera/cluster.h"
 
 static void the_service_hands_over_leadership_itself(void **state)
 {

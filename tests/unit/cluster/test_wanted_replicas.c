@@ -1,7 +1,7 @@
 /* How many replicas an upload makes: what its image says, else what the cluster says, else what
  * this host's file says, and never none or too many. */
 #include "../meta/fixture.h"
-#include "tessera/cluster/replicas.h"
+#include "tessera/cluster.h"
 
 enum { OWN = 2 };
 

@@ -1,7 +1,7 @@
 #include "heap.h"
 #include "test.h"
 
-#include "tessera/cluster/warning_metric.h"
+#include "tessera/cluster.h"
 
 static void has(const struct buf *b, const char *line)
 {

@@ -2,7 +2,7 @@
  * ended is replaced at once. */
 #include "cluster.h"
 
-#include "tessera/consensus/ended.h"
+#include "tessera/consensus.h"
 
 static unsigned target;
 

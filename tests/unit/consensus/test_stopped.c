@@ -1,6 +1,6 @@
 /* A host whose log cannot be written goes on answering: it has no leader, and refuses at once. */
 #include "cluster.h"
-#include "tessera/consensus/submit.h"
+#include "tessera/consensus.h"
 
 static void nobody_waits_for_a_host_that_cannot_write(void **state)
 {

@@ -3,7 +3,7 @@
 #include "cluster.h"
 
 #include "consensus/submit.h"
-#include "tessera/consensus/submit.h"
+#include "tessera/consensus.h"
 
 enum { LONG = 300 * 1024, SHORT = 100, COMMANDS_MAX = 400 };
 

@@ -14,7 +14,7 @@
 #include "tessera/base/buf.h"
 #include "tessera/base/str.h"
 #include "tessera/http.h"
-#include "tessera/sys/net_moving.h"
+#include "tessera/sys/net.h"
 
 enum { READ_MOST = 64 << 10, KEPT = 400, LISTENERS = 4, CLIENTS = 8, ENOUGH = 1 << 30 };
 

@@ -4,7 +4,7 @@
 #include "image/change.h"
 #include "image/upload/ledger.h"
 #include "image/upload/pipeline.h"
-#include "tessera/cluster/ledger.h"
+#include "tessera/cluster.h"
 
 enum { MIB = 1 << 20 };
 static const char raw[] = "{\"disk_format\":\"raw\",\"container_format\":\"bare\"}";

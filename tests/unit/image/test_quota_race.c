@@ -2,7 +2,7 @@
 #include "one_upload.h"
 #include "site.h"
 
-#include "tessera/cluster/ledger.h"
+#include "tessera/cluster.h"
 #include "tessera/meta/usage.h"
 
 enum { QUOTA = 30000, RACERS_MAX = 5, SEEDS = 80 };

@@ -3,7 +3,7 @@
 #include "world.h"
 
 #include "image/upload/ledger.h"
-#include "tessera/cluster/ledger.h"
+#include "tessera/cluster.h"
 #include "tessera/meta/usage.h"
 
 #define MIB (UINT64_C(1) << 20)

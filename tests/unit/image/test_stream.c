@@ -1,7 +1,7 @@
 /* What others see of an image while a cache sends its data as a stream. */
 #include "site.h"
 
-#include "tessera/cluster/streams.h"
+#include "tessera/cluster.h"
 #include "tessera/image/stream.h"
 
 struct sender {

@@ -12,7 +12,7 @@
 #include "tessera/http.h"
 #include "tessera/image/webhook.h"
 #include "tessera/meta/directory.h"
-#include "tessera/sys/pool_lanes.h"
+#include "tessera/sys/loop.h"
 
 /* --- the receiver ----------------------------------------------------------------------------- */
 

@@ -3,7 +3,7 @@
 #include "fixture.h"
 #include "meta/internal.h"
 #include "tessera/base/id.h"
-#include "tessera/consensus/submit.h"
+#include "tessera/consensus.h"
 
 #include "sim_loop.h"
 #include "tessera/base/assert.h"

@@ -5,7 +5,7 @@
 
 #include "peer/raft_link.h"
 #include "tessera/base/list.h"
-#include "tessera/peer/distrust.h"
+#include "tessera/peer.h"
 
 static void messages_arrive_whole_and_in_order(void **state)
 {

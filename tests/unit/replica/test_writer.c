@@ -3,7 +3,7 @@
 
 #include "chunk/chunks.h"
 #include "replica/writer.h"
-#include "tessera/replica/trade.h"
+#include "tessera/replica.h"
 
 static struct cluster c;
 static const uint64_t three[3] = {1, 2, 3};

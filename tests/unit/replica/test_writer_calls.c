@@ -1,6 +1,6 @@
 /* What an upload asks of its hosts, and how long it waits for them. */
 #include "cluster.h"
-#include "tessera/replica/one_digest.h"
+#include "tessera/replica.h"
 
 static struct cluster c;
 static const uint64_t two[2] = {1, 2}, three[3] = {1, 2, 3};

@@ -1,6 +1,6 @@
 /* Who sets the pace of an upload, and what its zeros cost. */
 #include "cluster.h"
-#include "tessera/replica/one_digest.h"
+#include "tessera/replica.h"
 
 enum { CHUNKS = 200, QUEUE = 64 };
 

@@ -7,7 +7,7 @@
 #include <sys/resource.h>
 #include <time.h>
 
-#include "tessera/sys/pool_lanes.h"
+#include "tessera/sys/loop.h"
 #include "tessera/sys/scheduling.h"
 
 enum { WORKS = 1000 };

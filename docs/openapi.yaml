@@ -1424,6 +1424,7 @@ paths:
                 one_line: {type: boolean, description: 'The kind has one subject at a time, so a new subject replaces the last.'}
                 took_ms: {type: integer, minimum: 0}
                 facts: {type: object, maxProperties: 16, additionalProperties: {type: integer}}
+                unprotected: {type: array, maxItems: 16, items: {$ref: '#/components/schemas/Unprotected'}}
       responses:
         '204': {description: No content}
         '400': {$ref: '#/components/responses/BadRequest'}
@@ -3576,7 +3577,7 @@ components:
             id: {type: string}
             parent: {type: [string, 'null']}
             index: {type: integer}
-            cause: {type: string, enum: [restore, recovery]}
+            cause: {type: string, enum: [restore, recovery, takeover]}
             at: {type: string, format: date-time}
             drill: {type: boolean}
         tolerance: {$ref: '#/components/schemas/Tolerance'}
@@ -3597,6 +3598,17 @@ components:
               error: {type: [string, 'null']}
               overdue: {type: boolean}
               facts: {type: object, additionalProperties: {type: integer}}
+              unprotected: {type: array, items: {$ref: '#/components/schemas/Unprotected'}}
+              unprotected_images: {type: [integer, 'null'], description: Their sum. It is null if no run has counted them.}
+    Unprotected:
+      type: object
+      description: The images that have no current copy for one reason.
+      required: [reason, images, why]
+      properties:
+        reason: {type: string, pattern: '^[a-z_]{1,32}$'}
+        images: {type: integer, minimum: 0}
+        why: {type: string, maxLength: 255}
+        expected: {type: boolean, description: The status does not warn of these.}
     StopCheck:
       type: object
       required: [ok, majority, address, host, unavailable_image, hosts, separate_hosts, not_counted_on, unanswered_hosts, unavailable_images,

@@ -76,6 +76,7 @@ const table = {
   CACHE_TROUBLE: [() => 'Check the caches on the hypervisors', 'tessera cache list'],
   RUN_FAILED: ['Correct the cause, and run the command again', 'tessera status'],
   RUN_OVERDUE: ['Check the timer of the command', 'systemctl list-timers'],
+  IMAGES_UNPROTECTED: ['Correct the cause, and run the command again', 'tessera status'],
   CEPH_NOT_SYNCED: ['Start the unit that fills the Ceph pool', 'systemctl enable --now tessera-ceph'],
   CEPH_SNAPSHOT_MISSING: ['Find the snapshot that has left the Ceph pool', 'tessera ceph list'],
   CEPH_ONLY_COPY: ['Find out why the snapshot was not read back from Ceph', 'tessera ceph list'],

@@ -88,7 +88,8 @@ function backup() {
 
 /** The last good run of a backup, or of another command under a timer. */
 const lastRun = (run) => html`<p class="run">Last good ${run.kind}:
-  ${run.good_at ? `${moment(run.good_at)}, ${span(run.age_seconds)} ago` : 'none yet'} <span class="mut">(${run.subject})</span></p>`;
+  ${run.good_at ? `${moment(run.good_at)}, ${span(run.age_seconds)} ago` : 'none yet'} <span class="mut">(${run.subject})</span>
+  ${(run.unprotected ?? []).map((count) => html`<br>Images without a current copy: ${count.images} <span class="mut">(${count.why})</span>`)}</p>`;
 
 /** @param {any} s what the hosts say of themselves */
 export const care = (s) => html`<section class="sec"><h2>Stored data ${checking(s)}</h2>

@@ -37,6 +37,12 @@ def reports(site, results):
     results.equal("the metric says so", samples(one, "tessera_run_failed"), ["1"])
     remedy.mend(site, results, "RUN_FAILED", "host1", ID=text.split()[0])
 
+    report(one, "good", unprotected=[{"reason": "lost", "images": 3, "why": "their data is lost"}])
+    blame.only(site, results, "a good run that left images out", ["host1", "host2"], "IMAGES_UNPROTECTED", besides=pair)
+    results.check("the run's line says how many, and why", "  does not protect 3 images: their data is lost" in two.command("status")[1])
+    results.equal("the metric counts them", samples(one, "tessera_run_unprotected_images"), ["3"])
+    remedy.mend(site, results, "IMAGES_UNPROTECTED", "host1", ID=one.warns("IMAGES_UNPROTECTED").split()[0])
+
     report(one, "started", every_ms=1000)
     blame.only(site, results, "a first run that never ends", ["host1", "host2"], "RUN_OVERDUE", besides=pair)
     results.equal("the metric says so", samples(one, "tessera_run_overdue"), ["1"])

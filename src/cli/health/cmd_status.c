@@ -256,6 +256,17 @@ static void advise_new_host(struct cli *cli)
     }
 }
 
+static void print_unprotected(const json_t *counts)
+{
+    for (size_t i = 0; i < json_array_size(counts); i++) {
+        const json_t *count = json_array_get(counts, i);
+        char images[COUNT_TEXT];
+        (void)printf("%16sdoes not protect %s: %s\n", "",
+                     str_count(images, json_int(count, "images", 0), "image"),
+                     json_str_or(count, "why", "?"));
+    }
+}
+
 static void print_runs(const json_t *runs)
 {
     for (size_t i = 0; i < json_array_size(runs); i++) {
@@ -269,6 +280,7 @@ static void print_runs(const json_t *runs)
             (void)printf("no good one yet");
         }
         (void)printf(": %s (%s)\n", json_str_or(run, "subject", "?"), json_str_or(run, "id", "?"));
+        print_unprotected(json_arr(run, "unprotected"));
     }
 }
 

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "cli/terminal/progress.h"
+#include "tessera/base/assert.h"
 #include "tessera/base/duration.h"
 #include "tessera/base/reason.h"
 #include "tessera/base/redact.h"
@@ -53,6 +54,33 @@ static json_t *short_text(const char *text)
     return json_stringn(copy, size);
 }
 
+void run_report_count(struct run_report *run, struct unprotected count)
+{
+    for (size_t i = 0; i < run->reason_count; i++) {
+        if (strcmp(run->counts[i].reason, count.reason) == 0) {
+            run->counts[i] = count;
+            return;
+        }
+    }
+    tsr_assert(run->reason_count < RUN_REASONS_MAX);
+    run->counts[run->reason_count++] = count;
+}
+
+static json_t *counts_json(const struct run_report *run)
+{
+    json_t *list = json_array();
+    for (size_t i = 0; i < run->reason_count; i++) {
+        const struct unprotected *count = &run->counts[i];
+        json_t *one = json_object();
+        json_set_str(one, "reason", count->reason);
+        json_set_int(one, "images", count->images);
+        json_object_set_new(one, "why", short_text(count->why));
+        json_set_bool(one, "expected", count->expected);
+        json_array_append_new(list, one);
+    }
+    return list;
+}
+
 static void send_report(struct cli *cli, const struct run_report *run, const char *outcome,
                         json_t *body)
 {
@@ -70,6 +98,9 @@ static void send_report(struct cli *cli, const struct run_report *run, const cha
     json_set_int(body, "every_ms", run->every_ms);
     json_set_bool(body, "own_line", run->own_line);
     json_set_bool(body, "one_line", run->one_line);
+    if (run->reason_count > 0) {
+        json_object_set_new(body, "unprotected", counts_json(run));
+    }
     int status = cli_try(&call, "POST", "/v1/runs", body, &answer);
     bool older = reason_of_reply(status, answer) == REASON_UNKNOWN_REQUEST;
     if (status == 204 || strcmp(outcome, "started") == 0 || (older && run->every_ms == 0)) {

@@ -12,6 +12,7 @@
 #include "tessera/meta/kinds.h"
 
 enum { WORD_MAX = 32, TEXT_MAX = 255, FACTS_MAX = 16, ID_TEXT = WORD_MAX + 16, US = 1000000 };
+enum { REASONS_MAX = 16 };
 static const int64_t year_ms = INT64_C(366) * 24 * 3600 * 1000;
 
 /* --- a report ------------------------------------------------------------------------------- */
@@ -56,6 +57,52 @@ static bool are_facts(json_t *facts)
     return facts == NULL || (json_is_object(facts) && json_object_size(facts) <= FACTS_MAX);
 }
 
+static bool is_count(const json_t *count)
+{
+    int64_t images = json_int(count, "images", -1);
+    return is_word(json_str(count, "reason")) && is_line(json_str(count, "why")) && images >= 0 &&
+           images <= INT32_MAX && is_flag(count, "expected");
+}
+
+/* Each reason is a series of a metric, so it may come only once. */
+static bool are_counts(const json_t *counts)
+{
+    json_auto_t *seen = tsr_need(json_object());
+    if (!json_is_array(counts) || json_array_size(counts) > REASONS_MAX) {
+        return false;
+    }
+    for (size_t i = 0; i < json_array_size(counts); i++) {
+        const json_t *count = json_array_get(counts, i);
+        if (!is_count(count)) {
+            return false;
+        }
+        json_set_bool(seen, json_str(count, "reason"), true);
+    }
+    return json_object_size(seen) == json_array_size(counts);
+}
+
+static void add_count(json_t *counts, const char *reason, int64_t images, const char *why,
+                      bool expected)
+{
+    if (images > 0) {
+        json_array_append_new(counts,
+                              json_pack("{s:s,s:I,s:s,s:b}", "reason", reason, "images",
+                                        (json_int_t)images, "why", why, "expected", expected));
+    }
+}
+
+/* Of valid counts, this copies the known members, and leaves out reasons without images. */
+static json_t *copy_counts(const json_t *counts)
+{
+    json_t *copy = tsr_need(json_array());
+    for (size_t i = 0; i < json_array_size(counts); i++) {
+        const json_t *count = json_array_get(counts, i);
+        add_count(copy, json_str(count, "reason"), json_int(count, "images", 0),
+                  json_str(count, "why"), json_bool(count, "expected", false));
+    }
+    return copy;
+}
+
 static bool has_outcome(const json_t *report, const char *outcome)
 {
     return strcmp(json_str_or(report, "outcome", ""), outcome) == 0;
@@ -85,6 +132,13 @@ static int check_report(const json_t *report, struct err *err)
     if (!are_facts(json_object_get(report, "facts"))) {
         return err_set(err, TSR_EINVAL, "facts must be at most %d whole numbers with plain names.",
                        FACTS_MAX);
+    }
+    const json_t *counts = json_object_get(report, "unprotected");
+    if (counts != NULL && !are_counts(counts)) {
+        return err_set(
+            err, TSR_EINVAL,
+            "unprotected must list at most %d different reasons, each with reason, images and why.",
+            REASONS_MAX);
     }
     return 0;
 }
@@ -116,7 +170,8 @@ static void schedule_id(const json_t *report, char out[ID_TEXT])
 static void note_report(json_t *entry, const json_t *report, int64_t now_us)
 {
     if (!json_equal(json_object_get(entry, "subject"), json_object_get(report, "subject"))) {
-        json_object_del(entry, "good_at"); /* it says nothing about this subject */
+        json_object_del(entry, "good_at"); /* these say nothing about this subject */
+        json_object_del(entry, "unprotected");
     }
     json_set_str(entry, "kind", json_str(report, "kind"));
     json_set_str(entry, "subject", json_str(report, "subject"));
@@ -133,6 +188,11 @@ static void note_report(json_t *entry, const json_t *report, int64_t now_us)
     json_object_set_new(entry, "facts", facts != NULL ? json_deep_copy(facts) : json_object());
     if (has_outcome(report, "good")) {
         json_set_int(entry, "good_at", now_us - json_int(report, "took_ms", 0) * 1000);
+        json_object_del(entry, "unprotected");
+    }
+    /* A run that failed before it could count has protected nothing, so the last counts stay. */
+    if (json_arr(report, "unprotected") != NULL) {
+        json_object_set_new(entry, "unprotected", copy_counts(json_arr(report, "unprotected")));
     }
 }
 
@@ -201,6 +261,23 @@ static json_t *time_or_null(int64_t us)
     return us > 0 ? json_string(text) : json_null();
 }
 
+static int64_t sum_counts(const json_t *counts)
+{
+    int64_t sum = 0;
+    for (size_t i = 0; i < json_array_size(counts); i++) {
+        sum += json_int(json_array_get(counts, i), "images", 0);
+    }
+    return sum;
+}
+
+static void render_counts(json_t *run, const json_t *stored)
+{
+    bool known = are_counts(stored);
+    json_object_set_new(run, "unprotected", known ? copy_counts(stored) : json_array());
+    json_object_set_new(run, "unprotected_images",
+                        known ? json_integer(sum_counts(stored)) : json_null());
+}
+
 static json_t *render_entry(const json_t *entry, int64_t now_us)
 {
     const int64_t latest_us = 1000 * year_ms * 1000;
@@ -209,16 +286,24 @@ static json_t *render_entry(const json_t *entry, int64_t now_us)
     int64_t good = bounded(entry, "good_at", latest_us), since = bounded(entry, "since", latest_us);
     int64_t due = every_us > 0 ? (ended > since ? ended : since) + every_us : 0;
     json_t *facts = json_obj(entry, "facts");
+    int64_t age_us = now_us > good ? now_us - good : 0;
+    json_t *run = tsr_need(json_object());
+    json_set_str(run, "id", json_str_or(entry, "id", ""));
+    json_set_str(run, "kind", json_str_or(entry, "kind", ""));
+    json_set_str(run, "subject", json_str_or(entry, "subject", ""));
+    json_object_set_new(run, "every_seconds",
+                        every_us > 0 ? json_integer(every_us / US) : json_null());
+    json_object_set_new(run, "ended_at", time_or_null(ended));
+    json_object_set_new(run, "good_at", time_or_null(good));
+    json_object_set_new(run, "age_seconds", good > 0 ? json_integer(age_us / US) : json_null());
+    json_object_set_new(run, "due_at", time_or_null(due));
+    json_set_str(run, "error", json_str(entry, "error"));
     /* Runs differ in length, so one is overdue only after half an interval more. */
-    return json_pack(
-        "{s:s,s:s,s:s,s:o,s:o,s:o,s:o,s:o,s:s?,s:b,s:o}", "id", json_str_or(entry, "id", ""),
-        "kind", json_str_or(entry, "kind", ""), "subject", json_str_or(entry, "subject", ""),
-        "every_seconds", every_us > 0 ? json_integer(every_us / US) : json_null(), "ended_at",
-        time_or_null(ended), "good_at", time_or_null(good), "age_seconds",
-        good > 0 ? json_integer(now_us > good ? (now_us - good) / US : 0) : json_null(), "due_at",
-        time_or_null(due), "error", json_str(entry, "error"), "overdue",
-        due > 0 && now_us > due + every_us / 2, "facts",
-        facts != NULL && are_facts(facts) ? json_deep_copy(facts) : json_object());
+    json_set_bool(run, "overdue", due > 0 && now_us > due + every_us / 2);
+    json_object_set_new(run, "facts",
+                        facts != NULL && are_facts(facts) ? json_deep_copy(facts) : json_object());
+    render_counts(run, json_arr(entry, "unprotected"));
+    return run;
 }
 
 json_t *runs_render(const json_t *entries, int64_t now_us)
@@ -228,6 +313,23 @@ json_t *runs_render(const json_t *entries, int64_t now_us)
         json_array_append_new(runs, render_entry(json_array_get(entries, i), now_us));
     }
     return runs;
+}
+
+static void warn_of_unprotected(const json_t *run, json_t *list)
+{
+    const json_t *counts = json_arr(run, "unprotected");
+    for (size_t i = 0; i < json_array_size(counts); i++) {
+        const json_t *count = json_array_get(counts, i);
+        char images[COUNT_TEXT];
+        struct warning w = {.code = "IMAGES_UNPROTECTED",
+                            .reason = json_str(run, "kind"),
+                            .detail = json_str(count, "why")};
+        if (!json_bool(count, "expected", false)) {
+            warning_add(list, w, "%s (%s) does not protect %s: %s", json_str(run, "id"),
+                        json_str(run, "subject"),
+                        str_count(images, json_int(count, "images", 0), "image"), w.detail);
+        }
+    }
 }
 
 void runs_warnings(const json_t *runs, json_t *list)
@@ -243,7 +345,10 @@ void runs_warnings(const json_t *runs, json_t *list)
         good = good != NULL ? good : "";
         if (error != NULL) {
             warning_add(list, w, "%s (%s) has failed: %s; %s%s", id, subject, error, last, good);
-        } else if (json_bool(run, "overdue", false)) {
+            continue;
+        }
+        warn_of_unprotected(run, list);
+        if (json_bool(run, "overdue", false)) {
             warning_add(list, w, "%s (%s) was due at %s; %s%s", id, subject,
                         json_str(run, "due_at"), last, good);
         }
@@ -261,15 +366,16 @@ static void put_label(struct buf *out, const char *name, const char *value)
     (void)buf_append_str(out, "\"");
 }
 
-static void put_sample(struct buf *out, const char *metric, const json_t *run, const char *fact,
-                       int64_t value)
+static void put_sample(struct buf *out, const char *metric, const json_t *run, const char *label,
+                       const char *word, int64_t value)
 {
     (void)buf_printf(out, "%s{", metric);
     put_label(out, "kind", json_str_or(run, "kind", ""));
     put_label(out, ",run", json_str_or(run, "id", ""));
     put_label(out, ",subject", json_str_or(run, "subject", ""));
-    if (fact != NULL) {
-        put_label(out, ",fact", fact);
+    if (label != NULL) {
+        (void)buf_append_str(out, ",");
+        put_label(out, label, word);
     }
     (void)buf_printf(out, "} %lld\n", (long long)value);
 }
@@ -280,12 +386,17 @@ static void put_samples(struct buf *out, const char *metric, const json_t *run, 
     const char *fact;
     json_object_foreach(value, fact, number)
     {
-        put_sample(out, metric, run, fact, json_integer_value(number));
+        put_sample(out, metric, run, "fact", fact, json_integer_value(number));
+    }
+    for (size_t i = 0; i < json_array_size(value); i++) {
+        const json_t *count = json_array_get(value, i);
+        put_sample(out, metric, run, "reason", json_str_or(count, "reason", ""),
+                   json_int(count, "images", 0));
     }
     if (json_is_integer(value)) {
-        put_sample(out, metric, run, NULL, json_integer_value(value));
+        put_sample(out, metric, run, NULL, NULL, json_integer_value(value));
     } else if (json_is_boolean(value) || strcmp(key, "error") == 0) {
-        put_sample(out, metric, run, NULL, json_is_true(value) || json_is_string(value));
+        put_sample(out, metric, run, NULL, NULL, json_is_true(value) || json_is_string(value));
     }
 }
 
@@ -296,6 +407,7 @@ int runs_metric_render(const json_t *runs, struct buf *out)
         {"tessera_run_failed", "error", "1 if the last run has failed"},
         {"tessera_run_overdue", "overdue", "1 if no run has ended in time"},
         {"tessera_run_fact", "facts", "Numbers that the last run has reported"},
+        {"tessera_run_unprotected_images", "unprotected", "Images that have no current copy"},
     };
     for (size_t g = 0; g < array_len(gauges) && json_array_size(runs) > 0; g++) {
         (void)buf_printf(out, "# HELP %s %s\n# TYPE %s gauge\n", gauges[g][0], gauges[g][2],

@@ -250,6 +250,10 @@
       "A command under a timer, such as a backup, has not ended for one and a half intervals.",    \
       "Check its timer and its log on the machine that runs it. If it is no longer wanted, run "   \
       "`tessera run forget ID` with the first word of the text.")                                  \
+    X(IMAGES_UNPROTECTED, WARNING,                                                                 \
+      "A backup, the mirror or the Ceph pool has no current copy of some images.",                 \
+      "Do what the text says, and run that command again. If it is no longer wanted, run "         \
+      "`tessera run forget ID` with the first word of the text.")                                  \
     X(CEPH_NOT_SYNCED, WARNING,                                                                    \
       "ceph_pool is set, but nothing fills the pool, so no image is cloned.",                      \
       "Start the unit tessera-ceph.service on every host.")                                        \

@@ -1,6 +1,7 @@
 /* Generations: how two lineages relate, who may rejoin, and which record a returning host gets. */
 #include "test.h"
 
+#include "tessera/base/lineage.h"
 #include "tessera/base/str.h"
 #include "tessera/cluster/generation.h"
 #include "tessera/cluster/returning.h"
@@ -170,7 +171,33 @@ static void a_returning_host_gets_its_own_record_and_no_other(void **state)
     }
 }
 
-TEST_MAIN(cmocka_unit_test(a_host_rejoins_only_if_nothing_of_it_can_be_lost),
+static json_t *continued_after(struct lineage *l, struct generation next)
+{
+    const uint8_t random[16] = {(uint8_t)l->count};
+    lineage_fork(l, next, random);
+    json_auto_t *stored = lineage_json(l);
+    return lineage_continued(stored);
+}
+
+static void only_lossless_takeovers_continue_a_history(void **state)
+{
+    struct lineage l = {0};
+    (void)state;
+    json_auto_t *one = continued_after(&l, (struct generation){.index = 5, .takeover = true});
+    check_int(json_int(one, "", 0), 5);
+    json_auto_t *two = continued_after(&l, (struct generation){.index = 9, .takeover = true});
+    check_int(json_int(two, "", 0), 5);
+    check_int(json_int(two, l.list[1].id, 0), 9);
+    json_auto_t *recovered = continued_after(&l, (struct generation){.index = 12});
+    check_int(json_object_size(recovered), 0);
+    json_auto_t *restored = continued_after(&l, (struct generation){.index = 3, .restored = true});
+    check_int(json_object_size(restored), 0);
+    json_auto_t *again = continued_after(&l, (struct generation){.index = 7, .takeover = true});
+    check_int(json_object_size(again), 1);
+}
+
+TEST_MAIN(cmocka_unit_test(only_lossless_takeovers_continue_a_history),
+          cmocka_unit_test(a_host_rejoins_only_if_nothing_of_it_can_be_lost),
           cmocka_unit_test(relations_follow_the_tree_of_forks),
           cmocka_unit_test(a_forgotten_ancestor_does_not_rejoin),
           cmocka_unit_test(a_lineage_with_any_wrong_field_is_refused),

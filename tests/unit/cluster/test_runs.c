@@ -146,6 +146,59 @@ static void schedules_are_limited(void **state)
     check_ok(report(entries, "/0", "good", HOUR_MS, start_us));
 }
 
+static int report_counts(json_t *entries, const char *counts)
+{
+    json_auto_t *body =
+        json_pack("{s:s,s:s,s:s}", "kind", "backup", "subject", "/a", "outcome", "good");
+    check_ok(json_object_set_new(body, "unprotected", json_parse(counts, strlen(counts))));
+    return send_json(entries, body, start_us);
+}
+
+/* -1: the status does not know. */
+static int64_t unprotected_images(const json_t *entries)
+{
+    json_auto_t *runs = runs_render(entries, start_us);
+    return json_int(json_array_get(runs, 0), "unprotected_images", -1);
+}
+
+#define LOST(images) "{\"reason\":\"lost\",\"why\":\"\",\"images\":" #images "}"
+#define WAITING "{\"reason\":\"waiting\",\"why\":\"\",\"images\":4,\"expected\":true}"
+
+static void only_unexpected_counts_warn(void **state)
+{
+    json_auto_t *entries = json_array();
+    (void)state;
+    check_ok(report_counts(entries, "[" LOST(3) "," WAITING "]"));
+    check_int(unprotected_images(entries), 7);
+    check_warning(entries, start_us, "IMAGES_UNPROTECTED");
+    check_ok(report_counts(entries, "[" LOST(0) "," WAITING "]"));
+    check_int(unprotected_images(entries), 4);
+    check_warning(entries, start_us, "");
+}
+
+static void counts_outlast_a_failure_of_their_subject(void **state)
+{
+    json_auto_t *entries = json_array();
+    (void)state;
+    check_ok(report_counts(entries, "[" LOST(3) "]"));
+    check_ok(report(entries, "/a", "failed", 0, start_us));
+    check_int(unprotected_images(entries), 3);
+    check_warning(entries, start_us, "RUN_FAILED");
+    check_ok(report(entries, "/b", "failed", 0, start_us));
+    check_int(unprotected_images(entries), -1);
+}
+
+static void bad_counts_are_refused(void **state)
+{
+    json_auto_t *entries = json_array();
+    (void)state;
+    check_int(report_counts(entries, LOST(1)), TSR_EINVAL);
+    check_int(report_counts(entries, "[{}]"), TSR_EINVAL);
+    check_int(report_counts(entries, "[" LOST(-1) "]"), TSR_EINVAL);
+    check_int(report_counts(entries, "[" LOST(9223372036854775807) "]"), TSR_EINVAL);
+    check_int(report_counts(entries, "[" LOST(1) "," LOST(2) "]"), TSR_EINVAL);
+}
+
 static void bad_reports_are_refused(void **state)
 {
     static const char *const changes[] = {
@@ -170,4 +223,7 @@ TEST_MAIN(cmocka_unit_test(runs_that_only_start_become_overdue),
           cmocka_unit_test(runs_by_hand_leave_one_entry),
           cmocka_unit_test(a_good_run_counts_only_for_its_subject),
           cmocka_unit_test(a_good_time_belongs_to_its_subject),
-          cmocka_unit_test(schedules_are_limited), cmocka_unit_test(bad_reports_are_refused))
+          cmocka_unit_test(only_unexpected_counts_warn),
+          cmocka_unit_test(counts_outlast_a_failure_of_their_subject),
+          cmocka_unit_test(bad_counts_are_refused), cmocka_unit_test(schedules_are_limited),
+          cmocka_unit_test(bad_reports_are_refused))

@@ -24,8 +24,10 @@ include(TesseraModules)
 # The one dependency rule: a folder may use itself and the folders to its left (docs/architecture.md).
 set(TSR_LAYERS base inspect sys http peer chunk replica cache consensus meta repair cluster identity image api)
 foreach(layer IN LISTS TSR_LAYERS)
-    tessera_library(${layer})
+    tessera_library(${layer} ${TSR_LAYERS})
 endforeach()
+set(TSR_CLIENT_LAYERS base inspect sys http client)
+tessera_library(client ${TSR_CLIENT_LAYERS})
 set_source_files_properties(src/base/version.c PROPERTIES COMPILE_DEFINITIONS TSR_VERSION="${TSR_VERSION}")
 # The day of the build (or SOURCE_DATE_EPOCH), below which no clock is right; one source knows it.
 string(TIMESTAMP built "%s" UTC)
@@ -46,7 +48,7 @@ if(TSR_DEFECT)
 endif()
 
 tessera_program(tesserad daemon ${TSR_LAYERS})
-tessera_program(tessera cli base inspect sys http)
+tessera_program(tessera cli ${TSR_CLIENT_LAYERS})
 
 include(TesseraInstall)
 

@@ -29,7 +29,7 @@ add_custom_target(threaded_tests)
 set(TSR_UNSANITIZED "heap_fail|heap_can_fail|mallinfo|test_stride|__SANITIZE_")
 add_custom_target(unsanitized_tests)
 
-foreach(layer IN LISTS TSR_LAYERS ITEMS cli daemon)
+foreach(layer IN LISTS TSR_LAYERS ITEMS client cli daemon)
     file(GLOB tests CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/unit/${layer}/test_*.c)
     foreach(source IN LISTS tests)
         get_filename_component(stem ${source} NAME_WE)

@@ -8,9 +8,9 @@
 #include <stdio.h>
 
 #include "cli/command.h"
-#include "cli/login/local_socket.h"
 #include "tessera/base/err.h"
 #include "tessera/base/json.h"
+#include "tessera/client/local_socket.h"
 #include "tessera/sys/http_client.h"
 
 enum { CLI_IMAGE_ID = 40 }; /* room for an image's id */
@@ -56,7 +56,7 @@ struct cli_global {
 };
 extern const struct cli_global cli_globals[];
 
-/* client.c: calls. Both print the reason on failure and return an exit code. */
+/* call.c: calls. Both print the reason on failure and return an exit code. */
 int cli_connect(struct cli *cli); /* login where a token is needed */
 /* JSON in (may be NULL, reference kept), JSON out (may be NULL; new reference). @path begins with
  * '/'. */
@@ -89,10 +89,6 @@ int cli_take_image(struct cli *cli);
 
 /* Deletes an image that got no data. If that fails, the user reads that it is still there. */
 void cli_discard_image(struct cli *cli, const char *id);
-
-/* What a client may say of a new image that is like @record: not what the service finds out, or
- * where it is. Not that it is protected, as this is said last. New reference. */
-json_t *cli_image_said(const json_t *record);
 
 /* cmd_cluster.c: wait until the host that was formed, and starts anew, is ready. */
 int cli_wait_ready(struct cli *cli);

@@ -5,11 +5,11 @@
 
 #include "cli/help/help.h"
 #include "cli/help/suggest.h"
-#include "cli/login/clouds.h"
 #include "cli/terminal/interrupt.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/str.h"
 #include "tessera/base/version.h"
+#include "tessera/client/clouds.h"
 #include "tessera/sys/inherited.h"
 #include "tessera/sys/output.h"
 

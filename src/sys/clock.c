@@ -24,3 +24,10 @@ void clock_sleep_ms(unsigned ms)
     while (nanosleep(&left, &left) != 0) { /* a signal */
     }
 }
+
+uint64_t clock_now_ms(void)
+{
+    struct timespec t;
+    (void)clock_gettime(CLOCK_MONOTONIC, &t);
+    return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000;
+}

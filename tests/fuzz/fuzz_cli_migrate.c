@@ -1,7 +1,7 @@
 /* The texts that a migration reads: an origin, a fingerprint, and the head of a busy reply. */
 #include "cli/migrate/origin.h"
-#include "cli/migrate/retry.h"
 #include "fuzz.h"
+#include "tessera/client/retry.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {

@@ -1,4 +1,4 @@
-# tessera_library(folder): static library tsr_<folder> of the sources below src/<folder>, linked to the folders on
+# tessera_library(folder layers...): static library tsr_<folder> of the sources below src/<folder>, linked to the layers on
 # its left. tessera_program(name folder layers...): program from the sources below src/<folder>. All of them
 # but main.c form the library tsr_<folder>, which unit tests link.
 function(tessera_library folder)
@@ -9,7 +9,7 @@ function(tessera_library folder)
     add_library(tsr_${folder} STATIC ${sources})
     target_link_libraries(tsr_${folder} PUBLIC tessera_flags ${TSR_DEPS_${folder}})
     target_include_directories(tsr_${folder} PRIVATE ${CMAKE_SOURCE_DIR}/src)
-    foreach(left IN LISTS TSR_LAYERS)
+    foreach(left IN LISTS ARGN)
         if(left STREQUAL folder)
             break()
         endif()

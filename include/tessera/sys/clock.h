@@ -13,4 +13,7 @@ void clock_correct(int64_t us);
 /* Blocks the calling thread, which must not be a loop. */
 void clock_sleep_ms(unsigned ms);
 
+/* Monotonic time, for code that has no loop. */
+uint64_t clock_now_ms(void);
+
 #endif

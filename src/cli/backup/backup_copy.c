@@ -9,10 +9,10 @@
 #include "cli/backup/backup_threads.h"
 #include "cli/terminal/interrupt.h"
 #include "cli/terminal/meter.h"
-#include "cli/transfer/by_manifest.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
+#include "tessera/client/by_manifest.h"
 
 enum { RUN_BYTES = 4 * CHUNK_BYTES_MAX, RUN_CHUNKS = 64 };
 

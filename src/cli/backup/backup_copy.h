@@ -3,7 +3,7 @@
 #define CLI_BACKUP_BACKUP_COPY_H
 
 #include "cli/backup/backup_dir.h"
-#include "cli/migrate/site.h"
+#include "tessera/client.h"
 
 struct backup_copy {
     const struct backup_dir *dir;

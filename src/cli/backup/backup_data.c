@@ -13,7 +13,7 @@
 #include "cli/backup/backup_folder.h"
 #include "cli/backup/backup_scan.h"
 #include "cli/backup/backup_survey.h"
-#include "cli/migrate/site_own.h"
+#include "cli/login/connect.h"
 #include "cli/terminal/interrupt.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
@@ -230,7 +230,7 @@ static void print_result(const struct data_run *r)
 static int run_locked(struct data_run *r, size_t keep)
 {
     struct err err = {0};
-    if (site_own_open(&r->site, r->file->cli, &err) != 0) {
+    if (connect_site(&r->site, r->file->cli, &err) != 0) {
         return complain(r, &err);
     }
     interrupt_catch();

@@ -9,10 +9,10 @@
 #include "cli/backup/commands.h"
 #include "cli/image/export_folder.h"
 #include "cli/terminal/meter.h"
-#include "cli/transfer/sink.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
+#include "tessera/client/sink.h"
 #include "tessera/sys/backup_file.h"
 
 struct extraction {

@@ -13,11 +13,11 @@
 #include "cli/backup/fill.h"
 #include "cli/backup/restore_choice.h"
 #include "cli/health/run_report.h"
-#include "cli/migrate/retry.h"
 #include "cli/transfer/transfer.h"
 #include "cli/user_file.h"
 #include "tessera/base/reason.h"
 #include "tessera/base/str.h"
+#include "tessera/client/retry.h"
 
 enum { RESTART_MS = 5000, LOOK_MS = 100 };
 

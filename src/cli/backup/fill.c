@@ -5,8 +5,7 @@
 #include <string.h>
 
 #include "cli/backup/fill_send.h"
-#include "cli/migrate/retry.h"
-#include "cli/migrate/site_own.h"
+#include "cli/login/connect.h"
 #include "cli/terminal/interrupt.h"
 #include "cli/terminal/progress.h"
 #include "tessera/base/image_status.h"
@@ -14,6 +13,7 @@
 #include "tessera/base/quote.h"
 #include "tessera/base/reason.h"
 #include "tessera/base/str.h"
+#include "tessera/client/retry.h"
 
 enum { ROUNDS = 5, PAUSE_MS = 2000 };
 enum { LOOK_MS = 100, STATUS_WAIT_MS = 30000 };
@@ -362,7 +362,7 @@ int fill_run(struct cli *cli, const struct backup_dir *dir, bool quick, json_t *
     struct site site;
     struct fill f = {.cli = cli, .dir = dir, .quick = quick, .too_large = INT64_MAX};
     *result_out = NULL;
-    if (site_own_open(&site, cli, &f.err) != 0) {
+    if (connect_site(&site, cli, &f.err) != 0) {
         (void)fprintf(stderr, "tessera: %s\n", f.err.msg);
         return CLI_REFUSED;
     }

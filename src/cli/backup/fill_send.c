@@ -4,10 +4,10 @@
 #include <string.h>
 
 #include "cli/backup/backup_objects.h"
-#include "cli/migrate/retry.h"
 #include "cli/transfer/refusal.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
+#include "tessera/client/retry.h"
 
 enum { SEAL_MS = 3600 * 1000 /* the hosts sync everything before they answer */ };
 

@@ -3,8 +3,8 @@
 #define CLI_BACKUP_FILL_SEND_H
 
 #include "cli/backup/backup_dir.h"
-#include "cli/migrate/site.h"
 #include "tessera/base/manifest.h"
+#include "tessera/client.h"
 
 enum fill_sent {
     FILL_STORED,

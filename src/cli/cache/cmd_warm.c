@@ -5,6 +5,7 @@
 #include "cli/terminal/interrupt.h"
 #include "cli/terminal/progress.h"
 #include "tessera/base/str.h"
+#include "tessera/sys/clock.h"
 
 static bool is_text(const char *word)
 {
@@ -86,7 +87,7 @@ static int await_caches(struct cli *cli, json_t **order)
     (void)snprintf(path, sizeof(path), "/v1/cache-orders/%.80s", json_str_or(*order, "id", ""));
     interrupt_say("The caches continue. Run the same command to wait again.");
     int64_t shown = 0;
-    uint64_t took_ms = 0, first = progress_now();
+    uint64_t took_ms = 0, first = clock_now_ms();
     doubt_old_reports(*order, 0);
     for (int64_t running; (running = json_int(*order, "running", 0)) > 0; shown = running) {
         if (running != shown && !cli->json && !cli->quiet) {
@@ -94,12 +95,12 @@ static int await_caches(struct cli *cli, json_t **order)
         }
         progress_wait(took_ms);
         json_t *newer = NULL;
-        uint64_t began = progress_now();
+        uint64_t began = clock_now_ms();
         int rv = progress_ask(cli, path, &newer);
         if (rv != CLI_OK) {
             return rv;
         }
-        took_ms = progress_now() - began;
+        took_ms = clock_now_ms() - began;
         json_decref(*order);
         *order = newer;
         doubt_old_reports(*order, began - first);

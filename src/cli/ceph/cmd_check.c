@@ -7,11 +7,11 @@
 #include "cli/ceph/commands.h"
 #include "cli/ceph/rbd.h"
 #include "cli/health/doctor.h"
-#include "cli/login/clouds.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/base/text_file.h"
+#include "tessera/client/clouds.h"
 #include "tessera/sys/fs.h"
 
 enum { DOCTOR_MS = 15000, OPTIONS_MAX = 32, FILE_MAX = 64 * 1024 };

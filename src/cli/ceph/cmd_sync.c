@@ -7,11 +7,11 @@
 #include "cli/ceph/crew.h"
 #include "cli/health/run_report.h"
 #include "cli/terminal/interrupt.h"
-#include "cli/terminal/progress.h"
 #include "cli/terminal/table.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
+#include "tessera/sys/clock.h"
 
 enum {
     LOOK_MS = 2000,         /* between two questions to the daemon */
@@ -89,7 +89,7 @@ static int check_turn(struct sync *s, struct err *err)
 static int verify(struct sync *s, struct err *err)
 {
     int rv = ceph_rbd_verify(&s->rbd, err);
-    s->verified_ms = rv == 0 ? progress_now() : 0;
+    s->verified_ms = rv == 0 ? clock_now_ms() : 0;
     return rv;
 }
 
@@ -104,16 +104,16 @@ static int look(struct sync *s, struct err *err)
     }
     struct ceph_outlook o = ceph_crew_outlook(s->crew, &s->survey);
     if (s->trouble.code == 0 && !s->outdated && !s->survey.unsure && o.claimed == 0 &&
-        ceph_catalog_is_current(&s->survey.catalog) && progress_now() - s->listed_ms < LIST_MS) {
+        ceph_catalog_is_current(&s->survey.catalog) && clock_now_ms() - s->listed_ms < LIST_MS) {
         return 0;
     }
     s->outdated = false;
-    s->listed_ms = progress_now();
+    s->listed_ms = clock_now_ms();
     bool audits = s->survey.audit = s->listed_ms >= s->next_audit_ms;
     rv = ceph_survey_take(&s->survey, s->cli, &s->rbd, err);
     if (audits && !s->survey.audit) {
-        uint64_t rest_ms = (progress_now() - s->listed_ms) * AUDIT_REST_FACTOR;
-        s->next_audit_ms = progress_now() + (rest_ms > AUDIT_MS && rv == 0 ? rest_ms : AUDIT_MS);
+        uint64_t rest_ms = (clock_now_ms() - s->listed_ms) * AUDIT_REST_FACTOR;
+        s->next_audit_ms = clock_now_ms() + (rest_ms > AUDIT_MS && rv == 0 ? rest_ms : AUDIT_MS);
     }
     if (rv == 0) {
         ceph_crew_plan(s->crew, &s->survey);
@@ -135,8 +135,8 @@ static void note_trouble(struct sync *s, int rv, const struct err *err)
     if (rv == 0 || is_about_ceph(rv)) {
         s->lapsed_ms = 0;
     } else if (s->lapsed_ms == 0) {
-        s->lapsed_ms = progress_now();
-    } else if (progress_now() - s->lapsed_ms >= LAPSE_MS) {
+        s->lapsed_ms = clock_now_ms();
+    } else if (clock_now_ms() - s->lapsed_ms >= LAPSE_MS) {
         ceph_crew_cancel(s->crew);
     }
 }
@@ -167,7 +167,7 @@ static void report(struct sync *s, bool last)
     struct run_report run = {
         .kind = "ceph", .subject = s->pool, .one_line = true, .every_ms = REPORT_EVERY_MS};
     int code = s->trouble.code;
-    uint64_t age_ms = progress_now() - s->reported_ms;
+    uint64_t age_ms = clock_now_ms() - s->reported_ms;
     if (s->pool[0] == '\0' || (code != 0 && !is_about_ceph(code)) || interrupt_came()) {
         return;
     }
@@ -179,7 +179,7 @@ static void report(struct sync *s, bool last)
     run_report_end(s->cli, &run, code != 0 ? s->trouble.msg : NULL, json_incref(s->survey.facts));
     json_decref(s->reported);
     s->reported = json_incref(now);
-    s->reported_ms = progress_now();
+    s->reported_ms = clock_now_ms();
 }
 
 /* The exit code of a single pass. An error that an entry has from earlier counts too. */
@@ -215,7 +215,7 @@ static void start_work(struct sync *s)
     if (s->trouble.code != 0 || ceph_crew_outlook(s->crew, &s->survey).due == 0) {
         return;
     }
-    if (progress_now() - s->verified_ms >= VERIFY_MS) {
+    if (clock_now_ms() - s->verified_ms >= VERIFY_MS) {
         note_trouble(s, verify(s, &err), &err);
     }
     if (s->trouble.code == 0 && ceph_crew_start(s->crew, &s->survey, &s->rbd)) {
@@ -227,15 +227,15 @@ static void start_work(struct sync *s)
 static struct ceph_outlook advance(struct sync *s)
 {
     struct ceph_outlook o = ceph_crew_outlook(s->crew, &s->survey);
-    uint64_t began_ms = progress_now();
+    uint64_t began_ms = clock_now_ms();
     bool idle = o.running == 0 && o.due == 0 && (s->outdated || s->survey.unsure);
     if (began_ms >= s->next_look_ms || (idle && s->trouble.code == 0)) {
         struct err err = {0};
         int rv = look(s, &err);
-        uint64_t rest_ms = rv == 0 ? (progress_now() - began_ms) * REST_FACTOR : LIST_MS / 2;
+        uint64_t rest_ms = rv == 0 ? (clock_now_ms() - began_ms) * REST_FACTOR : LIST_MS / 2;
         rest_ms = rest_ms < REPORT_MAX_MS ? rest_ms : REPORT_MAX_MS;
         s->next_look_ms =
-            progress_now() +
+            clock_now_ms() +
             (rest_ms > LOOK_MS && rv != TSR_ENOTLEADER && !s->taking_over ? rest_ms : LOOK_MS);
         note_trouble(s, rv, &err);
     }
@@ -274,10 +274,10 @@ static int code_of_trouble(const struct sync *s)
 
 static int pass(struct sync *s)
 {
-    uint64_t busy_ms = progress_now();
+    uint64_t busy_ms = clock_now_ms();
     while (!interrupt_came()) {
         struct ceph_outlook o = advance(s);
-        if (s->taking_over && progress_now() - busy_ms < s->rbd.timeout_ms) {
+        if (s->taking_over && clock_now_ms() - busy_ms < s->rbd.timeout_ms) {
             await_news(s, &o);
             continue;
         }
@@ -286,8 +286,8 @@ static int pass(struct sync *s)
             return code_of_trouble(s);
         }
         if (o.running + o.due + o.pausing > 0 || s->outdated || s->survey.unsure) {
-            busy_ms = progress_now();
-        } else if (o.claimed == 0 || progress_now() - busy_ms >= s->rbd.timeout_ms) {
+            busy_ms = clock_now_ms();
+        } else if (o.claimed == 0 || clock_now_ms() - busy_ms >= s->rbd.timeout_ms) {
             tell_strays(s, SIZE_MAX);
             report(s, true);
             return conclude(s, &o);

@@ -6,11 +6,11 @@
 #include <unistd.h>
 
 #include "cli/login/connect.h"
-#include "cli/terminal/progress.h"
-#include "cli/transfer/sink.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
+#include "tessera/client/sink.h"
+#include "tessera/sys/clock.h"
 #include "tessera/sys/loop.h"
 
 enum {
@@ -50,7 +50,7 @@ static bool must_end(void *arg)
 {
     struct pipe *p = arg;
     uint64_t since_ms = atomic_load(&p->waits_since_ms);
-    p->stalled = since_ms != 0 && progress_now() - since_ms >= p->rbd->timeout_ms;
+    p->stalled = since_ms != 0 && clock_now_ms() - since_ms >= p->rbd->timeout_ms;
     return p->stalled || atomic_load(&p->abandoned) || is_canceled(p);
 }
 
@@ -91,7 +91,7 @@ static int pipe_open(struct pipe *p, struct err *err)
 
 static void pipe_waits(struct pipe *p, bool for_rbd)
 {
-    atomic_store(&p->waits_since_ms, for_rbd ? progress_now() : 0);
+    atomic_store(&p->waits_since_ms, for_rbd ? clock_now_ms() : 0);
 }
 
 /* Waits for the end of rbd, and returns its outcome. May be called again. */

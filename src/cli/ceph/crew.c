@@ -10,7 +10,6 @@
 
 #include "cli/ceph/job.h"
 #include "cli/terminal/interrupt.h"
-#include "cli/terminal/progress.h"
 #include "cli/user_file.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/backoff.h"
@@ -19,6 +18,7 @@
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
+#include "tessera/sys/clock.h"
 #include "tessera/sys/loop.h"
 
 enum {
@@ -148,7 +148,7 @@ static void judge(struct ceph_crew *crew, const struct ceph_job *job, int rv, st
     if (rv == TSR_ECANCELED) {
         return;
     }
-    m->due_ms = progress_now() + backoff_after(m->tries++, PAUSE_FIRST_MS, PAUSE_MAX_MS);
+    m->due_ms = clock_now_ms() + backoff_after(m->tries++, PAUSE_FIRST_MS, PAUSE_MAX_MS);
     if (rv == 0) {
         tell(crew, job, done[job->action]);
     } else if (waits) {
@@ -270,7 +270,7 @@ static struct worker *free_worker(struct ceph_crew *crew, const struct ceph_task
 
 bool ceph_crew_start(struct ceph_crew *crew, const struct ceph_survey *s, const struct ceph_rbd *r)
 {
-    uint64_t now_ms = progress_now();
+    uint64_t now_ms = clock_now_ms();
     bool ended = false;
     for (size_t i = 0; i < s->count && !interrupt_came(); i++) {
         const struct ceph_task *t = &s->tasks[i];
@@ -286,7 +286,7 @@ bool ceph_crew_start(struct ceph_crew *crew, const struct ceph_survey *s, const 
         w->rv = ceph_job_run(&w->job);
         end(crew, w);
         ended = true;
-        if (progress_now() - now_ms >= AT_ONCE_MS) {
+        if (clock_now_ms() - now_ms >= AT_ONCE_MS) {
             break;
         }
     }
@@ -312,7 +312,7 @@ bool ceph_crew_wait(struct ceph_crew *crew, uint64_t ms)
 struct ceph_outlook ceph_crew_outlook(const struct ceph_crew *crew, const struct ceph_survey *s)
 {
     struct ceph_outlook o = {0};
-    uint64_t now_ms = progress_now();
+    uint64_t now_ms = clock_now_ms();
     for (size_t i = 0; i < WORKERS; i++) {
         o.running += crew->workers[i].memo != NULL;
     }

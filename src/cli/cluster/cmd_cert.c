@@ -4,11 +4,12 @@
 #include <string.h>
 
 #include "cli/cli.h"
+#include "cli/cluster/commands.h"
 #include "cli/terminal/confirm.h"
 #include "cli/terminal/progress.h"
-#include "cli/cluster/commands.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/str.h"
+#include "tessera/sys/clock.h"
 
 enum { WIDTH = 80, NAME_MAX_SHOWN = 16, PRINT_SHOWN = 12, FOLLOW_MS = 120 * 1000, LOOK_MS = 500 };
 
@@ -217,7 +218,7 @@ static int order(struct cli *cli, const char *step)
 /* Waits until no host that is up is missing in this step. The cluster goes on without us. */
 static int follow(struct cli *cli, const char *step, json_t **change)
 {
-    uint64_t began = progress_now();
+    uint64_t began = clock_now_ms();
     for (;;) {
         json_auto_t *all = NULL;
         int rv = cli_call(cli, "GET", path_certs, NULL, &all);
@@ -229,7 +230,7 @@ static int follow(struct cli *cli, const char *step, json_t **change)
         if (rv != CLI_OK || !waits) {
             return rv;
         }
-        if (progress_now() - began > FOLLOW_MS) {
+        if (clock_now_ms() - began > FOLLOW_MS) {
             cmd_cert_print_change(*change);
             (void)fprintf(stderr,
                           "tessera: the cluster continues in the background; `tessera cert list` "

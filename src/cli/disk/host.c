@@ -4,7 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "cli/terminal/progress.h"
+#include "tessera/sys/clock.h"
 
 enum { REPORT_MS = 500, REPORT_WAIT_MS = 15000 }; /* hosts report to the leader twice a second */
 
@@ -43,8 +43,8 @@ static bool is_reported(const json_t *hosts, int64_t host_id, const char *path)
 
 void disk_host_await_report(struct cli *cli, int64_t host_id, const char *path)
 {
-    uint64_t end = progress_now() + REPORT_WAIT_MS;
-    for (bool done = false; !done && progress_now() < end;) {
+    uint64_t end = clock_now_ms() + REPORT_WAIT_MS;
+    for (bool done = false; !done && clock_now_ms() < end;) {
         json_auto_t *status = NULL;
         done = cli_try(cli, "GET", "/v1/status", NULL, &status) != 200 ||
                is_reported(json_arr(status, "hosts"), host_id, path);

@@ -5,13 +5,13 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "cli/health/doctor.h"
 #include "cli/ceph/commands.h"
 #include "cli/cluster/two_hosts.h"
 #include "cli/health/commands.h"
-#include "cli/login/clouds.h"
+#include "cli/health/doctor.h"
 #include "cli/volume/commands.h"
 #include "tessera/base/str.h"
+#include "tessera/client/clouds.h"
 
 void doctor_find(struct doctor *d, const char *code, const char *remedy, const char *fmt, ...)
 {

@@ -3,13 +3,13 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "cli/terminal/progress.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/duration.h"
 #include "tessera/base/reason.h"
 #include "tessera/base/redact.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
+#include "tessera/sys/clock.h"
 
 enum { TEXT_MAX = 255, REPORT_MS = 15000, EVERY_MIN_MS = 1000 };
 static const int64_t every_max_ms = INT64_C(366) * 24 * 3600 * 1000;
@@ -118,7 +118,7 @@ static void send_report(struct cli *cli, const struct run_report *run, const cha
 
 void run_report_begin(struct cli *cli, struct run_report *run)
 {
-    run->began_ms = progress_now();
+    run->began_ms = clock_now_ms();
     if (run->every_ms > 0) { /* so that it becomes overdue even if no run ever ends */
         json_auto_t *body = json_object();
         send_report(cli, run, "started", body);
@@ -127,7 +127,7 @@ void run_report_begin(struct cli *cli, struct run_report *run)
 
 void run_report_end(struct cli *cli, const struct run_report *run, const char *error, json_t *facts)
 {
-    uint64_t took_ms = run->began_ms != 0 ? progress_now() - run->began_ms : 0;
+    uint64_t took_ms = run->began_ms != 0 ? clock_now_ms() - run->began_ms : 0;
     json_auto_t *body = json_pack("{s:I,s:o*,s:o*}", "took_ms", (json_int_t)took_ms, "facts", facts,
                                   "error", error != NULL ? short_text(error) : NULL);
     send_report(cli, run, error == NULL ? "good" : "failed", body);

@@ -3,13 +3,14 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cli/host/hosts.h"
-#include "cli/terminal/interrupt.h"
-#include "cli/terminal/confirm.h"
-#include "cli/terminal/progress.h"
 #include "cli/host/commands.h"
+#include "cli/host/hosts.h"
+#include "cli/terminal/confirm.h"
+#include "cli/terminal/interrupt.h"
+#include "cli/terminal/progress.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
+#include "tessera/sys/clock.h"
 
 static void print_meaning(const json_t *plan)
 {
@@ -193,7 +194,7 @@ static int follow(struct cli *cli, const char *host, json_t **last)
     interrupt_say("\nThe drain continues in the background. Run the same command to see "
                   "its\nprogress, or add --cancel to stop it.\n");
     for (;;) {
-        uint64_t began = progress_now();
+        uint64_t began = clock_now_ms();
         json_decref(*last);
         *last = NULL;
         int status = progress_look(cli, path, last);
@@ -217,7 +218,7 @@ static int follow(struct cli *cli, const char *host, json_t **last)
         tell_obstacles(cli, &progress, *last, &told);
         progress_show(cli, &progress, json_int(*last, "images_left", 0),
                       progress_bytes_left(cli, "drain", host, json_int(*last, "bytes_left", 0)));
-        progress_wait(progress_now() - began);
+        progress_wait(clock_now_ms() - began);
     }
     progress_end(cli, &progress);
     told_free(&told);

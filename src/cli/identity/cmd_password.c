@@ -8,10 +8,10 @@
 #include "cli/identity/commands.h"
 #include "cli/identity/directory.h"
 #include "cli/login/secret.h"
-#include "cli/login/settings.h"
 #include "cli/terminal/confirm.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
+#include "tessera/client/settings.h"
 
 /* --- the user's own ------------------------------------------------------------------------- */
 

@@ -7,20 +7,20 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "cli/image/commands.h"
 #include "cli/image/deleted.h"
+#include "cli/image/exported.h"
 #include "cli/image/image_patch.h"
 #include "cli/login/connect.h"
-#include "cli/image/exported.h"
 #include "cli/terminal/interrupt.h"
-#include "cli/migrate/metadata.h"
 #include "cli/transfer/pieces.h"
 #include "cli/transfer/transfer.h"
-#include "cli/image/commands.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/image_status.h"
 #include "tessera/base/reason.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
+#include "tessera/client/metadata.h"
 
 #define GOES_ON "tessera: interrupted. Run the same command again to continue\n"
 
@@ -394,7 +394,7 @@ static int fill(struct cli *cli, const char *id, const struct import_source *fro
 
 static int import_image(struct cli *cli, struct import_source *from)
 {
-    json_auto_t *body = cli_image_said(from->record), *image = NULL;
+    json_auto_t *body = metadata_settable(from->record), *image = NULL;
     (void)json_object_del(body, ""); /* complete */
     if (from->new_id) {
         (void)json_object_del(body, "id");

@@ -5,8 +5,8 @@
 
 #include <sys/stat.h>
 
-#include "cli/transfer/checksum.h"
 #include "cli/user_file.h"
+#include "tessera/client/checksum.h"
 
 struct exported {
     json_t *record;

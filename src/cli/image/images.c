@@ -304,24 +304,3 @@ void cli_discard_image(struct cli *cli, const char *id)
         (void)fprintf(stderr, "tessera: image %s stays without data: delete it\n", id);
     }
 }
-
-json_t *cli_image_said(const json_t *record)
-{
-    static const char *const own[] = {
-        "checksum",     "created_at",    "direct_url",   "file",      "locations",      "members",
-        "os_hash_algo", "os_hash_value", "schema",       "self",      "size",           "status",
-        "stores",       "updated_at",    "virtual_size", "protected", "replicas_wanted"};
-    json_t *out = json_copy((json_t *)(uintptr_t)record), *value;
-    const char *key;
-    void *next;
-    for (size_t i = 0; i < array_len(own); i++) {
-        (void)json_object_del(out, own[i]);
-    }
-    json_object_foreach_safe(out, next, key, value)
-    {
-        if (json_is_null(value) || strncmp(key, "os_glance_", 10) == 0) {
-            (void)json_object_del(out, key);
-        }
-    }
-    return out;
-}

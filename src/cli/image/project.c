@@ -3,12 +3,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cli/login/clouds.h"
-#include "cli/login/login.h"
 #include "tessera/base/id.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
+#include "tessera/client/clouds.h"
+#include "tessera/client/login.h"
 
 static bool has_form_of_id(const char *word)
 {

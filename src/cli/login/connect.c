@@ -7,13 +7,13 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "cli/login/clouds.h"
-#include "cli/login/login.h"
 #include "cli/login/secret.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/redact.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
+#include "tessera/client/clouds.h"
+#include "tessera/client/login.h"
 
 /* --- who logs in ---------------------------------------------------------------------------- */
 
@@ -262,4 +262,25 @@ int cli_connect_image(struct cli *cli)
         connect_image_base(cli, cli->base);
     }
     return rv;
+}
+
+static int renew_for_site(void *arg, char out[SITE_TOKEN], struct err *err)
+{
+    struct cli *cli = arg;
+    if (connect_login_again(cli) != CLI_OK || !str_copy(out, SITE_TOKEN, cli->token)) {
+        return err_set(err, TSR_EUNAUTHORIZED, "Tessera: the login failed");
+    }
+    return 0;
+}
+
+int connect_site(struct site *out, struct cli *cli, struct err *err)
+{
+    *out = (struct site){
+        .name = "Tessera", .socket = cli->socket, .ca_file = cli->ca_file, .cloud = cli->cloud};
+    site_add_server(out, cli->base);
+    if (cli->token != NULL) {
+        out->login = renew_for_site;
+        out->arg = cli;
+    }
+    return site_open(out, err);
 }

@@ -3,6 +3,7 @@
 #define CLI_LOGIN_CONNECT_H
 
 #include "cli/cli.h"
+#include "tessera/client.h"
 
 enum { CLI_CALL_MS = 60000 };
 
@@ -19,5 +20,9 @@ int connect_login_again(struct cli *cli);
 /* The same without a word printed: returns the HTTP status, 201 if it worked, or a negative code.
  * *why_out: a new reference, or NULL. */
 int connect_login_renew(struct cli *cli, json_t **why_out);
+
+/* Opens the cluster as a site that several threads can call. Call it after cli_connect. A new login
+ * changes @cli, so leave that alone while threads run. */
+int connect_site(struct site *out, struct cli *cli, struct err *err);
 
 #endif

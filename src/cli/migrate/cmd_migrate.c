@@ -5,12 +5,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cli/terminal/confirm.h"
-#include "cli/terminal/interrupt.h"
+#include "cli/login/connect.h"
+#include "cli/migrate/commands.h"
 #include "cli/migrate/data.h"
 #include "cli/migrate/report.h"
-#include "cli/migrate/site_own.h"
-#include "cli/migrate/commands.h"
+#include "cli/terminal/confirm.h"
+#include "cli/terminal/interrupt.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/str.h"
 
@@ -28,7 +28,7 @@ static int open_tessera(struct migration *m, struct err *err)
 {
     struct cli *cli = m->cli;
     json_auto_t *status = NULL;
-    int rv = site_own_open(&m->tessera, cli, err);
+    int rv = connect_site(&m->tessera, cli, err);
     if (rv != 0) {
         return rv;
     }

@@ -3,8 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cli/login/clouds.h"
 #include "cli/migrate/migration.h"
+#include "tessera/client/clouds.h"
 
 int migration_say(const struct err *err)
 {

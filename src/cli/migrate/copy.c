@@ -5,14 +5,14 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "cli/transfer/checksum.h"
 #include "cli/migrate/data.h"
 #include "cli/migrate/migration.h"
-#include "cli/migrate/retry.h"
-#include "cli/terminal/progress.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/image_status.h"
 #include "tessera/base/str.h"
+#include "tessera/client/checksum.h"
+#include "tessera/client/retry.h"
+#include "tessera/sys/clock.h"
 
 enum { TRIES = 3, TRY_AGAIN_MS = 1000, SENDING_MS = 20000, LOOK_MS = 250, LISTED_MS = 600000 };
 enum { RESERVE_BYTES = 64 << 20 /* each host keeps them free */ };
@@ -211,11 +211,11 @@ static int bring(struct worker *w, struct item *i, const json_t *glance, json_t 
             *err = why;
             return TSR_EEXIST;
         }
-        i->step = metadata_step(glance, *tessera, w->m->projects);
+        i->step = step_decide(glance, *tessera, w->m->projects);
         if (rv != 0) {
             return rv;
         }
-        rv = metadata_refuse(i->step, err);
+        rv = step_refuse(i->step, err);
     }
     if (rv != 0) {
         return rv;
@@ -251,7 +251,7 @@ static int bring(struct worker *w, struct item *i, const json_t *glance, json_t 
  */
 static int read_glance(struct worker *w, struct item *i, json_t **out, struct err *err)
 {
-    if (i->listed != NULL && progress_now() - w->m->listed_ms < LISTED_MS) {
+    if (i->listed != NULL && clock_now_ms() - w->m->listed_ms < LISTED_MS) {
         *out = json_parse(i->listed, strlen(i->listed));
         return 0;
     }
@@ -261,8 +261,8 @@ static int read_glance(struct worker *w, struct item *i, json_t **out, struct er
 static int take_step(struct worker *w, struct item *i, const json_t *glance, json_t **tessera,
                      struct err *err)
 {
-    i->step = metadata_step(glance, *tessera, w->m->projects);
-    int rv = metadata_refuse(i->step, err);
+    i->step = step_decide(glance, *tessera, w->m->projects);
+    int rv = step_refuse(i->step, err);
     if (rv != 0 || i->step == STEP_KEPT) {
         return rv;
     }

@@ -8,10 +8,10 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
-#include "cli/migrate/retry.h"
-#include "cli/terminal/progress.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/old_text.h"
+#include "tessera/client/retry.h"
+#include "tessera/sys/clock.h"
 #include "tessera/sys/http_resume.h"
 
 enum {
@@ -97,7 +97,7 @@ static int attempt_at(const struct site_link *glance, size_t number, const char 
 {
     struct site_server *server = &glance->site->servers[number];
     struct http_client_request watched = *a->request;
-    if (progress_now() < atomic_load(&server->skipped_until_ms)) {
+    if (clock_now_ms() < atomic_load(&server->skipped_until_ms)) {
         return err_set(err, TSR_ETIMEOUT, "Glance at %.120s does not answer", server->url);
     }
     watched.head = attempt_head;
@@ -105,7 +105,7 @@ static int attempt_at(const struct site_link *glance, size_t number, const char 
     watched.arg = a;
     int status = get_from(glance, number, id, &watched, err);
     if (status == TSR_ETIMEOUT && !a->begun) {
-        atomic_store(&server->skipped_until_ms, progress_now() + SKIPPED_MS);
+        atomic_store(&server->skipped_until_ms, clock_now_ms() + SKIPPED_MS);
     }
     return status;
 }
@@ -359,8 +359,8 @@ static int count_piece(void *arg, const void *data, size_t size)
     (void)data;
     s->began_ms =
         /* do not count the time before the first byte */
-        s->began_ms != 0 ? s->began_ms : progress_now();
-    s->ms = progress_now() - s->began_ms;
+        s->began_ms != 0 ? s->began_ms : clock_now_ms();
+    s->ms = clock_now_ms() - s->began_ms;
     s->bytes += (int64_t)size;
     return s->bytes < MEASURED_BYTES && s->ms < MEASURED_MS ? 0 : TSR_ECANCELED;
 }

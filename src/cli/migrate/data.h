@@ -5,8 +5,8 @@
 
 #include <stdatomic.h>
 
-#include "cli/transfer/checksum.h"
-#include "cli/migrate/site.h"
+#include "tessera/client.h"
+#include "tessera/client/checksum.h"
 
 /* Sends the data of @image (as Glance shows it) to the image with the same id in Tessera, which
  * then becomes active. If the data does not have the size and digest that Glance reports, Tessera

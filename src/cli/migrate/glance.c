@@ -4,11 +4,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cli/login/clouds.h"
-#include "cli/login/login.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
+#include "tessera/client/clouds.h"
+#include "tessera/client/login.h"
 
 enum { LOGIN_MS = 60000 };
 

@@ -6,7 +6,7 @@
 
 #include "cli/cli.h"
 #include "cli/migrate/glance.h"
-#include "cli/migrate/metadata.h"
+#include "cli/migrate/step.h"
 #include "tessera/base/map.h"
 
 struct item {

@@ -8,7 +8,7 @@
 #ifndef CLI_MIGRATE_ORIGIN_H
 #define CLI_MIGRATE_ORIGIN_H
 
-#include "cli/migrate/site.h"
+#include "tessera/client.h"
 
 enum { ORIGIN_TEXT = 256, ORIGIN_ENTRY = 192 };
 

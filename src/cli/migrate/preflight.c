@@ -6,10 +6,10 @@
 
 #include "cli/migrate/data.h"
 #include "cli/migrate/migration.h"
-#include "cli/migrate/retry.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
+#include "tessera/client/retry.h"
 #include "tessera/inspect.h"
 
 enum { PART = 256 * 1024 };

@@ -5,12 +5,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cli/login/clouds.h"
 #include "cli/migrate/migration.h"
-#include "cli/migrate/retry.h"
 #include "tessera/base/redact.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
+#include "tessera/client/clouds.h"
+#include "tessera/client/retry.h"
 
 /* --- is it this cluster? -------------------------------------------------------------------- */
 

@@ -6,10 +6,10 @@
 
 #include "cli/migrate/migration.h"
 #include "cli/migrate/report.h"
-#include "cli/terminal/progress.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
+#include "tessera/sys/clock.h"
 
 enum { MARK = 32, CHECKED_AT_ONCE = 100 };
 
@@ -29,7 +29,7 @@ static int note_there(void *arg, const json_t *image)
     struct survey *s = arg;
     const char *id = json_str_or(image, "id", "");
     uint8_t *mark = tsr_need(malloc(MARK));
-    metadata_mark(image, NULL, mark);
+    step_mark(image, NULL, mark);
     free(map_get(&s->there, id, strlen(id)));
     tsr_assert(map_put(&s->there, id, strlen(id), mark) == 0);
     return 0;
@@ -86,7 +86,7 @@ static enum step compare(struct survey *s, const json_t *image, const char *id)
     char path[128];
     json_auto_t *there = NULL;
     const uint8_t *known = map_get(&s->there, id, strlen(id));
-    metadata_mark(image, s->m->projects, mark);
+    step_mark(image, s->m->projects, mark);
     if (known != NULL && memcmp(known, mark, MARK) == 0) {
         return STEP_SAME;
     }
@@ -98,7 +98,7 @@ static enum step compare(struct survey *s, const json_t *image, const char *id)
             there = NULL;
         }
     }
-    return metadata_step(image, there, s->m->projects);
+    return step_decide(image, there, s->m->projects);
 }
 
 static bool is_in_ceph(const json_t *image)
@@ -152,7 +152,7 @@ static int note_here(void *arg, const json_t *image)
     i->size = metadata_has_data(image) ? json_int(image, "size", 0) : 0;
     i->shared = strcmp(json_str_or(image, "visibility", ""), "shared") == 0;
     i->step = compare(s, image, id);
-    if (metadata_refuse(i->step, &why) != 0) {
+    if (step_refuse(i->step, &why) != 0) {
         i->why = strdup(why.msg);
     }
     note_owner(m, i->owner);
@@ -246,7 +246,7 @@ static void free_marks(struct map *marks)
 static int list_both(struct survey *s)
 {
     int rv = site_each_image(&s->tessera, note_there, s, &s->err);
-    s->m->listed_ms = progress_now();
+    s->m->listed_ms = clock_now_ms();
     if (rv != 0) {
         return rv;
     }

@@ -5,8 +5,7 @@
 #include <string.h>
 
 #include "cli/health/run_report.h"
-#include "cli/migrate/retry.h"
-#include "cli/migrate/site_own.h"
+#include "cli/login/connect.h"
 #include "cli/mirror/commands.h"
 #include "cli/mirror/mirror.h"
 #include "cli/mirror/stock.h"
@@ -15,6 +14,8 @@
 #include "tessera/base/duration.h"
 #include "tessera/base/redact.h"
 #include "tessera/base/str.h"
+#include "tessera/client/retry.h"
+#include "tessera/sys/clock.h"
 #include "tessera/sys/loop.h"
 
 enum { JOBS = 4, RATE_MIN = 16 * 1024, LOOK_MS = 30000, NAP_MS = 50 };
@@ -35,11 +36,11 @@ static void watch_deactivations(struct work *work)
     struct watcher *watcher = container_of(work, struct watcher, work);
     struct worker w = migration_worker(&watcher->mi->m);
     w.glance.impatient = w.tessera.impatient = true;
-    for (uint64_t last = progress_now(); !atomic_load(&watcher->ended); retry_pause(NAP_MS)) {
-        if (progress_now() - last >= (uint64_t)watcher->mi->look_ms) {
+    for (uint64_t last = clock_now_ms(); !atomic_load(&watcher->ended); retry_pause(NAP_MS)) {
+        if (clock_now_ms() - last >= (uint64_t)watcher->mi->look_ms) {
             struct err ignored = {0};
             (void)mirror_deactivations(&w, &ignored);
-            last = progress_now();
+            last = clock_now_ms();
         }
     }
     migration_worker_free(&w);
@@ -155,7 +156,7 @@ static int run(struct mirror *mi, json_t **facts_out, struct err *err)
 {
     struct migration *m = &mi->m;
     char images[COUNT_TEXT];
-    if (site_own_open(&m->tessera, m->cli, err) != 0 || site_open(&m->glance.keystone, err) != 0) {
+    if (connect_site(&m->tessera, m->cli, err) != 0 || site_open(&m->glance.keystone, err) != 0) {
         return migration_say(err);
     }
     m->tessera.name = "this cluster";

@@ -2,7 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "cli/migrate/site_own.h"
+#include "cli/login/connect.h"
 #include "cli/mirror/commands.h"
 #include "cli/mirror/mirror.h"
 #include "cli/terminal/confirm.h"
@@ -22,7 +22,7 @@ static int read_marks(struct cli *cli, json_t *marks)
 {
     struct site site;
     struct err err = {0};
-    if (site_own_open(&site, cli, &err) != 0) {
+    if (connect_site(&site, cli, &err) != 0) {
         return migration_say(&err);
     }
     site.name = "this cluster";

@@ -2,7 +2,7 @@
 #ifndef CLI_MIRROR_DECIDE_H
 #define CLI_MIRROR_DECIDE_H
 
-#include "cli/migrate/metadata.h"
+#include "cli/migrate/step.h"
 
 /* What this cluster has under the image's id. */
 enum here {

@@ -4,16 +4,17 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cli/migrate/retry.h"
 #include "cli/mirror/gather.h"
 #include "cli/mirror/mirror.h"
 #include "cli/terminal/progress.h"
-#include "cli/transfer/pieces_data.h"
 #include "tessera/base/need.h"
 #include "tessera/base/reason.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/sparse.h"
 #include "tessera/base/str.h"
+#include "tessera/client/pieces_data.h"
+#include "tessera/client/retry.h"
+#include "tessera/sys/clock.h"
 
 enum { ROUNDS_MAX = 5, PIECE_MAX = 256 << 20, LOOK_MAX_MS = 500, STALLED_MS = 600000 };
 
@@ -138,7 +139,7 @@ static bool has_state(const json_t *upload, const char *state)
 /* Returns the upload as soon as it is not being checked. */
 static int await_upload(struct filling *f, json_t **out, struct err *err)
 {
-    uint64_t moved_ms = progress_now();
+    uint64_t moved_ms = clock_now_ms();
     int64_t checked = -1;
     for (int64_t pause = 10;; pause = pause < LOOK_MAX_MS ? pause * 3 / 2 : pause) {
         json_auto_t *upload = NULL;
@@ -149,8 +150,8 @@ static int await_upload(struct filling *f, json_t **out, struct err *err)
         }
         if (json_int(upload, "bytes_checked", 0) != checked) {
             checked = json_int(upload, "bytes_checked", 0);
-            moved_ms = progress_now();
-        } else if (progress_now() - moved_ms > STALLED_MS) {
+            moved_ms = clock_now_ms();
+        } else if (clock_now_ms() - moved_ms > STALLED_MS) {
             return err_set(err, TSR_ETIMEOUT, "this cluster makes no progress checking its data");
         }
         retry_pause(pause);

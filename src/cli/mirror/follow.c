@@ -75,7 +75,7 @@ static int ask_for_deletion(struct worker *w, const char *id, struct look *l, st
 
 static enum step step_of(const struct mirror *mi, const json_t *source, const json_t *local)
 {
-    enum step step = metadata_step(source, local, mi->m.projects);
+    enum step step = step_decide(source, local, mi->m.projects);
     if (!metadata_has_data(source) || !metadata_has_data(local)) {
         return step;
     }

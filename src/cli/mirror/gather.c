@@ -3,10 +3,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cli/transfer/by_manifest.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
+#include "tessera/client/by_manifest.h"
 #include "tessera/sys/loop.h"
 
 enum { HELD_MAX = 1 << 30 /* bytes that wait in the spool for their next use */ };

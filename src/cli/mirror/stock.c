@@ -3,11 +3,11 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "cli/migrate/retry.h"
-#include "cli/terminal/progress.h"
-#include "cli/transfer/by_manifest.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/scoped.h"
+#include "tessera/client/by_manifest.h"
+#include "tessera/client/retry.h"
+#include "tessera/sys/clock.h"
 #include "tessera/sys/compress.h"
 
 enum { TRIES = 3, TRY_AGAIN_MS = 500 };
@@ -70,7 +70,7 @@ static void pay(struct stock *s, size_t bytes)
     if (s->rate == 0) {
         return;
     }
-    uint64_t now = progress_now() * 1000;
+    uint64_t now = clock_now_ms() * 1000;
     (void)pthread_mutex_lock(&s->lock);
     s->paid_us = (s->paid_us > now ? s->paid_us : now) + bytes * 1000000 / (uint64_t)s->rate;
     uint64_t wait_us = s->paid_us - now;

@@ -45,7 +45,7 @@ static int note_local(void *arg, const json_t *image)
     if (s->mi->adopt && k->name == NULL) {
         k->name = tsr_need(strdup(json_str_or(image, "name", "")));
     }
-    metadata_mark(image, NULL, k->digest);
+    step_mark(image, NULL, k->digest);
     return 0;
 }
 
@@ -119,7 +119,7 @@ static int note_source(void *arg, const json_t *image)
         return 0;
     }
     k->done = true;
-    metadata_mark(image, mi->m.projects, digest);
+    step_mark(image, mi->m.projects, digest);
     bool same = k->current && memcmp(digest, k->digest, sizeof(digest)) == 0;
     bool is_new = k->here == HERE_NOTHING && metadata_has_data(image);
     struct outcome outcome = {.action = is_new ? ACTION_CREATE

@@ -2,12 +2,13 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "cli/terminal/interrupt.h"
-#include "cli/terminal/confirm.h"
-#include "cli/terminal/progress.h"
 #include "cli/replica/commands.h"
+#include "cli/terminal/confirm.h"
+#include "cli/terminal/interrupt.h"
+#include "cli/terminal/progress.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/str.h"
+#include "tessera/sys/clock.h"
 
 static void print_plan(const json_t *plan)
 {
@@ -83,7 +84,7 @@ static int follow(struct cli *cli, json_t **plan)
     interrupt_say("\nThe rebalance continues in the background. Run `tessera rebalance` to see "
                   "its\nprogress, or add --cancel to stop it.\n");
     do {
-        uint64_t began = progress_now();
+        uint64_t began = clock_now_ms();
         json_decref(*plan);
         *plan = NULL;
         rv = progress_ask(cli, "/v1/rebalance", plan);
@@ -92,12 +93,12 @@ static int follow(struct cli *cli, json_t **plan)
             progress_show(cli, &progress,
                           json_int(*plan, "images", 0) + json_int(*plan, "images_moving", 0),
                           progress_bytes_left(cli, "rebalance", NULL, bytes_left(*plan)));
-            progress_wait(progress_now() - began);
+            progress_wait(clock_now_ms() - began);
         } else if (rv == CLI_OK && is_paused(*plan)) {
             if (!was_paused) {
                 progress_paused(cli, &progress);
             }
-            progress_wait(progress_now() - began);
+            progress_wait(clock_now_ms() - began);
         }
         was_paused = is_paused(*plan);
     } while (rv == CLI_OK && (is_running(*plan) || was_paused));

@@ -7,16 +7,17 @@
 #include <sys/random.h>
 #include <unistd.h>
 
-#include "cli/image/deleted.h"
 #include "cli/cli.h"
+#include "cli/image/deleted.h"
+#include "cli/replica/commands.h"
 #include "cli/terminal/interrupt.h"
 #include "cli/terminal/meter.h"
 #include "cli/terminal/progress.h"
-#include "cli/replica/commands.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/reason.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
+#include "tessera/sys/clock.h"
 
 enum { HEAL_WAIT_MS = 120000, HEAL_STALL_MS = 10000, HEAL_LOOK_S = 2 };
 
@@ -70,7 +71,7 @@ static void clear_line(void)
 static void show_progress(const struct verify *v, const char *id, const char *host, double share)
 {
     char left[32];
-    uint64_t ms = progress_now() - v->size.began_ms;
+    uint64_t ms = clock_now_ms() - v->size.began_ms;
     if (isatty(STDERR_FILENO) == 1 && !v->quiet) {
         clear_line();
         (void)fprintf(stderr, "%d %%, ", (int)(share * 100));
@@ -344,14 +345,14 @@ static struct damage look_again(struct cli *cli, struct verify *v)
  * we wait for them only while the repair makes progress. Returns how many are not whole. */
 static unsigned wait_healed(struct cli *cli, struct verify *v)
 {
-    uint64_t began_ms = progress_now(), progress_ms = began_ms;
+    uint64_t began_ms = clock_now_ms(), progress_ms = began_ms;
     struct damage left = look_again(cli, v);
-    while (left.replicas > 0 && progress_now() - began_ms < HEAL_WAIT_MS && !interrupt_came() &&
-           (left.has_source || progress_now() - progress_ms < HEAL_STALL_MS)) {
+    while (left.replicas > 0 && clock_now_ms() - began_ms < HEAL_WAIT_MS && !interrupt_came() &&
+           (left.has_source || clock_now_ms() - progress_ms < HEAL_STALL_MS)) {
         int64_t before = left.chunks;
         (void)sleep(HEAL_LOOK_S);
         left = look_again(cli, v);
-        progress_ms = left.chunks < before ? progress_now() : progress_ms;
+        progress_ms = left.chunks < before ? clock_now_ms() : progress_ms;
     }
     clear_line();
     return left.replicas;
@@ -509,7 +510,7 @@ int cmd_image_verify(struct cli *cli)
     struct verify v = {.quick = cli_flag(cli, "--quick"),
                        .quiet = cli->quiet,
                        .after = cli_option(cli, "--after"),
-                       .size.began_ms = progress_now()};
+                       .size.began_ms = clock_now_ms()};
     bool all = cli_flag(cli, "--all");
     if (all == (cli->argc > 0) || (v.after != NULL && !all)) {
         return CLI_USAGE;

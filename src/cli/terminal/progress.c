@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "cli/terminal/meter.h"
+#include "tessera/sys/clock.h"
 
 enum { MINUTE_MS = 60 * 1000, WAIT_MS = 1000, SHARE = 5 };
 /* An image takes as long as so many bytes, however small it is. Without this, the time left would
@@ -31,18 +32,11 @@ int64_t progress_bytes_left(struct cli *cli, const char *kind, const char *subje
     return left;
 }
 
-uint64_t progress_now(void)
-{
-    struct timespec t;
-    (void)clock_gettime(CLOCK_MONOTONIC, &t);
-    return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000;
-}
-
 int progress_look(struct cli *cli, const char *path, json_t **out)
 {
     static const struct timespec pause = {.tv_nsec = 500 * 1000000};
     int status = TSR_ETIMEOUT;
-    for (uint64_t end = progress_now() + MINUTE_MS; progress_now() < end;) {
+    for (uint64_t end = clock_now_ms() + MINUTE_MS; clock_now_ms() < end;) {
         status = cli_try(cli, "GET", path, NULL, out);
         if (status >= 200 && status < 300) {
             return status;
@@ -79,7 +73,7 @@ static void rate_text(const struct progress *p, int64_t images, int64_t bytes, c
 {
     char rate[32], left[32];
     int64_t done = p->began_bytes - bytes, ended = p->began_images - images;
-    uint64_t ms = progress_now() - p->began_ms;
+    uint64_t ms = clock_now_ms() - p->began_ms;
     out[0] = '\0';
     if (done <= 0 || ended < 0 || ms < 2000) {
         return;
@@ -93,7 +87,7 @@ void progress_show(struct cli *cli, struct progress *p, int64_t images, int64_t 
 {
     char size[32], rate[96];
     bool terminal = isatty(STDOUT_FILENO) != 0;
-    uint64_t now = progress_now();
+    uint64_t now = clock_now_ms();
     if (p->began_ms == 0) {
         p->began_ms = now;
         p->began_images = images;

@@ -36,6 +36,5 @@ void progress_awaits(struct cli *cli, const struct progress *p, const char *sent
                      json_t **told);
 /* A pause that grows with the duration of the last check. */
 void progress_wait(uint64_t look_ms);
-uint64_t progress_now(void);
 
 #endif

@@ -5,15 +5,15 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "cli/transfer/checksum.h"
 #include "cli/login/connect.h"
 #include "cli/terminal/interrupt.h"
 #include "cli/terminal/meter.h"
-#include "cli/terminal/progress.h"
-#include "cli/transfer/sink.h"
-#include "cli/transfer/sources.h"
 #include "cli/user_file.h"
 #include "tessera/base/str.h"
+#include "tessera/client/checksum.h"
+#include "tessera/client/sink.h"
+#include "tessera/client/sources.h"
+#include "tessera/sys/clock.h"
 #include "tessera/sys/http_resume.h"
 
 #define RUN_AGAIN "tessera: run the same command again to continue\n"
@@ -57,7 +57,7 @@ static int take_data(void *arg, const void *data, size_t size)
     }
     const char *news = (const char *)data + skip;
     size -= skip;
-    sources_heard(&d->sources, size > 0, progress_now());
+    sources_heard(&d->sources, size > 0, clock_now_ms());
     d->error = sink_add(d->sink, news, size);
     d->renewed = false;
     meter_set(&d->meter, d->body.got, d->sum.size);
@@ -69,7 +69,7 @@ static bool is_silent(void *arg)
 {
     struct download *d = arg;
     sink_flush_old(d->sink);
-    return http_resume_possible(&d->body) && sources_silent(&d->sources, progress_now());
+    return http_resume_possible(&d->body) && sources_silent(&d->sources, clock_now_ms());
 }
 
 /* Chooses the address of the next attempt. The token goes only to a host that the service has named
@@ -101,7 +101,7 @@ static void attempt(struct download *d)
         return;
     }
     (void)snprintf(url, sizeof(url), "%s/v2/images/%.255s/file",
-                   sources_begin(&d->sources, progress_now()), d->id);
+                   sources_begin(&d->sources, clock_now_ms()), d->id);
     cli_request(d->cli, &req, headers, token, sizeof(token));
     req.header_count += http_resume_ask(&d->body, headers + req.header_count);
     if (d->sources.now == 0 && d->sources.count > 1 && !d->redirected) {
@@ -149,7 +149,7 @@ static void find_sources(struct download *d)
     if (asker.socket == NULL) {
         (void)cli_try(&asker, "GET", "/v1/endpoints", NULL, &answer);
     }
-    sources_init(&d->sources, asker.base, progress_now());
+    sources_init(&d->sources, asker.base, clock_now_ms());
     json_array_foreach(json_arr(answer, "endpoints"), i, host)
     {
         if (strcmp(json_str_or(host, "state", ""), "down") != 0) {
@@ -198,7 +198,7 @@ static bool continues(struct download *d)
     if (d->status == 401 && !d->renewed && log_in_again(d)) {
         return true;
     }
-    int pause_ms = sources_next(&d->sources, d->status == TSR_ETIMEOUT, progress_now());
+    int pause_ms = sources_next(&d->sources, d->status == TSR_ETIMEOUT, clock_now_ms());
     if (pause_ms > 0) {
         (void)usleep((useconds_t)pause_ms * 1000);
     }

@@ -10,14 +10,14 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "cli/terminal/interrupt.h"
 #include "cli/terminal/meter.h"
 #include "cli/transfer/pieces.h"
-#include "cli/terminal/interrupt.h"
-#include "cli/transfer/pieces_data.h"
-#include "tessera/http/send_hosts.h"
-#include "cli/terminal/progress.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/reason.h"
+#include "tessera/client/pieces_data.h"
+#include "tessera/http/send_hosts.h"
+#include "tessera/sys/clock.h"
 #include "tessera/sys/loop.h"
 
 enum { SENDERS = 3, CONNECT_MS = 5000, LOOK_MS = 200 };
@@ -94,7 +94,7 @@ static void sent_so_far(void *arg, int64_t sent, int64_t total, int64_t received
     (void)received;
     (void)receive_total;
     if (atomic_exchange(&s->sending, sent) != sent) {
-        s->moved_ms = progress_now();
+        s->moved_ms = clock_now_ms();
     }
 }
 
@@ -103,9 +103,9 @@ static bool is_lost(void *arg)
 {
     struct sender *s = arg;
     s->taken_back =
-        s->taken_back || send_hosts_overdue(&s->round->choice, &s->attempt, progress_now());
+        s->taken_back || send_hosts_overdue(&s->round->choice, &s->attempt, clock_now_ms());
     return s->taken_back || atomic_load(&s->round->changed) || interrupt_came() ||
-           (atomic_load(&s->sending) < s->data.bytes && progress_now() - s->moved_ms > STALLED_MS);
+           (atomic_load(&s->sending) < s->data.bytes && clock_now_ms() - s->moved_ms > STALLED_MS);
 }
 
 /* An error that sending again does not help ends the upload. */
@@ -212,7 +212,7 @@ static bool send_data(struct sender *s, struct http_client_session *session, uin
     req.progress = sent_so_far;
     req.stop = is_lost;
     req.arg = s;
-    s->moved_ms = progress_now();
+    s->moved_ms = clock_now_ms();
     req.connect_timeout_ms = CONNECT_MS;
     req.send_timeout_ms = SENT_MS;
     int rv = http_client_call(&req, &reply, &err);
@@ -262,12 +262,12 @@ static void sender_run(struct work *work)
     size_t n = 0;
     while (round_continues(r)) {
         n = s->taken_back ? n : atomic_fetch_add(&r->next, 1);
-        if (n >= r->missing_count || !send_hosts_begin(&r->choice, progress_now(), &s->attempt)) {
+        if (n >= r->missing_count || !send_hosts_begin(&r->choice, clock_now_ms(), &s->attempt)) {
             break;
         }
         s->stored = s->taken_back = false;
         send_piece(s, session, r->missing[n], s->attempt.host);
-        send_hosts_end(&r->choice, &s->attempt, s->stored, progress_now());
+        send_hosts_end(&r->choice, &s->attempt, s->stored, clock_now_ms());
     }
     http_client_session_free(session);
     atomic_fetch_add(&r->ended, 1);

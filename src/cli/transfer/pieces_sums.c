@@ -7,11 +7,11 @@
 #include <unistd.h>
 
 #include "cli/terminal/interrupt.h"
-#include "cli/transfer/pieces_data.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/err.h"
 #include "tessera/base/id.h"
 #include "tessera/base/sparse.h"
+#include "tessera/client/pieces_data.h"
 #include "tessera/sys/loop.h"
 
 enum { THREADS = 3, BLOCK = 1 << 16 };

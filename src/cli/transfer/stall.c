@@ -5,8 +5,8 @@
 
 #include "cli/cli.h"
 #include "cli/terminal/meter.h"
-#include "cli/terminal/progress.h"
 #include "tessera/base/str.h"
+#include "tessera/sys/clock.h"
 
 enum { MINUTE_MS = 60 * 1000, DAY_MINUTES = 24 * 60, SCRIPTS_WAIT_MINUTES = 5 };
 /* Hosts that choose a leader or change an address are back before that. */
@@ -25,7 +25,7 @@ bool stall_begin(struct stall *p, const char *minutes, bool quiet)
                         .hosts_ms =
                             (uint64_t)(limit >= 0 ? limit : SCRIPTS_WAIT_MINUTES) * MINUTE_MS,
                         .room_ms = (uint64_t)(limit >= 0 ? limit : 0) * MINUTE_MS,
-                        .since_ms = progress_now()};
+                        .since_ms = clock_now_ms()};
     return true;
 }
 
@@ -51,7 +51,7 @@ void stall_arrived(struct stall *p)
     p->kind = STALL_SILENT;
     p->why[0] = '\0';
     p->full_ms = 0;
-    p->since_ms = progress_now();
+    p->since_ms = clock_now_ms();
 }
 
 void stall_flows(struct stall *p)
@@ -70,7 +70,7 @@ void stall_fails(struct stall *p, enum stall_kind kind, const char *why)
         p->told = false; /* now it is known */
     }
     if (kind == STALL_FULL && p->full_ms == 0) {
-        p->full_ms = progress_now();
+        p->full_ms = clock_now_ms();
     }
     p->kind = kind;
     (void)str_copy(p->why, sizeof(p->why), why != NULL ? why : "");
@@ -111,7 +111,7 @@ static void tell(struct stall *p)
 
 bool stall_full_unsure(const struct stall *p)
 {
-    return p->kind == STALL_FULL && progress_now() - p->full_ms < FULL_SURE_MS;
+    return p->kind == STALL_FULL && clock_now_ms() - p->full_ms < FULL_SURE_MS;
 }
 
 bool stall_look(struct stall *p)
@@ -119,7 +119,7 @@ bool stall_look(struct stall *p)
     if (stall_full_unsure(p)) {
         return true;
     }
-    uint64_t now = progress_now(), waited = now - p->since_ms;
+    uint64_t now = clock_now_ms(), waited = now - p->since_ms;
     char text[32];
     if (waited >= limit_of(p)) {
         clear_line(p);

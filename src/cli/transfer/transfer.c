@@ -1,15 +1,15 @@
 #include "cli/transfer/transfer.h"
 
 #include <errno.h>
-#include <poll.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
-#include "cli/transfer/checksum.h"
 #include "cli/login/connect.h"
 #include "cli/terminal/interrupt.h"
 #include "cli/terminal/meter.h"
+#include "tessera/client/checksum.h"
+#include "tessera/client/sink.h"
 
 enum { LOOKED_THROUGH_MS = 3600 * 1000 /* what was sent, before the answer comes */ };
 
@@ -23,27 +23,11 @@ struct file_transfer {
     struct meter meter;
 };
 
-int cli_write_all(int fd, const void *data, size_t size)
-{
-    const char *p = data;
-    while (size > 0) {
-        ssize_t n = write(fd, p, size);
-        if (n < 0 && errno == EAGAIN) { /* the reader of a pipe has made it non-blocking */
-            (void)poll(&(struct pollfd){.fd = fd, .events = POLLOUT}, 1, -1);
-        } else if (n < 0 && errno != EINTR) {
-            return errno;
-        }
-        p += n > 0 ? n : 0;
-        size -= n > 0 ? (size_t)n : 0;
-    }
-    return 0;
-}
-
 static int put_piece(void *arg, const void *data, size_t size)
 {
     struct file_transfer *t = arg;
     t->received += (int64_t)size;
-    t->error = cli_write_all(t->fd, data, size);
+    t->error = sink_write_all(t->fd, data, size);
     return t->error != 0 ? TSR_EIO : 0;
 }
 

@@ -19,7 +19,4 @@ struct checksum;
 int cli_send_checked(struct cli *cli, const char *url, int fd, const char *name,
                      struct checksum *sum, const char *interrupted);
 
-/* Returns 0, or the errno. */
-int cli_write_all(int fd, const void *data, size_t size);
-
 #endif

@@ -6,13 +6,13 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "cli/login/clouds.h"
-#include "cli/terminal/progress.h"
 #include "tessera/base/backoff.h"
 #include "tessera/base/id.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
+#include "tessera/client/clouds.h"
+#include "tessera/sys/clock.h"
 
 enum { MICROVERSION = 54, CONNECT_MS = 8000, READ_MS = 20000, CHANGE_MS = 120000 };
 enum { REPEATS = 2, REPEAT_MS = 400, POLL_FIRST_MS = 100, POLL_MAX_MS = 3000, SETTLE_MS = 180000 };
@@ -270,7 +270,7 @@ int cinder_item(struct cinder *c, const char *method, const char *what, const ch
 
 int cinder_volume(struct cinder *c, const char *id, json_t **volume, struct err *err)
 {
-    uint64_t end = progress_now() + SETTLE_MS, pause = 0;
+    uint64_t end = clock_now_ms() + SETTLE_MS, pause = 0;
     do {
         json_auto_t *answer = NULL;
         int rv = cinder_item(c, "GET", "volumes", id, &answer, err);
@@ -285,7 +285,7 @@ int cinder_volume(struct cinder *c, const char *id, json_t **volume, struct err 
             return rv;
         }
         (void)usleep((unsigned)backoff_next(&pause, POLL_FIRST_MS, POLL_MAX_MS) * 1000);
-    } while (progress_now() < end);
+    } while (clock_now_ms() < end);
     return err_set(err, TSR_ETIMEOUT, "the block storage service is still %s it after %d s",
                    json_str(*volume, "status"), SETTLE_MS / 1000);
 }

@@ -6,9 +6,9 @@
 #ifndef CLI_VOLUME_CINDER_H
 #define CLI_VOLUME_CINDER_H
 
-#include "cli/login/login.h"
 #include "cli/volume/settings.h"
 #include "tessera/base/json.h"
+#include "tessera/client/login.h"
 
 struct cinder {
     const char *cloud_name;

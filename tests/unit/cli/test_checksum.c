@@ -1,6 +1,6 @@
 /* Data against an image's record, and the two files of an export against each other. */
-#include "cli/transfer/checksum.h"
 #include "cli/image/exported.h"
+#include "tessera/client/checksum.h"
 #include "test.h"
 
 /* of "abc" */

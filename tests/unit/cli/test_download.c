@@ -6,10 +6,10 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "cli/transfer/checksum.h"
 #include "cli/transfer/download.h"
 #include "cli/transfer/transfer.h"
 #include "tessera/base/str.h"
+#include "tessera/client/checksum.h"
 #include "test.h"
 
 #define ALL "HTTP/1.1 200 OK\r\nContent-Length: 10\r\n\r\n"

@@ -1,0 +1,94 @@
+/* One of the two image services. Several threads can call it. It renews its token when that has
+ * expired, and repeats requests while the service is busy. */
+#ifndef TESSERA_CLIENT_H
+#define TESSERA_CLIENT_H
+
+#include <pthread.h>
+#include <stdatomic.h>
+#include <stdbool.h>
+
+#include "tessera/base/err.h"
+#include "tessera/base/json.h"
+#include "tessera/sys/http_client.h"
+
+enum { SITE_URL = 600, SITE_TOKEN = 8192, SITE_SERVERS = 16 };
+
+/* The SHA-256 fingerprints of certificates that are trusted without an authority. */
+struct site_pins {
+    uint8_t sha256[SITE_SERVERS][32];
+    unsigned count;
+};
+/* Adds a fingerprint in hexadecimal digits, with or without colons. False: it is none. */
+bool site_pins_add(struct site_pins *pins, const char *text);
+
+struct site_server {
+    char url[SITE_URL];             /* the part before /v2 */
+    atomic_ullong skipped_until_ms; /* it is not asked for data before this time */
+    /* private */
+    atomic_uint trust; /* what worked last: 0 for the authorities, or the number of a pin */
+};
+
+struct site {
+    const char *name; /* "Glance" or "Tessera", for messages */
+    /* The first one is the service. The others may have image data that it lacks. */
+    struct site_server servers[SITE_SERVERS];
+    size_t server_count;
+    const struct site_pins *pins; /* may be NULL */
+    const json_t *cloud;          /* how it is reached and trusted; may be NULL */
+    const char *socket, *ca_file; /* these go before @cloud */
+    const char *header;           /* every request has it; may be NULL */
+    bool needs_quorum;            /* site_call fails if a host answers from an old state */
+    uint64_t stall_ms; /* how long site_call bears silence; 0: as long as a call may take */
+    /* Writes a new token to @out. NULL: the service needs none. */
+    int (*login)(void *arg, char out[SITE_TOKEN], struct err *err);
+    void *arg;
+    /* private */
+    pthread_mutex_t lock;
+    char token[SITE_TOKEN];
+    unsigned logins;
+};
+
+/* Does nothing if the site has this server already, or has no room for it. */
+void site_add_server(struct site *s, const char *url);
+/* Set the fields above first. Performs the first login. Returns 0, or a code with @err. */
+int site_open(struct site *s, struct err *err);
+
+/* One thread's connection to a site. */
+struct site_link {
+    struct site *site;
+    struct http_client_session *session;
+    size_t server;  /* which of the site's servers is called */
+    bool anonymous; /* requests have no token */
+    bool impatient; /* requests are not repeated when the service is busy */
+};
+struct site_link site_link_new(struct site *site);
+void site_link_free(struct site_link *link);
+/* A link that is freed when its block ends. */
+#define site_link_auto_t struct site_link __attribute__((cleanup(site_link_free)))
+
+/* Sends JSON (or NULL) and receives JSON (may be NULL; a new reference, also if the call was
+ * refused). Returns the HTTP status or a negative code. If the status is not 2xx, @err (may be
+ * NULL) has a message. */
+int site_call(struct site_link *link, const char *method, const char *path, const json_t *body,
+              json_t **out, struct err *err);
+/* A call that sends or receives data. @request has everything except the session, URL, token and
+ * trust, and at most two headers. @reply is as with http_client_call; free it if the status is not
+ * negative. */
+int site_transfer(struct site_link *link, const char *path, struct http_client_request *request,
+                  struct http_client_reply *reply, struct err *err);
+/* Gets the message of a refusal, from JSON or from the text of an HTML page, and its code:
+ * TSR_EUNAUTHORIZED, TSR_EFORBIDDEN, TSR_EUNAVAILABLE or TSR_EINVAL. */
+void site_refusal(const struct site *site, const struct http_client_reply *reply, struct err *err);
+/* The same for a request for @path. A 404 or a redirect names the URL, which may be the mistake. */
+void site_refusal_at(const struct site_link *link, const char *path,
+                     const struct http_client_reply *reply, struct err *err);
+
+/* Calls @fn for every image that the site lists, including hidden ones, and for some of them twice.
+ * If @fn does not return 0, it stops and returns that value. */
+int site_each_image(struct site_link *link, int (*fn)(void *arg, const json_t *image), void *arg,
+                    struct err *err);
+/* The same with further parameters of the query, such as "&status=active". */
+int site_each_image_with(struct site_link *link, const char *filter,
+                         int (*fn)(void *arg, const json_t *image), void *arg, struct err *err);
+
+#endif

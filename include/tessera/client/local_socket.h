@@ -1,0 +1,16 @@
+/* Where tesserad on this machine listens for the command. */
+#ifndef TESSERA_CLIENT_LOCAL_SOCKET_H
+#define TESSERA_CLIENT_LOCAL_SOCKET_H
+
+#include "tessera/base/config.h"
+
+enum { LOCAL_SOCKET = 1200 };
+
+extern const char local_settings[]; /* the file of the service */
+
+/* As @cfg says. */
+void local_socket_of(const struct config *cfg, char out[LOCAL_SOCKET]);
+/* The usual one. If it is not there, the one that the settings of a host or a cache name. */
+void local_socket_find(char out[LOCAL_SOCKET]);
+
+#endif

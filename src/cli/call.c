@@ -1,0 +1,209 @@
+/* Calls to the host that connect.c has chosen, and what the user reads when they fail. */
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "cli/login/connect.h"
+#include "cli/terminal/meter.h"
+#include "tessera/base/assert.h"
+#include "tessera/base/need.h"
+#include "tessera/base/reason.h"
+#include "tessera/base/redact.h"
+#include "tessera/base/scoped.h"
+#include "tessera/base/str.h"
+#include "tessera/client/login.h"
+
+int cli_fail(int status, const json_t *answer)
+{
+    const char *message = json_str(json_obj(answer, "error"), "message");
+    if (message == NULL) {
+        message = status == 204 ? "the image has no data yet" : "the service refused";
+    } else if (reason_of_reply(status, answer) == REASON_UNKNOWN_REQUEST) {
+        message = "the host does not know this request, because it runs an older version of "
+                  "tesserad than this command: upgrade the host, and restart tesserad there";
+    }
+    (void)fprintf(stderr, "tessera: %s (HTTP %d)\n", message, status);
+    return status == 503 ? CLI_UNAVAILABLE : status >= 500 ? CLI_FAILED : CLI_REFUSED;
+}
+
+struct http_client_request cli_transport(const struct cli *cli)
+{
+    enum { CONNECT_MS = 8000 };
+    struct http_client_request req = {
+        .unix_socket = cli->socket, .read_size = -1, .connect_timeout_ms = CONNECT_MS};
+    login_transport(cli->cloud, &req);
+    req.ca_file = cli->ca_file != NULL ? cli->ca_file : req.ca_file;
+    return req;
+}
+
+void cli_request(struct cli *cli, struct http_client_request *req, const char **headers,
+                 char *header_memory, size_t header_size)
+{
+    *req = cli_transport(cli);
+    if (cli->token != NULL) {
+        (void)snprintf(header_memory, header_size, "X-Auth-Token: %s", cli->token);
+        headers[0] = header_memory;
+        req->headers = headers;
+        req->header_count = 1;
+    }
+}
+
+char *cli_encode(const char *text)
+{
+    static const char hex[] = "0123456789ABCDEF";
+    static const char plain[] =
+        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_.~";
+    char *encoded = tsr_need(malloc(3 * strlen(text) + 1)), *out = encoded;
+    for (const unsigned char *p = (const unsigned char *)text; *p != 0; p++) {
+        if (strchr(plain, *p) != NULL) {
+            *out++ = (char)*p;
+        } else {
+            *out++ = '%';
+            *out++ = hex[*p >> 4];
+            *out++ = hex[*p & 15];
+        }
+    }
+    *out = 0;
+    return encoded;
+}
+
+/* A host that leads no more, or has just lost its leader, is in touch again within seconds. */
+enum { OLD_S = 10 };
+
+void cli_tell_age(struct cli *cli, const struct http_client_reply *reply)
+{
+    char text[32], removed[8];
+    int64_t seconds = 0;
+    bool is_removed = http_client_header(reply, "X-Tessera-Removed", removed, sizeof(removed));
+    cli->stale = http_client_header(reply, "X-Tessera-Stale", text, sizeof(text));
+    cli->removed = is_removed;
+    if (cli->told_age || reply->status >= 300 ||
+        !http_client_header(reply, "X-Tessera-Stale", text, sizeof(text)) ||
+        str_to_i64(text, 0, INT64_MAX, &seconds) != 0 || (seconds < OLD_S && !is_removed)) {
+        return;
+    }
+    cli->told_age = true;
+    format_duration((uint64_t)seconds, text);
+    (void)fprintf(stderr, "tessera: %s. Its data is %s old\n",
+                  is_removed ? "this host was removed from the cluster: use another one, or run "
+                               "`tessera host reset` on it and join it again"
+                             : "this host has no quorum",
+                  text);
+}
+
+int cli_try(struct cli *cli, const char *method, const char *path, const json_t *body, json_t **out)
+{
+    char url[4096], header[8300];
+    const char *headers[1];
+    struct http_client_request req;
+    struct http_client_reply reply = {0};
+    struct err err = {0};
+    size_t size = 0;
+    char_auto_t *text = body != NULL ? json_text(body, &size) : NULL;
+    (void)snprintf(url, sizeof(url), "%s%s", cli->base, path);
+    cli_request(cli, &req, headers, header, sizeof(header));
+    req.method = method;
+    req.url = url;
+    req.timeout_ms = cli->timeout_ms != 0 ? cli->timeout_ms : CLI_CALL_MS;
+    req.stop = cli->look;
+    req.arg = cli->look_arg;
+    if (text != NULL) {
+        req.body = text;
+        req.body_size = size;
+        req.content_type = "application/json";
+    }
+    int rv = http_client_call(&req, &reply, &err);
+    if (rv != 0) {
+        if (out != NULL) {
+            *out = json_pack("{s:{s:s}}", "error", "message", err.msg);
+        }
+        return rv;
+    }
+    if (out != NULL) {
+        *out = reply.body.size > 0 ? json_parse(reply.body.data, reply.body.size) : NULL;
+    }
+    int status = reply.status;
+    cli_tell_age(cli, &reply);
+    http_client_reply_free(&reply);
+    return status;
+}
+
+/* Why nobody answers on the local socket. */
+static const char *socket_trouble(const char *path)
+{
+    return access(path, W_OK) == 0 || errno != EACCES
+               ? "tesserad is not running here, or it uses another data_dir or admin_socket"
+               : "only root and the members of the socket's group may do this";
+}
+
+const char *cli_trouble(const struct cli *cli, int status, const json_t *answer)
+{
+    const char *message = json_str(json_obj(answer, "error"), "message");
+    if (cli->socket != NULL && status == TSR_ECONNECT) {
+        message = socket_trouble(cli->socket);
+    } else if (cli->socket != NULL && (status == TSR_EEOF || status == TSR_EIO)) {
+        message = "tesserad ended before it had answered, and its log says why. Run the same "
+                  "command again when it is up";
+    }
+    return message != NULL && message[0] != '\0' ? message : err_text(status);
+}
+
+/* The hosts choose a leader within a second or two. Such a refusal changed nothing. */
+static bool awaits_leader(int status, const json_t *answer)
+{
+    return reason_of_reply(status, answer) == REASON_NO_LEADER;
+}
+
+/* The hosts check their replicas before one of them may stop or leave. The request has waited for a
+ * few seconds and changed nothing, and the check goes on. */
+static bool awaits_check(const struct cli *cli, int status, const json_t *answer, unsigned round)
+{
+    bool awaits = reason_of_reply(status, answer) == REASON_CHECKING;
+    if (awaits && !cli->quiet && round % 10 == 0) {
+        (void)fprintf(stderr, "tessera: the other hosts are still checking their replicas\n");
+    }
+    return awaits;
+}
+
+int cli_try_checked(struct cli *cli, const char *method, const char *path, const json_t *body,
+                    json_t **out)
+{
+    int status = cli_try(cli, method, path, body, out);
+    for (unsigned round = 0; awaits_check(cli, status, *out, round); round++) {
+        json_decref(*out);
+        *out = NULL;
+        status = cli_try(cli, method, path, body, out);
+    }
+    return status;
+}
+
+int cli_call(struct cli *cli, const char *method, const char *path, const json_t *body,
+             json_t **out)
+{
+    enum { PAUSE_MS = 200, ELECTION_MS = 4000 };
+    json_t *answer = NULL;
+    int status = cli_try_checked(cli, method, path, body, &answer);
+    int rv = CLI_OK;
+    for (unsigned ms = 0; ms < ELECTION_MS && awaits_leader(status, answer); ms += PAUSE_MS) {
+        (void)usleep(PAUSE_MS * 1000);
+        json_decref(answer);
+        answer = NULL;
+        status = cli_try_checked(cli, method, path, body, &answer);
+    }
+    if (status < 0) {
+        char url[sizeof(cli->base)];
+        (void)fprintf(stderr, "tessera: %s: %s\n",
+                      cli->socket != NULL ? cli->socket : redact_url(cli->base, url, sizeof(url)),
+                      cli_trouble(cli, status, answer));
+        rv = CLI_UNAVAILABLE;
+    } else if (status >= 300) {
+        rv = cli_fail(status, answer);
+    } else if (out != NULL) {
+        *out = answer;
+        return CLI_OK;
+    }
+    json_decref(answer);
+    return rv;
+}

@@ -1,0 +1,89 @@
+#include "cli/migrate/step.h"
+
+#include <string.h>
+
+#include "tessera/base/assert.h"
+#include "tessera/base/digest.h"
+#include "tessera/base/image_status.h"
+#include "tessera/base/need.h"
+#include "tessera/base/scoped.h"
+#include "tessera/client/checksum.h"
+
+static bool same_text(const json_t *a, const json_t *b, const char *key)
+{
+    return strcmp(json_str_or(a, key, ""), json_str_or(b, key, "")) == 0;
+}
+
+/* Version 0.2 made such copies of images whose size Glance did not know. */
+static bool is_empty_copy(const json_t *glance, const json_t *tessera)
+{
+    return json_int(tessera, "size", -1) == 0 && json_int(glance, "size", -1) != 0 &&
+           (same_text(glance, tessera, "name") || same_text(glance, tessera, "created_at"));
+}
+
+static enum step step_of_data(const json_t *glance, const json_t *tessera)
+{
+    if (image_status_in(glance, IMAGE_RECEIVING)) {
+        return STEP_BUSY;
+    }
+    bool has = metadata_has_data(glance), there = metadata_has_data(tessera);
+    if (!has && !image_status_in(glance, IMAGE_QUEUED)) {
+        return STEP_DEAD;
+    }
+    if (tessera == NULL) {
+        return STEP_NEW;
+    }
+    if (there && has && checksum_same(glance, tessera)) {
+        return STEP_SAME;
+    }
+    if (there) {
+        return has && is_empty_copy(glance, tessera) ? STEP_DATA : STEP_CLASH;
+    }
+    return has ? STEP_DATA : STEP_SAME;
+}
+
+enum step step_decide(const json_t *glance, const json_t *tessera, const json_t *projects)
+{
+    enum step step = step_of_data(glance, tessera);
+    if (step != STEP_SAME) {
+        return step;
+    }
+    json_auto_t *from = metadata_of(tessera, NULL), *to = metadata_of(glance, projects);
+    bool same = json_equal(from, to) && same_text(glance, tessera, "status");
+    /* The times are copied last. So an image that has the age of its original is complete. */
+    bool complete = same_text(glance, tessera, "created_at");
+    if (same && complete && same_text(glance, tessera, "updated_at")) {
+        return STEP_SAME;
+    }
+    bool later =
+        strcmp(json_str_or(tessera, "updated_at", ""), json_str_or(glance, "updated_at", "")) > 0;
+    return complete && later ? STEP_KEPT : STEP_CHANGED;
+}
+
+int step_refuse(enum step step, struct err *err)
+{
+    switch (step) {
+    case STEP_CLASH:
+        return err_set(err, TSR_ECONFLICT, "Tessera has different data under this id");
+    case STEP_BUSY:
+        return err_set(err, TSR_ECONFLICT,
+                       "its data is being uploaded to Glance: run this again later");
+    case STEP_DEAD:
+        return err_set(err, TSR_ECONFLICT, "it has no data in Glance");
+    default:
+        return 0;
+    }
+}
+
+void step_mark(const json_t *image, const json_t *projects, uint8_t out[32])
+{
+    static const char *const more[] = {"status",     "size",         "checksum",     "created_at",
+                                       "updated_at", "os_hash_algo", "os_hash_value"};
+    json_auto_t *metadata = metadata_of(image, projects);
+    size_t size = 0;
+    for (size_t i = 0; i < array_len(more); i++) {
+        (void)json_object_set(metadata, more[i], json_object_get(image, more[i]));
+    }
+    char_auto_t *text = tsr_need(json_text(metadata, &size));
+    digest_of(DIGEST_SHA256, text, size, out);
+}

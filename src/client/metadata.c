@@ -1,0 +1,155 @@
+#include "tessera/client/metadata.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "tessera/base/assert.h"
+#include "tessera/base/buf.h"
+#include "tessera/base/image_status.h"
+#include "tessera/base/need.h"
+#include "tessera/base/scoped.h"
+#include "tessera/base/str.h"
+
+/* --- the metadata --------------------------------------------------------------------------- */
+
+bool metadata_has_data(const json_t *image)
+{
+    return image_status_in(image, IMAGE_COMPLETE);
+}
+
+json_t *metadata_settable(const json_t *record)
+{
+    static const char *const own[] = {
+        "checksum",     "created_at",    "direct_url",   "file",      "locations",      "members",
+        "os_hash_algo", "os_hash_value", "schema",       "self",      "size",           "status",
+        "stores",       "updated_at",    "virtual_size", "protected", "replicas_wanted"};
+    json_t *out = json_copy((json_t *)(uintptr_t)record), *value;
+    const char *key;
+    void *next;
+    for (size_t i = 0; i < array_len(own); i++) {
+        (void)json_object_del(out, own[i]);
+    }
+    json_object_foreach_safe(out, next, key, value)
+    {
+        if (json_is_null(value) || strncmp(key, "os_glance_", 10) == 0) {
+            (void)json_object_del(out, key);
+        }
+    }
+    return out;
+}
+
+const char *metadata_project(const json_t *projects, const char *id)
+{
+    const char *there = id != NULL ? json_str(projects, id) : NULL;
+    return there != NULL ? there : id;
+}
+
+static int compare_text(const void *a, const void *b)
+{
+    return strcmp(*(const char *const *)a, *(const char *const *)b);
+}
+
+static json_t *sorted(const json_t *tags)
+{
+    size_t count = json_array_size(tags);
+    const char **texts = tsr_need(calloc(count + 1, sizeof(*texts)));
+    json_t *out = tsr_need(json_array());
+    for (size_t i = 0; i < count; i++) {
+        const char *tag = json_string_value(json_array_get(tags, i));
+        texts[i] = tag != NULL ? tag : "";
+    }
+    qsort(texts, count, sizeof(*texts), compare_text);
+    for (size_t i = 0; i < count; i++) {
+        (void)json_array_append_new(out, json_string(texts[i]));
+    }
+    free(texts);
+    return out;
+}
+
+json_t *metadata_of(const json_t *image, const json_t *projects)
+{
+    json_t *metadata = metadata_settable(image);
+    tsr_assert(metadata != NULL);
+    (void)json_object_del(metadata, "id");
+    (void)json_object_del(metadata, "tessera_data_is"); /* each service marks the data itself */
+    (void)json_object_del(metadata, "tessera_missing_bytes");
+    (void)json_set_str(metadata, "owner", metadata_project(projects, json_str(image, "owner")));
+    (void)json_set_bool(metadata, "protected", json_bool(image, "protected", false));
+    (void)json_object_set_new(metadata, "tags", sorted(json_arr(image, "tags")));
+    return metadata;
+}
+
+/* --- changes -------------------------------------------------------------------------------- */
+
+/* These fields always exist, and null unsets them. */
+static bool is_field(const char *name)
+{
+    static const char *const fields[] = {"name", "owner", "disk_format", "container_format"};
+    for (size_t i = 0; i < array_len(fields); i++) {
+        if (strcmp(fields[i], name) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* RFC 6901 section 3. */
+static char *pointer_to(const char *name)
+{
+    struct buf out = {0};
+    (void)buf_append(&out, "/", 1);
+    for (const char *p = name; *p != '\0'; p++) {
+        if (*p == '~' || *p == '/') {
+            (void)buf_append_str(&out, *p == '~' ? "~0" : "~1");
+        } else {
+            (void)buf_append(&out, p, 1);
+        }
+    }
+    tsr_assert(!out.failed);
+    return buf_detach(&out, NULL);
+}
+
+static void add_change(json_t *patch, const char *op, const char *name, json_t *value)
+{
+    char_auto_t *path = pointer_to(name);
+    json_t *change = json_pack("{s:s,s:s}", "op", op, "path", path);
+    if (value != NULL) {
+        (void)json_object_set(change, "value", value);
+    }
+    (void)json_array_append_new(patch, change);
+}
+
+json_t *metadata_patch(const json_t *from, const json_t *to)
+{
+    json_t *patch = json_array(), *value, *null = json_null();
+    const char *name;
+    json_object_foreach((json_t *)(uintptr_t)to, name, value)
+    {
+        json_t *was = json_object_get(from, name);
+        if (json_is_null(value) ? was != NULL && !json_is_null(was) : !json_equal(was, value)) {
+            add_change(patch, was != NULL || is_field(name) ? "replace" : "add", name, value);
+        }
+    }
+    json_object_foreach((json_t *)(uintptr_t)from, name, value)
+    {
+        if (json_object_get(to, name) == NULL && !json_is_null(value)) {
+            add_change(patch, is_field(name) ? "replace" : "remove", name,
+                       is_field(name) ? null : NULL);
+        }
+    }
+    return patch;
+}
+
+void metadata_differences(const json_t *patch, char *out, size_t room)
+{
+    size_t i, n = 0;
+    json_t *change;
+    out[0] = '\0';
+    json_array_foreach(patch, i, change)
+    {
+        int size = snprintf(out + n, room - n, "%s%.60s", i > 0 ? ", " : "",
+                            json_str_or(change, "path", "/") + 1);
+        n = size > 0 && n + (size_t)size < room ? n + (size_t)size : n;
+    }
+}

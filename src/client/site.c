@@ -1,0 +1,372 @@
+#include "tessera/client.h"
+
+#include <ctype.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "tessera/base/assert.h"
+#include "tessera/base/id.h"
+#include "tessera/base/redact.h"
+#include "tessera/base/scoped.h"
+#include "tessera/base/str.h"
+#include "tessera/client/login.h"
+#include "tessera/client/retry.h"
+
+enum { AGAIN_MAX = 5, CALL_MS = 120000, HEADER_ROOM = SITE_TOKEN + 32 };
+enum { BROKEN_REPEATS = 2, BROKEN_MS = 250, TOLD_MS = 5000 };
+
+bool site_pins_add(struct site_pins *pins, const char *text)
+{
+    char digits[65];
+    size_t count = 0;
+    const char *label = strchr(text, '='); /* openssl prints "sha256 Fingerprint=" first */
+    text = label != NULL ? label + 1 : strncasecmp(text, "sha256:", 7) == 0 ? text + 7 : text;
+    for (; *text != '\0' && count < sizeof(digits); text++) {
+        if (*text != ':') {
+            digits[count++] = (char)tolower((unsigned char)*text);
+        }
+    }
+    if (pins->count == array_len(pins->sha256) ||
+        hex_decode(digits, count, pins->sha256[pins->count], sizeof(pins->sha256[0])) != 0) {
+        return false;
+    }
+    pins->count++;
+    return true;
+}
+
+void site_add_server(struct site *s, const char *url)
+{
+    for (size_t n = 0; n < s->server_count; n++) {
+        if (strcmp(s->servers[n].url, url) == 0) {
+            return;
+        }
+    }
+    if (s->server_count < SITE_SERVERS) {
+        (void)str_copy(s->servers[s->server_count++].url, SITE_URL, url);
+    }
+}
+
+int site_open(struct site *s, struct err *err)
+{
+    tsr_assert(pthread_mutex_init(&s->lock, NULL) == 0);
+    return s->login != NULL ? s->login(s->arg, s->token, err) : 0;
+}
+
+struct site_link site_link_new(struct site *site)
+{
+    struct site_link link = {.site = site, .session = http_client_session_new()};
+    tsr_assert(link.session != NULL);
+    return link;
+}
+
+void site_link_free(struct site_link *link)
+{
+    http_client_session_free(link->session);
+    link->session = NULL;
+}
+
+/* --- the token ------------------------------------------------------------------------------ */
+
+/* Builds the header with the token, and returns the number of the login that it belongs to. */
+static unsigned take_token(struct site *s, char header[HEADER_ROOM])
+{
+    (void)pthread_mutex_lock(&s->lock);
+    unsigned login = s->logins;
+    (void)snprintf(header, HEADER_ROOM, "X-Auth-Token: %s", s->token);
+    (void)pthread_mutex_unlock(&s->lock);
+    return login;
+}
+
+/* The token of @login was refused. Gets a new one, unless another thread has already done that. */
+static int renew_token(struct site *s, unsigned login, struct err *err)
+{
+    (void)pthread_mutex_lock(&s->lock);
+    int rv = s->logins != login ? 0 : s->login(s->arg, s->token, err);
+    s->logins += rv == 0 && s->logins == login;
+    (void)pthread_mutex_unlock(&s->lock);
+    return rv;
+}
+
+/* --- calls ---------------------------------------------------------------------------------- */
+
+/* Tries the authorities and each pin. A server that is not trusted has received nothing. */
+static int call_trusted(struct site_link *link, struct http_client_request *request,
+                        struct http_client_reply *reply, struct err *err)
+{
+    const struct site_pins *pins = link->site->pins;
+    struct site_server *server = &link->site->servers[link->server];
+    char url[SITE_URL];
+    struct err why = {0};
+    if (pins == NULL) {
+        return http_client_call(request, reply, err);
+    }
+    unsigned first = atomic_load(&server->trust);
+    for (unsigned n = 0; n <= pins->count; n++) {
+        unsigned trust = (first + n) % (pins->count + 1);
+        request->pin_leaf_sha256 = trust > 0 ? pins->sha256[trust - 1] : NULL;
+        int rv = http_client_call(request, reply, &why);
+        if (rv != TSR_EUNAUTHORIZED) {
+            atomic_store(&server->trust, trust);
+            return rv == 0 ? 0 : err_set(err, rv, "%s", why.msg);
+        }
+    }
+    return err_set(err, TSR_EUNAUTHORIZED,
+                   "the certificate of %.80s is not trusted; use cacert or --fingerprint (%.100s)",
+                   redact_url(server->url, url, sizeof(url)),
+                   pins->count > 0 ? "it has another fingerprint" : why.msg);
+}
+
+static int call_once(struct site_link *link, struct http_client_request *request,
+                     struct http_client_reply *reply, unsigned *login_out, struct err *err)
+{
+    struct site *s = link->site;
+    char header[HEADER_ROOM];
+    const char *headers[4];
+    size_t count = 0;
+    tsr_assert(request->header_count <= 2);
+    if (s->login != NULL && !link->anonymous) {
+        *login_out = take_token(s, header);
+        headers[count++] = header;
+    }
+    if (s->header != NULL) {
+        headers[count++] = s->header;
+    }
+    for (size_t n = 0; n < request->header_count; n++) {
+        headers[count++] = request->headers[n];
+    }
+    struct http_client_request r = *request;
+    r.session = link->session;
+    r.unix_socket = s->socket;
+    login_transport(s->cloud, &r);
+    r.ca_file = s->ca_file != NULL ? s->ca_file : r.ca_file;
+    r.any_certificate = r.any_certificate && s->pins == NULL; /* a source is always checked */
+    r.headers = headers;
+    r.header_count = count;
+    int rv = call_trusted(link, &r, reply, err);
+    return rv != 0 ? rv : reply->status;
+}
+
+static int call_logged_in(struct site_link *link, struct http_client_request *request,
+                          struct http_client_reply *reply, struct err *err)
+{
+    struct site *s = link->site;
+    unsigned login = 0;
+    int status = call_once(link, request, reply, &login, err);
+    if (status == 401 && s->login != NULL && !link->anonymous && renew_token(s, login, err) == 0 &&
+        request->read_body == NULL) {
+        http_client_reply_free(reply);
+        status = call_once(link, request, reply, &login, err);
+    }
+    return status;
+}
+
+/* Returns as retry_wait_ms. A body that comes from a function cannot be sent twice, and one that
+ * goes to a function cannot be taken back, so their callers must try again. */
+static int64_t wait_after(const struct http_client_request *request, int status,
+                          const struct http_client_reply *reply, unsigned repeated)
+{
+    if (status >= 0) {
+        return request->read_body == NULL ? retry_wait_ms(reply, repeated) : -1;
+    }
+    bool reads = request->method == NULL || strcmp(request->method, "GET") == 0;
+    bool broken = status == TSR_EEOF || status == TSR_EIO;
+    return broken && reads && request->write_body == NULL && repeated < BROKEN_REPEATS ? BROKEN_MS
+                                                                                       : -1;
+}
+
+int site_transfer(struct site_link *link, const char *path, struct http_client_request *request,
+                  struct http_client_reply *reply, struct err *err)
+{
+    char url[SITE_URL + 1200];
+    (void)snprintf(url, sizeof(url), "%.*s%s", SITE_URL, link->site->servers[link->server].url,
+                   path);
+    request->url = url;
+    int status = call_logged_in(link, request, reply, err);
+    int64_t ms;
+    for (unsigned n = 0; !link->impatient && (ms = wait_after(request, status, reply, n)) >= 0;
+         n++) {
+        if (ms >= TOLD_MS && isatty(STDERR_FILENO) == 1) {
+            (void)fprintf(stderr,
+                          "\r\033[Ktessera: %s is busy (HTTP %d); waiting for %lld seconds\n",
+                          link->site->name, status, (long long)(ms / 1000));
+        }
+        http_client_reply_free(reply);
+        retry_pause(ms);
+        status = call_logged_in(link, request, reply, err);
+    }
+    request->url = NULL;
+    return status;
+}
+
+/* Extracts the text of an HTML page, after its heading. */
+static void text_of_page(const char *page, char *out, size_t room)
+{
+    const char *heading = strstr(page, "</h1>");
+    size_t n = 0;
+    bool mark = false;
+    for (const char *p = heading != NULL ? heading + 5 : page; *p != '\0' && n + 1 < room; p++) {
+        if (*p == '<') {
+            mark = true;
+        } else if (*p == '>') {
+            mark = false;
+        } else if (!mark && ((unsigned char)*p > ' ' || (n > 0 && out[n - 1] != ' '))) {
+            out[n++] = (unsigned char)*p > ' ' ? *p : ' ';
+        }
+    }
+    while (n > 0 && (out[n - 1] == ' ' || !utf8_valid(out, n))) {
+        n--;
+    }
+    out[n] = '\0';
+}
+
+/* The command's exit code follows from it. */
+static int code_of(int status)
+{
+    return status == 401           ? TSR_EUNAUTHORIZED
+           : status == 403         ? TSR_EFORBIDDEN
+           : retry_is_busy(status) ? TSR_EUNAVAILABLE
+                                   : TSR_EINVAL;
+}
+
+void site_refusal(const struct site *site, const struct http_client_reply *reply, struct err *err)
+{
+    char text[200] = "";
+    const char *body = reply->body.size > 0 ? reply->body.data : "";
+    json_auto_t *answer = json_parse(body, reply->body.size);
+    const char *message = json_str(json_obj(answer, "error"), "message");
+    if (message != NULL) {
+        (void)str_copy(text, sizeof(text), message);
+    } else {
+        text_of_page(body, text, sizeof(text));
+    }
+    (void)err_set(err, code_of(reply->status), "%s: %s (HTTP %d)", site->name,
+                  text[0] != '\0' ? text : "refused", reply->status);
+}
+
+void site_refusal_at(const struct site_link *link, const char *path,
+                     const struct http_client_reply *reply, struct err *err)
+{
+    char url[SITE_URL];
+    if (reply->status != 404 && reply->status / 100 != 3) {
+        site_refusal(link->site, reply, err);
+        return;
+    }
+    (void)err_set(
+        err, code_of(reply->status), "%s: %s (HTTP %d) at %s%.*s", link->site->name,
+        reply->status == 404 || reply->status == 300 ? "nothing was found" : "there is a redirect",
+        reply->status, redact_url(link->site->servers[link->server].url, url, sizeof(url)),
+        (int)strcspn(path, "?"), path);
+}
+
+static const char *type_of(const char *method, const char *path)
+{
+    return strcmp(method, "PATCH") == 0 && str_starts(path, "/v2/images/")
+               ? "application/openstack-images-v2.1-json-patch"
+               : "application/json";
+}
+
+int site_call(struct site_link *link, const char *method, const char *path, const json_t *body,
+              json_t **out, struct err *err)
+{
+    struct http_client_reply reply = {0};
+    struct err why = {0};
+    char age[64];
+    size_t size = 0;
+    char_auto_t *text = body != NULL ? json_text(body, &size) : NULL;
+    struct http_client_request request = {.method = method,
+                                          .body = text,
+                                          .body_size = size,
+                                          .content_type =
+                                              text != NULL ? type_of(method, path) : NULL,
+                                          .read_size = -1,
+                                          .stall_timeout_ms = link->site->stall_ms,
+                                          .timeout_ms = CALL_MS};
+    int status = site_transfer(link, path, &request, &reply, &why);
+    if (status < 0) {
+        (void)err_set(err, status, "%s%s: %s", link->site->name,
+                      status == TSR_EUNAUTHORIZED ? "" : " does not answer", why.msg);
+        return status;
+    }
+    if (link->site->needs_quorum &&
+        http_client_header(&reply, "X-Tessera-Stale", age, sizeof(age))) {
+        http_client_reply_free(&reply);
+        return err_set(err, TSR_EUNAVAILABLE, "%s has no quorum, so its answers may be old",
+                       link->site->name);
+    }
+    if (status >= 300) {
+        site_refusal_at(link, path, &reply, err);
+    }
+    if (out != NULL) {
+        *out = reply.body.size > 0 ? json_parse(reply.body.data, reply.body.size) : NULL;
+    }
+    http_client_reply_free(&reply);
+    return status;
+}
+
+/* --- listing -------------------------------------------------------------------------------- */
+
+static int each_of_page(const json_t *page, int (*fn)(void *arg, const json_t *image), void *arg)
+{
+    json_t *image;
+    size_t i;
+    int rv = 0;
+    json_array_foreach(json_arr(page, "images"), i, image)
+    {
+        rv = fn(arg, image);
+        if (rv != 0) {
+            return rv;
+        }
+    }
+    return 0;
+}
+
+/* A page begins behind the last image of the one before. When that one was deleted meanwhile, the
+ * list is read anew. */
+static int each_listed(struct site_link *link, const char *path,
+                       int (*fn)(void *arg, const json_t *image), void *arg, struct err *err)
+{
+    char_auto_t *next = strdup(path);
+    unsigned again = AGAIN_MAX;
+    int rv = 0;
+    while (next != NULL && rv == 0) {
+        json_auto_t *page = NULL;
+        int status = site_call(link, "GET", next, NULL, &page, err);
+        bool lost = (status == 400 || status == 404) && strcmp(next, path) != 0;
+        free(next);
+        next = NULL;
+        if (status == 200 && json_arr(page, "images") == NULL) {
+            rv = err_set(err, TSR_EPROTO, "%s at %.120s does not answer as an image service",
+                         link->site->name, link->site->servers[0].url);
+        } else if (lost && again-- > 0) {
+            next = strdup(path);
+        } else if (status != 200) {
+            rv = status < 0 ? status : TSR_EINVAL;
+        } else {
+            rv = each_of_page(page, fn, arg);
+            next = json_str(page, "next") != NULL ? strdup(json_str(page, "next")) : NULL;
+        }
+    }
+    return rv;
+}
+
+int site_each_image_with(struct site_link *link, const char *filter,
+                         int (*fn)(void *arg, const json_t *image), void *arg, struct err *err)
+{
+    char path[256];
+    (void)snprintf(path, sizeof(path), "/v2/images?visibility=all&limit=500%s", filter);
+    int rv = each_listed(link, path, fn, arg, err);
+    if (rv != 0) {
+        return rv;
+    }
+    (void)snprintf(path, sizeof(path), "/v2/images?visibility=all&os_hidden=true&limit=500%s",
+                   filter);
+    return each_listed(link, path, fn, arg, err);
+}
+
+int site_each_image(struct site_link *link, int (*fn)(void *arg, const json_t *image), void *arg,
+                    struct err *err)
+{
+    return site_each_image_with(link, "", fn, arg, err);
+}

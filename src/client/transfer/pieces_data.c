@@ -1,0 +1,79 @@
+/* Finds out which parts of a piece have data. Holes of the file are skipped unread. Elsewhere the
+ * first bytes of a block nearly always show that it has data, so little is read twice. */
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "tessera/base/sparse.h"
+#include "tessera/client/pieces_data.h"
+
+enum { FIRST = 4096, BLOCK_MIN = 64 * 1024 };
+
+bool piece_data_is_hole(int fd, int64_t from, int64_t to)
+{
+    off_t data = lseek(fd, (off_t)from, SEEK_DATA);
+    return data >= (off_t)to || (data < 0 && errno == ENXIO);
+}
+
+/* Returns false also if the file cannot be read. The sender then meets the same error, and tells
+ * the user. */
+static bool reads_zero(int fd, int64_t from, int64_t to)
+{
+    char data[1 << 16];
+    size_t most = FIRST;
+    while (from < to) {
+        size_t want = to - from < (int64_t)most ? (size_t)(to - from) : most;
+        ssize_t n = pread(fd, data, want, (off_t)from);
+        if (n <= 0 || !sparse_is_zero(data, (size_t)n)) {
+            return false;
+        }
+        from += n;
+        most = sizeof(data);
+    }
+    return true;
+}
+
+void piece_data_add(struct piece_data *d, int64_t from, int64_t to)
+{
+    if (d->count > 0 && d->parts[d->count - 1].to == from) {
+        d->parts[d->count - 1].to = to;
+    } else {
+        d->parts[d->count++] = (struct piece_data_part){from, to};
+    }
+    d->bytes += to - from;
+}
+
+void piece_data_find(int fd, int64_t from, int64_t to, struct piece_data *out)
+{
+    /* so large that there are never too many parts */
+    int64_t block = (to - from + 2 * PIECE_DATA_PARTS - 1) / (2 * PIECE_DATA_PARTS);
+    block = block < BLOCK_MIN ? BLOCK_MIN : block;
+    *out = (struct piece_data){0};
+    if (piece_data_is_hole(fd, from, to)) {
+        return;
+    }
+    for (int64_t at = from; at < to; at += block) {
+        int64_t end = at + block < to ? at + block : to;
+        if (!piece_data_is_hole(fd, at, end) && !reads_zero(fd, at, end)) {
+            piece_data_add(out, at, end);
+        }
+    }
+}
+
+void piece_data_all(int64_t from, int64_t to, struct piece_data *out)
+{
+    *out = (struct piece_data){0};
+    piece_data_add(out, from, to);
+}
+
+void piece_data_header(const struct piece_data *d, int64_t from, char out[PIECE_DATA_HEADER])
+{
+    int at = snprintf(out, PIECE_DATA_HEADER, "X-Tessera-Data: %s", d->count == 0 ? "none" : "");
+    for (size_t i = 0; i < d->count; i++) {
+        at +=
+            snprintf(out + at, PIECE_DATA_HEADER - (size_t)at, "%s%lld-%lld", i > 0 ? "," : "",
+                     (long long)(d->parts[i].from - from), (long long)(d->parts[i].to - from - 1));
+    }
+}

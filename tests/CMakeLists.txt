@@ -74,7 +74,7 @@ foreach(played http_client_call clouds_find cli_try_checked disk_host_connect di
 endforeach()
 
 # For the scenarios: what a newer version would leave in a log.
-add_executable(append_entry scenario/append_entry.c)
+add_executable(append_entry scenario/lib/programs/append_entry.c)
 target_include_directories(append_entry PRIVATE ${CMAKE_SOURCE_DIR}/src)
 target_link_libraries(append_entry PRIVATE tessera_flags tsr_consensus)
 

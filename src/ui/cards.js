@@ -18,7 +18,7 @@ const invite = ['Make a join token', joinToken];
 
 /**
  * By code: the title (with the host's name, where the warning names one), the command to run there, and a button.
- * tests/scenario/test_ui.py wants one for each code of warning_codes.h.
+ * tests/scenario/ui/test_ui.py wants one for each code of warning_codes.h.
  */
 const table = {
   HOST_DOWN: [(h) => `Start ${h}`, start, (h) => [`Remove ${h}…`, () => removeHost(h)]],

@@ -1,5 +1,5 @@
 /* `tessera volume sync` reaches one working volume after any failures, and destroys nothing on the
- * way. tests/scenario/test_volumes_retries.py does the same with a real Cinder. */
+ * way. tests/scenario/volumes/test_volumes_retries.py does the same with a real Cinder. */
 #include <glob.h>
 #include <sys/stat.h>
 
@@ -429,7 +429,7 @@ static void adopting_after_a_lost_record_keeps_the_attachment(void **state)
     check_settles(2);
 }
 
-/* --- records of earlier releases, from tests/scenario/stored_volumes.py ----------------------- */
+/* --- records of earlier releases, from lib/stored_volumes.py of the scenarios ------------- */
 
 /* Copies the record, and makes the volume that it describes. */
 static struct lun *restore(const char *situation, enum volume_stage stage)

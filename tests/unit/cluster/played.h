@@ -306,7 +306,7 @@ void chunks_stats(struct chunks *chunks, struct chunks_stats *out)
     *out = w.disk;
 }
 
-/* tests/scenario/test_disks.py covers single disks, with the real store. */
+/* tests/scenario/disks/test_disks.py covers single disks, with the real store. */
 size_t chunks_disks(struct chunks *chunks, struct disk_info out[DISKS_MAX])
 {
     (void)chunks;

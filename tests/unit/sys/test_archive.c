@@ -1,5 +1,5 @@
-/* What one archive may cost, and the readers of its names and texts. tests/scenario/archives.py has
- * the shapes of archives. */
+/* What one archive may cost, and the readers of its names and texts. tests/scenario/lib/archives.py
+ * has the shapes of archives. */
 #include "test.h"
 
 #include <archive.h>

@@ -1,5 +1,6 @@
-/* What is found wrong with certificate files before clients do. tests/scenario/test_certificates.py
- * has the chains with intermediates, and the status that tells of them. */
+/* What is found wrong with certificate files before clients do.
+ * tests/scenario/network/test_certificates.py has the chains with intermediates, and the status
+ * that tells of them. */
 #include <stdlib.h>
 #include <time.h>
 

@@ -1,0 +1,71 @@
+"""With a real Keystone, a link outlives its maker's token, and ends with its maker's rights."""
+import lib
+from lib.link_calls import DATA, Links
+from lib.real_keystone import RealKeystone
+from lib.tenant_shell import Shell
+
+LONG_ONLY = True
+WEEK = 7 * 86400
+
+
+def body(keystone, service, cluster, results):
+    links, project, user = Links(cluster, results), keystone.project("alpha"), keystone.user("alice", "secret")
+    group = keystone.ensure("groups", "group", "builders", domain_id="default")["id"]
+    membership = f"/v3/groups/{group}/users/{user}"
+    keystone.call("PUT", f"/v3/projects/{project}/groups/{group}/roles/{keystone.role('member')}")
+    keystone.call("PUT", membership)
+    token = keystone.login("alice", "secret", "alpha")[0]
+    image = links.image(token)
+
+    bound_token = keystone.login("alice", "secret", "alpha")[0]
+    bound = links.make(bound_token, image, seconds=WEEK)
+    links.works("if the service user may only check tokens", bound)
+    keystone.revoke(bound_token)
+    links.dead("the token that it depends on was revoked", bound, 30)
+
+    keystone.grant(service, keystone.project("service"), "admin")
+    cluster.stop("host1")
+    cluster.start("host1")
+    link = links.make(token, image, seconds=WEEK)
+    results.check("only the first link was cut short", bound["ends_with_login"] and not link["ends_with_login"] and
+                  bound["expires_at"][:10] < link["expires_at"][:10], f"{bound['expires_at']} {link['expires_at']}")
+
+    credentials = f"/v3/users/{user}/application_credentials"
+    made = keystone.call("POST", credentials, {"application_credential": {"name": "ci"}}, token)[2]["application_credential"]
+    robot = keystone.login(identity={"methods": ["application_credential"], "application_credential": {k: made[k] for k in ("id", "secret")}})[0]
+    robots = links.make(robot, image)
+    results.equal("a credential's link needs no token", robots["ends_with_login"], False)
+    keystone.call("DELETE", f"{credentials}/{made['id']}")
+    links.dead("its application credential was deleted", robots, 30)
+
+    beta = keystone.project("beta")
+    keystone.grant(user, beta, "reader")
+    alice = Shell(cluster, results, keystone.environment("alice", "secret", "alpha", OS_CACERT=f"{cluster.dir}/ca.pem"))
+    share = f"tessera --url {cluster.host('host1')['api_url']} image share {image}"
+    results.check("the command resolves a name in Keystone", beta in alice(f"{share} beta"))
+    alice.refused(f"{share} service", 3, "cannot look up")
+
+    keystone.revoke(token)
+    assert lib.wait_until(lambda: links.call(token, "GET", "/v2/images").status == 401, 30, 0.3)
+    links.works("after a logout", link)
+    changes = [("the user left the group", ("DELETE", membership), ("PUT", membership))]
+    changes += [(f"the {kind} is disabled", *(("PATCH", f"/v3/{kind}s/{which}", {kind: {"enabled": on}}) for on in (False, True)))
+                for kind, which in (("user", user), ("project", project))]
+    for why, do, undo in changes:
+        keystone.call(*do)
+        links.dead(why, link, 30)
+        keystone.call(*undo)
+        results.check("until that is undone", lib.wait_until(lambda: links.get(link["path"]).data == DATA, 30, 0.3))
+    keystone.kill()
+    results.check("without Keystone it gets 503", lib.wait_until(lambda: links.get(link["path"]).status == 503, 30, 0.3))
+
+
+def main():
+    with RealKeystone() as keystone:
+        service = keystone.service_user(roles=("service",))
+        return lib.run_test("links_keystone", lambda *given: body(keystone, service, *given), hosts=1,
+                            settings=keystone.settings(keystone_cache_ms="1s", keystone_timeout_ms="30s"))
+
+
+if __name__ == "__main__":
+    raise SystemExit(main())

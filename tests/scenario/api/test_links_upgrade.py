@@ -1,0 +1,49 @@
+"""Links across a rolling upgrade, a rollback, restarts, and the loss of the majority."""
+import os
+
+import lib
+from lib.link_calls import Links
+from lib.releases import release
+from lib.tenant_shell import Shell
+
+LONG_ONLY = True
+
+
+def replace(cluster, name, programs):
+    cluster.stop(name)
+    os.environ["TESSERA_BIN"] = programs
+    cluster.start(name)
+    assert cluster.await_ready() is not None
+
+
+def body(cluster, results):
+    old = os.environ["TESSERA_BIN"]
+    links, owner = Links(cluster, results), cluster.token("host1", "demo")
+    image = links.image(owner)
+    route = f"/v1/images/{image}/links"
+    shell = Shell(cluster, results, cluster.environment("host1"))
+    shell.refused(f"tessera image upload {cluster.host('host1')['api_url']}/disk --sha256 {'0' * 64}", 3, "would ignore --sha256")
+    for name in ("host1", "host2"):
+        replace(cluster, name, lib.BIN)
+        results.check("an old host prevents links", lib.wait_until(lambda: b"older version" in links.call(owner, "POST", route).data, 20, 0.5))
+    replace(cluster, "host3", lib.BIN)
+    assert lib.wait_until(lambda: links.call(owner, "POST", route).status == 201, 20, 0.5)
+    links = Links(cluster, results)
+    link, revoked = links.make(owner, image), links.make(owner, image)
+    replace(cluster, "host3", old)
+    links.ok(owner, "DELETE", f"{route}/{revoked['id']}")
+    replace(cluster, "host3", lib.BIN)
+    links.works("after a rollback and a second upgrade", link)
+    links.dead("it was revoked while the host was old", revoked)
+    cluster.kill(*cluster.names())
+    cluster.start(*cluster.names())
+    assert cluster.await_ready() is not None
+    links.works("after all hosts were killed", link)
+    cluster.configure("host3", stale_rights_max="1s")
+    cluster.kill("host1", "host2")
+    results.check("a host that may have missed a revocation refuses", lib.wait_until(lambda: links.get(link["path"]).status == 503, 40, 0.5))
+
+
+if __name__ == "__main__":
+    os.environ["TESSERA_BIN"] = release("0.2.0")
+    raise SystemExit(lib.run_test("links_upgrade", body))

@@ -1,0 +1,180 @@
+"""A tenant's day with the command alone: docs/tenants.md and docs/links.md as they are written, and then the usual mistakes."""
+import fcntl
+import functools
+import hashlib
+import http.server
+import json
+import os
+import pty
+import shlex
+import tempfile
+import threading
+
+import lib
+from lib import remedy
+from lib.tenant_shell import Shell, Vendor
+
+
+def first_hour(results, ann, bob):
+    results.check("the login", "demo" in ann.types("Log in"))
+    image = ann.types("Upload a file").strip()
+    results.equal("the upload", ann.fields(image, "disk_format", "min_disk", "os_distro", "tags"), ["qcow2", 10, "debian", ["testing"]])
+    results.equal("the import finds the format", ann.fields(ann.types("Import from").strip(), "status", "disk_format"), ["active", "qcow2"])
+    found = ann.types("Find images")
+    results.equal("the filters", (found.count("ubuntu-24.04"), found.count("debian-13")), (3, 4))
+    ann.types("Change an image")
+    results.equal("the changes", ann.fields(image[:13], "min_ram", "hw_qemu_guest_agent", "tags"), [2048, "yes", ["stable"]])
+    ann.refused("tessera image delete debian-13", 3, "protected")
+    url = ann.types("Download").strip()
+    results.check("the download and the link", ann.run("cmp copy.qcow2 debian.qcow2").returncode == 0 and ann.fetches(url))
+    ann.types("Share with")
+    results.equal("the offer", (bob.names(), bob.names("--pending"), ann.names("--pending")), ([], ["debian-13"], []))
+    bob.types("Accept a")
+    results.equal("it is accepted", (bob.names(), bob.names("--pending")), (["debian-13"], []))
+    results.check("the owner sees that", ": accepted" in ann("tessera image show debian-13"))
+    bob.refused("tessera image set debian-13 --name mine", 3, "403")
+    ann.types("Withdraw")
+    bob.refused("tessera image download debian-13", 3, "deactivated")
+    ann.types("Restore access")
+    results.check("it is active again", ann.fetches(url))
+    ann.types("Stop sharing")
+    results.equal("nobody else has it", (bob.names(), ann.fetches(url)), ([], False))
+    ann.types("Delete")
+    results.equal("nothing is left", ann.names("--all"), [])
+
+
+def checksums(results, ann, folder):
+    """Each way to name a checksum, for each kind of source. The lists are signed, and have BLAKE2B sums too."""
+    ann(f"""mkdir sums; cd sums; gzip -c ../debian.qcow2 > cloud.img.gz; cp ../debian.qcow2 cloud.img; echo other > other.img
+        {{ printf -- '-----BEGIN PGP SIGNED MESSAGE-----\\nHash: SHA512\\n\\n# BLAKE2B HASH\\n'; b2sum *.img*; echo '# SHA512 HASH'; sha512sum *.img*; }} > GOOD
+        sha256sum --tag *.img* | sed 's/= .../= 000/' > BAD; mkdir {folder}/moved; cp GOOD {folder}/moved/index.html; cp BAD {folder}""")
+    before, web = ann.names("--all"), '"${URL%/*}"'
+    sources = (('tessera image upload "$URL"', "cloud.img"), ("tessera image upload cloud.img", "cloud.img"),
+               ("cat cloud.img | tessera image upload - --name cloud.img", "cloud.img"),
+               ("tessera image upload cloud.img.gz --unpack", "cloud.img.gz"))
+    for command, file in sources:
+        good = (f"--sha512 $(sha512sum < {file} | cut -c-128)", f"--checksum md5:$(md5sum < {file} | cut -c-32)",
+                "--checksum-url GOOD", f"--checksum-url {web}/moved")  # the server redirects to the folder's index
+        images = [ann(f"cd sums; {command} {option}").strip() for option in good]
+        results.equal(f"`{command}` with right checksums", [ann.fields(image, "status") for image in images], [["active"]] * len(good))
+        ann(f"tessera image delete {' '.join(images)}")
+        for option in (f"--sha512 {'0' * 128}", f"--checksum-url {web}/BAD"):
+            ann.refused(f"cd sums; {command} {option}", 1, "sha")
+    for line, code, reason in (("debian.qcow2 --checksum-url sums/GOOD", 1, "no checksum for"), ("debian.qcow2 --checksum-url none", 1, "none"),
+                               (f"debian.qcow2 --checksum-url {web}/gone", 1, "404"), ("debian.qcow2 --checksum-url /dev/zero", 1, "larger than"),
+                               (f"debian.qcow2 --sha512 {'0' * 64}", 2, "128"), (f"debian.qcow2 --sha256 {'0' * 64} --checksum-url x", 2, "exclude")):
+        ann.refused(f"tessera image upload {line}", code, reason)
+    results.equal("data with a wrong checksum leaves no image", ann.names("--all"), before)
+
+
+def mistakes(results, ann):
+    ann("tessera image upload debian.qcow2 --name rescue --private --property 'a/b~=c=d' --tag 'x/y z'")
+    results.check("the page on links", "Revoked 1 link" in ann.types("Links", "links.md") + ann("cmp rescue.qcow2 debian.qcow2"))
+    for line, code, reason in ((f'upload "$URL" --sha256 {"0" * 64}', 1, "import failed"), ('upload "$URL.gone"', 1, "404"),
+                               ('upload "$URL" --sha256 abc', 2, "64"), ('upload "$URL" --disk-format raw --strict', 3, "qcow2"),
+                               ("upload debian.qcow2 --public", 3, "publicize"), ("set rescue --public --private", 2, "exclude"),
+                               ("set rescue --min-disk lots", 2, "size"), ("set rescue --property visibility=public", 2, "not a property"),
+                               ("unset rescue --tag ..", 2, "cannot be a tag"), ("delete rescue resque", 3, "resque"),
+                               ("link rescue --for 5000", 2, "duration"), ("link rescue --for 400d", 3, "365"), ("unlink rescue ''", 3, "no such")):
+        ann.refused(f"tessera image {line}", code, reason)
+    ann.refused("tessera image list --status broken", 2, "queued")
+    ann.refused('tessera image unshare rescue "$PROJECT"', 3, "It keeps them")
+    url = ann("tessera image link rescue").strip()
+    said = ann.refused(f"tessera image unlink {url} rescue", 2, "not a link") + ann.refused(f"tessera image show {url}", 3, "No image")
+    results.check("errors do not repeat a link", url.split("/")[-2] not in said)
+    keyboard, terminal = pty.openpty()
+    ann.refused("tessera image download rescue >&0", 2, "terminal", stdin=terminal)
+    os.write(keyboard, b"n\n")
+    ann.refused("tessera image delete rescue", 3, "Nothing was changed", stdin=terminal)
+    results.equal("they changed nothing", (ann.names("--all"), ann.fields("rescue", "a/b~")), (["rescue"], ["c=d"]))
+    ann("tessera image unset rescue --property 'a/b~' --tag 'x/y z'")
+    results.equal("odd names can be unset", ann.fields("rescue", "a/b~", "tags"), [None, []])
+
+
+def targets(results, ann):
+    download = "tessera image download rescue --file"
+    results.equal("a replaced file keeps its mode", ann(f"echo old > f; chmod 640 f; {download} f; cmp f debian.qcow2; stat -c %a f"), "640\n")
+    with open(ann.home / "f", "rb") as guest:
+        fcntl.lockf(guest, fcntl.LOCK_SH, 1, 100)  # as QEMU does
+        ann.refused(f"{download} f", 1, "in use")
+    made = ann.run("truncate -s 64K disk; losetup --find --show disk")
+    if made.returncode != 0:
+        results.note("disks are not tested, because this user cannot make a loop device")
+        return
+    device = made.stdout.strip()
+    try:
+        ann.refused(f"{download} {device}", 1, "too small")
+        ann(f"truncate -s 1M disk; losetup --set-capacity {device}")
+        with open(os.open(device, os.O_RDONLY | os.O_EXCL), "rb") as mounted:
+            ann.refused(f"{download} {device}", 1, "in use")
+            results.check("the disk is untouched", not any(mounted.read()))
+        ann(f"{download} {device}; cmp -n $(stat -c %s f) f {device}; chown 12:34 f")
+        results.equal("a replaced file keeps its owner", ann(f"{download} f; stat -c %u:%g f"), "12:34\n")
+    finally:
+        ann(f"losetup --detach {device}")
+
+
+def lists(cluster, results, ann):
+    names = [f"ubuntu-24.04-server-cloudimg-{machine}" for machine in ("amd64", "arm64")]
+    with lib.Client(cluster, "host1", "demo") as client:
+        ids = [client.create(name, f"abcdef00-0000-400{n}-8000-{'0' * 12}").json()["id"] for n, name in enumerate(names)]
+        client.call("POST", f"/v2/images/{ids[0]}/import", {"method": {"name": "web-download", "uri": ann.environment["URL"] + ".gone"}})
+    rows = [line.split() for line in ann("COLUMNS=80 tessera image list --search ubuntu").splitlines()[1:]]
+    results.equal("80 columns show whole names, and IDs that work", sorted([row[1], *ann.fields(row[0], "name")] for row in rows), [[n, n] for n in names])
+    said = ann.refused("tessera image delete abcdef00", 3, "several images")
+    results.check("the refusal lists the matches", all(image in said for image in ids))
+    results.check("show says why an import failed", lib.wait_until(lambda: "404" in ann(f"tessera image show {ids[0]}").partition("import: failed")[2], 30))
+
+
+def advice(cluster, results, admin, ann, bob):
+    remedy.follow(cluster, results, "Use its ID, which its users", ann.refused("tessera image share rescue partners", 3, "Use its ID"), "host1")
+    remedy.follow(cluster, results, "image cannot be shared. First run", ann.refused('tessera image share rescue "$PROJECT"', 3, "private"), "host1")
+    admin("tessera image share rescue partners")
+    bob("tessera image accept rescue")
+    results.equal("an administrator shares by name", bob.names(), ["rescue"])
+    admin.refused("tessera image share rescue nobody", 3, "no project")
+    results.equal("only an unchecked ID gets a note",
+                  ["cannot check" in user.run(f"tessera image share rescue {ann.environment['PROJECT']}").stderr for user in (ann, admin)], [True, False])
+    admin.refused("tessera user revoke bob --project demo", 3, "not granted the role member on project demo")
+
+
+def domain_administrator(cluster, results, admin):
+    with lib.Client(cluster, "host1", "admin") as client:
+        domain = client.call("POST", "/identity/v3/domains", {"domain": {"name": "acme"}}).json()["domain"]["id"]
+        dora, _ = (json.loads(admin(f"tessera user create {name} --domain acme --password-file password --json"))["id"] for name in ("dora", "admin"))
+        role = client.call("GET", "/identity/v3/roles?name=admin").json()["roles"][0]["id"]
+        client.call("PUT", f"/identity/v3/domains/{domain}/users/{dora}/roles/{role}")
+    shell = Shell(cluster, results, {**{key: admin.environment[key] for key in ("OS_AUTH_URL", "OS_CACERT")},
+                                     "OS_USERNAME": "dora", "OS_PASSWORD": "bobs-secret", "OS_USER_DOMAIN_NAME": "acme", "OS_DOMAIN_NAME": "acme"})
+    changed = json.loads(shell("echo doras-secret > new; tessera password --password-file new --json"))
+    results.equal("a domain's administrator changes her own password", changed["user_id"], dora)
+
+
+def body(folder, port, cluster, results):
+    admin = Shell(cluster, results, cluster.rc("admin"))
+    admin(f"qemu-img create -f qcow2 debian.qcow2 1M; cp debian.qcow2 {folder}/cloud.img; echo bobs-secret > password")
+    project = json.loads(admin("tessera project create partners --json"))["id"]
+    admin("tessera user create bob --project partners --password-file password")
+    rc = cluster.rc("demo")
+    (admin.home / "openrc").write_text("".join(f"export {k}={shlex.quote(v)}\n" for k, v in rc.items()), encoding="utf-8")
+    ann = Shell(cluster, results, {**rc, "PROJECT": project, "URL": f"http://127.0.0.1:{port}/cloud.img",
+                                   "SUM": hashlib.sha256((admin.home / "debian.qcow2").read_bytes()).hexdigest()})
+    bob = Shell(cluster, results, {**rc, "OS_USERNAME": "bob", "OS_PASSWORD": "bobs-secret", "OS_PROJECT_NAME": "partners"})
+    first_hour(results, ann, bob)
+    checksums(results, ann, folder)
+    mistakes(results, ann)
+    targets(results, ann)
+    lists(cluster, results, ann)
+    advice(cluster, results, admin, ann, bob)
+    domain_administrator(cluster, results, admin)
+
+
+def main():
+    with tempfile.TemporaryDirectory() as folder, http.server.ThreadingHTTPServer(("127.0.0.1", 0), functools.partial(Vendor, directory=folder)) as vendor:
+        threading.Thread(target=vendor.serve_forever, daemon=True).start()
+        return lib.run_test("tenants_day", functools.partial(body, folder, vendor.server_port), hosts=1,
+                            settings={"import_addresses_allowed": "127.0.0.1/32", "import_ports": str(vendor.server_port)})
+
+
+if __name__ == "__main__":
+    raise SystemExit(main())

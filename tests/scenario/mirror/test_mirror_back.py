@@ -1,0 +1,140 @@
+"""docs/mirror.md: the way back after a failover in which both sites deleted images, and a source whose restore undoes changes.
+Also the hints of the commands, and the status of several sources."""
+import json
+import os
+
+import lib
+from lib import remedy
+from lib.mirrors import Mirror, codes, empty, upload
+
+
+def must(cluster, *words):
+    done = remedy.on(cluster, "host1", *words)
+    if done.returncode != 0:
+        raise lib.ClusterFailure(f"{words}: {done.stderr}")
+
+
+def why(result, image):
+    return next(remark["why"] for remark in result["notes"] + result["problems"] if remark["id"] == image)
+
+
+def mirror_of(source, target):
+    return Mirror(source, target, source.host("host1")["api_url"])
+
+
+def remarks(mirror, *words):
+    code, result, _ = mirror.run(*words)
+    return code, codes(result, "notes"), codes(result, "problems")
+
+
+def way_back(first, second, results):
+    with lib.Client(first, "host1") as a, lib.Client(second, "host1") as b:
+        forth, back = mirror_of(first, second), mirror_of(second, first)
+        kept, purged, pending, ignored, rescued, saved = (upload(a, f"i{n}", b"data %d" % n) for n in range(6))
+        for cluster in (first, second):
+            must(cluster, "config", "set", "delete_delay", "1h")
+        results.equal("the second site copies the images", remarks(forth), (0, {}, {}))
+        unseen = upload(a, "too late for the mirror", b"unseen")
+        must(first, "image", "delete", rescued, saved, "--yes")
+        must(first, "image", "purge", rescued, "--yes")
+        must(second, "mirror", "promote", "--all", "--yes")
+        must(second, "image", "delete", purged, pending, ignored, "--yes")
+        must(second, "image", "purge", purged, ignored, "--yes")
+
+        code, result, _ = back.run("--adopt", "--delete-after", "0s")
+        results.equal("the way back names what the failover deleted, and fails for what it cannot bring", (code, codes(result, "notes"), codes(result, "problems")),
+                      (1, dict.fromkeys([purged, pending, ignored], "deleted_at_source"), {rescued: "deleted_here", saved: "undeletable_here"}))
+        results.equal("it deletes nothing", {a.download(image)[0] for image in (kept, purged, pending, ignored, unseen)}, {200})
+        results.equal("the timer's runs do not fail", remarks(back), (0, {rescued: "deleted_here", saved: "undeletable_here"}, {}))
+        remedy.follow(first, results, "If it is the same", why(result, purged), "host1", ID=purged)
+        remedy.follow(first, results, "or bring it back here", why(result, saved), "host1", ID=saved)
+        remedy.follow(second, results, "give it a new id there", why(result, rescued), "host1", ID=rescued, DIRECTORY=os.path.join(second.dir, "export"))
+        results.equal("after the advice it succeeds", remarks(back, "--adopt"), (0, dict.fromkeys([pending, ignored], "deleted_at_source"), {}))
+        results.equal("and the rescued data is back", [a.call("GET", f"/v2/images/{i['id']}/file").data for i in a.list("name=i4")], [b"data 4"])
+
+        must(first, "mirror", "promote", "--all", "--yes")
+        left = {pending: "undeletable_here", ignored: "deleted_here"}
+        results.equal("the second site follows again, and names what it lacks", [remarks(forth, "--adopt"), remarks(forth)], [(0, left, {})] * 2)
+        run, = second.status("host1")["runs"]
+        results.equal("the status counts those", (run["error"], run["facts"]["deleted_here"], b.download(unseen)[0]), (None, 2, 200))
+        must(first, "image", "delete", pending, ignored, "--yes")
+        results.equal("until the source deletes them too", remarks(forth), (0, {}, {}))
+
+
+def restore(cluster, backup):
+    cluster.kill("host1")
+    empty(cluster.host("host1")["data_dir"], keep=["blobs"])
+    cluster.tokens.clear()
+    cluster.start("host1")
+    must(cluster, "restore", backup)
+    lib.wait_for(lambda: cluster.await_ready(60), 60)
+
+
+def restored_source(first, second, results):
+    mirror, backup = mirror_of(first, second), os.path.join(first.dir, "backup")
+    with lib.Client(first, "host1") as a:
+        purged, pending, public, shared, *off = (upload(a, f"r{n}", b"r", visibility="shared") for n in range(26))
+        a.patch(public, [{"op": "replace", "path": "/visibility", "value": "public"}])
+        a.call("POST", f"/v2/images/{shared}/members", {"member": "guests"})
+        must(first, "backup", "create", "--with-secrets", backup)
+        late = upload(a, "after the backup", b"late")
+        results.equal("more images are copied", remarks(mirror), (0, {}, {}))
+        must(first, "image", "deactivate", *off)
+        must(first, "image", "delete", purged, pending, "--yes")
+        must(first, "image", "purge", purged, "--yes")
+        a.patch(public, [{"op": "replace", "path": "/visibility", "value": "private"}])
+        a.call("DELETE", f"/v2/images/{shared}/members/guests")
+    results.equal("they are deactivated", mirror.run()[1]["deactivated"], len(off) + 2)
+    restore(first, backup)
+    code, _, said = Mirror.finish(mirror.start())
+    named = {words: {line.split()[1] for line in said.splitlines() if words in line} for words in ("active again, because the source was restored", "may be older")}
+    results.equal("a line names each image that a restored source changes", (code, *named.values()), (1, {purged, pending, *off}, {public, shared}))
+    result = mirror.run()[1]
+    results.equal("an image that it lacks stays", codes(result, "problems"), {late: "source_restored"})
+    remedy.follow(second, results, "To keep or delete it yourself", why(result, late), "host1", ID=late)
+    results.equal("the next run has nothing to say", remarks(mirror), (0, {}, {}))
+
+
+def hints(first, second, results):
+    mirror = mirror_of(first, second)
+    with lib.Client(first, "host1") as a, lib.Client(second, "host1") as b:
+        image, shared = upload(a, "undeleted", b"u"), upload(a, "shared", b"s", visibility="shared")
+        project = a.call("POST", "/identity/v3/projects", {"project": {"name": "only here"}}).json()["project"]["id"]
+        a.call("POST", f"/v2/images/{shared}/members", {"member": project})
+        results.equal("each run names a member that is missing", [mirror.run()[1]["missing_projects"] for _ in range(2)], [{project: "only here"}] * 2)
+        a.delete(image)
+        must(first, "image", "purge", image, "--yes")
+        results.equal("the mirror deletes an image", mirror.run("--delete-after", "0s")[1]["deleted"], 1)
+        remedy.follow(second, results, "is still mirrored", remedy.on(second, "host1", "image", "undelete", image).stderr, "host1")
+        results.equal("after the advice its undeletion lasts", (mirror.run("--delete-after", "0s")[1]["deleted"], b.show(image).json()["status"]), (0, "active"))
+        results.equal("an image that is named twice counts once", second.tessera("host1", "mirror", "promote", shared, "shared")["promoted"], [shared])
+
+
+def status(first, second, results):
+    def runs(cluster):
+        return {run["subject"]: (run["error"] is not None, run["good_at"] is not None) for run in cluster.status("host1")["runs"]}
+
+    def run(mirror, cloud, *words):
+        return remedy.on(mirror.target, "host1", "mirror", "--from", cloud, "--spool", mirror.spool, *words,
+                         env={**os.environ, "OS_CLIENT_CONFIG_FILE": mirror.config}).returncode
+    mirror, before = mirror_of(first, second), runs(first)
+    with open(mirror.config, encoding="utf-8") as f:
+        good = json.load(f)["clouds"]["source"]
+    with open(mirror.config, "w", encoding="utf-8") as f:
+        json.dump({"clouds": {"source": good, "other": {**good, "auth": {**good["auth"], "application_credential_secret": "wrong"}}}}, f)
+    results.equal("runs from two sources, and a mistyped one", [run(mirror, cloud) == 0 for cloud in ("other", "source", "sorce")], [False, True, False])
+    results.equal("the good one does not hide the failure", runs(second), {"other": (True, False), "source": (False, True)})
+    itself = mirror_of(first, first)
+    results.equal("a slip on the source leaves no warning", (run(itself, "source"), runs(first)), (1, before))
+    results.equal("but a timer's does", (run(itself, "source", "--every", "1h"), runs(first)["source"][0]), (1, True))
+
+
+def body(first, results):
+    with lib.Cluster(hosts=1) as second:
+        for part in (way_back, restored_source, hints, status):
+            results.note(part.__name__)
+            part(first, second, results)
+
+
+if __name__ == "__main__":
+    raise SystemExit(lib.run_test("mirror_back", body, hosts=1))

@@ -1,0 +1,131 @@
+"""Fencing that would do harm, with two hosts in network namespaces: a host without a link, a hook that says "off" about a host that
+runs, and agents that do not switch the power or need more time."""
+import os
+import pathlib
+import tempfile
+
+import lib
+from lib import netlab, remedy
+from lib.pair_lab import Lab
+
+SLOW = True
+
+
+def check_config(folder, program, text="", options=None, timeout="30s"):
+    hook, config = pathlib.Path(folder, program), pathlib.Path(folder, "tesserad.conf")
+    if not hook.is_symlink():
+        hook.write_text(f"#!/bin/sh\ntouch {folder}/called\n{text}", encoding="utf-8")
+        hook.chmod(0o755)
+    pathlib.Path(folder, "options").write_text(options or "", encoding="utf-8")
+    config.write_text(f"data_dir = {folder}/data\nfence_hook = {hook}\nfence_options_file = {folder}/options\nfence_timeout_ms = {timeout}\n",
+                      encoding="utf-8")
+    done = remedy.run("tesserad", "--check-config", config)
+    return done.stderr if done.returncode == 0 else f"exit code {done.returncode}"
+
+
+def agents(results):
+    with tempfile.TemporaryDirectory() as folder:
+        os.symlink("fence_scsi", f"{folder}/link")
+        for what, expected, said in (
+                ("a fabric agent", "while the host runs", check_config(folder, "fence_scsi")),
+                ("a link to it", "fence_scsi only", check_config(folder, "link")),
+                ("a renamed one", "fabric agent", check_config(folder, "mine", 'device_opt = ["fabric_fencing"]')),
+                ("an agent of a cloud", "to 160s or more", check_config(folder, "fence_azure_arm")),
+                ("options that take long", "to 55s or more", check_config(folder, "fence_ipmilan", options="power_timeout=1\ndelay=5\npower_timeout=40"))):
+            results.check(f"--check-config warns of {what}", expected in said, said.strip())
+        results.equal("it accepts agents that fit, and runs none", [
+            check_config(folder, "fence_ipmilan"), check_config(folder, "fence_aws", timeout="70s"),
+            check_config(folder, "fence_aws", options="power_timeout=20\n"), os.path.exists(f"{folder}/called")], ["", "", "", False])
+
+
+def log(member):
+    return pathlib.Path(member.log_file).read_text(encoding="utf-8")
+
+
+def takeovers(lab):
+    return [log(member).count("this host takes over") for member in lab.members]
+
+
+def fenced(lab):
+    return pathlib.Path(lab.agent + ".log").read_text(encoding="utf-8").split()
+
+
+def arm(lab, *members):
+    """The hook switches only these hosts off, but always says that it has."""
+    lab.write(".log", "")
+    for member in lab.members:
+        lab.write(f".{member.name}", str(member.process.pid) if member in members else "")
+
+
+def cables(member, state, *nets):
+    for net in nets:
+        netlab.run("ip", "link", "set", f"{net}{member.number}", state)
+
+
+def warning(lab, name, code):
+    return lib.wait_until(lambda: next((w["text"] for w in lab.status(name)["warnings"] if w["code"] == code), None), 60, 0.3) or ""
+
+
+def false_off(lab, results):
+    one, two = lab.members
+    arm(lab)
+    lab.cut(one.name, two.name)  # each still reaches the other one's API
+    lib.wait_for(lambda: any(takeovers(lab)) or "FENCE_FAILED" in log(one), 60, 0.3)
+    results.equal("no host takes over while the other one answers", takeovers(lab), [0, 0])
+    results.check("the status says why", not any(takeovers(lab)) and "still answers" in warning(lab, one.name, "FENCE_FAILED"))
+
+
+def cable_out(lab, results):
+    one, two = lab.members
+    arm(lab, one, two)
+    cables(one, "down", "p", "c")
+    lib.wait_for(lambda: any(takeovers(lab)), 60, 0.2)
+    results.equal("the healthy host switches the one without a link off, although it is second", (fenced(lab), takeovers(lab)), ([one.name], [0, 1]))
+
+
+def direct_cable(lab, results):
+    one, two = lab.members
+    arm(lab)
+    two.process.kill()
+    cables(two, "down", "c")
+    cables(one, "down", "p")
+    lib.wait_for(lambda: any(takeovers(lab)), 90, 0.2)
+    results.equal("the survivor at a direct cable waits, and then takes over", ("lost a network link" in log(one), takeovers(lab)), (True, [1, 0]))
+
+
+def fabric_agent(lab, results):
+    with open(lab.agent, "a", encoding="utf-8") as f:
+        f.write('# device_opt = ["fabric_fencing"]\n')
+    results.check("the status does not count on a fabric agent", lib.wait_until(
+        lambda: "while the host runs" in str(lab.status("host1")["warnings"]), 15, 0.3))
+    said = remedy.on(lab, "host1", "doctor", "--config", os.path.join(lab.members[0].folder, "tesserad.conf")).stdout
+    results.check("nor does the doctor", "FENCE_HOOK_FAILS" in said and "while the host runs" in said)
+
+
+def run_case(case):
+    results = lib.Results(f"fence_safety, {case.__name__}")
+    with Lab(2) as lab:
+        results.check("the pair forms", lab.whole())
+        case(lab, results)
+        if results.failed:
+            lab.keep_logs()
+    return results.close()
+
+
+def main():
+    results, why = lib.Results("fence_safety"), netlab.unavailable()
+    agents(results)
+    if why:
+        results.skip(why)
+        return results.close()
+    children = []
+    for case in (false_off, cable_out, direct_cable, fabric_agent):  # they mostly wait, each in its own namespace
+        if (pid := os.fork()) == 0:
+            raise SystemExit(run_case(case))
+        children.append(pid)
+    results.equal("all cases pass", [os.waitpid(pid, 0)[1] for pid in children], [0] * len(children))
+    return results.close()
+
+
+if __name__ == "__main__":
+    raise SystemExit(main())

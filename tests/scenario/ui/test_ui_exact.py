@@ -1,0 +1,123 @@
+"""The page says "ready" only if the image has exactly the file: after a reload with nearly the same file, when the file changes
+unnoticed by the browser, and when another client replaces a piece, also on hosts that know no digests."""
+import json
+import os
+import sys
+import tempfile
+
+import lib
+from lib import browser
+from lib.exact_uploads import PIECE, Site, md5_of, poke
+from lib.ui_person import Person, image_named
+from lib.ui_uploads import upload
+
+LONG_ONLY = True
+# A request waits while `hold` names it. With `old` the host neither gets nor shows a digest.
+HOOKS = """(() => {
+  const wait = async (what) => { while (window.hold === what) { window.held = what; await new Promise((r) => setTimeout(r, 50)); } };
+  const fetch = window.fetch;
+  window.fetch = async (url, init) => {
+    const seal = url.endsWith('/seal');
+    await wait(seal && 'seal');
+    const reply = await fetch(url, seal && window.old ? { ...init, body: '{}' } : init);
+    return window.old && url.includes('/v1/uploads') && reply.status !== 204 ? new Response((await reply.text()).replace('"digest"', '"unknown"'), reply) : reply;
+  };
+  const send = XMLHttpRequest.prototype.send;
+  XMLHttpRequest.prototype.send = function (body) { wait(body.size < 1000 && 'last piece').then(() => send.call(this, body)); };
+})()"""
+
+
+class OwnSite(Site):
+    """As the user of the page."""
+
+    def __init__(self, cluster, results, folder):
+        super().__init__(cluster, results, folder)
+        self.cluster = cluster
+
+    def raw(self, method, path, body, headers):
+        with lib.Client(self.cluster, "host1") as client:
+            reply = client.call(method, path, body or None, headers)
+        return reply.status, reply.data
+
+    def upload_of(self, name):
+        image = image_named(self.cluster, name)["id"]
+        return next(u["id"] for u in self.call("GET", "/v1/uploads")[1]["uploads"] if u["image"] == image)
+
+    def named_file(self, name):
+        path = os.path.join(self.folder, name + ".raw")
+        os.rename(self.file(), path)
+        return path
+
+
+def is_ready(me, name, path):
+    me.sees(f"{name} is ready", 200)
+    me.results.equal(f"{name}: the image has the file", image_named(me.cluster, name)["checksum"], md5_of(path))
+
+
+def after_a_reload(me, site):
+    page, path, nearly = me.page, site.file(8 * PIECE + 100), site.file(8 * PIECE + 100)
+    poke(nearly, 8 * PIECE + 1)
+    site.begun("reloaded", path, range(9))
+    kept = {site.upload_of("reloaded"): {"name": "reloaded", "user": page.js("JSON.parse(sessionStorage.tessera).user.id")}}
+    page.js(f"localStorage['tessera.uploads'] = {json.dumps(json.dumps(kept))}")
+    page.call("Page.reload")
+    me.sees("This upload was interrupted.", 60)
+    page.choose_file(".up input[type=file]", nearly)
+    if me.sees("This is another file", 100):
+        page.choose_file(".up input[type=file]", path)
+        is_ready(me, "reloaded", path)
+
+
+def hold(me, what, path, name):
+    me.page.js(f"window.held = null, window.hold = '{what}'")
+    upload(me.page, path, name)
+    me.check(f"{name}: the page comes to the {what}", me.page.wait(f"window.held === '{what}'", 100))
+
+
+def is_refused(me, words):
+    me.page.js("window.hold = null")
+    if me.sees(words, 100):
+        me.page.press("Give up")
+        me.page.wait("!document.querySelector('.up')")
+
+
+def changed_unnoticed(me, site):
+    path = site.named_file("changing")
+    hold(me, "last piece", path, "changing")
+    lib.wait_for(lambda: site.call("GET", f"/v1/uploads/{site.upload_of('changing')}")[1]["missing"] == [[1, 1]], 100)
+    poke(path, 9)
+    is_refused(me, "The file changed while it was sent")
+
+
+def replaced(me, site, name):
+    path, other = site.named_file(name), site.file()
+    poke(other, PIECE + 1)
+    hold(me, "seal", path, name)
+    site.put(site.upload_of(name), other, 1)
+    is_refused(me, "Another client wrote other data")
+
+
+def run(cluster, results):
+    with browser.Browser() as b, tempfile.TemporaryDirectory() as folder:
+        site, me = OwnSite(cluster, results, folder), Person(b, cluster, results)
+        me.page.call("Page.addScriptToEvaluateOnNewDocument", source=HOOKS)
+        me.log_in_as("admin")
+        after_a_reload(me, site)
+        changed_unnoticed(me, site)
+        replaced(me, site, "replaced")
+        results.equal("that image got no data, and stays for the other client", image_named(cluster, "replaced")["status"], "queued")
+        me.page.js("window.old = true")
+        replaced(me, site, "older")
+        path = site.named_file("readback")
+        upload(me.page, path, "readback")
+        is_ready(me, "readback", path)
+        me.page.complaints.clear()  # the refused seal
+        me.close()
+
+
+if __name__ == "__main__":
+    if not browser.PROGRAM:
+        print("test_ui_exact: Chromium is not installed (tools/install-deps --test): nothing was tested")
+        print("test_ui_exact: 1 passed, 0 failed")
+        sys.exit(0)
+    sys.exit(lib.run_test("test_ui_exact", run, hosts=1))

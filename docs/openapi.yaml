@@ -3472,6 +3472,13 @@ components:
     Report:
       type: object
       properties:
+        can:
+          type: object
+          description: What the host can do at present.
+          properties:
+            commit: {type: boolean, description: It can write its log and metadata.}
+            store: {type: boolean, description: Its disks do not keep it from taking new image data.}
+            serve: {type: boolean, description: It can read its replicas.}
         version: {type: string}
         total_bytes: {type: integer}
         available_bytes: {type: integer}

@@ -13,6 +13,7 @@
 
 #include "tessera/base/buf.h"
 #include "tessera/chunk.h"
+#include "tessera/cluster/host_report.h"
 #include "tessera/consensus.h"
 #include "tessera/meta.h"
 #include "tessera/peer.h"
@@ -28,6 +29,7 @@ struct placement_host {
     bool image_role; /* stores image data */
     /* down, or without its disk, for longer than repair_after, so other hosts make its replicas */
     bool lost;
+    struct host_work cannot;
     int64_t available_bytes, total_bytes; /* -1 = unknown */
     unsigned weight; /* 100 = normal; 0 = gets no new data; PLACEMENT_LAST_CHOICE */
 };
@@ -37,6 +39,18 @@ enum { PLACEMENT_LAST_CHOICE = 1 };
 bool hosts_contain(const uint64_t *ids, size_t count, uint64_t id);
 /* Whether it can store an image of @size bytes (-1 unknown), as far as is known. */
 bool placement_has_room(const struct placement_host *h, int64_t size);
+/* Whether it can run work that ends with a change, such as an import or the check of pieces. */
+static inline bool placement_can_work(const struct placement_host *h)
+{
+    return h->up && h->image_role && !h->cannot.commit;
+}
+/* The host that uploads do without although it is only full, or 0. One full host beside others is a
+ * fault like a failed disk. If several are full, the cluster is, and uploads are refused. */
+uint64_t placement_excused(const struct placement_host *hosts, size_t count);
+/* How many hosts must have room for an upload that wants @copies: at most those that are up and
+ * have a disk. Unless @strict, the excused host does not count. */
+size_t placement_needed(const struct placement_host *hosts, size_t count, size_t copies,
+                        bool strict);
 /* The largest image for which @replicas hosts have room, or all that are up if they are fewer.
  * *total_out: the disk size of the host that sets the limit. -1: unknown. */
 int64_t placement_room(const struct placement_host *hosts, size_t count, size_t replicas,

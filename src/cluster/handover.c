@@ -25,11 +25,6 @@ static uint64_t sync_ms_of(struct cluster *c, uint64_t host)
     return (uint64_t)health_report(c, host)->sync_ms;
 }
 
-static bool has_room(struct cluster *c, uint64_t host)
-{
-    return health_report(c, host)->disk_full == NULL;
-}
-
 /* Whether a new leader could begin. It needs a majority that accepts its first entry. */
 static bool majority_has_room(struct cluster *c, const struct voters_member *members, size_t count)
 {
@@ -37,8 +32,8 @@ static bool majority_has_room(struct cluster *c, const struct voters_member *mem
     for (size_t i = 0; i < count; i++) {
         if (members[i].role == CONSENSUS_VOTER) {
             voters++;
-            with_room +=
-                members[i].fresh && !members[i].self && has_room(c, raft_id_host(members[i].id));
+            with_room += members[i].fresh && !members[i].self &&
+                         !health_cannot(c, raft_id_host(members[i].id)).commit;
         }
     }
     return with_room > voters / 2;
@@ -58,7 +53,8 @@ static uint64_t successor(struct cluster *c, const struct consensus_status *st,
         if (faster_ms > 0 && sync_ms_of(c, raft_id_host(m->id)) * SLOWER_TIMES > faster_ms) {
             continue;
         }
-        if (health_report(c, raft_id_host(m->id))->stopping || !has_room(c, raft_id_host(m->id))) {
+        if (health_report(c, raft_id_host(m->id))->stopping ||
+            health_cannot(c, raft_id_host(m->id)).commit) {
             continue;
         }
         if (best == 0 || st->match[i] > best_index) {

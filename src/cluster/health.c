@@ -2,7 +2,6 @@
  * which hosts are up and which are down. */
 #include <string.h>
 
-#include "cluster/disks/disks.h"
 #include "cluster/members/hosts.h"
 #include "cluster/members/pair.h"
 #include "cluster/internal.h"
@@ -64,7 +63,7 @@ static void use_report(struct cluster *c, struct placement_host *p)
     p->up = p->up && (health_fresh(c, p->id) || not_heard_yet(c, s)) && !report->stopping;
     p->available_bytes = report->available_bytes;
     p->total_bytes = report->total_bytes;
-    if (disks_all_failed(report)) { /* it stores nothing at present */
+    if (report->disks_failed) { /* unlike on a full disk, no deletion will make room there */
         p->weight = 0;
     }
 }
@@ -86,6 +85,7 @@ size_t health_places(struct cluster *c, const struct hosts *hosts,
             h->weight > 0 && (host_has_drain(h) || h->resting) ? PLACEMENT_LAST_CHOICE : h->weight;
         p->available_bytes = p->total_bytes = -1;
         p->up = h->state == HOST_UP;
+        p->cannot = health_cannot(c, h->id);
         if (c->leader) {
             use_report(c, p);
         }

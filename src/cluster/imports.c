@@ -43,14 +43,14 @@ static void send(struct cluster *c, json_t *command)
     }
 }
 
-/* Chooses a host that may run an import: up, with image data, and not @but. The load of the hosts
+/* Chooses a host that may run an import, other than @but. The load of the hosts
  * is not known here, so the image's id spreads the imports. 0: none. */
 static uint64_t runner_choose(const struct placement_host *hosts, size_t count, uint64_t but,
                               const char *id)
 {
     size_t fit = 0, want = 0;
     for (size_t i = 0; i < count; i++) {
-        fit += hosts[i].up && hosts[i].image_role && hosts[i].id != but;
+        fit += placement_can_work(&hosts[i]) && hosts[i].id != but;
     }
     if (fit == 0) {
         return 0;
@@ -60,7 +60,7 @@ static uint64_t runner_choose(const struct placement_host *hosts, size_t count, 
     }
     want %= fit;
     for (size_t i = 0; i < count; i++) {
-        if (hosts[i].up && hosts[i].image_role && hosts[i].id != but && want-- == 0) {
+        if (placement_can_work(&hosts[i]) && hosts[i].id != but && want-- == 0) {
             return hosts[i].id;
         }
     }
@@ -68,10 +68,11 @@ static uint64_t runner_choose(const struct placement_host *hosts, size_t count, 
 }
 
 /* A host whose record cannot be read is not known to be gone. */
-static bool host_gone(struct meta_view *view, uint64_t id)
+static bool cannot_run(struct cluster *c, struct meta_view *view, uint64_t id)
 {
     json_auto_t *host = NULL;
-    return meta_host_get(view, id, &host) == TSR_ENOENT || hosts_down_or_left(host);
+    return meta_host_get(view, id, &host) == TSR_ENOENT || hosts_down_or_left(host) ||
+           health_cannot(c, id).commit;
 }
 
 static void lost_import(struct cluster *c, const json_t *image, const struct placement_host *hosts,
@@ -108,7 +109,7 @@ static void lost_imports(struct cluster *c, struct meta_view *view)
     {
         const json_t *session = json_obj(image, "session");
         if (c->import_pending >= IMPORT_INFLIGHT_MAX || json_str(session, "task") == NULL ||
-            !host_gone(view, (uint64_t)json_int(session, "host", 0))) {
+            !cannot_run(c, view, (uint64_t)json_int(session, "host", 0))) {
             continue;
         }
         count = count != 0 ? count : health_hosts(c, hosts);

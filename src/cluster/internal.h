@@ -186,6 +186,7 @@ struct cluster {
     uint64_t away_next_ms; /* the role does not move away from an unreachable holder before this */
 
     bool report_pending;
+    struct host_work cannot; /* as in this host's last report */
 
     /* the time of day (clock.c) */
     int64_t clock_us; /* how far the cluster's time is ahead of this host's own clock */
@@ -266,6 +267,11 @@ static inline const struct host_report *health_report(struct cluster *c, uint64_
 {
     const struct host_seen *s = health_seen(c, id);
     return s != NULL && s->report.json != NULL ? &s->report : &host_report_none;
+}
+/* What a host has last said that it cannot do. This host needs no leader to know that of itself. */
+static inline struct host_work health_cannot(struct cluster *c, uint64_t id)
+{
+    return id == c->o.self ? c->cannot : health_report(c, id)->cannot;
 }
 bool health_fresh(struct cluster *c, uint64_t id); /* reported within suspect_ms (self: always) */
 bool health_stops(struct cluster *c, uint64_t id); /* said last that its process ends */

@@ -153,7 +153,7 @@ json_t *cluster_stored_command(struct cluster_load *load, const struct chunk_id 
                               (json_int_t)stored));
 }
 
-/* Lower is better: this host; up and in the same zone; up elsewhere; not up. */
+/* Lower is better: this host; up and in the same zone; up elsewhere; not up or unable to serve. */
 static int read_rank(const struct placement_host *hosts, size_t count, uint64_t self,
                      const char *zone, uint64_t id)
 {
@@ -163,7 +163,8 @@ static int read_rank(const struct placement_host *hosts, size_t count, uint64_t 
     for (size_t i = 0; i < count; i++) {
         /* cluster_load_get filled them word by word. NOLINTNEXTLINE(clang-analyzer-core.*) */
         if (hosts[i].id == id) {
-            return !hosts[i].up ? 3 : strcmp(hosts[i].zone, zone) == 0 ? 1 : 2;
+            int by_zone = strcmp(hosts[i].zone, zone) == 0 ? 1 : 2;
+            return hosts[i].up && !hosts[i].cannot.serve ? by_zone : 3;
         }
     }
     return 4;

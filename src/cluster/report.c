@@ -69,6 +69,8 @@ static json_t *make_report(struct cluster *c)
     disks_report(c, r);
     job_report(c, r);
     history_report(r);
+    c->cannot = host_report_decode(r).cannot;
+    host_report_put_work(r, c->cannot);
     return r;
 }
 
@@ -186,14 +188,15 @@ static void take_table(struct cluster *c, json_t *table)
         p->available_bytes = json_int(h, "available", -1);
         p->total_bytes = json_int(h, "total", -1);
         p->weight = (unsigned)json_int(h, "weight", 100);
+        p->cannot = health_cannot(c, p->id);
     }
     share_load(c, hosts, n);
 }
 
 static void take_answer(struct cluster *c, json_t *answer)
 {
-    take_table(c, answer);
     take_reports(c, json_obj(answer, "reports"));
+    take_table(c, answer);
     learn_lives(c, answer);
     clock_answered(c, answer);
     metadata_space_answered(c, answer);
@@ -229,11 +232,11 @@ static void note_report(struct cluster *c, uint64_t from, json_t *report)
     uint64_t heard_ms = s->report_ms != 0 ? s->report_ms : s->first_ms;
     s->back_ms = cluster_now(c) - heard_ms >= c->o.suspect_ms ? cluster_now(c) : s->back_ms;
     s->report_ms = cluster_now(c);
-    bool had_failed = disks_all_failed(&s->report);
+    bool was_unable = s->report.cannot.store;
     symptoms_note(c, &s->report, report);
     store_report(c, s, report);
-    if (had_failed && !disks_all_failed(&s->report)) {
-        planner_want(c); /* its disk is back: it gets the images that it missed */
+    if (was_unable && !s->report.cannot.store) {
+        planner_want(c); /* it gets the images that it missed */
     }
     clock_heard(c, s);
     rejoin_heard(c, s);

@@ -40,12 +40,23 @@ enum verdict {
 /* The state of all of a host's disks for images together. */
 enum report_disk { REPORT_DISK_OK, REPORT_DISK_GONE, REPORT_DISK_FAILING };
 
+/* The work that a running host may be unable to do. Whoever chooses a host goes by this. It is kept
+ * as `cannot`, so that zeros mean that nothing speaks against the host. */
+struct host_work {
+    bool commit; /* write its log and metadata, and so vote and execute changes */
+    bool store;  /* take new image data */
+    bool serve;  /* read its replicas; without them it still passes on those of other hosts */
+};
+/* A host leaves this much of its room for images free. With less it cannot store. */
+enum { HOST_RESERVE_BYTES = 64 * 1024 * 1024 };
+
 /* All pointers are borrowed from `json`, and are NULL if the report lacks the member. Numbers that
  * it lacks are 0, unless a comment says otherwise. */
 struct host_report {
     json_t *json; /* NULL: there is no report */
     bool own;     /* the host has sent it; otherwise it is the leader's note about a rejoin */
     bool able[ABILITY_COUNT], verdicts[VERDICT_COUNT];
+    struct host_work cannot;
 
     /* the process */
     uint64_t raft_id;
@@ -62,6 +73,7 @@ struct host_report {
 
     /* images */
     enum report_disk disk;
+    bool disks_failed;                                         /* all that would take chunks */
     int64_t total_bytes, available_bytes, bytes_in, bytes_out; /* -1: unknown */
     int64_t disk_bad_ms, chunks, manifests, bad_chunks, orphans, data_lost;
     int64_t replicas_present, replicas_missing, replicas_no_room, replicas_since;
@@ -91,5 +103,7 @@ void host_report_keep(struct host_report *r, json_t *json);
 void host_report_judge(struct host_report *r, enum verdict verdict, bool value);
 /* Adds all abilities of this release to the report that this host sends. */
 void host_report_put_abilities(json_t *json);
+/* Adds the member `can` to @json. */
+void host_report_put_work(json_t *json, struct host_work cannot);
 
 #endif

@@ -11,9 +11,6 @@ json_t *disks_describe(struct cluster *c); /* this host's disks, as a new refere
 void disks_report(struct cluster *c, json_t *report);
 /* Whether the repairs of the host with this @report wait for a failed disk to come back. */
 bool disks_awaited(const struct host_report *report);
-/* Whether the host with this @report can store no chunks, because the disks for them have failed.
- */
-bool disks_all_failed(const struct host_report *report);
 /* Adds `disks` to a @host of the status, if they are known. */
 void disks_show(struct cluster *c, json_t *host);
 

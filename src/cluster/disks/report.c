@@ -100,18 +100,6 @@ bool disks_awaited(const struct host_report *report)
     return false;
 }
 
-/* blobs/ may work and still take no chunks, because it was drained or the host wants volumes. */
-bool disks_all_failed(const struct host_report *report)
-{
-    const json_t *disks = report->disks;
-    bool failed = false, takes = false;
-    for (size_t i = 0; i < json_array_size(disks); i++) {
-        failed = failed || !json_bool(json_array_get(disks, i), "usable", true);
-        takes = takes || json_bool(json_array_get(disks, i), "takes_chunks", true);
-    }
-    return report->disk != REPORT_DISK_OK || (failed && !takes);
-}
-
 /* Of a host that is down, only the paths are still true. */
 static json_t *outdated(const json_t *reported)
 {

@@ -70,6 +70,17 @@ static void decode_metadata(struct host_report *r, const json_t *json)
     r->check_digest = json_str(json, "check_digest");
 }
 
+/* blobs/ may work and still take no chunks, because it was drained or the host wants volumes. */
+static bool only_failed_disks(const json_t *disks)
+{
+    bool failed = false, takes = false;
+    for (size_t i = 0; i < json_array_size(disks); i++) {
+        failed = failed || !json_bool(json_array_get(disks, i), "usable", true);
+        takes = takes || json_bool(json_array_get(disks, i), "takes_chunks", true);
+    }
+    return failed && !takes;
+}
+
 static void decode_images(struct host_report *r, const json_t *json)
 {
     const char *disk = json_str(json, "disk");
@@ -97,6 +108,7 @@ static void decode_images(struct host_report *r, const json_t *json)
     r->scrub_orders = json_bool(json, "scrub_orders", false);
     r->scrub = json_obj(json, "scrub");
     r->disks = json_arr(json, "disks");
+    r->disks_failed = r->disk != REPORT_DISK_OK || only_failed_disks(r->disks);
     r->volume_warnings = json_arr(json, "volume_warnings");
     r->data_lost_names = json_arr(json, "data_lost_names");
     r->incomplete_names = json_arr(json, "incomplete_names");
@@ -115,6 +127,26 @@ static void decode_network(struct host_report *r, const json_t *json)
     r->offers_vote = json_obj(json, "offers_vote");
 }
 
+/* Where a report does not say what its host can do, that follows from its other members. Storing
+ * needs the disk of the log too, because the chunk index is there. */
+static void decode_work(struct host_report *r, const json_t *can)
+{
+    bool commits = r->disk_full == NULL && !r->stopped;
+    bool has_room = r->available_bytes < 0 || r->available_bytes >= HOST_RESERVE_BYTES;
+    r->cannot.commit = !json_bool(can, "commit", commits);
+    r->cannot.store = !json_bool(can, "store", commits && has_room && !r->disks_failed);
+    r->cannot.serve = !json_bool(can, "serve", r->disk != REPORT_DISK_GONE);
+}
+
+void host_report_put_work(json_t *json, struct host_work cannot)
+{
+    json_t *can = json_object();
+    json_set_bool(can, "commit", !cannot.commit);
+    json_set_bool(can, "store", !cannot.store);
+    json_set_bool(can, "serve", !cannot.serve);
+    (void)json_object_set_new(json, "can", can);
+}
+
 struct host_report host_report_decode(json_t *json)
 {
     if (json == NULL) {
@@ -131,6 +163,7 @@ struct host_report host_report_decode(json_t *json)
     decode_metadata(&r, json);
     decode_images(&r, json);
     decode_network(&r, json);
+    decode_work(&r, json_obj(json, "can"));
     return r;
 }
 

@@ -11,21 +11,56 @@
 #include "tessera/base/digest.h"
 #include "tessera/cluster.h"
 
-/* Room that a host keeps free when it is asked to store an image. */
-enum { PLACEMENT_RESERVE = 64 * 1024 * 1024 };
+/* -1: unknown. */
+static int64_t usable_bytes(const struct placement_host *h)
+{
+    return h->cannot.store ? 0 : h->available_bytes;
+}
 
 bool placement_has_room(const struct placement_host *h, int64_t size)
 {
-    if (h->available_bytes < 0) {
+    if (usable_bytes(h) < 0) {
         return true; /* unknown: let it try, because it refuses by itself */
     }
     int64_t need = size > 0 ? size : 0;
-    return h->available_bytes - PLACEMENT_RESERVE >= need;
+    return usable_bytes(h) - HOST_RESERVE_BYTES >= need;
 }
 
 static bool takes_data(const struct placement_host *h)
 {
     return h->image_role && h->up && h->weight > 0;
+}
+
+static size_t count_takers(const struct placement_host *hosts, size_t count)
+{
+    size_t takers = 0;
+    for (size_t i = 0; i < count; i++) {
+        takers += takes_data(&hosts[i]);
+    }
+    return takers;
+}
+
+uint64_t placement_excused(const struct placement_host *hosts, size_t count)
+{
+    uint64_t id = 0;
+    size_t full = 0;
+    for (size_t i = 0; i < count; i++) {
+        if (takes_data(&hosts[i]) && hosts[i].cannot.store) {
+            id = hosts[i].id;
+            full++;
+        }
+    }
+    return full == 1 && count_takers(hosts, count) > 1 ? id : 0;
+}
+
+size_t placement_needed(const struct placement_host *hosts, size_t count, size_t copies,
+                        bool strict)
+{
+    size_t takers = count_takers(hosts, count);
+    if (!strict && placement_excused(hosts, count) != 0) {
+        takers--;
+    }
+    return copies < takers ? copies : takers;
 }
 
 int64_t placement_room(const struct placement_host *hosts, size_t count, size_t replicas,
@@ -38,11 +73,11 @@ int64_t placement_room(const struct placement_host *hosts, size_t count, size_t 
         if (!takes_data(&hosts[i])) {
             continue;
         }
-        if (hosts[i].available_bytes < 0) {
+        if (usable_bytes(&hosts[i]) < 0) {
             return -1;
         }
         size_t at = n++;
-        for (; at > 0 && best[at - 1]->available_bytes < hosts[i].available_bytes; at--) {
+        for (; at > 0 && usable_bytes(best[at - 1]) < usable_bytes(&hosts[i]); at--) {
             best[at] = best[at - 1];
         }
         best[at] = &hosts[i];
@@ -51,7 +86,7 @@ int64_t placement_room(const struct placement_host *hosts, size_t count, size_t 
         return -1;
     }
     size_t last = replicas < 1 ? 0 : replicas > n ? n - 1 : replicas - 1;
-    int64_t room = best[last]->available_bytes - PLACEMENT_RESERVE;
+    int64_t room = usable_bytes(best[last]) - HOST_RESERVE_BYTES;
     *total_out = best[last]->total_bytes;
     return room > 0 ? room : 0;
 }

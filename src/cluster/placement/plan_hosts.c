@@ -8,18 +8,16 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/str.h"
 
-/* Room that a host keeps free. */
-static const int64_t reserve_bytes = 64 * 1024 * 1024;
-
 const char planner_unheard[] =
     "the leader has not heard from all hosts yet, so it cannot tell: try "
     "again, and see `tessera status` if that lasts";
 
 int64_t planner_room(int64_t available_bytes)
 {
-    return available_bytes < 0               ? -1
-           : available_bytes > reserve_bytes ? available_bytes - reserve_bytes
-                                             : 0;
+    if (available_bytes < 0) {
+        return -1;
+    }
+    return available_bytes > HOST_RESERVE_BYTES ? available_bytes - HOST_RESERVE_BYTES : 0;
 }
 
 static void read_host(struct cluster *c, const struct placement_host *known,
@@ -34,12 +32,12 @@ static void read_host(struct cluster *c, const struct placement_host *known,
     out->closed = known->weight == 0 || out->leaving || resting || record->paused;
     /* Records say what was true before. Only a recent report says what is true now. */
     bool heard = known->up && report->json != NULL && health_fresh(c, known->id);
-    out->readable = heard && report->disk != REPORT_DISK_GONE;
+    out->readable = heard && !report->cannot.serve;
     out->steady = out->sure = heard && report->disk == REPORT_DISK_OK && !resting;
     out->blind = failed_disks_any(report);
     out->full = report->replicas_no_room > 0;
     out->capacity = known->total_bytes;
-    out->room = planner_room(known->available_bytes);
+    out->room = known->cannot.commit ? 0 : planner_room(known->available_bytes);
 }
 
 /* A new leader has no reports, not even its own. Hosts that are down send none. */

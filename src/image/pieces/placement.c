@@ -58,8 +58,9 @@ uint64_t pieces_checker(struct image_ctx *ctx, const struct pieces_upload *u,
     struct placement_host hosts[CLUSTER_HOSTS_MAX];
     size_t count = cluster_load_get(ctx->load, hosts);
     uint64_t best = ctx->self;
-    for (size_t i = 0; set != NULL && i < count; i++) {
-        hosts[i].up = hosts[i].up && hosts_contain(set->hosts, set->host_count, hosts[i].id);
+    for (size_t i = 0; i < count; i++) {
+        bool answered = set == NULL || hosts_contain(set->hosts, set->host_count, hosts[i].id);
+        hosts[i].up = placement_can_work(&hosts[i]) && answered;
     }
     /* Another host must begin again, which does not pay if most of the data was read ahead. */
     if (set != NULL && set->checked < (uint64_t)u->size / 2) {
@@ -140,7 +141,7 @@ static void choose(struct choice *c)
             hosts_contain(c->refused, c->refused_count, hosts[i].id) ? 0 : hosts[i].weight;
     }
     demote_slow(ctx, hosts, count);
-    size_t usable = upload_hosts_up(hosts, count);
+    size_t usable = placement_needed(hosts, count, want, ctx->limits->strict_write_replicas);
     size_t up = placement_choose(hosts, count, image, c->size, ctx->self, want, c->hosts.ids);
     c->hosts.count = up;
     c->hosts.spare_count = 0;

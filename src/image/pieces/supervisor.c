@@ -2,8 +2,10 @@
  * is a command that is valid only for the version of the upload from which it was made. So an old
  * view, or two hosts that act at once, do no harm.
  *
- * The lowest host that is up is the coordinator. It ends uploads that have expired or whose image
- * is gone, and takes over checks whose host is down. A host drops pieces without an upload only
+ * The lowest host that can commit is the coordinator. It ends uploads that have expired or whose
+ * image is gone, and takes over checks whose host is down or cannot commit.
+ *
+ * A host drops pieces without an upload only
  * after a read barrier, so that it knows of every upload that began before. If the log has no
  * ending for it either, the upload belongs to another history, and its pieces stay as orphans.
  *
@@ -185,15 +187,22 @@ static bool is_coordinator(struct pieces_supervisor *s)
     struct placement_host hosts[CLUSTER_HOSTS_MAX];
     size_t count = cluster_load_get(s->ctx->load, hosts);
     for (size_t i = 0; i < count; i++) {
-        if (hosts[i].up && hosts[i].id < s->ctx->self) {
+        if (hosts[i].up && !hosts[i].cannot.commit && hosts[i].id < s->ctx->self) {
             return false;
         }
     }
     return true;
 }
 
-static bool host_down(struct meta_view *view, uint64_t id)
+static bool cannot_check(struct pieces_supervisor *s, struct meta_view *view, uint64_t id)
 {
+    struct placement_host hosts[CLUSTER_HOSTS_MAX];
+    size_t count = cluster_load_get(s->ctx->load, hosts);
+    for (size_t i = 0; i < count; i++) {
+        if (hosts[i].id == id && hosts[i].cannot.commit) {
+            return true;
+        }
+    }
     json_t *host = NULL;
     int rv = meta_host_get(view, id, &host);
     bool down = rv == TSR_ENOENT || (rv == 0 && hosts_down_or_left(host));
@@ -248,7 +257,7 @@ static json_t *next_command(struct pieces_supervisor *s, struct meta_view *view,
                            : "its image is gone");
         return pieces_delete(u);
     }
-    if (u->state == PIECES_CHECKING && u->host != s->ctx->self && host_down(view, u->host)) {
+    if (u->state == PIECES_CHECKING && u->host != s->ctx->self && cannot_check(s, view, u->host)) {
         struct pieces_transition to = {
             .state = u->state, .host = s->ctx->self, .digest = u->digest};
         log_info("image", "taking over the check of upload id=%s", u->id);

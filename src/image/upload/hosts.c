@@ -62,7 +62,8 @@ static uint64_t first_host(const struct image_ctx *ctx, const struct placement_h
     int64_t own = 0;
     for (size_t i = 0; i < count; i++) {
         const struct placement_host *h = &hosts[i];
-        bool takes = h->up && h->image_role && h->weight > PLACEMENT_LAST_CHOICE;
+        bool takes =
+            h->up && h->image_role && !h->cannot.store && h->weight > PLACEMENT_LAST_CHOICE;
         if (takes && (most == NULL || h->available_bytes > most->available_bytes)) {
             most = h;
         }
@@ -139,6 +140,7 @@ int upload_hosts_choose(struct image_ctx *ctx, const char *image_id, int64_t siz
         room_returning(ctx, view)) {
         for (size_t i = 0; i < count; i++) {
             hosts[i].available_bytes = -1; /* the writer finds out, and waits for the room */
+            hosts[i].cannot.store = hosts[i].cannot.commit;
         }
         out->count = choose(ctx, hosts, count, image_id, size, seals, out->ids);
     }
@@ -158,9 +160,9 @@ int upload_hosts_suffice(const struct image_ctx *ctx, const struct upload_hosts 
                          struct err *err)
 {
     struct placement_host hosts[CLUSTER_HOSTS_MAX];
-    size_t up = upload_hosts_up(hosts, cluster_load_get(ctx->load, hosts));
-    size_t needed = bounded(ctx->limits->write_replicas);
-    needed = needed < up ? needed : up; /* as `apply` will count */
+    size_t count = cluster_load_get(ctx->load, hosts), up = upload_hosts_up(hosts, count);
+    size_t needed = placement_needed(hosts, count, bounded(ctx->limits->write_replicas),
+                                     ctx->limits->strict_write_replicas);
     return chosen->count >= needed ? 0 : too_few_have_room(chosen->count, up, needed, err);
 }
 

@@ -8,7 +8,7 @@
  * at least one host has all of it. Only one host gets data at a time. If it fails or hangs, the
  * next one is used. The attempt goes on while chunks arrive.
  *
- * A host whose disk has failed stays up, and `apply` does not know that it cannot take the data. So
+ * A host that cannot store stays up, and `apply` does not know that it cannot take the data. So
  * the command asks for fewer replicas if this upload has tried such a host, and it has said so.
  *
  * Staged data that is activated in place gets further replicas in the same way. */
@@ -43,9 +43,17 @@ static bool is_diskless(const struct pipeline *p, uint64_t host)
     return hosts_contain(p->more.diskless, p->more.diskless_count, host);
 }
 
-static bool reports_no_disk(const struct placement_host *h)
+/* Whether the upload may do without that host, once it has confirmed its report. */
+static bool reports_unable(const struct pipeline *p, uint64_t id)
 {
-    return h->up && h->image_role && h->weight == 0;
+    struct placement_host hosts[CLUSTER_HOSTS_MAX];
+    size_t known = cluster_load_get(p->ctx->load, hosts);
+    for (size_t i = 0; i < known; i++) {
+        if (hosts[i].id == id && hosts[i].up && hosts[i].image_role && hosts[i].weight == 0) {
+            return true;
+        }
+    }
+    return !p->ctx->limits->strict_write_replicas && id == placement_excused(hosts, known);
 }
 
 static bool lacks_replica(const struct pipeline *p, const struct placement_host *h)
@@ -54,7 +62,7 @@ static bool lacks_replica(const struct pipeline *p, const struct placement_host 
     return h->image_role && !hosts_contain(sealed->sealed, sealed->sealed_count, h->id);
 }
 
-/* A report of a failed disk may be out of date, so such hosts are targets, too, but the last. */
+/* A report may be out of date, so hosts that cannot store are targets, too, but the last. */
 static void find_others(const struct pipeline *p, struct others *out)
 {
     struct placement_host hosts[CLUSTER_HOSTS_MAX];
@@ -62,10 +70,11 @@ static void find_others(const struct pipeline *p, struct others *out)
     out->count = out->full = out->target_count = 0;
     for (size_t n = 0; n < 2 * known; n++) {
         const struct placement_host *h = &hosts[n < known ? n : n - known];
-        if ((h->weight == 0) != (n >= known) || !lacks_replica(p, h) || is_diskless(p, h->id)) {
+        bool unable = h->weight == 0 || (h->cannot.store && reports_unable(p, h->id));
+        if (unable != (n >= known) || !lacks_replica(p, h) || is_diskless(p, h->id)) {
             continue;
         }
-        bool fits = h->weight == 0 || placement_has_room(h, (int64_t)p->result.sealed.stored);
+        bool fits = unable || placement_has_room(h, (int64_t)p->result.sealed.stored);
         out->count++;
         out->full += h->up && !fits;
         if (fits) {
@@ -90,7 +99,7 @@ static size_t candidates(const struct pipeline *p, uint64_t out[REPLICA_HOSTS_MA
     }
     for (size_t i = 0; i < known; i++) {
         const struct placement_host *h = &hosts[i];
-        if (reports_no_disk(h) && lacks_replica(p, h) && !is_diskless(p, h->id)) {
+        if (lacks_replica(p, h) && !is_diskless(p, h->id) && reports_unable(p, h->id)) {
             upload_hosts_add(out, &kept, h->id);
         }
     }
@@ -110,7 +119,7 @@ static bool note_diskless(struct pipeline *p, uint64_t host)
     if (is_diskless(p, host) || m->diskless_count == array_len(m->diskless)) {
         return false;
     }
-    log_warn("image", "host=%llu cannot store image=%s, because its disk fails",
+    log_warn("image", "host=%llu cannot store image=%s, because its disk fails or is full",
              (unsigned long long)host, p->id);
     m->diskless[m->diskless_count++] = host;
     return true;
@@ -128,7 +137,9 @@ static void spread_done(void *arg, int status)
         upload_hosts_add(p->result.sealed.sealed, &p->result.sealed.sealed_count, m->host);
         upload_hosts_add(m->added, &m->added_count, m->host);
     }
-    bool news = status == 0 || (replica_disk_failed(status) && note_diskless(p, m->host));
+    bool unable =
+        replica_disk_failed(status) || (status == TSR_ENOSPC && reports_unable(p, m->host));
+    bool news = status == 0 || (unable && note_diskless(p, m->host));
     if (m->probe != NULL) {
         next_host(p);
     } else if (!news) {
@@ -187,13 +198,7 @@ static void next_host(void *arg)
 static bool disk_hangs(const struct pipeline *p)
 {
     const struct more_replicas *m = &p->more;
-    struct placement_host hosts[CLUSTER_HOSTS_MAX];
-    size_t known = cluster_load_get(p->ctx->load, hosts);
-    bool reported = false;
-    for (size_t i = 0; i < known; i++) {
-        reported = reported || (hosts[i].id == m->host && reports_no_disk(&hosts[i]));
-    }
-    return reported && replica_spread_sent_ms(m->spread) == 0 &&
+    return reports_unable(p, m->host) && replica_spread_sent_ms(m->spread) == 0 &&
            loop_now_ms(p->ctx->loop) - m->began_ms >= REPORTED_MS;
 }
 

@@ -187,6 +187,52 @@ static void hosts_take_data_by_their_disks_and_reports(void **state)
     service_close();
 }
 
+static void what_a_host_can_do_is_reported_or_follows_from_an_older_report(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *report;
+        struct host_work cannot;
+    } cases[] = {
+        {"'available_bytes':67108864", {0}},
+        {"'available_bytes':67108863", {.store = true}},
+        {"'disk_full':'log'", {.commit = true, .store = true}},
+        {"'stopped':true", {.commit = true, .store = true}},
+        {"'disk':'read-only'", {.store = true}},
+        {"'disk':'gone'", {.store = true, .serve = true}},
+        {"'disks':[{'takes_chunks':false},{'usable':false,'takes_chunks':false}]", {.store = true}},
+        {"'can':{'commit':false,'store':true,'serve':false}", {.commit = true, .serve = true}},
+    };
+    struct placement_host hosts[CLUSTER_HOSTS_MAX];
+    service_open(3, 3);
+    for (size_t i = 0; i < array_len(cases); i++) {
+        told(2, cases[i].report);
+        passes(1000);
+        check_int(cluster_load_get(w.load, hosts), 3);
+        check_int(hosts[1].cannot.commit, cases[i].cannot.commit);
+        check_int(hosts[1].cannot.store, cases[i].cannot.store);
+        check_int(hosts[1].cannot.serve, cases[i].cannot.serve);
+    }
+    service_close();
+}
+
+static void uploads_do_without_one_full_host_but_not_without_two(void **state)
+{
+    (void)state;
+    struct placement_host hosts[CLUSTER_HOSTS_MAX];
+    service_open(3, 3);
+    told(2, "'available_bytes':0");
+    passes(1000);
+    size_t count = cluster_load_get(w.load, hosts);
+    check_int(placement_needed(hosts, count, 2, false), 2);
+    check_int(placement_needed(hosts, count, 3, false), 2);
+    check_int(placement_needed(hosts, count, 3, true), 3);
+    check_int(placement_needed(&hosts[1], 1, 2, false), 1);
+    hosts[2].cannot.store = true;
+    check_int(placement_needed(hosts, count, 3, false), 3);
+    service_close();
+}
+
 static void a_host_with_a_damaged_store_begins_anew_while_most_are_well(void **state)
 {
     (void)state;
@@ -463,6 +509,8 @@ TEST_MAIN(cmocka_unit_test(a_report_is_answered_with_what_is_known_of_all),
           cmocka_unit_test(what_a_host_tells_of_itself),
           cmocka_unit_test(a_host_whose_disk_is_back_gets_images_at_once),
           cmocka_unit_test(hosts_take_data_by_their_disks_and_reports),
+          cmocka_unit_test(what_a_host_can_do_is_reported_or_follows_from_an_older_report),
+          cmocka_unit_test(uploads_do_without_one_full_host_but_not_without_two),
           cmocka_unit_test(a_host_with_a_damaged_store_begins_anew_while_most_are_well),
           cmocka_unit_test(of_two_processes_with_one_identity_one_is_refused),
           cmocka_unit_test(a_host_that_was_started_again_is_heard_soon),

@@ -138,6 +138,26 @@ void http_cut(struct http_req *req);
 /* Whether http_reply/http_begin was called. */
 bool http_replied(const struct http_req *req);
 
+/* --- the access log ------------------------------------------------------------------------- */
+/* For all servers of the process; at first it is off. TRANSFERS includes failures. Thread: any. */
+enum http_access_log { HTTP_ACCESS_OFF, HTTP_ACCESS_TRANSFERS, HTTP_ACCESS_ALL };
+void http_set_access_log(enum http_access_log wanted);
+
+/* What only the handler knows about a request. Its line is written when the request has ended. */
+enum { HTTP_NOTE_TEXT = 72 };
+struct http_notes {
+    bool transfer;               /* it moves image data */
+    bool probe;                  /* a health check, for which 503 is an answer and no failure */
+    char client[HTTP_NOTE_TEXT]; /* "": the other end of the connection */
+    char user[HTTP_NOTE_TEXT], user_name[HTTP_NOTE_TEXT], project[HTTP_NOTE_TEXT];
+    char cause[ERR_MSG_SIZE];
+};
+struct http_notes *http_notes(struct http_req *req);
+void http_note_user(struct http_req *req, const char *user, const char *user_name,
+                    const char *project);
+/* Says why the request fails or is cut. The first cause counts. */
+void http_note_cause(struct http_req *req, const char *cause);
+
 /* --- pure parts ----------------------------------------------------------------------------- */
 /* Range header (RFC 9110 section 14.2) against a size. */
 enum http_range { HTTP_RANGE_NONE, HTTP_RANGE_ONE, HTTP_RANGE_MANY, HTTP_RANGE_BAD };

@@ -110,7 +110,9 @@ bool api_lacks_role(const struct api_req *r)
 
 void api_token_refuse(struct api_req *r, int status)
 {
-    if (status != 0) {
+    if (status == TSR_EUNAUTHORIZED) {
+        api_errorf(r, status, "The token is invalid, has expired or was revoked.");
+    } else if (status != 0) {
         api_error(r, status, NULL);
     } else {
         api_errorf(r, TSR_EFORBIDDEN, "This needs the role admin.");

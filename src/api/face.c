@@ -82,6 +82,7 @@ static void long_turn(struct api_turn *turn)
 
 static void step_handler(struct api_req *r)
 {
+    api_note_caller(r, &r->caller);
     api_caller_rules(r);
     if (!api_stale_rights(r)) {
         return;
@@ -262,7 +263,7 @@ static void step_token(struct api_req *r)
         return;
     }
     if (token == NULL) {
-        api_error(r, TSR_EUNAUTHORIZED, NULL);
+        api_errorf(r, TSR_EUNAUTHORIZED, "The request has no token.");
         return;
     }
     if (r->o->keystone != NULL) {

@@ -179,6 +179,9 @@ enum request_kind api_request_kind(const struct api_route *route);
 /* The request has ended. */
 void api_request_timed(const struct api_req *r);
 
+/* request.c: tells the access log who asks, and what kind of request this is. */
+void api_note_caller(const struct api_req *r, const struct caller *caller);
+
 /* metrics.c: GET /metrics */
 void api_metrics(struct api_req *r);
 

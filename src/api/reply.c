@@ -139,6 +139,8 @@ static bool reply_page(struct api_req *r, int status, const char *message)
 static void reply_error(struct api_req *r, int status, const char *reason, const char *id,
                         const char *message)
 {
+    api_note_caller(r, &r->caller);
+    http_note_cause(r->http, message);
     if (r->route != NULL && (r->route->flags & API_DATA) != 0 && status == 503 &&
         api_client_repeats(r)) {
         status = 502; /* only clients that can send the data again get 503 */
@@ -184,6 +186,7 @@ void api_error(struct api_req *r, int code, const struct err *err)
         message = "This host was removed from the cluster: use another one. To use this one again, "
                   "run `tessera host reset` on it and join it again.";
     }
+    http_note_cause(r->http, message); /* the operator learns more than the client */
     if (status == 401) {
         message = "The request you have made requires authentication.";
     }

@@ -5,6 +5,7 @@
 
 #include "api/request.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/str.h"
 
 static void req_free(struct api_req *r)
 {
@@ -54,6 +55,18 @@ void api_aborted(struct http_req *http)
     r->dead = true;
     r->http = NULL;
     api_release(r);
+}
+
+void api_note_caller(const struct api_req *r, const struct caller *caller)
+{
+    struct http_notes *notes = http_notes(r->http);
+    api_client(r, notes->client);
+    http_note_user(r->http, caller->user_id, caller->user_name, caller->project_id);
+    if (r->route != NULL) {
+        enum request_kind kind = api_request_kind(r->route);
+        notes->transfer = kind == REQUEST_upload || kind == REQUEST_download;
+        notes->probe = str_starts(r->route->pattern, "/health");
+    }
 }
 
 const char *api_param(const struct api_req *r, const char *name)

@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "base/log_journal.h"
+#include "base/log_queue.h"
 #include "tessera/base/err.h"
 #include "tessera/base/redact.h"
 #include "tessera/base/str.h"
@@ -65,7 +66,7 @@ int log_open(const char *path)
     return rv;
 }
 
-void log_follow(const char *path)
+static void follow(const char *path)
 {
     static bool missed;
     struct stat named, opened;
@@ -79,6 +80,13 @@ void log_follow(const char *path)
     } else {
         errno = 0;
         atomic_store(&gone_errno, log_open(path) == 0 ? 0 : errno);
+    }
+}
+
+void log_follow(const char *path)
+{
+    if (!log_queue_follow(path)) {
+        follow(path);
     }
 }
 
@@ -210,6 +218,29 @@ static int write_file(const char *line, size_t size)
     return wrote == (ssize_t)size ? 0 : wrote < 0 ? errno : ENOSPC;
 }
 
+static bool journal_stands_in(void)
+{
+    return journal_found() && atomic_load(&in_file) && atomic_load(&file_errno) != 0;
+}
+
+/* A full disk must not stop the service. The lines then go where they would go without a file. */
+static void write_lines(const char *lines, size_t size)
+{
+    if (atomic_load(&in_file)) {
+        bool in_journal = journal_stands_in();
+        int failed = write_file(lines, size);
+        atomic_store(&file_errno, failed);
+        if (failed == 0 || in_journal) {
+            return;
+        }
+    }
+    for (const char *line = lines; line < lines + size;) {
+        const char *next = (const char *)rawmemchr(line, '\n') + 1;
+        write_error(line, (size_t)(next - line));
+        line = next;
+    }
+}
+
 static void write_record(struct log_record *r)
 {
     char line[LINE_MAX_BYTES];
@@ -224,25 +255,45 @@ static void write_record(struct log_record *r)
         return;
     }
     line[n++] = '\n';
-    if (!atomic_load(&in_file)) {
-        write_error(line, n);
-        return;
+    if (journal_stands_in()) {
+        (void)journal_send(r);
     }
-    /* A full disk must not stop the service. The line goes where it would go without a file. */
-    int failed = write_file(line, n);
-    atomic_store(&file_errno, failed);
-    if (failed != 0 && !(journal_found() && journal_send(r))) {
-        write_error(line, n);
+    if (!log_queue_push(line, n, r->level <= LOG_WARN)) {
+        write_lines(line, n);
     }
+}
+
+static void tell_lost(unsigned lines)
+{
+    log_warn("log", "%u lines were lost, because the log was written too slowly", lines);
+}
+
+int log_start_thread(void)
+{
+    static const struct log_queue_ops ops = {
+        .write = write_lines, .lost = tell_lost, .follow = follow};
+    return log_queue_start(&ops);
+}
+
+void log_flush(void)
+{
+    log_queue_flush();
+}
+
+void log_exit(int code)
+{
+    log_flush();
+    _exit(code);
 }
 
 int log_file_error(void)
 {
-    int failed = atomic_load(&file_errno);
+    int failed = log_queue_stuck() ? ETIMEDOUT : atomic_load(&file_errno);
     return failed != 0 ? failed : atomic_load(&gone_errno);
 }
 
-void log_write(enum log_level level, const char *module, const char *fmt, ...)
+static void write_message(enum log_level level, const char *module, bool redact, const char *fmt,
+                          va_list args)
 {
     if ((int)level > atomic_load_explicit(&log_level_max, memory_order_relaxed)) {
         return;
@@ -251,20 +302,33 @@ void log_write(enum log_level level, const char *module, const char *fmt, ...)
     char message[MESSAGE_MAX_BYTES];
     struct log_record record = {
         .level = level, .module = module, .host = host_name, .message = message, .fmt = fmt};
-    va_list args;
-    va_start(args, fmt);
     va_copy(record.args, args);
     int need = vsnprintf(message, sizeof(message), fmt, args);
-    va_end(args);
     if (need < 0) {
         message[0] = 0;
     } else if ((size_t)need >= sizeof(message)) {
         memcpy(message + sizeof(message) - 4, "...", 4);
     }
-    if (redact_text(message)) {
+    if (redact && redact_text(message)) {
         record.fmt = ""; /* the journal's fields are no longer where the format puts them */
     }
     write_record(&record);
     va_end(record.args);
     errno = saved_errno;
+}
+
+void log_write(enum log_level level, const char *module, const char *fmt, ...)
+{
+    va_list args;
+    va_start(args, fmt);
+    write_message(level, module, true, fmt, args);
+    va_end(args);
+}
+
+void log_redacted(const char *module, const char *fmt, ...)
+{
+    va_list args;
+    va_start(args, fmt);
+    write_message(LOG_INFO, module, false, fmt, args);
+    va_end(args);
 }

@@ -91,7 +91,7 @@ void daemon_twice(void)
               "this host stops: another process with its identity is alive. Is data_dir a "
               "copy of that one's? Stop one of the two; a second host needs a data_dir of "
               "its own, and joins with a token");
-    _exit(EXIT_TWICE);
+    log_exit(EXIT_TWICE);
 }
 
 static void on_twice(void *arg)
@@ -422,7 +422,7 @@ static void page_damaged(const char *reason)
         damage_rebuild(the_daemon, "STATE_DAMAGED", reason, true);
     }
     log_error("daemon", "this host stops: %s", reason);
-    _exit(EXIT_DAMAGED);
+    log_exit(EXIT_DAMAGED);
 }
 
 /* The stores are mapped files. If the file or the disk lacks a page, reading it ends here. The code
@@ -510,7 +510,7 @@ int daemon_run(struct daemon *d)
     kv_on_damage(page_damaged);
     stop_init(d);
     if (d->files.forking) {
-        _exit(begin_generation(d));
+        log_exit(begin_generation(d));
     }
     int rv = drill_settings(&d->files.lineage, &d->cfg, &err);
     virtual_ip_url(&d->cfg, d->addresses.virtual_url, sizeof(d->addresses.virtual_url));
@@ -519,7 +519,7 @@ int daemon_run(struct daemon *d)
         rv = damage_resume(d);
     }
     if (rv == 0 && damage_load(d->cfg.data_dir, &d->damage) == 0) {
-        _exit(noted_damage(d));
+        log_exit(noted_damage(d));
     }
     if (rv == 0) {
         rv = open_all(d, &err);
@@ -528,7 +528,7 @@ int daemon_run(struct daemon *d)
         rv = start_all(d, &err);
     }
     if (rv != 0) {
-        _exit(daemon_start_failed(d, rv, &err));
+        log_exit(daemon_start_failed(d, rv, &err));
     }
     if (signals_start(d->control, stop_begin, on_reload, d) != 0) {
         return EXIT_CONFIG;

@@ -191,7 +191,12 @@ static int load_config(struct daemon *d, const char *path)
 static int run(struct daemon *d)
 {
     struct err err = {0};
-    int rv = data_dir_hold(d);
+    int rv = log_start_thread();
+    if (rv != 0) {
+        log_error("daemon", "cannot start the thread that writes the log: %s", err_text(rv));
+        return exit_code_of(rv);
+    }
+    rv = data_dir_hold(d);
     if (rv != 0) {
         return rv;
     }
@@ -275,6 +280,7 @@ int main(int argc, char **argv)
     if (code == 0) {
         code = recover ? recover_host(d, index) : run(d);
         uv_loop_free(d->control);
+        log_flush();
         /* A thread that waits for a hung disk outlives us, and would keep the lock of data_dir. */
         closefrom(STDERR_FILENO + 1);
     }

@@ -173,7 +173,7 @@ static void on_time_out(struct timer *timer)
 {
     (void)timer;
     log_warn("daemon", "stopping took too long: exiting at once");
-    _exit(0);
+    log_exit(0);
 }
 
 void stop_announce(struct daemon *d)

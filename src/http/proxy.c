@@ -97,6 +97,7 @@ static bool tell_failure(struct pass *p, int status, bool last)
     if (http_replied(p->req)) {
         if (last) {
             metric_add(METRIC_cache_cut_total, 1);
+            http_note_cause(p->req, "No image host continued the reply.");
             http_cut(p->req);
         }
         return last;

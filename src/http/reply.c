@@ -61,6 +61,7 @@ static int head_write(struct http_req *req, int status, const char *content_type
     struct session *s = req->session;
     struct buf *out = &req->out;
     s->keep_alive = keep_alive_after(req);
+    req->status = status;
     count_reply(status);
     buf_printf(out, "HTTP/1.1 %d %s\r\nDate: %s\r\n", status, http_reason(status),
                server_date(s->server));
@@ -97,12 +98,14 @@ static void out_written(struct conn_write *w, int status)
     struct session *s = req->session;
     req->outstanding--;
     if (status != 0) {
-        session_close(s);
+        req->write_status = status;
+        session_close(s, CAUSE_BROKEN);
         return;
     }
     s->active_ms = loop_now_ms(s->server->loop);
     metric_add(METRIC_client_bytes_out_total, (int64_t)req->out.size);
     if (req->ended) {
+        req->delivered = req->bodyless ? 0 : req->sent;
         session_go(s);
     }
 }
@@ -116,9 +119,10 @@ static void data_written(struct conn_write *w, int status)
     req->outstanding--;
     req->write_status = status;
     if (status != 0) {
-        session_close(s); /* reply_abort tells the handler */
+        session_close(s, CAUSE_BROKEN); /* reply_abort tells the handler */
         return;
     }
+    req->delivered = req->sent;
     s->active_ms = loop_now_ms(s->server->loop);
     metric_add(METRIC_client_bytes_out_total, (int64_t)w->done);
     req->write_due = true;
@@ -171,6 +175,8 @@ void http_reply(struct http_req *req, int status, const char *content_type, cons
     int failed = head_write(req, status, content_type, (int64_t)size);
     if (failed == 0 && size > 0 && req->method != HTTP_METHOD_HEAD && has_length(status)) {
         failed = buf_append(&req->out, body, size);
+        req->length = (int64_t)size;
+        req->sent = req->length;
     }
     if (failed != 0) {
         log_error("http", "request=%s: reply dropped: %s", req->id, err_text(failed));
@@ -189,7 +195,7 @@ void http_begin(struct http_req *req, int status, const char *content_type, int6
     req->bodyless = req->method == HTTP_METHOD_HEAD || !has_length(status);
     if (!req->session->dead && head_write(req, status, content_type, length) != 0) {
         /* the handler learns it from its next write, or from the abort */
-        session_close(req->session);
+        session_close(req->session, CAUSE_MEMORY);
     }
 }
 
@@ -281,7 +287,7 @@ void http_cut(struct http_req *req)
     req->write_cb = NULL;
     req->write_due = false;
     reply_ended(req);
-    session_close(s);
+    session_close(s, "The reply could not be completed.");
 }
 
 /* --- telling the handler -------------------------------------------------------------------- */
@@ -319,7 +325,7 @@ static void notice_written(struct conn_write *w, int status)
     struct session *s = container_of(w, struct session, notice);
     s->notice_out = false;
     if (status != 0) {
-        session_close(s);
+        session_close(s, CAUSE_BROKEN);
     }
 }
 
@@ -341,6 +347,8 @@ void reply_notice(struct session *s, int status)
     const char *reason = http_reason(status);
     char body[160], id[HTTP_REQUEST_ID];
     request_id_make(s, id);
+    access_write_refusal(&s->server->access, conn_peer_address(s->conn), status,
+                         "The head of the request was invalid, too large or too slow.");
     snprintf(body, sizeof body,
              "{\"error\": {\"code\": %d, \"title\": \"%s\", \"message\": \"The request could not "
              "be understood.\"}}",

@@ -64,6 +64,7 @@ struct http_req *request_new(struct session *s)
         return NULL;
     }
     req->session = s;
+    req->began_ms = loop_now_ms(s->server->loop);
     http_parse_take_head(s->parse, &req->head);
     req->method = method_of(req->head.method);
     req->path = req->head.target;
@@ -79,8 +80,24 @@ struct http_req *request_new(struct session *s)
     return req;
 }
 
+static void log_access(const struct http_req *req)
+{
+    const struct access_entry entry = {.notes = &req->notes,
+                                       .peer = conn_peer_address(http_conn(req)),
+                                       .request = req->id,
+                                       .method = req->head.method,
+                                       .path = req->head.target,
+                                       .status = req->status,
+                                       .ended_early = req->ended_early,
+                                       .received = req->received,
+                                       .sent = req->delivered,
+                                       .time_ms = loop_now_ms(http_loop(req)) - req->began_ms};
+    access_write(&req->session->server->access, &entry);
+}
+
 void request_free(struct http_req *req)
 {
+    log_access(req);
     http_head_free(&req->head);
     buf_free(&req->collected);
     buf_free(&req->headers);
@@ -203,4 +220,25 @@ void http_on_abort(struct http_req *req, void (*cb)(struct http_req *req))
 bool http_replied(const struct http_req *req)
 {
     return req->begun;
+}
+
+struct http_notes *http_notes(struct http_req *req)
+{
+    return &req->notes;
+}
+
+void http_note_user(struct http_req *req, const char *user, const char *user_name,
+                    const char *project)
+{
+    struct http_notes *notes = &req->notes;
+    (void)str_copy(notes->user, sizeof(notes->user), user);
+    (void)str_copy(notes->user_name, sizeof(notes->user_name), user_name);
+    (void)str_copy(notes->project, sizeof(notes->project), project);
+}
+
+void http_note_cause(struct http_req *req, const char *cause)
+{
+    if (req->notes.cause[0] == '\0') {
+        (void)str_copy(req->notes.cause, sizeof(req->notes.cause), cause);
+    }
 }

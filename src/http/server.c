@@ -25,6 +25,7 @@ static void server_task(struct task *task)
     void (*cb)(void *arg) = s->close_cb;
     void *arg = s->close_arg;
     timer_stop(&s->drain);
+    access_close(&s->access);
     free(s);
     if (cb != NULL) {
         cb(arg);
@@ -52,7 +53,7 @@ static void close_sessions(struct http_server *s, bool idle_only)
     {
         struct session *session = container_of(node, struct session, link);
         if (!idle_only || session_idle(session)) {
-            session_close(session); /* it leaves the list later */
+            session_close(session, "This host is stopping."); /* it leaves the list later */
         }
     }
 }
@@ -85,6 +86,7 @@ int http_server_new(struct loop *loop, const struct http_options *options, http_
     list_init(&s->sessions);
     list_init(&s->listeners);
     timer_init(&s->drain, loop, drain_timer_cb);
+    access_init(&s->access, loop);
     *server_out = s;
     return 0;
 }
@@ -107,6 +109,12 @@ static void accept_cb(struct listener *l, void *arg, struct conn *c)
     session_start(s, c);
 }
 
+static void handshake_failed(void *arg, const char *peer, const char *cause)
+{
+    struct http_server *s = arg;
+    access_write_refusal(&s->access, peer, 0, cause);
+}
+
 int http_server_listen(struct http_server *s, const char *address, struct tls *tls,
                        unsigned *port_out, struct err *err)
 {
@@ -123,6 +131,7 @@ int http_server_listen(struct http_server *s, const char *address, struct tls *t
         listener_set_places(l->listener, &s->places);
     }
     listener_set_plain_answer(l->listener, plain_answer);
+    listener_on_failed_handshake(l->listener, handshake_failed);
     l->tls = tls != NULL;
     list_push(&s->listeners, &l->link);
     if (port_out != NULL) {

@@ -50,13 +50,25 @@ static void session_closed_cb(struct conn *c, void *arg)
     server_session_gone(server);
 }
 
-void session_close(struct session *s)
+/* A client that has all bytes of a stream may leave before the handler has ended it. */
+static bool has_all(const struct http_req *req)
 {
-    if (!s->dead) {
-        s->dead = true;
-        timer_stop(&s->timer);
-        conn_close(s->conn, session_closed_cb, s);
+    return req->outstanding == 0 && req->status != 0 && req->write_status == 0 && req->out_sent &&
+           (req->bodyless || req->sent == req->length);
+}
+
+void session_close(struct session *s, const char *cause)
+{
+    if (s->dead) {
+        return;
     }
+    if (s->req != NULL && !has_all(s->req)) {
+        s->req->ended_early = true;
+        http_note_cause(s->req, cause);
+    }
+    s->dead = true;
+    timer_stop(&s->timer);
+    conn_close(s->conn, session_closed_cb, s);
 }
 
 static void session_task(struct task *task)
@@ -100,7 +112,7 @@ static void linger(struct session *s)
 {
     s->phase = PHASE_LINGER;
     if (s->eof) {
-        session_close(s);
+        session_close(s, CAUSE_BROKEN);
     } else {
         conn_shutdown(s->conn);
     }
@@ -145,7 +157,7 @@ static void request_begin(struct session *s)
 {
     struct http_req *req = request_new(s);
     if (req == NULL) {
-        session_close(s);
+        session_close(s, CAUSE_MEMORY);
         return;
     }
     s->req = req;
@@ -383,7 +395,7 @@ static void session_timer_cb(struct timer *timer)
     default:
         break;
     }
-    session_close(s);
+    session_close(s, "The client was silent for too long.");
 }
 
 /* --- input ---------------------------------------------------------------------------------- */
@@ -394,7 +406,7 @@ static void session_pump(struct session *s, const char *data, size_t size)
     bool kept = s->in.size > 0;
     if (kept) {
         if (size > 0 && buf_append(&s->in, data, size) != 0) {
-            session_close(s);
+            session_close(s, CAUSE_MEMORY);
             return;
         }
         data = s->in.data;
@@ -411,7 +423,7 @@ static void session_pump(struct session *s, const char *data, size_t size)
     if (kept) {
         buf_consume(&s->in, at);
     } else if (at < size && buf_append(&s->in, data + at, size - at) != 0) {
-        session_close(s);
+        session_close(s, CAUSE_MEMORY);
         return;
     }
     if (s->in.size == 0) {
@@ -428,7 +440,7 @@ static void session_eof(struct session *s)
     if (s->phase == PHASE_BODY && s->req->ended) {
         s->phase = PHASE_JUNK; /* the rest of a refused body will not come */
     } else if (s->phase == PHASE_BODY || s->phase == PHASE_HEAD || s->phase == PHASE_LINGER) {
-        session_close(s);
+        session_close(s, "The client closed the connection.");
         return;
     }
     session_pump(s, NULL, 0);
@@ -441,7 +453,7 @@ static void session_read_cb(struct conn *c, void *arg, int status, const void *d
     if (status == TSR_EEOF) {
         session_eof(s);
     } else if (status != 0) {
-        session_close(s);
+        session_close(s, CAUSE_BROKEN);
     } else {
         s->active_ms = loop_now_ms(s->server->loop);
         metric_add(METRIC_client_bytes_in_total, (int64_t)size);

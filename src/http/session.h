@@ -9,6 +9,7 @@
 #ifndef HTTP_SESSION_H
 #define HTTP_SESSION_H
 
+#include "http/access.h"
 #include "http/head.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
@@ -25,6 +26,9 @@ enum {
     HTTP_CONNECTIONS_MAX = 12000,
     HTTP_REQUEST_ID = 72,
 };
+
+#define CAUSE_BROKEN "The connection to the client broke."
+#define CAUSE_MEMORY "This host ran out of memory."
 
 enum session_phase { PHASE_HEAD, PHASE_BODY, PHASE_DONE, PHASE_JUNK, PHASE_LINGER, PHASE_DEAF };
 
@@ -70,6 +74,13 @@ struct http_req {
     void (*on_abort)(struct http_req *req);
     uint64_t first_deadline_ms; /* proxy.c: that of its first pass, or 0 */
 
+    /* for the access log */
+    struct http_notes notes;
+    uint64_t began_ms;
+    int status;
+    int64_t delivered; /* of the body: the bytes of writes that have ended well */
+    bool ended_early;
+
     /* its body */
     enum body_mode mode;
     bool paused;
@@ -110,6 +121,7 @@ struct http_server {
     struct task task;
     uint64_t date_ms; /* when `date` was made */
     char date[64];
+    struct access_log access;
 };
 
 /* server.c */
@@ -122,13 +134,15 @@ void session_start(struct http_server *server, struct conn *conn);
 void session_kick(struct session *s);
 /* Go on now: from callbacks of the loop only, never from a call of the handler's. */
 void session_go(struct session *s);
-void session_close(struct session *s);
+/* @cause is for the access log, if this cuts a request short. */
+void session_close(struct session *s, const char *cause);
 bool session_idle(const struct session *s);
 
 /* request.c */
 struct http_req *request_new(struct session *s);
 /* A new request id, "req-<uuid>". */
 void request_id_make(struct session *s, char out[HTTP_REQUEST_ID]);
+/* Also writes its line of the access log. */
 void request_free(struct http_req *req);
 
 /* body.c */

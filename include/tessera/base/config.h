@@ -65,6 +65,8 @@ struct err;
       "File to which log lines are appended. Empty: standard error.") \
     X(log_level, CHOICE, "info", 0, 16, "error|warn|info|debug", HOST, LIVE, \
       "Lowest severity that is logged.") \
+    X(access_log, CHOICE, "transfers", 0, 16, "transfers|all|off", HOST, LIVE, \
+      "Which requests are logged at level info. transfers: uploads, downloads and all failed requests.") \
     X(api_cert_file, STRING, "", 0, 1024, "", HOST, LIVE, \
       "Certificate chain of the API (PEM). Empty: issued by the cluster's own authority.") \
     X(api_key_file, STRING, "", 0, 1024, "", HOST, LIVE, \

@@ -27,8 +27,16 @@ bool log_find_journal(const char *socket_path);
  * log rotation may be at work. Thread: that of log_open. */
 void log_follow(const char *path);
 /* Why the last line could not be written into the file, or the file not be opened anew (errno), or
- * 0. Such lines go to standard error or to the journal. */
+ * 0. Such lines go to standard error or to the journal. ETIMEDOUT: a write does not return. */
 int log_file_error(void);
+/* From now on a thread writes the lines, so that a stuck file holds up nobody else. Lines that do
+ * not fit into its queue are lost, and counted in the log. Call it before there are other threads.
+ */
+int log_start_thread(void);
+/* Waits a short while until that thread has written all lines. Call it before the process ends. */
+void log_flush(void);
+/* log_flush, and then _exit(2). */
+_Noreturn void log_exit(int code);
 void log_set_level(enum log_level level);
 /* Replace the sink (tests, simulator); NULL restores the file. */
 void log_set_sink(log_sink_fn fn, void *arg);
@@ -41,6 +49,10 @@ void log_set_clock(int64_t (*fn)(void *arg), void *arg);
 
 void log_write(enum log_level level, const char *module, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
+
+/* As log_info, for a caller that has redacted each value before it quoted it. log_write redacts the
+ * whole message, and may take a closing quote for part of a URL's password. */
+void log_redacted(const char *module, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 
 #define log_error(module, ...) log_write(LOG_ERROR, module, __VA_ARGS__)
 #define log_warn(module, ...) log_write(LOG_WARN, module, __VA_ARGS__)

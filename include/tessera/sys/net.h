@@ -149,6 +149,9 @@ void listener_set_places(struct listener *l, struct conn_places *places);
 /* With TLS: what a client is sent before its connection is closed when it begins with a plain HTTP
  * request (GET, HEAD, POST, PUT). @answer is static text. */
 void listener_set_plain_answer(struct listener *l, const char *answer);
+/* @cb gets the listener's argument. It is not called for a probe that only opens the port. */
+typedef void (*listener_failure_cb)(void *arg, const char *peer, const char *cause);
+void listener_on_failed_handshake(struct listener *l, listener_failure_cb cb);
 /* The port really bound (address with port 0). */
 unsigned listener_port(const struct listener *l);
 /* New connections use another certificate from now on. */

@@ -88,6 +88,13 @@ static int add_rights(const struct granting *g)
     return rv == 0 ? json_set_str(g->call->answer, "rights", rights) : rv;
 }
 
+/* For the cache's access log. */
+static json_t *describe(const struct caller *caller)
+{
+    return json_pack("{s:s,s:s,s:s}", "user", caller->user_id, "user_name", caller->user_name,
+                     "project", caller->project_id);
+}
+
 static int sign(struct granting *g, const struct image_download_info *info)
 {
     struct cache_grant grant;
@@ -117,6 +124,7 @@ static int sign(struct granting *g, const struct image_download_info *info)
         json_set_bool(g->call->answer, "incomplete", true);
     }
     if (g->check.token != NULL) {
+        (void)json_object_set_new(g->call->answer, "caller", describe(&g->check.caller));
         (void)json_object_set_new(g->call->answer, "subject",
                                   cache_call_subject(g->call, &g->check.caller, g->record));
     }

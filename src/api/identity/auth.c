@@ -167,6 +167,7 @@ static void logged_in(struct identity_login *req, int status, const struct err *
         if (status != 0) {
             api_error(r, status, err);
         } else {
+            api_note_caller(r, &req->caller);
             reply_token(r, &req->caller);
         }
     }

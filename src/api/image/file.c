@@ -241,6 +241,10 @@ static void download_piece(void *arg, int status, const struct replica_piece *pi
 {
     struct api_req *r = arg;
     if (status != 0) {
+        char cause[ERR_MSG_SIZE];
+        (void)snprintf(cause, sizeof(cause), "No host could supply the next chunk: %s.",
+                       err_text(status));
+        http_note_cause(r->http, cause);
         download_stop(r);
         http_cut(r->http);
         api_replied(r);

@@ -174,6 +174,7 @@ static void piece_done(struct work *work)
     }
     if (b->got <= 0) { /* the client must not take it for complete */
         struct api_req *r = backup_end(b);
+        http_note_cause(r->http, "The backup could not be read.");
         http_cut(r->http);
         api_replied(r);
     } else if (b->at + b->got < b->size || b->stale) {

@@ -113,6 +113,7 @@ static void download_as(struct api_req *r, int status, struct caller *maker)
         refuse(r, status);
     } else {
         r->caller = *maker;
+        api_note_caller(r, maker);
         r->caller.other_roles = NULL; /* they are borrowed, and the rules have been asked */
         (void)snprintf(disposition, sizeof(disposition), "attachment; filename=\"%.100s\"",
                        r->args[1]);

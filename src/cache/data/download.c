@@ -10,6 +10,8 @@
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
 
+#define NO_SOURCE "No image host answers, and this cache does not have the data."
+
 struct download {
     struct cache *cache;
     struct http_req *req;
@@ -31,6 +33,8 @@ static void send_head(const struct download *d)
 {
     const struct transfer_head *h = transfer_head(d->transfer);
     char text[96];
+    http_note_user(d->req, json_str_or(h->caller, "user", ""),
+                   json_str_or(h->caller, "user_name", ""), json_str_or(h->caller, "project", ""));
     if (h->checksum[0] != '\0') {
         http_set_header(d->req, "Content-MD5", h->checksum);
     }
@@ -53,7 +57,7 @@ static void send_head(const struct download *d)
 
 static void fail(struct download d, int status)
 {
-    static const char text[] = "No image host answers, and this cache does not have the data.\n";
+    static const char text[] = NO_SOURCE "\n";
     download_free(d.req);
     if (http_replied(d.req)) {
         log_warn("cache",
@@ -62,8 +66,10 @@ static void fail(struct download d, int status)
                  d.image, http_request_id(d.req), err_name(status));
         metric_add(METRIC_cache_cut_total, 1);
         metric_add(METRIC_downloads_failed_total, 1);
+        http_note_cause(d.req, "No host or cache could supply the next chunk.");
         http_cut(d.req);
     } else if (d.offline) {
+        http_note_cause(d.req, NO_SOURCE);
         http_reply(d.req, 503, "text/plain", text, sizeof text - 1);
     } else {
         d.cache->o.pass(d.cache->o.arg, d.req);

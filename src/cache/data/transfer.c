@@ -104,6 +104,7 @@ static void granted(void *arg, const struct answer *answer)
     t->ask = NULL;
     if (answer->status == 0) {
         struct image *image = images_granted(c, t->o.image, t->o.token, answer);
+        t->head.caller = json_incref(json_obj(answer->head, "caller"));
         t->head.stale_s = json_bool(answer->head, "stale", false) ? 0 : -1;
         if (image == NULL) {
             deliver(t, TSR_ENOMEM, NULL);
@@ -204,6 +205,7 @@ void transfer_close(struct cache_transfer *t)
                   (int64_t)t->sent == t->head.length);
     }
     json_decref(t->subject);
+    json_decref(t->head.caller);
     cache_ask_cancel(t->ask);
     replica_reader_close(t->reader);
     claim_end(&t->claim);

@@ -27,6 +27,7 @@ void role_reply_json(struct http_req *req, int status, json_t *body)
 void role_reply_error(struct http_req *req, int code, const char *message)
 {
     int status = err_http_status(code);
+    http_note_cause(req, message);
     if (status == 503) {
         http_set_header(req, "Retry-After", "1");
     }
@@ -93,8 +94,17 @@ static bool take_download(void *role, struct http_req *req)
     return !r->reporter.removed && cache_download(r->cache, req);
 }
 
+static void note_kind(struct http_req *req)
+{
+    const char *path = http_path(req), *last = strrchr(path, '/');
+    struct http_notes *notes = http_notes(req);
+    notes->probe = str_starts(path, "/health");
+    notes->transfer = last != NULL && (strcmp(last, "/file") == 0 || strcmp(last, "/stage") == 0);
+}
+
 static void handle(void *role, struct http_req *req)
 {
+    note_kind(req);
     if (!take_download(role, req) && !upload_take(role, req)) {
         role_pass(role, req);
     }

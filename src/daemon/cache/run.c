@@ -273,7 +273,7 @@ int role_run_cache(struct daemon *d)
     stop_init(d);
     int rv = open_all(&r, &err);
     if (rv != 0) {
-        _exit(daemon_start_failed(d, rv, &err));
+        log_exit(daemon_start_failed(d, rv, &err));
     }
     if (r.identity != NULL) {
         log_info("daemon", "cache %s cluster=%s peers=%s version=%s",

@@ -159,8 +159,17 @@ static enum log_level level_of(const char *name)
     return LOG_INFO;
 }
 
+static enum http_access_log access_log_of(const char *name)
+{
+    if (strcmp(name, "off") == 0) {
+        return HTTP_ACCESS_OFF;
+    }
+    return strcmp(name, "all") == 0 ? HTTP_ACCESS_ALL : HTTP_ACCESS_TRANSFERS;
+}
+
 void settings_log(const struct config *cfg)
 {
+    http_set_access_log(access_log_of(cfg->access_log));
     log_set_level(level_of(cfg->log_level));
     if (log_open(cfg->log_file[0] != '\0' ? cfg->log_file : NULL) != 0) {
         log_warn("daemon", "cannot open the log file %s", cfg->log_file);

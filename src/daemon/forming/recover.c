@@ -15,6 +15,7 @@
 
 #include "daemon/forming/fork.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/log.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
 #include "tessera/base/raft_id.h"
@@ -102,5 +103,5 @@ int recover_run(struct daemon *d, const char *index)
     free(st);
     (void)fflush(stdout);
     /* the half-open parts end with the process, and everything that matters is on disk */
-    _exit(code);
+    log_exit(code);
 }

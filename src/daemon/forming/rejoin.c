@@ -319,7 +319,7 @@ void rejoin_heard_of(struct rejoin *r, const struct generation_statement *follow
     host_tls_close(d);
     if (host_tls_open(d, &err) != 0) {
         log_error("rejoin", "this host stops: %s", err.msg);
-        _exit(EXIT_RESOURCES);
+        log_exit(EXIT_RESOURCES);
     }
     peer_client_set_tls(r->peers, d->link_tls.peer_client);
     peer_client_disconnect(r->peers); /* from hosts of the earlier generation */

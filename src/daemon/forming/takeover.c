@@ -34,12 +34,12 @@ static void restart(struct timer *timer)
         log_error("daemon", "the takeover cannot be recorded: %s", err_text(rv));
     }
     if (atomic_load(&t->d->stopping)) {
-        _exit(0);
+        log_exit(0);
     }
     virtual_ip_save_clients(t->d);
     exec_self(t->d->argv);
     log_error("daemon", "cannot restart for the takeover; start the service again");
-    _exit(EXIT_RESOURCES);
+    log_exit(EXIT_RESOURCES);
 }
 
 /* The log pool has one thread, so all earlier writes have ended when this runs. */

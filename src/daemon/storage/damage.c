@@ -105,7 +105,7 @@ void damage_rebuild(struct daemon *d, const char *code, const char *reason, bool
     if (damage_store(d->cfg.data_dir, &damage) == 0) {
         exec_self(d->argv);
     }
-    _exit(EXIT_DAMAGED);
+    log_exit(EXIT_DAMAGED);
 }
 
 void damage_follow(struct daemon *d, const struct generation_statement *other, const char *reason)
@@ -123,7 +123,7 @@ void damage_follow(struct daemon *d, const struct generation_statement *other, c
     }
     log_warn("daemon", "%s", reason);
     exec_self(d->argv);
-    _exit(EXIT_RESOURCES);
+    log_exit(EXIT_RESOURCES);
 }
 
 /* Uses the program's path, so that the process keeps its name, or the kernel's link if the file was
@@ -133,6 +133,7 @@ void exec_self(char **argv)
     char path[PATH_BYTES];
     /* Opening a large store may take longer than the watchdog waits. manager_serving arms it. */
     (void)notify_send("WATCHDOG_USEC=0\nSTATUS=Restarting");
+    log_flush();
     signals_pass_on();
     ssize_t n = readlink("/proc/self/exe", path, sizeof(path) - 1);
     if (n > 0) {

@@ -146,7 +146,7 @@ static void on_look(struct timer *timer)
     log_info("daemon", "%s is mounted now: starting again", away.mount);
     exec_self(away.d->argv);
     log_error("daemon", "cannot start again; restart the service");
-    exit(EXIT_CONFIG);
+    log_exit(EXIT_CONFIG);
 }
 
 struct neighbours {

@@ -40,7 +40,7 @@ static void looked(struct work *work)
     }
     log_warn("daemon", "the disk accepts writes again: this host restarts");
     exec_self(the_wait.d->argv);
-    _exit(EXIT_DISK);
+    log_exit(EXIT_DISK);
 }
 
 static void due(struct timer *timer)

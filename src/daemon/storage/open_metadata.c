@@ -141,7 +141,7 @@ static void on_fatal(void *arg, int code, const char *reason)
         return;
     }
     log_error("daemon", "this host stops: %s (%s)", reason, err_name(code));
-    _exit(code == TSR_ECORRUPT ? EXIT_DAMAGED : code == TSR_ENOTSUP ? EXIT_VERSION : EXIT_DISK);
+    log_exit(code == TSR_ECORRUPT ? EXIT_DAMAGED : code == TSR_ENOTSUP ? EXIT_VERSION : EXIT_DISK);
 }
 
 /* After the first start of an incarnation, an empty raft/ means damage, because the host may have

@@ -34,7 +34,7 @@ static void restart(struct timer *timer)
     (void)timer;
     exec_self(reset.d->argv);
     log_error("daemon", "cannot start again; restart the service to finish the reset");
-    _exit(EXIT_CONFIG);
+    log_exit(EXIT_CONFIG);
 }
 
 static void restart_soon(void *arg)

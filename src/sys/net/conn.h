@@ -69,7 +69,8 @@ struct conn {
     struct timer timer;
 
     SSL *ssl;
-    struct tls *tls; /* held: its protocol name is used during the handshake */
+    struct tls *tls;         /* held: its protocol name is used during the handshake */
+    unsigned long ssl_error; /* of a failed handshake */
     bool read_wants_write, write_wants_read, handshake_wants_write;
     bool drained; /* the last TLS read emptied the socket */
 
@@ -126,6 +127,8 @@ long conn_io_read(struct conn *c, void *data, size_t size);
 long conn_io_write(struct conn *c, const struct conn_write *req);
 int conn_io_shutdown(struct conn *c);
 int conn_io_handshake(struct conn *c);
+/* Describes the failed handshake of an accepted connection. False: the client did nothing wrong. */
+bool conn_io_handshake_failure(const struct conn *c, int status, char out[ERR_MSG_SIZE]);
 size_t conn_write_size(const struct conn_write *req);
 
 /* net/handshake.c */

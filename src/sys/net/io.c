@@ -319,9 +319,45 @@ int conn_io_handshake(struct conn *c)
         c->handshake_wants_write = false;
         return 0;
     }
+    c->ssl_error = ERR_peek_error();
     int status = tls_status(c, result, &c->handshake_wants_write);
     if (status == TSR_EAGAIN) {
         return status;
     }
     return SSL_get_verify_result(c->ssl) != X509_V_OK ? TSR_EUNAUTHORIZED : status;
+}
+
+static const char *handshake_failure(const struct conn *c, int status)
+{
+    switch (ERR_GET_REASON(c->ssl_error)) {
+    case SSL_R_TLSV1_ALERT_UNKNOWN_CA:
+    case SSL_R_SSLV3_ALERT_BAD_CERTIFICATE:
+    case SSL_R_SSLV3_ALERT_CERTIFICATE_EXPIRED:
+    case SSL_R_SSLV3_ALERT_CERTIFICATE_UNKNOWN:
+    case SSL_R_SSLV3_ALERT_UNSUPPORTED_CERTIFICATE:
+        return "The client refused this host's certificate in the TLS handshake";
+    case SSL_R_HTTP_REQUEST:
+        return "The client used http:// instead of https://";
+    default:
+        break;
+    }
+    if (status == TSR_EPROTO) {
+        return "The TLS handshake failed";
+    }
+    bool saw_certificate = SSL_get_pending_cipher(c->ssl) != NULL;
+    return saw_certificate && status != TSR_ECANCELED && status != TSR_EBUSY
+               ? "The client left the TLS handshake, and may not trust this host's certificate"
+               : NULL;
+}
+
+bool conn_io_handshake_failure(const struct conn *c, int status, char out[ERR_MSG_SIZE])
+{
+    const char *failure = handshake_failure(c, status);
+    if (failure == NULL) {
+        return false;
+    }
+    const char *detail = ERR_reason_error_string(c->ssl_error);
+    (void)snprintf(out, ERR_MSG_SIZE, "%s: %s.", failure,
+                   detail != NULL ? detail : err_text(status));
+    return true;
 }

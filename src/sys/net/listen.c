@@ -39,6 +39,7 @@ struct listener {
     struct moving_listener moving;
     struct conn_places *places; /* NULL: no limit except HANDSHAKES_MAX */
     const char *plain_answer;
+    listener_failure_cb failed;
     struct net_bound bound;
 };
 
@@ -74,6 +75,14 @@ static void answer_plain(const struct listener *l, const struct conn *c)
     (void)send(fd, l->plain_answer, strlen(l->plain_answer), MSG_NOSIGNAL);
 }
 
+static void tell_failure(const struct listener *l, const struct conn *c, int status)
+{
+    char cause[ERR_MSG_SIZE];
+    if (l->failed != NULL && conn_io_handshake_failure(c, status, cause)) {
+        l->failed(l->arg, c->peer_address, cause);
+    }
+}
+
 void listener_handshake_done(struct conn *c, int status)
 {
     struct listener *l = c->listener;
@@ -83,6 +92,7 @@ void listener_handshake_done(struct conn *c, int status)
         log_write(status == TSR_EUNAUTHORIZED ? LOG_INFO : LOG_DEBUG, "net",
                   "handshake failed peer=%s: %s", c->peer_address,
                   status == TSR_EUNAUTHORIZED ? "certificate not trusted" : err_text(status));
+        tell_failure(l, c, status);
         if (status == TSR_ENOTSUP && l->plain_answer != NULL) {
             answer_plain(l, c);
         }
@@ -238,6 +248,11 @@ void listener_set_places(struct listener *l, struct conn_places *places)
 void listener_set_plain_answer(struct listener *l, const char *answer)
 {
     l->plain_answer = answer;
+}
+
+void listener_on_failed_handshake(struct listener *l, listener_failure_cb cb)
+{
+    l->failed = cb;
 }
 
 unsigned listener_port(const struct listener *l)

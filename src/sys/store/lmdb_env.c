@@ -68,7 +68,7 @@ static void on_assert(MDB_env *env, const char *text)
         damage_fn(reason);
     }
     log_error("kv", "this host stops: %s", reason);
-    _exit(STORE_DAMAGED_EXIT);
+    log_exit(STORE_DAMAGED_EXIT);
 }
 
 /* --- opening ---------------------------------------------------------------------------------- */

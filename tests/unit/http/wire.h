@@ -246,6 +246,12 @@ bool conn_is_tls(const struct conn *c)
     return c->tls;
 }
 
+const char *conn_peer_address(const struct conn *c)
+{
+    (void)c;
+    return "192.0.2.7:1234";
+}
+
 const char *conn_local_address(const struct conn *c)
 {
     (void)c;
@@ -276,6 +282,11 @@ void listener_set_places(struct listener *l, struct conn_places *places)
 void listener_set_plain_answer(struct listener *l, const char *answer)
 {
     l->plain_answer = answer;
+}
+
+void listener_on_failed_handshake(struct listener *l, listener_failure_cb cb)
+{
+    (void)l, (void)cb;
 }
 
 unsigned listener_port(const struct listener *l)

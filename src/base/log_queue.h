@@ -1,0 +1,25 @@
+/* Private to base: the thread that writes the log, so that no other thread waits for its disk. */
+#ifndef BASE_LOG_QUEUE_H
+#define BASE_LOG_QUEUE_H
+
+#include <stdbool.h>
+#include <stddef.h>
+
+/* These run on that thread, and may block. */
+struct log_queue_ops {
+    void (*write)(const char *lines, size_t size);
+    void (*lost)(unsigned lines);
+    void (*follow)(const char *path);
+};
+
+int log_queue_start(const struct log_queue_ops *ops);
+/* These two return false if there is no such thread. A line that finds no room is counted as lost.
+ * Only an @urgent one may use the last part of the queue. */
+bool log_queue_push(const char *line, size_t size, bool urgent);
+bool log_queue_follow(const char *path);
+/* Waits until all lines are written, but not for a log that is stuck. */
+void log_queue_flush(void);
+/* Whether the thread has waited for one call for several seconds. */
+bool log_queue_stuck(void);
+
+#endif

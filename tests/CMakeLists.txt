@@ -69,7 +69,7 @@ target_link_options(unit_replica_test_threads PRIVATE
 
 # unit/cli/volume_world.h plays what is outside of `tessera volume`.
 foreach(played http_client_call clouds_find cli_try_checked disk_host_connect disk_host_await_report volume_settings_load
-        records_prepare fs_read_file fs_write_file unlink geteuid time sleep usleep)
+        records_prepare fs_read_file fs_write_file unlink geteuid time sleep usleep nanosleep)
     target_link_options(unit_cli_test_volume_sync PRIVATE "LINKER:--wrap=${played}")
 endforeach()
 

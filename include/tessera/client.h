@@ -1,5 +1,10 @@
-/* One of the two image services. Several threads can call it. It renews its token when that has
- * expired, and repeats requests while the service is busy. */
+/* The client through which the command calls Tessera, Glance and Cinder. A site is one such
+ * service, and several threads can call it, each through its own link. The client adds the token
+ * and the trust, renews a token that has expired, and repeats requests by a policy of
+ * client/retry.h. Calls block.
+ *
+ * Lifetime: site_add_server -> site_open -> site_link_new -> calls -> site_link_free. A site
+ * without @login needs no site_open, and a link without a session connects for each call. */
 #ifndef TESSERA_CLIENT_H
 #define TESSERA_CLIENT_H
 
@@ -9,9 +14,10 @@
 
 #include "tessera/base/err.h"
 #include "tessera/base/json.h"
+#include "tessera/client/retry.h"
 #include "tessera/sys/http_client.h"
 
-enum { SITE_URL = 600, SITE_TOKEN = 8192, SITE_SERVERS = 16 };
+enum { SITE_URL = 600, SITE_TOKEN = 8192, SITE_SERVERS = 16, SITE_HEADERS = 8 };
 
 /* The SHA-256 fingerprints of certificates that are trusted without an authority. */
 struct site_pins {
@@ -38,8 +44,9 @@ struct site {
     const char *socket, *ca_file; /* these go before @cloud */
     const char *header;           /* every request has it; may be NULL */
     bool needs_quorum;            /* site_call fails if a host answers from an old state */
-    uint64_t stall_ms; /* how long site_call bears silence; 0: as long as a call may take */
-    /* Writes a new token to @out. NULL: the service needs none. */
+    uint64_t stall_ms;       /* how long site_call bears silence; 0: as long as a call may take */
+    const char *fixed_token; /* of a caller that logs in itself; may be NULL */
+                             /* Writes a new token to @out. May be NULL. */
     int (*login)(void *arg, char out[SITE_TOKEN], struct err *err);
     void *arg;
     /* private */
@@ -59,7 +66,8 @@ struct site_link {
     struct http_client_session *session;
     size_t server;  /* which of the site's servers is called */
     bool anonymous; /* requests have no token */
-    bool impatient; /* requests are not repeated when the service is busy */
+    enum retry_policy retry;
+    bool impatient; /* suspends @retry */
 };
 struct site_link site_link_new(struct site *site);
 void site_link_free(struct site_link *link);
@@ -71,11 +79,17 @@ void site_link_free(struct site_link *link);
  * NULL) has a message. */
 int site_call(struct site_link *link, const char *method, const char *path, const json_t *body,
               json_t **out, struct err *err);
-/* A call that sends or receives data. @request has everything except the session, URL, token and
- * trust, and at most two headers. @reply is as with http_client_call; free it if the status is not
- * negative. */
-int site_transfer(struct site_link *link, const char *path, struct http_client_request *request,
-                  struct http_client_reply *reply, struct err *err);
+/* The same for a caller that sets the timeouts or the content_type in @request, and reads the reply
+ * itself. The default type is the kind of JSON that the route takes. Otherwise as site_transfer. */
+int site_send_json(struct site_link *link, const char *path,
+                   const struct http_client_request *request, const json_t *body,
+                   struct http_client_reply *reply, struct err *err);
+/* A call that sends or receives data. @request has everything except the session, token and trust,
+ * and at most SITE_HEADERS headers. Its URL counts only if @path is NULL. @reply is as with
+ * http_client_call; free it if the status is not negative. */
+int site_transfer(struct site_link *link, const char *path,
+                  const struct http_client_request *request, struct http_client_reply *reply,
+                  struct err *err);
 /* Gets the message of a refusal, from JSON or from the text of an HTML page, and its code:
  * TSR_EUNAUTHORIZED, TSR_EFORBIDDEN, TSR_EUNAVAILABLE or TSR_EINVAL. */
 void site_refusal(const struct site *site, const struct http_client_reply *reply, struct err *err);

@@ -11,9 +11,7 @@
 #include "tessera/base/need.h"
 #include "tessera/base/reason.h"
 #include "tessera/base/redact.h"
-#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
-#include "tessera/client/login.h"
 
 int cli_fail(int status, const json_t *answer)
 {
@@ -25,29 +23,24 @@ int cli_fail(int status, const json_t *answer)
                   "tesserad than this command: upgrade the host, and restart tesserad there";
     }
     (void)fprintf(stderr, "tessera: %s (HTTP %d)\n", message, status);
-    return status == 503 ? CLI_UNAVAILABLE : status >= 500 ? CLI_FAILED : CLI_REFUSED;
-}
-
-struct http_client_request cli_transport(const struct cli *cli)
-{
-    enum { CONNECT_MS = 8000 };
-    struct http_client_request req = {
-        .unix_socket = cli->socket, .read_size = -1, .connect_timeout_ms = CONNECT_MS};
-    login_transport(cli->cloud, &req);
-    req.ca_file = cli->ca_file != NULL ? cli->ca_file : req.ca_file;
-    return req;
-}
-
-void cli_request(struct cli *cli, struct http_client_request *req, const char **headers,
-                 char *header_memory, size_t header_size)
-{
-    *req = cli_transport(cli);
-    if (cli->token != NULL) {
-        (void)snprintf(header_memory, header_size, "X-Auth-Token: %s", cli->token);
-        headers[0] = header_memory;
-        req->headers = headers;
-        req->header_count = 1;
+    if (status == 503) {
+        return CLI_UNAVAILABLE;
     }
+    return status >= 500 ? CLI_FAILED : CLI_REFUSED;
+}
+
+int cli_transfer(const struct cli *cli, const struct http_client_request *request,
+                 struct http_client_reply *reply, struct err *err)
+{
+    struct site site;
+    struct site_link link = {.site = &site, .session = request->session, .retry = RETRY_NEVER};
+    struct http_client_request r = *request;
+    connect_describe(cli, &site);
+    if (r.connect_timeout_ms == 0) {
+        r.connect_timeout_ms = CLI_CONNECT_MS;
+    }
+    int status = site_transfer(&link, NULL, &r, reply, err);
+    return status < 0 ? status : 0;
 }
 
 char *cli_encode(const char *text)
@@ -93,41 +86,35 @@ void cli_tell_age(struct cli *cli, const struct http_client_reply *reply)
                   text);
 }
 
-int cli_try(struct cli *cli, const char *method, const char *path, const json_t *body, json_t **out)
+int cli_try_with(struct cli *cli, enum retry_policy retry, const char *method, const char *path,
+                 const json_t *body, json_t **out)
 {
-    char url[4096], header[8300];
-    const char *headers[1];
-    struct http_client_request req;
+    struct site site;
+    struct site_link link = {.site = &site, .retry = retry};
+    struct http_client_request request = connect_limits(cli);
     struct http_client_reply reply = {0};
     struct err err = {0};
-    size_t size = 0;
-    char_auto_t *text = body != NULL ? json_text(body, &size) : NULL;
-    (void)snprintf(url, sizeof(url), "%s%s", cli->base, path);
-    cli_request(cli, &req, headers, header, sizeof(header));
-    req.method = method;
-    req.url = url;
-    req.timeout_ms = cli->timeout_ms != 0 ? cli->timeout_ms : CLI_CALL_MS;
-    req.stop = cli->look;
-    req.arg = cli->look_arg;
-    if (text != NULL) {
-        req.body = text;
-        req.body_size = size;
-        req.content_type = "application/json";
-    }
-    int rv = http_client_call(&req, &reply, &err);
-    if (rv != 0) {
+    connect_describe(cli, &site);
+    site_add_server(&site, cli->base);
+    request.method = method;
+    int status = site_send_json(&link, path, &request, body, &reply, &err);
+    if (status < 0) {
         if (out != NULL) {
             *out = json_pack("{s:{s:s}}", "error", "message", err.msg);
         }
-        return rv;
+        return status;
     }
     if (out != NULL) {
         *out = reply.body.size > 0 ? json_parse(reply.body.data, reply.body.size) : NULL;
     }
-    int status = reply.status;
     cli_tell_age(cli, &reply);
     http_client_reply_free(&reply);
     return status;
+}
+
+int cli_try(struct cli *cli, const char *method, const char *path, const json_t *body, json_t **out)
+{
+    return cli_try_with(cli, RETRY_NEVER, method, path, body, out);
 }
 
 /* Why nobody answers on the local socket. */
@@ -150,12 +137,6 @@ const char *cli_trouble(const struct cli *cli, int status, const json_t *answer)
     return message != NULL && message[0] != '\0' ? message : err_text(status);
 }
 
-/* The hosts choose a leader within a second or two. Such a refusal changed nothing. */
-static bool awaits_leader(int status, const json_t *answer)
-{
-    return reason_of_reply(status, answer) == REASON_NO_LEADER;
-}
-
 /* The hosts check their replicas before one of them may stop or leave. The request has waited for a
  * few seconds and changed nothing, and the check goes on. */
 static bool awaits_check(const struct cli *cli, int status, const json_t *answer, unsigned round)
@@ -170,11 +151,11 @@ static bool awaits_check(const struct cli *cli, int status, const json_t *answer
 int cli_try_checked(struct cli *cli, const char *method, const char *path, const json_t *body,
                     json_t **out)
 {
-    int status = cli_try(cli, method, path, body, out);
+    int status = cli_try_with(cli, RETRY_ELECTION, method, path, body, out);
     for (unsigned round = 0; awaits_check(cli, status, *out, round); round++) {
         json_decref(*out);
         *out = NULL;
-        status = cli_try(cli, method, path, body, out);
+        status = cli_try_with(cli, RETRY_ELECTION, method, path, body, out);
     }
     return status;
 }
@@ -182,16 +163,10 @@ int cli_try_checked(struct cli *cli, const char *method, const char *path, const
 int cli_call(struct cli *cli, const char *method, const char *path, const json_t *body,
              json_t **out)
 {
-    enum { PAUSE_MS = 200, ELECTION_MS = 4000 };
+
     json_t *answer = NULL;
     int status = cli_try_checked(cli, method, path, body, &answer);
     int rv = CLI_OK;
-    for (unsigned ms = 0; ms < ELECTION_MS && awaits_leader(status, answer); ms += PAUSE_MS) {
-        (void)usleep(PAUSE_MS * 1000);
-        json_decref(answer);
-        answer = NULL;
-        status = cli_try_checked(cli, method, path, body, &answer);
-    }
     if (status < 0) {
         char url[sizeof(cli->base)];
         (void)fprintf(stderr, "tessera: %s: %s\n",

@@ -11,6 +11,7 @@
 #include "tessera/base/err.h"
 #include "tessera/base/json.h"
 #include "tessera/client/local_socket.h"
+#include "tessera/client/retry.h"
 #include "tessera/sys/http_client.h"
 
 enum { CLI_IMAGE_ID = 40 }; /* room for an image's id */
@@ -65,13 +66,18 @@ int cli_call(struct cli *cli, const char *method, const char *path, const json_t
 /* Same without a word printed: returns the HTTP status, or a negative code. */
 int cli_try(struct cli *cli, const char *method, const char *path, const json_t *body,
             json_t **out);
-/* The same, and it asks again as long as the hosts are checking their replicas for this request. */
+/* The same, and it repeats the request as @retry says. */
+int cli_try_with(struct cli *cli, enum retry_policy retry, const char *method, const char *path,
+                 const json_t *body, json_t **out);
+/* The same, and it waits for an election and while the hosts check their replicas. */
 int cli_try_checked(struct cli *cli, const char *method, const char *path, const json_t *body,
                     json_t **out);
 /* Why nobody answered: after cli_try returned the negative @status with @answer. */
 const char *cli_trouble(const struct cli *cli, int status, const json_t *answer);
-void cli_request(struct cli *cli, struct http_client_request *req, const char **headers,
-                 char *header_memory, size_t header_size);
+/* Sends or receives data at the URL of @request, once, with the token and the trust of @cli. Prints
+ * nothing, and returns as http_client_call. Thread: any. */
+int cli_transfer(const struct cli *cli, const struct http_client_request *request,
+                 struct http_client_reply *reply, struct err *err);
 /* Percent-encoded for a path or query; the caller frees. */
 char *cli_encode(const char *text);
 int cli_fail(int status, const json_t *answer);

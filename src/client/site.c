@@ -8,6 +8,7 @@
 
 #include "tessera/base/assert.h"
 #include "tessera/base/id.h"
+#include "tessera/base/need.h"
 #include "tessera/base/redact.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
@@ -15,14 +16,18 @@
 #include "tessera/client/retry.h"
 
 enum { AGAIN_MAX = 5, CALL_MS = 120000, HEADER_ROOM = SITE_TOKEN + 32 };
-enum { BROKEN_REPEATS = 2, BROKEN_MS = 250, TOLD_MS = 5000 };
+enum { URL_ROOM = 4096, TOLD_MS = 5000 };
 
 bool site_pins_add(struct site_pins *pins, const char *text)
 {
     char digits[65];
     size_t count = 0;
     const char *label = strchr(text, '='); /* openssl prints "sha256 Fingerprint=" first */
-    text = label != NULL ? label + 1 : strncasecmp(text, "sha256:", 7) == 0 ? text + 7 : text;
+    if (label != NULL) {
+        text = label + 1;
+    } else if (strncasecmp(text, "sha256:", 7) == 0) {
+        text += 7;
+    }
     for (; *text != '\0' && count < sizeof(digits); text++) {
         if (*text != ':') {
             digits[count++] = (char)tolower((unsigned char)*text);
@@ -84,7 +89,9 @@ static int renew_token(struct site *s, unsigned login, struct err *err)
 {
     (void)pthread_mutex_lock(&s->lock);
     int rv = s->logins != login ? 0 : s->login(s->arg, s->token, err);
-    s->logins += rv == 0 && s->logins == login;
+    if (rv == 0 && s->logins == login) {
+        s->logins++;
+    }
     (void)pthread_mutex_unlock(&s->lock);
     return rv;
 }
@@ -123,11 +130,14 @@ static int call_once(struct site_link *link, struct http_client_request *request
 {
     struct site *s = link->site;
     char header[HEADER_ROOM];
-    const char *headers[4];
+    const char *headers[SITE_HEADERS + 2];
     size_t count = 0;
-    tsr_assert(request->header_count <= 2);
+    tsr_assert(request->header_count <= SITE_HEADERS);
     if (s->login != NULL && !link->anonymous) {
         *login_out = take_token(s, header);
+        headers[count++] = header;
+    } else if (s->fixed_token != NULL && !link->anonymous) {
+        (void)snprintf(header, sizeof(header), "X-Auth-Token: %s", s->fixed_token);
         headers[count++] = header;
     }
     if (s->header != NULL) {
@@ -162,31 +172,35 @@ static int call_logged_in(struct site_link *link, struct http_client_request *re
     return status;
 }
 
-/* Returns as retry_wait_ms. A body that comes from a function cannot be sent twice, and one that
- * goes to a function cannot be taken back, so their callers must try again. */
-static int64_t wait_after(const struct http_client_request *request, int status,
-                          const struct http_client_reply *reply, unsigned repeated)
+/* A body that comes from a function cannot be sent twice, and one that goes to a function cannot be
+ * taken back. A change that got no answer may have been made. */
+static bool may_repeat(const struct http_client_request *request, int status)
 {
     if (status >= 0) {
-        return request->read_body == NULL ? retry_wait_ms(reply, repeated) : -1;
+        return request->read_body == NULL;
     }
     bool reads = request->method == NULL || strcmp(request->method, "GET") == 0;
-    bool broken = status == TSR_EEOF || status == TSR_EIO;
-    return broken && reads && request->write_body == NULL && repeated < BROKEN_REPEATS ? BROKEN_MS
-                                                                                       : -1;
+    return reads && request->write_body == NULL;
 }
 
-int site_transfer(struct site_link *link, const char *path, struct http_client_request *request,
-                  struct http_client_reply *reply, struct err *err)
+int site_transfer(struct site_link *link, const char *path,
+                  const struct http_client_request *request, struct http_client_reply *reply,
+                  struct err *err)
 {
-    char url[SITE_URL + 1200];
-    (void)snprintf(url, sizeof(url), "%.*s%s", SITE_URL, link->site->servers[link->server].url,
-                   path);
-    request->url = url;
-    int status = call_logged_in(link, request, reply, err);
-    int64_t ms;
-    for (unsigned n = 0; !link->impatient && (ms = wait_after(request, status, reply, n)) >= 0;
-         n++) {
+    char url[URL_ROOM];
+    struct http_client_request r = *request;
+    struct retry retry = retry_begin(link->impatient ? RETRY_NEVER : link->retry);
+    if (path != NULL) {
+        (void)snprintf(url, sizeof(url), "%.*s%s", SITE_URL, link->site->servers[link->server].url,
+                       path);
+        r.url = url;
+    }
+    for (;;) {
+        int status = call_logged_in(link, &r, reply, err);
+        int64_t ms = may_repeat(&r, status) ? retry_next_ms(&retry, status, reply) : -1;
+        if (ms < 0) {
+            return status;
+        }
         if (ms >= TOLD_MS && isatty(STDERR_FILENO) == 1) {
             (void)fprintf(stderr,
                           "\r\033[Ktessera: %s is busy (HTTP %d); waiting for %lld seconds\n",
@@ -194,10 +208,7 @@ int site_transfer(struct site_link *link, const char *path, struct http_client_r
         }
         http_client_reply_free(reply);
         retry_pause(ms);
-        status = call_logged_in(link, request, reply, err);
     }
-    request->url = NULL;
-    return status;
 }
 
 /* Extracts the text of an HTML page, after its heading. */
@@ -224,10 +235,13 @@ static void text_of_page(const char *page, char *out, size_t room)
 /* The command's exit code follows from it. */
 static int code_of(int status)
 {
-    return status == 401           ? TSR_EUNAUTHORIZED
-           : status == 403         ? TSR_EFORBIDDEN
-           : retry_is_busy(status) ? TSR_EUNAVAILABLE
-                                   : TSR_EINVAL;
+    if (status == 401) {
+        return TSR_EUNAUTHORIZED;
+    }
+    if (status == 403) {
+        return TSR_EFORBIDDEN;
+    }
+    return retry_is_busy(status) ? TSR_EUNAVAILABLE : TSR_EINVAL;
 }
 
 void site_refusal(const struct site *site, const struct http_client_reply *reply, struct err *err)
@@ -262,9 +276,22 @@ void site_refusal_at(const struct site_link *link, const char *path,
 
 static const char *type_of(const char *method, const char *path)
 {
-    return strcmp(method, "PATCH") == 0 && str_starts(path, "/v2/images/")
+    return strcmp(method, "PATCH") == 0 && path != NULL && str_starts(path, "/v2/images/")
                ? "application/openstack-images-v2.1-json-patch"
                : "application/json";
+}
+
+int site_send_json(struct site_link *link, const char *path,
+                   const struct http_client_request *request, const json_t *body,
+                   struct http_client_reply *reply, struct err *err)
+{
+    struct http_client_request r = *request;
+    char_auto_t *text = body != NULL ? tsr_need(json_text(body, &r.body_size)) : NULL;
+    r.body = text;
+    if (text != NULL && r.content_type == NULL) {
+        r.content_type = type_of(r.method, path);
+    }
+    return site_transfer(link, path, &r, reply, err);
 }
 
 int site_call(struct site_link *link, const char *method, const char *path, const json_t *body,
@@ -273,17 +300,9 @@ int site_call(struct site_link *link, const char *method, const char *path, cons
     struct http_client_reply reply = {0};
     struct err why = {0};
     char age[64];
-    size_t size = 0;
-    char_auto_t *text = body != NULL ? json_text(body, &size) : NULL;
-    struct http_client_request request = {.method = method,
-                                          .body = text,
-                                          .body_size = size,
-                                          .content_type =
-                                              text != NULL ? type_of(method, path) : NULL,
-                                          .read_size = -1,
-                                          .stall_timeout_ms = link->site->stall_ms,
-                                          .timeout_ms = CALL_MS};
-    int status = site_transfer(link, path, &request, &reply, &why);
+    struct http_client_request request = {
+        .method = method, .stall_timeout_ms = link->site->stall_ms, .timeout_ms = CALL_MS};
+    int status = site_send_json(link, path, &request, body, &reply, &why);
     if (status < 0) {
         (void)err_set(err, status, "%s%s: %s", link->site->name,
                       status == TSR_EUNAUTHORIZED ? "" : " does not answer", why.msg);

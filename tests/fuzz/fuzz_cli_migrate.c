@@ -16,7 +16,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     }
     fuzz_check(!site_pins_add(&pins, text) || size >= 64);
     fuzz_check(buf_append_str(&reply.headers, text) == 0);
-    int64_t ms = retry_wait_ms(&reply, 0);
+    struct retry retry = retry_begin(RETRY_BUSY);
+    int64_t ms = retry_next_ms(&retry, reply.status, &reply);
     fuzz_check(ms == -1 || (ms > 0 && ms <= 300000));
     http_client_reply_free(&reply);
     free(text);

@@ -124,7 +124,7 @@ static int transfer(struct cli *cli, const char *id, struct http_client_request 
     req->url = url;
     req->stop = is_canceled;
     req->arg = p;
-    int rv = http_client_call(req, &reply, &why), status = reply.status;
+    int rv = cli_transfer(cli, req, &reply, &why), status = reply.status;
     json_auto_t *answer = reply.body.size > 0 ? json_parse(reply.body.data, reply.body.size) : NULL;
     const char *message = json_str_or(json_obj(answer, "error"), "message", "it was refused");
     const char *what = p->imports ? "download" : "upload";
@@ -159,7 +159,7 @@ static int give(void *arg, const void *data, size_t size)
 static int import(struct cli *cli, struct pipe *p, const char *id, struct checksum *sum,
                   struct err *err)
 {
-    struct http_client_request req = cli_transport(cli);
+    struct http_client_request req = {0};
     req.write_body = give;
     req.stall_timeout_ms = CLI_CALL_MS + p->rbd->timeout_ms;
     p->sink = tsr_need(sink_open(p->fd, SINK_STREAM, sum));
@@ -237,7 +237,7 @@ static long take(void *arg, void *out, size_t size)
 static int upload(struct cli *cli, struct pipe *p, struct err *err)
 {
     static const char *const headers[] = {"X-Tessera-Ceph: read-back"};
-    struct http_client_request req = cli_transport(cli);
+    struct http_client_request req = {0};
     req.method = "PUT";
     req.headers = headers;
     req.header_count = array_len(headers);

@@ -202,12 +202,11 @@ static void progress(void *arg, int64_t sent, int64_t send_total, int64_t receiv
 
 static int send_whole(struct cli *cli, const char *id, struct source *s)
 {
-    char url[1200], header[8300], size_header[64];
-    const char *headers[2];
-    struct http_client_request req;
+    char url[1200], size_header[64];
+    const char *headers[1];
+    struct http_client_request req = {0};
     struct http_client_reply reply = {0};
     struct err err = {0};
-    cli_request(cli, &req, headers, header, sizeof(header));
     if (s->unpacked != NULL && unpacked_size(s->unpacked) >= 0) { /* so that limits apply at once */
         (void)snprintf(size_header, sizeof(size_header), "X-OpenStack-Image-Size: %lld",
                        (long long)unpacked_size(s->unpacked));
@@ -224,7 +223,7 @@ static int send_whole(struct cli *cli, const char *id, struct source *s)
     req.stop = interrupt_stops;
     req.arg = s;
     meter_start(&s->meter, "sent", 0, cli->quiet);
-    int rv = http_client_call(&req, &reply, &err);
+    int rv = cli_transfer(cli, &req, &reply, &err);
     meter_end(&s->meter);
     if (rv != 0 && interrupt_came()) {
         (void)fputs(CLI_INTERRUPTED, stderr);

@@ -2,7 +2,6 @@
 
 #include <stdlib.h>
 
-#include "cli/login/connect.h"
 #include "tessera/base/buf.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
@@ -24,30 +23,12 @@ void image_patch_add(json_t *changes, const char *op, const char *key, json_t *v
 /* Returns the HTTP status or a negative code, as cli_try. */
 static int try_patch(struct cli *cli, const char *id, const json_t *changes, json_t **answer_out)
 {
-    size_t size = 0;
-    char_auto_t *patch = json_array_size(changes) > 0 ? json_text(changes, &size) : NULL;
-    if (patch == NULL) {
+    char path[300];
+    if (json_array_size(changes) == 0) {
         return 200;
     }
-    char url[1400], header[8300];
-    const char *headers[1];
-    struct http_client_request req;
-    struct http_client_reply reply = {0};
-    struct err err = {0};
-    (void)snprintf(url, sizeof(url), "%s/v2/images/%.255s", cli->base, id);
-    cli_request(cli, &req, headers, header, sizeof(header));
-    req.method = "PATCH";
-    req.url = url;
-    req.timeout_ms = 60000;
-    req.body = patch;
-    req.body_size = size;
-    req.content_type = "application/openstack-images-v2.1-json-patch";
-    int rv = http_client_call(&req, &reply, &err);
-    *answer_out = rv == 0 ? json_parse(reply.body.data, reply.body.size)
-                          : json_pack("{s:{s:s}}", "error", "message", err.msg);
-    int status = rv != 0 ? rv : reply.status;
-    http_client_reply_free(&reply);
-    return status;
+    (void)snprintf(path, sizeof(path), "/v2/images/%.255s", id);
+    return cli_try_with(cli, RETRY_ELECTION, "PATCH", path, changes, answer_out);
 }
 
 int image_patch_call(struct cli *cli, const char *id, const json_t *changes)
@@ -56,8 +37,9 @@ int image_patch_call(struct cli *cli, const char *id, const json_t *changes)
     int status = try_patch(cli, id, changes, &answer);
     if (status < 0) {
         (void)fprintf(stderr, "tessera: %s\n", cli_trouble(cli, status, answer));
+        return CLI_UNAVAILABLE;
     }
-    return status == 200 ? CLI_OK : status < 0 ? CLI_UNAVAILABLE : cli_fail(status, answer);
+    return status == 200 ? CLI_OK : cli_fail(status, answer);
 }
 
 int image_patch_send(struct cli *cli, const char *id, json_t *changes, const char *failure)

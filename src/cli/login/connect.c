@@ -86,10 +86,11 @@ static int choose_cloud(struct cli *cli)
 static int try_login(struct cli *cli, const char *auth_url, json_t **why_out)
 {
     struct err err = {0};
-    struct http_client_request how = cli_transport(cli);
-    how.timeout_ms = cli->timeout_ms != 0 ? cli->timeout_ms : CLI_CALL_MS;
-    how.stop = cli->look;
-    how.arg = cli->look_arg;
+    struct http_client_request how = connect_limits(cli);
+    login_transport(cli->cloud, &how);
+    if (cli->ca_file != NULL) {
+        how.ca_file = cli->ca_file;
+    }
     struct login l = {.cloud = cli->cloud,
                       .token = cli->token,
                       .about = cli->login,
@@ -264,6 +265,24 @@ int cli_connect_image(struct cli *cli)
     return rv;
 }
 
+void connect_describe(const struct cli *cli, struct site *out)
+{
+    *out = (struct site){.name = "Tessera",
+                         .socket = cli->socket,
+                         .ca_file = cli->ca_file,
+                         .cloud = cli->cloud,
+                         .fixed_token = cli->token};
+}
+
+struct http_client_request connect_limits(const struct cli *cli)
+{
+    return (struct http_client_request){.connect_timeout_ms = CLI_CONNECT_MS,
+                                        .timeout_ms =
+                                            cli->timeout_ms != 0 ? cli->timeout_ms : CLI_CALL_MS,
+                                        .stop = cli->look,
+                                        .arg = cli->look_arg};
+}
+
 static int renew_for_site(void *arg, char out[SITE_TOKEN], struct err *err)
 {
     struct cli *cli = arg;
@@ -275,10 +294,10 @@ static int renew_for_site(void *arg, char out[SITE_TOKEN], struct err *err)
 
 int connect_site(struct site *out, struct cli *cli, struct err *err)
 {
-    *out = (struct site){
-        .name = "Tessera", .socket = cli->socket, .ca_file = cli->ca_file, .cloud = cli->cloud};
+    connect_describe(cli, out);
     site_add_server(out, cli->base);
     if (cli->token != NULL) {
+        out->fixed_token = NULL;
         out->login = renew_for_site;
         out->arg = cli;
     }

@@ -5,10 +5,12 @@
 #include "cli/cli.h"
 #include "tessera/client.h"
 
-enum { CLI_CALL_MS = 60000 };
+enum { CLI_CALL_MS = 60000, CLI_CONNECT_MS = 8000 };
 
-/* A request that only says how the host is reached and trusted. */
-struct http_client_request cli_transport(const struct cli *cli);
+/* Fills @out with how the hosts are reached and trusted, and with the present token. */
+void connect_describe(const struct cli *cli, struct site *out);
+/* A request that only says when a call of the command ends. */
+struct http_client_request connect_limits(const struct cli *cli);
 /* cli_connect; calls go to the image endpoint from then on. */
 int cli_connect_image(struct cli *cli);
 /* Writes that endpoint, without a final slash, to @out, which is as large as cli->base. */

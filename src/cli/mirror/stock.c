@@ -10,8 +10,6 @@
 #include "tessera/sys/clock.h"
 #include "tessera/sys/compress.h"
 
-enum { TRIES = 3, TRY_AGAIN_MS = 500 };
-
 /* --- opening -------------------------------------------------------------------------------- */
 
 /* The chunks of an image whose manifest cannot be read are taken from the source. */
@@ -182,8 +180,7 @@ int stock_get(struct stock *s, struct worker *w, const char *image, const struct
         return 0;
     }
     int rv = from_source(s, &w->glance, image, m, n, out, err);
-    for (unsigned tries = 1; tries < TRIES && (rv == TSR_EEOF || rv == TSR_EIO); tries++) {
-        retry_pause((int64_t)tries * TRY_AGAIN_MS);
+    for (struct retry retry = retry_begin(RETRY_BROKEN_DATA); retry_again(&retry, rv);) {
         rv = from_source(s, &w->glance, image, m, n, out, err);
     }
     return rv;

@@ -18,8 +18,7 @@
 
 enum {
     RECOVER_MS = 24 * 3600 * 1000, /* the answer comes when all of the data was read twice */
-    BUSY_S = 15,                   /* the leader aborts the upload of a dead host by then */
-    BUSY_PAUSE_MS = 500,
+
 };
 
 struct survey {
@@ -264,12 +263,7 @@ static int recover_one(struct cli *cli, json_t *orphan)
     json_t *answer = NULL;
     json_auto_t *body = json_pack("{s:O}", "hosts", json_arr(orphan, "hosts"));
     (void)snprintf(path, sizeof(path), "/v1/orphans/%s/recover", json_str(orphan, "manifest"));
-    time_t end = time(NULL) + BUSY_S;
-    int status;
-    while ((status = cli_try(cli, "POST", path, body, &answer)) == 503 && time(NULL) < end) {
-        json_decref(answer);
-        (void)usleep(BUSY_PAUSE_MS * 1000);
-    }
+    int status = cli_try_with(cli, RETRY_ORPHAN, "POST", path, body, &answer);
     if (status == 200) {
         (void)json_object_update(orphan, answer);
     } else {

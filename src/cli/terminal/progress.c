@@ -34,19 +34,10 @@ int64_t progress_bytes_left(struct cli *cli, const char *kind, const char *subje
 
 int progress_look(struct cli *cli, const char *path, json_t **out)
 {
-    static const struct timespec pause = {.tv_nsec = 500 * 1000000};
-    int status = TSR_ETIMEOUT;
-    for (uint64_t end = clock_now_ms() + MINUTE_MS; clock_now_ms() < end;) {
-        status = cli_try(cli, "GET", path, NULL, out);
-        if (status >= 200 && status < 300) {
-            return status;
-        }
+    int status = cli_try_with(cli, RETRY_PROGRESS, "GET", path, NULL, out);
+    if (status < 200 || status >= 300) {
         json_decref(*out);
         *out = NULL;
-        if (status >= 0 && status < 500) {
-            break;
-        }
-        (void)nanosleep(&pause, NULL);
     }
     return status;
 }

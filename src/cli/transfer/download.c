@@ -90,9 +90,9 @@ static void follow(struct download *d, const struct http_client_reply *reply)
 
 static void attempt(struct download *d)
 {
-    char url[SOURCE_URL + 300], token[8300];
-    const char *headers[2 + HTTP_RESUME_HEADERS];
-    struct http_client_request req;
+    char url[SOURCE_URL + 300];
+    const char *headers[1 + HTTP_RESUME_HEADERS];
+    struct http_client_request req = {0};
     struct http_client_reply reply = {0};
     struct err err = {0};
     d->sink = sink_open(d->fd, d->leaves_holes ? d->body.got : SINK_STREAM, &d->sum);
@@ -102,7 +102,6 @@ static void attempt(struct download *d)
     }
     (void)snprintf(url, sizeof(url), "%s/v2/images/%.255s/file",
                    sources_begin(&d->sources, clock_now_ms()), d->id);
-    cli_request(d->cli, &req, headers, token, sizeof(token));
     req.header_count += http_resume_ask(&d->body, headers + req.header_count);
     if (d->sources.now == 0 && d->sources.count > 1 && !d->redirected) {
         headers[req.header_count++] = "X-Tessera-Redirect: yes";
@@ -113,7 +112,7 @@ static void attempt(struct download *d)
     req.write_body = take_data;
     req.stop = is_silent;
     req.arg = d;
-    int rv = http_client_call(&req, &reply, &err);
+    int rv = cli_transfer(d->cli, &req, &reply, &err);
     d->error = sink_close(d->sink);
     http_resume_end(&d->body, rv);
     if (rv == TSR_ECANCELED) {

@@ -102,7 +102,7 @@ static int wait_for_hosts(struct pieces *p)
         if (!stall_look(&p->stall)) {
             return stall_end(&p->stall);
         }
-        pieces_sleep(LOOK_MS);
+        retry_pause(LOOK_MS);
     }
     return CLI_OK;
 }
@@ -132,7 +132,7 @@ int pieces_refused(const struct pieces *p, int status, const json_t *answer)
 static int wait_checked(struct pieces *p, struct meter *meter)
 {
     meter_set(meter, json_int(p->upload, "bytes_checked", 0), p->size);
-    pieces_sleep(p->looks++ < SOON ? LOOK_MS : PAUSE_MS);
+    retry_pause(p->looks++ < SOON ? LOOK_MS : PAUSE_MS);
     return CLI_OK;
 }
 
@@ -365,7 +365,7 @@ int pieces_begin(struct pieces *p)
             stall_fails(&p->stall, STALL_FULL, json_str(json_obj(answer, "error"), "message"));
             rv = wait_for_hosts(p);
         } else if (status == 503 && left > 0) { /* the hosts choose a leader */
-            pieces_sleep(LOOK_MS);
+            retry_pause(LOOK_MS);
         } else {
             rv = interrupt_came() ? CLI_FAILED : pieces_refused(p, status, answer);
         }

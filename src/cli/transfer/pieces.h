@@ -62,7 +62,6 @@ int pieces_ask(struct pieces *p, const char *method, const char *more, const jso
 int pieces_round(struct pieces *p, bool *moved_out, bool *useless_out);
 /* Reports a refusal, and what helps. Returns the exit code. */
 int pieces_refused(const struct pieces *p, int status, const json_t *answer);
-void pieces_sleep(unsigned ms);
 
 /* --- pieces_compare.c: all that return an exit code print the reason for a failure ----------- */
 /* Reports that the file has changed. */

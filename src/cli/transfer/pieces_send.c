@@ -59,12 +59,6 @@ struct sender {
     bool stored, taken_back; /* how the attempt has ended */
 };
 
-void pieces_sleep(unsigned ms)
-{
-    const struct timespec t = {.tv_sec = ms / 1000, .tv_nsec = (long)(ms % 1000) * 1000000};
-    (void)nanosleep(&t, NULL);
-}
-
 /* --- one piece ------------------------------------------------------------------------------ */
 
 static long read_piece(void *arg, void *out, size_t size)
@@ -184,15 +178,14 @@ static bool send_data(struct sender *s, struct http_client_session *session, uin
 {
     struct round *r = s->round;
     bool whole = s->data.bytes == s->end - s->from, understood = true;
-    char url[800], token[8300], piece[48], sum[96], data[PIECE_DATA_HEADER];
-    const char *headers[4];
-    struct http_client_request req;
+    char url[800], piece[48], sum[96], data[PIECE_DATA_HEADER];
+    const char *headers[3];
+    struct http_client_request req = {0};
     struct http_client_reply reply = {0};
     struct err err = {0};
     s->at = s->from;
     s->part = 0;
     s->attempt.bytes = s->data.bytes;
-    cli_request(r->p->cli, &req, headers, token, sizeof(token));
     (void)snprintf(url, sizeof(url), "%s/v1/uploads/%s/pieces", r->hosts[host], r->p->id);
     (void)snprintf(piece, sizeof(piece), "X-Tessera-Piece: %u", number);
     (void)snprintf(sum, sizeof(sum), "X-Tessera-SHA256: %s", s->sha256);
@@ -215,7 +208,7 @@ static bool send_data(struct sender *s, struct http_client_session *session, uin
     s->moved_ms = clock_now_ms();
     req.connect_timeout_ms = CONNECT_MS;
     req.send_timeout_ms = SENT_MS;
-    int rv = http_client_call(&req, &reply, &err);
+    int rv = cli_transfer(r->p->cli, &req, &reply, &err);
     if (rv == 0) {
         s->taken_back = false; /* the reply was faster */
         understood = take_reply(s, &reply, host);
@@ -340,7 +333,7 @@ static void watch(struct round *r, struct sender *senders, struct meter *meter)
             atomic_store(&r->changed, true);
         }
         before = done;
-        pieces_sleep(LOOK_MS);
+        retry_pause(LOOK_MS);
     }
 }
 

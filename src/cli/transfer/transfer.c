@@ -67,7 +67,7 @@ static int run_transfer(struct cli *cli, struct http_client_request *req, const 
     req->progress = show;
     req->stop = interrupt_stops;
     req->arg = t;
-    int rv = http_client_call(req, reply, &err);
+    int rv = cli_transfer(cli, req, reply, &err);
     meter_end(&t->meter);
     if (rv != 0) {
         if (interrupt_came()) {
@@ -90,13 +90,10 @@ static int run_transfer(struct cli *cli, struct http_client_request *req, const 
 
 int cli_receive(struct cli *cli, const char *url, int fd, const char *name, int64_t *size_out)
 {
-    char header[8300];
-    const char *headers[1];
-    struct http_client_request req;
+    struct http_client_request req = {0};
     struct http_client_reply reply = {0};
     struct file_transfer t = {
         .fd = fd, .name = name, .interrupted = "tessera: interrupted, and nothing was kept\n"};
-    cli_request(cli, &req, headers, header, sizeof(header));
     req.write_body = put_piece;
     int rv = run_transfer(cli, &req, url, &t, &reply);
     if (rv == CLI_OK && reply.status != 200) {
@@ -112,12 +109,9 @@ int cli_receive(struct cli *cli, const char *url, int fd, const char *name, int6
 static int send_file(struct cli *cli, const char *method, const char *url, struct file_transfer *t,
                      int64_t size, json_t **answer_out)
 {
-    char header[8300];
-    const char *headers[1];
-    struct http_client_request req;
+    struct http_client_request req = {0};
     struct http_client_reply reply = {0};
     *answer_out = NULL;
-    cli_request(cli, &req, headers, header, sizeof(header));
     req.method = method;
     req.content_type = "application/octet-stream";
     req.read_body = take_piece;

@@ -11,10 +11,7 @@
 #include "cli/volume/connector.h"
 #include "cli/volume/device.h"
 #include "cli/volume/host.h"
-#include "tessera/base/backoff.h"
 #include "tessera/base/str.h"
-
-enum { RESERVE_REPEATS = 5, RESERVE_FIRST_MS = 1000, RESERVE_MAX_MS = 10000 };
 
 int volume_refresh(struct volume_host *h, struct volume *v, struct err *err)
 {
@@ -250,12 +247,11 @@ static int reserve_once(struct volume_host *h, struct volume *v, struct err *err
     return record_save(v, err);
 }
 
-/* The service answers 400 while it still works on an earlier request. */
 static int reserve(struct volume_host *h, struct volume *v, struct err *err)
 {
+    struct retry retry = retry_begin(RETRY_CINDER_RESERVE);
     int rv = reserve_once(h, v, err);
-    for (unsigned n = 0; rv == TSR_EINVAL && n < RESERVE_REPEATS; n++) {
-        (void)sleep((unsigned)backoff_after(n, RESERVE_FIRST_MS, RESERVE_MAX_MS) / 1000);
+    while (retry_again(&retry, rv)) {
         rv = volume_clear(h, v, false, err);
         if (rv == 0) {
             rv = reserve_once(h, v, err);

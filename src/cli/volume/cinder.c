@@ -11,11 +11,12 @@
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
+#include "tessera/client.h"
 #include "tessera/client/clouds.h"
 #include "tessera/sys/clock.h"
 
 enum { MICROVERSION = 54, CONNECT_MS = 8000, READ_MS = 20000, CHANGE_MS = 120000 };
-enum { REPEATS = 2, REPEAT_MS = 400, POLL_FIRST_MS = 100, POLL_MAX_MS = 3000, SETTLE_MS = 180000 };
+enum { POLL_FIRST_MS = 100, POLL_MAX_MS = 3000, SETTLE_MS = 180000 };
 enum { URL_ROOM = 2 * VOLUME_PATH, ITEMS_MAX = 100000 };
 
 bool cinder_status_is(const json_t *object, const char *status)
@@ -30,28 +31,26 @@ const char *cinder_metadata(const json_t *volume, const char *key)
 
 /* --- one request ---------------------------------------------------------------------------- */
 
-/* Returns the HTTP status or a code, and replaces *@answer. */
-static int send_once(struct cinder *c, const char *method, const char *url, const json_t *body,
-                     json_t **answer, struct err *err)
+/* Returns the HTTP status or a code, and replaces *@answer. Only reads are repeated. The next run
+ * finds out what became of a change. */
+static int send_request(struct cinder *c, const char *method, const char *url, const json_t *body,
+                        json_t **answer, struct err *err)
 {
+    static const char *const headers[] = {"Accept: application/json",
+                                          "OpenStack-API-Version: volume 3.54"};
+    bool reads = strcmp(method, "GET") == 0;
+    struct site site = {.name = "Cinder", .cloud = c->cloud, .fixed_token = c->login.token};
+    struct site_link link = {.site = &site, .retry = reads ? RETRY_CINDER_READ : RETRY_NEVER};
     struct http_client_request request = c->how;
     struct http_client_reply reply = {0};
-    buf_auto_t token = {0};
-    (void)buf_printf(&token, "X-Auth-Token: %s", c->login.token);
-    const char *headers[] = {tsr_need(token.data), "Accept: application/json",
-                             "OpenStack-API-Version: volume 3.54"};
-    char_auto_t *text = body != NULL ? tsr_need(json_text(body, &request.body_size)) : NULL;
     request.method = method;
     request.url = url;
     request.headers = headers;
     request.header_count = array_len(headers);
-    request.body = text;
-    request.content_type = text != NULL ? "application/json" : NULL;
-    request.timeout_ms = strcmp(method, "GET") == 0 ? READ_MS : CHANGE_MS;
-    int rv = http_client_call(&request, &reply, err);
+    request.timeout_ms = reads ? READ_MS : CHANGE_MS;
+    int status = site_send_json(&link, NULL, &request, body, &reply, err);
     json_decref(*answer);
     *answer = reply.body.size > 0 ? json_parse(reply.body.data, reply.body.size) : NULL;
-    int status = rv != 0 ? rv : reply.status;
     http_client_reply_free(&reply);
     return status;
 }
@@ -61,19 +60,13 @@ static bool is_unavailable(int status)
     return status < 0 || status == 429 || status >= 502;
 }
 
-/* Only reads are repeated. The next run finds out what became of a change. */
-static int send_patiently(struct cinder *c, const char *method, const char *url, const json_t *body,
+static int send_logged_in(struct cinder *c, const char *method, const char *url, const json_t *body,
                           json_t **answer, struct err *err)
 {
-    int status = send_once(c, method, url, body, answer, err);
-    unsigned repeats = strcmp(method, "GET") == 0 ? REPEATS : 0;
-    for (unsigned n = 0; n < repeats && is_unavailable(status) && status != TSR_ETIMEOUT; n++) {
-        (void)usleep((unsigned)backoff_after(n, REPEAT_MS, POLL_MAX_MS) * 1000);
-        status = send_once(c, method, url, body, answer, err);
-    }
+    int status = send_request(c, method, url, body, answer, err);
     if (status == 401) {
         int rv = login_get_token(&c->login, err);
-        status = rv != 0 ? rv : send_once(c, method, url, body, answer, err);
+        status = rv != 0 ? rv : send_request(c, method, url, body, answer, err);
     }
     return status;
 }
@@ -121,7 +114,7 @@ static int check_version(struct cinder *c, struct err *err)
         return err_set(err, TSR_EINVAL, "its endpoint must end with /v3 or /v3/PROJECT_ID");
     }
     v3[1] = '\0';
-    int status = send_patiently(c, "GET", root, NULL, &answer, err), rv = status < 0 ? status : 0;
+    int status = send_logged_in(c, "GET", root, NULL, &answer, err), rv = status < 0 ? status : 0;
     json_array_foreach(json_arr(answer, "versions"), i, version)
     {
         const char *newest =
@@ -189,7 +182,7 @@ int cinder_call(struct cinder *c, const char *method, json_t *body, json_t **out
     (void)vsnprintf(url + size, sizeof(url) - size, path, args);
     va_end(args);
     if (c->down.code == 0) {
-        int status = send_patiently(c, method, url, body, &answer, &why);
+        int status = send_logged_in(c, method, url, body, &answer, &why);
         rv = status < 0      ? go_down(c, TSR_ECONNECT, why.msg)
              : status >= 300 ? refusal(c, status, answer, &why)
                              : 0;

@@ -9,7 +9,7 @@
 #include "tessera/base/sparse.h"
 #include "tessera/client/retry.h"
 
-enum { PATH_ROOM = 128, BROKEN_REPEATS = 3, BROKEN_PAUSE_MS = 250, STALL_MS = 60000 };
+enum { PATH_ROOM = 128, STALL_MS = 60000 };
 
 /* Explains a @status that brought no data, and frees @reply. @why has the reason of a negative
  * one. */
@@ -140,17 +140,18 @@ static int read_rest(const struct by_manifest *from, struct run *run, struct err
  * one, and gets the reason. */
 static int read_run(const struct by_manifest *from, struct run *run, struct err *err)
 {
-    for (unsigned in_vain = 0;;) {
+    struct retry retry = retry_begin(RETRY_BROKEN_DATA);
+    for (;;) {
         size_t before = run->got;
         int rv = read_rest(from, run, err);
         if (run->got == run->size && rv != TSR_ECORRUPT) {
             return 0;
         }
-        in_vain = run->got > before ? 0 : in_vain + 1;
-        if ((rv != TSR_EEOF && rv != TSR_EIO) || in_vain > BROKEN_REPEATS) {
+        if (run->got > before && (rv == TSR_EEOF || rv == TSR_EIO)) {
+            retry = retry_begin(RETRY_BROKEN_DATA);
+        } else if (!retry_again(&retry, rv)) {
             return rv;
         }
-        retry_pause((int64_t)in_vain * BROKEN_PAUSE_MS);
     }
 }
 

@@ -365,6 +365,13 @@ PLAYED(int, usleep, useconds_t us)
     return 0;
 }
 
+PLAYED(int, nanosleep, const struct timespec *pause, struct timespec *left)
+{
+    (void)pause;
+    (void)left;
+    return 0;
+}
+
 PLAYED(int, unlink, const char *path)
 {
     return acts(fate("unlink")) ? unlinkat(AT_FDCWD, path, 0) : -1;

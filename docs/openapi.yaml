@@ -193,8 +193,8 @@ paths:
                       required: [name, value, file_value, set]
                       properties:
                         name: {type: string}
-                        value: {type: integer}
-                        file_value: {type: integer}
+                        value: {type: [integer, string], description: 'survivor_serves is the text yes or no.'}
+                        file_value: {type: [integer, string]}
                         set: {type: boolean}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}

@@ -40,8 +40,7 @@ struct api_options {
     uint64_t self;
     size_t json_body_max;
     size_t limit_default, limit_max;
-    int64_t stale_reads_max_ms; /* 0 = never serve stale */
-    int64_t stale_rights_max_ms;
+    struct stale_limits stale;
     int64_t cache_serve_rate, cache_grant_ms;
     bool read_local; /* read_consistency = local */
     /* Brings this host into a cluster, and calls @cb on the loop. Only used on the local socket. */

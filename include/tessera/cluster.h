@@ -146,6 +146,16 @@ void cluster_read_order(struct cluster_load *load, uint64_t self, const char *zo
                         size_t count);
 
 /* --- the service ---------------------------------------------------------------------------- */
+/* How long a host without a quorum relies on what it knows. */
+struct stale_limit {
+    int64_t max_ms;
+    bool given; /* an operator has set it, so it also binds the survivor of two hosts */
+};
+struct stale_limits {
+    struct stale_limit reads, rights; /* stale_reads_max and stale_rights_max */
+    bool keystone;                    /* an external Keystone knows the users' present rights */
+};
+
 struct cluster;
 struct lineage;
 struct cluster_options {
@@ -220,6 +230,7 @@ struct cluster_options {
      * without those at their defaults. NULL: not reported. The reference is taken over, here and by
      * cluster_reconfigure. */
     json_t *settings;
+    struct stale_limits stale;
     void (*warn)(void *arg, json_t *warnings); /* NULL, or adds {code, text} to a status */
     void *arg;
 };
@@ -271,8 +282,21 @@ struct cluster_health {
     /* time since a connection of another host ended, or since this host was started */
     uint64_t calm_ms;
     uint64_t applied;
+    bool may_survive; /* it is one of two hosts, and survivor_serves is in force */
+    bool survivor;    /* the other one is silent, and this one knows every revocation */
 };
 void cluster_health(struct cluster *c, struct cluster_health *out);
+
+/* What a host allows when no majority answers it. With a quorum everything works. Any thread. */
+struct stale_access {
+    bool rights; /* it relies on the users, roles and members that it knows */
+    bool logins, public_images, private_images, shared_images;
+    const char *why; /* NULL if all of these work */
+};
+struct stale_access cluster_stale_access(const struct cluster_health *health,
+                                         const struct stale_limits *limits);
+/* Whether the quorum has been missing for longer than an election takes. */
+bool cluster_stale_lasts(const struct cluster_health *health);
 
 /* Operators' calls. @method is for example "status", "host.list", "endpoint.show", "endpoint.move",
  * "host.remove", "token.create" or "transfer". Any thread. Calls that the leader must decide are

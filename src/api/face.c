@@ -53,8 +53,7 @@ void api_reconfigure(struct api *api, const struct api_options *options)
     o->json_body_max = options->json_body_max;
     o->limit_default = options->limit_default;
     o->limit_max = options->limit_max;
-    o->stale_reads_max_ms = options->stale_reads_max_ms;
-    o->stale_rights_max_ms = options->stale_rights_max_ms;
+    o->stale = options->stale;
     o->cache_serve_rate = options->cache_serve_rate;
     o->cache_grant_ms = options->cache_grant_ms;
     o->read_local = options->read_local;

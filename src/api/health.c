@@ -88,7 +88,7 @@ static void readable(struct api_req *r)
         cluster_health(r->o->cluster, &health);
     }
     bool good = health.applied > 0 &&
-                (health.ready || health.stale_ms <= (uint64_t)r->o->stale_reads_max_ms);
+                (health.ready || cluster_stale_access(&health, &r->o->stale).public_images);
     answer(r, good && !draining(r) && !damaged(r) && !behind(r),
            draining(r)  ? "stopping\n"
            : damaged(r) ? "damaged store\n"

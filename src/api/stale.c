@@ -55,14 +55,14 @@ bool api_stale_reads(const struct api_options *o)
 {
     struct cluster_health health;
     cluster_health(o->cluster, &health);
-    return o->stale_reads_max_ms > 0 && health.stale_ms <= (uint64_t)o->stale_reads_max_ms;
+    return o->stale.reads.max_ms > 0 && health.stale_ms <= (uint64_t)o->stale.reads.max_ms;
 }
 
 bool api_stale_caller(const struct api_options *o, struct caller *caller)
 {
     struct cluster_health health;
     cluster_health(o->cluster, &health);
-    if (health.stale_ms <= (uint64_t)o->stale_rights_max_ms && !caller->rights_ended) {
+    if (health.stale_ms <= (uint64_t)o->stale.rights.max_ms && !caller->rights_ended) {
         return false;
     }
     caller->shares_ended = true;

@@ -310,7 +310,12 @@ int config_set(struct config *cfg, const char *name, const char *value, struct e
     if (s == NULL) {
         return err_set(err, TSR_ENOENT, "%.80s: no such setting", name);
     }
-    return set(cfg, s, value, err);
+    int rv = set(cfg, s, value, err);
+    if (rv == 0) {
+        _Static_assert(sizeof(cfg->given) == array_len(table), "one flag for each row");
+        ((bool *)&cfg->given)[s - table] = true;
+    }
+    return rv;
 }
 
 int config_init_defaults(struct config *cfg)

@@ -163,6 +163,7 @@ void cluster_reconfigure(struct cluster *c, const struct cluster_options *option
 {
     c->o.suspect_ms = options->suspect_ms;
     c->o.down_ms = options->down_ms;
+    c->o.stale = options->stale;
     c->o.repair_after_ms = options->repair_after_ms;
     c->o.replicas = options->replicas;
     c->o.write_replicas = options->write_replicas;

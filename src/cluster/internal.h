@@ -219,7 +219,7 @@ struct cluster {
 
     /* for other threads */
     atomic_bool a_cut; /* according to the leader, clients cannot reach this host */
-    atomic_bool a_resting;
+    atomic_bool a_resting, a_may_survive, a_survivor;
     atomic_bool a_removed; /* as watch.removed */
     atomic_bool a_ready, a_behind, a_leader, a_endpoint;
     uint64_t seen_leader; /* the last known leader */

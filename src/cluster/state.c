@@ -7,6 +7,7 @@
 #include "cluster/endpoint/endpoint.h"
 #include "cluster/internal.h"
 #include "cluster/members/hosts.h"
+#include "cluster/members/pair.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/metric.h"
 #include "tessera/base/need.h"
@@ -40,6 +41,7 @@ void state_publish(struct cluster *c)
     metric_set(METRIC_is_leader, c->leader);
     metric_set(METRIC_applied_index, (int64_t)st->applied_index);
     symptoms_publish(c, st);
+    survivor_publish(c);
     if (c->leader) {
         atomic_store(&c->a_cut, reach_cut(c, c->o.self));
     } else if (st->leader == 0) {
@@ -93,6 +95,8 @@ void cluster_health(struct cluster *c, struct cluster_health *out)
     out->endpoint_epoch = atomic_load(&c->a_endpoint_epoch);
     out->endpoint = atomic_load(&c->a_endpoint) && now < atomic_load(&c->a_lease_until_ms) &&
                     endpoint_on(c->o.endpoint);
+    out->may_survive = atomic_load(&c->a_may_survive);
+    out->survivor = atomic_load(&c->a_survivor);
     out->met = contact != 0;
     out->stale_ms = contact != 0               ? (now > contact ? now - contact : 0)
                     : c->o.contact_age_ms != 0 ? c->o.contact_age_ms + now - c->started_ms

@@ -274,9 +274,9 @@ struct err;
     X(read_consistency, CHOICE, "linearizable", 0, 16, "linearizable|local", CLUSTER, LIVE, \
       "linearizable: a read sees every change that was answered before the read began. local: a read sees what this host has applied.") \
     X(stale_reads_max, DURATION, "1d", 0, 3650 * CONFIG_DAY, "time", CLUSTER, LIVE, \
-      "How long a host without a quorum answers reads from its own state, marked as stale. 0: not at all.") \
+      "How long a host without a quorum answers reads from its own state, marked as stale. 0: not at all. With survivor_serves, the survivor of two hosts has this limit only if you set it.") \
     X(stale_rights_max, DURATION, "5min", 0, 3650 * CONFIG_DAY, "time", CLUSTER, LIVE, \
-      "How long a host without a quorum relies on the access rights that it knows. After that it serves public images only. Nobody can log in while there is no quorum.") \
+      "How long a host without a quorum relies on the access rights that it knows. After that it serves public images only. It accepts no logins. With survivor_serves, the survivor of two hosts does accept them, and has this limit only if you set it.") \
     X(verify_reads, CHOICE, "cached", 0, 16, "cached|always", CLUSTER, RESTART, \
       "cached: a chunk that was verified within 24 hours and has not changed since is sent without another check. always: each chunk is checked each time.") \
     X(election_ms, DURATION, "500ms", 50, CONFIG_MINUTE, "time", CLUSTER, RESTART, \
@@ -335,6 +335,12 @@ struct config {
 #define X(name, type, fallback, min, max, unit, scope, reload, help) CONFIG_TYPE_##type name;
     TSR_SETTINGS(X)
 #undef X
+    /* Which settings config_set has set, even if to their default. */
+    struct {
+#define X(name, ...) bool name;
+        TSR_SETTINGS(X)
+#undef X
+    } given;
 };
 
 enum config_type {

@@ -23,6 +23,7 @@ enum ability {
     ABILITY_REQUEUE, /* of empty images: origins.c */
     ABILITY_SOFT_DELETE,
     ABILITY_STREAMS,
+    ABILITY_SURVIVES,       /* it follows survivor_serves: members/survivor.c */
     ABILITY_VERIFIED_DROPS, /* placement/plan_hosts.c */
     ABILITY_OWNER_MESSAGES, /* of import.fail */
     ABILITY_COUNT,

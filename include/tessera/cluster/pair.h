@@ -68,4 +68,9 @@ void pair_fork_apart(struct cluster *c, uint64_t shared);
 struct rollback_split;
 void pair_on_split(void *cluster, const struct rollback_split *split); /* for rollback_watch */
 
+/* The cluster's setting that lets a host in step serve without the other one. */
+#define SURVIVOR_SETTING "survivor_serves"
+/* A host of a later or a separate generation was heard, which may have made changes. */
+void survivor_met_generation(struct cluster *c);
+
 #endif

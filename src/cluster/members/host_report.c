@@ -22,6 +22,7 @@ static const char *const ability_keys[ABILITY_COUNT] = {
     [ABILITY_REQUEUE] = "requeue",
     [ABILITY_SOFT_DELETE] = "soft_delete",
     [ABILITY_STREAMS] = "streams",
+    [ABILITY_SURVIVES] = "survives",
     [ABILITY_VERIFIED_DROPS] = "verified_drops",
 };
 

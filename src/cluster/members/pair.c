@@ -48,6 +48,7 @@ static void note_other(struct pair *p)
     if (report != NULL) {
         int64_t timeout_ms = report->fence_timeout_ms;
         p->other.hands_over = report->able[ABILITY_HANDS_OVER];
+        p->other.survives = report->able[ABILITY_SURVIVES];
         p->other.fences = report->fences;
         p->other.fence_timeout_ms = timeout_ms > 0 ? (uint64_t)timeout_ms : 0;
     }

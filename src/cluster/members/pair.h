@@ -4,6 +4,7 @@
  *   fence.c       when the other host is switched off
  *   fence_hook.c  the program that does it
  *   fence_agent.c what is known of the programs of ClusterLabs
+ *   survivor.c    this host serves while the other one is silent
  *   takeover.c    this host goes on alone */
 #ifndef CLUSTER_MEMBERS_PAIR_H
 #define CLUSTER_MEMBERS_PAIR_H
@@ -15,7 +16,7 @@
 /* What the other host reported last. It is kept while there is no leader to pass reports on. */
 struct pair_other {
     uint64_t raft_id;
-    bool hands_over, fences;
+    bool hands_over, survives, fences;
     uint64_t fence_timeout_ms;
 };
 
@@ -53,7 +54,8 @@ struct pair {
     uint64_t in_step_ms; /* since when this host is in step; 0: it is not */
     struct consensus_read read;
     bool reading, read_counts;
-    bool leaving; /* the process stops, and has given the admin endpoint away */
+    bool met_generation; /* another one, since this host last knew a leader */
+    bool leaving;        /* the process stops, and has given the admin endpoint away */
     /* leader */
     uint64_t transfer_next_ms;
     bool paired;          /* the other host may still believe that there are two voters */
@@ -92,6 +94,13 @@ bool pair_holder_may_stay(struct cluster *c, uint64_t holder);
 /* @op asks to rejoin. True: it is the other host with an older disk, and nobody leads without it.
  * So this host has begun a takeover, and has answered. */
 bool pair_goes_on_without(struct cluster_op *op);
+
+/* survivor.c */
+/* Whether this is one of two hosts, the setting is on, and the other host follows it too. */
+bool survivor_enabled(struct cluster *c);
+/* Whether this host also has no leader, is in step, and has met no other generation. */
+bool survivor_serves(struct cluster *c);
+void survivor_publish(struct cluster *c); /* for cluster_health */
 
 /* fence.c */
 void fence_tick(struct cluster *c);

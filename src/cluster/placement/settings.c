@@ -9,23 +9,39 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/duration.h"
 #include "tessera/base/log.h"
+#include "tessera/base/str.h"
+#include "tessera/cluster/pair.h"
 #include "tessera/meta.h"
 #include "tessera/meta/soft_delete.h"
 #include "tessera/repair/scrubber.h"
 #include "tessera/repair.h"
 
-/* The settings that can be set. All are whole numbers. */
+enum setting_type { SETTING_NUMBER, SETTING_SECONDS, SETTING_SWITCH };
+
 static const struct cluster_setting {
     const char *name;
-    int64_t min, max;
+    enum setting_type type;
+    int64_t min, max, fallback;
+    /* If `lacking` is set, any value but 0 needs this ability of all hosts. */
+    enum ability ability;
+    const char *lacking;
 } settings[] = {
-    {"replicas", 1, REPLICA_HOSTS_MAX},
+    {.name = "replicas", .min = 1, .max = REPLICA_HOSTS_MAX},
     /* how fast a host fetches data to make replicas; 0: no limit */
-    {"repair_mib_per_second", 0, 1 << 20},
+    {.name = "repair_mib_per_second", .max = 1 << 20},
     /* within this time each host reads and verifies everything that it stores */
-    {"scrub_days", 1, 365},
-    /* for so many seconds a deleted image can be undeleted */
-    {SOFT_DELETE_SETTING, 0, SOFT_DELETE_DELAY_MAX_S},
+    {.name = "scrub_days", .min = 1, .max = 365, .fallback = SCRUB_DAYS},
+    /* for so long a deleted image can be undeleted */
+    {.name = SOFT_DELETE_SETTING,
+     .type = SETTING_SECONDS,
+     .max = SOFT_DELETE_DELAY_MAX_S,
+     .ability = ABILITY_SOFT_DELETE,
+     .lacking = "cannot undelete images"},
+    {.name = SURVIVOR_SETTING,
+     .type = SETTING_SWITCH,
+     .max = 1,
+     .ability = ABILITY_SURVIVES,
+     .lacking = "does not serve as the survivor of two hosts"},
 };
 
 static const struct cluster_setting *find(const char *name)
@@ -38,13 +54,24 @@ static const struct cluster_setting *find(const char *name)
     return NULL;
 }
 
-/* What applies if the setting is not set: the settings file of the leader, no limit, or the default
- * of the scrubbers. */
-static json_t *own_value(struct cluster *c, const char *name)
+static json_t *stored_form(const struct cluster_setting *setting, int64_t number)
 {
-    return json_integer(strcmp(name, "replicas") == 0     ? c->o.replicas
-                        : strcmp(name, "scrub_days") == 0 ? SCRUB_DAYS
-                                                          : 0);
+    return setting->type == SETTING_SWITCH ? json_boolean(number) : json_integer(number);
+}
+
+static json_t *shown_form(json_t *stored)
+{
+    if (json_is_boolean(stored)) {
+        return json_string(json_is_true(stored) ? "yes" : "no");
+    }
+    return json_incref(stored);
+}
+
+/* What applies if the setting is not set. Only `replicas` is also in the hosts' files. */
+static json_t *own_value(struct cluster *c, const struct cluster_setting *setting)
+{
+    bool in_file = strcmp(setting->name, "replicas") == 0;
+    return stored_form(setting, in_file ? c->o.replicas : setting->fallback);
 }
 
 static json_t *set_value(struct cluster *c, const char *name)
@@ -88,10 +115,10 @@ void setting_op_list(struct cluster_op *op)
     json_t *list = json_array();
     for (size_t i = 0; i < array_len(settings); i++) {
         const char *name = settings[i].name;
-        json_auto_t *own = own_value(op->c, name), *set = set_value(op->c, name);
-        json_array_append_new(list, json_pack("{s:s,s:O,s:O,s:b}", "name", name, "value",
-                                              set != NULL ? set : own, "file_value", own, "set",
-                                              set != NULL));
+        json_auto_t *own = own_value(op->c, &settings[i]), *set = set_value(op->c, name);
+        json_array_append_new(list, json_pack("{s:s,s:o,s:o,s:b}", "name", name, "value",
+                                              shown_form(set != NULL ? set : own), "file_value",
+                                              shown_form(own), "set", set != NULL));
     }
     op_done(op, 0, json_pack("{s:o}", "settings", list), NULL);
 }
@@ -104,16 +131,66 @@ static void setting_set(struct cluster *c, void *arg, int status, json_t *result
     op_done(arg, status, json_incref(result), err);
 }
 
-/* delete_delay also takes a time with a unit, such as "7d". -1: it is no such number. */
-static int64_t number_of(const char *name, const json_t *value)
+/* These three return -1 for a value of another form. */
+
+static int64_t seconds_of(const char *text)
 {
     int64_t ms = 0;
-    if (strcmp(name, SOFT_DELETE_SETTING) == 0 && json_is_string(value)) {
-        const char *text = json_string_value(value);
-        bool has_unit = text[strspn(text, "0123456789 ")] != '\0';
-        return has_unit && duration_parse(text, &ms) == 0 && ms % 1000 == 0 ? ms / 1000 : -1;
+    bool has_unit = text[strspn(text, "0123456789 ")] != '\0';
+    return has_unit && duration_parse(text, &ms) == 0 && ms % 1000 == 0 ? ms / 1000 : -1;
+}
+
+static int64_t switch_of(const char *text)
+{
+    if (str_ieq(text, "yes") || str_ieq(text, "true") || str_ieq(text, "on")) {
+        return 1;
+    }
+    return str_ieq(text, "no") || str_ieq(text, "false") || str_ieq(text, "off") ? 0 : -1;
+}
+
+static int64_t number_of(const struct cluster_setting *setting, const json_t *value)
+{
+    if (setting->type == SETTING_SECONDS && json_is_string(value)) {
+        return seconds_of(json_string_value(value));
+    }
+    if (setting->type == SETTING_SWITCH && json_is_string(value)) {
+        return switch_of(json_string_value(value));
     }
     return json_is_integer(value) ? json_integer_value(value) : -1;
+}
+
+static void refuse_value(struct cluster_op *op, const struct cluster_setting *setting)
+{
+    const char *name = setting->name;
+    switch (setting->type) {
+    case SETTING_NUMBER:
+        op_fail(op, TSR_EINVAL, "%s must be a whole number from %lld to %lld", name,
+                (long long)setting->min, (long long)setting->max);
+        break;
+    case SETTING_SECONDS:
+        op_fail(op, TSR_EINVAL, "%s must be a time of at most 365 days, such as 12h or 7d", name);
+        break;
+    case SETTING_SWITCH:
+        op_fail(op, TSR_EINVAL, "%s must be yes or no", name);
+        break;
+    }
+}
+
+/* False: @op was refused. */
+static bool check_value(struct cluster_op *op, const struct hosts *hosts,
+                        const struct cluster_setting *setting, int64_t number)
+{
+    if (number < setting->min || number > setting->max) {
+        refuse_value(op, setting);
+        return false;
+    }
+    unsigned least = planner_least(op->c), image_hosts = hosts_with_role(hosts, HOST_IMAGE);
+    if (strcmp(setting->name, "replicas") == 0 && number < least && number < image_hosts) {
+        op_fail(op, TSR_EINVAL, "replicas cannot be less than write_replicas, which is %u", least);
+        return false;
+    }
+    return setting->lacking == NULL || number == 0 ||
+           abilities_check(op, setting->ability, setting->lacking);
 }
 
 /* Args: name, value (null: the hosts' settings files count again). */
@@ -121,31 +198,24 @@ void setting_op_put(struct cluster_op *op)
 {
     const char *name = json_str_or(op->args, "name", "");
     const struct cluster_setting *setting = find(name);
-    json_t *value = json_object_get(op->args, "value");
-    bool reset = value == NULL || json_is_null(value);
-    int64_t number = number_of(name, value);
-    bool delay = strcmp(name, SOFT_DELETE_SETTING) == 0;
     hosts_auto_t *hosts = hosts_read_for(op);
     if (hosts == NULL) {
         return;
     }
-    unsigned least = planner_least(op->c), image_hosts = hosts_with_role(hosts, HOST_IMAGE);
     if (setting == NULL) {
         op_fail(op, TSR_ENOENT,
                 "%.64s cannot be set for the whole cluster: set it in the hosts' files", name);
-    } else if (!reset && delay && (number < setting->min || number > setting->max)) {
-        op_fail(op, TSR_EINVAL, "%s must be a time of at most 365 days, such as 12h or 7d", name);
-    } else if (!reset && (number < setting->min || number > setting->max)) {
-        op_fail(op, TSR_EINVAL, "%s must be a whole number from %lld to %lld", name,
-                (long long)setting->min, (long long)setting->max);
-    } else if (!reset && strcmp(name, "replicas") == 0 && number < least && number < image_hosts) {
-        op_fail(op, TSR_EINVAL, "%s cannot be less than write_replicas, which is %u", name, least);
-    } else if (!delay || number <= 0 ||
-               abilities_check(op, ABILITY_SOFT_DELETE, "cannot undelete images")) {
-        log_info("cluster", "setting of the cluster name=%s value=%lld", name, (long long)number);
-        cluster_submit_for(op,
-                           json_pack("{s:s,s:s,s:o}", "op", "setting.put", "name", name, "value",
-                                     reset ? json_null() : json_integer((json_int_t)number)),
-                           setting_set, op);
+        return;
     }
+    json_t *value = json_object_get(op->args, "value");
+    bool reset = value == NULL || json_is_null(value);
+    int64_t number = number_of(setting, value);
+    if (!reset && !check_value(op, hosts, setting, number)) {
+        return;
+    }
+    log_info("cluster", "setting of the cluster name=%s value=%lld", name, (long long)number);
+    cluster_submit_for(op,
+                       json_pack("{s:s,s:s,s:o}", "op", "setting.put", "name", name, "value",
+                                 reset ? json_null() : stored_form(setting, number)),
+                       setting_set, op);
 }

@@ -70,11 +70,21 @@ static json_t *common_settings(const struct config *cfg)
     return out;
 }
 
+static struct stale_limits stale_limits_of(const struct config *cfg)
+{
+    return (struct stale_limits){
+        .reads = {cfg->stale_reads_max, cfg->given.stale_reads_max},
+        .rights = {cfg->stale_rights_max, cfg->given.stale_rights_max},
+        .keystone = strcmp(cfg->identity, "keystone") == 0,
+    };
+}
+
 void settings_cluster(const struct config *cfg, struct cluster_options *out)
 {
     out->settings = common_settings(cfg);
     out->join_token_life_us = cfg->join_token_life_ms * 1000;
     out->suspect_ms = (uint64_t)cfg->suspect_ms;
+    out->stale = stale_limits_of(cfg);
     out->down_ms = (uint64_t)cfg->down_ms;
     out->repair_after_ms = (uint64_t)cfg->repair_after_ms;
     out->replicas = (unsigned)cfg->replicas;
@@ -141,8 +151,7 @@ void settings_api(const struct config *cfg, struct api_options *out)
     out->json_body_max = (size_t)cfg->json_body_max;
     out->limit_default = (size_t)cfg->limit_param_default;
     out->limit_max = (size_t)cfg->api_limit_max;
-    out->stale_reads_max_ms = cfg->stale_reads_max;
-    out->stale_rights_max_ms = cfg->stale_rights_max;
+    out->stale = stale_limits_of(cfg);
     out->cache_serve_rate = cfg->cache_serve_rate;
     out->cache_grant_ms = cfg->cache_grant_ms;
     out->read_local = strcmp(cfg->read_consistency, "local") == 0;

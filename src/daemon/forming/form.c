@@ -33,6 +33,7 @@
 #include "tessera/base/version.h"
 #include "tessera/chunk/store.h"
 #include "tessera/cluster/authority.h"
+#include "tessera/cluster/pair.h"
 #include "tessera/cluster.h"
 #include "tessera/image/metadef.h"
 #include "tessera/sys/cert.h"
@@ -104,6 +105,45 @@ int form_certificates(struct daemon *d, struct host_files *f, char **ca_key, str
     return rv;
 }
 
+static json_t *init_cluster(const struct host_files *f, const char *name)
+{
+    return json_pack("{s:s,s:s,s:s,s:I}", "op", "cluster.init", "cluster_id", f->me.cluster_id,
+                     "name", name, "chunk_bytes", (json_int_t)f->me.chunk_bytes);
+}
+
+static json_t *add_host(const struct daemon *d, const struct host_files *f)
+{
+    return json_pack("{s:s,s:s,s:s,s:[s],s:s,s:s,s:s,s:s}", "op", "host.add", "name", f->me.name,
+                     "zone", d->cfg.zone, "roles", "image", "api_url", d->addresses.api_url,
+                     "peer_address", d->addresses.peer_address, "raft_address",
+                     d->addresses.raft_address, "version", tsr_version);
+}
+
+static json_t *mark_host_up(const struct host_files *f)
+{
+    return json_pack("{s:s,s:I,s:s}", "op", "host.state", "id", (json_int_t)f->me.host_id, "state",
+                     "up");
+}
+
+static json_t *store_authority(json_t *authority)
+{
+    return json_pack("{s:s,s:s,s:s,s:O,s:s}", "op", "dir.put", "kind", dir_kind_name(DIR_SECRET),
+                     "id", "ca", "value", authority, "if", "absent");
+}
+
+static json_t *grant_endpoint(const struct daemon *d, const struct host_files *f)
+{
+    return json_pack("{s:s,s:I,s:i,s:s,s:s}", "op", "endpoint.grant", "host",
+                     (json_int_t)f->me.host_id, "epoch", 1, "address", d->addresses.api_url,
+                     "reason", "cluster formed");
+}
+
+/* Clusters of earlier releases lack the setting, and so keep their rules. */
+static json_t *let_survivor_serve(void)
+{
+    return json_pack("{s:s,s:s,s:b}", "op", "setting.put", "name", SURVIVOR_SETTING, "value", true);
+}
+
 /* Everything that the first leader puts into the log, as one batch. */
 static int first_commands(struct daemon *d, const struct host_files *f, const char *ca_key,
                           const char *password, const char *cluster_name, json_t **out)
@@ -117,20 +157,9 @@ static int first_commands(struct daemon *d, const struct host_files *f, const ch
     if (rv != 0) {
         return rv;
     }
-    json_auto_t *list = json_pack(
-        "[{s:s,s:s,s:s,s:I},{s:s,s:s,s:s,s:[s],s:s,s:s,s:s,s:s},{s:s,s:I,s:s},{s:s,s:s,s:s,s:O,s:s}"
-        ","
-        "{s:s,s:I,s:I,s:s,s:s}]",
-        "op", "cluster.init", "cluster_id", f->me.cluster_id, "name", cluster_name, "chunk_bytes",
-        (json_int_t)f->me.chunk_bytes, /**/
-        "op", "host.add", "name", f->me.name, "zone", d->cfg.zone, "roles", "image", "api_url",
-        d->addresses.api_url, "peer_address", d->addresses.peer_address, "raft_address",
-        d->addresses.raft_address, "version", tsr_version,                  /**/
-        "op", "host.state", "id", (json_int_t)f->me.host_id, "state", "up", /**/
-        "op", "dir.put", "kind", dir_kind_name(DIR_SECRET), "id", "ca", "value", authority, "if",
-        "absent", /**/
-        "op", "endpoint.grant", "host", (json_int_t)f->me.host_id, "epoch", (json_int_t)1,
-        "address", d->addresses.api_url, "reason", "cluster formed");
+    json_auto_t *list =
+        json_pack("[o,o,o,o,o,o]", init_cluster(f, cluster_name), add_host(d, f), mark_host_up(f),
+                  store_authority(authority), grant_endpoint(d, f), let_survivor_serve());
     if (list == NULL) {
         return TSR_ENOMEM;
     }

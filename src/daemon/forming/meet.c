@@ -230,6 +230,9 @@ static bool hear(struct daemon *d, const json_t *json, bool asked, struct genera
     if (relation == GENERATION_REJOIN && has_own_changes(d, own, &received)) {
         relation = GENERATION_AHEAD;
     }
+    if (d->rejoin == NULL && relation != GENERATION_EARLIER && (received.authentic || asked)) {
+        survivor_met_generation(d->cluster);
+    }
     struct stranger *s = note_stranger(d, &received);
     bool follows =
         relation == GENERATION_REJOIN || (received.authentic && branch_follows(own, &received));

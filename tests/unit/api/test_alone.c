@@ -23,8 +23,8 @@ void cluster_health(struct cluster *c, struct cluster_health *out)
 
 static void options(struct api_options *o)
 {
-    o->stale_reads_max_ms = READS_MS;
-    o->stale_rights_max_ms = RIGHTS_MS;
+    o->stale.reads.max_ms = READS_MS;
+    o->stale.rights.max_ms = RIGHTS_MS;
 }
 
 static void lose_majority(void)

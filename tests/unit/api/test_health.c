@@ -19,7 +19,7 @@ void cluster_health(struct cluster *c, struct cluster_health *out)
 static void options(struct api_options *o)
 {
     o->draining = &draining;
-    o->stale_reads_max_ms = 1000;
+    o->stale.reads.max_ms = 1000;
 }
 
 static int open_host(void **state)

@@ -29,8 +29,8 @@ static void each_setting_that_can_change_is_taken_over(void **state)
     taken(json_body_max);
     taken(limit_default);
     taken(limit_max);
-    taken(stale_reads_max_ms);
-    taken(stale_rights_max_ms);
+    taken(stale.reads.max_ms);
+    taken(stale.rights.max_ms);
     taken(read_local);
     check(now->loop == NULL && now->meta == NULL && now->self == 0); /* these stay */
     api_free(api);

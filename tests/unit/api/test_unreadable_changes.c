@@ -26,7 +26,7 @@ void cluster_health(struct cluster *c, struct cluster_health *out)
 
 static void options(struct api_options *o)
 {
-    o->stale_reads_max_ms = o->stale_rights_max_ms = LONG_MS;
+    o->stale.reads.max_ms = o->stale.rights.max_ms = LONG_MS;
 }
 
 static void lose_majority(void)

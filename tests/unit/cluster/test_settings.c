@@ -104,6 +104,31 @@ static void the_rate_of_repairs_counts_at_once(void **state)
     service_close();
 }
 
-TEST_MAIN(cmocka_unit_test(each_has_its_bounds),
+static int put_survivor(const char *word)
+{
+    ask("setting.put", "{'name':'survivor_serves','value':'%s'}", word);
+    return answered(100);
+}
+
+static void the_survivor_is_switched_on_only_when_all_hosts_are_able(void **state)
+{
+    (void)state;
+    service_open(3, 3);
+    passes(5000);
+    check_str(json_str(setting("survivor_serves"), "value"), "no");
+    check_code(put_survivor("yes"), TSR_ECONFLICT);
+    check_ok(put_survivor("no"));
+    w.hosts[2].told = json_pack("{s:b}", "survives", true);
+    w.hosts[3].told = json_pack("{s:b}", "survives", true);
+    passes(5000);
+    check_ok(put_survivor("yes"));
+    check_str(json_str(setting("survivor_serves"), "value"), "yes");
+    check_code(put_survivor("maybe"), TSR_EINVAL);
+    check_str(last.why, "survivor_serves must be yes or no");
+    service_close();
+}
+
+TEST_MAIN(cmocka_unit_test(the_survivor_is_switched_on_only_when_all_hosts_are_able),
+          cmocka_unit_test(each_has_its_bounds),
           cmocka_unit_test(the_rate_of_repairs_counts_at_once),
           cmocka_unit_test(a_value_that_does_not_count_is_logged_once))

@@ -1,0 +1,38 @@
+/* What a host without a quorum still allows. The API decides by it, and the status reports it. */
+#include "tessera/cluster.h"
+
+/* Hosts elect a new leader within seconds, which is no reason to refuse logins. */
+enum { ELECTION_GRACE_MS = 10000 };
+
+bool cluster_stale_lasts(const struct cluster_health *health)
+{
+    return !health->ready && health->stale_ms > ELECTION_GRACE_MS;
+}
+
+static bool is_within(const struct cluster_health *health, struct stale_limit limit)
+{
+    return (health->survivor && !limit.given) || health->stale_ms <= (uint64_t)limit.max_ms;
+}
+
+struct stale_access cluster_stale_access(const struct cluster_health *health,
+                                         const struct stale_limits *limits)
+{
+    bool reads = limits->reads.max_ms > 0 && is_within(health, limits->reads);
+    bool rights = is_within(health, limits->rights);
+    struct stale_access access = {
+        .rights = rights,
+        .logins = limits->keystone || !cluster_stale_lasts(health) ||
+                  (health->survivor && reads && rights),
+        .public_images = reads,
+        .private_images = reads && (rights || limits->keystone),
+        .shared_images = reads && rights,
+    };
+    if (!reads) {
+        access.why = "this host has had no quorum for longer than stale_reads_max";
+    } else if (!rights) {
+        access.why = "this host has had no quorum for longer than stale_rights_max";
+    } else if (!access.logins) {
+        access.why = "this host has no quorum, and cannot tell whether access was revoked";
+    }
+    return access;
+}

@@ -102,16 +102,22 @@ int cmd_cache_list(struct cli *cli)
     }
     json_auto_t *answer = NULL;
     int rv = cli->argc != 0 ? CLI_USAGE : cli_connect(cli);
-    rv = rv == CLI_OK ? read_caches(cli, image, tag, &answer) : rv;
+    if (rv != CLI_OK) {
+        return rv;
+    }
+    rv = read_caches(cli, image, tag, &answer);
+    if (rv != CLI_OK) {
+        return rv;
+    }
     json_t *caches = json_arr(answer, "caches");
     for (size_t i = json_array_size(caches); zone != NULL && i > 0; i--) {
         if (strcmp(json_str_or(json_array_get(caches, i - 1), "zone", ""), zone) != 0) {
             (void)json_array_remove(caches, i - 1);
         }
     }
-    if (rv == CLI_OK && cli->json) {
+    if (cli->json) {
         print_json(answer);
-    } else if (rv == CLI_OK) {
+    } else {
         print_caches(caches);
     }
     return rv;
@@ -120,11 +126,17 @@ int cmd_cache_list(struct cli *cli)
 int cmd_cache_remove(struct cli *cli)
 {
     int rv = cli->argc != 1 ? CLI_USAGE : cli_connect(cli);
-    rv = rv == CLI_OK ? cache_call(cli, "DELETE", "/v1/caches/", cli->argv[0], NULL) : rv;
-    if (rv == CLI_OK && cli->json) {
+    if (rv != CLI_OK) {
+        return rv;
+    }
+    rv = cache_call(cli, "DELETE", "/v1/caches/", cli->argv[0], NULL);
+    if (rv != CLI_OK) {
+        return rv;
+    }
+    if (cli->json) {
         json_auto_t *done = json_pack("{s:s}", "removed", cli->argv[0]);
         print_json(done);
-    } else if (rv == CLI_OK && !cli->quiet) {
+    } else if (!cli->quiet) {
         (void)printf("Cache %s is removed.\n", cli->argv[0]);
     }
     return rv;

@@ -94,11 +94,17 @@ int cmd_cache_orders(struct cli *cli)
 int cmd_cache_cancel(struct cli *cli)
 {
     int rv = cli->argc != 1 ? CLI_USAGE : cli_connect(cli);
-    rv = rv == CLI_OK ? cache_call(cli, "DELETE", "/v1/cache-orders/", cli->argv[0], NULL) : rv;
-    if (rv == CLI_OK && cli->json) {
+    if (rv != CLI_OK) {
+        return rv;
+    }
+    rv = cache_call(cli, "DELETE", "/v1/cache-orders/", cli->argv[0], NULL);
+    if (rv != CLI_OK) {
+        return rv;
+    }
+    if (cli->json) {
         json_auto_t *done = json_pack("{s:s}", "canceled", cli->argv[0]);
         print_json(done);
-    } else if (rv == CLI_OK && !cli->quiet) {
+    } else if (!cli->quiet) {
         (void)puts("The order is canceled. Caches keep its images until they need the space.");
     }
     return rv;

@@ -134,10 +134,14 @@ int cmd_cache_warm(struct cli *cli)
     if (rv == CLI_OK && cli->argc == 1 && (rv = cli_take_image(cli)) == CLI_OK) {
         (void)json_set_str(request, "image", cli->argv[0]);
     }
-    rv = rv == CLI_OK ? cli_call(cli, "POST", "/v1/cache-orders", request, &order) : rv;
-    if (rv == CLI_OK) {
-        warn_of_private_images(order);
-        rv = wait ? await_caches(cli, &order) : CLI_OK;
+    if (rv != CLI_OK) {
+        return rv;
     }
+    rv = cli_call(cli, "POST", "/v1/cache-orders", request, &order);
+    if (rv != CLI_OK) {
+        return rv;
+    }
+    warn_of_private_images(order);
+    rv = wait ? await_caches(cli, &order) : CLI_OK;
     return rv == CLI_OK ? report(cli, order, wait) : rv;
 }

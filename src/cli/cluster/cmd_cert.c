@@ -192,7 +192,9 @@ static int renew_all(struct cli *cli)
     json_array_foreach(json_arr(all, "hosts"), i, h)
     {
         int one = renew(cli, json_str_or(h, "name", ""));
-        rv = rv == CLI_OK ? one : rv;
+        if (rv == CLI_OK) {
+            rv = one;
+        }
     }
     return rv;
 }
@@ -252,7 +254,10 @@ static int rotate(struct cli *cli, bool finish, bool yes, json_t **change)
             "Clients notice nothing until you finish the change.\n");
     }
     rv = cli_confirm(yes);
-    rv = rv == CLI_OK ? order(cli, finish ? "finish" : "begin") : rv;
+    if (rv != CLI_OK) {
+        return rv;
+    }
+    rv = order(cli, finish ? "finish" : "begin");
     return rv == CLI_OK ? follow(cli, finish ? "issue" : "trust", change) : rv;
 }
 

@@ -23,10 +23,16 @@ int cmd_config_list(struct cli *cli)
     json_t *s;
     size_t i;
     int rv = cli_connect(cli);
-    rv = rv == CLI_OK ? cli_call(cli, "GET", "/v1/settings", NULL, &answer) : rv;
-    if (rv == CLI_OK && cli->json) {
+    if (rv != CLI_OK) {
+        return rv;
+    }
+    rv = cli_call(cli, "GET", "/v1/settings", NULL, &answer);
+    if (rv != CLI_OK) {
+        return rv;
+    }
+    if (cli->json) {
         print_json(json_arr(answer, "settings"));
-    } else if (rv == CLI_OK) {
+    } else {
         struct table *t = table_new(titles, array_len(titles));
         json_array_foreach(json_arr(answer, "settings"), i, s)
         {
@@ -51,17 +57,23 @@ int cmd_config_get(struct cli *cli)
         return CLI_USAGE;
     }
     int rv = cli_connect(cli);
-    rv = rv == CLI_OK ? cli_call(cli, "GET", "/v1/settings", NULL, &answer) : rv;
+    if (rv != CLI_OK) {
+        return rv;
+    }
+    rv = cli_call(cli, "GET", "/v1/settings", NULL, &answer);
+    if (rv != CLI_OK) {
+        return rv;
+    }
     json_array_foreach(json_arr(answer, "settings"), i, s)
     {
         found = strcmp(json_str_or(s, "name", ""), cli->argv[0]) == 0 ? s : found;
     }
-    if (rv == CLI_OK && found == NULL) {
+    if (found == NULL) {
         (void)fprintf(stderr, "tessera: the cluster has no setting %s\n", cli->argv[0]);
         rv = CLI_REFUSED;
-    } else if (rv == CLI_OK && cli->json) {
+    } else if (cli->json) {
         print_json(found);
-    } else if (rv == CLI_OK) {
+    } else {
         char_auto_t *value = value_text(json_object_get(found, "value"));
         (void)puts(value);
     }

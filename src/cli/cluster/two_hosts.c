@@ -90,10 +90,16 @@ static int take_over(struct cli *cli, bool accept_loss)
 {
     json_auto_t *answer = NULL;
     int rv = ask(cli, false, accept_loss, &answer);
-    rv = rv == CLI_OK ? await_generation(cli, json_str_or(answer, "generation", "")) : rv;
-    if (rv == CLI_OK && cli->json) {
+    if (rv != CLI_OK) {
+        return rv;
+    }
+    rv = await_generation(cli, json_str_or(answer, "generation", ""));
+    if (rv != CLI_OK) {
+        return rv;
+    }
+    if (cli->json) {
         print_json(answer);
-    } else if (rv == CLI_OK) {
+    } else {
         (void)printf(
             "This host has taken over and accepts changes. Host %s rejoins automatically%s.\n",
             json_str_or(answer, "host", "?"),
@@ -110,17 +116,23 @@ int two_hosts_takeover(struct cli *cli)
         return CLI_USAGE;
     }
     int rv = cli_connect(cli);
-    rv = rv == CLI_OK ? ask(cli, true, false, &plan) : rv;
-    if (rv == CLI_OK && !cli->json) {
+    if (rv != CLI_OK) {
+        return rv;
+    }
+    rv = ask(cli, true, false, &plan);
+    if (rv != CLI_OK) {
+        return rv;
+    }
+    if (!cli->json) {
         print_plan(plan);
     }
-    if (rv == CLI_OK && !accept_loss && !json_bool(plan, "in_step", false)) {
+    if (!accept_loss && !json_bool(plan, "in_step", false)) {
         (void)fprintf(stderr,
                       "tessera: host %s may have accepted changes alone since the last contact "
                       "(%s): start it, or give them up with --accept-loss\n",
                       json_str_or(plan, "host", "?"), json_str_or(plan, "last_contact", "unknown"));
         rv = CLI_REFUSED;
-    } else if (rv == CLI_OK && !yes && !confirmed(plan)) {
+    } else if (!yes && !confirmed(plan)) {
         rv = CLI_REFUSED;
     }
     return rv == CLI_OK ? take_over(cli, accept_loss) : rv;

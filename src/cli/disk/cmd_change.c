@@ -63,7 +63,10 @@ static int begin(struct change *c, struct cli *cli)
         return CLI_REFUSED;
     }
     int rv = disk_host_connect(cli);
-    rv = rv == CLI_OK ? cli_call(cli, "GET", DISKS, NULL, &c->host) : rv;
+    if (rv != CLI_OK) {
+        return rv;
+    }
+    rv = cli_call(cli, "GET", DISKS, NULL, &c->host);
     return rv == CLI_OK ? take_path(c, cli->argv[0]) : rv;
 }
 
@@ -127,9 +130,12 @@ static int take_disk(struct cli *cli, const char *route, const char *flag)
     struct change c;
     struct stat before;
     int rv = begin(&c, cli);
-    bool given = rv == CLI_OK && !state_is(&c, "hung") && give_to_service(&c, &before);
+    if (rv != CLI_OK) {
+        return end(&c, rv, "");
+    }
+    bool given = !state_is(&c, "hung") && give_to_service(&c, &before);
     cli->timeout_ms = SCAN_MS;
-    rv = rv == CLI_OK ? post(&c, route, flag) : rv;
+    rv = post(&c, route, flag);
     if (given && rv == CLI_REFUSED) {
         (void)disk_owner_give(c.path, before.st_uid, before.st_gid);
     }
@@ -196,8 +202,12 @@ int cmd_disk_drain(struct cli *cli)
     struct change c;
     bool cancel = cli_flag(cli, "--cancel"), wait = !cli_flag(cli, "--no-wait") && !cancel;
     int rv = begin(&c, cli);
-    rv = rv == CLI_OK ? post(&c, DISKS "/drain", cancel ? "cancel" : NULL) : rv;
-    rv = rv == CLI_OK && wait ? await_drained(&c) : rv;
+    if (rv == CLI_OK) {
+        rv = post(&c, DISKS "/drain", cancel ? "cancel" : NULL);
+    }
+    if (rv == CLI_OK && wait) {
+        rv = await_drained(&c);
+    }
     return end(&c, rv,
                cancel ? "is no longer being drained"
                : wait ? "is drained, and can be removed"
@@ -209,7 +219,9 @@ int cmd_disk_remove(struct cli *cli)
     struct change c;
     bool accept = cli_flag(cli, "--accept-data-loss");
     int rv = begin(&c, cli);
-    rv = rv == CLI_OK ? post(&c, DISKS "/remove", accept ? "accept_data_loss" : NULL) : rv;
+    if (rv == CLI_OK) {
+        rv = post(&c, DISKS "/remove", accept ? "accept_data_loss" : NULL);
+    }
     return end(&c, rv, "is removed");
 }
 
@@ -217,6 +229,8 @@ int cmd_disk_refetch(struct cli *cli)
 {
     struct change c;
     int rv = begin(&c, cli);
-    rv = rv == CLI_OK ? post(&c, DISKS "/refetch", NULL) : rv;
+    if (rv == CLI_OK) {
+        rv = post(&c, DISKS "/refetch", NULL);
+    }
     return end(&c, rv, "is no longer waited for: its chunks are being fetched from other hosts");
 }

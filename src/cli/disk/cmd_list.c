@@ -106,12 +106,21 @@ int cmd_disk_list(struct cli *cli)
     json_auto_t *answer = NULL;
     const char *only = cli->argc == 1 ? cli->argv[0] : NULL;
     int rv = cli->argc > 1 ? CLI_USAGE : cli_connect(cli);
-    rv = rv == CLI_OK ? cli_call(cli, "GET", "/v1/hosts", NULL, &answer) : rv;
-    rv = rv == CLI_OK ? check_hosts(json_arr(answer, "hosts"), only) : rv;
+    if (rv != CLI_OK) {
+        return rv;
+    }
+    rv = cli_call(cli, "GET", "/v1/hosts", NULL, &answer);
+    if (rv != CLI_OK) {
+        return rv;
+    }
+    rv = check_hosts(json_arr(answer, "hosts"), only);
+    if (rv != CLI_OK) {
+        return rv;
+    }
     json_auto_t *out = json_pack("{s:o}", "disks", collect(json_arr(answer, "hosts"), only));
-    if (rv == CLI_OK && cli->json) {
+    if (cli->json) {
         print_json(out);
-    } else if (rv == CLI_OK) {
+    } else {
         print_table(json_arr(out, "disks"));
     }
     return rv;

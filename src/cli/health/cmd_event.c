@@ -225,12 +225,21 @@ int cmd_event_list(struct cli *cli)
         return CLI_USAGE;
     }
     rv = cli_connect(cli);
-    rv = rv == CLI_OK && follows ? newest(cli, &after) : rv;
+    if (rv != CLI_OK) {
+        return rv;
+    }
+    rv = follows ? newest(cli, &after) : CLI_OK;
     json_auto_t *list = json_array();
-    rv = rv == CLI_OK ? read_list(&l, list) : rv;
-    if (rv == CLI_OK && cli->json && !follows) {
+    if (rv != CLI_OK) {
+        return rv;
+    }
+    rv = read_list(&l, list);
+    if (rv != CLI_OK) {
+        return rv;
+    }
+    if (cli->json && !follows) {
         print_json(list);
-    } else if (rv == CLI_OK) {
+    } else {
         if (!cli->json) {
             (void)printf("%-19s  %-*s  %s\n", "TIME (UTC)", WHO_WIDTH, "WHO", "WHAT");
         }
@@ -238,5 +247,5 @@ int cmd_event_list(struct cli *cli)
         (void)fflush(stdout);
     }
     int64_t last = json_int(json_array_get(list, json_array_size(list) - 1), "id", 0);
-    return rv == CLI_OK && follows ? follow(&l, last > after ? last : after) : rv;
+    return follows ? follow(&l, last > after ? last : after) : rv;
 }

@@ -94,11 +94,16 @@ int cmd_job_list(struct cli *cli)
         return CLI_USAGE;
     }
     int rv = cli_connect(cli);
-    rv = rv == CLI_OK ? cli_call(cli, "GET", all ? "/v1/jobs?all=true" : "/v1/jobs", NULL, &answer)
-                      : rv;
-    if (rv == CLI_OK && cli->json) {
+    if (rv != CLI_OK) {
+        return rv;
+    }
+    rv = cli_call(cli, "GET", all ? "/v1/jobs?all=true" : "/v1/jobs", NULL, &answer);
+    if (rv != CLI_OK) {
+        return rv;
+    }
+    if (cli->json) {
         print_json(json_arr(answer, "jobs"));
-    } else if (rv == CLI_OK) {
+    } else {
         print_jobs(json_arr(answer, "jobs"));
         print_reasons(json_arr(answer, "jobs"));
     }
@@ -149,10 +154,16 @@ int cmd_job_show(struct cli *cli)
     }
     int rv = cli_connect(cli);
     char_auto_t *path = path_of(cli->argv[0]);
-    rv = rv == CLI_OK ? cli_call(cli, "GET", path, NULL, &job) : rv;
-    if (rv == CLI_OK && cli->json) {
+    if (rv != CLI_OK) {
+        return rv;
+    }
+    rv = cli_call(cli, "GET", path, NULL, &job);
+    if (rv != CLI_OK) {
+        return rv;
+    }
+    if (cli->json) {
         print_json(job);
-    } else if (rv == CLI_OK) {
+    } else {
         print_job(job);
     }
     return rv;
@@ -166,7 +177,9 @@ static int change(struct cli *cli, const char *method, json_t *body)
     }
     int rv = cli_connect(cli);
     char_auto_t *path = path_of(cli->argv[0]);
-    rv = rv == CLI_OK ? cli_call(cli, method, path, body, NULL) : rv;
+    if (rv == CLI_OK) {
+        rv = cli_call(cli, method, path, body, NULL);
+    }
     json_decref(body);
     return rv;
 }

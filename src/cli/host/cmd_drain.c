@@ -236,7 +236,10 @@ static int drain(struct cli *cli, const char *host, bool yes, json_t **last)
             print_meaning(*last);
         }
         rv = cli_confirm(yes);
-        rv = rv == CLI_OK ? host_set_flag(cli, host, "drain", true) : rv;
+        if (rv != CLI_OK) {
+            return rv;
+        }
+        rv = host_set_flag(cli, host, "drain", true);
     }
     return rv == CLI_OK ? follow(cli, host, last) : rv;
 }

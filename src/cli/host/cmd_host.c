@@ -100,12 +100,13 @@ int cmd_host_remove(struct cli *cli)
     if (rv == CLI_OK && !lose && !cli->quiet) {
         warn_of_orphans(cli, cli->argv[0]);
     }
-    rv = rv == CLI_OK
-             ? cli_confirm_loss(yes, lose ? "This removes the host from the cluster permanently. "
-                                            "Images and orphans that "
-                                            "only this host has are lost."
-                                          : "This removes the host from the cluster permanently.")
-             : rv;
+    if (rv != CLI_OK) {
+        return rv;
+    }
+    rv = cli_confirm_loss(yes, lose ? "This removes the host from the cluster permanently. "
+                                      "Images and orphans that "
+                                      "only this host has are lost."
+                                    : "This removes the host from the cluster permanently.");
     if (rv != CLI_OK) {
         return rv;
     }

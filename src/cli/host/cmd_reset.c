@@ -137,7 +137,10 @@ static int reset_running(struct reset *r, const json_t *state)
     }
     int http = cli_try(r->cli, "GET", "/v1/status", NULL, &status);
     int rv = confirm(r, http == 200 ? status : NULL);
-    rv = rv == CLI_OK ? cli_call(r->cli, "POST", "/v1/reset", NULL, &answer) : rv;
+    if (rv != CLI_OK) {
+        return rv;
+    }
+    rv = cli_call(r->cli, "POST", "/v1/reset", NULL, &answer);
     (void)str_copy(r->folder, sizeof(r->folder), json_str_or(answer, "folder", ""));
     return rv == CLI_OK ? wait_until_reset(r) : rv;
 }

@@ -49,7 +49,10 @@ int cmd_host_maintenance(struct cli *cli)
     if (rv == CLI_OK && on && wait) {
         rv = move_endpoint_away(cli, cli->argv[0]);
     }
-    rv = rv == CLI_OK ? host_set_flag(cli, cli->argv[0], "maintenance", on) : rv;
+    if (rv != CLI_OK) {
+        return rv;
+    }
+    rv = host_set_flag(cli, cli->argv[0], "maintenance", on);
     if (rv == CLI_OK && on && !cli->quiet) {
         warn_of_cost(cli, cli->argv[0]);
     }

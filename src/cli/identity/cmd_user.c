@@ -214,13 +214,20 @@ int cmd_user_create(struct cli *cli)
     }
     char_auto_t *password = directory_password(file);
     int rv = password != NULL ? directory_open(&d, cli, domain) : CLI_FAILED;
-    rv = rv == CLI_OK && g.project != NULL ? find_grant(&d, &g) : rv;
-    if (rv == CLI_OK) {
-        json_t *fields = json_pack("{s:s,s:s,s:s*}", "name", cli->argv[0], "password", password,
-                                   "default_project_id", g.project != NULL ? g.project_id : NULL);
-        rv = directory_create(&d, "user", fields, &user);
+    if (rv != CLI_OK) {
+        return rv;
     }
-    rv = rv == CLI_OK && g.project != NULL ? grant_or_remove(cli, &g, user) : rv;
+    rv = g.project != NULL ? find_grant(&d, &g) : CLI_OK;
+    if (rv != CLI_OK) {
+        return rv;
+    }
+    json_t *fields = json_pack("{s:s,s:s,s:s*}", "name", cli->argv[0], "password", password,
+                               "default_project_id", g.project != NULL ? g.project_id : NULL);
+    rv = directory_create(&d, "user", fields, &user);
+    if (rv != CLI_OK) {
+        return rv;
+    }
+    rv = g.project != NULL ? grant_or_remove(cli, &g, user) : CLI_OK;
     if (rv == CLI_OK) {
         print_created(cli, user, &g, file == NULL ? password : NULL);
     }

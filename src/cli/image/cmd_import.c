@@ -190,7 +190,10 @@ static int send_data(struct cli *cli, const char *id, const struct import_source
                               from->new_id ? CLI_INTERRUPTED : "tessera: interrupted\n");
     }
     (void)snprintf(path, sizeof(path), "/v2/images/%.255s", id);
-    rv = rv == CLI_OK ? cli_call(cli, "GET", path, NULL, &answer) : rv;
+    if (rv != CLI_OK) {
+        return rv;
+    }
+    rv = cli_call(cli, "GET", path, NULL, &answer);
     if (rv == CLI_OK && !has_data_of(answer, from->record)) {
         (void)fprintf(stderr, "tessera: image %s does not have the exported data\n", id);
         rv = CLI_FAILED;
@@ -262,7 +265,10 @@ static int renew(struct cli *cli, const json_t *image, const json_t *body)
     {
         char_auto_t *project = cli_encode(json_str_or(member, "member_id", ""));
         (void)snprintf(path, sizeof(path), "/v2/images/%.64s/members/%.600s", id, project);
-        rv = rv == CLI_OK ? cli_call(cli, "DELETE", path, NULL, NULL) : rv;
+        if (rv != CLI_OK) {
+            return rv;
+        }
+        rv = cli_call(cli, "DELETE", path, NULL, NULL);
     }
     return rv;
 }
@@ -411,14 +417,15 @@ static int import_image(struct cli *cli, struct import_source *from)
     }
     const char *id = json_str_or(image, "id", "");
     rv = metadata_has_data(image) ? CLI_OK : fill(cli, id, from);
-    rv = rv == CLI_OK ? deactivate(cli, id, from->record) : rv;
     if (rv == CLI_OK) {
-        (void)printf("%s\n", id);
-        rv = complete(cli, id, from->record);
-    } else {
-        leave(cli, id, from);
+        rv = deactivate(cli, id, from->record);
     }
-    return rv;
+    if (rv != CLI_OK) {
+        leave(cli, id, from);
+        return rv;
+    }
+    (void)printf("%s\n", id);
+    return complete(cli, id, from->record);
 }
 
 int cmd_image_import(struct cli *cli)
@@ -433,7 +440,9 @@ int cmd_image_import(struct cli *cli)
     bool whole = exported_open(&files, cli->argv[0]) && exported_check(&files, cli->quiet);
     from.record = files.record;
     int rv = whole ? cli_connect(cli) : CLI_FAILED;
-    rv = rv == CLI_OK ? import_image(cli, &from) : rv;
+    if (rv == CLI_OK) {
+        rv = import_image(cli, &from);
+    }
     exported_close(&files);
     return rv;
 }

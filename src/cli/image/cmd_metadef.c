@@ -102,7 +102,9 @@ static int load_directory(struct load *l, const char *directory)
     for (int n = 0; n < count; n++) {
         char path[PATH_MAX_BYTES];
         (void)snprintf(path, sizeof(path), "%s/%s", directory, entries[n]->d_name);
-        rv = rv == CLI_OK ? load_file(l, path) : rv;
+        if (rv == CLI_OK) {
+            rv = load_file(l, path);
+        }
         free(entries[n]);
     }
     free(entries);

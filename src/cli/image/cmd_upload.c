@@ -346,7 +346,10 @@ static int upload_pieces(struct pieces *p, const json_t *body, bool known)
         (void)fprintf(stderr, "tessera: resuming the upload of image %s\n", p->image);
     }
     int rv = known ? CLI_OK : begin_pieces(p, body);
-    rv = rv == CLI_OK ? pieces_send(p, &useless) : rv;
+    if (rv != CLI_OK) {
+        return rv;
+    }
+    rv = pieces_send(p, &useless);
     if (useless) {
         cli_discard_image(p->cli, p->image);
     }
@@ -526,10 +529,44 @@ static int check_sum(const struct cli *cli, struct source *s)
     return CLI_OK;
 }
 
+static int upload_source(struct cli *cli, const struct upload_options *o, struct source *s,
+                         const char *name, json_t *fields, char id[CLI_IMAGE_ID])
+{
+    json_auto_t *body = NULL;
+    int rv = check_sum(cli, s);
+    if (rv != CLI_OK) {
+        return rv;
+    }
+    rv = describe(s, name, o->format, o->container != NULL ? o->container : "bare", &body);
+    if (rv != CLI_OK) {
+        return rv;
+    }
+    rv = cli_connect_image(cli);
+    if (rv != CLI_OK) {
+        return rv;
+    }
+    rv = fields_resolve(cli, fields);
+    if (rv != CLI_OK) {
+        return rv;
+    }
+    (void)json_object_update(body, fields);
+    rv = upload(cli, body, s, id, CLI_IMAGE_ID);
+    if (rv != CLI_OK) {
+        return rv;
+    }
+    rv = correct_format(cli, id, s);
+    if (rv == CLI_OK && s->unpacked != NULL) {
+        rv = unpacked_add_hardware(cli, s->unpacked, body, id);
+    }
+    if (rv == CLI_OK && !s->warned) {
+        verdict_print(s, id); /* before the id, as scripts take the last line for it */
+    }
+    return rv;
+}
+
 static int upload_file(struct cli *cli, const struct upload_options *o, struct source *s,
                        json_t *fields, char id[CLI_IMAGE_ID])
 {
-    json_auto_t *body = NULL;
     bool nameless = user_file_is_standard(o->source) && o->name != NULL;
     if (vendor_sum_look_up(&s->sum, nameless ? o->name : o->source) != CLI_OK ||
         !source_open(s, o->source)) {
@@ -544,20 +581,7 @@ static int upload_file(struct cli *cli, const struct upload_options *o, struct s
     if (o->unpack) {
         unpack_begin(s);
     }
-    const char *container = o->container != NULL ? o->container : "bare";
-    int rv = check_sum(cli, s);
-    rv = rv == CLI_OK ? describe(s, name, o->format, container, &body) : rv;
-    rv = rv == CLI_OK ? cli_connect_image(cli) : rv;
-    rv = rv == CLI_OK ? fields_resolve(cli, fields) : rv;
-    (void)json_object_update(body, fields);
-    rv = rv == CLI_OK ? upload(cli, body, s, id, CLI_IMAGE_ID) : rv;
-    rv = rv == CLI_OK ? correct_format(cli, id, s) : rv;
-    if (rv == CLI_OK && s->unpacked != NULL) {
-        rv = unpacked_add_hardware(cli, s->unpacked, body, id);
-    }
-    if (rv == CLI_OK && !s->warned) {
-        verdict_print(s, id); /* before the id, as scripts take the last line for it */
-    }
+    int rv = upload_source(cli, o, s, name, fields, id);
     inspect_free(s->inspect);
     inspect_free(s->probe);
     unpacked_free(s->unpacked);

@@ -119,7 +119,10 @@ static int read_task(struct cli *cli, const char *id, json_t **task_out)
     (void)snprintf(path, sizeof(path), "/v2/images/%s/tasks", id);
     int status = progress_look(cli, path, &answer);
     int rv = status == 401 ? connect_login_again(cli) : CLI_OK;
-    rv = rv == CLI_OK && status != 200 ? cli_call(cli, "GET", path, NULL, &answer) : rv;
+    if (rv != CLI_OK) {
+        return rv;
+    }
+    rv = status != 200 ? cli_call(cli, "GET", path, NULL, &answer) : CLI_OK;
     *task_out = json_incref(json_array_get(json_arr(answer, "tasks"), 0));
     if (rv == CLI_OK && *task_out == NULL && !cli->stale) {
         (void)fputs("tessera: the service shows no task for the import\n", stderr);

@@ -247,7 +247,10 @@ int cli_connect(struct cli *cli)
         return CLI_OK;
     }
     int rv = cli->cloud != NULL ? CLI_OK : choose_cloud(cli);
-    rv = rv == CLI_OK ? log_in(cli, json_str_or(cli->cloud, "auth_url", "")) : rv;
+    if (rv != CLI_OK) {
+        return rv;
+    }
+    rv = log_in(cli, json_str_or(cli->cloud, "auth_url", ""));
     return rv == CLI_OK ? choose_endpoint(cli) : rv;
 }
 

@@ -62,7 +62,10 @@ int cmd_image_locate(struct cli *cli)
         return CLI_USAGE;
     }
     int rv = cli_connect(cli);
-    rv = rv == CLI_OK ? cli_take_image(cli) : rv;
+    if (rv != CLI_OK) {
+        return rv;
+    }
+    rv = cli_take_image(cli);
     if (rv != CLI_OK) {
         return rv;
     }
@@ -124,7 +127,10 @@ int cmd_image_set_replicas(struct cli *cli)
         return CLI_USAGE;
     }
     int rv = cli_connect(cli);
-    rv = rv == CLI_OK ? cli_take_image(cli) : rv;
+    if (rv != CLI_OK) {
+        return rv;
+    }
+    rv = cli_take_image(cli);
     if (rv != CLI_OK) {
         return rv;
     }
@@ -211,13 +217,19 @@ int cmd_replica_list(struct cli *cli)
         return CLI_USAGE;
     }
     int rv = cli_connect(cli);
+    if (rv != CLI_OK) {
+        return rv;
+    }
     bool first = true;
     do {
         char_auto_t *path = list_path(host, missing, marker);
         json_decref(page);
         page = NULL;
-        rv = rv == CLI_OK ? cli_call(cli, "GET", path, NULL, &page) : rv;
-        if (rv == CLI_OK && !cli->json && first) {
+        rv = cli_call(cli, "GET", path, NULL, &page);
+        if (rv != CLI_OK) {
+            return rv;
+        }
+        if (!cli->json && first) {
             (void)printf("%-*s  %-*s  %*s  %s\n", ID_WIDTH, "IMAGE", NAME_WIDTH, "NAME",
                          SIZE_COLUMNS, "SIZE", "HOSTS");
         }
@@ -231,8 +243,8 @@ int cmd_replica_list(struct cli *cli)
             }
         }
         (void)snprintf(marker, sizeof(marker), "%s", json_str_or(page, "next", ""));
-    } while (rv == CLI_OK && marker[0] != '\0');
-    if (rv == CLI_OK && cli->json) {
+    } while (marker[0] != '\0');
+    if (cli->json) {
         print_json(all);
     }
     return rv;

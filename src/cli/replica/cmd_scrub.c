@@ -56,7 +56,10 @@ int cmd_scrub_start(struct cli *cli)
         return CLI_USAGE;
     }
     int rv = cli_connect(cli);
-    rv = rv == CLI_OK ? cli_call(cli, "POST", "/v1/scrub", NULL, NULL) : rv;
+    if (rv != CLI_OK) {
+        return rv;
+    }
+    rv = cli_call(cli, "POST", "/v1/scrub", NULL, NULL);
     if (rv == CLI_OK && !cli->quiet && !cli->json) {
         tell_who_scrubs(cli);
     }

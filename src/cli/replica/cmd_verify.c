@@ -450,7 +450,9 @@ static int verify_all(struct cli *cli, struct verify *v)
     int rv = each_image(cli, add_size, v);
     v->after = after;
     interrupt_catch();
-    rv = rv == CLI_OK ? each_image(cli, verify_image, v) : rv;
+    if (rv == CLI_OK) {
+        rv = each_image(cli, verify_image, v);
+    }
     if (rv == CLI_OK && v->after != NULL) {
         (void)fprintf(stderr, "tessera: there is no image %s to continue after\n", after);
         return CLI_REFUSED;
@@ -482,7 +484,10 @@ static int verify_some(struct cli *cli, struct verify *v)
     }
     json_array_foreach(images, i, image)
     {
-        rv = rv == CLI_OK ? verify_image(cli, image, v) : rv;
+        if (rv != CLI_OK) {
+            return rv;
+        }
+        rv = verify_image(cli, image, v);
     }
     return rv;
 }
@@ -516,15 +521,15 @@ int cmd_image_verify(struct cli *cli)
         return CLI_USAGE;
     }
     int rv = cli_connect(cli);
+    if (rv != CLI_OK) {
+        return rv;
+    }
     v.found = json_array();
     v.missing = json_array();
     v.whole = json_object();
     v.unavailable = json_object();
     v.job = new_job(all);
-    if (rv == CLI_OK && all) {
-        rv = verify_all(cli, &v);
-    }
-    rv = rv == CLI_OK && !all ? verify_some(cli, &v) : rv;
+    rv = all ? verify_all(cli, &v) : verify_some(cli, &v);
     bool canceled = is_canceled(&v), some = canceled && v.images > 0; /* tell what was found */
     if (canceled) {
         (void)fputs("tessera: the verification ended early, as it was canceled\n", stderr);

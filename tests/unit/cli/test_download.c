@@ -1,4 +1,4 @@
-/* Downloads and checked uploads, against a host that gives each connection the next of its
+/* Downloads, checked uploads and patches, against a host that gives each connection the next of its
  * replies. */
 #include <fcntl.h>
 #include <pthread.h>
@@ -6,6 +6,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "cli/image/image_patch.h"
 #include "cli/transfer/download.h"
 #include "cli/transfer/transfer.h"
 #include "tessera/base/str.h"
@@ -154,6 +155,20 @@ static void a_file_that_has_changed_is_never_sent_whole(void **state)
     json_decref(image);
 }
 
-TEST_MAIN(cmocka_unit_test(the_part_ends_as_the_image_or_is_not_called_whole),
+static void a_patch_waits_for_an_election(void **state)
+{
+    static const char no_leader[] = REFUSAL("503") "{\"error\":{\"reason\":\"no_leader\"}}";
+    json_auto_t *changes = json_array();
+    (void)state;
+    image_patch_add(changes, "remove", "color", NULL);
+    host_start((const char *[]){no_leader, "HTTP/1.1 200 OK\r\n\r\n{}", NULL}, "");
+    check_int(cli_connect(&host.cli), CLI_OK);
+    check_int(image_patch_call(&host.cli, "id", changes), CLI_OK);
+    host_stop();
+    check(strstr(host.asked[1], "application/openstack-images-v2.1-json-patch") != NULL);
+}
+
+TEST_MAIN(cmocka_unit_test(a_patch_waits_for_an_election),
+          cmocka_unit_test(the_part_ends_as_the_image_or_is_not_called_whole),
           cmocka_unit_test(a_stream_gets_every_byte_once),
           cmocka_unit_test(a_file_that_has_changed_is_never_sent_whole))

@@ -5,13 +5,15 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "tessera/base/assert.h"
+
 #define BLANKS " \t\r\n"
 #define DIGITS "0123456789"
 #define LETTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
 
 /* Texts name URLs like "https://HOST:PORT," too. A longer "port" is a password that was cut off
  * before its "@". */
-enum { PLACEHOLDER_MAX = 12, STARS = 3, SECRET_PART = 4 };
+enum { PLACEHOLDER_MAX = 12, TICKET_MIN = 40, STARS = 3, SECRET_PART = 4 };
 
 /* Returns where the port of "host:port" begins, if it is not a number. Otherwise NULL. */
 static const char *bad_port(const char *authority, size_t size)
@@ -22,17 +24,58 @@ static const char *bad_port(const char *authority, size_t size)
     return colon != NULL && colon + 1 + strspn(colon + 1, DIGITS) < end ? colon + 1 : NULL;
 }
 
-/* Hides the secrets of links to images, from which users may import. */
+/* Whether a server reads the segment of a path at @at as @word. */
+static bool segment_is(const char *at, const char *word)
+{
+    for (; *word != '\0'; word++, at++) {
+        long c = (unsigned char)*at;
+        if (c == '%' && isxdigit((unsigned char)at[1]) && isxdigit((unsigned char)at[2])) {
+            c = strtol((const char[]){at[1], at[2], '\0'}, NULL, 16);
+            at += 2;
+        }
+        if (c != *word) {
+            return false;
+        }
+    }
+    return *at == '/';
+}
+
+/* The routes below /v1 whose next segment grants access: links, and the web page's download
+ * tickets. A shorter segment is a placeholder, or belongs to another server. */
+static const struct secret_route {
+    const char *name, *alphabet;
+    size_t size_min;
+} secret_routes[] = {
+    {"links", DIGITS "abcdefABCDEF%", PLACEHOLDER_MAX + 1},
+    {"downloads", DIGITS LETTERS "-_%", TICKET_MIN},
+};
+
+static const struct secret_route *secret_route_at(const char *segment)
+{
+    for (size_t i = 0; i < array_len(secret_routes); i++) {
+        if (segment_is(segment, secret_routes[i].name)) {
+            return &secret_routes[i];
+        }
+    }
+    return NULL;
+}
+
+/* Hides the secrets of these routes, because users may import from them. */
 static bool redact_links(char *text)
 {
-    static const char path[] = "/v1/links/";
-    bool changed = false;
-    for (char *at = strstr(text, path); at != NULL; at = strstr(at, path)) {
-        at += strlen(path);
-        size_t size = strspn(at, DIGITS "abcdef");
-        if (size > PLACEHOLDER_MAX) {
-            memset(at, '*', size);
+    const struct secret_route *route = NULL;
+    bool changed = false, v1 = false;
+    for (char *at = text; (at = strpbrk(at, "/" BLANKS)) != NULL;) {
+        if (*at++ != '/') {
+            v1 = false;
+            route = NULL;
+        } else if (route == NULL) {
+            route = v1 ? secret_route_at(at) : NULL;
+            v1 = v1 || segment_is(at, "v1");
+        } else if (strspn(at, route->alphabet) >= route->size_min) {
+            memset(at, '*', strspn(at, route->alphabet));
             changed = true;
+            route = NULL;
         }
     }
     return changed;
@@ -101,22 +144,6 @@ bool redact_text(char *text)
     return redact_links(text) || changed;
 }
 
-/* Whether a server reads the segment of a path at @at as @word. */
-static bool segment_is(const char *at, const char *word)
-{
-    for (; *word != '\0'; word++, at++) {
-        long c = (unsigned char)*at;
-        if (c == '%' && isxdigit((unsigned char)at[1]) && isxdigit((unsigned char)at[2])) {
-            c = strtol((const char[]){at[1], at[2], '\0'}, NULL, 16);
-            at += 2;
-        }
-        if (c != *word) {
-            return false;
-        }
-    }
-    return *at == '/';
-}
-
 /* Hides queries, fragments, and what follows the paths of links and of download tickets. */
 static bool redact_tails(char *text)
 {
@@ -133,7 +160,7 @@ static bool redact_tails(char *text)
             out += stars;
             in += size;
         } else if (c == '/') {
-            secret_follows = v1 && (segment_is(in, "links") || segment_is(in, "downloads"));
+            secret_follows = v1 && secret_route_at(in) != NULL;
             v1 = v1 || segment_is(in, "v1");
         } else if (strchr(BLANKS, c) != NULL) {
             v1 = secret_follows = false;

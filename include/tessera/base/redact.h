@@ -1,5 +1,6 @@
 /* Replaces the user name and password of URLs with stars. The name is hidden too, because some
- * servers take a token in its place, and so is the secret of a link to an image. Thread: any. */
+ * servers take a token in its place, and so are the secrets of links and of download tickets.
+ * Thread: any. */
 #ifndef TESSERA_BASE_REDACT_H
 #define TESSERA_BASE_REDACT_H
 
@@ -25,8 +26,7 @@ void redact_secret(char *text, const char *secret, size_t size);
 json_t *redact_json(json_t *value);
 
 /* As redact_text and redact_json, for what leaves the cluster. They also hide what else may grant
- * access: the query, which has the signature of a signed URL, the fragment, and download tickets.
- */
+ * access: the query, which has the signature of a signed URL, and the fragment. */
 bool redact_access(char *text);
 json_t *redact_json_access(json_t *value);
 

@@ -165,7 +165,25 @@ static void what_leaves_the_cluster_grants_no_access(void **state)
     }
 }
 
-TEST_MAIN(cmocka_unit_test(what_leaves_the_cluster_grants_no_access),
+static void no_spelling_of_a_link_or_a_ticket_is_shown(void **state)
+{
+    static const char *const routes[] = {"v1/links/", "v1/downloads/", "image/v1/downloads/-_Zz",
+                                         "%761/%64ownloads/%41", "v1//links/./%30"};
+    static const char secret[] = "0123456789abcdef0123456789abcdef0123456789abcdef";
+    char url[160], shown[160], foreign[] = "http://h/v1/downloads/debian-12-generic/x.img";
+    (void)state;
+    for (size_t i = 0; i < array_len(routes); i++) {
+        (void)snprintf(url, sizeof(url), "http://h/%s%s/x.img", routes[i], secret);
+        check(strstr(redact_url(url, shown, sizeof(shown)), "cdef") == NULL);
+        check(redact_text(url));
+        check(strstr(url, "cdef") == NULL);
+        check(strstr(url, "*/x.img") != NULL);
+    }
+    check(!redact_text(foreign));
+}
+
+TEST_MAIN(cmocka_unit_test(no_spelling_of_a_link_or_a_ticket_is_shown),
+          cmocka_unit_test(what_leaves_the_cluster_grants_no_access),
           cmocka_unit_test(a_secret_is_hidden_even_if_it_is_cut_or_quoted),
           cmocka_unit_test(a_url_loses_its_login_however_malformed_it_is),
           cmocka_unit_test(a_text_loses_only_logins), cmocka_unit_test(no_password_survives),

@@ -232,8 +232,8 @@ def test_stop(stage):
     with open(os.path.join(stage.cluster.dir, stage.name, "tesserad.log"), encoding="utf-8") as f:
         log = f.read()
     results.equal("requests that wait are answered", set(answers), {503})
-    results.check("the host ends soon and in order", took < TIMEOUT_S + 12 and log.rstrip().endswith("stopped"),
-                  f"{took:.1f} s, {log[-200:]}")
+    results.timely("the host ends soon and in order", took < TIMEOUT_S + 12, f"{took:.1f} s, {log[-200:]}",
+                   right=log.rstrip().endswith("stopped"))
 
 
 def test_start(stage):

@@ -103,7 +103,7 @@ def following(cluster, results):
             results.note(f"heard after {time.monotonic() - started:.1f} s")
             started = time.monotonic()
             cluster.stop("host3")
-            results.check("a follower does not keep a host from stopping", time.monotonic() - started < 15)
+            results.timely("a follower does not keep a host from stopping", time.monotonic() - started < 15)
             client.create("while host3 is away")
             cluster.start("host3")
         results.check("it goes on when its host is back", lib.wait_until(lambda: any("is away" in x for x in lines), 40), str(lines))

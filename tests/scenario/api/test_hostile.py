@@ -349,7 +349,7 @@ def test_ports(cluster, results, seed):
                 s.recv(100)
         except OSError:
             pass
-    results.check(f"garbage at {len(ports)} ports", True, "all hosts are looked at in the end")
+    results.note(f"{len(ports)} ports got garbage; the hosts are checked in the end")
     return left
 
 

@@ -125,7 +125,7 @@ def slow(cluster, results):
         began = time.monotonic()
         cluster.stop(leader)
         took = time.monotonic() - began
-        results.check("the host that sends stops at once", took < 20, f"{took:.1f} s")
+        results.timely("the host that sends stops at once", took < 20, f"{took:.1f} s")
         Receiver.pause = 0
         results.check("the receiver gets the other messages, too", lib.wait_until(lambda: all(seen(image) for image in images), 30))
         order = list(dict.fromkeys(m["payload"]["id"] for m in Receiver.got if m["payload"].get("id") in images))

@@ -19,7 +19,7 @@ import tarfile
 import threading
 
 import lib
-from lib import remedy
+from lib import privileges, remedy
 
 TESSERA = os.path.join(lib.BIN, "tessera")
 CHUNK = 4 * lib.MIB
@@ -210,8 +210,7 @@ def during_a_run(site, results):
 def full_disk(site, results):
     mount = site.root / "small"
     mount.mkdir()
-    if subprocess.run(["unshare", "-rm", "mount", "-t", "tmpfs", "none", mount], capture_output=True, check=False).returncode != 0:
-        results.skip("a full disk needs user namespaces")
+    if not privileges.allow(results, "a full disk", "user_mounts"):
         return
     image, after = site.add(random.randbytes(2 * lib.MIB)), site.root / "after"
     script = 'to=$1 from=$2 after=$3; shift 3; mount -t tmpfs -o size=1m none "$to" && cp -r "$from"/. "$to" && "$@"; code=$?; cp -r "$to" "$after"; exit $code'

@@ -13,7 +13,7 @@ import subprocess
 import time
 
 import lib
-from lib import machines, remedy
+from lib import machines, privileges, remedy
 
 SLOW = True
 CHUNK = 4 * lib.MIB
@@ -327,9 +327,9 @@ def no_room(site, results):
     destroy(host)
     blobs = host.data / "blobs"
     blobs.mkdir()
-    if subprocess.run(["mount", "-t", "tmpfs", "-o", "size=80m", "none", blobs], check=False).returncode != 0:
-        results.skip("too little room: root is needed to mount a small disk")
+    if not privileges.allow(results, "too little room", "mounts"):
         return
+    subprocess.run(["mount", "-t", "tmpfs", "-o", "size=80m", "none", blobs], check=True)
     try:
         code, result, said = restore(host.start(), folder)
         results.equal("the image that does not fit is named, and the others are served",

@@ -8,7 +8,7 @@ import random
 import subprocess
 
 import lib
-from lib import caches
+from lib import caches, privileges
 
 LONG_ONLY = True
 MIB = lib.MIB
@@ -136,9 +136,9 @@ def body(cluster, results):
     disk = pathlib.Path(cache.data_dir, "cache")
     disk.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
     disk.mkdir()
-    if subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={DISK}", "none", disk], check=False).returncode != 0:
-        results.skip("no mounts here")
+    if not privileges.allow(results, "a small disk", "mounts"):
         return
+    subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={DISK}", "none", disk], check=True)
     try:
         with cache:
             hypervisor = Hypervisor(cluster, results, cache, disk)

@@ -8,6 +8,7 @@ import tempfile
 import threading
 
 import lib
+from lib import privileges
 
 SIZE = 3 * lib.MIB + 17
 NULL, FULL = (1, 3), (1, 7)  # numbers of the devices
@@ -65,11 +66,14 @@ def writes(results, tessera, what, words, right):
                   all(os.path.islink(tessera.path(f"links/{name}")) for name in ("first", "lost", "second")))
     shutil.rmtree(tessera.path("links"))
     os.unlink(tessera.path("new"))
-    tessera.device("null", NULL)
-    code, _, err = tessera(*words, "null")
-    results.check(f"{what} to a device leaves it one", code == 0 and stat.S_ISCHR(os.stat(tessera.path("null")).st_mode), f"{code} {err}")
-    tessera.device("full", FULL)
-    refused("full", "full: No space left on device", "a device without room")
+    if privileges.allow(results, f"{what} to a device", "devices"):
+        tessera.device("null", NULL)
+        code, _, err = tessera(*words, "null")
+        results.check(f"{what} to a device leaves it one", code == 0 and stat.S_ISCHR(os.stat(tessera.path("null")).st_mode), f"{code} {err}")
+        tessera.device("full", FULL)
+        refused("full", "full: No space left on device", "a device without room")
+        for name in ("null", "full"):
+            os.unlink(tessera.path(name))
     os.mkfifo(tessera.path("pipe"))
     reader = threading.Thread(target=lambda: subprocess.run(["cp", tessera.path("pipe"), tessera.path("read")], check=False, timeout=60))
     reader.start()
@@ -78,7 +82,7 @@ def writes(results, tessera, what, words, right):
     results.check(f"{what} to a pipe", code == 0 and right("read"), f"{code} {err}")
     refused("nowhere/file", "No such file or directory", "a folder that is not there")
     left = sorted(os.listdir(tessera.folder))
-    results.equal(f"{what} leaves nothing behind", left, ["full", "link", "null", "old", "pipe", "read"])
+    results.equal(f"{what} leaves nothing behind", left, ["link", "old", "pipe", "read"])
     for name in left:
         os.unlink(tessera.path(name))
 
@@ -91,15 +95,14 @@ def downloads(results, tessera, image_id, digest):
     results.check("a download to a folder names the reason", code == 1 and "folder: Is a directory" in err, f"{code} {err}")
     code, _, err = tessera(*words, shell="> out")
     results.check("a download to standard output", code == 0 and tessera.hash("out") == digest, f"{code} {err}")
-    tessera.device("full", FULL)
-    code, _, err = tessera(*words, shell="> full")
+    code, _, err = tessera(*words, shell="> /dev/full")
     results.check("standard output without room is reported", code == 1 and "standard output: No space left on device" in err, f"{code} {err}")
 
 
 def read_only(cluster, results, image_id, digest):
     """A file that may not be written is replaced by a new one, because its folder may be written. Root may do everything, so another
     user runs the command."""
-    if os.geteuid() != 0:
+    if not privileges.allow(results, "a read-only file", "users"):
         return
     with tempfile.TemporaryDirectory() as folder:
         path, authority = os.path.join(folder, "old"), os.path.join(folder, "ca.pem")
@@ -215,7 +218,7 @@ def main():
         named_as_options(results, tessera)
         standard_streams(cluster, results, image_id, data)
         together(results, tessera)
-        for name in ("folder", "out", "full"):
+        for name in ("folder", "out"):
             (os.rmdir if name == "folder" else os.unlink)(tessera.path(name))
         writes(results, tessera, "backup", ("backup", "create"), lambda name: os.path.getsize(tessera.path(name)) > 1000)
 

@@ -92,7 +92,9 @@ def verifies(results):
                           ("while it is read", {"/v1/images/b/replicas": [replicas, NO_IMAGE], "/v1/images/b/verify": [NO_IMAGE]}),
                           ("while it heals", {"/v1/images/b/replicas": [replicas, replicas, NO_IMAGE], "/v1/images/b/verify": [damaged, NO_IMAGE]})):
         code, out, err = run({**answers, **changed}, "image", "verify", "--all")
-        results.check(f"an image is deleted {what}: the others are verified", code == 0 and "all are intact" in out and "a" in out, out + err)
+        read = 3 if what == "while it heals" else 2
+        results.check(f"an image is deleted {what}: that is no error", code == 0, err)
+        results.equal("the others are verified", out, f"{read} images with {read} replicas verified: all are intact\n")
 
 
 def upgrades(results):

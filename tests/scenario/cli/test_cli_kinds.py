@@ -8,6 +8,7 @@ import subprocess
 import zipfile
 
 import lib
+from lib import privileges
 from lib.samples import partitioned
 from lib.upload_command import PIECE, TESSERA, command, ended
 
@@ -137,10 +138,9 @@ def a_whole_disk(results, client, folder, environment):
     path = os.path.join(folder, "device.qcow2")
     subprocess.run(["qemu-img", "convert", "-O", "qcow2", os.path.join(folder, "full.raw"), path], check=True)
     os.truncate(path, 48 * lib.MIB)
-    device = subprocess.run(["losetup", "--find", "--show", path], check=False, capture_output=True, text=True).stdout.strip()
-    if not device:
-        results.skip("no loop devices here")
+    if not privileges.allow(results, "a block device", "loop"):
         return
+    device = subprocess.run(["losetup", "--find", "--show", path], check=True, capture_output=True, text=True).stdout.strip()
     try:
         code, image, said = ended(command(environment, device))
         shown = client.show(image).json() if code == 0 else {}
@@ -212,7 +212,7 @@ def body(cluster, results):
         twice_at_once(results, client, folder, environment)
         saved_sparse(results, folder, environment)
         a_whole_disk(results, client, folder, environment)
-    if os.geteuid() == 0:
+    if privileges.allow(results, "a file that the user may not read", "users"):
         os.chmod(os.path.join(folder, "boot.raw"), 0o600)
         got, _, said = upload("boot.raw", before=NOBODY)
         results.check("a file that the user may not read", got == 1 and "boot.raw: Permission denied" in said, f"{got} {said}")

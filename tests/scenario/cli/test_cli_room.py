@@ -53,7 +53,7 @@ def body(cluster, results):
         f.writelines(data.pieces())
     beyond_the_limit(cluster, results, path)
     with SmallDisks(cluster) as disks:
-        if os.geteuid() != 0 or not disks.move("host1"):
+        if not disks.move("host1"):
             results.skip("no loop mounts here")
             return
         cluster.await_ready(30)
@@ -68,7 +68,7 @@ def one_full_host(cluster, results):
     with open(path, "wb") as f:
         f.writelines(data.pieces())
     with SmallDisks(cluster) as disks:
-        if os.geteuid() != 0 or not disks.move("host3"):
+        if not disks.move("host3"):
             results.skip("no loop mounts here")
             return
         cluster.await_ready(30)

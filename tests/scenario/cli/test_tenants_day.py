@@ -11,7 +11,7 @@ import tempfile
 import threading
 
 import lib
-from lib import remedy
+from lib import privileges, remedy
 from lib.tenant_shell import Shell, Vendor
 
 
@@ -97,11 +97,9 @@ def targets(results, ann):
     with open(ann.home / "f", "rb") as guest:
         fcntl.lockf(guest, fcntl.LOCK_SH, 1, 100)  # as QEMU does
         ann.refused(f"{download} f", 1, "in use")
-    made = ann.run("truncate -s 64K disk; losetup --find --show disk")
-    if made.returncode != 0:
-        results.note("disks are not tested, because this user cannot make a loop device")
+    if not privileges.allow(results, "a download to a disk", "loop", "users"):
         return
-    device = made.stdout.strip()
+    device = ann("truncate -s 64K disk; losetup --find --show disk").strip()
     try:
         ann.refused(f"{download} {device}", 1, "too small")
         ann(f"truncate -s 1M disk; losetup --set-capacity {device}")

@@ -139,8 +139,9 @@ def evens(cluster, results):
     results.check("its own replicas go when others have them", lib.wait_until(lambda: held_by(cluster, "host1", "host4") == 0, 20))
     results.equal("it stays", tessera(cluster, "host1", "drain", "host4", "--cancel")[0], 0)
     plan = cluster.tessera("host1", "rebalance", "--dry-run")
-    results.check("the plan says what each host has and will have", len(plan["hosts"]) == 4 and
-                  all(h["bytes_before"] >= 0 for h in plan["hosts"]), str(plan))
+    before = {h["host"]: h["bytes_before"] for h in plan["hosts"]}
+    results.equal("the plan says which hosts have data", {name: size > 0 for name, size in before.items()},
+                  {"host1": True, "host2": True, "host3": True, "host4": False})
     code, out, error = tessera(cluster, "host1", "rebalance", "--yes", timeout=180)
     results.check("hosts are evened out", code == 0, f"{code} {out} {error}")
     counts = [held_by(cluster, "host1", n) for n in cluster.names()]

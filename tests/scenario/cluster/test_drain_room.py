@@ -17,7 +17,7 @@ def upload(client, seed, size):
 def no_room(cluster, results):
     """host1 has room, the two others little: what is on host1 does not fit on them twice."""
     with SmallDisks(cluster) as disks:
-        if os.geteuid() != 0 or not disks.move("host2") or not disks.move("host3"):
+        if not disks.move("host2") or not disks.move("host3"):
             results.skip("no loop mounts here")
             cluster.expected_down.update(cluster.names())
             return

@@ -210,9 +210,10 @@ def kill_round(cluster, model, results, seed, number, times):
     killed = cluster.kill(victim)
     took = in_parallel(lambda name: first_success(cluster, name, killed, 15), survivors)
     times.extend(t for t in took.values() if t is not None)
-    results.check(f"{what}: changes accepted again within {CHANGE_LIMIT_S:g} s on each survivor",
-                  all(t is not None and t <= allowed for t in took.values()),
-                  ", ".join(f"{n} {t:.2f} s" if t is not None else f"{n} not in 15 s" for n, t in took.items()) + why)
+    results.timely(f"{what}: changes accepted again within {CHANGE_LIMIT_S:g} s on each survivor",
+                   all(t is not None and t <= allowed for t in took.values()),
+                   ", ".join(f"{n} {t:.2f} s" if t is not None else f"{n} not in 15 s" for n, t in took.items()) + why,
+                   right=None not in took.values())
     answers = []
     for name in survivors:
         with lib.Client(cluster, name) as client:
@@ -291,9 +292,9 @@ def kill_endpoint_holder(cluster, results):
     # The limit is the service's: what a run of the stock client costs by itself on this machine is not in it.
     named = lib.wait_until(lambda: light_create(cluster, other, holder), 15)
     works = time.monotonic() - killed
-    results.check(f"create and upload at the admin interface work within {ENDPOINT_LIMIT_S:g} s of the holder's death",
-                  named and works <= allowed,
-                  f"{named[0]}, epoch {named[1]}, {works:.2f} s after{why}" if named else "not in 15 s")
+    results.timely(f"create and upload at the admin interface work within {ENDPOINT_LIMIT_S:g} s of the holder's death",
+                   works <= allowed, f"{named[0]}, epoch {named[1]}, {works:.2f} s after{why}" if named else "not in 15 s",
+                   right=named)
     began = time.monotonic()
     code, out = stock_create(env, "admin-after")
     ended = time.monotonic()

@@ -71,11 +71,11 @@ def paused(cluster, results):
     try:
         with lib.Client(cluster, others[0]) as client:
             good = lib.wait_until(lambda: client.create("meanwhile", timeout=6).status == 201, 10)
-            results.check("changes go on within 3 s of the pause", good and time.monotonic() - began < 3,
-                          f"{time.monotonic() - began:.2f} s")
+            results.timely("changes go on within 3 s of the pause", time.monotonic() - began < 3, f"{time.monotonic() - began:.2f} s",
+                           right=good)
             good = lib.wait_until(lambda: cluster.status(others[1])["admin_endpoint"]["host"] != victim, 10)
-            results.check("the admin endpoint is with another host within 6 s", good and time.monotonic() - began < 6,
-                          f"{time.monotonic() - began:.2f} s")
+            results.timely("the admin endpoint is with another host within 6 s", time.monotonic() - began < 6,
+                           f"{time.monotonic() - began:.2f} s", right=good)
             time.sleep(max(0.0, 12 - (time.monotonic() - began)))
             client.patch(image_id, [{"op": "replace", "path": "/name", "value": "renamed"}])
             gone = client.create("gone").json()["id"]

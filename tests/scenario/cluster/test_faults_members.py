@@ -31,8 +31,8 @@ def change_within(results, what, cluster, name, seconds=3.0):
     began = time.monotonic()
     with lib.Client(cluster, name) as client:
         good = lib.wait_until(lambda: client.create("change", timeout=4).status == 201, 15)
-    results.check(f"{what}: a change is accepted within {seconds:g} s", good and time.monotonic() - began <= seconds,
-                  f"{time.monotonic() - began:.2f} s")
+    results.timely(f"{what}: a change is accepted within {seconds:g} s", time.monotonic() - began <= seconds,
+                   f"{time.monotonic() - began:.2f} s", right=good)
 
 
 def joins(cluster, results):
@@ -116,9 +116,8 @@ def unconfirmed(cluster, results):
             yield data[-1:]
         reply = client.call("PUT", f"/v2/images/{image_id}/file", pieces(), {
             "Content-Type": "application/octet-stream", "Content-Length": str(len(data))}, timeout=60)
-        results.check("an upload that no majority confirms is 503 within 17 s",
-                      reply.status == 503 and time.monotonic() - began[0] < 17,
-                      f"{reply.status} {time.monotonic() - began[0]:.1f} s")
+        results.timely("an upload that no majority confirms is 503 within 17 s", time.monotonic() - began[0] < 17,
+                       f"{reply.status} {time.monotonic() - began[0]:.1f} s", right=reply.status == 503)
         cluster.start("host2")
         results.check("the majority is back", cluster.await_ready(20) is not None)
         results.check("the image is queued soon", lib.wait_until(
@@ -139,19 +138,19 @@ def two(cluster, results):
             for _ in range(3):
                 at = time.monotonic()
                 reply = client.create("refused", timeout=30)
-                results.check("a change is 503 with Retry-After within 6 s",
-                              reply.status == 503 and reply.headers.get("Retry-After") and time.monotonic() - at < 6,
-                              f"{reply.status} {time.monotonic() - at:.2f} s")
-            results.check("and at once when the majority has been away for long", time.monotonic() - at < 1)
+                results.timely("a change is 503 with Retry-After within 6 s", time.monotonic() - at < 6,
+                               f"{reply.status} {time.monotonic() - at:.2f} s",
+                               right=reply.status == 503 and reply.headers.get("Retry-After"))
+            results.timely("and at once when the majority has been away for long", time.monotonic() - at < 1)
             # Who sends a request again by itself sends the rest of a body that is used up: no 503 to those.
             for agent, wanted in (("openstacksdk/0.101.0 keystoneauth1/5.0.0", 502), ("python-glanceclient", 502), ("curl", 503)):
                 reply = client.call("PUT", f"/v2/images/{image_id}/file", b"data", headers={
                     "Content-Type": "application/octet-stream", "User-Agent": agent})
                 results.equal(f"image data of {agent.split('/')[0]} is refused", reply.status, wanted)
             at, reply = time.monotonic(), client.show(image_id)
-            results.check("an image is shown, marked stale, within 1.5 s",
-                          reply.status == 200 and reply.headers.get("X-Tessera-Stale") and time.monotonic() - at < 1.5,
-                          f"{reply.headers.get('X-Tessera-Stale')}, {time.monotonic() - at:.2f} s")
+            results.timely("an image is shown, marked stale, within 1.5 s", time.monotonic() - at < 1.5,
+                           f"{reply.headers.get('X-Tessera-Stale')}, {time.monotonic() - at:.2f} s",
+                           right=reply.status == 200 and reply.headers.get("X-Tessera-Stale"))
             status, digest, _, fields = client.download(image_id)
             results.check("and downloaded", status == 200 and digest == body.sha256 and "X-Tessera-Stale" in fields)
             # Old state proves no absence: what was made elsewhere a moment ago would be taken for deleted, or for empty.

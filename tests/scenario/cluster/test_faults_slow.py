@@ -178,10 +178,9 @@ def interrupted(cluster, results):
         began = time.monotonic()
         done = does(cluster, leader, "leader", "transfer", target)
         took = time.monotonic() - began
-        results.check("F47 a transfer to a host that is paused fails, within its deadline", not done and took < 3.5,
-                      f"{took:.1f} s")
+        results.timely("F47 a transfer to a host that is paused fails, within its deadline", took < 3.5, f"{took:.1f} s", right=not done)
         took = max(latencies(cluster, leader, 5))
-        results.check("F47: the old leader works again", took < 2 and cluster.leader([leader]) == leader, f"{took:.2f} s")
+        results.timely("F47: the old leader works again", took < 2, f"{took:.2f} s", right=cluster.leader([leader]) == leader)
     finally:
         os.kill(pid, signal.SIGCONT)
     results.check("F47: all are up again", cluster.await_ready(20) is not None)

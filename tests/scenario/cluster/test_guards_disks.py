@@ -311,8 +311,6 @@ def unmounting(story):
 def main():
     stories = [read_only_disk, unmounted_disk, rotted_elsewhere, pieces]
     slow = [second_disk, given_up_host, down_after_its_disk, forgotten_by_a_restore, failing_disk, hung_disk]
-    if os.geteuid() != 0:
-        return lib.skip_all("guards_disks", "mounts need root")
     debian.own_mounts()
     chosen = [story for story in stories + slow if story.__name__ in sys.argv[1:]] or stories + (slow if lib.LONG else [])
     return machines.run("guards of failed disks", *map(unmounting, chosen))

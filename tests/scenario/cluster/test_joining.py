@@ -11,7 +11,7 @@ import time
 import urllib.parse
 
 import lib
-from lib import blame, pki
+from lib import blame, pki, privileges
 from lib.membership import Extra, codes, does, hosts_of
 from lib.served_certificates import reload, served
 
@@ -136,8 +136,8 @@ def without_root(cluster, results):
         began = time.monotonic()
         code, text = host.tessera("cluster", "join", without_others(token_of(cluster, name)))
         results.check("a new one works, also without the root in api_cert_file", code == 0, f"{code} {text}")
-        results.check("and need not wait for the hosts before it, which died as they joined", time.monotonic() - began < 20,
-                      f"{time.monotonic() - began:.1f} s")
+        results.timely("and need not wait for the hosts before it, which died as they joined", time.monotonic() - began < 20,
+                       f"{time.monotonic() - began:.1f} s")
     finally:
         host.kill()
     reload(cluster, name, api_cert_file=None, api_key_file=None)
@@ -146,8 +146,10 @@ def without_root(cluster, results):
 
 def without_authorities(cluster, results):
     """A minimal system has no ca-certificates; the token names the authority."""
+    root = ["--map-root-user"] if privileges.missing("mounts") else []
+    if root and not privileges.allow(results, "a host without the system's authorities", "user_mounts"):
+        return
     host = Extra(cluster, 10)
-    root = [] if os.geteuid() == 0 else ["--map-root-user"]  # which a system in a directory of another one refuses
     host.wrapper = ["unshare", *root, "--mount", "sh", "-c", "mount -t tmpfs none /etc/ssl/certs && exec \"$@\"", "sh"]
     host.start()
     try:

@@ -9,7 +9,7 @@ import shutil
 import subprocess
 
 import lib
-from lib import remedy
+from lib import privileges, remedy
 
 
 def upload(cluster, name, seed):
@@ -144,7 +144,7 @@ def cannot_start(cluster, results, image, backup):
     if lib.LONG:  # it waits ten seconds for a host that may be starting
         done = remedy.on(cluster, "host1", "host", "reset")
         results.check("a socket alone does not name a stopped host", done.returncode == 4 and "--config" in done.stderr, done.stderr)
-    if os.geteuid() == 0:
+    if privileges.allow(results, "a reset by the user of the service", "users"):
         as_service_user(cluster, results)
     done = reset_stopped(cluster, "host1")
     results.check("it is reset", done.returncode == 0 and "start tesserad" in done.stdout, done.stdout + done.stderr)

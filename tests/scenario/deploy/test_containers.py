@@ -102,7 +102,7 @@ def main():
     results = lib.Results("containers")
     missing = debian.unavailable("debootstrap") or next((f"{p}: not installed" for p in ("podman", "podman-compose", "crun") if not shutil.which(p)), None)
     if missing:
-        results.check("containers can be made", False, missing)
+        results.skip(missing)
         return results.close()
     with tempfile.TemporaryDirectory(dir=os.environ.get("TESSERA_SCENARIO_DIR")) as folder:
         for variable, name, text in (("CONTAINERS_STORAGE_CONF", "storage.conf", STORAGE), ("CONTAINERS_CONF", "containers.conf", ENGINE)):

@@ -17,6 +17,7 @@ import time
 import lib
 from lib import debian, stored
 from lib.packaged import CONF, DATA, RELEASES, Service, another, conversion, next_version
+from lib.releases import require_history
 
 LONG_ONLY = True
 SLOW = True
@@ -331,10 +332,11 @@ def release_works(results, release, folder):
 
 
 def main():
+    require_history()
     results = lib.Results("packages")
     missing = debian.unavailable("debootstrap")
     if missing:
-        results.check("fresh systems can be made", False, missing)
+        results.skip(missing)
         return results.close()
     with tempfile.TemporaryDirectory() as work:
         try:

@@ -23,6 +23,7 @@ import threading
 import lib
 from lib import pki
 from lib.importing import imported
+from lib.releases import require_history
 
 LONG_ONLY = True
 SLOW = True
@@ -209,6 +210,7 @@ def lacking(part):
 
 
 def main():
+    require_history()
     results = lib.Results("portable")
     parts = {"amd64": amd64, "arm64": arm64, "source": from_source}
     for name in os.environ.get("PARTS", " ".join(parts)).split():

@@ -107,7 +107,7 @@ def without_namespaces(service):
 def main():
     results = lib.Results("service_settings")
     if missing := debian.unavailable("qemu-img"):
-        results.check("a host can be made", False, missing)
+        results.skip(missing)
         return results.close()
     with tempfile.TemporaryDirectory() as folder:
         packages = ansible_role.make_packages(folder)

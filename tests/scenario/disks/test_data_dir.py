@@ -159,7 +159,7 @@ def full_log(cluster, results):
 def body(cluster, results):
     data = cluster.host("host1")["data_dir"]
     with SmallDisks(cluster) as disks:
-        if os.geteuid() != 0 or not disks.move("host1"):
+        if not disks.move("host1"):
             results.skip("no loop mounts here")
             return
         results.check("a host has a disk of its own", cluster.await_ready(30) is not None)

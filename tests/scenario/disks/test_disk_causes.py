@@ -9,7 +9,7 @@ import subprocess
 import sys
 
 import lib
-from lib import debian, remedy
+from lib import debian, privileges, remedy
 from lib.data_files import chunk_files
 from lib.disk_steps import add_disk, downloads, must, told, warnings
 
@@ -145,7 +145,6 @@ def body(cluster, results):
 
 
 if __name__ == "__main__":
-    if os.geteuid() != 0:
-        raise SystemExit(lib.skip_all("disk_causes", "it needs root"))
+    privileges.require("users")
     debian.own_mounts()
     raise SystemExit(lib.run_test("disk_causes", body, hosts=1, settings={"chunk_bytes": "1MiB", "disk_refetch_ms": "1s"}))

@@ -8,7 +8,7 @@ import subprocess
 import time
 
 import lib
-from lib import debian, remedy
+from lib import debian, privileges, remedy
 
 PROMPT_SECONDS = 20  # a host that waits for the other one to be recorded as down gives up after 30
 OCTETS = {"Content-Type": "application/octet-stream"}
@@ -110,17 +110,15 @@ def test_diskless_uploads(cluster, results):
     with contextlib.ExitStack() as mounts:
         for disk in disks:
             os.makedirs(disk + "/mount")
-            if os.geteuid() == 0:
+            if not privileges.missing("mounts"):
                 subprocess.run(["mount", "--bind", disk + "/mount", disk + "/mount"], check=True)
                 mounts.callback(subprocess.run, ["umount", "-l", disk + "/mount"], check=False)
             assert remedy.on(cluster, "host2", "disk", "add", disk + "/mount").returncode == 0
         site.lose("all of three disks are gone", gone(blobs, *disks), ("host1", pieces))
         assert remedy.on(cluster, "host2", "disk", "drain", blobs).returncode == 0
         site.lose("the disks beside a drained blobs/ are gone", gone(*disks), ("host1", put))
-        if os.geteuid() == 0:
+        if privileges.allow(results, "read-only disks", "mounts"):
             site.lose("they are read-only", read_only(*(disk + "/mount" for disk in disks)), ("host2", stage_and_import))
-        else:
-            results.skip("read-only disks, because mounts need root")
         cluster.stop("host1")
         with lib.Client(cluster, "host2") as client:
             results.equal("host2 serves each image alone",
@@ -128,6 +126,6 @@ def test_diskless_uploads(cluster, results):
 
 
 if __name__ == "__main__":
-    if os.geteuid() == 0:
+    if not privileges.missing("mounts"):
         debian.own_mounts()
     raise SystemExit(lib.run_test("uploads beside a host without disks", test_diskless_uploads, hosts=2))

@@ -59,9 +59,9 @@ def blobs(cluster, results):
         with lib.Client(cluster, name) as client:
             try:
                 status, _, _, _ = client.download(image_id)
-                results.check("a chunk that is bad on all hosts is not served", status != 200, str(status))
-            except lib.NETWORK_ERRORS as error:
-                results.check("a chunk that is bad on all hosts is not served: the answer is cut", True, repr(error))
+            except lib.NETWORK_ERRORS as error:  # the answer is cut
+                status = repr(error)
+            results.check("a chunk that is bad on all hosts is not served", status != 200, str(status))
     with lib.Client(cluster, "host2") as client:
         again = client.create("again").json()["id"]
         results.equal("the same content is uploaded again", client.upload(again, body).status, 204)

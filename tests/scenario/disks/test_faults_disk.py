@@ -7,7 +7,7 @@ import shutil
 import time
 
 import lib
-from lib import blame
+from lib import blame, privileges
 from lib.small_disks import DISK_MIB, Hog, SmallDisks, empty, ended, fill, run
 
 SLOW = True
@@ -105,7 +105,7 @@ def one_full(cluster, results, client, disks, stored):
 
 def body(cluster, results):
     with SmallDisks(cluster) as disks:
-        if os.geteuid() != 0 or not disks.move("host2"):
+        if not disks.move("host2"):
             results.skip("no loop mounts here")
             return
         results.check("a host moves to a small disk", cluster.await_ready(30) is not None)
@@ -146,9 +146,9 @@ def unmounted(cluster, results):
     cluster.stop(name)
     os.rename(folder, disk)
     os.mkdir(folder, 0o700)
-    if os.geteuid() != 0 or not run("mount", "--bind", disk, folder):
-        results.skip("no mounts here")
+    if not privileges.allow(results, "a disk that is unmounted", "mounts"):
         return
+    assert run("mount", "--bind", disk, folder)
     stored = []
     try:
         cluster.start(name)
@@ -186,9 +186,9 @@ def refuses_writes(cluster, results):
     os.mkdir(folder, 0o700)
     with open(image, "wb") as f:
         f.truncate(DISK_MIB * lib.MIB)
-    if os.geteuid() != 0 or not run("mkfs.ext4", "-q", "-m", "0", image) or not run("mount", "-o", "loop", image, folder):
-        results.skip("no mounts here")
+    if not privileges.allow(results, "a folder on a small disk", "loop"):
         return
+    assert run("mkfs.ext4", "-q", "-m", "0", image) and run("mount", "-o", "loop", image, folder)
     try:
         run("cp", "-a", folder + ".old/.", folder)
         os.sync()
@@ -213,7 +213,7 @@ def read_only(cluster, results):
     name = cluster.leader()
     others = [n for n in cluster.names() if n != name]
     with SmallDisks(cluster) as disks:
-        if os.geteuid() != 0 or not disks.move(name):
+        if not disks.move(name):
             results.skip("no mounts here")
             return
         results.check("a host has a disk of its own", cluster.await_ready(30) is not None)

@@ -44,7 +44,7 @@ def test(old, new, results):
             assert there.upload(image, data).status == 204
             bodies[image] = data.sha256
     with SmallDisks(new) as disks:
-        if os.geteuid() != 0 or not disks.move(name):
+        if not disks.move(name):
             results.skip("no loop mounts here")
             return
         folder = disks.mounted[name]

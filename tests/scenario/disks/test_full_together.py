@@ -2,7 +2,6 @@
 413 with the reason, and what they sent goes. With and without a length, and in pieces. Needs loop mounts (root), else it says that it
 was skipped."""
 import calendar
-import os
 import threading
 import time
 
@@ -78,7 +77,7 @@ def main():
     results = lib.Results("full together")
     with lib.Cluster(hosts=1) as cluster, SmallDisks(cluster) as disks:
         name = cluster.names()[0]
-        if os.geteuid() != 0 or not disks.move(name):
+        if not disks.move(name):
             results.skip("no loop mounts here")
             return results.close()
         cluster.await_ready(30)

@@ -61,6 +61,10 @@ class Results:
             print(f"{'ok  ' if good else 'FAIL'} {what}" + (f": {detail}" if detail else ""), flush=True)
         return bool(good)
 
+    def timely(self, what, in_time, detail="", right=True):
+        """Checks a duration, and that the outcome was @right. tests/scenario/run tries again if it was only late."""
+        return self.check(f"(late) {what}" if right and not in_time else what, right and in_time, detail)
+
     def skip(self, what):
         """Something was not tried. That is neither a pass nor a failure, and the summary names it."""
         with self.lock:
@@ -87,6 +91,16 @@ def skip_all(name, why):
     return results.close()
 
 
+class Skipped(SystemExit):
+    """run_test and machines.run count it and go on. Elsewhere it ends the program with an exit code that tests/scenario/run knows."""
+
+
+def skip_rest(why):
+    """For a helper that finds that this machine cannot run what has called it."""
+    print(f"SKIP {why}", flush=True)
+    raise Skipped(77)
+
+
 def run_test(name, body, kind=None, **cluster_options):
     """Runs body(cluster, results) on a new Cluster, or one of the subclass @kind; a Python exception is a failed check."""
     results = Results(name)
@@ -94,6 +108,8 @@ def run_test(name, body, kind=None, **cluster_options):
         with (kind or Cluster)(**cluster_options) as cluster:
             try:
                 body(cluster, results)
+            except Skipped:
+                results.skipped += 1
             except Exception as error:  # pylint: disable=broad-except
                 import traceback
                 traceback.print_exc(file=sys.stdout)

@@ -117,7 +117,7 @@ def run(name, body, *programs, fresh_hosts=False):
     results = lib.Results(name)
     missing = debian.unavailable("ansible-playbook", *programs, *(["debootstrap"] if fresh_hosts else []))
     if missing:
-        results.check("hosts can be made", False, missing)
+        results.skip(missing)
         return results.close()
     with tempfile.TemporaryDirectory() as folder, contextlib.ExitStack() as stack:
         try:

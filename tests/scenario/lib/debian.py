@@ -13,7 +13,7 @@ import tempfile
 import time
 
 import lib
-from lib import netlab
+from lib import netlab, privileges
 
 KEPT = os.path.join(lib.ROOT, "build", "roots")
 ENVIRONMENT = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "HOME": "/", "LC_ALL": "C.UTF-8", "DEBIAN_FRONTEND": "noninteractive"}
@@ -26,7 +26,7 @@ def unavailable(*more):
     missing = [p for p in ("systemd-nspawn", "nsenter", "unshare", *more) if not shutil.which(p)]
     if missing:
         return f"{', '.join(missing)}: not installed"
-    return None if os.geteuid() == 0 else "root is needed"
+    return privileges.missing("users", "overlay", "namespaces")
 
 
 def own_release():
@@ -63,6 +63,7 @@ class Failure(lib.ClusterFailure):
 @functools.cache
 def own_mounts():
     """What this process mounts ends with it, and nobody else sees it."""
+    privileges.require("mounts")
     if netlab.LIBC.unshare(0x20000) != 0:  # CLONE_NEWNS
         raise Failure("no mounts of our own")
     subprocess.run(["mount", "--make-rprivate", "/"], check=True)

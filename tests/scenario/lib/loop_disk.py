@@ -11,6 +11,7 @@ import threading
 import time
 
 import lib
+from lib import privileges
 
 PYTHON = "/usr/bin/python3"  # the one that sees Debian's packages
 HANG_SECONDS_MAX = 150  # nothing can kill a process that waits for a disk, so every hang ends by itself
@@ -25,9 +26,11 @@ class LoopDisk:
 
     @staticmethod
     def unavailable():
-        return None if os.geteuid() == 0 and os.path.exists("/dev/loop-control") else "loop devices need root"
+        return privileges.missing("loop")
 
     def __init__(self, path, mib):
+        if why := self.unavailable():
+            lib.skip_rest(why)
         self.path, self.image = path, path + ".img"
         self.source = self.image
         os.mkdir(path)
@@ -70,8 +73,7 @@ class LoopDisk:
 class FaultyDisk(LoopDisk):
     @staticmethod
     def unavailable():
-        works = os.path.exists("/dev/fuse") and subprocess.run([PYTHON, "-c", "import fusepy"], capture_output=True, check=False).returncode == 0
-        return LoopDisk.unavailable() or (None if works else "FUSE and python3-fusepy are needed")
+        return privileges.missing("loop", "fuse")
 
     def __init__(self, path, mib):
         super().__init__(path, mib)

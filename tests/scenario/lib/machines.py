@@ -4,6 +4,7 @@ import json
 import os
 import pathlib
 import shutil
+import signal
 import subprocess
 import tempfile
 import traceback
@@ -12,12 +13,15 @@ import lib
 
 MACHINES_MAX = 6
 
+CRASHES = (signal.SIGABRT, signal.SIGBUS, signal.SIGFPE, signal.SIGILL, signal.SIGSEGV)
+
 
 class Machine:
     """One host. The test talks to it over its local socket."""
 
     def __init__(self, site, number, settings):
         self.site, self.name, self.process = site, f"host{number}", None
+        self.started = []  # all processes so far
         self.dir = pathlib.Path(site.dir, self.name)
         self.data, self.config, self.socket = self.dir / "data", self.dir / "tesserad.conf", str(self.dir / "admin.sock")
         self.ports = [site.base + offset + number - 1 for offset in (0, 100, 200)]
@@ -34,6 +38,7 @@ class Machine:
     def start(self, programs=lib.BIN, **environment):
         self.process = subprocess.Popen([os.path.join(programs, "tesserad"), "--config", self.config], env={**os.environ, **environment},
                                         stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+        self.started.append(self.process)
         if not lib.wait_until(lambda: self.process.poll() is not None or self.call("GET", "/v1/status"), 60):
             raise lib.ClusterFailure(f"{self.name} does not start")
         return self
@@ -43,6 +48,9 @@ class Machine:
             self.process.kill()
             self.process.wait()
         return self
+
+    def crashes(self):
+        return [crash.name for process in self.started for crash in CRASHES if process.poll() == -crash]
 
     def stop(self):
         self.process.terminate()
@@ -193,11 +201,16 @@ def run(name, *stories):
         results.note(story.__name__)
         try:
             story(site, results)
+        except lib.Skipped:
+            results.skipped += 1
         except Exception as error:  # pylint: disable=broad-except
             traceback.print_exc()
             results.check(f"{story.__name__}: no exception", False, repr(error))
         finally:
             site.close()
+        for machine in site.machines:
+            for crash in machine.crashes():
+                results.check(f"{story.__name__}: {machine.name} does not crash", False, crash)
         if results.failed > failed:
             results.note(f"kept: {site.dir}")
         else:

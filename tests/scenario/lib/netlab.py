@@ -21,6 +21,7 @@ import threading
 import time
 
 import lib
+from lib import privileges
 
 CLONE_NEWNET = 0x40000000
 PR_SET_PDEATHSIG = 1
@@ -46,23 +47,8 @@ def run(*words, check=True):
 
 
 def unavailable():
-    """Why namespaces cannot be made here, or None. In a child, so that nothing is changed."""
-    for program in ("ip", "iptables", "nsenter"):
-        if not shutil.which(program):
-            return f"{program} is not installed"
-    script = ("ip link set lo up && ip link add name bridge0 type bridge && ip link add name one type veth peer name two && "
-              "iptables -w -A INPUT -m statistic --mode random --probability 0.5 -j DROP")
-    done = subprocess.run(["sh", "-c", script], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-                          stderr=subprocess.STDOUT, text=True, timeout=30, check=False, preexec_fn=try_unshare)
-    return None if done.returncode == 0 else f"no network namespace of our own: {done.stdout.strip()}"
-
-
-def try_unshare():
-    with contextlib.suppress(OSError):
-        unshare_network()
-        return
-    os.write(1, b"unshare is refused (root is needed)\n")
-    os._exit(1)
+    """Why networks cannot be built here, or None."""
+    return privileges.missing("networks")
 
 
 class Relay(threading.Thread):

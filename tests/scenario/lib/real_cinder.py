@@ -16,7 +16,7 @@ import threading
 import uuid
 
 import lib
-from lib import debian, real_keystone
+from lib import debian, privileges, real_keystone
 from lib.clients import PYTHON
 
 SHARE = "127.0.0.1:/tessera-test"
@@ -88,6 +88,7 @@ class RealCinder:
     """Use it as a context, before any host starts: it gives this process mounts of its own."""
 
     def __init__(self, keystone=None, settings="", project="volumes"):
+        privileges.require("loop")
         """@settings: more lines for its [DEFAULT], and then other sections. @project: the name of the one in which call() acts, with a Keystone."""
         self.settings, self.project_name = settings, project
         self.keystone, self.port, self.process = keystone, real_keystone.free_port(), None

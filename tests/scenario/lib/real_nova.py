@@ -12,7 +12,7 @@ import subprocess
 import tempfile
 
 import lib
-from lib import caches, clients, debian, guest, netlab, real_keystone
+from lib import caches, clients, debian, guest, netlab, privileges, real_keystone
 from lib.clients import PYTHON
 from lib.real_cinder import exchange
 
@@ -146,8 +146,8 @@ exit 1
 
 def unavailable():
     """Why it cannot run here, or None."""
-    if os.geteuid() != 0:
-        return "root is needed"
+    if why := privileges.missing("users", "mounts", "namespaces"):
+        return why
     missing = [name for name in PACKAGES if not clients.version_of(name)]
     return f"{', '.join(missing)}: not installed (tools/install-deps --cloud)" if missing else None
 

@@ -1,21 +1,39 @@
 """The programs of earlier releases."""
+import fcntl
 import os
 import subprocess
 
 import lib
 
-RELEASES = {"0.1.0": "b0d2e58", "0.2.0": "2cc6dcd5", "0.3.0": "969bfc7d"}
+RELEASES = {"0.1.0": "b0d2e58", "0.2.0": "2cc6dcd5", "0.3.0": "969bfc7d", "0.4.0": "a853281d"}
+PROGRAMS = ("tesserad", "tessera")
+GIT = ("git", f"--git-dir={lib.ROOT}/.git")
 
 
 def chosen_releases():
     return [version for version, commit in RELEASES.items() if os.environ.get("VERSION", commit) == commit]
 
 
-def release(version):
-    """The folder with the programs of an earlier release."""
-    tree = os.path.join(lib.ROOT, "build", "releases", RELEASES[version])
-    os.makedirs(tree, exist_ok=True)
-    with subprocess.Popen(["git", "-C", lib.ROOT, "archive", RELEASES[version]], stdout=subprocess.PIPE) as source:
+def require_history(commit="HEAD"):
+    """An archive of the sources has no commits, and a shallow clone lacks the older ones."""
+    if subprocess.run([*GIT, "cat-file", "-e", f"{commit}^{{commit}}"], capture_output=True, check=False).returncode != 0:
+        lib.skip_rest(f"this needs a git history with commit {commit}")
+
+
+def build(commit, tree):
+    require_history(commit)
+    with subprocess.Popen([*GIT, "archive", commit], stdout=subprocess.PIPE) as source:
         subprocess.run(["tar", "-x", "-C", tree], stdin=source.stdout, check=True)
-    subprocess.run([os.path.join(tree, "tools", "build"), "release", "tesserad", "tessera"], stdout=subprocess.DEVNULL, check=True)
-    return os.path.join(tree, "build", "release", "bin")
+    subprocess.run([os.path.join(tree, "tools", "build"), "release", *PROGRAMS], stdout=subprocess.DEVNULL, check=True)
+
+
+def release(version):
+    """The folder with the programs of an earlier release. Of several tests that need them at once, one builds them."""
+    tree = os.path.join(lib.ROOT, "build", "releases", RELEASES[version])
+    folder = os.path.join(tree, "build", "release", "bin")
+    os.makedirs(tree, exist_ok=True)
+    with open(tree + ".lock", "w", encoding="utf-8") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if not all(os.access(os.path.join(folder, name), os.X_OK) for name in PROGRAMS):
+            build(RELEASES[version], tree)
+    return folder

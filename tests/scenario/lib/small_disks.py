@@ -5,6 +5,7 @@ import threading
 import typing
 
 import lib
+from lib import privileges
 
 DISK_MIB = 300
 
@@ -32,6 +33,9 @@ class SmallDisks:
             run("umount", "-l", folder)
 
     def move(self, name):
+        """Returns False if this machine does not allow it."""
+        if privileges.missing("loop"):
+            return False
         data = self.cluster.host(name)["data_dir"]
         image = data + ".img"
         self.cluster.stop(name)
@@ -40,10 +44,7 @@ class SmallDisks:
         with open(image, "wb") as f:
             f.truncate(DISK_MIB * lib.MIB)
         if not run("mkfs.ext4", "-q", "-m", "0", "-N", "8192", image) or not run("mount", "-o", "loop", image, data):
-            os.rmdir(data)
-            os.rename(data + ".old", data)
-            self.cluster.start(name)
-            return False
+            raise lib.ClusterFailure(f"{image} cannot be mounted")
         self.mounted[name] = data
         run("cp", "-a", data + ".old/.", data)
         run("sync", "-f", data)  # as the host had it, so that a fault of the disk takes nothing older

@@ -124,7 +124,7 @@ def disk_full(old, new, results):
         return new.status(name)["hosts"][0]["available_bytes"]
 
     with SmallDisks(new) as disks, lib.Client(old, old.names()[0]) as there, lib.Client(new, name) as here:
-        if os.geteuid() != 0 or not disks.move(name):
+        if not disks.move(name):
             results.skip("no loop mounts here")
             return
         new.await_ready(40)

@@ -87,7 +87,7 @@ class Run:
                 good = lib.wait_until(lambda client=client: client.create("probe", timeout=2).status == 201, 15)
             first = first or (time.monotonic() - began)
             self.results.check(f"{what}: changes through {name}", good)
-        self.results.check(f"{what}: within {CHANGE_LIMIT_S:g} s", first <= self.allowed, f"{first:.2f} s{self.why}")
+        self.results.timely(f"{what}: within {CHANGE_LIMIT_S:g} s", first <= self.allowed, f"{first:.2f} s{self.why}")
 
     def term(self, name):
         return self.cluster.status(name)["term"]
@@ -257,8 +257,8 @@ class Run:
         try:
             self.changes(what, others, began)
             good = lib.wait_until(lambda: self.cluster.status(others[0])["admin_endpoint"]["host"] != leader, 10)
-            self.results.check(f"{what}: the admin endpoint is elsewhere within 6 s",
-                               good and time.monotonic() - began < 6, f"{time.monotonic() - began:.2f} s")
+            self.results.timely(f"{what}: the admin endpoint is elsewhere within 6 s", time.monotonic() - began < 6,
+                                f"{time.monotonic() - began:.2f} s", right=good)
             time.sleep(max(0, PAUSE_S - (time.monotonic() - began)))
         finally:
             os.kill(pid, signal.SIGCONT)

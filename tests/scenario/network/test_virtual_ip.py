@@ -219,8 +219,8 @@ class Trials:
         for kind in [k for k in texts if k in trials[0]]:
             times, most = [t[kind] for t in trials], limit + (2 if kind == "upload" else 0)
             allowed, why = others.allowed(most)
-            self.results.check(f"{what}: {texts[kind]} within {most} s", max(times) <= allowed,
-                               f"{count} trials: median {statistics.median(times):.2f} s, worst {max(times):.2f} s{why}")
+            self.results.timely(f"{what}: {texts[kind]} within {most} s", max(times) <= allowed,
+                                f"{count} trials: median {statistics.median(times):.2f} s, worst {max(times):.2f} s{why}")
 
 
 # ---- what operators and clients see --------------------------------------------------------------------
@@ -313,7 +313,8 @@ def left_over(lab, results, watch, trials):
     time.sleep(0.2)
     gap, (allowed, why) = watch.gap(began), busy.allowed(1)
     move = lib.wait_until(lambda: moved_from(lab, holder), 15, 0.2) or "no event"
-    results.check("a host that stops hands the address over", move.endswith("moved because the holder stops.") and gap < allowed, f"{move} {gap * 1000:.0f} ms{why}")
+    results.timely("a host that stops hands the address over", gap < allowed, f"{move} {gap * 1000:.0f} ms{why}",
+                   right=move.endswith("moved because the holder stops."))
     member.process.wait(60)
     member.start()
 

@@ -118,7 +118,7 @@ def main():
     results = lib.Results("fence_agent")
     missing = debian.unavailable("fence_ipmilan", "ipmitool", "ipmi_sim")
     if missing:
-        results.check("the agent can be tried (tools/install-deps --long)", False, missing)
+        results.skip(missing)
         return results.close()
     with tempfile.TemporaryDirectory() as folder, debian.System(None) as system:
         try:

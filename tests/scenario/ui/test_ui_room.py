@@ -60,7 +60,7 @@ def by_command(cluster, results, disk, path, checksum):
 
 def run(cluster, results):
     with SmallDisks(cluster) as disks, tempfile.TemporaryDirectory() as folder, browser.Browser() as b:
-        if os.geteuid() != 0 or not disks.move("host1"):
+        if not disks.move("host1"):
             results.skip("no loop mounts here")
             return
         cluster.await_ready(30)

@@ -258,8 +258,8 @@ def raw(cluster, results):
         s.sendall(head(cluster, name, image_id, 20 * lib.MIB) + b"x" * (5 * lib.MIB))
         began = time.monotonic()
         answer(s)
-        results.check("a client that stalls is cut after upload_idle_ms", time.monotonic() - began < IDLE_MS / 1000 + 3,
-                      f"{time.monotonic() - began:.1f} s")
+        results.timely("a client that stalls is cut after upload_idle_ms", time.monotonic() - began < IDLE_MS / 1000 + 3,
+                       f"{time.monotonic() - began:.1f} s")
         become(cluster, results, "stalled client", "host2", image_id, ("queued",))
 
         for what, sent in (("after the head", b""), ("in the middle", b"x" * 600)):

@@ -5,7 +5,7 @@ import pathlib
 import signal
 
 import lib
-from lib import debian, loop_disk, remedy
+from lib import debian, loop_disk, privileges, remedy
 
 CHUNK = 4 * lib.MIB
 
@@ -76,6 +76,6 @@ def test_stand_ins(cluster, results):
 
 
 if __name__ == "__main__":
-    if os.geteuid() == 0:
+    if not privileges.missing("mounts"):
         debian.own_mounts()
     raise SystemExit(lib.run_test("hosts that stand in", test_stand_ins, hosts=3))

@@ -8,6 +8,7 @@ import sys
 import tempfile
 
 import lib
+from lib import privileges
 
 MACHINE = """
 mkdir -p dev; cp -a /dev/null /dev/urandom dev; touch dev/nvme0n1; mkdir -p dev/shm; mount --bind dev /dev
@@ -65,6 +66,7 @@ def check_all(results, folder):
 
 
 def main():
+    privileges.require("users", "devices", "overlay", "namespaces")
     results = lib.Results("volumes_brick")
     with tempfile.TemporaryDirectory() as folder:
         check_all(results, pathlib.Path(folder))

@@ -1,0 +1,59 @@
+"""tests/scenario/run gives a second try only to a test that was merely late, and never counts a skip as a pass."""
+import os
+import pathlib
+import shutil
+import subprocess
+import sys
+import tempfile
+
+import lib
+
+# Its second run passes, whatever the first one did.
+TEST = """import os, lib
+results = lib.Results("sample")
+results.check("first", True)
+if not os.path.exists("tried"):
+    os.mkdir("tried")
+    {}
+raise SystemExit(results.close())
+"""
+LATE = 'results.timely("time", False)'
+WRONG = 'results.equal("bytes", 1, 2)'
+FINAL = {
+    "a wrong result": WRONG,
+    "a wrong result beside a late one": f"{LATE}; {WRONG}",
+    "a result that is late and wrong": 'results.timely("time", False, right=False)',
+    "an exception after the total": f"{LATE}; results.close(); 1 / 0",
+    "a signal after the total": f"{LATE}; results.close(); os.kill(os.getpid(), 9)",
+    "a failure before a skip": f'{WRONG}; lib.skip_rest("no")',
+    "a failure that no total counts": 'lib.Results("other").equal("bytes", 1, 2)',
+    "an end without a total": "raise SystemExit(0)",
+}
+
+
+def run(first_time, long=""):
+    """Runs a copy of the runner, in a tree with one test and no git history."""
+    with tempfile.TemporaryDirectory() as root:
+        folder = pathlib.Path(root, "tests", "scenario")
+        (folder / "subject").mkdir(parents=True)
+        (folder / "subject" / "test_sample.py").write_text(TEST.format(first_time), encoding="utf-8")
+        (folder / "lib").symlink_to(os.path.join(lib.SCENARIOS, "lib"))
+        runner = shutil.copy(os.path.join(lib.SCENARIOS, "run"), folder)
+        return subprocess.run([sys.executable, runner], cwd=root, env={**os.environ, "LONG": long}, capture_output=True, text=True, check=False)
+
+
+def main():
+    results = lib.Results("runner")
+    done = run(LATE)
+    results.equal("a late test passes at its second try", done.returncode, 0)
+    results.check("the summary calls it unsteady", "unsteady: test_sample.py: FAIL (late) time" in done.stdout)
+    results.equal("LONG=1 allows no second try", run(LATE, long="1").returncode, 1)
+    for what, statement in FINAL.items():
+        results.check(f"{what} is final", "\nfailed: test_sample.py\n" in run(statement).stdout)
+    done = run('from lib import releases; releases.release("0.3.0")')
+    results.equal("an earlier release is skipped without the history", done.stdout.splitlines()[-1], "scenarios: 0 passed, 0 failed, 1 skipped")
+    return results.close()
+
+
+if __name__ == "__main__":
+    sys.exit(main())

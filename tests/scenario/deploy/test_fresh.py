@@ -1,6 +1,7 @@
-"""The commands of the README's first screen on fresh systems of each Debian release: tools/quickstart and the fast tests from a clone.
+"""The commands of the README's first screen on fresh systems of each Debian release: tools/quickstart and tools/test from a clone.
 
-RELEASES="trixie" takes only those, and PARTS=unit only that of the tests. TESSERA_CCACHE=FOLDER lets the compilers of all systems share a cache."""
+RELEASES="trixie" takes only those, and PARTS=--fast or PARTS=unit only that of the tests. TESSERA_CCACHE=FOLDER lets the compilers of all systems share a cache."""
+import glob
 import os
 import re
 import subprocess
@@ -9,9 +10,12 @@ import sys
 import lib
 from lib import debian
 from lib.packaged import RELEASES
+from lib.releases import require_history
 
 LONG_ONLY = True
-SLOW = True
+ALONE = True  # it runs tests that hold the hosts to times
+# Packages get a read-only /proc/sys, but tests change the settings of their own network namespaces.
+WITH_SYSCTL = ("sh", "-c", 'umount /proc/sys && exec "$@"', "sh")
 
 
 def clone(system):
@@ -21,30 +25,47 @@ def clone(system):
     subprocess.run(["git", "-C", system.path("/source"), "checkout", "-q", tree], check=True)
 
 
+def boot_links(system):
+    return {*glob.glob(system.path("/etc/systemd/system/*.wants/*")), *glob.glob(system.path("/etc/rc?.d/S*"))}
+
+
+def mount_as_a_machine(system):
+    """Scenarios need loop devices and sysfs, and keep their data on a real file system."""
+    scratch = os.path.join(system.holder, "tmp")
+    os.mkdir(scratch)
+    os.chmod(scratch, 0o1777)
+    for source, folder in (("/dev", "/dev"), ("/sys", "/sys"), (scratch, "/tmp")):
+        subprocess.run(["mount", "--rbind", source, system.path(folder)], check=True)
+
+
 def story(results, release):
     with debian.System(release) as system:
         cache = os.environ.get("TESSERA_CCACHE")
-        variables = ["env", f"TESSERA_API_PORT={lib.free_port_base(3)}"]
-        for kind, folder in (("tmpfs", "/dev/shm"), ("devpts", "/dev/pts")):
-            subprocess.run(["mount", "-t", kind, kind, system.path(folder)], check=True)
+        variables = ["env"]
+        enabled = boot_links(system)
+        mount_as_a_machine(system)
         if cache:
             os.makedirs(system.path("/ccache"))
             subprocess.run(["mount", "--bind", cache, system.path("/ccache")], check=True)
             variables += ["CCACHE_DIR=/ccache", "CCACHE_BASEDIR=/source", "CCACHE_NOHASHDIR=1"]
         clone(system)
-        done = system.run(*variables, "/source/tools/quickstart", network=True, check=False)
+        done = system.run(*variables, f"TESSERA_API_PORT={lib.free_port_base(3)}", "/source/tools/quickstart", network=True, check=False)
         results.check(f"{release}: quickstart", done.returncode == 0 and "host1 serves the image that it missed" in done.stdout, done.stdout[-3000:]
                       if done.returncode else "")
-        done = system.run(*variables, "/source/tools/test", *os.environ.get("PARTS", "--fast").split(), network=True, check=False)
-        total = re.search(r"^\d+ passed, \d+ failed$", done.stdout, re.MULTILINE)
-        results.check(f"{release}: fast tests", done.returncode == 0, done.stdout[-6000:] if done.returncode else total and total.group(0))
+        parts = os.environ.get("PARTS", "").split()
+        system.run("/source/tools/install-deps", "--fast" if parts in (["--fast"], ["unit"]) else "--test", network=True)
+        done = system.run(*WITH_SYSCTL, *variables, "/source/tools/test", *parts, network=True, check=False)
+        total = re.search(r"^\d+ passed, \d+ failed, \d+ skipped$", done.stdout, re.MULTILINE)
+        results.check(f"{release}: tools/test", done.returncode == 0, done.stdout[-6000:] if done.returncode else total and total.group(0))
+        results.equal(f"{release}: no service was enabled", boot_links(system) - enabled, set())
 
 
 def main():
+    require_history()
     results = lib.Results("fresh")
     missing = debian.unavailable("debootstrap")
     if missing:
-        results.check("fresh systems can be made", False, missing)
+        results.skip(missing)
         return results.close()
     for release in os.environ.get("RELEASES", " ".join(RELEASES)).split():
         try:

@@ -121,6 +121,7 @@ class System:
         self.shut_down()
         for folder in (self.folder, self.holder):
             subprocess.run(["umount", "-q", "-l", folder], stderr=subprocess.DEVNULL, check=False)
+        assert not os.path.ismount(self.folder), "folders of this machine may be mounted in it"
         shutil.rmtree(self.holder, ignore_errors=True)
 
     def path(self, inside):

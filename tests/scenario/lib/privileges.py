@@ -17,6 +17,7 @@ PROBES = {
     "overlay": ("mount overlays", "--mount",
                 "mkdir m; mount -t tmpfs none m; cd m; mkdir a b c d; mount -t overlay -o lowerdir=a,upperdir=b,workdir=c none d"),
     "namespaces": ("make namespaces", "--net --pid --fork --mount-proc", "ip link set lo up"),
+    "sysctl": ("change the settings of a network namespace", "--net", "echo 1 >/proc/sys/net/ipv4/conf/lo/arp_ignore"),
     "networks": ("build networks", "--net",
                  "ip link set lo up; ip link add name bridge0 type bridge; ip link add name one type veth peer name two; "
                  "iptables -w -A INPUT -m statistic --mode random --probability 0.5 -j DROP"),

@@ -12,7 +12,7 @@ import subprocess
 import time
 
 import lib
-from lib import busy, netlab
+from lib import busy, netlab, privileges
 from lib.vip_moves import IP4, IP6, Receivers, in_maintenance, is_reported, moved, request
 
 SLOW = True
@@ -208,7 +208,7 @@ def left_by_older_version(lab, results):
 
 def main():
     name = os.path.basename(__file__)
-    why = netlab.unavailable()
+    why = privileges.missing("networks", "sysctl")
     if why:
         return lib.skip_all(name, why)
     results = lib.Results(name)

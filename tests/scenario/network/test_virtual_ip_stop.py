@@ -11,7 +11,7 @@ import subprocess
 import time
 
 import lib
-from lib import netlab
+from lib import netlab, privileges
 from lib.image_modules import CONFIGS, Service
 from lib.real_keystone import PYTHON
 from lib.vip_transfers import DATA, IP4, SIZE, URL, WAITS, Download, Lab, Transfer, log_of
@@ -221,7 +221,7 @@ def other_host_dies(lab, results):
 
 def main():
     name = os.path.basename(__file__)
-    why = netlab.unavailable()
+    why = privileges.missing("networks", "sysctl")
     results = lib.Results(name)
     if why:
         results.skip(why)

@@ -170,6 +170,26 @@ static void judged(struct granting *g, int status)
 
 /* --- the three reasons ---------------------------------------------------------------------- */
 
+/* A cache concludes from a refusal whom it may still serve while the hosts are away: after 401 it
+ * forgets this token, after 404 also that the image is public, and after any other status all
+ * rights. So a refusal that concerns only this caller must not look like one of the image. The
+ * client gets its exact status from the API, to which the cache passes the request. */
+static int refusal_for_cache(const struct granting *g, int status)
+{
+    meta_view_auto_t *view = NULL;
+    json_auto_t *record = NULL;
+    if (status != TSR_EFORBIDDEN && status != TSR_ENOENT) {
+        return status;
+    }
+    if (open_to_all(g)) {
+        return TSR_EUNAUTHORIZED;
+    }
+    bool active = meta_view_open(g->o->meta, &view) == 0 &&
+                  meta_image_get(view, g->terms.image, &record) == 0 &&
+                  image_status_in(record, IMAGE_ACTIVE);
+    return active && g->call->current ? TSR_ENOENT : status;
+}
+
 static void user_known(struct keystone_check *check, int status)
 {
     struct granting *g = check->arg;
@@ -184,7 +204,7 @@ static void user_known(struct keystone_check *check, int status)
             image_find(view, &check->caller, g->terms.image, ACT_DOWNLOAD, &g->record, &g->err);
         meta_view_close(view);
     }
-    judged(g, status);
+    judged(g, refusal_for_cache(g, status));
 }
 
 /* No HTTP parser has seen this token, and it may go to Keystone in a header. */

@@ -72,6 +72,23 @@ def ended_rights(cluster, results, cache):
     restart(cluster)
 
 
+def refused_callers(cluster, results, cache):
+    rc = cluster.rc("demo")
+    user = {"name": rc["OS_USERNAME"], "password": rc["OS_PASSWORD"], "domain": {"id": "default"}}
+    with lib.Client(cluster, "host1") as direct, cache.client() as client:
+        unscoped = direct.call("POST", "/identity/v3/auth/tokens", {"auth": {
+            "identity": {"methods": ["password"], "password": {"user": user}}, "scope": "unscoped"}}, token=False).headers["X-Subject-Token"]
+        images = {visibility: upload(direct, SMALL, visibility=visibility) for visibility in ("public", "community", "private")}
+        for visibility, image in images.items():
+            client.download(image)
+            asked = [c.call("GET", f"/v2/images/{image}/file", token=unscoped).status for c in (direct, client)]
+            results.check(f"the cache refuses an unscoped token a {visibility} image as a host does", asked[0] == asked[1] >= 400, str(asked))
+        cluster.kill("host1")
+        for visibility, image in images.items():
+            results.equal(f"without hosts, others still get the {visibility} image", client.download(image)[1], SMALL.sha256)
+    restart(cluster)
+
+
 def restored(cluster, results, cache):
     backup = os.path.join(cluster.dir, "backup")
     tessera(cluster, "backup", "create", backup)
@@ -93,6 +110,7 @@ def test(cluster, results):
             sources(cluster, results, warm, cold, image)
             dead_cache(cluster, results, warm, image)
         ended_rights(cluster, results, cold)
+        refused_callers(cluster, results, cold)
         restored(cluster, results, cold)
 
 

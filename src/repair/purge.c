@@ -8,12 +8,17 @@
  * of every image between them. Then no image has that chunk, and a host that is down delays
  * nothing. That needs all disks of this host, because one that is away may have manifests that the
  * log has forgotten, whose chunks are spread over the others. All other entries stay, and a host
- * that lacks one fetches it from here. */
+ * that lacks one fetches it from here.
+ *
+ * Nobody can answer for an image that has no replica left. If all hosts answer and see all of their
+ * disks, this host looks for that image's manifest, also in their trash, and keeps only what it
+ * names. */
 #include "repair/private.h"
 
 #include <stdlib.h>
 #include <string.h>
 
+#include "replica/manifest_fetch.h"
 #include "tessera/base/assert.h"
 #include "tessera/chunk/need.h"
 #include "tessera/base/hosts.h"
@@ -23,10 +28,21 @@ enum {
     HELD_AGAIN_MS = 10 * 1000, /* after a round in which something had to stay */
     READ_ON_MS = 1000,         /* so that a host hashes at most 256 MiB a second for this */
     ASK_TIMEOUT_MS = 30 * 1000,
+    LOST_CHUNKS_MAX = 1 << 20, /* bounds the memory; with more, the whole trash stays */
 };
 
 enum entry_state { ENTRY_UNUSED, ENTRY_LACKED, ENTRY_ELSEWHERE };
 enum coverage { COVERAGE_UNKNOWN, COVERAGE_ALL, COVERAGE_NOT_ALL };
+
+/* The images without a replica. */
+struct lost_images {
+    struct buf manifests; /* of struct chunk_id: those that are still to be looked for */
+    size_t hosts_asked;   /* about the last of them */
+    uint64_t asked_ns;
+    struct source_set sources;
+    struct manifest_fetch *fetch;
+    struct map needed; /* the ids of their manifests and chunks */
+};
 
 /* One round through the trash, in batches. */
 struct purge {
@@ -40,7 +56,9 @@ struct purge {
     bool unsure[CONFIRM_HOSTS_MAX];    /* it has failed to answer, or cannot see all of its disks */
     bool silent[CONFIRM_HOSTS_MAX];    /* the first of these */
     size_t host_count, host_at;
+    bool host_down;
     enum coverage coverage;
+    struct lost_images lost;
     struct meta_walk walk; /* finds the coverage */
 
     struct chunk_trash_entry entries[WIRE_NEED_MAX];
@@ -68,6 +86,8 @@ void purge_free(struct replicator *r)
 {
     if (r->purge != NULL) {
         buf_free(&r->purge->question);
+        buf_free(&r->purge->lost.manifests);
+        map_free(&r->purge->lost.needed);
         free(r->purge);
         r->purge = NULL;
     }
@@ -122,13 +142,24 @@ static void purged(struct chunk_trash_purge *req, int status)
     list_due(p);
 }
 
+static bool may_go(const struct purge *p, size_t entry)
+{
+    const struct chunk_id *id = &p->entries[entry].id;
+    if (p->states[entry] != ENTRY_UNUSED) {
+        return p->states[entry] == ENTRY_ELSEWHERE;
+    }
+    return p->coverage == COVERAGE_ALL && !p->unsure[0] &&
+           map_get(&p->lost.needed, id, sizeof(*id)) == NULL;
+}
+
 static void purge_batch(struct purge *p)
 {
     struct chunks *chunks = p->r->ctx->chunks;
     size_t count = 0;
+    tsr_assert(p->host_at == p->host_count);
+    tsr_assert(p->coverage != COVERAGE_ALL || p->lost.manifests.size == 0);
     for (size_t i = 0; i < p->count; i++) {
-        bool goes = p->states[i] == ENTRY_ELSEWHERE ||
-                    (p->states[i] == ENTRY_UNUSED && p->coverage == COVERAGE_ALL && !p->unsure[0]);
+        bool goes = may_go(p, i);
         chunks_trash_mark(chunks, &p->entries[i], 1, !goes);
         if (goes) {
             p->asked[count++] = p->entries[i];
@@ -139,6 +170,88 @@ static void purge_batch(struct purge *p)
         .loop = p->r->ctx->loop, .cb = purged, .arg = p, .entries = p->asked, .count = count};
     p->r->busy++;
     chunk_trash_purge(chunks, &p->purge);
+}
+
+/* --- what the images without a replica need ------------------------------------------------- */
+
+static void find_lost_manifest(struct purge *p);
+
+static void end_coverage(struct purge *p, enum coverage coverage)
+{
+    p->coverage = coverage;
+    pause_for(p, 0, purge_batch);
+}
+
+static int note_needed(struct lost_images *lost, const struct chunk_id *ids, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (lost->needed.count == LOST_CHUNKS_MAX ||
+            map_put(&lost->needed, &ids[i], sizeof(ids[i]), lost) != 0) {
+            return TSR_ENOMEM;
+        }
+    }
+    return 0;
+}
+
+static void lost_manifest_found(void *arg, int status, struct manifest *manifest, bool here)
+{
+    struct purge *p = arg;
+    struct lost_images *lost = &p->lost;
+    (void)here;
+    lost->fetch = NULL;
+    p->work_ns += loop_now_ns(p->r->ctx->loop) - lost->asked_ns;
+    bool known = status == TSR_EIO && lost->sources.nowhere && !lost->sources.hidden;
+    if (status == 0) {
+        known = note_needed(lost, manifest->chunks, manifest->count) == 0;
+        manifest_free(manifest);
+    }
+    if (!known) {
+        end_coverage(p, COVERAGE_NOT_ALL);
+        return;
+    }
+    if (status == 0 || lost->hosts_asked == p->host_count) {
+        lost->manifests.size -= sizeof(struct chunk_id);
+        lost->hosts_asked = 0;
+    }
+    pause_for(p, 0, find_lost_manifest);
+}
+
+static void find_lost_manifest(struct purge *p)
+{
+    struct lost_images *lost = &p->lost;
+    if (lost->manifests.size == 0) {
+        end_coverage(p, COVERAGE_ALL);
+        return;
+    }
+    struct chunk_id id;
+    memcpy(&id, lost->manifests.data + lost->manifests.size - sizeof(id), sizeof(id));
+    size_t left = p->host_count - lost->hosts_asked;
+    size_t count = left < REPLICA_HOSTS_MAX ? left : REPLICA_HOSTS_MAX;
+    sources_init(&lost->sources, p->r->ctx->self, p->hosts + lost->hosts_asked, count);
+    lost->hosts_asked += count;
+    lost->asked_ns = loop_now_ns(p->r->ctx->loop);
+    lost->fetch = manifest_fetch_start(p->r->ctx, &id, &lost->sources, lost_manifest_found, p);
+    if (lost->fetch == NULL) {
+        end_coverage(p, COVERAGE_NOT_ALL);
+    }
+}
+
+static bool sees_everything(const struct purge *p)
+{
+    for (size_t i = 0; i < p->host_count; i++) {
+        if (p->unsure[i]) {
+            return false;
+        }
+    }
+    return !p->host_down;
+}
+
+static bool note_lost(struct purge *p, const struct meta_text *record)
+{
+    struct want want;
+    return sees_everything(p) && wanted_of_text(record, p->hosts[0], &want) &&
+           note_needed(&p->lost, &want.manifest, 1) == 0 &&
+           buf_append(&p->lost.manifests, &want.manifest, sizeof(want.manifest)) == 0;
 }
 
 /* --- whether the answers cover all images --------------------------------------------------- */
@@ -153,6 +266,9 @@ static bool check_covered(void *arg, const struct meta_text *record)
             return true;
         }
     }
+    if (note_lost(p, record)) {
+        return true;
+    }
     p->coverage = COVERAGE_NOT_ALL;
     return false;
 }
@@ -162,10 +278,11 @@ static void walk_images(struct purge *p)
     uint64_t began = loop_now_ns(p->r->ctx->loop);
     int rv = meta_walk_step(&p->walk, p->r->meta, WALK_SLICE, check_covered, p);
     p->work_ns += loop_now_ns(p->r->ctx->loop) - began;
-    if (p->coverage == COVERAGE_UNKNOWN && (rv != 0 || p->walk.ended)) {
-        p->coverage = rv == 0 ? COVERAGE_ALL : COVERAGE_NOT_ALL;
+    if (rv != 0 || p->coverage == COVERAGE_NOT_ALL) {
+        end_coverage(p, COVERAGE_NOT_ALL);
+        return;
     }
-    pause_for(p, 0, p->coverage == COVERAGE_UNKNOWN ? walk_images : purge_batch);
+    pause_for(p, 0, p->walk.ended ? find_lost_manifest : walk_images);
 }
 
 /* --- asking the hosts ----------------------------------------------------------------------- */
@@ -306,6 +423,8 @@ static int find_hosts(struct purge *p)
         uint64_t id = (uint64_t)json_int(host, "id", 0);
         if (id != p->r->ctx->self && !hosts_down_or_left(host)) {
             p->hosts[p->host_count++] = id;
+        } else if (id != p->r->ctx->self && !hosts_left(host)) {
+            p->host_down = true;
         }
     }
     return rv;
@@ -370,6 +489,7 @@ void purge_tick(struct replicator *r)
         return;
     }
     r->purge->r = r;
+    map_init(&r->purge->lost.needed);
     timer_init(&r->purge->timer, r->ctx->loop, on_timer);
     list_due(r->purge);
 }
@@ -380,6 +500,9 @@ void purge_close(struct replicator *r)
         return;
     }
     timer_stop(&r->purge->timer);
+    if (r->purge->lost.fetch != NULL) {
+        manifest_fetch_cancel(r->purge->lost.fetch);
+    }
     if (r->purge->calling) {
         peer_call_cancel(r->ctx->peers, &r->purge->call);
     }

@@ -81,6 +81,48 @@ static void a_host_whose_images_others_have_delays_nothing(void **state)
     check_int(trash_of(2) + trash_of(3), 0);
 }
 
+static void loses_replica(const struct chunk_id *manifest)
+{
+    char hex[65];
+    hex_encode(manifest->bytes, 32, hex);
+    check_ok(enters("{'op':'image.replica','manifest':'%s','host':1,'state':'missing'}", hex));
+}
+
+static void an_image_without_a_replica_keeps_only_its_own_chunks(void **state)
+{
+    (void)state;
+    struct chunk_id lost = stored(1, first, 1, "[1]");
+    stores_a_longer_one();
+    damages(1, 2);
+    loses_replica(&lost);
+    starts(2);
+    deletes(2);
+    check_int(trash_of(2), TEST_CHUNK);
+}
+
+/* As after the restore of a backup whose image was deleted since. */
+static void an_image_whose_manifest_is_nowhere_delays_nothing_once_all_hosts_answer(void **state)
+{
+    (void)state;
+    check_ok(enters("{'op':'image.create','image':{'id':'%s','owner':'p1','disk_format':'raw',"
+                    "'container_format':'bare'}}",
+                    image_id(1)));
+    check_ok(enters("{'op':'image.saving','id':'%s','session':'%s','host':1,'kind':'upload'}",
+                    image_id(1), session_text(1)));
+    check_ok(enters("{'op':'image.activate','id':'%s','session':'%s','manifest':'01%062d','size':9,"
+                    "'replicas':[1],'placement':[1],'write_replicas':1}",
+                    image_id(1), session_text(1), 0));
+    loses_replica(&(struct chunk_id){{1}});
+    stores_a_longer_one();
+    starts(2);
+    sim_peers_down(w.c.peers, 3, true);
+    deletes(2);
+    check(trash_of(2) > 0);
+    sim_peers_down(w.c.peers, 3, false);
+    virtual_sleep(&w.c.v, MINUTE);
+    check_int(trash_of(2), 0);
+}
+
 static void loses_quorum(void)
 {
     w.quorum = false;
@@ -100,4 +142,6 @@ static void nothing_goes_for_good_without_a_quorum(void **state)
 TEST_MAIN(with(a_chunk_that_rotted_unnoticed_elsewhere_comes_from_the_trash),
           with(the_trash_waits_for_a_host_that_alone_has_an_image),
           with(a_host_whose_images_others_have_delays_nothing),
+          with(an_image_without_a_replica_keeps_only_its_own_chunks),
+          with(an_image_whose_manifest_is_nowhere_delays_nothing_once_all_hosts_answer),
           with(nothing_goes_for_good_without_a_quorum))

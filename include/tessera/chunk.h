@@ -141,10 +141,11 @@ void chunk_release(struct chunks *c, struct chunk_place *place); /* any thread *
 /* For whom a manifest is stored here (chunk/claims.h). The index stores these letters. */
 enum chunk_claim_kind {
     CLAIM_NONE = 0,
-    CLAIM_SESSION = 's', /* it was sealed under the session `name`, in hexadecimal digits */
-    CLAIM_STAGED = 'g',  /* at `index` of the log, the image `name` had it as staged data */
-    CLAIM_IMAGE = 'i',   /* at `index` of the log, the image `name` was active with it */
-    CLAIM_PIECE = 'p',   /* it was sent as a piece, and is needed while a piece's row names it */
+    CLAIM_SESSION = 's',  /* it was sealed under the session `name`, in hexadecimal digits */
+    CLAIM_STAGED = 'g',   /* at `index` of the log, the image `name` had it as staged data */
+    CLAIM_IMAGE = 'i',    /* at `index` of the log, the image `name` was active with it */
+    CLAIM_UNDELETE = 'n', /* the image `name` was undeleted; `index` is that time */
+    CLAIM_PIECE = 'p',    /* it was sent as a piece, and is needed while a piece's row names it */
     CLAIM_STRAY_PIECE = 'q', /* it is a piece of an upload that the log does not know */
     CLAIM_COPY = 'c',        /* a repair has sealed it, and the disks lack a copy of that claim */
     CLAIM_UNKNOWN = 'u',     /* it was here without a claim when it got its first one */

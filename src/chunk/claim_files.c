@@ -23,12 +23,17 @@ static void path_of(struct chunk_store *disk, const struct chunk_id *manifest, c
                    hex);
 }
 
+bool claim_files_keep(enum chunk_claim_kind kind)
+{
+    return kind == CLAIM_IMAGE || kind == CLAIM_STAGED || kind == CLAIM_UNDELETE;
+}
+
 static bool parse_line(const char *line, size_t size, struct chunk_claim *out)
 {
     char digits[INDEX_DIGITS + 1] = "";
     int64_t index;
     if (size <= INDEX_AT || size > INDEX_AT + INDEX_DIGITS ||
-        (line[0] != CLAIM_IMAGE && line[0] != CLAIM_STAGED)) {
+        !claim_files_keep((enum chunk_claim_kind)line[0])) {
         return false;
     }
     *out = (struct chunk_claim){.kind = (enum chunk_claim_kind)line[0]};

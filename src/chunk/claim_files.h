@@ -21,5 +21,7 @@ void claim_files_remove(struct chunks *c, const struct chunk_id *manifest);
 int claim_files_erase(struct chunk_store *disk);
 /* Appends the claims in a file's @text to @out, and skips lines that are damaged. TSR_ENOMEM. */
 int claim_files_parse(const char *text, struct buf *out);
+/* Whether the disks keep a copy of such claims. */
+bool claim_files_keep(enum chunk_claim_kind kind);
 
 #endif

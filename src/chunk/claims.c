@@ -87,6 +87,15 @@ int claims_clear(struct index *ix, const struct chunk_id *manifest)
     return rv;
 }
 
+static bool is_later_undelete(const struct chunk_claim *claim, struct kv_val row)
+{
+    uint64_t known = 0;
+    if (row.size == sizeof(known)) {
+        memcpy(&known, row.data, sizeof(known));
+    }
+    return claim->kind == CLAIM_UNDELETE && claim->index > known;
+}
+
 int claims_take_over(struct index *ix, const struct chunk_id *manifest, const struct buf *on_disks,
                      bool *any_out)
 {
@@ -99,7 +108,7 @@ int claims_take_over(struct index *ix, const struct chunk_id *manifest, const st
         uint8_t key[KEY_MAX];
         struct kv_val val;
         rv = kv_get(ix->kv, ix->txn, DB_CLAIM, key_of(manifest, &found[i], key), &val);
-        if (rv == TSR_ENOENT) {
+        if (rv == TSR_ENOENT || (rv == 0 && is_later_undelete(&found[i], val))) {
             *any_out = true;
             rv = claims_add(ix, manifest, &found[i]);
         }
@@ -248,7 +257,7 @@ static int list_for_disks(struct index *ix, struct chunk_claims_change *change)
     int rv = list(ix, &change->manifest, &claims, &count);
     buf_free(&change->on_disks);
     for (size_t i = 0; rv == 0 && i < count; i++) {
-        if (claims[i].kind == CLAIM_IMAGE || claims[i].kind == CLAIM_STAGED) {
+        if (claim_files_keep(claims[i].kind)) {
             rv = buf_append(&change->on_disks, &claims[i], sizeof(claims[i]));
         }
     }

@@ -1,7 +1,7 @@
 /* Endings are rows of the tombstones' database, so snapshots and backups carry them. Their keys
  * begin with a zero, which no image's id has:
  *
- *   00 'd' manifest, image id   {index, active, deleted}
+ *   00 'd' manifest, image id   {index, active, deleted, deleted_at?}
  *   00 's' session              {index, image, manifest, active, deleted}
  *   00 'u' upload id            {index}
  *
@@ -52,9 +52,10 @@ void endings_note_image(struct apply *a, const json_t *old, const json_t *next)
     struct key key;
     if (has_ended(manifest, json_str(next, "manifest"))) {
         key_of_ending(&key, 'd', manifest, id);
-        store(
-            a, &key,
-            json_pack("{s:b,s:b}", "active", apply_image_is_active(old), "deleted", next == NULL));
+        store(a, &key,
+              json_pack("{s:b,s:b,s:O*}", "active", apply_image_is_active(old), "deleted",
+                        next == NULL, "deleted_at",
+                        json_object_get(json_obj(old, "deleted"), "at")));
     }
     if (has_ended(session, json_str(json_obj(next, "session"), "id"))) {
         key_of_ending(&key, 's', session, "");
@@ -91,7 +92,8 @@ int endings_of_data(struct meta_view *view, const char *manifest_hex, const char
     }
     *out = (struct data_ending){.index = (uint64_t)json_int(ending, "index", 0),
                                 .active = json_bool(ending, "active", false),
-                                .deleted = json_bool(ending, "deleted", false)};
+                                .deleted = json_bool(ending, "deleted", false),
+                                .deleted_us = json_int(ending, "deleted_at", 0)};
     return 0;
 }
 

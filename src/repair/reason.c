@@ -22,6 +22,8 @@ struct inquiry {
     char hex[65];
     struct chunk_claim images[IMAGES_MAX]; /* the claims that the manifest should have */
     size_t image_count;
+    struct chunk_claim undeletes[IMAGES_MAX]; /* the same for their last undeletes */
+    size_t undelete_count;
     int status;
 };
 
@@ -68,25 +70,6 @@ void reason_recovered_id(struct meta_view *view, const struct chunk_id *manifest
 
 /* --- the images that have the data ---------------------------------------------------------- */
 
-static int read_claim(struct inquiry *q, const struct meta_text *record, struct chunk_claim *out)
-{
-    static const char *const members[] = {"id", "manifest", "status", NULL};
-    json_auto_t *image = json_parse_members(record->text, record->size, members);
-    if (image == NULL) {
-        return TSR_ENOMEM;
-    }
-    *out = reason_claim_of(image, meta_view_index(q->view));
-    return strcmp(json_str_or(image, "manifest", ""), q->hex) == 0 ? 0 : TSR_ENOENT;
-}
-
-/* TSR_ENOENT: there is no such image, or it does not have the data. */
-static int find_image(struct inquiry *q, const char *id, struct chunk_claim *out)
-{
-    struct meta_text record;
-    int rv = soft_delete_any_text(q->view, id, &record);
-    return rv != 0 ? rv : read_claim(q, &record, out);
-}
-
 static bool is_same(const struct chunk_claim *a, const struct chunk_claim *b)
 {
     return a->kind == b->kind && strcmp(a->name, b->name) == 0;
@@ -101,6 +84,39 @@ static const struct chunk_claim *find_same(const struct chunk_claim *claims, siz
         }
     }
     return NULL;
+}
+
+static void name_undelete(struct inquiry *q, const json_t *image)
+{
+    struct chunk_claim claim = reason_claim_of(image, (uint64_t)json_int(image, "undeleted_at", 0));
+    claim.kind = CLAIM_UNDELETE;
+    if (claim.index != 0 && q->undelete_count < IMAGES_MAX &&
+        find_same(q->undeletes, q->undelete_count, &claim) == NULL) {
+        q->undeletes[q->undelete_count++] = claim;
+    }
+}
+
+static int read_claim(struct inquiry *q, const struct meta_text *record, struct chunk_claim *out)
+{
+    static const char *const members[] = {"id", "manifest", "status", "undeleted_at", NULL};
+    json_auto_t *image = json_parse_members(record->text, record->size, members);
+    if (image == NULL) {
+        return TSR_ENOMEM;
+    }
+    *out = reason_claim_of(image, meta_view_index(q->view));
+    if (strcmp(json_str_or(image, "manifest", ""), q->hex) != 0) {
+        return TSR_ENOENT;
+    }
+    name_undelete(q, image);
+    return 0;
+}
+
+/* TSR_ENOENT: there is no such image, or it does not have the data. */
+static int find_image(struct inquiry *q, const char *id, struct chunk_claim *out)
+{
+    struct meta_text record;
+    int rv = soft_delete_any_text(q->view, id, &record);
+    return rv != 0 ? rv : read_claim(q, &record, out);
 }
 
 /* If there is no room, @claim replaces the oldest one, unless it is older still. */
@@ -160,6 +176,37 @@ static int judge_image(struct inquiry *q, const struct chunk_claim *claim, enum 
     return rv == TSR_ENOENT ? 0 : rv;
 }
 
+/* When the image's last delete_delay began. 0: it is not deleted, or went without a delay. */
+static int find_deletion(struct inquiry *q, const char *id, int64_t *us_out)
+{
+    static const char *const members[] = {"deleted", NULL};
+    struct meta_text record;
+    struct data_ending ending = {0};
+    int rv = soft_delete_any_text(q->view, id, &record);
+    if (rv == 0) {
+        json_auto_t *image = json_parse_members(record.text, record.size, members);
+        *us_out = json_int(json_obj(image, "deleted"), "at", 0);
+        return image != NULL ? 0 : TSR_ENOMEM;
+    }
+    if (rv != TSR_ENOENT) {
+        return rv;
+    }
+    rv = endings_of_data(q->view, q->hex, id, &ending);
+    *us_out = ending.deleted_us;
+    return rv;
+}
+
+/* If the image's last deletion is older than its undelete, this history has forgotten the undelete.
+ * The delay then runs out although the user has taken the deletion back. */
+static int judge_undelete(struct inquiry *q, const struct chunk_claim *claim, enum fate *out)
+{
+    int64_t deleted_us = 0;
+    int rv = find_deletion(q, claim->name, &deleted_us);
+    bool explained = rv == 0 && (deleted_us == 0 || (uint64_t)deleted_us > claim->index);
+    *out = explained ? FATE_ENDED : FATE_ORPHAN;
+    return rv == TSR_ENOENT ? 0 : rv;
+}
+
 static int judge_open_session(struct inquiry *q, const char *session, enum fate *out)
 {
     struct map open;
@@ -195,6 +242,8 @@ static int judge(struct inquiry *q, const struct chunk_claim *claim, enum fate *
     case CLAIM_STAGED:
     case CLAIM_IMAGE:
         return judge_image(q, claim, out);
+    case CLAIM_UNDELETE:
+        return judge_undelete(q, claim, out);
     case CLAIM_PIECE:
     case CLAIM_COPY:
         *out = FATE_ENDED;
@@ -226,9 +275,11 @@ static int plan_change(struct inquiry *q, const struct chunk_claim *claims, cons
 {
     for (size_t i = 0; i < count; i++) {
         bool unexplained = fate_is_orphan(fates[i]) && !was_recovered(q);
-        out->forgotten = out->forgotten || (unexplained && claims[i].kind == CLAIM_IMAGE);
+        bool of_image = claims[i].kind == CLAIM_IMAGE || claims[i].kind == CLAIM_UNDELETE;
+        out->forgotten = out->forgotten || (unexplained && of_image);
         bool stays = fates[i] == FATE_PENDING || unexplained ||
-                     find_same(q->images, q->image_count, &claims[i]) != NULL;
+                     find_same(q->images, q->image_count, &claims[i]) != NULL ||
+                     find_same(q->undeletes, q->undelete_count, &claims[i]) != NULL;
         if (!stays) {
             (void)buf_append(&out->removed, &claims[i], sizeof(claims[i]));
         }
@@ -237,6 +288,12 @@ static int plan_change(struct inquiry *q, const struct chunk_claim *claims, cons
         const struct chunk_claim *stored = find_same(claims, count, &q->images[i]);
         if (stored == NULL || stored->index > q->images[i].index) {
             (void)buf_append(&out->added, &q->images[i], sizeof(q->images[i]));
+        }
+    }
+    for (size_t i = 0; i < q->undelete_count; i++) {
+        const struct chunk_claim *stored = find_same(claims, count, &q->undeletes[i]);
+        if (stored == NULL || stored->index < q->undeletes[i].index) {
+            (void)buf_append(&out->added, &q->undeletes[i], sizeof(q->undeletes[i]));
         }
     }
     return out->removed.failed || out->added.failed ? TSR_ENOMEM : 0;

@@ -10,7 +10,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     for (size_t at = 0; at < claims.size; at += sizeof(struct chunk_claim)) {
         struct chunk_claim claim;
         memcpy(&claim, claims.data + at, sizeof(claim));
-        fuzz_check(claim.kind == CLAIM_IMAGE || claim.kind == CLAIM_STAGED);
+        fuzz_check(claim.kind == CLAIM_IMAGE || claim.kind == CLAIM_STAGED ||
+                   claim.kind == CLAIM_UNDELETE);
         fuzz_check(uuid_valid(claim.name) && strstr(text.data, claim.name) != NULL);
     }
     buf_free(&text);

@@ -13,8 +13,9 @@
 /* An image has ceased to have this data. */
 struct data_ending {
     uint64_t index;
-    bool active;  /* false: the data was only staged */
-    bool deleted; /* false: the image lives on without it */
+    bool active;        /* false: the data was only staged */
+    bool deleted;       /* false: the image lives on without it */
+    int64_t deleted_us; /* when its delete_delay began; 0: there was none */
 };
 int endings_of_data(struct meta_view *view, const char *manifest_hex, const char *image_id,
                     struct data_ending *out);

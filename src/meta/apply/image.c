@@ -33,8 +33,9 @@ static void note_manifest(struct apply *a, const json_t *image)
 static void note_data(struct apply *a, const json_t *old, const json_t *next)
 {
     static const char *const fields[] = {"manifest", "placement", "replicas"};
-    bool same =
-        old != NULL && next != NULL && apply_image_is_active(old) == apply_image_is_active(next);
+    bool same = old != NULL && next != NULL &&
+                apply_image_is_active(old) == apply_image_is_active(next) &&
+                json_int(old, "undeleted_at", 0) == json_int(next, "undeleted_at", 0);
     for (size_t i = 0; i < array_len(fields) && same; i++) {
         same = json_equal(json_object_get(old, fields[i]), json_object_get(next, fields[i])) != 0;
     }

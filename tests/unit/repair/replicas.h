@@ -19,6 +19,7 @@ static struct {
     struct replicator *replicators[HOSTS + 1];
     void (*before)(const char *command), (*after)(const char *command);
     void (*confirmed)(void); /* a linearizable read was answered */
+    int64_t later_us;        /* added to the time of further entries */
 } w;
 
 struct proposal {
@@ -43,8 +44,11 @@ static inline int enters(const char *fmt, ...)
     }
     struct fsm *fsm = meta_fsm(w.meta);
     struct fsm_command command = {.data = text, .size = strlen(text)};
-    struct fsm_entry e = {
-        .index = ++w.index, .term = 1, .wall_us = 1000, .commands = &command, .count = 1};
+    struct fsm_entry e = {.index = ++w.index,
+                          .term = 1,
+                          .wall_us = 1000 + w.later_us,
+                          .commands = &command,
+                          .count = 1};
     memcpy(command.id, &w.index, sizeof(w.index));
     command.id[15] = 1;
     check_ok(fsm->ops->apply(fsm, &e, 1));

@@ -263,6 +263,54 @@ static void the_end_of_staged_data_does_not_cover_its_import(void **state)
     }
 }
 
+/* Returns the length of the log before the undelete. */
+static unsigned deletes_and_undeletes(unsigned n)
+{
+    w.later_us = 0;
+    check_ok(logs("{'op':'image.soft_delete','id':'%s','seconds':60}", image_id(n)));
+    virtual_sleep(&w.c.v, 1000);
+    w.later_us = 1;
+    check_ok(logs("{'op':'image.undelete','id':'%s','deleted_at':1000}", image_id(n)));
+    virtual_sleep(&w.c.v, 1000);
+    w.later_us = 0;
+    return history.count - 1;
+}
+
+static void a_forgotten_undelete_leaves_an_orphan(void **state)
+{
+    (void)state;
+    for (int loses_index = 0; loses_index < 2; loses_index++) {
+        begins();
+        unsigned n = uploads(1, ACTIVATED), before = deletes_and_undeletes(n);
+        if (loses_index) {
+            stops_and_loses_claims(&images[n].manifest);
+        }
+        rolls_back(before);
+        virtual_sleep(&w.c.v, MINUTE);
+        check_ok(enters("{'op':'image.purge','id':'%s','deleted_at':1000}", image_id(n)));
+        virtual_sleep(&w.c.v, MINUTE);
+        check(is_whole(1, &images[n].manifest, 1));
+        check_int(orphans(), 1);
+        teardown(NULL);
+        setup(NULL);
+    }
+}
+
+static void a_deletion_after_an_undelete_frees_the_space(void **state)
+{
+    (void)state;
+    begins();
+    unsigned n = uploads(1, ACTIVATED);
+    (void)deletes_and_undeletes(n);
+    stops(1);
+    w.later_us = 2;
+    check_ok(enters("{'op':'image.soft_delete','id':'%s','seconds':60}", image_id(n)));
+    check_ok(enters("{'op':'image.purge','id':'%s','deleted_at':1002}", image_id(n)));
+    starts(1);
+    virtual_sleep(&w.c.v, MINUTE);
+    check_code(env_manifest_has(&w.c.envs[1], &images[n].manifest), TSR_ENOENT);
+}
+
 static void a_host_that_was_away_frees_its_space(void **state)
 {
     (void)state;
@@ -282,4 +330,6 @@ TEST_MAIN(cmocka_unit_test(no_rollback_costs_an_image_and_without_one_all_space_
           with(an_older_ending_does_not_cover_the_same_bytes_again),
           with(the_disk_remembers_a_forgotten_image_when_its_bytes_come_again),
           with(the_end_of_staged_data_does_not_cover_its_import),
+          with(a_forgotten_undelete_leaves_an_orphan),
+          with(a_deletion_after_an_undelete_frees_the_space),
           with(a_host_that_was_away_frees_its_space))

@@ -87,7 +87,7 @@
     X(CEPH, "ceph", TASKS, BY_ITS_MODULE, DIR_ALONE, MATTERS, SILENT, \
       FIELDS("state pool sha512 rbd_id temp refused restored_at", "error", "")) \
     X(JOB, "job", DIRECTORY, NEVER, DIR_ALONE, MATTERS, TOLD(tell_rebalance), \
-      FIELDS("state plan begun_at by bytes at", "", "")) \
+      FIELDS("state plan targets begun_at by bytes at", "", "")) \
     X(SCRUB, "scrub", DIRECTORY, NEVER, DIR_ALONE, ROUTINE, TOLD(tell_scrub), \
       FIELDS("asked_at by", "", "")) \
     X(SCRUB_ORDER, "scrub_order", DIRECTORY, NEVER, DIR_ALONE, MATTERS, SILENT, \

@@ -111,21 +111,53 @@ static int follow(struct cli *cli, json_t **plan)
 }
 
 /* @version: that of a plan that was shown before, or NULL for the plan that is shown now. */
-static int start(struct cli *cli, const char *version, bool yes, json_t **plan)
+static int order(struct cli *cli, const char *version, bool yes, const json_t *plan,
+                 bool *begun_out)
 {
-    bool nothing = json_int(*plan, "copies", 0) == 0 && version == NULL;
-    bool refused = is_held_up(*plan); /* with the reason */
+    const char *present = json_str_or(plan, "version", "");
+    bool nothing = json_int(plan, "copies", 0) == 0 && version == NULL;
+    /* The leader gives the reason. */
+    bool refused = is_held_up(plan) || (version != NULL && strcmp(version, present) != 0);
     if (!cli->json && !cli->quiet && !refused) {
-        print_plan(*plan);
+        print_plan(plan);
     }
     if (nothing && !refused) {
         return CLI_OK;
     }
     int rv = cli_confirm(yes || version != NULL || refused);
-    json_auto_t *body = json_pack("{s:s}", "version",
-                                  version != NULL ? version : json_str_or(*plan, "version", ""));
-    rv = rv == CLI_OK ? cli_call(cli, "POST", "/v1/rebalance", body, NULL) : rv;
-    return rv == CLI_OK ? follow(cli, plan) : rv;
+    if (rv != CLI_OK) {
+        return rv;
+    }
+    json_auto_t *body = json_pack("{s:s}", "version", version != NULL ? version : present);
+    rv = cli_call(cli, "POST", "/v1/rebalance", body, NULL);
+    *begun_out = rv == CLI_OK;
+    return rv;
+}
+
+/* Replaces *@plan if the leader now has another one that can be run. */
+static bool renew_plan(struct cli *cli, json_t **plan)
+{
+    json_auto_t *now = NULL;
+    if (cli_try(cli, "GET", "/v1/rebalance", NULL, &now) != 200 || is_running(now) ||
+        json_equal(json_object_get(now, "version"), json_object_get(*plan, "version"))) {
+        return false;
+    }
+    json_decref(*plan);
+    *plan = json_incref(now);
+    return true;
+}
+
+/* An upload can outdate a plan at any moment. With --yes alone, the next plan is as good. */
+static int start(struct cli *cli, const char *version, bool yes, json_t **plan)
+{
+    enum { PLANS_MAX = 5 };
+    unsigned plans = yes && version == NULL ? PLANS_MAX : 1;
+    bool begun = false;
+    int rv;
+    do {
+        rv = order(cli, version, yes, *plan, &begun);
+    } while (rv == CLI_REFUSED && --plans > 0 && renew_plan(cli, plan));
+    return begun ? follow(cli, plan) : rv;
 }
 
 int cmd_rebalance(struct cli *cli)

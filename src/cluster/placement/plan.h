@@ -39,6 +39,7 @@ struct plan_host {
     bool leaving;           /* its replicas must move before it is switched off */
     bool closed;            /* takes no new replicas */
     bool full;              /* replicas are waiting there for room */
+    bool left_out;          /* the plan of the running rebalance gave it no replicas */
     int64_t room, capacity; /* bytes free for replicas, and of the disk; -1 = unknown */
 };
 

@@ -67,6 +67,18 @@ json_t *planner_outdated(struct cluster *c, const struct hosts *hosts)
     return names;
 }
 
+/* An order of an older version names no targets. */
+static bool is_left_out(const json_t *order, uint64_t id)
+{
+    const json_t *targets = json_arr(order, "targets");
+    for (size_t i = 0; i < json_array_size(targets); i++) {
+        if ((uint64_t)json_integer_value(json_array_get(targets, i)) == id) {
+            return false;
+        }
+    }
+    return targets != NULL && planner_is_running(order);
+}
+
 size_t planner_hosts(struct cluster *c, struct plan_host out[CLUSTER_HOSTS_MAX])
 {
     struct placement_host known[CLUSTER_HOSTS_MAX];
@@ -87,7 +99,9 @@ size_t planner_hosts(struct cluster *c, struct plan_host out[CLUSTER_HOSTS_MAX])
             read_host(c, &known[i], record, &out[n++]);
         }
     }
+    json_auto_t *order = planner_order(c);
     for (size_t i = 0; i < n; i++) {
+        out[i].left_out = is_left_out(order, out[i].id);
         out[i].sure = out[i].sure && careful;
     }
     return n;

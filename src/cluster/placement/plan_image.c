@@ -294,7 +294,8 @@ static int best_move(const struct look *l, int at)
     bool lacks = lacks_zones(l),
          even = l->p->balance && l->p->uneven && is_over(l, l->spots[at].host);
     for (int i = 0; (lacks || even) && i < (int)l->p->count; i++) {
-        if (l->p->hosts[i].sure && is_better(l, at, i, lacks, even) && has_room(l, i) &&
+        bool evens = even && !l->p->hosts[i].left_out;
+        if (l->p->hosts[i].sure && is_better(l, at, i, lacks, evens) && has_room(l, i) &&
             !is_spot(l, i) && (best < 0 || fullness(l, i) < fullness(l, best))) {
             best = i;
         }

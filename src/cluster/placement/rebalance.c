@@ -1,6 +1,6 @@
 /* Rebalancing by order of an operator. First the plan is shown with a version, and then that
- * version is run. It is refused if hosts have changed since, or if it was run before. The order is
- * a record in the store, so that another leader can continue the work. */
+ * version is run. It is refused if it would now copy something else, or if it was run before. The
+ * order is a record in the store, so that another leader can continue the work. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -22,31 +22,57 @@ enum { VERSION_BYTES = 6 };
 /* How fast a host fetches data without a limit. This is only used to estimate the time. */
 static const int64_t usual_rate = 100 * 1024 * 1024;
 
-/* A digest of the hosts as a plan sees them, the number of replicas, and the number of earlier
- * rebalances. New and deleted images do not make a plan outdated. */
-static void plan_version(struct cluster *c, const json_t *order, char out[2 * VERSION_BYTES + 1])
+/* A digest of the hosts as the plan sees them, of what it copies, and of the number of earlier
+ * rebalances. New and deleted images make a plan outdated only if they change what it copies. */
+static void plan_version(const struct ask *ask, const json_t *order,
+                         char out[2 * VERSION_BYTES + 1])
 {
-    struct plan_host hosts[CLUSTER_HOSTS_MAX];
-    size_t count = planner_hosts(c, hosts);
+    const struct plan *plan = &ask->walk.plan;
     uint8_t hash[DIGEST_MAX];
     buf_auto_t text = {0};
-    (void)buf_printf(&text, "%lld %u", (long long)json_int(order, "version", 0),
-                     planner_replicas(c));
-    for (size_t i = 0; i < count; i++) {
-        const struct plan_host *h = &hosts[i];
-        (void)buf_printf(&text, "\n%llu %d %d %d %lld %s", (unsigned long long)h->id, h->lost,
-                         h->leaving, h->closed, (long long)h->capacity, h->zone);
+    (void)buf_printf(&text, "%lld %u %llu %lld", (long long)json_int(order, "version", 0),
+                     planner_replicas(ask->c), (unsigned long long)ask->copies,
+                     (long long)ask->bytes);
+    for (size_t i = 0; i < plan->count; i++) {
+        const struct plan_host *h = &plan->hosts[i];
+        (void)buf_printf(&text, "\n%llu %d %d %d %d %lld %s", (unsigned long long)h->id, h->up,
+                         h->lost, h->leaving, h->closed, (long long)h->capacity, h->zone);
     }
     digest_of(DIGEST_SHA256, text.data, text.size, hash);
     hex_encode(hash, VERSION_BYTES, out);
 }
 
-/* --- showing -------------------------------------------------------------------------------- */
-
-struct showing {
+struct planning {
     struct ask ask;
     struct cluster_op *op;
+    void (*then)(struct cluster_op *op, const struct ask *ask);
 };
+
+static void planned(struct ask *ask, int status)
+{
+    struct planning *p = container_of(ask, struct planning, ask);
+    if (status == 0) {
+        p->then(p->op, ask);
+    } else {
+        op_fail(p->op, status, "%s", ask_trouble(ask, status));
+    }
+    free(p);
+}
+
+/* Calls @then with the present plan, or fails @op. */
+static void make_plan(struct cluster_op *op,
+                      void (*then)(struct cluster_op *op, const struct ask *ask))
+{
+    struct planning *p = tsr_need(calloc(1, sizeof(*p)));
+    p->op = op;
+    p->then = then;
+    p->ask.c = op->c;
+    p->ask.kind = ASK_REBALANCE;
+    p->ask.done = planned;
+    ask_start(&p->ask);
+}
+
+/* --- showing -------------------------------------------------------------------------------- */
 
 static json_t *show_hosts(const struct hosts *hosts, const struct plan *plan, int64_t *most_out)
 {
@@ -64,24 +90,17 @@ static json_t *show_hosts(const struct hosts *hosts, const struct plan *plan, in
     return list;
 }
 
-static void shown(struct ask *ask, int status)
+static void show_plan(struct cluster_op *op, const struct ask *ask)
 {
-    struct showing *s = container_of(ask, struct showing, ask);
     char version[2 * VERSION_BYTES + 1];
     int64_t most = 0;
-    if (status != 0) {
-        op_fail(s->op, status, "%s", ask_trouble(ask, status));
-        free(s);
-        return;
-    }
-    hosts_auto_t *hosts = hosts_read_for(s->op);
+    hosts_auto_t *hosts = hosts_read_for(op);
     if (hosts == NULL) {
-        free(s);
         return;
     }
     json_auto_t *order = planner_order(ask->c);
     json_t *out = json_object();
-    plan_version(ask->c, order, version);
+    plan_version(ask, order, version);
     json_set_str(out, "version", version);
     json_set_str(out, "state", json_str_or(order, "state", "none"));
     json_set_int(out, "images", (int64_t)ask->images);
@@ -91,18 +110,12 @@ static void shown(struct ask *ask, int status)
     json_object_set_new(out, "hosts", show_hosts(hosts, &ask->walk.plan, &most));
     json_object_set_new(out, "waits_for_upgrade", planner_outdated(ask->c, hosts));
     json_set_int(out, "seconds", most / usual_rate);
-    op_done(s->op, 0, out, NULL);
-    free(s);
+    op_done(op, 0, out, NULL);
 }
 
 void rebalance_op_show(struct cluster_op *op)
 {
-    struct showing *s = tsr_need(calloc(1, sizeof(*s)));
-    s->op = op;
-    s->ask.c = op->c;
-    s->ask.kind = ASK_REBALANCE;
-    s->ask.done = shown;
-    ask_start(&s->ask);
+    make_plan(op, show_plan);
 }
 
 /* --- running -------------------------------------------------------------------------------- */
@@ -134,49 +147,25 @@ static void put_order(struct cluster_op *op, const json_t *old, const char *stat
                        ordered, op);
 }
 
-struct ordering {
-    struct ask ask;
-    struct cluster_op *op;
-    json_t *old;
-    char plan[2 * VERSION_BYTES + 1];
-};
-
-/* The order says how much there is to copy, for the list of jobs. */
-static void measured(struct ask *ask, int status)
+/* The order names the hosts that the plan gives replicas, so that one which returns or joins later
+ * gets none. It also says how much there is to copy, for the list of jobs. */
+static json_t *new_order(struct cluster_op *op, const struct plan *plan, const char *version)
 {
-    struct ordering *o = container_of(ask, struct ordering, ask);
-    struct cluster_op *op = o->op;
+    json_t *order = json_pack("{s:s,s:s?,s:[]}", "plan", version, "by", job_asker(op), "targets");
     int64_t bytes = 0;
-    for (size_t i = 0; i < ask->walk.plan.count && status == 0; i++) {
-        bytes += ask->walk.plan.loads[i].coming;
+    for (size_t i = 0; i < plan->count; i++) {
+        bytes += plan->loads[i].coming;
+        if (plan->loads[i].coming > 0) {
+            json_array_append_new(json_arr(order, "targets"),
+                                  json_integer((json_int_t)plan->hosts[i].id));
+        }
     }
-    if (status == TSR_ENOTLEADER || status == TSR_ECANCELED) {
-        op_fail(op, status, "leadership has changed: try again");
-    } else {
-        json_t *value = json_pack("{s:s,s:I,s:s?}", "plan", o->plan, "begun_at",
-                                  (json_int_t)loop_wall_us(ask->c->o.loop), "by", job_asker(op));
-        json_set_int(value, "bytes", status == 0 ? bytes : -1);
-        log_info("cluster", "rebalance started plan=%s", o->plan);
-        put_order(op, o->old, "running", value);
-    }
-    json_decref(o->old);
-    free(o);
+    json_set_int(order, "bytes", bytes);
+    json_set_int(order, "begun_at", loop_wall_us(op->c->o.loop));
+    return order;
 }
 
-static void begin_order(struct cluster_op *op, const json_t *old, const char *plan)
-{
-    struct ordering *o = tsr_need(calloc(1, sizeof(*o)));
-    o->op = op;
-    o->old = json_incref((json_t *)(uintptr_t)old);
-    (void)snprintf(o->plan, sizeof(o->plan), "%s", plan);
-    o->ask.c = op->c;
-    o->ask.kind = ASK_REBALANCE;
-    o->ask.done = measured;
-    ask_start(&o->ask);
-}
-
-/* Args: version, of the plan that was shown. */
-void rebalance_op_start(struct cluster_op *op)
+static void run_plan(struct cluster_op *op, const struct ask *ask)
 {
     char version[2 * VERSION_BYTES + 1];
     hosts_auto_t *hosts = hosts_read_for(op);
@@ -184,18 +173,26 @@ void rebalance_op_start(struct cluster_op *op)
         return;
     }
     json_auto_t *order = planner_order(op->c), *outdated = planner_outdated(op->c, hosts);
-    plan_version(op->c, order, version);
+    plan_version(ask, order, version);
     if (json_array_size(outdated) > 0) {
         op_fail(op, TSR_ECONFLICT,
                 "host %s runs an older version, and no replica can move until it is upgraded",
                 json_string_value(json_array_get(outdated, 0)));
     } else if (strcmp(json_str_or(op->args, "version", ""), version) != 0) {
         op_fail(op, TSR_ECONFLICT,
-                "hosts or settings changed since that plan was made, or it was run already: look "
+                "images, hosts or settings changed since that plan was made, or it was run "
+                "already: look "
                 "at the plan again");
     } else {
-        begin_order(op, order, version);
+        log_info("cluster", "rebalance started plan=%s", version);
+        put_order(op, order, "running", new_order(op, &ask->walk.plan, version));
     }
+}
+
+/* Args: version, of the plan that was shown. */
+void rebalance_op_start(struct cluster_op *op)
+{
+    make_plan(op, run_plan);
 }
 
 /* Gives the present order another state, if it has one of the states @from. */

@@ -231,6 +231,44 @@ static void a_plan_is_run_only_while_it_is_true(void **state)
     service_close();
 }
 
+static void a_plan_that_would_copy_more_by_now_is_refused(void **state)
+{
+    (void)state;
+    char version[64];
+    open_with_two_replicas(4);
+    ask("rebalance.show", "{}");
+    check_ok(answered(9000));
+    snprintf(version, sizeof(version), "%s", json_str_or(last.result, "version", ""));
+    for (unsigned n = 1; n <= 12; n++) {
+        image_on(n, 10, "[1,2]");
+    }
+    ask("rebalance.start", "{'version':'%s'}", version);
+    check_code(answered(9000), TSR_ECONFLICT);
+    service_close();
+}
+
+static void a_host_that_returns_during_a_rebalance_gets_nothing(void **state)
+{
+    (void)state;
+    open_with_two_replicas(4);
+    w.hosts[4].silent = true;
+    passes(DOWN_MS + 1000);
+    for (unsigned n = 1; n <= 12; n++) {
+        image_on(n, 10, "[1,2]");
+    }
+    begin_rebalance();
+    check_ok(answered(9000));
+    w.hosts[4].silent = false;
+    passes(3000);
+    ask("rebalance.show", "{}");
+    check_ok(answered(9000));
+    const json_t *hosts = json_arr(last.result, "hosts");
+    check_str(json_str(last.result, "state"), "running");
+    check(json_int(json_array_get(hosts, 2), "bytes_to_fetch", 0) > 0);
+    check_int(json_int(json_array_get(hosts, 3), "bytes_to_fetch", -1), 0);
+    service_close();
+}
+
 static void a_rebalance_changes_its_state_once(void **state)
 {
     (void)state;
@@ -291,5 +329,7 @@ TEST_MAIN(cmocka_unit_test(an_order_is_written_once), cmocka_unit_test(an_order_
           cmocka_unit_test(hosts_that_are_gone_take_over_nothing),
           cmocka_unit_test(what_a_host_alone_has_is_counted),
           cmocka_unit_test(a_plan_is_run_only_while_it_is_true),
+          cmocka_unit_test(a_plan_that_would_copy_more_by_now_is_refused),
+          cmocka_unit_test(a_host_that_returns_during_a_rebalance_gets_nothing),
           cmocka_unit_test(a_rebalance_changes_its_state_once),
           cmocka_unit_test(a_question_ends_with_the_leadership))

@@ -30,6 +30,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
+#include "tessera/base/raft_id.h"
 #include "tessera/base/str.h"
 #include "tessera/meta.h"
 
@@ -103,10 +104,12 @@ static void renewal_local(struct cluster_op *op, int status, json_t *result, con
 void lease_renew(struct cluster *c)
 {
     endpoint_follow(c);
+    endpoint_borrow(c);
     json_auto_t *endpoint = read_endpoint(c);
     uint64_t holder = (uint64_t)json_int(endpoint, "host", 0);
     uint64_t epoch = (uint64_t)json_int(endpoint, "epoch", 0);
-    bool handed_over = move_cause_handed_over(json_str_or(endpoint, "reason", ""));
+    bool handed_over =
+        move_cause_handed_over(json_str_or(endpoint, "reason", "")) && !endpoint_may_be_lent(c);
     uint64_t leader = cluster_leader_host(c);
     if (holder != c->o.self || epoch <= c->released_epoch || c->stopping) {
         return;
@@ -272,38 +275,47 @@ static void grant(struct cluster *c, uint64_t host, uint64_t epoch, const char *
     grant_submit(c, g);
 }
 
-/* Clients cannot reach the host, or it will be switched off, so another one is better. */
-static bool is_unfit(struct cluster *c, const struct placement_host *h)
+/* What speaks against a host as the holder, from the least to the worst. A host that cannot store
+ * or read image data has no flaw here, because it passes the data of other hosts on. */
+enum flaw { FLAW_NONE, FLAW_RESTS, FLAW_NO_COMMIT, FLAW_NO_CLIENTS };
+
+static enum flaw flaw_of(struct cluster *c, const struct placement_host *h)
 {
-    return h->weight == PLACEMENT_LAST_CHOICE || reach_cut(c, h->id) || endpoint_unfit(c, h->id);
+    if (reach_cut(c, h->id) || endpoint_unfit(c, h->id)) {
+        return FLAW_NO_CLIENTS;
+    }
+    if (h->cannot.commit) {
+        return FLAW_NO_COMMIT;
+    }
+    return h->weight == PLACEMENT_LAST_CHOICE ? FLAW_RESTS : FLAW_NONE;
 }
 
-static bool is_known_unfit(struct cluster *c, uint64_t host)
+static enum flaw known_flaw(struct cluster *c, uint64_t host)
 {
     struct placement_host hosts[CLUSTER_HOSTS_MAX];
     size_t count = health_hosts(c, hosts);
     for (size_t i = 0; i < count; i++) {
         if (hosts[i].id == host) {
-            return is_unfit(c, &hosts[i]);
+            return flaw_of(c, &hosts[i]);
         }
     }
-    return false;
+    return FLAW_NONE;
 }
 
 /* Chooses a host for the role: it stores images, is up, and reported lately. @avoid is left out, 0
- * = none. The lowest id wins, so that the choice is always the same, and unfit hosts come last. The
- * leader may have the role, too. */
+ * = none. The lowest id wins, so that the choice is always the same, and flawed hosts come last.
+ * The leader may have the role, too. */
 static uint64_t pick(struct cluster *c, uint64_t avoid)
 {
     struct placement_host hosts[CLUSTER_HOSTS_MAX];
     size_t n = health_hosts(c, hosts);
-    for (int unfit = 0; unfit < 2; unfit++) {
+    for (enum flaw flaw = FLAW_NONE; flaw <= FLAW_NO_CLIENTS; flaw++) {
         uint64_t best = 0;
         for (size_t i = 0; i < n; i++) {
             const struct placement_host *h = &hosts[i];
             if (h->image_role && h->id != avoid && health_fresh(c, h->id) &&
                 (h->up || h->id == c->o.self) && (best == 0 || h->id < best) &&
-                is_unfit(c, h) == (unfit == 1)) {
+                flaw_of(c, h) == flaw) {
                 best = h->id;
             }
         }
@@ -335,14 +347,44 @@ static void move_asking(struct cluster *c, enum move_cause cause)
     lease_move(op, cause);
 }
 
-/* Moves the role if its holder is alive but unfit, and there is a better host. */
+/* Otherwise the holder would give the address up for a grant that never comes. */
+static bool grant_can_commit(struct cluster *c)
+{
+    struct consensus_status *st = tsr_need(malloc(sizeof(*st)));
+    unsigned voters = 0, able = 0;
+    consensus_status(c->o.consensus, st);
+    for (size_t i = 0; i < st->member_count; i++) {
+        uint64_t host = raft_id_host(st->members[i].id);
+        if (st->members[i].role == CONSENSUS_VOTER) {
+            voters++;
+            able += health_fresh(c, host) && !health_cannot(c, host).commit;
+        }
+    }
+    free(st);
+    return !c->cannot.commit && able * 2 > voters;
+}
+
+/* Moves the role if its holder is alive, and there is a better host. */
 static void move_away(struct cluster *c, uint64_t holder)
 {
-    uint64_t next = is_known_unfit(c, holder) ? pick(c, holder) : 0;
-    if (next != 0 && !is_known_unfit(c, next)) {
-        move_asking(c, endpoint_unfit(c, holder) ? MOVE_NO_ADDRESS
-                       : reach_cut(c, holder)    ? MOVE_OUT_OF_REACH
-                                                 : MOVE_REST);
+    uint64_t next = pick(c, holder);
+    if (holder == 0 || next == 0 || health_cannot(c, next).commit) {
+        return; /* such a host would never apply the grant */
+    }
+    enum flaw flaw = known_flaw(c, holder), next_flaw = known_flaw(c, next);
+    if (next_flaw == FLAW_NONE && endpoint_borrowed_by(c, next)) {
+        move_asking(c, MOVE_BORROWED);
+        return;
+    }
+    if (next_flaw >= flaw) {
+        return;
+    }
+    if (flaw == FLAW_NO_CLIENTS) {
+        move_asking(c, endpoint_unfit(c, holder) ? MOVE_NO_ADDRESS : MOVE_OUT_OF_REACH);
+    } else if (flaw == FLAW_RESTS) {
+        move_asking(c, MOVE_REST);
+    } else if (grant_can_commit(c)) {
+        move_asking(c, MOVE_NO_COMMIT);
     }
 }
 
@@ -481,7 +523,7 @@ static void released_self(void *arg)
 static bool would_return(struct cluster *c, const struct host *to, uint64_t holder)
 {
     return to != NULL && to->resting && holder != 0 && health_fresh(c, holder) &&
-           !health_stops(c, holder) && !is_known_unfit(c, holder);
+           !health_stops(c, holder) && known_flaw(c, holder) == FLAW_NONE;
 }
 
 uint64_t lease_move_target(struct cluster_op *op, uint64_t holder)

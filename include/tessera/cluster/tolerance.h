@@ -54,6 +54,7 @@ struct tolerance {
     uint64_t fences;           /* as one of two voters, it takes over when the other one dies */
     uint64_t endpoint;         /* it is the admin endpoint */
     unsigned former_voters;    /* votes of removed or replaced hosts that still count */
+    bool borrows;              /* the survivor of two voters borrows the virtual IP */
     bool stalled;              /* changes are refused at present */
     unsigned replicas;         /* the cluster's setting */
     const struct image_group *groups;

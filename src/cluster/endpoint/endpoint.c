@@ -22,6 +22,7 @@
 _Static_assert((int)ENDPOINT_IPS <= (int)VIRTUAL_IPS_MAX, "the network follows each address");
 
 enum {
+    CONTESTED_MS = 10000, /* a borrower has noticed the holder and yielded by then */
     TAKEN_REPORTED = 3 /* after so many times in a row, it is certainly not the previous holder */
 };
 
@@ -42,8 +43,8 @@ struct endpoint {
     void *changed_arg;
     struct endpoint_record record;
     struct finish finish;
-    atomic_uint_fast64_t a_kept_ms; /* the address is on the interface until then; 0: it is not */
-    bool was_on, ran_out, closing;
+    atomic_uint_fast64_t a_kept_ms; /* the holder has the address until then; 0: it has not */
+    bool was_on, was_borrowed, ran_out, closing;
     void (*close_cb)(void *arg);
     void *close_arg;
     /* the job; the pool's thread uses it while it runs */
@@ -89,8 +90,8 @@ static int ip_job(struct endpoint *e, const struct network *ip, struct virtual_i
     if (rv != 0 || e->job == HOLDING_LOOK) {
         return rv;
     }
-    return e->job == HOLDING_PROBE ? net->ops->probe(net, ip, at, HOLDING_QUESTIONS, err)
-                                   : ip_set(e, ip, at, err);
+    return e->job == HOLDING_SET ? ip_set(e, ip, at, err)
+                                 : net->ops->probe(net, ip, at, HOLDING_QUESTIONS, err);
 }
 
 static void await_requests(struct endpoint *e)
@@ -138,7 +139,7 @@ static void endpoint_step(struct endpoint *e);
 /* Renewals that come late keep the lease alive, but not the address. */
 static void note_run_out(struct endpoint *e)
 {
-    bool ran_out = e->h.on && loop_now_ms(e->o.loop) >= e->h.kept_ms;
+    bool ran_out = e->h.on && !e->h.loan && loop_now_ms(e->o.loop) >= e->h.kept_ms;
     if (ran_out && !e->ran_out) {
         log_warn("cluster",
                  "the virtual IP has expired on this host, because renewals of its role take more "
@@ -150,16 +151,32 @@ static void note_run_out(struct endpoint *e)
     e->ran_out = ran_out;
 }
 
+static void note_loan(struct endpoint *e)
+{
+    bool borrowed = e->h.on && e->h.loan;
+    if (borrowed && !e->was_borrowed) {
+        log_warn("cluster", "this host borrows the virtual IP, because the other host is silent "
+                            "and no machine answers for the address");
+    } else if (e->was_borrowed && !e->h.on) {
+        bool forced = e->h.taken > 0 || e->h.trouble != 0;
+        log_info("cluster", "this host gives the borrowed virtual IP up: %s",
+                 forced ? e->trouble : "it no longer serves alone");
+    }
+    e->was_borrowed = borrowed;
+}
+
 static void note_change(struct endpoint *e)
 {
-    atomic_store(&e->a_kept_ms, e->h.on ? e->h.kept_ms : 0);
+    bool on = e->h.on && !e->h.loan;
+    atomic_store(&e->a_kept_ms, on ? e->h.kept_ms : 0);
     note_run_out(e);
-    if (e->h.on != e->was_on) {
-        e->was_on = e->h.on;
+    note_loan(e);
+    if (on != e->was_on) {
+        e->was_on = on;
         log_info("cluster", "the virtual IP is %s this host epoch=%llu",
-                 e->h.on ? "set on" : "gone from", (unsigned long long)e->h.epoch);
+                 on ? "set on" : "gone from", (unsigned long long)e->h.epoch);
     }
-    hook_tell(&e->hook, e->h.on, e->h.epoch);
+    hook_tell(&e->hook, on, e->h.epoch);
 }
 
 static void job_done(struct work *work)
@@ -186,7 +203,7 @@ static void job_start(struct endpoint *e, enum holding_job job)
     e->until_ms = e->h.sent_ms + HOLDING_FRESH_MS;
     e->end_ms = e->h.sent_ms + LEASE_VALID_MS;
     e->grace_ms = holding_grace_end(&e->h, loop_now_ms(e->o.loop));
-    e->announce = job == HOLDING_SET && e->h.announced < HOLDING_ANNOUNCES;
+    e->announce = job == HOLDING_SET && e->h.announces;
     if (job == HOLDING_SET) {
         clients_job_start(&e->clients, e->h.announced);
     }
@@ -275,19 +292,53 @@ void endpoint_start(struct endpoint *e, void (*changed)(void *arg), void *arg)
 void endpoint_renewed(struct endpoint *e, uint64_t epoch, uint64_t sent_ms, bool handed_over)
 {
     if (e != NULL && !e->closing) {
-        e->h.epoch = epoch;
-        e->h.sent_ms = sent_ms;
-        e->h.handed_over = handed_over;
+        holding_renew(&e->h, epoch, sent_ms, handed_over);
         endpoint_step(e);
     }
 }
 
 void endpoint_lost(struct endpoint *e)
 {
-    if (e != NULL && e->h.sent_ms != 0) {
+    if (e != NULL && e->h.sent_ms != 0 && !e->h.loan) {
         e->h.sent_ms = 0;
         endpoint_step(e);
     }
+}
+
+void endpoint_alone(struct endpoint *e, struct endpoint_alone alone)
+{
+    if (e == NULL || e->closing || e->o.ip_count == 0) {
+        return;
+    }
+    e->h.watching = alone.watches;
+    e->h.stagger_ms = alone.stagger_ms;
+    if (alone.borrows) {
+        holding_borrow(&e->h, loop_now_ms(e->o.loop));
+    } else {
+        holding_end_loan(&e->h);
+    }
+    endpoint_step(e);
+}
+
+void endpoint_contested(struct endpoint *e)
+{
+    if (e != NULL) {
+        e->h.contested_ms = loop_now_ms(e->o.loop) + CONTESTED_MS;
+    }
+}
+
+enum address_state endpoint_seen(const struct endpoint *e)
+{
+    if (e == NULL || e->o.ip_count == 0) {
+        return ADDRESS_NONE;
+    }
+    if (e->h.on && loop_now_ms(e->o.loop) < e->h.kept_ms) {
+        return e->h.loan ? ADDRESS_BORROWED : ADDRESS_HELD;
+    }
+    if (e->h.answer == NEIGHBOURS_UNASKED) {
+        return ADDRESS_UNKNOWN;
+    }
+    return e->h.answer == NEIGHBOURS_ANSWER ? ADDRESS_ELSEWHERE : ADDRESS_GONE;
 }
 
 void endpoint_release(struct endpoint *e, uint64_t epoch, void (*cb)(void *arg), void *arg)
@@ -300,6 +351,7 @@ void endpoint_release(struct endpoint *e, uint64_t epoch, void (*cb)(void *arg),
     *w = (struct waiter){.next = e->waiters, .cb = cb, .arg = arg};
     e->waiters = w;
     e->h.released = epoch > e->h.released ? epoch : e->h.released;
+    holding_end_loan(&e->h);
     endpoint_step(e);
 }
 
@@ -410,7 +462,11 @@ json_t *endpoint_trouble(const struct endpoint *e)
     bool unfit = e->h.trouble != 0;
     json_t *out = tsr_need(json_object());
     json_set_bool(out, "unfit", unfit);
-    if ((unfit || e->h.taken >= TAKEN_REPORTED) && !e->o.never) { /* else the operator knows */
+    if (endpoint_seen(e) == ADDRESS_BORROWED && !e->h.watching) { /* the quorum is back */
+        json_set_bool(out, "borrowed", true);
+    }
+    bool taken = e->h.taken >= TAKEN_REPORTED && !e->h.loan; /* a borrower expects the holder */
+    if ((unfit || taken) && !e->o.never) {                   /* else the operator knows */
         json_set_str(out, "text", e->trouble);
     }
     if (e->hook.status != 0) {

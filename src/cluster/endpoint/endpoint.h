@@ -17,13 +17,31 @@ uint64_t lease_move_target(struct cluster_op *op, uint64_t holder);
 /* follow.c: from @c's first renewal on, the virtual IP follows the host's lease and its record. */
 void endpoint_follow(struct cluster *c);
 
-/* The state of follow.c. */
+/* Where the virtual IP is, as far as this host can tell. */
+enum address_state {
+    ADDRESS_NONE,     /* virtual_ip is not set */
+    ADDRESS_HELD,     /* by this host */
+    ADDRESS_BORROWED, /* by this host */
+    ADDRESS_ELSEWHERE,
+    ADDRESS_UNKNOWN, /* this host cannot ask its neighbours, or does not reach the holder */
+    ADDRESS_GONE,
+};
+
+/* borrow.c: renews or ends the survivor's loan. It runs before each renewal of the lease. */
+void endpoint_borrow(struct cluster *c);
+/* Whether the other of two hosts may have borrowed the address lately. */
+bool endpoint_may_be_lent(struct cluster *c);
+
+/* The state of follow.c and borrow.c. */
 struct endpoint_record {
     struct meta *meta; /* NULL: it has not begun */
     struct meta_watch watch;
     uint64_t changed_ms;
     struct timer again;
     struct cluster *c;
+    uint64_t looked_ms;   /* when endpoint_borrow last ran */
+    uint64_t apart_ms;    /* when it last found that this host had been without a quorum */
+    uint64_t survivor_ms; /* when it last found this host to be the survivor */
 };
 struct endpoint_record *endpoint_record(struct endpoint *e);
 
@@ -33,6 +51,14 @@ void endpoint_start(struct endpoint *e, void (*changed)(void *arg), void *arg);
  * the role back. */
 void endpoint_renewed(struct endpoint *e, uint64_t epoch, uint64_t sent_ms, bool handed_over);
 void endpoint_lost(struct endpoint *e); /* the lease; it may return */
+/* What a host does about the address without a quorum. A loan must be renewed like a lease. */
+struct endpoint_alone {
+    bool watches, borrows;
+    uint64_t stagger_ms; /* differs between the hosts, so that two borrowers do not meet again */
+};
+void endpoint_alone(struct endpoint *e, struct endpoint_alone alone);
+/* What this host's own interface and its last question to the neighbours show. */
+enum address_state endpoint_seen(const struct endpoint *e);
 /* Gives up @epoch for good. @cb runs when this host no longer has the address, which may be inside
  * this call. */
 void endpoint_release(struct endpoint *e, uint64_t epoch, void (*cb)(void *arg), void *arg);
@@ -43,10 +69,14 @@ void endpoint_probe(struct endpoint *e, void (*cb)(void *arg, int status), void 
 /* Another host's report has arrived, directly or through the leader. */
 void endpoint_heard(struct endpoint *e, uint64_t host, const json_t *report);
 
-/* report.c: {unfit, text, hook, clients}, for the host's report to the leader. The
+/* report.c: {unfit, borrowed, text, hook, clients}, for the host's report to the leader. The
  * texts say what is wrong. */
 json_t *endpoint_trouble(const struct endpoint *e); /* NULL without a virtual IP */
 void endpoint_report(struct cluster *c, json_t *report);
+/* Like endpoint_seen, but with a quorum it also uses the holder's report. */
+enum address_state endpoint_address(struct cluster *c);
+/* It still has the borrowed address for its transfers, and waits for the role. */
+bool endpoint_borrowed_by(struct cluster *c, uint64_t host);
 /* For the leader: clients would not find @host at the virtual IP. */
 bool endpoint_unfit(struct cluster *c, uint64_t host);
 /* It was told to stop, and waits for its transfers at the virtual IP. */

@@ -164,8 +164,8 @@ static void on_look(struct timer *timer)
 /* Returns NULL if there is nothing to wait for. */
 static struct finish *finish_of(struct cluster *c)
 {
-    if (c->o.endpoint == NULL || endpoint_url(c->o.endpoint)[0] == '\0' ||
-        !endpoint_on(c->o.endpoint) || c->stopping) {
+    bool here = endpoint_on(c->o.endpoint) || endpoint_seen(c->o.endpoint) == ADDRESS_BORROWED;
+    if (c->o.endpoint == NULL || endpoint_url(c->o.endpoint)[0] == '\0' || !here || c->stopping) {
         return NULL;
     }
     struct finish *f = endpoint_finish(c->o.endpoint);

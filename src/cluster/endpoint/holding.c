@@ -15,17 +15,46 @@ enum {
 
 bool holding_held(const struct holding *h, uint64_t now_ms)
 {
-    return h->sent_ms != 0 && h->epoch > h->released && now_ms < h->sent_ms + LEASE_VALID_MS;
+    return h->sent_ms != 0 && (h->loan || h->epoch > h->released) &&
+           now_ms < h->sent_ms + LEASE_VALID_MS;
 }
 
-/* Only a host that gives the role back may wait, and not beyond the lease in which it last set the
- * address. No other host gets the role before that has ended or this host has answered. */
+void holding_renew(struct holding *h, uint64_t epoch, uint64_t sent_ms, bool handed_over)
+{
+    h->epoch = epoch;
+    h->sent_ms = sent_ms;
+    h->handed_over = handed_over;
+    h->loan = false;
+}
+
+void holding_borrow(struct holding *h, uint64_t now_ms)
+{
+    if (!h->loan && (h->set || holding_held(h, now_ms))) {
+        return;
+    }
+    h->sent_ms = now_ms;
+    h->handed_over = false;
+    h->loan = true;
+}
+
+void holding_end_loan(struct holding *h)
+{
+    if (h->loan) {
+        h->sent_ms = 0;
+    }
+}
+
+/* Only a host that gives the role or a loan back may wait, and not beyond the lease in which it
+ * last set the address. No other host gets the role before that has ended or this host has
+ * answered. */
 uint64_t holding_grace_end(const struct holding *h, uint64_t now_ms)
 {
-    bool planned = h->released == h->set_epoch && h->sent_ms != 0 && h->trouble == 0 &&
-                   h->taken == 0 && h->drop_ms == 0;
+    bool gives_back = h->loan || (h->released == h->set_epoch && h->sent_ms != 0);
+    if (!gives_back || h->trouble != 0 || h->taken != 0 || h->drop_ms != 0) {
+        return 0;
+    }
     uint64_t end = now_ms + VIRTUAL_IP_GRACE_MS;
-    return !planned ? 0 : end < h->kept_ms ? end : h->kept_ms;
+    return end < h->kept_ms ? end : h->kept_ms;
 }
 
 /* The previous holder has just removed the address. Clients wait for it, and no other machine had
@@ -45,7 +74,7 @@ static enum holding_job choose(const struct holding *h, uint64_t now_ms, uint64_
     }
     if (!may) {
         *at_out = h->look_ms;
-        return HOLDING_LOOK;
+        return h->watching ? HOLDING_WATCH : HOLDING_LOOK;
     }
     if (!h->set && !h->probed && !is_free(h)) {
         *at_out = h->probe_ms;
@@ -55,12 +84,24 @@ static enum holding_job choose(const struct holding *h, uint64_t now_ms, uint64_
         *at_out = now_ms;
         return HOLDING_SET;
     }
-    if (h->on && !h->probed) {
+    if (h->on && (!h->probed || (h->loan && now_ms >= h->probe_ms))) {
         *at_out = now_ms;
         return HOLDING_PROBE;
     }
     *at_out = h->sent_ms + LEASE_VALID_MS; /* the lease is over then, unless it was renewed */
     return HOLDING_IDLE;
+}
+
+static void set_begins(struct holding *h, uint64_t now_ms)
+{
+    bool repeats = now_ms < h->contested_ms && now_ms >= h->announce_ms;
+    h->set = true;
+    h->set_for_ms = h->sent_ms;
+    h->set_epoch = h->epoch;
+    h->announces = h->announced < HOLDING_ANNOUNCES || repeats;
+    if (h->announces) {
+        h->announce_ms = now_ms + HOLDING_REPEAT_MS;
+    }
 }
 
 enum holding_job holding_next(struct holding *h, uint64_t now_ms, uint64_t *wait_out)
@@ -70,15 +111,18 @@ enum holding_job holding_next(struct holding *h, uint64_t now_ms, uint64_t *wait
     if (h->job != HOLDING_IDLE) {
         return HOLDING_IDLE;
     }
+    if (!h->set && !holding_held(h, now_ms)) { /* the answers will be old by the next time */
+        h->probed = false;
+        h->taken = 0;
+        h->probe_ms = 0;
+    }
     enum holding_job job = choose(h, now_ms, &at);
     if (job == HOLDING_IDLE || at > now_ms) {
         *wait_out = at > now_ms ? at - now_ms : 1;
         return HOLDING_IDLE;
     }
     if (job == HOLDING_SET) {
-        h->set = true;
-        h->set_for_ms = h->sent_ms;
-        h->set_epoch = h->epoch;
+        set_begins(h, now_ms);
     } else if (job == HOLDING_DROP) {
         h->on = false;
     }
@@ -86,14 +130,32 @@ enum holding_job holding_next(struct holding *h, uint64_t now_ms, uint64_t *wait
     return job;
 }
 
+static void note_answer(struct holding *h, int status)
+{
+    if (status == TSR_EEXIST) {
+        h->answer = NEIGHBOURS_ANSWER;
+        h->trouble = 0;
+        return;
+    }
+    h->answer = status == 0 ? NEIGHBOURS_SILENT : NEIGHBOURS_UNASKED;
+    h->trouble = status;
+}
+
+static uint64_t next_probe_ms(const struct holding *h, uint64_t now_ms)
+{
+    if (h->probed) {
+        return h->loan ? now_ms + HOLDING_REPEAT_MS : 0;
+    }
+    uint64_t pause_ms = h->taken < TAKEN_QUICK ? TAKEN_QUICK_MS : TAKEN_SLOW_MS;
+    return now_ms + pause_ms + (h->loan ? h->stagger_ms : 0);
+}
+
 static void probe_done(struct holding *h, uint64_t now_ms, int status)
 {
     h->probed = status == 0;
     h->taken = status == TSR_EEXIST ? h->taken + 1 : 0;
-    h->probe_ms = status == 0              ? 0
-                  : h->taken < TAKEN_QUICK ? now_ms + TAKEN_QUICK_MS
-                                           : now_ms + TAKEN_SLOW_MS;
-    h->trouble = status == TSR_EEXIST ? 0 : status;
+    h->probe_ms = next_probe_ms(h, now_ms);
+    note_answer(h, status);
 }
 
 static void set_done(struct holding *h, uint64_t now_ms, int status)
@@ -128,6 +190,9 @@ void holding_done(struct holding *h, uint64_t now_ms, int status)
     h->look_ms = now_ms + HOLDING_LOOK_MS;
     if (job == HOLDING_LOOK) {
         h->trouble = status;
+        h->answer = NEIGHBOURS_UNASKED;
+    } else if (job == HOLDING_WATCH) {
+        note_answer(h, status);
     } else if (job == HOLDING_PROBE) {
         probe_done(h, now_ms, status);
     } else if (job == HOLDING_SET) {

@@ -13,6 +13,7 @@ enum {
     HOLDING_LOOK_MS = 1000,
     HOLDING_QUESTIONS = 3, /* so often neighbours are asked whether one of them has the address */
     HOLDING_ANNOUNCES = 4, /* how often the neighbours are told */
+    HOLDING_REPEAT_MS = 1000, /* between a borrower's probes, and between repeated announcements */
 };
 
 /*            lease, no trouble                      renewed
@@ -20,20 +21,33 @@ enum {
  *    ▲ │ looks at the interface     │          │ └───────────┘
  *    │ └─ every second              │ taken    │ lease or link lost, given back
  *    └──────────────────────────────┴──────────┘ dropped
- */
+ *
+ * A loan takes the place of the lease on the survivor of two hosts (borrow.c). Nothing keeps the
+ * other host away then, so the borrower goes on asking while the address is set. */
 enum holding_job {
     HOLDING_IDLE,
     HOLDING_LOOK,  /* can this host set the address? */
     HOLDING_PROBE, /* does another machine have it? */
     HOLDING_SET,
     HOLDING_DROP,
+    HOLDING_WATCH, /* a look that also asks the neighbours, only for the status */
 };
+
+enum neighbours_answer { NEIGHBOURS_UNASKED, NEIGHBOURS_SILENT, NEIGHBOURS_ANSWER };
 
 struct holding {
     /* the lease */
     uint64_t epoch, sent_ms; /* of the last renewal that was answered; sent_ms 0: there is none */
     uint64_t released;       /* this epoch was given back */
     bool handed_over;        /* the previous holder had the address, and has removed it */
+    bool loan;               /* sent_ms is that of a loan, which has no epoch */
+    uint64_t stagger_ms;     /* a borrower adds it to its pause after a conflict */
+    /* the neighbours */
+    bool watching;                 /* no leader tells this host where the address is */
+    enum neighbours_answer answer; /* to the last probe or watch */
+    uint64_t contested_ms;         /* until then they may know the address at another host */
+    uint64_t announce_ms;          /* the earliest time to tell them again */
+    bool announces;                /* the job that runs now tells them */
     /* the address */
     enum holding_job job;                /* the job that runs now */
     bool set;                            /* the address may be on the interface */
@@ -49,6 +63,12 @@ struct holding {
     uint64_t look_ms, probe_ms, drop_ms; /* the earliest time of the next job of that kind */
 };
 
+/* The lease was renewed by a call that was sent at @sent_ms. It replaces a loan. */
+void holding_renew(struct holding *h, uint64_t epoch, uint64_t sent_ms, bool handed_over);
+/* Begins or renews a loan, unless this host has the lease. */
+void holding_borrow(struct holding *h, uint64_t now_ms);
+void holding_end_loan(struct holding *h);
+/* Whether a lease or a loan is valid. */
 bool holding_held(const struct holding *h, uint64_t now_ms);
 /* Until when a drop that begins now may wait for running requests; 0: not at all. */
 uint64_t holding_grace_end(const struct holding *h, uint64_t now_ms);

@@ -17,6 +17,8 @@ static const struct {
     [MOVE_OUT_OF_REACH] = REASONS("moved because the holder's API cannot be reached"),
     [MOVE_NO_ADDRESS] = REASONS("moved because the holder cannot set the address"),
     [MOVE_NO_RENEWAL] = REASONS("moved because the holder did not renew its lease"),
+    [MOVE_NO_COMMIT] = REASONS("moved because the holder cannot write changes"),
+    [MOVE_BORROWED] = REASONS("moved to the host that has borrowed the address"),
 };
 
 const char *move_cause_reason(enum move_cause cause, bool handed_over)

@@ -14,6 +14,8 @@ enum move_cause {
     MOVE_OUT_OF_REACH,
     MOVE_NO_ADDRESS,
     MOVE_NO_RENEWAL,
+    MOVE_NO_COMMIT,
+    MOVE_BORROWED,
     MOVE_CAUSE_COUNT
 };
 

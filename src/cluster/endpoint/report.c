@@ -22,6 +22,37 @@ bool endpoint_unfit(struct cluster *c, uint64_t host)
     return c->o.endpoint != NULL && report->json != NULL && report->endpoint_unfit;
 }
 
+bool endpoint_borrowed_by(struct cluster *c, uint64_t host)
+{
+    return json_bool(health_report(c, host)->endpoint, "borrowed", false);
+}
+
+static enum address_state reported_by_holder(struct cluster *c)
+{
+    uint64_t holder = atomic_load(&c->a_endpoint_host);
+    json_auto_t *record = NULL;
+    if (holder == c->o.self || hosts_read_one(c, holder, &record) != 0 ||
+        host_decode(record).state == HOST_DOWN) {
+        return ADDRESS_GONE;
+    }
+    const struct host_report *report = health_report(c, holder);
+    if (endpoint_unfit(c, holder) || json_str(report->endpoint, "text") != NULL ||
+        reach_cut(c, holder)) {
+        return ADDRESS_GONE;
+    }
+    return reach_missed(c, holder) && !report->serving ? ADDRESS_UNKNOWN : ADDRESS_ELSEWHERE;
+}
+
+enum address_state endpoint_address(struct cluster *c)
+{
+    enum address_state seen = endpoint_seen(c->o.endpoint);
+    if (seen == ADDRESS_NONE || seen == ADDRESS_HELD || seen == ADDRESS_BORROWED) {
+        return seen;
+    }
+    bool contact = cluster_now(c) - atomic_load(&c->a_contact_ms) < CONTACT_LOST_MS;
+    return contact ? reported_by_holder(c) : seen;
+}
+
 bool endpoint_stops_soon(struct cluster *c, uint64_t host)
 {
     return health_fresh(c, host) && health_report(c, host)->stops_soon;

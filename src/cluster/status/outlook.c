@@ -3,7 +3,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cluster/endpoint/endpoint.h"
 #include "cluster/internal.h"
+#include "cluster/members/pair.h"
 #include "cluster/status/census.h"
 #include "cluster/status/roll_call.h"
 #include "tessera/base/assert.h"
@@ -48,6 +50,7 @@ static void fill(struct cluster *c, const json_t *hosts, bool by_reports, struct
     unsigned votes = count_votes(c), known = host_set_size(t->voters);
     t->former_voters = votes > known ? votes - known : 0;
     t->stalled = !health.ready && !c->leader;
+    t->borrows = survivor_enabled(c) && endpoint_seen(c->o.endpoint) != ADDRESS_NONE;
     t->endpoint = tolerance_host(t, health.endpoint_host);
     out->counted = census_fill(c, hosts, t);
 }

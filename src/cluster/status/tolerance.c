@@ -120,15 +120,18 @@ static bool keeps_majority(const struct tolerance *t, uint64_t lost, uint64_t le
                                                      : (other & t->hands_over) != 0;
 }
 
-/* The address needs a lease from a majority, except while its holder is one of two voters. */
+/* The address needs a lease from a majority, except that one of two voters keeps or borrows it. */
 static bool keeps_address(const struct tolerance *t, uint64_t left, bool majority)
 {
     if ((t->addressable & t->up) == 0) {
         return true;
     }
     uint64_t holders = t->addressable & left;
-    return majority ? holders != 0
-                    : is_pair(t) && (holders & t->endpoint & t->voters & t->hands_over) != 0;
+    if (majority) {
+        return holders != 0;
+    }
+    uint64_t survivors = is_pair(t) ? holders & t->voters & t->hands_over : 0;
+    return (t->borrows ? survivors : survivors & t->endpoint) != 0;
 }
 
 struct loss_cost tolerance_cost(const struct tolerance *t, uint64_t lost, enum loss loss)

@@ -2,6 +2,7 @@
 
 #include <arpa/inet.h>
 #include <errno.h>
+#include <ifaddrs.h>
 #include <linux/filter.h>
 #include <linux/if_ether.h>
 #include <linux/if_packet.h>
@@ -208,9 +209,27 @@ static int64_t now_ms(void)
     return (int64_t)t.tv_sec * 1000 + t.tv_nsec / 1000000;
 }
 
+/* Linux answers ARP for an address on all its interfaces. So a machine with two of them in one
+ * network answers its own question. */
+static bool is_own_mac(const uint8_t mac[MAC_BYTES])
+{
+    struct ifaddrs *all = NULL;
+    bool own = false;
+    if (getifaddrs(&all) != 0) {
+        return false;
+    }
+    for (const struct ifaddrs *a = all; a != NULL && !own; a = a->ifa_next) {
+        const struct sockaddr_ll *link = (const void *)a->ifa_addr;
+        own = link != NULL && link->sll_family == AF_PACKET && link->sll_halen == MAC_BYTES &&
+              memcmp(link->sll_addr, mac, MAC_BYTES) == 0;
+    }
+    freeifaddrs(all);
+    return own;
+}
+
 /* Listens until @end_ms. It also hears what this machine sends. */
 static bool hears_claim(int fd, const struct network *ip, const struct virtual_ip_place *place,
-                        int64_t end_ms, uint8_t mac_out[MAC_BYTES])
+                        bool here, int64_t end_ms, uint8_t mac_out[MAC_BYTES])
 {
     uint8_t packet[256];
     struct pollfd p = {.fd = fd, .events = POLLIN};
@@ -223,7 +242,8 @@ static bool hears_claim(int fd, const struct network *ip, const struct virtual_i
         ssize_t size = recvfrom(fd, packet, sizeof(packet), 0, (void *)&from, &from_size);
         if (size > 0 && from.sll_pkttype != PACKET_OUTGOING &&
             memcmp(from.sll_addr, place->mac, MAC_BYTES) != 0 &&
-            neighbours_read_claim(packet, (size_t)size, ip)) {
+            neighbours_read_claim(packet, (size_t)size, ip) &&
+            !(here && is_own_mac(from.sll_addr))) {
             memcpy(mac_out, from.sll_addr, MAC_BYTES);
             return true;
         }
@@ -232,7 +252,7 @@ static bool hears_claim(int fd, const struct network *ip, const struct virtual_i
 }
 
 int neighbours_probe(const struct network *ip, const struct virtual_ip_place *place, unsigned times,
-                     struct err *err)
+                     bool here, struct err *err)
 {
     struct neighbours_packet p;
     uint8_t mac[MAC_BYTES];
@@ -244,7 +264,7 @@ int neighbours_probe(const struct network *ip, const struct virtual_ip_place *pl
     bool sent = true, taken = false;
     for (unsigned i = 0; i < times && sent && !taken; i++) {
         sent = wire_send(fd, &p, place);
-        taken = sent && hears_claim(fd, ip, place, now_ms() + WAIT_MS, mac);
+        taken = sent && hears_claim(fd, ip, place, here, now_ms() + WAIT_MS, mac);
     }
     int rv = sent ? 0 : wire_failed(place, err);
     (void)close(fd);

@@ -28,8 +28,9 @@ void neighbours_checksum(const uint8_t from[NETWORK_ADDRESS], const uint8_t to[N
                          uint8_t protocol, uint8_t *message, size_t size, size_t at);
 
 int neighbours_announce(const struct network *ip, const struct virtual_ip_place *place);
-/* Returns TSR_EEXIST if another machine has @ip; @err names that machine. This takes 75 ms. */
+/* Returns TSR_EEXIST if another machine has @ip; @err names that machine. This takes 75 ms.
+ * @here: this machine has set the address, so answers of its own interfaces do not count. */
 int neighbours_probe(const struct network *ip, const struct virtual_ip_place *place, unsigned times,
-                     struct err *err);
+                     bool here, struct err *err);
 
 #endif

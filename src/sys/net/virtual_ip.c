@@ -222,8 +222,14 @@ static int system_find(struct virtual_ip_net *net, const struct network *ip, con
 static int system_probe(struct virtual_ip_net *net, const struct network *ip,
                         const struct virtual_ip_place *place, unsigned times, struct err *err)
 {
+    struct scan s;
     (void)net;
-    return place->ethernet ? neighbours_probe(ip, place, times, err) : 0;
+    if (!place->ethernet) {
+        return 0;
+    }
+    bool here =
+        scan_all(ip, 0, &s, NULL) == 0 && s.ours.index != 0 && s.ours.index == place->carrier;
+    return neighbours_probe(ip, place, times, here, err);
 }
 
 /* With the network's prefix, the address could become the primary one of that network, and the

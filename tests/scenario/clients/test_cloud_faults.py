@@ -98,10 +98,6 @@ class Lab(cloud.Lab):
             self.settings = {**self.settings, "fence_hook": self.agent, "fence_timeout_ms": "5s"}
         super().form()
 
-    def links(self, name, state):
-        for net in "pc":
-            netlab.run("ip", "link", "set", f"{net}{self.member(name).number}", state)
-
     @contextlib.contextmanager
     def only(self, name):
         """The cloud reaches no other host at its own addresses."""

@@ -49,17 +49,6 @@ class Lab(netlab.NetCluster):
     def token(self, name, account="admin"):
         return self.member_token
 
-    def kill(self, *names):
-        self.expected_down.update(names)
-        for name in names:
-            self.member(name).process.kill()
-            self.member(name).process.wait()
-
-    def start(self, *names):
-        for name in names:
-            self.member(name).start()
-        self.expected_down.difference_update(names)
-
     # ---- the traffic between the cloud and the hosts ----
 
     def count_traffic(self):

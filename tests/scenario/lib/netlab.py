@@ -176,6 +176,7 @@ class NetCluster(lib.Cluster):
     def __init__(self, hosts=3, settings=None):
         super().__init__(hosts, settings)
         self.members = []
+        self.witnesses = []  # the names of the hosts that join as such
         self.relayed = None
         self.password = secrets.token_urlsafe(18)
 
@@ -210,7 +211,8 @@ class NetCluster(lib.Cluster):
         self.must(first.name, "cluster", "init", "--admin-password-file", secret)
         shutil.copyfile(os.path.join(first.folder, "data", "certs", "ca.pem"), os.path.join(self.dir, "ca.pem"))
         for member in self.members[1:]:
-            self.must(member.name, "cluster", "join", self.must(first.name, "cluster", "token", "create")["token"])
+            role = ["--role", "witness"] if member.name in self.witnesses else []
+            self.must(member.name, "cluster", "join", self.must(first.name, "cluster", "token", "create", *role)["token"])
         if self.await_ready(60) is None:
             raise lib.ClusterFailure("the hosts did not become ready")
 
@@ -238,6 +240,21 @@ class NetCluster(lib.Cluster):
         return next(m for m in self.members if m.name == name)
 
     # ---- faults ----
+
+    def kill(self, *names):
+        self.expected_down.update(names)
+        for name in names:
+            self.member(name).process.kill()
+            self.member(name).process.wait()
+
+    def start(self, *names):
+        for name in names:
+            self.member(name).start()
+        self.expected_down.difference_update(names)
+
+    def links(self, name, state):
+        for net in "pc":
+            run("ip", "link", "set", f"{net}{self.member(name).number}", state)
 
     def drop(self, source, target, probability=None):
         """What `source` sends to `target` over the hosts' network is lost, all of it or by chance."""

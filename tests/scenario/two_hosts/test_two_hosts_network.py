@@ -145,7 +145,7 @@ def restarted_holder(lab, results):
     holder.process.kill()
     holder.process.wait()
     holder.start()
-    results.check("a holder that was restarted does not take the address alone", not lib.wait_until(lab.holder, 6))
+    results.check("a holder that was restarted does not take the address alone", not lib.wait_until(lambda: Watch.has(holder)[0], 6))
     holder.process.kill()
     holder.process.wait()
     lab.must(other.name, "cluster", "takeover", "--yes")

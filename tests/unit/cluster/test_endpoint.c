@@ -584,7 +584,71 @@ static void a_program_that_hangs_is_ended(void **state)
     end();
 }
 
-TEST_MAIN(cmocka_unit_test(the_addresses_are_there_while_the_lease_is),
+/* --- a loan --------------------------------------------------------------------------------- */
+
+static void borrows(uint64_t ms)
+{
+    for (uint64_t at = 0; at < ms; at += LEASE_RENEW_MS) {
+        endpoint_alone(e, (struct endpoint_alone){.watches = true, .borrows = true});
+        sim_run_for(sim, LEASE_RENEW_MS);
+    }
+}
+
+static void a_loan_gives_the_addresses_and_not_the_role(void **state)
+{
+    (void)state;
+    begin("/hook");
+    start();
+    borrows(5000);
+    check_int(there(), IPS);
+    check_int(endpoint_seen(e), ADDRESS_BORROWED);
+    check(!endpoint_on(e));
+    check_int(program.calls, 0);
+    holds(2, 1000);
+    check_int(endpoint_seen(e), ADDRESS_HELD);
+    check_int(kernel.drops, 0);
+    check_int(program.calls, 1);
+    end();
+}
+
+static void a_conflict_about_one_address_ends_the_loan_of_both(void **state)
+{
+    (void)state;
+    begin("");
+    start();
+    borrows(5000);
+    kernel.fails_for = 1;
+    kernel.probe_status = TSR_EEXIST;
+    borrows(1500);
+    check_int(there(), 0);
+    borrows(10000);
+    check_int(endpoint_seen(e), ADDRESS_ELSEWHERE);
+    check_str(trouble(), "{\"unfit\":false}");
+    end();
+}
+
+static void a_host_that_may_not_borrow_still_sees_where_the_address_is(void **state)
+{
+    (void)state;
+    begin("");
+    start();
+    endpoint_alone(e, (struct endpoint_alone){.watches = true});
+    sim_run_for(sim, 1500);
+    check_int(endpoint_seen(e), ADDRESS_GONE);
+    kernel.probe_status = TSR_EEXIST;
+    sim_run_for(sim, 1500);
+    check_int(endpoint_seen(e), ADDRESS_ELSEWHERE);
+    kernel.find_status = TSR_EUNAVAILABLE;
+    sim_run_for(sim, 1500);
+    check_int(endpoint_seen(e), ADDRESS_UNKNOWN);
+    check_int(kernel.sets, 0);
+    end();
+}
+
+TEST_MAIN(cmocka_unit_test(a_loan_gives_the_addresses_and_not_the_role),
+          cmocka_unit_test(a_conflict_about_one_address_ends_the_loan_of_both),
+          cmocka_unit_test(a_host_that_may_not_borrow_still_sees_where_the_address_is),
+          cmocka_unit_test(the_addresses_are_there_while_the_lease_is),
           cmocka_unit_test(a_host_that_gets_the_address_back_reminds_its_own_clients),
           cmocka_unit_test(the_clients_of_other_hosts_are_remembered_through_a_restart),
           cmocka_unit_test(requests_get_a_grace_only_within_the_lease),

@@ -1,4 +1,5 @@
 /* When the virtual IP is set and dropped. */
+#include "../../fuzz/loan_world.h"
 #include "cluster/endpoint/holding.h"
 #include "cluster/internal.h"
 #include "test.h"
@@ -202,7 +203,23 @@ static void a_kernel_that_refuses_to_drop_it_has_dropped_it_in_the_end(void **st
     check(now - began >= 3000 && now - began < 3200 && tries > 10);
 }
 
-TEST_MAIN(cmocka_unit_test(a_host_without_the_role_only_looks),
+static void after_any_faults_exactly_one_of_two_hosts_has_the_address(void **state)
+{
+    (void)state;
+    unsigned conflicts = 0;
+    for (unsigned seed = 1; seed <= 2000; seed++) {
+        uint8_t faults[41];
+        unsigned source = seed;
+        for (size_t i = 0; i < sizeof(faults); i++) {
+            faults[i] = (uint8_t)(rand_r(&source) >> 8);
+        }
+        conflicts += loan_world_run(faults, sizeof(faults) - seed % 2);
+    }
+    check(conflicts > 100);
+}
+
+TEST_MAIN(cmocka_unit_test(after_any_faults_exactly_one_of_two_hosts_has_the_address),
+          cmocka_unit_test(a_host_without_the_role_only_looks),
           cmocka_unit_test(the_address_is_asked_for_then_set_with_each_renewal),
           cmocka_unit_test(an_answer_that_took_too_long_does_not_set_it),
           cmocka_unit_test(it_is_dropped_at_once_when_it_is_given_back),

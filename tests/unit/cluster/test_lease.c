@@ -203,6 +203,29 @@ void endpoint_follow(struct cluster *cluster)
     (void)cluster;
 }
 
+void endpoint_borrow(struct cluster *cluster)
+{
+    (void)cluster;
+}
+
+bool endpoint_may_be_lent(struct cluster *cluster)
+{
+    (void)cluster;
+    return false;
+}
+
+bool endpoint_borrowed_by(struct cluster *cluster, uint64_t host)
+{
+    (void)cluster, (void)host;
+    return false;
+}
+
+void consensus_status(struct consensus *consensus, struct consensus_status *out)
+{
+    (void)consensus, (void)out;
+    fail_msg("all hosts can commit, so nobody counts the voters");
+}
+
 bool endpoint_unfit(struct cluster *cluster, uint64_t host)
 {
     (void)cluster;

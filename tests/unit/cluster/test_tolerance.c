@@ -205,6 +205,9 @@ static void two_voters_survive_what_they_can_hand_over_or_fence(void **state)
     check(!tolerance_cost(&t, 3, LOSS_STOP).majority);
     check(!tolerance_cost(&t, 2, LOSS_CRASH).majority && tolerance_cost(&t, 2, LOSS_CRASH).address);
     check(!tolerance_cost(&t, 1, LOSS_CRASH).address);
+    t.borrows = true;
+    check(tolerance_cost(&t, 1, LOSS_CRASH).address);
+    t.borrows = false;
     t.fences = 1;
     check(tolerance_cost(&t, 2, LOSS_CRASH).majority &&
           !tolerance_cost(&t, 1, LOSS_CRASH).majority);

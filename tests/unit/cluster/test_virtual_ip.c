@@ -195,7 +195,32 @@ static void a_grant_tells_its_cause_unless_that_delays_an_older_host(void **stat
     }
 }
 
-TEST_MAIN(cmocka_unit_test(the_address_is_gone_before_another_host_has_the_role),
+static void reports_commit(unsigned id, bool can)
+{
+    json_decref(w.hosts[id].told);
+    w.hosts[id].told = json_pack("{s:{s:b},s:{s:b}}", "endpoint", "unfit", 0, "can", "commit", can);
+}
+
+static void a_holder_that_cannot_commit_loses_the_role_once_a_grant_is_possible(void **state)
+{
+    (void)state;
+    begin(3);
+    reports_commit(2, false);
+    reports_commit(3, false);
+    passes(1000);
+    check_ok(run(&w.s, "{'op':'endpoint.grant','host':2,'epoch':2,'address':'','reason':'x'}"));
+    passes(1000);
+    check(command("endpoint.grant") == NULL);
+    reports_commit(3, true);
+    passes(1000);
+    check_int(json_int(command("endpoint.grant"), "host", 0), 1);
+    check_str(json_str(command("endpoint.grant"), "reason"),
+              "moved because the holder cannot write changes");
+    end();
+}
+
+TEST_MAIN(cmocka_unit_test(a_holder_that_cannot_commit_loses_the_role_once_a_grant_is_possible),
+          cmocka_unit_test(the_address_is_gone_before_another_host_has_the_role),
           cmocka_unit_test(a_grant_tells_its_cause_unless_that_delays_an_older_host),
           cmocka_unit_test(a_new_holder_has_the_address_at_once),
           cmocka_unit_test(without_a_majority_the_address_goes),

@@ -370,6 +370,25 @@ static void an_address_of_a_neighbour_is_not_taken(void **state)
     }
 }
 
+/* Interface b is in the same network, and answers ARP for the addresses of a. */
+static void the_own_address_is_no_conflict(void **state)
+{
+    (void)state;
+    struct virtual_ip_net *net = virtual_ip_system();
+    if (!ready) {
+        skip();
+    }
+    for (size_t i = 0; i < array_len(lent_networks); i++) {
+        struct network address = network_of(lent_networks[i]);
+        struct virtual_ip_place place;
+        struct err err = {0};
+        take(lent_networks[i], "a");
+        check_ok(net->ops->find(net, &address, "a", &place, &err));
+        check_ok(net->ops->probe(net, &address, &place, 3, &err));
+        give_up(lent_networks[i]);
+    }
+}
+
 static void neighbours_hear_where_an_address_is_now(void **state)
 {
     (void)state;
@@ -460,6 +479,7 @@ int main(void)
         cmocka_unit_test(an_address_of_somebody_else_is_left_alone),
         cmocka_unit_test(the_last_of_many_addresses_is_found),
         cmocka_unit_test(an_address_of_a_neighbour_is_not_taken),
+        cmocka_unit_test(the_own_address_is_no_conflict),
         cmocka_unit_test(neighbours_hear_where_an_address_is_now),
         cmocka_unit_test(the_interface_of_the_default_route_is_known),
         cmocka_unit_test(a_host_without_the_right_or_the_cable_is_told_so),

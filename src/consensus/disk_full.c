@@ -10,10 +10,15 @@
  * append as a heartbeat, and it drops the other appends. So the host keeps its leader and its vote,
  * and its reads say how old they are. A leader proposes nothing more and hands over. Requests made
  * at this host are refused soon, because the host would not learn how they end. When there is room
- * again, everything continues as if messages had been lost. */
+ * again, everything continues as if messages had been lost.
+ *
+ * One of two members must still hand its vote over (pair.c), which takes a few entries and a write
+ * of the vote record. The preallocated segments and the record's own blocks are the room for that.
+ * Where overwriting needs free space too, writer.c gives up the spare segment. */
 #include "consensus/host.h"
 #include "tessera/base/backoff.h"
 #include "tessera/base/log.h"
+#include "tessera/consensus/pair.h"
 
 enum {
     LOOK_MS = 500,               /* between two checks of the disk */
@@ -22,6 +27,7 @@ enum {
     HOPELESS_MS = 3000,          /* after this time without room, requests made here are refused */
     ROOM_MIN = 16 * 1024 * 1024, /* with less free the disk counts as full, and the store stops */
     ROOM_AGAIN = ROOM_MIN + ROOM_MIN / 4, /* with more than this it is no longer full */
+    ROOM_TO_VOTE = 2 * ROOM_MIN, /* the same for one of two members that has given its vote away */
 };
 
 bool disk_full_now(const struct consensus *c)
@@ -82,7 +88,7 @@ bool disk_full_hopeless(const struct consensus *c)
 int disk_full_append(struct consensus *c, uint64_t from, const struct message *m)
 {
     uint64_t now = host_now(c);
-    if (!disk_full_now(c) || m->append.count == 0) {
+    if (!disk_full_now(c) || m->append.count == 0 || pair_needs_append(c, m)) {
         return core_receive(c->core, now, from, m);
     }
     if (now - c->space.passed_ms < c->options.heartbeat_ms) {
@@ -97,14 +103,23 @@ int disk_full_append(struct consensus *c, uint64_t from, const struct message *m
 
 /* --- looking, handing over ------------------------------------------------------------------ */
 
+static int64_t room_wanted(const struct consensus *c)
+{
+    if (!c->space.disk_full) {
+        return ROOM_MIN;
+    }
+    struct consensus_pair pair;
+    consensus_pair(c, &pair);
+    return pair.other != 0 && !pair.votes ? ROOM_TO_VOTE : ROOM_AGAIN;
+}
+
 static void look_run(struct job *job)
 {
     struct consensus *c = job->c;
     struct space *s = &c->space;
     struct fs_space disk = {0};
     s->found = !s->log_full || disklog_has_spare(c->log);
-    s->low = fs_space(c->options.fs, c->dir, &disk) == 0 &&
-             disk.available < (s->disk_full ? ROOM_AGAIN : ROOM_MIN);
+    s->low = fs_space(c->options.fs, c->dir, &disk) == 0 && disk.available < s->wanted_bytes;
     s->no_inodes = disk.no_inodes;
 }
 
@@ -154,11 +169,13 @@ void disk_full_tick(struct consensus *c)
 {
     struct space *s = &c->space;
     uint64_t now = host_now(c);
+    atomic_store(&s->spare_may_go, core_conf(c->core)->count == 2);
     if (disk_full_now(c)) {
         space_hand_over(c);
     }
     if (!s->job.busy && !c->writer.log_job.busy && now >= s->look_ms) {
         s->look_ms = now + LOOK_MS;
+        s->wanted_bytes = room_wanted(c);
         job_start(c, &s->job, c->options.log_pool, look_run, look_done);
     }
 }

@@ -138,7 +138,10 @@ struct members {
 /* disk_full.c */
 struct space {
     struct job job;
-    bool found, low; /* what the check found: a spare segment; hardly any room on the disk */
+    bool found, low;      /* what the check found: a spare segment; hardly any room on the disk */
+    int64_t wanted_bytes; /* with less, the check finds it low */
+    atomic_bool spare_may_go; /* for a write that finds no room */
+    bool spare_went;          /* for the last write of the vote */
     bool log_full, store_full, disk_full;
     /* as low and disk_full: the disk has no inodes left */
     bool no_inodes, without_inodes;
@@ -297,6 +300,8 @@ int disk_full_append(struct consensus *c, uint64_t from, const struct message *m
 bool disk_full_hopeless(const struct consensus *c);
 
 uint64_t pair_membership_index(const struct consensus *c); /* of the newest one */
+/* Whether this host must take the entries of @m although its disk is full. */
+bool pair_needs_append(const struct consensus *c, const struct message *m);
 bool pair_offer_stands(const struct consensus *c);
 
 void rollback_pump(struct consensus *c);

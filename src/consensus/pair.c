@@ -57,6 +57,28 @@ void consensus_offer_vote(struct consensus *c)
     host_pump_later(c);
 }
 
+/* The leader can only take this host's vote when the first entry of its term and its last change of
+ * the membership are committed, and both need this disk. After the offer, the host reads on until
+ * it has learned the outcome. */
+bool pair_needs_append(const struct consensus *c, const struct message *m)
+{
+    struct consensus_pair p;
+    consensus_pair(c, &p);
+    if (p.other == 0) {
+        return false;
+    }
+    if (p.votes) {
+        return p.offered || consensus_last_term(c) < m->append.term;
+    }
+    for (unsigned i = 0; i < m->append.count; i++) {
+        bool committed = m->append.prev_index + 1 + i <= m->append.commit;
+        if (m->append.entries[i].type == ENTRY_CHANGE && !committed) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void consensus_halt(struct consensus *c)
 {
     if (!c->fatal && !c->closing) {

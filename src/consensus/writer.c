@@ -15,13 +15,25 @@ static bool wants_room(const struct job *job)
     return !job->busy && job->rv == TSR_ENOSPC;
 }
 
+/* Whether a write that ended with @rv has now got the room of the spare segment. */
+static bool made_room(struct consensus *c, int rv)
+{
+    return rv == TSR_ENOSPC && atomic_load(&c->space.spare_may_go) && disklog_drop_spare(c->log);
+}
+
+static int write_entries(struct consensus *c)
+{
+    const struct core_write *w = &c->writer.write;
+    int rv = w->truncate ? disklog_truncate(c->log, w->truncate) : 0;
+    return rv == 0 && w->count ? disklog_append(c->log, w->entries, w->count) : rv;
+}
+
 static void log_run(struct job *job)
 {
     struct consensus *c = job->c;
-    struct core_write *w = &c->writer.write;
-    job->rv = w->truncate ? disklog_truncate(c->log, w->truncate) : 0;
-    if (job->rv == 0 && w->count) {
-        job->rv = disklog_append(c->log, w->entries, w->count);
+    job->rv = write_entries(c);
+    if (made_room(c, job->rv)) {
+        job->rv = write_entries(c);
     }
     c->writer.spare = disklog_spare(c->log);
 }
@@ -51,6 +63,10 @@ static void vote_run(struct job *job)
 {
     struct consensus *c = job->c;
     job->rv = vote_store(c->options.fs, c->dir, &c->vote);
+    c->space.spare_went = made_room(c, job->rv);
+    if (c->space.spare_went) {
+        job->rv = vote_store(c->options.fs, c->dir, &c->vote);
+    }
     disklog_hold(c->log, job->rv != 0); /* a log write may wait behind this one */
 }
 
@@ -59,6 +75,9 @@ static void vote_done(struct job *job)
     struct consensus *c = job->c;
     if (job->rv == 0) {
         c->rollback.stored = c->vote.alone_after;
+    }
+    if (c->space.spare_went) {
+        disk_full_log(c, false);
     }
     if (job->rv == TSR_ENOSPC) {
         c->writer.ended_ms = host_now(c);

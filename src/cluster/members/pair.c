@@ -1,6 +1,7 @@
-/* Two hosts without a witness. A host that stops or is in maintenance gives the leadership and then
- * its vote to the other one, and gets the vote back like any standby that has caught up. This file
- * also tracks whether this host is in step, on which fencing and the address depend. */
+/* Two hosts without a witness. A host that stops, is in maintenance or has a full disk gives the
+ * leadership and then its vote to the other one, and gets the vote back like any standby that has
+ * caught up. This file also tracks whether this host is in step, on which fencing and the address
+ * depend. */
 #include "cluster/members/pair.h"
 
 #include <stdlib.h>
@@ -25,7 +26,7 @@ enum {
 };
 
 /* The host that is further away gives its vote to the other one. */
-enum absence { PRESENT, RESTING, STOPPING };
+enum absence { PRESENT, RESTING, UNABLE, STOPPING };
 
 /* --- what this host knows ------------------------------------------------------------------- */
 
@@ -136,10 +137,22 @@ void pair_other_name(struct cluster *c, char out[64])
 
 /* --- the vote ------------------------------------------------------------------------------- */
 
+/* A leader that does not tell what it can do would give the vote back to a full host at once. */
+static bool other_knows_work(struct pair *p)
+{
+    return other_report(p) != NULL && json_obj(other_report(p)->json, "can") != NULL;
+}
+
 static enum absence absence_of(struct cluster *c, const struct hosts *hosts, uint64_t id)
 {
     const struct host *host = hosts_by_id(hosts, id);
-    return health_stops(c, id) ? STOPPING : host != NULL && host->resting ? RESTING : PRESENT;
+    if (health_stops(c, id)) {
+        return STOPPING;
+    }
+    if (health_cannot(c, id).commit && other_knows_work(c->pair)) {
+        return UNABLE;
+    }
+    return host != NULL && host->resting ? RESTING : PRESENT;
 }
 
 /* Whether the other host should be the only voter. A witness alone would serve nobody. */
@@ -181,16 +194,26 @@ static void transferred(void *arg, int status)
     cluster_unpend(arg);
 }
 
+/* A leader that cannot commit will never finish a grant, and may not even have begun to lead. */
 static void give_leadership(struct pair *p)
 {
     struct cluster *c = p->c;
-    if (c->granting || cluster_now(c) < p->transfer_next_ms ||
-        !health_fresh(c, raft_id_host(p->now.other))) {
+    bool good_moment = !c->granting && health_fresh(c, raft_id_host(p->now.other));
+    if (cluster_now(c) < p->transfer_next_ms || !(good_moment || c->cannot.commit)) {
         return;
     }
     if (consensus_transfer(c->o.consensus, p->now.other, transferred, c) == 0) {
         p->transfer_next_ms = cluster_now(c) + TRANSFER_PAUSE_MS;
         c->pending++;
+    }
+}
+
+/* This host is elected, but cannot apply the first entry of its term, so its duties do not run. */
+static void decline_leadership(struct pair *p)
+{
+    hosts_auto_t *hosts = NULL;
+    if (hosts_read(p->c, &hosts) == 0 && gives_way(p, hosts)) {
+        give_leadership(p);
     }
 }
 
@@ -236,7 +259,7 @@ struct voters_change pair_duty(struct cluster *c, const struct hosts *hosts,
     }
     enum absence absence = absence_of(c, hosts, raft_id_host(other));
     bool away =
-        p->other.hands_over && (absence == STOPPING || absence > absence_of(c, hosts, c->o.self));
+        p->other.hands_over && (absence >= UNABLE || absence > absence_of(c, hosts, c->o.self));
     /* Of two voters, only one that has offered its vote may lose it. */
     return change.step == VOTERS_PROMOTE && !away ? change : nothing;
 }
@@ -255,7 +278,8 @@ static bool can_hand_over(struct pair *p, const struct hosts *hosts)
 {
     struct cluster *c = p->c;
     uint64_t other = raft_id_host(p->now.other);
-    return other_is_better(p, hosts) && cluster_now(c) - p->led_ms < LEADERLESS_MS &&
+    bool may_vote = p->now.other_votes || absence_of(c, hosts, other) < UNABLE;
+    return may_vote && other_is_better(p, hosts) && cluster_now(c) - p->led_ms < LEADERLESS_MS &&
            (!c->leader || health_fresh(c, other) || health_awaited(c, other));
 }
 
@@ -388,7 +412,7 @@ void pair_warnings(struct cluster *c, json_t *list, const struct hosts *hosts)
     uint64_t away = p->now.votes ? other : c->o.self, voter = p->now.votes ? c->o.self : other;
     const struct host *record = hosts_by_id(hosts, away);
     if (!both_vote(p) && record != NULL && !record->left_behind &&
-        (record->resting || !is_up(hosts, away))) {
+        (record->resting || health_cannot(c, away).commit || !is_up(hosts, away))) {
         warning_add(list, (struct warning){.code = "ONE_VOTER", .host = record->name},
                     "host %s has no vote, so all changes depend on host %s%s", record->name,
                     hosts_name(hosts, voter),
@@ -416,6 +440,8 @@ static void on_tick(struct timer *timer)
         cluster_kick(c);
     } else if (p->now.other != 0 && p->now.leader == p->now.other) {
         offer_vote(p);
+    } else if (both_vote(p) && p->now.leader != 0 && !c->leader && c->cannot.commit) {
+        decline_leadership(p);
     }
     fence_tick(c);
 }

@@ -89,5 +89,7 @@ bool disklog_spare(const struct disklog *log);
 /* Whether one more segment is preallocated (false when the disk is full). Tries to make it if it is
  * missing, so a later call notices when there is room again. Log thread. */
 bool disklog_has_spare(struct disklog *log);
+/* Gives the room of the spare segment back to the file system. False: there was none to give. */
+bool disklog_drop_spare(struct disklog *log);
 
 #endif

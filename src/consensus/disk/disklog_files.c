@@ -168,6 +168,16 @@ void disklog_make_spare(struct disklog *log)
     }
 }
 
+bool disklog_drop_spare(struct disklog *log)
+{
+    char path[DISKLOG_PATH_SIZE];
+    if (!log->spare || disklog_path(log, SPARE_NAME, path) != 0) {
+        return false;
+    }
+    log->spare = false;
+    return fs_unlink(log->fs, path) == 0;
+}
+
 /* Gives the preallocated file @name its header, makes it durable, and renames it, so that it
  * becomes the segment after log->at. */
 static int show_segment(struct disklog *log, const char *name, uint64_t bytes)

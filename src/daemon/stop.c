@@ -21,6 +21,7 @@ enum {
 
 static struct {
     uint64_t began_ms;
+    uint64_t copy_ms;       /* the time for pieces of uploads that only this host has */
     struct timer cut_timer; /* fires just before the workers cut their requests */
 } stop;
 
@@ -92,16 +93,29 @@ static void keeper_closed(void *arg)
     }
 }
 
-struct closed_task {
+struct stop_task {
     struct task task;
     struct daemon *d;
 };
 
-static void worker_closed_run(struct task *task)
+static void continue_on(struct loop *loop, void (*run)(struct task *task), struct daemon *d)
 {
-    struct closed_task *t = container_of(task, struct closed_task, task);
+    struct stop_task *t = tsr_need(malloc(sizeof(*t)));
+    *t = (struct stop_task){.task = {.run = run}, .d = d};
+    loop_post(loop, &t->task);
+}
+
+static struct daemon *task_end(struct task *task)
+{
+    struct stop_task *t = container_of(task, struct stop_task, task);
     struct daemon *d = t->d;
     free(t);
+    return d;
+}
+
+static void worker_closed_run(struct task *task)
+{
+    struct daemon *d = task_end(task);
     if (--d->workers_open > 0) {
         return;
     }
@@ -115,16 +129,12 @@ static void worker_closed_run(struct task *task)
 
 void daemon_worker_closed(struct daemon *d)
 {
-    struct closed_task *t = tsr_need(malloc(sizeof(*t)));
-    *t = (struct closed_task){.task = {.run = worker_closed_run}, .d = d};
-    loop_post(d->control, &t->task);
+    continue_on(d->control, worker_closed_run, d);
 }
 
 static void replicator_closed_run(struct task *task)
 {
-    struct closed_task *t = container_of(task, struct closed_task, task);
-    struct daemon *d = t->d;
-    free(t);
+    struct daemon *d = task_end(task);
     uint64_t drain_ms = (uint64_t)d->cfg.drain_timeout_ms;
     timer_start(&stop.cut_timer, drain_ms > NAME_EARLY_MS ? drain_ms - NAME_EARLY_MS : 0);
     for (unsigned i = 0; i < d->worker_count; i++) {
@@ -135,9 +145,7 @@ static void replicator_closed_run(struct task *task)
 static void replicator_closed(void *arg)
 {
     struct daemon *d = arg;
-    struct closed_task *t = tsr_need(malloc(sizeof(*t)));
-    *t = (struct closed_task){.task = {.run = replicator_closed_run}, .d = d};
-    loop_post(d->control, &t->task);
+    continue_on(d->control, replicator_closed_run, d);
 }
 
 static void pieces_closed(void *arg)
@@ -148,19 +156,15 @@ static void pieces_closed(void *arg)
 
 static void close_pieces_run(struct task *task)
 {
-    struct closed_task *t = container_of(task, struct closed_task, task);
-    struct daemon *d = t->d;
-    free(t);
+    struct daemon *d = task_end(task);
     pieces_supervisor_close(d->pieces_supervisor, pieces_closed, d);
 }
 
 static void scrubber_closed(void *arg)
 {
     struct daemon *d = arg;
-    struct closed_task *t = tsr_need(malloc(sizeof(*t)));
     d->replicator_seen = NULL;
-    *t = (struct closed_task){.task = {.run = close_pieces_run}, .d = d};
-    loop_post(d->workers[0].loop, &t->task); /* the loop of these two */
+    continue_on(d->workers[0].loop, close_pieces_run, d); /* the loop of these two */
 }
 
 static void drained(void *arg)
@@ -190,15 +194,39 @@ static void on_cut(struct timer *timer)
     finish_log_cut(false);
 }
 
-/* No reload changes the setting any more, so from here on it is the time that is left. */
-static void transfers_finished(void *arg)
+static int64_t time_left_ms(const struct daemon *d)
 {
-    struct daemon *d = arg;
     int64_t all_ms = d->cfg.drain_timeout_ms;
     int64_t left_ms = all_ms - (int64_t)(loop_now_ms(d->control) - stop.began_ms);
     int64_t least_ms = all_ms < REQUESTS_MIN_MS ? all_ms : REQUESTS_MIN_MS;
-    d->cfg.drain_timeout_ms = left_ms > least_ms ? left_ms : least_ms;
+    return left_ms > least_ms ? left_ms : least_ms;
+}
+
+/* No reload changes the setting any more, so from here on it is the time that is left. */
+static void step_down_run(struct task *task)
+{
+    struct daemon *d = task_end(task);
+    d->cfg.drain_timeout_ms = time_left_ms(d);
     cluster_step_down(d->cluster, drained, d);
+}
+
+static void pieces_copied(void *arg)
+{
+    struct daemon *d = arg;
+    continue_on(d->control, step_down_run, d);
+}
+
+static void copy_pieces_run(struct task *task)
+{
+    struct daemon *d = task_end(task);
+    pieces_supervisor_leave(d->pieces_supervisor, stop.copy_ms, pieces_copied, d);
+}
+
+static void transfers_finished(void *arg)
+{
+    struct daemon *d = arg;
+    stop.copy_ms = (uint64_t)time_left_ms(d);
+    continue_on(d->workers[0].loop, copy_pieces_run, d);
 }
 
 void stop_begin(void *arg)

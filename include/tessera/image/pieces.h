@@ -109,9 +109,14 @@ void image_pieces_serve(struct peer_service *service, struct chunks *chunks,
 void image_pieces_serve_end(struct peer_service *service);
 
 /* Runs on one loop of a host. It checks the uploads that are assigned to this host, takes over
- * those of hosts that are down, ends abandoned uploads, and drops their pieces here. */
+ * those of hosts that are down, gives pieces their second copy, ends abandoned uploads, and drops
+ * their pieces here. */
 struct pieces_supervisor;
 int pieces_supervisor_new(struct image_ctx *ctx, struct pieces_supervisor **out);
+/* This host is about to stop, and copies the pieces that only it has to others. @cb runs when that
+ * is done or impossible, or after @timeout_ms. It may run inside this call. */
+void pieces_supervisor_leave(struct pieces_supervisor *s, uint64_t timeout_ms,
+                             void (*cb)(void *arg), void *arg);
 /* Leaves running checks to another host or to the next process. @cb runs once, when nothing is
  * under way; then call pieces_supervisor_free. */
 void pieces_supervisor_close(struct pieces_supervisor *s, void (*cb)(void *arg), void *arg);

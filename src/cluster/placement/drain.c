@@ -18,6 +18,7 @@
 
 /* How long a request waits for the other hosts. The host that passed it on waits for 8 s. */
 enum { DRAIN_WAIT_MS = 2000 };
+enum { PIECES_WAIT_US = 2 * 60 * 1000 * 1000 };
 
 /* --- the host that is meant ------------------------------------------------------------------- */
 
@@ -25,6 +26,7 @@ struct subject {
     uint64_t id;
     const char *name; /* from the request */
     bool image, leaving, paused, resting;
+    int64_t drain_since_us;
     unsigned others; /* image hosts besides it that are not leaving */
 };
 
@@ -46,7 +48,8 @@ static bool find_subject(struct cluster_op *op, struct subject *out)
                             .image = host->role == HOST_IMAGE,
                             .leaving = host->leaving,
                             .paused = host->paused,
-                            .resting = host->resting};
+                            .resting = host->resting,
+                            .drain_since_us = json_int(host->json, "drain_since", 0)};
     hosts_each(h, hosts) {
         out->others += h != host && h->role == HOST_IMAGE && !h->leaving;
     }
@@ -262,6 +265,14 @@ static bool show_outlook(struct question *q, bool empty)
     return true;
 }
 
+/* The host copies the pieces of unfinished uploads by itself (image/pieces/copier.c). That may be
+ * impossible, so after a while the drain ends and names the uploads. */
+static bool awaits_pieces(const struct question *q, const struct guard_result *result)
+{
+    int64_t drained_us = loop_wall_us(q->op->c->o.loop) - q->subject.drain_since_us;
+    return result->uploads.count > 0 && q->subject.leaving && drained_us < PIECES_WAIT_US;
+}
+
 /* Nothing more can be moved, and the other hosts have been asked. */
 static void drain_guarded(void *arg, int status, const struct guard_result *result,
                           const struct err *err)
@@ -277,8 +288,9 @@ static void drain_guarded(void *arg, int status, const struct guard_result *resu
     if (result->incomplete.count > q->ask.incomplete.count) {
         show_incomplete(q->shown, &result->incomplete);
     }
-    json_set_bool(q->shown, "checking", status == TSR_EAGAIN);
-    if (!show_outlook(q, status == 0 && left == 0)) {
+    bool checking = status == TSR_EAGAIN || awaits_pieces(q, result);
+    json_set_bool(q->shown, "checking", checking);
+    if (!show_outlook(q, !checking && left == 0)) {
         return;
     }
     guard_show_unrecorded(result, q->shown);

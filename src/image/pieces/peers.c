@@ -203,9 +203,9 @@ static void on_kept_here(struct chunk_piece_keep *req, int status)
     fanout_release(f);
 }
 
-void pieces_keep(struct image_ctx *ctx, const struct pieces_upload *u,
-                 const struct chunk_piece *piece, const struct replica_result *sealed,
-                 piece_set_cb cb, void *arg)
+struct piece_fanout *pieces_keep(struct image_ctx *ctx, const struct pieces_upload *u,
+                                 const struct chunk_piece *piece,
+                                 const struct replica_result *sealed, piece_set_cb cb, void *arg)
 {
     struct piece_fanout *f = fanout_new(ctx, u, cb, arg);
     piece_encode(piece, &f->head);
@@ -220,6 +220,7 @@ void pieces_keep(struct image_ctx *ctx, const struct pieces_upload *u,
             fanout_call(f, sealed->sealed[i], PEER_PIECE_KEEP, KEEP_MS);
         }
     }
+    return f;
 }
 
 /* --- the server ------------------------------------------------------------------------------ */

@@ -11,6 +11,7 @@
 #include "tessera/image/pieces.h"
 
 enum {
+    PIECE_COPIES = 2,
     PIECES_DIGEST_TEXT = 65,
     PIECES_PROJECT_MAX = 1000, /* unfinished uploads of one project */
     PIECES_NO_ROOM_PART = 96,  /* an upload without room keeps 1/96 of its life: 15 minutes */
@@ -157,15 +158,15 @@ typedef void (*piece_set_cb)(void *arg, int status, struct piece_set *set);
 /* Lists the pieces on all hosts that are up. One that does not answer counts as having none. */
 struct piece_fanout *pieces_list(struct image_ctx *ctx, const struct pieces_upload *u,
                                  piece_set_cb cb, void *arg);
-/* No callback comes afterwards. Clears *@handle, which may be NULL. */
+/* No callback comes afterwards. Clears *@handle, which may be NULL or come from pieces_keep. */
 void pieces_list_cancel(struct piece_fanout **handle);
 /* Finds out which of @hosts take pieces. Those after the first @up_count are recorded as down. */
 void pieces_probe(struct image_ctx *ctx, const struct pieces_upload *u,
                   const struct upload_hosts *hosts, size_t up_count, piece_set_cb cb, void *arg);
 /* Makes the hosts that have sealed the data keep it as @piece, which must live until @cb. */
-void pieces_keep(struct image_ctx *ctx, const struct pieces_upload *u,
-                 const struct chunk_piece *piece, const struct replica_result *sealed,
-                 piece_set_cb cb, void *arg);
+struct piece_fanout *pieces_keep(struct image_ctx *ctx, const struct pieces_upload *u,
+                                 const struct chunk_piece *piece,
+                                 const struct replica_result *sealed, piece_set_cb cb, void *arg);
 
 /* --- placement.c: which hosts take a piece, and which one checks ----------------------------- */
 
@@ -176,6 +177,8 @@ typedef void (*piece_hosts_cb)(void *arg, int status, const struct upload_hosts 
  * must live until @cb. */
 void piece_hosts_choose(struct image_ctx *ctx, const struct pieces_upload *u, int64_t size,
                         piece_hosts_cb cb, void *arg);
+/* How many hosts must store a new piece at present. */
+size_t piece_hosts_needed(const struct image_ctx *ctx);
 /* Notes how long a piece has waited for @hosts, so that later ones can avoid a slow host. */
 void piece_hosts_note_delay(struct image_ctx *ctx, const struct upload_hosts *hosts, uint64_t ms);
 /* The host that checks the upload: the first choice for the image, as it has most of the pieces.
@@ -217,6 +220,14 @@ void assembly_update(struct assembly *a, const struct pieces_upload *u);
 /* @a may be NULL. */
 void assembly_stop(struct assembly *a);
 
+/* --- copier.c: the second copy of a piece ---------------------------------------------------- */
+
+struct piece_copier *piece_copier_new(struct image_ctx *ctx); /* NULL: there is no memory */
+/* As pieces_supervisor_leave. */
+void piece_copier_leave(struct piece_copier *c, uint64_t timeout_ms, void (*cb)(void *arg),
+                        void *arg);
+void piece_copier_free(struct piece_copier *c);
+
 /* --- supervisor.c ---------------------------------------------------------------------------- */
 
 struct tracked_upload {
@@ -228,12 +239,13 @@ struct tracked_upload {
 struct pieces_supervisor {
     struct image_ctx *ctx;
     struct timer timer;
-    struct map uploads;     /* id -> struct tracked_upload */
-    uint64_t directory;     /* the meta_view_directory that `uploads` shows; 0: none */
-    size_t cursor;          /* in `uploads`: where the next round begins */
-    int64_t round_us;       /* wall clock of the last round */
-    int64_t back_us;        /* when this host started, or came back from a pause or a lost quorum */
-    int64_t grace_us;       /* until then, no upload from before back_us expires */
+    struct map uploads; /* id -> struct tracked_upload */
+    uint64_t directory; /* the meta_view_directory that `uploads` shows; 0: none */
+    size_t cursor;      /* in `uploads`: where the next round begins */
+    int64_t round_us;   /* wall clock of the last round */
+    int64_t back_us;    /* when this host started, or came back from a pause or a lost quorum */
+    int64_t grace_us;   /* until then, no upload from before back_us expires */
+    struct piece_copier *copier;
     struct resend *command; /* of the coordinator */
     bool dropping;
     char orphan[UUID_TEXT + 1]; /* the upload whose pieces are being dropped */

@@ -11,7 +11,7 @@
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
 
-enum { COPIES = 2, SLOW_MS = 1000, SLOW_FACTOR = 4, REMEMBER_MS = 60000 };
+enum { SLOW_MS = 1000, SLOW_FACTOR = 4, REMEMBER_MS = 60000 };
 
 struct choice {
     struct image_ctx *ctx;
@@ -23,6 +23,20 @@ struct choice {
     piece_hosts_cb cb;
     void *arg;
 };
+
+static size_t copies_wanted(const struct image_ctx *ctx)
+{
+    int replicas = ctx->limits->write_replicas;
+    size_t want = replicas > PIECE_COPIES ? (size_t)replicas : PIECE_COPIES;
+    return want < REPLICA_HOSTS_MAX ? want : REPLICA_HOSTS_MAX;
+}
+
+size_t piece_hosts_needed(const struct image_ctx *ctx)
+{
+    struct placement_host hosts[CLUSTER_HOSTS_MAX];
+    size_t count = cluster_load_get(ctx->load, hosts);
+    return placement_needed(hosts, count, copies_wanted(ctx), ctx->limits->strict_write_replicas);
+}
 
 void piece_hosts_note_delay(struct image_ctx *ctx, const struct upload_hosts *hosts, uint64_t ms)
 {
@@ -133,9 +147,7 @@ static void choose(struct choice *c)
     struct placement_host hosts[CLUSTER_HOSTS_MAX];
     const char *image = c->upload->image;
     size_t count = cluster_load_get(ctx->load, hosts);
-    int replicas = ctx->limits->write_replicas;
-    size_t want = replicas > COPIES ? (size_t)replicas : COPIES;
-    want = want < REPLICA_HOSTS_MAX ? want : REPLICA_HOSTS_MAX;
+    size_t want = copies_wanted(ctx);
     for (size_t i = 0; i < count; i++) {
         hosts[i].weight =
             hosts_contain(c->refused, c->refused_count, hosts[i].id) ? 0 : hosts[i].weight;

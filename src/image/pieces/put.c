@@ -315,12 +315,18 @@ static bool host_full(void *arg)
     size_t others = upload_hosts_beside(p->ctx, p->piece.size, p->hosts.ids, p->hosts.count);
     bool heard = with_room != others + p->hosts.count; /* a chosen host is known to be full */
     size_t fit = with_room - (heard ? 0 : 1);
-    if (p->aborted || fit < p->hosts.seals_min) {
+    size_t needed =
+        heard ? min_size(p->hosts.seals_min, piece_hosts_needed(p->ctx)) : p->hosts.seals_min;
+    if (p->aborted || fit == 0) {
         return disks_full(p);
     }
     p->full_ms = p->full_ms != 0 ? p->full_ms : now;
+    bool awaits_report = !heard && now - p->full_ms < REPORT_MS;
+    if (fit < needed) { /* the report may still excuse the host */
+        return disks_full(p) || awaits_report;
+    }
     p->fits_elsewhere = heard;
-    return !heard && now - p->full_ms < REPORT_MS;
+    return awaits_report;
 }
 
 /* The first piece is inspected, so that data in the wrong format is refused at once, and not after

@@ -330,6 +330,11 @@ int pieces_supervisor_new(struct image_ctx *ctx, struct pieces_supervisor **out)
     if (s == NULL) {
         return TSR_ENOMEM;
     }
+    s->copier = piece_copier_new(ctx);
+    if (s->copier == NULL) {
+        free(s);
+        return TSR_ENOMEM;
+    }
     s->ctx = ctx;
     s->round_us = loop_wall_us(ctx->loop);
     grant_grace(s, GRACE_US);
@@ -340,9 +345,16 @@ int pieces_supervisor_new(struct image_ctx *ctx, struct pieces_supervisor **out)
     return 0;
 }
 
+void pieces_supervisor_leave(struct pieces_supervisor *s, uint64_t timeout_ms,
+                             void (*cb)(void *arg), void *arg)
+{
+    piece_copier_leave(s->copier, timeout_ms, cb, arg);
+}
+
 void pieces_supervisor_close(struct pieces_supervisor *s, void (*cb)(void *arg), void *arg)
 {
     timer_stop(&s->timer);
+    piece_copier_free(s->copier);
     resend_cancel(&s->command);
     sweep(s, 0);
     map_free(&s->uploads);

@@ -459,6 +459,85 @@ static void a_host_that_has_stopped_deletes_nothing(void **state)
     check(deleted && left);
 }
 
+/* --- the second copy -------------------------------------------------------------------------- */
+
+static void only_first_host(bool alone)
+{
+    s.w.disturbed = true;
+    world_hosts(&s.w, alone ? 1 : HOSTS);
+    for (unsigned id = 2; id <= HOSTS; id++) {
+        sim_peers_down(s.w.c.peers, id, alone);
+    }
+}
+
+static void two_pieces_with_one_copy(struct upload_ids *u)
+{
+    start(u, 2 * PIECE);
+    only_first_host(true);
+    check_ok(put(1, u, 0, 1));
+    check_ok(put(1, u, 1, 1));
+    virtual_sleep(&s.w.c.v, 70000);
+    check_int(kept(), 2);
+    only_first_host(false);
+}
+
+static void pieces_are_copied_when_a_host_returns_or_is_drained(void **state)
+{
+    (void)state;
+    struct upload_ids u = {0};
+    struct placement_host hosts[CLUSTER_HOSTS_MAX];
+    two_pieces_with_one_copy(&u);
+    virtual_sleep(&s.w.c.v, 1500);
+    check_int(kept(), 4);
+    virtual_sleep(&s.w.c.v, 70000);
+    check_int(kept(), 4);
+    size_t count = cluster_load_get(s.w.load, hosts);
+    hosts[0].weight = PLACEMENT_LAST_CHOICE;
+    cluster_load_set(s.w.load, hosts, count);
+    virtual_sleep(&s.w.c.v, 1500);
+    check_int(kept(), 6);
+    check_ok(seal(1, &u, NULL));
+    check_str(settled(&u, NULL), "complete");
+    check_data(&u, 1);
+    virtual_sleep(&s.w.c.v, 5000);
+    check_int(kept(), 0);
+}
+
+static void has_left(void *arg)
+{
+    *(bool *)arg = true;
+}
+
+static void leave(uint64_t timeout_ms)
+{
+    bool left = false;
+    pieces_supervisor_leave(s.supervisors[1], timeout_ms, has_left, &left);
+    virtual_until(&s.w.c.v, &left);
+}
+
+static void a_host_that_stops_copies_its_last_copies_first(void **state)
+{
+    (void)state;
+    struct upload_ids u = {0};
+    two_pieces_with_one_copy(&u);
+    leave(30000);
+    check_int(kept(), 4);
+}
+
+static void a_slow_copy_does_not_hold_up_a_stop(void **state)
+{
+    (void)state;
+    struct upload_ids u = {0};
+    two_pieces_with_one_copy(&u);
+    sim_peers_delay(s.w.c.peers, 400, 400);
+    uint64_t began_ms = loop_now_ms(s.w.ctx.loop);
+    leave(2000);
+    check(loop_now_ms(s.w.ctx.loop) - began_ms < 2500);
+    check(kept() < 4);
+    sim_peers_delay(s.w.c.peers, 1, 1);
+    virtual_sleep(&s.w.c.v, 5000); /* the messages that are under way arrive */
+}
+
 #define CASE(f) cmocka_unit_test_setup_teardown(f, site_open, site_close)
 
 TEST_MAIN(CASE(pieces_that_no_host_has_any_more_are_asked_for_again),
@@ -474,4 +553,7 @@ TEST_MAIN(CASE(pieces_that_no_host_has_any_more_are_asked_for_again),
           CASE(of_two_uploads_that_begin_at_once_one_gets_the_image),
           CASE(a_piece_that_a_host_cannot_keep_is_sent_again),
           CASE(sealed_uploads_wait_for_a_place), CASE(the_largest_cluster_takes_pieces),
-          CASE(the_first_upload_waits_for_the_room_of_the_last))
+          CASE(the_first_upload_waits_for_the_room_of_the_last),
+          CASE(pieces_are_copied_when_a_host_returns_or_is_drained),
+          CASE(a_host_that_stops_copies_its_last_copies_first),
+          CASE(a_slow_copy_does_not_hold_up_a_stop))

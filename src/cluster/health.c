@@ -34,6 +34,13 @@ bool health_fresh(struct cluster *c, uint64_t id)
     return s != NULL && s->report_ms != 0 && cluster_now(c) - s->report_ms < c->o.suspect_ms;
 }
 
+bool health_stalled(struct cluster *c, uint64_t id)
+{
+    const struct host_seen *s = health_seen(c, id);
+    return id != c->o.self && s != NULL && s->unable_ms != 0 &&
+           s->report_ms - s->unable_ms > c->o.down_ms;
+}
+
 bool health_stops(struct cluster *c, uint64_t id)
 {
     return id == c->o.self ? c->stopping : health_report(c, id)->stopping;
@@ -114,7 +121,7 @@ static void set_state(struct cluster *c, struct host_seen *s, const struct host 
     planner_want(c);
 }
 
-/* Whether it is gone, and with it what it was receiving. */
+/* Whether the uploads that it was receiving are lost. */
 static bool assess(struct cluster *c, const struct host *host)
 {
     if (host->state == HOST_LEFT) {
@@ -136,7 +143,7 @@ static bool assess(struct cluster *c, const struct host *host)
     if (health_fresh(c, id)) {
         addresses_update(c, s, host);
     }
-    return !up && silent;
+    return (!up && silent) || health_stalled(c, id);
 }
 
 void health_duty(struct cluster *c)

@@ -72,7 +72,7 @@ static bool cannot_run(struct cluster *c, struct meta_view *view, uint64_t id)
 {
     json_auto_t *host = NULL;
     return meta_host_get(view, id, &host) == TSR_ENOENT || hosts_down_or_left(host) ||
-           health_cannot(c, id).commit;
+           health_stalled(c, id);
 }
 
 static void lost_import(struct cluster *c, const json_t *image, const struct placement_host *hosts,

@@ -38,6 +38,7 @@ struct host_seen {
     uint64_t back_ms; /* when its reports came again after a silence; 0: there was none */
     /* when the last up or down command was sent, so that it is not sent twice */
     uint64_t up_again_ms;
+    uint64_t unable_ms;        /* since when it reports that it cannot commit; 0: it can */
     uint64_t pulled_ms;        /* when this leader last asked for a report */
     uint64_t missed_ms;        /* when it last missed a roll call (roll_call.h); 0: it answered */
     uint64_t reported_ms;      /* when the host's record was last corrected with what it reports */
@@ -273,6 +274,9 @@ static inline struct host_work health_cannot(struct cluster *c, uint64_t id)
 {
     return id == c->o.self ? c->cannot : health_report(c, id)->cannot;
 }
+/* Leader: another host has been unable to commit for as long as a silent one takes to count as
+ * down. It will not finish its uploads and imports. */
+bool health_stalled(struct cluster *c, uint64_t id);
 bool health_fresh(struct cluster *c, uint64_t id); /* reported within suspect_ms (self: always) */
 bool health_stops(struct cluster *c, uint64_t id); /* said last that its process ends */
 /* This host has been leading for too short a time to have heard from that host, which may be up, as

@@ -235,6 +235,11 @@ static void note_report(struct cluster *c, uint64_t from, json_t *report)
     bool was_unable = s->report.cannot.store;
     symptoms_note(c, &s->report, report);
     store_report(c, s, report);
+    if (!s->report.cannot.commit) {
+        s->unable_ms = 0;
+    } else if (s->unable_ms == 0) {
+        s->unable_ms = s->report_ms;
+    }
     if (was_unable && !s->report.cannot.store) {
         planner_want(c); /* it gets the images that it missed */
     }

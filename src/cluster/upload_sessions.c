@@ -58,7 +58,7 @@ void upload_sessions_hosts_gone(struct cluster *c, const json_t *ids)
         json_array_foreach(ids, k, host)
         {
             if (json_integer_value(host) == receiver) {
-                end_session(c, image, "the receiving host is down");
+                end_session(c, image, "the receiving host is down or cannot commit");
                 break;
             }
         }

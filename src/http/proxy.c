@@ -10,6 +10,7 @@
 #include "http/session.h"
 #include "http/upstream.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/digest.h"
 #include "tessera/base/metric.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
@@ -21,6 +22,7 @@ struct http_proxy {
     struct tls *tls;
     struct list idle;
     size_t preferred;
+    uint32_t order;           /* a checksum of the list of servers to which `preferred` refers */
     uint64_t silent_since_ms; /* 0: the last attempt got a reply */
 };
 
@@ -35,6 +37,8 @@ struct pass {
     bool sent, sent_all, keep_alive;
     bool uninvited;        /* the body waits for the server's 100 Continue */
     bool probing;          /* HEAD is sent in place of GET */
+    bool vetting;          /* the server is asked for its health first */
+    size_t unhealthy;      /* the first server that has refused that */
     struct http_head head; /* of the reply that the client gets */
     int64_t left;          /* bytes of its body that have not arrived */
     struct buf filling, writing;
@@ -79,6 +83,12 @@ static bool is_own_header(const char *name)
 
 /* --- failures ------------------------------------------------------------------------------- */
 
+static bool only_reads(const struct http_req *req)
+{
+    enum http_method method = http_method(req);
+    return (method == HTTP_METHOD_GET || method == HTTP_METHOD_HEAD) && !http_has_body(req);
+}
+
 static bool may_repeat(const struct pass *p)
 {
     enum http_method method = http_method(p->req);
@@ -86,8 +96,7 @@ static bool may_repeat(const struct pass *p)
         return method == HTTP_METHOD_GET && !http_has_body(p->req) && p->head.status == 200 &&
                http_header(p->req, "Range") == NULL && http_head_get(&p->head, "ETag") != NULL;
     }
-    return !p->sent ||
-           ((method == HTTP_METHOD_GET || method == HTTP_METHOD_HEAD) && !http_has_body(p->req));
+    return !p->sent || only_reads(p->req);
 }
 
 /* True: the request has ended. */
@@ -140,6 +149,12 @@ static void on_failed(void *arg, int status)
         return;
     }
     if (++p->tried < p->server_count) {
+        timer_start(&p->timer, 0);
+        return;
+    }
+    if (p->vetting && p->refused) { /* the request may work anyway, or its reply names the cause */
+        p->vetting = false;
+        p->server = p->proxy->preferred = p->unhealthy;
         timer_start(&p->timer, 0);
         return;
     }
@@ -270,11 +285,29 @@ static void end_probing(struct pass *p)
     }
 }
 
+static void end_vetting(struct pass *p, int status)
+{
+    if (status != 200) {
+        p->unhealthy = p->refused ? p->unhealthy : p->server;
+        p->refused = true;
+        on_failed(p, TSR_EUNAVAILABLE);
+        return;
+    }
+    release_upstream(p);
+    p->vetting = false;
+    timer_start(&p->timer, 0);
+}
+
 static void on_head(void *arg, struct http_head *head)
 {
     struct pass *p = arg;
     p->proxy->silent_since_ms = 0;
     p->keep_alive = head->keep_alive;
+    if (p->vetting) {
+        end_vetting(p, head->status);
+        http_head_free(head);
+        return;
+    }
     if (http_replied(p->req) ? !continues(p, head) : tries_elsewhere(p, head->status)) {
         p->deadline_ms = head->status < 500 ? 0 : p->deadline_ms; /* waiting will not help */
         p->refused = true;
@@ -378,8 +411,20 @@ static void write_head(const struct pass *p, struct buf *out)
     (void)buf_printf(out, "X-OpenStack-Request-ID: %s\r\n\r\n", http_request_id(req));
 }
 
+static void ask_health(struct pass *p)
+{
+    (void)buf_printf(upstream_output(p->upstream), "HEAD %s HTTP/1.1\r\nHost: localhost\r\n\r\n",
+                     p->proxy->o.health_path);
+    upstream_flush(p->upstream);
+    p->sent_all = true;
+}
+
 static void send_request(struct pass *p)
 {
+    if (p->vetting) {
+        ask_health(p);
+        return;
+    }
     const char *expect = http_header(p->req, "Expect");
     p->uninvited = expect != NULL && str_ieq(expect, "100-continue") && !http_is_1_0(p->req) &&
                    http_has_body(p->req);
@@ -432,13 +477,30 @@ static void on_abort(struct http_req *req)
 
 /* --- calls ---------------------------------------------------------------------------------- */
 
+/* When the servers have a new order, the first one is the best again. */
+static size_t first_server(struct http_proxy *proxy)
+{
+    uint32_t order = 0;
+    for (size_t n = 0, count = 1; n < count; n++) {
+        char address[HTTP_PROXY_ADDRESS] = "";
+        count = proxy->o.server(proxy->o.arg, n, address);
+        order = crc32c(order, address, strlen(address));
+    }
+    if (order != proxy->order) {
+        proxy->order = order;
+        proxy->preferred = 0;
+    }
+    return proxy->preferred;
+}
+
 void http_proxy_pass(struct http_proxy *proxy, struct http_req *req, uint64_t wait_ms,
                      uint64_t body_wait_ms)
 {
     struct pass *p = tsr_need(malloc(sizeof(*p)));
     *p = (struct pass){.proxy = proxy,
                        .req = req,
-                       .server = proxy->preferred,
+                       .server = first_server(proxy),
+                       .vetting = proxy->o.health_path != NULL && !only_reads(req),
                        .wait_ms = wait_ms,
                        .body_wait_ms = body_wait_ms,
                        .deadline_ms = loop_now_ms(proxy->o.loop) + wait_ms};

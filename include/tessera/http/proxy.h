@@ -25,6 +25,9 @@ struct http_proxy_options {
     /* Writes the address of a server, counted from 0, and returns how many there are. @n may be
      * any number, and wraps around. */
     size_t (*server)(void *arg, size_t n, char out[HTTP_PROXY_ADDRESS]);
+    /* A request that is sent at most once goes to the first server that answers HEAD for this path
+     * with 200, or to any if none does. May be NULL. */
+    const char *health_path;
     /* Whether a server whose certificate is trusted may see requests. */
     bool (*accepts)(void *arg, const struct conn *conn);
     /* Shows a short reply before it is passed on. */

@@ -223,9 +223,29 @@ static void piece_begin(struct api_req *r, const char *id, bool granted)
     r->on_dead = piece_dead;
 }
 
+/* A host that cannot commit does not learn of new uploads. Senders of pieces go to the next host
+ * after 503, so they get that at once. True: the request was answered. */
+static bool sends_elsewhere(struct api_req *r)
+{
+    struct placement_host hosts[CLUSTER_HOSTS_MAX];
+    size_t count = cluster_load_get(r->o->image->load, hosts);
+    bool unable = false, others = false;
+    for (size_t i = 0; i < count; i++) {
+        unable = unable || (hosts[i].id == r->o->image->self && hosts[i].cannot.commit);
+        others = others || placement_can_work(&hosts[i]);
+    }
+    if (unable && others) {
+        api_errorf(r, TSR_EUNAVAILABLE,
+                   "The disk of this host is full or cannot be written to. Use another host.");
+    }
+    return unable && others;
+}
+
 static void put_piece(struct api_req *r)
 {
-    piece_begin(r, r->args[0], false);
+    if (!sends_elsewhere(r)) {
+        piece_begin(r, r->args[0], false);
+    }
 }
 
 /* --- streams -------------------------------------------------------------------------------- */
@@ -329,34 +349,41 @@ static void stream_end(struct api_req *r)
 }
 
 /* Each call follows a barrier, even with read_local, because its sender changes hosts. */
+static void change_here(struct api_req *r, const struct image_step *step)
+{
+    if (!sends_elsewhere(r)) {
+        image_change(r, step);
+    }
+}
+
 static void stream_post(struct api_req *r)
 {
     static const struct image_step step = {stream_begin};
-    image_change(r, &step);
+    change_here(r, &step);
 }
 
 static void stream_put(struct api_req *r)
 {
     static const struct image_step step = {stream_piece};
-    image_change(r, &step);
+    change_here(r, &step);
 }
 
 static void stream_post_renew(struct api_req *r)
 {
     static const struct image_step step = {stream_renew};
-    image_change(r, &step);
+    change_here(r, &step);
 }
 
 static void stream_post_seal(struct api_req *r)
 {
     static const struct image_step step = {stream_seal};
-    image_change(r, &step);
+    change_here(r, &step);
 }
 
 static void stream_delete(struct api_req *r)
 {
     static const struct image_step step = {stream_end};
-    image_change(r, &step);
+    change_here(r, &step);
 }
 
 const struct api_route api_uploads_routes[] = {

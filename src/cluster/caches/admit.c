@@ -44,11 +44,12 @@ static json_t *image_hosts(struct cluster *c)
     json_t *out = json_array();
     hosts_each(h, hosts) {
         if (h->role == HOST_IMAGE) {
-            (void)json_array_append_new(
-                out, json_pack("{s:I,s:s,s:s,s:s,s:s,s:b,s:s*}", "id", (json_int_t)h->id, "name",
-                               h->name, "zone", h->zone, "api_url", h->api_url, "peer_address",
-                               h->peer_address, "up", h->state == HOST_UP, "api_cert",
-                               json_str(h->certificates, "api")));
+            json_t *host = tsr_need(json_pack(
+                "{s:I,s:s,s:s,s:s,s:s,s:b,s:s*}", "id", (json_int_t)h->id, "name", h->name, "zone",
+                h->zone, "api_url", h->api_url, "peer_address", h->peer_address, "up",
+                h->state == HOST_UP, "api_cert", json_str(h->certificates, "api")));
+            host_report_put_work(host, health_cannot(c, h->id));
+            (void)json_array_append_new(out, host);
         }
     }
     return out;

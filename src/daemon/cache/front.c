@@ -134,6 +134,7 @@ int role_front_open(struct cache_role *r, struct err *err)
 {
     struct http_proxy_options proxy = {.loop = r->loop,
                                        .server = role_api_address,
+                                       .health_path = "/health/write",
                                        .accepts = role_accepts,
                                        .replied = on_replied,
                                        .failed = on_failed,

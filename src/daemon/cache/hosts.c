@@ -5,12 +5,19 @@
 #include "daemon/cache/role.h"
 #include "tessera/base/str.h"
 
-enum { RANK_NEAR, RANK_UP, RANK_DOWN, RANK_COUNT };
+enum { RANK_NEAR, RANK_UP, RANK_NO_DATA, RANK_NO_CHANGES, RANK_DOWN, RANK_COUNT };
 
 static int rank_of(const struct cache_role *r, const json_t *host)
 {
     if (!json_bool(host, "up", false)) {
         return RANK_DOWN;
+    }
+    const json_t *can = json_obj(host, "can"); /* hosts of older releases do not pass it on */
+    if (!json_bool(can, "commit", true)) {
+        return RANK_NO_CHANGES;
+    }
+    if (!json_bool(can, "serve", true)) {
+        return RANK_NO_DATA;
     }
     return strcmp(json_str_or(host, "zone", ""), r->cfg->zone) == 0 ? RANK_NEAR : RANK_UP;
 }

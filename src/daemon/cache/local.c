@@ -33,6 +33,7 @@ static json_t *hosts_of(const struct cache_role *r)
     {
         (void)json_set_str(host, "state", json_bool(host, "up", false) ? "up" : "down");
         (void)json_object_del(host, "up");
+        (void)json_object_del(host, "can");
         (void)json_object_del(host, "api_cert");
     }
     return hosts;

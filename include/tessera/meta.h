@@ -93,6 +93,10 @@ struct meta_submit {
 };
 /* Adds "v" and "born". The caller may not touch the request until cb. */
 void meta_submit(struct meta *m, struct meta_submit *req);
+/* Notes in @command that no user has asked for it, and returns it. NULL is fine. */
+json_t *meta_mark_routine(json_t *command);
+/* Whether no user would miss @command. An unknown command is not routine. */
+bool meta_is_routine(const json_t *command);
 
 /* Waits until this host has applied everything that was committed before the call (linearizable
  * read). */

@@ -120,24 +120,16 @@ static void barrier_cb(struct meta_barrier *barrier, int status)
         r->stale = true;
         metric_add(METRIC_stale_reads_total, 1);
     }
-    step_handler(r);
+    if (api_stale_token_again(r)) {
+        step_handler(r);
+    }
 }
 
 /* Whether the request waits until a majority has answered this host. Reads do, because they must
- * see every earlier change. So do requests that depend on rights, until this process has heard from
- * a majority for the first time. For a moment after each start, it cannot distinguish a healthy
- * cluster from a lost one. */
+ * see every earlier change. */
 static bool needs_barrier(const struct api_req *r)
 {
-    struct cluster_health health;
-    if ((r->route->flags & API_READ) != 0 && !r->o->read_local) {
-        return true;
-    }
-    if (!api_stale_matters(r)) {
-        return false;
-    }
-    cluster_health(r->o->cluster, &health);
-    return !health.met;
+    return ((r->route->flags & API_READ) != 0 && !r->o->read_local) || api_stale_needs_barrier(r);
 }
 
 static void step_barrier(struct api_req *r)

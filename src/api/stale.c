@@ -8,17 +8,19 @@
  * external Keystone knows the present rights of its users. Then only memberships of images end,
  * which the cluster itself manages.
  *
+ * The survivor of two hosts misses no revocation (cluster/members/survivor.c). It accepts logins,
+ * and has these limits only if an operator has set them.
+ *
  * Users of the local socket are root on this host, and keep all rights. */
 #include "api/stale.h"
 
 #include <string.h>
 
+#include "api/request.h"
 #include "tessera/base/assert.h"
 #include "tessera/meta.h"
-
-/* For requests without a read barrier: hosts elect a new leader within seconds, which is no reason
- * to refuse. */
-enum { ALONE_MS = 10000 };
+#include "tessera/meta/pending.h"
+#include "tessera/meta/soft_delete.h"
 
 /* Whether the answer concerns only public images, or nothing that belongs to anybody. */
 static bool needs_no_rights(const struct api_req *r)
@@ -51,18 +53,38 @@ static bool refuse(struct api_req *r, const char *what)
     return false;
 }
 
-bool api_stale_reads(const struct api_options *o)
+static struct stale_access access_of(const struct api_options *o)
 {
     struct cluster_health health;
     cluster_health(o->cluster, &health);
-    return o->stale.reads.max_ms > 0 && health.stale_ms <= (uint64_t)o->stale.reads.max_ms;
+    return cluster_stale_access(&health, &o->stale);
+}
+
+bool api_stale_reads(const struct api_options *o)
+{
+    return access_of(o).public_images;
+}
+
+bool api_stale_survives(const struct api_options *o)
+{
+    struct cluster_health health;
+    cluster_health(o->cluster, &health);
+    return health.survivor && cluster_stale_access(&health, &o->stale).why == NULL;
+}
+
+/* After a wrong takeover the other host has new images, and clients should look for them there. */
+bool api_stale_knows_image(const struct api_options *o, struct meta_view *view, const char *id)
+{
+    struct meta_text record;
+    if (!api_stale_survives(o) || pending_names_image(view, id)) {
+        return false;
+    }
+    return soft_delete_any_text(view, id, &record) == 0 || meta_image_deleted(view, id);
 }
 
 bool api_stale_caller(const struct api_options *o, struct caller *caller)
 {
-    struct cluster_health health;
-    cluster_health(o->cluster, &health);
-    if (health.stale_ms <= (uint64_t)o->stale.rights.max_ms && !caller->rights_ended) {
+    if (access_of(o).rights && !caller->rights_ended) {
         return false;
     }
     caller->shares_ended = true;
@@ -70,24 +92,45 @@ bool api_stale_caller(const struct api_options *o, struct caller *caller)
     return true;
 }
 
-bool api_stale_matters(const struct api_req *r)
+/* Whether the answer depends on rights that a host without a majority may not know. */
+static bool depends_on_rights(const struct api_req *r)
 {
     return r->o->cluster != NULL && !r->caller.local_admin &&
            ((r->route->flags & (API_OPEN | API_LINK)) != API_OPEN || is_login(r));
 }
 
+/* For a moment after each start, a host cannot distinguish a healthy cluster from a lost one. One
+ * of two hosts learns at the barrier what is pending, and whether it is still in step. */
+bool api_stale_needs_barrier(const struct api_req *r)
+{
+    struct cluster_health health;
+    if (!depends_on_rights(r)) {
+        return false;
+    }
+    cluster_health(r->o->cluster, &health);
+    return !health.met || (health.may_survive && is_login(r)) ||
+           (cluster_stale_lasts(&health) && api_stale_survives(r->o));
+}
+
+bool api_stale_token_again(struct api_req *r)
+{
+    struct cluster_health health;
+    cluster_health(r->o->cluster, &health);
+    return !health.may_survive || r->caller.rights_ended || api_token_again(r);
+}
+
 bool api_stale_rights(struct api_req *r)
 {
     struct cluster_health health;
-    if (r->confirmed || !api_stale_matters(r)) {
+    if (r->confirmed || !depends_on_rights(r)) {
         return true;
     }
     cluster_health(r->o->cluster, &health);
-    if (!r->stale && (health.ready || health.stale_ms <= ALONE_MS)) {
-        return true;
-    }
     if (is_login(r)) {
-        return refuse(r, "nobody can log in.");
+        return access_of(r->o).logins || refuse(r, "nobody can log in.");
+    }
+    if (!r->stale && !cluster_stale_lasts(&health)) {
+        return true;
     }
     if (!api_stale_caller(r->o, &r->caller)) {
         return true;
@@ -117,7 +160,7 @@ bool api_stale_token(struct api_req *r)
     meta_view_auto_t *view = NULL;
     struct caller caller;
     int64_t now = loop_wall_us(r->o->loop);
-    if (!needs_no_rights(r) || meta_view_open(r->o->meta, &view) != 0) {
+    if (!needs_no_rights(r) || api_stale_survives(r->o) || meta_view_open(r->o->meta, &view) != 0) {
         return false;
     }
     cluster_health(r->o->cluster, &health);

@@ -8,8 +8,15 @@
 bool api_stale_reads(const struct api_options *o);
 /* Takes the rights from @caller that this host cannot rely on any more. False: all are left. */
 bool api_stale_caller(const struct api_options *o, struct caller *caller);
-/* Whether the answer depends on rights that a host without a majority may not know. */
-bool api_stale_matters(const struct api_req *r);
+/* Whether this host is the survivor of two, and none of the operator's limits is over. */
+bool api_stale_survives(const struct api_options *o);
+/* Whether such a host knows this image or its deletion, so that a refusal is certain. */
+bool api_stale_knows_image(const struct api_options *o, struct meta_view *view, const char *id);
+/* Whether the caller's rights need a read barrier, even if the request reads nothing. */
+bool api_stale_needs_barrier(const struct api_req *r);
+/* Checks the token against the commands that a failed barrier has found pending. False: it was
+ * refused, and the reply was made. */
+bool api_stale_token_again(struct api_req *r);
 /* Whether this host knows well enough what the caller may do. Called before the handler of every
  * request. False: it does not, and the reply was made. Otherwise the caller has those rights that
  * are still reliable. */

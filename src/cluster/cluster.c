@@ -196,6 +196,7 @@ void cluster_start(struct cluster *c)
     timer_start(&c->report_timer, 1);
     timer_start(&c->lease_timer, 1);
     pair_start(c);
+    survivor_start(c);
 }
 
 void cluster_on_leader(struct cluster *c, uint64_t term)
@@ -240,6 +241,7 @@ void cluster_close(struct cluster *c, void (*cb)(void *arg), void *arg)
     timer_stop(&c->lease_timer);
     timer_stop(&c->duty_timer);
     pair_close(c);
+    survivor_close(c);
     if (c->started) {
         meta_watch_remove(c->o.meta, &c->records);
     }

@@ -85,10 +85,11 @@ static void lost_import(struct cluster *c, const json_t *image, const struct pla
     if (epoch >= IMPORT_EPOCHS_MAX) {
         log_info("cluster", "import of image=%s task=%s fails: its second host is down, too", id,
                  task);
-        send(c, json_pack("{s:s,s:s,s:s,s:I,s:s}", "op", "import.fail", "id", id, "task", task,
-                          "epoch", (json_int_t)epoch, "message",
-                          "The import was interrupted twice because the hosts that ran it stopped. "
-                          "Start it again."));
+        send(c, meta_mark_routine(json_pack(
+                    "{s:s,s:s,s:s,s:I,s:s}", "op", "import.fail", "id", id, "task", task, "epoch",
+                    (json_int_t)epoch, "message",
+                    "The import was interrupted twice because the hosts that ran it stopped. "
+                    "Start it again.")));
     } else if (next != 0) {
         log_info("cluster", "import of image=%s task=%s goes to host=%llu", id, task,
                  (unsigned long long)next);

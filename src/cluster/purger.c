@@ -47,7 +47,9 @@ static void purge(struct cluster *c, const json_t *image)
     json_int_t at = json_int(json_obj(image, "deleted"), "at", 0);
     log_info("cluster", "the delay of a deleted image has ended image=%s", id);
     c->purger.pending++;
-    cluster_submit(c, json_pack("{s:s,s:s,s:I}", "op", "image.purge", "id", id, "deleted_at", at),
+    cluster_submit(c,
+                   meta_mark_routine(
+                       json_pack("{s:s,s:s,s:I}", "op", "image.purge", "id", id, "deleted_at", at)),
                    purged, NULL);
 }
 

@@ -19,10 +19,10 @@ struct stale_access cluster_stale_access(const struct cluster_health *health,
 {
     bool reads = limits->reads.max_ms > 0 && is_within(health, limits->reads);
     bool rights = is_within(health, limits->rights);
+    bool logins = health->survivor ? reads && rights : !cluster_stale_lasts(health);
     struct stale_access access = {
         .rights = rights,
-        .logins = limits->keystone || !cluster_stale_lasts(health) ||
-                  (health->survivor && reads && rights),
+        .logins = limits->keystone || logins,
         .public_images = reads,
         .private_images = reads && (rights || limits->keystone),
         .shared_images = reads && rights,

@@ -47,7 +47,7 @@ void consensus_read_index(struct consensus *c, struct consensus_read *req)
     p->c = c;
     p->deadline_ms = host_now(c) + (req->timeout_ms ? req->timeout_ms : 1000);
     c->reads.count++;
-    if (c->closing || c->fatal || c->reads.count > READS_MAX) {
+    if (c->closing || c->fatal || c->reads.count > READS_MAX || host_leaderless(c)) {
         p->status = c->reads.count > READS_MAX ? TSR_EBUSY
                     : c->closing               ? TSR_ECANCELED
                                                : TSR_ENOQUORUM;

@@ -12,6 +12,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/str.h"
 #include "tessera/meta/directory.h"
+#include "tessera/meta/pending.h"
 
 const struct identity_role identity_role_table[IDENTITY_ROLES] = {
     {ROLE_ADMIN, "admin", "46436dfc31c011182cc5ca46541c6f00"},
@@ -65,9 +66,18 @@ static int roles_of(struct meta_view *view, const char *user, enum caller_scope 
     json_array_foreach(list, i, record)
     {
         const struct identity_role *role = identity_role_find(json_str(record, "role_id"));
-        *roles |= role != NULL ? role->bit : 0;
+        if (role != NULL && !pending_deletes(view, DIR_ASSIGNMENT, json_str_or(record, "id", ""))) {
+            *roles |= role->bit;
+        }
     }
     return 0;
+}
+
+/* For a user, a project or a domain. A new password moves valid_from. */
+static bool is_enabled(struct meta_view *view, enum dir_kind kind, const json_t *record)
+{
+    return json_bool(record, "enabled", true) && !pending_changes(view, kind, record, "enabled") &&
+           !pending_changes(view, kind, record, "valid_from");
 }
 
 /* An administrator of project admin administers the system, too. */
@@ -79,7 +89,8 @@ static int roles_of_admin_project(struct meta_view *view, const char *user, unsi
     if (rv == TSR_ENOENT) {
         return 0;
     }
-    if (rv == 0 && json_bool(project, "enabled", true)) {
+    if (rv == 0 && is_enabled(view, DIR_PROJECT, project) &&
+        !pending_changes(view, DIR_PROJECT, project, "name")) {
         rv = roles_of(view, user, SCOPE_PROJECT, json_str_or(project, "id", ""), &there);
     }
     *roles |= there & ROLE_ADMIN;
@@ -102,7 +113,7 @@ int identity_roles_assigned(struct meta_view *view, const char *user, enum calle
 static int get_enabled(struct meta_view *view, enum dir_kind kind, const char *id, json_t **out)
 {
     int rv = keys_auth_code(meta_dir_get(view, kind, id, out));
-    if (rv == 0 && !json_bool(*out, "enabled", true)) {
+    if (rv == 0 && !is_enabled(view, kind, *out)) {
         json_decref(*out);
         *out = NULL;
         return TSR_EUNAUTHORIZED;
@@ -216,6 +227,9 @@ int directory_apply_appcred(struct meta_view *view, int64_t now_us, struct calle
     int rv = keys_auth_code(meta_dir_get(view, DIR_APPCRED, caller->appcred_id, &record));
     if (rv != 0) {
         return rv;
+    }
+    if (pending_deletes(view, DIR_APPCRED, caller->appcred_id)) {
+        return TSR_EUNAUTHORIZED;
     }
     int64_t expires = json_int(record, "expires_at", INT64_MAX);
     caller->ruled = json_object_get(record, "access_rules") != NULL;

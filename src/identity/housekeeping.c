@@ -151,8 +151,7 @@ void identity_duties(struct identity *id, struct loop *loop)
     }
     s->identity = id;
     s->req.loop = loop;
-    s->req.command =
-        json_pack("{s:s,s:b,s:o}", "op", "batch", "routine", true, "commands", commands);
+    s->req.command = meta_mark_routine(json_pack("{s:s,s:o}", "op", "batch", "commands", commands));
     s->req.cb = swept;
     s->req.arg = s;
     meta_submit(id->meta, &s->req);

@@ -7,6 +7,7 @@
 #include "tessera/base/id.h"
 #include "tessera/base/str.h"
 #include "tessera/meta/directory.h"
+#include "tessera/meta/pending.h"
 
 int identity_new(const struct identity_options *options, struct identity **out)
 {
@@ -63,7 +64,7 @@ static int check_revoked(struct meta_view *view, const char *audit_id)
     json_auto_t *record = NULL;
     int rv = meta_dir_get(view, DIR_REVOCATION, audit_id, &record);
     if (rv == TSR_ENOENT) {
-        return 0;
+        return pending_puts(view, DIR_REVOCATION, audit_id) ? TSR_EUNAUTHORIZED : 0;
     }
     return rv == 0 ? TSR_EUNAUTHORIZED : TSR_EUNAVAILABLE;
 }

@@ -12,6 +12,7 @@
 #include "tessera/identity/asker.h"
 #include "tessera/identity/repeat.h"
 #include "tessera/meta.h"
+#include "tessera/meta/pending.h"
 
 struct change {
     struct meta_submit submit;
@@ -285,6 +286,21 @@ static int look_up(struct meta_view *view, const struct caller *caller, const ch
     return 0;
 }
 
+/* Whether the caller keeps the right, whatever becomes of the pending commands. */
+static bool outlasts_pending(struct meta_view *view, const struct caller *caller, json_t *image,
+                             enum image_action action, bool member)
+{
+    json_auto_t *outcomes = pending_image_outcomes(view, image, caller->rules != NULL);
+    bool stays = member && !pending_removes_member(view, json_str(image, "id"), caller->project_id);
+    for (size_t i = 0; i < json_array_size(outcomes); i++) {
+        json_auto_t *seen = as_seen(view, caller, json_array_get(outcomes, i));
+        if (seen == NULL || policy_image(caller, action, seen, stays, NULL) != 0) {
+            return false;
+        }
+    }
+    return outcomes != NULL;
+}
+
 int image_find(struct meta_view *view, const struct caller *caller, const char *id,
                enum image_action action, json_t **image_out, struct err *err)
 {
@@ -297,6 +313,13 @@ int image_find(struct meta_view *view, const struct caller *caller, const char *
     rv = policy_image(caller, action, seen, member, err);
     if (rv != 0) {
         return rv;
+    }
+    if (pending_names_image(view, id) && !caller->local_admin &&
+        !outlasts_pending(view, caller, image, action, member)) {
+        return err_set(
+            err, TSR_EFORBIDDEN,
+            "A change that ends this access to image %s was under way when the quorum was lost.",
+            id);
     }
     *image_out = json_incref(image);
     return 0;

@@ -15,6 +15,7 @@
 #include "tessera/identity/grant.h"
 #include "tessera/meta/directory.h"
 #include "tessera/meta.h"
+#include "tessera/meta/pending.h"
 
 enum { USUAL_S = 3600, LONGEST_S = 365 * 24 * 3600, FILE_NAME_MAX = 100, ENTRY_ID = 160 };
 enum { PAGE_LINKS = 1000, PROJECT_LINKS_MAX = 1000 /* to one image */ };
@@ -44,7 +45,8 @@ int link_get(struct meta_view *view, const char *link_id, int64_t now_us, json_t
     if (rv != 0) {
         return rv;
     }
-    if (!is_live(link, restored_us, now_us)) {
+    if (!is_live(link, restored_us, now_us) ||
+        pending_deletes(view, DIR_LINK, json_str_or(link, "id", ""))) {
         return TSR_ENOENT;
     }
     *out = json_incref(link);

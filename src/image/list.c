@@ -12,6 +12,7 @@
 #include "tessera/image/pieces.h"
 #include "tessera/image/visible.h"
 #include "tessera/meta/uploads.h"
+#include "tessera/meta/pending.h"
 
 enum {
     STEP_CANDIDATES = 128,  /* a step takes less than a millisecond, ... */
@@ -81,6 +82,12 @@ static bool has_rules(const struct image_listing *l)
     return properties || !image_visible_without_policy(&l->caller);
 }
 
+static bool is_pending(struct meta_view *view, const struct meta_text *record)
+{
+    char id[64];
+    return pending_any(view) && (id_of(record, id) != 0 || pending_names_image(view, id));
+}
+
 /* Whether the marker is an image that a rule hides. */
 static bool marker_hidden(const struct image_listing *l, struct meta_view *view)
 {
@@ -136,7 +143,7 @@ static int is_wanted(void *arg, struct meta_view *view, const struct meta_text *
             return streamed < 0 ? streamed : 0;
         }
     }
-    return l->ruled ? is_allowed(arg, view, record) : 1;
+    return l->ruled || is_pending(view, record) ? is_allowed(arg, view, record) : 1;
 }
 
 /* Without any upload, a list does no further work for streams. */
@@ -168,7 +175,7 @@ static int open_list(struct image_listing *l, struct meta_view *view, const stru
         caller->public_in_domain && !l->meta.admin ? l->caller.project_domain_id : NULL;
     l->meta.limit = l->meta.limit > 0 ? l->meta.limit : 1;
     l->ruled = has_rules(l);
-    l->meta.also = l->ruled || l->unfinished.differ ? is_wanted : NULL;
+    l->meta.also = l->ruled || l->unfinished.differ || pending_any(view) ? is_wanted : NULL;
     l->meta.also_arg = l;
     rv = l->ruled && marker_hidden(l, view) ? TSR_EINVAL : meta_list_open(view, &l->meta, &l->list);
     if (rv == TSR_EINVAL) {

@@ -38,6 +38,9 @@ struct meta {
     pthread_mutex_t watch_lock;
     struct list watches; /* of struct watch_slot */
     struct event_buffer events;
+    _Atomic(json_t *) pending; /* pending.c; it is replaced and referenced under watch_lock */
+    void (*on_barrier)(void *arg, int status); /* control loop */
+    void *on_barrier_arg;
 };
 
 enum { META_RUN_BYTES = 48 * 1024 * 1024, DELETED_MAX = 20000 };
@@ -57,6 +60,9 @@ void manifest_list_free(struct manifest_list *list);
 int meta_report_damage(struct meta *m, unsigned db);
 /* @changed: of META_DATA. */
 void meta_watch_notify(struct meta *m, unsigned kinds, const struct manifest_list *changed);
+
+/* A new reference to the pending commands, or NULL. */
+json_t *pending_ref(struct meta *m);
 
 /* fsm operations, each in its file. */
 int meta_apply(struct fsm *fsm, struct fsm_entry *entries, unsigned n);

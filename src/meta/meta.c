@@ -262,6 +262,7 @@ void meta_close(struct meta *m)
     tsr_assert(list_empty(&m->watches)); /* their owners are closed first */
     pthread_mutex_destroy(&m->watch_lock);
     event_buffer_free(&m->events);
+    json_decref(atomic_load(&m->pending));
     digest_free(m->digest);
     kv_close(m->kv);
     free(m);

@@ -249,7 +249,11 @@ static void barrier_finish(struct meta_barrier *req, int status)
 
 static void barrier_done(struct consensus_read *read, int status)
 {
-    barrier_finish(read->arg, status);
+    struct meta_barrier *req = read->arg;
+    if (req->meta->on_barrier != NULL) {
+        req->meta->on_barrier(req->meta->on_barrier_arg, status);
+    }
+    barrier_finish(req, status);
 }
 
 static void barrier_ask(struct task *task)

@@ -28,8 +28,10 @@ int meta_view_open(struct meta *m, struct meta_view **out)
     /* This comes before the transaction, which may then contain more than this number stands for,
      * but never less. */
     *v = (struct meta_view){.meta = m, .directory = atomic_load(&m->directory)};
+    v->pending = pending_ref(m); /* what is no longer pending is in the transaction */
     int rv = kv_begin(m->kv, false, &v->txn);
     if (rv != 0) {
+        json_decref(v->pending);
         free(v);
         return rv;
     }
@@ -52,6 +54,7 @@ void meta_view_close(struct meta_view *v)
 {
     if (v != NULL) {
         kv_abort(v->meta->kv, v->txn);
+        json_decref(v->pending);
         free(v);
     }
 }

@@ -8,6 +8,7 @@ struct meta_view {
     struct meta *meta;
     struct kv_txn *txn;
     uint64_t index, directory;
+    json_t *pending; /* may be NULL */
 };
 
 /* Reads a record, and counts it if it is damaged. */

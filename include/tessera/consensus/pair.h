@@ -28,4 +28,14 @@ void consensus_offer_vote(struct consensus *c);
  * that is on the log pool already still runs. */
 void consensus_halt(struct consensus *c);
 
+/* The entries of this host's log after one index, up to another. All 0: there are none. */
+struct consensus_span {
+    uint64_t after, last, last_term;
+};
+struct consensus_span consensus_unapplied(const struct consensus *c, uint64_t up_to);
+/* Calls @visit for each command in @span. False: a call returned false, or some were not read. */
+typedef bool (*consensus_command_fn)(void *arg, const char *data, size_t size);
+bool consensus_visit(const struct consensus *c, struct consensus_span span,
+                     consensus_command_fn visit, void *arg);
+
 #endif

@@ -62,7 +62,7 @@
              "input.import_req.method.checksum_url", "")) \
     X(IMAGE_TASK, "image_task", TASKS, BY_ITS_MODULE, DIR_ALONE, MATTERS, SILENT, \
       FIELDS("", "", "")) \
-    X(NOTICE, "notice", TASKS, BY_ITS_MODULE, DIR_ALONE, MATTERS, SILENT, \
+    X(NOTICE, "notice", TASKS, BY_ITS_MODULE, DIR_ALONE, ROUTINE, SILENT, \
       FIELDS("type at priority", "payload", "")) \
     X(METADEF, "metadef", DIRECTORY, NEVER, DIR_ALONE, MATTERS, \
       NAMED("The namespace of metadata definitions", "metadef"), \
@@ -80,7 +80,7 @@
       FIELDS("generations drill", "", "")) \
     X(RESTORED, "restored", DIRECTORY, NEVER, DIR_ALONE, MATTERS, TOLD(tell_restored), \
       FIELDS("at", "", "")) \
-    X(BACKUP, "backup", DIRECTORY, NEVER, DIR_ALONE, MATTERS, TOLD(tell_backup), \
+    X(BACKUP, "backup", DIRECTORY, NEVER, DIR_ALONE, ROUTINE, TOLD(tell_backup), \
       FIELDS("at secrets", "", "")) \
     X(RUN, "run", DIRECTORY, NEVER, DIR_ALONE, ROUTINE, SILENT, \
       FIELDS("kind every_ms since ended_at good_at facts", "subject error", "")) \

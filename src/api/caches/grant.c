@@ -16,6 +16,7 @@
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/meta.h"
+#include "tessera/meta/pending.h"
 
 struct granting {
     struct cache_call *call;
@@ -24,13 +25,14 @@ struct granting {
     char path[64];               /* of the download, for access rules */
     struct keystone_check check; /* its caller is also used with our own tokens */
     json_t *record;
+    bool certain; /* the refusal holds even without a quorum */
     struct source_set sources;
     struct err err;
 };
 
 static void end_with(struct granting *g, int status, struct peer_bytes manifest)
 {
-    if (!g->call->current && (status == TSR_ENOENT || status == TSR_ECONFLICT)) {
+    if (!g->call->current && !g->certain && (status == TSR_ENOENT || status == TSR_ECONFLICT)) {
         status =
             err_set(&g->err, TSR_ENOQUORUM, "This host may not know the image's present state.");
     }
@@ -202,6 +204,7 @@ static void user_known(struct keystone_check *check, int status)
     if (status == 0) {
         status =
             image_find(view, &check->caller, g->terms.image, ACT_DOWNLOAD, &g->record, &g->err);
+        g->certain = status == TSR_ENOENT && api_stale_knows_image(g->o, view, g->terms.image);
         meta_view_close(view);
     }
     judged(g, refusal_for_cache(g, status));
@@ -242,11 +245,28 @@ static void by_token(struct granting *g)
     }
 }
 
+/* Reads the image for a cache that asks without a user. */
+static int read_record(struct granting *g, struct meta_view *view)
+{
+    int rv = meta_image_get(view, g->terms.image, &g->record);
+    if (rv != 0 || !pending_names_image(view, g->terms.image)) {
+        return rv;
+    }
+    json_auto_t *outcomes = pending_image_outcomes(view, g->record, false);
+    for (size_t i = 0; i < json_array_size(outcomes); i++) {
+        if (image_status_in(json_array_get(outcomes, i), IMAGE_DEACTIVATED)) {
+            return TSR_EFORBIDDEN;
+        }
+    }
+    return outcomes != NULL ? 0 : TSR_EFORBIDDEN;
+}
+
 static int by_order(struct granting *g)
 {
     meta_view_auto_t *view = NULL;
     json_auto_t *warm = NULL;
-    int rv = g->call->current ? meta_view_open(g->o->meta, &view) : TSR_ENOQUORUM;
+    bool knows_orders = g->call->current || api_stale_survives(g->o);
+    int rv = knows_orders ? meta_view_open(g->o->meta, &view) : TSR_ENOQUORUM;
     if (rv != 0) {
         return rv;
     }
@@ -257,7 +277,7 @@ static int by_order(struct granting *g)
     if (json_obj(warm, g->terms.image) == NULL) {
         return err_set(&g->err, TSR_EFORBIDDEN, "No order asks this cache to keep the image.");
     }
-    return meta_image_get(view, g->terms.image, &g->record);
+    return read_record(g, view);
 }
 
 /* There is no user, so this ends when the image is deactivated. */
@@ -279,7 +299,7 @@ static int by_grant(struct granting *g)
     if (rv != 0) {
         return rv;
     }
-    rv = meta_image_get(view, g->terms.image, &g->record);
+    rv = read_record(g, view);
     if (rv != 0) {
         return rv;
     }

@@ -4,6 +4,7 @@
 #include <strings.h>
 
 #include "api/image/face.h"
+#include "api/stale.h"
 #include "tessera/base/id.h"
 
 void image_set_location(struct api_req *r, const char *path)
@@ -63,7 +64,7 @@ int image_read(const struct api_req *r, struct meta_view *view, const char *id,
                enum image_action action, json_t **image_out, struct err *err)
 {
     int rv = image_find(view, &r->caller, id, action, image_out, err);
-    if (rv != TSR_ENOENT || !r->stale || !uuid_valid(id)) {
+    if (rv != TSR_ENOENT || !r->stale || !uuid_valid(id) || api_stale_knows_image(r->o, view, id)) {
         return rv;
     }
     return err_set(err, TSR_ENOQUORUM,

@@ -9,6 +9,7 @@
 #include "tessera/cache/protocol.h"
 #include "tessera/meta/directory.h"
 #include "tessera/meta.h"
+#include "tessera/meta/pending.h"
 
 enum { SWEEP_MAX = 100 };
 
@@ -17,6 +18,9 @@ int caches_find(struct meta_view *view, uint64_t id, json_t **out)
     char text[CACHE_ID_TEXT];
     json_auto_t *note = NULL;
     (void)snprintf(text, sizeof(text), "%" PRIu64, id);
+    if (pending_deletes(view, DIR_CACHE, text)) {
+        return TSR_EUNAVAILABLE; /* TSR_EGONE would make it give up for good */
+    }
     int rv = meta_dir_get(view, DIR_CACHE, text, out);
     if (rv == TSR_ENOENT && meta_dir_get(view, DIR_CACHE_REMOVED, text, &note) == 0) {
         return TSR_EGONE;
@@ -126,6 +130,8 @@ void caches_sweep(struct cluster *c)
     }
     meta_view_close(view);
     if (json_array_size(commands) > 0) {
-        cluster_submit(c, json_pack("{s:s,s:O}", "op", "batch", "commands", commands), NULL, NULL);
+        cluster_submit(
+            c, meta_mark_routine(json_pack("{s:s,s:O}", "op", "batch", "commands", commands)), NULL,
+            NULL);
     }
 }

@@ -64,9 +64,9 @@ static void follow_address(struct cluster *c, json_t *summary)
         json_set_int(summary, "move_ms", now + MOVE_EVERY_MS);
         json_set_str(cache, "address", address);
         cluster_submit(c,
-                       json_pack("{s:s,s:s,s:s,s:s,s:O}", "op", "dir.put", "kind",
-                                 dir_kind_name(DIR_CACHE), "id", id, "if", "present", "value",
-                                 cache),
+                       meta_mark_routine(json_pack("{s:s,s:s,s:s,s:s,s:O}", "op", "dir.put", "kind",
+                                                   dir_kind_name(DIR_CACHE), "id", id, "if",
+                                                   "present", "value", cache)),
                        NULL, NULL);
     }
 }

@@ -5,65 +5,12 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
-#include "tessera/meta/kinds.h"
-
-/* --- commands --------------------------------------------------------------------------------- */
-
-static bool is_among(const char *word, const char *const *words)
-{
-    while (*words != NULL && strcmp(*words, word) != 0) {
-        words++;
-    }
-    return *words != NULL;
-}
-
-static bool sets_only_reported(const json_t *command)
-{
-    static const char *const reported[] = {"api_url",      "peer_address", "raft_address", "zone",
-                                           "certificates", "left_behind",  "version",      NULL};
-    const char *key;
-    json_t *value;
-    json_object_foreach(json_obj(command, "set"), key, value)
-    {
-        if (!is_among(key, reported)) {
-            return false;
-        }
-    }
-    return true;
-}
-
-/* Whatever is not listed matters, such as a command of a later release. */
-static bool is_routine(const json_t *command)
-{
-    static const char *const ops[] = {"host.state",  "endpoint.grant", "image.replica",
-                                      "image.place", "image.stored",   "image.abort",
-                                      "task.expire", "quota.check",    NULL};
-    const char *op = json_str_or(command, "op", "");
-    enum dir_kind kind = dir_kind_find(json_str(command, "kind"));
-    if (strcmp(op, "host.update") == 0) {
-        return sets_only_reported(command);
-    }
-    if (strcmp(op, "dir.put") == 0 && kind == DIR_ORPHANS) {
-        return strcmp(json_str_or(command, "id", ""), "keep") == 0;
-    }
-    if (strcmp(op, "dir.put") == 0 || strcmp(op, "dir.delete") == 0) {
-        return dir_kind_row(kind)->routine;
-    }
-    return is_among(op, ops);
-}
+#include "tessera/meta.h"
 
 bool branch_command_matters(const char *data, size_t size)
 {
     json_auto_t *command = json_parse(data, size);
-    /* A batch may say so itself, if users give the same commands too. */
-    const json_t *parts =
-        json_bool(command, "routine", false) ? NULL : json_arr(command, "commands");
-    bool batch = strcmp(json_str_or(command, "op", ""), "batch") == 0;
-    bool matters = !batch && !is_routine(command);
-    for (size_t i = 0; batch && !matters && i < json_array_size(parts); i++) {
-        matters = !is_routine(json_array_get(parts, i));
-    }
-    return matters;
+    return !meta_is_routine(command);
 }
 
 /* --- who follows ------------------------------------------------------------------------------ */

@@ -54,8 +54,10 @@ struct pair {
     uint64_t in_step_ms; /* since when this host is in step; 0: it is not */
     struct consensus_read read;
     bool reading, read_counts;
-    bool met_generation; /* another one, since this host last knew a leader */
-    bool leaving;        /* the process stops, and has given the admin endpoint away */
+    bool met_generation;           /* another one, since this host last knew a leader */
+    struct consensus_span pending; /* the entries whose commands deny access now */
+    bool pending_unknown;          /* this release cannot tell what they revoke */
+    bool leaving;                  /* the process stops, and has given the admin endpoint away */
     /* leader */
     uint64_t transfer_next_ms;
     bool paired;          /* the other host may still believe that there are two voters */
@@ -101,6 +103,8 @@ bool survivor_enabled(struct cluster *c);
 /* Whether this host also has no leader, is in step, and has met no other generation. */
 bool survivor_serves(struct cluster *c);
 void survivor_publish(struct cluster *c); /* for cluster_health */
+void survivor_start(struct cluster *c);
+void survivor_close(struct cluster *c);
 
 /* fence.c */
 void fence_tick(struct cluster *c);

@@ -2,6 +2,8 @@
  * acknowledged change, so it keeps serving (docs/adr/0012-two-hosts.md). */
 #include "cluster/members/pair.h"
 #include "tessera/base/log.h"
+#include "tessera/base/need.h"
+#include "tessera/meta/pending.h"
 
 static bool setting_is_on(struct cluster *c)
 {
@@ -24,14 +26,75 @@ bool survivor_serves(struct cluster *c)
            pair_in_step(c);
 }
 
-void survivor_publish(struct cluster *c)
+static bool add_pending(void *pending, const char *data, size_t size)
+{
+    return pending_add(pending, data, size);
+}
+
+static bool span_equal(struct consensus_span a, struct consensus_span b)
+{
+    return a.after == b.after && a.last == b.last && a.last_term == b.last_term;
+}
+
+/* Lets the unapplied entries deny, @up_to that index. A host that is catching up would read them
+ * again and again, and is not in step anyway. */
+static void collect_pending(struct pair *p, uint64_t up_to)
+{
+    struct cluster *c = p->c;
+#ifdef TSR_BREAK_PAIR_PENDING
+    up_to = 0;
+#endif
+    struct consensus_span span = consensus_unapplied(c->o.consensus, up_to);
+    if (span_equal(span, p->pending) || (span.last != 0 && !p->now.current)) {
+        return;
+    }
+    json_t *pending = span.last != 0 ? tsr_need(json_object()) : NULL;
+    p->pending = span;
+    p->pending_unknown = !consensus_visit(c->o.consensus, span, add_pending, pending);
+    pending_publish(c->o.meta, pending);
+    if (p->pending_unknown) {
+        log_warn("cluster", "this host cannot tell whether the end of its log revokes access");
+    }
+}
+
+/* @unanswered: a request has just waited for a majority in vain. Entries that once were pending
+ * stay so until they are applied or overwritten. */
+static void publish(struct cluster *c, bool unanswered)
 {
     struct pair *p = pair_look(c);
+    bool enabled = survivor_enabled(c), alone = unanswered || p->now.leader == 0;
     if (p->now.leader != 0) {
         p->met_generation = false;
     }
-    atomic_store(&c->a_may_survive, survivor_enabled(c));
-    atomic_store(&c->a_survivor, survivor_serves(c));
+    collect_pending(p, enabled && alone ? UINT64_MAX : p->pending.last);
+    atomic_store(&c->a_may_survive, enabled);
+    atomic_store(&c->a_survivor, survivor_serves(c) && !p->pending_unknown);
+}
+
+void survivor_publish(struct cluster *c)
+{
+    publish(c, false);
+}
+
+/* A request must not rely on what a timer has seen, because the log may have grown since, or the
+ * process may have been paused. */
+static void on_barrier(void *arg, int status)
+{
+    struct cluster *c = arg;
+    if (status != 0 || c->pair->pending.last != 0) {
+        publish(c, status != 0);
+    }
+}
+
+void survivor_start(struct cluster *c)
+{
+    pending_on_barrier(c->o.meta, on_barrier, c);
+}
+
+void survivor_close(struct cluster *c)
+{
+    pending_on_barrier(c->o.meta, NULL, NULL);
+    atomic_store(&c->a_survivor, false);
 }
 
 void survivor_met_generation(struct cluster *c)

@@ -138,8 +138,8 @@ static void order_followed(struct cluster *c, void *arg, int status)
     }
     order_id(c->o.self, id);
     cluster_submit(c,
-                   json_pack("{s:s,s:s,s:s}", "op", "dir.delete", "kind",
-                             dir_kind_name(DIR_ORPHANS), "id", id),
+                   meta_mark_routine(json_pack("{s:s,s:s,s:s}", "op", "dir.delete", "kind",
+                                               dir_kind_name(DIR_ORPHANS), "id", id)),
                    order_ends, NULL);
 }
 

@@ -105,12 +105,13 @@ static void end_order(struct cluster *c)
     if (planner_is_running(order) && json_array_size(outdated) == 0) {
         log_info("cluster", "the rebalance is complete");
         json_set_str(order, "state", "done");
-        cluster_submit_verdict(c,
-                               json_pack("{s:s,s:s,s:s,s:O,s:s,s:I}", "op", "dir.put", "kind",
-                                         dir_kind_name(DIR_JOB), "id", "rebalance", "value", order,
-                                         "if", "present", "version",
-                                         (json_int_t)json_int(order, "version", 0)),
-                               NULL, NULL);
+        cluster_submit_verdict(
+            c,
+            meta_mark_routine(json_pack("{s:s,s:s,s:s,s:O,s:s,s:I}", "op", "dir.put", "kind",
+                                        dir_kind_name(DIR_JOB), "id", "rebalance", "value", order,
+                                        "if", "present", "version",
+                                        (json_int_t)json_int(order, "version", 0))),
+            NULL, NULL);
     }
 }
 

@@ -356,11 +356,11 @@ static void store(struct keystone_limits *l)
         return;
     }
     log_info("keystone", "limits of %zu projects are changed", json_array_size(commands));
-    l->submit =
-        (struct meta_submit){.loop = l->o.loop,
-                             .command = json_pack("{s:s,s:o}", "op", "batch", "commands", commands),
-                             .cb = stored,
-                             .arg = l};
+    l->submit = (struct meta_submit){
+        .loop = l->o.loop,
+        .command = meta_mark_routine(json_pack("{s:s,s:o}", "op", "batch", "commands", commands)),
+        .cb = stored,
+        .arg = l};
     loop_random(l->o.loop, l->submit.id, sizeof(l->submit.id));
     meta_submit(l->o.meta, &l->submit);
 }

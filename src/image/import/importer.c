@@ -87,7 +87,7 @@ static void reassign(struct image_importer *i, const struct import_session *s)
             : fail_command(i->ctx, s,
                            "The import was interrupted twice because the hosts that ran it "
                            "stopped. Start it again.");
-    resend_start(i->ctx, NULL, command, on_reassigned, NULL, &i->reassignment);
+    resend_start(i->ctx, NULL, meta_mark_routine(command), on_reassigned, NULL, &i->reassignment);
 }
 
 static bool has_job(const struct image_importer *i, const char *id)

@@ -144,8 +144,9 @@ void import_job_check(struct import_job *job, int status, const struct err *err)
     log_info("image", "import of image=%s task=%s failed: %s", job->id, job->task,
              job->failure.msg);
     stop(job, JOB_FAILING);
-    json_t *command = json_pack("{s:s, s:s, s:s, s:s}", "op", "import.fail", "id", job->id,
-                                "session", job->session_hex, "message", job->failure.msg);
+    json_t *command =
+        meta_mark_routine(json_pack("{s:s, s:s, s:s, s:s}", "op", "import.fail", "id", job->id,
+                                    "session", job->session_hex, "message", job->failure.msg));
     job->refs++;
     command = import_job_tell_owner(job->ctx, command, job->owner_message);
     resend_start(job->ctx, NULL, command, on_failed, job, &job->command);

@@ -302,7 +302,7 @@ static void visit_uploads(struct pieces_supervisor *s, struct meta_view *view)
         json_t *command =
             coordinator && s->command == NULL ? next_command(s, view, &t->upload) : NULL;
         if (command != NULL) {
-            resend_start(s->ctx, NULL, command, on_submitted, s, &s->command);
+            resend_start(s->ctx, NULL, meta_mark_routine(command), on_submitted, s, &s->command);
         }
     }
 }

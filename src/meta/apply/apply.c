@@ -21,25 +21,10 @@
 #include "tessera/meta/kinds.h"
 #include "tessera/meta/soft_delete.h"
 
-/* --- the table ------------------------------------------------------------------------------ */
-
-static const struct {
-    const char *op;
-    apply_fn fn;
-} commands[] = {
-#define X(name, fn) {name, apply_##fn},
-    APPLY_COMMANDS(X)
-#undef X
-};
-
 apply_fn apply_find(const char *op)
 {
-    for (size_t i = 0; op != NULL && i < sizeof(commands) / sizeof(commands[0]); i++) {
-        if (strcmp(commands[i].op, op) == 0) {
-            return commands[i].fn;
-        }
-    }
-    return NULL;
+    const struct command_row *row = command_find(op);
+    return row != NULL ? row->fn : NULL;
 }
 
 bool apply_knows(const json_t *cmd)

@@ -136,55 +136,87 @@ void result_fingerprint(const char *fp, struct result_record *out);
 bool result_of_another(struct meta_view *v, const uint8_t id[COMMAND_ID_SIZE],
                        const uint8_t fp[RESULT_FP_SIZE]);
 
-#define APPLY_COMMANDS(X)                     \
-    X("cluster.init", cluster_init)           \
-    X("host.add", host_add)                   \
-    X("host.update", host_update)             \
-    X("host.state", host_state)               \
-    X("host.remove", host_remove)             \
-    X("endpoint.grant", endpoint_grant)       \
-    X("setting.put", setting_put)             \
-    X("dir.put", dir_put)                     \
-    X("dir.delete", dir_delete)               \
-    X("metadef.put", metadef_put)             \
-    X("metadef.delete", metadef_delete)       \
-    X("image.create", image_create)           \
-    X("image.update", image_update)           \
-    X("image.tag", image_tag)                 \
-    X("image.delete", image_delete)           \
-    X("image.soft_delete", image_soft_delete) \
-    X("image.undelete", image_undelete)       \
-    X("image.purge", image_purge)             \
-    X("image.saving", image_saving)           \
-    X("image.activate", image_activate)       \
-    X("image.abort", image_abort)             \
-    X("image.status", image_status)           \
-    X("image.place", image_place)             \
-    X("image.replica", image_replica)         \
-    X("image.reserve", image_reserve)         \
-    X("image.stored", image_stored)           \
-    X("quota.check", quota_check)             \
-    X("image.stage", image_stage)             \
-    X("image.format", image_format)           \
-    X("image.unstage", image_unstage)         \
-    X("image.origin", image_origin)           \
-    X("image.requeue", image_requeue)         \
-    X("image.mirror", image_mirror)           \
-    X("image.promote", image_promote)         \
-    X("image.replicas", image_replicas)       \
-    X("import.start", import_start)           \
-    X("import.assign", import_assign)         \
-    X("import.claim", import_claim)           \
-    X("import.progress", import_progress)     \
-    X("import.finish", import_finish)         \
-    X("import.fail", import_fail)             \
-    X("task.expire", task_expire)             \
-    X("member.add", member_add)               \
-    X("member.status", member_status)         \
-    X("member.remove", member_remove)         \
-    X("batch", batch)
+/* Whether hosts give a command by themselves, so that no user misses it if its branch of the log is
+ * dropped (docs/adr/0017-rolled-back-hosts.md). */
+enum command_routine {
+    ROUTINE_NEVER,
+    ROUTINE_ALWAYS,
+    ROUTINE_IF_MARKED,   /* users give it too, so hosts call meta_mark_routine */
+    ROUTINE_IF_REPORTED, /* if it sets only what a host reports about itself */
+    ROUTINE_BY_KIND,     /* as the entry's row in kinds.h says, or if it is marked */
+};
 
-#define X(name, fn) int apply_##fn(struct apply *a, const json_t *cmd);
+/* Which right to log in or to read an image a command may take away (meta/pending.c). */
+enum command_revokes {
+    REVOKES_NOTHING,
+    REVOKES_NOTHING_BUT_REVEALS, /* an image that somebody did not see before */
+    REVOKES_IMAGE,
+    REVOKES_DOWNLOAD,
+    REVOKES_MEMBER,
+    REVOKES_BY_FIELDS, /* of the image, which the policy reads */
+    REVOKES_BY_ENTRY,
+    REVOKES_BY_SETTING,
+};
+
+struct command_row {
+    const char *op;
+    apply_fn fn;
+    enum command_routine routine;
+    enum command_revokes revokes;
+};
+/* NULL: this version does not know it. apply/commands.c */
+const struct command_row *command_find(const char *op);
+
+/* X(name, function, routine, revokes) */
+#define APPLY_COMMANDS(X)                                           \
+    X("cluster.init", cluster_init, NEVER, NOTHING)                 \
+    X("host.add", host_add, NEVER, NOTHING)                         \
+    X("host.update", host_update, IF_REPORTED, NOTHING)             \
+    X("host.state", host_state, ALWAYS, NOTHING)                    \
+    X("host.remove", host_remove, NEVER, NOTHING)                   \
+    X("endpoint.grant", endpoint_grant, ALWAYS, NOTHING)            \
+    X("setting.put", setting_put, NEVER, BY_SETTING)                \
+    X("dir.put", dir_put, BY_KIND, BY_ENTRY)                        \
+    X("dir.delete", dir_delete, BY_KIND, BY_ENTRY)                  \
+    X("metadef.put", metadef_put, NEVER, NOTHING)                   \
+    X("metadef.delete", metadef_delete, NEVER, NOTHING)             \
+    X("image.create", image_create, NEVER, NOTHING)                 \
+    X("image.update", image_update, NEVER, BY_FIELDS)               \
+    X("image.tag", image_tag, NEVER, BY_FIELDS)                     \
+    X("image.delete", image_delete, IF_MARKED, IMAGE)               \
+    X("image.soft_delete", image_soft_delete, NEVER, IMAGE)         \
+    X("image.undelete", image_undelete, NEVER, NOTHING_BUT_REVEALS) \
+    X("image.purge", image_purge, IF_MARKED, NOTHING)               \
+    X("image.saving", image_saving, NEVER, NOTHING)                 \
+    X("image.activate", image_activate, NEVER, NOTHING)             \
+    X("image.abort", image_abort, ALWAYS, NOTHING)                  \
+    X("image.status", image_status, NEVER, DOWNLOAD)                \
+    X("image.place", image_place, ALWAYS, NOTHING)                  \
+    X("image.replica", image_replica, ALWAYS, NOTHING)              \
+    X("image.reserve", image_reserve, ALWAYS, NOTHING)              \
+    X("image.stored", image_stored, ALWAYS, NOTHING)                \
+    X("quota.check", quota_check, ALWAYS, NOTHING)                  \
+    X("image.stage", image_stage, NEVER, NOTHING)                   \
+    X("image.format", image_format, NEVER, BY_FIELDS)               \
+    X("image.unstage", image_unstage, ALWAYS, NOTHING)              \
+    X("image.origin", image_origin, NEVER, NOTHING)                 \
+    X("image.requeue", image_requeue, NEVER, NOTHING)               \
+    X("image.mirror", image_mirror, NEVER, DOWNLOAD)                \
+    X("image.promote", image_promote, NEVER, NOTHING)               \
+    X("image.replicas", image_replicas, NEVER, NOTHING)             \
+    X("import.start", import_start, NEVER, NOTHING)                 \
+    X("import.assign", import_assign, ALWAYS, NOTHING)              \
+    X("import.claim", import_claim, ALWAYS, NOTHING)                \
+    X("import.progress", import_progress, ALWAYS, NOTHING)          \
+    X("import.finish", import_finish, NEVER, NOTHING)               \
+    X("import.fail", import_fail, IF_MARKED, NOTHING)               \
+    X("task.expire", task_expire, ALWAYS, NOTHING)                  \
+    X("member.add", member_add, NEVER, NOTHING_BUT_REVEALS)         \
+    X("member.status", member_status, NEVER, NOTHING)               \
+    X("member.remove", member_remove, NEVER, MEMBER)                \
+    X("batch", batch, IF_MARKED, NOTHING)
+
+#define X(name, fn, routine, revokes) int apply_##fn(struct apply *a, const json_t *cmd);
 APPLY_COMMANDS(X)
 #undef X
 

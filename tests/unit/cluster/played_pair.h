@@ -38,4 +38,17 @@ uint64_t consensus_last_term(const struct consensus *consensus)
     return 0;
 }
 
+struct consensus_span consensus_unapplied(const struct consensus *consensus, uint64_t up_to)
+{
+    (void)consensus, (void)up_to;
+    return (struct consensus_span){0};
+}
+
+bool consensus_visit(const struct consensus *consensus, struct consensus_span span,
+                     consensus_command_fn visit, void *arg)
+{
+    (void)consensus, (void)visit, (void)arg;
+    return span.last == 0;
+}
+
 #endif

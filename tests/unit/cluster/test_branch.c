@@ -20,7 +20,13 @@ static void only_known_routine_commands_do_not_matter(void **state)
     check(matters("{\"op\":\"batch\",\"commands\":[{\"op\":\"host.state\"},{\"op\":\"new\"}]}"));
     check(matters("{\"op\":\"dir.put\",\"kind\":\"user\"}"));
     check(matters("{\"op\":\"dir.delete\",\"kind\":\"orphans\",\"id\":\"keep\"}"));
-    check(matters("{\"op\":\"image.delete\",\"routine\":true}"));
+    check(matters("{\"op\":\"image.activate\",\"routine\":true}"));
+    check(matters("{\"op\":\"image.delete\"}"));
+    check(!matters("{\"op\":\"image.delete\",\"routine\":true}"));
+    check(matters("{\"op\":\"dir.delete\",\"kind\":\"upload\"}"));
+    check(!matters("{\"op\":\"dir.delete\",\"kind\":\"upload\",\"routine\":true}"));
+    check(!matters("{\"op\":\"image.unstage\"}"));
+    check(!matters("{\"op\":\"dir.delete\",\"kind\":\"notice\"}"));
     check(matters("{"));
 }
 

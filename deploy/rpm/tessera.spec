@@ -94,7 +94,8 @@ fi
 %preun server
 if [ "$1" = 0 ]; then
     systemctl --quiet --no-reload disable tessera-backup.timer tessera-ceph.service tessera-mirror.timer tessera-volumes.timer tesserad.service || :
-    [ ! -d /run/systemd/system ] || systemctl stop tessera-backup.timer tessera-backup.service tessera-mirror.timer tessera-mirror.service \
+    [ ! -d /run/systemd/system ] || systemctl stop tessera-backup.timer tessera-backup.service tessera-backup-verify.timer tessera-backup-verify.service \
+        tessera-mirror.timer tessera-mirror.service \
         tessera-ceph.service tessera-volumes.timer tessera-volumes.service tesserad.service || :
 fi
 

@@ -16,10 +16,23 @@ static bool still_has(int fd, const char *path)
            named.st_dev == opened.st_dev;
 }
 
-/* Some network file systems have no locks. */
-static bool lock(int fd)
+/* On SMB a lock is mandatory: no other descriptor can read what it covers, and flock covers the
+ * whole file. So this locks one byte beyond all data. Returns 0 or errno. */
+static int lock(int fd)
 {
-    return flock(fd, LOCK_EX | LOCK_NB) == 0 || errno != EWOULDBLOCK;
+    struct flock beyond = {
+        .l_type = F_WRLCK, .l_whence = SEEK_SET, .l_start = INT64_C(1) << 62, .l_len = 1};
+    if (flock(fd, LOCK_SH | LOCK_NB) != 0) { /* releases up to 0.4.0 hold such a lock */
+        return errno;
+    }
+    (void)flock(fd, LOCK_UN);
+    return fcntl(fd, F_OFD_SETLK, &beyond) == 0 ? 0 : errno;
+}
+
+/* SMB reports a conflict with another machine as EACCES. */
+bool part_is_taken(int error)
+{
+    return error == EWOULDBLOCK || error == EACCES;
 }
 
 int part_open(const char *path, mode_t mode)
@@ -30,7 +43,8 @@ int part_open(const char *path, mode_t mode)
             user_file_complain(path, errno);
             return -1;
         }
-        if (!lock(fd)) {
+        int error = lock(fd); /* some network file systems have no locks */
+        if (part_is_taken(error)) {
             (void)fprintf(stderr, "tessera: %s: another command writes to it\n", path);
             (void)close(fd);
             return -1;
@@ -45,7 +59,7 @@ int part_open(const char *path, mode_t mode)
 void part_remove_dead(const char *path)
 {
     int fd = open(path, O_RDWR | O_CLOEXEC);
-    if (fd >= 0 && flock(fd, LOCK_EX | LOCK_NB) == 0 && still_has(fd, path)) {
+    if (fd >= 0 && lock(fd) == 0 && still_has(fd, path)) {
         (void)unlink(path);
     }
     if (fd >= 0) {

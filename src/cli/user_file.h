@@ -47,6 +47,8 @@ bool output_close(const struct output *o, int fd, bool whole);
 /* Opens a file that gets its name later, and creates it if it is not there. Only one command at a
  * time can have it open. */
 int part_open(const char *path, mode_t mode);
+/* Whether the errno value of a failed lock says that another program holds it. */
+bool part_is_taken(int error);
 /* Removes such a file if the command that wrote it was killed. */
 void part_remove_dead(const char *path);
 

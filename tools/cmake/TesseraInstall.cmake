@@ -53,7 +53,8 @@ endfunction()
 
 set(CMAKE_INSTALL_DEFAULT_COMPONENT_NAME server)
 install_daemon(tesserad tesserad.conf tessera-generator tessera-volumes.service tessera-volumes.timer
-    tessera-backup.service tessera-backup.timer tessera-mirror.service tessera-mirror.timer tessera-ceph.service)
+    tessera-backup.service tessera-backup.timer tessera-backup-verify.service tessera-backup-verify.timer
+    tessera-mirror.service tessera-mirror.timer tessera-ceph.service)
 install(FILES deploy/systemd/tessera-ceph.sysusers DESTINATION lib/sysusers.d RENAME tessera-ceph.conf)
 install(PROGRAMS deploy/os-brick-connector DESTINATION libexec/tessera)
 install(FILES conf/volumes.conf conf/backup.conf DESTINATION ${CMAKE_INSTALL_DATADIR}/tessera)

@@ -16,6 +16,9 @@ enum { RUNS_MAX = 64 };
  * many schedules. */
 int runs_command(const json_t *entries, const json_t *report, int64_t now_us, json_t **out,
                  struct err *err);
+/* Adds to the counts of each backup in @entries the images that were created since its last run. */
+struct meta_view;
+void runs_count_newer(struct meta_view *view, json_t *entries);
 /* The entries as the status shows them. A new reference. */
 json_t *runs_render(const json_t *entries, int64_t now_us);
 /* These two take what runs_render has made. */

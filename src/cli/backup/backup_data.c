@@ -22,10 +22,12 @@ enum { ROUNDS_MAX = 10 };
 
 struct data_run {
     struct backup_fetch *file;
+    struct backup_prune *prune;
     struct backup_dir dir;
     struct site site;
     struct backup_copy copy;
-    json_t *lacking; /* in the last round */
+    json_t *lacking;      /* in the last round */
+    json_t *only_in_ceph; /* the same; NULL: none */
     bool scanned, committed;
     int64_t images, freed;
     struct err failure; /* why no backup was made, if that is known here */
@@ -75,6 +77,8 @@ static int claim_directory(struct data_run *r, struct err *err)
     int rv = backup_facts(fs_real(), r->file->to.part, &facts, err);
     const char *cluster = json_str_or(facts, "cluster_id", "");
     r->images = json_int(facts, "images", 0);
+    json_decref(r->only_in_ceph);
+    r->only_in_ceph = json_incref(json_arr(facts, "only_in_ceph"));
     if (rv != 0 || (rv = backup_dir_check_lock(&r->dir, err)) != 0) {
         return rv;
     }
@@ -169,23 +173,12 @@ static int run_round(struct data_run *r, bool last)
     return CLI_OK;
 }
 
-static bool has_data(void *arg, const char *name)
-{
-    json_auto_t *lacking = NULL;
-    return backup_survey_lacking(arg, name, &lacking, NULL) == 0 && json_array_size(lacking) == 0;
-}
-
-static bool prune(struct data_run *r, size_t keep)
-{
-    backup_survey_auto_t survey = {.dir = &r->dir};
-    return keep == 0 || backup_folder_prune(r->dir.path, r->file->to.path, keep, has_data, &survey);
-}
-
 /* An unreadable older backup does not make the new one worse, so that is only a warning. */
-static bool clean_up(struct data_run *r, size_t keep)
+static bool clean_up(struct data_run *r)
 {
     struct err err = {0};
-    bool pruned = prune(r, keep);
+    backup_survey_auto_t survey = {.dir = &r->dir};
+    bool pruned = backup_prune_run(r->prune, r->dir.path, r->file->to.path, &survey);
     int rv = backup_survey_collect(&r->dir, &r->freed, &err);
     if (rv == TSR_EAGAIN) {
         (void)fprintf(stderr,
@@ -204,6 +197,12 @@ static void print_result(const struct data_run *r)
     char images[COUNT_TEXT], fetched[32], written[32], freed[32];
     bool partial = json_array_size(r->lacking) > 0;
     backup_survey_print(name_of(file->to.path), r->lacking);
+    for (size_t i = 0; i < json_array_size(r->only_in_ceph); i++) {
+        (void)fprintf(stderr,
+                      "tessera: warning: the backup has no data of image %s, because only the Ceph "
+                      "pool has it\n",
+                      json_string_value(json_array_get(r->only_in_ceph, i)));
+    }
     if (partial || file->stale) {
         (void)fprintf(stderr, "tessera: warning: the backup in %s %s. Nothing was deleted for it\n",
                       file->to.path,
@@ -217,6 +216,8 @@ static void print_result(const struct data_run *r)
                       (json_int_t)r->images, "new_chunks", (json_int_t)r->copy.chunks, "read_bytes",
                       (json_int_t)r->copy.read_bytes, "written_bytes",
                       (json_int_t)r->copy.written_bytes, "freed_bytes", (json_int_t)r->freed);
+        json_object_set_new(out, "only_in_ceph",
+                            r->only_in_ceph != NULL ? json_incref(r->only_in_ceph) : json_array());
         print_json(out);
     } else if (!file->cli->quiet) {
         format_bytes(r->copy.read_bytes, fetched);
@@ -227,7 +228,7 @@ static void print_result(const struct data_run *r)
     }
 }
 
-static int run_locked(struct data_run *r, size_t keep)
+static int run_locked(struct data_run *r)
 {
     struct err err = {0};
     if (connect_site(&r->site, r->file->cli, &err) != 0) {
@@ -241,7 +242,7 @@ static int run_locked(struct data_run *r, size_t keep)
             return rv;
         }
     }
-    bool good = json_array_size(r->lacking) == 0 && (r->file->stale || clean_up(r, keep));
+    bool good = json_array_size(r->lacking) == 0 && (r->file->stale || clean_up(r));
     print_result(r);
     return good ? CLI_OK : CLI_FAILED;
 }
@@ -261,8 +262,25 @@ static const char *cause_of(const struct data_run *r, int code)
     return code != CLI_OK ? "the directory could not be synced or pruned" : NULL;
 }
 
-static void report_end(const struct data_run *r, const struct run_report *run, int code)
+static void count_unprotected(const struct data_run *r, struct run_report *run)
 {
+    struct unprotected unreadable = {.reason = "unreadable",
+                                     .images = (int64_t)json_array_size(r->lacking),
+                                     .why = "the hosts could not send their data"};
+    struct unprotected in_ceph = {
+        .reason = "only_in_ceph",
+        .images = (int64_t)json_array_size(r->only_in_ceph),
+        .why = "only the Ceph pool had their data. Make a backup when they have been read back"};
+    run_report_count(run, unreadable);
+    run_report_count(run, in_ceph);
+    backup_prune_report(r->prune, run);
+}
+
+static void report_end(const struct data_run *r, struct run_report *run, int code)
+{
+    if (r->committed) {
+        count_unprotected(r, run);
+    }
     run_report_end(r->file->cli, run, cause_of(r, code),
                    json_pack("{s:I,s:I,s:I,s:I}", "images", (json_int_t)r->images, "lacking_images",
                              (json_int_t)json_array_size(r->lacking), "read_bytes",
@@ -270,19 +288,20 @@ static void report_end(const struct data_run *r, const struct run_report *run, i
                              (json_int_t)r->copy.written_bytes));
 }
 
-int backup_data_create(struct backup_fetch *file, const char *path, bool init, size_t keep,
-                       const struct run_report *run)
+int backup_data_create(struct backup_fetch *file, const char *path, bool init,
+                       struct backup_prune *prune, struct run_report *run)
 {
     struct err err = {0};
     json_auto_t *reasons = tsr_need(json_object());
-    struct data_run r = {.file = file};
+    struct data_run r = {.file = file, .prune = prune};
     r.copy = (struct backup_copy){
         .dir = &r.dir, .site = &r.site, .quiet = file->cli->quiet, .reasons = reasons};
     int rv = backup_dir_open(&r.dir, path, init ? BACKUP_DIR_INIT : BACKUP_DIR_WRITE, &err) == 0
-                 ? run_locked(&r, keep)
+                 ? run_locked(&r)
                  : complain(&r, &err);
     backup_dir_close(&r.dir);
     report_end(&r, run, rv);
     json_decref(r.lacking);
+    json_decref(r.only_in_ceph);
     return rv;
 }

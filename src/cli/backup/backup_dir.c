@@ -191,7 +191,7 @@ static int take_lock(struct backup_dir *dir, bool alone)
     if (flock(dir->lock, how | LOCK_NB) == 0) {
         return 0;
     }
-    if (errno != EWOULDBLOCK) {
+    if (!part_is_taken(errno)) {
         return errno;
     }
     (void)fprintf(stderr, "tessera: waiting for another program, which holds %s\n", path);
@@ -380,18 +380,10 @@ int backup_dir_each_image(const struct backup_dir *dir, const char *file, backup
                           void *arg, struct err *err)
 {
     char path[USER_FILE_ROOM];
-    struct backup_file opened;
     struct walk w = {.fn = fn, .arg = arg};
-    int rv = backup_file_open(fs_real(), backup_dir_path(dir, file, path), &opened, err);
-    json_decref(opened.header);
-    opened.header = NULL;
-    if (rv != 0) {
-        return err_wrap(err, rv, file);
-    }
-    rv = backup_file_scan(fs_real(), path, &opened, visit_record, &w);
+    int rv = backup_facts_each_record(backup_dir_path(dir, file, path), visit_record, &w, err);
     if (w.damaged) {
-        rv = TSR_ECORRUPT;
+        rv = err_set(err, TSR_ECORRUPT, "the record of an image is damaged");
     }
-    return rv == 0 ? w.said
-                   : err_set(err, rv, "%.100s: its records cannot be read: %s", file, err_text(rv));
+    return rv == 0 ? w.said : err_wrap(err, rv, file);
 }

@@ -4,9 +4,9 @@
 
 #include "tessera/base/assert.h"
 #include "tessera/base/digest.h"
+#include "tessera/base/lineage.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
-#include "tessera/sys/backup_file.h"
 #include "tessera/base/hosts.h"
 
 struct counts {
@@ -14,11 +14,26 @@ struct counts {
     uint32_t history;
     char generation[33]; /* "": the first one */
     bool drill;
+    json_t *continues;
+    json_t *without_data; /* its keys are the ids of such images */
+    json_t *only_in_ceph;
 };
+
+/* A direct snapshot is `posted` until it is read back. A backup has its images before this entry.
+ */
+static void note_ceph_entry(struct counts *n, const struct backup_record *record)
+{
+    json_auto_t *entry = json_parse(record->text, record->size);
+    const char *id = json_str_or(entry, "id", "");
+    if (strcmp(json_str_or(entry, "state", ""), "posted") == 0 &&
+        json_object_get(n->without_data, id) != NULL) {
+        json_array_append_new(n->only_in_ceph, json_string(id));
+    }
+}
 
 static bool count_record(void *arg, const struct backup_record *record)
 {
-    static const char *const members[] = {"deleted", "size", "state", NULL};
+    static const char *const members[] = {"deleted", "id", "manifest", "size", "state", NULL};
     struct counts *n = arg;
     if (record->db == STREAM_DB_IMAGE || record->db == STREAM_DB_HOST) {
         json_auto_t *value = json_parse_members(record->text, record->size, members);
@@ -29,6 +44,12 @@ static bool count_record(void *arg, const struct backup_record *record)
             n->images++;
             n->image_bytes += size > 0 && size <= INT64_MAX - n->image_bytes ? size : 0;
         }
+        if (record->db == STREAM_DB_IMAGE && json_str(value, "manifest") == NULL) {
+            json_set_bool(n->without_data, json_str_or(value, "id", ""), true);
+        }
+    }
+    if (strcmp(record->kind, "ceph") == 0) {
+        note_ceph_entry(n, record);
     }
     n->users += strcmp(record->kind, "user") == 0;
     n->projects += strcmp(record->kind, "project") == 0;
@@ -40,6 +61,7 @@ static bool count_record(void *arg, const struct backup_record *record)
         const json_t *newest = json_array_get(json_arr(lineage, "generations"), 0);
         (void)str_copy(n->generation, sizeof(n->generation), json_str_or(newest, "id", ""));
         n->drill = json_bool(lineage, "drill", false);
+        json_object_update_new(n->continues, lineage_continued(lineage));
     }
     return true;
 }
@@ -67,7 +89,10 @@ static void add_head(json_t *facts, json_t *head)
 int backup_facts(struct fs *fs, const char *path, json_t **out, struct err *err)
 {
     struct backup_file file;
-    struct counts n = {0};
+    json_auto_t *continues = tsr_need(json_object()), *without_data = tsr_need(json_object());
+    json_auto_t *only_in_ceph = tsr_need(json_array());
+    struct counts n = {
+        .continues = continues, .without_data = without_data, .only_in_ceph = only_in_ceph};
     json_t *facts = tsr_need(json_object());
     int rv = backup_file_open(fs, path, &file, err);
     if (rv == 0 && (rv = backup_file_scan(fs, path, &file, count_record, &n)) != 0) {
@@ -86,10 +111,29 @@ int backup_facts(struct fs *fs, const char *path, json_t **out, struct err *err)
         (void)json_set_int(facts, "history", n.history);
         (void)json_set_bool(facts, "drill", n.drill);
         (void)json_set_str(facts, "generation", n.generation[0] != '\0' ? n.generation : NULL);
+        if (json_object_size(continues) > 0) {
+            json_object_set(facts, "continues", continues);
+        }
+        if (json_array_size(only_in_ceph) > 0) {
+            json_object_set(facts, "only_in_ceph", only_in_ceph);
+        }
     }
     json_decref(file.header);
     *out = facts;
     return rv;
+}
+
+int backup_facts_each_record(const char *path, backup_record_cb cb, void *arg, struct err *err)
+{
+    struct backup_file file;
+    int rv = backup_file_open(fs_real(), path, &file, err);
+    json_decref(file.header);
+    file.header = NULL;
+    if (rv != 0) {
+        return rv;
+    }
+    rv = backup_file_scan(fs_real(), path, &file, cb, arg);
+    return rv == 0 ? 0 : err_set(err, rv, "its records cannot be read: %s", err_text(rv));
 }
 
 static bool agree(const json_t *a, const json_t *b, const char *key)
@@ -98,9 +142,18 @@ static bool agree(const json_t *a, const json_t *b, const char *key)
     return x == y || json_equal(x, y);
 }
 
+/* A backup from beyond the fork has changes that the host which took over never had. */
+static bool took_over(const json_t *later, const json_t *earlier)
+{
+    int64_t fork =
+        json_int(json_obj(later, "continues"), json_str_or(earlier, "generation", ""), -1);
+    return fork >= 0 && json_int(earlier, "index", 0) <= fork;
+}
+
 bool backup_facts_same_history(const json_t *a, const json_t *b)
 {
-    return agree(a, b, "cluster_id") && agree(a, b, "history") && agree(a, b, "generation");
+    return agree(a, b, "cluster_id") && agree(a, b, "history") &&
+           (agree(a, b, "generation") || took_over(a, b) || took_over(b, a));
 }
 
 struct source {

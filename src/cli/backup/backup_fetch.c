@@ -36,6 +36,7 @@ static bool read_back(struct backup_fetch *c, int fd)
     }
     (void)posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
     int rv = backup_facts(fs_real(), c->to.part, &facts, &err);
+    c->images = json_int(facts, "images", 0);
     bool marked = json_bool(facts, "stale", false);
     if (rv == 0 && c->stale && !marked && (rv = mark_stale(c)) != 0) {
         (void)err_set(&err, rv, "its header cannot be written: %s", err_text(rv));

@@ -12,6 +12,7 @@ struct backup_fetch {
     /* results */
     bool stale;
     int64_t bytes;
+    int64_t images; /* 0 if it cannot be read back, as from a pipe */
 };
 
 /* Writes it to @fd, which output_open returned for c->to, syncs it and reads it back. Prints the

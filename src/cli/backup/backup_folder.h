@@ -1,4 +1,4 @@
-/* A directory of backups: the names of new ones, and which old ones `--keep` deletes. */
+/* The names of the backups in a directory. */
 #ifndef CLI_BACKUP_BACKUP_FOLDER_H
 #define CLI_BACKUP_BACKUP_FOLDER_H
 
@@ -14,16 +14,10 @@ void backup_folder_partial_name(char path[USER_FILE_ROOM]);
 /* Removes the parts that killed commands have left. */
 void backup_folder_tidy(const char *dir);
 
-/* Deletes the backups that are older than the @keep newest ones, of which @made, a whole and
- * durable backup in @dir, is the first. Only what the files contain decides: a backup counts and
- * can be deleted only if it is whole, of the same cluster and history as @made, and earlier in the
- * log. A stale backup does not count, and a stale @made deletes nothing. False: something could not
- * be listed or deleted, and the reason was printed.
- *
- * In a directory with image data, a backup counts only if @has_data says so. Otherwise it is NULL.
- */
-typedef bool (*backup_has_data_fn)(void *arg, const char *name);
-bool backup_folder_prune(const char *dir, const char *made, size_t keep,
-                         backup_has_data_fn has_data, void *arg);
+/* Whether the command gives backups such names. Other files are the operator's, and are kept. */
+bool backup_folder_rotates(const char *name, bool partial_too);
+bool backup_folder_is_partial(const char *name);
+/* Returns @out, the path of the file @name in @dir. */
+const char *backup_folder_path(const char *dir, const char *name, char out[USER_FILE_ROOM]);
 
 #endif

@@ -85,6 +85,28 @@ int backup_survey_lacking(struct backup_survey *s, const char *file, json_t **la
     return rv;
 }
 
+bool backup_survey_is_complete(struct backup_survey *s, const char *file)
+{
+    struct err err = {0};
+    json_auto_t *lacking = NULL;
+    return backup_survey_lacking(s, file, &lacking, &err) == 0 && json_array_size(lacking) == 0;
+}
+
+bool backup_survey_judge(struct backup_survey *s, json_t *backup)
+{
+    struct err err = {0};
+    json_auto_t *lacking = NULL;
+    if (json_bool(backup, "whole", false) &&
+        backup_survey_lacking(s, json_str_or(backup, "file", ""), &lacking, &err) != 0) {
+        (void)json_set_bool(backup, "whole", false);
+        (void)json_set_str(backup, "error", err.msg);
+    }
+    bool complete = lacking != NULL && json_array_size(lacking) == 0;
+    (void)json_set_bool(backup, "complete", complete);
+    (void)json_object_set(backup, "lacking", lacking != NULL ? lacking : json_null());
+    return complete;
+}
+
 void backup_survey_print(const char *file, const json_t *lacking)
 {
     enum { SHOWN = 10 };

@@ -18,12 +18,11 @@
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 
-enum { KEEP_MAX = 10000 };
-
 /* --- create --------------------------------------------------------------------------------- */
 
 struct creation {
     struct backup_fetch file;
+    struct backup_prune prune;
     bool in_folder;
     bool diverted; /* the named file has a current backup, so the stale one is beside it */
 };
@@ -85,7 +84,7 @@ static void print_created(const struct creation *c, const char *path)
         print_json(out);
     } else if (!c->file.cli->quiet) {
         format_bytes(c->file.bytes, size);
-        (void)printf("%s: %s\n", path, size);
+        (void)printf("%s: %s, without image data (--data includes it)\n", path, size);
     }
 }
 
@@ -128,21 +127,21 @@ static bool means_directory(const char *target, bool keeps)
            (access(target, F_OK) != 0 && (keeps || target[strlen(target) - 1] == '/'));
 }
 
-static int create_with_data(struct backup_fetch *file, const char *target, bool init, size_t keep,
+static int create_with_data(struct creation *c, const char *target, bool init,
                             struct run_report *run)
 {
-    int rv = cli_connect(file->cli);
+    int rv = cli_connect(c->file.cli);
     if (rv != CLI_OK) {
         return rv;
     }
     if (init && !make_directory(target)) {
         return CLI_FAILED;
     }
-    run_report_begin(file->cli, run);
-    return backup_data_create(file, target, init, keep, run);
+    run_report_begin(c->file.cli, run);
+    return backup_data_create(&c->file, target, init, &c->prune, run);
 }
 
-static int write_and_prune(struct creation *c, const char *target, size_t keep)
+static int write_and_prune(struct creation *c, const char *target)
 {
     char path[USER_FILE_ROOM];
     if (c->in_folder && !make_directory(target)) {
@@ -158,14 +157,16 @@ static int write_and_prune(struct creation *c, const char *target, size_t keep)
     if (c->in_folder) {
         backup_folder_tidy(target);
     }
-    bool pruned = keep == 0 || backup_folder_prune(target, c->file.to.path, keep, NULL, NULL);
+    bool pruned = backup_prune_run(&c->prune, target, c->file.to.path, NULL);
     print_created(c, c->in_folder || c->diverted ? c->file.to.path : target);
-    return c->diverted ? CLI_UNAVAILABLE : pruned ? CLI_OK : CLI_FAILED;
+    if (c->diverted) {
+        return CLI_UNAVAILABLE;
+    }
+    return pruned ? CLI_OK : CLI_FAILED;
 }
 
 /* Such a backup is reported only if it has a schedule, so that it hides no failed one with data. */
-static int create_without_data(struct creation *c, const char *target, size_t keep,
-                               struct run_report *run)
+static int create_without_data(struct creation *c, const char *target, struct run_report *run)
 {
     char parent[USER_FILE_ROOM];
     bool inside = !is_directory(target) && backup_dir_holds(target, parent);
@@ -174,8 +175,9 @@ static int create_without_data(struct creation *c, const char *target, size_t ke
                       inside ? parent : target);
         return CLI_FAILED;
     }
-    c->in_folder = means_directory(target, keep > 0);
-    if (keep > 0 && !c->in_folder) {
+    bool keeps = retention_is_set(&c->prune.retention);
+    c->in_folder = means_directory(target, keeps);
+    if (keeps && !c->in_folder) {
         (void)fprintf(stderr, "tessera: --keep needs a directory, but %s is not one\n", target);
         return CLI_FAILED;
     }
@@ -187,7 +189,15 @@ static int create_without_data(struct creation *c, const char *target, size_t ke
         return rv;
     }
     run_report_begin(c->file.cli, run);
-    rv = write_and_prune(c, target, keep);
+    rv = write_and_prune(c, target);
+    if (rv == CLI_OK && !c->file.to.direct) {
+        run_report_count(run,
+                         (struct unprotected){.reason = "no_data",
+                                              .images = c->file.images,
+                                              .why = "a backup without --data has no image data",
+                                              .expected = true});
+        backup_prune_report(&c->prune, run);
+    }
     if (run->every_ms > 0) {
         const char *cause = rv != CLI_OK ? "the command's output has the cause" : NULL;
         run_report_end(c->file.cli, run, c->file.stale ? "the backup may be stale" : cause, NULL);
@@ -197,27 +207,20 @@ static int create_without_data(struct creation *c, const char *target, size_t ke
 
 int cmd_backup_create(struct cli *cli)
 {
-    const char *keep = cli_option(cli, "--keep");
     struct creation c = {.file = {.cli = cli, .secrets = cli_flag(cli, "--with-secrets")}};
     struct run_report run = {.kind = "backup"};
     bool data = cli_flag(cli, "--data"), init = cli_flag(cli, "--init");
     char subject[USER_FILE_ROOM];
-    int64_t count = 0;
-    if (!run_report_option(cli, &run) || cli->argc != 1) {
+    if (!backup_prune_options(cli, &c.prune) || !run_report_option(cli, &run) || cli->argc != 1) {
         return CLI_USAGE;
     }
     if (init && !data) {
         (void)fputs("tessera: --init needs --data\n", stderr);
         return CLI_USAGE;
     }
-    if (keep != NULL && str_to_i64(keep, 1, KEEP_MAX, &count) != 0) {
-        (void)fprintf(stderr, "tessera: --keep needs a number between 1 and %d\n", KEEP_MAX);
-        return CLI_USAGE;
-    }
     const char *target = cli->argv[0];
     run.subject = run_report_path(target, subject);
-    return data ? create_with_data(&c.file, target, init, (size_t)count, &run)
-                : create_without_data(&c, target, (size_t)count, &run);
+    return data ? create_with_data(&c, target, init, &run) : create_without_data(&c, target, &run);
 }
 
 /* --- show ----------------------------------------------------------------------------------- */

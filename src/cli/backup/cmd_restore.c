@@ -25,7 +25,7 @@ struct restore {
     struct cli *cli;
     const struct backup_dir *dir; /* NULL: the backup has no image data */
     char file[USER_FILE_ROOM];
-    bool drill, no_data;
+    bool drill, no_data, yes;
 };
 
 static void print_restored(const struct restore *r, const json_t *a)
@@ -144,11 +144,11 @@ static void report_backup(const struct restore *r)
     struct timespec now;
     const char *slash = strrchr(r->file, '/');
     backup_survey_auto_t survey = {.dir = r->dir};
-    json_auto_t *facts = NULL, *lacking = NULL, *status = ask_status(r->cli);
+    json_auto_t *facts = NULL, *status = ask_status(r->cli);
     if (status == NULL || backup_facts(fs_real(), r->file, &facts, &err) != 0 ||
         json_bool(facts, "stale", false) || knows_later_backup(status, facts) ||
-        backup_survey_lacking(&survey, slash != NULL ? slash + 1 : r->file, &lacking, &err) != 0 ||
-        json_array_size(lacking) > 0 || clock_gettime(CLOCK_REALTIME, &now) != 0) {
+        !backup_survey_is_complete(&survey, slash != NULL ? slash + 1 : r->file) ||
+        clock_gettime(CLOCK_REALTIME, &now) != 0) {
         return;
     }
     struct run_report run = {.kind = "backup", .subject = run_report_path(r->dir->path, subject)};
@@ -247,16 +247,19 @@ static int restore_directory(struct restore *r, bool chooses)
                     stderr);
         return CLI_REFUSED;
     }
-    if (chooses && !restore_choice_find(r->dir, status, r->file)) {
-        return CLI_FAILED;
+    if (chooses && (rv = restore_choice_make(r->dir, status, r->yes, r->file)) != CLI_OK) {
+        r->cli->own_codes = true; /* the command's usage would not help */
+        return rv;
     }
     return restore_file(r, status);
 }
 
 int cmd_restore(struct cli *cli)
 {
-    struct restore r = {
-        .cli = cli, .drill = cli_flag(cli, "--drill"), .no_data = cli_flag(cli, "--no-data")};
+    struct restore r = {.cli = cli,
+                        .drill = cli_flag(cli, "--drill"),
+                        .no_data = cli_flag(cli, "--no-data"),
+                        .yes = cli_flag(cli, "--yes")};
     char parent[USER_FILE_ROOM];
     struct stat st;
     struct err err = {0};

@@ -1,38 +1,32 @@
-/* tessera backup verify | show | prune, for a directory with image data. They need no cluster. */
+/* tessera backup verify | show, for a directory with image data. They need no cluster. */
 #include <stdio.h>
 #include <string.h>
 
 #include "cli/backup/backup_scan.h"
 #include "cli/backup/backup_survey.h"
 #include "cli/backup/commands.h"
+#include "cli/backup/verify_report.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 #include "tessera/base/quote.h"
 #include "tessera/base/str.h"
 
-static int complain(const char *path, const struct err *err)
+struct verification {
+    const struct cli *cli;
+    bool quick;
+    /* results */
+    struct err failure;     /* it names no image */
+    int64_t lacking_images; /* of the newest backup; -1: unknown */
+    int64_t checked_files, bad_files;
+};
+
+static int complain(const struct verification *v)
 {
-    (void)fprintf(stderr, "tessera: %s: %s\n", path, err->msg);
+    (void)fprintf(stderr, "tessera: %s: %s\n", v->cli->argv[0], v->failure.msg);
     return CLI_FAILED;
 }
 
 /* --- judging the backups -------------------------------------------------------------------- */
-
-/* Adds `complete` and `lacking` to a backup's facts. */
-static bool judge(struct backup_survey *survey, json_t *backup)
-{
-    struct err err = {0};
-    json_auto_t *lacking = NULL;
-    if (json_bool(backup, "whole", false) &&
-        backup_survey_lacking(survey, json_str_or(backup, "file", ""), &lacking, &err) != 0) {
-        (void)json_set_bool(backup, "whole", false);
-        (void)json_set_str(backup, "error", err.msg);
-    }
-    bool complete = lacking != NULL && json_array_size(lacking) == 0;
-    (void)json_set_bool(backup, "complete", complete);
-    (void)json_object_set(backup, "lacking", lacking != NULL ? lacking : json_null());
-    return complete;
-}
 
 /* Backups share most of their images, so each is named once. @told: its keys are those ids. */
 static void print_lacking(const char *file, const json_t *lacking, json_t *told)
@@ -63,7 +57,8 @@ static bool judge_all(struct backup_survey *survey, json_t *backups)
     bool good = true, has_complete = false;
     for (size_t i = 0; i < json_array_size(backups); i++) {
         json_t *backup = json_array_get(backups, i);
-        bool complete = judge(survey, backup), whole = json_bool(backup, "whole", false);
+        bool complete = backup_survey_judge(survey, backup),
+             whole = json_bool(backup, "whole", false);
         const char *cluster = json_str_or(backup, "cluster_id", "");
         (void)quote_log(json_str_or(backup, "file", ""), file, sizeof(file));
         if (!whole) {
@@ -115,16 +110,35 @@ static void print_backups(const json_t *backups)
     table_print(t);
 }
 
-static int report(const struct cli *cli, const struct backup_scan *scan, bool quick)
+static void note_result(struct verification *v, const json_t *backups, bool good)
 {
+    const json_t *lacking = json_arr(json_array_get(backups, 0), "lacking");
+    size_t incomplete = 0;
+    v->lacking_images = lacking != NULL ? (int64_t)json_array_size(lacking) : -1;
+    for (size_t i = 0; i < json_array_size(backups); i++) {
+        incomplete += !json_bool(json_array_get(backups, i), "complete", false);
+    }
+    if (!good && incomplete > 0) {
+        (void)err_set(&v->failure, TSR_ECORRUPT,
+                      "%zu of %zu backups cannot be restored in full. The next backup fetches the "
+                      "data that the cluster still has",
+                      incomplete, json_array_size(backups));
+    } else if (!good) {
+        (void)err_set(&v->failure, TSR_ECORRUPT, "the directory is damaged, or holds no backup");
+    }
+}
+
+static int conclude(struct verification *v, const struct backup_scan *scan)
+{
+    const struct cli *cli = v->cli;
     const struct backup_dir *dir = scan->dir;
-    struct err err = {0};
     json_auto_t *backups = NULL;
     backup_survey_auto_t survey = {.dir = dir, .bad = &scan->bad};
-    if (backup_dir_list(dir, &backups, &err) != 0) {
-        return complain(dir->path, &err);
+    if (backup_dir_list(dir, &backups, &v->failure) != 0) {
+        return complain(v);
     }
     bool good = judge_all(&survey, backups) && !scan->unlisted && dir->cluster_id[0] != '\0';
+    note_result(v, backups, good);
     if (scan->unlisted) {
         (void)fprintf(stderr,
                       "tessera: a folder in %s cannot be listed, so its files were not checked\n",
@@ -139,90 +153,69 @@ static int report(const struct cli *cli, const struct backup_scan *scan, bool qu
     }
     if (cli->json) {
         json_auto_t *out =
-            json_pack("{s:b,s:b,s:s,s:I,s:I,s:O}", "ok", good, "quick", quick, "cluster_id",
+            json_pack("{s:b,s:b,s:s,s:I,s:I,s:O}", "ok", good, "quick", v->quick, "cluster_id",
                       dir->cluster_id, "checked_files", (json_int_t)scan->files, "bad_files",
                       (json_int_t)scan->bad.count, "backups", backups);
         print_json(out);
     } else if (!cli->quiet) {
         print_backups(backups);
-        if (quick) {
+        if (v->quick) {
             (void)puts("The chunks were not read. To check them too, leave out --quick.");
         }
     }
     return good ? CLI_OK : CLI_FAILED;
 }
 
-static int verify(const struct cli *cli, bool quick)
+static int verify(struct verification *v)
 {
-    struct err err = {0};
     backup_dir_auto_t dir = {.lock = -1};
     struct backup_scan scan = {.dir = &dir};
-    if (backup_dir_open(&dir, cli->argv[0], BACKUP_DIR_READ, &err) != 0) {
-        return complain(cli->argv[0], &err);
+    v->lacking_images = -1;
+    if (backup_dir_open(&dir, v->cli->argv[0], BACKUP_DIR_READ, &v->failure) != 0) {
+        return complain(v);
     }
-    if (!quick) {
-        backup_scan_run(&scan, cli->quiet);
+    if (!v->quick) {
+        backup_scan_run(&scan, v->cli->quiet);
     }
-    int rv = report(cli, &scan, quick);
+    v->checked_files = scan.files;
+    v->bad_files = (int64_t)scan.bad.count;
+    int rv = conclude(v, &scan);
     map_free(&scan.bad);
     return rv;
 }
 
+static void tell_status(const struct verification *v, struct verify_report *report, bool good)
+{
+    json_auto_t *facts = tsr_need(json_object());
+    json_set_int(facts, "checked_files", v->checked_files);
+    json_set_int(facts, "bad_files", v->bad_files);
+    if (v->lacking_images >= 0) {
+        run_report_count(
+            &report->run,
+            (struct unprotected){.reason = "damaged",
+                                 .images = v->lacking_images,
+                                 .why = "their data in the newest backup is missing or damaged"});
+    }
+    verify_report_end(report, good ? NULL : v->failure.msg, facts);
+}
+
 int cmd_backup_verify(struct cli *cli)
 {
-    bool quick = cli_flag(cli, "--quick");
-    return cli->argc == 1 ? verify(cli, quick) : CLI_USAGE;
-}
-
-int cmd_backup_show_directory(struct cli *cli)
-{
-    return verify(cli, true);
-}
-
-/* A copy of the directory may have its data before its backups. */
-static int check_has_backup(const struct backup_dir *dir, struct err *err)
-{
-    json_auto_t *backups = NULL;
-    int rv = backup_dir_list(dir, &backups, err);
-    if (rv == 0 && json_array_size(backups) == 0) {
-        return err_set(err, TSR_ENOENT,
-                       "it holds no backup, so all of its image data would be deleted. If you want "
-                       "that, add --force");
+    struct verification v = {.cli = cli, .quick = cli_flag(cli, "--quick")};
+    struct verify_report report = {.cli = cli};
+    if (!run_report_option(cli, &report.run) || cli->argc != 1) {
+        return CLI_USAGE;
+    }
+    verify_report_begin(&report, cli->argv[0]);
+    int rv = verify(&v);
+    /* A quick look by hand must not pass for the scheduled verification. */
+    if (rv != CLI_OK || !v.quick || report.run.every_ms > 0) {
+        tell_status(&v, &report, rv == CLI_OK);
     }
     return rv;
 }
 
-int cmd_backup_prune(struct cli *cli)
+int cmd_backup_show_directory(struct cli *cli)
 {
-    char size[32];
-    struct err err = {0};
-    backup_dir_auto_t dir = {.lock = -1};
-    int64_t freed = 0;
-    bool force = cli_flag(cli, "--force");
-    if (cli->argc != 1) {
-        return CLI_USAGE;
-    }
-    if (backup_dir_open(&dir, cli->argv[0], BACKUP_DIR_WRITE, &err) != 0 ||
-        (!force && check_has_backup(&dir, &err) != 0)) {
-        return complain(cli->argv[0], &err);
-    }
-    int rv = backup_survey_collect(&dir, &freed, &err);
-    if (rv == TSR_EAGAIN) {
-        (void)fprintf(stderr,
-                      "tessera: no image data in %s is deleted until this backup is repaired or "
-                      "removed: %s\n",
-                      dir.path, err.msg);
-        return CLI_FAILED;
-    }
-    if (rv != 0) {
-        return complain(dir.path, &err);
-    }
-    if (cli->json) {
-        json_auto_t *out = json_pack("{s:I}", "freed_bytes", (json_int_t)freed);
-        print_json(out);
-    } else if (!cli->quiet) {
-        format_bytes(freed, size);
-        (void)printf("freed %s\n", size);
-    }
-    return CLI_OK;
+    return verify(&(struct verification){.cli = cli, .quick = true});
 }

@@ -1,9 +1,20 @@
 #include "cli/backup/commands.h"
 
+#define KEEP_ARGS \
+    "[--keep N] [--keep-daily N] [--keep-weekly N] [--keep-monthly N] [--keep-yearly N]"
+/* clang-format off */
+#define KEEP_OPTIONS                                                                               \
+    {"--keep N", "Keep the newest N backups, and delete those that no option keeps"},              \
+    {"--keep-daily N", "Keep the last backup of N further days"},                                  \
+    {"--keep-weekly N", "Keep the last backup of N further weeks"},                                \
+    {"--keep-monthly N", "Keep the last backup of N further months"},                              \
+    {"--keep-yearly N", "Keep the last backup of N further years"}
+/* clang-format on */
+
 const struct cli_command cli_backup_commands[] = {
     {
         .name = "backup create",
-        .args = "FILE|DIRECTORY [--data [--init]] [--with-secrets] [--keep N] [--every TIME]",
+        .args = "FILE|DIRECTORY [--data [--init]] [--with-secrets] " KEEP_ARGS " [--every TIME]",
         .group = CLI_GROUP_BACKUP,
         .help = "Back up the cluster's metadata, or its images too",
         .details = "A backup is a snapshot of image records, projects, users and quotas. With "
@@ -16,12 +27,12 @@ const struct cli_command cli_backup_commands[] = {
             {"--data", "Include the image data; this needs a directory"},
             {"--init", "Prepare a new or empty directory for --data"},
             {"--with-secrets", "Include passwords and keys; this works only over the local socket"},
-            {"--keep N", "Keep only the newest N backups in the directory"},
+            KEEP_OPTIONS,
             {"--every TIME",
              "A timer runs this so often, such as 24h; the status warns if it stops"}),
         .examples = CLI_EXAMPLES("tessera backup create tessera.backup",
-                                 "tessera backup create /srv/backups --keep 14",
-                                 "tessera backup create /srv/images --data --init"),
+                                 "tessera backup create /srv/images --data --init",
+                                 "tessera backup create /srv/images --data --keep 14"),
         .run = cmd_backup_create,
     },
     {
@@ -35,13 +46,27 @@ const struct cli_command cli_backup_commands[] = {
         .run = cmd_backup_show,
     },
     {
+        .name = "backup images",
+        .args = "FILE|DIRECTORY",
+        .group = CLI_GROUP_BACKUP,
+        .help = "List the images of a backup with their owners",
+        .details = "This needs no cluster. Of a directory with image data, it takes the newest "
+                   "backup that can be read. DATA says whether the image's files are there.",
+        .examples = CLI_EXAMPLES("tessera backup images /srv/images"),
+        .run = cmd_backup_images,
+    },
+    {
         .name = "backup verify",
-        .args = "DIRECTORY [--quick]",
+        .args = "DIRECTORY [--quick] [--every TIME]",
         .group = CLI_GROUP_BACKUP,
         .help = "Check that backups with image data can be restored",
         .details = "This reads all files, and needs no cluster. It moves damaged chunks aside, so "
-                   "that the next backup fetches them again.",
-        .options = CLI_OPTIONS({"--quick", "Only check that the chunks exist"}),
+                   "that the next backup fetches them again. On a host, a failure also shows in "
+                   "the status.",
+        .options =
+            CLI_OPTIONS({"--quick", "Only check that the chunks exist"},
+                        {"--every TIME",
+                         "A timer runs this so often, such as 7d; the status shows the result"}),
         .examples = CLI_EXAMPLES("tessera backup verify /srv/images"),
         .run = cmd_backup_verify,
     },
@@ -58,13 +83,14 @@ const struct cli_command cli_backup_commands[] = {
     },
     {
         .name = "backup prune",
-        .args = "DIRECTORY [--force]",
+        .args = "DIRECTORY " KEEP_ARGS " [--dry-run] [--force]",
         .group = CLI_GROUP_BACKUP,
-        .help = "Delete image data that no backup needs",
-        .details = "Each complete backup does this too. Use it when the disk is full, after you "
-                   "have deleted old backups. It needs no cluster.",
+        .help = "Delete old backups, and data that no backup needs",
+        .details = "Each complete backup does this too. Use it when the disk is full, or to try "
+                   "rules. Without a rule it deletes no backup. It needs no cluster.",
         .options =
-            CLI_OPTIONS({"--force", "Delete all image data if the directory holds no backup"}),
+            CLI_OPTIONS(KEEP_OPTIONS, {"--dry-run", "Only show which backups would be deleted"},
+                        {"--force", "Delete all image data if the directory holds no backup"}),
         .examples = CLI_EXAMPLES("tessera backup prune /srv/images"),
         .run = cmd_backup_prune,
     },
@@ -81,16 +107,18 @@ const struct cli_command cli_backup_commands[] = {
     },
     {
         .name = "restore",
-        .args = "FILE|DIRECTORY [--drill] [--no-data]",
+        .args = "FILE|DIRECTORY [--drill] [--no-data] [--yes]",
         .group = CLI_GROUP_BACKUP,
         .help = "Restore a cluster from a backup",
         .details = "Run this on a host that is not in a cluster. Of a directory with image data, "
-                   "it restores the newest complete backup and all data. After an interruption, "
+                   "it restores the newest backup and all data, and asks first if that one is "
+                   "damaged. After an interruption, "
                    "the same command continues.",
         .options = CLI_OPTIONS(
             {"--drill", "Rehearse the restore without affecting the real cluster, "
                         "Keystone's catalog, webhooks or the virtual IP"},
-            {"--no-data", "Restore only the metadata, so that more hosts can join first"}),
+            {"--no-data", "Restore only the metadata, so that more hosts can join first"},
+            {"--yes", "Take the newest backup that can be read without asking"}),
         .examples =
             CLI_EXAMPLES("tessera restore /srv/backups", "tessera restore tessera.backup --drill"),
         .run = cmd_restore,

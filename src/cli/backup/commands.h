@@ -9,6 +9,7 @@ extern const struct cli_command cli_backup_commands[];
 int cmd_backup_create(struct cli *cli);
 int cmd_backup_show(struct cli *cli);
 int cmd_backup_show_directory(struct cli *cli);
+int cmd_backup_images(struct cli *cli);
 int cmd_backup_verify(struct cli *cli);
 int cmd_backup_extract(struct cli *cli);
 int cmd_backup_prune(struct cli *cli);

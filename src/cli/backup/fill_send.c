@@ -87,7 +87,7 @@ static enum fill_sent put_data(struct fill_send *s, const struct manifest *m)
     return status == TSR_EEOF || status == TSR_EIO ? FILL_NOT_NOW : FILL_NO_ANSWER;
 }
 
-int fill_send_check_names(const struct backup_dir *dir, const struct manifest *m, struct err *err)
+static int check_names(const struct backup_dir *dir, const struct manifest *m, struct err *err)
 {
     char name[BACKUP_OBJECT_NAME];
     for (uint32_t n = 0; n < m->count; n++) {
@@ -103,7 +103,7 @@ int fill_send_check_names(const struct backup_dir *dir, const struct manifest *m
 
 static enum fill_sent send_manifest(struct fill_send *s, const struct manifest *m)
 {
-    if (fill_send_check_names(s->dir, m, &s->err) != 0) {
+    if (check_names(s->dir, m, &s->err) != 0) {
         return blame_backup(s);
     }
     for (uint32_t n = 0; n < m->count; n++) {

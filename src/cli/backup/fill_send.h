@@ -27,7 +27,4 @@ struct fill_send {
 };
 enum fill_sent fill_send(struct fill_send *s);
 
-/* Whether the directory has the files of all chunks, which are not read. */
-int fill_send_check_names(const struct backup_dir *dir, const struct manifest *m, struct err *err);
-
 #endif

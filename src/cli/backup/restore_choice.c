@@ -1,47 +1,15 @@
-/* The name of a backup does not decide: later runs may have added what a partial one lacked, and a
- * complete one may have lost files since. */
+/* The newest backup is the best one even if it lacks data. All backups share their chunks, so an
+ * older one lacks the same data or the whole image, and it also undoes later changes of rights. */
 #include "cli/backup/restore_choice.h"
 
 #include <stdio.h>
 #include <string.h>
 
-#include "cli/backup/backup_objects.h"
-#include "cli/backup/fill_send.h"
-#include "tessera/base/map.h"
+#include "cli/backup/backup_survey.h"
+#include "cli/cli.h"
+#include "cli/terminal/confirm.h"
+#include "tessera/base/quote.h"
 #include "tessera/base/str.h"
-
-struct survey {
-    const struct backup_dir *dir;
-    const json_t *status;
-    struct map whole; /* manifests; most backups have the same ones */
-    int64_t lacking;  /* images of the present backup */
-};
-
-static int check_image(void *arg, const struct backup_image *image)
-{
-    struct survey *s = arg;
-    struct manifest m = {0};
-    struct err err = {0};
-    const struct chunk_id *id = &image->manifest;
-    if (!image->has_data || map_get(&s->whole, id->bytes, sizeof(id->bytes)) != NULL) {
-        return 0;
-    }
-    if (backup_objects_read_manifest(s->dir, id, &m, &err) == 0 &&
-        fill_send_check_names(s->dir, &m, &err) == 0) {
-        (void)map_put(&s->whole, id->bytes, sizeof(id->bytes), s);
-    } else {
-        s->lacking++;
-    }
-    manifest_free(&m);
-    return 0;
-}
-
-static void warn_unreadable(const struct backup_dir *dir, const char *file, const char *why)
-{
-    char path[USER_FILE_ROOM];
-    (void)fprintf(stderr, "tessera: warning: %s cannot be used: %s\n",
-                  backup_dir_path(dir, file, path), why);
-}
 
 bool restore_choice_began(const json_t *status, const json_t *facts)
 {
@@ -51,65 +19,117 @@ bool restore_choice_began(const json_t *status, const json_t *facts)
            strcmp(json_str_or(generation, "parent", ""), json_str_or(facts, "generation", "")) == 0;
 }
 
-static const char *choose(struct survey *s, const json_t *backups)
+static bool is_whole(const json_t *backup)
 {
-    const char *newest = NULL;
+    return json_bool(backup, "whole", false);
+}
+
+static const json_t *choose(const json_t *backups, const json_t *status)
+{
+    const json_t *newest = NULL;
     for (size_t i = 0; i < json_array_size(backups); i++) {
-        const char *file = json_str(json_array_get(backups, i), "file");
-        char path[USER_FILE_ROOM], images[COUNT_TEXT];
-        struct err err = {0};
-        s->lacking = 0;
-        if (!json_bool(json_array_get(backups, i), "whole", false)) {
-            continue;
+        const json_t *backup = json_array_get(backups, i);
+        if (is_whole(backup) && restore_choice_began(status, backup)) {
+            return backup;
         }
-        if (restore_choice_began(s->status, json_array_get(backups, i))) {
-            return file;
+        if (is_whole(backup) && newest == NULL) {
+            newest = backup;
         }
-        if (backup_dir_each_image(s->dir, file, check_image, s, &err) != 0) {
-            warn_unreadable(s->dir, file, err.msg);
-            continue;
-        }
-        if (s->lacking == 0 && newest != NULL) {
-            (void)fprintf(stderr,
-                          "tessera: warning: an older backup is used, so later changes are left "
-                          "out. To restore a newer one with the data that it has, name its file\n");
-        }
-        if (s->lacking == 0) {
-            return file;
-        }
-        (void)fprintf(stderr, "tessera: warning: %s lacks data of %s\n",
-                      backup_dir_path(s->dir, file, path), str_count(images, s->lacking, "image"));
-        newest = newest != NULL ? newest : file;
-    }
-    if (newest != NULL) {
-        (void)fputs("tessera: warning: no backup is complete, so the newest one is used\n", stderr);
     }
     return newest;
 }
 
-bool restore_choice_find(const struct backup_dir *dir, const json_t *status,
-                         char path_out[USER_FILE_ROOM])
+/* Whether the operator may prefer another backup: a complete one, or one that may be newer, and of
+ * which another site may have an undamaged copy. */
+static bool has_alternative(const json_t *backups, const json_t *chosen)
 {
+    for (size_t i = 0; i < json_array_size(backups); i++) {
+        const json_t *other = json_array_get(backups, i);
+        if (json_bool(other, "complete", false) && !json_bool(chosen, "complete", false)) {
+            return true;
+        }
+        if (!is_whole(other) &&
+            json_int(other, "made_at_us", INT64_MAX) > json_int(chosen, "made_at_us", 0)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The reason for the restore may be a mass deletion, which the newest backup has recorded. */
+static bool has_shrunk(const json_t *backups, const json_t *chosen)
+{
+    for (size_t i = 0; i < json_array_size(backups); i++) {
+        if (json_int(json_array_get(backups, i), "images", 0) > 2 * json_int(chosen, "images", 0)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static const char *shown_path(const struct backup_dir *dir, const json_t *backup,
+                              char out[USER_FILE_ROOM])
+{
+    char path[USER_FILE_ROOM];
+    return quote_log(backup_dir_path(dir, json_str(backup, "file"), path), out, USER_FILE_ROOM);
+}
+
+static void print_choice(const struct backup_dir *dir, const json_t *backups, const json_t *chosen)
+{
+    char path[USER_FILE_ROOM], images[COUNT_TEXT];
+    backup_survey_print(shown_path(dir, chosen, path), json_arr(chosen, "lacking"));
+    (void)fputs("These backups can be read:\n", stderr);
+    for (size_t i = 0; i < json_array_size(backups); i++) {
+        const json_t *backup = json_array_get(backups, i);
+        if (is_whole(backup)) {
+            (void)fprintf(stderr, "%c %s  %s, %zu without their data\n",
+                          backup == chosen ? '*' : ' ', shown_path(dir, backup, path),
+                          str_count(images, json_int(backup, "images", 0), "image"),
+                          json_array_size(json_arr(backup, "lacking")));
+        }
+    }
+    (void)fprintf(stderr,
+                  "The newest one (*) will be restored, so changes after %s are lost. To restore "
+                  "another one, name its file.\n",
+                  json_str_or(chosen, "made_at", "it"));
+}
+
+int restore_choice_make(const struct backup_dir *dir, const json_t *status, bool yes,
+                        char path_out[USER_FILE_ROOM])
+{
+    char path[USER_FILE_ROOM];
     struct err err = {0};
-    struct survey s = {.dir = dir, .status = status};
+    backup_survey_auto_t survey = {.dir = dir};
     json_auto_t *backups = NULL;
     if (backup_dir_list(dir, &backups, &err) != 0) {
         (void)fprintf(stderr, "tessera: %s: %s\n", dir->path, err.msg);
-        return false;
+        return CLI_FAILED;
     }
     for (size_t i = 0; i < json_array_size(backups); i++) {
-        const json_t *backup = json_array_get(backups, i);
-        if (!json_bool(backup, "whole", false)) {
-            warn_unreadable(dir, json_str(backup, "file"), json_str_or(backup, "error", "?"));
+        json_t *backup = json_array_get(backups, i);
+        (void)backup_survey_judge(&survey, backup);
+        if (!is_whole(backup)) {
+            (void)fprintf(stderr, "tessera: warning: %s cannot be used: %s\n",
+                          shown_path(dir, backup, path), json_str_or(backup, "error", "?"));
         }
     }
-    map_init(&s.whole);
-    const char *file = choose(&s, backups);
-    map_free(&s.whole);
-    if (file == NULL) {
+    const json_t *chosen = choose(backups, status);
+    if (chosen == NULL) {
         (void)fprintf(stderr, "tessera: %s has no backup that can be restored\n", dir->path);
-        return false;
+        return CLI_FAILED;
     }
-    (void)backup_dir_path(dir, file, path_out);
-    return true;
+    (void)backup_dir_path(dir, json_str(chosen, "file"), path_out);
+    /* A host that is in a cluster either continues its restore, or refuses. */
+    if (status != NULL) {
+        return CLI_OK;
+    }
+    if (has_alternative(backups, chosen)) {
+        print_choice(dir, backups, chosen);
+        return cli_confirm(yes);
+    }
+    if (has_shrunk(backups, chosen)) {
+        print_choice(dir, backups, chosen);
+        return cli_confirm_loss(yes, "An older backup has more than twice as many images.");
+    }
+    return CLI_OK;
 }

@@ -4,13 +4,13 @@
 
 #include "cli/backup/backup_dir.h"
 
-/* Finds the newest backup for which the directory has the files of all images, or else the newest
- * readable one. It prints which ones it has skipped, and why. False: there is none.
+/* Takes the newest backup that can be read. If it lacks data while another one is complete, or a
+ * newer one is damaged, this shows the backups and asks, unless @yes. Returns an exit code.
  *
- * @status is that of the host's cluster, or NULL. The backup from which that cluster was restored
- * is not skipped, whatever it has lost since. */
-bool restore_choice_find(const struct backup_dir *dir, const json_t *status,
-                         char path_out[USER_FILE_ROOM]);
+ * @status is that of the host's cluster, or NULL. A restore that has begun stays with its backup.
+ */
+int restore_choice_make(const struct backup_dir *dir, const json_t *status, bool yes,
+                        char path_out[USER_FILE_ROOM]);
 /* Whether the generation in @status began with a restore of the backup with these @facts. */
 bool restore_choice_began(const json_t *status, const json_t *facts);
 

@@ -9,10 +9,11 @@
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
 #include "tessera/base/warning.h"
+#include "tessera/meta.h"
 #include "tessera/meta/kinds.h"
 
 enum { WORD_MAX = 32, TEXT_MAX = 255, FACTS_MAX = 16, ID_TEXT = WORD_MAX + 16, US = 1000000 };
-enum { REASONS_MAX = 16 };
+enum { REASONS_MAX = 16, NEWER_MAX = 1000 };
 static const int64_t year_ms = INT64_C(366) * 24 * 3600 * 1000;
 
 /* --- a report ------------------------------------------------------------------------------- */
@@ -186,13 +187,15 @@ static void note_report(json_t *entry, const json_t *report, int64_t now_us)
     json_set_str(entry, "error", json_str(report, "error"));
     json_t *facts = json_obj(report, "facts");
     json_object_set_new(entry, "facts", facts != NULL ? json_deep_copy(facts) : json_object());
+    int64_t began_us = now_us - json_int(report, "took_ms", 0) * 1000;
     if (has_outcome(report, "good")) {
-        json_set_int(entry, "good_at", now_us - json_int(report, "took_ms", 0) * 1000);
+        json_set_int(entry, "good_at", began_us);
         json_object_del(entry, "unprotected");
     }
     /* A run that failed before it could count has protected nothing, so the last counts stay. */
     if (json_arr(report, "unprotected") != NULL) {
         json_object_set_new(entry, "unprotected", copy_counts(json_arr(report, "unprotected")));
+        json_set_int(entry, "counted_at", began_us);
     }
 }
 
@@ -243,6 +246,56 @@ int runs_command(const json_t *entries, const json_t *report, int64_t now_us, js
                                   entry_command("dir.delete", kind, by_hand), *out));
     }
     return 0;
+}
+
+/* --- images that are newer than a backup ---------------------------------------------------- */
+
+struct newer {
+    int64_t since_us, seen, images;
+};
+
+/* The newest image comes first, so the walk ends at the first older one. */
+static int count_if_newer(void *arg, struct meta_view *view, const struct meta_text *record)
+{
+    static const char *const members[] = {"created_at", "manifest", NULL};
+    struct newer *n = arg;
+    json_auto_t *image = json_parse_members(record->text, record->size, members);
+    (void)view;
+    if (json_int(image, "created_at", 0) < n->since_us || ++n->seen > NEWER_MAX) {
+        return TSR_ECANCELED;
+    }
+    n->images += json_str(image, "manifest") != NULL;
+    return 0;
+}
+
+static void walk_newer(struct meta_view *view, bool hidden, struct newer *n)
+{
+    const struct meta_image_query query = {.admin = true,
+                                           .visibility = "all",
+                                           .hidden = hidden,
+                                           .also = count_if_newer,
+                                           .also_arg = n,
+                                           .limit = 1};
+    json_auto_t *none = NULL;
+    bool more = false;
+    (void)meta_image_list(view, &query, &none, &more); /* STATE_DAMAGED tells a real failure */
+}
+
+void runs_count_newer(struct meta_view *view, json_t *entries)
+{
+    for (size_t i = 0; i < json_array_size(entries); i++) {
+        const json_t *entry = json_array_get(entries, i);
+        json_t *counts = json_arr(entry, "unprotected");
+        struct newer n = {.since_us = json_int(entry, "counted_at", 0)};
+        if (counts == NULL || strcmp(json_str_or(entry, "kind", ""), "backup") != 0) {
+            continue;
+        }
+        walk_newer(view, false, &n);
+        walk_newer(view, true, &n);
+        const char *why = n.seen > NEWER_MAX ? "the last backup is older than these and more"
+                                             : "the last backup is older";
+        add_count(counts, "newer", n.images, why, true);
+    }
 }
 
 /* --- the status ----------------------------------------------------------------------------- */

@@ -271,6 +271,7 @@ static void add_runs(struct cluster *c, json_t *list, json_t *out)
         meta_dir_list(view, DIR_RUN, "", "", SIZE_MAX, &entries) != 0) {
         return;
     }
+    runs_count_newer(view, entries);
     json_t *runs = runs_render(entries, loop_wall_us(c->o.loop));
     runs_warnings(runs, list);
     json_object_set_new(out, "runs", runs);

@@ -297,6 +297,11 @@ static bool written(struct pipeline *p, int status, const struct err *err)
     return !p->paused;
 }
 
+static int check_cap(const struct pipeline *p, uint64_t size, struct err *err)
+{
+    return p->o.admitted ? 0 : upload_check_cap(p->ctx, size, err);
+}
+
 bool pipeline_receive(struct pipeline *p, const void *data, size_t size)
 {
     struct err err = {0};
@@ -304,7 +309,7 @@ bool pipeline_receive(struct pipeline *p, const void *data, size_t size)
         return false;
     }
     p->received += size;
-    int rv = upload_check_cap(p->ctx, p->received, &err);
+    int rv = check_cap(p, p->received, &err);
     if (rv != 0) {
         return written(p, rv, &err);
     }
@@ -323,7 +328,7 @@ static bool store(struct pipeline *p, const void *data, size_t size, void **buff
     }
     p->result.size += size;
     room_release(&p->claim, size);
-    int rv = upload_check_cap(p->ctx, p->result.size, &err);
+    int rv = check_cap(p, p->result.size, &err);
     if (rv != 0) {
         return written(p, rv, &err);
     }

@@ -146,6 +146,7 @@ int image_refill_start(struct image_ctx *ctx, const struct image_refill_options 
     (void)str_copy(f->id, sizeof(f->id), json_str_or(options->record, "id", ""));
     (void)str_copy(f->manifest, sizeof(f->manifest), json_str(options->record, "manifest"));
     const struct pipeline_options o = {.data = PIPELINE_PIECE,
+                                       .admitted = true,
                                        .image_id = f->id,
                                        .request = options->request,
                                        .on_drain = on_drain,

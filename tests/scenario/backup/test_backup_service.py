@@ -33,6 +33,9 @@ def story(results, hosts, packages):
                   shell("for f in '/srv/my backups'/*.backup; do tessera backup show \"$f\" | grep -c '^secrets  *yes'; done").split(), ["1", "1"])
     results.equal("the status expects the next one", [(run["subject"], run["every_seconds"], run["error"]) for run in status()["runs"]],
                   [("/srv/my backups", 3600, None)])
+    results.equal("the verification has its timer", shell("systemctl show -P ActiveState tessera-backup-verify.timer"), "active")
+    shell("systemctl start tessera-backup-verify")
+    results.equal("and the status expects it weekly", [run["every_seconds"] for run in status()["runs"] if run["kind"] == "verify"], [7 * 86400])
     shell("mv '/srv/my backups' /srv/away; mkdir '/srv/my backups'")
     failed = system.run("systemctl", "start", "tessera-backup", check=False).returncode != 0
     results.check("without its disk the unit fails, and the status warns", failed and lib.wait_until(

@@ -184,6 +184,16 @@ def reported_as_lost(site, results):
                   (0, "3 images with 3 replicas verified: all are intact"))
 
 
+def lowered_limits(site, results):
+    host, = site.cluster(1)
+    image = add(host, "large", bytes(lib.Body(1, 2 * lib.MIB)), tags=["a", "b"], os_distro="debian", os_version="12")
+    folder, _ = back_up(host, site)
+    destroy(host)
+    host.configure(image_size_cap="1MiB", image_tag_quota=1, image_property_quota=1)
+    results.equal("today's limits do not refuse a backup", restore(host.start(), folder)[0], 0)
+    results.equal("its image is served", wrong(host, [image]), [])
+
+
 def holder_dies(site, results):
     """The only host that has got an image dies before the command ends."""
     hosts = site.cluster(3, replicas=1, write_replicas=1)
@@ -283,8 +293,13 @@ def damage(site, results):
     chunk.unlink()
     destroy(host)
     code, result, said = restore(host.start(), folder)
-    results.equal("the newest complete backup is chosen", (code, result.get("file"), wrong(host, [first])), (0, str(oldest), []))
-    results.check("and the newer ones are named", f"{broken} " in said and f"{partial} " in said, said)
+    results.equal("with damaged backups, a script must choose", code, 2)
+    results.check("all backups are named, with the image that lacks data", all(f"{word} " in said for word in (broken, partial, oldest, second[0])), said)
+    results.equal("an operator can decline", remedy.on_terminal(site, host.name, "restore", folder, answer=b"n\n").returncode, 3)
+    code, result, said = restore(host, folder, "--yes")
+    results.equal("--yes takes the newest readable one", result.get("file"), str(partial))
+    results.equal("and fails for the lost image", code, 1)
+    results.equal("the other image is served", wrong(host, [first]), [])
 
     destroy(host)
     host.start()
@@ -343,5 +358,5 @@ def no_room(site, results):
 
 
 if __name__ == "__main__":
-    raise SystemExit(machines.run("restore_data", site_is_lost, hosts_first, reported_as_lost, interrupted, damage, wrong_cluster, no_room,
+    raise SystemExit(machines.run("restore_data", site_is_lost, hosts_first, reported_as_lost, lowered_limits, interrupted, damage, wrong_cluster, no_room,
                                   *([holder_dies] if lib.LONG else [])))

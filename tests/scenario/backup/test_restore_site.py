@@ -20,7 +20,7 @@ def type_sections(lab, s3, results, *headings):
     for word, value in (("/srv/images", f"{lab.dir}/backups"), ("https://s3.example.org", s3.url), ("=ACCESS", f"={s3.access_key}"),
                         ("=SECRET", f"={s3.secret_key}"), ("=PASSWORD", "=a-long-password")):
         script = script.replace(word, value)
-    environment = {"PATH": f"{lib.BIN}:{os.environ['PATH']}", "HOME": lab.dir}
+    environment = {"PATH": f"{lib.BIN}:{os.environ['PATH']}", "HOME": lab.dir, "TESSERA_SOCKET": f"{lab.dir}/none.sock"}
     return lambda first=0, last=None: run_lines(results, script.splitlines(), first, last, environment)
 
 

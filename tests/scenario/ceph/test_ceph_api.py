@@ -4,7 +4,7 @@ import subprocess
 import uuid
 
 import lib
-from lib import blame, caches, machines
+from lib import blame, caches, machines, remedy
 from lib.ceph_story import OCTETS, PATCH, Cloud, Entries
 from lib.link_calls import DATA
 
@@ -75,6 +75,10 @@ def snapshots(cloud, results, other, send, accepted):
     results.equal("a refused snapshot stays", (entries.put(image, "posted", error="over the quota", refused=True), cloud.seen(image)), (200, url(image)))
     blame.only(cloud.cluster, results, "a refused snapshot", ["host1"], "CEPH_ONLY_COPY", besides=ALONE)
     results.check("its owner and the status say so", "over the quota" in cloud.why(image)["reason"] and cloud.warnings()["CEPH_ONLY_COPY"] == [image])
+    said = remedy.on(cloud.cluster, "host1", "backup", "create", f"{cloud.cluster.dir}/backups", "--data", "--init").stderr
+    results.check("a backup names it, because it cannot have its data", f"no data of image {image}" in said, said)
+    results.check("and so the status warns", "IMAGES_UNPROTECTED" in {warning["code"] for warning in cloud.cluster.status("host1")["warnings"]})
+    remedy.on(cloud.cluster, "host1", "run", "forget", "backup")
     results.equal("with data, it is offered only after the hashes were compared", (entries.upload(image, DATA, **mark), cloud.seen(image)), (204, url("none")))
     results.equal("and then it is", (entries.ready(image), cloud.seen(image), "CEPH_ONLY_COPY" in cloud.warnings()), (200, url(image), False))
 

@@ -18,7 +18,8 @@ NEED_SYSTEMD = ("3. Read the log", "Correct what follows, then `", "Correct what
                 "renews this file", "(PrivateTmp)")
 
 
-def fault(command, usages, common):
+def fault(line, usages, common):
+    command = re.split(r" && (?!tessera)", line)[0]  # the rest has another program's options
     words = [word for word in command.split()[1:] if word != "..." and not word.startswith("-")]
     options = set(re.findall(r"(?<!\S)--[a-z][a-z-]*", command)) - common
     if not words or not re.match(r"tessera [a-z]", command):

@@ -18,10 +18,15 @@ tessera_volume_packages: [xfsprogs]
 tessera_backup_directory: ""
 # How many backups are kept, and further options of the command, such as --with-secrets.
 tessera_backup_keep: 14
+tessera_backup_keep_daily: 0
+tessera_backup_keep_weekly: 0
+tessera_backup_keep_monthly: 0
 tessera_backup_options: ""
 # When the backup runs, as OnCalendar of systemd, and the interval that this gives.
 tessera_backup_calendar: "03:00"
 tessera_backup_every: 24h
+tessera_backup_verify_calendar: "Sat 05:00"
+tessera_backup_verify_every: 7d
 # The cluster whose images this one mirrors, as an entry of clouds.yaml. Set it for one host. Empty: the role sets up no mirror.
 tessera_mirror_source: {}
 # The text of the source's CA certificate. Empty: the entry says whom to trust.

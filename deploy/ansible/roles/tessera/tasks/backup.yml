@@ -16,25 +16,33 @@
     content: |
       DIRECTORY={{ tessera_backup_directory | quote }}
       KEEP={{ tessera_backup_keep }}
+      KEEP_DAILY={{ tessera_backup_keep_daily }}
+      KEEP_WEEKLY={{ tessera_backup_keep_weekly }}
+      KEEP_MONTHLY={{ tessera_backup_keep_monthly }}
+      VERIFY_EVERY={{ tessera_backup_verify_every }}
       EVERY={{ tessera_backup_every }}
       OPTIONS={{ tessera_backup_options | quote }}
     dest: /etc/tessera/backup.conf
     mode: "0644"
 
-- name: Make the directory of the timer's settings
+- name: Make the directories of the timers' settings
   ansible.builtin.file:
-    path: /etc/systemd/system/tessera-backup.timer.d
+    path: /etc/systemd/system/{{ item }}.timer.d
     state: directory
     mode: "0755"
+  loop: [tessera-backup, tessera-backup-verify]
 
-- name: Write the times of the backup
+- name: Write the times of the backup and of its verification
   ansible.builtin.copy:
     content: |
       [Timer]
       OnCalendar=
-      OnCalendar={{ tessera_backup_calendar }}
-    dest: /etc/systemd/system/tessera-backup.timer.d/ansible.conf
+      OnCalendar={{ item.calendar }}
+    dest: /etc/systemd/system/{{ item.unit }}.timer.d/ansible.conf
     mode: "0644"
+  loop:
+    - {unit: tessera-backup, calendar: "{{ tessera_backup_calendar }}"}
+    - {unit: tessera-backup-verify, calendar: "{{ tessera_backup_verify_calendar }}"}
 
 - name: Start the timer of the backup
   ansible.builtin.systemd:
@@ -42,3 +50,9 @@
     daemon_reload: true
     state: started
     enabled: true
+
+# A timer that has run since before an upgrade has not started this one.
+- name: Start the timer of the verification
+  ansible.builtin.systemd:
+    name: tessera-backup-verify.timer
+    state: started

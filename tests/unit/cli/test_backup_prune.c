@@ -1,5 +1,5 @@
 /* Which backups `--keep` deletes, and what `backup show` finds. */
-#include "cli/backup/backup_folder.h"
+#include "cli/backup/backup_prune.h"
 
 #include <stdlib.h>
 #include <unistd.h>
@@ -10,7 +10,26 @@
 #include "tessera/sys/backup_file.h"
 #include "test.h"
 
-enum kind { CURRENT, STALE, OTHER_CLUSTER, OTHER_GENERATION, BEFORE_RESTORE, CUT, KIND_COUNT };
+enum kind {
+    CURRENT,
+    STALE,
+    OTHER_CLUSTER,
+    OTHER_GENERATION,
+    BEFORE_RESTORE,
+    CUT,
+    KIND_COUNT,
+    TAKEN_OVER_AT_5
+};
+
+static const char *lineage_of(enum kind kind)
+{
+    if (kind == TAKEN_OVER_AT_5) {
+        return "{\"generations\":[{\"id\":\"g3\",\"parent\":\"g1\",\"cause\":\"takeover\","
+               "\"index\":5}]}";
+    }
+    return kind == OTHER_GENERATION ? "{\"generations\":[{\"id\":\"g2\"},{\"id\":\"g1\"}]}"
+                                    : "{\"generations\":[{\"id\":\"g1\"}]}";
+}
 
 static void put_record(struct buf *out, unsigned db, struct kv_val key, const char *text)
 {
@@ -46,9 +65,7 @@ static void write_backup(const char *path, enum kind kind, int index)
     put_record(&s, STREAM_DB_IMAGE, kv_val_of("b", 1), "{\"size\":null}");
     put_record(&s, STREAM_DB_HOST, kv_val_of("1", 1), "{\"state\":\"left\"}");
     put_record(&s, STREAM_DB_HOST, kv_val_of("2", 1), "{\"state\":\"down\"}");
-    put_record(&s, STREAM_DB_DIRECTORY, kv_val_of("generation\0current", 18),
-               kind == OTHER_GENERATION ? "{\"generations\":[{\"id\":\"g2\"},{\"id\":\"g1\"}]}"
-                                        : "{\"generations\":[{\"id\":\"g1\"}]}");
+    put_record(&s, STREAM_DB_DIRECTORY, kv_val_of("generation\0current", 18), lineage_of(kind));
     put_record(&s, STREAM_DB_DIRECTORY, kv_val_of("restored\0x", 10),
                kind == BEFORE_RESTORE ? "{\"at\":1}" : "{\"at\":2}");
     put_record(&s, STREAM_DB_DIRECTORY, kv_val_of("user\0u", 6), "{}");
@@ -79,6 +96,26 @@ static bool exists(const char *path)
     return access(path, F_OK) == 0;
 }
 
+static bool prune(const char *dir, const char *newest, size_t keep)
+{
+    return backup_prune_run(&(struct backup_prune){.retention.keep[KEEP_LAST] = keep}, dir, newest,
+                            NULL);
+}
+
+static void a_takeover_continues_the_rotation_up_to_its_fork(void **state)
+{
+    (void)state;
+    const char *dir = test_dir();
+    write_backup(path_of(dir, 4), OTHER_GENERATION, 4);
+    write_backup(path_of(dir, 5), CURRENT, 5);
+    write_backup(path_of(dir, 6), CURRENT, 6);
+    write_backup(path_of(dir, 9), TAKEN_OVER_AT_5, 9);
+    check(prune(dir, path_of(dir, 9), 1));
+    check(exists(path_of(dir, 4)));
+    check(!exists(path_of(dir, 5)));
+    check(exists(path_of(dir, 6)));
+}
+
 /* Directories of all kinds of files, whose names and times are in the wrong order. */
 static void only_older_backups_of_this_history_are_deleted(void **state)
 {
@@ -94,8 +131,7 @@ static void only_older_backups_of_this_history_are_deleted(void **state)
             kinds[i] = i == made && kinds[i] > STALE && kinds[i] != CUT ? CURRENT : kinds[i];
             write_backup(path_of(dir, i), kinds[i], i);
         }
-        check_int(backup_folder_prune(dir, path_of(dir, made), (size_t)keep, NULL, NULL),
-                  kinds[made] != CUT);
+        check_int(prune(dir, path_of(dir, made), (size_t)keep), kinds[made] != CUT);
         for (int i = FILES - 1; i >= 0; i--) {
             bool goes = kinds[made] == CURRENT && kinds[i] <= STALE && newer >= keep;
             check_int(exists(path_of(dir, i)), !goes);
@@ -112,10 +148,10 @@ static void two_commands_do_not_delete_each_others_backup(void **state)
     const char *dir = test_dir();
     write_backup(path_of(dir, 1), CURRENT, 7);
     write_backup(path_of(dir, 2), CURRENT, 7);
-    check(backup_folder_prune(dir, path_of(dir, 2), 1, NULL, NULL));
+    check(prune(dir, path_of(dir, 2), 1));
     check(exists(path_of(dir, 1)) && exists(path_of(dir, 2)));
-    check(backup_folder_prune(dir, path_of(dir, 1), 1, NULL, NULL));
-    check(backup_folder_prune(dir, path_of(dir, 2), 1, NULL, NULL));
+    check(prune(dir, path_of(dir, 1), 1));
+    check(prune(dir, path_of(dir, 2), 1));
     check(exists(path_of(dir, 1)) && !exists(path_of(dir, 2)));
 }
 
@@ -127,9 +163,9 @@ static void the_operators_own_files_stay_and_links_do_not_count(void **state)
     check_int(symlink("before-upgrade.backup", path_of(dir, 5)), 0);
     write_backup(path_of(dir, 4), CURRENT, 4);
     write_backup(path_of(dir, 9), CURRENT, 9);
-    check(backup_folder_prune(dir, path_of(dir, 9), 2, NULL, NULL));
+    check(prune(dir, path_of(dir, 9), 2));
     check(exists(path_of(dir, 4)));
-    check(backup_folder_prune(dir, path_of(dir, 9), 1, NULL, NULL));
+    check(prune(dir, path_of(dir, 9), 1));
     check(!exists(path_of(dir, 4)) && exists(path_of(dir, 5)));
 }
 
@@ -152,7 +188,8 @@ static void the_facts_count_the_records_and_hide_the_key(void **state)
     json_decref(facts);
 }
 
-TEST_MAIN(cmocka_unit_test(only_older_backups_of_this_history_are_deleted),
+TEST_MAIN(cmocka_unit_test(a_takeover_continues_the_rotation_up_to_its_fork),
+          cmocka_unit_test(only_older_backups_of_this_history_are_deleted),
           cmocka_unit_test(two_commands_do_not_delete_each_others_backup),
           cmocka_unit_test(the_operators_own_files_stay_and_links_do_not_count),
           cmocka_unit_test(the_facts_count_the_records_and_hide_the_key))

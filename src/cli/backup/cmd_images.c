@@ -1,0 +1,160 @@
+/* tessera backup images: the images of one backup, with their owners. It needs no cluster. */
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "cli/backup/backup_facts.h"
+#include "cli/backup/backup_survey.h"
+#include "cli/backup/commands.h"
+#include "tessera/base/assert.h"
+#include "tessera/base/need.h"
+#include "tessera/base/quote.h"
+#include "tessera/base/str.h"
+
+struct contents {
+    char file[USER_FILE_ROOM];
+    bool with_data;   /* the file is in a directory with image data */
+    json_t *images;   /* by id */
+    json_t *projects; /* their names by id; an external Keystone's are in no backup */
+};
+
+static void note_image(struct contents *c, const json_t *record)
+{
+    static const char *const copied[] = {"id", "name", "owner", "visibility", "status", "size"};
+    json_t *image = tsr_need(json_object());
+    for (size_t i = 0; i < array_len(copied); i++) {
+        json_t *value = json_object_get(record, copied[i]);
+        json_object_set(image, copied[i], value != NULL ? value : json_null());
+    }
+    if (json_obj(record, "deleted") != NULL) {
+        json_set_str(image, "status", "deleted");
+    }
+    json_set_str(image, "data",
+                 c->with_data && json_str(record, "manifest") != NULL ? "present" : "none");
+    json_object_set_new(c->images, json_str_or(record, "id", ""), image);
+}
+
+static bool note_record(void *arg, const struct backup_record *record)
+{
+    struct contents *c = arg;
+    if (record->db == STREAM_DB_IMAGE) {
+        json_auto_t *image = json_parse(record->text, record->size);
+        note_image(c, image);
+    } else if (strcmp(record->kind, "project") == 0) {
+        json_auto_t *project = json_parse(record->text, record->size);
+        json_set_str(c->projects, json_str_or(project, "id", ""), json_str(project, "name"));
+    }
+    return true;
+}
+
+static int mark_lacking(struct contents *c, const struct backup_dir *dir, struct err *err)
+{
+    backup_survey_auto_t survey = {.dir = dir};
+    json_auto_t *lacking = NULL;
+    const char *slash = strrchr(c->file, '/');
+    int rv = backup_survey_lacking(&survey, slash != NULL ? slash + 1 : c->file, &lacking, err);
+    for (size_t i = 0; i < json_array_size(lacking); i++) {
+        const char *id = json_str_or(json_array_get(lacking, i), "id", "");
+        json_set_str(json_obj(c->images, id), "data", "lacking");
+    }
+    return rv;
+}
+
+static int find_newest(const struct backup_dir *dir, char path_out[USER_FILE_ROOM], struct err *err)
+{
+    json_auto_t *backups = NULL;
+    int rv = backup_dir_list(dir, &backups, err);
+    if (rv != 0) {
+        return rv;
+    }
+    if (json_array_size(backups) == 0) {
+        return err_set(err, TSR_ENOENT, "it holds no backup");
+    }
+    (void)backup_dir_path(dir, json_str(json_array_get(backups, 0), "file"), path_out);
+    return 0;
+}
+
+/* If c->file is a directory, it becomes the newest backup in it. */
+static int read_contents(struct contents *c, struct err *err)
+{
+    char parent[USER_FILE_ROOM];
+    struct stat st;
+    backup_dir_auto_t dir = {.lock = -1};
+    bool is_dir = stat(c->file, &st) == 0 && S_ISDIR(st.st_mode);
+    c->with_data = is_dir || backup_dir_holds(c->file, parent);
+    if (!c->with_data) {
+        return backup_facts_each_record(c->file, note_record, c, err);
+    }
+    int rv = backup_dir_open(&dir, is_dir ? c->file : parent, BACKUP_DIR_READ, err);
+    if (rv != 0) {
+        return rv;
+    }
+    if (is_dir && (rv = find_newest(&dir, c->file, err)) != 0) {
+        return rv;
+    }
+    rv = backup_facts_each_record(c->file, note_record, c, err);
+    return rv != 0 ? rv : mark_lacking(c, &dir, err);
+}
+
+static json_t *list_with_owners(const struct contents *c)
+{
+    json_t *list = tsr_need(json_array()), *image;
+    const char *id;
+    json_object_foreach(c->images, id, image)
+    {
+        json_set_str(image, "owner_name", json_str(c->projects, json_str_or(image, "owner", "")));
+        json_array_append(list, image);
+    }
+    return list;
+}
+
+static void print_images(const json_t *list)
+{
+    static const char *const titles[] = {"ID",     "NAME", "OWNER", "VISIBILITY",
+                                         "STATUS", "SIZE", "DATA"};
+    struct table *t = table_new(titles, array_len(titles));
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        const json_t *image = json_array_get(list, i);
+        char size[32] = "-";
+        if (json_int(image, "size", -1) >= 0) {
+            format_bytes(json_int(image, "size", 0), size);
+        }
+        const char *cells[] = {json_str_or(image, "id", "-"),
+                               json_str_or(image, "name", "-"),
+                               json_str_or(image, "owner_name", json_str_or(image, "owner", "-")),
+                               json_str_or(image, "visibility", "-"),
+                               json_str_or(image, "status", "-"),
+                               size,
+                               json_str(image, "data")};
+        table_row(t, cells);
+    }
+    table_print(t);
+}
+
+int cmd_backup_images(struct cli *cli)
+{
+    char shown[USER_FILE_ROOM];
+    struct err err = {0};
+    json_auto_t *images = tsr_need(json_object()), *projects = tsr_need(json_object());
+    struct contents c = {.images = images, .projects = projects};
+    if (cli->argc != 1 || !str_copy(c.file, sizeof(c.file), cli->argv[0])) {
+        return CLI_USAGE;
+    }
+    int rv = read_contents(&c, &err);
+    (void)quote_log(c.file, shown, sizeof(shown));
+    if (rv != 0) {
+        (void)fprintf(stderr, "tessera: %s: %s\n", shown, err.msg);
+        return CLI_FAILED;
+    }
+    json_auto_t *list = list_with_owners(&c);
+    if (cli->json) {
+        json_auto_t *out = json_pack("{s:o?,s:O}", "file", json_string(c.file), "images", list);
+        print_json(out);
+        return CLI_OK;
+    }
+    if (!cli->quiet) {
+        (void)printf("Images in %s:\n", shown);
+    }
+    print_images(list);
+    return CLI_OK;
+}

@@ -1,0 +1,135 @@
+"""The recipes of docs/backup.md and docs/offsite.md and the commands of the units, as typed, with and without their disk. restic and rclone
+are real, but write to a folder: test_restore_site.py has S3, and test_backup_service.py a running systemd."""
+import contextlib
+import json
+import os
+import pathlib
+import re
+import shutil
+import subprocess
+
+import lib
+from lib import machines, manual
+
+UNITS = pathlib.Path(lib.ROOT, "deploy", "systemd")
+
+
+class Operator:
+    def __init__(self, site, results):
+        self.results, self.home = results, pathlib.Path(site.dir)
+        self.host, = site.cluster(1)
+        self.folder = self.home / "images"
+        self.exports = [f"DIRECTORY={self.folder}"]
+        self.values = {"/srv/images": self.folder, "IMAGE": self.host.upload(1)[0], "s3:https://s3.example.org": self.home,
+                       "bucket s3": "bucket local", "/usr/share/tessera": f"{lib.ROOT}/conf", "/etc/tessera": self.home}
+        self.folder.mkdir()
+        self.succeeds(*(line for line in code("backup.md", "Making backups") if not line.startswith("systemctl")))
+
+    def types(self, line):
+        script = "\n".join([*self.exports, line])
+        if line.startswith("export "):
+            self.exports.append(line)
+        for word, value in self.values.items():
+            script = script.replace(word, str(value))
+        environment = {"PATH": f"{lib.BIN}:{os.environ['PATH']}", "HOME": self.home, "TESSERA_SOCKET": self.host.socket}
+        return subprocess.run(["sh", "-c", script], cwd=self.home, env=environment, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=300, check=False)
+
+    def succeeds(self, *lines):
+        for line in lines:
+            done = self.types(line)
+            self.results.check(f"`{line[:70]}` works", done.returncode == 0, done.stderr if done.returncode else "")
+
+    def fails_without_disk(self, line):
+        with self.empty_mount_point():
+            self.results.equal(f"without the disk, `{line[:70]}` fails", self.types(line).returncode, 1)
+            self.results.equal("and writes nothing", os.listdir(self.folder), [])
+
+    @contextlib.contextmanager
+    def empty_mount_point(self):
+        disk = self.folder.rename(self.home / "disk")
+        self.folder.mkdir()
+        yield
+        shutil.rmtree(self.folder)
+        disk.rename(self.folder)
+
+
+def text(page, heading):
+    return "\n".join(manual.sections(page)[heading])
+
+
+def code(page, *headings):
+    """The lines of code in these sections. Of a crontab's line, it is the command."""
+    return [line for heading in headings for line in re.findall(r"^ {4,}(?:[\d* ]+root +)?(.+)", text(page, heading), re.M)]
+
+
+def contents(folder):
+    return {path.relative_to(folder): path.read_bytes() for path in folder.rglob("*") if path.is_file()}
+
+
+def unit_command(name):
+    keys = dict(re.findall(r"^(\w+)=(.*)", (UNITS / f"{name}.service.in").read_text(encoding="utf-8"), re.M))
+    return f"{keys['Environment']}; . /etc/tessera/backup.conf; DIRECTORY=/srv/images; {keys['ExecStart'].split('@/')[1]}"
+
+
+def backups(site, results):
+    operator = Operator(site, results)
+    lines = [*code("backup.md", "Other times", "Retention", "Verifying", "Getting one image back", "What is in a backup"),
+             unit_command("tessera-backup"), unit_command("tessera-backup-verify")]
+    operator.succeeds(*lines)
+    results.equal("the status knows both schedules", {run["kind"]: run["every_seconds"] for run in operator.host.status()["runs"]}, {"backup": 86400, "verify": 7 * 86400})
+    for line in lines:
+        if "/srv/images" in line:
+            operator.fails_without_disk(line)
+    results.equal("and why they have failed", ["mounted" in run["error"] for run in operator.host.status()["runs"]], [True, True])
+
+
+def timers(site, results):
+    for unit in UNITS.glob("tessera-backup*.in"):
+        filled = unit.read_text(encoding="utf-8").replace("@CMAKE_INSTALL_FULL_BINDIR@", lib.BIN).replace("@CMAKE_INSTALL_FULL_SYSCONFDIR@", site.dir)
+        pathlib.Path(site.dir, unit.stem).write_text(filled, encoding="utf-8")
+    for timer in ("tessera-backup.timer", "tessera-backup-verify.timer"):
+        drop_in = pathlib.Path(site.dir, f"{timer}.d", "override.conf")
+        drop_in.parent.mkdir()
+        drop_in.write_text(re.search(r"```ini\n(.*?)```", text("backup.md", "Other times"), re.S)[1], encoding="utf-8")
+        loaded = subprocess.run(["systemd-analyze", "verify", "--man=no", f"{site.dir}/{timer}"], env={**os.environ, "SYSTEMD_LOG_LEVEL": "debug"},
+                                capture_output=True, text=True, timeout=120, check=True).stdout
+        results.equal(f"the page's lines move the run of {timer}", re.findall(r"OnCalendar: (.*)", loaded), ["*-*-* 22:00:00"])
+
+
+def there_and_back(operator, results, tool):
+    """Returns the line that copies."""
+    lines, remote = code("offsite.md", f"With {tool}"), operator.home / f"tessera-{tool}"
+    copy, = (line for line in lines if "/srv/images" in line)
+    operator.succeeds(*lines)
+    here, there = contents(operator.folder), contents(remote)
+    operator.fails_without_disk(copy)
+    results.check("the other site keeps its copy", there and contents(remote) == there)
+    with operator.empty_mount_point():
+        operator.succeeds(*code("offsite.md", f"Back from {tool}"))
+        results.check(f"{tool} brings the directory back", contents(operator.folder) == here)
+    return copy
+
+
+def rclone(site, results):
+    operator = Operator(site, results)
+    copy = there_and_back(operator, results, "rclone")
+    operator.host.call("DELETE", f"/v2/images/{operator.values['IMAGE']}")
+    with operator.empty_mount_point():
+        operator.succeeds("sleep 1; tessera backup create /srv/images --data --init", copy,
+                          re.search(r"`(rclone copy .*?)`", text("offsite.md", "Back from rclone"))[1])
+        results.equal("the copy of a new disk has not erased the old backups", operator.types("tessera backup extract /srv/images IMAGE out").returncode, 0)
+    operator.succeeds(re.search(r"`(rclone purge .*?)`", text("offsite.md", "With rclone"))[1])
+
+
+def restic(site, results):
+    operator = Operator(site, results)
+    there_and_back(operator, results, "restic")
+    unit = unit_command("tessera-backup") + " && " + re.search(r"ExecStartPost=(.*)", text("offsite.md", "After each backup"))[1]
+    operator.succeeds(unit)
+    operator.fails_without_disk(unit)
+    results.equal("only the good runs have made snapshots", len(json.loads(operator.types("restic snapshots --json").stdout)), 2)
+
+
+if __name__ == "__main__":
+    missing = [program for program in ("rclone", "restic", "systemd-analyze") if not shutil.which(program)]
+    raise SystemExit(lib.skip_all("backup_recipes", f"{missing[0]} is not installed") if missing else machines.run("backup_recipes", backups, timers, rclone, restic))

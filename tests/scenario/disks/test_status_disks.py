@@ -92,7 +92,7 @@ def nearly_full(cluster, results, disks):
         image_id = client.create("too large").json()["id"]
         began = time.monotonic()
         reply = client.upload(image_id, lib.Body(1, 25 * lib.MIB))
-        results.check("an upload without room is answered within 10 s", *busy.in_time(began, 10))
+        results.timely("an upload without room is answered within 10 s", *busy.in_time(began, 10))
         results.check("such an upload is refused, and told why", reply.status == 413 and b"2 others that should store it have no room for it"
                       in reply.data, repr(reply))
         results.equal("a small one is stored", client.upload(image_id, lib.Body(1, 2 * lib.MIB)).status, 204)
@@ -146,7 +146,7 @@ def body(cluster, results):
     code, text = check_command(cluster, "host1", "/nowhere/admin.sock")
     results.check("nobody answers", code == 3 and text.startswith("UNKNOWN: ") and text.count("\n") == 1, f"{code} {text}")
     with SmallDisks(cluster) as disks:
-        if os.geteuid() != 0 or not all(disks.move(name) for name in cluster.names()):
+        if not all(disks.move(name) for name in cluster.names()):
             results.skip("no loop mounts here")
             return
         results.check("each host has a small disk", cluster.await_ready(30) is not None)

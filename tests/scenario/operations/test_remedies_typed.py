@@ -13,7 +13,7 @@ import threading
 import time
 
 import lib
-from lib import machines, pairs, product_texts, releases, remedy
+from lib import machines, pairs, privileges, product_texts, releases, remedy
 from lib.bent import DAY_S, preloaded
 
 SLOW = True
@@ -139,6 +139,7 @@ def files_and_names(site, results):
 
 def owners_and_modes(site, results):
     """The host runs as user nobody, as a service does."""
+    privileges.require("users")
     host, = site.cluster(1)
     image, program = host.upload(1), shutil.copy(os.path.join(lib.BIN, "tesserad"), site.dir)
     os.chmod(site.dir, 0o711)
@@ -491,7 +492,7 @@ def jobs(site, results):
 
     one.must("image", "set-replicas", image[0], "2")
     remedy.follow(site, results, "a repair cannot be paused", refusal(one, "job", "pause", job("repair")), "host1", N="2")
-    results.check("the repair has that limit", "2" in one.must("config", "get", "repair_mib_per_second"))
+    results.equal("the repair has that limit", one.must("config", "get", "repair_mib_per_second"), "2")
     output = pathlib.Path(site.dir, "drain")
     with output.open("w", encoding="utf-8") as file, subprocess.Popen(
             [os.path.join(lib.BIN, "tessera"), "--socket", one.socket, "drain", "host3", "--yes"], stdout=file, stderr=file) as drain:
@@ -549,7 +550,7 @@ def image_without_owner(cluster, results):
         results.equal("another project gets the image", client.download(json.loads(done.stdout)["id"])[1], lib.Body(1, 100_000).sha256)
 
 
-COSTLY = [ways_to_restore, files_and_names, *([owners_and_modes] if os.geteuid() == 0 else []), authority_expires, joins, tokens, full_cluster,
+COSTLY = [ways_to_restore, files_and_names, owners_and_modes, authority_expires, joins, tokens, full_cluster,
           removed_host,
           damaged_files, older_disks, damaged_and_left_behind, restore_page, after_a_restore, two_clusters, recovery_page, takeovers,
           older_daemon, needed_voter, jobs, interrupted_rebalance, interrupted_verify]

@@ -49,7 +49,8 @@ static bool has_formed(struct world *w)
 static void await_cluster(struct world *w)
 {
     char why[200] = "";
-    if (!world_wait(w, has_formed, 200, HEAL_MS) && !w->two_histories) {
+    if (!world_wait(w, has_formed, 200, HEAL_MS) &&
+        !world_excuse(w, EXCUSE_two_histories, w->histories_met)) {
         check_settled_why(w, why, sizeof(why));
         world_fail(w, "the cluster does not form within %d s of healing: %s", HEAL_MS / 1000, why);
     }

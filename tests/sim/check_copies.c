@@ -25,7 +25,9 @@ static bool is_lost(struct world *w, const json_t *image, struct blob *b)
     if (content_find(content, b) < 0 || copies_anywhere(w, b, 0)) {
         return false;
     }
-    b->excused = b->excused || copies_spoiled_after_reading(w, content, b);
+    if (!b->written_off && copies_spoiled_after_reading(w, content, b)) {
+        copies_write_off(w, b, EXCUSE_late_damage);
+    }
     return !copies_written_off(w, content);
 }
 
@@ -73,7 +75,7 @@ static bool copy_counts(struct sim_host *h, const struct blob *b, uint64_t began
     const struct copy *copy = &b->copies[h->n];
     bool trusted = copy->blind && (copy->blind_life == h->life || h->started_ms >= began_ms);
     return copy_is_good(h, b) || h->spoiled_ms >= began_ms || copy->damaged_ms >= began_ms ||
-           trusted;
+           world_excuse(h->w, EXCUSE_trusted_copy, trusted);
 }
 
 static const struct blob *first_bad(struct sim_host *h, uint32_t content, uint64_t began_ms)
@@ -100,7 +102,8 @@ static json_t *acknowledged(struct sim_host *h, const char *id)
 
 /* Returns how many hosts have a good copy, or have dropped it as surplus before the answer left.
  * All hosts that the record names must still have one. */
-static unsigned count_replicas(struct world *w, const json_t *image, uint64_t began_ms)
+static unsigned count_replicas(struct world *w, const json_t *image, uint64_t began_ms,
+                               bool imported)
 {
     const struct blob *manifest = content_blobs(record_content(image))[0];
     unsigned good = 0;
@@ -108,8 +111,10 @@ static unsigned count_replicas(struct world *w, const json_t *image, uint64_t be
         const struct blob *bad = first_bad(&w->hosts[n], record_content(image), began_ms);
         /* A rollback brings back the record of a staged replica, and an import takes that over. */
         uint64_t dropped_ms = manifest->copies[n].deleted_ms;
-        bool outdated = dropped_ms != 0 && dropped_ms <= w->rolled_back_ms;
-        if (bad != NULL && record_present(image, n) && !w->hosts[n].gone && !outdated) {
+        bool outdated = imported && w->rolled_back && dropped_ms >= w->undone_from_ms &&
+                        dropped_ms <= w->undone_to_ms;
+        if (bad != NULL && record_present(image, n) && !w->hosts[n].gone &&
+            !world_excuse(w, EXCUSE_old_record, outdated)) {
             world_fail(w,
                        "a %s file counts as a copy: image %s was acknowledged on host %u with %s",
                        copy_exists(&w->hosts[n], bad) ? "damaged" : "missing", record_id(image), n,
@@ -127,7 +132,7 @@ void check_upload(struct sim_host *h, const char *id, uint64_t began_ms)
     if (image == NULL) {
         return;
     }
-    unsigned good = count_replicas(w, image, began_ms), reached = 0;
+    unsigned good = count_replicas(w, image, began_ms, false), reached = 0;
     for (unsigned n = 1; n <= w->host_count; n++) {
         reached += reach_since(h, &w->hosts[n], began_ms);
     }
@@ -144,7 +149,7 @@ void check_import(struct sim_host *h, const char *id)
 {
     json_t *image = acknowledged(h, id);
     if (image != NULL) {
-        (void)count_replicas(h->w, image, 1);
+        (void)count_replicas(h->w, image, 1, true);
     }
     json_decref(image);
 }

@@ -114,11 +114,19 @@ static void nudge(struct world *w)
  */
 static void remove_expected_orphans(struct world *w)
 {
+    json_t *images = records_images(host_ahead(w));
     for (unsigned n = 1; n <= w->host_count; n++) {
-        if (!w->hosts[n].gone && w->hosts[n].may_keep_orphans) {
-            (void)fault_orphans(&w->hosts[n]);
+        struct sim_host *h = &w->hosts[n];
+        struct wanted wanted;
+        if (h->gone) {
+            continue;
+        }
+        leftover(h, images, &wanted);
+        if (wanted.found[0] != '\0' && world_excuse(w, EXCUSE_kept_orphans, h->may_keep_orphans)) {
+            (void)fault_orphans(h);
         }
     }
+    json_decref(images);
 }
 
 static void check_collected(struct world *w)

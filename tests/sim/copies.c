@@ -100,14 +100,30 @@ bool copies_spoiled_after_reading(struct world *w, uint32_t content, const struc
     return false;
 }
 
+bool copies_trusted_rot(const struct world *w, const struct blob *b)
+{
+    for (unsigned n = 1; n <= w->host_count; n++) {
+        if (b->copies[n].relied_on) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void copies_write_off(struct world *w, struct blob *b, enum sim_excuse excuse)
+{
+    world_note(w, "%s is lost, and the faults explain it", b->path);
+    (void)world_excuse(w, excuse, true);
+    w->written_off = b->written_off = true;
+}
+
 bool copies_written_off(struct world *w, uint32_t content)
 {
     bool any = false;
     for (struct blob *const *at = content_blobs(content); *at != NULL; at++) {
         struct blob *b = *at;
-        if (b->excused && !b->written_off && !copies_anywhere(w, b, 0)) {
-            world_note(w, "%s is lost, and the faults explain it", b->path);
-            w->written_off = b->written_off = true;
+        if (!b->written_off && copies_trusted_rot(w, b) && !copies_anywhere(w, b, 0)) {
+            copies_write_off(w, b, EXCUSE_trusted_rot);
         }
         any = any || b->written_off;
     }
@@ -239,9 +255,9 @@ void copies_offered(struct world *w, uint32_t content)
     for (struct blob *const *b = content_blobs(content); *b != NULL; b++) {
         (*b)->offers++;
         for (unsigned n = 1; n <= w->host_count; n++) {
-            const struct copy *copy = &(*b)->copies[n];
+            struct copy *copy = &(*b)->copies[n];
             if (copy->blind && copy->blind_life == w->hosts[n].life) {
-                (*b)->excused = true;
+                copy->relied_on = true;
             }
         }
     }
@@ -264,6 +280,7 @@ static void was_written(struct sim_host *h, struct blob *b)
 {
     b->copies[h->n].verified_life = h->life;
     b->copies[h->n].blind = false;
+    b->copies[h->n].relied_on = false;
     list_each(node, &h->w->readings)
     {
         struct reading *r = container_of(node, struct reading, node);
@@ -284,22 +301,14 @@ static void will_delete(struct sim_host *h, struct blob *b)
     }
 }
 
-/* A host cannot tell a read that fails once from a bad sector. It moves the file to the
- * quarantine, so the failure counts as damage, which may have hit the last copy. A move to the
- * trash counts as a deletion. */
-static void will_move_away(struct sim_host *h, struct blob *b)
+/* A manifest that is written around a lost write may be the file that it hits. */
+static void note_fragile_manifest(struct sim_disk *d, const char *path)
 {
-    if (!h->w->quarantining || (!h->io_error && !h->failing)) {
-        will_delete(h, b);
-        return;
+    struct sim_host *h = d->h;
+    if (h->fragile && h->fragile_fs == d->fs && sim_fs_bad_write_made(d->fs) &&
+        strstr(path, "/manifests/") != NULL) {
+        h->may_keep_orphans = true;
     }
-    world_note(h->w, "host %u takes the good file %s for damaged", h->n, b->path);
-    if (h->w->kind == RUN_BLIND_SPOTS) { /* the file is still a copy for owed.c */
-        h->spoiled_ms = world_ms(h->w);
-        return;
-    }
-    copies_damaged(h, b, false);
-    b->excused = true;
 }
 
 static void on_disk_event(void *arg, enum sim_fs_event event, const char *path)
@@ -315,8 +324,8 @@ static void on_disk_event(void *arg, enum sim_fs_event event, const char *path)
         log_info("sim", "host %u %s %s", h->n, names[event], path);
     }
     owed_disk_event(d, event, path);
-    if (event == SIM_FS_WILL_REPLACE) {
-        h->w->quarantining = strstr(path, "/quarantine/") != NULL;
+    if (event == SIM_FS_WAS_MOVED) {
+        note_fragile_manifest(d, path);
     }
     if (b == NULL || !disk_holds(d, b, false)) {
         return;
@@ -336,10 +345,8 @@ static void on_disk_event(void *arg, enum sim_fs_event event, const char *path)
         was_written(h, b);
         break;
     case SIM_FS_WILL_UNLINK:
+    case SIM_FS_WILL_MOVE: /* to the trash or the quarantine */
         will_delete(h, b);
-        break;
-    case SIM_FS_WILL_MOVE:
-        will_move_away(h, b);
         break;
     case SIM_FS_WILL_REPLACE:
     case SIM_FS_WILL_CHANGE:

@@ -11,6 +11,7 @@ struct copy {
     unsigned verified_life; /* the last process that wrote it, or read it and found it good */
     unsigned blind_life;    /* that process may trust it, although it has rotted */
     bool blind;             /* its last damage was such rot */
+    bool relied_on;         /* an upload may have trusted it, and it was not written since */
     uint64_t damaged_ms, deleted_ms;
 };
 
@@ -23,8 +24,7 @@ struct blob {
     bool shared;      /* an older one has it, too */
     unsigned offers;  /* how many uploads have had it */
     struct copy copies[SIM_HOSTS_MAX + 1];
-    bool excused;     /* the faults went beyond what the cluster promises to survive */
-    bool written_off; /* and then no good copy was left */
+    bool written_off; /* no good copy was left, and the faults explain that */
 };
 
 /* A host deleted the last good copy of something. That is right if no image needs it. */
@@ -52,6 +52,9 @@ struct sim_disk *copy_disk(struct sim_host *h, const struct blob *b); /* of a go
 bool copies_anywhere(struct world *w, const struct blob *b, unsigned but);
 /* The first file of the content that @h lacks, or with @good has no good copy of. NULL: none. */
 const struct blob *copies_lacking(struct sim_host *h, uint32_t content, bool good);
+/* Whether an upload may have relied on a rotten copy of @b that is not repaired yet. */
+bool copies_trusted_rot(const struct world *w, const struct blob *b);
+void copies_write_off(struct world *w, struct blob *b, enum sim_excuse excuse);
 /* Whether some of the content was lost, and the faults explain that. */
 bool copies_written_off(struct world *w, uint32_t content);
 /* Whether a host dropped its replica after another one had read @b for it, and that other copy was

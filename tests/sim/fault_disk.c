@@ -339,7 +339,6 @@ bool fault_blob_lost(struct sim_host *h)
     }
     w->damaged = h->n;
     w->unscrubbed = true;
-    h->may_keep_orphans = true;
     bad_write(h, sim_disk_any(h)->fs, FAULT_blob_lost,
               world_below(w, 2) == 0 ? SIM_FS_LOST : SIM_FS_MISDIRECTED);
     return false;

@@ -97,14 +97,22 @@ static bool members_are_steady(struct world *w)
     return w->damaged == 0 && !w->calm;
 }
 
-static void restore_host(struct sim_host *h, const struct saved_host *saved)
+static void note_log_rollback(struct world *w, uint64_t taken_ms)
+{
+    if (!w->rolled_back || taken_ms < w->undone_from_ms) {
+        w->undone_from_ms = taken_ms;
+    }
+    w->undone_to_ms = world_ms(w);
+    w->rolled_back = true;
+}
+
+static void restore_host(struct sim_host *h, const struct saved_host *saved, uint64_t taken_ms)
 {
     (void)fault_crash(h, SIM_FS_KEEP);
     if (saved->raft_fs != NULL) {
         h->raft_fs = saved->raft_fs;
         h->meta_kv = saved->meta_kv;
-        h->w->rolled_back = true;
-        h->w->rolled_back_ms = world_ms(h->w);
+        note_log_rollback(h->w, taken_ms);
     }
     if (saved->data_fs != NULL) {
         h->data_fs = saved->data_fs;
@@ -149,7 +157,7 @@ static void restore(void *arg)
         owed_damage_begin(w);
         for (unsigned n = 1; n <= w->host_count; n++) {
             if (!w->hosts[n].gone && (s->only == NULL || s->only->n == n)) {
-                restore_host(&w->hosts[n], &s->hosts[n]);
+                restore_host(&w->hosts[n], &s->hosts[n], s->taken_ms);
             }
         }
         owed_damage_end(w);

@@ -97,6 +97,7 @@ static void fatal_now(void *arg)
     if (h->up && h->life == d->life) {
         host_crash(h, SIM_FS_KILL);
         if (h->w->rolled_back && d->code == TSR_ECORRUPT) {
+            h->w->histories_met = h->w->two_histories;
             host_join_anew(h, false);
         } else {
             host_restart_after(h, 500 + world_below(h->w, 2500));

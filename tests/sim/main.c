@@ -4,13 +4,14 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
 
 #include "world.h"
 
-enum { CHAOS_MS = 12000, JOBS_MAX = 64, OPS_COUNT = 500, FAULTS_COUNT = 3 };
+enum { CHAOS_MS = 12000, JOBS_MAX = 64, OPS_COUNT = 500, FAULTS_COUNT = 3, SEED_CPU_S = 120 };
 
 struct options {
     uint64_t first, last;
@@ -25,7 +26,7 @@ struct options {
 /* What a run tells its parent. */
 struct result {
     uint64_t seed, hash, ops, faults[FAULT_COUNT], steps, ms, leaders, holders;
-    uint64_t ops_all[OP_COUNT], ops_ok[OP_COUNT], pair_events[PAIR_COUNT];
+    uint64_t ops_all[OP_COUNT], ops_ok[OP_COUNT], pair_events[PAIR_COUNT], excuses[EXCUSE_COUNT];
     enum sim_run kind;
 };
 
@@ -33,6 +34,9 @@ static struct totals {
     uint64_t runs, runs_of[RUN_BLIND_SPOTS + 1], counted, failed, ops, steps, ms;
     uint64_t seeds_with[FAULT_COUNT], faults[FAULT_COUNT], ops_all[OP_COUNT], ops_ok[OP_COUNT];
     uint64_t pair_events[PAIR_COUNT];
+    struct {
+        uint64_t times, seeds, example;
+    } excuses[EXCUSE_COUNT];
 } totals;
 
 static uint64_t faults_of(const struct result *r)
@@ -71,6 +75,7 @@ static void run(uint64_t seed, const struct options *o, bool other_memory, struc
                            .holders = w->holder_changes};
     memcpy(out->faults, w->faults, sizeof(out->faults));
     memcpy(out->pair_events, w->pair_events, sizeof(out->pair_events));
+    memcpy(out->excuses, w->excuses, sizeof(out->excuses));
     memcpy(out->ops_all, w->ops_all, sizeof(out->ops_all));
     memcpy(out->ops_ok, w->ops_ok, sizeof(out->ops_ok));
     if (o->single) {
@@ -101,6 +106,13 @@ static void add(const struct result *r)
     totals.ops += r->ops;
     totals.steps += r->steps;
     totals.ms += r->ms;
+    for (unsigned i = 0; i < EXCUSE_COUNT; i++) {
+        if (r->excuses[i] > 0) {
+            totals.excuses[i].times += r->excuses[i];
+            totals.excuses[i].seeds++;
+            totals.excuses[i].example = r->seed;
+        }
+    }
     for (unsigned i = 0; i < PAIR_COUNT; i++) {
         totals.pair_events[i] += r->pair_events[i];
     }
@@ -123,6 +135,13 @@ struct job {
     bool second;
 };
 
+/* This ends a seed that spins, however busy the machine is. An ordinary one takes a second. */
+static void limit_processor_time(const struct options *o)
+{
+    rlim_t seconds = SEED_CPU_S * (1 + o->chaos_ms / CHAOS_MS);
+    (void)setrlimit(RLIMIT_CPU, &(struct rlimit){seconds, seconds});
+}
+
 static void start(struct job *j, uint64_t seed, bool second, const struct options *o)
 {
     int fds[2];
@@ -133,6 +152,7 @@ static void start(struct job *j, uint64_t seed, bool second, const struct option
     if (pid == 0) {
         struct result r;
         close(fds[0]);
+        limit_processor_time(o);
         run(seed, o, second, &r);
         bool sent = write(fds[1], &r, sizeof(r)) == (ssize_t)sizeof(r);
         _exit(sent ? 0 : 2);
@@ -173,6 +193,19 @@ static void show_totals(double seconds)
     for (unsigned i = 0; i < FAULT_COUNT; i++) {
         printf("  %-14s %6llu in %llu seeds\n", sim_fault_names[i],
                (unsigned long long)totals.faults[i], (unsigned long long)totals.seeds_with[i]);
+    }
+}
+
+static void show_excuses(void)
+{
+    for (unsigned i = 0; i < EXCUSE_COUNT; i++) {
+        printf("  excuse %-14s %6llu in %llu seeds", sim_excuse_names[i],
+               (unsigned long long)totals.excuses[i].times,
+               (unsigned long long)totals.excuses[i].seeds);
+        if (totals.excuses[i].seeds > 0) {
+            printf(", such as %llu", (unsigned long long)totals.excuses[i].example);
+        }
+        putchar('\n');
     }
 }
 
@@ -271,6 +304,7 @@ static int hunt(const struct options *o)
         add(&r);
     }
     show_totals(now_s() - begin);
+    show_excuses();
     bool good = totals.failed == 0 && totals.runs > 0;
     if (o->all_count && totals.counted < totals.runs) {
         fprintf(stderr, "%llu seeds do not count\n",

@@ -22,6 +22,7 @@ struct debt {
     uint64_t told_ms;
     unsigned nameless;    /* damage has left a copy on a host without a good manifest */
     unsigned stray;       /* damage has left no copy on a host that has the manifest */
+    unsigned erased;      /* of those, the ones that a rollback has made stray */
     uint64_t believed_ms; /* when the records last did not show that something is lacking */
     unsigned before[SIM_HOSTS_MAX + 1]; /* the good copies at owed_damage_begin */
 };
@@ -221,6 +222,7 @@ void owed_hosts_forget(struct world *w, unsigned hosts, uint64_t at_ms)
                 held |= there;
             }
         }
+        debt->erased |= older & ~held & ~debt->stray;
         debt->stray |= older & ~held;
     }
 }
@@ -253,22 +255,32 @@ void owed_look(struct world *w)
 /* The place of @b in what is owed, or -1 if it is not, or if the faults explain its loss. */
 static int place_of(struct world *w, const struct debt *debt, const struct blob *b)
 {
-    bool judged = is_open(w, debt) && !b->excused;
+    bool judged = is_open(w, debt) && !b->written_off;
     int at = judged ? content_find(debt->content, b) : -1;
     if (at < 0 || (debt->released >> at & 1) != 0) {
         return -1;
     }
-    return copies_spoiled_after_reading(w, debt->content, b) ? -1 : at;
+    bool explained =
+        world_excuse(w, EXCUSE_trusted_rot, copies_trusted_rot(w, b)) ||
+        world_excuse(w, EXCUSE_late_damage, copies_spoiled_after_reading(w, debt->content, b));
+    return explained ? -1 : at;
+}
+
+static bool excused_as_stray(struct world *w, const struct debt *debt, int at)
+{
+    return world_excuse(w, EXCUSE_erased_upload, (debt->erased >> at & 1) != 0) ||
+           world_excuse(w, EXCUSE_stray_copy, (debt->stray >> at & 1) != 0);
 }
 
 /* A chunk without its manifest can only have a reason to go if another upload has had it, too. */
 static bool is_excused(struct world *w, struct debt *debt, const struct blob *b, int at)
 {
-    if (((debt->stray | (b->offers > 1 ? debt->nameless : 0)) >> at & 1) == 0) {
+    note_belief(w, debt);
+    if (world_ms(w) >= debt->believed_ms + NEWS_MS) {
         return false;
     }
-    note_belief(w, debt);
-    return world_ms(w) < debt->believed_ms + NEWS_MS;
+    return excused_as_stray(w, debt, at) ||
+           world_excuse(w, EXCUSE_no_manifest, b->offers > 1 && (debt->nameless >> at & 1) != 0);
 }
 
 static void judge_deletion(struct sim_disk *d, const struct blob *b, const char *path)
@@ -332,8 +344,12 @@ void owed_destroy(struct sim_disk *d, const char *advice)
         struct blob *const *blobs = content_blobs(debt->content);
         for (unsigned at = 0; is_open(w, debt) && blobs[at] != NULL; at++) {
             unsigned here = copies_on(d, blobs[at]);
-            if (here > 0 && (debt->stray >> at & 1) == 0 && !more_copies_than(w, blobs[at], here) &&
-                place_of(w, debt, blobs[at]) >= 0 && (seen || is_recorded(w, debt))) {
+            if (here == 0 || more_copies_than(w, blobs[at], here) ||
+                place_of(w, debt, blobs[at]) < 0) {
+                continue;
+            }
+            if (!excused_as_stray(w, debt, (int)at) &&
+                !world_excuse(w, EXCUSE_unseen_orphan, !seen && !is_recorded(w, debt))) {
                 world_fail(w,
                            "acknowledged data is given away: after %s, %s of host %u has the last "
                            "copy of %s, a part of image %u (%s, %s)",

@@ -122,6 +122,21 @@ static void on_abort(int sig)
     raise(sig);
 }
 
+const char *const sim_excuse_names[EXCUSE_COUNT] = {
+#define X(name) #name,
+    SIM_EXCUSES(X)
+#undef X
+};
+
+bool world_excuse(struct world *w, enum sim_excuse excuse, bool applies)
+{
+    if (applies) {
+        world_note(w, "the excuse %s applies", sim_excuse_names[excuse]);
+        w->excuses[excuse]++;
+    }
+    return applies;
+}
+
 void world_totals(struct world *w)
 {
     for (unsigned i = 0; i < OP_COUNT; i++) {
@@ -130,6 +145,9 @@ void world_totals(struct world *w)
     }
     for (unsigned i = 0; i < FAULT_COUNT; i++) {
         printf("  %-14s %5llu\n", sim_fault_names[i], (unsigned long long)w->faults[i]);
+    }
+    for (unsigned i = 0; i < EXCUSE_COUNT; i++) {
+        printf("  excuse %-14s %5llu\n", sim_excuse_names[i], (unsigned long long)w->excuses[i]);
     }
 }
 

@@ -172,6 +172,26 @@ enum sim_pair_event {
 };
 extern const char *const sim_pair_names[PAIR_COUNT];
 
+/* Why a check may accept what it otherwise forbids. docs/simulation.md has the reasons. */
+#define SIM_EXCUSES(X)                                                               \
+    X(late_damage)   /* a copy was destroyed after it was read for another's drop */ \
+    X(trusted_copy)  /* a verified chunk that has rotted since counted as a copy */  \
+    X(trusted_rot)   /* and then no good copy was left */                            \
+    X(stray_copy)    /* a host could not know that its copy had become the last */   \
+    X(erased_upload) /* the same, after a rollback to before the upload */           \
+    X(no_manifest)   /* a shared chunk went, because its manifest was destroyed */   \
+    X(unseen_orphan) /* the operator gave up a disk that nobody could list */        \
+    X(old_record)    /* an import took over a record that a rollback brought back */ \
+    X(two_histories) /* the cluster did not form again */                            \
+    X(kept_orphans)  /* files went only when the operator removed them */
+enum sim_excuse {
+#define X(name) EXCUSE_##name,
+    SIM_EXCUSES(X)
+#undef X
+        EXCUSE_COUNT
+};
+extern const char *const sim_excuse_names[EXCUSE_COUNT];
+
 /* --- hosts ---------------------------------------------------------------------------------- */
 
 struct sim_disk {
@@ -344,6 +364,7 @@ struct world {
     const char *traced_file; /* a part of its path, or NULL */
     bool promising;          /* pair_promises decides when hosts start */
     uint64_t pair_events[PAIR_COUNT];
+    uint64_t excuses[EXCUSE_COUNT];
     uint64_t steps, order;
     uint64_t hash; /* of everything that happened */
     char ring[RING_LINES][RING_LINE];
@@ -386,17 +407,17 @@ struct world {
     uint8_t (*digests)[FSM_DIGEST_SIZE];
     bool *digest_known;
     uint64_t leader_of[SIM_TERM_MAX];
-    struct logs *logs;               /* check_log.c */
-    struct list readings, deletions; /* copies.c */
-    bool quarantining;               /* the target of the rename that is under way */
-    struct list debts;               /* owed.c */
-    const struct blob *replaced;     /* by that rename */
-    bool rolled_back;                /* some log was, so the hosts have no single history */
-    uint64_t rolled_back_ms;
+    struct logs *logs;                     /* check_log.c */
+    struct list readings, deletions;       /* copies.c */
+    struct list debts;                     /* owed.c */
+    const struct blob *replaced;           /* by the rename that is under way */
+    bool rolled_back;                      /* some log was, so the hosts have no single history */
+    uint64_t undone_from_ms, undone_to_ms; /* spans the times that rollbacks of logs have undone */
     bool formed;
     bool written_off;       /* some data was lost, and the faults explain it */
     unsigned log_rollbacks; /* of all hosts together */
     bool two_histories;     /* a host has returned to a log that all had left by such a rollback */
+    bool histories_met;     /* and since then a host has stopped, because its log disagreed */
     uint64_t last_check_ms;
     unsigned holder;
     uint64_t holder_changes, leaders;
@@ -428,6 +449,8 @@ void world_note(struct world *w, const char *fmt, ...) __attribute__((format(pri
 void world_mix(struct world *w, const void *data, size_t size); /* into the hash only */
 void world_fail(struct world *w, const char *fmt, ...)
     __attribute__((format(printf, 2, 3), noreturn));
+/* Returns @applies, and counts the excuse if so. Ask only when a check would fail without it. */
+bool world_excuse(struct world *w, enum sim_excuse excuse, bool applies);
 void world_totals(struct world *w);
 uint64_t world_ms(const struct world *w);
 uint64_t world_below(struct world *w, uint64_t limit);

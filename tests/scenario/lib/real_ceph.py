@@ -123,9 +123,10 @@ class Ceph(contextlib.ExitStack):
         return self.must("ceph-authtool", self.keyring, "--print-key", "-n", f"client.{user}").strip()
 
     def launch(self, name, program, *words):
+        """The daemons run in /, as under systemd, because Debian 13's Ceph has a relative path for its plugins."""
         self.processes[name] = self.enter_context(subprocess.Popen(  # pylint: disable=subprocess-popen-preexec-fn
             [program, "-f", "-c", self.conf, *words], stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
-            preexec_fn=netlab.end_with_parent))
+            cwd="/", preexec_fn=netlab.end_with_parent))
         self.callback(self.processes[name].kill)
 
     def start_manager(self):

@@ -121,9 +121,10 @@ void cluster_load_divides_set(struct cluster_load *load, enum hosts_know know);
 enum hosts_know cluster_load_streams(struct cluster_load *load);
 void cluster_load_streams_set(struct cluster_load *load, enum hosts_know know);
 
-/* Whether all hosts store the `owner_message` of import.fail. */
-bool cluster_owner_messages_known(struct cluster_load *load);
-void cluster_owner_messages_known_set(struct cluster_load *load, bool known);
+/* Whether all hosts have reported @ability, so that a command may have the field that it stands
+ * for. This is false for the abilities that cluster/state.c does not publish. */
+bool cluster_all_know(struct cluster_load *load, enum ability ability);
+void cluster_all_know_set(struct cluster_load *load, enum ability ability, bool known);
 
 /* Whether all hosts know the commands quota.check and image.stored. */
 bool cluster_ledger_known(struct cluster_load *load);

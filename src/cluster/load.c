@@ -14,7 +14,7 @@ struct cluster_load {
     atomic_uint sequence; /* odd while being written */
     atomic_size_t count;
     atomic_int divides, streams; /* enum hosts_know */
-    atomic_bool ledger_known, owner_messages_known;
+    atomic_bool ledger_known, all_know[ABILITY_COUNT];
     atomic_llong claimed;
     _Atomic uint64_t
         unanswered[CLUSTER_HOSTS_MAX]; /* hosts may share an entry: the last one wins */
@@ -130,14 +130,14 @@ void cluster_ledger_known_set(struct cluster_load *load, bool known)
     atomic_store(&load->ledger_known, known);
 }
 
-bool cluster_owner_messages_known(struct cluster_load *load)
+bool cluster_all_know(struct cluster_load *load, enum ability ability)
 {
-    return atomic_load(&load->owner_messages_known);
+    return atomic_load(&load->all_know[ability]);
 }
 
-void cluster_owner_messages_known_set(struct cluster_load *load, bool known)
+void cluster_all_know_set(struct cluster_load *load, enum ability ability, bool known)
 {
-    atomic_store(&load->owner_messages_known, known);
+    atomic_store(&load->all_know[ability], known);
 }
 
 json_t *cluster_stored_command(struct cluster_load *load, const struct chunk_id *manifest,

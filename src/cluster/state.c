@@ -50,8 +50,10 @@ void state_publish(struct cluster *c)
     cluster_load_divides_set(c->o.load, abilities_known(c, ABILITY_METADEF_ENTRIES));
     cluster_load_streams_set(c->o.load, abilities_known(c, ABILITY_STREAMS));
     cluster_ledger_known_set(c->o.load, abilities_known(c, ABILITY_LEDGER) == HOSTS_KNOW);
-    cluster_owner_messages_known_set(c->o.load,
-                                     abilities_known(c, ABILITY_OWNER_MESSAGES) == HOSTS_KNOW);
+    static const enum ability fields[] = {ABILITY_ID_CHOSEN, ABILITY_OWNER_MESSAGES};
+    for (size_t i = 0; i < array_len(fields); i++) {
+        cluster_all_know_set(c->o.load, fields[i], abilities_known(c, fields[i]) == HOSTS_KNOW);
+    }
     struct placement_host hosts[CLUSTER_HOSTS_MAX];
     /* the host knows where an upload could go */
     bool placing = cluster_load_get(c->o.load, hosts) > 0;

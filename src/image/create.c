@@ -8,8 +8,10 @@
 #include "tessera/base/id.h"
 #include "tessera/base/image_status.h"
 #include "tessera/base/scoped.h"
+#include "tessera/cluster.h"
 #include "tessera/identity/asker.h"
 #include "tessera/identity/rules.h"
+#include "tessera/image/ceph.h"
 
 static int check_shapes(const json_t *body, struct err *err)
 {
@@ -254,6 +256,11 @@ void image_create(struct image_ctx *ctx, const struct caller *caller, const json
     if (command != NULL && command_id != NULL && set_fingerprint(command, body) != 0) {
         json_decref(command);
         command = NULL;
+    }
+    if (command != NULL && ctx->limits->shown.ceph_pool != NULL &&
+        cluster_all_know(ctx->load, ABILITY_ID_CHOSEN) &&
+        ceph_id_looks_generated(json_str_or(body, "id", ""), loop_wall_us(ctx->loop))) {
+        json_set_bool(command, "id_chosen", true);
     }
     asker_sign(caller, command);
     change_submit(ctx, command, command_id, RESULT_IMAGE, cb, arg);

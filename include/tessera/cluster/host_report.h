@@ -12,6 +12,7 @@ enum ability {
     ABILITY_CONFIRMS,     /* only leaders of version 0.2 ask for it */
     ABILITY_FORMATS,      /* of active images: formats.c */
     ABILITY_HANDS_OVER,   /* its vote: members/pair.c */
+    ABILITY_ID_CHOSEN,    /* of image.create */
     ABILITY_IMAGE_REPLICAS,
     ABILITY_LEDGER, /* quota.check and image.stored */
     ABILITY_LINKS,

@@ -53,11 +53,17 @@ int ceph_check_copy(struct meta_view *view, const struct caller *caller, const c
 /* *out is a new reference, or NULL if the image has no entry. */
 int ceph_entry_get(struct meta_view *view, const char *id, json_t **out);
 bool ceph_entry_is(const json_t *entry, const char *state);
+/* Whether the cluster has generated the id of @record. Nobody knew such an id before the record
+ * existed, so an RBD image of that name was made for it. */
+bool ceph_id_is_generated(const json_t *record);
+/* Whether a client's @id could pass for a generated one. Its record needs the mark `id_chosen`. */
+bool ceph_id_looks_generated(const char *id, int64_t now_us);
 /* The command that replaces @old (may be NULL) with @entry, to which it adds id, version, pool and
  * the time of the last restore. */
 int ceph_entry_put_command(const struct image_shown *shown, struct meta_view *view, const char *id,
                            const json_t *old, json_t *entry, json_t **out);
-/* Adds `image` and `inherited` to a stored @entry. They say whether its copy may be removed. */
+/* Adds `image`, `inherited` and `proven` to a stored @entry. They say whether its copy may be
+ * removed. */
 int ceph_entry_render(struct meta_view *view, json_t *entry);
 /* The commands for the changes that `tessera ceph sync` asks for. TSR_EINVAL, TSR_ENOENT,
  * TSR_ECONFLICT. */

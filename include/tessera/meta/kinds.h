@@ -83,9 +83,9 @@
     X(BACKUP, "backup", DIRECTORY, NEVER, DIR_ALONE, ROUTINE, TOLD(tell_backup), \
       FIELDS("at secrets", "", "")) \
     X(RUN, "run", DIRECTORY, NEVER, DIR_ALONE, ROUTINE, SILENT, \
-      FIELDS("kind every_ms since ended_at good_at facts", "subject error", "")) \
+      FIELDS("kind every_ms since ended_at good_at counted_at facts", "subject error unprotected", "")) \
     X(CEPH, "ceph", TASKS, BY_ITS_MODULE, DIR_ALONE, MATTERS, SILENT, \
-      FIELDS("state pool sha512 rbd_id temp refused restored_at", "error", "")) \
+      FIELDS("state pool sha512 rbd_id temp refused missing proven restored_at", "error", "")) \
     X(JOB, "job", DIRECTORY, NEVER, DIR_ALONE, MATTERS, TOLD(tell_rebalance), \
       FIELDS("state plan targets begun_at by bytes at", "", "")) \
     X(SCRUB, "scrub", DIRECTORY, NEVER, DIR_ALONE, ROUTINE, TOLD(tell_scrub), \

@@ -1,13 +1,14 @@
 /* tessera ceph sync: makes the pool what the cluster's images say. It surveys both, hands the work
- * to its crew, and surveys again, until nothing is left or for ever. */
+ * to its workers, and surveys again, until nothing is left or for ever. */
 #include <signal.h>
 #include <string.h>
 
 #include "cli/ceph/commands.h"
-#include "cli/ceph/crew.h"
+#include "cli/ceph/workers.h"
 #include "cli/health/run_report.h"
 #include "cli/terminal/interrupt.h"
 #include "cli/terminal/table.h"
+#include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
@@ -31,7 +32,7 @@ struct sync {
     struct cli *cli;
     struct ceph_rbd rbd;
     struct ceph_survey survey;
-    struct ceph_crew *crew;
+    struct ceph_workers *workers;
     char pool[UUID_TEXT + 1 + CEPH_NAME];
     struct err trouble; /* why no work can begin; code 0: it can */
     bool outdated;      /* a job has ended since the survey */
@@ -79,7 +80,7 @@ static int check_turn(struct sync *s, struct err *err)
     if (strcmp(pool, s->pool) == 0) {
         return 0;
     }
-    ceph_crew_cancel(s->crew);
+    ceph_workers_cancel(s->workers);
     s->verified_ms = s->listed_ms = s->next_audit_ms = 0;
     rv = ceph_rbd_choose(&s->rbd, pool, err);
     (void)str_copy(s->pool, sizeof(s->pool), rv == 0 ? pool : "");
@@ -102,7 +103,7 @@ static int look(struct sync *s, struct err *err)
     if (rv != 0) {
         return rv;
     }
-    struct ceph_outlook o = ceph_crew_outlook(s->crew, &s->survey);
+    struct ceph_load o = ceph_workers_load(s->workers, &s->survey);
     if (s->trouble.code == 0 && !s->outdated && !s->survey.unsure && o.claimed == 0 &&
         ceph_catalog_is_current(&s->survey.catalog) && clock_now_ms() - s->listed_ms < LIST_MS) {
         return 0;
@@ -116,7 +117,7 @@ static int look(struct sync *s, struct err *err)
         s->next_audit_ms = clock_now_ms() + (rest_ms > AUDIT_MS && rv == 0 ? rest_ms : AUDIT_MS);
     }
     if (rv == 0) {
-        ceph_crew_plan(s->crew, &s->survey);
+        ceph_workers_plan(s->workers, &s->survey);
     }
     return rv;
 }
@@ -137,7 +138,7 @@ static void note_trouble(struct sync *s, int rv, const struct err *err)
     } else if (s->lapsed_ms == 0) {
         s->lapsed_ms = clock_now_ms();
     } else if (clock_now_ms() - s->lapsed_ms >= LAPSE_MS) {
-        ceph_crew_cancel(s->crew);
+        ceph_workers_cancel(s->workers);
     }
 }
 
@@ -162,6 +163,50 @@ static void tell_strays(struct sync *s, size_t most)
     s->strays_told = json_incref(strays);
 }
 
+/* These raise no warning here, because the entries do that themselves (cluster/status/ceph.c). */
+static void count_catalog(const struct ceph_catalog *catalog, struct run_report *run)
+{
+    struct unprotected counts[CEPH_REMOVING + 1] = {
+        [CEPH_WAITING] = {.reason = "waiting", .why = "they wait for their copies in the pool"},
+        [CEPH_POSTED] = {.reason = "posted",
+                         .why = "they are snapshots that only the pool has so far"},
+        [CEPH_MISSING] = {.reason = "missing",
+                          .why = "they are snapshots that the pool no longer has"},
+        [CEPH_FAILED] = {.reason = "failed",
+                         .why = "their copies have failed, and `tessera ceph list` shows why"},
+        [CEPH_UNSUITABLE] = {.reason = "unsuitable", .why = "only active raw images are copied"},
+    };
+    const char *id;
+    json_t *image;
+    json_object_foreach(catalog->images, id, image)
+    {
+        struct ceph_case c = {
+            .image = image, .entry = json_object_get(catalog->entries, id), .pool = run->subject};
+        enum ceph_state state = ceph_plan_state(&c);
+        if (state != CEPH_UNSUITABLE || json_int(image, "size", 0) > 0) {
+            counts[state == CEPH_WRITING ? CEPH_WAITING : state].images++;
+        }
+    }
+    for (size_t i = 0; i < array_len(counts); i++) {
+        if (counts[i].reason != NULL) {
+            counts[i].expected = true;
+            run_report_count(run, counts[i]);
+        }
+    }
+}
+
+/* There are no surveys while Ceph is down, but new images still arrive. */
+static void count_unprotected(struct sync *s, struct run_report *run)
+{
+    struct ceph_catalog fresh = {0};
+    if (ceph_catalog_is_current(&s->survey.catalog)) {
+        count_catalog(&s->survey.catalog, run);
+    } else if (ceph_catalog_read(s->cli, &fresh, NULL) == 0) {
+        count_catalog(&fresh, run);
+    }
+    ceph_catalog_free(&fresh);
+}
+
 static void report(struct sync *s, bool last)
 {
     struct run_report run = {
@@ -176,6 +221,7 @@ static void report(struct sync *s, bool last)
     if (age_ms < REPORT_MAX_MS && (!differs || (age_ms < REPORT_MIN_MS && !last))) {
         return;
     }
+    count_unprotected(s, &run);
     run_report_end(s->cli, &run, code != 0 ? s->trouble.msg : NULL, json_incref(s->survey.facts));
     json_decref(s->reported);
     s->reported = json_incref(now);
@@ -183,7 +229,7 @@ static void report(struct sync *s, bool last)
 }
 
 /* The exit code of a single pass. An error that an entry has from earlier counts too. */
-static int conclude(struct sync *s, const struct ceph_outlook *o)
+static int conclude(struct sync *s, const struct ceph_load *o)
 {
     const json_t *facts = s->survey.facts;
     size_t failed = o->failed + (size_t)json_int(facts, "failed", 0);
@@ -212,21 +258,21 @@ static int conclude(struct sync *s, const struct ceph_outlook *o)
 static void start_work(struct sync *s)
 {
     struct err err = {0};
-    if (s->trouble.code != 0 || ceph_crew_outlook(s->crew, &s->survey).due == 0) {
+    if (s->trouble.code != 0 || ceph_workers_load(s->workers, &s->survey).due == 0) {
         return;
     }
     if (clock_now_ms() - s->verified_ms >= VERIFY_MS) {
         note_trouble(s, verify(s, &err), &err);
     }
-    if (s->trouble.code == 0 && ceph_crew_start(s->crew, &s->survey, &s->rbd)) {
+    if (s->trouble.code == 0 && ceph_workers_start(s->workers, &s->survey, &s->rbd)) {
         s->outdated = true;
     }
 }
 
 /* Looks if it is time, or if the work has run out, and begins what can begin. */
-static struct ceph_outlook advance(struct sync *s)
+static struct ceph_load advance(struct sync *s)
 {
-    struct ceph_outlook o = ceph_crew_outlook(s->crew, &s->survey);
+    struct ceph_load o = ceph_workers_load(s->workers, &s->survey);
     uint64_t began_ms = clock_now_ms();
     bool idle = o.running == 0 && o.due == 0 && (s->outdated || s->survey.unsure);
     if (began_ms >= s->next_look_ms || (idle && s->trouble.code == 0)) {
@@ -240,14 +286,14 @@ static struct ceph_outlook advance(struct sync *s)
         note_trouble(s, rv, &err);
     }
     start_work(s);
-    return ceph_crew_outlook(s->crew, &s->survey);
+    return ceph_workers_load(s->workers, &s->survey);
 }
 
-static void await_news(struct sync *s, const struct ceph_outlook *o)
+static void await_news(struct sync *s, const struct ceph_load *o)
 {
     enum { NAP_MS = 500 };
     bool more = s->trouble.code == 0 && o->running == 0 && (s->outdated || s->survey.unsure);
-    if (ceph_crew_wait(s->crew, more ? 0 : NAP_MS)) {
+    if (ceph_workers_wait(s->workers, more ? 0 : NAP_MS)) {
         s->outdated = true;
     }
 }
@@ -255,7 +301,7 @@ static void await_news(struct sync *s, const struct ceph_outlook *o)
 static int watch(struct sync *s)
 {
     while (!interrupt_came()) {
-        struct ceph_outlook o = advance(s);
+        struct ceph_load o = advance(s);
         tell_strays(s, STRAYS_LOGGED);
         report(s, false);
         await_news(s, &o);
@@ -276,7 +322,7 @@ static int pass(struct sync *s)
 {
     uint64_t busy_ms = clock_now_ms();
     while (!interrupt_came()) {
-        struct ceph_outlook o = advance(s);
+        struct ceph_load o = advance(s);
         if (s->taking_over && clock_now_ms() - busy_ms < s->rbd.timeout_ms) {
             await_news(s, &o);
             continue;
@@ -314,9 +360,9 @@ int cmd_ceph_sync(struct cli *cli)
         (void)signal(SIGPIPE, SIG_IGN); /* rbd may end while it gets data */
         interrupt_catch();
         cli->look = s.rbd.stop = interrupt_stops;
-        s.crew = ceph_crew_new(cli, for_ever);
+        s.workers = ceph_workers_new(cli, for_ever);
         rv = for_ever ? watch(&s) : pass(&s);
-        ceph_crew_free(s.crew);
+        ceph_workers_free(s.workers);
     }
     ceph_survey_free(&s.survey);
     json_decref(s.reported);

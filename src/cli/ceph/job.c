@@ -293,6 +293,8 @@ static int remove_name(struct ceph_job *j, const char *name)
  * because a rename may be on its way. */
 static int remove_copy(struct ceph_job *j)
 {
+    tsr_assert(strcmp(json_str_or(j->entry, "image", ""), "deleted") == 0);
+    tsr_assert(!ceph_plan_is_unproven(j->entry));
     int rv = ceph_catalog_check_not_split(&j->cli, &j->err);
     if (rv != 0) {
         j->lasting = rv == TSR_EAGAIN;
@@ -332,6 +334,11 @@ static int act(struct ceph_job *j)
     case CEPH_TAKEN:
         return fail_as_taken(j);
     case CEPH_MISS:
+        if (ceph_plan_is_unproven(j->entry)) {
+            return fail_as_missing(j, TSR_ENOENT,
+                                   "a client chose its id, so the RBD image of that name may be "
+                                   "somebody else's, and is left alone");
+        }
         return fail_as_missing(j, TSR_ENOENT, "the RBD image that was posted is not in the pool");
     case CEPH_CHECK:
         return check(j);

@@ -14,9 +14,15 @@ const json_t *ceph_plan_entry(const struct ceph_case *c)
     return has(c->entry, "pool", c->pool) ? c->entry : NULL;
 }
 
+bool ceph_plan_is_unproven(const json_t *entry)
+{
+    return !json_bool(entry, "proven", true);
+}
+
 static bool claims_name(const json_t *entry)
 {
-    return json_str(entry, "rbd_id") != NULL || has(entry, "state", "posted");
+    return json_str(entry, "rbd_id") != NULL ||
+           (has(entry, "state", "posted") && !ceph_plan_is_unproven(entry));
 }
 
 static bool has_data(const struct ceph_case *c)
@@ -62,8 +68,11 @@ static enum ceph_action for_lacking(const struct ceph_case *c, const json_t *ent
 static enum ceph_action for_posted(const struct ceph_case *c, const json_t *entry)
 {
     bool missing = json_bool(entry, "missing", false);
-    if (!c->listed) {
-        return has_data(c) ? CEPH_WITHDRAW : missing ? CEPH_NOTHING : CEPH_MISS;
+    if (!c->listed || ceph_plan_is_unproven(entry)) {
+        if (has_data(c)) {
+            return CEPH_WITHDRAW;
+        }
+        return missing ? CEPH_NOTHING : CEPH_MISS;
     }
     if (c->damaged && !missing) {
         return CEPH_CHECK;

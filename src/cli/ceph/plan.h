@@ -1,7 +1,7 @@
 /* Decides what one image needs, from the image, its entry and the pool's listing. Pure.
  *
  * Tenants choose the ids of images, so a name in the pool proves nothing. Only an entry's `rbd_id`
- * does, or a service's word that it has just made the name ("posted"). */
+ * does, or a snapshot that was posted under an id that the cluster generated. */
 #ifndef CLI_CEPH_PLAN_H
 #define CLI_CEPH_PLAN_H
 
@@ -24,7 +24,7 @@ enum ceph_action {
     CEPH_REFRESH,  /* it is older than the cluster's last restore */
     CEPH_FORGET,   /* its image is deleted, and nothing is left that may be removed */
     CEPH_TAKEN,    /* the pool has something else under the image's id */
-    CEPH_MISS,     /* the snapshot that was posted has left the pool */
+    CEPH_MISS,     /* the snapshot that was posted has left the pool, or is unproven */
     /* These run rbd. */
     CEPH_CHECK, /* the snapshot that was posted may have been changed */
     CEPH_READ_BACK,
@@ -52,6 +52,8 @@ enum ceph_action ceph_plan_decide(const struct ceph_case *c);
 enum ceph_state ceph_plan_state(const struct ceph_case *c);
 /* The entry if it is about today's pool, or else NULL. */
 const json_t *ceph_plan_entry(const struct ceph_case *c);
+/* Whether an older host has accepted the snapshot of @entry under an id that a tenant chose. */
+bool ceph_plan_is_unproven(const json_t *entry);
 /* Whether this cluster has a reason to expect the image's id in the pool. */
 bool ceph_plan_expects(const struct ceph_case *c);
 /* Whether @name is @prefix and then only hexadecimal digits. */

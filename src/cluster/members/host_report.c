@@ -10,6 +10,7 @@ static const char *const ability_keys[ABILITY_COUNT] = {
     [ABILITY_CONFIRMS] = "confirms",
     [ABILITY_FORMATS] = "formats",
     [ABILITY_HANDS_OVER] = "hands_over",
+    [ABILITY_ID_CHOSEN] = "id_chosen",
     [ABILITY_IMAGE_REPLICAS] = "image_replicas",
     [ABILITY_LEDGER] = "ledger",
     [ABILITY_OWNER_MESSAGES] = "owner_messages",

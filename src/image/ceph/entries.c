@@ -7,9 +7,12 @@
  * failed   The pool has no usable copy.
  *
  * An entry outlives its image, until the command has removed the copy. */
+#include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "tessera/base/assert.h"
+#include "tessera/base/id.h"
 #include "tessera/base/image_status.h"
 #include "tessera/base/need.h"
 #include "tessera/image/ceph.h"
@@ -17,6 +20,9 @@
 #include "tessera/meta/soft_delete.h"
 
 enum { TEXT_MAX = 255 };
+/* How far the time in a generated id may be from that of its record, and a wide margin around it.
+ */
+enum { CREATION_MS = 5 * 60 * 1000, LOOKS_NEW_MS = 12 * CREATION_MS };
 
 int ceph_entry_get(struct meta_view *view, const char *id, json_t **out)
 {
@@ -28,6 +34,38 @@ int ceph_entry_get(struct meta_view *view, const char *id, json_t **out)
 bool ceph_entry_is(const json_t *entry, const char *state)
 {
     return strcmp(json_str_or(entry, "state", ""), state) == 0;
+}
+
+/* A generated id begins with the time of its generation (id_place). */
+static bool id_is_near(const char *id, int64_t time_us, int64_t within_ms)
+{
+    char digits[13];
+    if (!uuid_valid(id)) {
+        return false;
+    }
+    (void)snprintf(digits, sizeof(digits), "%.8s%.4s", id, id + 9);
+    return llabs(strtoll(digits, NULL, 16) - time_us / 1000) <= within_ms;
+}
+
+bool ceph_id_looks_generated(const char *id, int64_t now_us)
+{
+    return id_is_near(id, now_us, LOOKS_NEW_MS);
+}
+
+/* The time also decides for the records of older hosts, which never have the mark. */
+bool ceph_id_is_generated(const json_t *record)
+{
+    return !json_bool(record, "id_chosen", false) &&
+           id_is_near(json_str_or(record, "id", ""), json_int(record, "created_at", 0),
+                      CREATION_MS);
+}
+
+/* An older host has accepted this snapshot without evidence, and no command has touched it yet.
+ * @image may be NULL. */
+static bool is_unproven(const json_t *entry, const json_t *image)
+{
+    return ceph_entry_is(entry, "posted") && json_str(entry, "rbd_id") == NULL &&
+           !json_bool(entry, "proven", false) && !ceph_id_is_generated(image);
 }
 
 static json_t *entry_command(const char *op, const char *id, const json_t *old)
@@ -46,6 +84,9 @@ int ceph_entry_put_command(const struct image_shown *shown, struct meta_view *vi
     }
     /* A changed setting does not move a snapshot. */
     bool stays = ceph_entry_is(old, "posted") && ceph_entry_is(entry, "posted");
+    if (stays && json_bool(old, "proven", false)) {
+        json_set_bool(entry, "proven", true);
+    }
     json_set_str(entry, "id", id);
     json_set_int(entry, "version", json_int(old, "version", 0) + 1);
     json_set_str(entry, "pool", stays ? json_str(old, "pool") : shown->ceph_pool);
@@ -58,7 +99,8 @@ int ceph_entry_put_command(const struct image_shown *shown, struct meta_view *vi
 /* Also finds an image that delete_delay keeps. *out is NULL if there is none. */
 static int read_image(struct meta_view *view, const char *id, json_t **out)
 {
-    static const char *const members[] = {"deleted", "os_hash_value", "status", NULL};
+    static const char *const members[] = {"created_at",    "deleted", "id", "id_chosen",
+                                          "os_hash_value", "status",  NULL};
     struct meta_text text;
     *out = NULL;
     int rv = soft_delete_any_text(view, id, &text);
@@ -89,6 +131,9 @@ int ceph_entry_render(struct meta_view *view, json_t *entry)
     }
     json_set_bool(entry, "inherited", json_int(entry, "restored_at", 0) != restored_at);
     json_object_del(entry, "restored_at");
+    if (ceph_entry_is(entry, "posted")) {
+        json_set_bool(entry, "proven", !is_unproven(entry, image));
+    }
     return 0;
 }
 
@@ -149,6 +194,10 @@ static int check_transition(const json_t *image, const json_t *old, const json_t
                             struct err *err)
 {
     bool was_posted = ceph_entry_is(old, "posted");
+    if (is_unproven(old, image) && json_str(entry, "rbd_id") != NULL) {
+        return err_set(err, TSR_ECONFLICT,
+                       "Nothing shows that the snapshot was made for this image.");
+    }
     if (ceph_entry_is(entry, "posted")) {
         return was_posted ? 0 : err_set(err, TSR_ECONFLICT, "Only a service can post a snapshot.");
     }

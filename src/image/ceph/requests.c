@@ -24,19 +24,26 @@ const json_t *ceph_posted_location(const struct image_shown *shown, const json_t
     return posts ? value : NULL;
 }
 
-/* Tenants choose image ids, and so could name another's RBD image. A service vouches that it has
- * just made this one. */
+/* A service's token does not prove who chose the name, because Nova passes on a snapshot's
+ * properties `id` and `location`. It also shows these messages to its user, so none names the pool.
+ */
 static int check_location(const struct image_shown *shown, const struct caller *caller,
-                          const char *id, const json_t *location, struct err *err)
+                          const json_t *image, const json_t *location, struct err *err)
 {
-    json_auto_t *own = location_in_pool(shown, id);
+    json_auto_t *own = location_in_pool(shown, json_str_or(image, "id", ""));
     if (!location_for_service(caller)) {
         return err_set(err, TSR_EFORBIDDEN,
                        "A location in Ceph needs a service's token in X-Service-Token.");
     }
+    if (!ceph_id_is_generated(image) && image_status_in(image, IMAGE_QUEUED)) {
+        return err_set(err, TSR_EFORBIDDEN,
+                       "An image whose id was chosen by the client cannot get a location in Ceph. "
+                       "Create the snapshot without the property 'id'.");
+    }
     if (!json_equal(json_object_get(location, "url"), own)) {
-        return err_set(err, TSR_EINVAL, "Invalid location: in Ceph, this image can only be at %s",
-                       json_string_value(own));
+        return err_set(err, TSR_EINVAL,
+                       "Invalid location: in Ceph, an image can only be in the pool of the setting "
+                       "ceph_pool, under its own id.");
     }
     if (json_object_size(json_object_get(location, "validation_data")) > 0) {
         return err_set(err, TSR_EINVAL,
@@ -60,10 +67,11 @@ int ceph_post_command(const struct image_shown *shown, struct meta_view *view,
                       json_t **out, struct err *err)
 {
     const char *id = json_str_or(image, "id", "");
-    json_auto_t *old = NULL, *entry = tsr_need(json_pack("{s:s}", "state", "posted"));
+    json_auto_t *old = NULL,
+                *entry = tsr_need(json_pack("{s:s,s:b}", "state", "posted", "proven", true));
     json_t *put = NULL;
     *out = NULL;
-    int rv = check_location(shown, caller, id, location, err);
+    int rv = check_location(shown, caller, image, location, err);
     if (rv != 0) {
         return rv;
     }

@@ -30,7 +30,8 @@ static enum state state_of(const struct image_shown *shown, const json_t *image,
 {
     /* Once the image has data, only the hash proves that the snapshot has the same. */
     if (ceph_entry_is(entry, "posted") && !image_status_in(image, IMAGE_COMPLETE)) {
-        return is_of_pool(shown, entry) && !json_bool(entry, "missing", false) ? POSTED : MISSING;
+        bool usable = json_bool(entry, "proven", false) && !json_bool(entry, "missing", false);
+        return is_of_pool(shown, entry) && usable ? POSTED : MISSING;
     }
     if (!is_of_pool(shown, entry)) {
         entry = NULL;
@@ -48,11 +49,17 @@ static enum state state_of(const struct image_shown *shown, const json_t *image,
     return entry != NULL && !ceph_entry_is(entry, "ready") ? WRITING : WAITING;
 }
 
+static int read_entry(struct meta_view *view, const json_t *image, json_t **out)
+{
+    int rv = ceph_entry_get(view, json_str_or(image, "id", ""), out);
+    return rv == 0 && ceph_entry_is(*out, "posted") ? ceph_entry_render(view, *out) : rv;
+}
+
 static int read_state(const struct image_shown *shown, struct meta_view *view, const json_t *image,
                       enum state *out)
 {
     json_auto_t *entry = NULL;
-    int rv = ceph_entry_get(view, json_str_or(image, "id", ""), &entry);
+    int rv = read_entry(view, image, &entry);
     *out = state_of(shown, image, entry);
     return rv;
 }
@@ -182,6 +189,9 @@ static json_t *why_unsuitable(const json_t *image)
 
 static json_t *why_missing(const json_t *entry, const char *error, bool admin)
 {
+    if (!json_bool(entry, "proven", false)) {
+        return json_string("The snapshot is not used, because the client chose the image's id.");
+    }
     if (json_bool(entry, "missing", false) && error != NULL) {
         return json_sprintf("The snapshot was never read back, and the pool no longer has it: %s",
                             error);
@@ -230,7 +240,7 @@ int ceph_explain(const struct image_shown *shown, struct meta_view *view,
                                         [FAILED] = "failed",
                                         [READY] = "ready"};
     json_auto_t *entry = NULL;
-    int rv = ceph_entry_get(view, json_str_or(image, "id", ""), &entry);
+    int rv = read_entry(view, image, &entry);
     if (rv != 0) {
         return rv;
     }

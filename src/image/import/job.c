@@ -123,7 +123,7 @@ static bool on_failed(void *arg, const struct attempt *attempt)
 
 json_t *import_job_tell_owner(struct image_ctx *ctx, json_t *command, const char *message)
 {
-    if (message != NULL && cluster_owner_messages_known(ctx->load)) {
+    if (message != NULL && cluster_all_know(ctx->load, ABILITY_OWNER_MESSAGES)) {
         (void)json_set_str(command, "owner_message", message);
     }
     return command;

@@ -375,6 +375,9 @@ int apply_image_create(struct apply *a, const json_t *cmd)
     if (image == NULL) {
         return TSR_ENOMEM;
     }
+    if (json_bool(cmd, "id_chosen", false)) {
+        put_bool(a, image, "id_chosen", true);
+    }
     rv = create_fill(a, given, image);
     if (rv == 0 && a->w.error == 0) {
         rv = apply_image_store(a, NULL, image);

@@ -1,4 +1,4 @@
-"""No reply, message or log line repeats a password from a URL. Passwords go into every request and setting that takes a URL, and then
+"""No reply, message or log line repeats a password or a download ticket from a URL. Passwords go into every request and setting that takes a URL, and then
 every GET route of the source, the commands, the webhook's messages and the logs are searched for them."""
 import glob
 import http.server
@@ -22,6 +22,9 @@ class Server(http.server.BaseHTTPRequestHandler):
         pass
 
     def do_GET(self):
+        if self.path.startswith("/v1/"):
+            self.send_error(404)
+            return
         self.send_response(302)
         self.send_header("Location", f"http://{LOGINS[int(self.path[1:])]}@127.0.0.1:{self.server.server_port}/0")
         self.end_headers()
@@ -46,7 +49,8 @@ def requests(client, place, seen):
                       client.patch(images[0], [{"op": "add", "path": "/locations/-", "value": {"url": url, "metadata": {}}}])):
             assert reply.status == 400, (url, reply)
             seen.append((f"the refusal of {url[:40]}", text_of(reply)))
-    for url in [f"http://{place}/{n}" for n in range(len(LOGINS))] + ["http://localhost:" + place.split(":")[1] + "/0"]:
+    tickets = [f"http://{place}/v1/{route}/{SECRET * 60}/disk.raw" for route in ("downloads", "%64ownloads")]
+    for url in [f"http://{place}/{n}" for n in range(len(LOGINS))] + tickets + ["http://localhost:" + place.split(":")[1] + "/0"]:
         images.append(client.create("fails later").json()["id"])
         assert start(client, images[-1], web(url)).status == 202
     images.append(client.create("staged").json()["id"])

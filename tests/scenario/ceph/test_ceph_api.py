@@ -83,6 +83,19 @@ def snapshots(cloud, results, other, send, accepted):
     results.equal("and then it is", (entries.ready(image), cloud.seen(image), "CEPH_ONLY_COPY" in cloud.warnings()), (200, url(image), False))
 
 
+def chosen_ids(cloud, results):
+    """Nova passes on a snapshot's properties `id` and `location` with its own token."""
+    own = cloud.queued()
+    for kind, name in (("random", str(uuid.uuid4())), ("like a generated one", own[:14] + str(uuid.uuid4())[14:])):
+        cloud.queued(id=name, id_chosen="false")
+        for send in (cloud.patch, cloud.post):
+            results.equal(f"a chosen id that is {kind} gets no location by {send.__name__}", send(name, url(name), cloud.nova), 403)
+        results.equal("and no entry", cloud.entries.get(name), {})
+    refusal = cloud.call(cloud.owner, "POST", f"/v2/images/{own}/locations", {"url": "rbd://a/b/c/snap"}, headers=cloud.nova)
+    results.equal("a guessed pool is refused", refusal.status, 400)
+    results.check("without naming the right one", POOL[:36].encode() not in refusal.data, refusal.data)
+
+
 def changes(cloud, results):
     image, entries = cloud.image(cloud.owner), cloud.entries
     path = f"/v1/ceph/entries/{image}"
@@ -121,6 +134,7 @@ def clients(cluster, results):
     image = clones(cloud, results)
     snapshots(cloud, results, image, cloud.patch, 200)
     snapshots(cloud, results, image, cloud.post, 202)
+    chosen_ids(cloud, results)
     changes(cloud, results)
     through_a_cache(cloud, results, image)
 

@@ -114,6 +114,10 @@ class Command(contextlib.ExitStack):
     def warnings(self):
         return {w["code"] for w in self.call("GET", "/v1/status").json()["warnings"] if w["code"].startswith(("CEPH", "RUN"))}
 
+    def unprotected(self):
+        run, = self.call("GET", "/v1/status").json()["runs"]
+        return {count["reason"]: count["images"] for count in run["unprotected"] if count["images"]}
+
     def upload(self, data, image=None, disk_format="raw"):
         """@data: bytes, or an open file."""
         image = image or str(uuid.uuid4())

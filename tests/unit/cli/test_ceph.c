@@ -614,6 +614,10 @@ static void only_a_deletion_of_this_cluster_removes(void **state)
     check_int(decide(READY "\"image\":\"kept\"}", true), CEPH_NOTHING);
     check_int(decide(READY "\"image\":\"kept\",\"inherited\":true}", true), CEPH_NOTHING);
     check_int(decide(READY "\"image\":\"present\",\"inherited\":true}", true), CEPH_REFRESH);
+    check_int(decide("{\"state\":\"posted\",\"image\":\"deleted\",\"proven\":true}", true),
+              CEPH_REMOVE);
+    check_int(decide("{\"state\":\"posted\",\"image\":\"deleted\",\"proven\":false}", true),
+              CEPH_FORGET);
     check_int(decide("{\"state\":\"writing\",\"image\":\"deleted\"}", true), CEPH_FORGET);
 }
 

@@ -1,4 +1,4 @@
-#include "cli/ceph/crew.h"
+#include "cli/ceph/workers.h"
 
 #include <errno.h>
 #include <poll.h>
@@ -40,7 +40,7 @@ struct memo {
 
 struct worker {
     struct work work;
-    struct ceph_crew *crew;
+    struct ceph_workers *workers;
     struct ceph_job job;
     struct memo *memo; /* NULL: it is free */
     bool urgent;
@@ -48,12 +48,12 @@ struct worker {
     atomic_bool canceled, ended;
 };
 
-struct ceph_crew {
+struct ceph_workers {
     struct cli *cli;
     bool for_ever;
     struct pool *threads;
     int bell; /* an eventfd that workers ring */
-    struct worker workers[WORKERS];
+    struct worker all[WORKERS];
     struct map memos;
     unsigned survey;
 };
@@ -92,23 +92,23 @@ static bool is_canceled(void *arg)
 static void work(struct work *work)
 {
     struct worker *w = container_of(work, struct worker, work);
-    int bell = w->crew->bell;
+    int bell = w->workers->bell;
     w->rv = ceph_job_run(&w->job);
     atomic_store(&w->ended, true);
     (void)eventfd_write(bell, 1);
 }
 
-static bool begin(struct ceph_crew *crew, struct worker *w, const struct ceph_task *t,
+static bool begin(struct ceph_workers *workers, struct worker *w, const struct ceph_task *t,
                   const struct ceph_survey *s, const struct ceph_rbd *r)
 {
-    struct memo *m = map_get(&crew->memos, t->name, strlen(t->name));
+    struct memo *m = map_get(&workers->memos, t->name, strlen(t->name));
     int fd = -1;
-    if (!claim(crew->cli, t->name, &fd)) {
+    if (!claim(workers->cli, t->name, &fd)) {
         m->stage = CLAIMED;
         return false;
     }
     m->stage = RUNNING;
-    *w = (struct worker){.work.run = work, .crew = crew, .memo = m, .claim = fd};
+    *w = (struct worker){.work.run = work, .workers = workers, .memo = m, .claim = fd};
     w->urgent = t->urgent;
     w->job = (struct ceph_job){.action = t->action,
                                .image = json_deep_copy(t->c.image),
@@ -116,7 +116,7 @@ static bool begin(struct ceph_crew *crew, struct worker *w, const struct ceph_ta
                                .listed = t->c.listed,
                                .temp_listed = t->c.temp_listed,
                                .last_try = m->tries + 1 >= TRIES,
-                               .cli = *crew->cli,
+                               .cli = *workers->cli,
                                .rbd = *r};
     w->job.cli.look = w->job.rbd.stop = is_canceled;
     w->job.cli.look_arg = w->job.rbd.arg = w;
@@ -125,16 +125,16 @@ static bool begin(struct ceph_crew *crew, struct worker *w, const struct ceph_ta
     return true;
 }
 
-static void tell(const struct ceph_crew *crew, const struct ceph_job *job, const char *text)
+static void tell(const struct ceph_workers *workers, const struct ceph_job *job, const char *text)
 {
-    if (text != NULL && !crew->cli->quiet && !crew->cli->json) {
+    if (text != NULL && !workers->cli->quiet && !workers->cli->json) {
         (void)printf("%s: %s\n", job->name, text);
         (void)fflush(stdout);
     }
 }
 
 /* Even a success counts as a try, so that a task that comes back at once cannot spin. */
-static void judge(struct ceph_crew *crew, const struct ceph_job *job, int rv, struct memo *m)
+static void judge(struct ceph_workers *workers, const struct ceph_job *job, int rv, struct memo *m)
 {
     static const char *const done[] = {[CEPH_WITHDRAW] = "the pool has no whole copy of it",
                                        [CEPH_READ_BACK] = "read back from the pool",
@@ -150,20 +150,21 @@ static void judge(struct ceph_crew *crew, const struct ceph_job *job, int rv, st
     }
     m->due_ms = clock_now_ms() + backoff_after(m->tries++, PAUSE_FIRST_MS, PAUSE_MAX_MS);
     if (rv == 0) {
-        tell(crew, job, done[job->action]);
+        tell(workers, job, done[job->action]);
     } else if (waits) {
-        tell(crew, job, m->tries == 1 ? "it leaves the pool when nothing uses it any more" : NULL);
+        tell(workers, job,
+             m->tries == 1 ? "it leaves the pool when nothing uses it any more" : NULL);
     } else if (rv != TSR_ECONFLICT || job->last_try) {
         (void)fprintf(stderr, "tessera: %s: %s\n", job->name, job->err.msg);
     }
-    if (!crew->for_ever && (waits || job->lasting || job->last_try)) {
+    if (!workers->for_ever && (waits || job->lasting || job->last_try)) {
         m->stage = waits ? POSTPONED : GIVEN_UP;
     }
 }
 
-static void end(struct ceph_crew *crew, struct worker *w)
+static void end(struct ceph_workers *workers, struct worker *w)
 {
-    judge(crew, &w->job, w->rv, w->memo);
+    judge(workers, &w->job, w->rv, w->memo);
     json_decref(w->job.image);
     json_decref(w->job.entry);
     if (w->claim >= 0) {
@@ -174,57 +175,57 @@ static void end(struct ceph_crew *crew, struct worker *w)
 
 /* --- all jobs ------------------------------------------------------------------------------- */
 
-struct ceph_crew *ceph_crew_new(struct cli *cli, bool for_ever)
+struct ceph_workers *ceph_workers_new(struct cli *cli, bool for_ever)
 {
-    struct ceph_crew *crew = tsr_need(calloc(1, sizeof(*crew)));
-    crew->cli = cli;
-    crew->for_ever = for_ever;
-    crew->bell = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-    map_init(&crew->memos);
-    if (crew->bell < 0 || thread_pool_new("ceph", WORKERS, &crew->threads) != 0) {
+    struct ceph_workers *workers = tsr_need(calloc(1, sizeof(*workers)));
+    workers->cli = cli;
+    workers->for_ever = for_ever;
+    workers->bell = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+    map_init(&workers->memos);
+    if (workers->bell < 0 || thread_pool_new("ceph", WORKERS, &workers->threads) != 0) {
         tsr_out_of_memory();
     }
-    return crew;
+    return workers;
 }
 
-static void forget_memos(struct ceph_crew *crew)
+static void forget_memos(struct ceph_workers *workers)
 {
     const void *name;
     void *value;
     size_t size;
-    for (size_t at = 0; map_next(&crew->memos, &at, &name, &size, &value);) {
+    for (size_t at = 0; map_next(&workers->memos, &at, &name, &size, &value);) {
         const struct memo *m = value;
-        if (m->survey != crew->survey && m->stage != RUNNING) {
-            free(map_del(&crew->memos, name, size));
+        if (m->survey != workers->survey && m->stage != RUNNING) {
+            free(map_del(&workers->memos, name, size));
         }
     }
 }
 
-void ceph_crew_free(struct ceph_crew *crew)
+void ceph_workers_free(struct ceph_workers *workers)
 {
-    ceph_crew_cancel(crew);
-    thread_pool_free(crew->threads);
-    (void)ceph_crew_wait(crew, 0);
-    crew->survey++;
-    forget_memos(crew);
-    map_free(&crew->memos);
-    (void)close(crew->bell);
-    free(crew);
+    ceph_workers_cancel(workers);
+    thread_pool_free(workers->threads);
+    (void)ceph_workers_wait(workers, 0);
+    workers->survey++;
+    forget_memos(workers);
+    map_free(&workers->memos);
+    (void)close(workers->bell);
+    free(workers);
 }
 
-void ceph_crew_cancel(struct ceph_crew *crew)
+void ceph_workers_cancel(struct ceph_workers *workers)
 {
     for (size_t i = 0; i < WORKERS; i++) {
-        atomic_store(&crew->workers[i].canceled, true);
+        atomic_store(&workers->all[i].canceled, true);
     }
 }
 
-static void note_task(struct ceph_crew *crew, const struct ceph_task *t)
+static void note_task(struct ceph_workers *workers, const struct ceph_task *t)
 {
-    struct memo *m = map_get(&crew->memos, t->name, strlen(t->name));
+    struct memo *m = map_get(&workers->memos, t->name, strlen(t->name));
     if (m == NULL) {
         m = tsr_need(calloc(1, sizeof(*m)));
-        if (map_put(&crew->memos, t->name, strlen(t->name), m) != 0) {
+        if (map_put(&workers->memos, t->name, strlen(t->name), m) != 0) {
             tsr_out_of_memory();
         }
     }
@@ -236,18 +237,18 @@ static void note_task(struct ceph_crew *crew, const struct ceph_task *t)
     if (m->stage == TRIED || m->stage == CLAIMED) {
         m->stage = OPEN;
     }
-    m->survey = crew->survey;
+    m->survey = workers->survey;
 }
 
-void ceph_crew_plan(struct ceph_crew *crew, const struct ceph_survey *s)
+void ceph_workers_plan(struct ceph_workers *workers, const struct ceph_survey *s)
 {
-    crew->survey++;
+    workers->survey++;
     for (size_t i = 0; i < s->count; i++) {
-        note_task(crew, &s->tasks[i]);
+        note_task(workers, &s->tasks[i]);
     }
-    forget_memos(crew);
+    forget_memos(workers);
     for (size_t i = 0; i < WORKERS; i++) {
-        struct worker *w = &crew->workers[i];
+        struct worker *w = &workers->all[i];
         if (w->memo != NULL && w->job.image != NULL &&
             json_object_get(s->catalog.images, w->job.name) == NULL) { /* it was deleted */
             atomic_store(&w->canceled, true);
@@ -256,35 +257,36 @@ void ceph_crew_plan(struct ceph_crew *crew, const struct ceph_survey *s)
 }
 
 /* A service keeps one worker from the work that nobody waits for. */
-static struct worker *free_worker(struct ceph_crew *crew, const struct ceph_task *t)
+static struct worker *free_worker(struct ceph_workers *workers, const struct ceph_task *t)
 {
     struct worker *found = NULL;
     size_t patient = 0;
     for (size_t i = 0; i < WORKERS; i++) {
-        struct worker *w = &crew->workers[i];
+        struct worker *w = &workers->all[i];
         found = w->memo == NULL ? w : found;
         patient += w->memo != NULL && !w->urgent;
     }
-    return t->urgent || !crew->for_ever || patient < WORKERS - 1 ? found : NULL;
+    return t->urgent || !workers->for_ever || patient < WORKERS - 1 ? found : NULL;
 }
 
-bool ceph_crew_start(struct ceph_crew *crew, const struct ceph_survey *s, const struct ceph_rbd *r)
+bool ceph_workers_start(struct ceph_workers *workers, const struct ceph_survey *s,
+                        const struct ceph_rbd *r)
 {
     uint64_t now_ms = clock_now_ms();
     bool ended = false;
     for (size_t i = 0; i < s->count && !interrupt_came(); i++) {
         const struct ceph_task *t = &s->tasks[i];
-        const struct memo *m = map_get(&crew->memos, t->name, strlen(t->name));
-        struct worker here, *w = ceph_plan_runs_rbd(t->action) ? free_worker(crew, t) : &here;
-        if (m->stage != OPEN || m->due_ms > now_ms || w == NULL || !begin(crew, w, t, s, r)) {
+        const struct memo *m = map_get(&workers->memos, t->name, strlen(t->name));
+        struct worker here, *w = ceph_plan_runs_rbd(t->action) ? free_worker(workers, t) : &here;
+        if (m->stage != OPEN || m->due_ms > now_ms || w == NULL || !begin(workers, w, t, s, r)) {
             continue;
         }
         if (w != &here) {
-            pool_submit(crew->threads, &w->work);
+            pool_submit(workers->threads, &w->work);
             continue;
         }
         w->rv = ceph_job_run(&w->job);
-        end(crew, w);
+        end(workers, w);
         ended = true;
         if (clock_now_ms() - now_ms >= AT_ONCE_MS) {
             break;
@@ -293,31 +295,31 @@ bool ceph_crew_start(struct ceph_crew *crew, const struct ceph_survey *s, const 
     return ended;
 }
 
-bool ceph_crew_wait(struct ceph_crew *crew, uint64_t ms)
+bool ceph_workers_wait(struct ceph_workers *workers, uint64_t ms)
 {
     eventfd_t rings;
     bool ended = false;
-    (void)poll(&(struct pollfd){.fd = crew->bell, .events = POLLIN}, 1, (int)ms);
-    (void)eventfd_read(crew->bell, &rings);
+    (void)poll(&(struct pollfd){.fd = workers->bell, .events = POLLIN}, 1, (int)ms);
+    (void)eventfd_read(workers->bell, &rings);
     for (size_t i = 0; i < WORKERS; i++) {
-        struct worker *w = &crew->workers[i];
+        struct worker *w = &workers->all[i];
         if (w->memo != NULL && atomic_load(&w->ended)) {
-            end(crew, w);
+            end(workers, w);
             ended = true;
         }
     }
     return ended;
 }
 
-struct ceph_outlook ceph_crew_outlook(const struct ceph_crew *crew, const struct ceph_survey *s)
+struct ceph_load ceph_workers_load(const struct ceph_workers *workers, const struct ceph_survey *s)
 {
-    struct ceph_outlook o = {0};
+    struct ceph_load o = {0};
     uint64_t now_ms = clock_now_ms();
     for (size_t i = 0; i < WORKERS; i++) {
-        o.running += crew->workers[i].memo != NULL;
+        o.running += workers->all[i].memo != NULL;
     }
     for (size_t i = 0; i < s->count; i++) {
-        const struct memo *m = map_get(&crew->memos, s->tasks[i].name, strlen(s->tasks[i].name));
+        const struct memo *m = map_get(&workers->memos, s->tasks[i].name, strlen(s->tasks[i].name));
         o.due += m->stage == OPEN && m->due_ms <= now_ms;
         o.pausing += m->stage == OPEN && m->due_ms > now_ms;
         o.claimed += m->stage == CLAIMED;

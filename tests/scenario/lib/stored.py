@@ -14,6 +14,10 @@ Since 969bfc7d there is a fifth:
 
   disks     two hosts, of which one has three disks and has drained blobs/, and the other has two; and a cache with two images
 
+Since a853281d there is a sixth:
+
+  copies    one host with an image that can be undeleted and one that it mirrors; beside it a backup directory with their data
+
 Each has `answers.json`: what every account got for every path, and the digest of every image's data. test_stored.py opens
 all archives with the present programs and asks again. To add the archive of a version, give its programs:
 
@@ -34,7 +38,7 @@ import tempfile
 import time
 
 import lib
-from lib import caches, netlab
+from lib import caches, mirrors, netlab
 
 FOLDER = os.path.join(lib.ROOT, "tests", "scenario", "stored")
 PLACE = "@DIR@"  # stands for the folder in the files of the archive
@@ -42,6 +46,7 @@ PAST_SECONDS = 2 * 365 * 86400
 FILES = ("openrc", "openrc-demo", "ca.pem", "hosts.json", "cluster.json")
 ACCOUNTS = ("admin", "demo")
 SITUATIONS = ("stopped", "killed", "three")
+DELETED_BYTES = 12345
 NAMESPACE = "/v2/metadefs/namespaces"
 V3 = "/identity/v3"
 
@@ -352,6 +357,23 @@ def several_disks(cluster):
             "disks": {name: disks_of(cluster, name) for name in cluster.names()}}
 
 
+def copies(cluster):
+    """Leaves a deleted image, a mirrored one, and a backup directory in the cluster's folder."""
+    name, credential = cluster.names()[0], fill(cluster)
+    maker = Maker(cluster, name)
+    lib.wait_for(lambda: command(cluster, "config", "set", "delete_delay", "7d")[0] == 0, 30)
+    deleted = maker.image("deleted for a while", pattern(DELETED_BYTES))
+    maker.call("DELETE", f"/v2/images/{deleted}", account="demo")
+    with lib.Cluster(hosts=1) as source:
+        mirrored = Maker(source, "host1").image("mirrored", pattern(4 * lib.MIB + 77))
+        code, _, said = mirrors.Mirror(source, cluster, source.host("host1")["api_url"]).run()
+    if code != 0:
+        raise lib.ClusterFailure(said)
+    must(cluster, name, "backup", "create", "--data", "--init", "--with-secrets", f"{cluster.dir}/backups")
+    return {"accounts": read_all(cluster, name), "credential": credential, "deleted": deleted, "mirrored": mirrored,
+            "clock": int(time.time()) - PAST_SECONDS}
+
+
 def make(version):
     settings = every_setting()
     with tempfile.TemporaryDirectory() as archive, tempfile.TemporaryDirectory() as programs:
@@ -387,6 +409,10 @@ def make(version):
             cluster.stop(cluster.names()[1])
             cluster.kill(cluster.names()[0])
             pack(archive, cluster, "disks", answers)
+        with lib.Cluster(hosts=1, settings=settings) as cluster:
+            answers = copies(cluster)
+            cluster.kill(*cluster.names())
+            pack(archive, cluster, "copies", answers)
         os.makedirs(FOLDER, exist_ok=True)
         target = os.path.join(FOLDER, version + ".tar.xz")
         subprocess.run(["tar", "--sparse", "--sort=name", "--owner=0", "--group=0", "--numeric-owner", "--mtime=@0", "-C", archive,

@@ -10,7 +10,7 @@ import tempfile
 import time
 
 import lib
-from lib import caches, stored
+from lib import caches, mirrors, stored
 
 
 def ready(cluster):
@@ -86,10 +86,12 @@ def export_imports(cluster, results, expected):
         results.equal("with its member", len(client.call("GET", f"/v2/images/{copy['id']}/members").json().get("members", [])), 1)
 
 
-def restore(cluster, results, name):
+def restore(cluster, results, name, without_data=False):
     cluster.started[-1].terminate()
     cluster.started[-1].wait()
     results.equal("the host is reset", stored.command(cluster, "host", "reset", "--config", cluster.host("host1")["config_file"], "--yes")[0], 0)
+    if without_data:
+        mirrors.empty(f"{cluster.dir}/host1/data")
     cluster.launch()
     lib.wait_for(lambda: os.path.exists(cluster.host("host1")["admin_socket"]), 30)
     code, said = stored.command(cluster, "restore", f"{cluster.dir}/{name}")
@@ -112,6 +114,32 @@ def files(results, archive):
         if restore(cluster, results, "secrets.backup") and ready(cluster):
             cluster.tokens.clear()
             finds_all(cluster, results, "after the restore", expected)
+        if results.failed:
+            cluster.keep_logs()
+
+
+def has_copies(cluster, results, what, expected):
+    finds_all(cluster, results, what, expected)
+    with lib.Client(cluster, "host1", "demo") as client:
+        results.equal("the mirrored image is still read-only", client.delete(expected["mirrored"]).status, 403)
+        results.equal("the deleted image is hidden", client.show(expected["deleted"]).status, 404)
+        results.equal("it can be undeleted", stored.command(cluster, "image", "undelete", expected["deleted"])[0], 0)
+        results.equal("with its data", client.download(expected["deleted"])[1], hashlib.sha256(stored.pattern(stored.DELETED_BYTES)).hexdigest())
+
+
+def copies(results, archive):
+    """The delay of a deletion ends, so the host's clock continues where it was."""
+    with stored.Stored(archive, "copies") as cluster, tempfile.TemporaryDirectory() as programs:
+        expected, present = cluster.answers(), lib.BIN
+        stored.live_in_the_past(programs, int(time.time()) - expected["clock"] - 60)
+        cluster.launch()
+        if results.check("the host with a deleted and a mirrored image starts", ready(cluster)):
+            has_copies(cluster, results, "in its data directory", expected)
+        os.environ["TESSERA_BIN"] = lib.BIN = present
+        results.equal("its backup directory verifies", stored.command(cluster, "backup", "verify", f"{cluster.dir}/backups")[0], 0)
+        if restore(cluster, results, "backups", without_data=True) and results.check("the restored host takes changes", ready(cluster)):
+            cluster.tokens.clear()
+            has_copies(cluster, results, "from the backup directory", expected)
         if results.failed:
             cluster.keep_logs()
 
@@ -168,6 +196,8 @@ def main():
             files(results, os.path.join(stored.FOLDER, archive))
         if not archive.startswith(("b0d2e58", "2cc6dcd5")):
             situation(results, os.path.join(stored.FOLDER, archive), "disks")
+        if not archive.startswith(("b0d2e58", "2cc6dcd5", "969bfc7d")):
+            copies(results, os.path.join(stored.FOLDER, archive))
     return results.close()
 
 

@@ -83,10 +83,11 @@ static void warn_name(const struct daemon *d, json_t *list)
 static void warn_log(const struct daemon *d, json_t *list)
 {
     char text[2 * ERR_MSG_SIZE];
-    int failed = d->cfg.log_file[0] != '\0' ? log_file_error() : 0;
+    const char *log_file = reload_current(d)->log_file;
+    int failed = log_file[0] != '\0' ? log_file_error() : 0;
     if (failed != 0) {
-        (void)snprintf(text, sizeof(text), "its log_file %.200s cannot be written: %s",
-                       d->cfg.log_file, strerror(failed));
+        (void)snprintf(text, sizeof(text), "its log_file %.200s cannot be written: %s", log_file,
+                       strerror(failed));
         add(d, list, "LOG_FILE_FAILS", text);
     }
 }
@@ -160,8 +161,9 @@ static void forget_rebuilt(struct daemon *d)
 void notices_log(struct daemon *d)
 {
     forget_rebuilt(d);
-    if (d->cfg.log_file[0] != '\0') {
-        log_follow(d->cfg.log_file);
+    const char *log_file = reload_current(d)->log_file;
+    if (log_file[0] != '\0') {
+        log_follow(log_file);
     }
     json_t *list = json_array();
     notices_warn(d, list);

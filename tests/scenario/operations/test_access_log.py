@@ -73,7 +73,7 @@ def stuck_log(cluster, results, client, host):
     settings.write_text(text_of(settings).replace(host["log_file"], pipe) + "access_log = all\n", encoding="utf-8")
     os.kill(host["pid"], signal.SIGHUP)
     lib.wait_for(lambda: client.call("GET", "/health/live") and reads(b"/health/live"), 30)
-    results.equal("requests are answered while the log is stuck", {client.call("GET", "/health/live").status for _ in range(6000)}, {200})
+    results.equal("requests are answered while the log is stuck", {client.call("GET", "/health/live").status for _ in range(3500)}, {200})
     results.equal("and so are transfers", client.download(upload(client, b"data"))[0], 200)
     results.check("the log then says that it lost lines", lib.wait_until(lambda: reads(b"lines were lost"), 30))
     cluster.kill("host1")

@@ -1,5 +1,6 @@
 """Man pages and shell completion as tools/manual writes them: each command and setting has its place, and the Tab key
 completes in a bash and a zsh that run on a terminal."""
+import filecmp
 import json
 import os
 import pty
@@ -89,6 +90,9 @@ def main():
     with tempfile.TemporaryDirectory() as folder:
         subprocess.run([os.path.join(lib.ROOT, "tools", "manual"), TESSERA, TESSERAD, folder], check=True)
         manual(results, folder)
+        for page in ("commands.md", "settings.md"):
+            results.check(f"docs/reference/{page} is what `tools/manual --reference` writes",
+                          filecmp.cmp(os.path.join(folder, page), os.path.join(lib.ROOT, "docs", "reference", page), shallow=False))
         completion(results, folder)
     return results.close()
 

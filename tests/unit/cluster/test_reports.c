@@ -216,6 +216,21 @@ static void what_a_host_can_do_is_reported_or_follows_from_an_older_report(void 
     service_close();
 }
 
+static void a_host_that_cannot_commit_keeps_its_work_as_long_as_a_silent_one(void **state)
+{
+    (void)state;
+    service_open(3, 3);
+    told(2, "'disk_full':'log'");
+    passes(w.o.down_ms);
+    check(!health_stalled(w.c, 2));
+    passes(1500);
+    check(health_stalled(w.c, 2));
+    told(2, "");
+    passes(1000);
+    check(!health_stalled(w.c, 2));
+    service_close();
+}
+
 static void uploads_do_without_one_full_host_but_not_without_two(void **state)
 {
     (void)state;
@@ -511,6 +526,7 @@ TEST_MAIN(cmocka_unit_test(a_report_is_answered_with_what_is_known_of_all),
           cmocka_unit_test(hosts_take_data_by_their_disks_and_reports),
           cmocka_unit_test(what_a_host_can_do_is_reported_or_follows_from_an_older_report),
           cmocka_unit_test(uploads_do_without_one_full_host_but_not_without_two),
+          cmocka_unit_test(a_host_that_cannot_commit_keeps_its_work_as_long_as_a_silent_one),
           cmocka_unit_test(a_host_with_a_damaged_store_begins_anew_while_most_are_well),
           cmocka_unit_test(of_two_processes_with_one_identity_one_is_refused),
           cmocka_unit_test(a_host_that_was_started_again_is_heard_soon),

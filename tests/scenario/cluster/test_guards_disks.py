@@ -219,10 +219,23 @@ def second_disk(site, results):
     refused(results, "the removal of the second disk", one, ("disk", "remove", second.path), sole[0])
 
 
+def has_piece(asked, upload, name):
+    return lib.wait_until(lambda: asked.call("GET", upload).json()["pieces"].get(name) == [[0, 0]], 30)
+
+
+def drained_pieces(site, results):
+    one, _, _ = site.cluster(3, **TWO_COPIES)
+    upload = "/v1/uploads/" + one.call("POST", "/v1/uploads", {"image": one.create("pieces"), "size": 5}).json()["id"]
+    results.equal("a piece arrives", one.call("PUT", f"{upload}/pieces", b"piece", {**OCTETS, "X-Tessera-Piece": "0"}).status, 200)
+    one.must("drain", "host1", "--yes")
+    for name in ("host2", "host3"):
+        results.check(f"after the drain of host1, {name} has it", has_piece(one, upload, name))
+
+
 def pieces(site, results):
     """The other host is stopped, so the piece has one copy."""
     one, two = site.cluster(2, **TWO_COPIES)
-    disk = Disk(one, "d1").alone()
+    disk, other_disk = Disk(one, "d1").alone(), Disk(two, "d3").alone()
     two.stop()
     until("the host is alone", lambda: one.ready() and one.hosts()["host2"]["state"] == "down")
     image = one.create("pieces"), bytes(lib.Body(1, 100_000))
@@ -243,6 +256,9 @@ def pieces(site, results):
     results.equal("it can be sent again", (send(), one.call("GET", upload).json()["missing"]), (200, []))
     two.start()
     machines.settle(one, two)
+    results.check("the host that returns gets a copy", has_piece(one, upload, "host2"))
+    other_disk.unmount()
+    until("that copy is out of reach", lambda: not one.hosts()["host2"]["report"]["can"]["store"])
     refused(results, "the removal of the host", two, ("host", "remove", "host1", "--force", "--yes"), "unfinished upload", "--lose-images")
     one.call("POST", f"{upload}/seal", {})
     results.check("the image becomes whole", one.serves(image))
@@ -310,7 +326,7 @@ def unmounting(story):
 
 def main():
     stories = [read_only_disk, unmounted_disk, rotted_elsewhere, pieces]
-    slow = [second_disk, given_up_host, down_after_its_disk, forgotten_by_a_restore, failing_disk, hung_disk]
+    slow = [drained_pieces, second_disk, given_up_host, down_after_its_disk, forgotten_by_a_restore, failing_disk, hung_disk]
     debian.own_mounts()
     chosen = [story for story in stories + slow if story.__name__ in sys.argv[1:]] or stories + (slow if lib.LONG else [])
     return machines.run("guards of failed disks", *map(unmounting, chosen))

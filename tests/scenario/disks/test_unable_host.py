@@ -160,7 +160,7 @@ def test(cluster, results, layout):
 
 
 def main():
-    layouts = sys.argv[1:] or (["two", "witness", "three"] if os.environ.get("LONG") else ["two"])
+    layouts = sys.argv[1:] or (["two", "witness", "three"] if lib.LONG else ["two"])
     return sum(lib.run_test(f"test_unable_host {layout}", lambda cluster, results, layout=layout: test(cluster, results, layout),
                             hosts=2 if layout == "two" else 3) for layout in layouts)
 

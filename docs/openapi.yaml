@@ -1841,6 +1841,8 @@ paths:
       - {token: [admin]}
       parameters:
       - {name: marker, in: query, schema: {type: string}}
+      - {name: pairs_after, in: query, schema: {type: string}, description: Adds the pairs of projects after this marker.}
+      - {name: merge_base, in: query, schema: {type: string}, description: Adds the merge base of this image.}
       responses:
         '200':
           description: OK
@@ -1853,7 +1855,11 @@ paths:
                   cluster: {type: string}
                   generation: {type: string, description: Empty in the cluster's first generation.}
                   drill: {type: boolean}
+                  continues: {$ref: '#/components/schemas/ContinuedGenerations'}
                   images: {type: array, items: {$ref: '#/components/schemas/MirrorMark'}}
+                  pairs: {type: array, maxItems: 1000, items: {$ref: '#/components/schemas/ProjectPair'}}
+                  next_pair: {type: [string, 'null'], description: The marker of the next page of pairs.}
+                  merge_base: {oneOf: [{$ref: '#/components/schemas/MergeBase'}, {type: 'null'}]}
                   next: {type: [string, 'null']}
         '400': {$ref: '#/components/responses/BadRequest'}
         '401': {$ref: '#/components/responses/Unauthorized'}
@@ -1886,6 +1892,7 @@ paths:
                   cluster: {type: string}
                   generation: {type: string, description: Empty in the cluster's first generation.}
                   drill: {type: boolean}
+                  continues: {$ref: '#/components/schemas/ContinuedGenerations'}
                   gone:
                     enum: [pending, deleted, null]
                     description: With pending it can still be undeleted. An image that exists and an unknown id both have null.
@@ -1920,6 +1927,7 @@ paths:
                   cluster: {type: string}
                   generation: {type: string, description: Empty in the cluster's first generation.}
                   drill: {type: boolean}
+                  continues: {$ref: '#/components/schemas/ContinuedGenerations'}
                   mark: {oneOf: [{$ref: '#/components/schemas/MirrorMark'}, {type: 'null'}]}
         '400': {$ref: '#/components/responses/BadRequest'}
         '401': {$ref: '#/components/responses/Unauthorized'}
@@ -2002,6 +2010,104 @@ paths:
             application/zstd:
               schema: {type: string, format: binary}
         '204': {description: The image has no data.}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        '404': {$ref: '#/components/responses/NotFound'}
+        default: {$ref: '#/components/responses/Failure'}
+
+  /v1/project-pairs:
+    get:
+      operationId: listProjectPairs
+      tags: [Images]
+      summary: List the partners of the sources' projects
+      x-access: admin
+      security:
+      - {token: [admin]}
+      parameters:
+      - {name: marker, in: query, schema: {type: string}}
+      responses:
+        '200':
+          description: OK
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [pairs, next_pair]
+                properties:
+                  pairs: {type: array, maxItems: 1000, items: {$ref: '#/components/schemas/ProjectPair'}}
+                  next_pair: {type: [string, 'null'], description: The marker of the next page of pairs.}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        default: {$ref: '#/components/responses/Failure'}
+    post:
+      operationId: setProjectPairs
+      tags: [Images]
+      summary: Store pairs of projects, without changing any image
+      x-access: admin
+      security:
+      - {token: [admin]}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [pairs]
+              properties:
+                pairs: {type: array, maxItems: 1000, items: {$ref: '#/components/schemas/ProjectPair'}}
+      responses:
+        '204': {description: Stored}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        '409': {$ref: '#/components/responses/Conflict'}
+        default: {$ref: '#/components/responses/Failure'}
+
+  /v1/merge-bases/{image}:
+    parameters:
+    - name: image
+      in: path
+      required: true
+      schema: {type: string}
+      description: The image's id.
+    get:
+      operationId: getMergeBase
+      tags: [Images]
+      summary: Show what was last copied of an image
+      x-access: admin
+      security:
+      - {token: [admin]}
+      responses:
+        '200':
+          description: OK
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [merge_base]
+                properties:
+                  merge_base: {oneOf: [{$ref: '#/components/schemas/MergeBase'}, {type: 'null'}]}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        default: {$ref: '#/components/responses/Failure'}
+    put:
+      operationId: setMergeBase
+      tags: [Images]
+      summary: Record what was copied of an image
+      x-access: admin
+      security:
+      - {token: [admin]}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/MergeBase'
+      responses:
+        '204': {description: Stored}
         '400': {$ref: '#/components/responses/BadRequest'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
@@ -3076,6 +3182,32 @@ components:
       description: Another error, such as 503 with Retry-After when there is no quorum.
       content: {application/json: {schema: {$ref: '#/components/schemas/Error'}}}
   schemas:
+    ContinuedGenerations:
+      type: object
+      description: The earlier generations of which no change was lost, each with the last index of its log.
+      additionalProperties: {type: integer}
+    ProjectPair:
+      type: object
+      required: [source, source_project, reason]
+      properties:
+        source: {type: string, description: The source's id.}
+        from: {type: string, description: Its URL.}
+        source_project: {type: string}
+        source_name: {type: string}
+        source_domain: {type: string}
+        project: {type: string, description: The partner here. A pair has either this or stand_in.}
+        stand_in: {type: string, description: The id that its images and shares have here without a partner.}
+        reason: {type: string}
+        version: {type: integer, description: A change must name the version that it replaces.}
+    MergeBase:
+      type: object
+      required: [source, image]
+      properties:
+        id: {type: string}
+        source: {type: string}
+        image: {type: object, additionalProperties: true, description: The image's metadata with its status and members.}
+        promoted: {type: boolean, description: It is the state of a copy at its promotion.}
+        at: {type: integer, description: Microseconds since 1970.}
     MirrorMark:
       type: object
       required: [id, name, status, cluster, promoted, generation, from, whole, gone, gone_ms]

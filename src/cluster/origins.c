@@ -3,8 +3,14 @@
  * have reported that they know it. The same goes for the commands of a mirror. */
 #include "cluster/origins.h"
 
+#include <string.h>
+
 #include "cluster/abilities.h"
 #include "tessera/meta.h"
+#include "tessera/base/quote.h"
+#include "tessera/base/str.h"
+#include "tessera/meta/directory.h"
+#include "tessera/meta/usage.h"
 #include "tessera/meta/walk.h"
 
 static void on_applied(struct cluster *c, void *arg, int status, json_t *result,
@@ -96,10 +102,47 @@ void origins_op_mirror(struct cluster_op *op)
 
 void origins_op_promote(struct cluster_op *op)
 {
-    if (mirrors_known(op)) {
-        cluster_submit_for(
-            op,
-            json_pack("{s:s,s:s}", "op", "image.promote", "id", json_str_or(op->args, "id", "")),
-            on_applied, op);
+    if (!mirrors_known(op)) {
+        return;
+    }
+    const char *id = json_str_or(op->args, "id", "");
+    json_t *command = json_pack("{s:s,s:s}", "op", "image.promote", "id", id);
+    if (json_obj(op->args, "base") != NULL) {
+        json_t *put = json_pack("{s:s,s:s}", "op", "dir.put", "id", id);
+        json_set_str(put, "kind", dir_kind_name(DIR_MERGE_BASE));
+        json_object_set(put, "value", json_obj(op->args, "base"));
+        command = json_pack("{s:s,s:[o,o]}", "op", "batch", "commands", put, command);
+    }
+    cluster_submit_for(op, command, on_applied, op);
+}
+
+/* --- owners without a partner --------------------------------------------------------------- */
+
+void origins_warn_unpaired(struct meta_view *view, json_t *list)
+{
+    char name[128], images_text[COUNT_TEXT], projects_text[COUNT_TEXT];
+    json_auto_t *unpaired = NULL, *counted = json_object();
+    int64_t images = 0;
+    if (meta_dir_with(view, DIR_PROJECT_PAIR, "stand_in", &unpaired) != 0) {
+        return;
+    }
+    for (size_t i = 0; i < json_array_size(unpaired); i++) {
+        const json_t *pair = json_array_get(unpaired, i);
+        const char *owner = json_str(pair, "stand_in");
+        bool intended = strcmp(json_str_or(pair, "reason", ""), "operator") == 0;
+        struct meta_usage usage;
+        if (owner == NULL || intended || json_bool(counted, owner, false) ||
+            meta_usage_get(view, owner, &usage) != 0 || usage.count == 0) {
+            continue;
+        }
+        json_set_bool(counted, owner, true);
+        images += usage.count;
+        (void)quote_log(json_str_or(pair, "source_name", owner), name, sizeof(name));
+    }
+    if (images > 0) {
+        status_warn(list, "OWNERS_UNPAIRED",
+                    "no project here owns %s from %s of a source, such as %s",
+                    str_count(images_text, images, "image"),
+                    str_count(projects_text, (int64_t)json_object_size(counted), "project"), name);
     }
 }

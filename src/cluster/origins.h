@@ -10,7 +10,9 @@ void origins_op_set(struct cluster_op *op);
 void origins_op_requeue(struct cluster_op *op);
 /* Args: id, mirror (the members of the command image.mirror), create, name. */
 void origins_op_mirror(struct cluster_op *op);
-/* Args: id. */
+/* Args: id, base (its merge base; optional). */
 void origins_op_promote(struct cluster_op *op);
+/* Warns of copied images whose owner at the source has no partner here. */
+void origins_warn_unpaired(struct meta_view *view, json_t *list);
 
 #endif

@@ -9,6 +9,7 @@
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
 #include "tessera/meta/directory.h"
+#include "tessera/meta/soft_delete.h"
 #include "tessera/meta.h"
 
 static const int64_t second_us = 1000000;
@@ -73,6 +74,17 @@ static void sweep_keys(struct identity *id, struct meta_view *view, struct loop 
     }
 }
 
+static bool has_ended(struct meta_view *view, enum dir_kind kind, const json_t *record,
+                      int64_t before)
+{
+    if (dir_kind_row(kind)->expiry == DIR_EXPIRES_WITH_IMAGE) {
+        const char *id = json_str_or(record, "id", "");
+        json_auto_t *kept = NULL;
+        return meta_image_deleted(view, id) && soft_delete_get(view, id, &kept) == TSR_ENOENT;
+    }
+    return json_int(record, "expires_at", INT64_MAX) < before;
+}
+
 /* Reads on after the id @after, and moves it on up to the first entry that has ended, as the batch
  * may be refused. After the last entry it begins again. */
 static void sweep_expired(struct meta_view *view, enum dir_kind kind, int64_t before,
@@ -82,7 +94,8 @@ static void sweep_expired(struct meta_view *view, enum dir_kind kind, int64_t be
     json_t *record;
     size_t i;
     bool ended = false;
-    if (meta_dir_list(view, kind, "", after, SWEEP_READ, &list) != 0) {
+    size_t most = kind == DIR_MERGE_BASE ? SWEEP_READ / 10 : SWEEP_READ; /* these are large */
+    if (meta_dir_list(view, kind, "", after, most, &list) != 0) {
         return;
     }
     json_array_foreach(list, i, record)
@@ -91,14 +104,14 @@ static void sweep_expired(struct meta_view *view, enum dir_kind kind, int64_t be
         if (json_array_size(commands) >= SWEEP_MAX) {
             break;
         }
-        if (json_int(record, "expires_at", INT64_MAX) < before) {
+        if (has_ended(view, kind, record, before)) {
             add_delete(commands, kind, id);
             ended = true;
         } else if (!ended) {
             (void)str_copy(after, SWEEP_ID_MAX, id);
         }
     }
-    if (!ended && i == json_array_size(list) && i < SWEEP_READ) {
+    if (!ended && i == json_array_size(list) && i < most) {
         after[0] = '\0';
     }
 }
@@ -126,7 +139,7 @@ json_t *housekeeping_commands(struct identity *id, struct loop *loop)
     sweep_keys(id, view, loop, commands);
     for (enum dir_kind kind = 0; kind < DIR_UNKNOWN; kind++) {
         enum dir_expiry expiry = dir_kind_row(kind)->expiry;
-        if (expiry == DIR_EXPIRES_AT_ONCE) {
+        if (expiry == DIR_EXPIRES_AT_ONCE || expiry == DIR_EXPIRES_WITH_IMAGE) {
             sweep_expired(view, kind, now, id->swept_to[kind], commands);
         } else if (expiry == DIR_EXPIRES_AFTER_TOKENS) {
             sweep_expired(view, kind, now - id->expired_window_us - GRACE_S * second_us,

@@ -75,6 +75,7 @@ const table = {
   VOLUME_FAILED: [(h) => `Check the volumes of ${h}`, 'tessera volume list'],
   CACHE_TROUBLE: [() => 'Check the caches on the hypervisors', 'tessera cache list'],
   RUN_FAILED: ['Correct the cause, and run the command again', 'tessera status'],
+  OWNERS_UNPAIRED: ['List the pairs of projects', 'tessera project pairs'],
   RUN_OVERDUE: ['Check the timer of the command', 'systemctl list-timers'],
   IMAGES_UNPROTECTED: ['Correct the cause, and run the command again', 'tessera status'],
   CEPH_NOT_SYNCED: ['Start the unit that fills the Ceph pool', 'systemctl enable --now tessera-ceph'],

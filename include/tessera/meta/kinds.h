@@ -86,6 +86,11 @@
       FIELDS("kind every_ms since ended_at good_at counted_at facts", "subject error unprotected", "")) \
     X(CEPH, "ceph", TASKS, BY_ITS_MODULE, DIR_ALONE, MATTERS, SILENT, \
       FIELDS("state pool sha512 rbd_id temp refused missing proven restored_at", "error", "")) \
+    X(PROJECT_PAIR, "project_pair", DIRECTORY, NEVER, DIR_ALONE, MATTERS, SILENT, \
+      FIELDS("source source_project source_name source_domain project stand_in reason name " \
+             "domain", "from", "")) \
+    X(MERGE_BASE, "merge_base", TASKS, WITH_IMAGE, DIR_ALONE, MATTERS, SILENT, \
+      FIELDS("source image promoted at", "", "")) \
     X(JOB, "job", DIRECTORY, NEVER, DIR_ALONE, MATTERS, TOLD(tell_rebalance), \
       FIELDS("state plan targets begun_at by bytes at", "", "")) \
     X(SCRUB, "scrub", DIRECTORY, NEVER, DIR_ALONE, ROUTINE, TOLD(tell_scrub), \
@@ -125,6 +130,7 @@ enum dir_expiry {
     DIR_EXPIRES_NEVER,
     DIR_EXPIRES_AT_ONCE,       /* identity/housekeeping.c deletes it after its expires_at */
     DIR_EXPIRES_AFTER_TOKENS,  /* the same, once no expired token is accepted any more */
+    DIR_EXPIRES_WITH_IMAGE,    /* the same, once the image with its id is deleted for good */
     DIR_EXPIRES_BY_CACHES,     /* caches_sweep deletes it after its expires_at, or its image */
     DIR_EXPIRES_BY_ITS_MODULE, /* its end takes more than a look at a time */
 };

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "api/v1/cluster.h"
+#include "api/v1/mirror.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/str.h"
 #include "tessera/image/visible.h"
@@ -167,5 +168,11 @@ const struct api_route api_migrate_routes[] = {
     {HTTP_METHOD_PUT, "/v1/images/{}/origin", origin_put, API_ADMIN | API_READ | API_JSON},
     {HTTP_METHOD_POST, "/v1/images/{}/requeue", requeue_post, API_ADMIN | API_READ | API_JSON},
     {HTTP_METHOD_GET, "/v1/origins", origins_list, API_ADMIN | API_READ | API_NO_BODY | API_LONG},
+    {HTTP_METHOD_GET, "/v1/project-pairs", api_project_pairs_list,
+     API_ADMIN | API_READ | API_NO_BODY | API_LONG},
+    {HTTP_METHOD_POST, "/v1/project-pairs", api_project_pairs_post,
+     API_ADMIN | API_READ | API_JSON},
+    {HTTP_METHOD_GET, "/v1/merge-bases/{}", api_merge_base_get, API_ADMIN | API_READ | API_NO_BODY},
+    {HTTP_METHOD_PUT, "/v1/merge-bases/{}", api_merge_base_put, API_ADMIN | API_READ | API_JSON},
     {0},
 };

@@ -6,6 +6,7 @@
 
 #include "api/v1/cluster.h"
 #include "tessera/base/id.h"
+#include "tessera/base/lineage.h"
 #include "tessera/base/str.h"
 #include "tessera/image/visible.h"
 #include "tessera/meta/directory.h"
@@ -29,12 +30,11 @@ static int add_history(struct meta_view *view, json_t *out)
     }
     const char *generation =
         json_str_or(json_array_get(json_arr(entry, "generations"), 0), "id", "");
-    return json_object_update_new(out, json_pack("{s:s,s:s,s:b}", "cluster",
-                                                 json_str_or(cluster, "cluster_id", ""),
-                                                 "generation", generation, "drill",
-                                                 json_bool(entry, "drill", false))) == 0
-               ? 0
-               : TSR_ENOMEM;
+    json_set_str(out, "cluster", json_str_or(cluster, "cluster_id", ""));
+    json_set_str(out, "generation", generation);
+    json_set_bool(out, "drill", json_bool(entry, "drill", false));
+    json_object_set_new(out, "continues", lineage_continued(entry));
+    return 0;
 }
 
 /* Closes @view. */
@@ -89,6 +89,17 @@ static bool note_mirrored(void *arg, const struct meta_text *record)
     return json_array_size(l->images) < PAGE;
 }
 
+/* The way back reads these records here, because existing credentials allow no other path. */
+static int add_records(struct api_req *r, struct meta_view *view, json_t *out)
+{
+    const char *after = api_param(r, "pairs_after"), *image = api_param(r, "merge_base");
+    int rv = after != NULL ? api_project_pairs_page(view, after, out) : 0;
+    if (rv != 0 || image == NULL) {
+        return rv;
+    }
+    return api_merge_base_add(r, view, image, out);
+}
+
 /* GET /v1/mirror[?marker=ID]. Only the last page has no `next`; others may be short or empty. */
 static void mirror_list(struct api_req *r)
 {
@@ -107,6 +118,9 @@ static void mirror_list(struct api_req *r)
     }
     json_auto_t *out =
         json_pack("{s:O,s:s?}", "images", images, "next", walk.ended ? NULL : walk.after);
+    if (rv == 0) {
+        rv = add_records(r, view, out);
+    }
     reply_with_history(r, view, rv, out);
 }
 
@@ -175,7 +189,19 @@ static void mirror_put(struct api_req *r)
 
 static void mirror_delete(struct api_req *r)
 {
-    api_cluster_call(r, "image.promote", json_pack("{s:s}", "id", r->args[0]), 204);
+    json_t *base = NULL;
+    struct meta_view *view = api_view(r);
+    if (view == NULL) {
+        return;
+    }
+    int rv = api_merge_base_of_copy(r, view, r->args[0], &base);
+    meta_view_close(view);
+    if (rv != 0) {
+        api_errorf(r, rv, "The image could not be read.");
+        return;
+    }
+    api_cluster_call(r, "image.promote", json_pack("{s:s,s:o*}", "id", r->args[0], "base", base),
+                     204);
 }
 
 const struct api_route api_mirror_routes[] = {

@@ -8,6 +8,7 @@
 #include "cli/login/connect.h"
 #include "cli/migrate/commands.h"
 #include "cli/migrate/data.h"
+#include "cli/migrate/pairs.h"
 #include "cli/migrate/report.h"
 #include "cli/terminal/confirm.h"
 #include "cli/terminal/interrupt.h"
@@ -94,10 +95,8 @@ static int compare_item(struct worker *w, struct item *i, struct err *err)
         return err_set(err, TSR_ECONFLICT, "Tessera does not have it");
     case STEP_DATA:
         return err_set(err, TSR_ECONFLICT, "Tessera does not have its data");
-    case STEP_CHANGED:
-        return migration_tell_changes(w, i, err);
     default:
-        return i->shared ? migration_members(w, i->id, true, err) : 0;
+        return i->step != STEP_SAME || i->shared ? migration_compare(w, i, err) : 0;
     }
 }
 
@@ -154,22 +153,14 @@ static int move(struct migration *m, const struct options *o)
 static int run(struct migration *m, const struct options *o)
 {
     struct err err = {0};
-    int rv = migration_projects(m, &err);
-    if (rv != 0) {
-        return migration_say(&err);
-    }
-    rv = migration_survey(m, &err);
-    if (rv != 0) {
-        return migration_say(&err);
-    }
-    rv = migration_metadefs(m, true, &err);
-    if (rv != 0) {
+    if (pairs_prepare(m, &(struct pairs_source){0}, &err) != 0 || migration_survey(m, &err) != 0 ||
+        pairs_add_owners(m, &err) != 0 || migration_metadefs(m, true, &err) != 0) {
         return migration_say(&err);
     }
     if (o->check) {
         return check(m);
     }
-    rv = migration_quotas(m, &err);
+    int rv = migration_quotas(m, &err);
     if (rv != 0) {
         return migration_say(&err);
     }
@@ -227,7 +218,7 @@ int cmd_migrate_glance(struct cli *cli)
                         .force = cli_flag(cli, "--force"),
                         .yes = cli_flag(cli, "--yes"),
                         .jobs = JOBS};
-    struct migration m = {.cli = cli, .plan = o.plan};
+    struct migration m = {.cli = cli, .plan = o.plan, .look = o.plan || o.check};
     struct site_pins pins = {0};
     if (!migration_take_pins(cli, &pins) || o.from == NULL || cli->argc != 0 ||
         (o.plan && o.check) || (jobs != NULL && str_to_i64(jobs, 1, JOBS_MAX, &o.jobs) != 0)) {

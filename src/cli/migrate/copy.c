@@ -1,12 +1,11 @@
-/* Copies one image: creates it, transfers its data, then its properties, its members and its state,
- * and last its origin and age. If a run ends early, the next one continues with that image at the
- * same step. */
+/* Copies one image: creates it, transfers its data, merges its state, and last records its origin
+ * and age. If a run ends early, the next one continues with that image at the same step. */
 #include <pthread.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "cli/migrate/data.h"
-#include "cli/migrate/migration.h"
+#include "cli/migrate/state.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/image_status.h"
 #include "tessera/base/str.h"
@@ -14,7 +13,7 @@
 #include "tessera/client/retry.h"
 #include "tessera/sys/clock.h"
 
-enum { TRIES = 3, TRY_AGAIN_MS = 1000, SENDING_MS = 20000, LOOK_MS = 250, LISTED_MS = 600000 };
+enum { TRY_AGAIN_MS = 1000, SENDING_MS = 20000, LOOK_MS = 250, LISTED_MS = 600000 };
 enum { RESERVE_BYTES = 64 << 20 /* each host keeps them free */ };
 
 int migration_code(int status)
@@ -63,15 +62,15 @@ static int bring_data(struct worker *w, const json_t *image, bool created, struc
 {
     const char *id = json_str_or(image, "id", "");
     bool again = true;
-    int rv = TSR_EAGAIN;
-    for (unsigned n = 0; n < TRIES && rv != 0 && again; n++) {
-        retry_pause((int64_t)n * TRY_AGAIN_MS);
+    struct retry retry = retry_begin(RETRY_WHOLE_IMAGE);
+    int rv;
+    do {
         *err = (struct err){0};
-        rv = n > 0 || !created ? await_end(w, id, err) : 0;
+        rv = retry.repeated > 0 || !created ? await_end(w, id, err) : 0;
         if (rv == 0) {
             rv = data_copy(&w->glance, &w->tessera, image, &w->m->sent, &again, err);
         }
-    }
+    } while (rv != 0 && again && retry_again(&retry, rv));
     return rv;
 }
 
@@ -79,103 +78,110 @@ static int bring_data(struct worker *w, const json_t *image, bool created, struc
 
 static int create(struct worker *w, const json_t *glance, json_t **out, struct err *err)
 {
-    json_auto_t *body = metadata_of(glance, w->m->projects);
+    json_auto_t *copied = state_to_copy(glance, glance, NULL);
+    json_auto_t *body = metadata_of(copied, w->m->projects);
     (void)json_object_set(body, "id", json_object_get(glance, "id"));
-    (void)json_object_del(body, ""); /* a new image cannot have a nameless property: see change */
+    (void)json_object_del(body, ""); /* only a patch can add a nameless property */
     int status = site_call(&w->tessera, "POST", "/v2/images", body, out, err);
     if (status != 201) {
         json_decref(*out);
         *out = NULL;
+        return status == 409 ? TSR_EEXIST : migration_code(status);
     }
-    return status == 409 ? TSR_EEXIST : migration_code(status);
+    /* The defaults that Tessera has filled in are no changes of its users. */
+    json_auto_t *made = merge_state(*out, NULL);
+    json_object_update_existing(made, copied);
+    json_set_str(made, "created_at", json_str(glance, "created_at"));
+    json_auto_t *record = json_pack("{s:s,s:O}", "source", w->m->source, "image", made);
+    return state_store_base(&w->tessera, json_str_or(glance, "id", ""), record, err);
 }
 
-static int change(struct worker *w, const json_t *glance, const json_t *tessera, struct err *err)
+/* Takes created_at from the image @made, and updated_at from @changed. */
+static int set_origin(struct worker *w, const json_t *made, const json_t *changed, struct err *err)
 {
     char path[128];
-    json_auto_t *from = metadata_of(tessera, NULL), *to = metadata_of(glance, w->m->projects);
-    json_auto_t *patch = metadata_patch(from, to);
-    int status = 200;
-    if (json_array_size(patch) > 0) {
-        (void)snprintf(path, sizeof(path), "/v2/images/%.64s", json_str_or(glance, "id", ""));
-        status = site_call(&w->tessera, "PATCH", path, patch, NULL, err);
-    }
-    return migration_code(status);
+    json_auto_t *body = json_pack("{s:s}", "from", w->m->glance.origin);
+    json_set_str(body, "created_at", json_str(made, "created_at"));
+    json_set_str(body, "updated_at", json_str(changed, "updated_at"));
+    (void)snprintf(path, sizeof(path), "/v1/images/%.64s/origin", json_str_or(made, "id", ""));
+    return migration_code(site_call(&w->tessera, "PUT", path, body, NULL, err));
 }
 
-int migration_tell_changes(struct worker *w, struct item *i, struct err *err)
+/* --- merging -------------------------------------------------------------------------------- */
+
+/* *base_out stays NULL unless an earlier run has copied this very image. */
+static int plan_merge(struct worker *w, const json_t *glance, const json_t *tessera,
+                      json_t **base_out, struct state_merge *out, struct err *err)
+{
+    json_auto_t *record = NULL;
+    int rv = state_read_base(&w->tessera, json_str_or(glance, "id", ""), &record, err);
+    if (rv != 0) {
+        return rv;
+    }
+    json_t *base = json_obj(record, "image");
+    if (!json_bool(record, "promoted", false) && step_same_text(base, glance, "created_at")) {
+        *base_out = json_incref(base);
+    }
+    return state_merge_plan(w, glance, tessera, *base_out, out, err);
+}
+
+static void note_merge(struct item *i, const json_t *glance, const json_t *tessera,
+                       const struct state_merge *merge)
+{
+    if (merge->conflict != MERGE_CLEAN) {
+        i->conflict = merge->conflict;
+    }
+    if (i->step == STEP_NEW || i->step == STEP_DATA) {
+        return;
+    }
+    bool later = step_is_later(tessera, glance);
+    bool same_age = step_same_text(glance, tessera, "created_at") &&
+                    step_same_text(glance, tessera, "updated_at");
+    if (!json_equal(merge->have, merge->want) || !(later || same_age)) {
+        i->step = STEP_CHANGED;
+    } else {
+        i->step = same_age && json_equal(merge->have, merge->theirs) ? STEP_SAME : STEP_KEPT;
+    }
+}
+
+static int merge_image(struct worker *w, struct item *i, const json_t *glance,
+                       const json_t *tessera, struct err *err)
+{
+    json_auto_t *base = NULL;
+    state_merge_auto_t merge = {0};
+    int rv = plan_merge(w, glance, tessera, &base, &merge, err);
+    if (rv != 0) {
+        return rv;
+    }
+    note_merge(i, glance, tessera, &merge);
+    rv = state_merge_apply(w, i->id, &merge, base, err);
+    bool unchanged = (i->step == STEP_SAME || i->step == STEP_KEPT) && !i->old_origin;
+    bool awaits_data = metadata_has_data(glance) && !metadata_has_data(tessera);
+    if (rv != 0 || unchanged || awaits_data) {
+        return rv;
+    }
+    bool changed_here = i->step == STEP_KEPT || !json_equal(merge.want, merge.theirs);
+    return set_origin(w, glance, changed_here && step_is_later(tessera, glance) ? tessera : glance,
+                      err);
+}
+
+static int tell_differences(const struct item *i, const struct state_merge *merge, struct err *err)
 {
     char names[160];
-    json_auto_t *glance = NULL, *tessera = NULL;
-    int rv = migration_read(&w->glance, i->id, &glance, err);
-    if (rv != 0) {
-        return rv;
+    json_auto_t *patch = metadata_patch(merge->have, merge->want);
+    metadata_differences(patch, names, sizeof(names));
+    if (merge->conflict != MERGE_CLEAN) {
+        return err_set(err, TSR_ECONFLICT, "%s", merge_conflict_text(merge->conflict));
     }
-    rv = migration_read(&w->tessera, i->id, &tessera, err);
-    if (rv != 0) {
-        return rv;
+    if (merge_is_shared(merge->have) && merge_is_shared(merge->theirs) &&
+        !json_equal(json_obj(merge->have, "members"), json_obj(merge->theirs, "members"))) {
+        return err_set(err, TSR_ECONFLICT, "its members differ");
     }
-    if (glance != NULL && tessera != NULL) {
-        json_auto_t *from = metadata_of(tessera, NULL), *to = metadata_of(glance, w->m->projects);
-        json_auto_t *patch = metadata_patch(from, to);
-        metadata_differences(patch, names, sizeof(names));
-        return err_set(err, TSR_ECONFLICT, "it differs: %s",
-                       names[0] != '\0' ? names : "its status, or when it was made or changed");
-    }
-    return 0;
-}
-
-int migration_set_active(struct worker *w, const char *id, bool active, struct err *err)
-{
-    char path[128];
-    (void)snprintf(path, sizeof(path), "/v2/images/%.64s/actions/%s", id,
-                   active ? "reactivate" : "deactivate");
-    return migration_code(site_call(&w->tessera, "POST", path, NULL, NULL, err));
-}
-
-static int set_state(struct worker *w, const json_t *glance, const json_t *tessera, struct err *err)
-{
-    enum image_status want = image_status_of(glance);
-    if (!metadata_has_data(glance) || !metadata_has_data(tessera) ||
-        want == image_status_of(tessera)) {
+    if (i->step != STEP_CHANGED) {
         return 0;
     }
-    return migration_set_active(w, json_str_or(glance, "id", ""), want != IMAGE_DEACTIVATED, err);
-}
-
-/* With the age of @like, which is the image in one of the two services. */
-static int set_origin(struct worker *w, const json_t *like, struct err *err)
-{
-    char path[128];
-    json_auto_t *body = json_pack("{s:s,s:O,s:O}", "from", w->m->glance.origin, "created_at",
-                                  json_object_get(like, "created_at"), "updated_at",
-                                  json_object_get(like, "updated_at"));
-    (void)snprintf(path, sizeof(path), "/v1/images/%.64s/origin", json_str_or(like, "id", ""));
-    int status = site_call(&w->tessera, "PUT", path, body, NULL, err);
-    return migration_code(status);
-}
-
-static int renew_origin(struct worker *w, const char *id, struct err *err)
-{
-    json_auto_t *image = NULL;
-    int rv = migration_read(&w->tessera, id, &image, err);
-    return rv == 0 && image != NULL ? set_origin(w, image, err) : rv;
-}
-
-int migration_align(struct worker *w, const json_t *glance, const json_t *tessera, struct err *err)
-{
-    const char *id = json_str_or(glance, "id", "");
-    int rv = change(w, glance, tessera, err);
-    if (rv != 0) {
-        return rv;
-    }
-    if (strcmp(json_str_or(glance, "visibility", ""), "shared") == 0) {
-        rv = migration_members(w, id, false, err);
-    }
-    if (rv != 0) {
-        return rv;
-    }
-    return set_state(w, glance, tessera, err);
+    return err_set(err, TSR_ECONFLICT, "it differs: %s",
+                   names[0] != '\0' ? names : "when it was made or changed");
 }
 
 /* --- an image ------------------------------------------------------------------------------- */
@@ -227,6 +233,10 @@ static int bring(struct worker *w, struct item *i, const json_t *glance, json_t 
         }
     }
     bool data = metadata_has_data(glance) && *tessera != NULL && !metadata_has_data(*tessera);
+    /* The owner and the readers must be right before the data arrives. */
+    if (data && !created && (rv = merge_image(w, i, glance, *tessera, err)) != 0) {
+        return rv;
+    }
     if (data) {
         rv = bring_data(w, glance, created, err);
         if (rv != 0) {
@@ -247,15 +257,35 @@ static int bring(struct worker *w, struct item *i, const json_t *glance, json_t 
     return 0;
 }
 
-/* What was listed a moment ago is not asked for again: a Glance answers some fifty calls a second.
- */
-static int read_glance(struct worker *w, struct item *i, json_t **out, struct err *err)
+/* A Glance answers only some fifty calls a second. So the list serves for an image that is still
+ * the same in Tessera, and for a while for one whose data is missing. */
+static int read_glance(struct worker *w, struct item *i, const json_t *tessera, json_t **out,
+                       struct err *err)
 {
-    if (i->listed != NULL && clock_now_ms() - w->m->listed_ms < LISTED_MS) {
-        *out = json_parse(i->listed, strlen(i->listed));
+    json_auto_t *listed = i->listed != NULL ? json_parse(i->listed, strlen(i->listed)) : NULL;
+    bool recent = i->step != STEP_SAME && clock_now_ms() - w->m->listed_ms < LISTED_MS;
+    if (listed != NULL && (recent || step_decide(listed, tessera, w->m->projects) == STEP_SAME)) {
+        *out = json_incref(listed);
         return 0;
     }
     return migration_read(&w->glance, i->id, out, err);
+}
+
+int migration_compare(struct worker *w, struct item *i, struct err *err)
+{
+    json_auto_t *glance = NULL, *tessera = NULL, *base = NULL;
+    state_merge_auto_t merge = {0};
+    int rv;
+    if ((rv = migration_read(&w->tessera, i->id, &tessera, err)) != 0 ||
+        (rv = read_glance(w, i, tessera, &glance, err)) != 0 || glance == NULL || tessera == NULL) {
+        return rv;
+    }
+    rv = plan_merge(w, glance, tessera, &base, &merge, err);
+    if (rv != 0) {
+        return rv;
+    }
+    note_merge(i, glance, tessera, &merge);
+    return tell_differences(i, &merge, err);
 }
 
 static int take_step(struct worker *w, struct item *i, const json_t *glance, json_t **tessera,
@@ -263,40 +293,33 @@ static int take_step(struct worker *w, struct item *i, const json_t *glance, jso
 {
     i->step = step_decide(glance, *tessera, w->m->projects);
     int rv = step_refuse(i->step, err);
-    if (rv != 0 || i->step == STEP_KEPT) {
+    if (rv != 0) {
         return rv;
     }
     rv = bring(w, i, glance, tessera, err);
     if (rv != 0) {
         return rv;
     }
-    rv = migration_align(w, glance, *tessera, err);
-    return rv == 0 ? set_origin(w, glance, err) : rv;
+    return merge_image(w, i, glance, *tessera, err);
 }
 
 static int copy_once(struct worker *w, struct item *i, struct err *err)
 {
     json_auto_t *glance = NULL, *tessera = NULL;
-    int rv = read_glance(w, i, &glance, err);
-    if (rv != 0) {
+    int rv = i->step != STEP_NEW ? migration_read(&w->tessera, i->id, &tessera, err) : 0;
+    if (rv != 0 || (rv = read_glance(w, i, tessera, &glance, err)) != 0) {
         return rv;
     }
     if (glance == NULL) {
         return err_set(err, TSR_ENOENT, "it was deleted in Glance meanwhile");
     }
-    if (i->step != STEP_NEW) {
-        rv = migration_read(&w->tessera, i->id, &tessera, err);
-        if (rv != 0) {
-            return rv;
-        }
-    }
     rv = take_step(w, i, glance, &tessera, err);
-    if (rv != 0 && tessera != NULL && !metadata_has_data(tessera)) {
+    if (rv != 0 && tessera != NULL && !metadata_has_data(tessera) && i->conflict != MERGE_OWNER) {
         if (i->step == STEP_NEW && migration_remove(w, i->id, NULL) == 0) {
             rv = err_set(err, TSR_ENOENT, "it was deleted in Glance meanwhile");
         } else {
             /* When Glance deletes it, a later run knows that it came from there. */
-            (void)set_origin(w, tessera, NULL);
+            (void)set_origin(w, tessera, tessera, NULL);
         }
     }
     return rv;
@@ -429,26 +452,10 @@ static bool lacks_room(struct worker *w, const struct item *i, struct err *err)
     return true;
 }
 
-/* Does what remains for an image whose data and properties stay as they are. */
-static int refresh(struct worker *w, const struct item *i, struct err *err)
-{
-    int rv = i->old_origin ? renew_origin(w, i->id, err) : 0;
-    if (rv == 0 && i->step == STEP_SAME && i->shared) {
-        rv = migration_members(w, i->id, false, err);
-    }
-    if (rv != 0) {
-        migration_stop_without_glance(w);
-    }
-    return rv;
-}
-
 int migration_copy(struct worker *w, struct item *i, struct err *err)
 {
     struct err why = {0};
-    if (i->step == STEP_SAME || i->step == STEP_KEPT) {
-        return refresh(w, i, err);
-    }
-    if (i->size > atomic_load(&w->m->room_left) && lacks_room(w, i, err)) {
+    if (migration_to_copy(i) && i->size > atomic_load(&w->m->room_left) && lacks_room(w, i, err)) {
         return TSR_ETOOBIG; /* no trace of it is left in Tessera */
     }
     int rv = copy_once(w, i, err);
@@ -463,7 +470,7 @@ int migration_copy(struct worker *w, struct item *i, struct err *err)
     if (rv != 0) {
         migration_stop_without_glance(w);
     }
-    if (rv != 0 && !atomic_load(&w->m->stopped) && i->size > 0) {
+    if (rv != 0 && !atomic_load(&w->m->stopped) && migration_to_copy(i)) {
         (void)lacks_room(w, i, err);
     }
     return rv;

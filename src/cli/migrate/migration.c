@@ -29,6 +29,8 @@ struct job {
 void migration_init(struct migration *m)
 {
     (void)signal(SIGPIPE, SIG_IGN); /* between the two transfers of an image */
+    m->former_ids = json_object();
+    m->pair_notes = json_array();
     m->unknown = json_object();
     m->deleted = json_array();
     m->metadefs = json_array();
@@ -46,6 +48,8 @@ void migration_free(struct migration *m)
     free(m->items);
     map_free(&m->here);
     json_decref(m->projects);
+    json_decref(m->former_ids);
+    json_decref(m->pair_notes);
     json_decref(m->unknown);
     json_decref(m->deleted);
     json_decref(m->metadefs);

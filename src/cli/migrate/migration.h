@@ -6,6 +6,7 @@
 
 #include "cli/cli.h"
 #include "cli/migrate/glance.h"
+#include "cli/migrate/merge.h"
 #include "cli/migrate/step.h"
 #include "tessera/base/map.h"
 
@@ -13,12 +14,13 @@ struct item {
     char id[40], owner[68];
     char *name;
     enum step step;
+    enum merge_conflict conflict;
     bool shared;     /* it may have members, which the list does not contain */
     bool data_seen;  /* Glance has sent some of its data */
     bool old_origin; /* Tessera has it with an origin that this run must replace */
     int64_t size;    /* the size of its data; 0: it has none, or Glance does not know it */
     char *why;       /* why it was left out or failed; NULL: neither happened */
-    char *listed;    /* as Glance listed it, while it is to be copied; else NULL */
+    char *listed;    /* as Glance listed it, if the run may need that; else NULL */
 };
 
 /* The settings by which Tessera refuses images. */
@@ -33,9 +35,13 @@ struct migration {
     struct glance glance;
     struct site tessera;
     unsigned jobs;
-    bool plan;        /* nothing will be copied */
-    json_t *projects; /* ids in Tessera by ids in Glance; NULL: they are the same */
-    json_t *unknown;  /* projects that Tessera does not have: {id: name} */
+    bool plan;          /* it checks all that it would copy */
+    bool look;          /* it changes nothing */
+    char source[65];    /* the id under which the pairs with this source are stored */
+    json_t *projects;   /* ids in Tessera by ids in Glance; NULL: they are the same */
+    json_t *former_ids; /* the same by the ids that copies got before their project was paired */
+    json_t *unknown;    /* projects that have no partner in Tessera: {id: name} */
+    json_t *pair_notes; /* as in struct pairing */
     struct rules rules;
     int64_t replicas; /* how many replicas Tessera makes */
 
@@ -61,9 +67,6 @@ struct migration {
 struct worker {
     struct migration *m;
     struct site_link glance, tessera;
-    /* If not NULL, migration_members adds the members that are in `unknown` to the object there,
-     * which it makes when it finds one. */
-    json_t **strangers;
 };
 
 /* Call it when `cli` is set. */
@@ -99,37 +102,32 @@ int migration_judge(struct worker *w, struct item *i, struct err *err);
 /* survey.c: lists the images of both services, and decides what to do with each. Changes
  * nothing. */
 int migration_survey(struct migration *m, struct err *err);
-/* projects.c: finds the projects that are the same in both. */
-int migration_projects(struct migration *m, struct err *err);
+/* projects.c: returns them as in struct pairing. *out stays NULL with an external Keystone. */
+int migration_own_projects(struct site_link *tessera, json_t **out, struct err *err);
+int migration_their_projects(struct migration *m, json_t *ours, json_t **out, struct err *err);
 /* quotas.c: leaves out images that the quotas of their projects do not admit. */
 int migration_quotas(struct migration *m, struct err *err);
-/* copy.c: makes one image equal to that in Glance, whatever its present state is. For
- * migration_each. */
+/* Whether one more image of @size bytes is known to exceed the quota of @project. */
+bool migration_exceeds_quota(struct site_link *tessera, const char *project, int64_t size);
+/* copy.c: copies one image, or merges the changes of both sides. For migration_each. */
 int migration_copy(struct worker *w, struct item *i, struct err *err);
 /* Stops the migration if Glance fails whatever it is asked for. */
 void migration_stop_without_glance(struct worker *w);
 /* The same if either service does. */
 void migration_stop_without_sites(struct worker *w);
-/* Gives an image that both have the properties, members and status that it has in Glance. */
-int migration_align(struct worker *w, const json_t *glance, const json_t *tessera, struct err *err);
-int migration_set_active(struct worker *w, const char *id, bool active, struct err *err);
 /* Deletes an image in Tessera, even a protected one. The caller has the evidence. */
 int migration_delete(struct worker *w, const char *id, struct err *err);
 /* 0 for a result of site_call that means success, and otherwise a code. */
 int migration_code(int status);
-/* Says how an image that is left as it is differs from that in Glance. */
-int migration_tell_changes(struct worker *w, struct item *i, struct err *err);
+/* Finds the step and the conflict of an image that both have, and changes nothing. Returns
+ * TSR_ECONFLICT with the differences if a run would change it, or the members differ. */
+int migration_compare(struct worker *w, struct item *i, struct err *err);
 /* Reads an image of either service. *image_out is NULL if the service answers that it has none. */
 int migration_read(struct site_link *link, const char *id, json_t **image_out, struct err *err);
 /* Deletes an image in Tessera if Glance says now that it does not have it. */
 int migration_remove(struct worker *w, const char *id, struct err *err);
 /* How much image data the cluster can still take, counting each image once; -1: unknown. */
 int64_t migration_room(struct migration *m, struct site_link *tessera);
-/* members.c: gives an image the members that it has in Glance. @look: only compares, and returns
- * TSR_ECONFLICT if they differ. */
-int migration_members(struct worker *w, const char *id, bool look, struct err *err);
-/* Returns TSR_ETOOBIG if an image has more members in Glance than Tessera allows. */
-int migration_members_fit(struct worker *w, const char *id, struct err *err);
 /* metadefs.c: copies metadata definitions. @look: only compares. */
 int migration_metadefs(struct migration *m, bool look, struct err *err);
 

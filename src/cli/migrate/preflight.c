@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "cli/migrate/data.h"
-#include "cli/migrate/migration.h"
+#include "cli/migrate/state.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
@@ -175,11 +175,35 @@ static int judge_listed(struct worker *w, struct item *i, struct err *err)
                : judge_data(w, i, image, err);
 }
 
+static int judge_members(struct worker *w, const char *id, struct err *err)
+{
+    int64_t most = w->m->rules.members;
+    json_auto_t *members = NULL;
+    if (most < 0) {
+        return 0;
+    }
+    int rv = state_read_members(&w->glance, id, &members, err);
+    if (rv == 0 && json_object_size(members) > (size_t)most) {
+        return err_set(err, TSR_ETOOBIG, "it has %zu members, and Tessera allows %lld",
+                       json_object_size(members), (long long)most);
+    }
+    return rv;
+}
+
+static int judge_image(struct worker *w, struct item *i, struct err *err)
+{
+    if (i->step == STEP_CHANGED || (i->step == STEP_SAME && i->shared && w->m->plan)) {
+        int rv = migration_compare(w, i, err);
+        return rv == TSR_ECONFLICT && i->conflict != MERGE_OWNER ? 0 : rv;
+    }
+    return i->step != STEP_SAME && i->listed != NULL ? judge_listed(w, i, err) : 0;
+}
+
 int migration_judge(struct worker *w, struct item *i, struct err *err)
 {
-    int rv = i->listed != NULL ? judge_listed(w, i, err) : 0;
+    int rv = judge_image(w, i, err);
     if (rv == 0 && w->m->plan && i->shared && i->step != STEP_KEPT) {
-        rv = migration_members_fit(w, i->id, err);
+        rv = judge_members(w, i->id, err);
     }
     if (rv == 0 || is_final(rv)) {
         return rv;

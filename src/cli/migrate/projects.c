@@ -1,5 +1,4 @@
-/* Finds out which projects are the same in both clouds. If Tessera uses Glance's Keystone, they
- * have the same ids. If Tessera has its own users, projects are found by their names. */
+/* Lists the projects of both clouds, with their names and those of their domains. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -11,12 +10,10 @@
 
 /* One of the two identity services. */
 struct side {
-    struct site_link link;
+    struct site_link *link;
     const char *prefix;
     char last[256]; /* the id at the end of the page that was read last */
 };
-
-/* --- reading -------------------------------------------------------------------------------- */
 
 /* Adds a page of "projects" or "domains" to @all, which is {id: {name, domain}}. The query is @key
  * and @value, which may be empty. Returns as site_call. */
@@ -29,9 +26,9 @@ static int read_page(struct side *s, const char *things, const char *key, const 
     json_t *thing;
     size_t i;
     (void)snprintf(path, sizeof(path), "%s/v3/%s%s%.900s", s->prefix, things, key, encoded);
-    int status = site_call(&s->link, "GET", path, NULL, &answer, err);
+    int status = site_call(s->link, "GET", path, NULL, &answer, err);
     if (status == 200 && json_arr(answer, things) == NULL) {
-        status = err_set(err, TSR_EPROTO, "%s does not list its %s", s->link.site->name, things);
+        status = err_set(err, TSR_EPROTO, "%s does not list its %s", s->link->site->name, things);
     }
     json_array_foreach(status == 200 ? json_arr(answer, things) : NULL, i, thing)
     {
@@ -61,100 +58,105 @@ static int read_list(struct side *s, const char *things, json_t *all, struct err
     return known > 0 && (status == 400 || status == 404) ? 0 : code_of(status);
 }
 
-/* --- matching ------------------------------------------------------------------------------- */
+/* A Keystone with list_limit may have no pages at all, so it is asked for each of the @names. */
+static int read_named(struct side *s, const char *things, json_t *names, json_t *all,
+                      struct err *err)
+{
+    const char *name;
+    json_t *unused;
+    json_object_foreach(names, name, unused)
+    {
+        int status = read_page(s, things, "?name=", name, all, err);
+        if (status != 200 && status != 400) { /* 400: Keystone allows no such name */
+            return code_of(status);
+        }
+    }
+    return 0;
+}
 
-/* Returns {name: {id of the domain: id}}. */
-static json_t *by_name(json_t *all)
+static json_t *full_name(const char *domain, const json_t *project)
+{
+    return json_sprintf("%s/%s", domain, json_str(project, "name"));
+}
+
+static const char *domain_of(const json_t *project, const json_t *domains)
+{
+    return json_str(json_obj(domains, json_str_or(project, "domain", "")), "name");
+}
+
+static json_t *unlisted_domains(json_t *ours, json_t *domains)
 {
     json_t *names = json_object(), *thing;
     const char *id;
-    json_object_foreach(all, id, thing)
+    json_object_foreach(ours, id, thing)
     {
-        const char *name = json_str(thing, "name");
-        if (json_obj(names, name) == NULL) {
-            (void)json_object_set_new(names, name, json_object());
-        }
-        (void)json_set_str(json_obj(names, name), json_str(thing, "domain"), id);
+        json_set_bool(names, json_str_or(thing, "domain", ""), true);
+    }
+    json_object_foreach(domains, id, thing)
+    {
+        json_object_del(names, json_str(thing, "name"));
     }
     return names;
 }
 
-/* Adds the ids in Tessera to @same, by those in Keystone. Removes what it finds from @missing. */
-static void match(json_t *theirs, json_t *ours, const json_t *domains, json_t *same,
-                  json_t *missing)
+static json_t *unlisted_projects(json_t *ours, json_t *projects, const json_t *domains)
 {
-    json_auto_t *names = by_name(ours);
-    json_t *thing;
+    json_auto_t *listed = json_object();
+    json_t *names = json_object(), *project;
     const char *id;
-    json_object_foreach(theirs, id, thing)
+    json_object_foreach(projects, id, project)
     {
-        const json_t *named = json_obj(names, json_str(thing, "name"));
-        const char *found = json_str(named, json_str_or(domains, json_str(thing, "domain"), ""));
-        if (domains != NULL && json_obj(ours, id) != NULL) { /* domains match only by name */
-            found = id;
-        }
-        if (found != NULL) {
-            (void)json_set_str(same, id, found);
-            (void)json_object_del(missing, found);
+        const char *domain = domain_of(project, domains);
+        json_auto_t *name = full_name(domain != NULL ? domain : "", project);
+        json_set_bool(listed, json_string_value(name), true);
+    }
+    json_object_foreach(ours, id, project)
+    {
+        json_auto_t *name = full_name(json_str_or(project, "domain", ""), project);
+        if (json_obj(projects, id) == NULL && !json_bool(listed, json_string_value(name), false)) {
+            json_set_bool(names, json_str(project, "name"), true);
         }
     }
+    return names;
 }
 
-/* Finds the @things of Keystone that Tessera has (@same), and the names of the others (@unknown,
- * may be NULL). A Keystone with list_limit may have no pages at all, so it is asked by name for
- * each of Tessera's that was not in its list. */
-static int find_same(struct side *keystone, const char *things, json_t *ours, const json_t *domains,
-                     json_t *same, json_t *unknown, struct err *err)
+/* Also asks for the namesakes of @ours, which may be NULL. */
+static int read_projects(struct side *s, json_t *ours, json_t **out, struct err *err)
 {
-    json_auto_t *theirs = json_object(), *missing = json_copy(ours);
-    json_t *thing;
+    json_auto_t *projects = json_object(), *domains = json_object();
+    json_t *project;
     const char *id;
-    int rv = read_list(keystone, things, theirs, err);
-    match(theirs, ours, domains, same, missing);
-    json_object_foreach(missing, id, thing)
-    {
-        if (rv == 0) {
-            int status =
-                read_page(keystone, things, "?name=", json_str(thing, "name"), theirs, err);
-            rv = status == 400 ? 0 : code_of(status); /* Keystone allows no such name */
-        }
+    int rv;
+    if ((rv = read_list(s, "projects", projects, err)) != 0 ||
+        (rv = read_list(s, "domains", domains, err)) != 0) {
+        return rv;
     }
-    match(theirs, ours, domains, same, missing);
-    json_object_foreach(theirs, id, thing)
-    {
-        if (unknown != NULL && json_str(same, id) == NULL) {
-            (void)json_set_str(unknown, id, json_str(thing, "name"));
-        }
-    }
-    return rv;
-}
-
-static int match_projects(struct migration *m, struct side *tessera, struct side *keystone,
-                          struct err *err)
-{
-    json_auto_t *projects = json_object(), *domains = json_object(), *same_domains = json_object();
-    int rv = read_list(tessera, "projects", projects, err);
-    if (rv != 0) {
-        return rv == TSR_ENOENT ? 0 : rv; /* ENOENT: Tessera uses an external Keystone */
-    }
-    m->projects = json_object();
-    rv = read_list(tessera, "domains", domains, err);
+    json_auto_t *domain_names = unlisted_domains(ours, domains);
+    rv = read_named(s, "domains", domain_names, domains, err);
     if (rv != 0) {
         return rv;
     }
-    rv = find_same(keystone, "domains", domains, NULL, same_domains, NULL, err);
+    json_auto_t *project_names = unlisted_projects(ours, projects, domains);
+    rv = read_named(s, "projects", project_names, projects, err);
     if (rv != 0) {
         return rv;
     }
-    return find_same(keystone, "projects", projects, same_domains, m->projects, m->unknown, err);
+    json_object_foreach(projects, id, project)
+    {
+        json_set_str(project, "domain", domain_of(project, domains));
+    }
+    *out = json_incref(projects);
+    return 0;
 }
 
-int migration_projects(struct migration *m, struct err *err)
+int migration_own_projects(struct site_link *tessera, json_t **out, struct err *err)
 {
-    struct side tessera = {.link = site_link_new(&m->tessera), .prefix = "/identity"};
-    struct side keystone = {.link = site_link_new(&m->glance.keystone), .prefix = ""};
-    int rv = match_projects(m, &tessera, &keystone, err);
-    site_link_free(&keystone.link);
-    site_link_free(&tessera.link);
-    return rv;
+    int rv = read_projects(&(struct side){.link = tessera, .prefix = "/identity"}, NULL, out, err);
+    return rv == TSR_ENOENT ? 0 : rv;
+}
+
+int migration_their_projects(struct migration *m, json_t *ours, json_t **out, struct err *err)
+{
+    site_link_auto_t keystone = site_link_new(&m->glance.keystone);
+    return read_projects(&(struct side){.link = &keystone, .prefix = ""}, ours, out, err);
 }

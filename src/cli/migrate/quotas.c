@@ -66,6 +66,18 @@ static void name_project(struct site_link *link, const char *id, char out[PROJEC
     (void)snprintf(out, PROJECT_SHOWN, "%s", name != NULL ? name : id);
 }
 
+static struct room room_of(const json_t *quota)
+{
+    struct room r = {.images = INT64_MAX, .bytes = INT64_MAX};
+    int64_t images = json_int(json_obj(quota, "limits"), "image_count_total", -1);
+    if (images >= 0) {
+        r.images = images - json_int(json_obj(quota, "usage"), "images", 0);
+    }
+    lower(&r, quota, "image_size_total", MIB);
+    lower(&r, quota, "user_storage_quota", 1);
+    return r;
+}
+
 static int read_room(struct migration *m, struct site_link *link, const char *project,
                      struct room **out, struct err *err)
 {
@@ -75,12 +87,8 @@ static int read_room(struct migration *m, struct site_link *link, const char *pr
         return rv;
     }
     struct room *r = tsr_need(calloc(1, sizeof(*r)));
-    int64_t images = json_int(json_obj(quota, "limits"), "image_count_total", -1),
-            at_once = json_int(json_obj(quota, "limits"), "image_count_uploading", -1);
-    r->images = images < 0 ? INT64_MAX : images - json_int(json_obj(quota, "usage"), "images", 0);
-    r->bytes = INT64_MAX;
-    lower(r, quota, "image_size_total", MIB);
-    lower(r, quota, "user_storage_quota", 1);
+    int64_t at_once = json_int(json_obj(quota, "limits"), "image_count_uploading", -1);
+    *r = room_of(quota);
     if (at_once == 0) {
         r->bytes = 0;
         r->limit = "image_count_uploading";
@@ -95,6 +103,16 @@ static int read_room(struct migration *m, struct site_link *link, const char *pr
 }
 
 /* --- deciding ------------------------------------------------------------------------------- */
+
+bool migration_exceeds_quota(struct site_link *tessera, const char *project, int64_t size)
+{
+    json_auto_t *quota = NULL;
+    if (read_quota(tessera, project, &quota, NULL) != 0) {
+        return false;
+    }
+    struct room r = room_of(quota);
+    return r.images <= 0 || size > r.bytes;
+}
 
 static char *refuse(const struct room *r, const struct item *i)
 {

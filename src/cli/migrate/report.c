@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "cli/terminal/meter.h"
+#include "cli/terminal/table.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 #include "tessera/base/redact.h"
@@ -68,6 +69,11 @@ static json_t *warnings_of(const struct migration *m)
 {
     char images[COUNT_TEXT];
     json_t *warnings = json_array();
+    for (size_t n = 0; n < json_array_size(m->pair_notes); n++) {
+        (void)json_array_append_new(warnings,
+                                    json_pack("{s:s,s:O}", "code", "PAIR_DISAGREES", "message",
+                                              json_array_get(m->pair_notes, n)));
+    }
     if (m->ceph) {
         (void)json_array_append_new(
             warnings,
@@ -104,7 +110,8 @@ static void print_warnings(const struct migration *m)
     size_t i;
     json_array_foreach(warnings, i, warning)
     {
-        (void)printf("Warning: %s\n", json_str_or(warning, "message", ""));
+        char_auto_t *message = print_safe(json_str_or(warning, "message", ""));
+        (void)printf("Warning: %s\n", message);
     }
 }
 
@@ -124,9 +131,11 @@ json_t *report_reason(const char *why)
 
 static json_t *item_json(const struct item *i)
 {
-    return json_pack("{s:s,s:s,s:s,s:I,s:o}", "id", i->id, "name", i->name, "step",
-                     step_names[i->step], "size", (json_int_t)i->size, "why",
-                     report_reason(i->why));
+    json_t *item =
+        json_pack("{s:s,s:s,s:s,s:I,s:o}", "id", i->id, "name", i->name, "step",
+                  step_names[i->step], "size", (json_int_t)i->size, "why", report_reason(i->why));
+    (void)json_set_str(item, "conflict", merge_conflict_text(i->conflict));
+    return item;
 }
 
 static void print_all(const struct migration *m, int64_t rate, int64_t room)
@@ -196,6 +205,18 @@ static void print_reason(const char *why)
     (void)putchar('\n');
 }
 
+static void print_conflicts(const struct migration *m)
+{
+    char name[80];
+    for (size_t n = 0; n < m->count; n++) {
+        const struct item *i = &m->items[n];
+        if (i->why == NULL && i->conflict != MERGE_CLEAN) {
+            (void)printf("Check %s (%s): %s\n", i->id, clean(i->name, name),
+                         merge_conflict_text(i->conflict));
+        }
+    }
+}
+
 static void print_left_out(const struct migration *m)
 {
     char name[80], why[80];
@@ -235,9 +256,10 @@ static void print_unknown(const struct migration *m)
     if (images == 0) {
         return;
     }
-    (void)printf("%8zu image%s of projects that Tessera does not know, so that only administrators "
-                 "see what is private:\n        ",
-                 images, images == 1 ? "" : "s");
+    (void)printf(
+        "%8zu image%s of projects without a partner in Tessera, so that only administrators "
+        "see what is private:\n        ",
+        images, images == 1 ? "" : "s");
     json_object_foreach(m->unknown, id, name)
     {
         bool owns = false;
@@ -278,7 +300,7 @@ void report_plan(const struct migration *m, int64_t rate, int64_t room)
     print_count(count_step(m, STEP_NEW, STEP_DATA), "image", "images", "to copy");
     print_count(count_step(m, STEP_CHANGED, STEP_CHANGED), "image", "images", "changed since");
     print_count(count_step(m, STEP_KEPT, STEP_KEPT), "image", "images",
-                "changed in Tessera later than in Glance, and kept");
+                "changed in Tessera, and kept");
     print_count(count_step(m, STEP_SAME, STEP_SAME), "image", "images", "there already");
     print_count(count_metadefs(m, false, STEP_NEW) + count_metadefs(m, false, STEP_CHANGED),
                 "namespace", "namespaces", "of metadata definitions to copy");
@@ -297,6 +319,9 @@ void report_plan(const struct migration *m, int64_t rate, int64_t room)
         (void)printf("Cannot be copied: %zu\n", report_left_out(m));
     }
     print_left_out(m);
+    if (m->plan) {
+        print_conflicts(m);
+    }
     print_warnings(m);
 }
 
@@ -317,11 +342,15 @@ void report_end(const struct migration *m, bool look)
                      copied == 1 ? "" : "s", size, count_step(m, STEP_CHANGED, STEP_CHANGED),
                      count_step(m, STEP_SAME, STEP_SAME));
     }
+    if (!look && m->cli->quiet && json_array_size(m->pair_notes) > 0) {
+        print_warnings(m); /* no plan has shown them, and no later run will */
+    }
     print_count(m->removed, "image was", "images were", "deleted in Tessera");
     print_count(count_step(m, STEP_KEPT, STEP_KEPT), "image was", "images were",
-                "changed in Tessera later than in Glance, and kept");
+                "changed in Tessera, and kept");
     if (report_left_out(m) > 0) {
         (void)printf("%s: %zu\n", look ? "Different" : "Not copied", report_left_out(m));
     }
     print_left_out(m);
+    print_conflicts(m);
 }

@@ -9,16 +9,24 @@
 #include "tessera/base/scoped.h"
 #include "tessera/client/checksum.h"
 
-static bool same_text(const json_t *a, const json_t *b, const char *key)
+bool step_same_text(const json_t *a, const json_t *b, const char *key)
 {
     return strcmp(json_str_or(a, key, ""), json_str_or(b, key, "")) == 0;
+}
+
+bool step_is_later(const json_t *copy, const json_t *original)
+{
+    /* The times are copied last. Until then, those of the copy say nothing about users' changes. */
+    return step_same_text(copy, original, "created_at") &&
+           strcmp(json_str_or(copy, "updated_at", ""), json_str_or(original, "updated_at", "")) > 0;
 }
 
 /* Version 0.2 made such copies of images whose size Glance did not know. */
 static bool is_empty_copy(const json_t *glance, const json_t *tessera)
 {
     return json_int(tessera, "size", -1) == 0 && json_int(glance, "size", -1) != 0 &&
-           (same_text(glance, tessera, "name") || same_text(glance, tessera, "created_at"));
+           (step_same_text(glance, tessera, "name") ||
+            step_same_text(glance, tessera, "created_at"));
 }
 
 static enum step step_of_data(const json_t *glance, const json_t *tessera)
@@ -49,15 +57,10 @@ enum step step_decide(const json_t *glance, const json_t *tessera, const json_t 
         return step;
     }
     json_auto_t *from = metadata_of(tessera, NULL), *to = metadata_of(glance, projects);
-    bool same = json_equal(from, to) && same_text(glance, tessera, "status");
-    /* The times are copied last. So an image that has the age of its original is complete. */
-    bool complete = same_text(glance, tessera, "created_at");
-    if (same && complete && same_text(glance, tessera, "updated_at")) {
-        return STEP_SAME;
-    }
-    bool later =
-        strcmp(json_str_or(tessera, "updated_at", ""), json_str_or(glance, "updated_at", "")) > 0;
-    return complete && later ? STEP_KEPT : STEP_CHANGED;
+    bool same = json_equal(from, to) && step_same_text(glance, tessera, "status");
+    bool same_age = step_same_text(glance, tessera, "created_at") &&
+                    step_same_text(glance, tessera, "updated_at");
+    return same && same_age ? STEP_SAME : STEP_CHANGED;
 }
 
 int step_refuse(enum step step, struct err *err)

@@ -12,13 +12,17 @@ enum step {
     STEP_NEW,     /* Tessera does not have it */
     STEP_DATA,    /* its data is missing in Tessera */
     STEP_CHANGED, /* its metadata differs */
-    STEP_KEPT,    /* it was changed in Tessera later than in Glance */
+    STEP_KEPT,    /* it differs only by changes in Tessera, which stay */
     STEP_CLASH,   /* Tessera has other data under this id */
     STEP_BUSY,    /* its data is still being uploaded to Glance */
     STEP_DEAD,    /* Glance has no data of it, and will not get any */
 };
 
-/* Decides what to do with the image @glance. @tessera may be NULL. */
+bool step_same_text(const json_t *a, const json_t *b, const char *key);
+/* Whether @copy was changed later than @original. */
+bool step_is_later(const json_t *copy, const json_t *original);
+/* Decides what to do with the image @glance. @tessera may be NULL. Only the merge can tell
+ * STEP_KEPT from STEP_CHANGED. */
 enum step step_decide(const json_t *glance, const json_t *tessera, const json_t *projects);
 /* Returns why an image must be left as it is, or 0. */
 int step_refuse(enum step step, struct err *err);

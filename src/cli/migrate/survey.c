@@ -1,5 +1,5 @@
-/* Finds out what both services have, and what to do. It keeps only a digest of each image in
- * Tessera, so a hundred thousand images need a few megabytes. */
+/* Finds out what both services have, and what to do. It keeps the text of each image in Glance,
+ * and only a digest of each in Tessera. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -128,15 +128,6 @@ static bool has_ceph_store(struct site_link *glance)
     return found;
 }
 
-/* Notes an owner that was not in Keystone's list. */
-static void note_owner(struct migration *m, const char *owner)
-{
-    if (m->projects != NULL && owner[0] != '\0' && json_str(m->projects, owner) == NULL &&
-        json_str(m->unknown, owner) == NULL) {
-        (void)json_set_str(m->unknown, owner, owner);
-    }
-}
-
 static int note_here(void *arg, const json_t *image)
 {
     struct survey *s = arg;
@@ -155,10 +146,11 @@ static int note_here(void *arg, const json_t *image)
     if (step_refuse(i->step, &why) != 0) {
         i->why = strdup(why.msg);
     }
-    note_owner(m, i->owner);
     m->ceph = m->ceph || is_in_ceph(image);
     bool missing = i->step == STEP_NEW || i->step == STEP_DATA;
-    i->listed = missing && metadata_has_data(image) ? json_text(image, NULL) : NULL;
+    i->listed = i->step == STEP_SAME || (missing && metadata_has_data(image))
+                    ? json_text(image, NULL)
+                    : NULL;
     return missing || i->step == STEP_CHANGED ? ask_about(s, m->count - 1, image) : 0;
 }
 

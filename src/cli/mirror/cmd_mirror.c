@@ -8,7 +8,7 @@
 #include "cli/login/connect.h"
 #include "cli/mirror/commands.h"
 #include "cli/mirror/mirror.h"
-#include "cli/mirror/stock.h"
+#include "cli/mirror/chunks.h"
 #include "cli/terminal/interrupt.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/duration.h"
@@ -48,7 +48,18 @@ static void watch_deactivations(struct work *work)
 
 static bool needs(const struct mirror *mi, size_t n, enum action action)
 {
-    return mi->m.items[n].why == NULL && mi->outcomes[n].action == action;
+    const struct outcome *o = &mi->outcomes[n];
+    return mi->m.items[n].why == NULL && (o->lost ? ACTION_FILL : o->action) == action;
+}
+
+static int copy_one(struct worker *w, struct item *i, struct outcome *o, struct err *err)
+{
+    if (o->lost) {
+        o->copied = true;
+        return mirror_fetch_again(mirror_of(w), &w->tessera, i->id, err);
+    }
+    int rv = mirror_free_quota(w, i, err);
+    return rv == 0 ? mirror_follow(w, i, err) : rv;
 }
 
 /* One image at a time, so that each finds the chunks of those before. Returns whether all came. */
@@ -63,7 +74,7 @@ static bool copy_each(struct mirror *mi, enum action action)
             continue;
         }
         mi->bytes_later -= m->items[n].size;
-        if (mirror_follow(&w, &m->items[n], &err) != 0) {
+        if (copy_one(&w, &m->items[n], &mi->outcomes[n], &err) != 0) {
             m->items[n].why = strdup(err.msg);
             all = false;
         }
@@ -76,9 +87,13 @@ static bool copy_each(struct mirror *mi, enum action action)
 static int copy_data(struct mirror *mi, struct err *err)
 {
     struct watcher watcher = {.work = {.run = watch_deactivations}, .mi = mi};
-    struct stock stock;
+    struct chunks chunks;
     struct pool *pool = NULL;
     bool all = false;
+    int rv = mirror_find_lost(mi, err);
+    if (rv != 0 || mi->m.look) {
+        return rv;
+    }
     for (size_t n = 0; n < mi->m.count; n++) {
         if (needs(mi, n, ACTION_FILL) || needs(mi, n, ACTION_CREATE)) {
             mi->images_left++;
@@ -92,17 +107,17 @@ static int copy_data(struct mirror *mi, struct err *err)
         return err_set(err, TSR_ENOMEM, "no thread can be started");
     }
     pool_submit(pool, &watcher.work);
-    int rv = stock_open(&stock, &mi->m, mi->spool, mi->rate, err);
+    rv = chunks_open(&chunks, &mi->m, mi->spool, mi->rate, err);
     if (rv == 0) {
-        mi->stock = &stock;
+        mi->chunks = &chunks;
         all = copy_each(mi, ACTION_FILL); /* what has begun comes first */
         all = copy_each(mi, ACTION_CREATE) && all;
-        mi->stock = NULL;
+        mi->chunks = NULL;
         progress_end(mi->m.cli, &mi->progress);
     }
-    mi->link_bytes = atomic_load(&stock.link_bytes);
-    mi->reused_bytes = atomic_load(&stock.reused_bytes);
-    stock_close(&stock, all);
+    mi->link_bytes = atomic_load(&chunks.link_bytes);
+    mi->reused_bytes = atomic_load(&chunks.reused_bytes);
+    chunks_close(&chunks, all);
     atomic_store(&watcher.ended, true);
     thread_pool_free(pool);
     return rv;
@@ -115,8 +130,8 @@ static int meet(struct mirror *mi, struct worker *w, struct err *err)
 {
     char url[SITE_URL];
     int rv;
-    if ((rv = mirror_history(&w->tessera, &mi->own, err)) != 0 ||
-        (rv = mirror_history(&w->glance, &mi->source, err)) != 0) {
+    if ((rv = mirror_history(&w->tessera, &mi->own, NULL, err)) != 0 ||
+        (rv = mirror_history(&w->glance, &mi->source, &mi->continues, err)) != 0) {
         return rv;
     }
     (void)str_copy(mi->from, sizeof(mi->from),
@@ -145,9 +160,6 @@ static int prepare(struct mirror *mi, struct err *err)
         rv = mirror_deactivations(&w, err);
     }
     migration_worker_free(&w);
-    if (rv == 0) {
-        rv = migration_projects(&mi->m, err);
-    }
     return rv == 0 ? mirror_survey(mi, err) : rv;
 }
 
@@ -159,9 +171,12 @@ static int run(struct mirror *mi, json_t **facts_out, struct err *err)
     if (connect_site(&m->tessera, m->cli, err) != 0 || site_open(&m->glance.keystone, err) != 0) {
         return migration_say(err);
     }
-    m->tessera.name = "this cluster";
+    if (mi->adopt && connect_site(&mi->own_images, m->cli, err) != 0) {
+        return migration_say(err);
+    }
+    mi->own_images.name = m->tessera.name = "this cluster";
     m->tessera.needs_quorum = m->glance.site.needs_quorum = true;
-    m->glance.site.stall_ms = STOCK_STALL_MS;
+    m->glance.site.stall_ms = CHUNKS_STALL_MS;
     if (prepare(mi, err) != 0) {
         return migration_say(err);
     }
@@ -196,6 +211,7 @@ static bool take_options(struct cli *cli, struct mirror *mi)
     const char *delay = cli_option(cli, "--delete-after"), *tag;
     int64_t count = JOBS;
     mi->adopt = cli_flag(cli, "--adopt");
+    mi->m.look = cli_flag(cli, "--dry-run");
     mi->spool = cli_option(cli, "--spool");
     while ((tag = cli_option(cli, "--tag")) != NULL) {
         if (mi->tag_count == MIRROR_TAGS || tag[0] == '\0') {
@@ -203,7 +219,7 @@ static bool take_options(struct cli *cli, struct mirror *mi)
         }
         mi->tags[mi->tag_count++] = tag;
     }
-    if (jobs != NULL && str_to_i64(jobs, 1, STOCK_WORKERS_MAX, &count) != 0) {
+    if (jobs != NULL && str_to_i64(jobs, 1, CHUNKS_WORKERS_MAX, &count) != 0) {
         return refuse("--jobs needs a number from 1 to 8");
     }
     mi->m.jobs = (unsigned)count;
@@ -251,12 +267,18 @@ static int connect_and_run(struct mirror *mi, struct run_report *report,
     if (rv != CLI_OK) {
         return rv;
     }
-    run_report_begin(cli, report);
+    if (!mi->m.look) {
+        run_report_begin(cli, report);
+    }
     if (opened) {
         code = run(mi, &facts, &err);
     }
-    if (mi->no_source && report->every_ms == 0) {
+    if (mi->m.look || (mi->no_source && report->every_ms == 0)) {
+        json_decref(facts);
         return code;
+    }
+    if (facts != NULL && !atomic_load(&mi->m.stopped)) {
+        mirror_count_unprotected(mi, report);
     }
     run_report_end(cli, report, code == CLI_OK ? NULL : err.msg, facts);
     return code;
@@ -283,6 +305,7 @@ int cmd_mirror(struct cli *cli)
         json_decref(mi.outcomes[n].strangers);
     }
     migration_free(&mi.m);
+    json_decref(mi.continues);
     free(mi.outcomes);
     return rv;
 }

@@ -122,6 +122,13 @@ static int promote_each(struct cli *cli, const json_t *marks, json_t *result)
             return rv;
         }
         (void)json_array_append(json_arr(result, "promoted"), id);
+        /* A full quota must not hold up a failover. */
+        if (json_str(mark, "gone") != NULL &&
+            mirror_restore_owner(cli, json_string_value(id)) != CLI_OK) {
+            (void)fprintf(
+                stderr, "tessera: %s may have no owner; its property %s then names the last one\n",
+                json_string_value(id), mirror_former_owner);
+        }
         if (!metadata_has_data(mark)) {
             (void)json_array_append(json_arr(result, "without_data"), id);
         } else if (image_status_in(mark, IMAGE_DEACTIVATED) || !json_bool(mark, "whole", false)) {
@@ -146,6 +153,22 @@ static void print_promoted(const json_t *result)
     }
 }
 
+/* After a failover, only the status can say whose images have no owner here. */
+static void warn_unpaired(struct cli *cli)
+{
+    json_auto_t *status = NULL;
+    json_t *warning;
+    size_t i;
+    (void)cli_try(cli, "GET", "/v1/status", NULL, &status);
+    json_array_foreach(json_arr(status, "warnings"), i, warning)
+    {
+        if (strcmp(json_str_or(warning, "code", ""), "OWNERS_UNPAIRED") == 0) {
+            (void)fprintf(stderr, "tessera: warning: %s. %s\n", json_str_or(warning, "text", ""),
+                          json_str_or(warning, "remedy", ""));
+        }
+    }
+}
+
 int cmd_mirror_promote(struct cli *cli)
 {
     char text[160], images[COUNT_TEXT];
@@ -166,6 +189,7 @@ int cmd_mirror_promote(struct cli *cli)
         print_json(result);
     } else if (!cli->quiet) {
         print_promoted(result);
+        warn_unpaired(cli);
     }
     return rv;
 }

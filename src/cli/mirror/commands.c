@@ -4,7 +4,7 @@ const struct cli_command cli_mirror_commands[] = {
     {
         .name = "mirror",
         .args = "--from CLOUD [--tag TAG] [--rate SIZE] [--delete-after DURATION] [--adopt] "
-                "[--every DURATION] [--jobs N] [--spool DIR] [--fingerprint SHA256]",
+                "[--dry-run] [--every DURATION] [--jobs N] [--spool DIR] [--fingerprint SHA256]",
         .group = CLI_GROUP_BACKUP,
         .help = "Follow the images of another cluster",
         .details = "Each run copies what has changed at the source. The copies are read-only here "
@@ -18,6 +18,7 @@ const struct cli_command cli_mirror_commands[] = {
             {"--delete-after DURATION",
              "Keep an image so long after the source has deleted it (default: 7d)"},
             {"--adopt", "Let the source take over images here that have its ids and data"},
+            {"--dry-run", "Show what a run would do, and change nothing"},
             {"--every DURATION", "Warn in the status if no run succeeds at this interval"},
             {"--jobs N", "Send N requests at a time (default: 4, at most 8)"},
             {"--spool DIR",
@@ -48,6 +49,38 @@ const struct cli_command cli_mirror_commands[] = {
         .examples =
             CLI_EXAMPLES("tessera mirror promote debian-12", "tessera mirror promote --all"),
         .run = cmd_mirror_promote,
+    },
+    {
+        .name = "project pairs",
+        .args = "",
+        .group = CLI_GROUP_BACKUP,
+        .help = "List the partners of a source's projects",
+        .details =
+            "A migration or a mirror gives each project's images and shares to its partner here.",
+        .examples = CLI_EXAMPLES("tessera project pairs"),
+        .run = cmd_project_pairs,
+    },
+    {
+        .name = "project pair",
+        .args = "THEIRS OURS [--source SOURCE]",
+        .group = CLI_GROUP_BACKUP,
+        .help = "Give a source's project a partner here",
+        .details = "Both projects are given by name or id. The copied images and shares of THEIRS "
+                   "go to OURS at once. The source need not answer.",
+        .options = CLI_OPTIONS({"--source SOURCE", "Choose among several sources by URL or id"}),
+        .examples = CLI_EXAMPLES("tessera project pair web web-prod"),
+        .run = cmd_project_pair,
+    },
+    {
+        .name = "project unpair",
+        .args = "THEIRS [--source SOURCE]",
+        .group = CLI_GROUP_BACKUP,
+        .help = "Leave a source's project without a partner",
+        .details = "Its copied images then belong to no project here. No run pairs it again, and "
+                   "the status does not warn of it.",
+        .options = CLI_OPTIONS({"--source SOURCE", "Choose among several sources by URL or id"}),
+        .examples = CLI_EXAMPLES("tessera project unpair web"),
+        .run = cmd_project_unpair,
     },
     {0},
 };

@@ -9,5 +9,8 @@ extern const struct cli_command cli_mirror_commands[];
 int cmd_mirror(struct cli *cli);
 int cmd_mirror_list(struct cli *cli);
 int cmd_mirror_promote(struct cli *cli);
+int cmd_project_pairs(struct cli *cli);
+int cmd_project_pair(struct cli *cli);
+int cmd_project_unpair(struct cli *cli);
 
 #endif

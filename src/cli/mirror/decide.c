@@ -9,6 +9,12 @@ static bool awaits_data(const struct facts *f)
 static enum action for_foreign(const struct facts *f)
 {
     bool wanted = f->there == THERE_PRESENT && f->selected;
+    if (wanted && f->half_copied) {
+        return ACTION_LEAVE_WHOLE;
+    }
+    if (wanted && f->merged && !f->adopt) {
+        return ACTION_LEAVE_MERGED;
+    }
     if (wanted && f->adopt) {
         return f->step == STEP_CLASH ? ACTION_KEEP_CLASH
                : awaits_data(f)      ? ACTION_AWAIT_DATA

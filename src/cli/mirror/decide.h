@@ -28,7 +28,9 @@ struct facts {
     bool selected;     /* the source has it, with one of the wanted tags */
     bool adopt;        /* the operator lets the source take over images that are here */
     bool same_url;     /* the copy came from the URL at which the source is now */
-    bool same_history; /* that answer is from the cluster and generation that last had the image */
+    bool same_history; /* that answer is from the history that last had the image, without a loss */
+    bool merged;       /* the way back has left it to this cluster */
+    bool half_copied;  /* the source has promoted its copy before the data arrived */
     bool served;       /* it is active here */
     enum there noted;  /* the deletion that this cluster has noted, or THERE_UNKNOWN */
     int64_t noted_ms;  /* for how long */
@@ -50,6 +52,8 @@ enum action {
     ACTION_AWAIT_PURGE,
     ACTION_AWAIT_DELAY,
     ACTION_LEAVE_PROMOTED,
+    ACTION_LEAVE_MERGED,      /* it has changes that the source lacks */
+    ACTION_LEAVE_WHOLE,       /* it has the data that the source lacks */
     ACTION_LEAVE_OWN,         /* the source has deleted an image that is this cluster's own */
     ACTION_LEAVE_UNDELETABLE, /* this cluster has deleted it, and still keeps it */
     ACTION_LEAVE_DELETED,     /* this cluster has deleted it for good */

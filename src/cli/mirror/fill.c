@@ -43,21 +43,22 @@ static void leave_out_zeros(char *data, size_t size, struct piece_data *out)
     }
 }
 
-/* TSR_ECONFLICT: another run has sealed or completed the upload. */
-static int put(struct filling *f, const char *path, struct http_client_request *request,
+int mirror_put(struct site_link *here, const char *path, struct http_client_request *request,
                struct err *err)
 {
     struct http_client_reply reply = {0};
     struct err why = {0};
     request->method = "PUT";
     request->content_type = "application/octet-stream";
-    request->read_size = -1;
-    int status = site_transfer(f->here, path, request, &reply, &why);
+    if (request->read_body == NULL) {
+        request->read_size = -1;
+    }
+    int status = site_transfer(here, path, request, &reply, &why);
     if (status < 0) {
         return err_set(err, status, "this cluster does not accept the data: %s", why.msg);
     }
     if (status >= 300) {
-        site_refusal(f->here->site, &reply, err);
+        site_refusal(here->site, &reply, err);
     }
     http_client_reply_free(&reply);
     return status == 409 ? TSR_ECONFLICT : migration_code(status);
@@ -83,7 +84,7 @@ static int send_piece(struct filling *f, int64_t number, int64_t piece_bytes, ch
     piece_data_header(&found, 0, parts);
     struct http_client_request request = {
         .headers = headers, .header_count = 2, .body = data, .body_size = (size_t)found.bytes};
-    int rv = put(f, path, &request, err);
+    int rv = mirror_put(f->here, path, &request, err);
     if (rv == 0) {
         gather_release(&f->gather, offset, size);
         progress_show(f->mi->m.cli, &f->mi->progress, f->mi->images_left,
@@ -199,10 +200,10 @@ static int run_upload(struct filling *f, struct err *err)
     return rv != 0 ? rv : err_set(err, TSR_ECONFLICT, "this cluster does not keep its pieces");
 }
 
-static int fill_from_manifest(struct filling *f, struct stock *stock, const char *id,
+static int fill_from_manifest(struct filling *f, struct chunks *chunks, const char *id,
                               struct err *err)
 {
-    int rv = gather_open(&f->gather, stock, id, err);
+    int rv = gather_open(&f->gather, chunks, id, err);
     if (rv != 0) {
         return rv;
     }
@@ -212,7 +213,7 @@ static int fill_from_manifest(struct filling *f, struct stock *stock, const char
     hex_encode(f->gather.id.bytes, sizeof(f->gather.id.bytes), f->fingerprint);
     rv = run_upload(f, err);
     if (rv == 0) {
-        places_add(&stock->places, id, &f->gather.manifest);
+        places_add(&chunks->places, id, &f->gather.manifest);
     }
     return rv;
 }
@@ -224,9 +225,9 @@ int mirror_fill(struct mirror *mi, struct site_link *here, const json_t *image, 
     if (f.size == 0) {
         char path[128];
         (void)snprintf(path, sizeof(path), "/v2/images/%.64s/file", id);
-        return put(&f, path, &(struct http_client_request){.body = ""}, err);
+        return mirror_put(here, path, &(struct http_client_request){.body = ""}, err);
     }
-    int rv = fill_from_manifest(&f, mi->stock, id, err);
+    int rv = fill_from_manifest(&f, mi->chunks, id, err);
     gather_close(&f.gather);
     return rv;
 }

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "cli/migrate/state.h"
 #include "cli/mirror/mirror.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/id.h"
@@ -22,11 +23,6 @@ static void look_free(struct look *l)
     json_decref(l->local);
     json_decref(l->mark);
     json_decref(l->source);
-}
-
-static struct mirror *mirror_of(const struct worker *w)
-{
-    return container_of(w->m, struct mirror, m);
 }
 
 static bool same_text(const json_t *a, const json_t *b, const char *key)
@@ -68,8 +64,12 @@ static int ask_for_deletion(struct worker *w, const char *id, struct look *l, st
         return rv;
     }
     l->facts.there = there_of(answer);
-    l->facts.same_history =
-        same_text(answer, l->mark, "cluster") && same_text(answer, l->mark, "generation");
+    const char *seen_in = json_str_or(l->mark, "generation", "");
+    bool continued = same_text(answer, l->mark, "generation") ||
+                     json_object_get(json_obj(answer, "continues"), seen_in) != NULL;
+    /* Whatever the source has lost, both histories have shown this deletion. */
+    bool confirmed = l->facts.noted == THERE_DELETED && l->facts.there == THERE_DELETED;
+    l->facts.same_history = same_text(answer, l->mark, "cluster") && (continued || confirmed);
     return 0;
 }
 
@@ -86,7 +86,7 @@ static enum step step_of(const struct mirror *mi, const json_t *source, const js
 
 /* This cluster is read first. So what the source says is never older than what another run has
  * copied from it, and this run does not undo that. */
-static int look_at(struct worker *w, const char *id, struct look *l, struct err *err)
+static int look_at(struct worker *w, const char *id, bool rescued, struct look *l, struct err *err)
 {
     const struct mirror *mi = mirror_of(w);
     int rv;
@@ -108,14 +108,18 @@ static int look_at(struct worker *w, const char *id, struct look *l, struct err 
     l->facts.there = THERE_PRESENT;
     l->facts.selected = mirror_selects(mi, l->source);
     l->facts.step = step_of(mi, l->source, l->local);
-    return l->local == NULL ? ask_for_own_deletion(w, id, &l->facts.gone_here, err) : 0;
+    l->facts.half_copied = rescued && metadata_has_data(l->local) && !metadata_has_data(l->source);
+    if (l->local == NULL) {
+        return ask_for_own_deletion(w, id, &l->facts.gone_here, err);
+    }
+    return rescued ? mirror_was_merged(w, id, &l->facts.merged, err) : 0;
 }
 
 /* --- the steps ------------------------------------------------------------------------------ */
 
 static int deactivate(struct worker *w, const char *id, struct err *err)
 {
-    int rv = migration_set_active(w, id, false, err);
+    int rv = w->m->look ? 0 : state_set_active(&w->tessera, id, false, err);
     (void)atomic_fetch_add(&mirror_of(w)->deactivated, rv == 0);
     return rv;
 }
@@ -133,26 +137,71 @@ static int create(struct worker *w, const char *id, const struct look *l, struct
 }
 
 /* A patch cannot change the format of an image with data. */
-static int copy_format(struct worker *w, const char *id, struct look *l, struct err *err)
+int mirror_set_format(struct site_link *here, const char *id, json_t *have, const json_t *want,
+                      struct err *err)
 {
     char path[128];
-    const char *format = json_str(l->source, "disk_format");
-    if (!metadata_has_data(l->local) || format == NULL ||
-        same_text(l->source, l->local, "disk_format")) {
+    const char *format = json_str(want, "disk_format");
+    if (format == NULL || same_text(have, want, "disk_format")) {
         return 0;
     }
     json_auto_t *body = json_pack("{s:s}", "disk_format", format);
     (void)snprintf(path, sizeof(path), "/v1/images/%.64s/format", id);
-    (void)json_set_str(l->local, "disk_format", format);
-    return migration_code(site_call(&w->tessera, "PUT", path, body, NULL, err));
+    (void)json_set_str(have, "disk_format", format);
+    return migration_code(site_call(here, "PUT", path, body, NULL, err));
+}
+
+static void note_strangers(const struct migration *m, const json_t *state, struct outcome *o)
+{
+    const char *project;
+    json_t *answer;
+    json_object_foreach(json_obj(state, "members"), project, answer)
+    {
+        const char *name = json_str(m->unknown, project);
+        if (name != NULL) {
+            o->strangers = o->strangers != NULL ? o->strangers : json_object();
+            (void)json_set_str(o->strangers, project, name);
+        }
+    }
+}
+
+static int copy_state(struct worker *w, const json_t *source, const json_t *local,
+                      struct outcome *o, struct err *err)
+{
+    const char *id = json_str_or(local, "id", "");
+    json_auto_t *have = NULL, *theirs = NULL;
+    int rv;
+    if ((rv = state_read(&w->tessera, local, &have, err)) != 0 ||
+        (rv = state_read(&w->glance, source, &theirs, err)) != 0) {
+        return rv;
+    }
+    note_strangers(w->m, theirs, o);
+    json_auto_t *want = merge_state(theirs, w->m->projects);
+    o->updated = o->updated || !json_equal(have, want);
+    if (w->m->look) {
+        return 0;
+    }
+    if (!metadata_has_data(local)) {
+        json_object_set(want, "status", json_object_get(have, "status"));
+    } else if ((rv = mirror_set_format(&w->tessera, id, have, want, err)) != 0) {
+        return rv;
+    }
+    return state_change(&w->tessera, id, have, want, err);
+}
+
+/* The lists have shown that all else is the same. */
+static int copy_members(struct worker *w, const char *id, struct outcome *o, struct err *err)
+{
+    json_auto_t *shared = json_pack("{s:s,s:s}", "id", id, "visibility", "shared");
+    return copy_state(w, shared, shared, o, err);
 }
 
 /* The mark comes last, because it lets users download the image. */
-static int align(struct worker *w, const char *id, struct look *l, struct err *err)
+static int align(struct worker *w, const char *id, const struct look *l, struct outcome *o,
+                 struct err *err)
 {
-    int rv;
-    if ((rv = copy_format(w, id, l, err)) != 0 ||
-        (rv = migration_align(w, l->source, l->local, err)) != 0) {
+    int rv = copy_state(w, l->source, l->local, o, err);
+    if (rv != 0 || w->m->look) {
         return rv;
     }
     return mirror_mark(mirror_of(w), &w->tessera, id,
@@ -162,11 +211,12 @@ static int align(struct worker *w, const char *id, struct look *l, struct err *e
                        err);
 }
 
-static int fill(struct worker *w, const char *id, struct look *l, struct err *err)
+static int fill(struct worker *w, const char *id, const struct look *l, struct outcome *o,
+                struct err *err)
 {
     struct mirror *mi = mirror_of(w);
-    int rv = align(w, id, l, err);
-    return rv == 0 && mi->stock != NULL ? mirror_fill(mi, &w->tessera, l->source, err) : rv;
+    int rv = align(w, id, l, o, err);
+    return rv == 0 && mi->chunks != NULL ? mirror_fill(mi, &w->tessera, l->source, err) : rv;
 }
 
 /* The source serves the image no more, and neither does this cluster. Its data stays. */
@@ -183,53 +233,69 @@ static int withdraw(struct worker *w, const char *id, const struct look *l, stru
                        err);
 }
 
-static bool is_shared(const json_t *image)
+static int adopt(struct worker *w, const char *id, const struct look *l, struct outcome *o,
+                 struct err *err)
 {
-    return strcmp(json_str_or(image, "visibility", ""), "shared") == 0;
+    int rv = l->facts.here != HERE_OTHER ? mirror_merge(w, l->source, l->local, o, err) : 0;
+    if (rv != 0 || o->action != ACTION_ADOPT || w->m->look) {
+        return rv;
+    }
+    o->updated = true;
+    return mirror_mark(mirror_of(w), &w->tessera, id,
+                       json_pack("{s:b,s:b}", "adopt", true, "data", metadata_has_data(l->local)),
+                       err);
 }
 
 /* A restored source undoes what people did after its backup, so the summary names each change. */
-static void note_changes(struct worker *w, const char *id, const struct look *l, struct outcome *o)
+static void note_changes(const struct mirror *mi, const struct look *l, struct outcome *o)
 {
-    struct err ignored = {0}; /* align meets the same failure */
-    if (strcmp(json_str_or(l->mark, "generation", ""), mirror_of(w)->source.generation) != 0) {
-        o->restored = true;
-        o->updated = o->updated || (is_shared(l->source) && is_shared(l->local) &&
-                                    migration_members(w, id, true, &ignored) == TSR_ECONFLICT);
-    }
+    o->restored = o->restored || mirror_source_restored(mi, l->mark);
     o->updated = o->updated || l->facts.step != STEP_SAME;
     o->reactivated = o->reactivated || (image_status_in(l->local, IMAGE_DEACTIVATED) &&
                                         image_status_in(l->source, IMAGE_ACTIVE));
+}
+
+/* Without a delay, the run that withdraws a copy also deletes it. */
+static enum action foresee(struct facts f)
+{
+    enum action action = decide_action(&f);
+    f.noted_ms = f.noted == f.there ? f.noted_ms : 0;
+    f.noted = f.there;
+    f.served = false;
+    return decide_action(&f) == ACTION_DELETE ? ACTION_DELETE : action;
 }
 
 static int take_step(struct worker *w, const char *id, struct outcome *o, struct err *err)
 {
     struct mirror *mi = mirror_of(w);
     struct look l __attribute__((cleanup(look_free))) = {0};
-    int rv = look_at(w, id, &l, err);
+    int rv = look_at(w, id, o->rescued, &l, err);
     if (rv != 0) {
         return rv;
     }
     o->action = decide_action(&l.facts);
+    if (mi->m.look && o->action != ACTION_ADOPT && o->action != ACTION_ALIGN) {
+        o->action = foresee(l.facts);
+        return 0;
+    }
     switch (o->action) {
     case ACTION_CREATE:
         o->updated = true;
         return create(w, id, &l, err);
     case ACTION_ADOPT:
-        o->updated = true;
-        return mirror_mark(
-            mi, &w->tessera, id,
-            json_pack("{s:b,s:b}", "adopt", true, "data", metadata_has_data(l.local)), err);
+        return adopt(w, id, &l, o, err);
     case ACTION_FILL:
-        rv = fill(w, id, &l, err);
-        o->copied = rv == 0 && mi->stock != NULL;
+        rv = fill(w, id, &l, o, err);
+        o->copied = rv == 0 && mi->chunks != NULL;
         return rv;
     case ACTION_WITHDRAW:
         return withdraw(w, id, &l, err);
     case ACTION_ALIGN:
-        note_changes(w, id, &l, o);
-        return align(w, id, &l, err);
+        note_changes(mi, &l, o);
+        return align(w, id, &l, o, err);
     case ACTION_DELETE:
+        tsr_assert(l.facts.here == HERE_COPY && l.facts.there == THERE_DELETED &&
+                   l.facts.same_history);
         return migration_delete(w, id, err);
     default:
         return 0;
@@ -240,15 +306,15 @@ static int take_steps(struct worker *w, const struct item *i, struct outcome *o,
 {
     for (unsigned n = 0; n < STEPS_MAX; n++) {
         int rv = take_step(w, i->id, o, err);
-        bool postponed = o->action == ACTION_FILL && mirror_of(w)->stock == NULL;
-        if (rv != 0 || o->action >= ACTION_ALIGN || postponed) {
+        bool postponed = o->action == ACTION_FILL && mirror_of(w)->chunks == NULL;
+        if (rv != 0 || o->action >= ACTION_ALIGN || postponed || w->m->look) {
             return rv;
         }
     }
     return err_set(err, TSR_ECONFLICT, "it keeps changing while it is mirrored");
 }
 
-/* A new image waits for the stock, unless it cannot be created at all. */
+/* A new image waits until data is copied, unless it cannot be created at all. */
 static int begin_new(struct worker *w, const struct item *i, struct outcome *o, struct err *err)
 {
     enum there gone;
@@ -256,17 +322,22 @@ static int begin_new(struct worker *w, const struct item *i, struct outcome *o, 
     return rv == 0 && gone != THERE_UNKNOWN ? take_steps(w, i, o, err) : rv;
 }
 
+static int begin(struct worker *w, const struct item *i, struct outcome *o, struct err *err)
+{
+    if (i->step == STEP_SAME) {
+        return i->shared ? copy_members(w, i->id, o, err) : 0;
+    }
+    if (i->step == STEP_NEW && mirror_of(w)->chunks == NULL) {
+        return begin_new(w, i, o, err);
+    }
+    return take_steps(w, i, o, err);
+}
+
 int mirror_follow(struct worker *w, struct item *i, struct err *err)
 {
     struct mirror *mi = mirror_of(w);
     struct outcome *o = &mi->outcomes[i - mi->m.items];
-    w->strangers = &o->strangers;
-    if (i->step == STEP_SAME && !i->shared) {
-        return 0;
-    }
-    int rv = i->step == STEP_SAME                       ? migration_members(w, i->id, false, err)
-             : i->step == STEP_NEW && mi->stock == NULL ? begin_new(w, i, o, err)
-                                                        : take_steps(w, i, o, err);
+    int rv = begin(w, i, o, err);
     if (rv != 0) {
         migration_stop_without_sites(w);
     }

@@ -45,10 +45,10 @@ static void find_repeats(struct gather *g)
     free(sorted);
 }
 
-int gather_open(struct gather *g, struct stock *stock, const char *image, struct err *err)
+int gather_open(struct gather *g, struct chunks *chunks, const char *image, struct err *err)
 {
-    struct by_manifest from = {.link = &stock->workers[0].glance, .image = image};
-    *g = (struct gather){.stock = stock, .image = image};
+    struct by_manifest from = {.link = &chunks->workers[0].glance, .image = image};
+    *g = (struct gather){.chunks = chunks, .image = image};
     int rv = by_manifest_fetch(&from, &g->manifest, &g->id, err);
     if (rv == 0) {
         find_repeats(g);
@@ -126,7 +126,8 @@ static void job_run(struct work *work)
         if (chunk_id_is_zero(&g->manifest.chunks[n]) || repeated != p->repeated) {
             continue;
         }
-        job->status = stock_get(g->stock, job->worker, g->image, &g->manifest, n, chunk, &job->err);
+        job->status =
+            chunks_get(g->chunks, job->worker, g->image, &g->manifest, n, chunk, &job->err);
         if (job->status != 0) {
             atomic_store(&p->failed, true);
             return;
@@ -137,7 +138,7 @@ static void job_run(struct work *work)
 
 static int run_round(struct part *p, unsigned count, struct err *err)
 {
-    struct job jobs[STOCK_WORKERS_MAX];
+    struct job jobs[CHUNKS_WORKERS_MAX];
     struct pool *pool = NULL;
     atomic_store(&p->next, p->first);
     if (thread_pool_new("mirror", count, &pool) != 0) {
@@ -145,7 +146,7 @@ static int run_round(struct part *p, unsigned count, struct err *err)
     }
     for (unsigned n = 0; n < count; n++) {
         jobs[n] =
-            (struct job){.work = {.run = job_run}, .part = p, .worker = &p->g->stock->workers[n]};
+            (struct job){.work = {.run = job_run}, .part = p, .worker = &p->g->chunks->workers[n]};
         pool_submit(pool, &jobs[n].work);
     }
     thread_pool_free(pool);
@@ -163,7 +164,7 @@ int gather_read(struct gather *g, uint64_t offset, size_t size, char *out, struc
     struct part p = part_of(g, offset, size);
     p.g = g;
     p.out = memset(out, 0, size);
-    int rv = run_round(&p, g->stock->worker_count, err);
+    int rv = run_round(&p, g->chunks->worker_count, err);
     p.repeated = true;
     return rv == 0 ? run_round(&p, 1, err) : rv;
 }
@@ -182,7 +183,7 @@ void gather_release(struct gather *g, uint64_t offset, size_t size)
         g->held_bytes -= r->held ? (int64_t)bytes : 0;
         r->held = false;
         if (r->after == n || g->held_bytes >= HELD_MAX) {
-            spool_drop(&g->stock->spool, &m->chunks[n]);
+            spool_drop(&g->chunks->spool, &m->chunks[n]);
         } else if (!g->repeats[r->after].held) {
             g->repeats[r->after].held = true;
             g->held_bytes += (int64_t)bytes;

@@ -3,10 +3,10 @@
 #ifndef CLI_MIRROR_GATHER_H
 #define CLI_MIRROR_GATHER_H
 
-#include "cli/mirror/stock.h"
+#include "cli/mirror/chunks.h"
 
 struct gather {
-    struct stock *stock;
+    struct chunks *chunks;
     const char *image;
     struct manifest manifest;
     struct chunk_id id; /* of the manifest */
@@ -16,7 +16,7 @@ struct gather {
 };
 
 /* Reads the manifest from the source. Call gather_close in either case. */
-int gather_open(struct gather *g, struct stock *stock, const char *image, struct err *err);
+int gather_open(struct gather *g, struct chunks *chunks, const char *image, struct err *err);
 /* Whether the manifest has only chunks of zeros there. */
 bool gather_is_zero(const struct gather *g, uint64_t offset, size_t size);
 int gather_read(struct gather *g, uint64_t offset, size_t size, char *out, struct err *err);

@@ -35,10 +35,15 @@ static int read_page(struct site_link *link, const char *marker, json_t **page_o
     return 0;
 }
 
-int mirror_history(struct site_link *link, struct history *out, struct err *err)
+int mirror_history(struct site_link *link, struct history *out, json_t **continues_out,
+                   struct err *err)
 {
     json_auto_t *page = NULL;
-    return read_page(link, "~", &page, out, err); /* no id comes after that */
+    int rv = read_page(link, "~", &page, out, err); /* no id comes after that */
+    if (rv == 0 && continues_out != NULL) {
+        *continues_out = json_incref(json_obj(page, "continues"));
+    }
+    return rv;
 }
 
 int mirror_each_mark(struct site_link *link, void (*fn)(void *arg, const json_t *mark), void *arg,
@@ -96,6 +101,13 @@ enum here mirror_here(const struct mirror *mi, const json_t *mark)
     }
     return strcmp(json_str_or(mark, "cluster", ""), mi->source.cluster) == 0 ? HERE_COPY
                                                                              : HERE_OTHER;
+}
+
+bool mirror_source_restored(const struct mirror *mi, const json_t *mark)
+{
+    const char *generation = json_str_or(mark, "generation", "");
+    return strcmp(generation, mi->source.generation) != 0 &&
+           json_object_get(mi->continues, generation) == NULL;
 }
 
 bool mirror_mark_is_current(const struct mirror *mi, const json_t *mark)

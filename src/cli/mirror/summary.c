@@ -18,18 +18,25 @@ static const struct {
                             "it was deleted at the source, which can still undelete it"},
     [ACTION_AWAIT_DELAY] = {"deleted", "it was deleted at the source, and is kept for the delay"},
     [ACTION_LEAVE_PROMOTED] = {"promoted", "it was promoted, and follows the source no more"},
+    [ACTION_LEAVE_MERGED] =
+        {"merged",
+         "it has changes here that the source lacks, so it does not follow. Each run with --adopt "
+         "merges the source's changes into it, and adopts it once both are equal"},
+    [ACTION_LEAVE_WHOLE] =
+        {"half_copied",
+         "the source has promoted its copy without the data, so the image here stays as it is"},
     [ACTION_LEAVE_OWN] =
         {"deleted_at_source",
-         "the source has deleted an image with this id, but the one here is no copy, so it stays. "
-         "If it is the same, run `tessera image delete ID` here"},
-    [ACTION_LEAVE_UNDELETABLE] =
-        {"undeletable_here", "it was deleted here, so it is not copied. Delete it at the source "
-                             "too, or bring it back here with `tessera image undelete ID`"},
+         "the source has deleted an image with this id, but the one here stays, and may be the "
+         "only one. To withdraw it from users, run `tessera image deactivate ID` here"},
+    [ACTION_LEAVE_UNDELETABLE] = {"undeletable_here",
+                                  "it was deleted here, so only the source serves it. To copy it, "
+                                  "bring it back here with `tessera image undelete ID`"},
     [ACTION_LEAVE_DELETED] =
         {"deleted_here",
-         "its id was deleted here for good, so it is not copied. Delete it at the source too, or "
-         "first give it a new id there: `tessera image export ID DIRECTORY`, `tessera image import "
-         "DIRECTORY --new-id`, `tessera image delete ID`"},
+         "its id was deleted here for good, so only the source has it. To copy it, give it a new "
+         "id there: `tessera image export ID DIRECTORY`, `tessera image import DIRECTORY "
+         "--new-id`. Once the new image is active, it replaces the old one"},
     [ACTION_KEEP_UNPROVEN] = {"no_record",
                               "the source shows neither the image nor a record of its deletion, so "
                               "it stays. Does a policy hide it?" SETTLE},
@@ -70,6 +77,9 @@ static bool is_problem(const struct mirror *mi, const struct outcome *o)
 
 static void add_change(json_t *notes, const struct item *i, const struct outcome *o)
 {
+    if (o->lost) {
+        add_remark(notes, i, "fetched_again", "its data was lost here, and was fetched again");
+    }
     if (o->reactivated) {
         add_remark(notes, i, "reactivated",
                    o->restored
@@ -81,6 +91,57 @@ static void add_change(json_t *notes, const struct item *i, const struct outcome
                    "it now has the properties and members of the restored or recovered source, "
                    "which may be older");
     }
+}
+
+static void add_adoption(json_t *notes, const struct item *i, const struct outcome *o)
+{
+    if (o->widened) {
+        add_remark(notes, i, "widened",
+                   "the source's owner, visibility, members or status let projects read it that "
+                   "could not before");
+    } else if (o->conflict != MERGE_CLEAN) {
+        add_remark(notes, i, "conflict", merge_conflict_text(o->conflict));
+    }
+}
+
+/* What a real run would do, or NULL. */
+static const char *planned(const struct outcome *o)
+{
+    static const char *const verbs[ACTION_COUNT] = {[ACTION_CREATE] = "copy",
+                                                    [ACTION_FILL] = "copy",
+                                                    [ACTION_ADOPT] = "adopt",
+                                                    [ACTION_WITHDRAW] = "deactivate",
+                                                    [ACTION_DELETE] = "delete"};
+    if (o->lost) {
+        return "copy";
+    }
+    return o->action == ACTION_ALIGN && o->updated ? "update" : verbs[o->action];
+}
+
+static json_t *plan_of(const struct mirror *mi)
+{
+    json_t *plan = json_array();
+    for (size_t n = 0; n < mi->m.count; n++) {
+        const struct item *i = &mi->m.items[n];
+        const char *action = planned(&mi->outcomes[n]);
+        if (i->why == NULL && action != NULL) {
+            json_array_append_new(
+                plan, json_pack("{s:s,s:s,s:s}", "id", i->id, "name", i->name, "action", action));
+        }
+    }
+    return plan;
+}
+
+static void print_plan(const json_t *plan)
+{
+    char images[COUNT_TEXT];
+    for (size_t n = 0; n < json_array_size(plan); n++) {
+        const json_t *step = json_array_get(plan, n);
+        char_auto_t *name = print_safe(json_str(step, "name"));
+        printf("A run would %s %s (%s).\n", json_str(step, "action"), json_str(step, "id"), name);
+    }
+    printf("That is %s. This dry run has changed nothing.\n",
+           str_count(images, (int64_t)json_array_size(plan), "image"));
 }
 
 static void add_item(const struct mirror *mi, size_t n, json_t *facts, json_t *result)
@@ -105,7 +166,10 @@ static void add_item(const struct mirror *mi, size_t n, json_t *facts, json_t *r
         add_remark(json_arr(result, "notes"), i, "untagged",
                    "it has none of the tags any more; it stays, and still follows the source");
     }
-    if (aligned) {
+    if (i->why == NULL) {
+        add_adoption(json_arr(result, "notes"), i, o);
+    }
+    if (aligned && !mi->m.look) {
         add_change(json_arr(result, "notes"), i, o);
     }
     if (o->strangers != NULL) {
@@ -119,9 +183,14 @@ static void add_item(const struct mirror *mi, size_t n, json_t *facts, json_t *r
 /* Whether the next run will not say it again. */
 static bool is_said_once(const json_t *remark)
 {
-    const char *code = json_str(remark, "code");
-    return strcmp(code, "reactivated") == 0 || strcmp(code, "reverted") == 0 ||
-           strcmp(code, remarks[ACTION_LEAVE_OWN].code) == 0;
+    static const char *const codes[] = {"reactivated",   "reverted", "deleted_at_source",
+                                        "fetched_again", "widened",  "conflict"};
+    for (size_t n = 0; n < array_len(codes); n++) {
+        if (strcmp(json_str(remark, "code"), codes[n]) == 0) {
+            return true;
+        }
+    }
+    return false;
 }
 
 /* A source that was replaced would fill the log with one line for each image, in every run. */
@@ -142,6 +211,14 @@ static void print_remarks(const json_t *list)
     }
 }
 
+static void print_pair_notes(const json_t *notes)
+{
+    for (size_t n = 0; n < json_array_size(notes); n++) {
+        char_auto_t *note = print_safe(json_string_value(json_array_get(notes, n)));
+        (void)fprintf(stderr, "tessera: %s\n", note);
+    }
+}
+
 static void print_result(const struct mirror *mi, json_t *result)
 {
     char images[COUNT_TEXT], link[32], reused[32];
@@ -156,11 +233,15 @@ static void print_result(const struct mirror *mi, json_t *result)
     {
         char_auto_t *name = print_safe(json_string_value(project));
         (void)fprintf(stderr,
-                      "tessera: this cluster has no project %s, so its users lack the private "
-                      "images that it owns or that are shared with it\n",
+                      "tessera: the source's project %s has no partner here, so its users lack its "
+                      "private and shared images; see `tessera project pairs`\n",
                       name);
     }
     print_remarks(json_arr(result, "notes"));
+    if (mi->m.look) {
+        print_plan(json_arr(result, "plan"));
+        return;
+    }
     format_bytes(mi->link_bytes, link);
     format_bytes(mi->reused_bytes, reused);
     printf("The mirror has %s: %lld copied, %lld updated, %lld deactivated, %lld deleted. %s "
@@ -186,9 +267,14 @@ json_t *mirror_summary(const struct mirror *mi)
         add_item(mi, n, facts, result);
     }
     (void)json_object_update(result, facts);
+    (void)json_object_set(result, "pair_notes", mi->m.pair_notes);
+    if (mi->m.look) {
+        (void)json_object_set_new(result, "plan", plan_of(mi));
+    }
     if (mi->m.cli->json) {
         print_json(result);
     } else {
+        print_pair_notes(mi->m.pair_notes);
         print_remarks(json_arr(result, "problems"));
     }
     if (!mi->m.cli->json && !mi->m.cli->quiet) {
@@ -196,4 +282,82 @@ json_t *mirror_summary(const struct mirror *mi)
     }
     (void)json_set_int(facts, "left_out", (int64_t)json_array_size(json_arr(result, "problems")));
     return facts;
+}
+
+/* --- for the status ------------------------------------------------------------------------- */
+
+enum gap {
+    GAP_FAILED,
+    GAP_LOST,
+    GAP_PROMOTED,
+    GAP_DELETED_HERE,
+    GAP_ID_TAKEN,
+    GAP_UPLOADING,
+    GAP_DELETED,
+    GAP_NONE
+};
+
+static enum gap gap_of(const struct item *i, const struct outcome *o)
+{
+    if (i->why != NULL || (o->lost && !o->copied)) {
+        return o->lost ? GAP_LOST : GAP_FAILED;
+    }
+    switch (o->action) {
+    case ACTION_CREATE:
+    case ACTION_FILL:
+        return GAP_FAILED;
+    case ACTION_LEAVE_PROMOTED:
+    case ACTION_LEAVE_MERGED:
+        return GAP_PROMOTED;
+    case ACTION_LEAVE_UNDELETABLE:
+    case ACTION_LEAVE_DELETED:
+        return GAP_DELETED_HERE;
+    case ACTION_KEEP_OWN:
+    case ACTION_KEEP_CLASH:
+        return GAP_ID_TAKEN;
+    case ACTION_AWAIT_DATA:
+        return GAP_UPLOADING;
+    case ACTION_AWAIT_PURGE:
+    case ACTION_AWAIT_DELAY:
+    case ACTION_DELETE:
+        return GAP_DELETED;
+    default:
+        return GAP_NONE;
+    }
+}
+
+void mirror_count_unprotected(const struct mirror *mi, struct run_report *report)
+{
+    enum { MANY = 10 };
+    struct unprotected gaps[GAP_NONE + 1] = {
+        [GAP_FAILED] = {.reason = "failed",
+                        .why =
+                            "they could not be copied or updated, and the run's output says why"},
+        [GAP_LOST] = {.reason = "lost",
+                      .why = "their data is lost here, and could not be fetched again"},
+        [GAP_PROMOTED] = {.reason = "promoted",
+                          .why = "they were promoted or changed here, and follow the source no "
+                                 "more. A run with --adopt makes them copies again"},
+        [GAP_DELETED_HERE] =
+            {.reason = "deleted_here",
+             .why = "their ids were deleted here. The run's output says how to get a copy"},
+        [GAP_ID_TAKEN] = {.reason = "id_taken", .why = "other images have their ids here"},
+        [GAP_UPLOADING] = {.reason = "uploading",
+                           .why = "the source is still receiving their data",
+                           .expected = true},
+        [GAP_DELETED] = {.reason = "deleted_at_source",
+                         .why = "the source has deleted them, so their copies are deleted after "
+                                "the delay. If that was a mistake, promote them before"},
+    };
+    int64_t current = 0;
+    for (size_t n = 0; n < mi->m.count; n++) {
+        gaps[gap_of(&mi->m.items[n], &mi->outcomes[n])].images++;
+        current += mi->outcomes[n].action == ACTION_ALIGN;
+    }
+    /* Deletions are routine, unless they take everything, or many and most of the images. */
+    int64_t deleted = gaps[GAP_DELETED].images;
+    gaps[GAP_DELETED].expected = current > 0 && (deleted < MANY || deleted <= current);
+    for (enum gap gap = 0; gap < GAP_NONE; gap++) {
+        run_report_count(report, gaps[gap]);
+    }
 }

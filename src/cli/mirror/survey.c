@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cli/migrate/pairs.h"
 #include "cli/mirror/mirror.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/id.h"
@@ -22,6 +23,7 @@ struct known {
 struct survey {
     struct mirror *mi;
     struct map known;
+    struct pairs_source pairs;
     struct err *err;
 };
 
@@ -56,12 +58,14 @@ static void note_mark(void *arg, const json_t *mark)
     struct known *k = known_of(s, mark);
     k->here = mirror_here(mi, mark);
     k->current = mirror_mark_is_current(mi, mark);
+    if (strcmp(json_str_or(mark, "cluster", ""), mi->source.cluster) == 0) {
+        json_set_bool(s->pairs.mirrored, json_str_or(mark, "id", ""), true);
+    }
     if (k->here == HERE_COPY || strcmp(json_str_or(mark, "from", ""), mi->from) == 0) {
         free(k->name);
         k->name = tsr_need(strdup(json_str_or(mark, "name", "")));
     }
-    if (k->here == HERE_COPY &&
-        strcmp(json_str_or(mark, "generation", ""), mi->source.generation) != 0) {
+    if (k->here == HERE_COPY && mirror_source_restored(mi, mark)) {
         mi->new_generation = true;
     }
 }
@@ -74,6 +78,8 @@ static void note_their_mark(void *arg, const json_t *mark)
         struct known *k = known_of(s, mark);
         k->rescued = json_bool(mark, "promoted", false);
         k->done = !k->rescued;
+        s->pairs.returning = s->pairs.returning || k->rescued;
+        json_set_bool(s->pairs.mirrored, json_str_or(mark, "id", ""), true);
     }
 }
 
@@ -154,6 +160,20 @@ static void add_unlisted(struct survey *s)
     map_free(&s->known);
 }
 
+/* The pairs that the source has with this cluster hold in both directions. */
+static int pair_projects(struct survey *s, struct site_link *source)
+{
+    json_auto_t *all = json_array();
+    int rv = pairs_read_at(source, "/v1/mirror?marker=~&pairs_after=", all, s->err);
+    if (rv != 0) {
+        return rv;
+    }
+    json_auto_t *reverse = pairs_of_source(all, s->mi->own.cluster);
+    struct pairs_source known = s->pairs;
+    known.reverse = reverse;
+    return pairs_prepare(&s->mi->m, &known, s->err);
+}
+
 static int list_both(struct survey *s)
 {
     site_link_auto_t here = site_link_new(&s->mi->m.tessera);
@@ -163,8 +183,9 @@ static int list_both(struct survey *s)
     if ((rv = site_each_image(&here, note_local, s, s->err)) != 0 ||
         (rv = mirror_each_mark(&here, note_mark, s, s->err)) != 0 ||
         (rv = mirror_each_mark(&source, note_their_mark, s, s->err)) != 0 ||
+        (rv = pair_projects(s, &source)) != 0 ||
         (rv = site_each_image(&source, note_source, s, s->err)) != 0 ||
-        (rv = mirror_history(&source, &after, s->err)) != 0) {
+        (rv = mirror_history(&source, &after, NULL, s->err)) != 0) {
         return rv;
     }
     if (strcmp(after.cluster, s->mi->source.cluster) != 0 ||
@@ -177,9 +198,11 @@ static int list_both(struct survey *s)
 
 int mirror_survey(struct mirror *mi, struct err *err)
 {
-    struct survey s = {.mi = mi, .err = err};
+    json_auto_t *mirrored = json_object();
+    struct survey s = {
+        .mi = mi, .err = err, .pairs = {.cluster = mi->source.cluster, .mirrored = mirrored}};
     map_init(&s.known);
     int rv = list_both(&s);
     add_unlisted(&s);
-    return rv;
+    return rv == 0 ? pairs_add_owners(&mi->m, err) : rv;
 }

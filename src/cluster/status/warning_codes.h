@@ -243,6 +243,11 @@
     X(CACHE_TROUBLE, WARNING,                                                                      \
       "A cache on a hypervisor reports trouble, so first boots there may be slow.",                \
       "Look at the list of caches, which says what is wrong with each.")                           \
+    X(OWNERS_UNPAIRED, WARNING,                                                                    \
+      "The owner of some migrated or mirrored images has no partner among the projects here.",     \
+      "Find it with `tessera project pairs`. Create its partner if necessary, and run "            \
+      "`tessera project pair THEIRS OURS`. If it needs none, run "                                 \
+      "`tessera project unpair THEIRS`.")                                                          \
     X(RUN_FAILED, WARNING, "The last run of a backup, or of a similar command, has failed.",       \
       "Correct the cause, and run that command again. If it is no longer wanted, run "             \
       "`tessera run forget ID` with the first word of the text.")                                  \

@@ -11,6 +11,7 @@
 #include "cluster/members/hosts.h"
 #include "cluster/internal.h"
 #include "cluster/members/pair.h"
+#include "cluster/origins.h"
 #include "cluster/status/ceph.h"
 #include "cluster/status/notices.h"
 #include "cluster/status/outlook.h"
@@ -274,6 +275,7 @@ static void add_runs(struct cluster *c, json_t *list, json_t *out)
     runs_count_newer(view, entries);
     json_t *runs = runs_render(entries, loop_wall_us(c->o.loop));
     runs_warnings(runs, list);
+    origins_warn_unpaired(view, list);
     json_object_set_new(out, "runs", runs);
     if (c->o.ceph_pool != NULL) {
         ceph_status_add(view, c->o.ceph_pool, out, list);

@@ -137,6 +137,10 @@ def images(api):
     api("verifyReplica", {"host": "host1"})
     api("setOrigin", {"from": "elsewhere", "created_at": "2020-01-01T00:00:00Z", "updated_at": "2020-01-01T00:00:00Z"})
     api("listOrigins", all="true")
+    api("setProjectPairs", {"pairs": [{"source": "c", "source_project": "p", "project": "q", "reason": "operator"}]})
+    api("listProjectPairs")
+    api("setMergeBase", {"source": "c", "image": {}})
+    api("getMergeBase")
     api("getCompressed", headers={"Range": "bytes=2-3"})
     api("setMirrorMark", {"cluster": "c", "generation": "", "from": "elsewhere", "adopt": True, "data": True})
     for name in ("listMirrored", "getMirrorMark", "getDeletion", "promoteImage"):

@@ -79,3 +79,36 @@ def empty(data_dir, keep=()):
     for name in set(os.listdir(data_dir)) - set(keep):
         path = os.path.join(data_dir, name)
         (shutil.rmtree if os.path.isdir(path) else os.unlink)(path)
+
+
+class Site(lib.Client):
+    """The administrator of a cluster with one host."""
+
+    def __init__(self, cluster):
+        super().__init__(cluster, "host1")
+
+    def must(self, method, path, body=None):
+        reply = self.call(method, path, body)
+        if reply.status >= 300:
+            raise lib.ClusterFailure(f"{method} {path}: {reply!r}")
+        return reply.json() if reply.data else None
+
+    def project(self, name):
+        return self.must("POST", "/identity/v3/projects", {"project": {"name": name}})["project"]["id"]
+
+    def rename(self, project, name):
+        self.must("PATCH", f"/identity/v3/projects/{project}", {"project": {"name": name}})
+
+    def set(self, image, **fields):
+        reply = self.patch(image, [{"op": "add", "path": f"/{key}", "value": value} for key, value in fields.items()])
+        if reply.status != 200:
+            raise lib.ClusterFailure(f"{fields}: {reply!r}")
+
+    def share(self, image, project):
+        self.must("POST", f"/v2/images/{image}/members", {"member": project})
+
+    def image(self, image):
+        """With the set of its `members`."""
+        record = self.must("GET", f"/v2/images/{image}")
+        listed = self.must("GET", f"/v2/images/{image}/members")["members"] if record["visibility"] == "shared" else []
+        return {**record, "members": {member["member_id"] for member in listed}}

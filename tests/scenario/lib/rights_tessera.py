@@ -91,6 +91,10 @@ GET    /v1/quotas/{{alpha}}          | cluster        | 200
 PUT    /v1/quotas/{{alpha}} <limits> | cluster        | -
 DELETE /v1/quotas/{{alpha}}          | cluster        | -
 GET    /v1/origins                   | cluster        | 200
+GET    /v1/project-pairs             | cluster        | 200
+POST   /v1/project-pairs <empty>     | cluster!       | 400
+GET    /v1/merge-bases/{{id}}        | cluster!       | 200
+PUT    /v1/merge-bases/{{id}} <empty> | cluster!      | 400
 GET    /v1/mirror                    | cluster        | 200
 GET    /v1/mirror/deletions/{{id}}   | cluster!       | 200
 GET    /v1/mirror/images/{{id}}      | cluster!       | 200

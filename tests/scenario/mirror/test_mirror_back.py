@@ -5,7 +5,7 @@ import os
 
 import lib
 from lib import remedy
-from lib.mirrors import Mirror, codes, empty, upload
+from lib.mirrors import Mirror, Site, codes, empty, upload
 
 
 def must(cluster, *words):
@@ -46,9 +46,12 @@ def way_back(first, second, results):
                       (1, dict.fromkeys([purged, pending, ignored], "deleted_at_source"), {rescued: "deleted_here", saved: "undeletable_here"}))
         results.equal("it deletes nothing", {a.download(image)[0] for image in (kept, purged, pending, ignored, unseen)}, {200})
         results.equal("the timer's runs do not fail", remarks(back), (0, {rescued: "deleted_here", saved: "undeletable_here"}, {}))
-        remedy.follow(first, results, "If it is the same", why(result, purged), "host1", ID=purged)
-        remedy.follow(first, results, "or bring it back here", why(result, saved), "host1", ID=saved)
+        remedy.follow(first, results, "To withdraw it from users", why(result, purged), "host1", ID=purged)
+        results.equal("no advice deletes an only copy", [r for r in result["notes"] + result["problems"] if "image delete" in r["why"]], [])
+        must(first, "image", "delete", purged, "--yes")
+        remedy.follow(first, results, "bring it back here", why(result, saved), "host1", ID=saved)
         remedy.follow(second, results, "give it a new id there", why(result, rescued), "host1", ID=rescued, DIRECTORY=os.path.join(second.dir, "export"))
+        must(second, "image", "delete", rescued, "--yes")
         results.equal("after the advice it succeeds", remarks(back, "--adopt"), (0, dict.fromkeys([pending, ignored], "deleted_at_source"), {}))
         results.equal("and the rescued data is back", [a.call("GET", f"/v2/images/{i['id']}/file").data for i in a.list("name=i4")], [b"data 4"])
 
@@ -57,8 +60,30 @@ def way_back(first, second, results):
         results.equal("the second site follows again, and names what it lacks", [remarks(forth, "--adopt"), remarks(forth)], [(0, left, {})] * 2)
         run, = second.status("host1")["runs"]
         results.equal("the status counts those", (run["error"], run["facts"]["deleted_here"], b.download(unseen)[0]), (None, 2, 200))
+        results.equal("and warns of them", [(c["reason"], c["images"]) for c in run["unprotected"] if not c["expected"]], [("deleted_here", 2)])
         must(first, "image", "delete", pending, ignored, "--yes")
         results.equal("until the source deletes them too", remarks(forth), (0, {}, {}))
+
+
+def late_data(first, second, results):
+    """Each site has data that the other lacks, and the second has no partner for the owner."""
+    with Site(first) as a, Site(second) as b:
+        forth, back, owner = mirror_of(first, second), mirror_of(second, first), a.project("alone")
+        ours, theirs = (upload(a, "late", None, visibility="public", owner=owner) for _ in range(2))
+        forth.run()
+        must(second, "mirror", "promote", ours, theirs)
+        a.upload(ours, b"first")
+        a.set(theirs, visibility="private")
+        b.upload(theirs, b"second")
+        code, notes, _ = remarks(back, "--adopt")
+        results.equal("the way back succeeds", code, 0)
+        results.equal("it names both images", notes, {ours: "half_copied", theirs: "merged"})
+        results.equal("the owner stays", a.image(theirs)["owner"], owner)
+        results.equal("the second site follows again", remarks(forth, "--adopt"), (0, {}, {}))
+        for site in (a, b):
+            results.equal("the site has all data", [site.call("GET", f"/v2/images/{i}/file").data for i in (ours, theirs)], [b"first", b"second"])
+            results.equal("the image is private there", site.image(theirs)["visibility"], "private")
+        b.project("alone")
 
 
 def restore(cluster, backup):
@@ -131,7 +156,7 @@ def status(first, second, results):
 
 def body(first, results):
     with lib.Cluster(hosts=1) as second:
-        for part in (way_back, restored_source, hints, status):
+        for part in (way_back, late_data, restored_source, hints, status):
             results.note(part.__name__)
             part(first, second, results)
 

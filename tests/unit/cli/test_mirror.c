@@ -36,6 +36,8 @@ static void no_facts_lead_to_a_change_without_its_reason(void **state)
         f.same_url = dice(2);
         f.same_history = dice(2);
         f.served = dice(2);
+        f.merged = dice(2);
+        f.half_copied = dice(2);
         f.noted_ms = dice(3);
         f.delay_ms = dice(3);
         f.gone_here = (enum there)dice(THERE_DELETED + 1);
@@ -54,6 +56,7 @@ static void no_facts_lead_to_a_change_without_its_reason(void **state)
               (f.here == HERE_NOTHING ? a == ACTION_CREATE : a == ACTION_ADOPT && f.adopt));
         check(f.here != HERE_COPY || a != ACTION_IGNORE); /* a copy is followed or reported */
         check(a != ACTION_CREATE || f.gone_here < THERE_PENDING);
+        check(a != ACTION_ADOPT || !f.half_copied);
         bool own = f.here == HERE_OWN || f.here == HERE_PROMOTED;
         check((a == ACTION_LEAVE_OWN) == (own && f.adopt && f.there >= THERE_PENDING));
     }

@@ -185,10 +185,23 @@ static void what_judges_ended_tokens_is_kept_for_their_window(void **state)
     check_int(count_of("token_key"), 1);
 }
 
+static void a_merge_base_goes_with_its_image(void **state)
+{
+    (void)state;
+    const char *id = "00000000-0000-4000-8000-000000000001";
+    check_ok(apply(&w, json_pack("{s:s,s:{s:s}}", "op", "image.create", "image", "id", id)));
+    check_ok(put(&w, "merge_base", id, json_object()));
+    check_int(round_of_duties(), 0);
+    check_ok(apply(&w, json_pack("{s:s,s:s}", "op", "image.delete", "id", id)));
+    check_int(round_of_duties(), 1);
+    check_int(count_of("merge_base"), 0);
+}
+
 #define with(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
 TEST_MAIN(with(each_key_has_its_own_name_and_secret),
           with(a_key_is_made_daily_and_kept_as_long_as_its_tokens_live),
           with(a_cluster_without_key_gets_one),
           with(revocations_and_join_tokens_go_when_they_have_ended),
+          with(a_merge_base_goes_with_its_image),
           with(many_revocations_are_looked_through_in_parts),
           with(what_judges_ended_tokens_is_kept_for_their_window))

@@ -54,5 +54,5 @@ tessera_patience: 900
 # the hardware or from single images, or they end by themselves. A cache in trouble fails only its own part of the run.
 tessera_accepted_warnings: [EVEN_VOTERS, FEW_IMAGE_HOSTS, FEW_ZONES, ZONE_HAS_MAJORITY, ONE_REPLICA, REPLICAS_LOW,
                             FSYNC_SLOW, HOST_SLOW, DISK_NEARFULL, LEADER_FLAPPING, CERT_EXPIRES, NEW_GENERATION, CACHE_TROUBLE,
-                            RUN_FAILED, RUN_OVERDUE, IMAGES_UNPROTECTED,
+                            RUN_FAILED, RUN_OVERDUE, IMAGES_UNPROTECTED, OWNERS_UNPAIRED,
                             CEPH_COPY_FAILED, CEPH_ONLY_COPY, CEPH_SNAPSHOT_MISSING, CEPH_STRAYS]

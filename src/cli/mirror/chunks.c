@@ -1,4 +1,4 @@
-#include "cli/mirror/stock.h"
+#include "cli/mirror/chunks.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -15,7 +15,7 @@
 /* The chunks of an image whose manifest cannot be read are taken from the source. */
 static int note_image(void *arg, const json_t *image)
 {
-    struct stock *s = arg;
+    struct chunks *s = arg;
     struct site_link link = s->workers[0].tessera;
     struct by_manifest from = {
         .link = &link, .image = json_str_or(image, "id", ""), .for_backup = true};
@@ -30,11 +30,11 @@ static int note_image(void *arg, const json_t *image)
     return 0;
 }
 
-int stock_open(struct stock *s, struct migration *m, const char *spool, int64_t rate,
-               struct err *err)
+int chunks_open(struct chunks *s, struct migration *m, const char *spool, int64_t rate,
+                struct err *err)
 {
-    tsr_assert(m->jobs > 0 && m->jobs <= STOCK_WORKERS_MAX);
-    *s = (struct stock){.worker_count = m->jobs, .rate = rate};
+    tsr_assert(m->jobs > 0 && m->jobs <= CHUNKS_WORKERS_MAX);
+    *s = (struct chunks){.worker_count = m->jobs, .rate = rate};
     tsr_assert(pthread_mutex_init(&s->lock, NULL) == 0);
     for (unsigned n = 0; n < s->worker_count; n++) {
         s->workers[n] = migration_worker(m);
@@ -43,7 +43,7 @@ int stock_open(struct stock *s, struct migration *m, const char *spool, int64_t 
     return rv == 0 ? site_each_image(&s->workers[0].tessera, note_image, s, err) : rv;
 }
 
-void stock_close(struct stock *s, bool clear)
+void chunks_close(struct chunks *s, bool clear)
 {
     spool_close(&s->spool, clear);
     places_free(&s->places);
@@ -56,13 +56,13 @@ void stock_close(struct stock *s, bool clear)
 /* --- a range of an image -------------------------------------------------------------------- */
 
 struct arrival {
-    struct stock *paid_by; /* NULL: it does not cross the link */
+    struct chunks *paid_by; /* NULL: it does not cross the link */
     struct buf *body;
     size_t size_max;
 };
 
 /* A reader that pauses slows the sender down. */
-static void pay(struct stock *s, size_t bytes)
+static void pay(struct chunks *s, size_t bytes)
 {
     (void)atomic_fetch_add(&s->link_bytes, (long long)bytes);
     if (s->rate == 0) {
@@ -100,7 +100,7 @@ static int get_range(struct site_link *link, const char *path, uint64_t offset, 
                                           .read_size = -1,
                                           .write_body = take_body,
                                           .arg = a,
-                                          .stall_timeout_ms = STOCK_STALL_MS};
+                                          .stall_timeout_ms = CHUNKS_STALL_MS};
     struct http_client_reply reply = {0};
     struct err why = {0};
     (void)snprintf(range, sizeof(range), "Range: bytes=%llu-%llu", (unsigned long long)offset,
@@ -125,14 +125,14 @@ static bool unpacks(const struct buf *frame, const struct manifest *m, uint32_t 
            by_manifest_is_chunk(m, n, out);
 }
 
-static bool from_spool(const struct stock *s, const struct manifest *m, uint32_t n, char *out)
+static bool from_spool(const struct chunks *s, const struct manifest *m, uint32_t n, char *out)
 {
     buf_auto_t frame = {0};
     return spool_get(&s->spool, &m->chunks[n], compress_bound(manifest_chunk_size(m, n)), &frame) &&
            unpacks(&frame, m, n, out);
 }
 
-static bool from_here(struct stock *s, struct site_link here, const struct manifest *m, uint32_t n,
+static bool from_here(struct chunks *s, struct site_link here, const struct manifest *m, uint32_t n,
                       char *out)
 {
     char path[128];
@@ -155,7 +155,7 @@ static bool from_here(struct stock *s, struct site_link here, const struct manif
     return true;
 }
 
-static int from_source(struct stock *s, struct site_link *source, const char *image,
+static int from_source(struct chunks *s, struct site_link *source, const char *image,
                        const struct manifest *m, uint32_t n, char *out, struct err *err)
 {
     char path[128];
@@ -173,8 +173,8 @@ static int from_source(struct stock *s, struct site_link *source, const char *im
     return spool_put(&s->spool, &m->chunks[n], &frame, err);
 }
 
-int stock_get(struct stock *s, struct worker *w, const char *image, const struct manifest *m,
-              uint32_t n, char *out, struct err *err)
+int chunks_get(struct chunks *s, struct worker *w, const char *image, const struct manifest *m,
+               uint32_t n, char *out, struct err *err)
 {
     if (from_spool(s, m, n, out) || from_here(s, w->tessera, m, n, out)) {
         return 0;

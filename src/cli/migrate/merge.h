@@ -1,0 +1,36 @@
+/* The three-way merge of an image that two sites may have changed (ADR 0020). Pure.
+ *
+ * A state is an image's metadata (metadata_of) with two more keys: `status` is "active" or
+ * "deactivated", and `members` is {project: answer}, which is empty unless the image is shared.
+ * Visibility, members and status together are its access. */
+#ifndef CLI_MIGRATE_MERGE_H
+#define CLI_MIGRATE_MERGE_H
+
+#include "tessera/base/json.h"
+
+enum merge_conflict {
+    MERGE_CLEAN,
+    MERGE_MEMBERS, /* both sides changed members, and all these changes apply */
+    MERGE_ACCESS,  /* both changed the access: only those may read whom both allow */
+    MERGE_NO_BASE, /* the access differs, and nothing says who changed it: the same */
+    MERGE_OWNER,   /* the same, and everything else stays as it is here */
+};
+
+struct merge {
+    const json_t *base; /* what was last copied; NULL: there is no record */
+    const json_t *ours, *theirs;
+    bool ours_later; /* our side was changed later than theirs */
+};
+
+/* Returns the state of @image, which has `members` or is a state itself. @projects translates the
+ * ids of its owner and members, and may be NULL. New reference. */
+json_t *merge_state(const json_t *image, const json_t *projects);
+/* Returns the state that the image should have here. New reference. */
+json_t *merge_states(const struct merge *m, enum merge_conflict *conflict_out);
+/* Whether the state @to lets some project read that the state @from keeps out. */
+bool merge_widens(const json_t *from, const json_t *to);
+bool merge_is_shared(const json_t *image);
+/* What to tell the operator; NULL for MERGE_CLEAN. */
+const char *merge_conflict_text(enum merge_conflict conflict);
+
+#endif

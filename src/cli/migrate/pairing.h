@@ -1,0 +1,33 @@
+/* Decides which project here is the partner of each project of one source (ADR 0020). Pure.
+ * docs/metadata.md describes the fields of a pair. A project without a partner has an entry too,
+ * whose `stand_in` is the id that its images and shares carry here. */
+#ifndef CLI_MIGRATE_PAIRING_H
+#define CLI_MIGRATE_PAIRING_H
+
+#include "tessera/base/json.h"
+
+struct pairing {
+    json_t *pairs;         /* {their id: pair} */
+    json_t *theirs, *ours; /* the projects: {id: {name, domain}}, with the domain's name */
+    json_t *reverse;       /* the source's pairs with this cluster, by our ids; may be NULL */
+    /* Who owns the copies from before there were pairs: {their id: {our id: whether such a copy is
+     * unchanged on both sides}}. May be NULL. */
+    json_t *owners;
+    json_t *notes; /* gets a sentence for each pair that the operator should check */
+};
+
+/* Adds and updates the entries of `pairs`. It never gives a project another partner. */
+void pairing_update(const struct pairing *p);
+/* Returns the entry of the project @theirs, which it adds without a partner if necessary. */
+json_t *pairing_entry(const struct pairing *p, const char *theirs);
+/* Gives @pair the partner @project, or none for NULL. */
+void pairing_set(json_t *pair, const char *project, const char *reason, const json_t *ours);
+/* The id that the images and shares of @pair have here. */
+const char *pairing_local_id(const json_t *pair);
+/* Returns {id at the source: id here}. Other ids stay, and are those of no project here.
+ * @returning: the source has promoted copies of this cluster's images. New reference. */
+json_t *pairing_translation(const struct pairing *p, bool returning);
+/* Adds {stand-in: partner} to @out for the stand-in that @pair may have had before. */
+void pairing_add_former(const json_t *pair, const json_t *ours, json_t *out);
+
+#endif

@@ -1,0 +1,41 @@
+/* Reads and changes the state (merge.h) of an image, and keeps its merge base. */
+#ifndef CLI_MIGRATE_STATE_H
+#define CLI_MIGRATE_STATE_H
+
+#include "cli/migrate/merge.h"
+#include "cli/migrate/migration.h"
+
+/* Returns {project: answer} of a shared image. */
+int state_read_members(struct site_link *link, const char *id, json_t **out, struct err *err);
+/* Returns the state of @image, as @link has shown it, with the ids of that site. */
+int state_read(struct site_link *link, const json_t *image, json_t **out, struct err *err);
+/* Sends only the differences, so that it undoes no change that a user makes meanwhile. It takes
+ * access away before it grants any. */
+int state_change(struct site_link *to, const char *id, const json_t *have, const json_t *want,
+                 struct err *err);
+int state_set_active(struct site_link *to, const char *id, bool active, struct err *err);
+
+/* *out is the record {source, image, promoted, at}, or NULL. */
+int state_read_base(struct site_link *link, const char *id, json_t **out, struct err *err);
+int state_store_base(struct site_link *link, const char *id, const json_t *record, struct err *err);
+
+/* The merge of one image. */
+struct state_merge {
+    json_t *copied;               /* the next merge base: the source's state, with its ids */
+    json_t *have, *theirs, *want; /* with the ids here */
+    enum merge_conflict conflict;
+};
+/* Returns what is to be copied of @state, which is that of @source. @local may be NULL. */
+json_t *state_to_copy(const json_t *state, const json_t *source, const json_t *local);
+/* Reads the members on both sides, and merges. @base has the source's ids, and may be NULL.
+ * Changes nothing. Call state_merge_free in either case. */
+int state_merge_plan(struct worker *w, const json_t *source, const json_t *local,
+                     const json_t *base, struct state_merge *out, struct err *err);
+/* Changes the image, and then stores the new merge base if it differs from @base. TSR_ECONFLICT:
+ * the owners conflict. */
+int state_merge_apply(struct worker *w, const char *id, const struct state_merge *merge,
+                      const json_t *base, struct err *err);
+void state_merge_free(struct state_merge *merge);
+#define state_merge_auto_t struct state_merge __attribute__((cleanup(state_merge_free)))
+
+#endif

@@ -1,0 +1,317 @@
+/* tessera project pairs, pair and unpair. None of them needs the source. */
+#include <stdio.h>
+#include <string.h>
+
+#include "cli/login/connect.h"
+#include "cli/migrate/pairing.h"
+#include "cli/migrate/pairs.h"
+#include "cli/migrate/state.h"
+#include "cli/mirror/commands.h"
+#include "cli/mirror/mirror.h"
+#include "tessera/base/assert.h"
+#include "tessera/base/str.h"
+
+struct session {
+    struct site site;
+    struct site_link link;
+    json_t *pairs, *projects;
+    struct err err;
+};
+
+static void session_close(struct session *s)
+{
+    if (s->link.site != NULL) {
+        site_link_free(&s->link);
+    }
+    json_decref(s->pairs);
+    json_decref(s->projects);
+}
+
+/* Returns an exit code. */
+static int session_open(struct session *s, struct cli *cli)
+{
+    int code = cli_connect(cli);
+    if (code != CLI_OK) {
+        return code;
+    }
+    if (connect_site(&s->site, cli, &s->err) != 0) {
+        return migration_say(&s->err);
+    }
+    s->site.name = "this cluster";
+    s->link = site_link_new(&s->site);
+    s->pairs = json_array();
+    if (pairs_read(&s->link, s->pairs, &s->err) != 0 ||
+        migration_own_projects(&s->link, &s->projects, &s->err) != 0) {
+        return migration_say(&s->err);
+    }
+    return CLI_OK;
+}
+
+static bool has(const json_t *object, const char *key, const char *text)
+{
+    return json_str(object, key) != NULL && strcmp(json_str(object, key), text) == 0;
+}
+
+/* --- listing -------------------------------------------------------------------------------- */
+
+static const char *reason_of(const json_t *pair)
+{
+    static const char *const texts[][2] = {
+        {"name", "paired by name"},
+        {"id", "paired by id"},
+        {"copies", "paired by existing copies"},
+        {"source", "paired as at the source"},
+        {"operator", "set by an operator"},
+        {"missing", "no free project has its name"},
+        {"renamed", "renamed before it was paired"},
+        {"disputed", "the existing copies disagree"},
+        {"deleted", "its partner was deleted"},
+    };
+    for (size_t i = 0; i < array_len(texts); i++) {
+        if (has(pair, "reason", texts[i][0])) {
+            return texts[i][1];
+        }
+    }
+    return json_str(pair, "reason");
+}
+
+int cmd_project_pairs(struct cli *cli)
+{
+    static const char *const titles[] = {"SOURCE?", "THEIR ID", "THEIRS", "OURS", "REASON!"};
+    struct session s __attribute__((cleanup(session_close))) = {0};
+    json_t *pair;
+    size_t i;
+    int code = cli->argc == 0 ? session_open(&s, cli) : CLI_USAGE;
+    if (code != CLI_OK) {
+        return code;
+    }
+    json_array_foreach(s.pairs, i, pair)
+    {
+        const json_t *ours = json_obj(s.projects, json_str_or(pair, "project", ""));
+        json_set_str(pair, "project_name", json_str(ours, "name"));
+    }
+    if (cli->json) {
+        json_auto_t *out = json_pack("{s:O}", "pairs", s.pairs);
+        print_json(out);
+        return CLI_OK;
+    }
+    struct table *t = table_new(titles, array_len(titles));
+    json_array_foreach(s.pairs, i, pair)
+    {
+        const char *cells[] = {json_str(pair, "from"), json_str(pair, "source_project"),
+                               json_str(pair, "source_name"), json_str(pair, "project_name"),
+                               reason_of(pair)};
+        table_row(t, cells);
+    }
+    table_print(t);
+    return CLI_OK;
+}
+
+/* --- moving images to the new partner ------------------------------------------------------- */
+
+struct move {
+    struct session *s;
+    const char *source, *theirs;
+    json_t *former; /* {id that the project has had here: its new one} */
+    json_t *moved;  /* the ids of the images */
+};
+
+/* What users have given to the former partner since the image was copied stays with that. */
+static void keep_local_changes(const struct move *m, const json_t *record, const json_t *have,
+                               json_t *want)
+{
+    const json_t *base = json_obj(record, "image");
+    json_auto_t *their_id = json_pack("{s:b}", m->theirs, true);
+    json_t *ids = json_bool(record, "promoted", false) ? m->former : their_id, *value;
+    bool owned = false, was_member = false;
+    const char *id;
+    json_object_foreach(ids, id, value)
+    {
+        owned = owned || has(base, "owner", id);
+        was_member = was_member || json_str(json_obj(base, "members"), id) != NULL;
+    }
+    if (!owned) {
+        json_object_set(want, "owner", json_object_get(have, "owner"));
+    }
+    if (!was_member) {
+        json_object_set(want, "members", json_obj(have, "members"));
+    }
+}
+
+static int move_state(struct move *m, const char *id, const json_t *have, json_t *want)
+{
+    struct session *s = m->s;
+    char header[MIRROR_ID + 32];
+    json_auto_t *mark = NULL, *record = NULL;
+    int rv;
+    if ((rv = mirror_read_mark(&s->link, id, &mark, &s->err)) != 0 ||
+        (rv = state_read_base(&s->link, id, &record, &s->err)) != 0) {
+        return rv;
+    }
+    bool follows = mark != NULL && !json_bool(mark, "promoted", false);
+    bool recorded = !follows && has(record, "source", m->source);
+    if (recorded) {
+        keep_local_changes(m, record, have, want);
+    }
+    if (!(recorded || has(mark, "cluster", m->source)) || json_equal(have, want)) {
+        return 0;
+    }
+    (void)snprintf(header, sizeof(header), "X-Tessera-Mirror: %s", m->source);
+    s->site.header = follows ? header : NULL;
+    rv = state_change(&s->link, id, have, want, &s->err);
+    s->site.header = NULL;
+    if (rv != 0) {
+        return err_wrap(&s->err, rv, id);
+    }
+    json_array_append_new(m->moved, json_string(id));
+    if (!recorded || !json_bool(record, "promoted", false)) {
+        return 0;
+    }
+    /* The base of a promoted image has the ids of this cluster. */
+    json_object_set_new(record, "image", merge_state(json_obj(record, "image"), m->former));
+    return state_store_base(&s->link, id, record, &s->err);
+}
+
+static int move_image(void *arg, const json_t *image)
+{
+    struct move *m = arg;
+    json_auto_t *have = NULL;
+    int rv = state_read(&m->s->link, image, &have, &m->s->err);
+    if (rv != 0) {
+        return rv;
+    }
+    json_auto_t *want = merge_state(have, m->former);
+    if (json_str(have, "owner") == NULL && json_str(have, mirror_former_owner) != NULL) {
+        json_set_str(want, mirror_former_owner,
+                     metadata_project(m->former, json_str(have, mirror_former_owner)));
+    }
+    return json_equal(have, want) ? 0 : move_state(m, json_str_or(image, "id", ""), have, want);
+}
+
+/* The pair is stored last, so that the same command can continue after a failure. */
+static int change_pair(struct session *s, json_t *pair, const char *project, json_t *moved)
+{
+    json_auto_t *before = json_copy(pair), *former = json_object();
+    json_auto_t *changed = json_pack("[O]", pair);
+    pairing_set(pair, project, "operator", s->projects);
+    pairing_add_former(pair, s->projects, former);
+    json_set_str(former, pairing_local_id(before), pairing_local_id(pair));
+    struct move m = {.s = s,
+                     .source = json_str(pair, "source"),
+                     .theirs = json_str(pair, "source_project"),
+                     .former = former,
+                     .moved = moved};
+    int rv = site_each_image(&s->link, move_image, &m, &s->err);
+    if (rv != 0) {
+        return err_wrap(&s->err, rv, "the change is not complete, so run the command again");
+    }
+    return pairs_store(&s->link, changed, &s->err);
+}
+
+/* --- changing ------------------------------------------------------------------------------- */
+
+/* Counts the pairs whose @key is @word. @source may be NULL. */
+static size_t count_pairs(const struct session *s, const char *source, const char *key,
+                          const char *word, json_t **last_out)
+{
+    size_t i, count = 0;
+    json_t *pair;
+    json_array_foreach(s->pairs, i, pair)
+    {
+        if (has(pair, key, word) &&
+            (source == NULL || has(pair, "source", source) || has(pair, "from", source))) {
+            *last_out = pair;
+            count++;
+        }
+    }
+    return count;
+}
+
+static int find_pair(struct session *s, const char *source, const char *word, json_t **out)
+{
+    size_t count = count_pairs(s, source, "source_project", word, out);
+    if (count == 0) {
+        count = count_pairs(s, source, "source_name", word, out);
+    }
+    if (count == 0) {
+        return err_set(
+            &s->err, TSR_ENOENT,
+            "no run has seen a project %.80s at the source; `tessera project pairs` lists them",
+            word);
+    }
+    if (count > 1) {
+        return err_set(
+            &s->err, TSR_EINVAL,
+            "several pairs have a project %.80s: give its id, or name its source with --source",
+            word);
+    }
+    return 0;
+}
+
+static int find_partner(struct session *s, const json_t *pair, const char *word, const char **out)
+{
+    bool is_id = json_obj(s->projects, word) != NULL;
+    size_t count = 0;
+    const char *id;
+    json_t *project, *other = NULL;
+    json_object_foreach(s->projects, id, project)
+    {
+        if (is_id ? strcmp(id, word) == 0 : has(project, "name", word)) {
+            *out = id;
+            count++;
+        }
+    }
+    if (count == 0) {
+        return err_set(&s->err, TSR_ENOENT, "this cluster has no project %.80s", word);
+    }
+    if (count > 1) {
+        return err_set(&s->err, TSR_EINVAL, "several projects are named %.80s: give the id", word);
+    }
+    if (count_pairs(s, json_str(pair, "source"), "project", *out, &other) > 0 && other != pair) {
+        return err_set(&s->err, TSR_ECONFLICT,
+                       "project %.80s already has a partner in that source. To end that pair, run "
+                       "`tessera project unpair %.64s`",
+                       word, json_str(other, "source_project"));
+    }
+    return 0;
+}
+
+static int set_partner(struct cli *cli, bool paired)
+{
+    struct session s __attribute__((cleanup(session_close))) = {0};
+    const char *source = cli_option(cli, "--source"), *project = NULL;
+    json_auto_t *moved = json_array();
+    json_t *pair = NULL;
+    char images[COUNT_TEXT];
+    if (cli->argc != (paired ? 2 : 1)) {
+        return CLI_USAGE;
+    }
+    int code = session_open(&s, cli);
+    if (code != CLI_OK) {
+        return code;
+    }
+    if (find_pair(&s, source, cli->argv[0], &pair) != 0 ||
+        (paired && find_partner(&s, pair, cli->argv[1], &project) != 0) ||
+        change_pair(&s, pair, project, moved) != 0) {
+        return migration_say(&s.err);
+    }
+    if (cli->json) {
+        json_auto_t *out = json_pack("{s:s?,s:O}", "project", project, "images", moved);
+        print_json(out);
+    } else if (!cli->quiet) {
+        printf("The project is %s. That changed the owner or the members of %s.\n",
+               paired ? "paired" : "unpaired",
+               str_count(images, (int64_t)json_array_size(moved), "image"));
+    }
+    return CLI_OK;
+}
+
+int cmd_project_pair(struct cli *cli)
+{
+    return set_partner(cli, true);
+}
+
+int cmd_project_unpair(struct cli *cli)
+{
+    return set_partner(cli, false);
+}

@@ -1,0 +1,106 @@
+/* After a failover both sites may have changed an image. A copy obeys its source, so an image
+ * becomes one only if that loses no change of this site. Otherwise it gets the source's changes,
+ * and stays this cluster's own (ADR 0020). */
+#include <stdio.h>
+#include <string.h>
+
+#include "cli/migrate/state.h"
+#include "cli/mirror/mirror.h"
+#include "tessera/base/assert.h"
+
+static const json_t *if_with(const json_t *record, const struct history *other)
+{
+    return strcmp(json_str_or(record, "source", ""), other->cluster) == 0 ? record : NULL;
+}
+
+static json_t *with_their_ids(const struct migration *m, const json_t *state)
+{
+    json_auto_t *inverse = json_object();
+    const char *theirs;
+    json_t *ours;
+    json_object_foreach(m->projects, theirs, ours)
+    {
+        json_set_str(inverse, json_string_value(ours), theirs);
+    }
+    return merge_state(state, inverse);
+}
+
+/* Each site has a record of its last promotion or merge, and the later one is the base. Returns
+ * false if this is no way back. *base_out stays NULL if the promotion has left no record. */
+static bool choose_base(const struct mirror *mi, const json_t *ours, const json_t *theirs,
+                        bool rescued, json_t **base_out)
+{
+    if (theirs != NULL && json_int(theirs, "at", 0) >= json_int(ours, "at", 0)) {
+        json_t *image = json_obj(theirs, "image");
+        *base_out = json_bool(theirs, "promoted", false) ? json_incref(image)
+                                                         : with_their_ids(&mi->m, image);
+        return true;
+    }
+    if (json_bool(ours, "promoted", false)) {
+        return false; /* the operator takes this site's promotion back */
+    }
+    *base_out = json_incref(json_obj(ours, "image"));
+    return theirs != NULL || rescued;
+}
+
+int mirror_was_merged(struct worker *w, const char *id, bool *out, struct err *err)
+{
+    json_auto_t *record = NULL;
+    int rv = state_read_base(&w->tessera, id, &record, err);
+    *out = if_with(record, &mirror_of(w)->source) != NULL && !json_bool(record, "promoted", false);
+    return rv;
+}
+
+static int apply(struct worker *w, const json_t *source, const json_t *local,
+                 struct state_merge *merge, struct outcome *o, struct err *err)
+{
+    struct mirror *mi = mirror_of(w);
+    const char *id = json_str_or(source, "id", "");
+    site_link_auto_t link = site_link_new(&mi->own_images);
+    struct worker own = {.m = w->m, .tessera = link};
+    int rv =
+        metadata_has_data(local) ? mirror_set_format(&link, id, merge->have, merge->want, err) : 0;
+    if (rv != 0 || (rv = state_merge_apply(&own, id, merge, NULL, err)) != 0) {
+        return rv;
+    }
+    if (metadata_has_data(local) || !metadata_has_data(source)) {
+        return 0;
+    }
+    o->action = ACTION_FILL;
+    return mi->chunks != NULL ? mirror_fill(mi, &link, source, err) : 0;
+}
+
+int mirror_merge(struct worker *w, const json_t *source, const json_t *local, struct outcome *o,
+                 struct err *err)
+{
+    const struct mirror *mi = mirror_of(w);
+    const char *id = json_str_or(source, "id", "");
+    char path[128];
+    json_auto_t *ours = NULL, *answer = NULL, *base = NULL;
+    state_merge_auto_t merge = {0};
+    int rv;
+    tsr_assert(o->action == ACTION_ADOPT);
+    (void)snprintf(path, sizeof(path), "/v1/mirror?marker=~&merge_base=%.64s", id);
+    if ((rv = state_read_base(&w->tessera, id, &ours, err)) != 0 ||
+        (rv = migration_code(site_call(&w->glance, "GET", path, NULL, &answer, err))) != 0) {
+        return rv;
+    }
+    const json_t *theirs = if_with(json_obj(answer, "merge_base"), &mi->own);
+    bool way_back = choose_base(mi, if_with(ours, &mi->source), theirs, o->rescued, &base);
+    rv = state_merge_plan(w, source, local, base, &merge, err);
+    if (rv != 0) {
+        return rv;
+    }
+    if (!way_back) {
+        o->widened = metadata_has_data(local) && merge_widens(merge.have, merge.theirs);
+        return 0;
+    }
+    if (merge.conflict != MERGE_CLEAN) {
+        o->conflict = merge.conflict;
+    }
+    if (json_equal(merge.want, merge.theirs)) {
+        return 0;
+    }
+    o->action = ACTION_LEAVE_MERGED;
+    return mi->m.look ? 0 : apply(w, source, local, &merge, o, err);
+}

@@ -1,0 +1,69 @@
+"""A mirror and a migration that version 0.4.0 began continue without copying again, although projects were renamed in between.
+The source keeps the old version."""
+import contextlib
+import json
+import os
+from unittest import mock
+
+import lib
+from lib.migration import clouds, migrate
+from lib.mirrors import Mirror, Site, upload
+from lib.releases import release
+
+LONG_ONLY = True
+
+
+@contextlib.contextmanager
+def programs(folder):
+    with mock.patch.dict(os.environ, TESSERA_BIN=folder), mock.patch.object(lib, "BIN", folder):
+        yield
+
+
+def mirror_run(first, second):
+    """(exit code, bytes of data, all that it said)"""
+    code, result, said = Mirror(first, second, first.host("host1")["api_url"]).run()
+    return code, result.get("link_bytes"), json.dumps(result) + said
+
+
+def migration_run(first, second):
+    code, out, said = migrate(second, clouds(second.dir, old=first.rc("admin")), "-o", "json")
+    return code, json.loads(out or "{}").get("bytes"), out + said
+
+
+def upgrade(run, new_programs, results):
+    with lib.Cluster(hosts=1) as first, lib.Cluster(hosts=1) as second, Site(first) as a, Site(second) as b:
+        web, guest, ours = a.project("web"), a.project("guest"), {name: b.project(name) for name in ("web", "guest", "test")}
+        private, shared = upload(a, "private", b"p", owner=web, visibility="private"), upload(a, "shared", b"s", owner=web)
+        a.share(shared, guest)
+        results.equal("the old version copies", run(first, second)[0], 0)
+        a.rename(web, "test")
+        if run is migration_run:
+            b.must("DELETE", f"/v2/images/{shared}/members/{ours['guest']}")
+        b.close()
+        second.stop("host1")
+        with programs(new_programs):
+            second.start("host1")
+            second.await_ready()
+            code, copied, said = run(first, second)
+            results.equal("the new version continues", code, 0)
+            results.equal("it copies no data", copied, 0)
+            results.equal("the owner stays", b.image(private)["owner"], ours["web"])
+            results.check("the names that disagree are told", "project test is paired with web" in said)
+            results.equal("only a revoked member is gone", b.image(shared)["members"], set() if run is migration_run else {ours["guest"]})
+            results.equal("only then is the image named", shared in said, run is migration_run)
+            later = upload(a, "later", b"l", owner=web)
+            run(first, second)
+            results.equal("a new image gets the same owner", b.image(later)["owner"], ours["web"])
+
+
+def main():
+    results, new_programs = lib.Results("copies_upgrade"), lib.BIN
+    with programs(release("0.4.0")):
+        for run in (mirror_run, migration_run):
+            results.note(run.__name__)
+            upgrade(run, new_programs, results)
+    return results.close()
+
+
+if __name__ == "__main__":
+    raise SystemExit(main())

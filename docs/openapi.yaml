@@ -3860,6 +3860,7 @@ components:
         refused: {type: boolean, description: 'The error is a refusal of the upload, which the image''s users may read.'}
         missing: {type: boolean, description: The pool no longer has the snapshot that was posted.}
         image: {type: string, enum: [present, kept, deleted, unknown], description: Only a deleted image's copy is removed.}
+        proven: {type: boolean, description: 'If false, the snapshot was posted under a chosen id, and is neither read nor removed.'}
         inherited: {type: boolean, description: 'It was written before the last restore, so nothing is removed for it.'}
     Warning:
       type: object

@@ -3716,7 +3716,7 @@ components:
             id: {type: string}
             parent: {type: [string, 'null']}
             index: {type: integer}
-            cause: {type: string, enum: [restore, recovery, takeover]}
+            cause: {type: string, enum: [restore, recovery]}
             at: {type: string, format: date-time}
             drill: {type: boolean}
         tolerance: {$ref: '#/components/schemas/Tolerance'}

@@ -38,6 +38,7 @@ def counts(site, results):
     said = host.must("backup", "create", f"{folder}.plain", "--keep-daily", "2", "--every", "24h")
     results.check("a backup without data says so", "without image data" in said, said)
     results.equal("and so does the status", unprotected(host), {"no_data": 4})
+    results.equal("backups know all fields of a run", re.findall(r"\brun\.\w+", host.log()), [])
 
 
 def verification(site, results):

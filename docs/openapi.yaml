@@ -70,6 +70,7 @@ paths:
                         bytes_out: {type: integer}
                         used_bytes: {type: integer}
                         total_bytes: {type: integer}
+                        capacity: {$ref: '#/components/schemas/Capacity'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
         default: {$ref: '#/components/responses/Failure'}
@@ -3682,6 +3683,16 @@ components:
         answered_by: {type: [string, 'null']}
         leader: {type: [string, 'null']}
         health: {type: string, enum: [OK, WARNING, ERROR]}
+        service:
+          type: object
+          description: What a client would get now, as this host sees it.
+          required: [login, download, upload, address]
+          properties:
+            login: {$ref: '#/components/schemas/Answer'}
+            download: {$ref: '#/components/schemas/Answer'}
+            upload: {$ref: '#/components/schemas/Answer'}
+            address: {$ref: '#/components/schemas/Answer'}
+        capacity: {$ref: '#/components/schemas/Capacity'}
         ready: {type: boolean}
         term: {type: integer}
         applied: {type: integer}
@@ -3862,6 +3873,20 @@ components:
         image: {type: string, enum: [present, kept, deleted, unknown], description: Only a deleted image's copy is removed.}
         proven: {type: boolean, description: 'If false, the snapshot was posted under a chosen id, and is neither read nor removed.'}
         inherited: {type: boolean, description: 'It was written before the last restore, so nothing is removed for it.'}
+    Answer:
+      type: object
+      required: [answer, reason]
+      properties:
+        answer: {type: string, enum: ['yes', partly, 'no']}
+        reason: {type: string}
+    Capacity:
+      type: [object, 'null']
+      description: The size of the images that the hosts can hold with this many replicas. It is null until a host reports its space.
+      required: [total_bytes, free_bytes, replicas]
+      properties:
+        total_bytes: {type: integer}
+        free_bytes: {type: integer}
+        replicas: {type: integer}
     Warning:
       type: object
       required: [code, text]

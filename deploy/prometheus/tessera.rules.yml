@@ -12,7 +12,31 @@ groups:
           severity: critical
         annotations:
           summary: The image library refuses uploads and changes.
-          description: Start the hosts that are down until there is a quorum, and free up space on full disks. `tessera status` names the hosts.
+          description: Start the hosts that are down until there is a quorum, and free up space on full disks. One of two hosts can take over. `tessera status` says how.
+
+      # A host without a quorum may be cut off from one that serves, so it counts only if no host has a quorum.
+      - record: tessera:service
+        expr: >-
+          max by (cluster, job, action) (tessera_service unless on (cluster, job, instance) tessera_warnings{code="NO_QUORUM"} > 0)
+          or max by (cluster, job, action) (tessera_service)
+
+      - alert: TesseraServiceDown
+        expr: tessera:service == 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: The image library fails for all clients ({{ $labels.action }}).
+          description: Run `tessera status`. It gives the reason, and says what to do.
+
+      - alert: TesseraServiceDegraded
+        expr: tessera:service == 0.5
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: The image library fails for some requests ({{ $labels.action }}).
+          description: Run `tessera status`. It gives the reason, and says what to do.
 
       - alert: TesseraDataLost
         expr: max by (cluster, job) (tessera_warnings{code="DATA_LOST"}) > 0
@@ -21,7 +45,7 @@ groups:
           severity: critical
         annotations:
           summary: Downloads of an image fail, because no host has all of its data.
-          description: Start a host that still has the data, or upload it again as a new image. `tessera status` names the image.
+          description: Bring the data back with `tessera backup fill`, or upload a copy from a mirror or from Ceph. `tessera status` names the image.
 
       # A host that is cut off sees all others as down. So this, too, looks for the host that is best off.
       - alert: TesseraImagesUnavailable
@@ -59,7 +83,7 @@ groups:
           severity: warning
         annotations:
           summary: A disk of the image library is full or nearly full.
-          description: Delete images or other files, or add disk space. `tessera status` names the host.
+          description: Delete and purge images, delete other files, or add disk space. `tessera status` names the host.
 
       - alert: TesseraDiskFails
         expr: max by (cluster, job, code) (tessera_warnings{code=~"DISK_GONE|DISK_ERRORS|CHUNK_BAD|LOG_DAMAGED|STATE_DAMAGED"}) > 0

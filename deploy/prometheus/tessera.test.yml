@@ -52,7 +52,7 @@ tests:
           - exp_labels: {severity: critical, job: t}
             exp_annotations:
               summary: The image library refuses uploads and changes.
-              description: Start the hosts that are down until there is a quorum, and free up space on full disks. `tessera status` names the hosts.
+              description: Start the hosts that are down until there is a quorum, and free up space on full disks. One of two hosts can take over. `tessera status` says how.
       - {alertname: TesseraGone, eval_time: 10m}
       - alertname: TesseraGone
         eval_time: 14m
@@ -78,14 +78,14 @@ tests:
           - exp_labels: {severity: critical, job: t}
             exp_annotations:
               summary: Downloads of an image fail, because no host has all of its data.
-              description: Start a host that still has the data, or upload it again as a new image. `tessera status` names the image.
+              description: Bring the data back with `tessera backup fill`, or upload a copy from a mirror or from Ceph. `tessera status` names the image.
       - alertname: TesseraDiskFull
         eval_time: 11m
         exp_alerts:
           - exp_labels: {severity: warning, job: t}
             exp_annotations:
               summary: A disk of the image library is full or nearly full.
-              description: Delete images or other files, or add disk space. `tessera status` names the host.
+              description: Delete and purge images, delete other files, or add disk space. `tessera status` names the host.
       - alertname: TesseraDiskFails
         eval_time: 1m
         exp_alerts:
@@ -163,3 +163,26 @@ tests:
               summary: A backup of the image library is overdue (/b).
               description: Check the timer and the log on the machine that runs it. `tessera status` names the last good run.
       - {alertname: TesseraWarning, eval_time: 75m}
+
+  - name: host a is cut off, and host b has room first for all images, then for small ones, and then for none
+    interval: 1m
+    input_series:
+      - {series: 'tessera_warnings{job="t", instance="a", code="NO_QUORUM", severity="error"}', values: 1x40}
+      - {series: 'tessera_service{job="t", instance="a", action="upload"}', values: 0x40}
+      - {series: 'tessera_service{job="t", instance="b", action="upload"}', values: 1x10 0.5x15 0x15}
+    alert_rule_test:
+      - {alertname: TesseraServiceDown, eval_time: 9m}
+      - alertname: TesseraServiceDegraded
+        eval_time: 24m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: t, action: upload}
+            exp_annotations:
+              summary: The image library fails for some requests (upload).
+              description: Run `tessera status`. It gives the reason, and says what to do.
+      - alertname: TesseraServiceDown
+        eval_time: 32m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: t, action: upload}
+            exp_annotations:
+              summary: The image library fails for all clients (upload).
+              description: Run `tessera status`. It gives the reason, and says what to do.

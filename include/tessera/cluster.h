@@ -200,6 +200,7 @@ struct cluster_options {
     uint64_t
         stage_life_ms; /* staged data that nobody imports is deleted after this time; 0 = never */
     unsigned replicas, write_replicas;
+    bool strict_write_replicas;
     /* Finds out whether clients could reach a host: connects to @api_url, and calls cluster_probed
      * within some two seconds. NULL: hosts are not probed. */
     void (*probe)(void *arg, struct cluster *c, uint64_t host, const char *api_url);

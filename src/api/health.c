@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "api/face.h"
+#include "api/v1/cluster.h"
 #include "tessera/meta.h"
 
 static void answer(struct api_req *r, bool good, const char *why_not)
@@ -135,6 +136,12 @@ static void healthcheck(struct api_req *r)
     api_text(r, good ? 200 : 503, "text/plain", good ? "OK" : "UNAVAILABLE");
 }
 
+/* The four answers of the status, for users who may not read the rest of it. */
+static void service(struct api_req *r)
+{
+    api_cluster_call(r, "service", NULL, 200);
+}
+
 const struct api_route api_health_routes[] = {
     {HTTP_METHOD_GET, "/health/live", live, API_OPEN | API_UNFORMED},
     {HTTP_METHOD_GET, "/health/ready", ready, API_OPEN | API_UNFORMED},
@@ -142,6 +149,7 @@ const struct api_route api_health_routes[] = {
     {HTTP_METHOD_GET, "/health/write", writable, API_OPEN | API_UNFORMED},
     {HTTP_METHOD_GET, "/health/admin", admin, API_OPEN | API_UNFORMED},
     {HTTP_METHOD_GET, "/health/maintenance", maintenance, API_OPEN | API_UNFORMED},
+    {HTTP_METHOD_GET, "/health/service", service, API_OPEN | API_NO_BODY},
     {HTTP_METHOD_GET, "/healthcheck", healthcheck, API_OPEN | API_UNFORMED},
     {HTTP_METHOD_GET, "/metrics", api_metrics, API_NO_BODY},
     {0},

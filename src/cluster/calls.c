@@ -22,6 +22,7 @@
 #include "cluster/status/removal_check.h"
 #include "cluster/status/roll_call.h"
 #include "cluster/status/history.h"
+#include "cluster/status/service_watch.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 
@@ -38,6 +39,7 @@ static const struct method {
     unsigned flags;
 } methods[] = {
     {"status", status_op, 0},
+    {"service", service_watch_op, OWN},
     {"host.list", status_op_hosts, 0},
     {"host.remove", host_op_remove, ON_LEADER | HEARD | ROLL_CALL},
     {"host.role", host_op_role, ON_LEADER | HEARD},

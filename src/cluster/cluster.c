@@ -18,6 +18,7 @@
 #include "cluster/placement/survey.h"
 #include "cluster/status/census.h"
 #include "cluster/status/history.h"
+#include "cluster/status/service_watch.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 
@@ -42,6 +43,7 @@ void cluster_unpend(struct cluster *c)
         json_decref(c->cache_summaries);
         free(c->pair);
         free(c->history);
+        free(c->service_watch);
         free(c);
         cb(arg);
     }
@@ -64,6 +66,7 @@ static void on_report_timer(struct timer *t)
     backfill_tick(c);
     orphans_tick(c);
     history_tick(c);
+    service_watch_tick(c);
     caches_tick(c);
     timer_start(&c->report_timer, REPORT_EVERY_MS);
 }
@@ -145,6 +148,7 @@ int cluster_new(const struct cluster_options *options, struct cluster **out)
         return TSR_ENOMEM;
     }
     c->history = history_new();
+    c->service_watch = service_watch_new();
     staged_ages_init(&c->staged);
     timer_init(&c->report_timer, c->o.loop, on_report_timer);
     timer_init(&c->lease_timer, c->o.loop, on_lease_timer);
@@ -167,6 +171,7 @@ void cluster_reconfigure(struct cluster *c, const struct cluster_options *option
     c->o.repair_after_ms = options->repair_after_ms;
     c->o.replicas = options->replicas;
     c->o.write_replicas = options->write_replicas;
+    c->o.strict_write_replicas = options->strict_write_replicas;
     c->o.join_token_life_us = options->join_token_life_us;
     json_decref(c->o.settings);
     c->o.settings = options->settings;

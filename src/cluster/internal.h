@@ -143,7 +143,8 @@ struct cluster {
     struct timer survey_timer;
     struct census *census;   /* status/census.c */
     struct history *history; /* status/history.h */
-    struct list guards;      /* placement/guard.c: checks of what the hosts really hold */
+    struct service_watch *service_watch;
+    struct list guards; /* placement/guard.c: checks of what the hosts really hold */
     uint64_t departing; /* host_ops.c: this host has passed its guard and is leaving now; 0: none */
     bool plan_wanted, plan_running;
     bool plan_soon; /* replicas were moved or are on their way, so check again soon */
@@ -367,8 +368,8 @@ int symptoms_check_member(struct cluster *c, uint64_t host, uint64_t raft_id);
 void symptoms_note(struct cluster *c, const struct host_report *before, json_t *report);
 void symptoms_duty(struct cluster *c);
 void symptoms_warnings(struct cluster *c, json_t *list, const struct hosts *hosts);
-/* Compares two hosts' cluster_options.settings. Returns the first name that differs; NULL: none. */
-const char *symptoms_setting_differs(json_t *a, json_t *b);
+/* Compares two hosts' cluster_options.settings. Returns a new array of the names that differ. */
+json_t *symptoms_differing_settings(json_t *a, json_t *b);
 
 /* warnings.c */
 /* Adds a warning: a code of warning_codes.h, and a sentence for people. */
@@ -376,11 +377,12 @@ void status_warn(json_t *list, const char *code, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
 /* Removes a character at the end that was cut, because JSON would not take the text. */
 void text_end_whole(char *text);
-/* Adds `health` and `warnings` to a status. @all: the hosts, as rendered for it. @records is
- * NULL if they cannot be read. */
-struct outlook;
-void warnings_add(struct cluster *c, const struct consensus_status *st, const struct outlook *o,
-                  const struct hosts *records, const json_t *all, json_t *out);
+/* Adds `health`, `service` and `warnings` to a status. @all: the hosts, as rendered for it.
+ * @records is NULL if they cannot be read. */
+struct live_tolerance;
+void warnings_add(struct cluster *c, const struct consensus_status *st,
+                  const struct live_tolerance *o, const struct hosts *records, const json_t *all,
+                  json_t *out);
 
 /* status/lost_data.c: replicas that this host lacks, and data that no host has */
 void lost_report(struct cluster *c, json_t *report);
@@ -391,7 +393,8 @@ void status_op(struct cluster_op *op);
 void status_op_hosts(struct cluster_op *op);
 /* All hosts, as `host.list` shows them. A new reference. NULL: their records cannot be read. */
 json_t *status_hosts(struct cluster *c);
-/* The warnings of now, as a new reference. NULL: the hosts' records cannot be read. */
+/* The warnings of now, as a new reference. It also updates the four answers (service_watch.h).
+ * NULL: the hosts' records cannot be read. */
 json_t *status_warnings(struct cluster *c);
 
 /* events.c */

@@ -113,7 +113,7 @@ export function openUpload(file) {
   openForm(
     'Upload image',
     form,
-    () => html`${health.write && !lost ? nothing : html`<div class="note"><p>The library takes no images now, as ${lost ? 'no host answers' : 'the hosts have no quorum'}. Try again when that is over.</p></div>`}
+    () => html`${health.service?.upload.answer !== 'no' && !lost ? nothing : html`<div class="note"><p>The library takes no images now, as ${lost ? 'no host answers' : health.service.upload.reason}. Try again when that is over.</p></div>`}
       <div class="drop" @dragover=${(e) => over(e, true)} @dragleave=${(e) => over(e, false)} @drop=${drop}>
         ${form.file ? html`<b>${form.file.name}</b><span class="mut">${bytes(form.file.size)}</span>` : html`<span>Drop an image file here, or</span>`}
         <input type="file" aria-label="Image file" @change=${(e) => e.target.files[0] && take(form, e.target.files[0])} />

@@ -146,7 +146,7 @@ function send(path, init, ms) {
 const help = {
   403: 'Somebody with more rights has to do this.',
   409: 'Look at its present state, then try again.',
-  413: 'Delete images that nobody needs, or ask an administrator for more room.',
+  413: 'Delete images that nobody needs, and purge them if they are kept. Or ask an administrator for more room.',
   415: 'Choose the format that the file has, or another file.',
   429: 'Wait a little, then try again.',
   500: 'Try again; if it stays so, give the request id to an administrator.',
@@ -198,13 +198,13 @@ export function waitForLogin(token) {
 
 /**
  * One call; its JSON answer (or text; null without a body).
- * `raw`: the whole reply; `quiet`: do not ask for a login.
+ * `raw`: the whole reply; `quiet`: do not ask for a login; `only`: the address of the one host to ask.
  * @param {string} method
  * @param {string} path
- * @param {{body?: any, headers?: Record<string, string>, raw?: boolean, token?: string | null, quiet?: boolean, ms?: number}} [options]
+ * @param {{body?: any, headers?: Record<string, string>, raw?: boolean, token?: string | null, quiet?: boolean, ms?: number, only?: string}} [options]
  * @returns {Promise<any>}
  */
-export async function call(method, path, { body, headers = {}, raw = false, token = session?.token, quiet = false, ms = PATIENCE } = {}) {
+export async function call(method, path, { body, headers = {}, raw = false, token = session?.token, quiet = false, ms = PATIENCE, only = '' } = {}) {
   const change = method !== 'GET' && !path.startsWith('/identity');
   const init = { method, headers: { Accept: 'application/json', ...headers } };
   if (body !== undefined) {
@@ -218,7 +218,7 @@ export async function call(method, path, { body, headers = {}, raw = false, toke
     if (token) {
       init.headers['X-Auth-Token'] = token;
     }
-    const reply = await send(path, init, ms);
+    const reply = await (only ? askHost(only, path, init, ms).catch(() => {}) : send(path, init, ms));
     if (!reply) {
       if (!lost) {
         lost = heard;
@@ -409,7 +409,20 @@ export const projectName = (id) => directory.projects.get(id)?.name ?? (id === s
 // ---- health -----------------------------------------------------------------------------------
 
 /** As it was heard last. status: for administrators alone; read, write: what works, for all. */
-export const health = { status: null, read: true, write: true, at: 0, error: null };
+export const health = { status: null, service: null, at: 0, error: null };
+
+/** The words for the hosts' answers, the worst first. */
+const TROUBLES = [
+  ['download', 'no', 'Not available', 'Images cannot be downloaded.'],
+  ['address', 'no', 'Address gone', 'Clients cannot reach the library at its address.'],
+  ['login', 'no', 'No logins now', 'Nobody can log in.'],
+  ['download', 'partly', 'Some downloads fail', 'Some downloads fail.'],
+  ['upload', 'no', 'No uploads now', 'Images can be downloaded, but not uploaded.'],
+  ['login', 'partly', 'Some logins fail', 'Some logins fail.'],
+  ['upload', 'partly', 'Some uploads fail', 'Some uploads fail.'],
+  ['address', 'partly', 'Partly reachable', 'Some clients may not reach the library.'],
+].map(([action, answer, label, sentence]) => ({ action, answer, label, sentence }));
+export const trouble = () => TROUBLES.find((t) => health.service?.[t.action]?.answer === t.answer);
 
 const REFUSING = ['NO_QUORUM', 'NO_ROOM', 'STARTING'];
 /** The hosts take changes now, as far as their status tells: the pages for administrators offer none otherwise. */
@@ -446,22 +459,19 @@ export async function readPlaces() {
   tell();
 }
 
-/** A probe's answer, which needs no login. */
-const probe = (path) =>
-  call('GET', path, { quiet: true, token: null }).then(
-    () => true,
-    (error) => (error.status ? false : Promise.reject(error)),
-  );
+/** It needs no login. A host of an older version does not have it. */
+const askService = () => call('GET', '/health/service', { quiet: true, token: null }).catch((error) => (error.status ? null : Promise.reject(error)));
 
 export async function refreshHealth() {
   try {
     if (isAdmin()) {
       health.status = await call('GET', '/v1/status');
-      health.write = health.status.ready;
+      health.service = health.status.service;
     } else {
-      [health.read, health.write] = await Promise.all([probe('/health/read'), probe('/health/write')]);
+      health.service = await askService();
     }
-    stale = health.write ? 0 : stale;
+    const changes = isAdmin() ? health.status.ready : health.service && health.service.upload.answer !== 'no';
+    stale = changes ? 0 : stale;
     Object.assign(health, { at: Date.now(), error: null });
   } catch (error) {
     health.error = error;

@@ -1,6 +1,6 @@
 // The frame of the page: login, head, and which screen is shown. A screen is a module with view(rest), and
 // start() and stop() for its refreshing; those that are not shown first are loaded when they are asked for.
-import { directory, ended, enter, every, findHosts, health, isAdmin, logIn, logInWith, logOut, lost, myProjects, onChange, pause, readDirectory, refreshHealth, session, stale } from './api.js';
+import { directory, ended, enter, every, findHosts, health, isAdmin, logIn, logInWith, logOut, lost, myProjects, onChange, pause, readDirectory, refreshHealth, session, stale, trouble } from './api.js';
 import { arrived } from './list.js';
 import { closeDialogs, count, decoded, html, mount, nothing, open, problem, span, update } from './ui.js';
 import { key, start, stop, view } from './images.js';
@@ -113,8 +113,8 @@ function judge() {
   if (!health.at) {
     return ['no', 'Asking'];
   }
-  if (!health.write) {
-    return ['er', health.read ? 'No changes now' : 'Not available'];
+  if (trouble()) {
+    return [trouble().answer === 'no' || s?.health === 'ERROR' ? 'er' : 'wa', trouble().label];
   }
   if (down) {
     return ['wa', `${count(down, 'host')} down`];

@@ -1,7 +1,7 @@
 // What to do: a card for each warning, with what helps as a button, or as a command to copy.
 import { takesChanges } from './api.js';
 import { rebalance } from './care.js';
-import { endMaintenance, joinToken, removeHost, runsSeparately } from './hosts.js';
+import { endMaintenance, joinToken, removeHost, runsSeparately, takeOver } from './hosts.js';
 import { cap, copyButton, html, moment, nothing, span } from './ui.js';
 
 export const start = 'systemctl start tesserad';
@@ -24,10 +24,10 @@ const table = {
   HOST_DOWN: [(h) => `Start ${h}`, start, (h) => [`Remove ${h}…`, () => removeHost(h)]],
   WITNESS_DOWN: [(h) => `Start ${h}`, start, (h) => [`Remove ${h}…`, () => removeHost(h)]],
   STARTING: ['Wait for the other hosts', doctor],
-  NO_QUORUM: ['Start hosts to restore the quorum', start],
+  NO_QUORUM: ['Restore the quorum', (w) => (w.reason ? '' : start)],
   NO_ROOM: ['Free space on most hosts', room],
   QUORUM_AT_RISK: ['Bring back the host that is down', start],
-  EVEN_VOTERS: ['Add a host or a witness', '', () => invite],
+  EVEN_VOTERS: ['Add a host or a witness, or set up fencing', '', () => invite],
   ZONE_HAS_MAJORITY: ['Add a host or a witness in another zone', '', () => invite],
   FSYNC_SLOW: [(h) => `Check the disk of ${h}`, kernel],
   HOST_SLOW: [(h) => `Find out what slows ${h} down`, doctor],
@@ -48,7 +48,7 @@ const table = {
   JOIN_UNHEARD: ['Let the other hosts reach the new one', doctor],
   HOST_TWICE: [(h) => `Stop the copy of ${h}`, 'systemctl stop tesserad'],
   HOST_REMOVED: ['Let the host join again', '', () => invite],
-  ONE_VOTER: ['Start the other host and end its maintenance', start],
+  ONE_VOTER: ['Let the other host vote again', start],
   FENCE_FAILED: ['Switch the other host off, and take over', 'tessera cluster takeover'],
   NEW_GENERATION: ['Let the other hosts join again', '', () => invite],
   GENERATION_SPLIT: ['Decide which of the two clusters to keep', doctor],
@@ -58,9 +58,9 @@ const table = {
   REPLICAS_LOW: ['Let the images get their replicas', 'tessera replica list --missing'],
   FEW_ZONES: ['Let another zone take replicas', 'tessera replica list --missing'],
   IMAGES_UNAVAILABLE: ['Bring back a host that has these images', 'tessera replica list --missing'],
-  DATA_LOST: ['Bring back a host that has the data, or upload it again', (w) => `tessera image verify ${w.images?.[0] ?? '--all --quick'}`],
+  DATA_LOST: ['Bring the data back from a backup or another copy', (w) => `tessera image verify ${w.images?.[0] ?? '--all --quick'}`],
   FEW_IMAGE_HOSTS: ['Add a host', '', () => invite],
-  ONE_REPLICA: ['Keep more than one replica of each image', 'tessera config set replicas 2'],
+  ONE_REPLICA: ['Keep more than one replica of each image', () => takesChanges() && 'tessera config set replicas 2'],
   KEYSTONE_UNREACHABLE: ['Check Keystone', doctor],
   WEBHOOK_FAILS: ['Check the receiver of the webhook', log],
   LOG_DAMAGED: [(h) => `Check the disk of ${h}`, kernel],
@@ -82,7 +82,7 @@ const table = {
   CEPH_SNAPSHOT_MISSING: ['Find the snapshot that has left the Ceph pool', 'tessera ceph list'],
   CEPH_ONLY_COPY: ['Find out why the snapshot was not read back from Ceph', 'tessera ceph list'],
   CEPH_COPY_FAILED: ['Find out why the image is not in the Ceph pool', 'tessera ceph list'],
-  CEPH_STRAYS: ['Adopt the images that the Ceph pool already has', 'tessera ceph sync --adopt'],
+  CEPH_STRAYS: ['Adopt the images that the Ceph pool already has', () => takesChanges() && 'tessera ceph sync --adopt'],
   CHUNK_BAD: [(h) => `Check the disk of ${h}`, kernel],
 };
 export const codes = Object.keys(table);
@@ -90,7 +90,8 @@ export const codes = Object.keys(table);
 export function card(w, s) {
   const host = s.hosts.find((h) => h.name === w.host); // hosts of older versions name none
   const split = /_DOWN$/.test(w.code) && host && runsSeparately(host, s); // it needs no start, and cannot be removed
-  const [title, command, button] = split ? [(h) => `End the split with ${h}`, doctor] : (table[w.code] ?? ['Look into this warning', doctor]); // a code of a later version
+  const special = split ? [(h) => `End the split with ${h}`, doctor] : w.reason === 'damaged' && [(h) => `Let ${h} rebuild itself`, ''];
+  const [title, command, button] = special || (table[w.code] ?? ['Look into this warning', doctor]); // a code of a later version
   const own = typeof title === 'string' ? title : title(w.host ?? 'the host');
   const away = !split && /_DOWN$/.test(w.code) && host;
   const text = !away
@@ -100,7 +101,8 @@ export function card(w, s) {
       : 'It does not answer at the moment.';
   const after = away && s.warnings.find((x) => x.code === 'QUORUM_AT_RISK');
   const line = typeof command === 'function' ? command(w) : command;
-  const [word, run] = (takesChanges() && (host || !button?.length) && button?.(w.host)) || []; // some buttons need the host
+  const takeover = w.code === 'NO_QUORUM' && w.reason === 'in_step' && ['Take over…', () => takeOver(s)];
+  const [word, run] = takeover || (takesChanges() && (host || !button?.length) && button?.(w.host)) || []; // some buttons need the host
   return html`<article class=${`card iss ${w.severity === 'error' ? 'er' : host?.state === 'up' ? 'lo' : ''}`}>
     <span class="code">${w.code}</span>
     <h3>${own}</h3>

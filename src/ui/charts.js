@@ -1,6 +1,6 @@
 // Small charts of the cluster's traffic and space over the last day.
 import { askAll, isAdmin } from './api.js';
-import { bytes, html, moment, nothing, of, span, update } from './ui.js';
+import { bytes, count, html, moment, nothing, of, span, update } from './ui.js';
 
 const HOUR = 3600;
 let samples = [];
@@ -30,10 +30,15 @@ function traffic(title, key) {
   return chart(title, bytes(samples.reduce((sum, s) => sum + s[key], 0)), `Peak ${bytes(peak)}/s`, (s) => rate(s) / (peak || 1));
 }
 
+/** What images can use, so two disks that mirror each other count once. Older hosts do not say it. */
 function space() {
-  const last = samples.at(-1);
-  const most = Math.max(...samples.map((s) => s.total_bytes));
-  return chart('Space used', of(last.used_bytes, last.total_bytes), `Capacity ${bytes(most)}`, (s) => s.used_bytes / (most || 1));
+  const last = samples.at(-1).capacity;
+  if (!last) {
+    return nothing;
+  }
+  const used = (capacity) => (capacity ? capacity.total_bytes - capacity.free_bytes : 0);
+  const most = Math.max(...samples.map((s) => s.capacity?.total_bytes ?? 0));
+  return chart('Space used', of(used(last), last.total_bytes), `Capacity ${bytes(most)}, with ${count(last.replicas, 'replica')}`, (s) => used(s.capacity) / (most || 1));
 }
 
 export const charts = () =>

@@ -1,6 +1,6 @@
-// Is the library healthy, and if not, what is to be done? One sentence, three answers, a card for each
+// Is the library healthy, and if not, what is to be done? One sentence, the hosts' answers, a card for each
 // warning, what happened, the hosts, and where the images are.
-import { every, health, hosts, isAdmin, lost, places, readPlaces, refreshHealth, takesChanges, unreached } from './api.js';
+import { every, health, hosts, isAdmin, lost, places, readPlaces, refreshHealth, takesChanges, trouble, unreached } from './api.js';
 import { cacheTable, readCaches } from './caches.js';
 import { cards, start as startHosts } from './cards.js';
 import { charts, readHistory } from './charts.js';
@@ -29,11 +29,8 @@ const isVoter = (h) => h.raft_role === 'voter';
 function sentence(s) {
   const down = s.hosts.filter((h) => !up(h));
   const who = down.length === 1 ? 'One host is down.' : `${count(down.length, 'host')} are down.`;
-  if (!s.ready) {
-    return `Images can be read, but not changed. ${down.length ? who : ''}`;
-  }
-  if (s.tolerance?.images?.unavailable) {
-    return `Some images cannot be read. ${down.length ? who : ''}`;
+  if (trouble()) {
+    return `${trouble().sentence} ${down.length ? who : ''}`;
   }
   if (down.length) {
     return `The library works. ${who}`;
@@ -43,17 +40,6 @@ function sentence(s) {
 
 /** What it would cost to lose each host or zone that the cluster cannot do without. */
 const costs = (t) => [...t.hosts.map((h) => [h.host, h.crash]), ...t.zones.map((z) => [`zone ${z.zone}`, z.crash])].filter(([, cost]) => !cost.ok);
-
-function canRead(s) {
-  const images = s.tolerance?.images;
-  if (images?.unavailable) {
-    return ['er', 'Not all', `${count(images.unavailable, 'image')} of ${images.total} cannot be read now`];
-  }
-  if (s.warnings.some((w) => w.code === 'DATA_LOST')) {
-    return ['er', 'Not all', 'an image has lost data'];
-  }
-  return images ? ['', 'Yes', images.total ? `all ${count(images.total, 'image')} can be read` : ''] : ['wa', 'Not known', 'this host has not counted the images'];
-}
 
 function canLose(s) {
   if (!s.ready) {
@@ -69,12 +55,14 @@ function canLose(s) {
   return ['wa', s.tolerance.any_host ? 'Yes, but not a zone' : 'Not yet', `without ${name}, ${cost.text}`];
 }
 
-function answers(s) {
-  const voters = s.hosts.filter(isVoter);
-  const need = Math.floor(voters.length / 2) + 1;
-  const change = s.ready ? ['', 'Yes', `quorum with ${voters.filter(up).length} of ${count(voters.length, 'voter')}`] : ['er', 'No', `a quorum needs ${need} of ${count(voters.length, 'voter')}`];
-  return [['Download images, start VMs', canRead(s)], ['Upload and change images', change], ['Lose one more host', canLose(s)]];
-}
+const ACTIONS = { login: 'Log in', download: 'Download images, start VMs', upload: 'Upload images', address: 'Reach the address' };
+const LEVELS = { yes: '', partly: 'wa', no: 'er' };
+
+const answers = () =>
+  Object.entries(ACTIONS).map(([action, title]) => {
+    const { answer, reason } = health.service?.[action] ?? { answer: 'not known', reason: health.at ? 'this host runs an older version' : '' };
+    return [title, [LEVELS[answer] ?? 'wa', cap(answer), reason]];
+  });
 
 const notes = (s) => (s.notes ?? []).map((n) => html`<p class="mut">${cap(n.text).split('`').map((part, i) => (i % 2 ? html`<code>${part}</code>` : part))}.</p>`);
 
@@ -184,10 +172,10 @@ function heard(s) {
 }
 
 function memberView() {
-  const yes = (on, why) => (on ? ['', 'Yes', ''] : ['er', 'Not now', why]);
-  return html`<div class="lead"><h1>${health.write ? 'The library works.' : health.read ? 'Images can be read, but not changed.' : 'The library is not available.'}</h1>
-      <p>${health.write ? 'Nothing to do.' : 'The administrators see more on this page. You need not do anything.'}</p></div>
-    ${answerList([['Download images, start VMs', yes(health.read, 'no host has data to serve')], ['Upload and change images', yes(health.write, 'the hosts have no quorum')]])}`;
+  const fine = health.service ? 'The library works.' : 'Asking the hosts';
+  return html`<div class="lead"><h1>${trouble()?.sentence ?? fine}</h1>
+      <p>${trouble() ? 'The administrators see more on this page. You need not do anything.' : 'Nothing to do.'}</p></div>
+    ${answerList(answers())}`;
 }
 
 export function view() {
@@ -206,7 +194,7 @@ export function view() {
     return html`${problem(health.error, refreshHealth)}<div class="lead"><h1>Asking the hosts</h1></div>${hostTable(null)}`;
   }
   return html`<div class="lead"><h1 role="status">${sentence(s)}</h1>${heard(s)}</div>
-    ${answerList(answers(s))}
+    ${answerList([...answers(), ['Lose one more host', canLose(s)]])}
     <div class="two"><section><h2>To do</h2>${s.warnings.length || !unreached.length ? cards(s) : nothing}${strangers()}${notes(s)}${deleted(s.deleted_images)}${s.ceph ? ceph(s.ceph) : nothing}${charts()}</section><section><h2>Events ${newest ? html`<a class="link" href="#/activity">See all</a>` : nothing}</h2>${events(s)}</section></div>
     ${hostTable(s)}${diskTable(s)}${cacheTable()}${map(s)}${newest ? care(s) : nothing}`;
 }

@@ -1,5 +1,5 @@
 // What operators do to hosts: add, drain, maintenance, remove; and who leads.
-import { call, canMove, every, refreshHealth } from './api.js';
+import { Failure, call, canMove, every, pause, refreshHealth, site } from './api.js';
 import { ask, attempt, bytes, copyButton, count, fail, html, nothing, open, problem, update } from './ui.js';
 
 const path = (name, more = '') => `/v1/hosts/${encodeURIComponent(name)}${more}`;
@@ -55,6 +55,45 @@ export async function joinToken() {
   );
   await call('POST', '/v1/join-tokens').then((t) => (made.token = t.token), (error) => (made.error = error));
   update();
+}
+
+// ---- one of two hosts goes on alone -----------------------------------------------------------
+
+const lacks = (plan) => html`${plan.images_lacking ? html`<div class="note"><p>The data of ${count(plan.images_lacking, 'image')} is missing until ${plan.host} is back.</p></div>` : nothing}
+  ${plan.images_unchecked ? html`<div class="note"><p>The disk has not confirmed the data of ${count(plan.images_unchecked, 'image')} in time.</p></div>` : nothing}`;
+
+/** The host restarts in place. Only a new generation that accepts changes proves the takeover. */
+async function awaitGeneration(only, before) {
+  for (const until = Date.now() + 60000; Date.now() < until; await pause(500)) {
+    const s = await call('GET', '/v1/status', { only }).catch(() => null);
+    if (s?.ready && s.generation && s.generation.id !== before) {
+      return refreshHealth();
+    }
+  }
+  throw new Failure('The host has not completed the takeover.', { help: 'Its log says why.' });
+}
+
+/**
+ * All calls go to one host, because a takeover on both would split the cluster. They never have
+ * accept_loss, so the host refuses unless it has every change.
+ */
+export function takeOver(s) {
+  const only = site();
+  const other = s.hosts.find((h) => h.name !== s.answered_by).name;
+  const post = (check) => call('POST', '/v1/takeover', { body: { check }, only, ms: 60000 });
+  let found = html`<p role="status">Checking that ${other} is silent…</p>`;
+  const checked = post(true).then((plan) => (found = lacks(plan)), (error) => (found = html`${problem(error)}`)).then(update);
+  ask({
+    title: `Let ${s.answered_by} take over?`,
+    text: () => html`${found}<p>Changes then work again, and ${other} rejoins when it starts. If it is only cut off, there may be two separate clusters.</p>
+      <label class="tick"><input type="checkbox" name="off" required> I have made sure that ${other} is switched off, or the status calls it damaged</label>`,
+    yes: 'Take over',
+    bad: true,
+    run: async () => {
+      await checked;
+      await awaitGeneration(only, (await post(false)).generation);
+    },
+  });
 }
 
 // ---- draining a host --------------------------------------------------------------------------

@@ -97,6 +97,18 @@ static void check_way_from(struct doctor *d, const json_t *host, const json_t *s
     }
 }
 
+/* The warnings usually name the causes, but the virtual IP may be gone without any. */
+static void check_address(struct doctor *d, const json_t *status)
+{
+    const json_t *address = json_obj(json_obj(status, "service"), "address");
+    if (strcmp(json_str_or(address, "answer", ""), "no") == 0) {
+        doctor_find(
+            d, "ADDRESS_GONE",
+            "Mend the other findings. Meanwhile clients can use a running host's own address.",
+            "%s", json_str_or(address, "reason", "?"));
+    }
+}
+
 static void check_cluster(struct doctor *d, const json_t *status)
 {
     const json_t *hosts = json_arr(status, "hosts"), *self = self_of(status);
@@ -107,6 +119,7 @@ static void check_cluster(struct doctor *d, const json_t *status)
         doctor_find(d, json_str_or(w, "code", "?"), json_str_or(w, "remedy", ""), "%s",
                     json_str_or(w, "text", ""));
     }
+    check_address(d, status);
     check_versions(d, hosts, self);
     for (i = 0; i < json_array_size(hosts); i++) {
         const json_t *h = json_array_get(hosts, i);
@@ -188,7 +201,8 @@ static int examine(struct doctor *d)
         doctor_find(d, "NO_CLUSTER",
                     "Form a cluster with `tessera cluster init`, or join one with `tessera cluster "
                     "join TOKEN`. A host that has images can only join their cluster, or restore "
-                    "it with `tessera restore FILE`.",
+                    "it with `tessera restore FILE`. If the line says that this host asks to "
+                    "rejoin, follow the status of another host instead.",
                     "%s", json_str_or(json_obj(status, "error"), "message", "the host refuses"));
     } else if (d->cli->url != NULL) {
         doctor_find(d, "NOT_RUNNING", "Run `tessera doctor` on that host.",

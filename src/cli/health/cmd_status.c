@@ -17,6 +17,14 @@ bool cmd_status_is_cache(const json_t *status)
     return strcmp(json_str_or(status, "role", ""), "cache") == 0;
 }
 
+/* The members of `service`, which caches and hosts of older versions lack. */
+static const struct {
+    const char *key, *title;
+} actions[] = {{"login", "Log in"},
+               {"download", "Download"},
+               {"upload", "Upload"},
+               {"address", "Client address"}};
+
 /* --- status --check ------------------------------------------------------------------------- */
 
 /* The exit codes that monitoring systems expect. A host that answers but is in no cluster counts as
@@ -33,10 +41,15 @@ static void put_text(const char *text)
     }
 }
 
-static int say(int code, const char *text)
+static void begin_line(int code)
 {
     static const char *const names[] = {"OK", "WARNING", "ERROR", "UNKNOWN"};
     (void)printf("%s: ", names[code]);
+}
+
+static int say(int code, const char *text)
+{
+    begin_line(code);
     put_text(text);
     (void)putchar('\n');
     return code;
@@ -47,9 +60,9 @@ static bool is_error(const json_t *warning)
     return strcmp(json_str_or(warning, "severity", ""), "error") == 0;
 }
 
-static int say_warnings(int code, const json_t *warnings)
+static void put_warnings(const json_t *warnings)
 {
-    const char *between = code == CHECK_ERROR ? "ERROR: " : "WARNING: ";
+    const char *between = "";
     for (int errors = 1; errors >= 0; errors--) { /* they come first: lines are cut */
         size_t i;
         json_t *w;
@@ -62,8 +75,21 @@ static int say_warnings(int code, const json_t *warnings)
             }
         }
     }
-    (void)putchar('\n');
-    return code;
+}
+
+static void put_service(const json_t *service)
+{
+    for (size_t i = 0; i < array_len(actions) && service != NULL; i++) {
+        const json_t *one = json_obj(service, actions[i].key);
+        const char *answer = json_str_or(one, "answer", "?");
+        (void)printf("%s%s ", i == 0 ? "; " : ", ", actions[i].key);
+        put_text(answer);
+        if (strcmp(answer, "yes") != 0) {
+            put_text(" (");
+            put_text(json_str_or(one, "reason", "?"));
+            put_text(")");
+        }
+    }
 }
 
 static int health_code(const json_t *s)
@@ -77,18 +103,22 @@ static int health_code(const json_t *s)
 static int say_health(const json_t *s)
 {
     const json_t *warnings = json_arr(s, "warnings");
-    if (json_array_size(warnings) > 0) {
-        return say_warnings(health_code(s), warnings);
-    }
-    if (cmd_status_is_cache(s)) {
+    char hosts[COUNT_TEXT];
+    if (json_array_size(warnings) == 0 && cmd_status_is_cache(s)) {
         return json_bool(s, "ready", false) ? say(CHECK_OK, "this cache reaches the image hosts")
                                             : say(CHECK_UNKNOWN, "this cache has just started");
     }
-    char text[160], hosts[COUNT_TEXT];
-    (void)snprintf(text, sizeof(text), "%s, %s leads",
-                   str_count(hosts, (int64_t)json_array_size(json_arr(s, "hosts")), "host"),
-                   json_str_or(s, "leader", "nobody"));
-    return say(health_code(s), text);
+    begin_line(health_code(s));
+    put_warnings(warnings);
+    if (json_array_size(warnings) == 0) {
+        (void)printf("%s, ",
+                     str_count(hosts, (int64_t)json_array_size(json_arr(s, "hosts")), "host"));
+        put_text(json_str_or(s, "leader", "nobody"));
+        put_text(" leads");
+    }
+    put_service(json_obj(s, "service"));
+    (void)putchar('\n');
+    return health_code(s);
 }
 
 static int check(struct cli *cli)
@@ -163,6 +193,27 @@ static void print_tolerance(const json_t *s)
                                                  ? "any one host, but not every zone"
                                                  : "any one host");
     }
+}
+
+static void print_service(const json_t *service)
+{
+    for (size_t i = 0; i < array_len(actions) && service != NULL; i++) {
+        const json_t *one = json_obj(service, actions[i].key);
+        (void)printf("%-16s%s: %s\n", actions[i].title, json_str_or(one, "answer", "?"),
+                     json_str_or(one, "reason", "?"));
+    }
+}
+
+static void print_capacity(const json_t *capacity)
+{
+    char left[32], total[32], replicas[COUNT_TEXT];
+    if (capacity == NULL) {
+        return;
+    }
+    format_bytes(json_int(capacity, "free_bytes", -1), left);
+    format_bytes(json_int(capacity, "total_bytes", -1), total);
+    (void)printf("Capacity        %s of %s free for images with %s\n", left, total,
+                 str_count(replicas, json_int(capacity, "replicas", 0), "replica"));
 }
 
 static void print_deleted(const json_t *s)
@@ -291,7 +342,9 @@ static void print_cluster(const json_t *s)
     (void)printf("Cluster         %s (%s)\n", json_str_or(s, "name", "?"),
                  json_str_or(s, "cluster_id", "?"));
     (void)printf("Health          %s\n", json_str_or(s, "health", "?"));
+    print_service(json_obj(s, "service"));
     print_tolerance(s);
+    print_capacity(json_obj(s, "capacity"));
     print_deleted(s);
     print_ceph(json_obj(s, "ceph"));
     (void)printf("Leader          %s, term %lld\n", json_str_or(s, "leader", "none"),

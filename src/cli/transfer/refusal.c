@@ -15,7 +15,9 @@ static const struct advice {
      "the image was deleted, or its upload has ended: the same command begins a new one"},
     {413, REASON_LIMIT,
      "delete images that nobody needs, or ask an administrator for a higher limit"},
-    {413, REASON_NO_ROOM, "delete images that nobody needs, or ask an administrator for more room"},
+    {413, REASON_NO_ROOM,
+     "delete images that nobody needs and purge those that are kept, or ask an administrator for "
+     "more room"},
     {413, REASON_NONE,
      "this reply is not from Tessera: a proxy in between refuses so large a request, and must "
      "allow it (nginx: client_max_body_size)"},

@@ -87,7 +87,8 @@ static void tell(struct stall *p)
     format_duration(limit_of(p) / 1000, limit);
     if (p->kind == STALL_FULL) {
         (void)fprintf(stderr,
-                      "tessera: %s Delete images that nobody needs, or ask an administrator for "
+                      "tessera: %s Delete images that nobody needs and purge those that are kept, "
+                      "or ask an administrator for "
                       "more room.",
                       p->why);
     } else if (p->why[0] != '\0') {

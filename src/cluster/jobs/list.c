@@ -7,7 +7,7 @@
 #include "cluster/members/hosts.h"
 #include "cluster/placement/guard.h"
 #include "cluster/placement/survey.h"
-#include "cluster/status/outlook.h"
+#include "cluster/status/live_tolerance.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
 #include "tessera/base/need.h"
@@ -201,8 +201,8 @@ static void name_incomplete(const struct ask_left *left, struct buf *out)
 
 static void name_last_need(struct cluster *c, uint64_t host, struct buf *out)
 {
-    struct outlook o;
-    if (outlook_read(c, &o) != 0) {
+    struct live_tolerance o;
+    if (live_tolerance_read(c, &o) != 0) {
         (void)buf_printf(out, "The host is drained, but it is unknown whether it may stop.");
         return;
     }

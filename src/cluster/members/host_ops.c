@@ -14,7 +14,7 @@
 #include "cluster/placement/guard.h"
 #include "cluster/placement/last_replica.h"
 #include "cluster/status/notices.h"
-#include "cluster/status/outlook.h"
+#include "cluster/status/live_tolerance.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
@@ -429,8 +429,8 @@ static void depart(struct cluster_op *op, uint64_t host, const char *method, enu
 /* Returns 0 if a majority would be left, TSR_ECONFLICT if not, or TSR_EUNAVAILABLE. */
 static int majority_without(struct cluster *c, uint64_t host, enum loss loss)
 {
-    struct outlook o;
-    if (outlook_read(c, &o) != 0) {
+    struct live_tolerance o;
+    if (live_tolerance_read(c, &o) != 0) {
         return TSR_EUNAVAILABLE;
     }
     return tolerance_cost(&o.t, tolerance_host(&o.t, host), loss).majority ? 0 : TSR_ECONFLICT;

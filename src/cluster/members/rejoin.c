@@ -196,6 +196,19 @@ static void rejoin_decide(struct cluster_op *op, struct meta_view *view, const s
     }
 }
 
+/* There may be no leader because that host is damaged, and then only this host can say so. */
+static void show_damage_without_leader(struct cluster_op *op)
+{
+    struct cluster *c = op->c;
+    uint64_t raft_id = (uint64_t)json_int(op->args, "raft_id", 0);
+    const char *code = json_str_or(op->args, "code", "");
+    bool damaged = strcmp(code, "LOG_DAMAGED") == 0 || strcmp(code, "STATE_DAMAGED") == 0;
+    if (damaged && cluster_leader_host(c) == 0 &&
+        symptoms_check_member(c, op->from, raft_id) == 0) {
+        show_damage(c, op->from, op->args);
+    }
+}
+
 void rejoin_op(struct cluster_op *op)
 {
     struct cluster *c = op->c;
@@ -209,6 +222,7 @@ void rejoin_op(struct cluster_op *op)
         return;
     }
     if (!c->leader) {
+        show_damage_without_leader(op);
         op_fail(op, TSR_ENOTLEADER, "this host does not lead");
         return;
     }

@@ -10,7 +10,7 @@
 #include "cluster/placement/orders.h"
 #include "cluster/placement/survey.h"
 #include "cluster/members/hosts.h"
-#include "cluster/status/outlook.h"
+#include "cluster/status/live_tolerance.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
@@ -245,11 +245,11 @@ static void show_incomplete(json_t *out, const struct image_list *images)
 
 /* An empty host may still be needed for its vote or for the virtual IP. False: that is unknown, and
  * the request was answered. */
-static bool show_outlook(struct question *q, bool empty)
+static bool show_tolerance(struct question *q, bool empty)
 {
-    struct outlook o;
+    struct live_tolerance o;
     json_t *out = q->shown;
-    if (outlook_read(q->op->c, &o) != 0) {
+    if (live_tolerance_read(q->op->c, &o) != 0) {
         hosts_fail(q->op);
         json_decref(out);
         free(q);
@@ -290,7 +290,7 @@ static void drain_guarded(void *arg, int status, const struct guard_result *resu
     }
     bool checking = status == TSR_EAGAIN || awaits_pieces(q, result);
     json_set_bool(q->shown, "checking", checking);
-    if (!show_outlook(q, !checking && left == 0)) {
+    if (!show_tolerance(q, !checking && left == 0)) {
         return;
     }
     guard_show_unrecorded(result, q->shown);
@@ -349,7 +349,7 @@ static void drain_shown(struct ask *ask, int status)
                         guard_failed_disks(ask->c, &(struct guard_hosts){{ask->host}, 1}));
     json_object_set_new(out, "unseen_images", image_list_json(&ask->unseen));
     guard_show_unrecorded(&(struct guard_result){0}, out);
-    if (!show_outlook(q, false)) {
+    if (!show_tolerance(q, false)) {
         return;
     }
     if (q->subject.leaving && load != NULL && guard_drain_due(ask->c, load)) {

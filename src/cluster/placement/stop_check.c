@@ -10,7 +10,7 @@
 #include "cluster/placement/guard.h"
 #include "cluster/placement/orders.h"
 #include "cluster/status/notices.h"
-#include "cluster/status/outlook.h"
+#include "cluster/status/live_tolerance.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 
@@ -52,9 +52,9 @@ static uint64_t separate_hosts(struct cluster *c, const struct tolerance *t, uin
 static json_t *render(struct stop_check *s, const struct guard_result *result)
 {
     const struct image_list *needed = &result->needed;
-    struct outlook o;
+    struct live_tolerance o;
     uint64_t stopped = 0, named = 0;
-    if (outlook_read(s->op->c, &o) != 0) {
+    if (live_tolerance_read(s->op->c, &o) != 0) {
         return NULL;
     }
     for (size_t i = 0; i < s->hosts.count; i++) {
@@ -66,13 +66,13 @@ static json_t *render(struct stop_check *s, const struct guard_result *result)
     uint64_t separate = separate_hosts(s->op->c, &o.t, stopped);
     json_t *out = json_object();
     json_set_str(out, "host", json_str(s->op->args, "host"));
-    json_object_set_new(out, "hosts", outlook_names(&o.t, named));
-    json_object_set_new(out, "stopping_hosts", outlook_names(&o.t, stopped & ~named));
+    json_object_set_new(out, "hosts", live_tolerance_names(&o.t, named));
+    json_object_set_new(out, "stopping_hosts", live_tolerance_names(&o.t, stopped & ~named));
     json_set_bool(out, "ok", loss_is_harmless(&cost) && separate == 0);
-    json_object_set_new(out, "separate_hosts", outlook_names(&o.t, separate));
+    json_object_set_new(out, "separate_hosts", live_tolerance_names(&o.t, separate));
     json_set_bool(out, "majority", cost.majority);
     json_set_bool(out, "address", cost.address);
-    json_object_set_new(out, "not_counted_on", outlook_names(&o.t, cost.excused));
+    json_object_set_new(out, "not_counted_on", live_tolerance_names(&o.t, cost.excused));
     json_set_int(out, "images", (int64_t)result->images);
     json_set_int(out, "images_unavailable", (int64_t)needed->count);
     json_set_int(out, "images_at_risk", (int64_t)result->at_risk);

@@ -15,7 +15,8 @@ enum { READ_EVERY_MS = 2000 };
 struct sample {
     uint64_t from_ms, to_ms; /* equal: the sample is unused */
     int64_t bytes_in, bytes_out;
-    int64_t used_bytes, total_bytes; /* at to_ms */
+    int64_t used_bytes, total_bytes; /* of all disks, at to_ms */
+    struct capacity capacity;
 };
 
 struct history {
@@ -53,7 +54,7 @@ static void add_reading(const struct history *h, struct sample *s, const struct 
 }
 
 void history_add(struct history *h, uint64_t now_ms, const struct history_reading *readings,
-                 size_t count)
+                 size_t count, struct capacity capacity)
 {
     tsr_assert(count <= array_len(h->last));
     uint64_t step = now_ms / HISTORY_STEP_MS;
@@ -62,6 +63,7 @@ void history_add(struct history *h, uint64_t now_ms, const struct history_readin
         *s = (struct sample){.from_ms = h->last_count > 0 ? h->last_ms : now_ms};
     }
     s->to_ms = now_ms;
+    s->capacity = capacity;
     s->used_bytes = s->total_bytes = 0;
     for (size_t i = 0; i < count; i++) {
         add_reading(h, s, &readings[i]);
@@ -84,6 +86,7 @@ static json_t *sample_json(const struct sample *s, int64_t end_us)
     json_set_int(out, "bytes_out", s->bytes_out);
     json_set_int(out, "used_bytes", s->used_bytes);
     json_set_int(out, "total_bytes", s->total_bytes);
+    json_object_set_new(out, "capacity", capacity_render(s->capacity));
     return out;
 }
 
@@ -126,7 +129,7 @@ static void read_reports(struct cluster *c)
         };
     }
     if (count > 0) {
-        history_add(c->history, cluster_now(c), readings, count);
+        history_add(c->history, cluster_now(c), readings, count, capacity_read(c));
     }
 }
 

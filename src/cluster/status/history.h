@@ -3,7 +3,7 @@
 #ifndef CLUSTER_STATUS_HISTORY_H
 #define CLUSTER_STATUS_HISTORY_H
 
-#include "tessera/cluster.h"
+#include "cluster/status/capacity.h"
 
 enum { HISTORY_STEP_MS = 5 * 60 * 1000, HISTORY_STEPS = 24 * 12 };
 
@@ -18,7 +18,7 @@ struct history;
 struct history *history_new(void); /* release it with free() */
 /* Adds the readings of up to CLUSTER_HOSTS_MAX hosts. @now_ms never goes back. */
 void history_add(struct history *h, uint64_t now_ms, const struct history_reading *readings,
-                 size_t count);
+                 size_t count, struct capacity capacity);
 /* {step_seconds, samples}, the oldest sample first. @wall_us is the time of the last readings. */
 json_t *history_json(const struct history *h, int64_t wall_us);
 

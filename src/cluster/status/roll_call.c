@@ -62,6 +62,26 @@ void roll_call_hosts(struct cluster_op *op, void (*then)(struct cluster_op *op))
     settle(call);
 }
 
+static void pinged_without_quorum(struct cluster *c, void *arg, int status, json_t *result)
+{
+    struct host_seen *seen = health_seen(c, (uint64_t)(uintptr_t)arg);
+    (void)result;
+    if (seen != NULL && !c->leader) {
+        seen->missed_ms = status != 0 ? cluster_now(c) : 0;
+    }
+}
+
+void roll_call_without_quorum(struct cluster *c)
+{
+    for (size_t i = 0; i < c->seen_count; i++) {
+        uint64_t host = c->seen[i].id;
+        if (host != c->o.self) {
+            cluster_peer(c, host, PEER_PING, json_object(), PING_MS, pinged_without_quorum,
+                         (void *)(uintptr_t)host);
+        }
+    }
+}
+
 bool roll_call_missed(struct cluster *c, uint64_t host)
 {
     const struct host_seen *seen = health_seen(c, host);

@@ -9,5 +9,7 @@
 void roll_call_hosts(struct cluster_op *op, void (*then)(struct cluster_op *op));
 /* Whether @host has not reported since a roll call that it missed. */
 bool roll_call_missed(struct cluster *c, uint64_t host);
+/* Asks the other hosts while no leader does. roll_call_missed has the outcome a moment later. */
+void roll_call_without_quorum(struct cluster *c);
 
 #endif

@@ -9,7 +9,8 @@
 #include "cluster/members/hosts.h"
 #include "cluster/orphans/orphans.h"
 #include "cluster/internal.h"
-#include "cluster/status/outlook.h"
+#include "cluster/status/capacity.h"
+#include "cluster/status/live_tolerance.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
@@ -169,9 +170,9 @@ json_t *status_warnings(struct cluster *c)
     }
     struct consensus_status *st = read_group(c);
     json_auto_t *out = json_object(), *hosts = hosts_or_none(c, st, records);
-    struct outlook outlook;
-    outlook_of(c, hosts, &outlook);
-    warnings_add(c, st, &outlook, records, hosts, out);
+    struct live_tolerance live;
+    live_tolerance_of(c, hosts, &live);
+    warnings_add(c, st, &live, records, hosts, out);
     free(st);
     return json_incref(json_arr(out, "warnings"));
 }
@@ -253,10 +254,11 @@ void status_op(struct cluster_op *op)
     json_object_set_new(out, "authority_change",
                         records != NULL ? certificates_change(c, records) : json_null());
     json_object_set_new(out, "generation", render_generation(cluster_lineage(c)));
-    struct outlook outlook;
-    outlook_of(c, hosts, &outlook);
-    warnings_add(c, st, &outlook, records, hosts, out);
-    json_object_set_new(out, "tolerance", outlook_render(&outlook));
+    struct live_tolerance live;
+    live_tolerance_of(c, hosts, &live);
+    warnings_add(c, st, &live, records, hosts, out);
+    json_object_set_new(out, "tolerance", live_tolerance_render(&live));
+    json_object_set_new(out, "capacity", capacity_render(capacity_read(c)));
     json_object_set_new(out, "hosts", hosts);
     free(st);
     op_done(op, 0, out, NULL);

@@ -13,8 +13,10 @@
 #include "cluster/placement/orders.h"
 #include "cluster/status/notices.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/buf.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/base/raft_id.h"
 #include "tessera/base/warning.h"
@@ -226,37 +228,44 @@ static void warn_host(struct cluster *c, json_t *list, const struct hosts *hosts
     }
 }
 
-const char *symptoms_setting_differs(json_t *a, json_t *b)
+json_t *symptoms_differing_settings(json_t *a, json_t *b)
 {
+    json_auto_t *all = json_copy(a);
+    json_t *names = json_array(), *value;
     const char *name;
-    json_t *value;
-    json_object_foreach(a, name, value)
+    (void)json_object_update(all, b);
+    json_object_foreach(all, name, value)
     {
-        if (!json_equal(value, json_object_get(b, name))) {
-            return name;
+        if (!json_equal(json_object_get(a, name), json_object_get(b, name))) {
+            (void)json_array_append_new(names, json_string(name));
         }
     }
-    json_object_foreach(b, name, value)
-    {
-        if (json_object_get(a, name) == NULL) {
-            return name;
-        }
-    }
-    return NULL;
+    return names;
 }
 
 /* A host of an older version does not report its settings. */
 static void warn_settings(struct cluster *c, json_t *list, const struct host *host,
                           const struct host *leader)
 {
-    json_t *own = host->report.settings;
-    json_t *wanted = leader != NULL ? leader->report.settings : NULL;
-    const char *name = own != NULL && wanted != NULL ? symptoms_setting_differs(own, wanted) : NULL;
-    if (name != NULL && !setting_is_set(c, name)) { /* otherwise the settings files do not matter */
-        warning_add(list,
-                    (struct warning){.code = "SETTINGS_DIFFER", .host = host->name, .detail = name},
-                    "host %s and the leader, host %s, have different settings: %s", host->name,
-                    leader->name, name);
+    if (leader == NULL || leader->report.settings == NULL || host->report.settings == NULL) {
+        return;
+    }
+    json_auto_t *names =
+        symptoms_differing_settings(host->report.settings, leader->report.settings);
+    buf_auto_t text = {0};
+    const char *first = NULL;
+    for (size_t i = 0; i < json_array_size(names); i++) {
+        const char *name = json_string_value(json_array_get(names, i));
+        if (!setting_is_set(c, name)) { /* otherwise the settings files do not matter */
+            (void)buf_printf(&text, "%s%s", first != NULL ? ", " : "", name);
+            first = first != NULL ? first : name;
+        }
+    }
+    if (text.size > 0) {
+        warning_add(
+            list, (struct warning){.code = "SETTINGS_DIFFER", .host = host->name, .detail = first},
+            "host %s and the leader, host %s, have different settings: %s", host->name,
+            leader->name, text.data);
     }
 }
 

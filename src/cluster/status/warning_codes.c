@@ -37,3 +37,20 @@ enum warning_severity warning_explain(json_t *warnings)
     }
     return worst;
 }
+
+void warning_codes_defer(json_t *warnings)
+{
+    static const char *const need_changes[] = {
+        "CEPH_STRAYS",        "DATA_LOST",        "DISK_NEARFULL",      "FEW_IMAGE_HOSTS",
+        "IMAGES_UNPROTECTED", "MAINTENANCE_LONG", "NO_HOST_IN_SERVICE", "ONE_REPLICA",
+        "RUN_FAILED",         "RUN_OVERDUE"};
+    for (size_t i = 0; i < json_array_size(warnings); i++) {
+        json_t *warning = json_array_get(warnings, i);
+        for (size_t k = 0; k < array_len(need_changes); k++) {
+            if (strcmp(json_str_or(warning, "code", ""), need_changes[k]) == 0) {
+                json_set_str(warning, "remedy",
+                             "Restore the quorum first. The status then says what to do.");
+            }
+        }
+    }
+}

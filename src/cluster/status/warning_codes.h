@@ -25,17 +25,20 @@
       "this becomes NO_QUORUM.",                                                                   \
       "Wait.")                                                                                     \
     X(NO_QUORUM, ERROR,                                                                            \
-      "This host has no quorum: it cannot reach a majority of the voters. Changes are refused. "   \
-      "Reads still work, and their answers say how old the data is.",                              \
+      "This host cannot reach a majority of the voters, so changes are refused. On one of two"     \
+      " hosts, the remedy names the takeover that is possible.",                                   \
       "Start hosts until a majority is up, and check the network between them. If most "           \
       "voters are lost for good, see docs/recovery.md.")                                           \
     X(NO_ROOM, ERROR,                                                                              \
       "So many hosts have full disks that the others cannot form a quorum. Changes are refused, "  \
       "and reads still work. DISK_FULL names the hosts.",                                          \
-      "Free up space on these hosts. They then resume automatically.")                             \
+      "Delete other files on these hosts, or enlarge their disks, because no image can be "        \
+      "deleted now. They then resume automatically.")                                              \
     X(QUORUM_AT_RISK, WARNING, "If one more voter fails, the cluster loses quorum.",               \
       "Start the host that is down.")                                                              \
-    X(EVEN_VOTERS, WARNING, "Two or four hosts vote.", "Add a host or a witness.")                 \
+    X(EVEN_VOTERS, WARNING, "Four hosts vote, or two without fencing.",                            \
+      "Add a host or a witness. Two hosts can instead take over automatically with a "             \
+      "`fence_hook`: see docs/two-hosts.md.")                                                      \
     X(ZONE_HAS_MAJORITY, WARNING,                                                                  \
       "The hosts are in several zones, but one zone has so many votes that changes are refused "   \
       "if it fails. The leader spreads the votes over the zones automatically, where there are "   \
@@ -54,9 +57,8 @@
       "leader's). The order of changes, leases and time-outs do not depend on clocks.",            \
       "Set that host's clock.")                                                                    \
     X(SETTINGS_DIFFER, WARNING,                                                                    \
-      "A host and the leader have different values for a setting that should be the same on all "  \
-      "hosts (`replicas`, `raw_strict`, quotas, ...). The hosts therefore behave differently. "    \
-      "The text names one such setting.",                                                          \
+      "A host and the leader have different values for settings that should be the same on "       \
+      "all hosts (`replicas`, `raw_strict`, quotas, ...), and so behave differently.",             \
       "Give all hosts the same value, then reload or restart them.")                               \
     X(LEADER_FLAPPING, WARNING,                                                                    \
       "The leader changed more than three times within ten minutes, as seen by the host that "     \
@@ -125,9 +127,11 @@
       "host with `tessera cluster token create`, and join this one again with `tessera cluster "   \
       "join TOKEN`.")                                                                              \
     X(ONE_VOTER, WARNING,                                                                          \
-      "One of two hosts has handed its vote to the other one for a stop or for maintenance. If "   \
+      "One of two hosts has handed its vote to the other one for a stop, maintenance or a full "   \
+      "disk. If "                                                                                  \
       "the other one fails now, the first one cannot take over without losing changes.",           \
-      "Start the host and end its maintenance. It gets its vote back automatically.")              \
+      "Start the host, end its maintenance, or free up space on it. It gets its vote back "        \
+      "automatically.")                                                                            \
     X(FENCE_FAILED, ERROR,                                                                         \
       "The other of two hosts is silent, and `fence_hook` has not confirmed that it is off. "      \
       "Changes are refused, and the hook is tried again.",                                         \
@@ -170,14 +174,16 @@
       "The data of some images is, or may be, only on hosts that are down or on disks that "       \
       "cannot "                                                                                    \
       "be read, so their downloads get 503. The text names the first images, hosts and disks.",    \
-      "Bring back the hosts or disks that the text names. The data is not known to be lost, so "   \
-      "keep the images. `tessera replica list --missing` lists them.")                             \
+      "Bring back the hosts or disks that the text names, or fill the data in from a backup: "     \
+      "see docs/restore.md. It is not known to be lost, so keep the images. `tessera replica "     \
+      "list --missing` lists them.")                                                               \
     X(DATA_LOST, ERROR,                                                                            \
       "Every host that may have an image's data can read its disks, and lacks a part of it. "      \
       "Downloads of the image fail. The text names the image, or some of them if there are many.", \
-      "Upload the same data again as a new image, or start a host that still has it. The damaged " \
-      "image then heals automatically. With ceph_pool, you may be able to export the data from "   \
-      "Ceph. Otherwise delete it, and purge it if it is kept.")                                    \
+      "If you have a backup with data, run `tessera backup fill DIRECTORY`. Otherwise get the"     \
+      " same data from a mirror, from the Ceph pool (docs/ceph.md) or from its source, and "       \
+      "upload it as a new image, which heals the damaged one. Delete and purge the image only"     \
+      " if no copy is left.")                                                                      \
     X(FEW_IMAGE_HOSTS, WARNING,                                                                    \
       "There are fewer image hosts than `replicas` asks for. Drained hosts do not count.",         \
       "Add hosts. If this number of hosts is intended, say so with `tessera config set replicas "  \
@@ -211,7 +217,9 @@
       "Less than a tenth of a disk is free, or too few hosts have space for an upload of 1 GiB "   \
       "(on small disks, a tenth of the disk). The last 64 MiB are never used for image "           \
       "data. A disk without free inodes, or over a quota, is full.",                               \
-      "Delete images or other files, or add disk space.")                                          \
+      "Delete images or other files, or add disk space. During `delete_delay` a deleted image"     \
+      " keeps its space: find it with `tessera image list --deleted`, and free it with "           \
+      "`tessera image purge IMAGE`.")                                                              \
     X(DISK_FULL, WARNING,                                                                          \
       "A host has no room for its log or metadata (less than 16 MiB or 256 inodes free, or "       \
       "no further log segment) and accepts no changes. Or a metadata store uses 80 % of "          \
@@ -229,7 +237,8 @@
       "A disk with image data, or all of `data_dir`, is read-only, fails or hangs. The host "      \
       "stores nothing there, and its data is replaced as for DISK_GONE. Or the host may not use "  \
       "some files, or has too many open ones; then the warning has a remedy of its own.",          \
-      "Read that host's kernel log, check the disk, and mount it writable.")                       \
+      "Read that host's kernel log, check the disk, and mount it writable. To replace it, see"     \
+      " docs/disks.md.")                                                                           \
     X(VOLUME_API_DOWN, WARNING,                                                                    \
       "A host cannot use the Block Storage API. Its attached volumes still work, but none is "     \
       "created or grown.",                                                                         \
@@ -283,12 +292,15 @@
     X(CHUNK_BAD, WARNING,                                                                          \
       "A host found damaged chunks, quarantined them, and fetched them again. The warning stays "  \
       "for a day after the last one.",                                                             \
-      "Check that host's disk.")
+      "Check that host's disk. If the damage recurs, retire the disk while it can be read: "       \
+      "see docs/disks.md.")
 
 enum warning_severity { SEVERITY_OK, SEVERITY_WARNING, SEVERITY_ERROR };
 
 /* Adds `severity` and `remedy` to each {code, text} of @warnings, also to those that other folders
  * added; a code of another version counts as a warning. Returns the worst severity. */
 enum warning_severity warning_explain(json_t *warnings);
+/* For a status without a quorum: replaces the remedies that would be refused. */
+void warning_codes_defer(json_t *warnings);
 
 #endif

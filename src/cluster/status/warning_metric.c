@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "cluster/status/service.h"
 #include "cluster/status/warning_codes.h"
 #include "tessera/base/assert.h"
 
@@ -42,6 +43,11 @@ static int render_gauges(const json_t *status, struct buf *out)
         {"tessera_images_few_replicas", "Images that lack replicas which no host can make",
          "tolerance", "images", "few_replicas"},
         {"tessera_images_few_zones", "Images in too few zones", "tolerance", "images", "few_zones"},
+        {"tessera_capacity_bytes",
+         "The size of the images that the disks can hold with their replicas", "capacity", NULL,
+         "total_bytes"},
+        {"tessera_capacity_free_bytes", "The part of the capacity that is left", "capacity", NULL,
+         "free_bytes"},
         {"tessera_deleted_images", "Deleted images that can still be undeleted", "deleted_images",
          NULL, "count"},
         {"tessera_deleted_images_bytes", "The size of those images", "deleted_images", NULL,
@@ -61,6 +67,26 @@ static int render_gauges(const json_t *status, struct buf *out)
     return rv;
 }
 
+static int render_service(const json_t *service, struct buf *out)
+{
+    if (service == NULL) {
+        return 0;
+    }
+    int rv = buf_printf(out, "# HELP tessera_service Whether clients can do this: 1 yes, 0.5 "
+                             "partly, 0 no\n# TYPE tessera_service gauge\n");
+    for (enum service_action action = 0; action < SERVICE_ACTIONS && rv == 0; action++) {
+        const char *name = service_action_name(action), *value = "0";
+        const char *answer = json_str_or(json_obj(service, name), "answer", "");
+        if (strcmp(answer, service_level_name(SERVICE_YES)) == 0) {
+            value = "1";
+        } else if (strcmp(answer, service_level_name(SERVICE_PARTLY)) == 0) {
+            value = "0.5";
+        }
+        rv = buf_printf(out, "tessera_service{action=\"%s\"} %s\n", name, value);
+    }
+    return rv;
+}
+
 int warning_metric_render(const json_t *status, struct buf *out)
 {
     const json_t *warnings = json_arr(status, "warnings");
@@ -74,5 +100,9 @@ int warning_metric_render(const json_t *status, struct buf *out)
         rv = buf_printf(out, "tessera_warnings{code=\"%s\",severity=\"%s\"} %u\n", rows[i].code,
                         rows[i].severity, counts[i]);
     }
+    if (rv != 0) {
+        return rv;
+    }
+    rv = render_service(json_obj(status, "service"), out);
     return rv == 0 ? render_gauges(status, out) : rv;
 }

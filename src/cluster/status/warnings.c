@@ -14,7 +14,8 @@
 #include "cluster/origins.h"
 #include "cluster/status/ceph.h"
 #include "cluster/status/notices.h"
-#include "cluster/status/outlook.h"
+#include "cluster/status/live_tolerance.h"
+#include "cluster/status/service_watch.h"
 #include "cluster/status/warning_codes.h"
 #include "tessera/base/str.h"
 #include "tessera/base/warning.h"
@@ -22,13 +23,7 @@
 #include "tessera/meta/directory.h"
 #include "tessera/meta.h"
 
-enum {
-    MAINTENANCE_LONG = 4, /* times repair_after, which is an hour by default */
-    /* a host that was started needs this many time-outs to find its leader */
-    LOOK_ELECTIONS = 6,
-    WRITE_REPLICAS = 2,    /* the setting's default, if the options do not have it */
-    ROOM_PLENTY = 1 << 30, /* there is no warning while images of this size can be uploaded */
-};
+enum { MAINTENANCE_LONG = 4 }; /* times repair_after, which is an hour by default */
 
 void text_end_whole(char *text)
 {
@@ -47,12 +42,6 @@ void status_warn(json_t *list, const char *code, const char *fmt, ...)
     (void)vsnprintf(text, sizeof(text), fmt, args);
     va_end(args);
     warning_add(list, (struct warning){.code = code}, "%s", text);
-}
-
-/* Whether this host's disk is full for log and metadata. */
-static bool is_full(const struct consensus_status *st)
-{
-    return st->log_full || st->store_full;
 }
 
 /* --- one host ------------------------------------------------------------------------------- */
@@ -162,6 +151,19 @@ static void warn_maintenance(struct cluster *c, json_t *list, const struct host 
     }
 }
 
+/* The usual remedy would be of no use for a host that runs, and a removal needs a quorum. */
+static void advise_down(struct cluster *c, const struct host *host, json_t *warning)
+{
+    if (quorum_lacks_damaged(&host->report)) {
+        json_set_str(warning, "reason", "damaged");
+        json_set_str(warning, "remedy",
+                     "Leave it running. It rebuilds itself when there is a quorum without it.");
+    } else if (!atomic_load(&c->a_ready)) {
+        json_set_str(warning, "remedy",
+                     "Start it. If it runs, check the network to the other hosts.");
+    }
+}
+
 /* @known: whether this host can know by now which hosts are up. */
 static void warn_host(struct cluster *c, json_t *list, const struct host *host, bool known)
 {
@@ -174,8 +176,9 @@ static void warn_host(struct cluster *c, json_t *list, const struct host *host, 
         json_set_str(warning, "remedy",
                      "Do not remove it. Follow the advice for GENERATION_SPLIT.");
     } else if (known && host->state != HOST_UP) {
-        warning_add(list, (struct warning){.code = code, .host = host->name}, "host %s is %s",
-                    host->name, host->state_name);
+        json_t *warning = warning_add(list, (struct warning){.code = code, .host = host->name},
+                                      "host %s is %s", host->name, host->state_name);
+        advise_down(c, host, warning);
     }
     warn_disk(list, host);
     warn_data(list, host);
@@ -183,71 +186,22 @@ static void warn_host(struct cluster *c, json_t *list, const struct host *host, 
 
 /* --- all hosts together --------------------------------------------------------------------- */
 
-/* Nothing is known about the other hosts yet, and nothing is wrong. They need time to connect, and
- * if the leader died together with this host, that is noticed after one time-out at the
- * earliest. */
-static bool looks_for_leader(struct cluster *c, const struct cluster_health *health)
-{
-    return !health->ready && !health->met &&
-           cluster_now(c) - c->started_ms < LOOK_ELECTIONS * c->o.election_ms;
-}
-
 /* Whether enough hosts have room for the next uploads. */
 static void warn_uploads(struct cluster *c, json_t *list)
 {
-    struct placement_host hosts[CLUSTER_HOSTS_MAX];
-    int64_t total = 0;
-    size_t count = cluster_load_get(c->o.load, hosts);
-    unsigned needed = c->o.write_replicas != 0 ? c->o.write_replicas : WRITE_REPLICAS, up = 0;
-    int64_t room = placement_room(hosts, count, needed, &total);
-    if (room < 0 || room >= ROOM_PLENTY || room >= total / 10) {
-        return;
+    struct upload_room room = service_watch_room(c);
+    char hosts[COUNT_TEXT];
+    (void)str_count(hosts, (int64_t)room.needed, "host");
+    if (room.state == ROOM_NONE) {
+        status_warn(list, "DISK_NEARFULL",
+                    "no image can be uploaded: it needs room on %s, and there is room on %zu",
+                    hosts, room.with_more);
+    } else if (room.state == ROOM_LITTLE) {
+        status_warn(list, "DISK_NEARFULL",
+                    "images of more than %lld MiB cannot be uploaded: they need room on %s, and "
+                    "there is room on %zu",
+                    (long long)(room.bytes >> 20), hosts, room.with_more);
     }
-    unsigned with_room = 0;
-    for (size_t i = 0; i < count; i++) {
-        up += hosts[i].up && hosts[i].image_role;
-        with_room += hosts[i].up && hosts[i].image_role && placement_has_room(&hosts[i], room + 1);
-    }
-    needed = needed < up ? needed : up;
-    char hosts_text[COUNT_TEXT];
-    status_warn(list, "DISK_NEARFULL",
-                "images of more than %lld MiB cannot be uploaded: they need room on %s, and "
-                "there is room on %u",
-                (long long)(room >> 20), str_count(hosts_text, needed, "host"), with_room);
-}
-
-/* Warns if changes are refused (then it returns false) or soon may be. A leader without room for
- * its first entry is not ready. So a full host that knows no other leader assumes that all are
- * full. */
-static bool warn_quorum(struct cluster *c, const struct consensus_status *st, json_t *list,
-                        const struct tolerance *t, const struct cluster_health *health)
-{
-    bool ready = health->ready;
-    unsigned voters = host_set_size(t->voters), up = host_set_size(t->voters & t->up);
-    bool majority = up > voters / 2;
-    bool with_room = host_set_size(t->voters & t->up & t->writable) > voters / 2;
-    size_t before = json_array_size(list);
-    if (looks_for_leader(c, health)) {
-        status_warn(list, "STARTING",
-                    "this host was started a moment ago and is looking for the leader");
-    } else if (majority && (!with_room || (is_full(st) && !st->ready))) {
-        status_warn(
-            list, "NO_ROOM",
-            "too few voters have disk space for a quorum: changes are refused until there is room");
-    } else if (!ready && !(is_full(st) && st->ready) && !c->watch.removed && !st->stopped) {
-        status_warn(
-            list, "NO_QUORUM", "no majority of voters can be reached: changes are refused%s",
-            t->count == 2 && st->member_count == 2 ? "; if the other host is off and cannot be "
-                                                     "started, run `tessera cluster takeover` here"
-                                                   : "");
-    }
-    if (json_array_size(list) > before) {
-        return false;
-    }
-    if (ready && voters >= 3 && up <= voters / 2 + 1 && up < voters) {
-        status_warn(list, "QUORUM_AT_RISK", "the cluster loses quorum if one more voter fails");
-    }
-    return true;
 }
 
 /* What this host can judge: what a removed host knows about the others is outdated. */
@@ -282,15 +236,25 @@ static void add_runs(struct cluster *c, json_t *list, json_t *out)
     }
 }
 
-void warnings_add(struct cluster *c, const struct consensus_status *st, const struct outlook *o,
-                  const struct hosts *records, const json_t *all, json_t *out)
+/* Something that no client can do is an error, even if each of its causes is only a warning. */
+static const char *health_name(enum warning_severity worst, const struct service *service,
+                               enum quorum quorum)
 {
-    static const char *const healths[] = {"OK", "WARNING", "ERROR"};
+    enum service_level level = service_worst(service);
+    if (worst == SEVERITY_ERROR || (level == SERVICE_NO && quorum != QUORUM_AWAITED)) {
+        return "ERROR";
+    }
+    return worst == SEVERITY_OK && level == SERVICE_YES ? "OK" : "WARNING";
+}
+
+void warnings_add(struct cluster *c, const struct consensus_status *st,
+                  const struct live_tolerance *o, const struct hosts *records, const json_t *all,
+                  json_t *out)
+{
     json_t *list = json_array();
-    struct cluster_health health;
-    cluster_health(c, &health);
+    enum quorum quorum = quorum_assess(c, st, &o->t);
     hosts_auto_t *hosts = hosts_to_assess(c, all);
-    bool known = !looks_for_leader(c, &health);
+    bool known = quorum != QUORUM_AWAITED;
     if (records == NULL) {
         status_warn(list, "STATE_DAMAGED",
                     "%s on this host, so the state of the cluster is unknown", hosts_unreadable);
@@ -309,10 +273,11 @@ void warnings_add(struct cluster *c, const struct consensus_status *st, const st
     /* otherwise nobody has told this host about the others */
     bool joined = json_array_size(all) > 0;
     if (joined && !c->watch.removed) {
-        if (warn_quorum(c, st, list, &o->t, &health)) {
+        quorum_warnings(c, quorum, &o->t, list);
+        if (quorum == QUORUM_HELD) {
             warn_uploads(c, list);
         }
-        outlook_warnings(c, o, known, list);
+        live_tolerance_warnings(c, o, known, list);
     }
     symptoms_warnings(c, list, hosts);
     if (c->o.warn != NULL) {
@@ -322,6 +287,11 @@ void warnings_add(struct cluster *c, const struct consensus_status *st, const st
         status_warn(list, "STARTING",
                     "this host has just joined and waits for another host to connect to it");
     }
-    json_set_str(out, "health", healths[warning_explain(list)]);
+    if (quorum == QUORUM_LOST || quorum == QUORUM_NO_ROOM) {
+        warning_codes_defer(list);
+    }
+    struct service service = service_watch_update(c, quorum, o, list);
+    json_set_str(out, "health", health_name(warning_explain(list), &service, quorum));
+    json_object_set_new(out, "service", service_render(&service));
     json_object_set_new(out, "warnings", list);
 }

@@ -89,6 +89,7 @@ void settings_cluster(const struct config *cfg, struct cluster_options *out)
     out->repair_after_ms = (uint64_t)cfg->repair_after_ms;
     out->replicas = (unsigned)cfg->replicas;
     out->write_replicas = (unsigned)cfg->write_replicas;
+    out->strict_write_replicas = cfg->strict_write_replicas;
     out->stage_life_ms = (uint64_t)cfg->stage_life_ms;
 }
 

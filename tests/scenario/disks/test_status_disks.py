@@ -97,7 +97,7 @@ def nearly_full(cluster, results, disks):
                       in reply.data, repr(reply))
         results.equal("a small one is stored", client.upload(image_id, lib.Body(1, 2 * lib.MIB)).status, 204)
         client.delete(image_id)
-    for leave, names, text in ((50, short, "images of more than 0 MiB "), (22, short[:1], f"host {short[0]} has 2")):
+    for leave, names, text in ((50, short, "no image can be uploaded"), (22, short[:1], f"host {short[0]} has 2")):
         def one_warning(leave=leave, names=names, text=text):
             """Data of a deleted image may go only now, which leaves more than we meant: then we fill the disks again."""
             for name in short:

@@ -34,6 +34,7 @@ GET    /health/live                  | anybody        | 200
 GET    /health/ready                 | anybody        | 200
 GET    /health/read                  | anybody        | 200
 GET    /health/write                 | anybody        | 200
+GET    /health/service               | anybody        | 200
 GET    /health/maintenance           | anybody        | 200
 GET    /healthcheck                  | anybody        | 200
 GET    /metrics                      | get_metrics    | 200

@@ -158,7 +158,7 @@ def restore(site):
     """All hosts lose what they know, and keep their image data."""
     backups = os.path.join(site.dir, "backups")
     site.follow("5. Make backups", "host3", {"/srv/backups": backups})
-    (backup,) = pathlib.Path(backups).iterdir()
+    (backup,) = pathlib.Path(backups).glob("*.backup")
     for machine in site.machines.values():
         machine.stop()
         keep_blobs(site, machine.name)

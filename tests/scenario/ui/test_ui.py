@@ -592,7 +592,7 @@ def flow_hosts_die(b, cluster, results):
     me.picture("images-host-down")
     cluster.kill("host2")
     page.press("Health")
-    me.sees("Images can be read, but not changed.", 20)
+    me.sees("Nobody can log in.", 30)
     me.check("nothing is offered that would be refused", lib.wait_until(lambda: me.offered() == ["Save a backup…"], 10), repr(me.offered()))
     me.picture("health-no-quorum")
     page.press("Images")

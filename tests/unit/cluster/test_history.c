@@ -27,11 +27,11 @@ static void only_the_last_day_is_kept(void **state)
     struct history_reading r = {.host = 1};
     for (uint64_t ms = 0; ms < 3 * day_ms; ms += 60000) {
         r.bytes_in += 60;
-        history_add(h, ms, &r, 1);
+        history_add(h, ms, &r, 1, (struct capacity){0});
     }
     check(sum_of(h, "seconds") == 86400);
     check(sum_of(h, "bytes_in") == 86400);
-    history_add(h, 5 * day_ms, &r, 1); /* the machine slept */
+    history_add(h, 5 * day_ms, &r, 1, (struct capacity){0}); /* the machine slept */
     check(sum_of(h, "bytes_in") == 0);
     free(h);
 }
@@ -47,7 +47,7 @@ static void new_restarted_and_silent_hosts_make_no_peak(void **state)
         {{1, 0, 4010, 100, 60}, {3, 0, 9903, -1, 50}},
     };
     for (size_t i = 0; i < 4; i++) {
-        history_add(h, 1000 * (i + 1), readings[i], 2);
+        history_add(h, 1000 * (i + 1), readings[i], 2, (struct capacity){0});
     }
     check(sum_of(h, "bytes_out") == 20);
     check(sum_of(h, "used_bytes") == 40);

@@ -25,8 +25,8 @@ static void quiet(void *arg, enum log_level level, const char *line)
 static bool may_differ(const char *key)
 {
     static const char *const keys[] = {
-        "text",   "msg",  "why",         "message",           "reason",
-        "advice", "born", "drain_since", "maintenance_since", "granted_at"};
+        "text",   "msg",  "why",         "message",           "reason",    "advice",
+        "remedy", "born", "drain_since", "maintenance_since", "granted_at"};
     for (size_t i = 0; i < array_len(keys); i++) {
         if (strcmp(keys[i], key) == 0) {
             return true;
@@ -242,8 +242,9 @@ static void another_host_leads(void)
 {
     story("a follower", 3, 3);
     leads(false);
-    w.report_answer = "{'hosts':[{'id':1,'zone':'z','up':true,'image':true,'available':5,"
-                      "'total':6,'weight':50,'age_ms':0},{'id':2,'up':true}],'reports':{}}";
+    w.report_answer =
+        "{'hosts':[{'id':1,'zone':'z','up':true,'image':true,'available':5000000000,"
+        "'total':6000000000,'weight':50,'age_ms':0},{'id':2,'up':true}],'reports':{}}";
     passes(3000);
     step("it reports");
     add(steps, "report", json_deep_copy(w.report));

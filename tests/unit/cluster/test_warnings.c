@@ -168,8 +168,7 @@ static void two_voters_are_told_and_one_or_three_are_not(void **state)
 {
     (void)state;
     service_open(2, 2);
-    check_str(warned(),
-              "EVEN_VOTERS: 2 voters: changes need both hosts; add a third host or a witness");
+    check_str(warned(), "EVEN_VOTERS: 2 voters: changes need both hosts");
     service_close();
     service_open(1, 1);
     check_str(warned(), "");

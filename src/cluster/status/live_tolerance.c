@@ -1,4 +1,4 @@
-#include "cluster/status/outlook.h"
+#include "cluster/status/live_tolerance.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -38,7 +38,8 @@ static void use_reports(struct cluster *c, struct tolerance *t)
     }
 }
 
-static void fill(struct cluster *c, const json_t *hosts, bool by_reports, struct outlook *out)
+static void fill(struct cluster *c, const json_t *hosts, bool by_reports,
+                 struct live_tolerance *out)
 {
     struct tolerance *t = &out->t;
     struct cluster_health health;
@@ -55,12 +56,12 @@ static void fill(struct cluster *c, const json_t *hosts, bool by_reports, struct
     out->counted = census_fill(c, hosts, t);
 }
 
-void outlook_of(struct cluster *c, const json_t *hosts, struct outlook *out)
+void live_tolerance_of(struct cluster *c, const json_t *hosts, struct live_tolerance *out)
 {
     fill(c, hosts, false, out);
 }
 
-int outlook_read(struct cluster *c, struct outlook *out)
+int live_tolerance_read(struct cluster *c, struct live_tolerance *out)
 {
     json_auto_t *hosts = status_hosts(c);
     if (hosts == NULL) {
@@ -70,7 +71,7 @@ int outlook_read(struct cluster *c, struct outlook *out)
     return 0;
 }
 
-json_t *outlook_names(const struct tolerance *t, uint64_t set)
+json_t *live_tolerance_names(const struct tolerance *t, uint64_t set)
 {
     json_t *names = json_array();
     for (size_t i = 0; i < t->count; i++) {
@@ -109,7 +110,7 @@ static void add_excused(struct buf *text, const struct tolerance *t, uint64_t lo
     (void)buf_printf(text, ", which may be switched off)");
 }
 
-static json_t *render_cost(const struct outlook *o, uint64_t lost, enum loss loss)
+static json_t *render_cost(const struct live_tolerance *o, uint64_t lost, enum loss loss)
 {
     struct loss_cost cost = tolerance_cost(&o->t, lost, loss);
     buf_auto_t text = {0};
@@ -137,7 +138,7 @@ static json_t *render_cost(const struct outlook *o, uint64_t lost, enum loss los
                      "text", runs ? text.data : NULL);
 }
 
-static json_t *render_hosts(const struct outlook *o)
+static json_t *render_hosts(const struct live_tolerance *o)
 {
     json_t *list = json_array();
     for (size_t i = 0; i < o->t.count; i++) {
@@ -150,7 +151,7 @@ static json_t *render_hosts(const struct outlook *o)
 }
 
 /* A cluster within one zone has no zone to lose. */
-static json_t *render_zones(const struct outlook *o)
+static json_t *render_zones(const struct live_tolerance *o)
 {
     json_t *list = json_array();
     uint64_t seen = 0;
@@ -176,7 +177,7 @@ static json_t *survives_each(const json_t *list)
     return json_array_size(list) > 0 ? json_boolean(all) : json_null();
 }
 
-static json_t *render_images(const struct outlook *o)
+static json_t *render_images(const struct live_tolerance *o)
 {
     json_int_t all = 0, unavailable = 0, incomplete = 0, few_replicas = 0, few_zones = 0;
     for (size_t i = 0; i < o->t.group_count; i++) {
@@ -194,7 +195,7 @@ static json_t *render_images(const struct outlook *o)
                                    few_replicas, "few_zones", few_zones);
 }
 
-json_t *outlook_render(const struct outlook *o)
+json_t *live_tolerance_render(const struct live_tolerance *o)
 {
     json_t *hosts = render_hosts(o), *zones = render_zones(o);
     json_t *any_host = survives_each(hosts), *any_zone = survives_each(zones);

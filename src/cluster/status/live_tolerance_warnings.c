@@ -6,7 +6,7 @@
 #include "cluster/placement/plan_walk.h"
 #include "cluster/placement/planner.h"
 #include "cluster/status/image_name.h"
-#include "cluster/status/outlook.h"
+#include "cluster/status/live_tolerance.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
 #include "tessera/base/scoped.h"
@@ -177,7 +177,7 @@ static void warn_two_voters(struct cluster *c, const struct tolerance *t, json_t
             return;
         }
     }
-    status_warn(list, "EVEN_VOTERS", "2 voters: %s; add a third host or a witness",
+    status_warn(list, "EVEN_VOTERS", "2 voters: %s",
                 (t->voters & ~t->hands_over) == 0 ? "changes stop if one of them crashes"
                                                   : "changes need both hosts");
 }
@@ -222,7 +222,8 @@ static void warn_settings(struct cluster *c, const struct tolerance *t, json_t *
     }
 }
 
-void outlook_warnings(struct cluster *c, const struct outlook *o, bool known, json_t *list)
+void live_tolerance_warnings(struct cluster *c, const struct live_tolerance *o, bool known,
+                             json_t *list)
 {
     if (known) {
         warn_images(c, &o->t, list);

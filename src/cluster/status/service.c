@@ -1,0 +1,165 @@
+/* Each answer looks for the causes of a no first, and then for those of a partly. */
+#include "cluster/status/service.h"
+
+static const char keystone_fails[] = "new tokens cannot be checked with Keystone";
+static const char no_image_host[] = "no image host is up";
+
+static struct service_answer yes(const char *reason)
+{
+    return (struct service_answer){SERVICE_YES, reason};
+}
+
+static struct service_answer partly(const char *reason)
+{
+    return (struct service_answer){SERVICE_PARTLY, reason};
+}
+
+static struct service_answer no(const char *reason)
+{
+    return (struct service_answer){SERVICE_NO, reason};
+}
+
+static struct service_answer assess_login(const struct service_facts *f)
+{
+    bool alone = f->quorum != QUORUM_HELD;
+    if (alone && !f->stale.logins) {
+        return no(f->stale.why);
+    }
+    if (f->hosts_without_keystone > 0) {
+        return f->hosts_without_keystone >= f->hosts
+                   ? no(keystone_fails)
+                   : partly("some hosts cannot check new tokens with Keystone");
+    }
+    return yes(alone ? "logins are accepted without a quorum" : "logins are accepted");
+}
+
+static struct service_answer assess_download(const struct service_facts *f)
+{
+    bool alone = f->quorum != QUORUM_HELD;
+    if (alone && !f->stale.public_images) {
+        return no(f->stale.why);
+    }
+    if (f->hosts == 0) {
+        return no(no_image_host);
+    }
+    if (f->images_unavailable > 0 && f->images_unavailable == f->images) {
+        return no("all images are on hosts or disks that cannot be read");
+    }
+    if (alone && !f->stale.private_images) {
+        return partly("only public images are served, because there has been no quorum for longer "
+                      "than stale_rights_max");
+    }
+    if (f->images_unavailable > 0) {
+        return partly("some images are only on hosts or disks that cannot be read");
+    }
+    if (f->data_lost) {
+        return partly("some images have lost data");
+    }
+    if (alone && !f->stale.shared_images) {
+        return partly("members get no shared images, because there has been no quorum for longer "
+                      "than stale_rights_max");
+    }
+    if (assess_login(f).level != SERVICE_YES) {
+        return partly("clients may need a token that they already have");
+    }
+    if (f->images_unknown) {
+        return partly("a host or a disk is away, and its images are not counted yet");
+    }
+    return yes("every image is served");
+}
+
+static struct service_answer assess_upload(const struct service_facts *f)
+{
+    if (f->quorum != QUORUM_HELD) {
+        return no(quorum_describe(f->quorum));
+    }
+    if (f->metadata_full) {
+        return no("the metadata store has no room for new images");
+    }
+    if (f->room == ROOM_FEW_HOSTS) {
+        return no("too few hosts are up and have a working disk");
+    }
+    if (f->room == ROOM_NONE) {
+        return no("too few hosts have room for image data");
+    }
+    if (f->room == ROOM_LITTLE) {
+        return partly("there is only room for small images");
+    }
+    if (f->full_host_in_use) {
+        return partly(
+            "a host with a full or failed system disk refuses changes, but the others accept them");
+    }
+    if (f->hosts_without_keystone > 0) {
+        return partly(keystone_fails);
+    }
+    return yes("there is a quorum, and room for images");
+}
+
+static struct service_answer assess_address(const struct service_facts *f)
+{
+    switch (f->address) {
+    case ADDRESS_HELD:
+        return yes("this host has the virtual IP");
+    case ADDRESS_BORROWED:
+        return yes("this host has borrowed the virtual IP");
+    case ADDRESS_ELSEWHERE:
+        return yes("another host has the virtual IP");
+    case ADDRESS_UNKNOWN:
+        return partly(
+            "this host lacks the virtual IP, and cannot tell whether another one serves it");
+    case ADDRESS_GONE:
+        return no("no working host has the virtual IP");
+    case ADDRESS_NONE:
+        break;
+    }
+    if (f->hosts == 0) {
+        return no(no_image_host);
+    }
+    if (f->hosts_unreachable > 0) {
+        return partly("the API of a running host cannot be reached");
+    }
+    return yes("clients can use the address of any host that is up");
+}
+
+struct service service_assess(const struct service_facts *facts)
+{
+    return (struct service){{
+        [SERVICE_LOGIN] = assess_login(facts),
+        [SERVICE_DOWNLOAD] = assess_download(facts),
+        [SERVICE_UPLOAD] = assess_upload(facts),
+        [SERVICE_ADDRESS] = assess_address(facts),
+    }};
+}
+
+enum service_level service_worst(const struct service *service)
+{
+    enum service_level worst = SERVICE_YES;
+    for (size_t i = 0; i < SERVICE_ACTIONS; i++) {
+        worst = service->answers[i].level < worst ? service->answers[i].level : worst;
+    }
+    return worst;
+}
+
+const char *service_action_name(enum service_action action)
+{
+    static const char *const names[SERVICE_ACTIONS] = {"login", "download", "upload", "address"};
+    return names[action];
+}
+
+const char *service_level_name(enum service_level level)
+{
+    static const char *const names[] = {"no", "partly", "yes"};
+    return names[level];
+}
+
+json_t *service_render(const struct service *service)
+{
+    json_t *out = json_object();
+    for (enum service_action action = 0; action < SERVICE_ACTIONS; action++) {
+        const struct service_answer *answer = &service->answers[action];
+        json_object_set_new(out, service_action_name(action),
+                            json_pack("{s:s,s:s}", "answer", service_level_name(answer->level),
+                                      "reason", answer->reason));
+    }
+    return out;
+}

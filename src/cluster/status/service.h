@@ -1,0 +1,54 @@
+/* What a client would get now: can it log in, download, upload, and reach its address? The status,
+ * the metrics, the log and the web UI all show these four answers. The code is pure, and runs on
+ * any thread; service_watch.c gathers the facts. */
+#ifndef CLUSTER_STATUS_SERVICE_H
+#define CLUSTER_STATUS_SERVICE_H
+
+#include "cluster/endpoint/endpoint.h"
+#include "cluster/status/quorum.h"
+#include "tessera/cluster.h"
+
+enum service_action {
+    SERVICE_LOGIN,
+    SERVICE_DOWNLOAD,
+    SERVICE_UPLOAD,
+    SERVICE_ADDRESS,
+    SERVICE_ACTIONS
+};
+enum service_level { SERVICE_NO, SERVICE_PARTLY, SERVICE_YES };
+
+struct service_answer {
+    enum service_level level;
+    const char
+        *reason; /* a constant that names no host and no image, because anybody may read it */
+};
+
+struct service {
+    struct service_answer answers[SERVICE_ACTIONS];
+};
+
+enum service_room { ROOM_ENOUGH, ROOM_LITTLE, ROOM_NONE, ROOM_FEW_HOSTS };
+
+/* As this host sees them. Zeros mean that nothing is wrong. */
+struct service_facts {
+    enum quorum quorum;
+    struct stale_access stale; /* what this host allows; it counts only without a quorum */
+    enum address_state address;
+    enum service_room room;
+    bool metadata_full;
+    /* the image hosts that are up, and those of them with a certain fault */
+    unsigned hosts, hosts_unreachable, hosts_without_keystone;
+    bool full_host_in_use; /* clients get to a host that cannot commit */
+    uint64_t images, images_unavailable;
+    bool images_unknown; /* some may be unavailable, but they are not counted yet */
+    bool data_lost;
+};
+
+struct service service_assess(const struct service_facts *facts);
+enum service_level service_worst(const struct service *service);
+const char *service_action_name(enum service_action action);
+const char *service_level_name(enum service_level level);
+/* Returns the member `service` of a status, as a new reference. */
+json_t *service_render(const struct service *service);
+
+#endif

@@ -2,6 +2,7 @@
 #include "fuzz.h"
 #include "tessera/base/str.h"
 #include "tessera/cluster/branch.h"
+#include "tessera/meta/pending.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
@@ -24,6 +25,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         json_decref(own);
     }
     (void)branch_command_matters((const char *)data, size);
+    json_auto_t *pending = json_object();
+    (void)pending_add(pending, (const char *)data, size);
     json_decref(json);
     free(text);
     return 0;

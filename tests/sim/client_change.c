@@ -5,6 +5,7 @@
 
 #include "client.h"
 #include "owed.h"
+#include "revocations.h"
 
 /* --- changes -------------------------------------------------------------------------------- */
 
@@ -17,6 +18,7 @@ static void changed(void *arg, int status, json_t *result, const struct err *err
         return;
     }
     if (status == 0) {
+        revocations_acknowledged(r->h, r->c->op, client_image(r->c));
         client_decided(r->c, OUTCOME_OK);
     } else {
         client_refused(r->c, status);

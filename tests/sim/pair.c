@@ -7,6 +7,7 @@
 #include "cluster/members/pair.h"
 #include "consensus/host.h"
 #include "fault.h"
+#include "revocations.h"
 #include "tessera/base/str.h"
 
 enum { FENCE_TIMEOUT_MS = 2000, FENCE_WORKS_MS = 1500, MEET_MS = 300, OPERATOR_MS = 13000 };
@@ -328,6 +329,7 @@ void pair_faults_start(struct world *w)
                   KIND(clock) | KIND(transfer) | KIND(handover_cut) | KIND(endpoint_move) |
                   KIND(rest) | KIND(log_full);
     }
+    revocations_start(w);
     meet_often(w);
     fault_later(w, 500, 3000, next_fault, w);
 }

@@ -7,6 +7,7 @@
  * host_remove.c  hosts that leave for good
  * disks.c        the disks of a host's image data
  * pair.c         runs with two hosts: stops, fencing, takeovers
+ * revocations.c  a host in step ignores none that was acknowledged
  * reach.c        when hosts ran and could be reached
  * content.c      what clients upload
  * records.c      what the store says about images and hosts
@@ -158,6 +159,7 @@ enum sim_run {
     X(cut_at_offer) /* the link breaks when the leader takes a vote */ \
     X(long_cut)     /* for longer than fencing waits */                \
     X(blocked)      /* the peer ports, while consensus goes on */      \
+    X(denial)       /* by a revocation that is only pending */         \
     X(hook_works)   /* and confirms it */                              \
     X(hook_fails)   /* before or after it has cut the power */         \
     X(hook_hangs)   /* until its deadline */                           \

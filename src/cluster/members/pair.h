@@ -103,6 +103,8 @@ bool survivor_enabled(struct cluster *c);
 /* Whether this host also has no leader, is in step, and has met no other generation. */
 bool survivor_serves(struct cluster *c);
 void survivor_publish(struct cluster *c); /* for cluster_health */
+/* Advises the setting in an upgraded cluster, until the operator has chosen a value. */
+void survivor_note(struct cluster *c, json_t *notes);
 void survivor_start(struct cluster *c);
 void survivor_close(struct cluster *c);
 

@@ -1,6 +1,7 @@
 /* The survivor is the one of two hosts that is in step while the other is silent. Its log has every
  * acknowledged change, so it keeps serving (docs/adr/0012-two-hosts.md). */
 #include "cluster/members/pair.h"
+#include "cluster/placement/orders.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
 #include "tessera/meta/pending.h"
@@ -24,6 +25,17 @@ bool survivor_serves(struct cluster *c)
     struct pair *p = pair_look(c);
     return p->now.leader == 0 && !p->met_generation && !c->watch.removed && survivor_enabled(c) &&
            pair_in_step(c);
+}
+
+void survivor_note(struct cluster *c, json_t *notes)
+{
+    struct pair *p = pair_look(c);
+    if (p->now.other != 0 && p->other.survives && !setting_is_set(c, SURVIVOR_SETTING)) {
+        status_warn(
+            notes, "SURVIVOR_OFF",
+            "if one host crashes, the other one soon refuses logins and private images, and "
+            "does not borrow the virtual IP: run `tessera config set survivor_serves yes`");
+    }
 }
 
 static bool add_pending(void *pending, const char *data, size_t size)

@@ -7,6 +7,7 @@
 #include "cluster/certificates/certificates.h"
 #include "cluster/disks/disks.h"
 #include "cluster/members/hosts.h"
+#include "cluster/members/pair.h"
 #include "cluster/orphans/orphans.h"
 #include "cluster/internal.h"
 #include "cluster/status/capacity.h"
@@ -239,6 +240,7 @@ void status_op(struct cluster_op *op)
         json_object_set_new(out, "notes", render_notes(c, view, records));
         json_object_set_new(out, "deleted_images", render_deleted(view));
         meta_view_close(view);
+        survivor_note(c, json_arr(out, "notes"));
     }
     json_object_set_new(out, "admin_endpoint", endpoint != NULL ? endpoint : json_null());
     json_set_str(out, "answered_by", name_of(records, c->o.self));

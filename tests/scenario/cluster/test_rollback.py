@@ -50,6 +50,23 @@ def unchanged_after_more_boots(site, results):
     unchanged(site, results, 3)
 
 
+def only_expires_data(site, results):
+    def prepare(host):
+        binary = {"Content-Type": "application/octet-stream"}
+        host.call("PUT", f"/v2/images/{host.create('staged')}/stage", b"data", binary)
+        host.call("POST", "/v1/uploads", {"image": host.create("abandoned"), "size": 4})
+
+    def has_expired_both():
+        log = back.log()[logged:]
+        return "was not imported in time" in log and "no data arrived for too long" in log
+
+    good, back, new = cold_rollback(site, prepare=prepare, stage_life_ms="20s")
+    logged = len(back.log())
+    boot(back, 1)
+    results.check("the reverted host expires staged data and an upload", lib.wait_until(has_expired_both, 90, 0.5))
+    heals(results, (good.start(), back), new)
+
+
 def changed(site, results):
     good, back, new = cold_rollback(site)
     boot(back, 2)
@@ -230,7 +247,7 @@ def both_move(site, results):
 SHORT = (unchanged, changed, good_host_runs, survivor_moves)
 LONG = (unchanged_after_more_boots, longer_and_cut, while_running, good_host_runs_out_of_reach, nobody_votes, both_go_back,
         before_the_second_host, before_the_witness, older_host_goes_back, older_host_goes_back_and_gets_ahead,
-        older_host_goes_back_and_boots_twice, older_host_stays, recovered_host_moves, both_move)
+        older_host_goes_back_and_boots_twice, older_host_stays, recovered_host_moves, both_move, only_expires_data)
 
 if __name__ == "__main__":
     named = [story for story in SHORT + LONG if story.__name__ in sys.argv[1:]]

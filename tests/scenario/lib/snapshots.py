@@ -31,11 +31,11 @@ def boot(host, times, programs=lib.BIN):
         raise lib.ClusterFailure(f"{host.name} is not the only voter")
 
 
-def cold_rollback(site, first=lib.BIN, second=lib.BIN, **settings):
+def cold_rollback(site, first=lib.BIN, second=lib.BIN, prepare=lambda host: host.upload(1), **settings):
     """(good host, host that is rolled back to a time when it was the only voter, image that it lacks). Both are stopped."""
     good, back = site.cluster(2, second if first == lib.BIN else first, **settings)
     in_step(good, back)
-    good.upload(1)
+    prepare(good)
     good.stop()
     if lib.BIN == first == second:
         back.stop()

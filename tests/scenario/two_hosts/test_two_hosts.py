@@ -275,6 +275,32 @@ def older_release(site, results):
     results.check("after the upgrade a stop costs nothing", two.serves(two.upload(1)))
 
 
+def upgraded_cluster(site, results):
+    def advised():
+        return "tessera config set survivor_serves yes" in one.command("doctor")[1]
+
+    one, two = site.cluster(2, release("0.4.0"))
+    one.stop().start()
+    in_step(one, two)
+    results.check("beside an older host, survivor_serves cannot be set", one.command("config", "set", "survivor_serves", "yes")[0] != 0)
+    results.check("and is not advised", not advised())
+    two.stop().start()
+    in_step(one, two)
+    results.equal("the upgrade leaves it off", one.must("config", "get", "survivor_serves").strip(), "no")
+    results.check("doctor advises it", lib.wait_until(advised, 20, 0.5))
+    one.must("config", "set", "survivor_serves", "false")
+    results.check("until the operator has chosen", lib.wait_until(lambda: not advised(), 20, 0.5))
+
+
+def older_host_joins(site, results):
+    new, = site.cluster(1)
+    old = site.machine().start(release("0.4.0"))
+    old.join(new)
+    results.equal("a new cluster has survivor_serves", new.must("config", "get", "survivor_serves").strip(), "yes")
+    results.check("an older host works in it", in_step(new, old) and old.serves(new.upload(1)))
+
+
 if __name__ == "__main__":
     raise SystemExit(machines.run("two_hosts", planned_stops, removal, takeover, fencing,
-                                  *([all_in_maintenance, only_voter_crashes, bad_hooks, both_sides, older_release] if lib.LONG else [])))
+                                  *([all_in_maintenance, only_voter_crashes, bad_hooks, both_sides, older_release, upgraded_cluster,
+                                     older_host_joins] if lib.LONG else [])))

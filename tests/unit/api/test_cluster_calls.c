@@ -67,6 +67,7 @@ static void admit(void *arg, const json_t *args, struct loop *loop,
 
 static void options(struct api_options *o)
 {
+    o->stale.reads.max_ms = 1000;
     o->admit = admit;
     o->arg = &health;
 }
@@ -324,7 +325,7 @@ static void health_checks_tell_the_truth(void **state)
     cut.cut = true;
     rests.resting = true;
     alone.ready = false;
-    alone.stale_ms = 1;
+    alone.stale_ms = 1001;
     new.applied = 0;
     holder.endpoint = true;
     late.behind = late_alone.behind = true;

@@ -177,6 +177,7 @@ def test_ended_token(cluster, results):
     """Nobody can renew a token on a host without a majority, so one that ended there still opens public images."""
     alone, other = cluster.names()
     with lib.Client(cluster, alone) as admin, lib.Client(cluster, alone, "demo") as demo:
+        results.equal("survivor_serves is switched off", admin.call("PUT", "/v1/settings/survivor_serves", {"value": "no"}).status, 204)
         images = {}
         for visibility in ("public", "private"):
             images[visibility] = admin.create(visibility, visibility=visibility).json()["id"]

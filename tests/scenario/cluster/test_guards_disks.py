@@ -20,8 +20,10 @@ OCTETS = {"Content-Type": "application/octet-stream"}
 
 
 def until(what, check):
-    if not lib.wait_until(check, 60, 0.1):
+    value = lib.wait_until(check, 60, 0.1)
+    if not value:
         raise lib.ClusterFailure(f"it does not happen that {what}")
+    return value
 
 
 class Disk:
@@ -83,8 +85,11 @@ def struck(asked, host, image):
 
 
 def drain_state(asked, host):
-    reply = asked.call("GET", f"/v1/hosts/{host.name}/drain")
-    return reply.json() if reply.status == 200 else {}
+    """It is not known during an election."""
+    def known():
+        reply = asked.call("GET", f"/v1/hosts/{host.name}/drain")
+        return reply.status == 200 and reply.json()
+    return until("the state of the drain is known", known)
 
 
 def begin_drain(asked, host):
@@ -124,6 +129,7 @@ def read_only_disk(site, results):
     results.equal("data is staged", three.call("PUT", f"/v2/images/{staged[0]}/stage", staged[1], OCTETS).status, 204)
     disk.read_only()
     struck(one, three, image)
+    struck(one, three, staged)
     unseen = json.loads(one.command("ok-to-stop", "host3", "-o", "json")[1]).get("unseen_images", [])
     results.equal("staged data counts like an image", sorted(unseen), sorted([image[0], staged[0]]))
     code, said = one.command("host", "remove", "host3", "--force", "--yes")
@@ -294,7 +300,7 @@ def bad_device(site, results, fault):
         guarded(results, one, disk, image)
         begin_drain(one, three)
         results.check("the drain does not end without the data",
-                      not drain_state(one, three).get("empty") or chunks_of(image) <= good_chunks(one, two))
+                      not drain_state(one, three)["empty"] or chunks_of(image) <= good_chunks(one, two))
         device.heal()
         three.kill()
 

@@ -550,8 +550,7 @@ def image_without_owner(cluster, results):
         results.equal("another project gets the image", client.download(json.loads(done.stdout)["id"])[1], lib.Body(1, 100_000).sha256)
 
 
-COSTLY = [ways_to_restore, files_and_names, owners_and_modes, authority_expires, joins, tokens, full_cluster,
-          removed_host,
+COSTLY = [ways_to_restore, files_and_names, owners_and_modes, authority_expires, joins, tokens, full_cluster, removed_host,
           damaged_files, older_disks, damaged_and_left_behind, restore_page, after_a_restore, two_clusters, recovery_page, takeovers,
           older_daemon, needed_voter, jobs, interrupted_rebalance, interrupted_verify]
 

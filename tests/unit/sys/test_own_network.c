@@ -35,7 +35,8 @@ static void ip(const char *words)
 static int make_network(void **state)
 {
     (void)state;
-    ready = unshare(CLONE_NEWNET) == 0;
+    ready = unshare(CLONE_NEWNET) == 0 && system("ip link set dev lo down") == 0 &&
+            access("/proc/sys/net/ipv4/conf/lo/arp_ignore", W_OK) == 0;
     if (ready) {
         ip("link add name a address 02:00:00:00:00:0a type veth peer name b address "
            "02:00:00:00:00:0b");

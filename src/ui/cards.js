@@ -87,6 +87,9 @@ const table = {
 };
 export const codes = Object.keys(table);
 
+/** Not for texts that may have a user's words, such as an image's name. */
+const withCode = (text) => text.split('`').map((part, n) => (n % 2 ? html`<code>${part}</code>` : part));
+
 export function card(w, s) {
   const host = s.hosts.find((h) => h.name === w.host); // hosts of older versions name none
   const split = /_DOWN$/.test(w.code) && host && runsSeparately(host, s); // it needs no start, and cannot be removed
@@ -106,7 +109,7 @@ export function card(w, s) {
   return html`<article class=${`card iss ${w.severity === 'error' ? 'er' : host?.state === 'up' ? 'lo' : ''}`}>
     <span class="code">${w.code}</span>
     <h3>${own}</h3>
-    <p>${text} ${(w.remedy ?? 'Look at the log of the host.').split('`').map((part, n) => (n % 2 ? html`<code>${part}</code>` : part))}</p>
+    <p>${takeover ? withCode(text) : text} ${withCode(w.remedy ?? 'Look at the log of the host.')}</p>
     ${after ? html`<p class="mut">Until then, ${after.text}.</p>` : nothing}
     <div class="do">
       ${line ? html`<code class="cmd">${line}</code>${copyButton(line, 'command')}` : nothing}

@@ -85,13 +85,15 @@ export function takeOver(s) {
   const checked = post(true).then((plan) => (found = lacks(plan)), (error) => (found = html`${problem(error)}`)).then(update);
   ask({
     title: `Let ${s.answered_by} take over?`,
-    text: () => html`${found}<p>Changes then work again, and ${other} rejoins when it starts. If it is only cut off, there may be two separate clusters.</p>
+    text: () => html`${found}<p id="takeover">Changes then work again, and ${other} rejoins when it starts. If it is only cut off, there may be two separate clusters.</p>
       <label class="tick"><input type="checkbox" name="off" required> I have made sure that ${other} is switched off, or the status calls it damaged</label>`,
     yes: 'Take over',
     bad: true,
     run: async () => {
       await checked;
-      await awaitGeneration(only, (await post(false)).generation);
+      if (document.getElementById('takeover')) { // the dialog may have been canceled meanwhile
+        await awaitGeneration(only, (await post(false)).generation);
+      }
     },
   });
 }

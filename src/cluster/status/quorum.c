@@ -75,9 +75,9 @@ static json_t *advise_takeover(const char *other, bool damaged, bool in_step)
                             "alone, while this host had no vote, are lost.",
                             other);
     }
-    if (in_step) {
-        return json_sprintf("Start host %s, or repair the network to it. If you cannot, make sure "
-                            "that it is switched off, and run `tessera cluster takeover` here.",
+    if (in_step) { /* the text has the command, so that a monitoring system shows it */
+        return json_sprintf("Start host %s, or repair the network to it. Before a takeover, make "
+                            "sure that it is switched off.",
                             other);
     }
     return json_sprintf("Start host %s, or repair the network to it, because it may have accepted "
@@ -100,7 +100,13 @@ static void warn_lost(struct cluster *c, json_t *list)
     bool damaged = quorum_lacks_damaged(health_report(c, raft_id_host(pair->other)));
     bool in_step = pair_in_step(c);
     w.reason = in_step ? "in_step" : "not_in_step";
-    const char *cause = damaged ? ", because the other host's log or metadata is damaged" : "";
+    const char *cause = "";
+    if (damaged) {
+        cause = ", because the other host's log or metadata is damaged";
+    } else if (in_step) {
+        cause =
+            "; if the other host is off and cannot be started, run `tessera cluster takeover` here";
+    }
     const char *rights = survivor_serves(c) ? "; this host serves by the rights that it knows, and "
                                               "revoking access needs the takeover"
                                             : "";

@@ -41,9 +41,9 @@ enum warning_severity warning_explain(json_t *warnings)
 void warning_codes_defer(json_t *warnings)
 {
     static const char *const need_changes[] = {
-        "CEPH_STRAYS",        "DATA_LOST",        "DISK_NEARFULL",      "FEW_IMAGE_HOSTS",
-        "IMAGES_UNPROTECTED", "MAINTENANCE_LONG", "NO_HOST_IN_SERVICE", "ONE_REPLICA",
-        "RUN_FAILED",         "RUN_OVERDUE"};
+        "CEPH_STRAYS",     "DATA_LOST",          "DISK_NEARFULL",    "EVEN_VOTERS",
+        "FEW_IMAGE_HOSTS", "IMAGES_UNPROTECTED", "MAINTENANCE_LONG", "NO_HOST_IN_SERVICE",
+        "ONE_REPLICA",     "RUN_FAILED",         "RUN_OVERDUE"};
     for (size_t i = 0; i < json_array_size(warnings); i++) {
         json_t *warning = json_array_get(warnings, i);
         for (size_t k = 0; k < array_len(need_changes); k++) {

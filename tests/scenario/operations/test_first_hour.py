@@ -57,8 +57,8 @@ def back_up(site, results):
     (backup,) = folder.glob("*.backup")
     results.equal("the new directory is private", folder.stat().st_mode & 0o777, 0o700)
     results.equal("the backup has both images", site.tessera("host1", "backup", "show", str(backup))["images"], 2)
-    typed(site, f"tessera backup create {folder}/weekly/")
-    results.equal("a slash at the end means a directory", len(list(folder.glob("weekly/*.backup"))), 1)
+    typed(site, f"tessera backup create {site.dir}/weekly/")
+    results.equal("a slash at the end means a directory", len(list(folder.parent.glob("weekly/*.backup"))), 1)
 
 
 def maintain(site, results):

@@ -449,7 +449,7 @@ def takeovers(site, results):
     well(results, "after the page", [two], image)
     pairs.in_step(two, one.start())
     two.kill()
-    remedy.follow(site, results, "If you cannot, make sure", remedy.of(site, "host1", "NO_QUORUM"), "host1")
+    remedy.follow(site, results, "is off and cannot be started", one.warns("NO_QUORUM"), "host1")
     well(results, "after NO_QUORUM", [one], image)
 
 

@@ -42,8 +42,8 @@ def run(cluster, results):
         cluster.start("host1")
         me.sees("--accept-loss", 40)
         me.check("a host that has restarted offers none", "Take over…" not in me.offered())
-        refusal = me.page.js("import(new URL('api.js', document.querySelector('script').src))"
-                             ".then((api) => api.call('POST', '/v1/takeover', {body: {check: false}, ms: 60000})).catch((e) => e.message)")
+        refusal = me.page.js("""fetch('/v1/takeover', {method: 'POST', body: '{"check": false}', headers: {
+            'Content-Type': 'application/json', 'X-Auth-Token': JSON.parse(sessionStorage.tessera).token}}).then((reply) => reply.text())""")
         results.check("and refuses the page's request", "may have accepted changes alone" in str(refusal), str(refusal))
         me.page.complaints.clear()  # of the hosts that were down
         me.close()

@@ -210,41 +210,43 @@ static int change_pair(struct session *s, json_t *pair, const char *project, jso
 
 /* --- changing ------------------------------------------------------------------------------- */
 
-/* Counts the pairs whose @key is @word. @source may be NULL. */
-static size_t count_pairs(const struct session *s, const char *source, const char *key,
-                          const char *word, json_t **last_out)
+/* Appends the pairs whose @key is @word to @found. @source may be NULL. */
+static void select_pairs(const struct session *s, const char *source, const char *key,
+                         const char *word, json_t *found)
 {
-    size_t i, count = 0;
+    size_t i;
     json_t *pair;
     json_array_foreach(s->pairs, i, pair)
     {
         if (has(pair, key, word) &&
             (source == NULL || has(pair, "source", source) || has(pair, "from", source))) {
-            *last_out = pair;
-            count++;
+            json_array_append(found, pair);
         }
     }
-    return count;
 }
 
-static int find_pair(struct session *s, const char *source, const char *word, json_t **out)
+/* One project has several pairs if a migration and a mirror have read its cloud. */
+static int find_pairs(struct session *s, const char *source, const char *word, json_t *found)
 {
-    size_t count = count_pairs(s, source, "source_project", word, out);
-    if (count == 0) {
-        count = count_pairs(s, source, "source_name", word, out);
+    json_auto_t *named = json_array();
+    select_pairs(s, source, "source_project", word, named);
+    if (json_array_size(named) == 0) {
+        select_pairs(s, source, "source_name", word, named);
     }
-    if (count == 0) {
+    const char *id = json_str(json_array_get(named, 0), "source_project");
+    if (id == NULL) {
         return err_set(
             &s->err, TSR_ENOENT,
             "no run has seen a project %.80s at the source; `tessera project pairs` lists them",
             word);
     }
-    if (count > 1) {
-        return err_set(
-            &s->err, TSR_EINVAL,
-            "several pairs have a project %.80s: give its id, or name its source with --source",
-            word);
+    for (size_t i = 1; i < json_array_size(named); i++) {
+        if (!has(json_array_get(named, i), "source_project", id)) {
+            return err_set(&s->err, TSR_EINVAL,
+                           "several projects of sources are named %.80s: give the id", word);
+        }
     }
+    select_pairs(s, source, "source_project", id, found);
     return 0;
 }
 
@@ -253,7 +255,7 @@ static int find_partner(struct session *s, const json_t *pair, const char *word,
     bool is_id = json_obj(s->projects, word) != NULL;
     size_t count = 0;
     const char *id;
-    json_t *project, *other = NULL;
+    json_t *project;
     json_object_foreach(s->projects, id, project)
     {
         if (is_id ? strcmp(id, word) == 0 : has(project, "name", word)) {
@@ -267,7 +269,10 @@ static int find_partner(struct session *s, const json_t *pair, const char *word,
     if (count > 1) {
         return err_set(&s->err, TSR_EINVAL, "several projects are named %.80s: give the id", word);
     }
-    if (count_pairs(s, json_str(pair, "source"), "project", *out, &other) > 0 && other != pair) {
+    json_auto_t *holders = json_array();
+    select_pairs(s, json_str(pair, "source"), "project", *out, holders);
+    const json_t *other = json_array_get(holders, 0);
+    if (other != NULL && other != pair) {
         return err_set(&s->err, TSR_ECONFLICT,
                        "project %.80s already has a partner in that source. To end that pair, run "
                        "`tessera project unpair %.64s`",
@@ -280,8 +285,7 @@ static int set_partner(struct cli *cli, bool paired)
 {
     struct session s __attribute__((cleanup(session_close))) = {0};
     const char *source = cli_option(cli, "--source"), *project = NULL;
-    json_auto_t *moved = json_array();
-    json_t *pair = NULL;
+    json_auto_t *found = json_array(), *moved = json_array();
     char images[COUNT_TEXT];
     if (cli->argc != (paired ? 2 : 1)) {
         return CLI_USAGE;
@@ -290,9 +294,14 @@ static int set_partner(struct cli *cli, bool paired)
     if (code != CLI_OK) {
         return code;
     }
-    if (find_pair(&s, source, cli->argv[0], &pair) != 0 ||
-        (paired && find_partner(&s, pair, cli->argv[1], &project) != 0) ||
-        change_pair(&s, pair, project, moved) != 0) {
+    int rv = find_pairs(&s, source, cli->argv[0], found);
+    for (size_t i = 0; i < json_array_size(found) && paired && rv == 0; i++) {
+        rv = find_partner(&s, json_array_get(found, i), cli->argv[1], &project);
+    }
+    for (size_t i = 0; i < json_array_size(found) && rv == 0; i++) {
+        rv = change_pair(&s, json_array_get(found, i), project, moved);
+    }
+    if (rv != 0) {
         return migration_say(&s.err);
     }
     if (cli->json) {

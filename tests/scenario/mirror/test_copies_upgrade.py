@@ -6,6 +6,7 @@ import os
 from unittest import mock
 
 import lib
+from lib import remedy
 from lib.migration import clouds, migrate
 from lib.mirrors import Mirror, Site, upload
 from lib.releases import release
@@ -22,7 +23,7 @@ def programs(folder):
 def mirror_run(first, second):
     """(exit code, bytes of data, all that it said)"""
     code, result, said = Mirror(first, second, first.host("host1")["api_url"]).run()
-    return code, result.get("link_bytes"), json.dumps(result) + said
+    return code, result.get("link_bytes"), json.dumps(result, indent=1) + said
 
 
 def migration_run(first, second):
@@ -34,8 +35,10 @@ def upgrade(run, new_programs, results):
     with lib.Cluster(hosts=1) as first, lib.Cluster(hosts=1) as second, Site(first) as a, Site(second) as b:
         web, guest, ours = a.project("web"), a.project("guest"), {name: b.project(name) for name in ("web", "guest", "test")}
         private, shared = upload(a, "private", b"p", owner=web, visibility="private"), upload(a, "shared", b"s", owner=web)
+        ownerless = upload(a, "ownerless", b"o", owner=a.project("late"))
         a.share(shared, guest)
         results.equal("the old version copies", run(first, second)[0], 0)
+        late = b.project("late")
         a.rename(web, "test")
         if run is migration_run:
             b.must("DELETE", f"/v2/images/{shared}/members/{ours['guest']}")
@@ -51,6 +54,9 @@ def upgrade(run, new_programs, results):
             results.check("the names that disagree are told", "project test is paired with web" in said)
             results.equal("only a revoked member is gone", b.image(shared)["members"], set() if run is migration_run else {ours["guest"]})
             results.equal("only then is the image named", shared in said, run is migration_run)
+            results.check("today's name does not pair an owner", b.image(ownerless)["owner"] != late)
+            remedy.follow(second, results, "do not prove a partner", said, "host1", OURS="late")
+            results.equal("the operator does", b.image(ownerless)["owner"], late)
             later = upload(a, "later", b"l", owner=web)
             run(first, second)
             results.equal("a new image gets the same owner", b.image(later)["owner"], ours["web"])

@@ -258,9 +258,9 @@ def many_projects(cloud):
         database.executemany("INSERT INTO project (id, name, extra, enabled, domain_id, parent_id, is_domain) "
                              "VALUES (?, ?, '{}', 1, 'default', 'default', 0)", projects)
     cloud.add(owner="e" * 32)
-    with lib.Cluster(hosts=1) as own, lib.Client(own, "host1") as client:
-        demo = client.call("GET", "/identity/v3/projects?name=demo").json()["projects"][0]["id"]
-        for what, pages, missing in (("on the second page", True, "stranger"), ("beyond list_limit", False, "e" * 32)):
+    for what, pages, missing in (("on the second page", True, "stranger"), ("beyond list_limit", False, "e" * 32)):
+        with lib.Cluster(hosts=1) as own, lib.Client(own, "host1") as client:  # a new one, which has no pairs yet
+            demo = client.call("GET", "/identity/v3/projects?name=demo").json()["projects"][0]["id"]
             image = cloud.add(owner="f" * 32)
             cloud.expect(f"a missing project {what} is named", cloud.migrate(into=own, OS_AUTH_URL=cutting(pages)), 0, missing)
             cloud.results.equal(f"an owner {what} is found", client.show(image).json().get("owner"), demo)

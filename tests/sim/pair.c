@@ -381,6 +381,12 @@ static void promise_after_crash(struct world *w, struct sim_host *dead)
             world_fail(w, "host %u loses the address with the other voter", h->n);
         }
     }
+    if (!has_hook(h) && h->endpoint != NULL && survivor_enabled(h->cluster)) {
+        world_for(w, 3500);
+        if (!address_here(h)) {
+            world_fail(w, "host %u has not borrowed the address 7 s after the crash", h->n);
+        }
+    }
     if (!has_hook(h)) {
         (void)fault_order(h, "takeover", json_object());
     }

@@ -112,11 +112,10 @@ void revocations_acknowledged(struct sim_host *h, enum sim_op op, const char *im
     meta_barrier(other->meta, &r->barrier);
 }
 
-/* Runs with a virtual IP keep the rules of upgraded clusters, under which one machine has the
- * address at most. */
+/* Some runs with a virtual IP keep the rules of upgraded clusters. */
 void revocations_start(struct world *w)
 {
-    if (w->hosts[1].endpoint == NULL) {
+    if (w->hosts[1].endpoint == NULL || w->seed % 4 != 0) {
         (void)fault_order(&w->hosts[1], "setting.put",
                           json_pack("{s:s,s:s}", "name", SURVIVOR_SETTING, "value", "yes"));
     }

@@ -129,7 +129,7 @@ def wrong_takeover(lab, results, holder, other):
 
 
 def setting_off(lab, results, holder, other):
-    lab.must(other.name, "config", "set", "survivor_serves", "false")
+    lab.must(other.name, "config", "set", "survivor_serves", "no")
     lib.wait_for(lab.works, 20)
     lab.kill(holder.name)
     results.check("nobody borrows without survivor_serves", not lib.wait_until(lambda: any(Watch.has(other)), 12))

@@ -1,0 +1,316 @@
+"""What clients get at the virtual IP during each fault of one host, with default settings, and what the status says meanwhile.
+
+usage: tests/scenario/run outages -- [WORD...]
+
+It runs the rows that have all these words, such as `witness hang`; without words two rows, or all with LONG=1. Each row has a cluster and a
+process of its own. Every second, a new client tries each column. A cell is the longest time without a success, and its limit comes from the
+table in docs/endpoint.md. The holder has formed the cluster and is the first to fence, so its loss is the slowest case."""
+import concurrent.futures
+import contextlib
+import itertools
+import os
+import pathlib
+import re
+import shutil
+import subprocess
+import sys
+import threading
+import time
+
+import lib
+from lib import caches, debian, loop_disk, netlab, pair_lab, small_disks
+from lib.vip_watch import IP4, Watch
+
+LONG_ALONE = True
+SLOW = True
+ROWS_AT_ONCE = int(os.environ.get("TESSERA_JOBS", "4"))
+WATCH_SECONDS = 15  # by then the cluster has reacted to a fault, unless it waits for a turn to fence
+CONNECT_SECONDS, TRY_SECONDS = 2, 20
+TRIES_AT_ONCE = 3  # of each column
+DISK_MIB = 400
+LAYOUTS = {"two": "two hosts", "hook": "two with a `fence_hook`", "witness": "two with a witness", "three": "three hosts"}
+
+
+class Lab(pair_lab.Lab):
+    def __init__(self, layout, fault, victim):
+        super().__init__(2 if layout in ("two", "hook") else 3)
+        self.layout, self.fault, self.victim = layout, fault, "host1" if victim == "holder" else "host2"
+        self.witnesses = ["host3"] if layout == "witness" else []
+        self.started, self.images = contextlib.ExitStack(), []
+        self.system_disk = self.image_disk = self.cache = None
+
+    def form(self):
+        self.agent, self.settings = os.path.join(self.dir, "agent"), {"virtual_ip": f"{IP4}/24"}
+        if self.layout == "hook":
+            self.write("", pair_lab.AGENT)
+            os.chmod(self.agent, 0o755)
+            self.settings["fence_hook"] = self.agent
+        if self.fault.endswith("_disk"):
+            self.mount_disks(self.host(self.victim)["data_dir"])
+        netlab.NetCluster.form(self)
+        for member in self.members:
+            self.write(f".{member.name}", str(member.process.pid))
+        self.cache = self.started.enter_context(caches.Cache(self, "hv1", address="10.77.1.254"))
+
+    def mount_disks(self, data_dir):
+        kind = loop_disk.FaultyDisk if self.fault == "failed_image_disk" else loop_disk.LoopDisk
+        os.rmdir(data_dir)
+        self.system_disk = self.started.enter_context(loop_disk.LoopDisk(data_dir, DISK_MIB))
+        os.chmod(data_dir, 0o700)
+        self.image_disk = kind(data_dir + "-images", DISK_MIB)
+        self.image_disk.path = os.path.join(data_dir, "blobs")
+        os.mkdir(self.image_disk.path)
+        self.started.enter_context(self.image_disk)
+
+    def close(self):
+        for member in self.members:
+            member.close()
+        self.started.close()
+        super().close()
+
+    def client(self):
+        """It gives up early on a host that is silent, because TCP would wait longer and longer."""
+        client = lib.Client(self, "virtual")
+        client.connect(CONNECT_SECONDS).connect()
+        return client
+
+    def is_settled(self):
+        status = self.status("host1")
+        return all(host["raft_role"] == "voter" and (self.count > 2 or host["report"].get("in_step")) for host in status["hosts"])
+
+    def answers(self):
+        """What the host says that clients reach, or else one that runs."""
+        running = [member for member in self.members if member.process.poll() is None]
+        return (self.status(max(running, key=Watch.has).name) or {})["service"]
+
+
+# ---- faults ------------------------------------------------------------------------------------------
+
+def crash(lab):
+    lab.links(lab.victim, "down")
+    lab.kill(lab.victim)
+    lab.write(f".{lab.victim}", "")
+
+
+def hang(lab):
+    lib.pause(lab.member(lab.victim).process.pid)
+
+
+def cut_from_hosts(lab):
+    lab.isolate(lab.victim)
+
+
+def cut_from_clients(lab):
+    lab.client_port(lab.victim, False)
+
+
+def fill(lab, disk):
+    with open(os.path.join(disk.path, "filler"), "wb") as f:
+        os.posix_fallocate(f.fileno(), 0, shutil.disk_usage(disk.path).free - 4 * lib.MIB)
+    small_disks.fill(disk.path)
+    lab.started.callback(small_disks.Hog.stop, disk.path)
+
+
+def full_system_disk(lab):
+    """The log and the store have allocated room in advance, which changes must use up first."""
+    def noticed():
+        if client.call("GET", "/health/write", token=False).status != 200:
+            return True
+        client.create("ballast", timeout=2, **{f"p{n}": os.urandom(20_000).hex() for n in range(4)})
+        return False
+
+    fill(lab, lab.system_disk)
+    with lib.Client(lab, lab.victim) as client:
+        lib.wait_for(noticed, 90, 0)
+
+
+def full_image_disk(lab):
+    fill(lab, lab.image_disk)
+
+
+def failed_image_disk(lab):
+    lab.image_disk.fail()
+    lab.image_disk.drop_cache()
+
+
+FAULTS = {crash: "crashes", hang: "hangs", cut_from_hosts: "is cut off from the other hosts", cut_from_clients: "loses its link to the clients",
+          full_system_disk: "has a full system disk", full_image_disk: "has a full image disk", failed_image_disk: "has a failed image disk"}
+
+
+# ---- columns -----------------------------------------------------------------------------------------
+
+def login(lab):
+    with lab.client() as client:
+        token = lab.authenticate("virtual", timeout=TRY_SECONDS)[0]
+        return client.call("GET", "/v2/images?name=none", token=token, timeout=TRY_SECONDS).status == 200
+
+
+def reads(lab, image, digest):
+    with lab.client() as client:
+        return client.download(image, timeout=TRY_SECONDS)[:2] == (200, digest)
+
+
+def download(lab):
+    return reads(lab, *lab.images[0])
+
+
+def store(lab, client, chunked):
+    body = lib.Body(lib.new_id(), 20_000)
+    with client:
+        image = client.create("image", timeout=TRY_SECONDS, visibility="private").json()["id"]
+        if client.upload(image, body, chunked, TRY_SECONDS).status != 204:
+            return False
+    lab.images.append((image, body.sha256))
+    return True
+
+
+def put(lab):
+    return store(lab, lab.client(), chunked=False)
+
+
+def snapshot(lab):
+    return store(lab, lab.cache.client(), chunked=True)
+
+
+COLUMNS = {login: "login", download: "download", put: "upload", snapshot: "upload"}  # with the status's answer for each
+
+
+def works(column, lab):
+    with contextlib.suppress(lib.ClusterFailure, KeyError, ValueError, *lib.NETWORK_ERRORS):
+        return column(lab)
+    return False
+
+
+def promised(layout, fault):
+    """{column: the longest wait in seconds, or None if it does not work}, as the manual says."""
+    lines = pathlib.Path(lib.ROOT, "docs", "endpoint.md").read_text(encoding="utf-8").splitlines()
+    rows = {cells[0]: cells for cells in (line.strip("| ").split(" | ") for line in lines if line.count("|") == len(LAYOUTS) + 2)}
+    cell = rows[FAULTS[fault]][rows["one host"].index(LAYOUTS[layout])]
+    reading, changing = (None if word == "takeover" else int(word) for word in cell.split(" / "))
+    return {login: reading, download: reading, put: changing, snapshot: changing}
+
+
+def longest_waits(lab, limits):
+    """{column: seconds, or None if it has never worked}"""
+    began, successes = time.monotonic(), {column: [] for column in COLUMNS}
+    free = {column: threading.Semaphore(TRIES_AT_ONCE) for column in COLUMNS}
+
+    def attempt(column):
+        if works(column, lab):
+            successes[column].append(time.monotonic() - began)
+        free[column].release()
+
+    def is_steady(now):
+        return all(sum(when > now - 5 for when in successes[column]) >= 3 for column in COLUMNS if limits[column])
+
+    now, end = 0, WATCH_SECONDS + 2 * max(limit or 0 for limit in limits.values())
+    while now < WATCH_SECONDS or (now < end and not is_steady(now)):
+        for column in COLUMNS:
+            if free[column].acquire(blocking=False):
+                threading.Thread(target=attempt, args=(column,), daemon=True).start()
+        time.sleep(1)
+        now = time.monotonic() - began
+    return {column: max(b - a for a, b in zip([0, *times], [*times, now])) if times else None for column, times in successes.items()}
+
+
+# ---- rows --------------------------------------------------------------------------------------------
+
+def check_status(lab, results, expected):
+    def said():
+        return {action: lab.answers()[action] for action in expected}
+
+    lib.wait_at_most(lambda: all(one["answer"] in expected[action] for action, one in said().items()), 30, 0.5)
+    for action, one in said().items():
+        results.check(f"the status says {' or '.join(expected[action])} for {action}", one["answer"] in expected[action], str(one))
+
+
+def fault_row(lab, results, fault):
+    limits = promised(lab.layout, fault)
+    if lab.layout == "hook" and fault in (hang, cut_from_hosts):
+        lab.expected_down.add(lab.victim if fault is hang else "host2")
+    fault(lab)
+    waits = longest_waits(lab, limits)
+    print("cells:", *(f"{'no' if wait is None else f'{wait:.0f} s':>9}" for wait in waits.values()))
+    for column, wait in waits.items():
+        if limits[column]:
+            results.timely(f"a {column.__name__} works within {limits[column]} s", wait and wait <= limits[column], str(wait), right=wait)
+            results.timely(f"the next {column.__name__} works at the first try", works(column, lab), right=wait)
+        else:
+            results.equal(f"no {column.__name__} is accepted", wait, None)
+    check_status(lab, results, {"address": ["yes"], **{COLUMNS[column]: ["yes" if wait else "no"] for column, wait in waits.items()}})
+    results.equal("each acknowledged upload can be read", [image for image, digest in list(lab.images) if not reads(lab, image, digest)], [])
+
+
+def restarted_survivor(lab, results):
+    crash(lab)
+    lib.wait_for(lambda: Watch.has(lab.member("host2"))[0], 30)
+    lab.kill("host2")
+    lab.start("host2")
+    waits = longest_waits(lab, dict.fromkeys(COLUMNS))
+    print("cells:", *(f"{'yes' if wait else 'no':>9}" for wait in waits.values()))
+    results.equal("nothing works", [column.__name__ for column, wait in waits.items() if wait], [])
+    check_status(lab, results, {"address": ["no"], "login": ["no", "partly"], "download": ["no", "partly"], "upload": ["no"]})
+
+
+def only_replica(lab, results):
+    """The image is uploaded while the other image host is down."""
+    lab.kill("host1")
+    lib.wait_for(lambda: works(put, lab), 60, 0.5)
+    image, digest = lab.images.pop()
+    crash(lab)
+    lab.start("host1")
+    waits = longest_waits(lab, promised(lab.layout, crash))
+    print("cells:", *(f"{'partly' if column is download else f'{wait:.0f} s':>9}" for column, wait in waits.items()))
+    results.check("other images can be downloaded", works(download, lab))
+    results.check("that image cannot", not works(lambda _: reads(lab, image, digest), lab))
+    check_status(lab, results, {"address": ["yes"], "login": ["yes"], "download": ["partly"], "upload": ["yes"]})
+
+
+ROWS = [*itertools.product(LAYOUTS, (fault.__name__ for fault in FAULTS), ("holder", "other")),
+        ("two", "restarted_survivor", "holder"), ("witness", "only_replica", "other")]
+USUAL_ROWS = [("two", "crash", "holder"), ("witness", "cut_from_clients", "holder")]
+
+
+def run_row(lab, results):
+    lib.wait_for(lambda: lab.is_settled() and lab.holder(), 60, 0.3)
+    if lab.holder().name != "host1":
+        lab.must("host1", "admin-endpoint", "move", "host1")
+    lib.wait_for(lambda: all(works(column, lab) for column in (login, put, download, snapshot)) and lab.is_settled(), 60, 0.5)
+    results.check("host1 is the holder", Watch.has(lab.members[0])[0])
+    case = next(case for case in (*FAULTS, restarted_survivor, only_replica) if case.__name__ == lab.fault)
+    if case in FAULTS:
+        fault_row(lab, results, case)
+    else:
+        case(lab, results)
+
+
+def run_table(rows):
+    def in_process(row):
+        return subprocess.run([sys.executable, __file__, *row], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
+
+    results = lib.Results("outages")
+    print(" " * 40, *(f"{column.__name__:>9}" for column in COLUMNS))
+    with concurrent.futures.ThreadPoolExecutor(ROWS_AT_ONCE) as pool:
+        for row, done in zip(rows, pool.map(in_process, rows)):
+            cells = "".join(re.findall(r"^cells:(.*)", done.stdout, re.M))
+            right = cells and not re.search(r"^(FAIL (?!\(late\))|Traceback|SKIP)", done.stdout, re.M)
+            if not results.timely(f"{row[0]:9}{row[1]:20}{row[2]:6}{cells}", done.returncode == 0, right=right):
+                print(*(f"     {line}" for line in done.stdout.splitlines() if not line.startswith(("ok", "outages:"))), sep="\n")
+    return results.close()
+
+
+def main(words):
+    rows = [row for row in ROWS if set(words) <= set(row)] if words or lib.LONG else USUAL_ROWS
+    why = netlab.unavailable() or (any(row[1].endswith("_disk") for row in rows) and loop_disk.FaultyDisk.unavailable())
+    if why:
+        return lib.skip_all("outages", why)
+    if len(rows) != 1:
+        return run_table(rows)
+    layout, fault, victim = rows[0]
+    if fault.endswith("_disk"):
+        debian.own_mounts()
+    return lib.run_test("outages", run_row, Lab, layout=layout, fault=fault, victim=victim)
+
+
+if __name__ == "__main__":
+    sys.exit(main(sys.argv[1:]))

@@ -131,10 +131,12 @@ static void list_if_changed(struct file_store *fs, enum shelf_type type)
     int rv = fs_stat(fs->fs, path, &st);
     const uint64_t stamp[3] = {st.inode, (uint64_t)st.mtime_ns, (uint64_t)st.ctime_ns};
     bool same = memcmp(stamp, d->stamp, sizeof(stamp)) == 0;
-    if (rv == 0 && same && d->settled) {
-        return;
+    if (rv == 0) {
+        if (same && d->settled) {
+            return;
+        }
+        rv = fs_list(fs->fs, path, list_one, &l);
     }
-    rv = rv == 0 ? fs_list(fs->fs, path, list_one, &l) : rv;
     if ((rv == 0 || rv == TSR_ENOENT) && file_store_check(fs) == 0) {
         d->settled = shelf_replace(&d->shelf, &l.items) && same;
         memcpy(d->stamp, stamp, sizeof(stamp));
@@ -177,6 +179,7 @@ int aside_purge(struct chunk_store *s, const struct chunk_trash_entry *entry, in
     int rv = 0;
     pthread_mutex_lock(&of(s)->aside.moving);
     while (rv == 0 && shelf_next(aside_trash(s), &item) && item.number <= now_s) {
+        tsr_assert(item.kind == entry->kind && chunk_id_equal(&item.id, &entry->id));
         rv = delete_item(of(s), &item);
         *purged += rv == 0;
         rv = rv == TSR_ENOENT ? 0 : rv;
@@ -266,7 +269,9 @@ static void keep_free(struct chunk_store *const *stores, size_t count, int64_t b
         return;
     }
     int64_t reserve = fs->aside.reserve, part = space.total / MARGIN_PARTS;
-    bytes += margin ? reserve / 2 + (part < MARGIN_MAX ? part : MARGIN_MAX) : 0;
+    if (margin) {
+        bytes += reserve / 2 + (part < MARGIN_MAX ? part : MARGIN_MAX);
+    }
     if (reserve + bytes > space.available && file_store_check(fs) == 0) {
         (void)evict(stores, count, reserve + bytes - space.available, !margin);
     }
@@ -305,6 +310,7 @@ void aside_upkeep(struct chunk_store *s)
 static int move_aside(struct file_store *fs, enum chunk_kind kind, enum shelf_type type,
                       const struct shelf_item *item)
 {
+    tsr_assert(type == SHELF_TRASH || type == SHELF_QUARANTINE);
     char path[PATH_MAX_BYTES], target[PATH_MAX_BYTES];
     struct fs_stat st;
     file_store_path(fs, kind, &item->id, path);
@@ -316,7 +322,10 @@ static int move_aside(struct file_store *fs, enum chunk_kind kind, enum shelf_ty
             return rv == TSR_ENOENT ? file_store_absent(fs) : rv;
         }
         rv = file_store_mend(fs);
-        rv = rv == 0 ? fs_rename(fs->fs, path, target) : rv;
+        if (rv != 0) {
+            return rv == TSR_ENOENT ? TSR_EIO : rv;
+        }
+        rv = fs_rename(fs->fs, path, target);
     }
     if (rv != 0) {
         return rv == TSR_ENOENT ? TSR_EIO : rv;
@@ -337,7 +346,8 @@ static int move_to_trash(struct file_store *fs, enum chunk_kind kind, const stru
     pthread_mutex_lock(&fs->aside.moving);
     int rv = fs_stat(fs->fs, path, &st);
     if (rv == 0) {
-        item.number = due_s < 0 ? 0 : due_s < due_max_s ? due_s : due_max_s;
+        int64_t capped_s = due_s < due_max_s ? due_s : due_max_s;
+        item.number = capped_s < 0 ? 0 : capped_s;
         item.bytes = st.blocks < OBJECT_MAX / BLOCK ? st.blocks * BLOCK : OBJECT_MAX;
         rv = move_aside(fs, kind, SHELF_TRASH, &item);
     } else if (rv == TSR_ENOENT) {
@@ -358,28 +368,36 @@ int aside_discard(struct chunk_store *s, enum chunk_kind kind, const struct chun
     return rv == TSR_ENOSPC ? s->ops->remove(s, kind, id) : rv;
 }
 
+static int check_digest(struct file_store *fs, const struct chunk_place *place,
+                        const struct chunk_id *id, struct digest *d)
+{
+    uint8_t scratch[SCRATCH];
+    struct chunk_id is;
+    if (place->size > OBJECT_MAX) {
+        return TSR_ECORRUPT;
+    }
+    for (size_t at = 0; at < place->size; at += sizeof scratch) {
+        size_t want = place->size - at < sizeof scratch ? place->size - at : sizeof scratch;
+        long n = fs_pread(fs->fs, place->file, scratch, want, (int64_t)at);
+        if (n < 0) {
+            return (int)n;
+        }
+        digest_update(d, scratch, (size_t)n);
+    }
+    digest_final(d, is.bytes);
+    return chunk_id_equal(&is, id) ? 0 : TSR_ECORRUPT;
+}
+
 /* Opens a file and hashes it. It is open only at 0. TSR_ECORRUPT: it has other bytes. */
 static int open_good(struct file_store *fs, const char *path, const struct chunk_id *id,
                      struct chunk_place *out)
 {
-    uint8_t scratch[SCRATCH];
-    struct chunk_id is;
     int rv = file_store_open_path(fs, path, out);
     if (rv != 0) {
         return rv;
     }
     struct digest *d = digest_new(DIGEST_SHA256);
-    rv = d == NULL ? TSR_ENOMEM : out->size > OBJECT_MAX ? TSR_ECORRUPT : 0;
-    for (size_t at = 0; rv == 0 && at < out->size; at += sizeof scratch) {
-        size_t want = out->size - at < sizeof scratch ? out->size - at : sizeof scratch;
-        long n = fs_pread(fs->fs, out->file, scratch, want, (int64_t)at);
-        rv = n < 0 ? (int)n : 0;
-        digest_update(d, scratch, n < 0 ? 0 : (size_t)n);
-    }
-    if (rv == 0) {
-        digest_final(d, is.bytes);
-        rv = chunk_id_equal(&is, id) ? 0 : TSR_ECORRUPT;
-    }
+    rv = d != NULL ? check_digest(fs, out, id, d) : TSR_ENOMEM;
     digest_free(d);
     if (rv != 0) {
         fs_close(fs->fs, out->file);

@@ -183,12 +183,24 @@ static int load_index(struct chunks *c)
 static int open_index(struct chunks *c, struct err *err)
 {
     int rv = chunks_rebuild(c, err);
-    if (rv == 0) {
-        rv = load_index(c);
+    if (rv != 0) {
+        return rv;
     }
-    if (rv == 0) {
-        rv = set_clean(c, 0);
+    rv = load_index(c);
+    if (rv != 0) {
+        return rv;
     }
+    return set_clean(c, 0);
+}
+
+static int prepare_service(struct chunks *c, struct err *err)
+{
+    uint64_t key = loop_random_u64(c->loop);
+    if (stamps_init(&c->verified, VERIFIED_ENTRIES, key) != 0 ||
+        stamps_init(&c->warm, WARM_ENTRIES, key) != 0) {
+        return err_set(err, TSR_ENOMEM, "out of memory");
+    }
+    int rv = open_index(c, err);
     if (rv != 0 && (err == NULL || err->code != rv)) {
         err_set(err, rv, "chunk index cannot be opened: %s", err_text(rv));
     }
@@ -220,16 +232,7 @@ int chunks_open(const struct chunks_options *options, struct chunks **out, struc
         c->turns[i] = (struct index_turn){.work = {.run = index_turn_run}, .chunks = c};
     }
     timer_init(&c->timer, c->loop, on_timer);
-    uint64_t key = loop_random_u64(c->loop);
-    int rv = stamps_init(&c->verified, VERIFIED_ENTRIES, key);
-    if (rv == 0) {
-        rv = stamps_init(&c->warm, WARM_ENTRIES, key);
-    }
-    if (rv == 0) {
-        rv = open_index(c, err);
-    } else {
-        err_set(err, rv, "out of memory");
-    }
+    int rv = prepare_service(c, err);
     if (rv != 0) {
         free_service(c); /* store and index stay the caller's */
         return rv;

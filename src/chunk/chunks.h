@@ -224,7 +224,9 @@ int chunk_quarantine(struct chunks *c, const struct chunk_id *id);
 /* Whether a replica here needs the chunk. With @known the answer includes chunks that are known to
  * be lost. */
 bool chunk_is_needed(struct chunks *c, const struct chunk_id *id, bool known);
-/* Disk pool: ends a read that failed with @rv. Moves a bad copy aside, and notes a lost chunk. */
+/* Disk pool: quarantines a damaged copy. Returns TSR_ENOENT once it is gone, or the error. */
+int chunk_reject_copy(struct chunks *c, const struct chunk_id *id);
+/* Disk pool: ends a read that failed with @rv. Quarantines a bad copy, and notes a lost chunk. */
 void chunk_read_failed(struct chunk_req *req, const struct chunk_id *id, int rv);
 /* Disk pool: whether a chunk was hashed since it was written, and whether others have read it
  * lately. */

@@ -60,20 +60,24 @@ int claim_files_parse(const char *text, struct buf *out)
 int claim_files_read(struct chunks *c, const struct chunk_id *manifest, struct buf *out)
 {
     struct chunk_store *disks[DISKS_MAX];
-    int rv = 0;
-    for (size_t i = chunks_working_disks(c, disks); rv == 0 && i > 0; i--) {
+    for (size_t i = chunks_working_disks(c, disks); i > 0; i--) {
         char path[PATH_MAX_BYTES], *text = NULL;
         size_t size;
         path_of(disks[i - 1], manifest, path);
-        rv = fs_read_file(of(disks[i - 1])->fs, path, FILE_MAX, &text, &size);
-        if (rv == 0) {
-            rv = claim_files_parse(text, out);
-            free(text);
-        } else if (rv == TSR_ENOENT || rv == TSR_ETOOBIG) {
-            rv = 0;
+        int rv = fs_read_file(of(disks[i - 1])->fs, path, FILE_MAX, &text, &size);
+        if (rv == TSR_ENOENT || rv == TSR_ETOOBIG) {
+            continue;
+        }
+        if (rv != 0) {
+            return rv;
+        }
+        rv = claim_files_parse(text, out);
+        free(text);
+        if (rv != 0) {
+            return rv;
         }
     }
-    return rv;
+    return 0;
 }
 
 static void write_to(struct chunk_store *disk, const struct chunk_id *manifest, const void *text,

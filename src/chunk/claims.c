@@ -265,6 +265,28 @@ static int list_for_disks(struct index *ix, struct chunk_claims_change *change)
     return rv;
 }
 
+static int apply_change(struct index *ix, struct chunk_claims_change *change)
+{
+    /* These come first, because a manifest without claims takes none over. */
+    for (size_t i = 0; i < change->added_count; i++) {
+        int rv = claims_add(ix, &change->manifest, &change->added[i]);
+        if (rv != 0) {
+            return rv;
+        }
+    }
+    int rv = claims_take_over(ix, &change->manifest, &change->on_disks, &change->found_more);
+    if (rv != 0) {
+        return rv;
+    }
+    for (size_t i = 0; i < change->removed_count; i++) {
+        rv = remove_claim(ix, &change->manifest, &change->removed[i]);
+        if (rv != 0) {
+            return rv;
+        }
+    }
+    return change->to_disks ? list_for_disks(ix, change) : 0;
+}
+
 static int change_step(struct chunk_req *req, void *txn)
 {
     struct chunk_claims_change *change = claims_change_of(req);
@@ -275,18 +297,11 @@ static int change_step(struct chunk_req *req, void *txn)
         change->to_disks = false; /* it was dropped meanwhile */
         return 0;
     }
-    /* These come first, because a manifest without claims takes none over. */
-    for (size_t i = 0; rv == 0 && i < change->added_count; i++) {
-        rv = claims_add(&ix, &change->manifest, &change->added[i]);
-    }
-    if (rv == 0) {
-        rv = claims_take_over(&ix, &change->manifest, &change->on_disks, &change->found_more);
-    }
-    for (size_t i = 0; rv == 0 && i < change->removed_count; i++) {
-        rv = remove_claim(&ix, &change->manifest, &change->removed[i]);
-    }
     req->chunks->sync_wanted = true;
-    return rv == 0 && change->to_disks ? list_for_disks(&ix, change) : rv;
+    if (rv != 0) {
+        return rv;
+    }
+    return apply_change(&ix, change);
 }
 
 static void write_run(struct work *work)

@@ -67,17 +67,22 @@ static int expire_sessions(struct chunks *c, struct index *ix)
             memcpy(old[n++], key, SESSION_ID_SIZE);
         }
     }
-    int rv = 0;
-    for (unsigned i = 0; rv == 0 && i < n; i++) {
-        rv = index_session_has(ix, old[i]);
-        if (rv == 0) { /* forget them next time, when we know that this transaction was committed */
-            rv = index_session_end(ix, old[i]);
-        } else if (rv == TSR_ENOENT) {
+    for (unsigned i = 0; i < n; i++) {
+        int rv = index_session_has(ix, old[i]);
+        if (rv == TSR_ENOENT) {
             map_del(&c->sessions, old[i], SESSION_ID_SIZE);
-            rv = 0;
+            continue;
+        }
+        if (rv != 0) {
+            return rv;
+        }
+        /* The session is forgotten next time, when we know that this transaction was committed. */
+        rv = index_session_end(ix, old[i]);
+        if (rv != 0) {
+            return rv;
         }
     }
-    return rv;
+    return 0;
 }
 
 static int pick(void *arg, struct kv_val key, struct kv_val val)
@@ -90,6 +95,7 @@ static int pick(void *arg, struct kv_val key, struct kv_val val)
     if (run->begun && memcmp(run->after.bytes, key.data, 32) == 0) {
         return 0;
     }
+    tsr_assert(run->count < SLICE);
     memcpy(run->ids[run->count++].bytes, key.data, 32);
     return run->count == SLICE ? 1 : 0;
 }
@@ -102,28 +108,47 @@ static void unmark(struct collect *run)
     }
 }
 
+static int mark_chunk(struct collect *run, struct index *ix, size_t i)
+{
+    struct chunk_row row;
+    int rv = index_chunk_get(ix, &run->ids[i], &row);
+    if (rv != 0) {
+        return rv;
+    }
+    run->erase[i] = (row.flags & CHUNK_ERASE) != 0;
+    row.state = ROW_DELETING;
+    rv = index_chunk_put(ix, &run->ids[i], &row);
+    if (rv != 0) {
+        return rv;
+    }
+    return map_put(&run->req.chunks->deleting, run->ids[i].bytes, 32, run);
+}
+
+static int mark_slice(struct collect *run, struct index *ix)
+{
+    int rv = index_walk_from(ix, DB_LOOSE, run->begun ? &run->after : NULL, pick, run);
+    if (rv < 0) {
+        return rv;
+    }
+    for (size_t i = 0; i < run->count; i++) {
+        rv = mark_chunk(run, ix, i);
+        if (rv != 0) {
+            return rv;
+        }
+    }
+    return 0;
+}
+
 static int mark_step(struct chunk_req *req, void *txn)
 {
     struct collect *run = run_of(req);
     struct index ix = index_of(req->chunks, txn);
     int rv = run->begun ? 0 : expire_sessions(req->chunks, &ix);
     run->count = 0;
-    if (rv == 0) {
-        rv = index_walk_from(&ix, DB_LOOSE, run->begun ? &run->after : NULL, pick, run);
-        rv = rv == 1 ? 0 : rv;
+    if (rv != 0) {
+        return rv;
     }
-    for (size_t i = 0; rv == 0 && i < run->count; i++) {
-        struct chunk_row row;
-        rv = index_chunk_get(&ix, &run->ids[i], &row);
-        if (rv == 0) {
-            run->erase[i] = (row.flags & CHUNK_ERASE) != 0;
-            row.state = ROW_DELETING;
-            rv = index_chunk_put(&ix, &run->ids[i], &row);
-        }
-        if (rv == 0) {
-            rv = map_put(&req->chunks->deleting, run->ids[i].bytes, 32, run);
-        }
-    }
+    rv = mark_slice(run, &ix);
     if (rv != 0) {
         unmark(run);
     }
@@ -150,24 +175,31 @@ static void leave_half_way(struct collect *run)
     collect_end(run, TSR_ECANCELED);
 }
 
+static int sweep_chunk(struct index *ix, const struct chunk_id *id, bool discarded)
+{
+    if (discarded) {
+        return index_chunk_del(ix, id);
+    }
+    struct chunk_row row;
+    int rv = index_chunk_get(ix, id, &row);
+    if (rv != 0) {
+        return rv;
+    }
+    row.state = ROW_NORMAL; /* a later run tries again */
+    return index_chunk_put(ix, id, &row);
+}
+
 static int sweep_step(struct chunk_req *req, void *txn)
 {
     struct collect *run = run_of(req);
     struct index ix = index_of(req->chunks, txn);
-    int rv = 0;
-    for (size_t i = 0; rv == 0 && i < run->count; i++) {
-        struct chunk_row row;
-        if (run->results[i] == 0) {
-            rv = index_chunk_del(&ix, &run->ids[i]);
-            continue;
-        }
-        rv = index_chunk_get(&ix, &run->ids[i], &row);
-        if (rv == 0) { /* still there: try again another time */
-            row.state = ROW_NORMAL;
-            rv = index_chunk_put(&ix, &run->ids[i], &row);
+    for (size_t i = 0; i < run->count; i++) {
+        int rv = sweep_chunk(&ix, &run->ids[i], run->results[i] == 0);
+        if (rv != 0) {
+            return rv;
         }
     }
-    return rv;
+    return 0;
 }
 
 static void mark_then(struct chunk_req *req);
@@ -180,6 +212,7 @@ static void sweep_then(struct chunk_req *req)
     for (size_t i = 0; i < run->count; i++) {
         failed += run->results[i] != 0;
     }
+    tsr_assert(atomic_load(&c->deleting_count) >= run->count);
     atomic_fetch_sub(&c->deleting_count, run->count);
     unmark(run);
     index_unpark(c);

@@ -38,12 +38,16 @@ static int mark_step(struct chunk_req *req, void *txn)
         req->status = TSR_ENOENT;
         return 0;
     }
-    if (rv == 0 && manifest_needed(req->chunks, &mark->id, &row)) {
+    if (rv != 0) {
+        return rv;
+    }
+    if (manifest_needed(req->chunks, &mark->id, &row)) {
         req->status = TSR_EBUSY;
         return 0;
     }
     bool any = false;
-    if (rv != 0 || (rv = claims_take_over(&ix, &mark->id, &mark->on_disks, &any)) != 0) {
+    rv = claims_take_over(&ix, &mark->id, &mark->on_disks, &any);
+    if (rv != 0) {
         return rv;
     }
     return map_put(&req->chunks->marks, mark->id.bytes, 32, req->chunks);
@@ -88,17 +92,21 @@ static int drop_mark_step(struct chunk_req *req, void *txn)
         req->status = TSR_ENOENT;
         return 0;
     }
-    if (rv == 0 && (manifest_needed(req->chunks, &drop->id, &row) ||
-                    (drop->if_marked && map_get(&c->marks, drop->id.bytes, 32) == NULL))) {
+    if (rv != 0) {
+        return rv;
+    }
+    if (manifest_needed(c, &drop->id, &row) ||
+        (drop->if_marked && map_get(&c->marks, drop->id.bytes, 32) == NULL)) {
         req->status = TSR_EBUSY;
         return 0;
     }
-    if (rv == 0) {
-        c->sync_wanted = true; /* a manifest that is gone without this mark counts as lost */
-        row.state = ROW_DELETING;
-        rv = index_manifest_put(&ix, &drop->id, &row);
+    c->sync_wanted = true; /* a manifest that is gone without this mark counts as lost */
+    row.state = ROW_DELETING;
+    rv = index_manifest_put(&ix, &drop->id, &row);
+    if (rv != 0) {
+        return rv;
     }
-    rv = rv == 0 ? map_put(&c->dropping, drop->id.bytes, 32, c) : rv;
+    rv = map_put(&c->dropping, drop->id.bytes, 32, c);
     drop->begun = rv == 0;
     return rv;
 }
@@ -108,17 +116,22 @@ static int drop_commit_step(struct chunk_req *req, void *txn)
     struct chunk_manifest_drop *drop = manifest_drop_of(req);
     struct chunks *c = req->chunks;
     struct index ix = index_of(c, txn);
+    tsr_assert(drop->begun);
+    map_del(&c->marks, drop->id.bytes, 32);
     int rv = index_unref_all(&ix, &drop->manifest, drop->reason);
-    if (rv == 0) {
-        rv = index_manifest_del(&ix, &drop->id);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = index_manifest_del(&ix, &drop->id);
+    if (rv != 0) {
+        return rv;
     }
     /* The claims explain a manifest that returns, with a disk that is away or after a failed sync.
      */
-    if (rv == 0 && chunks_see_all_disks(c) && req->cause == 0) {
-        rv = claims_clear(&ix, &drop->id);
+    if (!chunks_see_all_disks(c) || req->cause != 0) {
+        return 0;
     }
-    map_del(&c->marks, drop->id.bytes, 32);
-    return rv;
+    return claims_clear(&ix, &drop->id);
 }
 
 static void drop_over(struct chunk_req *req)
@@ -146,11 +159,11 @@ static int drop_undo_step(struct chunk_req *req, void *txn)
     struct index ix = index_of(req->chunks, txn);
     struct manifest_row row;
     int rv = index_manifest_get(&ix, &drop->id, &row);
-    if (rv == 0) {
-        row.state = ROW_NORMAL;
-        rv = index_manifest_put(&ix, &drop->id, &row);
+    if (rv != 0) {
+        return rv;
     }
-    return rv;
+    row.state = ROW_NORMAL;
+    return index_manifest_put(&ix, &drop->id, &row);
 }
 
 static void drop_undo_then(struct chunk_req *req)
@@ -164,31 +177,37 @@ static void drop_undo_then(struct chunk_req *req)
 
 /* A manifest that can no longer be read (ENOENT, ECORRUPT) does not tell its references. They stay
  * until the next start counts them again from the remaining manifests. */
-static void drop_run(struct work *work)
+static int discard_manifest(struct chunk_req *req)
 {
-    struct chunk_req *req = req_of(work);
     struct chunk_manifest_drop *drop = manifest_drop_of(req);
     struct chunk_store *store = req->chunks->store;
     int rv = manifest_load(req->chunks, &drop->id, &drop->manifest);
     if (rv == TSR_ENOENT || rv == TSR_ECORRUPT || rv == TSR_EIO) {
         log_warn("chunk", "dropping an unreadable manifest: its chunks stay until the next start");
         atomic_store(&req->chunks->untidy, true);
-        rv = 0;
+    } else if (rv != 0) {
+        return rv;
     }
-    if (rv == 0) {
-        rv = store->ops->discard(store, CHUNK_MANIFEST, &drop->id,
-                                 collect_due_s(req->chunks, drop->reason == DROP_DELETED));
-        rv = rv == TSR_ENOENT ? 0 : rv;
+    rv = store->ops->discard(store, CHUNK_MANIFEST, &drop->id,
+                             collect_due_s(req->chunks, drop->reason == DROP_DELETED));
+    if (rv != 0 && rv != TSR_ENOENT) {
+        return rv;
     }
-    if (rv == 0) {
-        rv = store->ops->sync(store, CHUNK_MANIFEST, &drop->id, 1);
-        if (rv != 0) { /* the file may or may not come back, so the next start decides */
-            atomic_store(&req->chunks->untidy, true);
-            manifest_free(&drop->manifest);
-            req->cause = rv;
-            rv = 0;
-        }
+    rv = store->ops->sync(store, CHUNK_MANIFEST, &drop->id, 1);
+    if (rv != 0) { /* the file may or may not come back, so the next start decides */
+        atomic_store(&req->chunks->untidy, true);
+        manifest_free(&drop->manifest);
+        req->cause = rv;
     }
+    return 0;
+}
+
+static void drop_run(struct work *work)
+{
+    struct chunk_req *req = req_of(work);
+    struct chunk_manifest_drop *drop = manifest_drop_of(req);
+    tsr_assert(drop->begun); /* else the manifest would count as lost after a crash */
+    int rv = discard_manifest(req);
     if (rv != 0) {
         manifest_free(&drop->manifest);
         req->cause = rv;

@@ -115,9 +115,12 @@ static int write_via_tmp(struct file_store *fs, const char *path, const void *da
 int file_store_write(struct file_store *fs, const char *path, const void *data, size_t size)
 {
     int rv = write_via_tmp(fs, path, data, size);
-    if (rv == TSR_ENOENT) { /* a directory was deleted, or the disk is gone */
-        rv = file_store_mend(fs);
-        rv = rv == 0 ? write_via_tmp(fs, path, data, size) : rv;
+    if (rv != TSR_ENOENT) {
+        return rv;
+    }
+    rv = file_store_mend(fs); /* a directory was deleted, or the disk is gone */
+    if (rv == 0) {
+        rv = write_via_tmp(fs, path, data, size);
     }
     return rv == TSR_ENOENT ? TSR_EIO : rv;
 }
@@ -411,13 +414,17 @@ static int store_stats(struct chunk_store *s, struct chunk_store_stats *out)
     if (rv == TSR_ENOENT) {
         return 0;
     }
-    rv = rv == 0 ? fs_space(of(s)->fs, of(s)->dir, &space) : rv;
-    if (rv == 0) {
-        out->total_bytes = space.total;
-        out->available_bytes = space.available + aside_trash_bytes(s);
-        out->disk = space.read_only || !takes_writes(of(s)) ? CHUNK_DISK_READONLY : CHUNK_DISK_FINE;
+    if (rv != 0) {
+        return rv;
     }
-    return rv;
+    rv = fs_space(of(s)->fs, of(s)->dir, &space);
+    if (rv != 0) {
+        return rv;
+    }
+    out->total_bytes = space.total;
+    out->available_bytes = space.available + aside_trash_bytes(s);
+    out->disk = space.read_only || !takes_writes(of(s)) ? CHUNK_DISK_READONLY : CHUNK_DISK_FINE;
+    return 0;
 }
 
 static void store_free(struct chunk_store *s)

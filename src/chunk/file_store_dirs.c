@@ -25,16 +25,17 @@ static int read_identity(struct file_store *fs, const char *cluster_id, uint64_t
     if (rv == TSR_ECORRUPT) {
         return err_set(err, rv, "blobs/identity in data_dir is damaged: " WAY_OUT);
     }
-    if (rv == 0 && (strcmp(owner.cluster_id, cluster_id) != 0 || owner.host_id != host_id)) {
+    if (rv != 0) {
+        return rv;
+    }
+    if (strcmp(owner.cluster_id, cluster_id) != 0 || owner.host_id != host_id) {
         return err_set(err, TSR_ECORRUPT,
                        "blobs/ in data_dir belongs to host %llu of cluster %.64s, not to this "
                        "host: mount this host's own disk there",
                        (unsigned long long)owner.host_id, owner.cluster_id);
     }
-    if (rv == 0) {
-        memcpy(fs->base.uuid, owner.uuid, sizeof(owner.uuid));
-    }
-    return rv;
+    memcpy(fs->base.uuid, owner.uuid, sizeof(owner.uuid));
+    return 0;
 }
 
 static int make_dirs(struct file_store *fs)
@@ -44,14 +45,21 @@ static int make_dirs(struct file_store *fs)
     for (unsigned i = 0; i < count; i++) {
         snprintf(path, sizeof path, "%s/%s", fs->dir, file_store_dirs[i]);
         int rv = fs_mkdir(fs->fs, path);
-        for (unsigned n = 0; rv == 0 && i < 2 && n < DIRS; n++) {
+        if (rv != 0) {
+            return rv;
+        }
+        if (i >= 2) {
+            continue; /* only chunks and manifests have subdirectories */
+        }
+        for (unsigned n = 0; n < DIRS; n++) {
             char sub[PATH_MAX_BYTES];
             file_store_dir_path(fs, (enum chunk_kind)i, n, sub);
             rv = fs_mkdir(fs->fs, sub);
+            if (rv != 0) {
+                return rv;
+            }
         }
-        if (rv == 0 && i < 2) {
-            rv = fs_sync_dir(fs->fs, path);
-        }
+        rv = fs_sync_dir(fs->fs, path);
         if (rv != 0) {
             return rv;
         }
@@ -155,10 +163,15 @@ int file_store_prepare(struct chunk_store *s)
     }
     int rv = make_dirs(fs);
     uint64_t layout = 0;
-    rv = rv == 0 ? read_layout(fs, 2, &layout) : rv;
+    if (rv == 0) {
+        rv = read_layout(fs, 2, &layout);
+    }
     fs->layout = layout;
     aside_load(s);
-    return rv == 0 ? fs_list(fs->fs, tmp, note_leftover, fs) : rv;
+    if (rv != 0) {
+        return rv;
+    }
+    return fs_list(fs->fs, tmp, note_leftover, fs);
 }
 
 int file_store_erase(struct chunk_store *s)
@@ -167,19 +180,42 @@ int file_store_erase(struct chunk_store *s)
                                         "trash",  "tmp",       "identity"};
     char path[PATH_MAX_BYTES];
     int rv = file_store_check(of(s));
-    if (rv == 0) {
-        rv = claim_files_erase(s);
+    if (rv != 0) {
+        return rv;
     }
-    for (unsigned i = 0; rv == 0 && i < 2 * DIRS + array_len(names); i++) {
+    rv = claim_files_erase(s);
+    if (rv != 0) {
+        return rv;
+    }
+    for (unsigned i = 0; i < 2 * DIRS + array_len(names); i++) {
         if (i < 2 * DIRS) {
             file_store_dir_path(of(s), (enum chunk_kind)(i / DIRS), i % DIRS, path);
         } else {
             snprintf(path, sizeof path, "%s/%s", of(s)->dir, names[i - 2 * DIRS]);
         }
         rv = fs_unlink(of(s)->fs, path);
-        rv = rv == TSR_ENOENT ? 0 : rv;
+        if (rv != 0 && rv != TSR_ENOENT) {
+            return rv;
+        }
     }
-    return rv;
+    return 0;
+}
+
+static int identify_and_prepare(struct file_store *fs, const char *cluster_id, uint64_t host_id,
+                                struct err *err)
+{
+    int rv = read_identity(fs, cluster_id, host_id, err);
+    if (rv == TSR_ENOENT) {
+        rv = check_fresh(fs, err);
+        if (rv != 0) {
+            return rv;
+        }
+        rv = file_store_claim(&fs->base, cluster_id, host_id);
+    }
+    if (rv != 0) {
+        return rv;
+    }
+    return file_store_prepare(&fs->base);
 }
 
 int file_store_open_dir(struct file_store *fs, const char *cluster_id, uint64_t host_id,
@@ -189,12 +225,7 @@ int file_store_open_dir(struct file_store *fs, const char *cluster_id, uint64_t 
     if (rv != 0) {
         return err_set(err, rv, "cannot create the image directory: %s", err_text(rv));
     }
-    rv = read_identity(fs, cluster_id, host_id, err);
-    if (rv == TSR_ENOENT) {
-        rv = check_fresh(fs, err);
-        rv = rv == 0 ? file_store_claim(&fs->base, cluster_id, host_id) : rv;
-    }
-    rv = rv == 0 ? file_store_prepare(&fs->base) : rv;
+    rv = identify_and_prepare(fs, cluster_id, host_id, err);
     if (rv != 0 && (err == NULL || err->code != rv)) {
         err_set(err, rv, "image directory cannot be opened: %s", err_text(rv));
     }

@@ -54,9 +54,9 @@ int chunk_home_keep_generation(struct fs *fs, const char *data_dir, struct fs *b
     char blobs[NOTE_PATH], path[NOTE_PATH], *text = NULL;
     size_t size = 0;
     (void)disk_join(path, disk_join(blobs, data_dir, DISK_BLOBS), note_name);
-    int rv = fs_read_file(blobs_fs, path, NOTE_MAX, &text, &size);
+    bool has_note = fs_read_file(blobs_fs, path, NOTE_MAX, &text, &size) == 0;
     (void)disk_join(path, data_dir, note_name);
-    rv = rv == 0 ? fs_write_file(fs, path, text, size) : fs_unlink(fs, path);
+    int rv = has_note ? fs_write_file(fs, path, text, size) : fs_unlink(fs, path);
     free(text);
     return rv == TSR_ENOENT ? 0 : rv;
 }

@@ -15,23 +15,23 @@ static struct kv_val id_val(const struct chunk_id *id)
     return kv_val_of(id->bytes, sizeof id->bytes);
 }
 
-static int get_row(struct index *ix, enum index_db db, const struct chunk_id *id, void *row,
-                   size_t size)
+int index_row_get(struct index *ix, enum index_db db, struct kv_val key, void *row, size_t size)
 {
     struct kv_val val;
-    int rv = kv_get(ix->kv, ix->txn, db, id_val(id), &val);
-    if (rv == 0 && val.size != size) {
-        rv = TSR_ECORRUPT;
+    int rv = kv_get(ix->kv, ix->txn, db, key, &val);
+    if (rv != 0) {
+        return rv;
     }
-    if (rv == 0) {
-        memcpy(row, val.data, size);
+    if (val.size != size) {
+        return TSR_ECORRUPT;
     }
-    return rv;
+    memcpy(row, val.data, size);
+    return 0;
 }
 
 int index_chunk_get(struct index *ix, const struct chunk_id *id, struct chunk_row *row)
 {
-    return get_row(ix, DB_CHUNK, id, row, sizeof *row);
+    return index_row_get(ix, DB_CHUNK, id_val(id), row, sizeof *row);
 }
 
 /* Adds a chunk to a marker database or removes it, so that *have becomes @want. */
@@ -65,32 +65,47 @@ int index_chunk_put(struct index *ix, const struct chunk_id *id, struct chunk_ro
     orphan = false;
 #endif
     int rv = mark(ix, DB_LOOSE, id, &row->loose, unused && !orphan);
-    if (rv == 0) {
-        rv = mark_orphan(ix, id, row, orphan);
+    if (rv != 0) {
+        return rv;
     }
-    if (rv == 0 && row->lost && row->refs == 0) {
+    rv = mark_orphan(ix, id, row, orphan);
+    if (rv != 0) {
+        return rv;
+    }
+    if (row->lost && row->refs == 0) {
         rv = mark(ix, DB_LOST, id, &row->lost, false);
+        if (rv != 0) {
+            return rv;
+        }
     }
-    return rv != 0 ? rv
-                   : kv_put(ix->kv, ix->txn, DB_CHUNK, id_val(id), kv_val_of(row, sizeof *row));
+    return kv_put(ix->kv, ix->txn, DB_CHUNK, id_val(id), kv_val_of(row, sizeof *row));
+}
+
+static int delete_chunk_rows(struct index *ix, const struct chunk_id *id)
+{
+    struct chunk_row row;
+    int rv = index_chunk_get(ix, id, &row);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = mark(ix, DB_LOOSE, id, &row.loose, false);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = mark_orphan(ix, id, &row, false);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = mark(ix, DB_LOST, id, &row.lost, false);
+    if (rv != 0) {
+        return rv;
+    }
+    return kv_del(ix->kv, ix->txn, DB_CHUNK, id_val(id));
 }
 
 int index_chunk_del(struct index *ix, const struct chunk_id *id)
 {
-    struct chunk_row row;
-    int rv = index_chunk_get(ix, id, &row);
-    if (rv == 0) {
-        rv = mark(ix, DB_LOOSE, id, &row.loose, false);
-    }
-    if (rv == 0) {
-        rv = mark_orphan(ix, id, &row, false);
-    }
-    if (rv == 0) {
-        rv = mark(ix, DB_LOST, id, &row.lost, false);
-    }
-    if (rv == 0) {
-        rv = kv_del(ix->kv, ix->txn, DB_CHUNK, id_val(id));
-    }
+    int rv = delete_chunk_rows(ix, id);
     return rv == TSR_ENOENT ? 0 : rv;
 }
 
@@ -111,7 +126,7 @@ int index_chunk_lost(struct index *ix, const struct chunk_id *id, bool lost)
 
 int index_manifest_get(struct index *ix, const struct chunk_id *id, struct manifest_row *row)
 {
-    return get_row(ix, DB_MANIFEST, id, row, sizeof *row);
+    return index_row_get(ix, DB_MANIFEST, id_val(id), row, sizeof *row);
 }
 
 int index_manifest_put(struct index *ix, const struct chunk_id *id, const struct manifest_row *row)
@@ -246,8 +261,7 @@ static int first_of_session(struct index *ix, const uint8_t *session, uint8_t ke
     rv = kv_cursor_move(ix->kv, c, KV_GE, &k, &v);
     if (rv == 0 && (k.size != RESERVATION_KEY || memcmp(k.data, session, SESSION_ID_SIZE) != 0)) {
         rv = TSR_ENOENT;
-    }
-    if (rv == 0) {
+    } else if (rv == 0) {
         memcpy(key, k.data, RESERVATION_KEY);
     }
     kv_cursor_close(ix->kv, c);
@@ -318,8 +332,10 @@ int index_ref_all(struct index *ix, const struct manifest *m, bool explains)
 /* The pieces of a deleted image may go after it, so the end of a piece leaves CHUNK_ERASE. */
 int index_unref_all(struct index *ix, const struct manifest *m, enum chunk_drop_reason reason)
 {
-    return change_refs(ix, m, -1, reason == DROP_ENDED ? 0 : CHUNK_ERASE,
-                       reason == DROP_DELETED ? CHUNK_ERASE : 0);
+    if (reason == DROP_ENDED) {
+        return change_refs(ix, m, -1, 0, 0);
+    }
+    return change_refs(ix, m, -1, CHUNK_ERASE, reason == DROP_DELETED ? CHUNK_ERASE : 0);
 }
 
 /* --- the rest ------------------------------------------------------------------------------- */
@@ -341,12 +357,11 @@ int index_walk_from(struct index *ix, enum index_db db, const struct chunk_id *f
     rv = kv_cursor_move(ix->kv, c, from != NULL ? KV_GE : KV_FIRST, &key, &val);
     while (rv == 0) {
         rv = cb(arg, key, val);
-        if (rv == 0) {
-            rv = kv_cursor_move(ix->kv, c, KV_NEXT, &key, &val);
-        } else {
+        if (rv != 0) {
             kv_cursor_close(ix->kv, c);
             return rv;
         }
+        rv = kv_cursor_move(ix->kv, c, KV_NEXT, &key, &val);
     }
     kv_cursor_close(ix->kv, c);
     return rv == TSR_ENOENT ? 0 : rv;
@@ -354,15 +369,7 @@ int index_walk_from(struct index *ix, enum index_db db, const struct chunk_id *f
 
 int index_flag_get(struct index *ix, const char *name, void *out, size_t size)
 {
-    struct kv_val val;
-    int rv = kv_get(ix->kv, ix->txn, DB_META, kv_val_of(name, strlen(name)), &val);
-    if (rv == 0 && val.size != size) {
-        rv = TSR_ECORRUPT;
-    }
-    if (rv == 0) {
-        memcpy(out, val.data, size);
-    }
-    return rv;
+    return index_row_get(ix, DB_META, kv_val_of(name, strlen(name)), out, size);
 }
 
 int index_flag_put(struct index *ix, const char *name, const void *data, size_t size)

@@ -131,6 +131,8 @@ int index_walk(struct index *ix, enum index_db db, index_walk_cb cb, void *arg);
 int index_walk_from(struct index *ix, enum index_db db, const struct chunk_id *from,
                     index_walk_cb cb, void *arg);
 
+/* Reads a row of @size bytes. TSR_ECORRUPT: it has another size. */
+int index_row_get(struct index *ix, enum index_db db, struct kv_val key, void *row, size_t size);
 int index_flag_get(struct index *ix, const char *name, void *out, size_t size);
 int index_flag_put(struct index *ix, const char *name, const void *data, size_t size);
 

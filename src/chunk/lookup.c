@@ -23,10 +23,10 @@ static int manifest_has(struct chunks *c, const struct chunk_id *id)
 {
     struct manifest_row row;
     int rv = manifest_row_read(c, id, &row);
-    if (rv == 0 && row.state != ROW_NORMAL) {
-        rv = TSR_ENOENT;
+    if (rv != 0) {
+        return rv;
     }
-    return rv == 0 ? recall_has(c, CHUNK_MANIFEST, id) : rv;
+    return row.state == ROW_NORMAL ? recall_has(c, CHUNK_MANIFEST, id) : TSR_ENOENT;
 }
 
 REQ_TYPE(manifest_has)
@@ -37,7 +37,9 @@ static void has_run(struct work *work)
     struct chunk_manifest_has *has = manifest_has_of(req);
     bool complete = true;
     int rv = manifest_has(req->chunks, &has->id);
-    rv = rv == 0 ? manifest_is_complete(req->chunks, &has->id, &complete) : rv;
+    if (rv == 0) {
+        rv = manifest_is_complete(req->chunks, &has->id, &complete);
+    }
     has->incomplete = !complete;
     req_finish(req, complete ? rv : TSR_ENOENT);
 }

@@ -111,16 +111,21 @@ static int remove_step(struct chunk_req *req, void *txn)
 {
     struct chunk_orphans_remove *remove = orphans_remove_of(req);
     struct index ix = index_of(req->chunks, txn);
-    int rv = 0;
-    for (size_t i = 0; rv == 0 && i < remove->manifest_count; i++) {
-        rv = remove_manifest(req->chunks, &ix, &remove->manifests[i]);
-    }
-    for (size_t i = 0; rv == 0 && i < remove->chunk_count; i++) {
-        rv = remove_chunk(&ix, &remove->chunks[i]);
-    }
     req->chunks->sync_wanted = true;
     req->chunks->collect_wanted = true;
-    return rv;
+    for (size_t i = 0; i < remove->manifest_count; i++) {
+        int rv = remove_manifest(req->chunks, &ix, &remove->manifests[i]);
+        if (rv != 0) {
+            return rv;
+        }
+    }
+    for (size_t i = 0; i < remove->chunk_count; i++) {
+        int rv = remove_chunk(&ix, &remove->chunks[i]);
+        if (rv != 0) {
+            return rv;
+        }
+    }
+    return 0;
 }
 
 /* Returns how many of @ids are left. */

@@ -41,7 +41,11 @@ static int count(struct index *ix, const struct chunk_id *id, int by)
     if (by > 0 && row.state != ROW_NORMAL) {
         return TSR_ENOENT;
     }
-    row.pieces = by > 0 ? row.pieces + 1 : row.pieces > 0 ? row.pieces - 1 : 0;
+    if (by > 0) {
+        row.pieces++;
+    } else if (row.pieces > 0) {
+        row.pieces--;
+    }
     return index_manifest_put(ix, id, &row);
 }
 
@@ -59,15 +63,7 @@ static int let_go(struct chunks *c, struct index *ix, const struct chunk_id *id,
 
 static int row_get(struct index *ix, const uint8_t key[PIECE_KEY], struct piece_row *row)
 {
-    struct kv_val val;
-    int rv = kv_get(ix->kv, ix->txn, DB_PIECE, key_val(key), &val);
-    if (rv == 0 && val.size != sizeof(*row)) {
-        rv = TSR_ECORRUPT;
-    }
-    if (rv == 0) {
-        memcpy(row, val.data, sizeof(*row));
-    }
-    return rv;
+    return index_row_get(ix, DB_PIECE, key_val(key), row, sizeof(*row));
 }
 
 /* --- keep ----------------------------------------------------------------------------------- */
@@ -106,15 +102,20 @@ static int keep_step(struct chunk_req *req, void *txn)
         req->status = rv; /* it is not sealed here, which is no failure of the index */
         return 0;
     }
-    if (rv == 0 && known) {
+    if (rv != 0) {
+        return rv;
+    }
+    if (known) {
         struct chunk_id before;
         memcpy(before.bytes, old.manifest, sizeof(before.bytes));
         rv = let_go(c, &ix, &before, false);
+        if (rv != 0) {
+            return rv;
+        }
     }
     memcpy(row.manifest, piece->manifest.bytes, sizeof(row.manifest));
     memcpy(row.sha256, piece->sha256, sizeof(row.sha256));
-    return rv != 0 ? rv
-                   : kv_put(c->index, txn, DB_PIECE, key_val(key), kv_val_of(&row, sizeof(row)));
+    return kv_put(c->index, txn, DB_PIECE, key_val(key), kv_val_of(&row, sizeof(row)));
 }
 
 void chunk_piece_keep(struct chunks *c, struct chunk_piece_keep *req)
@@ -139,8 +140,7 @@ static int first_of(struct index *ix, const uint8_t *upload, uint8_t key[PIECE_K
     rv = kv_cursor_move(ix->kv, cursor, KV_GE, &k, &v);
     if (rv == 0 && (k.size != PIECE_KEY || memcmp(k.data, upload, SESSION_ID_SIZE) != 0)) {
         rv = TSR_ENOENT;
-    }
-    if (rv == 0) {
+    } else if (rv == 0) {
         memcpy(key, k.data, PIECE_KEY);
         memset(row, 0, sizeof(*row));
         memcpy(row, v.data, v.size < sizeof(*row) ? v.size : sizeof(*row));
@@ -156,22 +156,31 @@ static int drop_step(struct chunk_req *req, void *txn)
     struct chunk_pieces_drop *drop = pieces_drop_of(req);
     struct chunks *c = req->chunks;
     struct index ix = index_of(c, txn);
-    int rv = 0;
     drop->dropped = 0;
-    while (rv == 0 && drop->dropped < DROP_SLICE) {
+    while (drop->dropped < DROP_SLICE) {
         uint8_t key[PIECE_KEY];
         struct piece_row row;
         struct chunk_id manifest;
-        rv = first_of(&ix, drop->upload, key, &row);
+        int rv = first_of(&ix, drop->upload, key, &row);
         if (rv == TSR_ENOENT) {
             return 0;
         }
-        memcpy(manifest.bytes, row.manifest, sizeof(manifest.bytes));
-        rv = rv == 0 ? kv_del(c->index, txn, DB_PIECE, key_val(key)) : rv;
-        rv = rv == 0 ? let_go(c, &ix, &manifest, drop->stray) : rv;
         drop->dropped++;
+        if (rv != 0) {
+            return rv;
+        }
+        tsr_assert(memcmp(key, drop->upload, SESSION_ID_SIZE) == 0);
+        memcpy(manifest.bytes, row.manifest, sizeof(manifest.bytes));
+        rv = kv_del(c->index, txn, DB_PIECE, key_val(key));
+        if (rv != 0) {
+            return rv;
+        }
+        rv = let_go(c, &ix, &manifest, drop->stray);
+        if (rv != 0) {
+            return rv;
+        }
     }
-    return rv;
+    return 0;
 }
 
 /* Drops one slice at a time, so that other requests run in between. */
@@ -231,13 +240,15 @@ static int walk(struct index *ix, struct piece_list *list)
     while (rv == 0 && key.size == PIECE_KEY &&
            memcmp(key.data, list->upload, SESSION_ID_SIZE) == 0) {
         struct piece_row row;
-        if (val.size ==
-            sizeof(
-                row)) { /* otherwise the row is damaged, and the client must send the piece again */
+        /* A row of another size is damaged, and the client must send its piece again. */
+        if (val.size == sizeof(row)) {
             memcpy(&row, val.data, sizeof(row));
             rv = list_add(list, key.data, &row);
         }
-        rv = rv == 0 ? kv_cursor_move(ix->kv, cursor, KV_NEXT, &key, &val) : rv;
+        if (rv != 0) {
+            break;
+        }
+        rv = kv_cursor_move(ix->kv, cursor, KV_NEXT, &key, &val);
     }
     kv_cursor_close(ix->kv, cursor);
     return rv == TSR_ENOENT ? 0 : rv;
@@ -276,13 +287,15 @@ int chunk_piece_next(struct chunks *c, uint8_t upload[SESSION_ID_SIZE])
         return rv;
     }
     rv = kv_cursor_open(c->index, txn, DB_PIECE, &cursor);
-    if (rv == 0) {
-        rv = kv_cursor_move(c->index, cursor, KV_GE, &key, &val);
-        if (rv == 0 && key.size == PIECE_KEY) {
-            memcpy(upload, key.data, SESSION_ID_SIZE);
-        }
-        kv_cursor_close(c->index, cursor);
+    if (rv != 0) {
+        kv_abort(c->index, txn);
+        return rv;
     }
+    rv = kv_cursor_move(c->index, cursor, KV_GE, &key, &val);
+    if (rv == 0 && key.size == PIECE_KEY) {
+        memcpy(upload, key.data, SESSION_ID_SIZE);
+    }
+    kv_cursor_close(c->index, cursor);
     kv_abort(c->index, txn);
     return rv;
 }

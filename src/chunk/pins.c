@@ -21,15 +21,7 @@ static struct kv_val name_val(const char *name)
 
 static int row_get(struct index *ix, const char *name, struct pin_row *row)
 {
-    struct kv_val val;
-    int rv = kv_get(ix->kv, ix->txn, DB_PIN, name_val(name), &val);
-    if (rv == 0 && val.size != sizeof(*row)) {
-        rv = TSR_ECORRUPT;
-    }
-    if (rv == 0) {
-        memcpy(row, val.data, sizeof(*row));
-    }
-    return rv;
+    return index_row_get(ix, DB_PIN, name_val(name), row, sizeof(*row));
 }
 
 static int row_put(struct index *ix, const char *name, const struct pin_row *row)
@@ -185,36 +177,42 @@ static void free_notes(struct pin_note *notes)
     }
 }
 
+static int apply_note(struct chunks *c, struct index *ix, const struct pin_note *n)
+{
+    struct pin_row row;
+    int rv = row_get(ix, n->name, &row);
+    if (rv == TSR_ECORRUPT) {
+        log_warn("chunk",
+                 "the note that image %s is cached here was damaged, and is removed: ask for "
+                 "the image again (glance cache-queue)",
+                 n->name);
+        rv = kv_del(ix->kv, ix->txn, DB_PIN, name_val(n->name));
+        atomic_fetch_add(&c->pin_changes, 1);
+        return rv;
+    }
+    if (rv != 0) {
+        return rv == TSR_ENOENT ? 0 : rv;
+    }
+    if (n->event == CHUNK_PIN_READ) {
+        row.reads++;
+        row.read_us = n->at_us > row.read_us ? n->at_us : row.read_us;
+    } else if (row.here_us == 0) {
+        row.here_us = n->at_us;
+    }
+    return row_put(ix, n->name, &row);
+}
+
 /* May run more than once for the same notes, because it removes none of them. */
 static int note_step(struct chunk_req *req, void *txn)
 {
     struct index ix = index_of(req->chunks, txn);
-    int rv = 0;
-    for (const struct pin_note *n = req->chunks->pin_noting; rv == 0 && n != NULL; n = n->next) {
-        struct pin_row row;
-        rv = row_get(&ix, n->name, &row);
-        if (rv == TSR_ECORRUPT) {
-            log_warn("chunk",
-                     "the note that image %s is cached here was damaged, and is removed: ask for "
-                     "the image again (glance cache-queue)",
-                     n->name);
-            rv = kv_del(ix.kv, ix.txn, DB_PIN, name_val(n->name));
-            atomic_fetch_add(&req->chunks->pin_changes, 1);
-            continue;
+    for (const struct pin_note *n = req->chunks->pin_noting; n != NULL; n = n->next) {
+        int rv = apply_note(req->chunks, &ix, n);
+        if (rv != 0) {
+            return rv;
         }
-        if (rv == TSR_ENOENT) {
-            rv = 0;
-            continue;
-        }
-        if (rv == 0 && n->event == CHUNK_PIN_READ) {
-            row.reads++;
-            row.read_us = n->at_us > row.read_us ? n->at_us : row.read_us;
-        } else if (rv == 0 && row.here_us == 0) {
-            row.here_us = n->at_us;
-        }
-        rv = rv == 0 ? row_put(&ix, n->name, &row) : rv;
     }
-    return rv;
+    return 0;
 }
 
 static void start_noting(struct chunks *c);

@@ -13,20 +13,23 @@ static int put_step(struct chunk_req *req, void *txn)
     struct chunk_row row;
     bool deleting;
     int rv = session_touch(req->chunks, put->session);
-    if (rv == 0) {
-        rv = index_reserve_chunk(&ix, put->session, &put->id, &deleting);
+    if (rv != 0) {
+        return rv;
     }
-    if (rv == 0 && deleting) {
+    rv = index_reserve_chunk(&ix, put->session, &put->id, &deleting);
+    if (rv != 0) {
+        return rv;
+    }
+    if (deleting) {
         return STEP_PARK;
     }
-    if (rv == 0) {
-        rv = index_chunk_get(&ix, &put->id, &row);
+    rv = index_chunk_get(&ix, &put->id, &row);
+    if (rv != 0) {
+        return rv;
     }
-    if (rv == 0) {
-        put->was_lost = row.lost; /* so that the index notes that the chunk was found */
-        put->ends_seen = atomic_load(&req->chunks->ends);
-    }
-    return rv;
+    put->was_lost = row.lost; /* so that the index notes that the chunk was found */
+    put->ends_seen = atomic_load(&req->chunks->ends);
+    return 0;
 }
 
 /* Runs after a put that has more to tell the index. A lost chunk was found. Or the session ended
@@ -42,10 +45,10 @@ static int behind_put_step(struct chunk_req *req, void *txn)
         return rv;
     }
     rv = index_reserve_chunk(&ix, put->session, &put->id, &deleting);
-    if (rv == 0 && deleting) {
-        return STEP_PARK;
+    if (rv != 0) {
+        return rv;
     }
-    return rv == 0 ? index_session_end(&ix, put->session) : rv;
+    return deleting ? STEP_PARK : index_session_end(&ix, put->session);
 }
 
 /* The bad file could not be replaced, so other replicas here lack the chunk now. */
@@ -62,48 +65,59 @@ static void not_healed_then(struct chunk_req *req)
     req_finish(req, req->cause);
 }
 
+static int write_chunk(struct chunks *c, const struct chunk_put *put)
+{
+    const struct chunk_store_ops *ops = c->store->ops;
+    int rv = disk_take(c, sparse_bytes(put->data, put->size));
+    if (rv != 0) {
+        return rv;
+    }
+    rv = ops->put(c->store, CHUNK_DATA, &put->id, put->data, put->size);
+    if (rv != 0) {
+        return rv;
+    }
+    struct chunk_place place;
+    if (ops->open(c->store, CHUNK_DATA, &put->id, &place) == 0) {
+        metric_add(METRIC_chunks_written_total, 1);
+        atomic_fetch_add(&c->written_bytes, put->size);
+        if (!place.doubtful) {
+            verified_note(c, &put->id, &place);
+        }
+        ops->close(c->store, &place);
+    }
+    return 0;
+}
+
 static void put_run(struct work *work)
 {
     struct chunk_req *req = req_of(work);
     struct chunk_put *put = put_of(req);
     struct chunks *c = req->chunks;
-    const struct chunk_store_ops *ops = c->store->ops;
     int rv = chunk_look(c, &put->id, put->verify);
     bool was_bad = rv == TSR_ECORRUPT;
     if (was_bad) { /* we have the good bytes */
-        rv = chunk_quarantine(c, &put->id);
-        rv = rv == 0 ? TSR_ENOENT : rv;
+        rv = chunk_reject_copy(c, &put->id);
         put->was_lost = true; /* readers may have noted the chunk as lost meanwhile */
     }
     put->existed = rv == 0;
     if (rv == TSR_ENOENT) {
-        rv = disk_take(c, sparse_bytes(put->data, put->size));
-        if (rv == 0) {
-            rv = ops->put(c->store, CHUNK_DATA, &put->id, put->data, put->size);
-        }
-        struct chunk_place place;
-        if (rv == 0 && ops->open(c->store, CHUNK_DATA, &put->id, &place) == 0) {
-            metric_add(METRIC_chunks_written_total, 1);
-            atomic_fetch_add(&c->written_bytes, put->size);
-            if (!place.doubtful) {
-                verified_note(c, &put->id, &place);
-            }
-            ops->close(c->store, &place);
-        }
-    }
-    if (rv == 0) {
-        counted_note(c, put->session, &put->id);
-    }
-    if (rv == 0 && (put->was_lost || atomic_load(&c->ends) != put->ends_seen)) {
-        index_step(req, behind_put_step, req_finish_then);
-        return;
+        rv = write_chunk(c, put);
     }
     if (rv != 0 && was_bad) {
         req->cause = rv;
         index_step(req, not_healed_step, not_healed_then);
         return;
     }
-    req_finish(req, rv);
+    if (rv != 0) {
+        req_finish(req, rv);
+        return;
+    }
+    counted_note(c, put->session, &put->id);
+    if (put->was_lost || atomic_load(&c->ends) != put->ends_seen) {
+        index_step(req, behind_put_step, req_finish_then);
+        return;
+    }
+    req_finish(req, 0);
 }
 
 static void put_then(struct chunk_req *req)
@@ -139,7 +153,10 @@ static int have_step(struct chunk_req *req, void *txn)
     struct chunk_have *have = have_of(req);
     struct index ix = index_of(req->chunks, txn);
     int rv = session_touch(req->chunks, have->session);
-    for (size_t i = 0; rv == 0 && i < have->id_count; i++) {
+    if (rv != 0) {
+        return rv;
+    }
+    for (size_t i = 0; i < have->id_count; i++) {
         struct chunk_row row;
         bool deleting = false;
         rv = index_chunk_get(&ix, &have->ids[i], &row);
@@ -150,15 +167,20 @@ static int have_step(struct chunk_req *req, void *txn)
         if (rv == TSR_ENOENT && recall_may_find(req->chunks, CHUNK_DATA, &have->ids[i])) {
             rv = 0;
         }
-        if (rv == 0) {
-            rv = index_reserve_chunk(&ix, have->session, &have->ids[i], &deleting);
-            have->present[i] = !deleting;
-        } else if (rv == TSR_ENOENT) {
-            rv = 0;
+        if (rv == TSR_ENOENT) {
             have->present[i] = 0;
+            continue;
+        }
+        if (rv != 0) {
+            return rv;
+        }
+        rv = index_reserve_chunk(&ix, have->session, &have->ids[i], &deleting);
+        have->present[i] = !deleting;
+        if (rv != 0) {
+            return rv;
         }
     }
-    return rv;
+    return 0;
 }
 
 static int have_lost_step(struct chunk_req *req, void *txn)

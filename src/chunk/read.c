@@ -349,14 +349,19 @@ int chunk_count_copy(struct chunks *c, const struct chunk_id *id, bool *lost_out
 #else
     int rv = chunk_look(c, id, false);
     if (rv == TSR_ECORRUPT) {
-        rv = chunk_quarantine(c, id);
-        rv = rv == 0 ? TSR_ENOENT : rv;
+        rv = chunk_reject_copy(c, id);
     }
     if (rv == TSR_ENOENT && chunk_is_needed(c, id, false)) {
         *lost_out = true;
     }
     return rv;
 #endif
+}
+
+int chunk_reject_copy(struct chunks *c, const struct chunk_id *id)
+{
+    int rv = chunk_quarantine(c, id);
+    return rv == 0 ? TSR_ENOENT : rv;
 }
 
 REQ_TYPE(open)

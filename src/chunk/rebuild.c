@@ -193,6 +193,26 @@ static int lose_manifest(struct rebuild *r, const struct chunk_id *id)
     return manifest_quarantine(r->c, id);
 }
 
+static int add_manifest_rows(struct rebuild *r, const struct chunk_id *id, const struct manifest *m)
+{
+    struct manifest_row old, row = {.size = m->size, .count = m->count};
+    int rv = find_lost(r, m);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = index_ref_all(&r->ix, m, index_manifest_get(&r->old, id, &old) != 0);
+    if (rv != 0) {
+        return rv;
+    }
+    for (size_t i = 0; i < r->lost.count; i++) {
+        rv = index_chunk_lost(&r->ix, &r->lost.items[i], true);
+        if (rv != 0) {
+            return rv;
+        }
+    }
+    return index_manifest_put(&r->ix, id, &row);
+}
+
 static int add_manifest(struct rebuild *r, const struct chunk_id *id)
 {
     struct manifest m;
@@ -216,17 +236,7 @@ static int add_manifest(struct rebuild *r, const struct chunk_id *id)
     if (rv != 0) {
         return rv;
     }
-    struct manifest_row old, row = {.size = m.size, .count = m.count};
-    rv = find_lost(r, &m);
-    if (rv == 0) {
-        rv = index_ref_all(&r->ix, &m, index_manifest_get(&r->old, id, &old) != 0);
-    }
-    for (size_t i = 0; rv == 0 && i < r->lost.count; i++) {
-        rv = index_chunk_lost(&r->ix, &r->lost.items[i], true);
-    }
-    if (rv == 0) {
-        rv = index_manifest_put(&r->ix, id, &row);
-    }
+    rv = add_manifest_rows(r, id, &m);
     manifest_free(&m);
     return rv;
 }
@@ -248,10 +258,10 @@ static int count_reservation(struct rebuild *r, const uint8_t *key)
     if (key[SESSION_ID_SIZE] == CHUNK_DATA) {
         struct chunk_row row;
         rv = index_chunk_get(&r->ix, &id, &row);
-        if (rv == 0 && memcmp(key, rescue_session, SESSION_ID_SIZE) == 0) {
-            row.flags |= row.refs == 0 ? CHUNK_UNEXPLAINED : 0; /* that session ends by itself */
-        }
         if (rv == 0) {
+            if (row.refs == 0 && memcmp(key, rescue_session, SESSION_ID_SIZE) == 0) {
+                row.flags |= CHUNK_UNEXPLAINED; /* that session ends by itself */
+            }
             row.reserved++;
             return index_chunk_put(&r->ix, &id, &row);
         }
@@ -314,31 +324,74 @@ static int mark_unexplained(struct rebuild *r)
     return rv;
 }
 
+static int add_files(struct rebuild *r)
+{
+    int rv = r->c->store->ops->each(r->c->store, add_file, r);
+    if (rv != 0) {
+        return rv;
+    }
+    for (size_t i = 0; i < r->manifests.count; i++) {
+        rv = add_manifest(r, &r->manifests.items[i]);
+        if (rv != 0) {
+            return rv;
+        }
+    }
+    if (r->unreadable.count > 0 && (r->unreadable.count > UNREADABLE_MAX || !disk_reads(r->c))) {
+        return TSR_EIO;
+    }
+    for (size_t i = 0; i < r->unreadable.count; i++) {
+        rv = lose_manifest(r, &r->unreadable.items[i]);
+        if (rv != 0) {
+            return rv;
+        }
+    }
+    return 0;
+}
+
+/* Keeps what the old index cannot explain, and forgets the claims of manifests that are gone. */
+static int revise_reasons(struct rebuild *r)
+{
+    if (r->manifest_lost) {
+        int rv = mark_unexplained(r);
+        if (rv != 0) {
+            return rv;
+        }
+    }
+    if (r->outdated) {
+        int rv = claims_doubt_sessions(&r->ix);
+        if (rv != 0) {
+            return rv;
+        }
+    }
+    return chunks_see_all_disks(r->c) ? claims_prune(&r->ix) : 0;
+}
+
 static int make_rows(struct rebuild *r)
 {
     static const enum index_db anew[] = {DB_CHUNK, DB_LOOSE, DB_ORPHAN, DB_LOST, DB_MANIFEST};
     int rv = index_walk(&r->ix, DB_MANIFEST, note_dropping, r);
-    for (unsigned i = 0; rv == 0 && i < array_len(anew); i++) {
+    if (rv != 0) {
+        return rv;
+    }
+    for (unsigned i = 0; i < array_len(anew); i++) {
         rv = kv_drop(r->ix.kv, r->ix.txn, anew[i]);
+        if (rv != 0) {
+            return rv;
+        }
     }
-    if (rv == 0) {
-        rv = r->c->store->ops->each(r->c->store, add_file, r);
+    rv = add_files(r);
+    if (rv != 0) {
+        return rv;
     }
-    for (size_t i = 0; rv == 0 && i < r->manifests.count; i++) {
-        rv = add_manifest(r, &r->manifests.items[i]);
+    rv = count_reservations(r);
+    if (rv != 0) {
+        return rv;
     }
-    if (rv == 0 && r->unreadable.count > 0 &&
-        (r->unreadable.count > UNREADABLE_MAX || !disk_reads(r->c))) {
-        rv = TSR_EIO;
+    rv = revise_reasons(r);
+    if (rv != 0) {
+        return rv;
     }
-    for (size_t i = 0; rv == 0 && i < r->unreadable.count; i++) {
-        rv = lose_manifest(r, &r->unreadable.items[i]);
-    }
-    rv = rv == 0 ? count_reservations(r) : rv;
-    rv = rv == 0 && r->manifest_lost ? mark_unexplained(r) : rv;
-    rv = rv == 0 && r->outdated ? claims_doubt_sessions(&r->ix) : rv;
-    rv = rv == 0 && chunks_see_all_disks(r->c) ? claims_prune(&r->ix) : rv;
-    return rv == 0 ? index_count_pieces(&r->ix) : rv;
+    return index_count_pieces(&r->ix);
 }
 
 static int rebuild(struct chunks *c)

@@ -25,7 +25,13 @@ int scratch_store_prepare(struct chunk_store *s, struct fs *fs, const char *dir)
     }
     if (rv == TSR_ENOENT || rv == TSR_ECORRUPT) {
         rv = fs_mkdirs(fs, dir);
-        rv = rv == 0 ? file_store_claim(s, "scratch", 1) : rv;
+        if (rv != 0) {
+            return rv;
+        }
+        rv = file_store_claim(s, "scratch", 1);
     }
-    return rv == 0 ? file_store_prepare(s) : rv;
+    if (rv != 0) {
+        return rv;
+    }
+    return file_store_prepare(s);
 }

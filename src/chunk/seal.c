@@ -113,19 +113,30 @@ static int seal_commit_step(struct chunk_req *req, void *txn)
         req->status = ended ? TSR_ECANCELED : TSR_EBUSY;
         return 0;
     }
-    if (rv == 0) {
-        rv = index_reserve_manifest(&ix, seal->session, &seal->id);
-    }
-    for (uint32_t i = 0; rv == 0 && i < m->count; i++) {
-        rv = chunk_id_is_zero(&m->chunks[i])
-                 ? 0
-                 : index_unreserve_chunk(&ix, seal->session, &m->chunks[i]);
-    }
-    if (rv == 0 && (atomic_load(&c->lost_count) > 0 || chunks_several(c))) {
-        rv = find_again(c, &ix, m);
-    }
     c->sync_wanted = true;
-    return rv == 0 ? note_missing_step(req, txn) : rv;
+    if (rv != 0) {
+        return rv;
+    }
+    rv = index_reserve_manifest(&ix, seal->session, &seal->id);
+    if (rv != 0) {
+        return rv;
+    }
+    for (uint32_t i = 0; i < m->count; i++) {
+        if (chunk_id_is_zero(&m->chunks[i])) {
+            continue;
+        }
+        rv = index_unreserve_chunk(&ix, seal->session, &m->chunks[i]);
+        if (rv != 0) {
+            return rv;
+        }
+    }
+    if (atomic_load(&c->lost_count) > 0 || chunks_several(c)) {
+        rv = find_again(c, &ix, m);
+        if (rv != 0) {
+            return rv;
+        }
+    }
+    return note_missing_step(req, txn);
 }
 
 /* Fills `missing` with the chunks of which there is no good copy. Most were written or verified
@@ -167,10 +178,14 @@ static int make_durable(struct chunk_req *req)
     (void)manifest_look(req->chunks, &seal->id, &old);
     manifest_free(&old);
     int rv = store->ops->sync(store, CHUNK_DATA, seal->manifest.chunks, seal->manifest.count);
-    if (rv == 0) {
-        rv = store->ops->put(store, CHUNK_MANIFEST, &seal->id, seal->data, seal->size);
+    if (rv != 0) {
+        return rv;
     }
-    return rv == 0 ? store->ops->sync(store, CHUNK_MANIFEST, &seal->id, 1) : rv;
+    rv = store->ops->put(store, CHUNK_MANIFEST, &seal->id, seal->data, seal->size);
+    if (rv != 0) {
+        return rv;
+    }
+    return store->ops->sync(store, CHUNK_MANIFEST, &seal->id, 1);
 }
 
 static void forget_missing(struct chunk_seal *seal)
@@ -188,7 +203,10 @@ static int check_and_sync(struct chunk_req *req, bool *lost_out)
         uint64_t epoch = chunks_epoch(req->chunks);
         forget_missing(seal);
         int rv = find_missing(req, lost_out);
-        rv = rv == 0 || (rv == TSR_ENOENT && seal->incomplete) ? make_durable(req) : rv;
+        if (rv != 0 && !(rv == TSR_ENOENT && seal->incomplete)) {
+            return rv;
+        }
+        rv = make_durable(req);
         if (rv != 0 || epoch == chunks_epoch(req->chunks)) {
             return rv;
         }
@@ -226,22 +244,30 @@ static int seal_reserve_step(struct chunk_req *req, void *txn)
     struct index ix = index_of(c, txn);
     struct manifest_row row;
     int rv = index_manifest_get(&ix, &seal->id, &row);
-    if (rv == 0 && is_dropping(c, &seal->id)) {
-        return STEP_PARK; /* it is being dropped: seal it again afterwards */
+    if (rv != 0 && rv != TSR_ENOENT) {
+        return rv;
     }
     bool known = rv == 0;
-    if (rv == 0 || rv == TSR_ENOENT) {
-        rv = session_touch(c, seal->session);
+    if (known && is_dropping(c, &seal->id)) {
+        return STEP_PARK; /* it is being dropped: seal it again afterwards */
     }
-    if (rv == 0) {
-        map_del(&c->marks, seal->id.bytes, 32);
-        c->sync_wanted = true;
-        rv = claims_note_seal(&ix, seal);
+    rv = session_touch(c, seal->session);
+    if (rv != 0) {
+        return rv;
     }
-    if (rv == 0 && known) { /* the references stay as they are, and the chunks are checked below */
+    map_del(&c->marks, seal->id.bytes, 32);
+    c->sync_wanted = true;
+    rv = claims_note_seal(&ix, seal);
+    if (rv != 0) {
+        return rv;
+    }
+    if (known) { /* the references stay as they are, and the chunks are checked below */
         rv = index_reserve_manifest(&ix, seal->session, &seal->id);
+        if (rv != 0) {
+            return rv;
+        }
     }
-    for (uint32_t i = 0; rv == 0 && i < seal->manifest.count; i++) {
+    for (uint32_t i = 0; i < seal->manifest.count; i++) {
         bool deleting = false;
         if (!chunk_id_is_zero(&seal->manifest.chunks[i])) {
             rv = index_reserve_chunk(&ix, seal->session, &seal->manifest.chunks[i], &deleting);
@@ -249,8 +275,11 @@ static int seal_reserve_step(struct chunk_req *req, void *txn)
         if (deleting) {
             return STEP_PARK;
         }
+        if (rv != 0) {
+            return rv;
+        }
     }
-    return rv;
+    return 0;
 }
 
 static void seal_reserve_then(struct chunk_req *req)
@@ -262,19 +291,24 @@ static void seal_reserve_then(struct chunk_req *req)
     disk_step(req, seal_disk_run);
 }
 
+static int decode_manifest(struct chunks *c, struct chunk_seal *seal)
+{
+    struct chunk_id is;
+    digest_of(DIGEST_SHA256, seal->data, seal->size, is.bytes);
+    if (!chunk_id_equal(&is, &seal->id)) {
+        return TSR_ECORRUPT;
+    }
+    int rv = manifest_decode(seal->data, seal->size, &seal->manifest);
+    if (rv != 0) {
+        return rv;
+    }
+    return seal->manifest.chunk_bytes == c->options.chunk_bytes ? 0 : TSR_EINVAL;
+}
+
 static void seal_check_run(struct work *work)
 {
     struct chunk_req *req = req_of(work);
-    struct chunk_seal *seal = seal_of(req);
-    struct chunk_id is;
-    digest_of(DIGEST_SHA256, seal->data, seal->size, is.bytes);
-    int rv = chunk_id_equal(&is, &seal->id) ? 0 : TSR_ECORRUPT;
-    if (rv == 0) {
-        rv = manifest_decode(seal->data, seal->size, &seal->manifest);
-    }
-    if (rv == 0 && seal->manifest.chunk_bytes != req->chunks->options.chunk_bytes) {
-        rv = TSR_EINVAL;
-    }
+    int rv = decode_manifest(req->chunks, seal_of(req));
     if (rv != 0) {
         seal_end(req, rv);
         return;

@@ -148,6 +148,18 @@ static int find_next(struct chunks *c, enum index_db db, struct next *next)
     return rv == WALK_FOUND ? 0 : rv;
 }
 
+/* Negative: the chunk comes first. Positive: the manifest does. 0: both have the same name. */
+static int order_of(const struct next *data, const struct next *manifest)
+{
+    if (!data->any) {
+        return 1;
+    }
+    if (!manifest->any) {
+        return -1;
+    }
+    return memcmp(&data->found, &manifest->found, sizeof(data->found));
+}
+
 /* A chunk may have the same bytes as a manifest, and so the same name. Then both are checked. */
 static void next_run(struct work *work)
 {
@@ -155,14 +167,16 @@ static void next_run(struct work *work)
     struct chunk_check *check = check_of(req);
     struct next data = {.after = check->id}, manifest = {.after = check->id};
     int rv = find_next(req->chunks, DB_CHUNK, &data);
-    rv = rv == 0 ? find_next(req->chunks, DB_MANIFEST, &manifest) : rv;
+    if (rv != 0) {
+        req_finish(req, rv);
+        return;
+    }
+    rv = find_next(req->chunks, DB_MANIFEST, &manifest);
     if (rv != 0 || (!data.any && !manifest.any)) {
         req_finish(req, rv != 0 ? rv : TSR_EEOF);
         return;
     }
-    int order = !data.any       ? 1
-                : !manifest.any ? -1
-                                : memcmp(&data.found, &manifest.found, sizeof(data.found));
+    int order = order_of(&data, &manifest);
     check->id = order > 0 ? manifest.found : data.found;
     rv = order >= 0 ? check_manifest(req) : 0;
     if (rv != 0 || order > 0) {

@@ -134,8 +134,11 @@ json_t *metadata_patch(const json_t *from, const json_t *to)
     json_object_foreach((json_t *)(uintptr_t)from, name, value)
     {
         if (json_object_get(to, name) == NULL && !json_is_null(value)) {
-            add_change(patch, is_field(name) ? "replace" : "remove", name,
-                       is_field(name) ? null : NULL);
+            if (is_field(name)) {
+                add_change(patch, "replace", name, null);
+            } else {
+                add_change(patch, "remove", name, NULL);
+            }
         }
     }
     return patch;

@@ -8,13 +8,27 @@
 
 enum { DEPTH_MAX = 32, FOUND = 1 };
 
+static const char *why_unusable(struct disk *disk, int rv)
+{
+    if (fs_guard_hung(disk->fs)) {
+        return "it does not answer";
+    }
+    switch (rv) {
+    case TSR_ENOENT:
+        return "there is no such directory";
+    case TSR_EFORBIDDEN:
+        return "the service's user may not write to it";
+    case TSR_ECORRUPT:
+    case TSR_ETOOBIG:
+        return "its identity file is damaged";
+    default:
+        return err_text(rv);
+    }
+}
+
 int candidate_unusable(struct disk *disk, int rv, struct err *err)
 {
-    const char *why = fs_guard_hung(disk->fs) ? "it does not answer"
-                      : rv == TSR_ENOENT      ? "there is no such directory"
-                      : rv == TSR_EFORBIDDEN  ? "the service's user may not write to it"
-                      : rv == TSR_ECORRUPT || rv == TSR_ETOOBIG ? "its identity file is damaged"
-                                                                : err_text(rv);
+    const char *why = why_unusable(disk, rv);
     return err_set(err, TSR_EINVAL, "%s cannot be a disk: %s", disk->path, why);
 }
 
@@ -23,19 +37,21 @@ static int check_not_inside(struct disks *set, struct disk *disk, struct err *er
 {
     char path[DISK_FILE_PATH], above[DISK_FILE_PATH];
     struct chunk_owner owner;
-    int rv = 0;
-    for (size_t i = 0; rv == 0 && i < set->members.count; i++) {
+    for (size_t i = 0; i < set->members.count; i++) {
         const struct disk *other = set->members.at[i];
-        rv = other->listed ? disk_paths_apart(set->data_dir, disk->name, other->name, err) : 0;
-    }
-    memcpy(path, disk->path, sizeof(path));
-    for (unsigned i = 0; rv == 0 && i < DEPTH_MAX; i++) {
-        (void)str_copy(path, sizeof(path), disk_join(above, path, ".."));
-        if (chunk_owner_read(disk->fs, path, &owner) == 0) {
-            rv = err_set(err, TSR_EINVAL, "%s is inside another disk", disk->path);
+        int rv = other->listed ? disk_paths_apart(set->data_dir, disk->name, other->name, err) : 0;
+        if (rv != 0) {
+            return rv;
         }
     }
-    return rv;
+    memcpy(path, disk->path, sizeof(path));
+    for (unsigned i = 0; i < DEPTH_MAX; i++) {
+        (void)str_copy(path, sizeof(path), disk_join(above, path, ".."));
+        if (chunk_owner_read(disk->fs, path, &owner) == 0) {
+            return err_set(err, TSR_EINVAL, "%s is inside another disk", disk->path);
+        }
+    }
+    return 0;
 }
 
 static int find_directory(void *arg, const char *name, bool is_dir)

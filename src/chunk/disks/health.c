@@ -217,10 +217,26 @@ static int renew_identity(struct disks *set, struct disk *disk, struct disk_entr
     const struct disks_options *o = &set->options;
     uint64_t former_id = entry->host_id;
     int rv = chunk_owner_write(disk->fs, disk->path, o->cluster_id, o->host_id, entry->uuid);
+    if (rv != 0) {
+        return rv;
+    }
     entry->host_id = o->host_id;
-    rv = rv == 0 ? disk_list_write(o->fs, o->data_dir, &set->list, NULL) : rv;
-    entry->host_id = rv == 0 ? o->host_id : former_id;
+    rv = disk_list_write(o->fs, o->data_dir, &set->list, NULL);
+    if (rv != 0) {
+        entry->host_id = former_id;
+    }
     return rv;
+}
+
+static int prepare_disk(struct disks *set, struct disk *disk, struct disk_entry *entry)
+{
+    if (entry->host_id != set->options.host_id) {
+        int rv = renew_identity(set, disk, entry);
+        if (rv != 0) {
+            return rv;
+        }
+    }
+    return file_store_prepare(disk->store);
 }
 
 static void attach(struct disks *set, struct disk *disk, struct disk_entry *entry)
@@ -228,8 +244,7 @@ static void attach(struct disks *set, struct disk *disk, struct disk_entry *entr
     struct finding found = identify(set, disk, entry->host_id);
     bool ours = found.health == DISK_OK || found.health == DISK_READ_ONLY;
     if (found.health == DISK_OK) {
-        int rv = entry->host_id != set->options.host_id ? renew_identity(set, disk, entry) : 0;
-        rv = rv == 0 ? file_store_prepare(disk->store) : rv;
+        int rv = prepare_disk(set, disk, entry);
         found = finding_of(disk, rv == 0 || rv == TSR_ENOSPC ? try_write(disk) : rv);
     }
     if (ours && found.health != disk->health) {

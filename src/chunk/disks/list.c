@@ -15,8 +15,8 @@ enum { LIST_VERSION = 1, LIST_BYTES_MAX = 256 * 1024 };
 const char *disk_join(char out[DISK_FILE_PATH], const char *dir, const char *name)
 {
     bool alone = name[0] == '/' || dir[0] == '\0';
-    if (snprintf(out, DISK_FILE_PATH, "%s%s%s", alone ? "" : dir, alone ? "" : "/", name) >=
-        DISK_FILE_PATH) {
+    const char *slash = alone ? "" : "/";
+    if (snprintf(out, DISK_FILE_PATH, "%s%s%s", alone ? "" : dir, slash, name) >= DISK_FILE_PATH) {
         out[0] = '\0'; /* no file has this name */
     }
     return out;
@@ -86,15 +86,23 @@ int disk_paths_apart(const char *data_dir, const char *path, const char *other, 
 int disks_check_paths(const char *data_dir, const char *const *paths, size_t count, struct err *err)
 {
     char path[DISK_PATH];
-    int rv = 0;
-    for (size_t i = 0; rv == 0 && i < count; i++) {
-        rv = disk_path_clean(data_dir, paths[i], path, err);
-        rv = rv == 0 ? disk_paths_apart(data_dir, path, DISK_BLOBS, err) : rv;
-        for (size_t k = 0; rv == 0 && k < i; k++) {
+    for (size_t i = 0; i < count; i++) {
+        int rv = disk_path_clean(data_dir, paths[i], path, err);
+        if (rv != 0) {
+            return rv;
+        }
+        rv = disk_paths_apart(data_dir, path, DISK_BLOBS, err);
+        if (rv != 0) {
+            return rv;
+        }
+        for (size_t k = 0; k < i; k++) {
             rv = disk_paths_apart(data_dir, path, paths[k], err);
+            if (rv != 0) {
+                return rv;
+            }
         }
     }
-    return rv;
+    return 0;
 }
 
 /* --- the list ------------------------------------------------------------------------------- */
@@ -154,7 +162,10 @@ int disk_list_decode(const char *text, size_t size, struct disk_list *out)
         good = decode_entry(json_array_get(disks, i), out);
     }
     json_decref(json);
-    return good ? 0 : version > LIST_VERSION ? TSR_ENOTSUP : TSR_ECORRUPT;
+    if (version > LIST_VERSION) {
+        return TSR_ENOTSUP;
+    }
+    return good ? 0 : TSR_ECORRUPT;
 }
 
 char *disk_list_encode(const struct disk_list *list, size_t *size_out)
@@ -177,14 +188,23 @@ char *disk_list_encode(const struct disk_list *list, size_t *size_out)
     return text;
 }
 
+static int read_list(struct fs *fs, const char *path, struct disk_list *out)
+{
+    char *text = NULL;
+    size_t size = 0;
+    int rv = fs_read_file(fs, path, LIST_BYTES_MAX, &text, &size);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = disk_list_decode(text, size, out);
+    free(text);
+    return rv;
+}
+
 int disk_list_read(struct fs *fs, const char *data_dir, struct disk_list *out, struct err *err)
 {
-    char path[DISK_FILE_PATH], *text = NULL;
-    size_t size = 0;
-    int rv =
-        fs_read_file(fs, disk_join(path, data_dir, DISK_LIST_FILE), LIST_BYTES_MAX, &text, &size);
-    rv = rv == 0 ? disk_list_decode(text, size, out) : rv;
-    free(text);
+    char path[DISK_FILE_PATH];
+    int rv = read_list(fs, disk_join(path, data_dir, DISK_LIST_FILE), out);
     if (rv == TSR_ECORRUPT || rv == TSR_ETOOBIG) {
         return err_set(err, TSR_ECORRUPT,
                        "disks.json in data_dir is damaged: rename it, name all disks in the "

@@ -87,7 +87,9 @@ static int announce_list(struct disks *set, size_t count, struct err *err)
 {
     const struct disks_options *o = &set->options;
     int rv = fs_mkdir(o->fs, set->scratch);
-    rv = rv == 0 && o->on_list != NULL ? o->on_list(o->arg, count) : rv;
+    if (rv == 0 && o->on_list != NULL) {
+        rv = o->on_list(o->arg, count);
+    }
     return rv == 0 ? 0
                    : err_set(err, rv, "data_dir cannot be prepared for several disks: %s",
                              err_text(rv));
@@ -133,8 +135,14 @@ static int commit(struct disks *set, const struct disk_list *list, struct err *e
 {
     bool first = !set->several;
     int rv = first ? track_blobs(set, err) : 0;
-    rv = rv == 0 ? announce_list(set, list->count, err) : rv;
-    rv = rv == 0 ? disk_list_write(set->options.fs, set->data_dir, list, err) : rv;
+    if (rv != 0) {
+        return rv;
+    }
+    rv = announce_list(set, list->count, err);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = disk_list_write(set->options.fs, set->data_dir, list, err);
     if (rv != 0) {
         return rv;
     }
@@ -146,6 +154,21 @@ static int commit(struct disks *set, const struct disk_list *list, struct err *e
     }
     obey_list(set);
     return 0;
+}
+
+/* Makes @disk this host's, and then stores @list, which names it. */
+static int prepare_and_commit(struct disks *set, struct disk *disk, const struct disk_list *list,
+                              struct err *err)
+{
+    int rv = file_store_claim(disk->store, set->options.cluster_id, set->options.host_id);
+    if (rv != 0) {
+        return candidate_unusable(disk, rv, err);
+    }
+    rv = file_store_prepare(disk->store);
+    if (rv != 0) {
+        return candidate_unusable(disk, rv, err);
+    }
+    return commit(set, list, err);
 }
 
 /* --- add and adopt -------------------------------------------------------------------------- */
@@ -179,9 +202,7 @@ static int enrol(struct disks *set, struct candidate *c, struct err *err)
     memcpy(entry->path, disk->name, sizeof(entry->path));
     memcpy(entry->uuid, c->owner.uuid, sizeof(entry->uuid));
     disk->store = tsr_need(file_store_new(disk->fs, disk->path, entry->uuid));
-    int rv = file_store_claim(disk->store, o->cluster_id, o->host_id);
-    rv = rv == 0 ? file_store_prepare(disk->store) : rv;
-    rv = rv == 0 ? commit(set, &list, err) : candidate_unusable(disk, rv, err);
+    int rv = prepare_and_commit(set, disk, &list, err);
     /* A list whose sync has failed may be in place all the same, and then its disk must stay. */
     if (rv != 0 && c->is_new &&
         (disk_list_read(o->fs, o->data_dir, &list, NULL) != 0 ||
@@ -189,6 +210,31 @@ static int enrol(struct disks *set, struct candidate *c, struct err *err)
         (void)file_store_erase(disk->store);
     }
     return rv;
+}
+
+static int admit(struct disks *set, struct candidate *c, struct chunk_disk_change *req)
+{
+    int rv = start_threads(set, c->disk, &req->err);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = candidate_examine(set, c, req);
+    if (rv != 0) {
+        return rv;
+    }
+    return enrol(set, c, &req->err);
+}
+
+static int start_exchanged(struct disks *set, struct disk *const moved[2],
+                           const struct disk_list *list, struct err *err)
+{
+    for (unsigned i = 0; i < 2; i++) {
+        int rv = start_threads(set, moved[i], err);
+        if (rv != 0) {
+            return rv;
+        }
+    }
+    return disk_list_write(set->options.fs, set->data_dir, list, err);
 }
 
 /* A disk keeps its path and its identity for life, so a new one takes the place of @old. */
@@ -211,16 +257,14 @@ static int exchange(struct disks *set, struct disk *const pair[2], struct err *e
     struct disk_entry *entries[2] = {disk_list_find(&list, pair[0]->name),
                                      disk_list_find(&list, pair[1]->name)};
     struct disk *moved[2];
-    int rv = 0;
     for (unsigned i = 0; i < 2; i++) {
         (void)str_copy(entries[1 - i]->path, sizeof(entries[0]->path), pair[i]->name);
         moved[i] = disk_new(set, pair[i]->name);
         moved[i]->store =
             tsr_need(file_store_new(moved[i]->fs, moved[i]->path, entries[1 - i]->uuid));
         moved[i]->listed = true;
-        rv = rv == 0 ? start_threads(set, moved[i], err) : rv;
     }
-    rv = rv == 0 ? disk_list_write(set->options.fs, set->data_dir, &list, err) : rv;
+    int rv = start_exchanged(set, moved, &list, err);
     if (rv != 0) {
         disk_free(set, moved[0]);
         disk_free(set, moved[1]);
@@ -267,9 +311,7 @@ static int add(struct disks *set, const char *name, struct chunk_disk_change *re
             present->path, disk_state_name(present->health));
     }
     struct candidate c = {.disk = disk_new(set, name)};
-    int rv = start_threads(set, c.disk, &req->err);
-    rv = rv == 0 ? candidate_examine(set, &c, req) : rv;
-    rv = rv == 0 ? enrol(set, &c, &req->err) : rv;
+    int rv = admit(set, &c, req);
     if (rv != 0) {
         fs_guard_stop(c.disk->fs);
         disk_free(set, c.disk);
@@ -383,8 +425,11 @@ static int change(struct disks *set, struct chunk_disk_change *req)
         return want_volumes(set, req->action == DISK_VOLUMES_WANTED, &req->err);
     }
     int rv = disk_path_clean(set->data_dir, req->path, name, &req->err);
-    if (rv != 0 || req->action == DISK_ADD || req->action == DISK_ADOPT) {
-        return rv != 0 ? rv : add(set, name, req);
+    if (rv != 0) {
+        return rv;
+    }
+    if (req->action == DISK_ADD || req->action == DISK_ADOPT) {
+        return add(set, name, req);
     }
     struct disk *disk = member_named(set, name);
     if (disk == NULL) {
@@ -393,9 +438,13 @@ static int change(struct disks *set, struct chunk_disk_change *req)
     if (set->several) {
         disk_watch(set, disk); /* decide by its present state */
     }
-    return req->action == DISK_REMOVE    ? remove_disk(set, disk, &req->err)
-           : req->action == DISK_REFETCH ? refetch(set, disk, &req->err)
-                                         : drain(set, disk, req->action == DISK_DRAIN, &req->err);
+    if (req->action == DISK_REMOVE) {
+        return remove_disk(set, disk, &req->err);
+    }
+    if (req->action == DISK_REFETCH) {
+        return refetch(set, disk, &req->err);
+    }
+    return drain(set, disk, req->action == DISK_DRAIN, &req->err);
 }
 
 int disks_change(struct disks *set, struct chunk_disk_change *req)
@@ -447,8 +496,11 @@ static int open_blobs(struct disks *set, struct err *err)
 static int open_listed(struct disks *set, struct err *err)
 {
     int rv = announce_list(set, set->list.count, err);
+    if (rv != 0) {
+        return rv;
+    }
     size_t count = set->list.count;
-    for (size_t i = 0; rv == 0 && i < set->list.count;) {
+    for (size_t i = 0; i < set->list.count;) {
         struct disk_entry *entry = &set->list.entries[i];
         if (entry->removed && !disks_in_settings(set, entry->path)) {
             disk_list_delete(&set->list, entry);
@@ -460,17 +512,18 @@ static int open_listed(struct disks *set, struct err *err)
             disk->listed = true;
             join(set, disk);
             rv = start_threads(set, disk, err);
+            if (rv != 0) {
+                return rv;
+            }
         }
         i++;
     }
-    if (rv == 0 && set->list.count < count) { /* after a failure, the next start tries again */
+    if (set->list.count < count) { /* after a failure, the next start tries again */
         (void)disk_list_write(set->options.fs, set->data_dir, &set->list, NULL);
     }
-    if (rv == 0) {
-        obey_list(set);
-        disks_watch(set);
-    }
-    return rv;
+    obey_list(set);
+    disks_watch(set);
+    return 0;
 }
 
 /* A disk that cannot be added is shown with the reason, and does not stop the host. */
@@ -487,26 +540,49 @@ static void add_from_settings(struct disks *set, const char *path)
     }
 }
 
+static int open_known_disks(struct disks *set, struct err *err)
+{
+    const struct disks_options *o = &set->options;
+    int rv = disk_list_read(o->fs, o->data_dir, &set->list, err);
+    if (rv == TSR_ENOENT) {
+        return open_blobs(set, err);
+    }
+    if (rv != 0) {
+        return rv;
+    }
+    rv = disk_list_take(o->fs, o->data_dir, &set->list, o->cluster_id, o->host_id, err);
+    if (rv != 0) {
+        return rv;
+    }
+    return open_listed(set, err);
+}
+
 static int open_set(struct disks *set, struct err *err)
 {
     const struct disks_options *o = &set->options;
     int rv = disks_check_paths(o->data_dir, o->paths, o->path_count, err);
-    for (size_t i = 0; rv == 0 && i < o->path_count; i++) {
+    if (rv != 0) {
+        return rv;
+    }
+    for (size_t i = 0; i < o->path_count; i++) {
         char name[DISK_PATH];
         rv = disk_path_clean(o->data_dir, o->paths[i], name, err);
-        rv = rv == 0 ? map_put(&set->settings, name, strlen(name), set) : rv;
+        if (rv != 0) {
+            return rv;
+        }
+        rv = map_put(&set->settings, name, strlen(name), set);
+        if (rv != 0) {
+            return rv;
+        }
     }
-    rv = rv == 0 ? disk_list_read(o->fs, o->data_dir, &set->list, err) : rv;
-    if (rv == TSR_ENOENT) {
-        rv = open_blobs(set, err);
-    } else if (rv == 0) {
-        rv = disk_list_take(o->fs, o->data_dir, &set->list, o->cluster_id, o->host_id, err);
-        rv = rv == 0 ? open_listed(set, err) : rv;
+    rv = open_known_disks(set, err);
+    if (rv != 0) {
+        return rv;
     }
-    for (size_t i = 0; rv == 0 && i < o->path_count; i++) {
+    for (size_t i = 0; i < o->path_count; i++) {
         add_from_settings(set, o->paths[i]);
     }
-    return rv;
+    return 0;
 }
 
 int disks_open(const struct disks_options *options, struct chunk_store **out, struct err *err)

@@ -171,10 +171,12 @@ void obstacles_look(struct disks *set, struct disk *disk)
         return;
     }
     const char *denied = look_at_permissions(set, disk);
-    enum disk_obstacle before = disk->obstacle, room = look_at_room(disk);
-    enum disk_obstacle now = denied != NULL            ? OBSTACLE_PERMISSION
-                             : disk->refusals.no_files ? OBSTACLE_OPEN_FILES
-                                                       : room;
+    enum disk_obstacle before = disk->obstacle, now = look_at_room(disk);
+    if (denied != NULL) {
+        now = OBSTACLE_PERMISSION;
+    } else if (disk->refusals.no_files) {
+        now = OBSTACLE_OPEN_FILES;
+    }
     pthread_mutex_lock(&set->lock);
     disk->obstacle = now;
     (void)str_copy(disk->denied, sizeof(disk->denied), denied != NULL ? denied : "");

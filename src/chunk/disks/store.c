@@ -194,7 +194,10 @@ static int write_copy(struct disks *set, struct disk *disk, enum chunk_kind kind
     if (disk_is_to_blame(set, disk, rv) || disk->health != DISK_OK) {
         return TSR_EIO;
     }
-    rv = rv == 0 ? disk_note(set, disk, kind, id) : rv;
+    if (rv != 0) {
+        return rv;
+    }
+    rv = disk_note(set, disk, kind, id);
     if (rv == 0 && disk->draining) {
         set->tidy.due_ms = 0; /* the drain may have passed this name */
     }
@@ -305,7 +308,9 @@ static int open_carefully(struct disks *set, enum chunk_kind kind, const struct 
     struct disk *disk = NULL;
     disks_claim(set, &claim, id);
     int rv = disks_read_good(set, kind, id, &data, &disk);
-    rv = rv == 0 ? open_copy(disk, kind, id, out) : rv;
+    if (rv == 0) {
+        rv = open_copy(disk, kind, id, out);
+    }
     disks_release(set, &claim);
     buf_free(&data);
     return rv;

@@ -53,9 +53,15 @@ static int survey_shard(struct survey *s, struct index *ix)
     struct disks *set = s->req.chunks->disks;
     struct chunk_id id = {{(uint8_t)s->next_shard}};
     int rv = disks_names(set, CHUNK_DATA, s->next_shard, &s->names);
-    rv = rv == 0 ? index_walk_from(ix, DB_CHUNK, &id, gather_row, s) : rv;
-    rv = rv == INDEX_WALK_DONE ? 0 : rv;
-    for (; rv == 0 && names_pop(&s->names, &id); s->rows++) {
+    if (rv != 0) {
+        return rv;
+    }
+    rv = index_walk_from(ix, DB_CHUNK, &id, gather_row, s);
+    if (rv != 0 && rv != INDEX_WALK_DONE) {
+        return rv;
+    }
+    while (names_pop(&s->names, &id)) {
+        s->rows++;
         struct chunk_row row = {0};
         bool here = disks_have(set, CHUNK_DATA, &id);
         rv = index_chunk_get(ix, &id, &row);
@@ -67,8 +73,11 @@ static int survey_shard(struct survey *s, struct index *ix)
         } else if (rv == 0 && here == (row.lost != 0)) {
             rv = index_chunk_lost(ix, &id, !here);
         }
+        if (rv != 0) {
+            return rv;
+        }
     }
-    return rv;
+    return 0;
 }
 
 static int shards_step(struct chunk_req *req, void *txn)

@@ -62,9 +62,15 @@ static int secure(struct disks *set, enum phase phase, const struct chunk_id *id
         rv = disks_write(set, kind, id, data.data, data.size, keeper);
     }
     buf_free(&data);
+    if (rv != 0) {
+        return rv;
+    }
     uint64_t epoch = set->epoch;
-    rv = rv == 0 ? disks_ops.sync(&set->base, kind, id, 1) : rv;
-    return rv == 0 && ((*keeper)->health != DISK_OK || set->epoch != epoch) ? TSR_EBUSY : rv;
+    rv = disks_ops.sync(&set->base, kind, id, 1);
+    if (rv != 0) {
+        return rv;
+    }
+    return (*keeper)->health != DISK_OK || set->epoch != epoch ? TSR_EBUSY : 0;
 }
 
 static void spread_claims(struct disks *set, const struct chunk_id *manifest,
@@ -113,10 +119,12 @@ static void confirm_drains(struct disks *set)
 static void end_pass(struct disks *set)
 {
     struct tidy *t = &set->tidy;
-    const char *cause = t->error == TSR_ENOSPC ? "the other disks have no room"
-                        : t->error == TSR_EIO
-                            ? "some files cannot be read or written; a scrub replaces bad ones"
-                            : "";
+    const char *cause = "";
+    if (t->error == TSR_ENOSPC) {
+        cause = "the other disks have no room";
+    } else if (t->error == TSR_EIO) {
+        cause = "some files cannot be read or written; a scrub replaces bad ones";
+    }
     pthread_mutex_lock(&set->lock);
     for (size_t i = 0; i < set->members.count; i++) {
         struct disk *disk = set->members.at[i];

@@ -171,7 +171,9 @@ static int export_step(struct fsm_export *e)
     struct kv *kv = e->meta->kv;
     struct kv_val key, value;
     enum kv_seek how = KV_NEXT;
-    e->db += e->backup && e->db == DB_RESULT;
+    if (e->backup && e->db == DB_RESULT) {
+        e->db++; /* a backup omits the stored results of commands */
+    }
     if (e->db == DB_PRIMARY_COUNT) {
         return export_end(e);
     }

@@ -4,7 +4,7 @@
  *   <dir>/chunks/ab/abcdef...           <dir>/manifests/ab/abcdef...
  *   <dir>/tmp/<n>                       being written; emptied at open
  *   <dir>/quarantine/abcdef....<n>      bad copies, for a person to look at
- *   <dir>/trash/abcdef....c.<due>.<n>   discarded objects (aside.h)
+ *   <dir>/trash/abcdef....c.<due>.<n>   discarded objects (trash_store.h)
  *
  * A put writes tmp/<n> without the zeros, syncs it, and renames it. It bypasses the page cache, so
  * that an upload neither pays for new pages nor evicts the images that are in use. It syncs the
@@ -133,7 +133,7 @@ static int write_object(struct file_store *fs, enum chunk_kind kind, const struc
     int rv = file_store_write(fs, path, data, size);
     if (rv == 0) {
         atomic_fetch_add(&dir_of(fs, kind, id)->changed, 1);
-        aside_clear(&fs->base, kind, id);
+        trash_store_clear(&fs->base, kind, id);
     }
     return rv;
 }
@@ -161,14 +161,14 @@ static int store_put(struct chunk_store *s, enum chunk_kind kind, const struct c
     struct file_store *fs = of(s);
     char path[PATH_MAX_BYTES];
     file_store_path(fs, kind, id, path);
-    if (!aside_withholds(s, kind, id) && has_bytes(fs, path, data, size)) {
+    if (!trash_store_withholds(s, kind, id) && has_bytes(fs, path, data, size)) {
         return 0;
     }
     /* The file system may need more than the bytes, or have a quota that its figures hide. */
     int64_t bytes = (int64_t)size;
-    aside_make_room(&s, 1, bytes);
+    trash_store_make_room(&s, 1, bytes);
     int rv = write_object(fs, kind, id, data, size);
-    while (rv == TSR_ENOSPC && aside_evict(&s, 1, bytes)) {
+    while (rv == TSR_ENOSPC && trash_store_evict(&s, 1, bytes)) {
         rv = write_object(fs, kind, id, data, size);
         bytes *= 2;
     }
@@ -204,8 +204,8 @@ static int store_open(struct chunk_store *s, enum chunk_kind kind, const struct 
 {
     char path[PATH_MAX_BYTES];
     file_store_path(of(s), kind, id, path);
-    return aside_withholds(s, kind, id) ? file_store_absent(of(s))
-                                        : file_store_open_path(of(s), path, out);
+    return trash_store_withholds(s, kind, id) ? file_store_absent(of(s))
+                                              : file_store_open_path(of(s), path, out);
 }
 
 static void store_close(struct chunk_store *s, struct chunk_place *place)
@@ -246,7 +246,7 @@ static int store_has(struct chunk_store *s, enum chunk_kind kind, const struct c
     char path[PATH_MAX_BYTES];
     struct fs_stat st;
     file_store_path(fs, kind, id, path);
-    int rv = aside_withholds(s, kind, id) ? TSR_ENOENT : fs_stat(fs->fs, path, &st);
+    int rv = trash_store_withholds(s, kind, id) ? TSR_ENOENT : fs_stat(fs->fs, path, &st);
     return rv == TSR_ENOENT ? file_store_absent(fs) : rv;
 }
 
@@ -263,7 +263,7 @@ static int store_remove(struct chunk_store *s, enum chunk_kind kind, const struc
     }
     if (rv == 0) {
         atomic_fetch_add(&dir_of(fs, kind, id)->changed, 1);
-        aside_clear(s, kind, id);
+        trash_store_clear(s, kind, id);
     }
     return rv;
 }
@@ -357,7 +357,7 @@ static int each_name(void *arg, const char *name, bool is_dir)
         id.bytes[0] != e->dir) {
         return 0; /* not ours */
     }
-    return aside_withholds(&e->fs->base, e->kind, &id) ? 0 : e->cb(e->arg, e->kind, &id, 0);
+    return trash_store_withholds(&e->fs->base, e->kind, &id) ? 0 : e->cb(e->arg, e->kind, &id, 0);
 }
 
 static int store_each(struct chunk_store *s, chunk_store_each_cb cb, void *arg)
@@ -422,14 +422,14 @@ static int store_stats(struct chunk_store *s, struct chunk_store_stats *out)
         return rv;
     }
     out->total_bytes = space.total;
-    out->available_bytes = space.available + aside_trash_bytes(s);
+    out->available_bytes = space.available + trash_store_bytes(s);
     out->disk = space.read_only || !takes_writes(of(s)) ? CHUNK_DISK_READONLY : CHUNK_DISK_FINE;
     return 0;
 }
 
 static void store_free(struct chunk_store *s)
 {
-    aside_free(&of(s)->aside);
+    trash_store_free(&of(s)->trash);
     free(of(s));
 }
 
@@ -441,10 +441,10 @@ static const struct chunk_store_ops file_store_ops = {
     .close = store_close,
     .has = store_has,
     .remove = store_remove,
-    .discard = aside_discard,
-    .quarantine = aside_quarantine,
-    .find = aside_find,
-    .may_find = aside_may_find,
+    .discard = trash_store_discard,
+    .quarantine = trash_store_quarantine,
+    .find = trash_store_find,
+    .may_find = trash_store_may_find,
     .sync = store_sync,
     .each = store_each,
     .stats = store_stats,
@@ -459,7 +459,7 @@ struct chunk_store *file_store_new(struct fs *fs, const char *dir, const uint8_t
     }
     store->base.ops = &file_store_ops;
     store->fs = fs;
-    aside_init(&store->aside);
+    trash_store_init(&store->trash);
     memcpy(store->base.uuid, uuid, sizeof store->base.uuid);
     str_copy(store->dir, sizeof store->dir, dir);
     return &store->base;

@@ -12,7 +12,7 @@ struct chunk_store *file_store_new(struct fs *fs, const char *dir, const uint8_t
 /* Puts go through the page cache from now on, and are not synced. */
 void file_store_never_sync(struct chunk_store *s);
 /* Writes the identity, and makes the name of the directory durable. */
-int file_store_claim(struct chunk_store *s, const char *cluster_id, uint64_t host_id);
+int file_store_write_identity(struct chunk_store *s, const char *cluster_id, uint64_t host_id);
 /* Makes the directories, empties tmp/, and forgets which names were synced. */
 int file_store_prepare(struct chunk_store *s);
 /* Makes directories again that somebody has deleted. True: objects may have gone with them. */

@@ -147,7 +147,7 @@ static int sync_parents(struct file_store *fs)
     return rv == TSR_EFORBIDDEN ? 0 : rv;
 }
 
-int file_store_claim(struct chunk_store *s, const char *cluster_id, uint64_t host_id)
+int file_store_write_identity(struct chunk_store *s, const char *cluster_id, uint64_t host_id)
 {
     int rv = sync_parents(of(s));
     return rv == 0 ? chunk_owner_write(of(s)->fs, of(s)->dir, cluster_id, host_id, s->uuid) : rv;
@@ -167,7 +167,7 @@ int file_store_prepare(struct chunk_store *s)
         rv = read_layout(fs, 2, &layout);
     }
     fs->layout = layout;
-    aside_load(s);
+    trash_store_load(s);
     if (rv != 0) {
         return rv;
     }
@@ -210,7 +210,7 @@ static int identify_and_prepare(struct file_store *fs, const char *cluster_id, u
         if (rv != 0) {
             return rv;
         }
-        rv = file_store_claim(&fs->base, cluster_id, host_id);
+        rv = file_store_write_identity(&fs->base, cluster_id, host_id);
     }
     if (rv != 0) {
         return rv;

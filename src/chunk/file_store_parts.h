@@ -1,11 +1,11 @@
 /* What the files of the file store share: file_store.c has the objects under their final names,
- * aside.c those that are set aside, and file_store_dirs.c the directories. */
+ * trash_store.c the trash and the quarantine, and file_store_dirs.c the directories. */
 #ifndef CHUNK_FILE_STORE_PARTS_H
 #define CHUNK_FILE_STORE_PARTS_H
 
 #include <stdatomic.h>
 
-#include "chunk/aside.h"
+#include "chunk/trash_store.h"
 #include "chunk/file_store.h"
 #include "tessera/base/assert.h"
 
@@ -26,7 +26,7 @@ struct file_store {
     atomic_bool refused;            /* the last write failed, and not because there is no room */
     struct dir_state dirs[2][DIRS]; /* by kind */
     atomic_ullong layout;           /* a sum over the stamps of chunks/ and manifests/ */
-    struct aside aside;
+    struct trash_store trash;
 };
 
 static inline struct file_store *of(struct chunk_store *s)

@@ -120,7 +120,7 @@ static int list_ids(struct chunk_req *req, enum index_db db)
     return 0;
 }
 
-/* Leaves out manifests whose file was lost or moved aside, because they are no replicas. */
+/* Leaves out manifests whose file was lost or quarantined, because they are no replicas. */
 static int keep_those_on_disk(struct chunk_req *req)
 {
     struct chunk_list *out = list_of(req);

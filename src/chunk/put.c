@@ -146,7 +146,7 @@ void chunk_put(struct chunks *c, struct chunk_put *req)
 
 REQ_TYPE(have)
 
-/* Reserves the chunks that have a row or are set aside. Until the disk was asked, `present` means
+/* Reserves the chunks that have a row or may be recalled. Until the disk was asked, `present` means
  * "is reserved". */
 static int have_step(struct chunk_req *req, void *txn)
 {

@@ -8,7 +8,7 @@
  * If the digest differs, the copy goes to the quarantine, the index notes the chunk as lost, and
  * the result is TSR_ECORRUPT. If the file is gone although a manifest needs it, the chunk is lost
  * as well, with TSR_ENOENT. A lost chunk comes back when a reader or the replicator fetches it from
- * a peer, or when a good copy turns up among the files that are set aside (recall.c).
+ * a peer, or when a good copy turns up in the trash or the quarantine (recall.c).
  *
  * One failed call of the disk is no evidence against a file, so each is tried READ_ATTEMPTS times.
  * If all fail while the disk reads something else, the chunk counts as lost, so that it is
@@ -52,9 +52,9 @@ static int open_in_place(struct chunks *c, enum chunk_kind kind, const struct ch
 static int open_object(struct chunks *c, enum chunk_kind kind, const struct chunk_id *id,
                        struct chunk_place *out)
 {
-    bool aside = recall_may_find(c, kind, id);
+    bool recallable = recall_may_find(c, kind, id);
     int rv = open_in_place(c, kind, id, out);
-    return rv == TSR_ENOENT && aside ? recall_open(c, kind, id, out) : rv;
+    return rv == TSR_ENOENT && recallable ? recall_open(c, kind, id, out) : rv;
 }
 
 static long read_range(struct chunks *c, const struct chunk_place *place, void *data, size_t size,
@@ -187,7 +187,7 @@ bool chunk_is_needed(struct chunks *c, const struct chunk_id *id, bool known)
     return rv == 0 && row.refs > 0 && (known || !row.lost);
 }
 
-static int set_aside(struct chunks *c, enum chunk_kind kind, const struct chunk_id *id)
+static int quarantine_object(struct chunks *c, enum chunk_kind kind, const struct chunk_id *id)
 {
     char hex[65];
     hex_encode(id->bytes, 32, hex);
@@ -207,7 +207,7 @@ static int set_aside(struct chunks *c, enum chunk_kind kind, const struct chunk_
 
 int chunk_quarantine(struct chunks *c, const struct chunk_id *id)
 {
-    return set_aside(c, CHUNK_DATA, id);
+    return quarantine_object(c, CHUNK_DATA, id);
 }
 
 void chunk_read_failed(struct chunk_req *req, const struct chunk_id *id, int rv)
@@ -444,7 +444,7 @@ int manifest_load(struct chunks *c, const struct chunk_id *id, struct manifest *
 
 int manifest_quarantine(struct chunks *c, const struct chunk_id *id)
 {
-    return set_aside(c, CHUNK_MANIFEST, id);
+    return quarantine_object(c, CHUNK_MANIFEST, id);
 }
 
 int manifest_read(struct chunks *c, const struct chunk_id *id, struct manifest *out)

@@ -7,7 +7,7 @@
  *
  * A file that nothing needs is collected only if its old row explains it. Otherwise it is an
  * orphan. A chunk that a manifest needs and that is not there is lost, and will be repaired. A
- * manifest whose drop had begun is dropped. An unreadable manifest is moved aside. The chunks of a
+ * manifest whose drop had begun is dropped. An unreadable manifest is quarantined. The chunks of a
  * manifest that is unreadable or gone may be the last good copies, so then all chunks that have
  * lost a reference are unexplained. If the index belongs to another store, because the wrong disk
  * or none is mounted, the result is an error and nothing changes. */

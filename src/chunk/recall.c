@@ -69,9 +69,9 @@ int recall_open(struct chunks *c, enum chunk_kind kind, const struct chunk_id *i
 int recall_has(struct chunks *c, enum chunk_kind kind, const struct chunk_id *id)
 {
     struct chunk_place place;
-    bool aside = recall_may_find(c, kind, id);
+    bool recallable = recall_may_find(c, kind, id);
     int rv = c->store->ops->has(c->store, kind, id);
-    if (rv != TSR_ENOENT || !aside) {
+    if (rv != TSR_ENOENT || !recallable) {
         return rv;
     }
     rv = recall_open(c, kind, id, &place);

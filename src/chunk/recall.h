@@ -1,4 +1,4 @@
-/* The service's use of what its store has set aside: trash.c and recall.c. */
+/* The service's use of its store's trash and quarantine: trash.c and recall.c. */
 #ifndef CHUNK_RECALL_H
 #define CHUNK_RECALL_H
 

@@ -28,7 +28,7 @@ int scratch_store_prepare(struct chunk_store *s, struct fs *fs, const char *dir)
         if (rv != 0) {
             return rv;
         }
-        rv = file_store_claim(s, "scratch", 1);
+        rv = file_store_write_identity(s, "scratch", 1);
     }
     if (rv != 0) {
         return rv;

@@ -32,8 +32,9 @@ static void seal_end_then(struct chunk_req *req)
 
 /* A chunk may be noted as lost although its file is there. A reader that did not find the file may
  * say so after a repair has put it back, or a person may have restored it. Whoever moves a file
- * aside notes that afterwards, on this thread. So what we see here is at least as new as the
- * note. With several disks, one may also have failed while nothing referred to its chunks. */
+ * to the quarantine notes that afterwards, on this thread. So what we see here is at least as new
+ * as the note. With several disks, one may also have failed while nothing referred to its chunks.
+ */
 static int find_again(struct chunks *c, struct index *ix, const struct manifest *m)
 {
     int rv = 0;
@@ -169,7 +170,7 @@ static int find_missing(struct chunk_req *req, bool *lost_out)
 }
 
 /* The file of the manifest may be there already, because an image has the same data. The store does
- * not write it again, so a damaged one must be moved aside first. */
+ * not write it again, so a damaged one must be quarantined first. */
 static int make_durable(struct chunk_req *req)
 {
     struct chunk_seal *seal = seal_of(req);

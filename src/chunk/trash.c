@@ -31,7 +31,7 @@ int64_t chunks_trash_bytes(struct chunks *c)
     struct chunk_store *stores[DISKS_MAX];
     int64_t bytes = 0;
     for (size_t i = chunks_working_disks(c, stores); i > 0; i--) {
-        bytes += aside_trash_bytes(stores[i - 1]);
+        bytes += trash_store_bytes(stores[i - 1]);
     }
     return bytes;
 }
@@ -42,7 +42,7 @@ void chunks_trash_mark(struct chunks *c, const struct chunk_trash_entry *entries
     struct chunk_store *stores[DISKS_MAX];
     for (size_t i = chunks_working_disks(c, stores); i > 0; i--) {
         for (size_t k = 0; k < count; k++) {
-            shelf_mark(aside_trash(stores[i - 1]), &entries[k], needed);
+            file_list_mark(trash_store_files(stores[i - 1]), &entries[k], needed);
         }
     }
 }
@@ -52,12 +52,12 @@ void chunks_trash_yield(struct chunks *c, uint64_t device, int64_t bytes)
     struct chunk_store *stores[DISKS_MAX];
     size_t count = chunks_working_disks(c, stores), same = 0;
     for (size_t i = 0; i < count; i++) {
-        if (aside_trash_bytes(stores[i]) > 0 && aside_is_on(stores[i], device)) {
+        if (trash_store_bytes(stores[i]) > 0 && trash_store_is_on(stores[i], device)) {
             stores[same++] = stores[i];
         }
     }
     if (same > 0) {
-        aside_make_room(stores, same, bytes);
+        trash_store_make_room(stores, same, bytes);
     }
 }
 
@@ -72,7 +72,7 @@ void trash_serve(struct chunks *c)
 {
     struct chunk_store *stores[DISKS_MAX];
     for (size_t i = chunks_working_disks(c, stores); i > 0; i--) {
-        aside_serve(stores[i - 1], c->options.reserve_bytes, is_lacked, c);
+        trash_store_serve(stores[i - 1], c->options.reserve_bytes, is_lacked, c);
     }
 }
 
@@ -80,7 +80,7 @@ void trash_upkeep(struct chunks *c)
 {
     struct chunk_store *stores[DISKS_MAX];
     for (size_t i = chunks_working_disks(c, stores); i > 0 && disk_is_fine(c) && !c->closing; i--) {
-        aside_upkeep(stores[i - 1]);
+        trash_store_upkeep(stores[i - 1]);
         if (!file_store_tend(stores[i - 1])) {
             continue;
         }
@@ -101,7 +101,7 @@ REQ_TYPE(trash_due)
 
 static int compare_entries(const void *a, const void *b)
 {
-    return shelf_entry_order(a, b);
+    return file_list_entry_order(a, b);
 }
 
 static void due_run(struct work *work)
@@ -113,7 +113,7 @@ static void due_run(struct work *work)
     int64_t now_s = chunks_trash_now_s(req->chunks);
     for (size_t i = disk_is_fine(req->chunks) ? chunks_working_disks(req->chunks, stores) : 0;
          i > 0; i--) {
-        shelf_due(aside_trash(stores[i - 1]), &due->after, now_s, due->capacity, &found);
+        file_list_due(trash_store_files(stores[i - 1]), &due->after, now_s, due->capacity, &found);
     }
     struct chunk_trash_entry *all = (void *)found.data;
     size_t count = found.size / sizeof(*all);
@@ -121,7 +121,7 @@ static void due_run(struct work *work)
         qsort(all, count, sizeof(*all), compare_entries);
     }
     for (size_t i = 0; i < count && due->count < due->capacity; i++) {
-        if (i == 0 || shelf_entry_order(&all[i - 1], &all[i]) != 0) {
+        if (i == 0 || file_list_entry_order(&all[i - 1], &all[i]) != 0) {
             due->entries[due->count++] = all[i];
         }
     }
@@ -155,7 +155,7 @@ static void purge_run(struct work *work)
         const struct chunk_trash_entry *e = &purge->entries[k];
         bool stays = is_lacked(c, e->kind, &e->id) && recall_has(c, e->kind, &e->id) != 0;
         for (size_t i = stays ? 0 : count; i > 0; i--) {
-            int rv = aside_purge(stores[i - 1], e, now_s, &purge->purged);
+            int rv = trash_store_purge(stores[i - 1], e, now_s, &purge->purged);
             status = rv != 0 ? rv : status;
         }
     }

@@ -64,18 +64,18 @@ static enum verdict surplus_verdict(struct replicator *r, struct meta_view *view
 enum verdict replicator_verdict(struct replicator *r, struct meta_view *view,
                                 const struct chunk_id *id)
 {
-    r->fate = fates_judge(r, view, id);
+    r->manifest_state = claims_judge(r, view, id);
     if (map_get(&r->jobs, id->bytes, 32) != NULL) {
         return VERDICT_KEEP; /* its end will be checked */
     }
-    if (r->fate == FATE_IN_USE) {
+    if (r->manifest_state == MANIFEST_IN_USE) {
         return surplus_verdict(r, view, id);
     }
     replicator_keeper_forget(r, id);
-    if (fate_is_orphan(r->fate) && !fates_knows_orphan(r, id)) {
+    if (manifest_state_is_orphan(r->manifest_state) && !claims_is_known_orphan(r, id)) {
         return VERDICT_ORPHAN;
     }
-    return fate_is_reason_to_delete(r->fate) ? VERDICT_DROP : VERDICT_KEEP;
+    return manifest_state_is_reason_to_delete(r->manifest_state) ? VERDICT_DROP : VERDICT_KEEP;
 }
 
 static void drop_over(struct replicator *r, bool again)
@@ -126,18 +126,18 @@ static void drop_marked(struct replicator *r)
         enum chunk_drop_reason reason;
         const char *word;
     } reasons[] = {
-        [FATE_IN_USE] = {DROP_SURPLUS, "surplus"},
-        [FATE_DELETED] = {DROP_DELETED, "deleted"},
-        [FATE_REMOVED] = {DROP_ENDED, "orphan-removed"},
-        [FATE_ENDED] = {DROP_ENDED, "ended"},
+        [MANIFEST_IN_USE] = {DROP_SURPLUS, "surplus"},
+        [MANIFEST_DELETED] = {DROP_DELETED, "deleted"},
+        [MANIFEST_REMOVED] = {DROP_ENDED, "orphan-removed"},
+        [MANIFEST_ENDED] = {DROP_ENDED, "ended"},
     };
-    r->drop_reason = reasons[r->fate].word;
+    r->drop_reason = reasons[r->manifest_state].word;
     tsr_assert(r->drop_reason != NULL);
     r->drop_req = (struct chunk_manifest_drop){.loop = r->ctx->loop,
                                                .cb = dropped_cb,
                                                .arg = r,
                                                .id = r->id,
-                                               .reason = reasons[r->fate].reason,
+                                               .reason = reasons[r->manifest_state].reason,
                                                .if_marked = true};
     chunk_manifest_drop(r->ctx->chunks, &r->drop_req);
 }
@@ -185,7 +185,7 @@ static void barrier_cb(struct meta_barrier *req, int status)
     replicator_keeper_expire(r, &r->id);
     enum verdict verdict = status == 0 ? current_verdict(r) : VERDICT_KEEP;
     if (verdict == VERDICT_ORPHAN) {
-        fates_note_orphan(r, &r->id);
+        claims_note_orphan(r, &r->id);
     }
     if (verdict == VERDICT_ORPHAN || verdict == VERDICT_KEEP) {
         drop_over(r, status != 0);

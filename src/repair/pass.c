@@ -187,7 +187,7 @@ static void listed_cb(struct chunk_list *req, int status)
         pass_break(r, status);
         return;
     }
-    fates_forget_absent(r);
+    claims_forget_absent_orphans(r);
     r->pass = PASS_WALK;
     replicator_step_soon(r);
 }

@@ -121,11 +121,11 @@ struct replicator {
     bool dropping;      /* one of them belongs to a drop, so req, barrier and submit are in use */
     struct chunk_id id; /* of that drop */
     const char *drop_reason;
-    enum fate fate;      /* behind the latest verdict */
-    bool forgotten;      /* likewise: struct reason */
-    unsigned settling;   /* changes of claims that are under way */
-    struct map orphans;  /* manifests */
-    struct purge *purge; /* the present round through the trash */
+    enum manifest_state manifest_state; /* behind the latest verdict */
+    bool forgotten;                     /* likewise: struct reason */
+    unsigned settling;                  /* changes of claims that are under way */
+    struct map orphans;                 /* manifests */
+    struct purge *purge;                /* the present round through the trash */
     uint64_t purge_next_ms;
     struct replicator_confirm confirm;
     struct keepers keepers;
@@ -234,15 +234,16 @@ enum verdict replicator_verdict(struct replicator *r, struct meta_view *view,
 void replicator_drop(struct replicator *r, const struct chunk_id *id);
 void replicator_collect(struct replicator *r);
 
-/* fates.c. Finds the fate of a manifest, and brings its claims up to date. An error counts as
- * FATE_PENDING. */
-enum fate fates_judge(struct replicator *r, struct meta_view *view, const struct chunk_id *id);
+/* claims.c. Finds the state of a manifest, and brings its claims up to date. An error counts as
+ * MANIFEST_PENDING. */
+enum manifest_state claims_judge(struct replicator *r, struct meta_view *view,
+                                 const struct chunk_id *id);
 /* The orphans that a linearizable read has confirmed. The last call forgets those that the present
  * pass has not found on the disk. */
-bool fates_knows_orphan(const struct replicator *r, const struct chunk_id *id);
-void fates_note_orphan(struct replicator *r, const struct chunk_id *id);
-void fates_forget(struct replicator *r, const struct chunk_id *id);
-void fates_forget_absent(struct replicator *r);
+bool claims_is_known_orphan(const struct replicator *r, const struct chunk_id *id);
+void claims_note_orphan(struct replicator *r, const struct chunk_id *id);
+void claims_forget_orphan(struct replicator *r, const struct chunk_id *id);
+void claims_forget_absent_orphans(struct replicator *r);
 
 /* purge.c: empties the trash of what is due, and what no host lacks. */
 void purge_tick(struct replicator *r);

@@ -153,7 +153,7 @@ static bool name_recorded_image(void *arg, const struct meta_text *record)
 
 /* If this history knows the data as merely staged, neither its expiry nor the deletion of that
  * record says anything about the history in which it was imported. */
-static int judge_image(struct inquiry *q, const struct chunk_claim *claim, enum fate *out)
+static int judge_image(struct inquiry *q, const struct chunk_claim *claim, enum manifest_state *out)
 {
     struct chunk_claim now;
     struct data_ending ending;
@@ -161,17 +161,17 @@ static int judge_image(struct inquiry *q, const struct chunk_claim *claim, enum 
     if (rv == 0 && (now.kind == CLAIM_IMAGE || claim->kind == CLAIM_STAGED)) {
         now.index = claim->index < now.index ? claim->index : now.index;
         name_image(q, &now);
-        *out = FATE_IN_USE;
+        *out = MANIFEST_IN_USE;
         return 0;
     }
-    *out = FATE_ORPHAN;
+    *out = MANIFEST_ORPHAN;
     if (rv != TSR_ENOENT) {
         return rv;
     }
     rv = endings_of_data(q->view, q->hex, claim->name, &ending);
     bool staged = claim->kind == CLAIM_STAGED;
     if (rv == 0 && (ending.active || (staged && (ending.deleted || ending.index > claim->index)))) {
-        *out = ending.deleted ? FATE_DELETED : FATE_ENDED;
+        *out = ending.deleted ? MANIFEST_DELETED : MANIFEST_ENDED;
     }
     return rv == TSR_ENOENT ? 0 : rv;
 }
@@ -198,26 +198,27 @@ static int find_deletion(struct inquiry *q, const char *id, int64_t *us_out)
 
 /* If the image's last deletion is older than its undelete, this history has forgotten the undelete.
  * The delay then runs out although the user has taken the deletion back. */
-static int judge_undelete(struct inquiry *q, const struct chunk_claim *claim, enum fate *out)
+static int judge_undelete(struct inquiry *q, const struct chunk_claim *claim,
+                          enum manifest_state *out)
 {
     int64_t deleted_us = 0;
     int rv = find_deletion(q, claim->name, &deleted_us);
     bool explained = rv == 0 && (deleted_us == 0 || (uint64_t)deleted_us > claim->index);
-    *out = explained ? FATE_ENDED : FATE_ORPHAN;
+    *out = explained ? MANIFEST_ENDED : MANIFEST_ORPHAN;
     return rv == TSR_ENOENT ? 0 : rv;
 }
 
-static int judge_open_session(struct inquiry *q, const char *session, enum fate *out)
+static int judge_open_session(struct inquiry *q, const char *session, enum manifest_state *out)
 {
     struct map open;
     map_init(&open);
     int rv = reason_open_sessions(q->view, &open);
-    *out = map_get(&open, session, strlen(session)) != NULL ? FATE_PENDING : FATE_ORPHAN;
+    *out = map_get(&open, session, strlen(session)) != NULL ? MANIFEST_PENDING : MANIFEST_ORPHAN;
     map_free(&open);
     return rv;
 }
 
-static int judge_session(struct inquiry *q, const char *session, enum fate *out)
+static int judge_session(struct inquiry *q, const char *session, enum manifest_state *out)
 {
     struct session_ending ending;
     int rv = endings_of_session(q->view, session, &ending);
@@ -225,7 +226,7 @@ static int judge_session(struct inquiry *q, const char *session, enum fate *out)
         return rv == TSR_ENOENT ? judge_open_session(q, session, out) : rv;
     }
     if (strcmp(ending.manifest_hex, q->hex) != 0) {
-        *out = ending.deleted ? FATE_DELETED : FATE_ENDED;
+        *out = ending.deleted ? MANIFEST_DELETED : MANIFEST_ENDED;
         return 0;
     }
     struct chunk_claim claim = {.kind = ending.active ? CLAIM_IMAGE : CLAIM_STAGED,
@@ -234,7 +235,7 @@ static int judge_session(struct inquiry *q, const char *session, enum fate *out)
     return judge_image(q, &claim, out);
 }
 
-static int judge(struct inquiry *q, const struct chunk_claim *claim, enum fate *out)
+static int judge(struct inquiry *q, const struct chunk_claim *claim, enum manifest_state *out)
 {
     switch (claim->kind) {
     case CLAIM_SESSION:
@@ -246,16 +247,16 @@ static int judge(struct inquiry *q, const struct chunk_claim *claim, enum fate *
         return judge_undelete(q, claim, out);
     case CLAIM_PIECE:
     case CLAIM_COPY:
-        *out = FATE_ENDED;
+        *out = MANIFEST_ENDED;
         return 0;
     case CLAIM_STRAY_PIECE:
-        *out = FATE_STRAY_PIECE;
+        *out = MANIFEST_STRAY_PIECE;
         return 0;
     case CLAIM_REMOVED:
-        *out = FATE_REMOVED;
+        *out = MANIFEST_REMOVED;
         return 0;
     default:
-        *out = FATE_ORPHAN;
+        *out = MANIFEST_ORPHAN;
         return 0;
     }
 }
@@ -270,14 +271,14 @@ static bool was_recovered(struct inquiry *q)
     return find_image(q, id, &claim) == 0;
 }
 
-static int plan_change(struct inquiry *q, const struct chunk_claim *claims, const enum fate *fates,
-                       size_t count, struct reason *out)
+static int plan_change(struct inquiry *q, const struct chunk_claim *claims,
+                       const enum manifest_state *states, size_t count, struct reason *out)
 {
     for (size_t i = 0; i < count; i++) {
-        bool unexplained = fate_is_orphan(fates[i]) && !was_recovered(q);
+        bool unexplained = manifest_state_is_orphan(states[i]) && !was_recovered(q);
         bool of_image = claims[i].kind == CLAIM_IMAGE || claims[i].kind == CLAIM_UNDELETE;
         out->forgotten = out->forgotten || (unexplained && of_image);
-        bool stays = fates[i] == FATE_PENDING || unexplained ||
+        bool stays = states[i] == MANIFEST_PENDING || unexplained ||
                      find_same(q->images, q->image_count, &claims[i]) != NULL ||
                      find_same(q->undeletes, q->undelete_count, &claims[i]) != NULL;
         if (!stays) {
@@ -299,16 +300,16 @@ static int plan_change(struct inquiry *q, const struct chunk_claim *claims, cons
     return out->removed.failed || out->added.failed ? TSR_ENOMEM : 0;
 }
 
-static int judge_all(struct inquiry *q, const struct chunk_claim *claims, enum fate *fates,
-                     size_t count, struct reason *out)
+static int judge_all(struct inquiry *q, const struct chunk_claim *claims,
+                     enum manifest_state *states, size_t count, struct reason *out)
 {
-    out->fate = count == 0 ? FATE_ORPHAN : FATE_ENDED;
+    out->state = count == 0 ? MANIFEST_ORPHAN : MANIFEST_ENDED;
     for (size_t i = 0; i < count; i++) {
-        int rv = judge(q, &claims[i], &fates[i]);
+        int rv = judge(q, &claims[i], &states[i]);
         if (rv != 0) {
             return rv;
         }
-        out->fate = fates[i] < out->fate ? fates[i] : out->fate;
+        out->state = states[i] < out->state ? states[i] : out->state;
     }
     if (q->image_count < IMAGES_MAX) {
         int rv = meta_manifest_scan(q->view, q->hex, name_recorded_image, q);
@@ -317,11 +318,11 @@ static int judge_all(struct inquiry *q, const struct chunk_claim *claims, enum f
         }
     }
     if (q->image_count == 0) {
-        tsr_assert(out->fate != FATE_IN_USE);
+        tsr_assert(out->state != MANIFEST_IN_USE);
         return 0;
     }
-    out->fate = FATE_IN_USE;
-    return plan_change(q, claims, fates, count, out);
+    out->state = MANIFEST_IN_USE;
+    return plan_change(q, claims, states, count, out);
 }
 
 int reason_find(struct chunks *chunks, struct meta_view *view, const struct chunk_id *manifest,
@@ -337,17 +338,17 @@ int reason_find(struct chunks *chunks, struct meta_view *view, const struct chun
     if (rv != 0 || (rv = claims_read(chunks, manifest, &claims, &count)) != 0) {
         return rv;
     }
-    enum fate *fates = calloc(count + 1, sizeof(*fates));
-    rv = fates != NULL ? judge_all(&q, claims, fates, count, out) : TSR_ENOMEM;
-    free(fates);
+    enum manifest_state *states = calloc(count + 1, sizeof(*states));
+    rv = states != NULL ? judge_all(&q, claims, states, count, out) : TSR_ENOMEM;
+    free(states);
     free(claims);
     if (rv != 0) {
         reason_free(out);
         return rv;
     }
 #ifdef TSR_BREAK_DELETE_REASON
-    out->fate = fate_is_orphan(out->fate) ? FATE_ENDED : out->fate;
+    out->state = manifest_state_is_orphan(out->state) ? MANIFEST_ENDED : out->state;
 #endif
-    out->fate = in_piece ? FATE_IN_USE : out->fate;
+    out->state = in_piece ? MANIFEST_IN_USE : out->state;
     return 0;
 }

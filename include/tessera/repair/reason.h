@@ -12,27 +12,27 @@
 #include "tessera/chunk.h"
 #include "tessera/meta.h"
 
-/* If a manifest has several claims, the first of these fates that one of them has is its own. */
-enum fate {
-    FATE_IN_USE,      /* an image or an upload in pieces has it */
-    FATE_PENDING,     /* the upload that sealed it is not decided yet */
-    FATE_ORPHAN,      /* the log does not explain it */
-    FATE_STRAY_PIECE, /* the same, and it is only a part of some image's data */
-    FATE_DELETED,     /* a user has deleted its image */
-    FATE_REMOVED,     /* an operator has removed it as an orphan */
-    FATE_ENDED,       /* it was staged data, a piece, or a write that was never acknowledged */
+/* If a manifest has several claims, the first of these states that one of them has is its own. */
+enum manifest_state {
+    MANIFEST_IN_USE,      /* an image or an upload in pieces has it */
+    MANIFEST_PENDING,     /* the upload that sealed it is not decided yet */
+    MANIFEST_ORPHAN,      /* the log does not explain it */
+    MANIFEST_STRAY_PIECE, /* the same, and it is only a part of some image's data */
+    MANIFEST_DELETED,     /* a user has deleted its image */
+    MANIFEST_REMOVED,     /* an operator has removed it as an orphan */
+    MANIFEST_ENDED,       /* it was staged data, a piece, or a write that was never acknowledged */
 };
-static inline bool fate_is_orphan(enum fate fate)
+static inline bool manifest_state_is_orphan(enum manifest_state state)
 {
-    return fate == FATE_ORPHAN || fate == FATE_STRAY_PIECE;
+    return state == MANIFEST_ORPHAN || state == MANIFEST_STRAY_PIECE;
 }
-static inline bool fate_is_reason_to_delete(enum fate fate)
+static inline bool manifest_state_is_reason_to_delete(enum manifest_state state)
 {
-    return fate >= FATE_DELETED;
+    return state >= MANIFEST_DELETED;
 }
 
 struct reason {
-    enum fate fate;
+    enum manifest_state state;
     /* Arrays of struct chunk_claim: the change after which the claims name the present images. */
     struct buf removed, added;
     bool forgotten; /* it is in use, but also has a claim that the log does not explain */

@@ -110,7 +110,7 @@ int copy_open(struct cache *c, const struct chunk_id *id, struct peer_bytes mani
     for (uint32_t n = 0; n < m.count; n++) {
         copy->bytes += chunk_id_is_zero(&m.chunks[n]) ? 0 : (int64_t)manifest_chunk_size(&m, n);
     }
-    list_init(&copy->claims);
+    list_init(&copy->demands);
     list_push(&c->copies, &copy->node);
     *out = copy;
     return 0;

@@ -2,7 +2,7 @@
  *
  *   image --> copy --> blobs       An image is a name with rights. A copy is what is here of one
  *              ^                   manifest, and a blob is one chunk, which copies may share.
- *            claim <-- fills       A download or a warm order claims a range of a copy. A fill
+ *           demand <-- fills       A download or a warm order demands a range of a copy. A fill
  *                                  brings one chunk into a buffer of a download's reader.
  *
  * The loop's memory says what is on the disk. A read that finds otherwise corrects it. */
@@ -61,7 +61,7 @@ struct copy {
     const char *why_not; /* ... or why they are not */
     bool manifest_stored;
 
-    struct list claims;
+    struct list demands;
     struct swarm_fetch *fetch;
     uint64_t progress_ms; /* when the last chunk arrived */
     struct grant grant;
@@ -70,7 +70,7 @@ struct copy {
     unsigned refusals; /* of renewals, in a row */
 };
 
-struct claim {
+struct demand {
     struct list node;
     struct copy *copy;   /* NULL: it has not begun */
     uint32_t first, end; /* chunks */
@@ -111,7 +111,7 @@ struct warming {
     struct image *image; /* NULL: none runs */
     json_t *request;
     struct ask *ask;
-    struct claim claim;
+    struct demand demand;
     struct timer timer;
 };
 
@@ -206,9 +206,9 @@ void cache_ask_cancel(struct ask *ask); /* NULL is fine */
 
 /* --- supply.c, renew.c ---------------------------------------------------------------------- */
 /* The caller has set `request`. */
-void claim_begin(struct claim *claim, struct copy *copy, uint64_t offset, uint64_t length);
-void claim_end(struct claim *claim);
-/* Tells the swarm what the claims need now. */
+void demand_begin(struct demand *demand, struct copy *copy, uint64_t offset, uint64_t length);
+void demand_end(struct demand *demand);
+/* Tells the swarm what the demands need now. */
 void supply_plan(struct copy *copy);
 /* Gives a chunk to the fills that wait for it. */
 void supply_offer(struct copy *copy, const struct swarm_chunk *chunk);

@@ -1,6 +1,6 @@
 /* Brings chunks to the readers, through one fetch for each copy.
  *
- * While a copy is filling, the swarm fetches all that is claimed, as fast as the disk takes it.
+ * While a copy is filling, the swarm fetches all that is demanded, as fast as the disk takes it.
  * Otherwise it fetches only what the readers' windows wait for. A reader never waits for a write:
  * it gets its bytes when they arrive. */
 #include "cache/data/private.h"
@@ -13,7 +13,7 @@
 struct fill {
     struct list node; /* in `waiting`, or alone while the disk reads */
     struct cache *cache;
-    struct claim *claim; /* NULL: it was canceled */
+    struct demand *demand; /* NULL: it was canceled */
     uint32_t n;
     void *buffer;
     replica_supplied_cb cb;
@@ -22,7 +22,7 @@ struct fill {
 
 static const struct chunk_id *id_of(const struct fill *f)
 {
-    return &f->claim->copy->manifest.chunks[f->n];
+    return &f->demand->copy->manifest.chunks[f->n];
 }
 
 /* --- the fetch ------------------------------------------------------------------------------ */
@@ -78,12 +78,12 @@ int supply_trouble(const struct copy *copy)
     return trouble == TSR_EBUSY ? 0 : trouble;
 }
 
-static bool is_claimed(struct copy *copy, uint32_t n)
+static bool is_demanded(struct copy *copy, uint32_t n)
 {
-    list_each(node, &copy->claims)
+    list_each(node, &copy->demands)
     {
-        const struct claim *claim = container_of(node, struct claim, node);
-        if (n >= claim->first && n < claim->end) {
+        const struct demand *demand = container_of(node, struct demand, node);
+        if (n >= demand->first && n < demand->end) {
             return true;
         }
     }
@@ -95,7 +95,7 @@ static void unwant(struct copy *copy, uint32_t n)
     list_each(node, &copy->cache->waiting)
     {
         const struct fill *f = container_of(node, struct fill, node);
-        if (f->claim->copy == copy && f->n == n) {
+        if (f->demand->copy == copy && f->n == n) {
             return;
         }
     }
@@ -113,7 +113,7 @@ void supply_plan(struct copy *copy)
             continue;
         }
         bool missing = blob->state == BLOB_ABSENT && blob->walk != walk;
-        if (missing && copy->filling && is_claimed(copy, n) && open_fetch(copy)) {
+        if (missing && copy->filling && is_demanded(copy, n) && open_fetch(copy)) {
             blob->walk = walk; /* a chunk that repeats is fetched once */
             swarm_want(copy->fetch, n);
         } else {
@@ -139,7 +139,7 @@ static bool is_next_of_its_reader(const struct fill *f)
     list_each(node, &f->cache->waiting)
     {
         const struct fill *other = container_of(node, struct fill, node);
-        if (other->claim == f->claim && other->n < f->n) {
+        if (other->demand == f->demand && other->n < f->n) {
             return false;
         }
     }
@@ -154,7 +154,7 @@ static void urge(struct cache *c)
     {
         const struct fill *f = container_of(node, struct fill, node);
         const struct blob *blob = blob_find(c, id_of(f));
-        struct copy *copy = f->claim->copy;
+        struct copy *copy = f->demand->copy;
         if ((blob != NULL && blob->state == BLOB_WRITING && writes_end) || !open_fetch(copy)) {
             continue;
         }
@@ -169,8 +169,8 @@ static void urge(struct cache *c)
 static void stop_waiting(struct fill *f)
 {
     list_remove(&f->node);
-    if (!f->claim->copy->filling) {
-        unwant(f->claim->copy, f->n);
+    if (!f->demand->copy->filling) {
+        unwant(f->demand->copy, f->n);
     }
 }
 
@@ -200,12 +200,12 @@ static void fill_try(struct fill *f);
 static void fill_read(void *arg, bool good)
 {
     struct fill *f = arg;
-    if (f->claim == NULL) {
+    if (f->demand == NULL) {
         fill_drop(f);
     } else if (!good) {
         fill_try(f);
     } else {
-        size_t size = manifest_chunk_size(&f->claim->copy->manifest, f->n);
+        size_t size = manifest_chunk_size(&f->demand->copy->manifest, f->n);
         metric_add(METRIC_cache_read_bytes_disk, (int64_t)size);
         f->cb(f->arg, 0, size);
         free(f);
@@ -235,11 +235,11 @@ void supply_retry(struct cache *c)
 static void *fill_start(struct replica_supplier *s, uint32_t n, void *buffer,
                         replica_supplied_cb cb, void *arg)
 {
-    struct claim *claim = container_of(s, struct claim, supplier);
+    struct demand *demand = container_of(s, struct demand, supplier);
     struct fill *f = malloc(sizeof *f);
     if (f != NULL) {
-        *f = (struct fill){.cache = claim->copy->cache,
-                           .claim = claim,
+        *f = (struct fill){.cache = demand->copy->cache,
+                           .demand = demand,
                            .n = n,
                            .buffer = buffer,
                            .cb = cb,
@@ -254,14 +254,14 @@ static void fill_cancel(void *request)
 {
     struct fill *f = request;
     if (list_empty(&f->node)) {
-        f->claim = NULL;
+        f->demand = NULL;
     } else {
         stop_waiting(f);
         fill_drop(f);
     }
 }
 
-/* --- claims --------------------------------------------------------------------------------- */
+/* --- demands -------------------------------------------------------------------------------- */
 
 static void start_filling(struct copy *copy)
 {
@@ -275,17 +275,17 @@ static void start_filling(struct copy *copy)
     }
 }
 
-void claim_begin(struct claim *claim, struct copy *copy, uint64_t offset, uint64_t length)
+void demand_begin(struct demand *demand, struct copy *copy, uint64_t offset, uint64_t length)
 {
     uint32_t chunk_bytes = copy->manifest.chunk_bytes;
-    claim->copy = copy;
-    claim->first = (uint32_t)(offset / chunk_bytes);
-    claim->end = (uint32_t)((offset + length + chunk_bytes - 1) / chunk_bytes);
-    claim->supplier = (struct replica_supplier){fill_start, fill_cancel};
-    if (list_empty(&copy->claims)) {
+    demand->copy = copy;
+    demand->first = (uint32_t)(offset / chunk_bytes);
+    demand->end = (uint32_t)((offset + length + chunk_bytes - 1) / chunk_bytes);
+    demand->supplier = (struct replica_supplier){fill_start, fill_cancel};
+    if (list_empty(&copy->demands)) {
         copy->progress_ms = cache_now(copy->cache);
     }
-    list_push(&copy->claims, &claim->node);
+    list_push(&copy->demands, &demand->node);
     copy->users++;
     copy->rank.used_us = loop_wall_us(copy->cache->o.loop);
     if (!copy->filling) {
@@ -294,12 +294,12 @@ void claim_begin(struct claim *claim, struct copy *copy, uint64_t offset, uint64
     supply_plan(copy);
 }
 
-void claim_end(struct claim *claim)
+void demand_end(struct demand *demand)
 {
-    struct copy *copy = claim->copy;
+    struct copy *copy = demand->copy;
     if (copy != NULL) {
-        claim->copy = NULL;
-        list_remove(&claim->node);
+        demand->copy = NULL;
+        list_remove(&demand->node);
         copy->rank.used_us = loop_wall_us(copy->cache->o.loop);
         supply_plan(copy);
         copy_release(copy);

@@ -18,7 +18,7 @@ struct cache_transfer {
     struct cache *cache;
     struct transfer_options o;
     struct transfer_head head;
-    struct claim claim;
+    struct demand demand;
     struct ask *ask;
     struct replica_reader *reader;
     struct timer timer;
@@ -66,9 +66,9 @@ void transfer_next(struct cache_transfer *t)
 static void read_rest(struct cache_transfer *t)
 {
     replica_reader_close(t->reader);
-    t->reader = replica_reader_supplied(&t->cache->readers, &t->claim.copy->manifest,
+    t->reader = replica_reader_supplied(&t->cache->readers, &t->demand.copy->manifest,
                                         (uint64_t)t->head.offset + t->given,
-                                        (uint64_t)t->head.length - t->given, &t->claim.supplier);
+                                        (uint64_t)t->head.length - t->given, &t->demand.supplier);
     if (t->reader == NULL) {
         deliver(t, TSR_ENOMEM, NULL);
         return;
@@ -93,7 +93,7 @@ static void begin(struct cache_transfer *t, struct image *image)
     }
     t->subject = json_incref(images_subject(image, t->o.token));
     h->partial = range == HTTP_RANGE_ONE;
-    claim_begin(&t->claim, image->copy, (uint64_t)h->offset, (uint64_t)h->length);
+    demand_begin(&t->demand, image->copy, (uint64_t)h->offset, (uint64_t)h->length);
     read_rest(t);
 }
 
@@ -129,7 +129,7 @@ static void get_permission(struct cache_transfer *t)
     struct image *image = images_find(t->cache, t->o.image);
     uint64_t age_ms;
     if (!t->o.offline) {
-        t->ask = cache_ask_start(t->cache, t->claim.request, image != NULL ? image->copy : NULL,
+        t->ask = cache_ask_start(t->cache, t->demand.request, image != NULL ? image->copy : NULL,
                                  granted, t);
         if (t->ask == NULL) {
             deliver(t, TSR_EUNAVAILABLE, NULL);
@@ -145,7 +145,7 @@ static void get_permission(struct cache_transfer *t)
 /* Hosts that are merely busy are no reason to give up, or the other way would undo their cap. */
 static bool waits_in_vain(const struct cache_transfer *t)
 {
-    const struct copy *copy = t->claim.copy;
+    const struct copy *copy = t->demand.copy;
     uint64_t waited = waited_ms(t);
     if (waited >= t->cache->o.settings.body_wait_ms) {
         return true;
@@ -184,7 +184,7 @@ struct cache_transfer *transfer_open(struct cache *c, const struct transfer_opti
         return NULL;
     }
     *t = (struct cache_transfer){
-        .cache = c, .o = *options, .claim.request = request, .since_ms = cache_now(c)};
+        .cache = c, .o = *options, .demand.request = request, .since_ms = cache_now(c)};
     c->downloads++;
     metric_add(METRIC_downloads_active, 1);
     timer_init(&t->timer, c->o.loop, on_timer);
@@ -208,8 +208,8 @@ void transfer_close(struct cache_transfer *t)
     json_decref(t->head.caller);
     cache_ask_cancel(t->ask);
     replica_reader_close(t->reader);
-    claim_end(&t->claim);
-    json_decref(t->claim.request);
+    demand_end(&t->demand);
+    json_decref(t->demand.request);
     t->cache->downloads--;
     metric_add(METRIC_downloads_active, -1);
     free(t);

@@ -19,7 +19,7 @@ void warm_stop(struct cache *c)
 {
     struct warming *w = &c->warming;
     cache_ask_cancel(w->ask);
-    claim_end(&w->claim);
+    demand_end(&w->demand);
     json_decref(w->request);
     w->ask = NULL;
     w->request = NULL;
@@ -60,8 +60,8 @@ static void granted(void *arg, const struct answer *answer)
         return;
     }
     (void)images_granted(c, w->image->id, NULL, answer);
-    w->claim.request = w->request;
-    claim_begin(&w->claim, answer->copy, 0, answer->copy->manifest.size);
+    w->demand.request = w->request;
+    demand_begin(&w->demand, answer->copy, 0, answer->copy->manifest.size);
     if (answer->copy->filling) {
         w->image->failure[0] = '\0';
     }
@@ -95,7 +95,7 @@ static void start_next(struct cache *c)
 static void look(struct timer *timer)
 {
     struct cache *c = container_of(timer, struct cache, warming.timer);
-    struct copy *copy = c->warming.claim.copy;
+    struct copy *copy = c->warming.demand.copy;
     if (c->warming.image == NULL) {
         start_next(c);
     } else if (copy == NULL) {

@@ -4,42 +4,42 @@
 
 #include "chunk/disks/set.h"
 
-/* --- claims --------------------------------------------------------------------------------- */
+/* --- locks of names ------------------------------------------------------------------------- */
 
-static bool is_claimed(struct disks *set, const struct chunk_id *id)
+static bool is_locked(struct disks *set, const struct chunk_id *id)
 {
-    list_each(node, &set->claims)
+    list_each(node, &set->name_locks)
     {
-        if (chunk_id_equal(&container_of(node, struct claim, node)->id, id)) {
+        if (chunk_id_equal(&container_of(node, struct name_lock, node)->id, id)) {
             return true;
         }
     }
     return false;
 }
 
-bool disks_claimed(struct disks *set, const struct chunk_id *id)
+bool disks_name_is_locked(struct disks *set, const struct chunk_id *id)
 {
     pthread_mutex_lock(&set->lock);
-    bool claimed = is_claimed(set, id);
+    bool locked = is_locked(set, id);
     pthread_mutex_unlock(&set->lock);
-    return claimed;
+    return locked;
 }
 
-void disks_claim(struct disks *set, struct claim *claim, const struct chunk_id *id)
+void disks_lock_name(struct disks *set, struct name_lock *lock, const struct chunk_id *id)
 {
-    *claim = (struct claim){.id = *id};
+    *lock = (struct name_lock){.id = *id};
     pthread_mutex_lock(&set->lock);
-    while (is_claimed(set, id)) {
+    while (is_locked(set, id)) {
         pthread_cond_wait(&set->released, &set->lock);
     }
-    list_push(&set->claims, &claim->node);
+    list_push(&set->name_locks, &lock->node);
     pthread_mutex_unlock(&set->lock);
 }
 
-void disks_release(struct disks *set, struct claim *claim)
+void disks_unlock_name(struct disks *set, struct name_lock *lock)
 {
     pthread_mutex_lock(&set->lock);
-    list_remove(&claim->node);
+    list_remove(&lock->node);
     pthread_cond_broadcast(&set->released);
     pthread_mutex_unlock(&set->lock);
 }
@@ -245,18 +245,18 @@ int disk_scan(struct disks *set, struct disk *disk, bool in_use)
 static void recheck(struct disks *set, struct disk *disk)
 {
     struct buf names = {0};
-    struct claim claim;
+    struct name_lock lock;
     struct chunk_id id;
     for (unsigned i = 0; i < 2 * SHARDS; i++) {
         enum chunk_kind kind = i / SHARDS;
         (void)disks_names(set, kind, i % SHARDS, &names);
         while (names_pop(&names, &id) && disk->health == DISK_OK) {
-            disks_claim(set, &claim, &id);
+            disks_lock_name(set, &lock, &id);
             if (disk_has(set, disk, kind, &id) &&
                 disk->store->ops->has(disk->store, kind, &id) == TSR_ENOENT) {
                 disk_forget(set, disk, kind, &id);
             }
-            disks_release(set, &claim);
+            disks_unlock_name(set, &lock);
         }
     }
     buf_free(&names);

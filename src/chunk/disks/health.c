@@ -23,7 +23,7 @@ const char *disk_state_name(enum disk_state state)
 static bool seems_empty(const struct disk *disk)
 {
     return disk->counts[CHUNK_DATA] == 0 && disk->counts[CHUNK_MANIFEST] == 0 &&
-           !aside_withholds_any(disk->store);
+           !trash_store_withholds_any(disk->store);
 }
 
 enum disk_state disk_state_of(const struct disk *disk)

@@ -160,7 +160,7 @@ static int commit(struct disks *set, const struct disk_list *list, struct err *e
 static int prepare_and_commit(struct disks *set, struct disk *disk, const struct disk_list *list,
                               struct err *err)
 {
-    int rv = file_store_claim(disk->store, set->options.cluster_id, set->options.host_id);
+    int rv = file_store_write_identity(disk->store, set->options.cluster_id, set->options.host_id);
     if (rv != 0) {
         return candidate_unusable(disk, rv, err);
     }
@@ -598,7 +598,7 @@ int disks_open(const struct disks_options *options, struct chunk_store **out, st
     (void)pthread_mutex_init(&set->changing, NULL);
     (void)pthread_mutex_init(&set->lock, NULL);
     (void)pthread_cond_init(&set->released, NULL);
-    list_init(&set->claims);
+    list_init(&set->name_locks);
     loop_random(options->loop, set->random, sizeof(set->base.uuid));
     int rv = open_set(set, err);
     if (rv != 0) {

@@ -139,7 +139,7 @@ static void describe(struct disks *set, const struct disk *disk, struct disk_inf
         .refetching = disk->refetching,
         .total_bytes = disk->total,
         .free_bytes = disk->available,
-        .trash_bytes = disk->listed ? aside_trash_bytes(disk->store) : 0,
+        .trash_bytes = disk->listed ? trash_store_bytes(disk->store) : 0,
         .chunks = disk->counts[CHUNK_DATA],
         .errors = disk->errors,
         .scrubbed_chunks = disk->scrubbed_chunks,
@@ -239,7 +239,7 @@ bool chunks_withhold_files(struct chunks *c)
         disks_members(c->disks, &all);
     }
     for (size_t i = 0; i < all.count; i++) {
-        if (all.at[i]->health == DISK_OK && aside_withholds_any(all.at[i]->store)) {
+        if (all.at[i]->health == DISK_OK && trash_store_withholds_any(all.at[i]->store)) {
             return true;
         }
     }

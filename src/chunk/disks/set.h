@@ -11,7 +11,7 @@
  *   survey.c    makes the chunk index follow the disks
  *   service.c   what the chunk service offers of all this
  *
- * `lock` is never held during a call to a disk. Whoever writes, moves or deletes an object claims
+ * `lock` is never held during a call to a disk. Whoever writes, moves or deletes an object locks
  * its name first. A disk's struct lives as long as the set, so a pointer to it needs no lock. */
 #ifndef CHUNK_DISKS_SET_H
 #define CHUNK_DISKS_SET_H
@@ -19,7 +19,7 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
-#include "chunk/aside.h"
+#include "chunk/trash_store.h"
 #include "chunk/disks/list.h"
 #include "chunk/file_store.h"
 #include "tessera/base/assert.h"
@@ -99,7 +99,7 @@ struct disks {
     pthread_mutex_t lock;
     pthread_cond_t released;
     struct disk_group members;
-    struct list claims;
+    struct list name_locks;
 };
 
 static inline uint64_t disks_now(const struct disks *set)
@@ -107,14 +107,14 @@ static inline uint64_t disks_now(const struct disks *set)
     return loop_now_ms(set->options.loop);
 }
 
-/* contents.c. Only disk_scan and disks_claim wait. */
-struct claim {
+/* contents.c. Only disk_scan and disks_lock_name wait. */
+struct name_lock {
     struct list node;
     struct chunk_id id;
 };
-void disks_claim(struct disks *set, struct claim *claim, const struct chunk_id *id);
-bool disks_claimed(struct disks *set, const struct chunk_id *id);
-void disks_release(struct disks *set, struct claim *claim);
+void disks_lock_name(struct disks *set, struct name_lock *lock, const struct chunk_id *id);
+bool disks_name_is_locked(struct disks *set, const struct chunk_id *id);
+void disks_unlock_name(struct disks *set, struct name_lock *lock);
 void disks_members(struct disks *set, struct disk_group *out);
 bool disk_group_has(const struct disk_group *group, const struct disk *disk);
 /* The disks from which the object can be read, the best first. */
@@ -138,7 +138,7 @@ int disk_scan(struct disks *set, struct disk *disk, bool in_use);
 /* Forgets the objects that are no longer on the disk with this store. */
 void disks_recheck(struct disks *set, const struct chunk_store *store);
 
-/* store.c. The caller has claimed the name of an object. */
+/* store.c. The caller has locked the name of an object. */
 extern const struct chunk_store_ops disks_ops;
 bool disk_takes(const struct disks *set, const struct disk *disk, enum chunk_kind kind);
 /* Finds a holder with the right bytes, which it reads into @data. Bad copies go to the quarantine.

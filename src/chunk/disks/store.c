@@ -121,11 +121,11 @@ static int set_quarantine(struct chunk_store *s, enum chunk_kind kind, const str
         return note_deletion(of(s), kind, id, one->ops->quarantine(one, kind, id));
     }
     struct disk_group holders;
-    struct claim claim;
+    struct name_lock lock;
     struct buf data = {0};
     size_t good = 0;
     int rv = 0;
-    disks_claim(of(s), &claim, id);
+    disks_lock_name(of(s), &lock, id);
     disks_holders(of(s), kind, id, &holders);
     for (size_t i = 0; rv == 0 && i < holders.count; i++) {
         rv = read_copy(holders.at[i], kind, id, &data);
@@ -136,7 +136,7 @@ static int set_quarantine(struct chunk_store *s, enum chunk_kind kind, const str
             rv = quarantine_copy(of(s), holders.at[i], kind, id);
         }
     }
-    disks_release(of(s), &claim);
+    disks_unlock_name(of(s), &lock);
     buf_free(&data);
     return good > 0 && good == holders.count ? TSR_EEXIST : rv;
 }
@@ -262,10 +262,10 @@ static int set_put(struct chunk_store *s, enum chunk_kind kind, const struct chu
         }
         return rv;
     }
-    struct claim claim;
+    struct name_lock lock;
     struct buf old = {0};
     struct disk *disk = NULL;
-    disks_claim(set, &claim, id);
+    disks_lock_name(set, &lock, id);
     int rv = disks_have(set, kind, id) ? disks_read_good(set, kind, id, &old, &disk) : TSR_ENOENT;
     if (rv == TSR_ENOENT || (rv == 0 && (kind == CHUNK_MANIFEST || disk->health != DISK_OK))) {
         rv = disks_write(set, kind, id, data, size, &disk);
@@ -273,7 +273,7 @@ static int set_put(struct chunk_store *s, enum chunk_kind kind, const struct chu
     if (rv == 0) {
         disks_give_up(set, kind, id);
     }
-    disks_release(set, &claim);
+    disks_unlock_name(set, &lock);
     buf_free(&old);
     return rv;
 }
@@ -303,15 +303,15 @@ static int open_copy(struct disk *disk, enum chunk_kind kind, const struct chunk
 static int open_carefully(struct disks *set, enum chunk_kind kind, const struct chunk_id *id,
                           struct chunk_place *out)
 {
-    struct claim claim;
+    struct name_lock lock;
     struct buf data = {0};
     struct disk *disk = NULL;
-    disks_claim(set, &claim, id);
+    disks_lock_name(set, &lock, id);
     int rv = disks_read_good(set, kind, id, &data, &disk);
     if (rv == 0) {
         rv = open_copy(disk, kind, id, out);
     }
-    disks_release(set, &claim);
+    disks_unlock_name(set, &lock);
     buf_free(&data);
     return rv;
 }
@@ -390,14 +390,14 @@ static int set_remove(struct chunk_store *s, enum chunk_kind kind, const struct 
         return note_deletion(of(s), kind, id, one->ops->remove(one, kind, id));
     }
     struct disk_group holders;
-    struct claim claim;
-    disks_claim(of(s), &claim, id);
+    struct name_lock lock;
+    disks_lock_name(of(s), &lock, id);
     disks_holders(of(s), kind, id, &holders);
     int rv = disks_unless_all_failed(of(s), holders.count > 0 ? 0 : TSR_ENOENT);
     for (size_t i = 0; rv == 0 && i < holders.count; i++) {
         rv = disk_remove(of(s), holders.at[i], kind, id);
     }
-    disks_release(of(s), &claim);
+    disks_unlock_name(of(s), &lock);
     return rv;
 }
 

@@ -89,8 +89,8 @@ static int tidy_object(struct disks *set, enum phase phase, const struct chunk_i
 {
     enum chunk_kind kind = kind_of(phase);
     struct disk *keeper = NULL;
-    struct claim claim;
-    disks_claim(set, &claim, id);
+    struct name_lock lock;
+    disks_lock_name(set, &lock, id);
     int rv = secure(set, phase, id, &keeper);
     if (rv == 0 && kind == CHUNK_MANIFEST) {
         spread_claims(set, id, holders);
@@ -101,7 +101,7 @@ static int tidy_object(struct disks *set, enum phase phase, const struct chunk_i
             rv = disk_remove(set, disk, kind, id);
         }
     }
-    disks_release(set, &claim);
+    disks_unlock_name(set, &lock);
     return rv == TSR_ENOENT ? 0 : rv;
 }
 

@@ -1,4 +1,4 @@
-/* The trashes and quarantines of all disks together. Each disk has its own (chunk/aside.h). */
+/* The trashes and quarantines of all disks together. Each has its own (chunk/trash_store.h). */
 #include "chunk/disks/set.h"
 
 size_t disks_working(struct disks *set, struct chunk_store *out[DISKS_MAX])
@@ -48,7 +48,7 @@ int64_t disk_trash_bytes(struct disks *set, const struct disk *disk, uint64_t de
     struct chunk_store *stores[DISKS_MAX + 1];
     int64_t bytes = 0;
     for (size_t i = sharing(set, disk, device, stores); i > 0; i--) {
-        bytes += aside_trash_bytes(stores[i - 1]);
+        bytes += trash_store_bytes(stores[i - 1]);
     }
     return bytes;
 }
@@ -58,7 +58,7 @@ void disk_make_room(struct disks *set, struct disk *disk, int64_t bytes)
     struct chunk_store *stores[DISKS_MAX + 1];
     size_t count = sharing(set, disk, disk->device, stores);
     if (count > 1) { /* a put looks after its own trash */
-        aside_make_room(stores, count, bytes);
+        trash_store_make_room(stores, count, bytes);
     }
 }
 
@@ -68,12 +68,12 @@ void disk_make_room(struct disks *set, struct disk *disk, int64_t bytes)
 int disks_discard(struct disks *set, enum chunk_kind kind, const struct chunk_id *id, int64_t due_s)
 {
     struct disk_group holders, all;
-    struct claim claim;
-    disks_claim(set, &claim, id);
+    struct name_lock lock;
+    disks_lock_name(set, &lock, id);
     disks_holders(set, kind, id, &holders);
     disks_members(set, &all);
     for (size_t i = 0; i < all.count; i++) {
-        if (all.at[i]->health == DISK_OK && aside_withholds(all.at[i]->store, kind, id) &&
+        if (all.at[i]->health == DISK_OK && trash_store_withholds(all.at[i]->store, kind, id) &&
             !disk_group_has(&holders, all.at[i])) {
             holders.at[holders.count++] = all.at[i];
         }
@@ -81,13 +81,13 @@ int disks_discard(struct disks *set, enum chunk_kind kind, const struct chunk_id
     int rv = disks_unless_all_failed(set, holders.count > 0 ? 0 : TSR_ENOENT);
     for (size_t i = 0; rv == 0 && i < holders.count; i++) {
         struct disk *disk = holders.at[i];
-        rv = disk->health == DISK_OK ? aside_discard(disk->store, kind, id, due_s) : 0;
+        rv = disk->health == DISK_OK ? trash_store_discard(disk->store, kind, id, due_s) : 0;
         if (rv == 0 || rv == TSR_ENOENT || disk_is_to_blame(set, disk, rv)) {
             disk_forget(set, disk, kind, id);
             rv = 0;
         }
     }
-    disks_release(set, &claim);
+    disks_unlock_name(set, &lock);
     return rv;
 }
 
@@ -95,29 +95,29 @@ void disks_give_up(struct disks *set, enum chunk_kind kind, const struct chunk_i
 {
     struct chunk_store *stores[DISKS_MAX];
     for (size_t i = disks_working(set, stores); i > 0; i--) {
-        aside_give_up(stores[i - 1], kind, id);
+        trash_store_give_up(stores[i - 1], kind, id);
     }
 }
 
 /* What fits on no other disk goes for good, because its room is needed. Only what another host
  * lacks stays, and keeps the disk from being erased. */
-static int drain_item(struct disks *set, struct disk *disk, const struct shelf_item *item)
+static int drain_item(struct disks *set, struct disk *disk, const struct file_list_item *item)
 {
     struct disk_group all;
     int rv = TSR_ENOSPC;
     disks_members(set, &all);
     for (size_t i = 0; rv == TSR_ENOSPC && i < all.count; i++) {
         if (disk_takes(set, all.at[i], CHUNK_DATA)) {
-            rv = aside_hand_over(disk->store, item, all.at[i]->store);
+            rv = trash_store_hand_over(disk->store, item, all.at[i]->store);
         }
     }
-    return rv == TSR_ENOSPC && !item->needed && aside_evict(&disk->store, 1, 1) ? 0 : rv;
+    return rv == TSR_ENOSPC && !item->needed && trash_store_evict(&disk->store, 1, 1) ? 0 : rv;
 }
 
 int disks_drain_trash(struct disks *set)
 {
     struct disk_group all;
-    struct shelf_item item;
+    struct file_list_item item;
     int rv = TSR_EEOF;
     disks_members(set, &all);
     for (size_t i = 0; i < all.count; i++) {
@@ -125,10 +125,10 @@ int disks_drain_trash(struct disks *set)
         if (disk->health != DISK_OK || !disk->draining) {
             continue;
         }
-        if (shelf_first(aside_trash(disk->store), &item)) {
+        if (file_list_first(trash_store_files(disk->store), &item)) {
             return drain_item(set, disk, &item);
         }
-        rv = aside_withholds_any(disk->store) ? TSR_EIO : rv;
+        rv = trash_store_withholds_any(disk->store) ? TSR_EIO : rv;
     }
     return rv;
 }
@@ -138,7 +138,8 @@ int disks_drain_trash(struct disks *set)
 static bool may_have(const struct disk *disk, enum chunk_kind kind, const struct chunk_id *id)
 {
     enum disk_state health = disk->health;
-    return (health == DISK_OK || health == DISK_READ_ONLY) && aside_may_find(disk->store, kind, id);
+    return (health == DISK_OK || health == DISK_READ_ONLY) &&
+           trash_store_may_find(disk->store, kind, id);
 }
 
 bool disks_may_find(struct chunk_store *s, enum chunk_kind kind, const struct chunk_id *id)
@@ -151,7 +152,7 @@ bool disks_may_find(struct chunk_store *s, enum chunk_kind kind, const struct ch
             return true;
         }
     }
-    return disks_claimed(set, id); /* it may have been moved back, and is not noted yet */
+    return disks_name_is_locked(set, id); /* it may have been moved back, and is not noted yet */
 }
 
 /* A pass of tidy.c then spreads a manifest, or moves a chunk off a disk that is being drained. */
@@ -170,21 +171,22 @@ int disks_find(struct chunk_store *s, enum chunk_kind kind, const struct chunk_i
 {
     struct disks *set = container_of(s, struct disks, base);
     struct disk_group all;
-    struct claim claim;
+    struct name_lock lock;
     int rv = TSR_ENOENT;
-    disks_claim(set, &claim, id);
+    disks_lock_name(set, &lock, id);
     disks_members(set, &all);
     for (size_t i = 0; rv == TSR_ENOENT && i < all.count; i++) {
         struct disk *disk = all.at[i];
         if (!may_have(disk, kind, id)) {
             continue;
         }
-        rv = aside_find(disk->store, kind, id, disk->health == DISK_OK ? need : NULL, arg, out);
+        rv = trash_store_find(disk->store, kind, id, disk->health == DISK_OK ? need : NULL, arg,
+                              out);
         if (rv == 0) {
             out->doubtful = out->doubtful || note_return(set, disk, kind, id) != 0;
             disk_sign(disk, out);
         }
     }
-    disks_release(set, &claim);
+    disks_unlock_name(set, &lock);
     return rv;
 }

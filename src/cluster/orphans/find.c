@@ -40,19 +40,19 @@ static bool note_image(void *arg, const struct meta_text *record)
     return false;
 }
 
-/* Nearly all manifests have an image, which is much quicker to find than their claims' fates. */
-static int find_fate(struct chunks *chunks, struct meta_view *view, const struct chunk_id *id,
-                     enum fate *out)
+/* Nearly all manifests have an image, which is much quicker to find than their claims' states. */
+static int find_state(struct chunks *chunks, struct meta_view *view, const struct chunk_id *id,
+                      enum manifest_state *out)
 {
     char hex[65];
     bool has_image = false;
-    struct reason reason = {.fate = FATE_IN_USE};
+    struct reason reason = {.state = MANIFEST_IN_USE};
     hex_encode(id->bytes, sizeof(id->bytes), hex);
     int rv = meta_manifest_scan(view, hex, note_image, &has_image);
     if (rv == 0 && !has_image) {
         rv = reason_find(chunks, view, id, &reason);
     }
-    *out = reason.fate;
+    *out = reason.state;
     reason_free(&reason);
     return rv;
 }
@@ -63,17 +63,18 @@ static int sort_out(struct finding *f, struct meta_view *view)
     found->images = tsr_need(calloc(found->all_count + 1, sizeof(*found->images)));
     found->pieces = tsr_need(calloc(found->all_count + 1, sizeof(*found->pieces)));
     for (size_t i = 0; i < found->all_count; i++) {
-        enum fate fate;
-        int rv = find_fate(f->c->o.chunks, view, &found->all[i], &fate);
+        enum manifest_state state;
+        int rv = find_state(f->c->o.chunks, view, &found->all[i], &state);
         if (rv != 0) {
             return rv;
         }
-        int64_t size =
-            fate_is_orphan(fate) ? chunk_manifest_size(f->c->o.chunks, &found->all[i]) : 0;
-        if (fate == FATE_ORPHAN) {
+        int64_t size = manifest_state_is_orphan(state)
+                           ? chunk_manifest_size(f->c->o.chunks, &found->all[i])
+                           : 0;
+        if (state == MANIFEST_ORPHAN) {
             found->images[found->image_count++] = found->all[i];
             found->image_bytes += size > 0 ? size : 0;
-        } else if (fate == FATE_STRAY_PIECE) {
+        } else if (state == MANIFEST_STRAY_PIECE) {
             found->pieces[found->piece_count++] = found->all[i];
             found->fragment_bytes += size > 0 ? size : 0;
         }

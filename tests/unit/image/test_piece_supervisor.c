@@ -130,7 +130,7 @@ static void entries_that_nobody_can_go_on_with_end(void **state)
     }
 }
 
-static enum fate fate_of(const struct chunk_id *manifest)
+static enum manifest_state manifest_state_of(const struct chunk_id *manifest)
 {
     struct meta_view *view;
     struct reason reason;
@@ -138,7 +138,7 @@ static enum fate fate_of(const struct chunk_id *manifest)
     check_ok(reason_find(s.w.c.envs[1].chunks, view, manifest, &reason));
     meta_view_close(view);
     reason_free(&reason);
-    return reason.fate;
+    return reason.state;
 }
 
 /* After a restore or a recovery, an upload may be newer than the records. */
@@ -156,14 +156,15 @@ static void pieces_of_an_unknown_upload_become_orphans(void **state)
         memset(upload, 0, sizeof(upload));
         check_ok(chunk_piece_next(s.w.c.envs[1].chunks, upload));
         check_ok(chunk_pieces(s.w.c.envs[1].chunks, upload, &pieces, &count));
-        check_int(fate_of(&pieces[0].manifest), FATE_IN_USE);
+        check_int(manifest_state_of(&pieces[0].manifest), MANIFEST_IN_USE);
         keep.piece = &pieces[0];
         check_ok(unknown ? wait_call(&s.w.c.envs[1], chunk_piece_keep, &keep) : 0);
         change_entry(&u, "{\"expires_at\":1}");
         virtual_sleep(&s.w.c.v, 5000);
         check(!entry_exists(&u));
         check_int(kept(), 0);
-        check_int(fate_of(&pieces[0].manifest), unknown ? FATE_STRAY_PIECE : FATE_ENDED);
+        check_int(manifest_state_of(&pieces[0].manifest),
+                  unknown ? MANIFEST_STRAY_PIECE : MANIFEST_ENDED);
         free(pieces);
     }
 }

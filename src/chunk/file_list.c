@@ -1,6 +1,6 @@
-/* Each row is a sorted array, so that a change of a shelf with a million items moves only a few
+/* Each row is a sorted array, so that a change of a list with a million items moves only a few
  * thousand of them. */
-#include "chunk/shelf.h"
+#include "chunk/file_list.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -10,14 +10,15 @@ enum { HEX = 2 * sizeof(struct chunk_id), DIGITS_MAX = 18, BYTES_MAX = 1 << 30 }
 
 /* --- names ---------------------------------------------------------------------------------- */
 
-void shelf_name(enum shelf_type type, const struct shelf_item *item, char out[SHELF_NAME])
+void file_list_name(enum file_list_type type, const struct file_list_item *item,
+                    char out[FILE_LIST_NAME])
 {
     hex_encode(item->id.bytes, sizeof(item->id.bytes), out);
-    if (type == SHELF_QUARANTINE) {
-        snprintf(out + HEX, SHELF_NAME - HEX, ".%lld", (long long)item->number);
+    if (type == FILE_LIST_QUARANTINE) {
+        snprintf(out + HEX, FILE_LIST_NAME - HEX, ".%lld", (long long)item->number);
         return;
     }
-    snprintf(out + HEX, SHELF_NAME - HEX, ".%c.%lld.%lld", item->kind == CHUNK_DATA ? 'c' : 'm',
+    snprintf(out + HEX, FILE_LIST_NAME - HEX, ".%c.%lld.%lld", item->kind == CHUNK_DATA ? 'c' : 'm',
              (long long)item->number, (long long)item->bytes);
 }
 
@@ -32,46 +33,46 @@ static int64_t parse_number(const char **text)
     return n;
 }
 
-bool shelf_parse(enum shelf_type type, const char *name, struct shelf_item *out)
+bool file_list_parse(enum file_list_type type, const char *name, struct file_list_item *out)
 {
-    char again[SHELF_NAME];
-    *out = (struct shelf_item){0};
+    char again[FILE_LIST_NAME];
+    *out = (struct file_list_item){0};
     if (strlen(name) < HEX + 2 || hex_decode(name, HEX, out->id.bytes, HEX / 2) != 0) {
         return false;
     }
     const char *rest = name + HEX;
-    if (type == SHELF_TRASH) {
+    if (type == FILE_LIST_TRASH) {
         out->kind = rest[1] == 'm' ? CHUNK_MANIFEST : CHUNK_DATA;
         rest += 2;
     }
     out->number = parse_number(&rest);
-    out->bytes = type == SHELF_TRASH ? parse_number(&rest) : 0;
-    shelf_name(type, out, again);
+    out->bytes = type == FILE_LIST_TRASH ? parse_number(&rest) : 0;
+    file_list_name(type, out, again);
     return out->bytes <= BYTES_MAX && strcmp(again, name) == 0;
 }
 
 /* --- order ---------------------------------------------------------------------------------- */
 
-int shelf_entry_order(const struct chunk_trash_entry *a, const struct chunk_trash_entry *b)
+int file_list_entry_order(const struct chunk_trash_entry *a, const struct chunk_trash_entry *b)
 {
     int order = memcmp(&a->id, &b->id, sizeof(a->id));
     return order != 0 ? order : (int)a->kind - (int)b->kind;
 }
 
-static struct chunk_trash_entry entry_of(const struct shelf_item *item)
+static struct chunk_trash_entry entry_of(const struct file_list_item *item)
 {
     return (struct chunk_trash_entry){.kind = item->kind, .id = item->id};
 }
 
-static int object_order(const struct shelf_item *a, const struct shelf_item *b)
+static int object_order(const struct file_list_item *a, const struct file_list_item *b)
 {
     struct chunk_trash_entry x = entry_of(a), y = entry_of(b);
-    return shelf_entry_order(&x, &y);
+    return file_list_entry_order(&x, &y);
 }
 
 static int item_order(const void *left, const void *right)
 {
-    const struct shelf_item *a = left, *b = right;
+    const struct file_list_item *a = left, *b = right;
     int order = object_order(a, b);
     if (order != 0) {
         return order;
@@ -82,7 +83,7 @@ static int item_order(const void *left, const void *right)
     return (a->bytes > b->bytes) - (a->bytes < b->bytes);
 }
 
-bool shelf_goes_before(const struct shelf_item *a, const struct shelf_item *b)
+bool file_list_goes_before(const struct file_list_item *a, const struct file_list_item *b)
 {
     if (a->needed != b->needed) {
         return b->needed;
@@ -91,7 +92,7 @@ bool shelf_goes_before(const struct shelf_item *a, const struct shelf_item *b)
 }
 
 /* The index of the first item that follows @item. */
-static size_t behind(const struct shelf_row *row, const struct shelf_item *item)
+static size_t behind(const struct file_list_row *row, const struct file_list_item *item)
 {
     size_t low = 0, high = row->count;
     while (low < high) {
@@ -105,7 +106,8 @@ static size_t behind(const struct shelf_row *row, const struct shelf_item *item)
     return low;
 }
 
-static struct shelf_item *find(const struct shelf_row *row, const struct shelf_item *item)
+static struct file_list_item *find(const struct file_list_row *row,
+                                   const struct file_list_item *item)
 {
     size_t at = behind(row, item);
     return at > 0 && item_order(&row->items[at - 1], item) == 0 ? &row->items[at - 1] : NULL;
@@ -113,25 +115,25 @@ static struct shelf_item *find(const struct shelf_row *row, const struct shelf_i
 
 /* --- changes -------------------------------------------------------------------------------- */
 
-void shelf_init(struct shelf *s)
+void file_list_init(struct file_list *s)
 {
     memset(s, 0, sizeof(*s));
     (void)pthread_mutex_init(&s->lock, NULL);
 }
 
-void shelf_free(struct shelf *s)
+void file_list_free(struct file_list *s)
 {
-    for (unsigned n = 0; n < SHELF_ROWS; n++) {
+    for (unsigned n = 0; n < FILE_LIST_ROWS; n++) {
         free(s->rows[n].items);
     }
     pthread_mutex_destroy(&s->lock);
 }
 
-static bool insert(struct shelf_row *row, size_t at, const struct shelf_item *item)
+static bool insert(struct file_list_row *row, size_t at, const struct file_list_item *item)
 {
     if (row->count == row->capacity) {
         size_t capacity = row->capacity + row->capacity / 2 + 4;
-        struct shelf_item *items = realloc(row->items, capacity * sizeof(*item));
+        struct file_list_item *items = realloc(row->items, capacity * sizeof(*item));
         if (items == NULL) {
             return false;
         }
@@ -145,9 +147,9 @@ static bool insert(struct shelf_row *row, size_t at, const struct shelf_item *it
     return true;
 }
 
-void shelf_add(struct shelf *s, const struct shelf_item *item)
+void file_list_add(struct file_list *s, const struct file_list_item *item)
 {
-    struct shelf_row *row = &s->rows[item->id.bytes[0]];
+    struct file_list_row *row = &s->rows[item->id.bytes[0]];
     pthread_mutex_lock(&s->lock);
     if (find(row, item) == NULL && insert(row, behind(row, item), item)) {
         s->bytes += item->bytes;
@@ -156,11 +158,11 @@ void shelf_add(struct shelf *s, const struct shelf_item *item)
     pthread_mutex_unlock(&s->lock);
 }
 
-void shelf_remove(struct shelf *s, const struct shelf_item *item)
+void file_list_remove(struct file_list *s, const struct file_list_item *item)
 {
-    struct shelf_row *row = &s->rows[item->id.bytes[0]];
+    struct file_list_row *row = &s->rows[item->id.bytes[0]];
     pthread_mutex_lock(&s->lock);
-    struct shelf_item *found = find(row, item);
+    struct file_list_item *found = find(row, item);
     if (found != NULL) {
         row->count--;
         memmove(found, found + 1, (size_t)(row->items + row->count - found) * sizeof(*item));
@@ -171,19 +173,19 @@ void shelf_remove(struct shelf *s, const struct shelf_item *item)
     pthread_mutex_unlock(&s->lock);
 }
 
-bool shelf_replace(struct shelf *s, struct buf *items)
+bool file_list_replace(struct file_list *s, struct buf *items)
 {
-    struct shelf_item *all = (void *)items->data;
+    struct file_list_item *all = (void *)items->data;
     size_t count = items->size / sizeof(*all), at = 0, kept = 0;
     int64_t bytes = 0;
     if (count > 0) {
         qsort(all, count, sizeof(*all), item_order);
     }
-    for (unsigned n = 0; n < SHELF_ROWS; n++) {
-        struct shelf_row row = {0};
+    for (unsigned n = 0; n < FILE_LIST_ROWS; n++) {
+        struct file_list_row row = {0};
         pthread_mutex_lock(&s->lock);
         for (; at < count && all[at].id.bytes[0] == n; at++) {
-            const struct shelf_item *old = find(&s->rows[n], &all[at]);
+            const struct file_list_item *old = find(&s->rows[n], &all[at]);
             all[at].needed = old != NULL && old->needed;
             bytes += insert(&row, row.count, &all[at]) ? all[at].bytes : 0;
         }
@@ -197,10 +199,10 @@ bool shelf_replace(struct shelf *s, struct buf *items)
     return kept == count;
 }
 
-void shelf_mark(struct shelf *s, const struct chunk_trash_entry *entry, bool needed)
+void file_list_mark(struct file_list *s, const struct chunk_trash_entry *entry, bool needed)
 {
-    struct shelf_row *row = &s->rows[entry->id.bytes[0]];
-    const struct shelf_item start = {.id = entry->id, .kind = entry->kind, .number = -1};
+    struct file_list_row *row = &s->rows[entry->id.bytes[0]];
+    const struct file_list_item start = {.id = entry->id, .kind = entry->kind, .number = -1};
     pthread_mutex_lock(&s->lock);
     for (size_t i = behind(row, &start);
          i < row->count && object_order(&row->items[i], &start) == 0; i++) {
@@ -212,9 +214,9 @@ void shelf_mark(struct shelf *s, const struct chunk_trash_entry *entry, bool nee
 
 /* --- lookups -------------------------------------------------------------------------------- */
 
-bool shelf_next(struct shelf *s, struct shelf_item *at)
+bool file_list_next(struct file_list *s, struct file_list_item *at)
 {
-    const struct shelf_row *row = &s->rows[at->id.bytes[0]];
+    const struct file_list_row *row = &s->rows[at->id.bytes[0]];
     pthread_mutex_lock(&s->lock);
     size_t i = behind(row, at);
     bool found = i < row->count && object_order(&row->items[i], at) == 0;
@@ -225,24 +227,24 @@ bool shelf_next(struct shelf *s, struct shelf_item *at)
     return found;
 }
 
-static const struct shelf_item *first_of(struct shelf_row *row)
+static const struct file_list_item *first_of(struct file_list_row *row)
 {
     if (row->first == 0) {
         size_t best = 0;
         for (size_t i = 1; i < row->count; i++) {
-            best = shelf_goes_before(&row->items[i], &row->items[best]) ? i : best;
+            best = file_list_goes_before(&row->items[i], &row->items[best]) ? i : best;
         }
         row->first = best + 1;
     }
     return &row->items[row->first - 1];
 }
 
-bool shelf_first(struct shelf *s, struct shelf_item *out)
+bool file_list_first(struct file_list *s, struct file_list_item *out)
 {
     bool any = false;
     pthread_mutex_lock(&s->lock);
-    for (unsigned n = 0; n < SHELF_ROWS; n++) {
-        if (s->rows[n].count > 0 && (!any || shelf_goes_before(first_of(&s->rows[n]), out))) {
+    for (unsigned n = 0; n < FILE_LIST_ROWS; n++) {
+        if (s->rows[n].count > 0 && (!any || file_list_goes_before(first_of(&s->rows[n]), out))) {
             *out = *first_of(&s->rows[n]);
             any = true;
         }
@@ -251,16 +253,16 @@ bool shelf_first(struct shelf *s, struct shelf_item *out)
     return any;
 }
 
-void shelf_due(struct shelf *s, const struct chunk_trash_entry *after, int64_t now_s, size_t max,
-               struct buf *out)
+void file_list_due(struct file_list *s, const struct chunk_trash_entry *after, int64_t now_s,
+                   size_t max, struct buf *out)
 {
     struct chunk_trash_entry last = *after;
-    for (unsigned n = after->id.bytes[0]; n < SHELF_ROWS && max > 0; n++) {
-        const struct shelf_row *row = &s->rows[n];
+    for (unsigned n = after->id.bytes[0]; n < FILE_LIST_ROWS && max > 0; n++) {
+        const struct file_list_row *row = &s->rows[n];
         pthread_mutex_lock(&s->lock);
         for (size_t i = 0; i < row->count && max > 0; i++) {
             struct chunk_trash_entry entry = entry_of(&row->items[i]);
-            if (row->items[i].number <= now_s && shelf_entry_order(&entry, &last) > 0) {
+            if (row->items[i].number <= now_s && file_list_entry_order(&entry, &last) > 0) {
                 (void)buf_append(out, &entry, sizeof(entry));
                 last = entry;
                 max--;

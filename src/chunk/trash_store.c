@@ -1,4 +1,4 @@
-#include "chunk/aside.h"
+#include "chunk/trash_store.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -18,112 +18,113 @@ enum {
 static const int64_t due_max_s = INT64_C(999999999999);
 static const char *const dir_names[2] = {"trash", "quarantine"};
 
-void aside_init(struct aside *a)
+void trash_store_init(struct trash_store *t)
 {
-    (void)pthread_mutex_init(&a->moving, NULL);
-    shelf_init(&a->withheld);
-    shelf_init(&a->dirs[SHELF_TRASH].shelf);
-    shelf_init(&a->dirs[SHELF_QUARANTINE].shelf);
+    (void)pthread_mutex_init(&t->moving, NULL);
+    file_list_init(&t->withheld);
+    file_list_init(&t->dirs[FILE_LIST_TRASH].files);
+    file_list_init(&t->dirs[FILE_LIST_QUARANTINE].files);
 }
 
-void aside_free(struct aside *a)
+void trash_store_free(struct trash_store *t)
 {
-    shelf_free(&a->withheld);
-    shelf_free(&a->dirs[SHELF_TRASH].shelf);
-    shelf_free(&a->dirs[SHELF_QUARANTINE].shelf);
-    pthread_mutex_destroy(&a->moving);
+    file_list_free(&t->withheld);
+    file_list_free(&t->dirs[FILE_LIST_TRASH].files);
+    file_list_free(&t->dirs[FILE_LIST_QUARANTINE].files);
+    pthread_mutex_destroy(&t->moving);
 }
 
-struct shelf *aside_trash(struct chunk_store *s)
+struct file_list *trash_store_files(struct chunk_store *s)
 {
-    return &of(s)->aside.dirs[SHELF_TRASH].shelf;
+    return &of(s)->trash.dirs[FILE_LIST_TRASH].files;
 }
 
-int64_t aside_trash_bytes(struct chunk_store *s)
+int64_t trash_store_bytes(struct chunk_store *s)
 {
-    return aside_trash(s)->bytes;
+    return trash_store_files(s)->bytes;
 }
 
-void aside_serve(struct chunk_store *s, int64_t reserve, chunk_store_need_cb lacks, void *arg)
+void trash_store_serve(struct chunk_store *s, int64_t reserve, chunk_store_need_cb lacks, void *arg)
 {
-    of(s)->aside.reserve = reserve;
-    of(s)->aside.lacks_arg = arg;
-    of(s)->aside.lacks = lacks;
+    of(s)->trash.reserve = reserve;
+    of(s)->trash.lacks_arg = arg;
+    of(s)->trash.lacks = lacks;
 }
 
-bool aside_withholds_any(struct chunk_store *s)
+bool trash_store_withholds_any(struct chunk_store *s)
 {
-    return of(s)->aside.withheld.count > 0;
+    return of(s)->trash.withheld.count > 0;
 }
 
-static struct shelf *shelf_of(struct file_store *fs, enum shelf_type type)
+static struct file_list *file_list_of(struct file_store *fs, enum file_list_type type)
 {
-    return type == SHELF_WITHHELD ? &fs->aside.withheld : &fs->aside.dirs[type].shelf;
+    return type == FILE_LIST_WITHHELD ? &fs->trash.withheld : &fs->trash.dirs[type].files;
 }
 
-/* Where shelf_next begins. */
-static struct shelf_item start_of(enum shelf_type type, enum chunk_kind kind,
-                                  const struct chunk_id *id)
+/* Where file_list_next begins. */
+static struct file_list_item start_of(enum file_list_type type, enum chunk_kind kind,
+                                      const struct chunk_id *id)
 {
-    return (struct shelf_item){
-        .id = *id, .kind = type == SHELF_QUARANTINE ? CHUNK_DATA : kind, .number = -1};
+    return (struct file_list_item){
+        .id = *id, .kind = type == FILE_LIST_QUARANTINE ? CHUNK_DATA : kind, .number = -1};
 }
 
-static bool is_on(struct file_store *fs, enum shelf_type type, enum chunk_kind kind,
+static bool is_on(struct file_store *fs, enum file_list_type type, enum chunk_kind kind,
                   const struct chunk_id *id)
 {
-    struct shelf_item item = start_of(type, kind, id);
-    return shelf_of(fs, type)->count > 0 && shelf_next(shelf_of(fs, type), &item);
+    struct file_list_item item = start_of(type, kind, id);
+    return file_list_of(fs, type)->count > 0 && file_list_next(file_list_of(fs, type), &item);
 }
 
-bool aside_withholds(struct chunk_store *s, enum chunk_kind kind, const struct chunk_id *id)
+bool trash_store_withholds(struct chunk_store *s, enum chunk_kind kind, const struct chunk_id *id)
 {
-    return is_on(of(s), SHELF_WITHHELD, kind, id);
+    return is_on(of(s), FILE_LIST_WITHHELD, kind, id);
 }
 
-bool aside_may_find(struct chunk_store *s, enum chunk_kind kind, const struct chunk_id *id)
+bool trash_store_may_find(struct chunk_store *s, enum chunk_kind kind, const struct chunk_id *id)
 {
-    return aside_withholds(s, kind, id) || is_on(of(s), SHELF_TRASH, kind, id) ||
-           is_on(of(s), SHELF_QUARANTINE, kind, id);
+    return trash_store_withholds(s, kind, id) || is_on(of(s), FILE_LIST_TRASH, kind, id) ||
+           is_on(of(s), FILE_LIST_QUARANTINE, kind, id);
 }
 
-void aside_clear(struct chunk_store *s, enum chunk_kind kind, const struct chunk_id *id)
+void trash_store_clear(struct chunk_store *s, enum chunk_kind kind, const struct chunk_id *id)
 {
-    shelf_remove(&of(s)->aside.withheld, &(struct shelf_item){.id = *id, .kind = kind});
+    file_list_remove(&of(s)->trash.withheld, &(struct file_list_item){.id = *id, .kind = kind});
 }
 
-static void item_path(const struct file_store *fs, enum shelf_type type,
-                      const struct shelf_item *item, char out[PATH_MAX_BYTES])
+static void item_path(const struct file_store *fs, enum file_list_type type,
+                      const struct file_list_item *item, char out[PATH_MAX_BYTES])
 {
-    char name[SHELF_NAME];
-    if (type == SHELF_WITHHELD) {
+    char name[FILE_LIST_NAME];
+    if (type == FILE_LIST_WITHHELD) {
         file_store_path(fs, item->kind, &item->id, out);
         return;
     }
-    shelf_name(type, item, name);
+    file_list_name(type, item, name);
     snprintf(out, PATH_MAX_BYTES, "%s/%s/%s", fs->dir, dir_names[type], name);
 }
 
 /* --- listing -------------------------------------------------------------------------------- */
 
 struct listing {
-    enum shelf_type type;
+    enum file_list_type type;
     struct buf items;
 };
 
 static int list_one(void *arg, const char *name, bool is_dir)
 {
     struct listing *l = arg;
-    struct shelf_item item;
-    return !is_dir && shelf_parse(l->type, name, &item) ? buf_append(&l->items, &item, sizeof(item))
-                                                        : 0;
+    struct file_list_item item;
+    return !is_dir && file_list_parse(l->type, name, &item)
+               ? buf_append(&l->items, &item, sizeof(item))
+               : 0;
 }
 
 /* With `moving`. A change within one tick of the file system's clock may leave the stamp as it was,
  * so a directory is listed once more after its last change. */
-static void list_if_changed(struct file_store *fs, enum shelf_type type)
+static void list_if_changed(struct file_store *fs, enum file_list_type type)
 {
-    struct aside_dir *d = &fs->aside.dirs[type];
+    struct trash_store_dir *d = &fs->trash.dirs[type];
     struct listing l = {.type = type};
     struct fs_stat st = {0};
     char path[PATH_MAX_BYTES];
@@ -138,64 +139,64 @@ static void list_if_changed(struct file_store *fs, enum shelf_type type)
         rv = fs_list(fs->fs, path, list_one, &l);
     }
     if ((rv == 0 || rv == TSR_ENOENT) && file_store_check(fs) == 0) {
-        d->settled = shelf_replace(&d->shelf, &l.items) && same;
+        d->settled = file_list_replace(&d->files, &l.items) && same;
         memcpy(d->stamp, stamp, sizeof(stamp));
         d->looks = 0;
     }
     buf_free(&l.items);
 }
 
-void aside_load(struct chunk_store *s)
+void trash_store_load(struct chunk_store *s)
 {
-    struct aside *a = &of(s)->aside;
-    pthread_mutex_lock(&a->moving);
-    (void)shelf_replace(&a->withheld, &(struct buf){0});
-    for (enum shelf_type type = SHELF_TRASH; type <= SHELF_QUARANTINE; type++) {
-        a->dirs[type].settled = false;
+    struct trash_store *t = &of(s)->trash;
+    pthread_mutex_lock(&t->moving);
+    (void)file_list_replace(&t->withheld, &(struct buf){0});
+    for (enum file_list_type type = FILE_LIST_TRASH; type <= FILE_LIST_QUARANTINE; type++) {
+        t->dirs[type].settled = false;
         list_if_changed(of(s), type);
     }
-    pthread_mutex_unlock(&a->moving);
+    pthread_mutex_unlock(&t->moving);
 }
 
 /* --- deleting for good ---------------------------------------------------------------------- */
 
 /* With `moving`. TSR_ENOENT: somebody else has deleted it. */
-static int delete_item(struct file_store *fs, const struct shelf_item *item)
+static int delete_item(struct file_store *fs, const struct file_list_item *item)
 {
     char path[PATH_MAX_BYTES];
-    item_path(fs, SHELF_TRASH, item, path);
+    item_path(fs, FILE_LIST_TRASH, item, path);
     int rv = fs_unlink(fs->fs, path);
     rv = rv == TSR_ENOENT ? file_store_absent(fs) : rv;
     if (rv == 0 || rv == TSR_ENOENT) {
-        shelf_remove(aside_trash(&fs->base), item);
+        file_list_remove(trash_store_files(&fs->base), item);
     }
     return rv;
 }
 
-int aside_purge(struct chunk_store *s, const struct chunk_trash_entry *entry, int64_t now_s,
-                size_t *purged)
+int trash_store_purge(struct chunk_store *s, const struct chunk_trash_entry *entry, int64_t now_s,
+                      size_t *purged)
 {
-    struct shelf_item item = {.id = entry->id, .kind = entry->kind, .number = -1};
+    struct file_list_item item = {.id = entry->id, .kind = entry->kind, .number = -1};
     int rv = 0;
-    pthread_mutex_lock(&of(s)->aside.moving);
-    while (rv == 0 && shelf_next(aside_trash(s), &item) && item.number <= now_s) {
+    pthread_mutex_lock(&of(s)->trash.moving);
+    while (rv == 0 && file_list_next(trash_store_files(s), &item) && item.number <= now_s) {
         tsr_assert(item.kind == entry->kind && chunk_id_equal(&item.id, &entry->id));
         rv = delete_item(of(s), &item);
         *purged += rv == 0;
         rv = rv == TSR_ENOENT ? 0 : rv;
     }
-    pthread_mutex_unlock(&of(s)->aside.moving);
+    pthread_mutex_unlock(&of(s)->trash.moving);
     return rv;
 }
 
-static bool first_to_go(struct chunk_store *s, struct shelf_item *out)
+static bool first_to_go(struct chunk_store *s, struct file_list_item *out)
 {
-    chunk_store_need_cb lacks = of(s)->aside.lacks;
-    while (shelf_first(aside_trash(s), out)) {
-        if (out->needed || lacks == NULL || !lacks(of(s)->aside.lacks_arg, out->kind, &out->id)) {
+    chunk_store_need_cb lacks = of(s)->trash.lacks;
+    while (file_list_first(trash_store_files(s), out)) {
+        if (out->needed || lacks == NULL || !lacks(of(s)->trash.lacks_arg, out->kind, &out->id)) {
             return true;
         }
-        shelf_mark(aside_trash(s), &(struct chunk_trash_entry){out->kind, out->id}, true);
+        file_list_mark(trash_store_files(s), &(struct chunk_trash_entry){out->kind, out->id}, true);
     }
     return false;
 }
@@ -205,9 +206,10 @@ static bool first_to_go(struct chunk_store *s, struct shelf_item *out)
 static int64_t evict_one(struct chunk_store *const *stores, size_t count, bool needed_too)
 {
     struct chunk_store *from = NULL;
-    struct shelf_item first = {0}, item;
+    struct file_list_item first = {0}, item;
     for (size_t i = 0; i < count; i++) {
-        if (first_to_go(stores[i], &item) && (from == NULL || shelf_goes_before(&item, &first))) {
+        if (first_to_go(stores[i], &item) &&
+            (from == NULL || file_list_goes_before(&item, &first))) {
             first = item;
             from = stores[i];
         }
@@ -215,13 +217,13 @@ static int64_t evict_one(struct chunk_store *const *stores, size_t count, bool n
     if (from == NULL || (first.needed && !needed_too)) {
         return 0;
     }
-    pthread_mutex_lock(&of(from)->aside.moving);
+    pthread_mutex_lock(&of(from)->trash.moving);
     int rv = delete_item(of(from), &first);
     if (rv != 0 && rv != TSR_ENOENT) {
-        shelf_remove(aside_trash(from), &first);
-        of(from)->aside.dirs[SHELF_TRASH].settled = false;
+        file_list_remove(trash_store_files(from), &first);
+        of(from)->trash.dirs[FILE_LIST_TRASH].settled = false;
     }
-    pthread_mutex_unlock(&of(from)->aside.moving);
+    pthread_mutex_unlock(&of(from)->trash.moving);
     if (rv == 0 && first.needed) {
         log_warn("chunk", "the disk is full: data that an image lacks has left the trash");
     }
@@ -241,7 +243,7 @@ static bool evict(struct chunk_store *const *stores, size_t count, int64_t bytes
     return freed > 0;
 }
 
-bool aside_evict(struct chunk_store *const *stores, size_t count, int64_t bytes)
+bool trash_store_evict(struct chunk_store *const *stores, size_t count, int64_t bytes)
 {
     return evict(stores, count, bytes, true);
 }
@@ -254,7 +256,7 @@ static void keep_free(struct chunk_store *const *stores, size_t count, int64_t b
     struct fs_space space = {0};
     size_t items = 0;
     for (size_t i = 0; i < count; i++) {
-        items += aside_trash(stores[i])->count;
+        items += trash_store_files(stores[i])->count;
     }
     for (bool more = items > 0; more;) {
         if (fs_space(fs->fs, fs->dir, &space) != 0 || space.read_only) {
@@ -268,7 +270,7 @@ static void keep_free(struct chunk_store *const *stores, size_t count, int64_t b
     if (items == 0 || space.no_inodes) {
         return;
     }
-    int64_t reserve = fs->aside.reserve, part = space.total / MARGIN_PARTS;
+    int64_t reserve = fs->trash.reserve, part = space.total / MARGIN_PARTS;
     if (margin) {
         bytes += reserve / 2 + (part < MARGIN_MAX ? part : MARGIN_MAX);
     }
@@ -277,40 +279,40 @@ static void keep_free(struct chunk_store *const *stores, size_t count, int64_t b
     }
 }
 
-bool aside_is_on(struct chunk_store *s, uint64_t device)
+bool trash_store_is_on(struct chunk_store *s, uint64_t device)
 {
     struct fs_space space;
     return fs_space(of(s)->fs, of(s)->dir, &space) == 0 && space.device == device;
 }
 
-void aside_make_room(struct chunk_store *const *stores, size_t count, int64_t bytes)
+void trash_store_make_room(struct chunk_store *const *stores, size_t count, int64_t bytes)
 {
     keep_free(stores, count, bytes, false);
 }
 
 /* The log, the metadata and other programs may share the file system, and cannot ask for room. */
-void aside_upkeep(struct chunk_store *s)
+void trash_store_upkeep(struct chunk_store *s)
 {
-    struct aside *a = &of(s)->aside;
-    pthread_mutex_lock(&a->moving);
-    for (enum shelf_type type = SHELF_TRASH; type <= SHELF_QUARANTINE; type++) {
-        struct aside_dir *d = &a->dirs[type];
-        if (d->looks++ >= d->shelf.count / ITEMS_PER_LOOK) {
+    struct trash_store *t = &of(s)->trash;
+    pthread_mutex_lock(&t->moving);
+    for (enum file_list_type type = FILE_LIST_TRASH; type <= FILE_LIST_QUARANTINE; type++) {
+        struct trash_store_dir *d = &t->dirs[type];
+        if (d->looks++ >= d->files.count / ITEMS_PER_LOOK) {
             list_if_changed(of(s), type);
         }
     }
-    pthread_mutex_unlock(&a->moving);
+    pthread_mutex_unlock(&t->moving);
     keep_free(&s, 1, 0, false);
     keep_free(&s, 1, 0, true);
 }
 
-/* --- setting aside -------------------------------------------------------------------------- */
+/* --- into the trash or the quarantine ------------------------------------------------------- */
 
 /* With `moving`. A rename also says TSR_ENOENT if the target's directory is missing. */
-static int move_aside(struct file_store *fs, enum chunk_kind kind, enum shelf_type type,
-                      const struct shelf_item *item)
+static int move_out(struct file_store *fs, enum chunk_kind kind, enum file_list_type type,
+                    const struct file_list_item *item)
 {
-    tsr_assert(type == SHELF_TRASH || type == SHELF_QUARANTINE);
+    tsr_assert(type == FILE_LIST_TRASH || type == FILE_LIST_QUARANTINE);
     char path[PATH_MAX_BYTES], target[PATH_MAX_BYTES];
     struct fs_stat st;
     file_store_path(fs, kind, &item->id, path);
@@ -331,35 +333,35 @@ static int move_aside(struct file_store *fs, enum chunk_kind kind, enum shelf_ty
         return rv == TSR_ENOENT ? TSR_EIO : rv;
     }
     atomic_fetch_add(&dir_of(fs, kind, &item->id)->changed, 1);
-    shelf_add(shelf_of(fs, type), item);
-    aside_clear(&fs->base, kind, &item->id);
+    file_list_add(file_list_of(fs, type), item);
+    trash_store_clear(&fs->base, kind, &item->id);
     return 0;
 }
 
 static int move_to_trash(struct file_store *fs, enum chunk_kind kind, const struct chunk_id *id,
                          int64_t due_s)
 {
-    struct shelf_item item = {.id = *id, .kind = kind};
+    struct file_list_item item = {.id = *id, .kind = kind};
     char path[PATH_MAX_BYTES];
     struct fs_stat st;
     file_store_path(fs, kind, id, path);
-    pthread_mutex_lock(&fs->aside.moving);
+    pthread_mutex_lock(&fs->trash.moving);
     int rv = fs_stat(fs->fs, path, &st);
     if (rv == 0) {
         int64_t capped_s = due_s < due_max_s ? due_s : due_max_s;
         item.number = capped_s < 0 ? 0 : capped_s;
         item.bytes = st.blocks < OBJECT_MAX / BLOCK ? st.blocks * BLOCK : OBJECT_MAX;
-        rv = move_aside(fs, kind, SHELF_TRASH, &item);
+        rv = move_out(fs, kind, FILE_LIST_TRASH, &item);
     } else if (rv == TSR_ENOENT) {
         rv = file_store_absent(fs);
     }
-    pthread_mutex_unlock(&fs->aside.moving);
+    pthread_mutex_unlock(&fs->trash.moving);
     return rv;
 }
 
 /* A new name takes room, too. If a full disk has none, the object's own room is needed. */
-int aside_discard(struct chunk_store *s, enum chunk_kind kind, const struct chunk_id *id,
-                  int64_t due_s)
+int trash_store_discard(struct chunk_store *s, enum chunk_kind kind, const struct chunk_id *id,
+                        int64_t due_s)
 {
     int rv = move_to_trash(of(s), kind, id, due_s);
     while (rv == TSR_ENOSPC && evict_one(&s, 1, false) > 0) {
@@ -408,20 +410,20 @@ static int open_good(struct file_store *fs, const char *path, const struct chunk
 static int move_to_quarantine(struct file_store *fs, enum chunk_kind kind,
                               const struct chunk_id *id)
 {
-    struct shelf_item item = {.id = *id};
+    struct file_list_item item = {.id = *id};
     char target[PATH_MAX_BYTES];
     struct fs_stat st;
-    pthread_mutex_lock(&fs->aside.moving);
+    pthread_mutex_lock(&fs->trash.moving);
     do { /* earlier bad copies stay, for a person to look at */
-        item.number = fs->aside.serial++;
-        item_path(fs, SHELF_QUARANTINE, &item, target);
+        item.number = fs->trash.serial++;
+        item_path(fs, FILE_LIST_QUARANTINE, &item, target);
     } while (fs_stat(fs->fs, target, &st) == 0);
-    int rv = move_aside(fs, kind, SHELF_QUARANTINE, &item);
-    pthread_mutex_unlock(&fs->aside.moving);
+    int rv = move_out(fs, kind, FILE_LIST_QUARANTINE, &item);
+    pthread_mutex_unlock(&fs->trash.moving);
     return rv;
 }
 
-int aside_quarantine(struct chunk_store *s, enum chunk_kind kind, const struct chunk_id *id)
+int trash_store_quarantine(struct chunk_store *s, enum chunk_kind kind, const struct chunk_id *id)
 {
     struct file_store *fs = of(s);
     struct chunk_place place;
@@ -440,13 +442,13 @@ int aside_quarantine(struct chunk_store *s, enum chunk_kind kind, const struct c
         return rv;
     }
     log_warn("chunk", "the file %s cannot be read or moved: it stays, but does not count", path);
-    shelf_add(&fs->aside.withheld, &(struct shelf_item){.id = *id, .kind = kind});
-    return aside_withholds(s, kind, id) ? 0 : TSR_ENOMEM;
+    file_list_add(&fs->trash.withheld, &(struct file_list_item){.id = *id, .kind = kind});
+    return trash_store_withholds(s, kind, id) ? 0 : TSR_ENOMEM;
 }
 
-void aside_give_up(struct chunk_store *s, enum chunk_kind kind, const struct chunk_id *id)
+void trash_store_give_up(struct chunk_store *s, enum chunk_kind kind, const struct chunk_id *id)
 {
-    if (aside_withholds(s, kind, id)) {
+    if (trash_store_withholds(s, kind, id)) {
         (void)move_to_quarantine(of(s), kind, id);
     }
 }
@@ -454,13 +456,13 @@ void aside_give_up(struct chunk_store *s, enum chunk_kind kind, const struct chu
 /* --- taking back ---------------------------------------------------------------------------- */
 
 /* With `moving`. */
-static int move_back(struct file_store *fs, enum chunk_kind kind, enum shelf_type type,
-                     const struct shelf_item *item)
+static int move_back(struct file_store *fs, enum chunk_kind kind, enum file_list_type type,
+                     const struct file_list_item *item)
 {
     char path[PATH_MAX_BYTES], target[PATH_MAX_BYTES];
     item_path(fs, type, item, path);
     file_store_path(fs, kind, &item->id, target);
-    int rv = type == SHELF_WITHHELD ? 0 : fs_rename(fs->fs, path, target);
+    int rv = type == FILE_LIST_WITHHELD ? 0 : fs_rename(fs->fs, path, target);
     if (rv == TSR_ENOENT && file_store_mend(fs) == 0) {
         rv = fs_rename(fs->fs, path, target);
     }
@@ -468,39 +470,40 @@ static int move_back(struct file_store *fs, enum chunk_kind kind, enum shelf_typ
         return rv;
     }
     atomic_fetch_add(&dir_of(fs, kind, &item->id)->changed, 1);
-    shelf_remove(shelf_of(fs, type), item);
-    aside_clear(&fs->base, kind, &item->id);
+    file_list_remove(file_list_of(fs, type), item);
+    trash_store_clear(&fs->base, kind, &item->id);
     return 0;
 }
 
-static int find_on(struct file_store *fs, enum shelf_type type, struct shelf_item *item,
+static int find_on(struct file_store *fs, enum file_list_type type, struct file_list_item *item,
                    struct chunk_place *out)
 {
     char path[PATH_MAX_BYTES];
     int result = TSR_ENOENT;
-    while (shelf_next(shelf_of(fs, type), item)) {
+    while (file_list_next(file_list_of(fs, type), item)) {
         item_path(fs, type, item, path);
         int rv = open_good(fs, path, &item->id, out);
         if (rv == 0) {
             return 0;
         }
-        if (type == SHELF_WITHHELD && rv == TSR_ECORRUPT) {
-            aside_give_up(&fs->base, item->kind, &item->id);
-        } else if (type == SHELF_WITHHELD && rv == TSR_ENOENT) {
-            aside_clear(&fs->base, item->kind, &item->id);
+        if (type == FILE_LIST_WITHHELD && rv == TSR_ECORRUPT) {
+            trash_store_give_up(&fs->base, item->kind, &item->id);
+        } else if (type == FILE_LIST_WITHHELD && rv == TSR_ENOENT) {
+            trash_store_clear(&fs->base, item->kind, &item->id);
         }
         result = rv == TSR_ENOMEM || rv == TSR_EBUSY ? rv : result;
     }
     return result;
 }
 
-int aside_find(struct chunk_store *s, enum chunk_kind kind, const struct chunk_id *id,
-               chunk_store_need_cb need, void *arg, struct chunk_place *out)
+int trash_store_find(struct chunk_store *s, enum chunk_kind kind, const struct chunk_id *id,
+                     chunk_store_need_cb need, void *arg, struct chunk_place *out)
 {
-    static const enum shelf_type order[] = {SHELF_TRASH, SHELF_WITHHELD, SHELF_QUARANTINE};
+    static const enum file_list_type order[] = {FILE_LIST_TRASH, FILE_LIST_WITHHELD,
+                                                FILE_LIST_QUARANTINE};
     struct file_store *fs = of(s);
-    struct shelf_item item;
-    enum shelf_type type = order[0];
+    struct file_list_item item;
+    enum file_list_type type = order[0];
     int rv = TSR_ENOENT;
     for (size_t i = 0; rv == TSR_ENOENT && i < array_len(order); i++) {
         type = order[i];
@@ -510,19 +513,19 @@ int aside_find(struct chunk_store *s, enum chunk_kind kind, const struct chunk_i
     if (rv != 0) {
         return rv;
     }
-    pthread_mutex_lock(&fs->aside.moving);
+    pthread_mutex_lock(&fs->trash.moving);
     out->doubtful = need == NULL || !need(arg, kind, id) || move_back(fs, kind, type, &item) != 0;
-    pthread_mutex_unlock(&fs->aside.moving);
+    pthread_mutex_unlock(&fs->trash.moving);
     if (!out->doubtful) { /* after a failure the seal's own sync writes the file again */
         (void)s->ops->sync(s, kind, id, 1);
-        out->was_withheld = type == SHELF_WITHHELD;
+        out->was_withheld = type == FILE_LIST_WITHHELD;
     }
     return 0;
 }
 
 /* --- leaving a disk ------------------------------------------------------------------------- */
 
-static int receive(struct file_store *fs, const struct shelf_item *item, const void *data,
+static int receive(struct file_store *fs, const struct file_list_item *item, const void *data,
                    size_t size)
 {
     char path[PATH_MAX_BYTES];
@@ -531,28 +534,29 @@ static int receive(struct file_store *fs, const struct shelf_item *item, const v
     if (rv != 0) {
         return rv;
     }
-    if (space.few_inodes || space.available - item->bytes < fs->aside.reserve) {
+    if (space.few_inodes || space.available - item->bytes < fs->trash.reserve) {
         return TSR_ENOSPC;
     }
-    item_path(fs, SHELF_TRASH, item, path);
+    item_path(fs, FILE_LIST_TRASH, item, path);
     rv = file_store_write(fs, path, data, size);
     if (rv != 0) {
         return rv;
     }
-    pthread_mutex_lock(&fs->aside.moving);
-    shelf_add(shelf_of(fs, SHELF_TRASH), item);
-    pthread_mutex_unlock(&fs->aside.moving);
+    pthread_mutex_lock(&fs->trash.moving);
+    file_list_add(file_list_of(fs, FILE_LIST_TRASH), item);
+    pthread_mutex_unlock(&fs->trash.moving);
     *strrchr(path, '/') = '\0';
     return fs_sync_dir(fs->fs, path);
 }
 
-int aside_hand_over(struct chunk_store *s, const struct shelf_item *item, struct chunk_store *to)
+int trash_store_hand_over(struct chunk_store *s, const struct file_list_item *item,
+                          struct chunk_store *to)
 {
     struct file_store *fs = of(s);
     char path[PATH_MAX_BYTES], *data;
     struct chunk_id is;
     size_t size;
-    item_path(fs, SHELF_TRASH, item, path);
+    item_path(fs, FILE_LIST_TRASH, item, path);
     int rv = fs_read_file(fs->fs, path, OBJECT_MAX, &data, &size);
     if (rv == 0) {
         digest_of(DIGEST_SHA256, data, size, is.bytes);
@@ -564,8 +568,8 @@ int aside_hand_over(struct chunk_store *s, const struct shelf_item *item, struct
     if (rv != 0) {
         return rv;
     }
-    pthread_mutex_lock(&fs->aside.moving);
+    pthread_mutex_lock(&fs->trash.moving);
     rv = delete_item(fs, item);
-    pthread_mutex_unlock(&fs->aside.moving);
+    pthread_mutex_unlock(&fs->trash.moving);
     return rv == TSR_ENOENT ? 0 : rv;
 }

@@ -58,35 +58,36 @@ static void settle(struct replicator *r, const struct chunk_id *id, struct reaso
     claims_change(r->ctx->chunks, &settling->change);
 }
 
-enum fate fates_judge(struct replicator *r, struct meta_view *view, const struct chunk_id *id)
+enum manifest_state claims_judge(struct replicator *r, struct meta_view *view,
+                                 const struct chunk_id *id)
 {
     struct reason reason;
     if (reason_find(r->ctx->chunks, view, id, &reason) != 0) {
         r->dirty = true; /* only a pass will ask again */
-        return FATE_PENDING;
+        return MANIFEST_PENDING;
     }
-    enum fate fate = reason.fate;
+    enum manifest_state state = reason.state;
     r->forgotten = reason.forgotten;
     if (chunk_manifest_here(r->ctx->chunks, id)) {
         settle(r, id, &reason);
     } else {
         reason_free(&reason);
     }
-    if (!fate_is_orphan(fate)) {
-        fates_forget(r, id);
+    if (!manifest_state_is_orphan(state)) {
+        claims_forget_orphan(r, id);
     }
-    if (fate == FATE_PENDING) {
+    if (state == MANIFEST_PENDING) {
         replicator_check_later(r, id);
     }
-    return fate;
+    return state;
 }
 
-bool fates_knows_orphan(const struct replicator *r, const struct chunk_id *id)
+bool claims_is_known_orphan(const struct replicator *r, const struct chunk_id *id)
 {
     return map_get(&r->orphans, id->bytes, sizeof(id->bytes)) != NULL;
 }
 
-void fates_note_orphan(struct replicator *r, const struct chunk_id *id)
+void claims_note_orphan(struct replicator *r, const struct chunk_id *id)
 {
     char hex[65];
     hex_encode(id->bytes, sizeof(id->bytes), hex);
@@ -94,12 +95,12 @@ void fates_note_orphan(struct replicator *r, const struct chunk_id *id)
     r->dirty = map_put(&r->orphans, id->bytes, sizeof(id->bytes), r) != 0 || r->dirty;
 }
 
-void fates_forget(struct replicator *r, const struct chunk_id *id)
+void claims_forget_orphan(struct replicator *r, const struct chunk_id *id)
 {
     (void)map_del(&r->orphans, id->bytes, sizeof(id->bytes));
 }
 
-void fates_forget_absent(struct replicator *r)
+void claims_forget_absent_orphans(struct replicator *r)
 {
     size_t at = 0, size;
     const void *key;

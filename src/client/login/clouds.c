@@ -196,8 +196,8 @@ static json_t *finish(json_t *cloud, const char *name, json_t *overrides, struct
         rv = settings_finish(cloud, &why);
     }
     if (rv != 0) {
-        (void)err_set(err, rv, "%s%.40s: %.190s", name != NULL ? "cloud " : "",
-                      name != NULL ? name : "OS_* variables", why.msg);
+        const char *source = name != NULL ? name : "OS_* variables";
+        (void)err_set(err, rv, "%s%.40s: %.190s", name != NULL ? "cloud " : "", source, why.msg);
         json_decref(cloud);
         return NULL;
     }

@@ -20,9 +20,10 @@ static json_t *reference(const json_t *cloud, const char *key)
 {
     const char *id = settings_service_text(cloud, key, "id");
     const char *name = settings_service_text(cloud, key, "name");
-    return id != NULL     ? json_pack("{s:s}", "id", id)
-           : name != NULL ? json_pack("{s:s}", "name", name)
-                          : NULL;
+    if (id != NULL) {
+        return json_pack("{s:s}", "id", id);
+    }
+    return name != NULL ? json_pack("{s:s}", "name", name) : NULL;
 }
 
 /* Beside a project, `domain` is that of the user and the project. Otherwise it is the scope. */
@@ -35,16 +36,20 @@ static json_t *domain_of(const json_t *cloud, const char *key)
         domain = reference(cloud, "domain");
     }
     domain = domain != NULL ? domain : reference(cloud, "default_domain");
-    return domain != NULL ? domain
-                          : json_pack("{s:s}", "id", fallback != NULL ? fallback : "default");
+    if (domain != NULL) {
+        return domain;
+    }
+    return json_pack("{s:s}", "id", fallback != NULL ? fallback : "default");
 }
 
 static json_t *user_of(const json_t *cloud)
 {
     const char *id = settings_text(cloud, "user_id"), *name = settings_text(cloud, "username");
-    return id != NULL ? json_pack("{s:s}", "id", id)
-                      : json_pack("{s:s,s:o}", "name", name != NULL ? name : "", "domain",
-                                  domain_of(cloud, "user_domain"));
+    if (id != NULL) {
+        return json_pack("{s:s}", "id", id);
+    }
+    return json_pack("{s:s,s:o}", "name", name != NULL ? name : "", "domain",
+                     domain_of(cloud, "user_domain"));
 }
 
 static json_t *credential_of(const json_t *cloud)
@@ -266,11 +271,12 @@ static int no_endpoint(const struct login *l, const char *type, struct err *err)
 {
     const json_t *service, *other = login_endpoint(NULL, l->about, type, &service);
     const char *region = setting(l->cloud, type, "region_name");
+    const char *in_region = region != NULL ? " in region " : "";
+    const char *elsewhere = other != NULL ? "; it has a public one in region " : "";
     return err_set(err, TSR_ENOENT,
                    "the catalog has no %.20s endpoint of the %.20s service%s%.50s%s%.50s",
-                   interface_of(l->cloud, type), type, region != NULL ? " in region " : "",
-                   region != NULL ? region : "",
-                   other != NULL ? "; it has a public one in region " : "", login_region(other));
+                   interface_of(l->cloud, type), type, in_region, region != NULL ? region : "",
+                   elsewhere, login_region(other));
 }
 
 int login_service_url(const struct login *l, const char *const *types, char *out, size_t room,
@@ -346,9 +352,12 @@ const char *login_advice(int status, const char *message)
                    : "Check the network and the address in OS_AUTH_URL. If only that host is down, "
                      "name another one there.";
     }
-    return status == 401 ? "check the user, the password and the project of your login (OS_* "
-                           "variables, or clouds.yaml)"
-           : status == 300 || status == 404
-               ? "OS_AUTH_URL must name an identity service, like https://HOST:9292/identity/v3"
-               : NULL;
+    if (status == 401) {
+        return "check the user, the password and the project of your login (OS_* variables, or "
+               "clouds.yaml)";
+    }
+    if (status == 300 || status == 404) {
+        return "OS_AUTH_URL must name an identity service, like https://HOST:9292/identity/v3";
+    }
+    return NULL;
 }

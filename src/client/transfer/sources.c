@@ -83,7 +83,8 @@ int sources_next(struct sources *s, bool silence, uint64_t now_ms)
         all_failed = all_failed && s->all[i].failed;
     }
     /* A download that has not begun has nothing to lose, so it does not wait. */
-    uint64_t limit_ms = !all_failed ? SOURCES_SILENT_MS : s->had_data ? SOURCES_REFUSED_MS : 0;
+    uint64_t refused_ms = s->had_data ? SOURCES_REFUSED_MS : 0;
+    uint64_t limit_ms = all_failed ? refused_ms : SOURCES_SILENT_MS;
     if (s->waited_ms >= limit_ms) {
         return -1;
     }

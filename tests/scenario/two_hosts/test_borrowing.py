@@ -10,7 +10,7 @@ import sys
 import time
 
 import lib
-from lib import netlab, pair_lab
+from lib import netlab, pair_lab, replicas
 from lib.vip_watch import IP4, IP6, Watch
 
 SLOW = True
@@ -129,7 +129,7 @@ def wrong_takeover(lab, results, holder, other):
 
 
 def setting_off(lab, results, holder, other):
-    lab.must(other.name, "config", "set", "survivor_serves", "no")
+    results.equal("the setting is turned off", replicas.tessera(lab, other.name, "config", "set", "survivor_serves", "no")[0], 0)
     lib.wait_for(lab.works, 20)
     lab.kill(holder.name)
     results.check("nobody borrows without survivor_serves", not lib.wait_until(lambda: any(Watch.has(other)), 12))

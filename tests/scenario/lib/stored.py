@@ -25,7 +25,6 @@ all archives with the present programs and asks again. To add the archive of a v
 
 The hosts that make it live two years in the past, so that the certificates have begun on any machine's clock. They end
 late enough: those of hosts after ten years, and a host renews its own at the start; the authority's after twenty."""
-import contextlib
 import glob
 import hashlib
 import json
@@ -38,7 +37,7 @@ import tempfile
 import time
 
 import lib
-from lib import caches, mirrors, netlab
+from lib import caches, mirrors, netlab, privileges
 
 FOLDER = os.path.join(lib.ROOT, "tests", "scenario", "stored")
 PLACE = "@DIR@"  # stands for the folder in the files of the archive
@@ -53,9 +52,9 @@ V3 = "/identity/v3"
 
 def own_network():
     """Ports and addresses are part of what is stored: in a network of our own they are free."""
-    with contextlib.suppress(OSError):
-        netlab.unshare_network()
-        netlab.run("ip", "link", "set", "lo", "up")
+    privileges.require("namespaces")
+    netlab.unshare_network()
+    netlab.run("ip", "link", "set", "lo", "up")
 
 
 # ---- what there is -----------------------------------------------------------------------------------

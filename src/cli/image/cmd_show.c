@@ -1,6 +1,7 @@
 /* tessera image show */
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "cli/image/commands.h"
 #include "cli/image/images.h"
@@ -117,6 +118,23 @@ static void print_properties(json_t *image)
     }
 }
 
+/* Scripts pick their lines from this table, which was the whole output before 0.4.0. */
+static void print_fields(json_t *image)
+{
+    static const char *const titles[] = {"FIELD", "VALUE!"};
+    struct table *table = table_new(titles, array_len(titles));
+    const char *key;
+    json_t *value;
+    json_object_foreach(image, key, value)
+    {
+        char_auto_t *text = json_is_string(value) ? NULL : json_text(value, NULL);
+        table_row(table,
+                  (const char *[]){key, json_is_string(value) ? json_string_value(value) : text});
+    }
+    (void)putchar('\n');
+    table_print(table);
+}
+
 /* --- what other calls tell ------------------------------------------------------------------ */
 
 /* The newest task that tells why the image has no data yet, if the caller sees one. */
@@ -228,6 +246,9 @@ static void print_image(struct cli *cli, json_t *image, const json_t *task, cons
         const json_t *r = json_array_get(replicas, i);
         (void)printf("%sreplica on %s: %s\n", i == 0 ? "\n" : "", json_str_or(r, "host", "?"),
                      cmd_replica_state(r));
+    }
+    if (isatty(STDOUT_FILENO) == 0) {
+        print_fields(image);
     }
 }
 

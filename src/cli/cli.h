@@ -111,6 +111,8 @@ bool cli_flag(struct cli *cli, const char *name);
 /* The first word that @command has no use for (an option that its usage does not name, or any word
  * where it takes none), or NULL. */
 const char *cli_stray(const struct cli *cli, const struct cli_command *command);
+/* Turns "--file FILE NAME", as `openstack image create` takes it, into "FILE --name NAME". */
+void cli_swap_file_and_name(struct cli *cli, const struct cli_command *command);
 /* First line of a file, which the caller frees; NULL with the reason printed, also for an empty
  * one. */
 char *cli_first_line(const char *path);

@@ -15,6 +15,7 @@
 #include "cli/migrate/commands.h"
 #include "cli/mirror/commands.h"
 #include "cli/replica/commands.h"
+#include "cli/synonyms.h"
 #include "cli/volume/commands.h"
 
 static const struct cli_command *const tables[] = {
@@ -36,21 +37,15 @@ const struct cli_command *cli_command_at(size_t index)
     return NULL;
 }
 
-/* Returns the number of words in @name if the arguments begin with them, otherwise 0. */
-static int match(const char *name, int argc, char *const *argv)
+static const struct cli_command *command_named(const char *name)
 {
-    int words = 0;
-    const char *p = name;
-    while (*p != '\0') {
-        size_t len = strcspn(p, " ");
-        if (words == argc || strlen(argv[words]) != len || memcmp(argv[words], p, len) != 0) {
-            return 0;
+    const struct cli_command *c;
+    for (size_t n = 0; (c = cli_command_at(n)) != NULL; n++) {
+        if (strcmp(c->name, name) == 0) {
+            return c;
         }
-        words++;
-        p += len;
-        p += *p == ' ';
     }
-    return words;
+    return NULL;
 }
 
 const struct cli_command *cli_command_find(int count, char *const *words, int *used_out)
@@ -58,11 +53,18 @@ const struct cli_command *cli_command_find(int count, char *const *words, int *u
     const struct cli_command *c, *found = NULL;
     *used_out = 0;
     for (size_t n = 0; (c = cli_command_at(n)) != NULL; n++) {
-        int used = match(c->name, count, words);
+        int used = synonym_match(c->name, count, words);
         if (used > *used_out) {
             *used_out = used;
             found = c;
         }
     }
-    return found;
+    int used = 0;
+    const char *meaning = synonym_find(SYNONYM_COMMAND, count, words, &used);
+    bool is_subject = used == 1 && count > 1 && words[1][0] != '-'; /* as in "hosts add" */
+    if (used <= *used_out || (is_subject && strchr(meaning, ' ') != NULL)) {
+        return found;
+    }
+    *used_out = used;
+    return command_named(meaning);
 }

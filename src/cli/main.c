@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <wchar.h>
 
 #include "cli/help/help.h"
 #include "cli/help/suggest.h"
@@ -37,6 +38,12 @@ static int refuse_stray(const struct cli_command *c, const char *word)
     return CLI_USAGE;
 }
 
+/* A stream has no orientation before its first use (C17 7.21.2). */
+static bool has_printed(void)
+{
+    return fwide(stdout, 0) != 0;
+}
+
 static int run(struct cli *cli)
 {
     int words = 0;
@@ -51,6 +58,9 @@ static int run(struct cli *cli)
     }
     cli->argc -= words;
     cli->argv += words;
+    if (strcmp(c->name, "image upload") == 0) {
+        cli_swap_file_and_name(cli, c);
+    }
     const char *stray = cli_stray(cli, c), *odd = no_text(cli, c);
     if (stray == NULL && odd != NULL) {
         (void)fprintf(stderr, "tessera: %s is not UTF-8 text\n", odd);
@@ -59,6 +69,9 @@ static int run(struct cli *cli)
     int rv = stray != NULL ? refuse_stray(c, stray) : c->run(cli);
     if (rv == CLI_USAGE && !cli->own_codes) {
         help_usage(c);
+    }
+    if (rv == CLI_OK && cli->json && !has_printed()) {
+        (void)puts("{}"); /* a command without a result still gives its reader JSON */
     }
     return rv;
 }

@@ -184,6 +184,26 @@ const char *cli_stray(const struct cli *cli, const struct cli_command *command)
     return NULL;
 }
 
+void cli_swap_file_and_name(struct cli *cli, const struct cli_command *command)
+{
+    static char option[sizeof("--name=") + 1024]; /* a name that does not fit is too long anyway */
+    const char *file = cli->plain == 0 ? cli_option(cli, "--file") : NULL;
+    if (file == NULL) {
+        return;
+    }
+    for (int i = 0; i < cli->argc; i++) {
+        if (strncmp(cli->argv[i], "--", 2) != 0) {
+            (void)snprintf(option, sizeof(option), "--name=%s", cli->argv[i]);
+            cli->argv[i] = option;
+            break;
+        }
+        if (option_words(command->args, cli->argv[i]) == 1) {
+            i++;
+        }
+    }
+    cli->argv[cli->argc++] = (char *)(uintptr_t)file; /* cli_option has freed this place */
+}
+
 char *cli_first_line(const char *path)
 {
     char text[4096];

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
+#include <wchar.h>
 
 #include "cli/user_file.h"
 #include "tessera/base/scoped.h"
@@ -75,6 +76,7 @@ int output_open(const struct output *o, mode_t mode)
         }
         return fd;
     }
+    (void)fwide(stdout, -1); /* this may be standard output, to which main.c must add nothing */
     /* With O_EXCL, Linux refuses a disk that is mounted, or is part of a RAID or volume group. */
     int fd =
         o->standard ? dup(STDOUT_FILENO) : open(o->path, O_WRONLY | O_EXCL | O_NOCTTY | O_CLOEXEC);

@@ -4,6 +4,7 @@
 
 #include "cli/help/commands.h"
 #include "cli/help/suggest.h"
+#include "cli/synonyms.h"
 #include "cli/terminal/table.h"
 #include "tessera/base/need.h"
 #include "tessera/base/version.h"
@@ -115,7 +116,7 @@ static bool begins_alike(const char *name, int count, char *const *words)
 {
     for (int i = 0; i < count && *name != '\0'; i++) {
         size_t len = strcspn(name, " ");
-        if (strlen(words[i]) != len || memcmp(words[i], name, len) != 0) {
+        if (!synonym_is_word(words[i], name, len)) {
             return false;
         }
         name += len + (name[len] == ' ');
@@ -182,20 +183,20 @@ bool help_about(FILE *out, int count, char *const *words)
 void help_unknown(int count, char *const *words)
 {
     char guess[SUGGESTION];
-    bool subject = false; /* the first word is right, as in "image frobnicate" */
+    const char *subject = NULL; /* a command with the same first word, as for "image frobnicate" */
     const struct cli_command *c;
     for (size_t n = 0; count > 1 && (c = cli_command_at(n)) != NULL; n++) {
-        subject = subject || begins_alike(c->name, 1, words);
+        subject = begins_alike(c->name, 1, words) ? c->name : subject;
     }
     (void)fprintf(stderr, "tessera: there is no command %s", words[0]);
-    for (int i = 1; subject && i < count && words[i][0] != '-'; i++) {
+    for (int i = 1; subject != NULL && i < count && words[i][0] != '-'; i++) {
         (void)fprintf(stderr, " %s", words[i]);
     }
     if (suggest_command(count, words, guess)) {
         (void)fprintf(stderr, "; did you mean `%s`?\n", guess);
-    } else if (subject) {
-        (void)fputs("\n\n", stderr);
-        (void)help_about(stderr, 1, words);
+    } else if (subject != NULL) {
+        (void)fprintf(stderr, "; `tessera help %.*s` lists those that exist\n",
+                      (int)strcspn(subject, " "), subject);
     } else {
         (void)fputs("; `tessera help` lists all commands\n", stderr);
     }

@@ -3,6 +3,8 @@
 #include <ctype.h>
 #include <string.h>
 
+#include "cli/synonyms.h"
+
 enum { WORD_MAX = 32, FAR = 1000 };
 
 static size_t least(size_t a, size_t b)
@@ -51,20 +53,36 @@ static size_t name_distance(int count, char *const *words, const char *name, con
     size_t distance = 0;
     for (int i = 0; i < count && *name != '\0'; i++) {
         name += *name == ' ';
-        distance += word_distance(words[i], name);
-        name += strcspn(name, " ");
+        size_t size = strcspn(name, " ");
+        distance += synonym_is_word(words[i], name, size) ? 0 : word_distance(words[i], name);
+        name += size;
     }
     *end_out = name;
     return distance;
 }
 
+static size_t reversed_distance(int count, char *const *words, const char *name,
+                                const char **end_out)
+{
+    return count < 2 ? FAR : name_distance(2, (char *const[]){words[1], words[0]}, name, end_out);
+}
+
 bool suggest_command(int count, char *const *words, char out[SUGGESTION])
 {
+    int used = 0;
+    const char *hint = synonym_find(SYNONYM_HINT, count, words, &used);
+    if (hint != NULL) {
+        (void)snprintf(out, SUGGESTION, "%s", hint);
+        return true;
+    }
     size_t best = FAR;
     const struct cli_command *c;
     for (size_t n = 0; (c = cli_command_at(n)) != NULL; n++) {
         const char *end, *verb = strchr(c->name, ' ');
         size_t distance = name_distance(count, words, c->name, &end);
+        if (distance >= FAR) { /* "list hosts", or "cluster doctor" for "doctor" */
+            distance = 1 + reversed_distance(count, words, c->name, &end);
+        }
         if (distance >= FAR && verb != NULL) { /* "init" for "cluster init" */
             distance = 2 + name_distance(count, words, verb, &end);
         }

@@ -14,6 +14,7 @@ struct api;
 struct config_list;
 /* Everything that the APIs use. Borrowed; it must outlive the api. */
 struct api_options {
+    const struct config *config; /* the settings in use, which backups record; may be NULL */
     struct loop *loop;
     struct meta *meta; /* NULL: this host is not part of a cluster yet (only /v1/init, /v1/join) */
     /* the error message in that case; NULL or "": the host is in no cluster */

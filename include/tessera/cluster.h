@@ -159,6 +159,15 @@ struct stale_limits {
 
 struct cluster;
 struct lineage;
+/* How a host uses the settings that the cluster stores. All get cluster_options.arg. */
+struct settings_user {
+    void (*follow)(void *arg); /* they may have changed */
+    /* Whether this host could run with @changes, which is {name: text, or null to unset}. */
+    int (*check)(void *arg, json_t *changes, struct err *err);
+    /* A new {name: {value, file_value, given, restart, error}} of the cluster-wide settings. */
+    json_t *(*describe)(void *arg);
+};
+
 struct cluster_options {
     struct loop *loop; /* control */
     struct meta *meta;
@@ -232,6 +241,7 @@ struct cluster_options {
      * without those at their defaults. NULL: not reported. The reference is taken over, here and by
      * cluster_reconfigure. */
     json_t *settings;
+    const struct settings_user *settings_user; /* NULL: this host has no settings file */
     struct stale_limits stale;
     void (*warn)(void *arg, json_t *warnings); /* NULL, or adds {code, text} to a status */
     void *arg;

@@ -10,8 +10,10 @@
 #include "tessera/base/duration.h"
 #include "tessera/base/err.h"
 #include "tessera/base/id.h"
+#include "tessera/base/need.h"
 #include "tessera/base/network.h"
 #include "tessera/base/redact.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 
 enum { SHOWN_SIZE = 81 }; /* of a value in a message */
@@ -30,7 +32,7 @@ const struct config_setting *config_settings(size_t *count_out)
     return table;
 }
 
-static const struct config_setting *find(const char *name)
+const struct config_setting *config_find(const char *name)
 {
     for (size_t i = 0; i < array_len(table); i++) {
         if (strcmp(table[i].name, name) == 0) {
@@ -38,6 +40,21 @@ static const struct config_setting *find(const char *name)
         }
     }
     return NULL;
+}
+
+bool config_is_storable(const struct config_setting *s)
+{
+    return s->scope >= CONFIG_CLUSTER;
+}
+
+bool config_needs_socket(const struct config_setting *s)
+{
+    return s->scope >= CONFIG_TRUST;
+}
+
+bool config_is_given(const struct config *cfg, const struct config_setting *s)
+{
+    return ((const bool *)&cfg->given)[s - table];
 }
 
 static void *field(const struct config *cfg, const struct config_setting *s)
@@ -306,7 +323,7 @@ static int set(struct config *cfg, const struct config_setting *s, const char *v
 
 int config_set(struct config *cfg, const char *name, const char *value, struct err *err)
 {
-    const struct config_setting *s = find(name);
+    const struct config_setting *s = config_find(name);
     if (s == NULL) {
         return err_set(err, TSR_ENOENT, "%.80s: no such setting", name);
     }
@@ -391,26 +408,70 @@ static int print(const struct config *cfg, const struct config_setting *s, struc
 
 int config_get(const struct config *cfg, const char *name, struct buf *out)
 {
-    const struct config_setting *s = find(name);
+    const struct config_setting *s = config_find(name);
     return s == NULL ? TSR_ENOENT : print(cfg, s, out);
+}
+
+char *config_text(const struct config *cfg, const struct config_setting *s)
+{
+    buf_auto_t text = {0};
+    tsr_assert(print(cfg, s, &text) == 0);
+    return tsr_need(strdup(text.size > 0 ? text.data : ""));
+}
+
+char *config_hide_secrets(const char *name, const char *text)
+{
+    const struct config_setting *s = config_find(name);
+    const char *separators = s != NULL && s->type == CONFIG_LIST ? "," : "";
+    char *shown = tsr_need(calloc(1, strlen(text) + 1)), *end = shown;
+    while (*text != '\0') {
+        size_t size = strcspn(text, separators);
+        char_auto_t *item = tsr_need(strndup(text, size));
+        (void)redact_access(item); /* it never grows */
+        end = stpcpy(end, item);
+        text += size;
+        if (*text != '\0') {
+            *end++ = *text++;
+        }
+    }
+    return shown;
+}
+
+/* --- two configurations --------------------------------------------------------------------- */
+
+bool config_same(const struct config *a, const struct config *b, const struct config_setting *s)
+{
+    char_auto_t *one = config_text(a, s), *other = config_text(b, s);
+    return strcmp(one, other) == 0;
+}
+
+void config_take(struct config *cfg, const struct config *from, const struct config_setting *s)
+{
+    ((bool *)&cfg->given)[s - table] = config_is_given(from, s);
+    if (s->type == CONFIG_SIZE) { /* no text stands for CONFIG_SHARE_OF_DISK */
+        *(int64_t *)field(cfg, s) = *(const int64_t *)field(from, s);
+        return;
+    }
+    char_auto_t *text = config_text(from, s);
+    tsr_assert(set(cfg, s, text, NULL) == 0);
+}
+
+void config_copy(const struct config *cfg, struct config *out)
+{
+    memset(out, 0, sizeof(*out));
+    for (size_t i = 0; i < array_len(table); i++) {
+        config_take(out, cfg, &table[i]);
+    }
 }
 
 const char *config_restart_needed(const struct config *before, const struct config *after)
 {
-    const char *name = NULL;
-    struct buf a = {0}, b = {0};
-    for (size_t i = 0; name == NULL && i < array_len(table); i++) {
-        buf_clear(&a);
-        buf_clear(&b);
-        if (table[i].reload == CONFIG_RESTART &&
-            (print(before, &table[i], &a) != 0 || print(after, &table[i], &b) != 0 ||
-             a.size != b.size || memcmp(a.data, b.data, a.size) != 0)) {
-            name = table[i].name; /* also out of memory: the careful answer */
+    for (size_t i = 0; i < array_len(table); i++) {
+        if (table[i].reload == CONFIG_RESTART && !config_same(before, after, &table[i])) {
+            return table[i].name;
         }
     }
-    buf_free(&a);
-    buf_free(&b);
-    return name;
+    return NULL;
 }
 
 /* --- rules between settings ----------------------------------------------------------------- */

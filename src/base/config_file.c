@@ -244,6 +244,17 @@ static int print_bounds(struct buf *out, const struct config_setting *s)
     return rv;
 }
 
+static const char *scope_text(const struct config_setting *s)
+{
+    if (config_needs_socket(s)) {
+        return "For all hosts, by `tessera config set` on a host;";
+    }
+    if (config_is_storable(s)) {
+        return "For all hosts, by `tessera config set`;";
+    }
+    return s->scope == CONFIG_FILES ? "The same on every host;" : "This host's own;";
+}
+
 static int print_setting(struct buf *out, const struct config_setting *s)
 {
     struct buf facts = {0};
@@ -252,8 +263,7 @@ static int print_setting(struct buf *out, const struct config_setting *s)
         rv = print_bounds(&facts, s);
     }
     if (rv == 0) {
-        rv = buf_printf(&facts, "%s %s.",
-                        s->scope == CONFIG_CLUSTER ? "The same on every host;" : "This host's own;",
+        rv = buf_printf(&facts, "%s %s.", scope_text(s),
                         s->reload == CONFIG_LIVE ? "a reload is enough" : "needs a restart");
     }
     if (rv == 0) {

@@ -177,6 +177,7 @@ struct daemon {
     struct rules rules;      /* as started */
     struct config cfg;       /* as at the start; parts that borrow texts borrow them from here */
     struct config_use *live; /* the newest configuration after SIGHUP; NULL = cfg (reload.c) */
+    struct stored *stored;   /* the file, and what the cluster stores over it (stored.h) */
     const char *config_path; /* NULL: none was read */
     char **argv;
     struct host_files files;

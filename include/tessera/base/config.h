@@ -61,6 +61,8 @@ struct err;
       "Local socket of the tessera command. Empty: admin.sock in data_dir.") \
     X(group, STRING, "tessera", 0, 255, "", HOST, RESTART, \
       "System group whose members may use the local socket, besides root.") \
+    X(ignore_stored, LIST, "", 0, 64, "settings", HOST, LIVE, \
+      "Settings for which this host uses its file, although the cluster stores a value. Use it while a stored value keeps this host from working (docs/settings.md).") \
     X(log_file, STRING, "", 0, 1024, "", HOST, LIVE, \
       "File to which log lines are appended. Empty: standard error.") \
     X(log_level, CHOICE, "info", 0, 16, "error|warn|info|debug", HOST, LIVE, \
@@ -71,13 +73,13 @@ struct err;
       "Certificate chain of the API (PEM). Empty: issued by the cluster's own authority.") \
     X(api_key_file, STRING, "", 0, 1024, "", HOST, LIVE, \
       "Private key of api_cert_file (PEM).") \
-    X(public_endpoint, STRING, "", 0, 1024, "", CLUSTER, LIVE, \
+    X(public_endpoint, STRING, "", 0, 1024, "", OUTSIDE, LIVE, \
       "Base URL shown to clients as the public endpoint. Empty: the virtual IP, else the answering host.") \
-    X(internal_endpoint, STRING, "", 0, 1024, "", CLUSTER, LIVE, \
+    X(internal_endpoint, STRING, "", 0, 1024, "", OUTSIDE, LIVE, \
       "Base URL shown to clients as the internal endpoint. Empty: the answering host.") \
-    X(virtual_ip, LIST, "", 0, 4, "virtual IPs", CLUSTER, RESTART, \
-      "Address by which clients always reach the host that is the admin endpoint, with the prefix length of its network, like 10.0.0.10/24. It moves with the role (docs/endpoint.md). Several addresses move together, such as an IPv4 and an IPv6 address. It has to be the same on all hosts. Empty: none.") \
-    X(virtual_ip_interface, STRING, "", 0, 15, "", HOST, RESTART, \
+    X(virtual_ip, LIST, "", 0, 4, "virtual IPs", OUTSIDE, LIVE, \
+      "Address by which clients always reach the host that is the admin endpoint, with the prefix length of its network, like 10.0.0.10/24. It moves with the role (docs/endpoint.md). Several addresses move together, such as an IPv4 and an IPv6 address. Empty: none.") \
+    X(virtual_ip_interface, STRING, "", 0, 15, "", HOST, LIVE, \
       "Network interface for virtual_ip. Empty: the one that has another address of the same network. none: this host never takes the address, for example as a witness outside that network.") \
     X(virtual_ip_redirect, CHOICE, "auto", 0, 16, "auto|yes|no", HOST, LIVE, \
       "Whether this host redirects new downloads to other hosts' own addresses while it waits to give up the virtual IP (docs/endpoint.md). auto: only clients that surely reach and trust those addresses.") \
@@ -89,7 +91,7 @@ struct err;
       "File with lines NAME=VALUE that fence_hook gets on its standard input, such as the address and password of the other host's BMC. Empty: none.") \
     X(fence_timeout_ms, DURATION, "30s", 1000, CONFIG_HOUR, "time", HOST, RESTART, \
       "How long fence_hook may run. After that it is killed, and this host does not take over.") \
-    X(trusted_proxies, LIST, "", 0, 64, "networks", CLUSTER, LIVE, \
+    X(trusted_proxies, LIST, "", 0, 64, "networks", TRUST, LIVE, \
       "Addresses and networks of proxies in front of the API, like 192.0.2.10, 10.1.0.0/24. Their X-Forwarded-Proto, X-Forwarded-Host and X-Forwarded-For headers are trusted for the host name in links and for the client's address. Each proxy has to set these headers itself. Empty: none.") \
     X(region, STRING, "RegionOne", 1, 255, "", CLUSTER, LIVE, \
       "Region in the service catalog.") \
@@ -101,37 +103,37 @@ struct err;
       "Threads for file work on each disk.") \
     X(cpu_threads, INT, "0", 0, 256, "threads", HOST, RESTART, \
       "Threads that compute digests. 0: one per CPU core.") \
-    X(identity, CHOICE, "embedded", 0, 16, "embedded|keystone", CLUSTER, RESTART, \
+    X(identity, CHOICE, "embedded", 0, 16, "embedded|keystone", FILES, RESTART, \
       "Where users are managed. embedded: in this cluster, under /identity/v3. keystone: in an external Keystone, which checks the tokens.") \
-    X(keystone_url, STRING, "", 0, 1000, "", CLUSTER, RESTART, \
+    X(keystone_url, STRING, "", 0, 1000, "", FILES, RESTART, \
       "URL at which this host reaches Keystone, with or without /v3.") \
-    X(keystone_public_url, STRING, "", 0, 1000, "", CLUSTER, RESTART, \
+    X(keystone_public_url, STRING, "", 0, 1000, "", FILES, RESTART, \
       "URL of Keystone that clients without a valid token are sent to. Empty: keystone_url.") \
     X(keystone_ca_file, STRING, "", 0, 1024, "", HOST, RESTART, \
       "Certificate authorities (PEM) that may sign Keystone's certificate. Empty: the system's.") \
-    X(keystone_username, STRING, "", 0, 255, "", CLUSTER, RESTART, \
+    X(keystone_username, STRING, "", 0, 255, "", FILES, RESTART, \
       "User that checks tokens. It needs the role service or admin on keystone_project. Keeping the catalog current requires admin.") \
     X(keystone_password_file, STRING, "", 0, 1024, "", HOST, RESTART, \
       "File with that user's password in its first line. Only its owner and group may read it (mode 0600 or 0640).") \
-    X(keystone_user_domain, STRING, "Default", 1, 255, "", CLUSTER, RESTART, \
+    X(keystone_user_domain, STRING, "Default", 1, 255, "", FILES, RESTART, \
       "Name of the domain of keystone_username.") \
-    X(keystone_project, STRING, "service", 1, 255, "", CLUSTER, RESTART, \
+    X(keystone_project, STRING, "service", 1, 255, "", FILES, RESTART, \
       "Project on which keystone_username has its role.") \
-    X(keystone_project_domain, STRING, "Default", 1, 255, "", CLUSTER, RESTART, \
+    X(keystone_project_domain, STRING, "Default", 1, 255, "", FILES, RESTART, \
       "Name of the domain of keystone_project.") \
-    X(keystone_application_credential_id, STRING, "", 0, 64, "", CLUSTER, RESTART, \
+    X(keystone_application_credential_id, STRING, "", 0, 64, "", FILES, RESTART, \
       "Application credential that checks tokens, instead of user and password.") \
     X(keystone_application_credential_secret_file, STRING, "", 0, 1024, "", HOST, RESTART, \
       "File with the application credential's secret in its first line (mode 0600 or 0640).") \
-    X(keystone_cache_ms, DURATION, "5min", CONFIG_SECOND, CONFIG_DAY, "time", CLUSTER, RESTART, \
+    X(keystone_cache_ms, DURATION, "5min", CONFIG_SECOND, CONFIG_DAY, "time", FILES, RESTART, \
       "How long a valid answer from Keystone is cached. A revoked token can work that much longer.") \
-    X(keystone_timeout_ms, DURATION, "5s", 100, CONFIG_MINUTE, "time", CLUSTER, RESTART, \
+    X(keystone_timeout_ms, DURATION, "5s", 100, CONFIG_MINUTE, "time", FILES, RESTART, \
       "How long a request waits for Keystone to check its token before it is answered with 503.") \
     X(keystone_threads, INT, "8", 1, 64, "threads", HOST, RESTART, \
       "How many requests to Keystone may run at a time.") \
-    X(keystone_limits, BOOL, "no", 0, 0, "", CLUSTER, RESTART, \
+    X(keystone_limits, BOOL, "no", 0, 0, "", FILES, RESTART, \
       "Take the quotas of projects from Keystone's unified limits, once a minute. keystone_username then needs the role reader on the system.") \
-    X(keystone_keep_admin_url, BOOL, "yes", 0, 0, "", CLUSTER, RESTART, \
+    X(keystone_keep_admin_url, BOOL, "yes", 0, 0, "", FILES, RESTART, \
       "Keep the admin endpoint in Keystone's catalog pointed at the host that holds the role, as long as its URL names one of this cluster's hosts.") \
     X(replicas, INT, "3", 1, 16, "hosts", CLUSTER, LIVE, \
       "Number of hosts that hold each image.") \
@@ -139,7 +141,7 @@ struct err;
       "Number of hosts that must hold an image before an upload succeeds. When fewer hosts are up, all of them must.") \
     X(strict_write_replicas, BOOL, "no", 0, 0, "", CLUSTER, LIVE, \
       "Refuse uploads while fewer than write_replicas hosts are up.") \
-    X(chunk_bytes, SIZE, "4MiB", 4 * CONFIG_KIB, 4 * CONFIG_MIB, "bytes", CLUSTER, RESTART, \
+    X(chunk_bytes, SIZE, "4MiB", 4 * CONFIG_KIB, 4 * CONFIG_MIB, "bytes", FILES, RESTART, \
       "Size of a chunk, a power of two. It is fixed when the cluster is created.") \
     X(image_size_cap, SIZE, "1TiB", 1, 1024 * CONFIG_TIB, "bytes", CLUSTER, LIVE, \
       "Largest image accepted; never more than 524,287 chunks.") \
@@ -161,67 +163,67 @@ struct err;
       "Offer the disk_format gpt: raw disks with a partition table, which is then checked.") \
     X(signature_certificates_dir, STRING, "", 0, 1024, "", HOST, LIVE, \
       "Directory with the certificates of signed images, each in a file named UUID.pem. Empty: signatures are stored and not verified.") \
-    X(webhook_url, STRING, "", 0, 1024, "", CLUSTER, RESTART, \
+    X(webhook_url, STRING, "", 0, 1024, "", OUTSIDE, LIVE, \
       "Tessera reports changes of images to this URL, for billing and audit (docs/webhooks.md). " \
       "Empty: no reports.") \
-    X(webhook_secret_file, STRING, "", 0, 1024, "", HOST, RESTART, \
+    X(webhook_secret_file, STRING, "", 0, 1024, "", HOST, LIVE, \
       "File with the secret, in its first line, that signs these messages. Empty: they are not signed.") \
-    X(webhook_token_file, STRING, "", 0, 1024, "", HOST, RESTART, \
+    X(webhook_token_file, STRING, "", 0, 1024, "", HOST, LIVE, \
       "File with the bearer token, in its first line, that webhook_url asks for. Empty: none is sent.") \
-    X(webhook_downloads, BOOL, "yes", 0, 0, "", HOST, RESTART, \
+    X(webhook_downloads, BOOL, "yes", 0, 0, "", HOST, LIVE, \
       "Also report each download from this host to webhook_url, as image.send.") \
-    X(webhook_ca_file, STRING, "", 0, 1024, "", HOST, RESTART, \
+    X(webhook_ca_file, STRING, "", 0, 1024, "", HOST, LIVE, \
       "Certificate authorities (PEM) that may sign the certificate of webhook_url. Empty: the system's.") \
-    X(webhook_keep_ms, DURATION, "7d", CONFIG_MINUTE, 365 * CONFIG_DAY, "time", CLUSTER, RESTART, \
+    X(webhook_keep_ms, DURATION, "7d", CONFIG_MINUTE, 365 * CONFIG_DAY, "time", CLUSTER, LIVE, \
       "How long messages stay queued while webhook_url does not accept them. After that they are dropped.") \
-    X(import_methods, LIST, "glance-direct, web-download, copy-image", 0, 8, "methods", CLUSTER, RESTART, \
+    X(import_methods, LIST, "glance-direct, web-download, copy-image", 0, 8, "methods", CLUSTER, LIVE, \
       "Enabled import methods: glance-direct (data uploaded to .../stage first), web-download (from a URL), copy-image (lets Nova wait for ceph_pool, and otherwise does nothing), glance-download (from glance_regions). Empty: none.") \
-    X(glance_regions, LIST, "", 0, 64, "name=url", CLUSTER, RESTART, \
+    X(glance_regions, LIST, "", 0, 64, "name=url", NETWORK, LIVE, \
       "Image services of other regions for glance-download, like West=https://images.west.example.org:9292. They see the user's token.") \
     X(locations_by_owners, BOOL, "no", 0, 0, "", CLUSTER, LIVE, \
       "Owners may post http and https locations of their images, whose data is then fetched as by web-download. Services and administrators always may.") \
-    X(show_multiple_locations, BOOL, "no", 0, 0, "", CLUSTER, LIVE, \
+    X(show_multiple_locations, BOOL, "no", 0, 0, "", ACCESS, LIVE, \
       "Images show locations, and a patch of /locations may add one: its data is fetched and kept (docs/compatibility.md).") \
-    X(show_image_direct_url, BOOL, "no", 0, 0, "", CLUSTER, LIVE, \
+    X(show_image_direct_url, BOOL, "no", 0, 0, "", ACCESS, LIVE, \
       "Images show direct_url, the URL of their first location.") \
-    X(ceph_pool, STRING, "", 0, 160, "", CLUSTER, RESTART, \
+    X(ceph_pool, STRING, "", 0, 160, "", OUTSIDE, LIVE, \
       "The Ceph pool, as FSID/POOL, that `tessera ceph sync` fills with raw images, so that Nova and Cinder clone them (docs/ceph.md). Empty: none.") \
-    X(import_schemes, LIST, "http, https", 0, 2, "schemes", CLUSTER, RESTART, \
+    X(import_schemes, LIST, "http, https", 0, 2, "schemes", NETWORK, LIVE, \
       "URL schemes for web-download.") \
-    X(import_ports, LIST, "80, 443", 0, 64, "ports", CLUSTER, RESTART, \
+    X(import_ports, LIST, "80, 443", 0, 64, "ports", NETWORK, LIVE, \
       "Ports for web-download.") \
-    X(import_hosts_allowed, LIST, "", 0, 256, "names", CLUSTER, RESTART, \
+    X(import_hosts_allowed, LIST, "", 0, 256, "names", NETWORK, LIVE, \
       "Hosts for web-download: names, *.name for its subdomains, addresses, networks. Empty: all that are not denied.") \
-    X(import_hosts_denied, LIST, "", 0, 256, "names", CLUSTER, RESTART, \
+    X(import_hosts_denied, LIST, "", 0, 256, "names", NETWORK, LIVE, \
       "Hosts that web-download never uses; overrides import_hosts_allowed and import_addresses_allowed.") \
-    X(import_addresses_allowed, LIST, "", 0, 64, "networks", CLUSTER, RESTART, \
+    X(import_addresses_allowed, LIST, "", 0, 64, "networks", NETWORK, LIVE, \
       "Networks that web-download may use besides public addresses, like 10.20.0.0/16. Loopback, link-local, private and the cluster's own addresses are refused otherwise.") \
-    X(import_ca_file, STRING, "", 0, 1024, "", HOST, RESTART, \
+    X(import_ca_file, STRING, "", 0, 1024, "", HOST, LIVE, \
       "Certificate authorities (PEM) that web-download trusts. Empty: the system's.") \
-    X(import_proxy, STRING, "", 0, 1024, "", HOST, RESTART, \
+    X(import_proxy, STRING, "", 0, 1024, "", HOST, LIVE, \
       "Proxy for web-download, like http://proxy.example.org:3128. It has to refuse addresses of your own networks itself. Empty: none.") \
-    X(import_proxy_except, LIST, "", 0, 256, "names", HOST, RESTART, \
+    X(import_proxy_except, LIST, "", 0, 256, "names", HOST, LIVE, \
       "Hosts that web-download reaches without the proxy: names, *.name for its subdomains, addresses, networks.") \
-    X(import_connect_ms, DURATION, "15s", 100, CONFIG_HOUR, "time", CLUSTER, RESTART, \
+    X(import_connect_ms, DURATION, "15s", 100, CONFIG_HOUR, "time", CLUSTER, LIVE, \
       "How long web-download waits for a connection.") \
-    X(import_idle_ms, DURATION, "1min", CONFIG_SECOND, CONFIG_DAY, "time", CLUSTER, RESTART, \
+    X(import_idle_ms, DURATION, "1min", CONFIG_SECOND, CONFIG_DAY, "time", CLUSTER, LIVE, \
       "How long a web-download may receive nothing before it fails.") \
-    X(import_time_max, DURATION, "12h", CONFIG_SECOND, 30 * CONFIG_DAY, "time", CLUSTER, RESTART, \
+    X(import_time_max, DURATION, "12h", CONFIG_SECOND, 30 * CONFIG_DAY, "time", CLUSTER, LIVE, \
       "Longest time that one web-download may take.") \
     X(import_threads, INT, "32", 1, 256, "threads", HOST, RESTART, \
       "How many downloads a host runs at a time. Others wait. One project gets three quarters " \
       "of them at most.") \
-    X(import_decompress, BOOL, "no", 0, 0, "", CLUSTER, RESTART, \
+    X(import_decompress, BOOL, "no", 0, 0, "", CLUSTER, LIVE, \
       "Unpack imported data of bare images that is compressed with gzip, xz, zstd or bzip2, or is a tar, zip or OVA with one disk. A request can override this.") \
-    X(import_decompress_max, INT, "200", 2, 1000000, "times", CLUSTER, RESTART, \
+    X(import_decompress_max, INT, "200", 2, 1000000, "times", CLUSTER, LIVE, \
       "Refuse compressed data that expands to more than this many times its size (beyond 64 MiB). Zeros do not count, because they are not stored.") \
-    X(import_convert, CHOICE, "none", 0, 16, "none|raw|qcow2", CLUSTER, RESTART, \
+    X(import_convert, CHOICE, "none", 0, 16, "none|raw|qcow2", CLUSTER, LIVE, \
       "Convert imported disks of bare images (raw, qcow2, vmdk, vhd, vhdx, vdi) to this format. Each host then needs qemu-img.") \
-    X(import_convert_ms, DURATION, "2h", CONFIG_SECOND, 30 * CONFIG_DAY, "time", CLUSTER, RESTART, \
+    X(import_convert_ms, DURATION, "2h", CONFIG_SECOND, 30 * CONFIG_DAY, "time", CLUSTER, LIVE, \
       "Longest time that one conversion may take.") \
     X(import_convert_threads, INT, "1", 1, 16, "threads", HOST, RESTART, \
       "How many conversions a host runs at a time. Others wait.") \
-    X(stage_life_ms, DURATION, "1d", 0, 365 * CONFIG_DAY, "time", CLUSTER, RESTART, \
+    X(stage_life_ms, DURATION, "1d", 0, 365 * CONFIG_DAY, "time", CLUSTER, LIVE, \
       "How long staged data waits for its import before it is deleted. 0: no limit.") \
     X(reservation_life_ms, DURATION, "1d", CONFIG_MINUTE, 365 * CONFIG_DAY, "time", HOST, RESTART, \
       "How long a host keeps the chunks of a stalled upload while there is no quorum to decide whether it has ended.") \
@@ -251,7 +253,7 @@ struct err;
       "Number of records in a page of a list when the client names no limit.") \
     X(json_body_max, SIZE, "1MiB", CONFIG_KIB, 16 * CONFIG_MIB, "bytes", CLUSTER, LIVE, \
       "Maximum JSON body of a request.") \
-    X(public_scope, CHOICE, "cluster", 0, 16, "cluster|domain", CLUSTER, LIVE, \
+    X(public_scope, CHOICE, "cluster", 0, 16, "cluster|domain", ACCESS, LIVE, \
       "Who sees public images. cluster: every project. domain: the projects of the owner's domain.") \
     X(policy_file, STRING, "", 0, 1024, "", HOST, LIVE, \
       "File with rules that replace the built-in ones (docs/policies.md). It should be the same on all hosts. Empty: none.") \
@@ -259,7 +261,7 @@ struct err;
       "File that says who may create, read, update and delete which image properties. It should be the same on all hosts. Empty: everybody may do everything.") \
     X(property_protection_rule_format, CHOICE, "roles", 0, 16, "roles|policies", HOST, LIVE, \
       "What property_protection_file contains: roles, or rules like those of policy_file.") \
-    X(cors_origins, LIST, "", 0, 64, "origins", CLUSTER, LIVE, \
+    X(cors_origins, LIST, "", 0, 64, "origins", TRUST, LIVE, \
       "Origins of web pages that may use the API from a browser, like https://cloud.example.org; * allows all. Empty: none.") \
     X(ui, BOOL, "yes", 0, 0, "", HOST, LIVE, \
       "Serve the web UI under /ui/ (docs/ui.md).") \
@@ -271,17 +273,17 @@ struct err;
       "How long an idle connection stays open.") \
     X(upload_idle_ms, DURATION, "5min", CONFIG_SECOND, CONFIG_DAY, "time", CLUSTER, RESTART, \
       "How long an upload may send nothing before it is aborted. The limit is 30 seconds while other uploads wait for its memory.") \
-    X(read_consistency, CHOICE, "linearizable", 0, 16, "linearizable|local", CLUSTER, LIVE, \
+    X(read_consistency, CHOICE, "linearizable", 0, 16, "linearizable|local", ACCESS, LIVE, \
       "linearizable: a read sees every change that was answered before the read began. local: a read sees what this host has applied.") \
-    X(stale_reads_max, DURATION, "1d", 0, 3650 * CONFIG_DAY, "time", CLUSTER, LIVE, \
+    X(stale_reads_max, DURATION, "1d", 0, 3650 * CONFIG_DAY, "time", ACCESS, LIVE, \
       "How long a host without a quorum answers reads from its own state, marked as stale. 0: not at all. With survivor_serves, the survivor of two hosts has this limit only if you set it.") \
-    X(stale_rights_max, DURATION, "5min", 0, 3650 * CONFIG_DAY, "time", CLUSTER, LIVE, \
+    X(stale_rights_max, DURATION, "5min", 0, 3650 * CONFIG_DAY, "time", ACCESS, LIVE, \
       "How long a host without a quorum relies on the access rights that it knows. After that it serves public images only. It accepts no logins. With survivor_serves, the survivor of two hosts does accept them, and has this limit only if you set it.") \
     X(verify_reads, CHOICE, "cached", 0, 16, "cached|always", CLUSTER, RESTART, \
       "cached: a chunk that was verified within 24 hours and has not changed since is sent without another check. always: each chunk is checked each time.") \
-    X(election_ms, DURATION, "500ms", 50, CONFIG_MINUTE, "time", CLUSTER, RESTART, \
+    X(election_ms, DURATION, "500ms", 50, CONFIG_MINUTE, "time", FILES, RESTART, \
       "How long a follower hears nothing from the leader before it stands for election.") \
-    X(heartbeat_ms, DURATION, "50ms", 5, 10 * CONFIG_SECOND, "time", CLUSTER, RESTART, \
+    X(heartbeat_ms, DURATION, "50ms", 5, 10 * CONFIG_SECOND, "time", FILES, RESTART, \
       "Time between two heartbeats of the leader.") \
     X(suspect_ms, DURATION, "2s", 100, CONFIG_HOUR, "time", CLUSTER, LIVE, \
       "How long a host may be silent before it gets no new work.") \
@@ -289,9 +291,9 @@ struct err;
       "How long a host may be silent before it is recorded as down.") \
     X(repair_after_ms, DURATION, "15min", 0, 365 * CONFIG_DAY, "time", CLUSTER, LIVE, \
       "How long a host may be down before its replicas are rebuilt on other hosts.") \
-    X(token_life_ms, DURATION, "4h", CONFIG_MINUTE, 30 * CONFIG_DAY, "time", CLUSTER, RESTART, \
+    X(token_life_ms, DURATION, "4h", CONFIG_MINUTE, 30 * CONFIG_DAY, "time", ACCESS, LIVE, \
       "How long a token is valid.") \
-    X(token_expired_window_ms, DURATION, "2d", 0, 30 * CONFIG_DAY, "time", CLUSTER, RESTART, \
+    X(token_expired_window_ms, DURATION, "2d", 0, 30 * CONFIG_DAY, "time", ACCESS, LIVE, \
       "How long after it expires a user's token is still accepted from a service that sends its own token along. 0: not at all.") \
     X(join_token_life_ms, DURATION, "1h", CONFIG_MINUTE, 30 * CONFIG_DAY, "time", CLUSTER, LIVE, \
       "How long a join token is valid.") \
@@ -353,7 +355,18 @@ enum config_type {
     CONFIG_ADDRESS,
     CONFIG_LIST,
 };
-enum config_scope { CONFIG_HOST, CONFIG_CLUSTER };
+/* Where a setting is kept, and who may change it. */
+enum config_scope {
+    CONFIG_HOST,  /* in the file; each host has its own value */
+    CONFIG_FILES, /* in the files, which should agree; a wrong stored value could not be undone */
+    /* The cluster can store the following ones. */
+    CONFIG_CLUSTER,
+    CONFIG_ACCESS, /* it decides what clients may read */
+    /* The following ones are stored only over the local socket. */
+    CONFIG_TRUST,   /* it decides whom hosts trust */
+    CONFIG_NETWORK, /* it decides which networks hosts reach */
+    CONFIG_OUTSIDE, /* it acts outside the cluster, so a restore holds it back */
+};
 enum config_reload { CONFIG_RESTART, CONFIG_LIVE };
 
 struct config_setting {
@@ -370,9 +383,13 @@ struct config_setting {
 
 /* The table. */
 const struct config_setting *config_settings(size_t *count_out);
+const struct config_setting *config_find(const char *name); /* NULL: there is none */
+bool config_is_storable(const struct config_setting *s);
+bool config_needs_socket(const struct config_setting *s);
 
 /* All fields at their defaults. Returns 0 or TSR_ENOMEM (then there is nothing to free). */
 int config_init_defaults(struct config *cfg);
+void config_copy(const struct config *cfg, struct config *out);
 void config_free(struct config *cfg);
 
 /* Set one value from text; the old one stays on error. TSR_ENOENT (no such setting), TSR_EINVAL,
@@ -380,6 +397,15 @@ void config_free(struct config *cfg);
 int config_set(struct config *cfg, const char *name, const char *value, struct err *err);
 /* Append the value as text that config_set takes. TSR_ENOENT, TSR_ENOMEM. */
 int config_get(const struct config *cfg, const char *name, struct buf *out);
+/* The same as a new string. */
+char *config_text(const struct config *cfg, const struct config_setting *s);
+bool config_is_given(const struct config *cfg, const struct config_setting *s);
+bool config_same(const struct config *a, const struct config *b, const struct config_setting *s);
+/* Gives @cfg the value that @s has in @from. */
+void config_take(struct config *cfg, const struct config *from, const struct config_setting *s);
+/* A new string: @text, which is a value of the setting @name, with stars for the secrets of URLs.
+ */
+char *config_hide_secrets(const char *name, const char *text);
 
 /* Read a file over what is set, then config_check. TSR_ENOENT (no file), TSR_EIO, TSR_EINVAL (with
  * file, line and setting in @err), TSR_ENOMEM. After an error @cfg may be half changed: load into a

@@ -18,10 +18,11 @@ enum ability {
     ABILITY_LINKS,
     ABILITY_LISTS_TRANSFERS,
     ABILITY_METADEF_ENTRIES,
-    ABILITY_MIRRORS, /* mirrored images are read-only: origins.c */
-    ABILITY_ORIGINS, /* of images: origins.c */
-    ABILITY_REASONS, /* it deletes no data without one */
-    ABILITY_REQUEUE, /* of empty images: origins.c */
+    ABILITY_MIRRORS,  /* mirrored images are read-only: origins.c */
+    ABILITY_ORIGINS,  /* of images: origins.c */
+    ABILITY_REASONS,  /* it deletes no data without one */
+    ABILITY_REQUEUE,  /* of empty images: origins.c */
+    ABILITY_SETTINGS, /* it follows all stored settings: settings/change.c */
     ABILITY_SOFT_DELETE,
     ABILITY_STREAMS,
     ABILITY_SURVIVES,       /* it follows survivor_serves: members/survivor.c */

@@ -21,6 +21,7 @@ static const char *const ability_keys[ABILITY_COUNT] = {
     [ABILITY_ORIGINS] = "origins",
     [ABILITY_REASONS] = "reasons",
     [ABILITY_REQUEUE] = "requeue",
+    [ABILITY_SETTINGS] = "stored_settings",
     [ABILITY_SOFT_DELETE] = "soft_delete",
     [ABILITY_STREAMS] = "streams",
     [ABILITY_SURVIVES] = "survives",

@@ -61,7 +61,7 @@ static json_t *common_settings(const struct config *cfg)
     tsr_assert(config_init_defaults(&defaults) == 0);
     for (size_t i = 0; i < count; i++) {
         uint32_t digest =
-            table[i].scope == CONFIG_CLUSTER ? value_digest(cfg, &defaults, table[i].name) : 0;
+            table[i].scope != CONFIG_HOST ? value_digest(cfg, &defaults, table[i].name) : 0;
         if (digest != 0) {
             json_set_int(out, table[i].name, digest);
         }

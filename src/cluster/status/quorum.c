@@ -42,18 +42,6 @@ enum quorum quorum_assess(struct cluster *c, const struct consensus_status *st,
     return st->stopped ? QUORUM_LEFT : QUORUM_LOST;
 }
 
-const char *quorum_describe(enum quorum quorum)
-{
-    static const char *const texts[] = {
-        [QUORUM_HELD] = "this host has a quorum",
-        [QUORUM_AWAITED] = "this host was started a moment ago and is looking for the leader",
-        [QUORUM_NO_ROOM] = "too few voters have disk space for a quorum",
-        [QUORUM_LOST] = "this host has no quorum",
-        [QUORUM_LEFT] = "this host no longer takes part in the cluster",
-    };
-    return texts[quorum];
-}
-
 bool quorum_lacks_damaged(const struct host_report *report)
 {
     return !report->own && report->damage != NULL &&

@@ -17,7 +17,18 @@ enum quorum {
 enum quorum quorum_assess(struct cluster *c, const struct consensus_status *st,
                           const struct tolerance *t);
 /* A constant clause. Any thread. */
-const char *quorum_describe(enum quorum quorum);
+static inline const char *quorum_describe(enum quorum quorum)
+{
+    static const char *const texts[] = {
+        [QUORUM_HELD] = "this host has a quorum",
+        [QUORUM_AWAITED] = "this host was started a moment ago and is looking for the leader",
+        [QUORUM_NO_ROOM] = "too few voters have disk space for a quorum",
+        [QUORUM_LOST] = "this host has no quorum",
+        [QUORUM_LEFT] = "this host no longer takes part in the cluster",
+    };
+    return texts[quorum];
+}
+
 /* Warns if changes are refused or soon may be. */
 void quorum_warnings(struct cluster *c, enum quorum quorum, const struct tolerance *t,
                      json_t *list);

@@ -43,6 +43,12 @@ uint64_t cluster_leader_host(struct cluster *cluster)
     return SELF;
 }
 
+int symptoms_check_member(struct cluster *cluster, uint64_t id, uint64_t raft_id)
+{
+    (void)cluster, (void)id, (void)raft_id;
+    return 0;
+}
+
 void cluster_kick(struct cluster *cluster)
 {
     (void)cluster;

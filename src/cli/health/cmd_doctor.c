@@ -137,7 +137,8 @@ static void tell(const struct doctor *d, const json_t *status)
     json_t *f;
     size_t i;
     if (d->cli->json) {
-        json_auto_t *out = json_pack("{s:b,s:O}", "running", d->runs, "findings", d->findings);
+        json_auto_t *out = json_pack("{s:b,s:O,s:O*}", "running", d->runs, "findings", d->findings,
+                                     "notes", json_arr(status, "notes"));
         print_json(out);
         return;
     }

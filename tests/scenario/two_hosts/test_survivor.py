@@ -8,7 +8,7 @@ import threading
 import time
 
 import lib
-from lib import caches
+from lib import caches, remedy
 
 V3 = "/identity/v3"
 DATA = b"an image " * 500
@@ -161,6 +161,10 @@ def without_evidence(cluster, results):
     results.equal("a host that was paused accepts no login", user.login(survivor).status, 503)
     cluster.start(dead)
     in_step(cluster)
+    results.equal("the setting is cleared, as in an upgraded cluster", remedy.on(cluster, survivor, "config", "set", "survivor_serves").returncode, 0)
+    advice = lib.wait_for(lambda: next((line for line in remedy.on(cluster, survivor, "doctor", "--json", "--config", cluster.host(survivor)["config_file"])
+                                        .stdout.splitlines() if "survivor_serves" in line), None), 30, 0.5)
+    remedy.follow(cluster, results, "the other one soon refuses logins", advice, survivor)
     results.equal("the setting is switched off", call(cluster, survivor, "PUT", "/v1/settings/survivor_serves", {"value": "no"}).status, 204)
     cluster.kill(dead)
     await_outage(cluster, survivor)

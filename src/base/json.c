@@ -1,5 +1,6 @@
 #include "tessera/base/json.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -100,6 +101,16 @@ json_t *json_parse(const char *data, size_t size)
     return json_loadb(data, size, JSON_REJECT_DUPLICATES | JSON_DECODE_ANY, &where);
 }
 
+/* Jansson quotes the text at the fault. That may be a password, and messages get into logs. */
+static void replace_quote(json_error_t *where)
+{
+    char *quote = strstr(where->text, " near '");
+    if (quote != NULL) {
+        size_t room = sizeof(where->text) - (size_t)(quote - where->text);
+        (void)snprintf(quote, room, " near column %d", where->column);
+    }
+}
+
 void json_explain(const char *data, size_t size, struct err *err)
 {
     json_error_t where = {.line = 0};
@@ -117,6 +128,7 @@ void json_explain(const char *data, size_t size, struct err *err)
                 : NULL;
         bool nul = json_error_code(&where) == json_error_null_character ||
                    json_error_code(&where) == json_error_null_byte_in_key;
+        replace_quote(&where);
         const char *why = nul ? "text must not contain the character \\u0000" : where.text;
         (void)(where.line > 0 ? err_set(err, TSR_EINVAL, "line %d: %s", where.line, why)
                               : err_set(err, TSR_EINVAL, "it is nested too deeply"));

@@ -39,6 +39,8 @@ static void a_refusal_names_the_cause(void **state)
         {"\xff\xfe{\0}\0", 6, "UTF-16"},
         {"{\"a\": \"\xe9\"}", 10, "UTF-8"},
         {"", 0, "line 1: "},
+        {"{\"a\" \"secret\"}", 14, "line 1: ':' expected near column 13"},
+        {"\"secret\\q\"", 10, "line 1: invalid escape near column 9"},
         {"{\"a\":\n\"b\\u0000\"}", 16, "line 2: text must not contain the character \\u0000"},
         {"{\n\"\\u0000\": 1}", 14, "line 2: text must not contain the character \\u0000"},
     };

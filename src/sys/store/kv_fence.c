@@ -33,6 +33,16 @@ static int is_fenced(const char *dir)
     return rv == TSR_ENOENT || rv == TSR_ETOOBIG ? 0 : rv;
 }
 
+/* The disk may be too full for a new lock file when the store is next opened. If this fails, LMDB
+ * makes one then. */
+static void keep_lock_file(const char *dir)
+{
+    char from[PATH_MAX], to[PATH_MAX];
+    if (join(from, dir, "lock.mdb") && join(to, dir, "2/lock.mdb")) {
+        (void)fs_rename(fs_real(), from, to);
+    }
+}
+
 int kv_fence(const char *dir)
 {
     char below[PATH_MAX], from[PATH_MAX], to[PATH_MAX];
@@ -49,6 +59,7 @@ int kv_fence(const char *dir)
         (void)fs_unlink(fs, to); /* of an attempt that was interrupted */
         /* With a second name, the store is in its place at every moment. */
         rv = link(from, to) == 0 ? 0 : fs_rename(fs, from, to);
+        keep_lock_file(dir);
     }
     rv = rv == 0 ? fs_sync_dir(fs, below) : rv;
     return rv == 0 ? fs_write_file(fs, from, header, sizeof(header)) : rv;

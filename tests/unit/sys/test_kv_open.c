@@ -17,6 +17,7 @@
 #include "sys/store/lmdb_walk.h"
 #include "tessera/base/log.h"
 #include "tessera/sys/kv.h"
+#include "tessera/sys/kv_fence.h"
 
 enum { MAP = 64 << 20, PAGE = 4096, LONG = 60000 };
 static const char *const names[] = {"one", "two", "three"};
@@ -483,6 +484,9 @@ static void the_table_of_readers_has_its_room(void **state)
     struct kv *kv = open_mode(path, KV_SYNC_LATE);
     check(stat(test_path(path, "lock.mdb"), &st) == 0);
     check(st.st_size >= 4096 * 64 && st.st_blocks * 512 >= st.st_size);
+    check_ok(kv_fence(path)); /* the room moves with the store */
+    check(stat(test_path(path, "2/lock.mdb"), &st) == 0);
+    check(st.st_blocks * 512 >= 4096 * 64);
     kv_close(kv);
 }
 

@@ -266,7 +266,7 @@ static void keep_report(struct cluster *c, uint64_t from, json_t *report)
 void report_send(struct cluster *c)
 {
     json_auto_t *report = make_report(c);
-    if (waits_to_lead(c)) {
+    if (waits_to_lead(c) || cluster_leader_host(c) == 0) { /* no leader passes it back */
         keep_report(c, c->o.self, report);
     }
     if (c->leader) {

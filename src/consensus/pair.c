@@ -24,7 +24,9 @@ void consensus_pair(const struct consensus *c, struct consensus_pair *out)
     *out = (struct consensus_pair){
         .votes = self != NULL && self->role == CONSENSUS_VOTER,
         .changing = pair_membership_index(c) > core_commit(c->core),
-        .current = !c->fatal && !disk_full_now(c) && c->applied >= core_known_commit(c->core),
+        .current = !c->fatal && c->applied >= core_known_commit(c->core),
+        .full = disk_full_now(c),
+        .heard_ms = core_contact_ms(c->core),
         .stopped = c->fatal != 0,
         .leader = c->fatal ? 0 : core_leader(c->core),
         .term = core_term(c->core),

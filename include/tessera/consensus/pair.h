@@ -10,7 +10,9 @@ struct consensus_pair {
     bool votes, other_votes;
     bool changing; /* the newest membership is not known to be committed */
     bool current;  /* this host works, and has applied all that it knows to be committed */
+    bool full;     /* what it has no room for is not acknowledged, so it can still be current */
     bool stopped;
+    uint64_t heard_ms; /* the last contact with a leader, also while the disk is full */
     uint64_t leader, term;
     uint64_t membership; /* the index of the newest one */
     uint64_t durable;    /* this host's log is on its disk up to here */

@@ -50,9 +50,11 @@ static uint64_t due_ms(const struct pair *p)
     return FIRST_MS + turns * turn_ms(p);
 }
 
+/* A full host could accept no changes after its takeover. */
 static bool may_fence(struct cluster *c)
 {
-    return !c->stopping && !c->stops_soon && pair_in_step(c) && c->pair->now.leader == 0;
+    return !c->stopping && !c->stops_soon && pair_in_step(c) && c->pair->now.leader == 0 &&
+           !c->pair->now.full;
 }
 
 /* If the hosts have met since the call began, the other one may have been started again. */

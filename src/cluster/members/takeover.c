@@ -72,6 +72,8 @@ static bool is_possible(struct takeover_request *t)
         refuse(t, TSR_ECONFLICT,
                "Only one of exactly two hosts can take over. For a larger cluster that has lost "
                "quorum for good, see docs/recovery.md.");
+    } else if (p->now.full) {
+        refuse(t, TSR_ECONFLICT, "The system disk of this host is full. Free up space first.");
     } else {
         return true;
     }

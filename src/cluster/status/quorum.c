@@ -31,9 +31,10 @@ enum quorum quorum_assess(struct cluster *c, const struct consensus_status *st,
     unsigned half = host_set_size(voters) / 2;
     bool majority = host_set_size(voters & t->up) > half;
     bool with_room = host_set_size(voters & t->up & t->writable) > half;
-    /* A leader without room for its first entry is not ready. So a full host that knows no other
+    /* A leader without room for its first entry is not ready. So a full voter that knows no other
      * leader assumes that all are full. */
-    if (majority && (!with_room || (full && !st->ready))) {
+    bool votes = (voters & tolerance_host(t, c->o.self)) != 0;
+    if (majority && (!with_room || (full && votes && !st->ready))) {
         return QUORUM_NO_ROOM;
     }
     if (health.ready || (full && st->ready)) {
@@ -50,8 +51,13 @@ bool quorum_lacks_damaged(const struct host_report *report)
 }
 
 /* The advice follows the checks of members/takeover.c, so that its command is not refused. */
-static json_t *advise_takeover(const char *other, bool damaged, bool in_step)
+static json_t *advise_takeover(const char *other, bool damaged, bool in_step, bool full)
 {
+    if (full) {
+        return json_sprintf("Free up space on this host, because it cannot take over with a full "
+                            "disk. Bring host %s back if you can.",
+                            other);
+    }
     if (damaged && in_step) {
         return json_sprintf("Run `tessera cluster takeover` here, which loses nothing. Host %s "
                             "then rebuilds itself.",
@@ -64,9 +70,10 @@ static json_t *advise_takeover(const char *other, bool damaged, bool in_step)
                             other);
     }
     if (in_step) { /* the text has the command, so that a monitoring system shows it */
-        return json_sprintf("Start host %s, or repair the network to it. Before a takeover, make "
-                            "sure that it is switched off.",
-                            other);
+        return json_sprintf(
+            "Start host %s, or repair the network to it. If it runs, read its status, because its "
+            "disk may have failed. Before a takeover, make sure that it is switched off.",
+            other);
     }
     return json_sprintf("Start host %s, or repair the network to it, because it may have accepted "
                         "changes alone. If it is lost for good, switch it off, and give those "
@@ -91,7 +98,7 @@ static void warn_lost(struct cluster *c, json_t *list)
     const char *cause = "";
     if (damaged) {
         cause = ", because the other host's log or metadata is damaged";
-    } else if (in_step) {
+    } else if (in_step && !pair->full) {
         cause =
             "; if the other host is off and cannot be started, run `tessera cluster takeover` here";
     }
@@ -99,7 +106,7 @@ static void warn_lost(struct cluster *c, json_t *list)
                                               "revoking access needs the takeover"
                                             : "";
     json_t *warning = warning_add(list, w, "%s%s%s", text, cause, rights);
-    json_object_set_new(warning, "remedy", advise_takeover(other, damaged, in_step));
+    json_object_set_new(warning, "remedy", advise_takeover(other, damaged, in_step, pair->full));
 }
 
 void quorum_warnings(struct cluster *c, enum quorum quorum, const struct tolerance *t, json_t *list)

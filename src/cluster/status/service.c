@@ -30,6 +30,10 @@ static struct service_answer assess_login(const struct service_facts *f)
                    ? no(keystone_fails)
                    : partly("some hosts cannot check new tokens with Keystone");
     }
+    if (!alone && f->full_host_in_use && !f->keystone) {
+        return partly("a host with a full or failed system disk may refuse logins, but the others "
+                      "accept them");
+    }
     return yes(alone ? "logins are accepted without a quorum" : "logins are accepted");
 }
 
@@ -58,6 +62,10 @@ static struct service_answer assess_download(const struct service_facts *f)
     if (alone && !f->stale.shared_images) {
         return partly("members get no shared images, because there has been no quorum for longer "
                       "than stale_rights_max");
+    }
+    if (!alone && f->full_host_in_use) {
+        return partly("a host with a full or failed system disk may refuse new and private images, "
+                      "but the others serve them");
     }
     if (assess_login(f).level != SERVICE_YES) {
         return partly("clients may need a token that they already have");

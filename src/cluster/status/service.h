@@ -36,6 +36,7 @@ struct service_facts {
     enum address_state address;
     enum service_room room;
     bool metadata_full;
+    bool keystone; /* users log in elsewhere */
     /* the image hosts that are up, and those of them with a certain fault */
     unsigned hosts, hosts_unreachable, hosts_without_keystone;
     bool full_host_in_use; /* clients get to a host that cannot commit */

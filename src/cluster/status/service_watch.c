@@ -86,13 +86,16 @@ static void read_images(struct cluster *c, const struct live_tolerance *live,
             t.serving &= ~host_set_of(i);
         }
     }
+    facts->images_unknown = !live->counted && (t.serving & ~t.hiding) != t.image_hosts;
     for (size_t i = 0; i < t.group_count; i++) {
+        uint64_t holders = t.groups[i].whole & t.serving;
         facts->images += t.groups[i].count;
         if ((tolerance_lacks(&t, &t.groups[i]) & LACK_HOST) != 0) {
             facts->images_unavailable += t.groups[i].count;
+        } else if (facts->quorum != QUORUM_HELD && holders != 0 && (holders & ~t.hiding) == 0) {
+            facts->images_unknown = true; /* nobody can record what was on a failed disk */
         }
     }
-    facts->images_unknown = !live->counted && (t.serving & ~t.hiding) != t.image_hosts;
 }
 
 static struct service_facts read_facts(struct cluster *c, enum quorum quorum,
@@ -104,6 +107,7 @@ static struct service_facts read_facts(struct cluster *c, enum quorum quorum,
     struct service_facts facts = {
         .quorum = quorum,
         .stale = cluster_stale_access(&health, &c->o.stale),
+        .keystone = c->o.stale.keystone,
         .address = endpoint_address(c),
         .room = service_watch_room(c).state,
         .metadata_full = c->no_creates,

@@ -49,8 +49,10 @@ static struct consensus_status *read_group(struct cluster *c)
         votes = votes || (st->members[i].id == st->self && st->members[i].role == CONSENSUS_VOTER);
     }
     bool full = st->log_full || st->store_full; /* then its time of contact stands still */
-    if (!votes && !full && cluster_now(c) - st->contact_ms >= c->o.suspect_ms) {
+    uint64_t heard_ms = full ? pair_look(c)->now.heard_ms : st->contact_ms;
+    if (!votes && cluster_now(c) - heard_ms >= c->o.suspect_ms) {
         st->leader = 0;
+        st->ready = false;
     }
     return st;
 }

@@ -54,12 +54,14 @@ static void warn_disk(json_t *list, const struct host *host)
     int64_t available = host->available_bytes;
     int64_t total = host->total_bytes;
     if (full == NULL && available == 0 && disks_all_closed(host)) {
-        warning_add(
+        json_t *warning = warning_add(
             list,
             (struct warning){.code = "DISK_NEARFULL", .host = host->name, .reason = "no_disk"},
             "host %s has no disk for new data: it waits for a volume (see "
             "docs/volumes.md), or its disks are drained",
             host->name);
+        json_set_str(warning, "remedy",
+                     "Bring back its disk or volume, or add one: see docs/disks.md.");
     } else if (full == NULL && available >= 0 && available < total / 10 && !disks_limited(host)) {
         warning_add(list, (struct warning){.code = "DISK_NEARFULL", .host = host->name},
                     "host %s has %lld of %lld MiB left", host->name, (long long)(available >> 20),

@@ -174,7 +174,7 @@ paths:
     get:
       operationId: listSettings
       tags: [Cluster]
-      summary: List the settings that can be set for the whole cluster
+      summary: List the cluster-wide settings, without their secrets
       x-access: admin
       security:
       - {token: [admin]}
@@ -197,8 +197,69 @@ paths:
                         value: {type: [integer, string], description: 'survivor_serves is the text yes or no.'}
                         file_value: {type: [integer, string]}
                         set: {type: boolean}
+                        default: {type: [integer, string]}
+                        source: {type: string, enum: [cluster, file, default]}
+                        help: {type: string}
+                        type: {type: string, enum: [bool, int, size, duration, string, choice, list]}
+                        choices: {type: array, items: {type: string}}
+                        live: {type: boolean, description: A change needs no restart.}
+                        where: {type: string, enum: [api, socket, file], description: Where it can be changed.}
+                        settable: {type: boolean, description: This caller can change it.}
+                        held: {type: string, description: The value that a restore holds back.}
+                        restart: {type: array, items: {type: string}, description: The hosts that need a restart.}
+                        differing:
+                          type: array
+                          items:
+                            type: object
+                            properties: {host: {type: string}, value: {type: string}, reason: {type: string}}
+                  unanswered: {type: array, items: {type: string}, description: The hosts whose settings are unknown.}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
+        default: {$ref: '#/components/responses/Failure'}
+
+  /v1/settings/adopt:
+    post:
+      operationId: adoptSettings
+      tags: [Cluster]
+      summary: Store the settings on which all hosts' files agree
+      x-access: local
+      security: []
+      responses:
+        '200':
+          description: OK
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [stored]
+                properties:
+                  stored: {type: array, items: {type: string}}
+                  differing: {type: array, items: {type: string}}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '404': {$ref: '#/components/responses/NotFound'}
+        '409': {$ref: '#/components/responses/Conflict'}
+        default: {$ref: '#/components/responses/Failure'}
+
+  /v1/settings/confirm:
+    post:
+      operationId: confirmSettings
+      tags: [Cluster]
+      summary: Use the settings that a restore held back
+      x-access: local
+      security: []
+      responses:
+        '200':
+          description: OK
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [stored]
+                properties:
+                  stored: {type: array, items: {type: string}}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '404': {$ref: '#/components/responses/NotFound'}
+        '409': {$ref: '#/components/responses/Conflict'}
         default: {$ref: '#/components/responses/Failure'}
 
   /v1/settings/{setting}:
@@ -218,7 +279,7 @@ paths:
             schema:
               type: object
               required: [value]
-              properties: {value: {type: [integer, string, 'null'], description: 'With null, the settings files apply again. delete_delay takes seconds, or a text such as 7d.'}}
+              properties: {value: {type: [integer, string, boolean, 'null'], description: 'A text as in the settings file. With null, the settings files apply again. delete_delay takes seconds, or a text such as 7d.'}}
               additionalProperties: false
       responses:
         '204': {description: No content}
@@ -804,6 +865,7 @@ paths:
                 roles: {type: array, items: {type: string}}
                 alt_names: {type: array, items: {type: string}}
                 generations: {type: boolean}
+                stored_settings: {type: boolean}
                 images_of:
                   type: object
                   required: [cluster_id, host_id]
@@ -836,6 +898,7 @@ paths:
                         name: {type: string}
                         peer_address: {type: string}
                         api_url: {type: string}
+                  settings: {type: object, additionalProperties: {type: string}}
                   lineage:
                     type: object
                     required: [drill, generations]

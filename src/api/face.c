@@ -39,6 +39,7 @@ int api_new(const struct api_options *options, struct api **out)
 void api_reconfigure(struct api *api, const struct api_options *options)
 {
     struct api_options *o = &api->o;
+    o->config = options->config;
     o->public_endpoint = options->public_endpoint;
     o->internal_endpoint = options->internal_endpoint;
     o->region = options->region;

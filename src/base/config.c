@@ -419,6 +419,21 @@ char *config_text(const struct config *cfg, const struct config_setting *s)
     return tsr_need(strdup(text.size > 0 ? text.data : ""));
 }
 
+/* Many receivers of webhooks take their token as a long segment of the path. */
+static void hide_path_token(char *url)
+{
+    enum { TOKEN_MIN = 20 };
+    char *host = strstr(url, "://");
+    if (host == NULL) {
+        return;
+    }
+    for (char *slash = strchr(host + 3, '/'); slash != NULL; slash = strchr(slash + 1, '/')) {
+        if (strcspn(slash + 1, "/?") >= TOKEN_MIN) {
+            memcpy(slash + 1, "***", sizeof("***"));
+        }
+    }
+}
+
 char *config_hide_secrets(const char *name, const char *text)
 {
     const struct config_setting *s = config_find(name);
@@ -433,6 +448,9 @@ char *config_hide_secrets(const char *name, const char *text)
         if (*text != '\0') {
             *end++ = *text++;
         }
+    }
+    if (strcmp(name, "webhook_url") == 0) {
+        hide_path_token(shown);
     }
     return shown;
 }

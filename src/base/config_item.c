@@ -107,6 +107,12 @@ static bool name_ok(const char *item)
     return network_ok(item) || (host_text(item) && strchr(item, '=') == NULL);
 }
 
+static bool setting_ok(const char *item)
+{
+    const struct config_setting *s = config_find(item);
+    return s != NULL && config_is_storable(s) && strcmp(item, "replicas") != 0;
+}
+
 static const struct {
     const char *unit;
     bool (*ok)(const char *item);
@@ -120,6 +126,7 @@ static const struct {
     {"methods", method_ok, "glance-direct, web-download, copy-image or glance-download"},
     {"origins", origin_ok, "an origin such as https://cloud.example.org, without a path, or *"},
     {"name=url", region_ok, "a region such as West=https://images.west.example.org:9292"},
+    {"settings", setting_ok, "a setting that the cluster can store, other than replicas"},
     {"names", name_ok, "a host's name, *.name, an address or a network"},
 };
 

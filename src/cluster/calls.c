@@ -19,6 +19,7 @@
 #include "cluster/orphans/orphans.h"
 #include "cluster/placement/orders.h"
 #include "cluster/scrub.h"
+#include "cluster/settings/settings.h"
 #include "cluster/status/removal_check.h"
 #include "cluster/status/roll_call.h"
 #include "cluster/status/history.h"
@@ -87,8 +88,11 @@ static const struct method {
     {"job.note", job_op_note, 0},
     {"job.stop", job_op_stop, 0},
     {"job.change", job_op_change, ON_LEADER | HEARD},
-    {"setting.list", setting_op_list, ON_LEADER},
-    {"setting.put", setting_op_put, ON_LEADER},
+    {"setting.list", settings_op_list, ON_LEADER},
+    {"setting.put", settings_op_put, ON_LEADER},
+    {"setting.adopt", settings_op_adopt, ON_LEADER | HEARD},
+    {"setting.confirm", settings_op_confirm, ON_LEADER},
+    {"setting.ask", settings_op_answer, 0},
     {"disk.list", disks_op_list, OWN},
     {"disk.add", disks_op_add, OWN},
     {"disk.adopt", disks_op_adopt, OWN},

@@ -16,6 +16,7 @@
 #include "cluster/placement/guard.h"
 #include "cluster/placement/orders.h"
 #include "cluster/placement/survey.h"
+#include "cluster/settings/settings.h"
 #include "cluster/status/census.h"
 #include "cluster/status/history.h"
 #include "cluster/status/service_watch.h"
@@ -122,7 +123,7 @@ static void on_records(struct meta_watch *watch, unsigned kinds)
         state_publish(c);
     }
     if ((kinds & META_SETTINGS) != 0) {
-        setting_note(c);
+        settings_follow(c);
     }
 }
 
@@ -175,7 +176,10 @@ void cluster_reconfigure(struct cluster *c, const struct cluster_options *option
     c->o.join_token_life_us = options->join_token_life_us;
     json_decref(c->o.settings);
     c->o.settings = options->settings;
-    memcpy(c->o.ca_fingerprint, options->ca_fingerprint, sizeof(c->o.ca_fingerprint));
+    static const uint8_t unchanged[sizeof(c->o.ca_fingerprint)];
+    if (memcmp(options->ca_fingerprint, unchanged, sizeof(unchanged)) != 0) {
+        memcpy(c->o.ca_fingerprint, options->ca_fingerprint, sizeof(c->o.ca_fingerprint));
+    }
     planner_want(c);
 }
 
@@ -196,7 +200,7 @@ void cluster_start(struct cluster *c)
     }
     c->records = (struct meta_watch){.loop = c->o.loop, .cb = on_records, .arg = c};
     meta_watch_add(c->o.meta, &c->records);
-    setting_note(c);
+    settings_follow(c);
     census_start(c);
     timer_start(&c->report_timer, 1);
     timer_start(&c->lease_timer, 1);

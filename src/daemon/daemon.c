@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "daemon/daemon.h"
+#include "daemon/config/stored.h"
 #include "daemon/storage/data_dir.h"
 #include "daemon/storage/disk_wait.h"
 #include "daemon/storage/lost_folder.h"
@@ -167,6 +168,7 @@ static int open_cluster(struct daemon *d, struct err *err)
         .on_twice = on_twice,
         .on_clock = on_clock,
         .ceph_pool = d->cfg.ceph_pool[0] != '\0' ? d->cfg.ceph_pool : NULL,
+        .settings_user = &stored_user,
         .warn = notices_warn,
         .arg = d,
     };
@@ -388,6 +390,7 @@ static void free_all(struct daemon *d)
     meet_free(d);
     takeover_free(d);
     reload_free(d);
+    stored_free(d);
     settings_rules_free(&d->rules);
 }
 
@@ -512,12 +515,10 @@ int daemon_run(struct daemon *d)
     if (d->files.forking) {
         log_exit(begin_generation(d));
     }
-    int rv = drill_settings(&d->files.lineage, &d->cfg, &err);
+    stored_open(d);
     virtual_ip_url(&d->cfg, d->addresses.virtual_url, sizeof(d->addresses.virtual_url));
     virtual_ip_clear(&d->cfg); /* before this host looks which addresses are its own */
-    if (rv == 0 && d->files.discard) {
-        rv = damage_resume(d);
-    }
+    int rv = d->files.discard ? damage_resume(d) : 0;
     if (rv == 0 && damage_load(d->cfg.data_dir, &d->damage) == 0) {
         log_exit(noted_damage(d));
     }

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "daemon/daemon.h"
+#include "daemon/config/stored.h"
 #include "daemon/storage/disk_wait.h"
 #include "daemon/forming/fork.h"
 #include "daemon/forming/meet.h"
@@ -127,6 +128,7 @@ void notices_warn(void *daemon, json_t *warnings)
     warn_name(d, own);
     warn_log(d, own);
     warn_webhook(d, own);
+    stored_warn(d, own);
     if (d->refused[0] != '\0') {
         add(d, own, "RELOAD_REFUSED", d->refused);
     }

@@ -4,15 +4,33 @@
 #include "tessera/base/id.h"
 #include "tessera/base/version.h"
 #include "tessera/meta/backup.h"
+#include "tessera/meta/settings.h"
 
-int identity_backup(struct identity *id, bool secrets, bool stale, int64_t made_at_us,
-                    struct fs *fs, struct fs_file *file, int64_t *size_out)
+static json_t *file_settings(struct meta *meta, const struct config *cfg)
+{
+    json_t *summary = settings_summary(cfg), *value;
+    const char *name;
+    void *next;
+    json_object_foreach_safe(summary, next, name, value)
+    {
+        if (settings_is_stored(meta, name)) {
+            (void)json_object_del(summary, name);
+        }
+    }
+    return summary;
+}
+
+int identity_backup(struct identity *id, const struct config *cfg, bool secrets, bool stale,
+                    int64_t made_at_us, struct fs *fs, struct fs_file *file, int64_t *size_out)
 {
     char key[65];
     json_auto_t *header = json_pack("{s:I,s:s,s:b,s:b}", "made_at", (json_int_t)made_at_us,
                                     "version", tsr_version, "secrets", secrets, "stale", stale);
     if (header == NULL) {
         return TSR_ENOMEM;
+    }
+    if (cfg != NULL) {
+        (void)json_object_set_new(header, "file_settings", file_settings(id->meta, cfg));
     }
     if (secrets) {
         hex_encode(id->cluster_key, sizeof(id->cluster_key), key);

@@ -116,10 +116,10 @@ static int check_version(struct kv *kv, struct kv_txn *txn, bool *migrated_out, 
     if (*migrated_out) {
         return migrate(kv, txn, format, err);
     }
-    if (format != META_FORMAT && format != META_FORMAT_MARKS) {
+    if (format < META_FORMAT || format > META_FORMAT_SETTINGS) {
         return err_set(err, TSR_ENOTSUP,
                        "the metadata store has format %lld, this program knows format %d",
-                       (long long)format, META_FORMAT_MARKS);
+                       (long long)format, META_FORMAT_SETTINGS);
     }
     return 0;
 }

@@ -7,6 +7,7 @@
 #include "meta/apply/apply.h"
 #include "meta/view.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/config.h"
 #include "tessera/base/image_status.h"
 #include "tessera/base/need.h"
 #include "tessera/meta/soft_delete.h"
@@ -43,9 +44,13 @@ static void file_under(json_t *pending, const char *subject, const char *id, jso
     tsr_assert(json_array_append(json_arr(by_id, id), command) == 0);
 }
 
-static bool is_about_storage(const json_t *setting)
+static bool cannot_revoke(const json_t *setting)
 {
-    return has_text(setting, "name", "replicas") || has_text(setting, "name", "scrub_days") ||
+    const struct config_setting *s = config_find(json_str_or(setting, "name", ""));
+    if (s != NULL) {
+        return config_is_storable(s) && s->scope != CONFIG_ACCESS && s->scope != CONFIG_TRUST;
+    }
+    return has_text(setting, "name", "scrub_days") ||
            has_text(setting, "name", "repair_mib_per_second") ||
            has_text(setting, "name", SOFT_DELETE_SETTING);
 }
@@ -60,7 +65,7 @@ static bool add_one(json_t *pending, json_t *command)
     case REVOKES_NOTHING:
         return true;
     case REVOKES_BY_SETTING:
-        return is_about_storage(command);
+        return cannot_revoke(command);
     case REVOKES_BY_ENTRY:
         if (dir_kind_find(json_str(command, "kind")) == DIR_UNKNOWN) {
             return false;

@@ -13,6 +13,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/image_status.h"
 #include "tessera/meta/directory.h"
+#include "tessera/meta/settings.h"
 #include "tessera/meta/soft_delete.h"
 
 enum { USAGE_NUMBERS = 4, USAGE_SIZE = USAGE_NUMBERS * 8, CRC = 4 };
@@ -169,14 +170,37 @@ int meta_usage_get(struct meta_view *v, const char *project, struct meta_usage *
     return usage_decode(&key, value, out) ? 0 : meta_report_damage(v->meta, DB_USAGE);
 }
 
-int usage_has_marked(struct kv *kv, struct kv_txn *txn, bool *out)
+/* w->error tells whether the result is valid. */
+static int format_needed(struct writeset *w)
 {
     struct key key;
     struct kv_val value;
+    key_of_text(&key, SETTINGS_RECORD);
+    if (writeset_get(w, DB_SETTING, key_val(&key), &value) == 0) {
+        return META_FORMAT_SETTINGS;
+    }
     usage_key(&key, usage_of_marked);
-    int rv = kv_get(kv, txn, DB_USAGE, key_val(&key), &value);
-    *out = rv == 0;
-    return rv == TSR_ENOENT ? 0 : rv;
+    return writeset_get(w, DB_USAGE, key_val(&key), &value) == 0 ? META_FORMAT_MARKS : META_FORMAT;
+}
+
+int usage_format(struct kv *kv, struct kv_txn *txn, int *out)
+{
+    struct writeset w;
+    writeset_init(&w, kv, txn);
+    *out = format_needed(&w);
+    int rv = w.error;
+    writeset_free(&w);
+    return rv;
+}
+
+int usage_note_format(struct apply *a)
+{
+    struct key key;
+    json_auto_t *version = json_object();
+    put_int(a, version, "format", format_needed(&a->w));
+    key_of_text(&key, "version");
+    writeset_put_json(&a->w, DB_META, &key, version);
+    return a->w.error;
 }
 
 /* --- limits --------------------------------------------------------------------------------- */
@@ -328,18 +352,8 @@ static int change_of(struct apply *a, const char *owner, const json_t *old, cons
 
 static int change_marked(struct apply *a, const json_t *old, const json_t *next)
 {
-    struct meta_usage marked;
-    struct key key;
-    usage_key(&key, usage_of_marked);
     int rv = change_of(a, usage_of_marked, old, next);
-    if (rv != 0 || (rv = usage_load(a, &key, &marked)) != 0) {
-        return rv;
-    }
-    json_auto_t *version = json_object();
-    put_int(a, version, "format", marked.count > 0 ? META_FORMAT_MARKS : META_FORMAT);
-    key_of_text(&key, "version");
-    writeset_put_json(&a->w, DB_META, &key, version);
-    return a->w.error;
+    return rv != 0 ? rv : usage_note_format(a);
 }
 
 int apply_usage_change(struct apply *a, const json_t *old, const json_t *next)

@@ -8,9 +8,11 @@ struct apply;
 
 /* Deleted images that can be undeleted count under this name, which no project can have. */
 extern const char usage_of_deleted[];
-/* Whether there are images that release 0.3.0 would misread. It would show one that can be
- * undeleted, and let users change a mirrored one. The store has META_FORMAT_MARKS then. */
-int usage_has_marked(struct kv *kv, struct kv_txn *txn, bool *out);
+/* The oldest format that no release would misread. Release 0.3.0 would show an image that can be
+ * undeleted, and let users change a mirrored one. Release 0.4.0 would ignore stored settings. */
+int usage_format(struct kv *kv, struct kv_txn *txn, int *out);
+/* Gives the store that format, after a command has changed what it depends on. */
+int usage_note_format(struct apply *a);
 
 /* An image record changes from @old to @next (either may be NULL). Counts that, or refuses a change
  * that exceeds a limit (TSR_ETOOBIG). */

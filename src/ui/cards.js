@@ -33,6 +33,8 @@ const table = {
   HOST_SLOW: [(h) => `Find out what slows ${h} down`, doctor],
   CLOCK_SKEW: [(h) => `Set the clock of ${h}`, clock],
   SETTINGS_DIFFER: [(h) => `Give ${h} the same settings as the others`, reload],
+  SETTING_NOT_USED: [(h) => `Let ${h} use the settings of the cluster`, 'tessera config list'],
+  SETTINGS_HELD: [() => 'Confirm the settings that the restore held back', 'tessera config confirm'],
   LEADER_FLAPPING: ['Look for an overloaded host or a lossy network', 'tessera event list --about cluster --since 1h'],
   API_UNREACHABLE: [(h) => `Check the network of ${h}`, doctor],
   PORT_BLOCKED: [(h) => `Open the port of ${h} in the firewall`, doctor],

@@ -24,6 +24,7 @@ struct backup {
     struct api_req *r;
     struct identity *identity;
     const char *dir;
+    const struct config *config;
     bool secrets, stale, busy; /* busy: a thread or another part is working */
     int64_t made_at, size, at;
     long got; /* the result of the step: a code, or the size of a piece */
@@ -211,8 +212,8 @@ static void write_run(struct work *work)
         rv = fs_unlink(fs_real(), path);
     }
     if (rv == 0) {
-        rv = identity_backup(b->identity, b->secrets, b->stale, b->made_at, fs_real(), b->file,
-                             &b->size);
+        rv = identity_backup(b->identity, b->config, b->secrets, b->stale, b->made_at, fs_real(),
+                             b->file, &b->size);
     }
     b->got = rv;
 }
@@ -308,6 +309,7 @@ static void backup_get(struct api_req *r)
     }
     b->r = r;
     b->identity = r->o->identity;
+    b->config = r->o->config;
     b->dir = r->o->image->convert_dir;
     b->secrets = with;
     b->made_at = loop_wall_us(r->o->loop);

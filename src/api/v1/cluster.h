@@ -27,8 +27,6 @@ void api_stop_check_many(struct api_req *r);
 void api_rebalance_show(struct api_req *r);
 void api_rebalance_start(struct api_req *r);
 void api_rebalance_cancel(struct api_req *r);
-void api_settings(struct api_req *r);
-void api_setting_put(struct api_req *r);
 
 /* v1/replicas.c */
 void api_image_replicas(struct api_req *r);
@@ -36,5 +34,11 @@ void api_replicas(struct api_req *r);
 
 /* v1/events.c */
 void api_events(struct api_req *r);
+
+/* settings.c */
+void api_settings(struct api_req *r);
+void api_setting_put(struct api_req *r);
+void api_settings_adopt(struct api_req *r);
+void api_settings_confirm(struct api_req *r);
 
 #endif

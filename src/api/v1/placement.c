@@ -59,20 +59,3 @@ void api_rebalance_cancel(struct api_req *r)
 {
     api_cluster_call(r, "rebalance.cancel", NULL, 204);
 }
-
-void api_settings(struct api_req *r)
-{
-    api_cluster_call(r, "setting.list", NULL, 200);
-}
-
-/* {"value": ...}; null: the hosts' settings files count again. */
-void api_setting_put(struct api_req *r)
-{
-    json_t *value = json_object_get(r->body, "value");
-    if (value == NULL || json_object_size(r->body) != 1) {
-        api_errorf(r, TSR_EINVAL, "The request body must be an object with a value.");
-        return;
-    }
-    api_cluster_call(r, "setting.put", json_pack("{s:s,s:O}", "name", r->args[0], "value", value),
-                     204);
-}

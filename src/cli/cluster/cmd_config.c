@@ -1,10 +1,11 @@
-/* tessera config list | get | set: settings of the whole cluster. */
+/* tessera config list | get | set | unset | adopt | confirm: settings of the whole cluster. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "cli/cluster/commands.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/config.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
@@ -16,9 +17,51 @@ static char *value_text(const json_t *value)
     return text;
 }
 
+static void append_names(struct buf *text, const json_t *names)
+{
+    for (size_t i = 0; i < json_array_size(names); i++) {
+        const char *name = json_string_value(json_array_get(names, i));
+        (void)buf_printf(text, "%s%s", i > 0 ? ", " : "", name != NULL ? name : "?");
+    }
+}
+
+static void print_names(FILE *out, const char *lead, const json_t *names)
+{
+    buf_auto_t text = {0};
+    append_names(&text, names);
+    if (text.size > 0) {
+        (void)fprintf(out, "%s: %s.\n", lead, text.data);
+    }
+}
+
+/* Each part begins with "; ". */
+static void append_notes(struct buf *note, const json_t *setting)
+{
+    json_t *other;
+    size_t i;
+    if (strcmp(json_str_or(setting, "source", ""), "default") == 0) {
+        (void)buf_append_str(note, "; default");
+    }
+    if (strcmp(json_str_or(setting, "where", ""), "file") == 0) {
+        (void)buf_append_str(note, "; only in files");
+    }
+    if (json_str(setting, "held") != NULL) {
+        (void)buf_printf(note, "; held back: %s", json_str(setting, "held"));
+    }
+    json_array_foreach(json_arr(setting, "differing"), i, other)
+    {
+        (void)buf_printf(note, "; %s has \"%s\"", json_str_or(other, "host", "?"),
+                         json_str_or(other, "value", ""));
+    }
+    if (json_array_size(json_arr(setting, "restart")) > 0) {
+        (void)buf_append_str(note, "; needs a restart of ");
+        append_names(note, json_arr(setting, "restart"));
+    }
+}
+
 int cmd_config_list(struct cli *cli)
 {
-    static const char *const titles[] = {"SETTING", "VALUE", "SET", "IN THE FILE"};
+    static const char *const titles[] = {"SETTING", "VALUE", "SET", "IN THE FILE", "NOTE"};
     json_auto_t *answer = NULL;
     json_t *s;
     size_t i;
@@ -38,12 +81,16 @@ int cmd_config_list(struct cli *cli)
         {
             char_auto_t *value = value_text(json_object_get(s, "value"));
             char_auto_t *file = value_text(json_object_get(s, "file_value"));
+            buf_auto_t note = {0};
+            append_notes(&note, s);
             const char *cells[] = {json_str(s, "name"), value,
                                    json_bool(s, "set", false) ? "for the cluster" : "by the hosts",
-                                   file};
+                                   file, note.size > 0 ? note.data + strlen("; ") : ""};
             table_row(t, cells);
         }
         table_print(t);
+        print_names(stderr, "These hosts did not tell their settings",
+                    json_arr(answer, "unanswered"));
     }
     return rv;
 }
@@ -87,13 +134,68 @@ int cmd_config_set(struct cli *cli)
     if (cli->argc != 1 && cli->argc != 2) {
         return CLI_USAGE;
     }
-    bool whole = cli->argc == 2 && str_to_i64(cli->argv[1], INT64_MIN, INT64_MAX, &number) == 0;
-    json_t *value = cli->argc == 1 ? json_null()
-                    : whole        ? json_integer((json_int_t)number)
-                                   : json_string(cli->argv[1]);
+    const struct config_setting *s = config_find(cli->argv[0]);
+    bool whole = cli->argc == 2 && (s == NULL || s->type == CONFIG_INT) &&
+                 str_to_i64(cli->argv[1], INT64_MIN, INT64_MAX, &number) == 0;
+    json_t *value = json_null();
+    if (cli->argc == 2) {
+        value = whole ? json_integer((json_int_t)number) : json_string(cli->argv[1]);
+    }
+    if (value == NULL) {
+        (void)fputs("tessera: the value is not UTF-8 text\n", stderr);
+        return CLI_REFUSED;
+    }
     json_auto_t *body = tsr_need(json_pack("{s:o}", "value", value));
     char_auto_t *name = cli_encode(cli->argv[0]), *path = NULL;
     tsr_assert(asprintf(&path, "/v1/settings/%s", name) >= 0);
     int rv = cli_connect(cli);
-    return rv == CLI_OK ? cli_call(cli, "PUT", path, body, NULL) : rv;
+    if (rv != CLI_OK) {
+        return rv;
+    }
+    rv = cli_call(cli, "PUT", path, body, NULL);
+    if (rv == CLI_OK && s != NULL && s->reload == CONFIG_RESTART && !cli->json) {
+        (void)printf("A change of %s takes effect when each host restarts.\n", s->name);
+    }
+    return rv;
+}
+
+int cmd_config_unset(struct cli *cli)
+{
+    return cli->argc == 1 ? cmd_config_set(cli) : CLI_USAGE;
+}
+
+static int store_several(struct cli *cli, const char *path, const char *nothing)
+{
+    json_auto_t *answer = NULL;
+    if (cli->argc != 0) {
+        return CLI_USAGE;
+    }
+    int rv = cli_connect(cli);
+    if (rv != CLI_OK) {
+        return rv;
+    }
+    rv = cli_call(cli, "POST", path, NULL, &answer);
+    if (rv != CLI_OK) {
+        return rv;
+    }
+    if (cli->json) {
+        print_json(answer);
+        return CLI_OK;
+    }
+    if (json_array_size(json_arr(answer, "stored")) == 0) {
+        (void)puts(nothing);
+    }
+    print_names(stdout, "These settings are now set for the cluster", json_arr(answer, "stored"));
+    print_names(stdout, "These stay in the files, which differ", json_arr(answer, "differing"));
+    return CLI_OK;
+}
+
+int cmd_config_adopt(struct cli *cli)
+{
+    return store_several(cli, "/v1/settings/adopt", "The files agree on no further setting.");
+}
+
+int cmd_config_confirm(struct cli *cli)
+{
+    return store_several(cli, "/v1/settings/confirm", "No setting is held back.");
 }

@@ -28,6 +28,7 @@
 #include "tessera/cluster/host.h"
 #include "tessera/cluster/returning.h"
 #include "tessera/cluster.h"
+#include "tessera/meta/settings.h"
 #include "tessera/sys/cert.h"
 #include "tessera/meta/directory.h"
 #include "tessera/base/raft_id.h"
@@ -337,6 +338,10 @@ static void admitted(struct cluster *c, void *arg, int status, json_t *result,
     json_set_str(reply, "name", json_str(op->args, "name"));
     json_object_set(reply, "notes", json_object_get(op->args, "notes"));
     json_object_set_new(reply, "lineage", lineage_json(cluster_lineage(c)));
+    json_auto_t *settings = NULL;
+    if (settings_read(c->o.meta, &settings) == 0) { /* otherwise they arrive with the log */
+        json_object_set(reply, "settings", json_obj(settings, "values"));
+    }
     cluster_kick(c);
     op_done(op, 0, reply, NULL);
 }
@@ -436,7 +441,13 @@ static bool may_join(struct cluster_op *op, const struct hosts *hosts, const str
     bool up = known != NULL && known->state == HOST_UP;
     const char *images_of =
         json_str_or(json_obj(op->args, "images_of"), "cluster_id", op->c->o.cluster_id);
-    if (cluster_lineage(op->c)->count > 0 && !json_bool(op->args, "generations", false)) {
+    json_auto_t *settings = NULL;
+    (void)settings_read(op->c->o.meta, &settings); /* an older host would also stop at the log */
+    if (json_object_size(settings) > 0 && !json_bool(op->args, "stored_settings", false)) {
+        op_fail(op, TSR_ECONFLICT,
+                "this cluster stores settings that the version of the joining host would ignore: "
+                "upgrade it first");
+    } else if (cluster_lineage(op->c)->count > 0 && !json_bool(op->args, "generations", false)) {
         op_fail(op, TSR_ECONFLICT,
                 "this cluster was restored or recovered, and the joining host runs a version that "
                 "cannot take part in such a cluster: upgrade it first");

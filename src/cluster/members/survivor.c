@@ -5,6 +5,7 @@
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
 #include "tessera/meta/pending.h"
+#include "tessera/meta/settings.h"
 
 static bool setting_is_on(struct cluster *c)
 {
@@ -30,7 +31,8 @@ bool survivor_serves(struct cluster *c)
 void survivor_note(struct cluster *c, json_t *notes)
 {
     struct pair *p = pair_look(c);
-    if (p->now.other != 0 && p->other.survives && !setting_is_set(c, SURVIVOR_SETTING)) {
+    if (p->now.other != 0 && p->other.survives &&
+        !settings_is_stored(c->o.meta, SURVIVOR_SETTING)) {
         status_warn(
             notes, "SURVIVOR_OFF",
             "if one host crashes, the other one soon refuses logins and private images, and "

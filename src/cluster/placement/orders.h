@@ -26,13 +26,4 @@ void rebalance_op_resume(struct cluster_op *op);
 /* image_replicas.c */
 void image_replicas_op_set(struct cluster_op *op);
 
-/* settings.c */
-void setting_op_list(struct cluster_op *op);
-void setting_op_put(struct cluster_op *op);
-bool setting_is_set(struct cluster *c, const char *name); /* for the whole cluster */
-/* Settings of the cluster have changed. This host uses them from now on, and its log names those of
- * its own settings that do not count. */
-void setting_note(struct cluster *c);
-void setting_use_rate(struct cluster *c); /* the replicator repairs at the rate that was noted */
-
 #endif

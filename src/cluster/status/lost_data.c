@@ -7,6 +7,7 @@
 
 #include "cluster/internal.h"
 #include "cluster/placement/orders.h"
+#include "cluster/settings/settings.h"
 #include "cluster/status/image_name.h"
 #include "repair/lost.h"
 #include "tessera/base/str.h"
@@ -80,7 +81,7 @@ void lost_report(struct cluster *c, json_t *report)
     if (c->o.replicator == NULL || *c->o.replicator == NULL) {
         return;
     }
-    setting_use_rate(c); /* the replicator may have begun after the setting was noted */
+    settings_use_rate(c); /* the replicator may have begun after the setting was noted */
     replicator_stats(*c->o.replicator, &stats);
     json_set_int(report, "replicas_missing", (int64_t)stats.missing);
     json_set_int(report, "replicas_present", (int64_t)stats.present);

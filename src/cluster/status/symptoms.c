@@ -20,6 +20,7 @@
 #include "tessera/base/str.h"
 #include "tessera/base/raft_id.h"
 #include "tessera/base/warning.h"
+#include "tessera/meta/settings.h"
 
 enum {
     BEHIND_MS = 3000, /* every host should have applied what was committed this long ago */
@@ -256,7 +257,7 @@ static void warn_settings(struct cluster *c, json_t *list, const struct host *ho
     const char *first = NULL;
     for (size_t i = 0; i < json_array_size(names); i++) {
         const char *name = json_string_value(json_array_get(names, i));
-        if (!setting_is_set(c, name)) { /* otherwise the settings files do not matter */
+        if (!settings_is_stored(c->o.meta, name)) { /* otherwise the settings files do not matter */
             (void)buf_printf(&text, "%s%s", first != NULL ? ", " : "", name);
             first = first != NULL ? first : name;
         }

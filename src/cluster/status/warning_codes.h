@@ -59,7 +59,15 @@
     X(SETTINGS_DIFFER, WARNING,                                                                    \
       "A host and the leader have different values for settings that should be the same on "       \
       "all hosts (`replicas`, `raw_strict`, quotas, ...), and so behave differently.",             \
-      "Give all hosts the same value, then reload or restart them.")                               \
+      "Store one value for the cluster, or give all files the same value and reload them.")        \
+    X(SETTING_NOT_USED, WARNING,                                                                   \
+      "A host does not use a value that the cluster stores. The text says why.",                   \
+      "Restart the host if the text asks for that. Otherwise correct its file and reload it, or "  \
+      "change the cluster's value.")                                                               \
+    X(SETTINGS_HELD, WARNING,                                                                      \
+      "A restore holds back the settings that act outside the cluster: its addresses, the "        \
+      "webhook and the Ceph pool.",                                                                \
+      "When the old cluster no longer runs, run `tessera config confirm`.")                        \
     X(LEADER_FLAPPING, WARNING,                                                                    \
       "The leader changed more than three times within ten minutes, as seen by the host that "     \
       "answers. Changes do not count if the leader was stopped or restarted.",                     \

@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "daemon/config/stored.h"
 #include "daemon/daemon.h"
 #include "daemon/storage/image_store.h"
 #include "daemon/config/unit.h"
@@ -181,6 +182,7 @@ static void check_as_service_user(const struct config *cfg)
 
 int check_files(struct daemon *d)
 {
+    stored_print_notes(d);
     check_paths(&d->cfg);
     image_store_check_disks(&d->cfg, tell);
     check_rules(&d->cfg);

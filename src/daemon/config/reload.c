@@ -1,4 +1,5 @@
-/* SIGHUP: applies the live settings of the configuration file, all or none.
+/* SIGHUP: applies the live settings of the configuration file, all or none. A change of the
+ * settings that the cluster stores takes the same way (stored.c).
  *
  * The new configuration is read into an object of its own, which stays until the process ends,
  * because other parts borrow its texts. The whole reload is refused if a changed setting needs a
@@ -10,7 +11,7 @@
 #include <string.h>
 
 #include "daemon/daemon.h"
-#include "daemon/forming/fork.h"
+#include "daemon/config/stored.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
@@ -20,6 +21,7 @@ struct config_use {
     struct config cfg;
     struct image_limits limits;
     struct rules rules;
+    bool borrows_rules; /* from an older one */
     struct config_use *older;
 };
 
@@ -92,9 +94,8 @@ static int read_over_defaults(const struct daemon *d, struct config *out, struct
             return rv;
         }
     }
-    rv = drill_settings(&d->files.lineage, out, err);
-    if (rv != 0) {
-        return rv;
+    if (d->stored != NULL) { /* stored_merge knows which of the file's values count */
+        return 0;
     }
     const char *name = config_restart_needed(reload_current(d), out);
     return name == NULL ? 0 : err_set(err, TSR_EINVAL, "%s can only change with a restart", name);
@@ -116,8 +117,14 @@ int reload_read(const struct daemon *d, struct config *out, struct err *err)
 static int read_new(struct daemon *d, struct config_use *use, struct cert_uses *certs,
                     struct tls **tls, uint8_t pin[32], struct err *err)
 {
-    int rv = reload_read(d, &use->cfg, err);
+    struct config file;
+    int rv = reload_read(d, &file, err);
     if (rv != 0) {
+        return rv;
+    }
+    rv = stored_merge(d, &file, &use->cfg, err);
+    if (rv != 0) {
+        config_free(&file);
         return rv;
     }
     rv = settings_rules(&use->cfg, &use->rules, err);
@@ -129,8 +136,11 @@ static int read_new(struct daemon *d, struct config_use *use, struct cert_uses *
     }
     if (rv != 0) {
         config_free(&use->cfg);
+        config_free(&file);
+        return rv;
     }
-    return rv;
+    stored_take_file(d, &file);
+    return 0;
 }
 
 /* The host may have a new certificate for its settings. */
@@ -139,6 +149,37 @@ static void reload_links(struct daemon *d)
     struct err err = {0};
     if (d->tls_due && host_tls_links(d, &err) == 0) {
         d->tls_due = false;
+    }
+}
+
+/* Takes the reference to @tls. */
+static void put_in_use(struct daemon *d, struct config_use *use, struct cluster_options *cluster,
+                       struct tls *tls)
+{
+    settings_limits(d, &use->cfg, &use->limits);
+    use->older = d->live;
+    d->live = use;
+    d->cfg.drain_timeout_ms = use->cfg.drain_timeout_ms; /* read when the process stops */
+    settings_cluster(&use->cfg, cluster);
+    cluster_reconfigure(d->cluster, cluster);
+    keystone_reconfigure(d, &use->cfg);
+    tell_workers(d, use, tls);
+}
+
+void reload_use(struct daemon *d, struct config *cfg)
+{
+    json_auto_t *old_names = host_alt_names(reload_current(d), &d->addresses);
+    json_auto_t *new_names = host_alt_names(cfg, &d->addresses);
+    struct cluster_options cluster = {0};
+    struct config_use *use = tsr_need(calloc(1, sizeof(*use)));
+    use->cfg = *cfg;
+    use->rules = d->live != NULL ? d->live->rules : d->rules;
+    use->borrows_rules = true;
+    tls_ref(d->api_tls);
+    put_in_use(d, use, &cluster, d->api_tls);
+    if (!json_equal(old_names, new_names)) {
+        d->tls_due = true; /* an operator's certificate is judged against the new names too */
+        reload_certificate(d);
     }
 }
 
@@ -162,14 +203,7 @@ void reload_run(struct daemon *d)
     }
     d->refused[0] = '\0';
     d->certs = certs;
-    settings_limits(d, &use->cfg, &use->limits);
-    use->older = d->live;
-    d->live = use;
-    d->cfg.drain_timeout_ms = use->cfg.drain_timeout_ms; /* read when the process stops */
-    settings_cluster(&use->cfg, &cluster);
-    cluster_reconfigure(d->cluster, &cluster);
-    keystone_reconfigure(d, &use->cfg);
-    tell_workers(d, use, tls);
+    put_in_use(d, use, &cluster, tls);
     reload_links(d);
     log_info("daemon", "settings reloaded");
 }
@@ -205,7 +239,9 @@ void reload_free(struct daemon *d)
     while (d->live != NULL) {
         struct config_use *use = d->live;
         d->live = use->older;
-        settings_rules_free(&use->rules);
+        if (!use->borrows_rules) {
+            settings_rules_free(&use->rules);
+        }
         config_free(&use->cfg);
         free(use);
     }

@@ -140,6 +140,7 @@ void settings_import(const struct config *cfg, struct import_rules *out)
 
 void settings_api(const struct config *cfg, struct api_options *out)
 {
+    out->config = cfg;
     out->public_endpoint = cfg->public_endpoint;
     out->internal_endpoint = cfg->internal_endpoint;
     out->region = cfg->region;

@@ -20,6 +20,7 @@
 #include <unistd.h>
 
 #include "daemon/daemon.h"
+#include "daemon/config/stored.h"
 #include "daemon/storage/data_dir.h"
 #include "daemon/forming/fork.h"
 #include "daemon/forming/form.h"
@@ -200,7 +201,7 @@ json_t *form_read_json(const char *dir, const char *name)
 int form_remove_leftovers(struct daemon *d)
 {
     static const char *const names[] = {"raft", "meta", "certs"};
-    static const char *const commands[] = {"init.json", "restore.json"};
+    static const char *const commands[] = {"init.json", "restore.json", STORED_FILE};
     char path[PATH_BYTES];
     for (size_t i = 0; i < array_len(commands); i++) { /* they are not for the next cluster */
         path_join(path, d->cfg.data_dir, commands[i]);
@@ -332,6 +333,10 @@ static int take_answer(struct daemon *d, const json_t *answer, struct host_files
         }
     }
     rv = fork_guard(d->cfg.data_dir, f);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = stored_save(d, json_obj(answer, "settings"));
     return rv != 0 ? rv : host_files_store(d->cfg.data_dir, f);
 }
 
@@ -489,6 +494,7 @@ static int join_with(struct daemon *d, const json_t *args, struct host_files *fi
         "peer_address", d->addresses.peer_address, "raft_address", d->addresses.raft_address,
         "version", tsr_version, "alt_names", host_alt_names(&d->cfg, &d->addresses));
     json_set_bool(request, "generations", true);
+    json_set_bool(request, "stored_settings", true);
     json_object_set_new(request, "images_of", images_of(d));
     rv = ask_to_join(d, &token, text, request, answer_out, err);
     return rv != 0 ? rv : take_answer(d, *answer_out, files, err);

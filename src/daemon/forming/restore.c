@@ -11,10 +11,12 @@
 #include <string.h>
 
 #include "daemon/daemon.h"
+#include "daemon/config/stored.h"
 #include "daemon/forming/fork.h"
 #include "daemon/forming/form.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/base/version.h"
 #include "tessera/chunk/store.h"
@@ -23,6 +25,7 @@
 #include "tessera/cluster/returning.h"
 #include "tessera/consensus/restore.h"
 #include "tessera/meta/backup.h"
+#include "tessera/meta/settings.h"
 #include "tessera/meta/soft_delete.h"
 #include "tessera/sys/cert.h"
 #include "tessera/sys/cert_about.h"
@@ -36,7 +39,8 @@ struct restore {
     json_t *records;     /* of the hosts, while the backup is read */
     struct hosts *hosts; /* the same afterwards */
     json_t *endpoint, *counters, *authority, *admin, *lineage;
-    json_t *notes; /* for the operator: what is not as in the backup */
+    json_t *settings; /* the record of meta/settings.h */
+    json_t *notes;    /* for the operator: what is not as in the backup */
     bool drill;
     const struct host *host; /* the host whose place this one takes; NULL: this is a new host */
     int64_t images, with_data;
@@ -73,13 +77,15 @@ static bool note_record(void *arg, const char *database, const char *kind_name,
         return true;
     }
     bool wanted = strcmp(database, "host") == 0 || strcmp(database, "endpoint") == 0 ||
-                  strcmp(database, "cluster") == 0 || kind == DIR_SECRET || kind == DIR_USER ||
-                  kind == DIR_GENERATION;
+                  strcmp(database, "cluster") == 0 || strcmp(database, "setting") == 0 ||
+                  kind == DIR_SECRET || kind == DIR_USER || kind == DIR_GENERATION;
     json_auto_t *value = wanted ? json_parse(record->text, record->size) : NULL;
     if (strcmp(database, "host") == 0) {
         (void)json_array_append(r->records, value);
     } else if (strcmp(database, "endpoint") == 0) {
         keep(&r->endpoint, value);
+    } else if (strcmp(database, "setting") == 0 && json_object_get(value, "value") == NULL) {
+        keep(&r->settings, value);
     } else if (kind == DIR_GENERATION) {
         keep(&r->lineage, value);
     } else if (json_object_get(value, "next_host") != NULL) {
@@ -226,6 +232,48 @@ static void end_orders(const struct restore *r, json_t *commands)
     }
 }
 
+/* The old cluster may still have the address, and use the webhook and the pool. */
+static void hold_settings(struct restore *r, json_t *commands)
+{
+    json_t *values = json_obj(r->settings, "values"), *value;
+    buf_auto_t names = {0};
+    const char *name;
+    void *next;
+    json_object_foreach_safe(values, next, name, value)
+    {
+        const struct config_setting *s = config_find(name);
+        if (s == NULL || s->scope != CONFIG_OUTSIDE || json_string_length(value) == 0) {
+            continue;
+        }
+        json_t *command = settings_command(name, json_string_value(value));
+        json_set_bool(command, "hold", true);
+        (void)json_array_append_new(commands, command);
+        (void)buf_printf(&names, "%s%s", names.size > 0 ? ", " : "", name);
+        (void)json_object_del(values, name);
+    }
+    if (names.size > 0 && !r->drill) {
+        (void)json_array_append_new(
+            r->notes,
+            json_sprintf("These settings act outside the cluster, and are held back: %s. When the "
+                         "old cluster no longer runs, run `tessera config confirm`.",
+                         names.data));
+    }
+}
+
+static void drop_hidden_settings(struct restore *r, json_t *commands)
+{
+    json_t *hidden = json_obj(r->settings, "hidden"), *value;
+    const char *name;
+    json_object_foreach(hidden, name, value)
+    {
+        (void)json_array_append_new(commands, settings_command(name, NULL));
+        (void)json_array_append_new(
+            r->notes,
+            json_sprintf("The setting %s was \"%s\". The backup lacks its secret, so set it again.",
+                         name, json_str_or(hidden, name, "")));
+    }
+}
+
 /* Makes a new authority, a new key for tokens, and a password for admin, as for a new cluster. */
 static int add_secrets(struct restore *r, const char *password, json_t *commands)
 {
@@ -274,6 +322,8 @@ static int make_batch(struct restore *r, const char *password, json_t **out)
                                           (json_int_t)now, "if", "absent"));
     add_host(r, commands);
     end_orders(r, commands);
+    hold_settings(r, commands);
+    drop_hidden_settings(r, commands);
     (void)json_array_append_new(
         commands, json_pack("{s:s,s:I,s:I,s:s,s:s}", "op", "endpoint.grant", "host",
                             (json_int_t)r->files.me.host_id, "epoch",
@@ -306,6 +356,10 @@ static int write_files(struct restore *r, const json_t *batch)
     if (rv != 0) {
         return rv;
     }
+    rv = stored_save(d, json_obj(r->settings, "values"));
+    if (rv != 0) {
+        return rv;
+    }
     struct generation next = {
         .index = source.point.index, .term = source.point.term, .restored = true};
     return fork_begin(d, &r->files, next);
@@ -323,6 +377,23 @@ static void note_authority(const struct restore *r)
                      "replaced since, that is undone: clients need this host's certs/ca.pem, and "
                      "the old keys work again. Then rotate the CA once more (docs/network.md).",
                      when, json_str_or(about, "fingerprint", "?")));
+}
+
+static void note_file_settings(const struct restore *r)
+{
+    json_auto_t *own = settings_summary(&r->d->cfg);
+    const char *name;
+    json_t *value;
+    json_object_foreach(own, name, value)
+    {
+        const char *was = json_str(json_obj(r->backup.header, "file_settings"), name);
+        if (was != NULL && strcmp(was, json_string_value(value)) != 0) {
+            (void)json_array_append_new(r->notes,
+                                        json_sprintf("The setting %s was \"%s\" on the host that "
+                                                     "made the backup, but is \"%s\" on this host.",
+                                                     name, was, json_string_value(value)));
+        }
+    }
 }
 
 static int restore(struct restore *r, json_t **result_out, struct err *err)
@@ -357,6 +428,7 @@ static int restore(struct restore *r, json_t **result_out, struct err *err)
     if (!r->drill && json_str(r->backup.header, "cluster_key") != NULL) {
         note_authority(r);
     }
+    note_file_settings(r);
     form_password(d->control, password);
     if ((rv = form_remove_leftovers(d)) == 0 &&
         (rv = form_certificates(d, &r->files, &r->ca_key, err)) == 0 &&
@@ -394,6 +466,7 @@ int restore_run(struct daemon *d, const char *path, bool drill, json_t **result_
     json_decref(r.authority);
     json_decref(r.admin);
     json_decref(r.lineage);
+    json_decref(r.settings);
     json_decref(r.notes);
     free(r.ca_key);
     host_files_free(&r.files);

@@ -176,6 +176,7 @@ const struct command_row *command_find(const char *op);
     X("host.remove", host_remove, NEVER, NOTHING)                   \
     X("endpoint.grant", endpoint_grant, ALWAYS, NOTHING)            \
     X("setting.put", setting_put, NEVER, BY_SETTING)                \
+    X("setting.store", setting_store, NEVER, BY_SETTING)            \
     X("dir.put", dir_put, BY_KIND, BY_ENTRY)                        \
     X("dir.delete", dir_delete, BY_KIND, BY_ENTRY)                  \
     X("metadef.put", metadef_put, NEVER, NOTHING)                   \

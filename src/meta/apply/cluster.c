@@ -5,6 +5,7 @@
 #include "tessera/base/str.h"
 #include "tessera/base/raft_id.h"
 #include "tessera/base/hosts.h"
+#include "tessera/meta/settings.h"
 
 static bool is(const char *a, const char *b)
 {
@@ -49,7 +50,8 @@ int apply_setting_put(struct apply *a, const json_t *cmd)
     const char *name = json_str(cmd, "name");
     const json_t *value = json_object_get(cmd, "value");
     struct key key;
-    if (name == NULL || *name == 0 || strlen(name) > SETTING_NAME_MAX) {
+    if (name == NULL || *name == 0 || strlen(name) > SETTING_NAME_MAX ||
+        strcmp(name, SETTINGS_RECORD) == 0) {
         return apply_refuse(a, TSR_EINVAL, "Invalid name of a setting.");
     }
     if (value == NULL || json_is_null(value)) {

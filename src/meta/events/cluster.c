@@ -6,7 +6,10 @@
 #include "meta/apply/apply.h"
 #include "meta/events/events.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/config.h"
 #include "tessera/base/hosts.h"
+#include "tessera/base/scoped.h"
+#include "tessera/meta/settings.h"
 
 /* --- hosts ---------------------------------------------------------------------------------- */
 
@@ -120,13 +123,9 @@ void event_of_endpoint(const struct event_change *c)
     json_decref(record);
 }
 
-void event_of_setting(const struct event_change *c, const char *name)
+static void tell_setting(const struct event_change *c, const char *name, const json_t *value)
 {
     struct event_object o = {.ring = EVENTS_CLUSTER, .type = "setting", .id = name, .name = name};
-    const json_t *value = json_object_get(c->next, "value");
-    if (json_equal(json_object_get(c->old, "value"), value)) {
-        return;
-    }
     size_t size = 0;
     char shown[NOTE_NAME], *text = value != NULL ? json_text(value, &size) : NULL;
     if (text != NULL) {
@@ -137,4 +136,34 @@ void event_of_setting(const struct event_change *c, const char *name)
                    "Setting %.128s was cleared, so the hosts' settings files apply again.", name);
     }
     free(text);
+}
+
+static void tell_stored_settings(const struct event_change *c)
+{
+    json_t *old = json_obj(c->old, "values"), *next = json_obj(c->next, "values"), *value;
+    const char *name;
+    json_object_foreach(old, name, value)
+    {
+        if (json_object_get(next, name) == NULL) {
+            tell_setting(c, name, NULL);
+        }
+    }
+    json_object_foreach(next, name, value)
+    {
+        if (!json_equal(json_object_get(old, name), value)) {
+            char_auto_t *text = config_hide_secrets(name, json_str_or(next, name, ""));
+            json_auto_t *shown = json_string(text);
+            tell_setting(c, name, shown);
+        }
+    }
+}
+
+void event_of_setting(const struct event_change *c, const char *name)
+{
+    const json_t *value = json_object_get(c->next, "value");
+    if (strcmp(name, SETTINGS_RECORD) == 0) {
+        tell_stored_settings(c);
+    } else if (!json_equal(json_object_get(c->old, "value"), value)) {
+        tell_setting(c, name, value);
+    }
 }

@@ -40,13 +40,16 @@ void meta_export_close(struct fsm_export *e)
 
 static int export_header(struct fsm_export *e, const struct fsm_point *at)
 {
-    bool marked = false;
-    int rv = usage_has_marked(e->meta->kv, e->txn, &marked);
+    static const uint32_t versions[] = {[META_FORMAT] = STREAM_VERSION,
+                                        [META_FORMAT_MARKS] = STREAM_VERSION_MARKS,
+                                        [META_FORMAT_SETTINGS] = STREAM_VERSION_SETTINGS};
+    int format = 0;
+    int rv = usage_format(e->meta->kv, e->txn, &format);
     if (rv != 0) {
         return rv;
     }
     buf_append(&e->out, STREAM_MAGIC, STREAM_MAGIC_SIZE);
-    buf_put_u32(&e->out, marked ? STREAM_VERSION_MARKS : STREAM_VERSION);
+    buf_put_u32(&e->out, versions[format]);
     buf_put_u64(&e->out, at->index);
     buf_put_u64(&e->out, at->term);
     buf_append(&e->out, at->digest, FSM_DIGEST_SIZE);
@@ -128,15 +131,21 @@ static int export_append(struct fsm_export *e, struct kv_val key, struct kv_val 
     return 0;
 }
 
-/* An image or a directory entry, without its secrets. */
+static int remove_secrets(struct fsm_export *e, struct kv_val key, json_t *record)
+{
+    if (e->db == DB_DIR) { /* the kind in a key ends with a zero */
+        return plain_entry(key.data, record, e->unknown);
+    }
+    return e->db == DB_SETTING ? plain_settings(record) : plain_image(record);
+}
+
 static int export_plain(struct fsm_export *e, struct kv_val key, const char *text, size_t size)
 {
     json_auto_t *record = json_parse(text, size);
     if (record == NULL) {
         return meta_report_damage(e->meta, e->db);
     }
-    /* the kind in a key ends with a zero */
-    int rv = e->db == DB_DIR ? plain_entry(key.data, record, e->unknown) : plain_image(record);
+    int rv = remove_secrets(e, key, record);
     if (rv != 0) {
         return rv == TSR_ENOENT ? 0 : rv;
     }
@@ -159,7 +168,8 @@ static int export_record(struct fsm_export *e, struct kv_val key, struct kv_val 
     if (record_decode(key, value, &text, &size) != 0) {
         return meta_report_damage(e->meta, e->db);
     }
-    if (e->plain && (e->db == DB_DIR || (e->db == DB_IMAGE && plain_image_has_urls(text, size)))) {
+    if (e->plain && (e->db == DB_DIR || e->db == DB_SETTING ||
+                     (e->db == DB_IMAGE && plain_image_has_urls(text, size)))) {
         return export_plain(e, key, text, size);
     }
     return export_append(e, key, value);

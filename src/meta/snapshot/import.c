@@ -266,9 +266,9 @@ static int import_end(struct import *im, const struct fsm_point *at)
 
 static int import_format(struct import *im)
 {
-    bool marked = false;
-    int rv = usage_has_marked(im->kv, im->txn, &marked);
-    return rv == 0 && marked ? store_version_write(im->kv, im->txn, META_FORMAT_MARKS) : rv;
+    int format = 0;
+    int rv = usage_format(im->kv, im->txn, &format);
+    return rv == 0 && format != META_FORMAT ? store_version_write(im->kv, im->txn, format) : rv;
 }
 
 static int import_store(struct import *im, struct stream_reader *s, struct fsm_point *at)

@@ -3,8 +3,10 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "tessera/base/config.h"
 #include "tessera/base/err.h"
 #include "tessera/base/redact.h"
+#include "tessera/base/scoped.h"
 #include "tessera/meta/kinds.h"
 
 enum { PATH_TEXT = 96 };
@@ -121,4 +123,34 @@ int plain_image(json_t *image)
     bool failed = clean(image, "locations") != 0 || clean(image, "origin") != 0 ||
                   clean(json_obj(image, "session"), "location") != 0;
     return failed ? TSR_ENOMEM : 0;
+}
+
+static void hide_settings(json_t *settings, json_t *hidden)
+{
+    const char *name;
+    json_t *value;
+    void *next;
+    json_object_foreach_safe(settings, next, name, value)
+    {
+        const char *text = json_str_or(settings, name, "");
+        char_auto_t *shown = config_hide_secrets(name, text);
+        if (strcmp(shown, text) != 0) {
+            (void)json_set_str(hidden, name, shown);
+            (void)json_object_del(settings, name);
+        }
+    }
+}
+
+int plain_settings(json_t *record)
+{
+    json_auto_t *hidden = json_object();
+    if (hidden == NULL) {
+        return TSR_ENOMEM;
+    }
+    hide_settings(json_obj(record, "values"), hidden);
+    hide_settings(json_obj(record, "held"), hidden);
+    if (json_object_size(hidden) == 0) {
+        return 0;
+    }
+    return json_object_set(record, "hidden", hidden) == 0 ? 0 : TSR_ENOMEM;
 }

@@ -14,5 +14,7 @@ int plain_entry(const char *kind, json_t *entry, char unknown[PLAIN_UNKNOWN_TEXT
 bool plain_image_has_urls(const char *text, size_t size);
 /* Takes the credentials out of the URLs from which the image came. TSR_ENOMEM. */
 int plain_image(json_t *image);
+/* Moves the settings that contain secrets to `hidden` (meta/settings.h). TSR_ENOMEM. */
+int plain_settings(json_t *record);
 
 #endif

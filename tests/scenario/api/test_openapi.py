@@ -197,6 +197,8 @@ def administration(api):
     api.words.update(host="host2", project="admin", setting="replicas")
     api("setQuota", {"limits": {"image_count_total": 50}})
     api("setSetting", {"value": 2})
+    api("adoptSettings")
+    api("confirmSettings")
     api("createJoinToken", {"role": "witness"})
     api("createJoinToken", {"role": "cache", "uses": 2})
     with caches.Cache(api.cluster, "hv1"):

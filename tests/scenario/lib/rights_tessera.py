@@ -116,6 +116,8 @@ POST   /v1/reset                     | anybody        | 404
 POST   /v1/join-cluster <empty>      | anybody        | 404
 POST   /v1/restore                   | anybody        | 404
 POST   /v1/restore/drill             | anybody        | 404
+POST   /v1/settings/adopt            | anybody        | 404
+POST   /v1/settings/confirm          | anybody        | 404
 POST   /v1/join <empty>              | anybody        | 400
 POST   /v1/generation <empty>        | anybody        | 403
 

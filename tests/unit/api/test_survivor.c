@@ -253,6 +253,9 @@ static void unknown_commands_are_reported_and_known_ones_still_deny(void **state
     (void)state;
     check(pend("{'op':'setting.put','name':'replicas'}"));
     check(!pend("{'op':'setting.put','name':'survivor_serves'}"));
+    check(pend("{'op':'setting.store','name':'import_ports'}"));
+    check(!pend("{'op':'setting.store','name':'public_scope'}"));
+    check(!pend("{'op':'setting.store','name':'stale_rights_max'}"));
     check(!pend("{'op':'dir.put','kind':'ban','id':'x'}"));
     check(!pend("{'op':'image.tag','v':99}"));
     check(!pend("{"));

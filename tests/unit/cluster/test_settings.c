@@ -128,7 +128,22 @@ static void the_survivor_is_switched_on_only_when_all_hosts_are_able(void **stat
     service_close();
 }
 
-TEST_MAIN(cmocka_unit_test(the_survivor_is_switched_on_only_when_all_hosts_are_able),
+static void a_token_cannot_open_a_network(void **state)
+{
+    (void)state;
+    service_open(1, 1);
+    check(!json_bool(setting("import_ports"), "settable", true));
+    check_code(put("import_ports", 22), TSR_EFORBIDDEN);
+    ask("setting.put", "{'name':'import_ports','value':'22,80','local':true}");
+    check_ok(answered(100));
+    check_str(json_str(setting("import_ports"), "value"), "22, 80");
+    ask("setting.put", "{'name':'import_ports','value':null}");
+    check_code(answered(100), TSR_EFORBIDDEN);
+    service_close();
+}
+
+TEST_MAIN(cmocka_unit_test(a_token_cannot_open_a_network),
+          cmocka_unit_test(the_survivor_is_switched_on_only_when_all_hosts_are_able),
           cmocka_unit_test(each_has_its_bounds),
           cmocka_unit_test(the_rate_of_repairs_counts_at_once),
           cmocka_unit_test(a_value_that_does_not_count_is_logged_once))

@@ -1,11 +1,11 @@
-/* Settings of the whole cluster. They are in the log, so that hosts cannot differ. Such a value
- * overrides the hosts' settings files. */
+/* The five settings that older releases store too. Each has a record of its own, with a number or a
+ * boolean, which its users read from the store. */
 #include <string.h>
 
 #include "cluster/abilities.h"
 #include "cluster/members/hosts.h"
-#include "cluster/placement/orders.h"
 #include "cluster/placement/planner.h"
+#include "cluster/settings/settings.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/duration.h"
 #include "tessera/base/log.h"
@@ -19,25 +19,34 @@
 enum setting_type { SETTING_NUMBER, SETTING_SECONDS, SETTING_SWITCH };
 
 static const struct cluster_setting {
-    const char *name;
+    const char *name, *help;
     enum setting_type type;
     int64_t min, max, fallback;
     /* If `lacking` is set, any value but 0 needs this ability of all hosts. */
     enum ability ability;
     const char *lacking;
 } settings[] = {
-    {.name = "replicas", .min = 1, .max = REPLICA_HOSTS_MAX},
-    /* how fast a host fetches data to make replicas; 0: no limit */
-    {.name = "repair_mib_per_second", .max = 1 << 20},
-    /* within this time each host reads and verifies everything that it stores */
-    {.name = "scrub_days", .min = 1, .max = 365, .fallback = SCRUB_DAYS},
-    /* for so long a deleted image can be undeleted */
+    {.name = "replicas",
+     .help = "Number of hosts that hold each image.",
+     .min = 1,
+     .max = REPLICA_HOSTS_MAX,
+     .fallback = 3},
+    {.name = "repair_mib_per_second",
+     .help = "How fast a host fetches data to make replicas. 0: no limit.",
+     .max = 1 << 20},
+    {.name = "scrub_days",
+     .help = "Within how many days each host reads and verifies all its data.",
+     .min = 1,
+     .max = 365,
+     .fallback = SCRUB_DAYS},
     {.name = SOFT_DELETE_SETTING,
+     .help = "How long a deleted image can be undeleted, in seconds or like 7d. 0: not at all.",
      .type = SETTING_SECONDS,
      .max = SOFT_DELETE_DELAY_MAX_S,
      .ability = ABILITY_SOFT_DELETE,
      .lacking = "cannot undelete images"},
     {.name = SURVIVOR_SETTING,
+     .help = "Whether one of two hosts keeps serving after the other has crashed.",
      .type = SETTING_SWITCH,
      .max = 1,
      .ability = ABILITY_SURVIVES,
@@ -83,20 +92,19 @@ static json_t *set_value(struct cluster *c, const char *name)
                : NULL;
 }
 
-bool setting_is_set(struct cluster *c, const char *name)
+bool settings_is_number(const char *name)
 {
-    json_auto_t *value = set_value(c, name);
-    return value != NULL;
+    return find(name) != NULL;
 }
 
-void setting_use_rate(struct cluster *c)
+void settings_use_rate(struct cluster *c)
 {
     if (c->o.replicator != NULL && *c->o.replicator != NULL) {
         replicator_set_rate(*c->o.replicator, c->repair_rate);
     }
 }
 
-void setting_note(struct cluster *c)
+void settings_follow(struct cluster *c)
 {
     unsigned replicas = cluster_replicas(c->o.meta, c->o.replicas);
     if (replicas != c->replicas_logged && replicas != c->o.replicas) {
@@ -107,28 +115,39 @@ void setting_note(struct cluster *c)
     c->replicas_logged = replicas;
     json_auto_t *rate = set_value(c, "repair_mib_per_second");
     c->repair_rate = (uint64_t)(json_is_integer(rate) ? json_integer_value(rate) : 0) << 20;
-    setting_use_rate(c);
+    settings_use_rate(c);
+    if (c->o.settings_user != NULL) {
+        c->o.settings_user->follow(c->o.arg);
+    }
 }
 
-void setting_op_list(struct cluster_op *op)
+static json_t *describe(struct cluster *c, const struct cluster_setting *setting)
+{
+    static const char *const types[] = {
+        [SETTING_NUMBER] = "int", [SETTING_SECONDS] = "duration", [SETTING_SWITCH] = "bool"};
+    json_auto_t *own = own_value(c, setting), *set = set_value(c, setting->name);
+    json_auto_t *fallback = stored_form(setting, setting->fallback);
+    json_t *row = json_object();
+    json_set_str(row, "name", setting->name);
+    json_object_set_new(row, "value", shown_form(set != NULL ? set : own));
+    json_object_set_new(row, "file_value", shown_form(own));
+    json_set_bool(row, "set", set != NULL);
+    json_object_set_new(row, "default", shown_form(fallback));
+    json_set_str(row, "help", setting->help);
+    json_set_str(row, "type", types[setting->type]);
+    json_set_bool(row, "live", true);
+    json_set_str(row, "where", "api");
+    json_set_bool(row, "settable", true);
+    return row;
+}
+
+json_t *settings_list_numbers(struct cluster *c)
 {
     json_t *list = json_array();
     for (size_t i = 0; i < array_len(settings); i++) {
-        const char *name = settings[i].name;
-        json_auto_t *own = own_value(op->c, &settings[i]), *set = set_value(op->c, name);
-        json_array_append_new(list, json_pack("{s:s,s:o,s:o,s:b}", "name", name, "value",
-                                              shown_form(set != NULL ? set : own), "file_value",
-                                              shown_form(own), "set", set != NULL));
+        json_array_append_new(list, describe(c, &settings[i]));
     }
-    op_done(op, 0, json_pack("{s:o}", "settings", list), NULL);
-}
-
-static void setting_set(struct cluster *c, void *arg, int status, json_t *result,
-                        const struct err *err)
-{
-    planner_want(c);
-    cluster_kick(c);
-    op_done(arg, status, json_incref(result), err);
+    return list;
 }
 
 /* These three return -1 for a value of another form. */
@@ -193,29 +212,20 @@ static bool check_value(struct cluster_op *op, const struct hosts *hosts,
            abilities_check(op, setting->ability, setting->lacking);
 }
 
-/* Args: name, value (null: the hosts' settings files count again). */
-void setting_op_put(struct cluster_op *op)
+json_t *settings_number_command(struct cluster_op *op, const char *name, const json_t *value)
 {
-    const char *name = json_str_or(op->args, "name", "");
     const struct cluster_setting *setting = find(name);
+    tsr_assert(setting != NULL);
     hosts_auto_t *hosts = hosts_read_for(op);
     if (hosts == NULL) {
-        return;
+        return NULL;
     }
-    if (setting == NULL) {
-        op_fail(op, TSR_ENOENT,
-                "%.64s cannot be set for the whole cluster: set it in the hosts' files", name);
-        return;
-    }
-    json_t *value = json_object_get(op->args, "value");
     bool reset = value == NULL || json_is_null(value);
     int64_t number = number_of(setting, value);
     if (!reset && !check_value(op, hosts, setting, number)) {
-        return;
+        return NULL;
     }
     log_info("cluster", "setting of the cluster name=%s value=%lld", name, (long long)number);
-    cluster_submit_for(op,
-                       json_pack("{s:s,s:s,s:o}", "op", "setting.put", "name", name, "value",
-                                 reset ? json_null() : stored_form(setting, number)),
-                       setting_set, op);
+    return json_pack("{s:s,s:s,s:o}", "op", "setting.put", "name", name, "value",
+                     reset ? json_null() : stored_form(setting, number));
 }

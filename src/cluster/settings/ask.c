@@ -1,0 +1,136 @@
+/* The leader asks all hosts at once about their settings. The answers contain secrets. */
+#include <stdlib.h>
+
+#include "cluster/members/hosts.h"
+#include "cluster/settings/settings.h"
+#include "tessera/base/assert.h"
+#include "tessera/base/need.h"
+
+enum { ANSWER_MS = 2500, APPLY_MS = 2000, APPLY_PAUSE_MS = 10 };
+
+/* --- every host ----------------------------------------------------------------------------- */
+
+static json_t *own_answer(struct cluster *c, const json_t *question)
+{
+    const struct settings_user *user = c->o.settings_user;
+    json_t *answer = tsr_need(json_object()), *changes = json_obj(question, "changes");
+    struct err err = {0};
+    if (user == NULL) {
+        return answer;
+    }
+    settings_follow(c);
+    json_object_set_new(answer, "settings", user->describe(c->o.arg));
+    if (changes != NULL && user->check(c->o.arg, changes, &err) != 0) {
+        text_end_whole(err.msg);
+        if (json_set_str(answer, "refusal", err.msg) != 0) { /* it quotes half a character */
+            json_set_str(answer, "refusal", "the value is not valid");
+        }
+    }
+    return answer;
+}
+
+struct catching_up {
+    struct timer timer;
+    struct cluster_op *op;
+    uint64_t until_ms;
+};
+
+static void answer_when_applied(struct timer *timer)
+{
+    struct catching_up *w = container_of(timer, struct catching_up, timer);
+    struct cluster *c = w->op->c;
+    if (c->closing || cluster_now(c) > w->until_ms) {
+        op_fail(w->op, TSR_ETIMEOUT, "this host has not applied the change yet");
+    } else if ((int64_t)consensus_applied(c->o.consensus) >= json_int(w->op->args, "index", 0)) {
+        op_done(w->op, 0, own_answer(c, w->op->args), NULL);
+    } else {
+        timer_start(timer, APPLY_PAUSE_MS);
+        return;
+    }
+    free(w);
+}
+
+void settings_op_answer(struct cluster_op *op)
+{
+    struct catching_up *w = tsr_need(calloc(1, sizeof(*w)));
+    w->op = op;
+    w->until_ms = cluster_now(op->c) + APPLY_MS;
+    timer_init(&w->timer, op->c->o.loop, answer_when_applied);
+    answer_when_applied(&w->timer);
+}
+
+/* --- the leader ----------------------------------------------------------------------------- */
+
+struct round {
+    struct cluster_op *op;
+    settings_answers_cb cb;
+    struct hosts *hosts;
+    json_t *answers;
+    size_t awaited;
+};
+
+struct asked {
+    struct round *round;
+    const char *host;
+};
+
+static void round_step(struct round *r)
+{
+    if (--r->awaited > 0) {
+        return;
+    }
+    if (r->op->c->closing) {
+        op_fail(r->op, TSR_ENOTLEADER, "leadership changed meanwhile");
+    } else {
+        r->cb(r->op, r->answers);
+    }
+    json_decref(r->answers);
+    hosts_free(r->hosts);
+    free(r);
+}
+
+static void answered(struct cluster *c, void *arg, int status, json_t *result)
+{
+    struct asked *asked = arg;
+    (void)c;
+    if (status == 0 && json_is_object(result)) {
+        json_object_set(asked->round->answers, asked->host, result);
+    }
+    round_step(asked->round);
+    free(asked);
+}
+
+static void ask(struct round *r, const struct host *host, json_t *question)
+{
+    struct cluster *c = r->op->c;
+    if (host->id == c->o.self) {
+        json_object_set_new(r->answers, host->name, own_answer(c, question));
+        return;
+    }
+    json_object_set_new(r->answers, host->name, json_null());
+    if (c->o.settings_user == NULL || (host->state != HOST_UP && !health_fresh(c, host->id))) {
+        return;
+    }
+    struct asked *asked = tsr_need(malloc(sizeof(*asked)));
+    *asked = (struct asked){r, host->name};
+    r->awaited++;
+    cluster_peer(c, host->id, PEER_CONTROL,
+                 json_pack("{s:s,s:O}", "method", "setting.ask", "args", question), ANSWER_MS,
+                 answered, asked);
+}
+
+void settings_ask_hosts(struct cluster_op *op, json_t *question, settings_answers_cb cb)
+{
+    struct hosts *hosts = hosts_read_for(op);
+    if (hosts == NULL) {
+        json_decref(question);
+        return;
+    }
+    struct round *r = tsr_need(malloc(sizeof(*r)));
+    *r = (struct round){.op = op, .cb = cb, .hosts = hosts, .answers = json_object(), .awaited = 1};
+    hosts_each(host, hosts) {
+        ask(r, host, question);
+    }
+    json_decref(question);
+    round_step(r);
+}

@@ -1,0 +1,280 @@
+/* Changes settings in three steps: all reachable hosts check the values, the log stores them, and
+ * the answer waits until those hosts use them. Between the steps the call's arguments carry
+ * `changes` ({name: text or null}) and the `reply`. */
+#include <ctype.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "cluster/abilities.h"
+#include "cluster/members/hosts.h"
+#include "cluster/placement/planner.h"
+#include "cluster/settings/settings.h"
+#include "tessera/base/assert.h"
+#include "tessera/base/config.h"
+#include "tessera/base/need.h"
+#include "tessera/base/scoped.h"
+#include "tessera/cluster/generation.h"
+#include "tessera/meta/settings.h"
+
+enum { VALUE_MAX = 16 * 1024 };
+
+static void in_use(struct cluster_op *op, json_t *answers)
+{
+    (void)answers; /* a silent host follows when it has caught up */
+    op_done(op, 0, json_incref(json_obj(op->args, "reply")), NULL);
+}
+
+static void stored(struct cluster *c, void *arg, int status, json_t *result, const struct err *err)
+{
+    struct cluster_op *op = arg;
+    planner_want(c);
+    cluster_kick(c);
+    if (status != 0 || json_obj(op->args, "reply") == NULL) {
+        op_done(op, status, json_incref(result), err);
+        return;
+    }
+    json_int_t index = (json_int_t)consensus_applied(c->o.consensus);
+    settings_ask_hosts(op, json_pack("{s:I}", "index", index), in_use);
+}
+
+static json_t *command_for(const char *name, const char *text)
+{
+    json_t *command = settings_command(name, text);
+    if (settings_is_number(name)) { /* `replicas`, from the files */
+        json_set_str(command, "op", "setting.put");
+        json_set_int(command, "value", strtoll(text, NULL, 10));
+    }
+    return command;
+}
+
+static void checked(struct cluster_op *op, json_t *answers)
+{
+    const char *host, *name;
+    json_t *answer, *value;
+    json_object_foreach(answers, host, answer)
+    {
+        if (json_str(answer, "refusal") != NULL) {
+            op_fail(op, TSR_EINVAL, "host %s refuses it: %s", host, json_str(answer, "refusal"));
+            return;
+        }
+    }
+    json_t *commands = json_array();
+    json_object_foreach(json_obj(op->args, "changes"), name, value)
+    {
+        json_array_append_new(commands, command_for(name, json_string_value(value)));
+    }
+    cluster_submit_for(op, json_pack("{s:s,s:o}", "op", "batch", "commands", commands), stored, op);
+}
+
+/* A host that is down has not told a new leader its abilities, but its record has its version. */
+static bool all_recorded_as_this_version(struct cluster *c)
+{
+    hosts_auto_t *hosts = NULL;
+    if (hosts_read(c, &hosts) != 0) {
+        return false;
+    }
+    hosts_each(host, hosts) {
+        if (strcmp(json_str_or(host->json, "version", ""), c->o.version) != 0) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* False: @op was refused. */
+static bool hosts_are_able(struct cluster_op *op, const json_t *record)
+{
+    if (json_object_size(record) > 0) { /* no older release can be running */
+        return true;
+    }
+    if (abilities_known(op->c, ABILITY_SETTINGS) == HOSTS_UNHEARD &&
+        all_recorded_as_this_version(op->c)) {
+        return true;
+    }
+    return abilities_check(op, ABILITY_SETTINGS, "would ignore this setting");
+}
+
+/* Takes the reference to @reply, and adds the names of the settings to it. */
+static void change(struct cluster_op *op, json_t *changes, json_t *reply)
+{
+    json_t *names = json_array(), *value;
+    const char *name;
+    json_object_foreach(changes, name, value)
+    {
+        json_array_append_new(names, json_string(name));
+    }
+    json_object_set_new(reply, "stored", names);
+    if (json_array_size(names) == 0) {
+        op_done(op, 0, reply, NULL);
+        return;
+    }
+    json_object_set_new(op->args, "reply", reply);
+    json_object_set(op->args, "changes", changes);
+    settings_ask_hosts(op, json_pack("{s:O}", "changes", changes), checked);
+}
+
+/* --- one setting ---------------------------------------------------------------------------- */
+
+static bool fits_a_line(const char *text)
+{
+    for (const char *at = text; *at != '\0'; at++) {
+        if (iscntrl((unsigned char)*at)) {
+            return false;
+        }
+    }
+    return strlen(text) <= VALUE_MAX;
+}
+
+/* Reads @value with the parser of the file, and returns it in its usual form, or NULL. */
+static json_t *parse(const struct config_setting *s, const json_t *value, struct err *err)
+{
+    if (value == NULL || json_is_null(value)) {
+        return json_null();
+    }
+    bool scalar = json_is_integer(value) || json_is_boolean(value);
+    char_auto_t *printed = scalar ? json_text(value, NULL) : NULL;
+    const char *text = scalar ? printed : json_string_value(value);
+    if (text == NULL || !fits_a_line(text)) {
+        err_set(err, TSR_EINVAL, "%s takes one line of text, of at most %d bytes", s->name,
+                VALUE_MAX);
+        return NULL;
+    }
+    if (strstr(text, "***") != NULL) {
+        err_set(err, TSR_EINVAL, "%s: the stars stand for a secret, so give the whole value",
+                s->name);
+        return NULL;
+    }
+    struct config cfg;
+    tsr_assert(config_init_defaults(&cfg) == 0);
+    char_auto_t *usual = config_set(&cfg, s->name, text, err) == 0 ? config_text(&cfg, s) : NULL;
+    config_free(&cfg);
+    return json_string(usual);
+}
+
+/* False: @op was refused. */
+static bool may_store(struct cluster_op *op, const char *name)
+{
+    const struct config_setting *s = config_find(name);
+    if (s == NULL) {
+        op_fail(op, TSR_ENOENT, "there is no setting %.64s", name);
+        return false;
+    }
+    if (!config_is_storable(s)) {
+        op_fail(op, TSR_ENOENT,
+                "%s cannot be set for the whole cluster: set it in the hosts' files", name);
+        return false;
+    }
+    if (config_needs_socket(s) && !json_bool(op->args, "local", false)) {
+        op_fail(op, TSR_EFORBIDDEN,
+                "%s decides what the hosts trust or reach, so it can be changed only on a host, "
+                "over the local socket",
+                name);
+        return false;
+    }
+    return true;
+}
+
+static void put_text(struct cluster_op *op, const char *name, const json_t *value)
+{
+    struct err err = {0};
+    json_t *text = parse(config_find(name), value, &err);
+    if (text == NULL) {
+        op_done(op, TSR_EINVAL, NULL, &err);
+        return;
+    }
+    json_auto_t *changes = json_pack("{s:o}", name, text);
+    unsigned replicas = cluster_replicas(op->c->o.meta, op->c->o.replicas);
+    if (strtoll(json_str_or(changes, "write_replicas", "0"), NULL, 10) > replicas) {
+        op_fail(op, TSR_EINVAL, "write_replicas cannot be more than replicas, which is %u",
+                replicas);
+        return;
+    }
+    json_auto_t *record = settings_read_for(op);
+    if (record != NULL && hosts_are_able(op, record)) {
+        change(op, changes, json_object());
+    }
+}
+
+/* Args: name, value (null: the hosts' settings files count again), local. */
+void settings_op_put(struct cluster_op *op)
+{
+    const char *name = json_str_or(op->args, "name", "");
+    const json_t *value = json_object_get(op->args, "value");
+    if (settings_is_number(name)) {
+        json_t *command = settings_number_command(op, name, value);
+        if (command != NULL) {
+            cluster_submit_for(op, command, stored, op);
+        }
+    } else if (may_store(op, name)) {
+        put_text(op, name, value);
+    }
+}
+
+/* --- the values of the files ---------------------------------------------------------------- */
+
+/* A default that no file names is not stored, so that a later release can improve it. */
+static void compare_files(json_t *answers, const char *name, json_t *changes, json_t *differing)
+{
+    json_t *first = NULL, *answer;
+    const char *host;
+    bool given = true;
+    json_object_foreach(answers, host, answer)
+    {
+        const json_t *use = json_obj(json_obj(answer, "settings"), name);
+        json_t *value = json_object_get(use, "file_value");
+        first = first != NULL ? first : value;
+        if (!json_is_string(value) || !json_equal(first, value)) {
+            json_array_append_new(differing, json_string(name));
+            return;
+        }
+        given = given && json_bool(use, "given", false);
+    }
+    if (given) {
+        json_object_set(changes, name, first);
+    }
+}
+
+static void adopt(struct cluster_op *op, json_t *answers)
+{
+    const char *host;
+    json_t *answer;
+    json_object_foreach(answers, host, answer)
+    {
+        if (json_is_null(answer)) {
+            op_fail(op, TSR_ECONFLICT, "host %s does not answer, so its file is unknown", host);
+            return;
+        }
+    }
+    json_auto_t *changes = json_object();
+    json_t *differing = json_array();
+    size_t count;
+    const struct config_setting *table = config_settings(&count);
+    for (const struct config_setting *s = table; s < table + count; s++) {
+        if (config_is_storable(s) && !settings_is_stored(op->c->o.meta, s->name)) {
+            compare_files(answers, s->name, changes, differing);
+        }
+    }
+    change(op, changes, json_pack("{s:o}", "differing", differing));
+}
+
+void settings_op_adopt(struct cluster_op *op)
+{
+    json_auto_t *record = settings_read_for(op);
+    if (record != NULL && hosts_are_able(op, record)) {
+        settings_ask_hosts(op, json_object(), adopt);
+    }
+}
+
+/* --- after a restore ------------------------------------------------------------------------ */
+
+void settings_op_confirm(struct cluster_op *op)
+{
+    if (cluster_lineage(op->c)->drill) {
+        op_fail(op, TSR_ECONFLICT, "this cluster is a drill, which must not act outside itself");
+        return;
+    }
+    json_auto_t *record = settings_read_for(op);
+    if (record != NULL) {
+        change(op, json_obj(record, "held"), json_object());
+    }
+}

@@ -1,0 +1,148 @@
+/* The list of the cluster-wide settings, with what each host uses. It hides secrets. */
+#include <string.h>
+
+#include "cluster/settings/settings.h"
+#include "tessera/base/config.h"
+#include "tessera/base/scoped.h"
+#include "tessera/meta/settings.h"
+
+json_t *settings_read_for(struct cluster_op *op)
+{
+    json_t *record = NULL;
+    int rv = settings_read(op->c->o.meta, &record);
+    if (rv == TSR_ENOENT) {
+        return json_object();
+    }
+    if (rv != 0) {
+        op_fail(op, TSR_EUNAVAILABLE, "the stored settings cannot be read: %s", err_text(rv));
+    }
+    return record;
+}
+
+static void put_shown(json_t *object, const char *key, const char *name, const char *text)
+{
+    if (text != NULL) {
+        char_auto_t *shown = config_hide_secrets(name, text);
+        json_set_str(object, key, shown);
+    }
+}
+
+static json_t *choices_of(const char *words)
+{
+    json_t *choices = json_array();
+    while (*words != '\0') {
+        size_t size = strcspn(words, "|");
+        json_array_append_new(choices, json_stringn(words, size));
+        words += size + (words[size] == '|');
+    }
+    return choices;
+}
+
+static const char *where_set(const struct config_setting *s)
+{
+    if (!config_is_storable(s)) {
+        return "file";
+    }
+    return config_needs_socket(s) ? "socket" : "api";
+}
+
+static json_t *describe(const struct config_setting *s, const json_t *record, const json_t *own,
+                        bool local)
+{
+    static const char *const types[] = {
+        [CONFIG_BOOL] = "bool",         [CONFIG_INT] = "int",       [CONFIG_SIZE] = "size",
+        [CONFIG_DURATION] = "duration", [CONFIG_STRING] = "string", [CONFIG_CHOICE] = "choice",
+        [CONFIG_ADDRESS] = "string",    [CONFIG_LIST] = "list"};
+    const char *stored = json_str(json_obj(record, "values"), s->name);
+    const char *in_file = json_str_or(json_obj(own, s->name), "file_value", s->fallback);
+    json_t *row = json_object();
+    json_set_str(row, "name", s->name);
+    put_shown(row, "value", s->name, stored != NULL ? stored : in_file);
+    put_shown(row, "file_value", s->name, in_file);
+    put_shown(row, "held", s->name, json_str(json_obj(record, "held"), s->name));
+    json_set_bool(row, "set", stored != NULL);
+    json_set_str(row, "default", s->fallback);
+    json_set_str(row, "help", s->help);
+    json_set_str(row, "type", types[s->type]);
+    if (s->type == CONFIG_CHOICE) {
+        json_object_set_new(row, "choices", choices_of(s->unit));
+    }
+    json_set_bool(row, "live", s->reload == CONFIG_LIVE);
+    json_set_str(row, "where", where_set(s));
+    json_set_bool(row, "settable", config_is_storable(s) && (local || !config_needs_socket(s)));
+    return row;
+}
+
+static json_t *difference(const char *host, const char *name, const json_t *use)
+{
+    json_t *one = json_pack("{s:s,s:s*}", "host", host, "reason", json_str(use, "error"));
+    put_shown(one, "value", name, json_str(use, "value"));
+    return one;
+}
+
+/* Adds where the value comes from, and which hosts do not use it. */
+static void add_use(json_t *row, const json_t *record, const json_t *own, json_t *answers)
+{
+    const char *name = json_str(row, "name"), *host;
+    const char *wanted = json_str(json_obj(record, "values"), name), *source = "cluster";
+    if (!json_bool(row, "set", false)) {
+        wanted = json_str(json_obj(own, name), "file_value");
+        source = json_bool(json_obj(own, name), "given", false) ? "file" : "default";
+    }
+    json_t *differing = json_array(), *restart = json_array(), *answer;
+    json_object_foreach(answers, host, answer)
+    {
+        const json_t *use = json_obj(json_obj(answer, "settings"), name);
+        if (json_bool(use, "restart", false)) {
+            json_array_append_new(restart, json_string(host));
+        } else if (wanted != NULL && strcmp(json_str_or(use, "value", wanted), wanted) != 0) {
+            json_array_append_new(differing, difference(host, name, use));
+        }
+    }
+    json_set_str(row, "source", source);
+    json_object_set_new(row, "differing", differing);
+    json_object_set_new(row, "restart", restart);
+}
+
+static json_t *unanswered(json_t *answers)
+{
+    json_t *hosts = json_array(), *answer;
+    const char *host;
+    json_object_foreach(answers, host, answer)
+    {
+        if (json_is_null(answer)) {
+            json_array_append_new(hosts, json_string(host));
+        }
+    }
+    return hosts;
+}
+
+static void list(struct cluster_op *op, json_t *answers)
+{
+    const struct settings_user *user = op->c->o.settings_user;
+    json_auto_t *record = settings_read_for(op);
+    if (record == NULL) {
+        return;
+    }
+    json_auto_t *own = user != NULL ? user->describe(op->c->o.arg) : NULL;
+    json_t *rows = settings_list_numbers(op->c);
+    bool local = json_bool(op->args, "local", false);
+    size_t count;
+    const struct config_setting *table = config_settings(&count);
+    for (const struct config_setting *s = table; s < table + count; s++) {
+        if (s->scope != CONFIG_HOST && !settings_is_number(s->name)) {
+            json_array_append_new(rows, describe(s, record, own, local));
+        }
+    }
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        add_use(json_array_get(rows, i), record, own, answers);
+    }
+    op_done(op, 0, json_pack("{s:o,s:o}", "settings", rows, "unanswered", unanswered(answers)),
+            NULL);
+}
+
+/* Args: local (the caller uses the local socket). */
+void settings_op_list(struct cluster_op *op)
+{
+    settings_ask_hosts(op, json_object(), list);
+}

@@ -1,0 +1,140 @@
+"""docs/settings.md: the cluster stores its settings, all hosts follow them, and a restore brings them back."""
+import json
+import pathlib
+import signal
+
+import lib
+from lib import blame, machines, remedy
+from lib.releases import release
+
+OUTSIDE = {"virtual_ip": "192.0.2.200/24", "public_endpoint": "https://localhost:PORT", "internal_endpoint": "https://127.0.0.1:PORT",
+           "webhook_url": "http://127.0.0.1:PORT/hook", "ceph_pool": "0f0f0f0f-0f0f-4f0f-8f0f-0f0f0f0f0f0f/images"}
+VALUES = {**OUTSIDE, "trusted_proxies": "192.0.2.1", "cors_origins": "https://cloud.example.org", "import_methods": "glance-direct",
+          "glance_regions": "West=https://west.example.org", "import_schemes": "https", "import_ports": "443, 8443",
+          "import_hosts_allowed": "a.example.org", "import_hosts_denied": "b.example.org", "import_addresses_allowed": "192.0.2.0/24",
+          "image_tag_quota": "1", "write_replicas": "1", "suspect_ms": "3s", "down_ms": "6s", "delete_delay": "60"}
+SECRET = "s3cret-0123456789abcdef"
+
+
+def listed(host):
+    return {row["name"]: row for row in json.loads(host.must("config", "list", "-o", "json"))}
+
+
+def stored(host):
+    return {name: str(row["value"]) for name, row in listed(host).items() if row["source"] == "cluster"}
+
+
+def lagging(host):
+    """The settings that some host does not use."""
+    answer = host.call("GET", "/v1/settings").json()
+    return answer["unanswered"] + [row["name"] for row in answer["settings"] if row["differing"] or row["restart"]]
+
+
+def another_value(row):
+    if row["name"] in VALUES:
+        return VALUES[row["name"]]
+    if row["type"] in ("bool", "choice"):
+        return next(word for word in row.get("choices", ["yes", "no"]) if word != row["value"])
+    if row["type"] == "int":
+        return str(int(row["value"]) + 1)
+    return {"size": "3MiB", "duration": "7min", "string": "007"}[row["type"]]
+
+
+def limits_tags(host):
+    """Whether the host acts on image_tag_quota = 1."""
+    return {201: False, 413: True}.get(host.call("POST", "/v2/images", {"tags": ["a", "b"]}).status)
+
+
+def refused(host, words, *command):
+    code, said = host.command(*command)
+    return code == 3 and words in said, said
+
+
+def every_setting(site, results):
+    one, two = site.cluster(2, virtual_ip_interface="none")
+    rows = {name: row for name, row in listed(one).items() if row["settable"]}
+    wanted = {name: another_value(row).replace("PORT", str(one.ports[0] + 5)) for name, row in rows.items()}
+    for name, value in wanted.items():
+        two.must("config", "set", name, value)
+    results.equal("every setting is stored", stored(one), wanted)
+    results.equal("the other host acts on it at once", limits_tags(two), True)
+    results.equal("only some need a restart", lagging(one), [name for name, row in rows.items() if not row["live"]])
+    results.check("the status says so", "needs a restart" in one.warns("SETTING_NOT_USED"))
+    one.process.send_signal(signal.SIGHUP)
+    results.check("a reload works meanwhile", lib.wait_until(lambda: "settings reloaded" in one.log(), 20))
+    results.equal("and keeps the stored values", limits_tags(one), True)
+    backup = one.backup("backup")
+    one.reset(), two.reset()
+    said = one.start().must("restore", backup)
+    results.check("the restore names what it holds back", all(name in said for name in OUTSIDE), said)
+    results.equal("the others survive it", stored(one), {name: value for name, value in wanted.items() if name not in OUTSIDE})
+    results.check("the status names them", "webhook_url" in one.warns("SETTINGS_HELD"))
+    remedy.follow(site, results, "When the old cluster no longer runs", said[said.index("When the old"):].splitlines()[0], "host1")
+    results.equal("after the confirmation all are back", stored(one), wanted)
+    two.start().join(one)
+    machines.settle(one, two)
+    results.equal("a joining host uses all without a restart", lagging(one), [])
+    for name in wanted:
+        one.must("config", "unset", name)
+    results.equal("every setting can be unset", stored(two), {})
+    results.equal("and the file counts again", limits_tags(two), False)
+
+
+def wrong_values(site, results):
+    one, two, three = site.cluster(3, raw_strict="yes")
+    results.check("the file's parser judges", *refused(one, "a port from", "config", "set", "import_ports", "0"))
+    results.check("Raft's timing stays in the files", *refused(one, "files", "config", "set", "election_ms", "1s"))
+    three.stop().configure(api_limit_max=30)
+    machines.settle(one, two, three.start())
+    results.check("every host checks a value", *refused(one, "host3", "config", "set", "limit_param_default", "40"))
+    results.equal("what the files agree on moves", json.loads(one.must("config", "adopt", "-o", "json")),
+                  {"stored": ["raw_strict"], "differing": ["api_limit_max"]})
+    three.stop()
+    lib.wait_for(lambda: one.command("config", "set", "limit_param_default", "40")[0] == 0, 30)
+    one.must("config", "set", "image_tag_quota", "1")
+    results.check("a returning host warns", "api_limit_max" in three.start().warns("SETTING_NOT_USED"))
+    results.check("and uses the other values", lib.wait_until(lambda: limits_tags(three), 20))
+    three.stop().configure(ignore_stored="image_tag_quota")
+    machines.settle(one, two, three.start())
+    results.equal("it can override a value", limits_tags(three), False)
+    one.must("config", "set", "api_limit_max", "100")
+    blame.only(site, results, "a host overrides a value", ["host1", "host3"], "SETTING_NOT_USED")
+    results.equal("the list names it", [other["host"] for other in listed(one)["image_tag_quota"]["differing"]], ["host3"])
+
+
+def secrets_and_files(site, results):
+    host, = site.cluster(1, public_scope="domain")
+    host.must("config", "set", "webhook_url", f"http://me:{SECRET}@127.0.0.1:{host.ports[0] + 5}/{SECRET}?key={SECRET}")
+    results.check("an event tells the change", lib.wait_until(lambda: "Setting webhook_url" in host.must("event", "list"), 20))
+    plain, whole = host.backup("plain"), host.backup("whole", "--with-secrets")
+    texts = {"list": str(listed(host)), "events": host.must("event", "list"), "log": host.log(),
+             "plain": pathlib.Path(plain).read_text("latin-1"), "whole": pathlib.Path(whole).read_text("latin-1")}
+    results.equal("only a backup with secrets has them", [name for name, text in texts.items() if SECRET[:6] in text], ["whole"])
+    host.reset().configure(public_scope="cluster")
+    said = host.start().must("restore", plain)
+    results.check("a restore asks for the secret", "lacks its secret" in said, said)
+    results.check("it tells what the file had", 'public_scope was "domain"' in said, said)
+    host.reset().start().must("restore", whole)
+    blame.only(site, results, "a restore with a webhook", ["host1"], "SETTINGS_HELD", besides={"FEW_IMAGE_HOSTS": "it has one host"})
+    remedy.mend(site, results, "SETTINGS_HELD", "host1")
+    host.reset().start().must("restore", "--drill", whole)
+    results.check("a drill confirms nothing", *refused(host, "drill", "config", "confirm"))
+
+
+def older_release(site, results):
+    old = release("0.4.0")
+    one, = site.cluster(1)
+    two = site.machine().start(old)
+    two.join(one)
+    machines.settle(one, two)
+    results.check("nothing is stored beside an older host", *refused(one, "older version", "config", "set", "raw_strict", "yes"))
+    machines.settle(one, two.stop().start())
+    results.check("but after its upgrade", lib.wait_until(lambda: one.command("config", "set", "raw_strict", "yes")[0] == 0, 20))
+    three = site.machine().start(old)
+    results.check("no older host joins", *refused(three, "upgrade it", "cluster", "join", one.must("cluster", "token", "create")))
+    results.check("or restores the backup", *refused(three, "newer", "restore", one.backup("backup")))
+    results.equal("or opens the store", two.stop().start(old).process.wait(30), 76)
+
+
+if __name__ == "__main__":
+    raise SystemExit(machines.run("stored_settings", every_setting, wrong_values, secrets_and_files, older_release))

@@ -247,10 +247,10 @@ static int print_bounds(struct buf *out, const struct config_setting *s)
 static const char *scope_text(const struct config_setting *s)
 {
     if (config_needs_socket(s)) {
-        return "For all hosts, by `tessera config set` on a host;";
+        return "The cluster can store it, over the local socket;";
     }
     if (config_is_storable(s)) {
-        return "For all hosts, by `tessera config set`;";
+        return "The cluster can store it;";
     }
     return s->scope == CONFIG_FILES ? "The same on every host;" : "This host's own;";
 }

@@ -90,6 +90,15 @@ static void forget(json_t *record, const char *name)
     }
 }
 
+static void remember(struct apply *a, json_t *record, const char *member, const char *name,
+                     const char *text)
+{
+    if (json_obj(record, member) == NULL) {
+        put_value(a, record, member, json_object());
+    }
+    put_str(a, json_obj(record, member), name, text);
+}
+
 /* It does not consult the table of settings, which may differ between releases. */
 int apply_setting_store(struct apply *a, const json_t *cmd)
 {
@@ -107,12 +116,11 @@ int apply_setting_store(struct apply *a, const json_t *cmd)
         return rv;
     }
     forget(record, name);
-    if (text != NULL) {
-        const char *member = json_bool(cmd, "hold", false) ? "held" : "values";
-        if (json_obj(record, member) == NULL) {
-            put_value(a, record, member, json_object());
-        }
-        put_str(a, json_obj(record, member), name, text);
+    if (text != NULL && json_bool(cmd, "hold", false)) {
+        remember(a, record, "held", name, text);
+        remember(a, record, "values", name, ""); /* so that no file's value acts instead */
+    } else if (text != NULL) {
+        remember(a, record, "values", name, text);
     }
     if (json_object_size(record) > 0) {
         writeset_put_json(&a->w, DB_SETTING, &key, record);

@@ -238,8 +238,7 @@ static void hold_settings(struct restore *r, json_t *commands)
     json_t *values = json_obj(r->settings, "values"), *value;
     buf_auto_t names = {0};
     const char *name;
-    void *next;
-    json_object_foreach_safe(values, next, name, value)
+    json_object_foreach(values, name, value)
     {
         const struct config_setting *s = config_find(name);
         if (s == NULL || s->scope != CONFIG_OUTSIDE || json_string_length(value) == 0) {
@@ -249,7 +248,7 @@ static void hold_settings(struct restore *r, json_t *commands)
         json_set_bool(command, "hold", true);
         (void)json_array_append_new(commands, command);
         (void)buf_printf(&names, "%s%s", names.size > 0 ? ", " : "", name);
-        (void)json_object_del(values, name);
+        (void)json_string_set(value, ""); /* as the command does */
     }
     if (names.size > 0 && !r->drill) {
         (void)json_array_append_new(

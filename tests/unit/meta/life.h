@@ -207,6 +207,9 @@ static const struct life_entry life[] = {
          3) "','cluster':'c','generation':'g','from':'u','gone':'deleted'}",
      0},
     {"{'op':'image.promote','id':'" IMAGE(3) "'}", 0},
+    {"{'op':'setting.store','name':'a','value':'1'}", 0},
+    {"{'op':'setting.store','name':'a','value':'1','hold':true}", 0},
+    {"{'op':'setting.store','name':'a','value':null}", 0},
 };
 enum { LIFE = sizeof(life) / sizeof(life[0]) };
 

@@ -15,7 +15,14 @@
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
 
-enum { BUFFER_BYTES = 256 << 10, PAUSE_MS = 500 };
+enum { BUFFER_BYTES = 256 << 10, PAUSE_MS = 500, WATCH_MS = 10 * 60 * 1000 };
+
+/* The server that timed out last. One connection waits for it, so that requests need not. */
+struct hung_server {
+    char address[HTTP_PROXY_ADDRESS];
+    struct upstream *watch; /* NULL: no server is known to hang */
+    uint64_t until_ms;      /* the watch ends then, because the server may have been removed */
+};
 
 struct http_proxy {
     struct http_proxy_options o;
@@ -24,13 +31,15 @@ struct http_proxy {
     size_t preferred;
     uint32_t order;           /* a checksum of the list of servers to which `preferred` refers */
     uint64_t silent_since_ms; /* 0: the last attempt got a reply */
+    struct hung_server hung;
 };
 
 struct pass {
     struct http_proxy *proxy;
     struct http_req *req;
     struct upstream *upstream;
-    struct timer timer; /* until the next attempt */
+    char address[HTTP_PROXY_ADDRESS]; /* of this attempt */
+    struct timer timer;               /* until the next attempt */
     uint64_t wait_ms, body_wait_ms, deadline_ms;
     size_t server, server_count, tried; /* @tried: in this round */
     bool refused;                       /* a server has sent a 5xx status in this round */
@@ -79,6 +88,56 @@ static bool is_own_header(const char *name)
         }
     }
     return false;
+}
+
+/* --- a server that hangs ---------------------------------------------------------------------- */
+
+static void watch_start(struct http_proxy *proxy);
+
+static void watch_end(struct http_proxy *proxy)
+{
+    upstream_close(proxy->hung.watch);
+    proxy->hung.watch = NULL;
+}
+
+static void on_watch_connected(void *proxy, const struct conn *conn)
+{
+    (void)conn;
+    watch_end(proxy);
+}
+
+static void on_watch_failed(void *arg, int status)
+{
+    struct http_proxy *proxy = arg;
+    watch_end(proxy);
+    if (status == TSR_ETIMEOUT && loop_now_ms(proxy->o.loop) < proxy->hung.until_ms) {
+        watch_start(proxy);
+    }
+}
+
+/* If that fails, requests try the server themselves. */
+static void watch_start(struct http_proxy *proxy)
+{
+    static const struct upstream_events events = {.connected = on_watch_connected,
+                                                  .failed = on_watch_failed};
+    (void)upstream_open(proxy->o.loop, proxy->hung.address, proxy->tls, &events, proxy,
+                        &proxy->hung.watch);
+}
+
+static bool server_hangs(const struct pass *p)
+{
+    return p->proxy->hung.watch != NULL && strcmp(p->proxy->hung.address, p->address) == 0;
+}
+
+static void note_timeout(const struct pass *p)
+{
+    struct hung_server *hung = &p->proxy->hung;
+    hung->until_ms = now_ms(p) + WATCH_MS;
+    if (p->server_count > 1 && !server_hangs(p)) {
+        watch_end(p->proxy);
+        (void)str_copy(hung->address, sizeof(hung->address), p->address);
+        watch_start(p->proxy);
+    }
 }
 
 /* --- failures ------------------------------------------------------------------------------- */
@@ -141,6 +200,9 @@ static void on_failed(void *arg, int status)
     struct pass *p = arg;
     upstream_close(p->upstream);
     p->upstream = NULL;
+    if (status == TSR_ETIMEOUT) {
+        note_timeout(p);
+    }
     avoid_server(p);
     p->server++;
     if (!may_repeat(p)) {
@@ -458,14 +520,18 @@ static void attempt(struct timer *timer)
                                                   .failed = on_failed};
     struct pass *p = container_of(timer, struct pass, timer);
     struct http_proxy *proxy = p->proxy;
-    char address[HTTP_PROXY_ADDRESS] = "";
+    p->address[0] = '\0';
     p->sent = false;
-    p->server_count = proxy->o.server(proxy->o.arg, p->server, address);
-    p->upstream = upstream_reuse(&proxy->idle, address, &events, p);
+    p->server_count = proxy->o.server(proxy->o.arg, p->server, p->address);
+    if (server_hangs(p)) {
+        on_failed(p, TSR_ETIMEOUT);
+        return;
+    }
+    p->upstream = upstream_reuse(&proxy->idle, p->address, &events, p);
     if (p->upstream != NULL) {
         send_request(p);
-    } else if (p->server_count == 0 ||
-               upstream_open(proxy->o.loop, address, proxy->tls, &events, p, &p->upstream) != 0) {
+    } else if (p->server_count == 0 || upstream_open(proxy->o.loop, p->address, proxy->tls, &events,
+                                                     p, &p->upstream) != 0) {
         on_failed(p, TSR_ECONNECT);
     }
 }
@@ -531,6 +597,7 @@ void http_proxy_set_tls(struct http_proxy *proxy, struct tls *tls)
     tls_ref(tls);
     tls_unref(proxy->tls);
     proxy->tls = tls;
+    watch_end(proxy);
     upstream_close_idle(&proxy->idle);
 }
 

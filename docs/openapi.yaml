@@ -1792,6 +1792,7 @@ paths:
                   allow_cut_off: {type: boolean}
                   raw_strict: {type: boolean}
                   nova_strict: {type: boolean}
+                  keeps_odd: {type: boolean, description: "Migrated data that is odd but safe is marked, and not refused."}
                   image_size_cap: {type: integer}
                   image_member_quota: {type: integer}
                   replicas: {type: integer}

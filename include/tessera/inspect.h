@@ -35,6 +35,9 @@ bool inspect_raw_refuses(const char *format);
 void inspect_nova_strict(struct inspect *i);
 /* Refuses a disk that certainly lacks its end. Otherwise only inspect_verdict reports that. */
 void inspect_refuse_cut_off(struct inspect *i);
+/* For the copy of an image that another service has accepted: plain data is not refused for having
+ * been declared as another format, and inspect_nova reports that. */
+void inspect_keep_odd(struct inspect *i);
 /* The image may have no data at all. */
 void inspect_may_be_empty(struct inspect *i);
 

@@ -116,8 +116,15 @@ static bool path_known(const char *path)
            (str_starts(path, "/v2.") || api_segment_known(path + 1, strcspn(path + 1, "/")));
 }
 
+/* "$URL/v2/images" begins with two slashes if the URL ends in one. */
+static size_t extra_slashes(const char *path)
+{
+    return path[0] == '/' ? strspn(path + 1, "/") : 0;
+}
+
 void api_prefix_skip(const struct api_req *r)
 {
+    http_path_skip(r->http, extra_slashes(http_path(r->http)));
     const char *url = r->o->public_endpoint != NULL ? r->o->public_endpoint : "";
     const char *host = strstr(url, "://");
     const char *prefix = host != NULL ? strchr(host + 3, '/') : NULL;
@@ -129,6 +136,7 @@ void api_prefix_skip(const struct api_req *r)
     if (size == 0 || strncmp(path, prefix, size) != 0 || path_known(path)) {
         return;
     }
+    size += extra_slashes(path + size);
     /* Other paths stay as they are: with a version in Accept, "/images/ID" is one of ours. */
     if (strcmp(path + size, "/") == 0 || path_known(path + size)) {
         http_path_skip(r->http, size);

@@ -6,6 +6,7 @@
 
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
+#include "tessera/base/id.h"
 #include "tessera/base/image_status.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
@@ -18,12 +19,19 @@ bool metadata_has_data(const json_t *image)
     return image_status_in(image, IMAGE_COMPLETE);
 }
 
+/* An export adds these to the record. Properties may have the same names, but are texts. */
+static bool is_of_export(const char *key, const json_t *value)
+{
+    return !json_is_string(value) &&
+           (strcmp(key, "members") == 0 || strcmp(key, "replicas_wanted") == 0);
+}
+
 json_t *metadata_settable(const json_t *record)
 {
-    static const char *const own[] = {
-        "checksum",     "created_at",    "direct_url",   "file",      "locations",      "members",
-        "os_hash_algo", "os_hash_value", "schema",       "self",      "size",           "status",
-        "stores",       "updated_at",    "virtual_size", "protected", "replicas_wanted"};
+    static const char *const own[] = {"checksum",   "created_at",   "direct_url",    "file",
+                                      "locations",  "os_hash_algo", "os_hash_value", "schema",
+                                      "self",       "size",         "status",        "stores",
+                                      "updated_at", "virtual_size", "protected"};
     json_t *out = json_copy((json_t *)(uintptr_t)record), *value;
     const char *key;
     void *next;
@@ -32,7 +40,8 @@ json_t *metadata_settable(const json_t *record)
     }
     json_object_foreach_safe(out, next, key, value)
     {
-        if (json_is_null(value) || strncmp(key, "os_glance_", 10) == 0) {
+        if (json_is_null(value) || is_of_export(key, value) ||
+            strncmp(key, "os_glance_", 10) == 0) {
             (void)json_object_del(out, key);
         }
     }
@@ -67,6 +76,16 @@ static json_t *sorted(const json_t *tags)
     return out;
 }
 
+/* A Glance without schema-image.json takes any text where the API wants an image's id. */
+static void rename_invalid_id(json_t *metadata, const char *key, const char *new_key)
+{
+    const char *value = json_str(metadata, key);
+    if (value != NULL && !uuid_valid(value) && strcmp(value, "nokernel") != 0) {
+        json_set_str(metadata, new_key, value);
+        json_object_del(metadata, key);
+    }
+}
+
 json_t *metadata_of(const json_t *image, const json_t *projects)
 {
     json_t *metadata = metadata_settable(image);
@@ -74,6 +93,9 @@ json_t *metadata_of(const json_t *image, const json_t *projects)
     (void)json_object_del(metadata, "id");
     (void)json_object_del(metadata, "tessera_data_is"); /* each service marks the data itself */
     (void)json_object_del(metadata, "tessera_missing_bytes");
+    (void)json_object_del(metadata, "tessera_unbootable");
+    rename_invalid_id(metadata, "kernel_id", "glance_kernel_id");
+    rename_invalid_id(metadata, "ramdisk_id", "glance_ramdisk_id");
     (void)json_set_str(metadata, "owner", metadata_project(projects, json_str(image, "owner")));
     (void)json_set_bool(metadata, "protected", json_bool(image, "protected", false));
     (void)json_object_set_new(metadata, "tags", sorted(json_arr(image, "tags")));

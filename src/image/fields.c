@@ -203,9 +203,10 @@ static bool value_ok(const struct field *f, const json_t *value)
         return json_is_null(value) || is_text(value, f->max);
     case VALUE_UUID:
         return json_is_string(value) && uuid_valid(json_string_value(value));
-    case VALUE_UUID_NULL:
+    case VALUE_UUID_NULL: /* Nova takes "nokernel" for none */
         return json_is_null(value) ||
-               (json_is_string(value) && uuid_valid(json_string_value(value)));
+               (json_is_string(value) && (uuid_valid(json_string_value(value)) ||
+                                          strcmp(json_string_value(value), "nokernel") == 0));
     case VALUE_BOOL:
         return json_is_boolean(value);
     case VALUE_COUNT:

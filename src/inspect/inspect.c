@@ -73,6 +73,11 @@ const struct inspect_verdict *inspect_verdict(const struct inspect *i)
     return &i->verdict;
 }
 
+void inspect_keep_odd(struct inspect *i)
+{
+    i->keep_odd = true;
+}
+
 void inspect_may_be_empty(struct inspect *i)
 {
     i->may_be_empty = true;
@@ -224,7 +229,7 @@ const char *inspect_wrong_raw(const struct inspect *i)
 
 /* Does the data have the declared format, as far as is known? @all: all parts that identify a
  * format have been read. */
-static int check_declared(const struct inspect *i, bool all, struct err *err)
+static int check_declared(struct inspect *i, bool all, struct err *err)
 {
     if (found_several(i)) {
         return mismatch(i, REASON_WRONG_FORMAT, "of several formats", err);
@@ -246,6 +251,10 @@ static int check_declared(const struct inspect *i, bool all, struct err *err)
     }
     if (!all && !other && (found == INSPECT_RAW || found == INSPECT_MBR)) {
         return 0; /* it may be an ISO image, whose descriptor is still to come */
+    }
+    if (i->keep_odd && raw_holds(found)) {
+        i->nova = "the data is not in the declared format";
+        return 0;
     }
     bool certain = all || declared_plain(i) || declared_in_sector(i);
     return certain ? mismatch(i, REASON_WRONG_FORMAT, format_names[found], err) : 0;
@@ -341,9 +350,6 @@ static int step_sector(struct inspect *i, struct err *err)
     if (trouble != NULL) {
         rv = inspect_unsafe(err, trouble);
     }
-    if (rv == 0 && i->guess[0] == 0) { /* otherwise the format is known only at the end */
-        rv = inspect_nova_sector(i, err);
-    }
     if (rv == 0 && inspect_found(i, INSPECT_VHDX)) {
         inspect_vhdx_start(i);
     }
@@ -351,6 +357,13 @@ static int step_sector(struct inspect *i, struct err *err)
         inspect_extent_begin(i);
     }
     return rv;
+}
+
+/* A guessed format is known only at the end. */
+static int step_nova(struct inspect *i, struct err *err)
+{
+    i->nova_seen = true;
+    return i->guess[0] == 0 ? inspect_nova_sector(i, err) : 0;
 }
 
 static int step_head(struct inspect *i, struct err *err)
@@ -463,6 +476,9 @@ static int look(struct inspect *i, struct err *err)
     if (!i->sector_seen && i->head_size >= INSPECT_SECTOR) {
         rv = step_sector(i, err);
     }
+    if (rv == 0 && !i->nova_seen && i->head_size >= INSPECT_KERNEL_MARK_END) {
+        rv = step_nova(i, err);
+    }
     if (rv == 0 && !i->head_seen && i->head_size >= INSPECT_HEAD) {
         rv = step_head(i, err);
     }
@@ -547,6 +563,9 @@ int inspect_finish(struct inspect *i, uint64_t size, int64_t *virtual_size_out, 
     }
     if (!i->sector_seen) {
         rv = step_sector(i, err);
+    }
+    if (rv == 0 && !i->nova_seen) {
+        rv = step_nova(i, err);
     }
     if (rv == 0 && !i->head_seen) {
         rv = step_head(i, err);

@@ -23,6 +23,14 @@ static int note(struct inspect *i, const char *why, struct err *err)
                       why);
 }
 
+/* An x86 kernel begins like a boot sector. Ironic takes it as raw, and Nova never boots it as a
+ * disk. */
+static bool is_kernel(const struct inspect *i)
+{
+    return i->head_size >= INSPECT_KERNEL_MARK_END &&
+           memcmp(i->head + INSPECT_KERNEL_MARK_END - 4, "HdrS", 4) == 0;
+}
+
 int inspect_nova_sector(struct inspect *i, struct err *err)
 {
     bool any = i->declared[0] == 0;
@@ -31,7 +39,7 @@ int inspect_nova_sector(struct inspect *i, struct err *err)
                     err);
     }
     bool plain = (i->found & ~(1u << INSPECT_MBR)) == 0;
-    if (plain && i->mbr_signed && (any || declared_is(i, "raw"))) {
+    if (plain && i->mbr_signed && !is_kernel(i) && (any || declared_is(i, "raw"))) {
         return note(i, inspect_mbr_trouble(i->head), err);
     }
     return 0;

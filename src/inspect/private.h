@@ -73,7 +73,8 @@ struct inspect_extent {
 struct inspect {
     bool on;    /* false: the container format is not `bare`, and nothing is inspected */
     bool ended; /* nothing more is needed from the middle of the stream */
-    bool raw_strict, nova_strict, may_be_empty, refuse_cut_off;
+    bool raw_strict, nova_strict, may_be_empty, refuse_cut_off, keep_odd;
+    bool nova_seen;
     const char *nova; /* why Nova refuses the image; NULL: no reason is known */
     char declared[16];
     char guess[16]; /* see inspect_guessed, or "". `declared` is "" until the head was seen. */
@@ -156,6 +157,7 @@ bool inspect_vmdk_text_found(const uint8_t *data, size_t size);
 
 /* Finds what Nova refuses at boot (nova.c). Call it when the first sector is complete, or when all
  * data has arrived and there is none. Returns TSR_EMEDIA if the upload must be refused for it. */
+enum { INSPECT_KERNEL_MARK_END = 518 }; /* of "HdrS", just behind that sector */
 int inspect_nova_sector(struct inspect *i, struct err *err);
 int inspect_nova_empty(struct inspect *i, struct err *err);
 

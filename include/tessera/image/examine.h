@@ -10,6 +10,8 @@
 #define IMAGE_DATA_IS "tessera_data_is"
 /* The property of an image that is shorter than its own tables say: by how many bytes at least. */
 #define IMAGE_MISSING_BYTES "tessera_missing_bytes"
+/* The property of a copy from another service that Nova will refuse: why. */
+#define IMAGE_UNBOOTABLE "tessera_unbootable"
 
 struct image_examination;
 

@@ -82,10 +82,10 @@ static const struct property image_properties[] = {
      "\"string\",\"minLength\":32,\"maxLength\":32},\"os_hash_algo\":{\"type\":\"string\","
      "\"maxLength\":64},\"os_hash_value\":{\"type\":\"string\",\"maxLength\":128}}}}},"
      "\"description\":\"A set of URLs to access the image file kept in external store\"}"},
-    {"kernel_id", "{\"type\":[\"null\",\"string\"],\"pattern\":\"" UUID_PATTERN "\","
+    {"kernel_id", "{\"type\":[\"null\",\"string\"],\"pattern\":\"" UUID_PATTERN "|^nokernel$\","
                   "\"is_base\":false,\"description\":\"ID of image stored in Glance that should be "
                   "used as the kernel when booting an AMI-style image.\"}"},
-    {"ramdisk_id", "{\"type\":[\"null\",\"string\"],\"pattern\":\"" UUID_PATTERN "\","
+    {"ramdisk_id", "{\"type\":[\"null\",\"string\"],\"pattern\":\"" UUID_PATTERN "|^nokernel$\","
                    "\"is_base\":false,\"description\":\"ID of image stored in Glance that should "
                    "be used as the ramdisk when booting an AMI-style image.\"}"},
     {"instance_uuid", EXTRA("Metadata which can be used to record which instance this image is "

@@ -55,7 +55,7 @@ int api_merge_base_of_copy(struct api_req *r, struct meta_view *view, const char
         const json_t *member = json_array_get(members, i);
         json_set_str(answers, json_str_or(member, "member_id", ""), json_str(member, "status"));
     }
-    json_object_set(image, "members", answers);
+    json_object_set(image, "os_glance_members", answers);
     json_object_del(image, "locations"); /* they may have secrets */
     /* The promotion deactivates such a copy, which must not count as somebody's change. */
     if (image_status_in(record, IMAGE_COMPLETE) && !json_bool(mirror, "whole", false)) {

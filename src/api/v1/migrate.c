@@ -49,8 +49,9 @@ static int check_item(struct api_req *r, struct meta_view *view, const json_t *i
     return 0;
 }
 
-/* POST /v1/images/check {"images": [...]}: {"refusals": [null or why], "allow_cut_off",
- * "raw_strict", "nova_strict", "image_size_cap", "image_member_quota", "replicas"}. */
+/* POST /v1/images/check {"images": [...]}: {"refusals": [null or why], "keeps_odd",
+ * "allow_cut_off", "raw_strict", "nova_strict", "image_size_cap", "image_member_quota",
+ * "replicas"}. */
 static void images_check(struct api_req *r)
 {
     const json_t *items = json_arr(r->body, "images");
@@ -75,10 +76,11 @@ static void images_check(struct api_req *r)
     meta_view_close(view);
     const struct image_limits *limits = r->o->image->limits;
     api_json(r, 200,
-             json_pack("{s:o,s:b,s:b,s:b,s:I,s:i,s:I}", "refusals", refusals, "allow_cut_off",
-                       limits->allow_cut_off, "raw_strict", limits->raw_strict, "nova_strict",
-                       limits->nova_strict, "image_size_cap", (json_int_t)limits->image_size_cap,
-                       "image_member_quota", limits->member_quota, "replicas",
+             json_pack("{s:o,s:b,s:b,s:b,s:b,s:I,s:i,s:I}", "refusals", refusals, "keeps_odd", true,
+                       "allow_cut_off", limits->allow_cut_off, "raw_strict", limits->raw_strict,
+                       "nova_strict", limits->nova_strict, "image_size_cap",
+                       (json_int_t)limits->image_size_cap, "image_member_quota",
+                       limits->member_quota, "replicas",
                        (json_int_t)cluster_replicas(r->o->meta, (unsigned)limits->replicas)));
 }
 

@@ -8,6 +8,7 @@
 #include "cli/login/connect.h"
 #include "cli/migrate/commands.h"
 #include "cli/migrate/data.h"
+#include "cli/migrate/glance_rules.h"
 #include "cli/migrate/pairs.h"
 #include "cli/migrate/report.h"
 #include "cli/terminal/confirm.h"
@@ -210,7 +211,7 @@ static int connect_and_run(struct migration *m, const struct options *o, struct 
 
 int cmd_migrate_glance(struct cli *cli)
 {
-    const char *jobs = cli_option(cli, "--jobs");
+    const char *jobs = cli_option(cli, "--jobs"), *config = cli_option(cli, "--glance-config");
     struct options o = {.from = cli_option(cli, "--from"),
                         .plan = cli_flag(cli, "--plan"),
                         .check = cli_flag(cli, "--check"),
@@ -221,9 +222,16 @@ int cmd_migrate_glance(struct cli *cli)
     struct migration m = {.cli = cli, .plan = o.plan, .look = o.plan || o.check};
     struct site_pins pins = {0};
     if (!migration_take_pins(cli, &pins) || o.from == NULL || cli->argc != 0 ||
-        (o.plan && o.check) || (jobs != NULL && str_to_i64(jobs, 1, JOBS_MAX, &o.jobs) != 0)) {
+        (o.plan && o.check) || (config != NULL && !o.plan) ||
+        (jobs != NULL && str_to_i64(jobs, 1, JOBS_MAX, &o.jobs) != 0)) {
         return CLI_USAGE;
     }
+    struct err err = {0};
+    json_auto_t *rules = NULL;
+    if (o.plan && glance_rules_read(config, &rules, &err) != 0) {
+        return migration_say(&err);
+    }
+    m.glance_rules = rules;
     m.jobs = (unsigned)o.jobs;
     migration_init(&m);
     int rv = connect_and_run(&m, &o, &pins);

@@ -4,7 +4,7 @@ const struct cli_command cli_migrate_commands[] = {
     {
         .name = "migrate glance",
         .args = "--from CLOUD [--plan] [--check] [--delete] [--yes] [--force] [--jobs N] "
-                "[--fingerprint SHA256]",
+                "[--fingerprint SHA256] [--glance-config FILE]",
         .group = CLI_GROUP_BACKUP,
         .help = "Copy all images from Glance",
         .details = "Run the command again to copy what has changed since.",
@@ -12,6 +12,8 @@ const struct cli_command cli_migrate_commands[] = {
             {"--from CLOUD",
              "Read from this cloud of clouds.yaml; envvars stands for the OS_* variables"},
             {"--plan", "Show what would be copied and how long it would take"},
+            {"--glance-config FILE",
+             "With --plan, print the settings that match this glance-api.conf"},
             {"--check", "Compare both sides, change nothing, and exit with 1 if they differ"},
             {"--delete", "Delete migrated images that have since been deleted in Glance"},
             {"--yes", "Do not ask for confirmation"},

@@ -174,7 +174,7 @@ static int tell_differences(const struct item *i, const struct state_merge *merg
         return err_set(err, TSR_ECONFLICT, "%s", merge_conflict_text(merge->conflict));
     }
     if (merge_is_shared(merge->have) && merge_is_shared(merge->theirs) &&
-        !json_equal(json_obj(merge->have, "members"), json_obj(merge->theirs, "members"))) {
+        !json_equal(json_obj(merge->have, STATE_MEMBERS), json_obj(merge->theirs, STATE_MEMBERS))) {
         return err_set(err, TSR_ECONFLICT, "its members differ");
     }
     if (i->step != STEP_CHANGED) {
@@ -235,6 +235,10 @@ static int bring(struct worker *w, struct item *i, const json_t *glance, json_t 
     bool data = metadata_has_data(glance) && *tessera != NULL && !metadata_has_data(*tessera);
     /* The owner and the readers must be right before the data arrives. */
     if (data && !created && (rv = merge_image(w, i, glance, *tessera, err)) != 0) {
+        return rv;
+    }
+    /* The origin tells the hosts to keep data that is odd but safe. */
+    if (data && (rv = set_origin(w, *tessera, *tessera, err)) != 0) {
         return rv;
     }
     if (data) {

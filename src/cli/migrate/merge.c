@@ -33,13 +33,13 @@ static bool is_deactivated(const json_t *state)
 json_t *merge_state(const json_t *image, const json_t *projects)
 {
     json_t *state = metadata_of(image, projects), *members = tsr_need(json_object()), *answer;
-    json_t *listed = merge_is_shared(image) ? json_obj(image, "members") : NULL;
+    json_t *listed = merge_is_shared(image) ? json_obj(image, STATE_MEMBERS) : NULL;
     const char *project;
     json_object_foreach(listed, project, answer)
     {
         json_object_set(members, metadata_project(projects, project), answer);
     }
-    json_object_set_new(state, "members", members);
+    json_object_set_new(state, STATE_MEMBERS, members);
     json_set_str(state, "status",
                  image_status_name(is_deactivated(image) ? IMAGE_DEACTIVATED : IMAGE_ACTIVE));
     return state;
@@ -115,14 +115,14 @@ static json_t *merge_tags(const struct merge *m)
 static bool admits(const json_t *state, const char *project)
 {
     return reach_of(state) > REACH_SHARED ||
-           json_object_get(json_obj(state, "members"), project) != NULL;
+           json_object_get(json_obj(state, STATE_MEMBERS), project) != NULL;
 }
 
 static bool admits_members_of(const json_t *state, const json_t *other)
 {
     const char *project;
     json_t *answer;
-    json_object_foreach(json_obj(other, "members"), project, answer)
+    json_object_foreach(json_obj(other, STATE_MEMBERS), project, answer)
     {
         if (!admits(state, project)) {
             return false;
@@ -158,13 +158,13 @@ static void intersect(json_t *result, const json_t *a, const json_t *b)
     const json_t *narrower = reach_of(a) <= reach_of(b) ? a : b;
     json_t *members = tsr_need(json_object()), *answer;
     const char *project;
-    json_object_foreach(json_obj(narrower, "members"), project, answer)
+    json_object_foreach(json_obj(narrower, STATE_MEMBERS), project, answer)
     {
         if (admits(a, project) && admits(b, project)) {
             json_object_set(members, project, answer);
         }
     }
-    json_object_set_new(result, "members", members);
+    json_object_set_new(result, STATE_MEMBERS, members);
     take(result, narrower, "visibility");
     take(result, is_deactivated(a) ? a : b, "status");
 }
@@ -173,10 +173,10 @@ static void add_new_members(json_t *result, const json_t *base, const json_t *si
 {
     const char *project;
     json_t *answer;
-    json_object_foreach(json_obj(side, "members"), project, answer)
+    json_object_foreach(json_obj(side, STATE_MEMBERS), project, answer)
     {
         if (!admits(base, project)) {
-            json_object_set(json_obj(result, "members"), project, answer);
+            json_object_set(json_obj(result, STATE_MEMBERS), project, answer);
         }
     }
 }
@@ -205,12 +205,12 @@ static enum merge_conflict merge_access(const struct merge *m, json_t *result)
 
 static void merge_answers(const struct merge *m, json_t *result)
 {
-    struct merge members = {.base = json_obj(m->base, "members"),
-                            .ours = json_obj(m->ours, "members"),
-                            .theirs = json_obj(m->theirs, "members"),
+    struct merge members = {.base = json_obj(m->base, STATE_MEMBERS),
+                            .ours = json_obj(m->ours, STATE_MEMBERS),
+                            .theirs = json_obj(m->theirs, STATE_MEMBERS),
                             .ours_later = m->ours_later};
     json_auto_t *answers = merge_keys(&members);
-    json_object_update_existing(json_obj(result, "members"), answers);
+    json_object_update_existing(json_obj(result, STATE_MEMBERS), answers);
 }
 
 /* --- an image ------------------------------------------------------------------------------- */

@@ -8,6 +8,9 @@
 
 #include "tessera/base/json.h"
 
+/* The key of a state's members. No property can have this name. */
+#define STATE_MEMBERS "os_glance_members"
+
 enum merge_conflict {
     MERGE_CLEAN,
     MERGE_MEMBERS, /* both sides changed members, and all these changes apply */

@@ -20,12 +20,14 @@ struct item {
     bool old_origin; /* Tessera has it with an origin that this run must replace */
     int64_t size;    /* the size of its data; 0: it has none, or Glance does not know it */
     char *why;       /* why it was left out or failed; NULL: neither happened */
+    const char *odd; /* why it will not boot, although it is copied; a constant or NULL */
     char *listed;    /* as Glance listed it, if the run may need that; else NULL */
 };
 
 /* The settings by which Tessera refuses images. */
 struct rules {
     bool allow_cut_off, raw_strict, nova_strict;
+    bool keeps_odd; /* it marks what nova_strict and allow_cut_off would refuse in an upload */
     int64_t size_cap;
     int64_t members; /* negative: any number */
 };
@@ -43,7 +45,8 @@ struct migration {
     json_t *unknown;    /* projects that have no partner in Tessera: {id: name} */
     json_t *pair_notes; /* as in struct pairing */
     struct rules rules;
-    int64_t replicas; /* how many replicas Tessera makes */
+    const json_t *glance_rules; /* of a plan: see glance_rules.h */
+    int64_t replicas;           /* how many replicas Tessera makes */
 
     uint64_t listed_ms; /* when that was */
     struct item *items; /* all images of Glance */

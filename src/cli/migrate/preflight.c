@@ -117,10 +117,13 @@ static struct inspect *inspect_for(const struct rules *rules, const json_t *imag
     if (rules->raw_strict) {
         inspect_raw_strict(i);
     }
-    if (rules->nova_strict) {
+    if (rules->keeps_odd) {
+        inspect_keep_odd(i);
+    }
+    if (rules->nova_strict && !rules->keeps_odd) {
         inspect_nova_strict(i);
     }
-    if (!rules->allow_cut_off) {
+    if (!rules->allow_cut_off && !rules->keeps_odd) {
         inspect_refuse_cut_off(i);
     }
     if (json_object_get(image, "block_device_mapping") != NULL ||
@@ -154,6 +157,7 @@ static int judge_data(struct worker *w, struct item *i, const json_t *image, str
         rv = err_set(err, TSR_ETOOBIG, "The image is larger than the limit of %lld bytes.",
                      (long long)rules->size_cap);
     }
+    i->odd = inspect_verdict(r.inspect)->cut_off ? "its end is missing" : inspect_nova(r.inspect);
     i->data_seen = rv == 0 && r.inspected > 0;
     checksum_free(&r.sum);
     inspect_free(r.inspect);

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cli/migrate/glance_rules.h"
 #include "cli/terminal/meter.h"
 #include "cli/terminal/table.h"
 #include "tessera/base/assert.h"
@@ -73,6 +74,15 @@ static json_t *warnings_of(const struct migration *m)
         (void)json_array_append_new(warnings,
                                     json_pack("{s:s,s:O}", "code", "PAIR_DISAGREES", "message",
                                               json_array_get(m->pair_notes, n)));
+    }
+    for (size_t n = 0; n < m->count; n++) {
+        const struct item *i = &m->items[n];
+        if (i->odd != NULL && i->why == NULL) {
+            json_t *message =
+                json_sprintf("Image %s is copied and marked, but may not boot: %s.", i->id, i->odd);
+            (void)json_array_append_new(
+                warnings, json_pack("{s:s,s:o}", "code", "ODD_IMAGE", "message", message));
+        }
     }
     if (m->ceph) {
         (void)json_array_append_new(
@@ -163,6 +173,9 @@ static void print_all(const struct migration *m, int64_t rate, int64_t room)
         "bytes", (json_int_t)report_bytes_to_copy(m), "images", images, "metadefs", definitions,
         "deleted", m->deleted, "unknown_projects", m->unknown);
     (void)json_object_set_new(out, "warnings", warnings_of(m));
+    if (m->glance_rules != NULL) {
+        (void)json_object_set_new(out, "rules", json_deep_copy(m->glance_rules));
+    }
     (void)json_set_int(out, "removed", (int64_t)m->removed);
     if (rate > 0) {
         (void)json_set_int(out, "bytes_per_second", rate);
@@ -323,6 +336,7 @@ void report_plan(const struct migration *m, int64_t rate, int64_t room)
         print_conflicts(m);
     }
     print_warnings(m);
+    glance_rules_print(m->glance_rules);
 }
 
 void report_end(const struct migration *m, bool look)

@@ -98,7 +98,7 @@ int state_read(struct site_link *link, const json_t *image, json_t **out, struct
         return 0;
     }
     int rv = state_read_members(link, json_str_or(image, "id", ""), &members, err);
-    json_object_set(*out, "members", members);
+    json_object_set(*out, STATE_MEMBERS, members);
     return rv;
 }
 
@@ -128,10 +128,10 @@ static int share(struct site_link *to, const char *id, const json_t *have, const
                  struct err *err)
 {
     json_auto_t *earlier = NULL;
-    json_t *wanted = json_obj(want, "members");
+    json_t *wanted = json_obj(want, STATE_MEMBERS);
     int rv;
     if (merge_is_shared(have) || !merge_is_shared(want)) {
-        return set_members(to, id, json_obj(have, "members"), wanted, err);
+        return set_members(to, id, json_obj(have, STATE_MEMBERS), wanted, err);
     }
     if ((rv = state_read_members(to, id, &earlier, err)) != 0 ||
         (rv = remove_members(to, id, earlier, wanted, err)) != 0) {
@@ -147,8 +147,8 @@ int state_change(struct site_link *to, const char *id, const json_t *have, const
          active = image_status_in(want, IMAGE_ACTIVE);
     int rv = was_active && !active ? state_set_active(to, id, false, err) : 0;
     if (rv != 0 ||
-        (rv = remove_members(to, id, json_obj(have, "members"), json_obj(want, "members"), err)) !=
-            0 ||
+        (rv = remove_members(to, id, json_obj(have, STATE_MEMBERS), json_obj(want, STATE_MEMBERS),
+                             err)) != 0 ||
         (rv = change_fields(to, id, have, want, err)) != 0 ||
         (rv = share(to, id, have, want, err)) != 0) {
         return rv;
@@ -183,7 +183,7 @@ json_t *state_to_copy(const json_t *state, const json_t *source, const json_t *l
     if (image_status_in(source, IMAGE_DEACTIVATED) && !metadata_has_data(local)) {
         json_set_str(copied, "status", image_status_name(IMAGE_ACTIVE));
         json_set_str(copied, "visibility", "private");
-        json_object_clear(json_obj(copied, "members"));
+        json_object_clear(json_obj(copied, STATE_MEMBERS));
     }
     return copied;
 }

@@ -52,6 +52,7 @@ static int ask(struct survey *s)
     }
     /* Older hosts do not report all of these. */
     s->m->rules = (struct rules){.raw_strict = json_bool(answer, "raw_strict", false),
+                                 .keeps_odd = json_bool(answer, "keeps_odd", false),
                                  .nova_strict = json_bool(answer, "nova_strict", false),
                                  .allow_cut_off = json_bool(answer, "allow_cut_off", true),
                                  .size_cap = json_int(answer, "image_size_cap", INT64_MAX),

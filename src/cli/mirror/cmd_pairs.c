@@ -128,13 +128,13 @@ static void keep_local_changes(const struct move *m, const json_t *record, const
     json_object_foreach(ids, id, value)
     {
         owned = owned || has(base, "owner", id);
-        was_member = was_member || json_str(json_obj(base, "members"), id) != NULL;
+        was_member = was_member || json_str(json_obj(base, STATE_MEMBERS), id) != NULL;
     }
     if (!owned) {
         json_object_set(want, "owner", json_object_get(have, "owner"));
     }
     if (!was_member) {
-        json_object_set(want, "members", json_obj(have, "members"));
+        json_object_set(want, STATE_MEMBERS, json_obj(have, STATE_MEMBERS));
     }
 }
 

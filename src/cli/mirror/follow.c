@@ -155,7 +155,7 @@ static void note_strangers(const struct migration *m, const json_t *state, struc
 {
     const char *project;
     json_t *answer;
-    json_object_foreach(json_obj(state, "members"), project, answer)
+    json_object_foreach(json_obj(state, STATE_MEMBERS), project, answer)
     {
         const char *name = json_str(m->unknown, project);
         if (name != NULL) {

@@ -19,6 +19,7 @@ void inspection_declared_of(const json_t *record, struct declared *out)
      * Their properties name the snapshots of the volumes. */
     out->may_be_empty = json_object_get(props, "block_device_mapping") != NULL ||
                         strcmp(json_str_or(props, "image_type", ""), "snapshot") == 0;
+    out->copied = json_str(record, "origin") != NULL || json_obj(record, "mirror") != NULL;
     out->marked = json_object_get(props, IMAGE_DATA_IS) != NULL ||
                   json_object_get(props, IMAGE_MISSING_BYTES) != NULL;
 }
@@ -37,10 +38,13 @@ int inspection_begin(struct inspection *s, const struct image_ctx *ctx,
     if (ctx->limits->raw_strict) {
         inspect_raw_strict(s->inspect);
     }
-    if (ctx->limits->nova_strict) {
+    if (declared->copied) {
+        inspect_keep_odd(s->inspect);
+    }
+    if (ctx->limits->nova_strict && !declared->copied) {
         inspect_nova_strict(s->inspect);
     }
-    if (!ctx->limits->allow_cut_off) {
+    if (!ctx->limits->allow_cut_off && !declared->copied) {
         inspect_refuse_cut_off(s->inspect);
     }
     if (declared->may_be_empty) {
@@ -105,11 +109,16 @@ json_t *inspection_apply(const struct inspection *s, struct inspect_hardware har
         json_decref(command);
         return NULL;
     }
-    if (v->data_is[0] == 0 && v->missing_bytes == 0 && !s->declared.marked &&
+    const char *unbootable = s->declared.copied ? inspect_nova(s->inspect) : NULL;
+    if (v->data_is[0] == 0 && v->missing_bytes == 0 && unbootable == NULL && !s->declared.marked &&
         hardware.firmware == NULL && hardware.disk_bus == NULL) {
         return command;
     }
-    return change_batch(command, SIZE_MAX, mark_command(json_str(command, "id"), v, hardware));
+    json_t *marks = mark_command(json_str(command, "id"), v, hardware);
+    if (unbootable != NULL) {
+        mark(marks, IMAGE_UNBOOTABLE, unbootable);
+    }
+    return change_batch(command, SIZE_MAX, marks);
 }
 
 void inspection_log(const struct inspection *s, const char *id)

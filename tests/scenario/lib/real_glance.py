@@ -70,8 +70,9 @@ class GlanceFailure(Exception):
 class RealGlance:
     """Use it as a context."""
 
-    def __init__(self, keystone, workers=2, in_catalog=True, settings=""):
-        """@settings: more lines for its file, with their sections."""
+    def __init__(self, keystone, workers=2, in_catalog=True, settings="", any_properties=False):
+        """@settings: more lines for its file, with their sections. @any_properties: it checks none, as without schema-image.json."""
+        self.any_properties = any_properties
         self.keystone, self.workers, self.in_catalog, self.settings = keystone, workers, in_catalog, settings
         self.dir = self.process = self.port = None
 
@@ -88,6 +89,9 @@ class RealGlance:
             if self.in_catalog:
                 self.register()
             self.config = os.path.join(self.dir, "glance-api.conf")
+            if self.any_properties:
+                with open(os.path.join(self.dir, "schema-image.json"), "w", encoding="utf-8") as f:
+                    f.write("{}")
             with open(self.config, "w", encoding="utf-8") as f:
                 f.write(CONFIG.format(port=self.port, dir=self.dir, workers=self.workers, keystone=self.keystone.url) + self.settings)
             done = subprocess.run(["glance-manage", "--config-file", self.config, "db_sync"], stdin=subprocess.DEVNULL,

@@ -32,9 +32,9 @@ static json_t *changed(const json_t *from, unsigned changes)
         const char *word = projects[dice(3)];
         unsigned kind = dice(9);
         if (kind < 3) {
-            json_set_str(json_obj(image, "members"), word, dice(2) ? "accepted" : "pending");
+            json_set_str(json_obj(image, STATE_MEMBERS), word, dice(2) ? "accepted" : "pending");
         } else if (kind == 3) {
-            json_object_del(json_obj(image, "members"), word);
+            json_object_del(json_obj(image, STATE_MEMBERS), word);
         } else if (kind == 4) {
             json_set_str(image, "visibility", visibilities[dice(5)]);
         } else if (kind == 5) {
@@ -54,7 +54,8 @@ static unsigned readers(const json_t *state)
     bool open = is(state, "visibility", "public") || is(state, "visibility", "community");
     unsigned bits = 0;
     for (unsigned n = 0; n < 4 && is(state, "status", "active"); n++) {
-        bits |= (unsigned)(open || json_str(json_obj(state, "members"), projects[n]) != NULL) << n;
+        bits |= (unsigned)(open || json_str(json_obj(state, STATE_MEMBERS), projects[n]) != NULL)
+                << n;
     }
     return bits;
 }
@@ -84,7 +85,7 @@ static void no_merge_undoes_a_revocation_or_silently_drops_a_share(void **state)
 {
     (void)state;
     unsigned seen[MERGE_OWNER + 1] = {0};
-    json_auto_t *empty = json_pack("{s:s,s:{}}", "visibility", "shared", "members");
+    json_auto_t *empty = json_pack("{s:s,s:{}}", "visibility", "shared", STATE_MEMBERS);
     seed = 1;
     for (int n = 0; n < 10000; n++) {
         json_auto_t *base = changed(empty, 6);

@@ -27,7 +27,7 @@ struct item {
 /* The settings by which Tessera refuses images. */
 struct rules {
     bool allow_cut_off, raw_strict, nova_strict;
-    bool keeps_odd; /* it marks what nova_strict and allow_cut_off would refuse in an upload */
+    bool keeps_odd; /* it marks what nova_strict would refuse in an upload */
     int64_t size_cap;
     int64_t members; /* negative: any number */
 };

@@ -123,7 +123,7 @@ static struct inspect *inspect_for(const struct rules *rules, const json_t *imag
     if (rules->nova_strict && !rules->keeps_odd) {
         inspect_nova_strict(i);
     }
-    if (!rules->allow_cut_off && !rules->keeps_odd) {
+    if (!rules->allow_cut_off) {
         inspect_refuse_cut_off(i);
     }
     if (json_object_get(image, "block_device_mapping") != NULL ||

@@ -44,7 +44,7 @@ int inspection_begin(struct inspection *s, const struct image_ctx *ctx,
     if (ctx->limits->nova_strict && !declared->copied) {
         inspect_nova_strict(s->inspect);
     }
-    if (!ctx->limits->allow_cut_off && !declared->copied) {
+    if (!ctx->limits->allow_cut_off) {
         inspect_refuse_cut_off(s->inspect);
     }
     if (declared->may_be_empty) {

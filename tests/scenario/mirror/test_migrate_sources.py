@@ -209,12 +209,11 @@ def plan(cloud):
     for member in "ab":
         cloud.in_glance("POST", f"/v2/images/{shared}/members", {"member": member})
     cloud.results.equal("the store refuses Range", cloud.in_glance("GET", f"/v2/images/{remote}/file", Range="bytes=0-9"), 400)
-    odd = {cloud.add(extended, disk_format="qcow2"): "extended L2", cloud.add(b"", disk_format="qcow2"): "no data in it",
-           cloud.add_remote(good[:-150000], disk_format="qcow2"): "end is missing"}
+    odd = {cloud.add(extended, disk_format="qcow2"): "extended L2", cloud.add(b"", disk_format="qcow2"): "no data in it"}
     warnings = json.loads(cloud.migrate("-o", "json", "--plan")[1])["warnings"]
     for image, why in odd.items():
         cloud.results.check(f"the plan warns: {why}", any(image in w["message"] and why in w["message"] for w in warnings))
-    wanted = {cloud.add_remote(good, disk_format="vmdk"): "does not match",
+    wanted = {cloud.add_remote(good, disk_format="vmdk"): "does not match", cloud.add_remote(good[:-150000], disk_format="qcow2"): "are missing",
               cloud.add(disk_format=None): "no disk_format", lost: "HTTP 204", shared: "2 members"}
     planned, met = ({i["id"]: i["why"] for i in json.loads(cloud.migrate("-o", "json", *words)[1])["images"] if i["why"]} for words in (["--plan"], []))
     for image, why in wanted.items():

@@ -173,7 +173,8 @@ static void count_catalog(const struct ceph_catalog *catalog, struct run_report 
         [CEPH_MISSING] = {.reason = "missing",
                           .why = "they are snapshots that the pool no longer has"},
         [CEPH_FAILED] = {.reason = "failed",
-                         .why = "their copies have failed, and `tessera ceph list` shows why"},
+                         .why =
+                             "their copies have failed, and the warning CEPH_COPY_FAILED says why"},
         [CEPH_UNSUITABLE] = {.reason = "unsuitable", .why = "only active raw images are copied"},
     };
     const char *id;

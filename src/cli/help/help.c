@@ -195,8 +195,8 @@ void help_unknown(int count, char *const *words)
     if (suggest_command(count, words, guess)) {
         (void)fprintf(stderr, "; did you mean `%s`?\n", guess);
     } else if (subject != NULL) {
-        (void)fprintf(stderr, "; `tessera help %.*s` lists those that exist\n",
-                      (int)strcspn(subject, " "), subject);
+        (void)fprintf(stderr, "; `help %.*s` lists those that exist\n", (int)strcspn(subject, " "),
+                      subject);
     } else {
         (void)fputs("; `tessera help` lists all commands\n", stderr);
     }

@@ -424,12 +424,7 @@ static int import_image(struct cli *cli, struct import_source *from)
         leave(cli, id, from);
         return rv;
     }
-    if (cli->json) {
-        json_auto_t *result = json_pack("{s:s}", "id", id);
-        print_json(result);
-    } else {
-        (void)printf("%s\n", id);
-    }
+    (void)printf("%s\n", id);
     return complete(cli, id, from->record);
 }
 

@@ -24,7 +24,7 @@ ANSWERS = (
     ("imgae list", 2, "no command imgae; did you mean `image list`?", "event list"),
     ("host remvoe a", 2, "did you mean `host remove`?", "event list"),
     ("init", 2, "did you mean `cluster init`?", "event list"),
-    ("host frobnicate", 2, "`tessera help host` lists", "host rename"),
+    ("host frobnicate", 2, "`help host` lists", "host rename"),
     ("list nodes", 2, "did you mean `host list`?", "event list"),
     ("cluster doctor", 2, "did you mean `doctor`?", "event list"),
     ("x" * 500, 2, "lists all commands", "did you mean"),

@@ -6,7 +6,7 @@ import re
 import lib
 from lib import remedy, tenant_shell
 
-# In an order in which each one succeeds on two hosts.
+# In an order in which each one succeeds on two hosts. `image import` prints the bare id, which scripts of earlier releases read.
 WITH_JSON = """whoami; openrc; version; help; status; event list; job list; config list; config set replicas 2; config get replicas;
     config set delete_delay 1d; cert list; cert renew host2; admin-endpoint show; host list; host show host1; cluster token create;
     project create p; project list; project show p; project pairs; user create u --project p; user list; user disable u; user enable u;
@@ -15,7 +15,7 @@ WITH_JSON = """whoami; openrc; version; help; status; event list; job list; conf
     image accept i --project p; image reject i --project p; image unshare i p; image link i; image links i; image unlink i --all; image deactivate i;
     image reactivate i; image inspect disk; image download i --file copy; image export i exported; image locate i; image set-replicas i 2; image verify i;
     replica list; backup create b --data --init; backup show b; backup images b; backup verify b; backup extract b i extracted; backup prune b;
-    backup fill b; image delete i; image undelete i; image delete i; image purge i --yes; image import exported --new-id; rebalance --dry-run;
+    backup fill b; image delete i; image undelete i; image delete i; image purge i --yes; rebalance --dry-run;
     rebalance --yes; scrub start; scrub status; orphans; disk list; cache list; cache orders; mirror list; user delete u --yes; project delete p --yes;
     host rename host2 second; host rename second host2; host role host2 image; host maintenance host2 off; leader transfer"""
 

@@ -81,7 +81,7 @@ def carried(cluster, results):
         shared_with = members(client, image)
         assert client.call("POST", f"/v2/images/{image}/actions/deactivate").status == 204
         before = client.call("GET", f"/v2/images/{image}").json()
-    results.check("image export", cluster.tessera("host1", "image", "export", image, folder) is None and
+    results.check("image export", cluster.tessera("host1", "image", "export", image, folder) == {} and
                   sorted(os.listdir(folder)) == ["data", "image.json"])
     with lib.Cluster(hosts=1) as other:
         def tessera(*words):

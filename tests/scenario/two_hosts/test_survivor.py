@@ -138,7 +138,9 @@ def kill_under_load(cluster, results, role):
 
     with concurrent.futures.ThreadPoolExecutor(6) as pool:
         list(pool.map(write, range(6)))
-    cluster.kill(dead)
+    assert last.locked(), "the writers ended before the kill"
+    cluster.expected_down.add(dead)
+    cluster.verb("kill", dead)
     await_outage(cluster, survivor)
     token = cluster.authenticate(survivor, "demo")[0]
     with lib.Client(cluster, survivor) as client:

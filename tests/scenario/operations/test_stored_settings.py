@@ -71,7 +71,8 @@ def every_setting(site, results):
     results.check("the status names them", "webhook_url" in one.warns("SETTINGS_HELD"))
     remedy.follow(site, results, "and are held back", said[said.index("These settings"):].splitlines()[0], "host1")
     results.equal("after the confirmation all are back", stored(one), wanted)
-    results.equal("some of them need a restart", set(lagging(one)), {name for name in OUTSIDE if not rows[name]["live"]})
+    results.equal("some of them need a restart", {name for name, row in listed(one).items() if row["restart"]},
+                  {name for name in OUTSIDE if not rows[name]["live"]})
     machines.settle(one.stop().start())
     two.start().join(one)
     machines.settle(one, two)

@@ -37,7 +37,8 @@ def full_before_the_crash(cluster, results, system):
 def full_after_the_crash(cluster, results, system):
     fill(system)
     results.check("the survivor shows its full disk", lib.wait_until(lambda: warning(cluster, "DISK_FULL"), 30, 0.2))
-    lost = lib.wait_for(lambda: warning(cluster, "NO_QUORUM"), 30, 0.2)  # it is NO_ROOM until the other host counts as down
+    lib.wait_for(lambda: warning(cluster, "NO_QUORUM"), 30, 0.2)  # it is NO_ROOM until the other host counts as down
+    lost = warning(cluster, "NO_QUORUM")
     results.equal("it stays in step", lost["reason"], "in_step")
     results.check("it advises making room", "Free up space" in lost["remedy"])
     results.equal("it refuses the takeover", remedy.on(cluster, "host2", "cluster", "takeover", "--yes").returncode, 3)

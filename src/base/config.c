@@ -438,17 +438,22 @@ char *config_hide_secrets(const char *name, const char *text)
 {
     const struct config_setting *s = config_find(name);
     const char *separators = s != NULL && s->type == CONFIG_LIST ? "," : "";
-    char *shown = tsr_need(calloc(1, strlen(text) + 1)), *end = shown;
+    char *shown = calloc(1, strlen(text) + 1), *end = shown;
+    if (shown == NULL) {
+        return NULL;
+    }
     while (*text != '\0') {
         size_t size = strcspn(text, separators);
-        char_auto_t *item = tsr_need(strndup(text, size));
-        (void)redact_access(item); /* it never grows */
-        end = stpcpy(end, item);
+        memcpy(end, text, size);
+        end[size] = '\0';
+        (void)redact_access(end); /* it never grows */
+        end += strlen(end);
         text += size;
         if (*text != '\0') {
             *end++ = *text++;
         }
     }
+    *end = '\0';
     if (strcmp(name, "webhook_url") == 0) {
         hide_path_token(shown);
     }

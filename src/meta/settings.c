@@ -53,7 +53,7 @@ json_t *settings_command(const char *name, const char *text)
 
 static json_t *summary_of(const struct config *cfg, const struct config_setting *s)
 {
-    char_auto_t *text = config_text(cfg, s), *shown = config_hide_secrets(s->name, text);
+    char_auto_t *text = config_text(cfg, s), *shown = tsr_need(config_hide_secrets(s->name, text));
     if (strlen(shown) > SUMMARY_TEXT_MAX) {
         return json_sprintf("a long value with the checksum %08x", crc32c(0, shown, strlen(shown)));
     }

@@ -404,7 +404,7 @@ bool config_same(const struct config *a, const struct config *b, const struct co
 /* Gives @cfg the value that @s has in @from. */
 void config_take(struct config *cfg, const struct config *from, const struct config_setting *s);
 /* A new string: @text, which is a value of the setting @name, with stars for the secrets of URLs.
- */
+ * NULL: out of memory. */
 char *config_hide_secrets(const char *name, const char *text);
 
 /* Read a file over what is set, then config_check. TSR_ENOENT (no file), TSR_EIO, TSR_EINVAL (with

@@ -3,6 +3,7 @@
 
 #include "cluster/settings/settings.h"
 #include "tessera/base/config.h"
+#include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/meta/settings.h"
 
@@ -22,7 +23,7 @@ json_t *settings_read_for(struct cluster_op *op)
 static void put_shown(json_t *object, const char *key, const char *name, const char *text)
 {
     if (text != NULL) {
-        char_auto_t *shown = config_hide_secrets(name, text);
+        char_auto_t *shown = tsr_need(config_hide_secrets(name, text));
         json_set_str(object, key, shown);
     }
 }

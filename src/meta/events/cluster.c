@@ -152,7 +152,7 @@ static void tell_stored_settings(const struct event_change *c)
     {
         if (!json_equal(json_object_get(old, name), value)) {
             char_auto_t *text = config_hide_secrets(name, json_str_or(next, name, ""));
-            json_auto_t *shown = json_string(text);
+            json_auto_t *shown = json_string(text != NULL ? text : "***");
             tell_setting(c, name, shown);
         }
     }

@@ -5,6 +5,7 @@
 
 #include "tessera/base/config.h"
 #include "tessera/base/err.h"
+#include "tessera/base/need.h"
 #include "tessera/base/redact.h"
 #include "tessera/base/scoped.h"
 #include "tessera/meta/kinds.h"
@@ -133,7 +134,7 @@ static void hide_settings(json_t *settings, json_t *hidden)
     json_object_foreach_safe(settings, next, name, value)
     {
         const char *text = json_str_or(settings, name, "");
-        char_auto_t *shown = config_hide_secrets(name, text);
+        char_auto_t *shown = tsr_need(config_hide_secrets(name, text));
         if (strcmp(shown, text) != 0) {
             (void)json_set_str(hidden, name, shown);
             (void)json_object_del(settings, name);

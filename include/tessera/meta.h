@@ -22,6 +22,7 @@
 
 enum {
     META_COMMAND_VERSION = 1,
+    META_CREATE_VERSION = 2, /* of an image.create with id_chosen, which 0.4.0 would misread */
     IMAGE_METADATA_MAX = 1024 * 1024,
     RESULT_WINDOW = 1000000 /* outcomes are kept for this many entries, and at most this many */
 };

@@ -261,6 +261,7 @@ void image_create(struct image_ctx *ctx, const struct caller *caller, const json
         cluster_all_know(ctx->load, ABILITY_ID_CHOSEN) &&
         ceph_id_looks_generated(json_str_or(body, "id", ""), loop_wall_us(ctx->loop))) {
         json_set_bool(command, "id_chosen", true);
+        json_set_int(command, "v", META_CREATE_VERSION);
     }
     asker_sign(caller, command);
     change_submit(ctx, command, command_id, RESULT_IMAGE, cb, arg);

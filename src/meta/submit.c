@@ -158,7 +158,8 @@ static int submit_encode(struct meta_submit *req, json_t *command)
     result_fingerprint(json_str(command, "fp"), &mark);
     req->has_fp = mark.has_fp;
     memcpy(req->fp, mark.fp, sizeof(req->fp));
-    if (!json_is_object(command) || json_set_int(command, "v", META_COMMAND_VERSION) != 0 ||
+    if (!json_is_object(command) ||
+        json_set_int(command, "v", json_int(command, "v", META_COMMAND_VERSION)) != 0 ||
         json_set_int(command, "born", (int64_t)born) != 0) {
         return err_set(&req->err, TSR_EINVAL, "%s", "A command is a JSON object.");
     }

@@ -27,10 +27,15 @@ apply_fn apply_find(const char *op)
     return row != NULL ? row->fn : NULL;
 }
 
+static int newest_version(apply_fn fn)
+{
+    return fn == apply_image_create ? META_CREATE_VERSION : META_COMMAND_VERSION;
+}
+
 bool apply_knows(const json_t *cmd)
 {
     apply_fn fn = apply_find(json_str(cmd, "op"));
-    if (fn == NULL || json_int(cmd, "v", 1) > META_COMMAND_VERSION) {
+    if (fn == NULL || json_int(cmd, "v", 1) > newest_version(fn)) {
         return false;
     }
     if (fn != apply_batch) {
@@ -41,7 +46,7 @@ bool apply_knows(const json_t *cmd)
     json_array_foreach(json_arr(cmd, "commands"), i, inner)
     {
         apply_fn inner_fn = apply_find(json_str(inner, "op"));
-        if (inner_fn == NULL || json_int(inner, "v", 1) > META_COMMAND_VERSION) {
+        if (inner_fn == NULL || json_int(inner, "v", 1) > newest_version(inner_fn)) {
             return false;
         }
     }

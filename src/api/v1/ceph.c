@@ -92,8 +92,9 @@ struct listing {
 
 static bool note_image(void *arg, const struct meta_text *record)
 {
-    static const char *const members[] = {"deleted",       "disk_format", "id",     "name",
-                                          "os_hash_value", "size",        "status", NULL};
+    static const char *const members[] = {
+        "container_format", "deleted", "disk_format", "id", "name",
+        "os_hash_value",    "size",    "status",      NULL};
     struct listing *l = arg;
     json_auto_t *image = json_parse_members(record->text, record->size, members);
     if (image == NULL) {

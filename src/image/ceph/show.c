@@ -9,9 +9,15 @@
 
 enum state { UNSUITABLE, WAITING, WRITING, POSTED, MISSING, FAILED, READY };
 
+/* Cinder unpacks such data when it downloads, but not when it clones. */
+static bool is_compressed(const json_t *image)
+{
+    return strcmp(json_str_or(image, "container_format", ""), "compressed") == 0;
+}
+
 static bool is_raw(const json_t *image)
 {
-    return strcmp(json_str_or(image, "disk_format", ""), "raw") == 0;
+    return strcmp(json_str_or(image, "disk_format", ""), "raw") == 0 && !is_compressed(image);
 }
 
 bool ceph_wants(const json_t *image)
@@ -32,6 +38,9 @@ static enum state state_of(const struct image_shown *shown, const json_t *image,
     if (ceph_entry_is(entry, "posted") && !image_status_in(image, IMAGE_COMPLETE)) {
         bool usable = json_bool(entry, "proven", false) && !json_bool(entry, "missing", false);
         return is_of_pool(shown, entry) && usable ? POSTED : MISSING;
+    }
+    if (is_compressed(image)) {
+        return UNSUITABLE; /* even if 0.4.0 has made a copy */
     }
     if (!is_of_pool(shown, entry)) {
         entry = NULL;
@@ -179,6 +188,9 @@ static json_t *why_unsuitable(const json_t *image)
 {
     if (!image_status_in(image, IMAGE_COMPLETE) || json_int(image, "size", 0) == 0) {
         return json_string("The image has no data.");
+    }
+    if (is_compressed(image)) {
+        return json_string("A compressed image cannot be cloned.");
     }
     if (!is_raw(image)) {
         return json_sprintf("Only raw images can be cloned, and this one is %s.",

@@ -74,6 +74,11 @@ def commands(library):
     results.equal("before a run, the status has no numbers", line(operator("tessera status")), f"{POOL}: its images have not been counted")
     results.equal("a raw image waits", line(ann("tessera image show good")), "Not in the pool. The image waits for its copy in the pool.")
     results.equal("a qcow2 never clones", line(ann(f"tessera image show {library.qcow2}")), QCOW2)
+    with lib.Client(library.cluster, "host1", "demo") as client:
+        packed = client.create("packed", container_format="compressed").json()["id"]
+        client.upload(packed, lib.Body(1, 1000))
+    library.make_ready(packed)
+    results.equal("nor does a compressed image, even with a copy", ann.fields(packed, "ceph")[0]["clones"], False)
     library.make_ready(library.good)
     library.local("PUT", f"/v1/ceph/entries/{library.bad}", version=0, state="failed", error="the pool is <b>full</b>")
     library.local("POST", "/v1/runs", kind="ceph", subject=POOL, outcome="good", every_ms=3600_000,

@@ -25,7 +25,7 @@ struct state_merge {
     json_t *have, *theirs, *want; /* with the ids here */
     enum merge_conflict conflict;
 };
-/* Returns what is to be copied of @state, which is that of @source. @local may be NULL. */
+/* Returns the part of @source's @state that a run copies. @local may be NULL. */
 json_t *state_to_copy(const json_t *state, const json_t *source, const json_t *local);
 /* Reads the members on both sides, and merges. @base has the source's ids, and may be NULL.
  * Changes nothing. Call state_merge_free in either case. */

@@ -1,9 +1,9 @@
 /* Gives the pieces of this host their second copy. A piece has only one if it arrived while other
  * hosts were away or full, or if its other holder has gone since or is about to go.
  *
- * No record says who has a piece. So a pass lists each upload on all hosts, and copies one piece
- * at a time. A pass begins whenever the hosts have changed, and is repeated less and less often. It
- * deletes nothing, because all pieces go when their upload ends. */
+ * No record names the hosts of a piece. So a pass lists each upload on all hosts, and copies one
+ * piece at a time. A pass begins whenever the hosts have changed, and is repeated less and less
+ * often. It deletes nothing, because all pieces go when their upload ends. */
 #include <stdlib.h>
 #include <string.h>
 

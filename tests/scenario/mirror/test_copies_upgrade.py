@@ -51,7 +51,7 @@ def upgrade(run, new_programs, results):
             results.equal("the new version continues", code, 0)
             results.equal("it copies no data", copied, 0)
             results.equal("the owner stays", b.image(private)["owner"], ours["web"])
-            results.check("the names that disagree are told", "project test is paired with web" in said)
+            results.check("the run reports the names that disagree", "project test is paired with web" in said)
             results.equal("only a revoked member is gone", b.image(shared)["members"], set() if run is migration_run else {ours["guest"]})
             results.equal("only then is the image named", shared in said, run is migration_run)
             results.check("today's name does not pair an owner", b.image(ownerless)["owner"] != late)

@@ -2,6 +2,7 @@
  * replies. */
 #include <fcntl.h>
 #include <pthread.h>
+#include <stdlib.h>
 #include <sys/socket.h>
 #include <sys/un.h>
 #include <unistd.h>
@@ -19,7 +20,7 @@
 #define MD5 "781e5e245d69b566979b86e28d23f2c7" /* of 0123456789 */
 
 static struct {
-    const char *const *replies; /* until NULL; "" reads the whole request and answers nothing */
+    const char *const *replies; /* until NULL; "" answers nothing */
     char asked[4][512];
     unsigned count;
     int fd;
@@ -29,14 +30,31 @@ static struct {
     char file[512];
 } host;
 
+static bool is_whole(const char *request)
+{
+    const char *body = strstr(request, "\r\n\r\n");
+    const char *length = strstr(request, "\r\nContent-Length:");
+    size_t announced = length != NULL ? strtoul(strchr(length, ':') + 1, NULL, 10) : 0;
+    return body != NULL && strlen(body + 4) >= announced;
+}
+
+/* A reply before the end of the body would race with the client, which is still sending. */
+static void read_request(int fd, char *text, size_t capacity)
+{
+    size_t size = 0;
+    ssize_t n;
+    while (!is_whole(text) && (n = recv(fd, text + size, capacity - 1 - size, 0)) > 0) {
+        size += (size_t)n;
+    }
+}
+
 static void *serve(void *arg)
 {
     int fd;
     (void)arg;
     while (host.replies[host.count] != NULL && (fd = accept(host.fd, NULL, NULL)) >= 0) {
         const char *reply = host.replies[host.count];
-        (void)recv(fd, host.asked[host.count++], sizeof(host.asked[0]) - 1,
-                   reply[0] == '\0' ? MSG_WAITALL : 0);
+        read_request(fd, host.asked[host.count++], sizeof(host.asked[0]));
         (void)send(fd, reply, strlen(reply), MSG_NOSIGNAL);
         close(fd);
     }

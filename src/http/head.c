@@ -62,6 +62,7 @@ static int bad(struct http_parse *p, int status)
 static int message_begin(llhttp_t *parser)
 {
     struct http_parse *p = self(parser);
+    llhttp_set_lenient_chunked_length(parser, 0);
     p->begun = true;
     p->field_count = 0;
     buf_clear(&p->text);
@@ -305,6 +306,8 @@ static int on_chunk_head(llhttp_t *parser)
     }
     p->data_left = parser->content_length;
     p->place = p->data_left > 0 ? AT_CHUNK_END : AT_FIELDS;
+    /* All trailers are ignored, but llhttp 9 would refuse one that is named Content-Length. */
+    llhttp_set_lenient_chunked_length(parser, p->data_left == 0);
     return 0;
 }
 

@@ -160,6 +160,7 @@ enum sim_run {
     X(long_cut)     /* for longer than fencing waits */                \
     X(blocked)      /* the peer ports, while consensus goes on */      \
     X(denial)       /* by a revocation that is only pending */         \
+    X(lost_right)   /* the same, of an account in the directory */     \
     X(hook_works)   /* and confirms it */                              \
     X(hook_fails)   /* before or after it has cut the power */         \
     X(hook_hangs)   /* until its deadline */                           \

@@ -295,17 +295,23 @@ static void run_hash(struct work *work)
     l->status = sane ? rv : TSR_EUNAUTHORIZED;
 }
 
+/* A name that nobody has may be a password in the wrong field, so it is not logged. */
 static void refused(const struct login *l)
 {
     struct identity *id = l->req->identity;
     const struct login_name *n = l->ask.method == LOGIN_APPCRED ? &l->ask.appcred : &l->ask.user;
-    const char *client = l->req->client != NULL ? l->req->client : "";
+    const char *client =
+        l->req->client != NULL && l->req->client[0] != '\0' ? l->req->client : "local";
+    const char *kind = l->ask.method == LOGIN_APPCRED ? "credential" : "user";
     char name[256]; /* a text that the client chose */
     uint64_t now = loop_now_ms(l->req->loop);
     failures_add(id, l->who, now);
     failures_add(id, l->who_from, now);
-    log_info("identity", "login refused client=%s %s=\"%s\"", client[0] != '\0' ? client : "local",
-             l->ask.method == LOGIN_APPCRED ? "credential" : "user",
+    if (l->user_id[0] == '\0') {
+        log_info("identity", "login refused client=%s %s=unknown", client, kind);
+        return;
+    }
+    log_info("identity", "login refused client=%s %s=\"%s\"", client, kind,
              quote_log(n->id != NULL ? n->id : n->name, name, sizeof(name)));
 }
 

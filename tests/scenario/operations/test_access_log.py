@@ -2,6 +2,7 @@
 import contextlib
 import os
 import pathlib
+import re
 import signal
 import socket
 import ssl
@@ -80,6 +81,19 @@ def stuck_log(cluster, results, client, host):
     os.close(reader)
 
 
+def failed_logins(results, client, log_file):
+    for name in ("admin", "my-s3cret"):
+        user = {"name": name, "domain": {"name": "Default"}}
+        for method, given in (("password", {"user": {**user, "password": "wrong"}}),
+                              ("password", {"user": {"id": "my-s3cret", "password": "wrong"}}),
+                              ("application_credential", {"id": "my-s3cret", "secret": "wrong"}),
+                              ("application_credential", {"name": "my-s3cret", "user": user, "secret": "wrong"})):
+            client.call("POST", "/identity/v3/auth/tokens", {"auth": {"identity": {"methods": [method], method: given}}}, token=False)
+    results.check("each failed login is logged", lib.wait_until(lambda: text_of(log_file).count("login refused") == 8, 30))
+    results.check("with the name of a user who exists", re.search(r'login refused client=\S+ user="admin"', text_of(log_file)))
+    results.check("but not with a password that was typed as a name", "s3cret" not in text_of(log_file))
+
+
 def test(cluster, results):
     host = cluster.host("host1")
     with lib.Client(cluster, "host1") as client:
@@ -90,6 +104,7 @@ def test(cluster, results):
         with caches.Cache(cluster, "cache1") as cache, cache.client() as nova:
             transfers(cluster, results, nova, cache.log_file, image)
         links(results, client, host["log_file"], image)
+        failed_logins(results, client, host["log_file"])
         handshakes(results, host)
         stuck_log(cluster, results, client, host)
 

@@ -23,7 +23,10 @@
  * answers no. After a crash in between, the file is still explained by its row.
  *
  * A flag in the index says that rows and files agree. Closing sets it, and the next open then skips
- * the rebuild. With several disks it is never set, because any of them may be away next time. */
+ * the rebuild. With several disks it is never set, because any of them may be away next time.
+ *
+ * The rebuild and that flag need room. A host without any starts with the old rows, which suffice
+ * for downloads. Every change of the index fails until the rebuild has succeeded. */
 #include "chunk/chunks.h"
 
 #include <stdlib.h>
@@ -34,6 +37,7 @@
 enum {
     COLLECT_EVERY_MS = 30 * 1000,
     LOOK_EVERY_MS = 2000,
+    REBUILD_PAUSE = 4, /* after a rebuild without room, in multiples of the time that it took */
     VERIFIED_ENTRIES = 1024 * 1024, /* 8 MiB; 4 TiB of chunks */
     WARM_ENTRIES = 16 * 1024,
 };
@@ -109,7 +113,8 @@ static void free_service(struct chunks *c)
 
 static void tear_down(struct chunks *c)
 {
-    int rv = atomic_load(&c->untidy) || chunks_several(c) ? 0 : set_clean(c, INDEX_CLEAN);
+    bool agrees = !atomic_load(&c->untidy) && !atomic_load(&c->index_waits) && !chunks_several(c);
+    int rv = agrees ? set_clean(c, INDEX_CLEAN) : 0;
     if (rv != 0) {
         log_warn("chunk", "index not closed cleanly error=%s", err_name(rv));
     }
@@ -148,7 +153,8 @@ static void on_timer(struct timer *timer)
     uint64_t now = loop_now_ms(c->loop);
     timer_start(&c->timer, LOOK_EVERY_MS);
     unsigned ends = atomic_load(&c->ends);
-    bool due = now >= c->collect_ms || c->collect_wanted ||
+    /* A collection also makes an index that waits for room try again. */
+    bool due = now >= c->collect_ms || c->collect_wanted || atomic_load(&c->index_waits) ||
                (room_is_wanted(c, now) && ends != c->collected_ends);
     if (due && atomic_load(&c->holders) % HOLD_TURN == 1 && disk_is_fine(c)) {
         c->collect_ms = now + COLLECT_EVERY_MS;
@@ -193,6 +199,26 @@ static int open_index(struct chunks *c, struct err *err)
     return set_clean(c, 0);
 }
 
+int chunks_await_index(struct chunks *c)
+{
+    if (!atomic_load(&c->index_waits)) {
+        return 0;
+    }
+    uint64_t began = loop_now_ms(c->loop);
+    if (began < c->index_retry_ms) {
+        return TSR_ENOSPC;
+    }
+    int rv = open_index(c, NULL);
+    if (rv != 0) {
+        uint64_t now = loop_now_ms(c->loop);
+        c->index_retry_ms = now + REBUILD_PAUSE * (now - began);
+        return rv;
+    }
+    atomic_store(&c->index_waits, false);
+    log_info("chunk", "the chunk index has room again");
+    return 0;
+}
+
 static int prepare_service(struct chunks *c, struct err *err)
 {
     uint64_t key = loop_random_u64(c->loop);
@@ -201,6 +227,12 @@ static int prepare_service(struct chunks *c, struct err *err)
         return err_set(err, TSR_ENOMEM, "out of memory");
     }
     int rv = open_index(c, err);
+    if (rv == TSR_ENOSPC) {
+        log_warn("chunk", "the chunk index has no room: this host serves its images, but stores "
+                          "and deletes nothing until data_dir has free space");
+        atomic_store(&c->index_waits, true);
+        rv = load_index(c);
+    }
     if (rv != 0 && (err == NULL || err->code != rv)) {
         err_set(err, rv, "chunk index cannot be opened: %s", err_text(rv));
     }

@@ -94,6 +94,9 @@ struct chunks {
     atomic_bool closing;
     /* A collection or drop stopped halfway, so the next open rebuilds the index. */
     atomic_bool untidy;
+    /* The index had no room at the start. It is only read until chunks_await_index succeeds. */
+    atomic_bool index_waits;
+    uint64_t index_retry_ms; /* index thread only */
     /* the owner and running collections, and HOLD_TURN for each turn of the index that is queued or
      * runs; the last one frees the service */
     atomic_uint holders;
@@ -191,8 +194,10 @@ void chunks_release_turn(struct chunks *c);
 /* When something that goes to the trash now is due. With @erase, a user has deleted its image. */
 int64_t collect_due_s(struct chunks *c, bool erase);
 bool chunks_start_collect(struct chunks *c, struct chunk_collect *req);
-/* Blocking, at open. */
+/* Blocking, before the first change of the index. */
 int chunks_rebuild(struct chunks *c, struct err *err);
+/* Index thread: 0 if the index may be changed. */
+int chunks_await_index(struct chunks *c);
 
 /* Blocking: reads a manifest, compares it with its name, and decodes it. */
 int manifest_load(struct chunks *c, const struct chunk_id *id, struct manifest *out);

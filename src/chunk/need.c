@@ -22,6 +22,9 @@ static int is_referred_to(struct index *ix, enum chunk_kind kind, const struct c
 static int look_up(struct chunks *c, struct chunk_need *need)
 {
     struct kv_txn *txn;
+    if (atomic_load(&c->index_waits)) {
+        return TSR_ENOSPC; /* the old rows do not prove that nothing needs a chunk */
+    }
     int rv = kv_begin(c->index, false, &txn);
     if (rv != 0) {
         return rv;

@@ -111,7 +111,11 @@ void index_count_rows(struct chunks *c, struct kv_txn *txn)
 static int run_batch(struct chunks *c, struct chunk_req *list, unsigned n)
 {
     struct kv_txn *txn;
-    int rv = kv_begin(c->index, true, &txn);
+    int rv = chunks_await_index(c);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = kv_begin(c->index, true, &txn);
     if (rv != 0) {
         return rv;
     }

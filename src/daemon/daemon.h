@@ -157,7 +157,8 @@ struct worker {
     struct task close_task, nudge_task;
     atomic_bool nudged;
     struct timer rest_timer;
-    unsigned closing; /* parts still to be closed */
+    bool lacks_socket; /* the local socket had no room at the start */
+    unsigned closing;  /* parts still to be closed */
 };
 int worker_open(struct daemon *d, unsigned number, struct worker *w, struct err *err);
 /* Call it from the control loop, where worker_closed(d) runs when everything is closed. */

@@ -62,6 +62,24 @@ static void poll_buffers(struct task *task)
     bufpool_poll(w->repair);
 }
 
+/* The socket needs an inode. A host without one serves its clients, and tries again later. */
+static int listen_locally(struct worker *w, struct err *err)
+{
+    const struct config *cfg = &w->d->cfg;
+    char path[PATH_BYTES + 16];
+    (void)snprintf(path, sizeof(path), "unix:%s", cfg->admin_socket);
+    int rv = http_server_listen(w->http, path, NULL, NULL, err);
+    if (rv == 0) {
+        admin_socket_group(cfg);
+        w->lacks_socket = false;
+    } else if (rv == TSR_ENOSPC && !w->lacks_socket) {
+        log_warn("daemon", "the local socket %s is missing until its disk has room",
+                 cfg->admin_socket);
+        w->lacks_socket = true;
+    }
+    return rv == TSR_ENOSPC ? 0 : rv;
+}
+
 /* Returns memory after large requests, until the worker closes. */
 static void shrink(struct timer *timer)
 {
@@ -74,6 +92,9 @@ static void shrink(struct timer *timer)
     peer_server_shrink(w->peer_server);
     if (w->number == 0) {
         memory_shrink(w->d->cpu_pool);
+    }
+    if (w->lacks_socket && !atomic_load(&w->d->stopping)) {
+        (void)listen_locally(w, &(struct err){0});
     }
     timer_start(timer, EVERY_MS);
 }
@@ -191,13 +212,7 @@ static int listen_all(struct worker *w, struct err *err)
             return rv;
         }
     }
-    if (w->number == 0) {
-        char path[PATH_BYTES + 16];
-        (void)snprintf(path, sizeof(path), "unix:%s", cfg->admin_socket);
-        rv = http_server_listen(w->http, path, NULL, NULL, err);
-        admin_socket_group(cfg);
-    }
-    return rv;
+    return w->number == 0 ? listen_locally(w, err) : 0;
 }
 
 /* The store's folder for unfinished files. Hosts without a store use the folder for conversions,

@@ -37,7 +37,7 @@ static void tidy_run(struct work *work)
 
 void chunks_follow_disks(struct chunks *c)
 {
-    if (!chunks_several(c) || c->closing) {
+    if (!chunks_several(c) || c->closing || c->index_waits) {
         return;
     }
     survey_if_due(c);

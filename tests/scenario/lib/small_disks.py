@@ -1,5 +1,7 @@
 """Hosts on small file systems, which a test fills and empties."""
+import itertools
 import os
+import shutil
 import subprocess
 import threading
 import typing
@@ -87,6 +89,12 @@ def fill(folder):
     Hog(folder, take)
 
 
+def fill_inodes(folder):
+    junk, numbers = os.path.join(folder, "filler"), itertools.count()
+    os.mkdir(junk)
+    Hog(folder, lambda: os.mknod(os.path.join(junk, str(next(numbers)))))
+
+
 def ended(pid):
     try:
         with open(f"/proc/{pid}/stat", encoding="utf-8") as f:
@@ -97,7 +105,8 @@ def ended(pid):
 
 def empty(folder):
     Hog.stop(folder)
-    os.unlink(os.path.join(folder, "filler"))
+    filler = os.path.join(folder, "filler")
+    (shutil.rmtree if os.path.isdir(filler) else os.unlink)(filler)
 
 
 def leave(cluster, name, folder, mib):

@@ -296,6 +296,8 @@ struct cluster_health {
     uint64_t applied;
     bool may_survive; /* it is one of two hosts, and survivor_serves is in force */
     bool survivor;    /* the other one is silent, and this one knows every revocation */
+    bool frozen;      /* its disk is full or has failed, so it applies no changes */
+    bool uninformed;  /* a leader has changes that this host lacks, and they may revoke access */
 };
 void cluster_health(struct cluster *c, struct cluster_health *out);
 

@@ -113,8 +113,7 @@ static void barrier_cb(struct meta_barrier *barrier, int status)
         }
         return;
     }
-    if (!api_stale_reads(r->o)) {
-        api_errorf(r, TSR_ENOQUORUM, "The service has no quorum at present.");
+    if (!api_stale_goes_on(r)) {
         return;
     }
     if ((r->route->flags & API_READ) != 0) {

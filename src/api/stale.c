@@ -11,6 +11,9 @@
  * The survivor of two hosts misses no revocation (cluster/members/survivor.c). It accepts logins,
  * and has these limits only if an operator has set them.
  *
+ * A host that lags behind a leader learns from it what was revoked, or else refuses every user
+ * (cluster/members/missed.c).
+ *
  * Users of the local socket are root on this host, and keep all rights. */
 #include "api/stale.h"
 
@@ -65,6 +68,22 @@ bool api_stale_reads(const struct api_options *o)
     return access_of(o).public_images;
 }
 
+bool api_stale_goes_on(struct api_req *r)
+{
+    struct cluster_health health;
+    cluster_health(r->o->cluster, &health);
+    /* Root's rights are never revoked. */
+    health.uninformed = health.uninformed && !r->caller.local_admin;
+    if (cluster_stale_access(&health, &r->o->stale).public_images) {
+        return true;
+    }
+    api_errorf(r, TSR_ENOQUORUM, "%s",
+               health.uninformed ? "This host lacks recent changes, so it cannot check access "
+                                   "rights. Ask another host."
+                                 : "The service has no quorum at present.");
+    return false;
+}
+
 bool api_stale_survives(const struct api_options *o)
 {
     struct cluster_health health;
@@ -80,6 +99,21 @@ bool api_stale_knows_image(const struct api_options *o, struct meta_view *view, 
         return false;
     }
     return soft_delete_any_text(view, id, &record) == 0 || meta_image_deleted(view, id);
+}
+
+bool api_stale_doubts_image(const struct api_req *r, const char *id)
+{
+    meta_view_auto_t *view = NULL;
+    return r->stale &&
+           (meta_view_open(r->o->meta, &view) != 0 || !api_stale_knows_image(r->o, view, id));
+}
+
+/* A revoked link leaves no record, so the survivor cannot tell it from one that never existed. */
+bool api_stale_doubts_link(const struct api_req *r, const char *link_id)
+{
+    meta_view_auto_t *view = NULL;
+    return r->stale && (!api_stale_survives(r->o) || meta_view_open(r->o->meta, &view) != 0 ||
+                        pending_puts_name(view, DIR_LINK, link_id));
 }
 
 bool api_stale_caller(const struct api_options *o, struct caller *caller)
@@ -108,15 +142,13 @@ bool api_stale_needs_barrier(const struct api_req *r)
         return false;
     }
     cluster_health(r->o->cluster, &health);
-    return !health.met || (health.may_survive && is_login(r)) ||
+    return !health.met || health.frozen || (health.may_survive && is_login(r)) ||
            (cluster_stale_lasts(&health) && api_stale_survives(r->o));
 }
 
 bool api_stale_token_again(struct api_req *r)
 {
-    struct cluster_health health;
-    cluster_health(r->o->cluster, &health);
-    return !health.may_survive || r->caller.rights_ended || api_token_again(r);
+    return r->caller.rights_ended || api_token_again(r);
 }
 
 bool api_stale_rights(struct api_req *r)

@@ -6,12 +6,18 @@
 
 /* Whether this host still answers reads after a barrier has failed. */
 bool api_stale_reads(const struct api_options *o);
+/* The same for a request. False: it does not, and the reply was made. */
+bool api_stale_goes_on(struct api_req *r);
 /* Takes the rights from @caller that this host cannot rely on any more. False: all are left. */
 bool api_stale_caller(const struct api_options *o, struct caller *caller);
 /* Whether this host is the survivor of two, and none of the operator's limits is over. */
 bool api_stale_survives(const struct api_options *o);
 /* Whether such a host knows this image or its deletion, so that a refusal is certain. */
 bool api_stale_knows_image(const struct api_options *o, struct meta_view *view, const char *id);
+/* Whether the request's data is stale, so that it does not prove that something of this image, or
+ * this link, is missing. */
+bool api_stale_doubts_image(const struct api_req *r, const char *id);
+bool api_stale_doubts_link(const struct api_req *r, const char *link_id);
 /* Whether the caller's rights need a read barrier, even if the request reads nothing. */
 bool api_stale_needs_barrier(const struct api_req *r);
 /* Checks the token against the commands that a failed barrier has found pending. False: it was

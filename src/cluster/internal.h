@@ -7,6 +7,7 @@
 #include "cluster/staged.h"
 #include "cluster/members/voters.h"
 #include "cluster/purger.h"
+#include "cluster/members/missed.h"
 #include "tessera/cluster.h"
 #include "tessera/cluster/host.h"
 
@@ -219,9 +220,11 @@ struct cluster {
     uint64_t sessions_next_ms; /* when to look for upload sessions of an earlier process */
     bool sessions_busy;
 
+    struct missed missed;
+
     /* for other threads */
     atomic_bool a_cut; /* according to the leader, clients cannot reach this host */
-    atomic_bool a_resting, a_may_survive, a_survivor;
+    atomic_bool a_resting, a_may_survive, a_survivor, a_frozen, a_uninformed;
     atomic_bool a_removed; /* as watch.removed */
     atomic_bool a_ready, a_behind, a_leader, a_endpoint;
     uint64_t seen_leader; /* the last known leader */

@@ -52,6 +52,7 @@ static json_t *make_report(struct cluster *c)
     json_set_bool(r, "draining", c->stopping);
     host_report_put_abilities(r);
     pair_report(c, r);
+    missed_ask(c, r);
     symptoms_report(c, r);
     duplicate_process_tell(c, r);
     duplicate_process_report(c, r);
@@ -213,6 +214,7 @@ static void report_done(struct cluster *c, void *arg, int status, json_t *result
     } else if (status == 0 && result != NULL) {
         take_answer(c, result);
         rejoin_answered(c, result);
+        missed_answered(c, result);
     }
 }
 
@@ -351,6 +353,7 @@ void report_received(struct cluster_op *op)
         keep_report(c, op->from, op->args);
         json_t *reported = json_object();
         json_object_set_new(reported, "reports", all_reports(c));
+        missed_answer(c, op->args, reported);
         op_done(op, 0, reported, NULL);
         return;
     }
@@ -371,5 +374,6 @@ void report_received(struct cluster_op *op)
     if (s != NULL) {
         rejoin_answer(c, s, table);
     }
+    missed_answer(c, op->args, table);
     op_done(op, 0, table, NULL);
 }

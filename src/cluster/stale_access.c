@@ -17,6 +17,11 @@ static bool is_within(const struct cluster_health *health, struct stale_limit li
 struct stale_access cluster_stale_access(const struct cluster_health *health,
                                          const struct stale_limits *limits)
 {
+    if (health->uninformed) {
+        return (struct stale_access){
+            .logins = limits->keystone,
+            .why = "this host lacks changes that the others have, which may revoke access"};
+    }
     bool reads = limits->reads.max_ms > 0 && is_within(health, limits->reads);
     bool rights = is_within(health, limits->rights);
     bool logins = health->survivor ? reads && rights : !cluster_stale_lasts(health);

@@ -62,6 +62,7 @@ void state_publish(struct cluster *c)
     bool forming = c->o.first_commands != NULL && *c->o.first_commands != NULL;
     atomic_store(&c->a_ready, st->ready && contact && placing && !full && !forming &&
                                   st->role != CONSENSUS_SPARE && !c->watch.removed);
+    atomic_store(&c->a_frozen, full || st->stopped);
     atomic_store(&c->a_removed, c->watch.removed);
     atomic_store(&c->a_behind, st->installing || st->behind > BEHIND_MAX);
     free(st);
@@ -99,6 +100,8 @@ void cluster_health(struct cluster *c, struct cluster_health *out)
                     endpoint_on(c->o.endpoint);
     out->may_survive = atomic_load(&c->a_may_survive);
     out->survivor = atomic_load(&c->a_survivor);
+    out->frozen = atomic_load(&c->a_frozen);
+    out->uninformed = atomic_load(&c->a_uninformed);
     out->met = contact != 0;
     out->stale_ms = contact != 0               ? (now > contact ? now - contact : 0)
                     : c->o.contact_age_ms != 0 ? c->o.contact_age_ms + now - c->started_ms

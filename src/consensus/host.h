@@ -102,6 +102,7 @@ struct reads {
     struct list waiting; /* the index is known, but not applied yet */
     struct list failed;
     unsigned count;
+    uint64_t lacked; /* the highest index for which a read has waited in vain */
     /* the question to the leader */
     uint64_t ask_seq, ask_to, ask_ms; /* ask_to 0: there is no open question */
     /* while leading: one round */

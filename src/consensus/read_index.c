@@ -320,6 +320,7 @@ static void read_expire(struct consensus *c, struct list *from, uint64_t now)
         struct read_private *p = private_of(read_of(link));
         if (hopeless || p->deadline_ms <= now) {
             p->status = status;
+            c->reads.lacked = p->index > c->reads.lacked ? p->index : c->reads.lacked;
             list_remove(link);
             list_push(&c->reads.failed, link);
         }

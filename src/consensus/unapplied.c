@@ -17,6 +17,11 @@ struct consensus_span consensus_unapplied(const struct consensus *c, uint64_t up
     return (struct consensus_span){c->applied, last, core_term_of(c->core, last)};
 }
 
+uint64_t consensus_lacked(const struct consensus *c)
+{
+    return c->reads.lacked;
+}
+
 static bool visit_entry(const struct entry *e, consensus_command_fn visit, void *arg)
 {
     struct fsm_command *commands = NULL;

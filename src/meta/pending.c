@@ -145,6 +145,21 @@ bool pending_puts(const struct meta_view *v, enum dir_kind kind, const char *id)
     return has_op(commands_about(v, dir_kind_name(kind), id), "dir.put");
 }
 
+bool pending_puts_name(const struct meta_view *v, enum dir_kind kind, const char *name)
+{
+    const char *id;
+    json_t *commands;
+    json_object_foreach(json_obj(v->pending, dir_kind_name(kind)), id, commands)
+    {
+        for (size_t i = 0; i < json_array_size(commands); i++) {
+            if (has_text(json_obj(json_array_get(commands, i), "value"), "name", name)) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
 bool pending_deletes(const struct meta_view *v, enum dir_kind kind, const char *id)
 {
     return has_op(commands_about(v, dir_kind_name(kind), id), "dir.delete");

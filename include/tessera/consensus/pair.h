@@ -35,6 +35,8 @@ struct consensus_span {
     uint64_t after, last, last_term;
 };
 struct consensus_span consensus_unapplied(const struct consensus *c, uint64_t up_to);
+/* The highest read index that a majority has confirmed, and this host did not apply in time. */
+uint64_t consensus_lacked(const struct consensus *c);
 /* Calls @visit for each command in @span. False: a call returned false, or some were not read. */
 typedef bool (*consensus_command_fn)(void *arg, const char *data, size_t size);
 bool consensus_visit(const struct consensus *c, struct consensus_span span,

@@ -24,6 +24,7 @@ void pending_on_barrier(struct meta *m, void (*cb)(void *arg, int status), void 
 
 bool pending_any(const struct meta_view *v);
 bool pending_puts(const struct meta_view *v, enum dir_kind kind, const char *id);
+bool pending_puts_name(const struct meta_view *v, enum dir_kind kind, const char *name);
 bool pending_deletes(const struct meta_view *v, enum dir_kind kind, const char *id);
 /* Whether a command deletes the stored @entry, or gives its @field another value. */
 bool pending_changes(const struct meta_view *v, enum dir_kind kind, const json_t *entry,

@@ -1,10 +1,11 @@
 /* /v2/images/{id}/members. */
 #include "api/image/face.h"
+#include "api/stale.h"
 
 /* Old state does not prove that an image or a membership does not exist. */
 static void refuse(struct api_req *r, int status, const struct err *err)
 {
-    if (status == TSR_ENOENT && r->stale) {
+    if (status == TSR_ENOENT && api_stale_doubts_image(r, r->args[0])) {
         api_errorf(r, TSR_ENOQUORUM, "This host cannot tell at present what is shared.");
     } else {
         api_error(r, status, err);

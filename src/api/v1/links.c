@@ -8,6 +8,7 @@
 
 #include "api/v1/cluster.h"
 #include "api/image/face.h"
+#include "api/stale.h"
 #include "tessera/base/image_status.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
@@ -95,9 +96,11 @@ static int find_image(struct api_req *r, struct caller *maker, json_t **image_ou
 
 static void refuse(struct api_req *r, int status)
 {
+    char link_id[LINK_ID_TEXT + 1];
+    (void)str_copy(link_id, sizeof(link_id), r->args[0]);
     if (status != TSR_ENOENT && status != TSR_EUNAUTHORIZED && status != TSR_EFORBIDDEN) {
         api_error(r, status, NULL);
-    } else if (r->stale) {
+    } else if (api_stale_doubts_link(r, link_id)) {
         api_errorf(r, TSR_ENOQUORUM, "This host cannot tell at present whether the link is valid.");
     } else {
         api_errorf(r, TSR_ENOENT, "This link is not valid. It may have expired or been revoked.");
@@ -287,7 +290,7 @@ static void links_get(struct api_req *r)
     int rv = link_list(view, &r->caller, r->args[0], marker != NULL ? marker : "",
                        loop_wall_us(r->o->loop), &page, &err);
     meta_view_close(view);
-    if (rv == TSR_ENOENT && r->stale) {
+    if (rv == TSR_ENOENT && api_stale_doubts_image(r, r->args[0])) {
         api_errorf(r, TSR_ENOQUORUM, "This host cannot tell at present whether the image exists.");
     } else if (rv != 0) {
         api_error(r, rv, &err);

@@ -1,11 +1,11 @@
 /* The survivor is the one of two hosts that is in step while the other is silent. Its log has every
  * acknowledged change, so it keeps serving (docs/adr/0012-two-hosts.md). */
+#include "cluster/members/missed.h"
 #include "cluster/members/pair.h"
 #include "cluster/placement/orders.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
 #include "tessera/meta/pending.h"
-#include "tessera/meta/settings.h"
 
 static bool setting_is_on(struct cluster *c)
 {
@@ -28,11 +28,20 @@ bool survivor_serves(struct cluster *c)
            pair_in_step(c);
 }
 
+static bool setting_is_missing(struct cluster *c)
+{
+    meta_view_auto_t *view = NULL;
+    json_auto_t *value = NULL;
+    return meta_view_open(c->o.meta, &view) == 0 &&
+           meta_setting_get(view, SURVIVOR_SETTING, &value) == TSR_ENOENT;
+}
+
+/* The command needs a quorum and both hosts, and a host that lacks changes may lack this one. */
 void survivor_note(struct cluster *c, json_t *notes)
 {
     struct pair *p = pair_look(c);
-    if (p->now.other != 0 && p->other.survives &&
-        !settings_is_stored(c->o.meta, SURVIVOR_SETTING)) {
+    bool works = atomic_load(&c->a_ready) && p->now.leader != 0 && pair_in_step(c);
+    if (works && p->other.survives && setting_is_missing(c)) {
         status_warn(
             notes, "SURVIVOR_OFF",
             "if one host crashes, the other one soon refuses logins and private images, and "
@@ -51,20 +60,22 @@ static bool span_equal(struct consensus_span a, struct consensus_span b)
 }
 
 /* Lets the unapplied entries deny, @up_to that index. A host that is catching up would read them
- * again and again, and is not in step anyway. */
-static void collect_pending(struct pair *p, uint64_t up_to)
+ * again and again, and is not in step anyway. What the leader has told denies too. */
+static void collect_pending(struct pair *p, uint64_t up_to, bool unanswered)
 {
     struct cluster *c = p->c;
 #ifdef TSR_BREAK_PAIR_PENDING
     up_to = 0;
 #endif
     struct consensus_span span = consensus_unapplied(c->o.consensus, up_to);
-    if (span_equal(span, p->pending) || (span.last != 0 && !p->now.current)) {
+    bool same = span_equal(span, p->pending) || (span.last != 0 && !p->now.current);
+    if (!missed_update(c, unanswered) && same) {
         return;
     }
-    json_t *pending = span.last != 0 ? tsr_need(json_object()) : NULL;
+    json_t *pending = span.last != 0 || c->missed.denies ? tsr_need(json_object()) : NULL;
     p->pending = span;
     p->pending_unknown = !consensus_visit(c->o.consensus, span, add_pending, pending);
+    missed_deny(c, pending);
     pending_publish(c->o.meta, pending);
     if (p->pending_unknown) {
         log_warn("cluster", "this host cannot tell whether the end of its log revokes access");
@@ -80,7 +91,8 @@ static void publish(struct cluster *c, bool unanswered)
     if (p->now.leader != 0) {
         p->met_generation = false;
     }
-    collect_pending(p, enabled && alone ? UINT64_MAX : p->pending.last);
+    collect_pending(p, enabled && alone ? UINT64_MAX : p->pending.last, unanswered);
+    atomic_store(&c->a_uninformed, missed_unknown(c));
     atomic_store(&c->a_may_survive, enabled);
     atomic_store(&c->a_survivor, survivor_serves(c) && !p->pending_unknown);
 }
@@ -95,7 +107,7 @@ void survivor_publish(struct cluster *c)
 static void on_barrier(void *arg, int status)
 {
     struct cluster *c = arg;
-    if (status != 0 || c->pair->pending.last != 0) {
+    if (status != 0 || c->pair->pending.last != 0 || c->missed.denies) {
         publish(c, status != 0);
     }
 }
@@ -109,6 +121,7 @@ void survivor_close(struct cluster *c)
 {
     pending_on_barrier(c->o.meta, NULL, NULL);
     atomic_store(&c->a_survivor, false);
+    missed_close(c);
 }
 
 void survivor_met_generation(struct cluster *c)

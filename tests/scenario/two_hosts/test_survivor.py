@@ -90,6 +90,13 @@ def serving(cluster, results):
     image = upload(cluster, "demo", visibility="private")
     file, foreign = f"/v2/images/{image}/file", f"/v2/images/{upload(cluster, visibility='private')}/file"
     link = call(cluster, leader, "POST", f"/v1/images/{image}/links", {}).json()["path"]
+    revoked = call(cluster, leader, "POST", f"/v1/images/{image}/links", {}).json()
+    call(cluster, leader, "DELETE", f"/v1/images/{image}/links/{revoked['id']}")
+    deleted = upload(cluster)
+    of_deleted = call(cluster, leader, "POST", f"/v1/images/{deleted}/links", {}).json()["path"]
+    call(cluster, leader, "DELETE", f"/v2/images/{deleted}")
+    missing = {"a revoked link": revoked["path"], "a link to a deleted image": of_deleted, "its links": f"/v1/images/{deleted}/links",
+               "its members": f"/v2/images/{deleted}/members"}
     user, disabled = User(cluster, "user"), User(cluster, "disabled")
     credential = user.credential("kept")
     with caches.Cache(cluster, "hv1") as cache:
@@ -103,6 +110,8 @@ def serving(cluster, results):
         results.check("and a private image", call(cluster, leader, "GET", file, token=token).data == DATA)
         results.equal("but not another project's", call(cluster, leader, "GET", foreign, token=token).status, 404)
         results.check("a link works", call(cluster, leader, "GET", link, token=False).data == DATA)
+        for what, path in missing.items():
+            results.equal(f"{what}: not found, as with a quorum", call(cluster, leader, "GET", path).status, 404)
         results.equal("a user whose disabling is pending cannot log in", disabled.login(leader).status, 401)
         results.equal("nor download", call(cluster, leader, "GET", file, token=disabled.token).status, 401)
         results.check("the change was not applied", call(cluster, leader, "GET", disabled.path).json()["user"]["enabled"])
@@ -112,6 +121,7 @@ def serving(cluster, results):
     cluster.configure(leader, stale_rights_max="5s")
     results.equal("the operator's limit ends logins", user.login(leader).status, 503)
     results.equal("and private downloads", call(cluster, leader, "GET", file, token=token).status, 503)
+    results.equal("then it cannot judge a link", call(cluster, leader, "GET", revoked["path"]).status, 503)
     cluster.configure(leader, stale_rights_max="1d")
     cluster.start(follower)
     in_step(cluster)
@@ -164,17 +174,33 @@ def without_evidence(cluster, results):
     cluster.start(dead)
     in_step(cluster)
     results.equal("the setting is cleared, as in an upgraded cluster", remedy.on(cluster, survivor, "config", "set", "survivor_serves").returncode, 0)
-    advice = lib.wait_until(lambda: next((line for line in remedy.on(cluster, survivor, "doctor", "--json", "--config", cluster.host(survivor)["config_file"])
+    line = lib.wait_until(lambda: next((line for line in remedy.on(cluster, survivor, "doctor", "--json", "--config", cluster.host(survivor)["config_file"])
                                         .stdout.splitlines() if "survivor_serves" in line), None), 30, 0.5)
-    remedy.follow(cluster, results, "the other one soon refuses logins", advice or "", survivor)
+    remedy.follow(cluster, results, "the other one soon refuses logins", line or "", survivor)
     results.equal("the setting is switched off", call(cluster, survivor, "PUT", "/v1/settings/survivor_serves", {"value": "no"}).status, 204)
     cluster.kill(dead)
     await_outage(cluster, survivor)
     results.equal("then a host in step accepts none either", user.login(survivor).status, 503)
 
 
+def advice(cluster, results):
+    def advised():
+        return "SURVIVOR_OFF" in {note["code"] for note in cluster.status(leader)["notes"]}
+
+    leader, follower = in_step(cluster)
+    call(cluster, leader, "PUT", "/v1/settings/survivor_serves", {"value": None})
+    results.check("the status advises a missing survivor_serves", lib.wait_until(advised, 20))
+    cluster.kill(follower)
+    lib.wait_for(lambda: not cluster.status(leader)["leader"], 30, 0.2)
+    results.check("but not without the quorum that setting it needs", not advised())
+    cluster.start(follower)
+    in_step(cluster)
+    results.equal("the advice works when it is given", call(cluster, leader, "PUT", "/v1/settings/survivor_serves", {"value": "yes"}).status, 204)
+
+
 def body(cluster, results):
     serving(cluster, results)
+    advice(cluster, results)
     dead, _ = kill_under_load(cluster, results, "leader")
     if lib.LONG:
         cluster.start(dead)

@@ -44,6 +44,12 @@ struct consensus_span consensus_unapplied(const struct consensus *consensus, uin
     return (struct consensus_span){0};
 }
 
+uint64_t consensus_lacked(const struct consensus *consensus)
+{
+    (void)consensus;
+    return 0;
+}
+
 bool consensus_visit(const struct consensus *consensus, struct consensus_span span,
                      consensus_command_fn visit, void *arg)
 {

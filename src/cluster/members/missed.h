@@ -1,0 +1,33 @@
+/* The committed commands that this host has not applied, as far as they may revoke access. The
+ * leader tells them in its answers to reports. Thread: control. */
+#ifndef CLUSTER_MEMBERS_MISSED_H
+#define CLUSTER_MEMBERS_MISSED_H
+
+#include "tessera/base/json.h"
+
+struct cluster;
+
+struct missed {
+    json_t *parts;       /* the leader's answers that have commands, oldest first */
+    size_t bytes;        /* of those commands */
+    uint64_t last;       /* the index up to which they are complete */
+    bool asked;          /* the last report has asked for more */
+    uint64_t refused_ms; /* when a leader last gave no usable answer; 0: the last one was usable */
+    bool changed;        /* since missed_update last said so */
+    bool denies;         /* the commands are pending */
+};
+
+/* The exchange: a host adds its question to @report, and the leader its answer to @table. */
+void missed_ask(struct cluster *c, json_t *report);
+void missed_answer(struct cluster *c, const json_t *report, json_t *table);
+void missed_answered(struct cluster *c, const json_t *table);
+
+/* Forgets what is applied by now. @unanswered: a read barrier has failed, so the rest begins to
+ * deny. True: missed_deny would add other commands than before. */
+bool missed_update(struct cluster *c, bool unanswered);
+void missed_deny(struct cluster *c, json_t *pending);
+/* Whether a leader has changes that this host has neither applied nor been told. */
+bool missed_unknown(struct cluster *c);
+void missed_close(struct cluster *c);
+
+#endif

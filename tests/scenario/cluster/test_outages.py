@@ -129,8 +129,8 @@ def full_image_disk(lab):
 
 
 def failed_image_disk(lab):
-    lab.image_disk.fail()
     lab.image_disk.drop_cache()
+    lab.image_disk.fail()
 
 
 FAULTS = {crash: "crashes", hang: "hangs", cut_from_hosts: "is cut off from the other hosts", cut_from_clients: "loses its link to the clients",

@@ -241,6 +241,14 @@ static void write_lines(const char *lines, size_t size)
     }
 }
 
+static enum log_queue_rank rank_of(const struct log_record *r)
+{
+    if (r->level <= LOG_WARN) {
+        return LOG_QUEUE_URGENT;
+    }
+    return strcmp(r->module, "access") == 0 ? LOG_QUEUE_BULK : LOG_QUEUE_USUAL;
+}
+
 static void write_record(struct log_record *r)
 {
     char line[LINE_MAX_BYTES];
@@ -258,7 +266,7 @@ static void write_record(struct log_record *r)
     if (journal_stands_in()) {
         (void)journal_send(r);
     }
-    if (!log_queue_push(line, n, r->level <= LOG_WARN)) {
+    if (!log_queue_push(line, n, rank_of(r))) {
         write_lines(line, n);
     }
 }

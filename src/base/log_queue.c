@@ -11,11 +11,13 @@
 #include "tessera/base/str.h"
 
 enum { BUFFER_BYTES = 512 << 10, URGENT_BYTES = 64 << 10, FLUSH_S = 2, STUCK_S = 10 };
+enum { GATHER_NS = 20000000, GATHER_BYTES = 64 << 10, SECOND_NS = 1000000000 };
 
 struct batch {
     char lines[BUFFER_BYTES];
     size_t size;
     unsigned lost;
+    bool has_bulk, is_due;
     char follow[PATH_MAX];
 };
 
@@ -25,7 +27,7 @@ static struct {
     pthread_cond_t work, idle;
     const struct log_queue_ops *ops; /* NULL: there is no thread */
     struct batch *filling;
-    bool writing;
+    bool writing, gathering;
     time_t writing_since;
 } queue = {.lock = PTHREAD_MUTEX_INITIALIZER,
            .work = PTHREAD_COND_INITIALIZER,
@@ -49,10 +51,27 @@ static bool is_stuck(void)
     return queue.writing && now().tv_sec - queue.writing_since > STUCK_S;
 }
 
-static struct batch *await_batch(void)
+/* Waking this thread costs more than making a line, so a stream of bulk lines does not wake it. */
+static void gather(void)
+{
+    struct timespec end = now();
+    end.tv_sec += (end.tv_nsec + GATHER_NS) / SECOND_NS;
+    end.tv_nsec = (end.tv_nsec + GATHER_NS) % SECOND_NS;
+    pthread_cond_broadcast(&queue.idle);
+    queue.gathering = true;
+    while (!queue.filling->is_due &&
+           pthread_cond_clockwait(&queue.work, &queue.lock, CLOCK_MONOTONIC, &end) == 0) {
+    }
+    queue.gathering = false;
+}
+
+static struct batch *await_batch(bool after_bulk)
 {
     pthread_mutex_lock(&queue.lock);
     queue.writing = false;
+    if (after_bulk) {
+        gather();
+    }
     while (!has_work()) {
         pthread_cond_broadcast(&queue.idle);
         pthread_cond_wait(&queue.work, &queue.lock);
@@ -68,8 +87,10 @@ static struct batch *await_batch(void)
 static void *write_batches(void *arg)
 {
     (void)pthread_setname_np(pthread_self(), "logger");
+    bool after_bulk = false;
     for (;;) {
-        struct batch *batch = await_batch();
+        struct batch *batch = await_batch(after_bulk);
+        after_bulk = batch->has_bulk;
         if (batch->size > 0) {
             queue.ops->write(batch->lines, batch->size);
         }
@@ -81,6 +102,7 @@ static void *write_batches(void *arg)
         }
         batch->size = 0;
         batch->lost = 0;
+        batch->has_bulk = batch->is_due = false;
         batch->follow[0] = '\0';
     }
     return arg;
@@ -102,12 +124,12 @@ int log_queue_start(const struct log_queue_ops *ops)
     return 0;
 }
 
-bool log_queue_push(const char *line, size_t size, bool urgent)
+bool log_queue_push(const char *line, size_t size, enum log_queue_rank rank)
 {
     if (queue.ops == NULL) {
         return false;
     }
-    size_t limit = urgent ? BUFFER_BYTES : BUFFER_BYTES - URGENT_BYTES;
+    size_t limit = rank == LOG_QUEUE_URGENT ? BUFFER_BYTES : BUFFER_BYTES - URGENT_BYTES;
     pthread_mutex_lock(&queue.lock);
     struct batch *batch = queue.filling;
     if (batch->size + size <= limit) {
@@ -116,8 +138,13 @@ bool log_queue_push(const char *line, size_t size, bool urgent)
     } else {
         batch->lost++;
     }
+    batch->has_bulk |= rank == LOG_QUEUE_BULK;
+    batch->is_due |= rank != LOG_QUEUE_BULK || batch->size > GATHER_BYTES;
+    bool wakes = batch->is_due || !queue.gathering;
     pthread_mutex_unlock(&queue.lock);
-    pthread_cond_signal(&queue.work);
+    if (wakes) {
+        pthread_cond_signal(&queue.work);
+    }
     return true;
 }
 
@@ -128,6 +155,7 @@ bool log_queue_follow(const char *path)
     }
     pthread_mutex_lock(&queue.lock);
     (void)str_copy(queue.filling->follow, sizeof(queue.filling->follow), path);
+    queue.filling->is_due = true;
     pthread_mutex_unlock(&queue.lock);
     pthread_cond_signal(&queue.work);
     return true;

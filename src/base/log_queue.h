@@ -12,10 +12,15 @@ struct log_queue_ops {
     void (*follow)(const char *path);
 };
 
+enum log_queue_rank {
+    LOG_QUEUE_BULK, /* may wait a moment for more lines */
+    LOG_QUEUE_USUAL,
+    LOG_QUEUE_URGENT, /* may use the last part of the queue */
+};
+
 int log_queue_start(const struct log_queue_ops *ops);
-/* These two return false if there is no such thread. A line that finds no room is counted as lost.
- * Only an @urgent one may use the last part of the queue. */
-bool log_queue_push(const char *line, size_t size, bool urgent);
+/* These two return false without such a thread. A line that finds no room is counted as lost. */
+bool log_queue_push(const char *line, size_t size, enum log_queue_rank rank);
 bool log_queue_follow(const char *path);
 /* Waits until all lines are written, but not for a log that is stuck. */
 void log_queue_flush(void);

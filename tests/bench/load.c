@@ -25,7 +25,7 @@ static const char usage[] =
     "(600)\n"
     "requests:\n"
     "  --mix K=W,...     kinds show, list, create, validate, put (a project with a description of\n"
-    "                    1 KiB) with weights (show=1)\n"
+    "                    1 KiB), file (the data of --image) with weights (show=1)\n"
     "  --connections N   1 to 1024 (1)                --requests N   stop after N\n"
     "  --seconds S       stop after S (10, unless --requests)\n"
     "  --ids N           show asks for images 0..N-1 of the seed (1)\n"
@@ -104,7 +104,7 @@ static void read_mix(char *text)
             kind++;
         }
         if (kind == LOAD_KINDS) {
-            refuse("--mix knows show, list, create, validate and put");
+            refuse("--mix knows show, list, create, validate, put and file");
         }
         options.weights[kind] = weight;
         sum += weight;

@@ -67,12 +67,7 @@ def need_command(name):
 
 def cpu_seconds(pids):
     """User and system time that the processes have used so far."""
-    total = 0
-    for pid in pids:
-        with open(f"/proc/{pid}/stat", encoding="utf-8") as f:
-            fields = f.read().rpartition(")")[2].split()
-        total += int(fields[11]) + int(fields[12])
-    return total / TICKS
+    return sum(time.clock_gettime(~pid << 3 | 2) for pid in pids)  # the clock of clock_getcpuclockid(3), which is finer than /proc
 
 
 def memory_mib(pid):

@@ -15,8 +15,9 @@
 
 enum { STATUS_MAX = 600, ERRORS_MAX = 1000 };
 
-const char *const load_kind_names[LOAD_KINDS] = {"show", "list", "create", "validate", "put"};
-static const int expected[LOAD_KINDS] = {200, 200, 201, 200, 201};
+const char *const load_kind_names[LOAD_KINDS] = {"show",     "list", "create",
+                                                 "validate", "put",  "file"};
+static const int expected[LOAD_KINDS] = {200, 200, 201, 200, 201, 200};
 
 struct lane {
     struct client client;
@@ -70,6 +71,9 @@ static bool prepare(struct lane *l)
     case LOAD_SHOW:
         stream_id(o->seed, stream_word(1, (uint64_t)r->sent) % (uint64_t)o->ids, id);
         snprintf(path, sizeof path, "/v2/images/%s", o->image != NULL ? o->image : id);
+        break;
+    case LOAD_FILE:
+        snprintf(path, sizeof path, "/v2/images/%s/file", o->image != NULL ? o->image : "");
         break;
     case LOAD_LIST:
         snprintf(path, sizeof path, "/v2/images?%s", o->query);

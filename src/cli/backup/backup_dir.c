@@ -161,8 +161,7 @@ static int check_format(struct backup_dir *dir, enum backup_dir_use use, struct 
     return err_set(
         err, TSR_ENOENT,
         "this is no directory of backups with image data, because it has no valid format.json. Is "
-        "its disk mounted?%s",
-        use == BACKUP_DIR_WRITE ? " To make a new one, add --init" : "");
+        "its disk mounted?");
 }
 
 int backup_dir_check_lock(const struct backup_dir *dir, struct err *err)

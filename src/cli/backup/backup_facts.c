@@ -10,7 +10,7 @@
 #include "tessera/base/hosts.h"
 
 struct counts {
-    int64_t images, image_bytes, hosts, users, projects;
+    int64_t images, image_bytes, deleted_images, deleted_bytes, hosts, users, projects;
     uint32_t history;
     char generation[33]; /* "": the first one */
     bool drill;
@@ -43,6 +43,9 @@ static bool count_record(void *arg, const struct backup_record *record)
         } else if (json_obj(value, "deleted") == NULL) {
             n->images++;
             n->image_bytes += size > 0 && size <= INT64_MAX - n->image_bytes ? size : 0;
+        } else {
+            n->deleted_images++;
+            n->deleted_bytes += size > 0 && size <= INT64_MAX - n->deleted_bytes ? size : 0;
         }
         if (record->db == STREAM_DB_IMAGE && json_str(value, "manifest") == NULL) {
             json_set_bool(n->without_data, json_str_or(value, "id", ""), true);
@@ -111,6 +114,10 @@ int backup_facts(struct fs *fs, const char *path, json_t **out, struct err *err)
         (void)json_set_int(facts, "history", n.history);
         (void)json_set_bool(facts, "drill", n.drill);
         (void)json_set_str(facts, "generation", n.generation[0] != '\0' ? n.generation : NULL);
+        if (n.deleted_images > 0) {
+            (void)json_set_int(facts, "deleted_images", n.deleted_images);
+            (void)json_set_int(facts, "deleted_bytes", n.deleted_bytes);
+        }
         if (json_object_size(continues) > 0) {
             json_object_set(facts, "continues", continues);
         }

@@ -13,6 +13,7 @@
 #include "cli/backup/backup_folder.h"
 #include "cli/terminal/interrupt.h"
 #include "cli/backup/commands.h"
+#include "cli/backup/dir_report.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/quote.h"
 #include "tessera/base/scoped.h"
@@ -134,11 +135,23 @@ static int create_with_data(struct creation *c, const char *target, bool init,
     if (rv != CLI_OK) {
         return rv;
     }
+    bool is_new = !backup_dir_is(target);
+    bool vanished = is_new && dir_report_had_backup(c->file.cli, run->subject);
+    if (init && vanished) {
+        (void)fprintf(stderr,
+                      "tessera: warning: %s had backups, which are not there now. If their disk is "
+                      "not mounted, this one goes to the wrong disk\n",
+                      target);
+    }
     if (init && !make_directory(target)) {
         return CLI_FAILED;
     }
     run_report_begin(c->file.cli, run);
-    return backup_data_create(&c->file, target, init, &c->prune, run);
+    rv = backup_data_create(&c->file, target, init, &c->prune, run);
+    if (rv != CLI_OK && is_new && !init && !vanished) {
+        (void)fputs("tessera: to make a new directory of backups, add --init\n", stderr);
+    }
+    return rv;
 }
 
 static int write_and_prune(struct creation *c, const char *target)
@@ -246,7 +259,7 @@ static void print_facts(json_t *facts)
         {"cluster", "name"},      {"cluster id", "cluster_id"}, {"made at", "made_at"},
         {"index", "index"},       {"version", "version"},       {"secrets", "secrets"},
         {"stale", "stale"},       {"hosts", "hosts"},           {"users", "users"},
-        {"projects", "projects"}, {"images", "images"}};
+        {"projects", "projects"}, {"images", "images"},         {"deleted", "deleted_images"}};
     char size[32];
     for (size_t i = 0; i < array_len(rows); i++) {
         print_fact(rows[i][0], json_object_get(facts, rows[i][1]));

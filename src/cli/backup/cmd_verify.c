@@ -5,7 +5,7 @@
 #include "cli/backup/backup_scan.h"
 #include "cli/backup/backup_survey.h"
 #include "cli/backup/commands.h"
-#include "cli/backup/verify_report.h"
+#include "cli/backup/dir_report.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 #include "tessera/base/quote.h"
@@ -91,17 +91,33 @@ static const char *state_of(const json_t *backup)
     return json_bool(backup, "stale", false) ? "complete, may be stale" : "complete";
 }
 
+enum { CELL = 96 };
+
+/* Deleted images count, because a restore lets the operator undelete them. */
+static void describe_images(const json_t *backup, char images[CELL], char size[CELL])
+{
+    long long live = json_int(backup, "images", 0), deleted = json_int(backup, "deleted_images", 0);
+    char live_size[32], deleted_size[32];
+    format_bytes(json_int(backup, "image_bytes", 0), live_size);
+    format_bytes(json_int(backup, "deleted_bytes", 0), deleted_size);
+    if (deleted > 0) {
+        (void)snprintf(images, CELL, "%lld + %lld deleted", live, deleted);
+        (void)snprintf(size, CELL, "%s + %s", live_size, deleted_size);
+    } else {
+        (void)snprintf(images, CELL, "%lld", live);
+        (void)str_copy(size, CELL, live_size);
+    }
+}
+
 static void print_backups(const json_t *backups)
 {
     static const char *const titles[] = {"FILE", "MADE AT", "IMAGES", "IMAGE DATA", "STATE"};
     struct table *t = table_new(titles, array_len(titles));
     for (size_t i = 0; i < json_array_size(backups); i++) {
         const json_t *backup = json_array_get(backups, i);
-        char file[600], images[32] = "-", size[32] = "-";
+        char file[600], images[CELL] = "-", size[CELL] = "-";
         if (json_bool(backup, "whole", false)) {
-            (void)snprintf(images, sizeof(images), "%lld",
-                           (long long)json_int(backup, "images", 0));
-            format_bytes(json_int(backup, "image_bytes", 0), size);
+            describe_images(backup, images, size);
         }
         const char *cells[] = {quote_log(json_str_or(backup, "file", ""), file, sizeof(file)),
                                json_str_or(backup, "made_at", "-"), images, size, state_of(backup)};
@@ -113,12 +129,23 @@ static void print_backups(const json_t *backups)
 static void note_result(struct verification *v, const json_t *backups, bool good)
 {
     const json_t *lacking = json_arr(json_array_get(backups, 0), "lacking");
+    const char *unreadable = NULL;
     size_t incomplete = 0;
     v->lacking_images = lacking != NULL ? (int64_t)json_array_size(lacking) : -1;
     for (size_t i = 0; i < json_array_size(backups); i++) {
-        incomplete += !json_bool(json_array_get(backups, i), "complete", false);
+        const json_t *backup = json_array_get(backups, i);
+        incomplete += !json_bool(backup, "complete", false);
+        if (!json_bool(backup, "whole", false)) {
+            unreadable = json_str(backup, "file");
+        }
     }
-    if (!good && incomplete > 0) {
+    if (!good && unreadable != NULL) {
+        char file[100];
+        (void)err_set(
+            &v->failure, TSR_ECORRUPT,
+            "%s cannot be read. Replace it from another copy, or move it out of the directory",
+            quote_log(unreadable, file, sizeof(file)));
+    } else if (!good && incomplete > 0) {
         (void)err_set(&v->failure, TSR_ECORRUPT,
                       "%zu of %zu backups cannot be restored in full. The next backup fetches the "
                       "data that the cluster still has",
@@ -184,7 +211,7 @@ static int verify(struct verification *v)
     return rv;
 }
 
-static void tell_status(const struct verification *v, struct verify_report *report, bool good)
+static void tell_status(const struct verification *v, struct dir_report *report, bool good)
 {
     json_auto_t *facts = tsr_need(json_object());
     json_set_int(facts, "checked_files", v->checked_files);
@@ -196,23 +223,37 @@ static void tell_status(const struct verification *v, struct verify_report *repo
                                  .images = v->lacking_images,
                                  .why = "their data in the newest backup is missing or damaged"});
     }
-    verify_report_end(report, good ? NULL : v->failure.msg, facts);
+    char error[sizeof(v->failure.msg) + 64];
+    bool quick_by_hand = v->quick && report->run.every_ms == 0;
+    (void)snprintf(error, sizeof(error), "%s%s", v->failure.msg,
+                   quick_by_hand ? " (only a run without --quick ends this warning)" : "");
+    dir_report_end(report, good ? NULL : error, facts);
 }
 
 int cmd_backup_verify(struct cli *cli)
 {
     struct verification v = {.cli = cli, .quick = cli_flag(cli, "--quick")};
-    struct verify_report report = {.cli = cli};
+    struct dir_report report = {.cli = cli, .run.kind = "verify"};
     if (!run_report_option(cli, &report.run) || cli->argc != 1) {
         return CLI_USAGE;
     }
-    verify_report_begin(&report, cli->argv[0]);
+    dir_report_begin(&report, cli->argv[0], NULL);
     int rv = verify(&v);
     /* A quick look by hand must not pass for the scheduled verification. */
     if (rv != CLI_OK || !v.quick || report.run.every_ms > 0) {
         tell_status(&v, &report, rv == CLI_OK);
     }
     return rv;
+}
+
+int cmd_backup_verify_quickly(const struct cli *cli, const struct backup_dir *dir, struct err *err)
+{
+    struct cli silent = *cli;
+    silent.json = false;
+    silent.quiet = true;
+    struct verification v = {.cli = &silent, .quick = true};
+    int rv = conclude(&v, &(struct backup_scan){.dir = dir});
+    return rv == CLI_OK ? 0 : err_set(err, TSR_ECORRUPT, "%s", v.failure.msg);
 }
 
 int cmd_backup_show_directory(struct cli *cli)

@@ -71,6 +71,21 @@ const struct cli_command cli_backup_commands[] = {
         .run = cmd_backup_verify,
     },
     {
+        .name = "backup offsite",
+        .args = "DIRECTORY [--every TIME] [--name NAME] -- COMMAND...",
+        .group = CLI_GROUP_BACKUP,
+        .help = "Run a program that copies the backups to another site",
+        .details = "This runs the command only if the directory passes `backup verify --quick`, "
+                   "and makes backups wait until it has ended. The status shows the result. It "
+                   "exits with 0 only if the command does.",
+        .options = CLI_OPTIONS(
+            {"--every TIME",
+             "A timer runs this so often, such as 24h; the status warns if it stops"},
+            {"--name NAME", "Tell several copies apart in the status; the default is the program"}),
+        .examples = CLI_EXAMPLES("tessera backup offsite /srv/images -- restic backup /srv/images"),
+        .run = cmd_backup_offsite,
+    },
+    {
         .name = "backup extract",
         .args = "DIRECTORY IMAGE OUT [--backup FILE]",
         .group = CLI_GROUP_BACKUP,

@@ -56,11 +56,18 @@ static bool has_alternative(const json_t *backups, const json_t *chosen)
     return false;
 }
 
+static int64_t all_images(const json_t *backup)
+{
+    return json_int(backup, "images", 0) + json_int(backup, "deleted_images", 0);
+}
+
 /* The reason for the restore may be a mass deletion, which the newest backup has recorded. */
 static bool has_shrunk(const json_t *backups, const json_t *chosen)
 {
     for (size_t i = 0; i < json_array_size(backups); i++) {
-        if (json_int(json_array_get(backups, i), "images", 0) > 2 * json_int(chosen, "images", 0)) {
+        const json_t *other = json_array_get(backups, i);
+        if (json_int(other, "images", 0) > 2 * json_int(chosen, "images", 0) ||
+            all_images(other) > 2 * all_images(chosen)) {
             return true;
         }
     }
@@ -81,10 +88,15 @@ static void print_choice(const struct backup_dir *dir, const json_t *backups, co
     (void)fputs("These backups can be read:\n", stderr);
     for (size_t i = 0; i < json_array_size(backups); i++) {
         const json_t *backup = json_array_get(backups, i);
+        char deleted[48] = "";
+        if (json_int(backup, "deleted_images", 0) > 0) {
+            (void)snprintf(deleted, sizeof(deleted), " and %lld deleted",
+                           (long long)json_int(backup, "deleted_images", 0));
+        }
         if (is_whole(backup)) {
-            (void)fprintf(stderr, "%c %s  %s, %zu without their data\n",
+            (void)fprintf(stderr, "%c %s  %s%s, %zu without their data\n",
                           backup == chosen ? '*' : ' ', shown_path(dir, backup, path),
-                          str_count(images, json_int(backup, "images", 0), "image"),
+                          str_count(images, json_int(backup, "images", 0), "image"), deleted,
                           json_array_size(json_arr(backup, "lacking")));
         }
     }

@@ -81,6 +81,20 @@ def backups(site, results):
         if "/srv/images" in line:
             operator.fails_without_disk(line)
     results.equal("and why they have failed", ["mounted" in run["error"] for run in operator.host.status()["runs"]], [True, True])
+    results.check("the status does not advise a new directory", "--init" not in json.dumps(operator.host.status()))
+    with operator.empty_mount_point():
+        results.check("nor does the command", "--init" not in operator.types("tessera backup create /srv/images --data").stderr)
+        results.check("--init says that the backups are gone", "had backups" in operator.types("tessera backup create /srv/images --data --init").stderr)
+    results.check("a new path gets that advice", "add --init" in operator.types("tessera backup create new --data").stderr)
+    lib.wait_for(lambda: operator.types("tessera config set delete_delay 1h").returncode == 0, 30)
+    operator.succeeds("tessera image delete IMAGE --yes", "tessera backup create /srv/images --data")
+    results.check("the list of backups counts deleted images", "+ 1 deleted" in operator.types("tessera backup show /srv/images").stdout)
+    damaged = min(operator.folder.glob("*.backup"))
+    damaged.write_bytes(damaged.read_bytes()[:-4])
+    operator.types("tessera backup verify /srv/images --quick")
+    error, = (run["error"] for run in operator.host.status()["runs"] if run["kind"] == "verify")
+    results.check("the status names a damaged backup", damaged.name in error)
+    results.check("it says which run ends the warning", "without --quick" in error)
 
 
 def timers(site, results):
@@ -96,6 +110,30 @@ def timers(site, results):
         results.equal(f"the page's lines move the run of {timer}", re.findall(r"OnCalendar: (.*)", loaded), ["*-*-* 22:00:00"])
 
 
+def copies(operator):
+    """The status's off-site copies by their names."""
+    return {run["subject"].split(" with ")[1]: run for run in operator.host.status()["runs"] if run["kind"] == "offsite"}
+
+
+def offsite(site, results):
+    operator = Operator(site, results)
+    for name, command, cause in (("code", "sh -c 'exit 3' SECRET", "exited with 3"), ("signal", "sh -c 'kill -PIPE $$'", "signal 13"),
+                                 ("missing", "no-such-program", "cannot be started"), ("unmounted", "rm /srv/images/lock", "still mounted")):
+        done = operator.types(f"tessera backup offsite /srv/images --name {name} -- {command}")
+        results.equal(f"`{command}` is a failed copy", done.returncode, 1)
+        results.check("the status has its cause", cause in copies(operator)[name]["error"])
+    results.check("it has no argument of the program", "SECRET" not in json.dumps(operator.host.status()))
+    done = operator.types("WORD=kept tessera backup offsite /srv/images --every 1h --json -- sh -c 'echo $WORD $*' sh --every -o --help")
+    results.equal("the program gets its words and variables", done.stderr, "kept --every -o --help\n")
+    results.equal("its output is not in the JSON", json.loads(done.stdout), {})
+    results.equal("a good copy hides no other's failure", sum(warning["code"] == "RUN_FAILED" for warning in operator.host.status()["warnings"]), 4)
+    operator.succeeds("tessera backup offsite /srv/images -- sh -c '! flock --nonblock /srv/images/lock true'")
+    results.equal("a command is needed", operator.types("tessera backup offsite /srv/images true").returncode, 2)
+    next(path for path in (operator.folder / "chunks").rglob("*") if path.is_file()).unlink()
+    results.equal("a directory that lacks a chunk fails", operator.types("tessera backup offsite /srv/images -- touch copied").returncode, 1)
+    results.check("and is not copied", not (operator.home / "copied").exists())
+
+
 def there_and_back(operator, results, tool):
     """Returns the line that copies."""
     lines, remote = code("offsite.md", f"With {tool}"), operator.home / f"tessera-{tool}"
@@ -104,6 +142,9 @@ def there_and_back(operator, results, tool):
     here, there = contents(operator.folder), contents(remote)
     operator.fails_without_disk(copy)
     results.check("the other site keeps its copy", there and contents(remote) == there)
+    results.check("the status says why the copy has failed", "mounted" in copies(operator)[tool]["error"])
+    operator.succeeds(copy)
+    results.equal("a good copy ends that", copies(operator)[tool]["error"], None)
     with operator.empty_mount_point():
         operator.succeeds(*code("offsite.md", f"Back from {tool}"))
         results.check(f"{tool} brings the directory back", contents(operator.folder) == here)
@@ -126,10 +167,11 @@ def restic(site, results):
     there_and_back(operator, results, "restic")
     unit = unit_command("tessera-backup") + " && " + re.search(r"ExecStartPost=(.*)", text("offsite.md", "After each backup"))[1]
     operator.succeeds(unit)
+    results.equal("the status expects the next copy", copies(operator)["restic"]["every_seconds"], 86400)
     operator.fails_without_disk(unit)
-    results.equal("only the good runs have made snapshots", len(json.loads(operator.types("restic snapshots --json").stdout)), 2)
+    results.equal("only the good runs have made snapshots", len(json.loads(operator.types("restic snapshots --json").stdout)), 3)
 
 
 if __name__ == "__main__":
     missing = [program for program in ("rclone", "restic", "systemd-analyze") if not shutil.which(program)]
-    raise SystemExit(lib.skip_all("backup_recipes", f"{missing[0]} is not installed") if missing else machines.run("backup_recipes", backups, timers, rclone, restic))
+    raise SystemExit(lib.skip_all("backup_recipes", f"{missing[0]} is not installed") if missing else machines.run("backup_recipes", backups, timers, offsite, rclone, restic))

@@ -1,9 +1,11 @@
 """The nightly backup through the Ansible role and under the packaged systemd units. The host is as in test_ansible.py."""
 import json
+import re
+import shlex
 import sys
 
 import lib
-from lib import ansible_role
+from lib import ansible_role, manual
 from lib.ansible_features import BACKUP_VARIABLES
 
 LONG_ONLY = True
@@ -36,6 +38,12 @@ def story(results, hosts, packages):
     results.equal("the verification has its timer", shell("systemctl show -P ActiveState tessera-backup-verify.timer"), "active")
     shell("systemctl start tessera-backup-verify")
     results.equal("and the status expects it weekly", [run["every_seconds"] for run in status()["runs"] if run["kind"] == "verify"], [7 * 86400])
+    drop_in = re.search(r"```ini\n(.*?)```", "\n".join(manual.sections("offsite.md")["After each backup"]), re.S)[1]
+    shell(f"cd /etc/systemd/system; mkdir -p tessera-backup.service.d; echo {shlex.quote(drop_in)} >tessera-backup.service.d/offsite.conf;"
+          "touch /etc/tessera/restic.env; systemctl daemon-reload")
+    results.check("an off-site copy without a repository fails the unit", system.run("systemctl", "start", "tessera-backup", check=False).returncode != 0)
+    results.equal("the status blames the copy", [run["subject"] for run in status()["runs"] if run["error"]], ["/srv/my backups with restic"])
+    shell("tessera run forget " + next(run["id"] for run in status()["runs"] if run["error"]))
     shell("mv '/srv/my backups' /srv/away; mkdir '/srv/my backups'")
     failed = system.run("systemctl", "start", "tessera-backup", check=False).returncode != 0
     results.check("without its disk the unit fails, and the status warns", failed and lib.wait_until(

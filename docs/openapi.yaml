@@ -2151,8 +2151,9 @@ paths:
             application/json:
               schema:
                 type: object
-                required: [merge_base]
+                required: [merge_base, members]
                 properties:
+                  members: {type: object, additionalProperties: {type: string}, description: 'The answer of each member, even while the image is not shared.'}
                   merge_base: {oneOf: [{$ref: '#/components/schemas/MergeBase'}, {type: 'null'}]}
         '400': {$ref: '#/components/responses/BadRequest'}
         '401': {$ref: '#/components/responses/Unauthorized'}
@@ -3272,6 +3273,7 @@ components:
         source: {type: string}
         image: {type: object, additionalProperties: true, description: The image's metadata with its status and members.}
         promoted: {type: boolean, description: It is the state of a copy at its promotion.}
+        remove_members: {type: array, items: {type: string}, description: 'Only in a request: members to remove, even while the image is not shared.'}
         at: {type: integer, description: Microseconds since 1970.}
     MirrorMark:
       type: object

@@ -118,20 +118,32 @@ void origins_op_promote(struct cluster_op *op)
 
 /* --- owners without a partner --------------------------------------------------------------- */
 
+/* Returns the id that the images of @pair have here if no project has it, unless an operator wants
+ * that. A partner may have been deleted since the last run. */
+static const char *unpaired_owner(struct meta_view *view, const json_t *pair)
+{
+    const char *partner = json_str(pair, "project");
+    json_auto_t *project = NULL;
+    if (partner != NULL) {
+        return meta_dir_get(view, DIR_PROJECT, partner, &project) == TSR_ENOENT ? partner : NULL;
+    }
+    bool intended = strcmp(json_str_or(pair, "reason", ""), "operator") == 0;
+    return intended ? NULL : json_str(pair, "stand_in");
+}
+
 void origins_warn_unpaired(struct meta_view *view, json_t *list)
 {
     char name[128], images_text[COUNT_TEXT], projects_text[COUNT_TEXT];
-    json_auto_t *unpaired = NULL, *counted = json_object();
+    json_auto_t *pairs = NULL, *counted = json_object();
     int64_t images = 0;
-    if (meta_dir_with(view, DIR_PROJECT_PAIR, "stand_in", &unpaired) != 0) {
+    if (meta_dir_with(view, DIR_PROJECT_PAIR, "source_project", &pairs) != 0) {
         return;
     }
-    for (size_t i = 0; i < json_array_size(unpaired); i++) {
-        const json_t *pair = json_array_get(unpaired, i);
-        const char *owner = json_str(pair, "stand_in");
-        bool intended = strcmp(json_str_or(pair, "reason", ""), "operator") == 0;
+    for (size_t i = 0; i < json_array_size(pairs); i++) {
+        const json_t *pair = json_array_get(pairs, i);
+        const char *owner = unpaired_owner(view, pair);
         struct meta_usage usage;
-        if (owner == NULL || intended || json_bool(counted, owner, false) ||
+        if (owner == NULL || json_bool(counted, owner, false) ||
             meta_usage_get(view, owner, &usage) != 0 || usage.count == 0) {
             continue;
         }

@@ -38,6 +38,25 @@ int api_merge_base_add(struct api_req *r, struct meta_view *view, const char *id
     return rv == TSR_ENOENT ? 0 : rv;
 }
 
+/* Returns {project: answer}, also of an image that is not shared at present. */
+static int read_members(struct meta_view *view, const char *id, json_t **out)
+{
+    json_auto_t *members = NULL;
+    int rv = meta_member_list(view, id, &members);
+    *out = tsr_need(json_object());
+    for (size_t i = 0; i < json_array_size(members); i++) {
+        const json_t *member = json_array_get(members, i);
+        json_set_str(*out, json_str_or(member, "member_id", ""), json_str(member, "status"));
+    }
+    return rv;
+}
+
+static int read_members_if_visible(struct api_req *r, struct meta_view *view, json_t **out)
+{
+    int rv = find_image(r, view, r->args[0]);
+    return rv == 0 ? read_members(view, r->args[0], out) : rv;
+}
+
 int api_merge_base_of_copy(struct api_req *r, struct meta_view *view, const char *id, json_t **out)
 {
     json_auto_t *record = NULL, *members = NULL;
@@ -46,16 +65,12 @@ int api_merge_base_of_copy(struct api_req *r, struct meta_view *view, const char
     if (mirror == NULL) {
         return rv == TSR_ENOENT ? 0 : rv;
     }
-    rv = meta_member_list(view, id, &members);
+    rv = read_members(view, id, &members);
     if (rv != 0) {
         return rv;
     }
-    json_auto_t *image = tsr_need(image_render(record)), *answers = tsr_need(json_object());
-    for (size_t i = 0; i < json_array_size(members); i++) {
-        const json_t *member = json_array_get(members, i);
-        json_set_str(answers, json_str_or(member, "member_id", ""), json_str(member, "status"));
-    }
-    json_object_set(image, "os_glance_members", answers);
+    json_auto_t *image = tsr_need(image_render(record));
+    json_object_set(image, "os_glance_members", members);
     json_object_del(image, "locations"); /* they may have secrets */
     /* The promotion deactivates such a copy, which must not count as somebody's change. */
     if (image_status_in(record, IMAGE_COMPLETE) && !json_bool(mirror, "whole", false)) {
@@ -67,18 +82,38 @@ int api_merge_base_of_copy(struct api_req *r, struct meta_view *view, const char
 
 void api_merge_base_get(struct api_req *r)
 {
-    json_auto_t *out = tsr_need(json_object());
+    json_auto_t *out = tsr_need(json_object()), *members = NULL;
     struct meta_view *view = api_view(r);
     if (view == NULL) {
         return;
     }
     int rv = api_merge_base_add(r, view, r->args[0], out);
+    if (rv == 0) {
+        rv = read_members_if_visible(r, view, &members);
+    }
     meta_view_close(view);
-    if (rv != 0) {
+    if (rv != 0 && rv != TSR_ENOENT) {
         api_errorf(r, rv, "The merge base could not be read.");
         return;
     }
+    json_object_set_new(out, "members", members != NULL ? json_incref(members) : json_object());
     api_json(r, 200, json_incref(out));
+}
+
+/* Returns the commands that remove those of @members whom the request names. Glance's API cannot
+ * remove a member while the image is not shared, and it would read again once the image is. */
+static json_t *removals(const struct api_req *r, json_t *members)
+{
+    json_t *commands = tsr_need(json_array()), *named = json_arr(r->body, "remove_members");
+    for (size_t i = 0; i < json_array_size(named); i++) {
+        const char *project = json_string_value(json_array_get(named, i));
+        if (project != NULL && json_object_del(members, project) == 0) {
+            json_array_append_new(commands,
+                                  tsr_need(json_pack("{s:s,s:s,s:s}", "op", "member.remove", "id",
+                                                     r->args[0], "member", project)));
+        }
+    }
+    return commands;
 }
 
 void api_merge_base_put(struct api_req *r)
@@ -93,7 +128,8 @@ void api_merge_base_put(struct api_req *r)
     if (view == NULL) {
         return;
     }
-    int rv = find_image(r, view, r->args[0]);
+    json_auto_t *members = NULL;
+    int rv = read_members_if_visible(r, view, &members);
     meta_view_close(view);
     if (rv != 0) {
         api_errorf(r, rv, "The image could not be found.");
@@ -102,5 +138,10 @@ void api_merge_base_put(struct api_req *r)
     json_t *base = base_new(source, image, json_bool(r->body, "promoted", false),
                             json_int(r->body, "at", loop_wall_us(r->o->loop)));
     json_t *command = ident_put(DIR_MERGE_BASE, r->args[0], base, "any");
+    json_auto_t *commands = removals(r, members);
+    if (json_array_size(commands) > 0) {
+        json_array_append_new(commands, tsr_need(command));
+        command = json_pack("{s:s,s:O}", "op", "batch", "commands", commands);
+    }
     ident_submit(r, &(struct ident_change){.command = command, .status = 204});
 }

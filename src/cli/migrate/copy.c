@@ -173,8 +173,8 @@ static int tell_differences(const struct item *i, const struct state_merge *merg
     if (merge->conflict != MERGE_CLEAN) {
         return err_set(err, TSR_ECONFLICT, "%s", merge_conflict_text(merge->conflict));
     }
-    if (merge_is_shared(merge->have) && merge_is_shared(merge->theirs) &&
-        !json_equal(json_obj(merge->have, STATE_MEMBERS), json_obj(merge->theirs, STATE_MEMBERS))) {
+    if (merge_is_shared(merge->have) && merge_is_shared(merge->want) &&
+        !json_equal(json_obj(merge->have, STATE_MEMBERS), json_obj(merge->want, STATE_MEMBERS))) {
         return err_set(err, TSR_ECONFLICT, "its members differ");
     }
     if (i->step != STEP_CHANGED) {

@@ -123,7 +123,7 @@ int migration_delete(struct worker *w, const char *id, struct err *err);
 /* 0 for a result of site_call that means success, and otherwise a code. */
 int migration_code(int status);
 /* Finds the step and the conflict of an image that both have, and changes nothing. Returns
- * TSR_ECONFLICT with the differences if a run would change it, or the members differ. */
+ * TSR_ECONFLICT with the differences if a run would change it or name it. */
 int migration_compare(struct worker *w, struct item *i, struct err *err);
 /* Reads an image of either service. *image_out is NULL if the service answers that it has none. */
 int migration_read(struct site_link *link, const char *id, json_t **image_out, struct err *err);

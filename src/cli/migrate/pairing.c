@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 
 /* --- one pair ------------------------------------------------------------------------------- */
@@ -51,7 +52,7 @@ struct search {
     const struct pairing *p;
     json_t *taken;                   /* the ids here that are paired */
     json_t *our_names, *their_names; /* {domain: {name: id}} */
-    json_t *claims;                  /* `owners` the other way round */
+    json_t *claims; /* {our id: {their id: vote}}, as the existing copies suggest */
 };
 
 static void set_nested(json_t *object, const char *outer, const char *inner, json_t *value)
@@ -133,7 +134,35 @@ static bool same_id(const char *a, const char *b)
     return a != NULL && b != NULL && strcmp(a, b) == 0;
 }
 
-static void pair_by_copies(const struct search *s, const char *theirs, json_t *votes)
+static void note_other_name(const struct pairing *p, const char *theirs, const char *ours,
+                            const char *evidence)
+{
+    json_array_append_new(
+        p->notes, json_sprintf("The source's project %s is paired with %s, which %s its "
+                               "copies here, although their names disagree.",
+                               name_in(p->theirs, theirs), name_in(p->ours, ours), evidence));
+}
+
+static void add_claims(const struct search *s, json_t *all_votes)
+{
+    const char *theirs, *ours;
+    json_t *votes, *vote;
+    json_object_foreach(all_votes, theirs, votes)
+    {
+        json_object_foreach(votes, ours, vote)
+        {
+            set_nested(s->claims, ours, theirs, json_incref(vote));
+        }
+    }
+}
+
+/* A source that has mirrored this cluster uses our id for a project that it lacks. */
+static bool is_stand_in_there(const struct pairing *p, const char *id)
+{
+    return json_obj(p->ours, id) != NULL && json_obj(p->theirs, id) == NULL;
+}
+
+static void pair_by_owners(const struct search *s, const char *theirs, json_t *votes)
 {
     const struct pairing *p = s->p;
     json_t *pair = pairing_entry(p, theirs);
@@ -152,34 +181,130 @@ static void pair_by_copies(const struct search *s, const char *theirs, json_t *v
     if ((names_object && !json_bool(votes, ours, false)) || !try_pair(s, pair, ours, "copies")) {
         dispute(s, theirs);
     } else if (!names_agree) {
-        json_array_append_new(p->notes,
-                              json_sprintf("The source's project %s is paired with %s, which owns "
-                                           "its copies here, although their names disagree.",
-                                           name_in(p->theirs, theirs), name_in(p->ours, ours)));
+        note_other_name(p, theirs, ours, "owns");
     }
 }
 
-static void pair_all_by_copies(const struct search *s)
+static void pair_all_by_owners(const struct search *s)
 {
-    const char *theirs, *ours;
-    json_t *votes, *vote;
+    const char *theirs;
+    json_t *votes;
+    add_claims(s, s->p->owners);
     json_object_foreach(s->p->owners, theirs, votes)
     {
-        json_object_foreach(votes, ours, vote)
-        {
-            set_nested(s->claims, ours, theirs, json_incref(vote));
-        }
-    }
-    json_object_foreach(s->p->owners, theirs, votes)
-    {
-        /* A source that has mirrored this cluster uses our id for an owner that it lacks. */
-        bool is_stand_in =
-            json_obj(s->p->ours, theirs) != NULL && json_obj(s->p->theirs, theirs) == NULL;
-        if (!is_stand_in) {
-            pair_by_copies(s, theirs, votes);
+        if (!is_stand_in_there(s->p, theirs)) {
+            pair_by_owners(s, theirs, votes);
         }
     }
 }
+
+/* --- the members of existing copies --------------------------------------------------------- */
+
+static bool is_undecided(const struct pairing *p, const char *theirs)
+{
+    const json_t *pair = json_obj(p->pairs, theirs);
+    return !is_stand_in_there(p, theirs) && (pair == NULL || has_reason(pair, "missing"));
+}
+
+/* Returns the one of our @members that stands for @theirs if no name has changed, or NULL. */
+static const char *expected_member(const struct search *s, const json_t *members,
+                                   const char *theirs)
+{
+    const char *named = namesake(s->our_names, json_obj(s->p->theirs, theirs));
+    const char *ours = json_str_or(json_obj(s->p->pairs, theirs), "project", named);
+    if (json_str(members, theirs) != NULL) {
+        return theirs;
+    }
+    return ours != NULL && json_str(members, ours) != NULL ? ours : NULL;
+}
+
+static void add_vote(json_t *votes, const char *theirs, const char *ours, bool proof)
+{
+    bool earlier = json_bool(json_obj(votes, theirs), ours, false);
+    set_nested(votes, theirs, ours, json_boolean(proof || earlier));
+}
+
+/* The copy lacks the member @theirs, and has the @extra ones. Either a project was renamed, or one
+ * share has ended and another has begun. A rename leaves a name here that the source no longer has,
+ * and only a share that is older than ours can have been copied. */
+static void vote_for_extra(const struct search *s, const json_t *share, const char *theirs,
+                           json_t *extra, json_t *votes)
+{
+    const char *ours, *began = json_str(json_obj(share, "theirs"), theirs);
+    json_t *copied;
+    json_object_foreach(extra, ours, copied)
+    {
+        bool older = strcmp(began, json_string_value(copied)) <= 0;
+        bool name_gone = namesake(s->their_names, json_obj(s->p->ours, ours)) == NULL;
+        bool is_stand_in = json_obj(s->p->theirs, ours) != NULL;
+        if ((older || name_gone) && !is_stand_in && !json_bool(s->taken, ours, false)) {
+            bool follows = json_bool(share, "follows", false);
+            add_vote(votes, theirs, ours, follows && older && name_gone && began[0] != '\0');
+        }
+    }
+}
+
+static void vote_by_share(const struct search *s, const json_t *share, json_t *votes)
+{
+    json_t *members = json_obj(share, "ours"), *began;
+    json_auto_t *extra = tsr_need(json_copy(members)), *lacking = tsr_need(json_object());
+    const char *theirs;
+    json_object_foreach(json_obj(share, "theirs"), theirs, began)
+    {
+        const char *ours = expected_member(s, members, theirs);
+        if (ours != NULL) {
+            json_object_del(extra, ours);
+        }
+        if (!is_undecided(s->p, theirs)) {
+            continue;
+        }
+        if (ours != NULL) {
+            add_vote(votes, theirs, ours, false);
+        } else {
+            json_object_set(lacking, theirs, began);
+        }
+    }
+    json_object_foreach(lacking, theirs, began)
+    {
+        vote_for_extra(s, share, theirs, extra, votes);
+    }
+}
+
+static void pair_by_members(const struct search *s, const char *theirs, json_t *votes)
+{
+    const struct pairing *p = s->p;
+    const char *ours = json_object_iter_key(json_object_iter(votes));
+    const char *named = namesake(s->our_names, json_obj(p->theirs, theirs));
+    bool unanimous =
+        json_object_size(votes) == 1 && json_object_size(json_obj(s->claims, ours)) == 1;
+    bool had_none = same_id(ours, theirs) && named == NULL;
+    if (unanimous && (had_none || same_id(ours, named))) {
+        return;
+    }
+    if (unanimous && json_bool(votes, ours, false) &&
+        try_pair(s, pairing_entry(p, theirs), ours, "copies")) {
+        note_other_name(p, theirs, ours, "is a member of");
+    } else {
+        dispute(s, theirs);
+    }
+}
+
+static void pair_all_by_members(const struct search *s)
+{
+    json_auto_t *all_votes = tsr_need(json_object());
+    const char *theirs;
+    json_t *votes;
+    for (size_t i = 0; i < json_array_size(s->p->shares); i++) {
+        vote_by_share(s, json_array_get(s->p->shares, i), all_votes);
+    }
+    add_claims(s, all_votes);
+    json_object_foreach(all_votes, theirs, votes)
+    {
+        pair_by_members(s, theirs, votes);
+    }
+}
+
+/* --- names ---------------------------------------------------------------------------------- */
 
 /* Only its first name pairs a project, or a rename could choose any partner. */
 static void note_name(json_t *pair, const char *key, const char *name)
@@ -206,7 +331,8 @@ static void pair_by_name(const struct search *s, const char *theirs, const json_
     bool refused_there =
         back != NULL && !(has_reason(back, "missing") &&
                           same_id(json_str(back, "source_name"), json_str(project, "name")));
-    if (refused_there || json_obj(s->claims, ours) != NULL) {
+    const json_t *claims = json_obj(s->claims, ours);
+    if (refused_there || (claims != NULL && json_object_get(claims, theirs) == NULL)) {
         dispute(s, theirs);
     } else {
         (void)try_pair(s, pair, ours, "name");
@@ -222,6 +348,79 @@ static void check_partner(const struct search *s, json_t *pair)
         json_set_str(pair, "stand_in", project);
         json_set_str(pair, "reason", "deleted");
         json_object_del(pair, "project");
+    }
+}
+
+/* --- the source's pairs with this cluster --------------------------------------------------- */
+
+/* Returns the source's entry that contradicts @pair, or NULL. Entries that the source has only
+ * taken from this cluster do not count. @by_partner has its entries by their `project`. */
+static const json_t *objection(const struct pairing *p, const json_t *by_partner,
+                               const json_t *pair)
+{
+    const char *theirs = json_str(pair, "source_project"), *ours = json_str(pair, "project");
+    const json_t *entries[] = {json_obj(by_partner, theirs),
+                               ours != NULL ? json_obj(p->reverse, ours) : NULL};
+    for (size_t i = 0; i < array_len(entries); i++) {
+        const json_t *back = entries[i];
+        bool decided = json_str(back, "project") != NULL || has_reason(back, "operator");
+        bool agrees = same_id(json_str(back, "project"), theirs) &&
+                      same_id(json_str(back, "source_project"), pairing_local_id(pair));
+        if (decided && !agrees && !has_reason(back, "source")) {
+            return back;
+        }
+    }
+    return NULL;
+}
+
+static json_t *reverse_by_partner(const struct pairing *p)
+{
+    json_t *by_partner = tsr_need(json_object()), *back;
+    const char *ours;
+    json_object_foreach(p->reverse, ours, back)
+    {
+        if (json_str(back, "project") != NULL) {
+            json_object_set(by_partner, json_str(back, "project"), back);
+        }
+    }
+    return by_partner;
+}
+
+bool pairing_end_overruled(const struct pairing *p)
+{
+    json_auto_t *by_partner = reverse_by_partner(p);
+    bool any = false;
+    const char *theirs;
+    json_t *pair;
+    json_object_foreach(p->pairs, theirs, pair)
+    {
+        const json_t *back = objection(p, by_partner, pair);
+        if (back == NULL || has_reason(pair, "operator") || has_reason(pair, "missing")) {
+            continue;
+        }
+        if (has_reason(pair, "source") || has_reason(back, "operator")) {
+            pairing_set(pair, NULL, "missing", p->ours);
+            any = true;
+        }
+    }
+    return any;
+}
+
+static void note_objections(const struct pairing *p)
+{
+    json_auto_t *by_partner = reverse_by_partner(p);
+    const char *theirs;
+    json_t *pair;
+    json_object_foreach(p->pairs, theirs, pair)
+    {
+        const char *ours = json_str(pair, "project");
+        if (ours != NULL && objection(p, by_partner, pair) != NULL) {
+            json_array_append_new(
+                p->notes,
+                json_sprintf("The source's project %s is paired with %s here, but not at the "
+                             "source. Compare `tessera project pairs` at both sites.",
+                             name_in(p->theirs, theirs), name_in(p->ours, ours)));
+        }
     }
 }
 
@@ -242,15 +441,18 @@ void pairing_update(const struct pairing *p)
             (void)try_pair(&s, pairing_entry(p, json_str(pair, "project")), id, "source");
         }
     }
-    pair_all_by_copies(&s);
+    pair_all_by_owners(&s);
     json_object_foreach(p->theirs, id, project)
     {
-        (void)try_pair(&s, pairing_entry(p, id), id, "id");
+        bool refused_there = has_reason(json_obj(p->reverse, id), "operator");
+        (void)try_pair(&s, pairing_entry(p, id), refused_there ? NULL : id, "id");
     }
+    pair_all_by_members(&s);
     json_object_foreach(p->theirs, id, project)
     {
         pair_by_name(&s, id, project);
     }
+    note_objections(p);
 }
 
 /* --- translating ---------------------------------------------------------------------------- */

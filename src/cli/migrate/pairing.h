@@ -13,9 +13,15 @@ struct pairing {
     /* Who owns the copies from before there were pairs: {their id: {our id: whether such a copy is
      * unchanged on both sides}}. May be NULL. */
     json_t *owners;
+    /* The members of those copies: [{theirs, ours, follows}]. The first two are {id: when it became
+     * a member, or ""}, and the last says that only a mirror can have changed ours. May be NULL. */
+    json_t *shares;
     json_t *notes; /* gets a sentence for each pair that the operator should check */
 };
 
+/* Ends the pairs that the source's own have overruled, so that pairing_update can follow those.
+ * Returns whether there were any. */
+bool pairing_end_overruled(const struct pairing *p);
 /* Adds and updates the entries of `pairs`. It never gives a project another partner. */
 void pairing_update(const struct pairing *p);
 /* Returns the entry of the project @theirs, which it adds without a partner if necessary. */

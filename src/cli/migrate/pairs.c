@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "cli/migrate/pairing.h"
+#include "cli/migrate/state.h"
 #include "tessera/base/id.h"
 #include "tessera/base/need.h"
 #include "tessera/base/redact.h"
@@ -93,10 +94,11 @@ static int store_changes(struct migration *m, const json_t *stored, json_t *pair
     return m->look ? 0 : pairs_store(&link, changed, err);
 }
 
-/* --- the owners of existing copies ---------------------------------------------------------- */
+/* --- the owners and members of existing copies ---------------------------------------------- */
 
 struct copies {
-    json_t *by_id;  /* true at first, and then {owner, created_at, updated_at} */
+    json_t *by_id;  /* a boolean at first, and then {owner, visibility, created_at, updated_at} */
+    json_t *shared; /* {id: true} of those that are shared on both sides */
     json_t *owners; /* as in struct pairing */
 };
 
@@ -111,7 +113,8 @@ static int note_copy(void *arg, const json_t *image)
     const struct copies *c = arg;
     const char *id = json_str_or(image, "id", "");
     if (json_object_get(c->by_id, id) != NULL) {
-        json_t *copy = json_pack("{s:n,s:n,s:n}", "owner", "created_at", "updated_at");
+        json_t *copy =
+            json_pack("{s:n,s:n,s:n,s:n}", "owner", "visibility", "created_at", "updated_at");
         json_object_update_existing(copy, (json_t *)(uintptr_t)image);
         json_object_set_new(c->by_id, id, copy);
     }
@@ -124,7 +127,13 @@ static int note_original(void *arg, const json_t *image)
     const struct copies *c = arg;
     const json_t *copy = json_obj(c->by_id, json_str_or(image, "id", ""));
     const char *theirs = json_str_or(image, "owner", ""), *ours = json_str(copy, "owner");
-    if (theirs[0] == '\0' || ours == NULL || !step_same_text(image, copy, "created_at")) {
+    if (copy == NULL || !step_same_text(image, copy, "created_at")) {
+        return 0;
+    }
+    if (merge_is_shared(image) && merge_is_shared(copy)) {
+        json_set_bool(c->shared, json_str_or(image, "id", ""), true);
+    }
+    if (theirs[0] == '\0' || ours == NULL) {
         return 0;
     }
     if (json_obj(c->owners, theirs) == NULL) {
@@ -135,21 +144,54 @@ static int note_original(void *arg, const json_t *image)
         votes, ours, json_bool(votes, ours, false) || step_same_text(image, copy, "updated_at"));
 }
 
-static int find_owners(struct migration *m, json_t *mirrored, json_t *owners, struct err *err)
+/* An image that was deleted since it was listed has no members. */
+static int read_share_times(struct site_link *link, const char *id, json_t **out, struct err *err)
+{
+    int status = state_read_member_field(link, id, "created_at", "", out, err);
+    return status == 404 ? 0 : migration_code(status);
+}
+
+static int add_share(struct site_link *here, struct site_link *there, const char *id, bool follows,
+                     json_t *shares, struct err *err)
+{
+    json_auto_t *ours = NULL, *theirs = NULL;
+    int rv = read_share_times(here, id, &ours, err);
+    if (rv != 0 || json_object_size(ours) == 0) {
+        return rv;
+    }
+    rv = read_share_times(there, id, &theirs, err);
+    json_array_append_new(
+        shares, json_pack("{s:O,s:O,s:b}", "theirs", theirs, "ours", ours, "follows", follows));
+    return rv;
+}
+
+/* Fills the `owners` and `shares` of @p. */
+static int read_copies(struct migration *m, json_t *mirrored, const struct pairing *p,
+                       struct err *err)
 {
     site_link_auto_t here = site_link_new(&m->tessera);
     site_link_auto_t there = site_link_new(&m->glance.site);
     json_auto_t *by_id = mirrored != NULL ? json_copy(mirrored) : json_object();
-    struct copies c = {.by_id = by_id, .owners = owners};
+    json_auto_t *shared = json_object();
+    struct copies c = {.by_id = by_id, .shared = shared, .owners = p->owners};
+    const char *id;
+    json_t *unused;
     int rv = migration_each_origin(m, note_migrated, &c, err);
     if (rv != 0 || json_object_size(by_id) == 0) {
         return rv;
     }
-    rv = site_each_image(&here, note_copy, &c, err);
-    if (rv != 0) {
+    if ((rv = site_each_image(&here, note_copy, &c, err)) != 0 ||
+        (rv = site_each_image(&there, note_original, &c, err)) != 0) {
         return rv;
     }
-    return site_each_image(&there, note_original, &c, err);
+    json_object_foreach(shared, id, unused)
+    {
+        rv = add_share(&here, &there, id, json_bool(mirrored, id, false), p->shares, err);
+        if (rv != 0) {
+            return rv;
+        }
+    }
+    return 0;
 }
 
 /* --- a run ---------------------------------------------------------------------------------- */
@@ -205,7 +247,7 @@ static void undo_pairs(struct migration *m, const json_t *all)
 static int prepare_once(struct migration *m, const struct pairs_source *source, struct err *err)
 {
     site_link_auto_t link = site_link_new(&m->tessera);
-    json_auto_t *all = json_array(), *owners = json_object(), *ours = NULL, *theirs = NULL;
+    json_auto_t *all = json_array(), *ours = NULL, *theirs = NULL;
     int rv; /* The pairs are read first, so that a partner that the list lacks was deleted. */
     if ((rv = pairs_read(&link, all, err)) != 0 ||
         (rv = migration_own_projects(&link, &ours, err)) != 0 ||
@@ -221,15 +263,22 @@ static int prepare_once(struct migration *m, const struct pairs_source *source, 
     json_auto_t *stored = pairs_of_source(all, m->source);
     /* A new mirror continues with the pairs of a migration from the same cloud. */
     json_auto_t *pairs = pairs_of_source(all, json_object_size(stored) > 0 ? m->source : known);
-    if (json_object_size(pairs) == 0 && (rv = find_owners(m, source->mirrored, owners, err)) != 0) {
-        return rv;
-    }
+    json_auto_t *owners = json_object(), *shares = json_array();
     const struct pairing p = {.pairs = pairs,
                               .theirs = theirs,
                               .ours = ours,
                               .reverse = source->reverse,
                               .owners = owners,
+                              .shares = shares,
                               .notes = m->pair_notes};
+    if (json_object_size(pairs) == 0 && (rv = read_copies(m, source->mirrored, &p, err)) != 0) {
+        return rv;
+    }
+    /* The cluster gives a project no second partner, so the old pairs must end there first. */
+    if (pairing_end_overruled(&p) && !m->look) {
+        rv = store_changes(m, stored, pairs, err);
+        return rv != 0 ? rv : err_set(err, TSR_ECONFLICT, "the source keeps changing its pairs");
+    }
     json_array_clear(m->pair_notes);
     pairing_update(&p);
     rv = store_changes(m, stored, pairs, err);
@@ -241,8 +290,9 @@ static int prepare_once(struct migration *m, const struct pairs_source *source, 
 
 int pairs_prepare(struct migration *m, const struct pairs_source *source, struct err *err)
 {
-    int rv = TSR_ECONFLICT; /* with another run, or with the operator */
+    int rv = TSR_ECONFLICT; /* with another run, or with an operator */
     for (unsigned n = 0; n < TRIES && rv == TSR_ECONFLICT; n++) {
+        *err = (struct err){0};
         rv = prepare_once(m, source, err);
     }
     return rv;

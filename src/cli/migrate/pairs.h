@@ -9,7 +9,8 @@ struct pairs_source {
     const char *cluster; /* its id; NULL for a Glance, which is recognized by its projects */
     json_t *reverse;     /* as in struct pairing */
     bool returning;      /* as for pairing_translation */
-    json_t *mirrored;    /* {id: true} of the images that either has mirrored from the other */
+    /* The images that either has mirrored from the other: {id: whether ours follows the source}. */
+    json_t *mirrored;
 };
 
 /* Appends the pairs of all sources to @all. @query ends with the parameter for the marker. */

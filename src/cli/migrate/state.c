@@ -6,9 +6,13 @@
 #include "tessera/base/image_status.h"
 #include "tessera/base/scoped.h"
 
+/* In a merge base: {project: true} */
+static const char state_revoked[] = "os_glance_revoked";
+
 /* --- members -------------------------------------------------------------------------------- */
 
-int state_read_members(struct site_link *link, const char *id, json_t **out, struct err *err)
+int state_read_member_field(struct site_link *link, const char *id, const char *field,
+                            const char *otherwise, json_t **out, struct err *err)
 {
     char path[128];
     json_auto_t *answer = NULL;
@@ -23,9 +27,14 @@ int state_read_members(struct site_link *link, const char *id, json_t **out, str
     json_array_foreach(json_arr(answer, "members"), i, member)
     {
         (void)json_set_str(*out, json_str_or(member, "member_id", ""),
-                           json_str_or(member, "status", "pending"));
+                           json_str_or(member, field, otherwise));
     }
-    return migration_code(status);
+    return status;
+}
+
+int state_read_members(struct site_link *link, const char *id, json_t **out, struct err *err)
+{
+    return migration_code(state_read_member_field(link, id, "status", "pending", out, err));
 }
 
 static int set_member(struct site_link *to, const char *id, const char *project, const char *was,
@@ -188,6 +197,88 @@ json_t *state_to_copy(const json_t *state, const json_t *source, const json_t *l
     return copied;
 }
 
+int state_read_all_members(struct site_link *link, const char *id, const json_t *have, json_t **out,
+                           struct err *err)
+{
+    char path[128];
+    json_auto_t *answer = NULL;
+    if (merge_is_shared(have)) {
+        *out = json_incref(json_obj(have, STATE_MEMBERS));
+        return 0;
+    }
+    (void)snprintf(path, sizeof(path), "/v1/merge-bases/%.64s", id);
+    int status = site_call(link, "GET", path, NULL, &answer, err);
+    *out = json_incref(json_obj(answer, "members"));
+    return migration_code(status);
+}
+
+/* Adds those of the source's @projects to @revoked whose partners are not among @members. */
+static void add_revoked(const struct migration *m, json_t *projects, const json_t *members,
+                        json_t *revoked)
+{
+    const char *project;
+    json_t *unused;
+    json_object_foreach(projects, project, unused)
+    {
+        if (json_object_get(members, metadata_project(m->projects, project)) == NULL) {
+            json_set_bool(revoked, project, true);
+        }
+    }
+}
+
+/* A source that is not shared hides its members, and shows them again later. They then look like
+ * new shares, so the base remembers meanwhile which of them were removed here. */
+static void keep_revocations(const struct migration *m, const json_t *base, const json_t *members,
+                             struct state_merge *merge)
+{
+    json_auto_t *revoked = json_object();
+    const char *project;
+    json_t *unused;
+    add_revoked(m, json_obj(base, state_revoked), members, revoked);
+    if (!merge_is_shared(merge->copied)) {
+        add_revoked(m, json_obj(base, STATE_MEMBERS), members, revoked);
+        if (json_object_size(revoked) > 0) {
+            json_object_set(merge->copied, state_revoked, revoked);
+        }
+        return;
+    }
+    json_object_foreach(revoked, project, unused)
+    {
+        const char *ours = metadata_project(m->projects, project);
+        if (json_object_del(json_obj(merge->want, STATE_MEMBERS), ours) == 0 &&
+            merge->conflict == MERGE_CLEAN) {
+            merge->conflict = MERGE_MEMBERS;
+        }
+    }
+}
+
+/* Members outlive a change of visibility on either side, and so must their removal. @before is
+ * @base with the ids here. */
+static int merge_hidden_members(struct worker *w, const char *id, const json_t *base,
+                                const json_t *before, struct state_merge *merge, struct err *err)
+{
+    json_auto_t *stored = NULL, *members = json_object();
+    const char *project;
+    json_t *answer;
+    int rv = state_read_all_members(&w->tessera, id, merge->have, &stored, err);
+    if (rv != 0) {
+        return rv;
+    }
+    bool stay_hidden = !merge_is_shared(merge->have) && !merge_is_shared(merge->want);
+    json_object_foreach(stored, project, answer)
+    {
+        const char *ours = metadata_project(w->m->former_ids, project);
+        bool copied = base == NULL || json_str(json_obj(before, STATE_MEMBERS), ours) != NULL;
+        json_object_set(members, ours, answer);
+        if (stay_hidden && copied &&
+            json_str(json_obj(merge->theirs, STATE_MEMBERS), ours) == NULL) {
+            json_array_append_new(merge->remove_members, json_string(project));
+        }
+    }
+    keep_revocations(w->m, base, members, merge);
+    return 0;
+}
+
 int state_merge_plan(struct worker *w, const json_t *source, const json_t *local,
                      const json_t *base, struct state_merge *out, struct err *err)
 {
@@ -215,7 +306,8 @@ int state_merge_plan(struct worker *w, const json_t *source, const json_t *local
         merge.base = ours; /* a run has ended right after it created the image */
     }
     out->want = merge_states(&merge, &out->conflict);
-    return 0;
+    out->remove_members = json_array();
+    return merge_hidden_members(w, json_str_or(local, "id", ""), base, before, out, err);
 }
 
 int state_merge_apply(struct worker *w, const char *id, const struct state_merge *merge,
@@ -228,7 +320,8 @@ int state_merge_apply(struct worker *w, const char *id, const struct state_merge
     if (merge->conflict == MERGE_OWNER) {
         return err_set(err, TSR_ECONFLICT, "%s", merge_conflict_text(MERGE_OWNER));
     }
-    json_auto_t *record = json_pack("{s:s,s:O}", "source", w->m->source, "image", merge->copied);
+    json_auto_t *record = json_pack("{s:s,s:O,s:O}", "source", w->m->source, "image", merge->copied,
+                                    "remove_members", merge->remove_members);
     return json_equal(base, merge->copied) ? 0 : state_store_base(&w->tessera, id, record, err);
 }
 
@@ -238,4 +331,5 @@ void state_merge_free(struct state_merge *merge)
     json_decref(merge->have);
     json_decref(merge->theirs);
     json_decref(merge->want);
+    json_decref(merge->remove_members);
 }

@@ -7,6 +7,9 @@
 
 /* Returns {project: answer} of a shared image. */
 int state_read_members(struct site_link *link, const char *id, json_t **out, struct err *err);
+/* The same with another @field of the members. Returns as site_call. */
+int state_read_member_field(struct site_link *link, const char *id, const char *field,
+                            const char *otherwise, json_t **out, struct err *err);
 /* Returns the state of @image, as @link has shown it, with the ids of that site. */
 int state_read(struct site_link *link, const json_t *image, json_t **out, struct err *err);
 /* Sends only the differences, so that it undoes no change that a user makes meanwhile. It takes
@@ -15,6 +18,10 @@ int state_change(struct site_link *to, const char *id, const json_t *have, const
                  struct err *err);
 int state_set_active(struct site_link *to, const char *id, bool active, struct err *err);
 
+/* Returns the members of the image here whose state is @have, even if it hides them because it is
+ * not shared. A record's `remove_members` removes such members. */
+int state_read_all_members(struct site_link *link, const char *id, const json_t *have, json_t **out,
+                           struct err *err);
 /* *out is the record {source, image, promoted, at}, or NULL. */
 int state_read_base(struct site_link *link, const char *id, json_t **out, struct err *err);
 int state_store_base(struct site_link *link, const char *id, const json_t *record, struct err *err);
@@ -23,6 +30,7 @@ int state_store_base(struct site_link *link, const char *id, const json_t *recor
 struct state_merge {
     json_t *copied;               /* the next merge base: the source's state, with its ids */
     json_t *have, *theirs, *want; /* with the ids here */
+    json_t *remove_members;       /* [id]: members that the image hides, and that must go */
     enum merge_conflict conflict;
 };
 /* Returns the part of @source's @state that a run copies. @local may be NULL. */

@@ -180,6 +180,10 @@ static int run(struct mirror *mi, json_t **facts_out, struct err *err)
     if (prepare(mi, err) != 0) {
         return migration_say(err);
     }
+    if (mi->tag_count > 0 && m->count == 0) {
+        (void)fputs("tessera: warning: no image of the source has a tag that --tag names\n",
+                    stderr);
+    }
     interrupt_say("\ntessera: interrupted. The next run continues\n");
     migration_each(m, mirror_follow, false);
     int rv = atomic_load(&m->stopped) ? 0 : copy_data(mi, err);

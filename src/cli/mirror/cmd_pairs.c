@@ -2,13 +2,16 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "cli/image/deleted.h"
 #include "cli/login/connect.h"
 #include "cli/migrate/pairing.h"
 #include "cli/migrate/pairs.h"
 #include "cli/migrate/state.h"
 #include "cli/mirror/commands.h"
 #include "cli/mirror/mirror.h"
+#include "cli/terminal/table.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 
 struct session {
@@ -89,6 +92,9 @@ int cmd_project_pairs(struct cli *cli)
     {
         const json_t *ours = json_obj(s.projects, json_str_or(pair, "project", ""));
         json_set_str(pair, "project_name", json_str(ours, "name"));
+        if (s.projects != NULL && json_str(pair, "project") != NULL && ours == NULL) {
+            json_set_str(pair, "reason", "deleted");
+        }
     }
     if (cli->json) {
         json_auto_t *out = json_pack("{s:O}", "pairs", s.pairs);
@@ -112,8 +118,9 @@ int cmd_project_pairs(struct cli *cli)
 struct move {
     struct session *s;
     const char *source, *theirs;
-    json_t *former; /* {id that the project has had here: its new one} */
-    json_t *moved;  /* the ids of the images */
+    json_t *former;         /* {id that the project has had here: its new one} */
+    json_t *moved;          /* the ids of the images */
+    const char *ex_partner; /* NULL: no project here loses anything */
 };
 
 /* What users have given to the former partner since the image was copied stays with that. */
@@ -172,12 +179,36 @@ static int move_state(struct move *m, const char *id, const json_t *have, json_t
     return state_store_base(&s->link, id, record, &s->err);
 }
 
+/* An image that is not shared takes no new member, but the former partner must not return with the
+ * others. */
+static int remove_hidden_member(struct move *m, const char *id, const json_t *have)
+{
+    struct session *s = m->s;
+    json_auto_t *members = NULL, *record = NULL;
+    int rv = state_read_all_members(&s->link, id, have, &members, &s->err);
+    if (rv != 0 || json_str(members, m->ex_partner) == NULL ||
+        (rv = state_read_base(&s->link, id, &record, &s->err)) != 0) {
+        return rv;
+    }
+    const char *copied = json_bool(record, "promoted", false) ? m->ex_partner : m->theirs;
+    const json_t *base_members = json_obj(json_obj(record, "image"), STATE_MEMBERS);
+    if (!has(record, "source", m->source) || json_str(base_members, copied) == NULL) {
+        return 0;
+    }
+    json_object_set_new(record, "remove_members", json_pack("[s]", m->ex_partner));
+    return state_store_base(&s->link, id, record, &s->err);
+}
+
 static int move_image(void *arg, const json_t *image)
 {
     struct move *m = arg;
     json_auto_t *have = NULL;
     int rv = state_read(&m->s->link, image, &have, &m->s->err);
     if (rv != 0) {
+        return rv;
+    }
+    if (m->ex_partner != NULL && !merge_is_shared(have) &&
+        (rv = remove_hidden_member(m, json_str_or(image, "id", ""), have)) != 0) {
         return rv;
     }
     json_auto_t *want = merge_state(have, m->former);
@@ -201,6 +232,9 @@ static int change_pair(struct session *s, json_t *pair, const char *project, jso
                      .theirs = json_str(pair, "source_project"),
                      .former = former,
                      .moved = moved};
+    if (project == NULL || !has(before, "project", project)) {
+        m.ex_partner = json_str(before, "project");
+    }
     int rv = site_each_image(&s->link, move_image, &m, &s->err);
     if (rv != 0) {
         return err_wrap(&s->err, rv, "the change is not complete, so run the command again");
@@ -281,6 +315,39 @@ static int find_partner(struct session *s, const json_t *pair, const char *word,
     return 0;
 }
 
+static bool had_partner(const json_t *pairs, const char *project)
+{
+    for (size_t i = 0; i < json_array_size(pairs); i++) {
+        if (has(json_array_get(pairs, i), "project", project)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A deleted image cannot be changed, and does not say whether it is a copy. @before: the pairs as
+ * they were. Returns an exit code. */
+static int name_deleted(struct cli *cli, const json_t *before, const char *partner, json_t *ids)
+{
+    json_auto_t *entries = json_array();
+    int code = deleted_read_all(cli, entries);
+    for (size_t i = 0; i < json_array_size(entries); i++) {
+        const json_t *image = json_obj(json_array_get(entries, i), "image");
+        const char *id = json_str_or(image, "id", "");
+        if (!had_partner(before, json_str_or(image, "owner", "")) ||
+            (partner != NULL && has(image, "owner", partner))) {
+            continue;
+        }
+        char_auto_t *name = print_safe(json_str_or(image, "name", ""));
+        (void)fprintf(stderr,
+                      "tessera: warning: the former partner can still undelete %s (%s). If that is "
+                      "a copy, purge it, or undelete it and change its owner\n",
+                      id, name);
+        json_array_append_new(ids, json_string(id));
+    }
+    return code;
+}
+
 static int set_partner(struct cli *cli, bool paired)
 {
     struct session s __attribute__((cleanup(session_close))) = {0};
@@ -298,21 +365,24 @@ static int set_partner(struct cli *cli, bool paired)
     for (size_t i = 0; i < json_array_size(found) && paired && rv == 0; i++) {
         rv = find_partner(&s, json_array_get(found, i), cli->argv[1], &project);
     }
+    json_auto_t *before = json_deep_copy(found), *deleted = json_array();
     for (size_t i = 0; i < json_array_size(found) && rv == 0; i++) {
         rv = change_pair(&s, json_array_get(found, i), project, moved);
     }
     if (rv != 0) {
         return migration_say(&s.err);
     }
+    code = name_deleted(cli, before, project, deleted);
     if (cli->json) {
-        json_auto_t *out = json_pack("{s:s?,s:O}", "project", project, "images", moved);
+        json_auto_t *out = json_pack("{s:s?,s:O,s:O}", "project", project, "images", moved,
+                                     "deleted_images", deleted);
         print_json(out);
     } else if (!cli->quiet) {
         printf("The project is %s. That changed the owner or the members of %s.\n",
                paired ? "paired" : "unpaired",
                str_count(images, (int64_t)json_array_size(moved), "image"));
     }
-    return CLI_OK;
+    return code;
 }
 
 int cmd_project_pair(struct cli *cli)

@@ -34,9 +34,10 @@ static const struct {
                                   "bring it back here with `tessera image undelete ID`"},
     [ACTION_LEAVE_DELETED] =
         {"deleted_here",
-         "its id was deleted here for good, so only the source has it. To copy it, give it a new "
-         "id there: `tessera image export ID DIRECTORY`, `tessera image import DIRECTORY "
-         "--new-id`. Once the new image is active, it replaces the old one"},
+         "its id was deleted here for good, so only the source has it. If it is still needed, "
+         "give it a new id there: `tessera image export ID DIRECTORY`, `tessera image import "
+         "DIRECTORY --new-id`. Runs name it until the source deletes the old id, which is safe "
+         "once a run has copied the new image"},
     [ACTION_KEEP_UNPROVEN] = {"no_record",
                               "the source shows neither the image nor a record of its deletion, so "
                               "it stays. Does a policy hide it?" SETTLE},
@@ -211,6 +212,20 @@ static void print_remarks(const json_t *list)
     }
 }
 
+/* No later run names these images again, so even a quiet one must. */
+static void print_access_notes(const json_t *notes)
+{
+    json_auto_t *chosen = json_array();
+    for (size_t n = 0; n < json_array_size(notes); n++) {
+        json_t *note = json_array_get(notes, n);
+        const char *code = json_str(note, "code");
+        if (strcmp(code, "widened") == 0 || strcmp(code, "conflict") == 0) {
+            json_array_append(chosen, note);
+        }
+    }
+    print_remarks(chosen);
+}
+
 static void print_pair_notes(const json_t *notes)
 {
     for (size_t n = 0; n < json_array_size(notes); n++) {
@@ -279,6 +294,8 @@ json_t *mirror_summary(const struct mirror *mi)
     }
     if (!mi->m.cli->json && !mi->m.cli->quiet) {
         print_result(mi, result);
+    } else if (!mi->m.cli->json) {
+        print_access_notes(json_arr(result, "notes"));
     }
     (void)json_set_int(facts, "left_out", (int64_t)json_array_size(json_arr(result, "problems")));
     return facts;
@@ -335,9 +352,12 @@ void mirror_count_unprotected(const struct mirror *mi, struct run_report *report
                             "they could not be copied or updated, and the run's output says why"},
         [GAP_LOST] = {.reason = "lost",
                       .why = "their data is lost here, and could not be fetched again"},
-        [GAP_PROMOTED] = {.reason = "promoted",
-                          .why = "they were promoted or changed here, and follow the source no "
-                                 "more. A run with --adopt makes them copies again"},
+        [GAP_PROMOTED] =
+            {.reason = "promoted",
+             .why = "they were promoted or changed here, and follow the source no "
+                    "more. After a failover, go back as docs/mirror.md says. Otherwise --adopt "
+                    "makes them copies again, but discards their changes here, even revocations: "
+                    "try it with --dry-run"},
         [GAP_DELETED_HERE] =
             {.reason = "deleted_here",
              .why = "their ids were deleted here. The run's output says how to get a copy"},

@@ -59,7 +59,7 @@ static void note_mark(void *arg, const json_t *mark)
     k->here = mirror_here(mi, mark);
     k->current = mirror_mark_is_current(mi, mark);
     if (strcmp(json_str_or(mark, "cluster", ""), mi->source.cluster) == 0) {
-        json_set_bool(s->pairs.mirrored, json_str_or(mark, "id", ""), true);
+        json_set_bool(s->pairs.mirrored, json_str_or(mark, "id", ""), k->here == HERE_COPY);
     }
     if (k->here == HERE_COPY || strcmp(json_str_or(mark, "from", ""), mi->from) == 0) {
         free(k->name);
@@ -79,7 +79,7 @@ static void note_their_mark(void *arg, const json_t *mark)
         k->rescued = json_bool(mark, "promoted", false);
         k->done = !k->rescued;
         s->pairs.returning = s->pairs.returning || k->rescued;
-        json_set_bool(s->pairs.mirrored, json_str_or(mark, "id", ""), true);
+        json_set_bool(s->pairs.mirrored, json_str_or(mark, "id", ""), k->here == HERE_COPY);
     }
 }
 

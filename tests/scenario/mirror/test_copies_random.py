@@ -6,6 +6,7 @@ import os
 import random
 
 import lib
+from lib import remedy
 from lib.migration import clouds, migrate
 from lib.mirrors import Mirror, Site, upload
 
@@ -39,6 +40,11 @@ class Side(Site):
     def access(self, image):
         record, tenant = self.image(image), {project: n for n, project in enumerate(self.projects)}
         return Access(tenant.get(record["owner"]), record["visibility"], record["status"] == "active", {tenant.get(m, m) for m in record["members"]})
+
+    def all_members(self, image):
+        """Also those that the image has again when it becomes shared."""
+        members = self.must("GET", f"/v1/merge-bases/{image}")["members"]
+        return {n for n, project in enumerate(self.projects) if project in members}
 
     def add(self, **fields):
         return upload(self, "image", b"data", owner=self.dice.choice(self.projects), **fields)
@@ -77,10 +83,21 @@ def run(mirror, *words):
     return result
 
 
-def check_merge(results, what, bases, here, there, merge):
-    """`merge` returns the images that it has named."""
-    expected = {image: merged(base, here.access(image), there.access(image)) for image, base in bases.items()}
+def check_merge(results, what, bases, here, there, merge, revoked):
+    """`merge` returns the images that it has named. `revoked` has the tenants whom this side removed, while the source hides its members."""
+    expected, gone_there = {}, {}
+    for image, base in bases.items():
+        theirs, members = there.access(image), here.all_members(image)
+        want, conflict = merged(base, here.access(image), theirs)
+        gone_here = revoked.pop(image, set()) - members
+        if theirs.visibility != "shared":
+            revoked[image] = gone_here | base.members - members
+        elif want.members & gone_here:
+            want, conflict = want._replace(members=want.members - gone_here), True
+        expected[image] = want, conflict
+        gone_there[image] = base.members - theirs.members - want.members
     named = merge()
+    results.equal(f"{what} leaves no removed member hidden", [i for i in bases if here.all_members(i) & gone_there[i] and here.access(i) != there.access(i)], [])
     results.equal(f"{what} gives the merged access", {i: (here.access(i), want) for i, (want, _) in expected.items() if here.access(i) != want}, {})
     results.equal(f"{what} names the conflicts", named, {image for image, (_, conflict) in expected.items() if conflict})
 
@@ -95,11 +112,36 @@ def migration(a, b, results):
         return {image["id"] for image in json.loads(out)["images"] if image["conflict"]}
 
     merge()
+    revoked = {}
     for _ in range(ROUNDS):
         bases = accesses(a, images)
         a.change(images)
         b.change(images)
-        check_merge(results, "a migration", bases, b, a, merge)
+        check_merge(results, "a migration", bases, b, a, merge, revoked)
+
+
+def hidden_members(a, b, results):
+    """One side removes a member, while the image is private for a time on one side or on both."""
+    config = clouds(b.cluster.dir, old=a.cluster.rc("admin"))
+    cases = {a.add(): (remover, hiders) for remover in (a, b) for hiders in ([a], [b], [a, b])}
+
+    def step(change):
+        for image, (remover, hiders) in cases.items():
+            change(image, remover, hiders)
+        results.equal("the run succeeds", migrate(b.cluster, config)[0], 0)
+
+    def remove_and_hide(image, remover, hiders):
+        remover.must("DELETE", f"/v2/images/{image}/members/{remover.projects[0]}")
+        for side in hiders:
+            side.set(image, visibility="private")
+
+    step(lambda image, *_: [a.share(image, project) for project in a.projects[:2]])
+    step(remove_and_hide)
+    step(lambda image, *_: a.set(image, name="renamed"))
+    step(lambda image, _, hiders: hiders[0].set(image, visibility="shared"))
+    results.equal("the removed member stays out", [0 in b.access(image).members for image in cases], [False] * 6)
+    results.equal("the other one is back", [1 in b.access(image).members for image in cases], [True] * 6)
+    results.equal("--check accepts what the runs have merged", migrate(b.cluster, config, "--check")[0], 0)
 
 
 def failover(a, b, forth, back, images, results):
@@ -116,7 +158,7 @@ def failover(a, b, forth, back, images, results):
         b.cluster.tessera("host1", "mirror", "promote", *chosen)
     a.change(images)
     b.change(images)
-    check_merge(results, "the way back", bases, a, b, lambda: {n["id"] for n in run(back, "--adopt")["notes"] if n["code"] == "conflict"})
+    check_merge(results, "the way back", bases, a, b, lambda: {n["id"] for n in run(back, "--adopt")["notes"] if n["code"] == "conflict"}, {})
     home = accesses(a, images)
     run(back)
     run(back, "--adopt")
@@ -126,16 +168,28 @@ def failover(a, b, forth, back, images, results):
     results.equal("it has the merged access", [i for i in images if b.access(i) != home[i]], [])
 
 
+def swap_partners(a, b):
+    """The second site's operator lets two tenants change their projects there."""
+    one, other = a.dice.sample(TENANTS, 2)
+    for words in (("unpair", a.projects[one]), ("pair", a.projects[other], b.projects[one]), ("pair", a.projects[one], b.projects[other])):
+        done = remedy.on(b.cluster, "host1", "project", *words)
+        if done.returncode != 0:
+            raise lib.ClusterFailure(done.stderr)
+    b.projects[one], b.projects[other] = b.projects[other], b.projects[one]
+
+
 def body(first, results):
     seed = lib.seed_from_environment()
     results.note(f"SEED={seed}")
     dice = random.Random(seed)
     with lib.Cluster(hosts=1) as second, Side(first, dice) as a, Side(second, dice) as b:
         migration(a, b, results)
+        hidden_members(a, b, results)
         forth, back = Mirror(first, second, first.host("host1")["api_url"]), Mirror(second, first, second.host("host1")["api_url"])
         images = [a.add(tags=["mirrored"]) for _ in range(10)]
         for _ in range(ROUNDS // 2):
             failover(a, b, forth, back, images, results)
+            swap_partners(a, b)
 
 
 if __name__ == "__main__":

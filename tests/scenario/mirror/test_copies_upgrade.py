@@ -33,13 +33,16 @@ def migration_run(first, second):
 
 def upgrade(run, new_programs, results):
     with lib.Cluster(hosts=1) as first, lib.Cluster(hosts=1) as second, Site(first) as a, Site(second) as b:
-        web, guest, ours = a.project("web"), a.project("guest"), {name: b.project(name) for name in ("web", "guest", "test")}
+        web, guest, ours = a.project("web"), a.project("guest"), {name: b.project(name) for name in ("web", "guest", "test", "reader", "rival")}
         private, shared = upload(a, "private", b"p", owner=web, visibility="private"), upload(a, "shared", b"s", owner=web)
         ownerless = upload(a, "ownerless", b"o", owner=a.project("late"))
+        reader, lent = a.project("reader"), upload(a, "lent", b"l", owner=web)
         a.share(shared, guest)
+        a.share(lent, reader)
         results.equal("the old version copies", run(first, second)[0], 0)
         late = b.project("late")
         a.rename(web, "test")
+        a.rename(reader, "rival")
         if run is migration_run:
             b.must("DELETE", f"/v2/images/{shared}/members/{ours['guest']}")
         b.close()
@@ -55,11 +58,15 @@ def upgrade(run, new_programs, results):
             results.equal("only a revoked member is gone", b.image(shared)["members"], set() if run is migration_run else {ours["guest"]})
             results.equal("only then is the image named", shared in said, run is migration_run)
             results.check("today's name does not pair an owner", b.image(ownerless)["owner"] != late)
-            remedy.follow(second, results, "do not prove a partner", said, "host1", OURS="late")
+            results.equal("only a mirror's copy proves who a renamed member is", b.image(lent)["members"], set() if run is migration_run else {ours["reader"]})
+            results.check("the run names that member", "project rival" in said)
+            advice = next(line for line in said.splitlines() if "project late" in line)
+            remedy.follow(second, results, "do not prove a partner", advice, "host1", OURS="late")
             results.equal("the operator does", b.image(ownerless)["owner"], late)
             later = upload(a, "later", b"l", owner=web)
             run(first, second)
             results.equal("a new image gets the same owner", b.image(later)["owner"], ours["web"])
+            results.check("a member's new name gives its namesake no share", ours["rival"] not in b.image(lent)["members"])
 
 
 def main():

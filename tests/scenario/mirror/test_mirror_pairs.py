@@ -40,12 +40,36 @@ def owners(a, b, _mirror, results):
     a.delete(image)
 
 
+def wrong_partner(a, b, _mirror, results):
+    config, theirs, wrong = clouds(b.cluster.dir, old=a.cluster.rc("admin")), a.project("namesake"), b.project("namesake")
+    deleted, hidden = upload(a, "deleted", b"d", owner=theirs), upload(a, "hidden", b"h")
+    a.share(hidden, theirs)
+    migrate(b.cluster, config)
+    lib.wait_for(lambda: tessera(b, "config", "set", "delete_delay", "1h").returncode == 0, 30)
+    b.delete(deleted)
+    b.set(hidden, visibility="private")
+    results.check("the end of a pair names the deleted image that stays", deleted in tessera(b, "project", "unpair", "namesake").stderr)
+    b.set(hidden, visibility="shared")
+    results.check("the former partner does not return as a member", wrong not in b.image(hidden)["members"])
+    tessera(b, "config", "set", "delete_delay", "0s")
+    b.project("gone")
+    kept = upload(a, "kept", b"k", owner=a.project("gone"))
+    migrate(b.cluster, config)
+    tessera(b, "project", "delete", "gone", "--keep-images", "--yes")
+    results.check("a deleted partner is a warning without another run", "such as gone" in json.dumps(b.cluster.status("host1")["warnings"]))
+    tessera(b, "project", "unpair", "gone")
+    a.delete(kept)
+    a.delete(deleted)
+    a.delete(hidden)
+
+
 def dry_run(a, b, mirror, results):
     def plan(*words):
         return {step["id"]: step["action"] for step in mirror.run("--dry-run", *words)[1]["plan"]}
 
     gone, off, shared, _ = images = [upload(a, "dry", b"dry") for _ in range(4)]
     pairs = b.must("GET", "/v1/project-pairs")
+    results.check("a tag that selects nothing is a warning", "no image of the source has" in mirror.run("--dry-run", "--tag", "mistyped")[2])
     results.equal("a dry run names new images", plan(), dict.fromkeys(images, "copy"))
     results.check("it stores no pairs", b.must("GET", "/v1/project-pairs") == pairs)
     results.equal("it is no run for the status", b.cluster.status("host1")["runs"], [])
@@ -92,6 +116,7 @@ def quota(a, b, mirror, results):
     mirror.run()
     results.equal("a promoted image of the source is a warning", warned(b), {"promoted": 1})
     a.set(new, visibility="public")
+    results.check("even a quiet run names an image that gains readers", new in Mirror.finish(mirror.start("--adopt", "--dry-run", "--quiet"))[2])
     results.equal("an adoption that opens an image names it", codes(mirror.run("--adopt")[1], "notes")[new], "widened")
 
 
@@ -138,7 +163,7 @@ def pairs(a, b, mirror, results):
 def body(first, results):
     with lib.Cluster(hosts=1) as second, Site(first) as a, Site(second) as b:
         mirror = Mirror(first, second, first.host("host1")["api_url"])
-        for part in (owners, dry_run, lost_data, quota, pairs):
+        for part in (owners, wrong_partner, dry_run, lost_data, quota, pairs):
             results.note(part.__name__)
             part(a, b, mirror, results)
 

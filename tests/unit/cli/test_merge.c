@@ -182,6 +182,106 @@ static void an_upgrade_believes_unchanged_copies_and_no_names(void **state)
     check_upgrade(json_pack("{s:{s:b},s:{s:b}}", "w", "W", true, "d", "W", false), "W", "d", 1);
 }
 
+/* This cluster has W (web) and D (db). The source's w and d have the names @w and @d, and its
+ * project n has @n unless that is NULL. Takes @shares. Returns the ids here of all three. */
+static const char *after_upgrade(const char *w, const char *d, const char *n, json_t *shares)
+{
+    static char ids[8];
+    json_auto_t *pairs = json_object(), *ours = json_object(), *theirs = json_object();
+    json_auto_t *notes = json_array();
+    const struct pairing p = {
+        .pairs = pairs, .ours = ours, .theirs = theirs, .shares = shares, .notes = notes};
+    name_project(theirs, "w", w);
+    name_project(theirs, "d", d);
+    if (n != NULL) {
+        name_project(theirs, "n", n);
+    }
+    name_project(ours, "W", "web");
+    name_project(ours, "D", "db");
+    pairing_update(&p);
+    for (size_t i = 0; i < 3; i++) {
+        ids[i] = pairing_local_id(pairing_entry(&p, (const char[]){"wdn"[i], '\0'}))[0];
+    }
+    json_decref(shares);
+    return ids;
+}
+
+/* One copy, which got its member @ours at the time "2". */
+static json_t *one_share(const char *theirs, const char *began, const char *ours, bool follows)
+{
+    return json_pack("[{s:{s:s},s:{s:s},s:b}]", "theirs", theirs, began, "ours", ours, "2",
+                     "follows", follows);
+}
+
+static json_t *both(json_t *shares, json_t *more)
+{
+    json_array_extend(shares, more);
+    json_decref(more);
+    return shares;
+}
+
+static void the_members_of_a_following_copy_outrank_names(void **state)
+{
+    (void)state;
+    check_str(after_upgrade("web", "db", NULL, one_share("w", "1", "W", true)), "WDn");
+    check_str(after_upgrade("new", "db", NULL, one_share("w", "1", "W", true)), "WDn");
+    check_str(after_upgrade("db", "old", NULL, one_share("w", "1", "W", true)), "Wdn");
+    /* A share that is newer than the copy's member says nothing. */
+    check_str(after_upgrade("web", "db", NULL, one_share("d", "3", "W", true)), "WDn");
+}
+
+static void members_that_contradict_a_name_leave_the_project_unpaired(void **state)
+{
+    (void)state;
+    /* Users may have changed the members of a migrated image. */
+    check_str(after_upgrade("db", "old", NULL, one_share("w", "1", "W", false)), "wdn");
+    /* The name was used again, or two names were swapped. */
+    check_str(after_upgrade("old", "db", "web", one_share("w", "1", "W", true)), "wDn");
+    check_str(after_upgrade("db", "web", NULL, one_share("w", "1", "W", true)), "wdn");
+    /* The project had no partner when its share was copied. */
+    check_str(after_upgrade("web", "db", NULL, one_share("w", "1", "w", true)), "wDn");
+    /* The member's project was renamed, and its share has given way to another one. */
+    check_str(after_upgrade("old", "db", "new", one_share("n", "3", "W", true)), "wDn");
+    /* Two copies disagree. */
+    json_t *shares = both(one_share("w", "1", "W", true), one_share("w", "1", "D", true));
+    check_str(after_upgrade("web", "old", NULL, shares), "wdn");
+}
+
+/* Here w is paired with W for the reason @here, but the source has given w to D. Returns the id
+ * that w has here afterwards. */
+static char after_change_there(const char *here, const char *there, size_t note_count)
+{
+    json_auto_t *pairs = json_object(), *reverse = json_object(), *notes = json_array();
+    json_auto_t *ours = json_object(), *theirs = json_object();
+    const struct pairing back = {.pairs = reverse, .ours = theirs};
+    const struct pairing p = {
+        .pairs = pairs, .ours = ours, .theirs = theirs, .reverse = reverse, .notes = notes};
+    name_project(theirs, "w", "web");
+    name_project(ours, "W", "web");
+    name_project(ours, "D", "db");
+    pairing_set(pairing_entry(&p, "w"), "W", here, ours);
+    pairing_set(pairing_entry(&back, "D"), "w", there, theirs);
+    (void)pairing_end_overruled(&p);
+    pairing_update(&p);
+    check(!pairing_end_overruled(&p));
+    check_int(json_array_size(notes), note_count);
+    return pairing_local_id(json_obj(pairs, "w"))[0];
+}
+
+static void a_pair_follows_the_source_unless_an_operator_chose_it_here(void **state)
+{
+    (void)state;
+    check_int(after_change_there("source", "operator", 0), 'D');
+    check_int(after_change_there("source", "name", 0), 'D');
+    check_int(after_change_there("name", "operator", 0), 'D');
+    check_int(after_change_there("operator", "source", 0), 'W');
+    check_int(after_change_there("operator", "operator", 1), 'W');
+    check_int(after_change_there("name", "name", 1), 'W');
+}
+
 TEST_MAIN(cmocka_unit_test(no_merge_undoes_a_revocation_or_silently_drops_a_share),
           cmocka_unit_test(only_its_first_name_pairs_a_project_and_only_once),
-          cmocka_unit_test(an_upgrade_believes_unchanged_copies_and_no_names))
+          cmocka_unit_test(an_upgrade_believes_unchanged_copies_and_no_names),
+          cmocka_unit_test(the_members_of_a_following_copy_outrank_names),
+          cmocka_unit_test(members_that_contradict_a_name_leave_the_project_unpaired),
+          cmocka_unit_test(a_pair_follows_the_source_unless_an_operator_chose_it_here))

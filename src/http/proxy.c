@@ -47,6 +47,7 @@ struct pass {
     bool uninvited;        /* the body waits for the server's 100 Continue */
     bool probing;          /* HEAD is sent in place of GET */
     bool vetting;          /* the server is asked for its health first */
+    bool vetted;           /* the next attempt keeps the address, even if the list changes */
     size_t unhealthy;      /* the first server that has refused that */
     struct http_head head; /* of the reply that the client gets */
     int64_t left;          /* bytes of its body that have not arrived */
@@ -357,6 +358,7 @@ static void end_vetting(struct pass *p, int status)
     }
     release_upstream(p);
     p->vetting = false;
+    p->vetted = true;
     timer_start(&p->timer, 0);
 }
 
@@ -520,9 +522,11 @@ static void attempt(struct timer *timer)
                                                   .failed = on_failed};
     struct pass *p = container_of(timer, struct pass, timer);
     struct http_proxy *proxy = p->proxy;
-    p->address[0] = '\0';
-    p->sent = false;
-    p->server_count = proxy->o.server(proxy->o.arg, p->server, p->address);
+    if (!p->vetted) {
+        p->address[0] = '\0';
+        p->server_count = proxy->o.server(proxy->o.arg, p->server, p->address);
+    }
+    p->sent = p->vetted = false;
     if (server_hangs(p)) {
         on_failed(p, TSR_ETIMEOUT);
         return;

@@ -13,7 +13,9 @@ static char data[DATA_BYTES];
 static struct loop *loop;
 static struct http_server *back, *front;
 static struct http_proxy *proxy;
-static unsigned back_port, front_port, seed = 1;
+static struct http_server *sick;
+static unsigned back_port, front_port, sick_port, seed = 1;
+static size_t back_place; /* in the list of two servers */
 static atomic_int posts, resumed;
 
 static void cut(struct http_req *req, int status)
@@ -45,11 +47,28 @@ static void reply_at_random(struct http_req *req, int status, const char *body, 
     }
 }
 
+static void reply_created(struct http_req *req, int status, const char *body, size_t size)
+{
+    (void)status, (void)body, (void)size;
+    http_reply(req, 201, NULL, NULL, 0);
+}
+
+static void refuse(void *arg, struct http_req *req)
+{
+    (void)arg;
+    http_reply(req, 503, NULL, NULL, 0);
+}
+
 static void serve(void *arg, struct http_req *req)
 {
     (void)arg;
     if (strcmp(http_path(req), "/broken") == 0) {
         http_reply(req, 502, NULL, NULL, 0);
+    } else if (strcmp(http_path(req), "/health") == 0) {
+        back_place = 1 - back_place;
+        http_reply(req, 200, NULL, NULL, 0);
+    } else if (strcmp(http_path(req), "/change") == 0) {
+        http_body_collect(req, DATA_BYTES, reply_created);
     } else {
         http_body_collect(req, DATA_BYTES, reply_at_random);
     }
@@ -60,6 +79,14 @@ static size_t server(void *arg, size_t n, char out[HTTP_PROXY_ADDRESS])
     (void)arg, (void)n;
     (void)snprintf(out, HTTP_PROXY_ADDRESS, "127.0.0.1:%u", back_port);
     return SERVERS;
+}
+
+static size_t one_of_two(void *arg, size_t n, char out[HTTP_PROXY_ADDRESS])
+{
+    (void)arg;
+    (void)snprintf(out, HTTP_PROXY_ADDRESS, "127.0.0.1:%u",
+                   n % 2 == back_place ? back_port : sick_port);
+    return 2;
 }
 
 static bool accepts(void *arg, const struct conn *conn)
@@ -89,10 +116,15 @@ static void pass(void *arg, struct http_req *req)
     http_proxy_pass(proxy, req, 0, 60000);
 }
 
-static void back_closed(void *arg)
+static void sick_closed(void *arg)
 {
     (void)arg;
     uv_loop_stop(loop);
+}
+
+static void back_closed(void *arg)
+{
+    http_server_close(sick, 0, sick_closed, arg);
 }
 
 static void front_closed(void *arg)
@@ -106,17 +138,32 @@ static void close_all(struct task *task)
     http_server_close(front, 0, front_closed, task);
 }
 
-static void open_all(void)
+static void open_all(size_t (*servers)(void *arg, size_t n, char out[HTTP_PROXY_ADDRESS]),
+                     const char *health_path)
 {
     check_ok(uv_loop_create("proxy", &loop));
-    struct http_proxy_options options = {
-        .loop = loop, .server = server, .accepts = accepts, .replied = replied, .failed = failed};
+    struct http_proxy_options options = {.loop = loop,
+                                         .server = servers,
+                                         .health_path = health_path,
+                                         .accepts = accepts,
+                                         .replied = replied,
+                                         .failed = failed};
     check_ok(http_proxy_new(&options, &proxy));
     check_ok(http_server_new(loop, NULL, serve, NULL, &back));
     check_ok(http_server_new(loop, NULL, pass, NULL, &front));
     check_ok(http_server_listen(back, "127.0.0.1:0", NULL, &back_port, NULL));
     check_ok(http_server_listen(front, "127.0.0.1:0", NULL, &front_port, NULL));
+    check_ok(http_server_new(loop, NULL, refuse, NULL, &sick));
+    check_ok(http_server_listen(sick, "127.0.0.1:0", NULL, &sick_port, NULL));
     check_ok(uv_loop_start_thread(loop));
+}
+
+static void stop_all(void)
+{
+    struct task task = {.run = close_all};
+    loop_post(loop, &task);
+    uv_loop_join(loop);
+    uv_loop_free(loop);
 }
 
 /* Returns the status. The body of a 200 must be the data. */
@@ -139,13 +186,12 @@ static int ask(bool post, const char *path)
 
 static void reads_are_repeated_and_changes_are_not(void **state)
 {
-    struct task task = {.run = close_all};
     int seen[1000] = {0};
     (void)state;
     for (size_t i = 0; i < DATA_BYTES; i++) {
         data[i] = (char)rand_r(&seed);
     }
-    open_all();
+    open_all(server, NULL);
     for (int i = 0; i < ROUNDS; i++) {
         check_int(ask(false, "/"), 200);
         seen[ask(true, "/")]++;
@@ -154,9 +200,18 @@ static void reads_are_repeated_and_changes_are_not(void **state)
     check(resumed > 0 && seen[200] > 0 && seen[500] > 0 && seen[503] > 0);
     check_int(seen[200] + seen[500] + seen[503], ROUNDS);
     check_int(ask(false, "/broken"), 503);
-    loop_post(loop, &task);
-    uv_loop_join(loop);
-    uv_loop_free(loop);
+    stop_all();
 }
 
-TEST_MAIN(cmocka_unit_test(reads_are_repeated_and_changes_are_not))
+/* The servers change places during each check of the healthy one. */
+static void a_change_goes_to_the_server_that_was_found_healthy(void **state)
+{
+    (void)state;
+    open_all(one_of_two, "/health");
+    int status = ask(true, "/change");
+    stop_all();
+    check_int(status, 201);
+}
+
+TEST_MAIN(cmocka_unit_test(reads_are_repeated_and_changes_are_not),
+          cmocka_unit_test(a_change_goes_to_the_server_that_was_found_healthy))

@@ -98,6 +98,8 @@ def backups(site, results):
 
 
 def timers(site, results):
+    packed = re.findall(r"dh_installsystemd --name=(\S+)", (UNITS.parent / "debian" / "rules").read_text(encoding="utf-8"))
+    results.equal("Debian's packages have every unit", {unit.name.split(".")[0] for unit in UNITS.glob("*.*.in")}, set(packed))
     for unit in UNITS.glob("tessera-backup*.in"):
         filled = unit.read_text(encoding="utf-8").replace("@CMAKE_INSTALL_FULL_BINDIR@", lib.BIN).replace("@CMAKE_INSTALL_FULL_SYSCONFDIR@", site.dir)
         pathlib.Path(site.dir, unit.stem).write_text(filled, encoding="utf-8")

@@ -6,6 +6,7 @@
 #include "tessera/base/image_status.h"
 #include "tessera/base/need.h"
 #include "tessera/image.h"
+#include "tessera/image/undelete.h"
 #include "tessera/image/visible.h"
 #include "tessera/meta/directory.h"
 
@@ -57,6 +58,15 @@ static int read_members_if_visible(struct api_req *r, struct meta_view *view, js
     return rv == 0 ? read_members(view, r->args[0], out) : rv;
 }
 
+/* They return with the image if it is undeleted. */
+static int read_members_if_deleted(struct api_req *r, struct meta_view *view, json_t **out)
+{
+    json_auto_t *image = NULL;
+    struct err err = {0};
+    int rv = undelete_find(view, &r->caller, r->args[0], ACT_SHOW, &image, &err);
+    return rv == 0 ? read_members(view, r->args[0], out) : rv;
+}
+
 int api_merge_base_of_copy(struct api_req *r, struct meta_view *view, const char *id, json_t **out)
 {
     json_auto_t *record = NULL, *members = NULL;
@@ -90,6 +100,9 @@ void api_merge_base_get(struct api_req *r)
     int rv = api_merge_base_add(r, view, r->args[0], out);
     if (rv == 0) {
         rv = read_members_if_visible(r, view, &members);
+    }
+    if (rv == TSR_ENOENT) {
+        rv = read_members_if_deleted(r, view, &members);
     }
     meta_view_close(view);
     if (rv != 0 && rv != TSR_ENOENT) {

@@ -315,37 +315,59 @@ static int find_partner(struct session *s, const json_t *pair, const char *word,
     return 0;
 }
 
-static bool had_partner(const json_t *pairs, const char *project)
+/* Whether one of the pairs @before had @project, and @partner has replaced it. */
+static bool is_ex_partner(const json_t *before, const char *partner, const char *project)
 {
-    for (size_t i = 0; i < json_array_size(pairs); i++) {
-        if (has(json_array_get(pairs, i), "project", project)) {
+    if (partner != NULL && strcmp(project, partner) == 0) {
+        return false;
+    }
+    for (size_t i = 0; i < json_array_size(before); i++) {
+        if (has(json_array_get(before, i), "project", project)) {
             return true;
         }
     }
     return false;
 }
 
-/* A deleted image cannot be changed, and does not say whether it is a copy. @before: the pairs as
- * they were. Returns an exit code. */
-static int name_deleted(struct cli *cli, const json_t *before, const char *partner, json_t *ids)
+static bool has_ex_partner(const json_t *before, const char *partner, json_t *members)
+{
+    const char *project;
+    json_t *unused;
+    json_object_foreach(members, project, unused)
+    {
+        if (is_ex_partner(before, partner, project)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A deleted image cannot be changed, and does not say whether it is a copy. So the command fails if
+ * an undelete would give one to the former partner. Returns an exit code. */
+static int name_deleted(struct session *s, struct cli *cli, const json_t *before,
+                        const char *partner, json_t *ids)
 {
     json_auto_t *entries = json_array();
     int code = deleted_read_all(cli, entries);
     for (size_t i = 0; i < json_array_size(entries); i++) {
         const json_t *image = json_obj(json_array_get(entries, i), "image");
         const char *id = json_str_or(image, "id", "");
-        if (!had_partner(before, json_str_or(image, "owner", "")) ||
-            (partner != NULL && has(image, "owner", partner))) {
+        json_auto_t *members = NULL;
+        if (state_read_all_members(&s->link, id, NULL, &members, &s->err) != 0) {
+            return migration_say(&s->err);
+        }
+        bool owned = is_ex_partner(before, partner, json_str_or(image, "owner", ""));
+        if (!owned && !has_ex_partner(before, partner, members)) {
             continue;
         }
         char_auto_t *name = print_safe(json_str_or(image, "name", ""));
         (void)fprintf(stderr,
-                      "tessera: warning: the former partner can still undelete %s (%s). If that is "
-                      "a copy, purge it, or undelete it and change its owner\n",
-                      id, name);
+                      "tessera: the former partner is still %s of the deleted image %s (%s). If "
+                      "that is a copy, purge it, or undelete it and correct that\n",
+                      owned ? "the owner" : "a member", id, name);
         json_array_append_new(ids, json_string(id));
     }
-    return code;
+    return code == CLI_OK && json_array_size(ids) > 0 ? CLI_FAILED : code;
 }
 
 static int set_partner(struct cli *cli, bool paired)
@@ -372,7 +394,7 @@ static int set_partner(struct cli *cli, bool paired)
     if (rv != 0) {
         return migration_say(&s.err);
     }
-    code = name_deleted(cli, before, project, deleted);
+    code = name_deleted(&s, cli, before, project, deleted);
     if (cli->json) {
         json_auto_t *out = json_pack("{s:s?,s:O,s:O}", "project", project, "images", moved,
                                      "deleted_images", deleted);

@@ -119,7 +119,9 @@ class Stage:
     def sdk(self, case):
         with mock.patch.dict(os.environ, self.prepare(case), clear=True), warnings.catch_warnings(record=True):
             import openstack.config  # pylint: disable=import-outside-toplevel  # it notes the home folder at this moment
-            region = openstack.config.OpenStackConfig().get_one()
+            # Debian 13's SDK replaces a file's token with the text "None", unless it also gets the token as an argument.
+            again = {"token": "t"} if "token: t" in case.get("clouds.yaml", "") else {}
+            region = openstack.config.OpenStackConfig().get_one(**again)
             session = region.get_session()
             session.get(region.get_session_endpoint("image").rstrip("/") + "/v2/images")
         return Recorder.seen

@@ -3776,6 +3776,17 @@ components:
           properties:
             pool: {type: string}
           additionalProperties: {type: integer}
+        setup:
+          type: array
+          description: The checklist of a safe setup. It does not change the health, and is empty while the host cannot read its records.
+          items:
+            type: object
+            required: [item, done, text, command]
+            properties:
+              item: {type: string, enum: [address, failover, backup, undelete]}
+              done: {type: boolean}
+              text: {type: string}
+              command: {type: string, description: The next step for an open item. Empty if it is done.}
         deleted_images:
           type: [object, 'null']
           description: The images that can still be undeleted. Their size counts once, whatever their replicas take.

@@ -7,6 +7,7 @@
 
 #include "cli/cluster/commands.h"
 #include "cli/cli.h"
+#include "cli/health/checklist.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 
@@ -59,6 +60,9 @@ static void print_next_steps(struct cli *cli, const json_t *answer)
     if (url != NULL && cli_try(cli, "GET", "/ui/", NULL, NULL) == 200) { /* it can be turned off */
         (void)printf("web UI: %s/ui/\n", url);
     }
+    json_auto_t *status = NULL;
+    (void)cli_try(cli, "GET", "/v1/status", NULL, &status);
+    checklist_print(status);
     (void)fputs("\nNext steps:\n"
                 "  Upload an image with `tessera image upload FILE`.\n"
                 "  To add a host, run `tessera cluster token create` here, and then\n"

@@ -7,6 +7,7 @@
 
 #include "cli/ceph/commands.h"
 #include "cli/cluster/two_hosts.h"
+#include "cli/health/checklist.h"
 #include "cli/health/commands.h"
 #include "cli/health/doctor.h"
 #include "cli/volume/commands.h"
@@ -137,8 +138,9 @@ static void tell(const struct doctor *d, const json_t *status)
     json_t *f;
     size_t i;
     if (d->cli->json) {
-        json_auto_t *out = json_pack("{s:b,s:O,s:O*}", "running", d->runs, "findings", d->findings,
-                                     "notes", json_arr(status, "notes"));
+        json_auto_t *out =
+            json_pack("{s:b,s:O,s:O*,s:O*}", "running", d->runs, "findings", d->findings, "notes",
+                      json_arr(status, "notes"), "setup", json_arr(status, "setup"));
         print_json(out);
         return;
     }
@@ -161,6 +163,7 @@ static void tell(const struct doctor *d, const json_t *status)
     {
         (void)printf("Note: %s.\n", json_str_or(f, "text", ""));
     }
+    checklist_print(status);
 }
 
 static int examine(struct doctor *d)

@@ -7,6 +7,7 @@
 #include "cluster/placement/planner.h"
 #include "cluster/status/image_name.h"
 #include "cluster/status/live_tolerance.h"
+#include "cluster/status/setup.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
 #include "tessera/base/scoped.h"
@@ -212,7 +213,7 @@ static void warn_settings(struct cluster *c, const struct tolerance *t, json_t *
     unsigned hosts = host_set_size(t->image_hosts & ~t->leaving);
     char text[COUNT_TEXT];
     (void)str_count(text, hosts, "image host");
-    if (hosts < t->replicas) {
+    if (hosts < t->replicas && !setup_is_complete_pair(c, t)) {
         status_warn(list, "FEW_IMAGE_HOSTS", "%s for %u wanted replicas%s", text, t->replicas,
                     t->leaving != 0 ? ", without those that are drained" : "");
     } else if (t->replicas == 1 && hosts > 1 && c->o.write_replicas > 1 && c->o.replicas > 1) {

@@ -12,6 +12,7 @@
 #include "cluster/internal.h"
 #include "cluster/status/capacity.h"
 #include "cluster/status/live_tolerance.h"
+#include "cluster/status/setup.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
@@ -262,6 +263,7 @@ void status_op(struct cluster_op *op)
     live_tolerance_of(c, hosts, &live);
     warnings_add(c, st, &live, records, hosts, out);
     json_object_set_new(out, "tolerance", live_tolerance_render(&live));
+    json_object_set_new(out, "setup", setup_render(c, &live.t, out));
     json_object_set_new(out, "capacity", capacity_render(capacity_read(c)));
     json_object_set_new(out, "hosts", hosts);
     free(st);

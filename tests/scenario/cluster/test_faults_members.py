@@ -250,7 +250,7 @@ def witness(cluster, results):
 
         extra.kill()
         results.check("F03 witness killed: WITNESS_DOWN and QUORUM_AT_RISK, nothing else", lib.wait_until(
-            lambda: troubles(cluster, "host1") == {"WITNESS_DOWN", "QUORUM_AT_RISK", "FEW_IMAGE_HOSTS"}, 12),
+            lambda: troubles(cluster, "host1") == {"WITNESS_DOWN", "QUORUM_AT_RISK"}, 12),
             str(codes(cluster, "host1")))
         change_within(results, "F03", cluster, "host1")
         results.equal("F03: the leader is the same", cluster.leader(["host1"]), leader)

@@ -1,0 +1,11 @@
+/* The checklist of a safe setup, which is the member `setup` of a status. */
+#ifndef CLI_HEALTH_CHECKLIST_H
+#define CLI_HEALTH_CHECKLIST_H
+
+#include "tessera/base/json.h"
+
+/* Prints nothing for a cache or an older host, which have no such list. */
+void checklist_print(const json_t *status);
+bool checklist_is_done(const json_t *status, const char *item);
+
+#endif

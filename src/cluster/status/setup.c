@@ -1,0 +1,179 @@
+#include "cluster/status/setup.h"
+
+#include <string.h>
+
+#include "cluster/endpoint/endpoint.h"
+#include "tessera/base/duration.h"
+#include "tessera/base/need.h"
+#include "tessera/base/scoped.h"
+
+/* Takes the reference to @text. An item that is done has no command. */
+static json_t *item(const char *name, json_t *text, const char *command)
+{
+    return tsr_need(json_pack("{s:s,s:b,s:o,s:s}", "item", name, "done", command == NULL, "text",
+                              text, "command", command != NULL ? command : ""));
+}
+
+/* NULL: this host has no settings file. */
+static json_t *settings_in_use(struct cluster *c)
+{
+    return c->o.settings_user != NULL ? c->o.settings_user->describe(c->o.arg) : NULL;
+}
+
+static json_t *address_item(struct cluster *c)
+{
+    json_auto_t *settings = settings_in_use(c);
+    const char *ip = json_str_or(json_obj(settings, "virtual_ip"), "value", "");
+    const char *url = json_str_or(json_obj(settings, "public_endpoint"), "value", "");
+    enum address_state state = endpoint_address(c);
+    if (state == ADDRESS_NONE && url[0] != '\0') {
+        return item("address", json_sprintf("Clients are given the address %s.", url), NULL);
+    }
+    if (ip[0] == '\0') {
+        return item("address", json_string("Clients have no address that outlives a host."),
+                    "tessera config set virtual_ip ADDRESS/PREFIX");
+    }
+    if (state == ADDRESS_NONE || state == ADDRESS_GONE || state == ADDRESS_UNKNOWN) {
+        return item("address", json_sprintf("No host is known to have the virtual IP %s.", ip),
+                    "tessera doctor");
+    }
+    return item("address", json_sprintf("Clients can use the virtual IP %s.", ip), NULL);
+}
+
+/* --- failover ------------------------------------------------------------------------------- */
+
+static bool has_third_vote(const struct tolerance *t)
+{
+    return host_set_size(t->voters) >= 3;
+}
+
+/* A hook counts only after it has answered a call for the other host's state. */
+static bool both_fence(const struct tolerance *t)
+{
+    return t->count == 2 && host_set_size(t->fences) == 2;
+}
+
+static json_t *failover_item(const struct tolerance *t)
+{
+    if (host_set_size(t->image_hosts & ~t->leaving) < 2) {
+        return item("failover", json_string("Failover needs a second host for the images."),
+                    "tessera cluster token create");
+    }
+    if (has_third_vote(t)) {
+        return item("failover",
+                    json_sprintf("Failover is automatic, because %u hosts have a vote.",
+                                 host_set_size(t->voters)),
+                    NULL);
+    }
+    if (both_fence(t)) {
+        return item("failover", json_string("Failover is automatic, because both hosts can fence."),
+                    NULL);
+    }
+    if (t->count > 2) {
+        return item("failover", json_string("Failover waits until a third host has a vote."),
+                    "tessera status");
+    }
+    return item("failover",
+                json_string("Automatic failover needs a witness, or fencing on both hosts."),
+                "tessera cluster token create --role witness");
+}
+
+bool setup_is_complete_pair(struct cluster *c, const struct tolerance *t)
+{
+    if (host_set_size(t->image_hosts) != 2 || t->leaving != 0 ||
+        (!has_third_vote(t) && !both_fence(t))) {
+        return false;
+    }
+    meta_view_auto_t *view = NULL;
+    json_auto_t *stored = NULL, *settings = settings_in_use(c);
+    if (meta_view_open(c->o.meta, &view) != 0) {
+        return false;
+    }
+    bool is_stored = meta_setting_get(view, "replicas", &stored) == 0 && json_is_integer(stored);
+    return !is_stored && !json_bool(json_obj(settings, "replicas"), "given", true);
+}
+
+/* --- backups -------------------------------------------------------------------------------- */
+
+/* From the worst to the best. */
+enum backup_state {
+    BACKUP_NONE,
+    BACKUP_BY_HAND,
+    BACKUP_AWAITED,
+    BACKUP_FAILING,
+    BACKUP_CURRENT,
+};
+
+static enum backup_state backup_state_of(const json_t *run)
+{
+    bool scheduled = json_int(run, "every_seconds", 0) > 0;
+    bool good = json_str(run, "good_at") != NULL;
+    /* Only a run with --data reports how much it has read. */
+    bool has_data = json_int(json_obj(run, "facts"), "read_bytes", -1) >= 0;
+    if (strcmp(json_str_or(run, "kind", ""), "backup") != 0) {
+        return BACKUP_NONE;
+    }
+    if (!scheduled) {
+        return has_data && good ? BACKUP_BY_HAND : BACKUP_NONE;
+    }
+    if (json_str(run, "ended_at") == NULL) {
+        return BACKUP_AWAITED;
+    }
+    if (!has_data) {
+        return BACKUP_NONE;
+    }
+    bool fails = json_str(run, "error") != NULL || json_bool(run, "overdue", false);
+    return good && !fails ? BACKUP_CURRENT : BACKUP_FAILING;
+}
+
+static json_t *backup_item(const json_t *runs)
+{
+    static const char schedule[] = "tessera backup schedule DIRECTORY";
+    enum backup_state best = BACKUP_NONE;
+    const char *place = "";
+    for (size_t i = 0; i < json_array_size(runs); i++) {
+        const json_t *run = json_array_get(runs, i);
+        if (backup_state_of(run) > best) {
+            best = backup_state_of(run);
+            place = json_str_or(run, "subject", "");
+        }
+    }
+    switch (best) {
+    case BACKUP_CURRENT:
+        return item("backup", json_sprintf("Scheduled backups with data go to %s.", place), NULL);
+    case BACKUP_FAILING:
+        return item("backup", json_sprintf("The backup to %s has failed or is overdue.", place),
+                    "tessera doctor");
+    case BACKUP_AWAITED:
+        return item("backup", json_sprintf("The first backup to %s has not ended yet.", place),
+                    "tessera backup schedule");
+    case BACKUP_BY_HAND:
+        return item("backup", json_sprintf("The backup in %s has no schedule.", place), schedule);
+    case BACKUP_NONE:
+        break;
+    }
+    return item("backup", json_string("No backup with image data is scheduled."), schedule);
+}
+
+/* --- the list ------------------------------------------------------------------------------- */
+
+static json_t *undelete_item(int64_t delay_s)
+{
+    buf_auto_t delay = {0};
+    if (delay_s <= 0 || duration_print(&delay, delay_s * 1000) != 0) {
+        return item("undelete", json_string("Deleted images cannot be undeleted."),
+                    "tessera config set delete_delay 7d");
+    }
+    return item("undelete", json_sprintf("Deleted images can be undeleted for %s.", delay.data),
+                NULL);
+}
+
+json_t *setup_render(struct cluster *c, const struct tolerance *t, const json_t *status)
+{
+    const json_t *runs = json_arr(status, "runs"), *deleted = json_obj(status, "deleted_images");
+    if (t->count == 0 || runs == NULL || deleted == NULL) { /* this host cannot know */
+        return json_array();
+    }
+    return json_pack("[o,o,o,o]", address_item(c), failover_item(t), backup_item(runs),
+                     undelete_item(json_int(deleted, "delete_delay", 0)));
+}

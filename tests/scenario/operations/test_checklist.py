@@ -1,0 +1,67 @@
+"""The checklist of a safe setup follows the evidence, and its commands close its lines. deploy/test_safe_setup.py has the lines that
+need systemd."""
+import json
+import os
+import shutil
+import sys
+
+import lib
+from lib import manual, remedy
+from lib.operator_site import Site
+
+
+def main():
+    results = lib.Results("checklist")
+    with Site(results) as site:
+        def types(line, name="host1", **values):
+            return site.type(name, manual.Step(line, ""), values)
+
+        def items(name="host1"):
+            return {item["item"]: item for item in site.status(name)["setup"]}
+
+        def becomes(what, item, done, words=""):
+            def seen():
+                return (found := items()[item])["done"] == done and words in found["text"]
+            results.check(what, lib.wait_until(seen, 30, 0.1), str(items()[item]))
+
+        for number in (1, 2, 3):
+            site.install(number)
+        said = types("tessera cluster init")
+        results.equal("a new cluster has four open lines", [(name, item["done"]) for name, item in items().items()],
+                      [("address", False), ("failover", False), ("backup", False), ("undelete", False)])
+        results.check("init prints them with their commands", all(i["text"] in said and i["command"] in said for i in items().values()), said)
+
+        types("tessera cluster join TOKEN", "host2", TOKEN=types(items()["failover"]["command"]))
+        becomes("two hosts lack a witness", "failover", False, "witness")
+        results.check("and a host", "FEW_IMAGE_HOSTS" in {w["code"] for w in site.status("host1")["warnings"]})
+        types("tessera cluster join TOKEN", "host3", TOKEN=types(items()["failover"]["command"]))
+        becomes("the witness closes the line", "failover", True)
+        site.healthy("host1")
+        doctor = types("tessera doctor")
+        results.check("doctor prints the open lines, and exits with 0", "[x] Failover" in doctor and items()["backup"]["command"] in doctor, doctor)
+        results.equal("also as JSON", json.loads(types("tessera doctor --json"))["setup"], list(items().values()))
+        types("tessera config set replicas 3")
+        results.check("three replicas that were asked for are missed", remedy.of(site, "host1", "FEW_IMAGE_HOSTS"))
+        types("tessera config unset replicas")
+
+        types(items()["undelete"]["command"])
+        becomes("undelete is on", "undelete", True, "7d")
+        types("tessera config set public_endpoint https://images.example.org")
+        becomes("a name for all hosts is an address, too", "address", True, "images.example.org")
+
+        folder = os.path.join(site.dir, "backups")
+        types(f"tessera backup create {site.dir}/records/ --every 24h")
+        becomes("a backup without data does not count", "backup", False, "No backup")
+        types(f"tessera backup create {folder} --data --init")
+        becomes("nor does one without a schedule", "backup", False, "no schedule")
+        types(f"tessera backup create {folder} --data --every 24h")
+        becomes("a scheduled one with data does", "backup", True, folder)
+        results.check("the witness has the same list", lib.wait_until(lambda: items("host3") == items(), 30))
+        shutil.rmtree(folder)
+        remedy.on(site, "host1", "backup", "create", folder, "--data", "--every", "24h")
+        becomes("a failed run opens the line again", "backup", False, "failed")
+    return results.close()
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -50,6 +50,8 @@ int http_server_new(struct loop *loop, const struct http_options *options, http_
 /* Like listener_open. A server can have several listeners (TLS, plain, Unix socket). */
 int http_server_listen(struct http_server *s, const char *address, struct tls *tls,
                        unsigned *port_out, struct err *err);
+/* Closes the listener that was opened with this text, if there is one. Its connections stay. */
+void http_server_unlisten(struct http_server *s, const char *address);
 /* New connections of the TLS listeners use this certificate from now on. */
 void http_server_set_tls(struct http_server *s, struct tls *tls);
 /* Stops listening, closes idle connections, lets running requests finish for up to @drain_ms, and

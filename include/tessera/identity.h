@@ -89,6 +89,8 @@ struct identity_options {
     int64_t expired_window_us;
 };
 int identity_new(const struct identity_options *options, struct identity **out);
+/* Tokens that exist keep their end. Any thread. */
+void identity_set_lives(struct identity *id, int64_t token_life_us, int64_t expired_window_us);
 void identity_free(struct identity *id);
 
 /* The commands that make a cluster's first directory: domain Default, projects admin and service,

@@ -42,6 +42,7 @@ void api_reconfigure(struct api *api, const struct api_options *options)
     o->config = options->config;
     o->public_endpoint = options->public_endpoint;
     o->internal_endpoint = options->internal_endpoint;
+    o->virtual_url = options->virtual_url;
     o->region = options->region;
     o->cors_origins = options->cors_origins;
     o->ui = options->ui;
@@ -150,10 +151,13 @@ static void body_cb(struct http_req *http, int status, const char *data, size_t 
     if (status == TSR_EEOF) {
         return; /* the abort callback follows */
     }
+    if (status == TSR_ETOOBIG) {
+        api_error_setting(r, status, "json_body_max", "Request body is too large.");
+        return;
+    }
     if (status != 0) {
         api_errorf(r, status == TSR_EPROTO ? TSR_EINVAL : status,
-                   status == TSR_ETOOBIG ? "Request body is too large."
-                                         : "The request body could not be read.");
+                   "The request body could not be read.");
         return;
     }
     if (size == 0) {

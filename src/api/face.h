@@ -222,6 +222,8 @@ void api_form(struct api_req *r, const char *verb, json_t *args);
 void api_error(struct api_req *r, int code, const struct err *err);
 void api_errorf(struct api_req *r, int code, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
+/* For a refusal that @setting causes, which only administrators are told. */
+void api_error_setting(struct api_req *r, int code, const char *setting, const char *message);
 /* The same with another status. */
 void api_error_status(struct api_req *r, int status, const char *message);
 

@@ -186,7 +186,13 @@ void api_error(struct api_req *r, int code, const struct err *err)
         message = "This host was removed from the cluster: use another one. To use this one again, "
                   "run `tessera host reset` on it and join it again.";
     }
-    http_note_cause(r->http, message); /* the operator learns more than the client */
+    char blamed[ERR_BLAME_SIZE];
+    const char *cause =
+        err != NULL && err->setting != NULL ? err_with_setting(err, blamed) : message;
+    http_note_cause(r->http, cause); /* the operator learns more than the client */
+    if (r->local || caller_is_admin(&r->caller)) {
+        message = cause;
+    }
     if (status == 401) {
         message = "The request you have made requires authentication.";
     }
@@ -201,6 +207,12 @@ void api_error(struct api_req *r, int code, const struct err *err)
     }
     bool names = reason != REASON_NONE && err != NULL && err->id[0] != '\0';
     reply_error(r, status, reason_name(reason), names ? err->id : NULL, message);
+}
+
+void api_error_setting(struct api_req *r, int code, const char *setting, const char *message)
+{
+    struct err err = {0};
+    api_error(r, err_blame(&err, setting, err_set(&err, code, "%s", message)), &err);
 }
 
 void api_errorf(struct api_req *r, int code, const char *fmt, ...)

@@ -129,12 +129,34 @@ int err_set(struct err *err, int code, const char *fmt, ...)
     err->code = code;
     err->reason = 0;
     err->id[0] = '\0';
+    err->setting = NULL;
     if (vsnprintf(err->msg, sizeof(err->msg), fmt, args) < 0) {
         err->msg[0] = 0;
     }
     va_end(args);
     (void)redact_text(err->msg);
     return code;
+}
+
+int err_blame(struct err *err, const char *setting, int code)
+{
+    if (err != NULL) {
+        err->setting = setting;
+    }
+    return code;
+}
+
+const char *err_with_setting(const struct err *err, char out[ERR_BLAME_SIZE])
+{
+    size_t size = strlen(err->msg);
+    const char *stop = size > 0 && err->msg[size - 1] != '.' ? "." : "";
+    if (err->setting == NULL) {
+        (void)snprintf(out, ERR_BLAME_SIZE, "%s", err->msg);
+    } else {
+        (void)snprintf(out, ERR_BLAME_SIZE, "%s%s The setting %s decides this.", err->msg, stop,
+                       err->setting);
+    }
+    return out;
 }
 
 int err_wrap(struct err *err, int code, const char *prefix)
@@ -148,6 +170,7 @@ int err_wrap(struct err *err, int code, const char *prefix)
     struct err old = *err;
     (void)err_set(err, old.code, "%s: %s", prefix, old.msg);
     err->reason = old.reason;
+    err->setting = old.setting;
     memcpy(err->id, old.id, sizeof(err->id));
     return old.code;
 }

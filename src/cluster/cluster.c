@@ -174,6 +174,8 @@ void cluster_reconfigure(struct cluster *c, const struct cluster_options *option
     c->o.write_replicas = options->write_replicas;
     c->o.strict_write_replicas = options->strict_write_replicas;
     c->o.join_token_life_us = options->join_token_life_us;
+    c->o.stage_life_ms = options->stage_life_ms;
+    c->o.ceph_pool = options->ceph_pool;
     json_decref(c->o.settings);
     c->o.settings = options->settings;
     static const uint8_t unchanged[sizeof(c->o.ca_fingerprint)];

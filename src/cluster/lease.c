@@ -440,6 +440,7 @@ void lease_op_show(struct cluster_op *op)
         json_set_str(endpoint, "host", holder.name);
         json_set_str(endpoint, "host_url", holder.api_url);
         json_set_str(endpoint, "url", url[0] != '\0' ? url : holder.api_url);
+        endpoint_put_address(c, endpoint, &holder);
         json_set_str(endpoint, "host_state", holder.state_name);
         json_decref(host);
     }
@@ -463,7 +464,7 @@ struct move {
  * after an operator's move. Clients shall not wait longer for the sake of a text. */
 static const char *move_reason(struct cluster *c, const struct move *m)
 {
-    bool handed_over = m->had_address || c->o.endpoint == NULL;
+    bool handed_over = m->had_address || !endpoint_in_use(c->o.endpoint);
     bool older = m->to != c->o.self && !health_report(c, m->to)->able[ABILITY_LISTS_TRANSFERS];
     return move_cause_reason(older && m->had_address ? MOVE_OPERATOR : m->cause, handed_over);
 }

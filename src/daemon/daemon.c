@@ -167,7 +167,6 @@ static int open_cluster(struct daemon *d, struct err *err)
         .renew = certificate_order,
         .on_twice = on_twice,
         .on_clock = on_clock,
-        .ceph_pool = d->cfg.ceph_pool[0] != '\0' ? d->cfg.ceph_pool : NULL,
         .settings_user = &stored_user,
         .warn = notices_warn,
         .arg = d,
@@ -191,17 +190,9 @@ static int open_cluster(struct daemon *d, struct err *err)
 
 static int webhook_open(struct daemon *d)
 {
-    struct webhook_options options = {.loop = d->control,
-                                      .meta = d->meta,
-                                      .url = d->cfg.webhook_url,
-                                      .secret_file = d->cfg.webhook_secret_file,
-                                      .token_file = d->cfg.webhook_token_file,
-                                      .ca_file = d->cfg.webhook_ca_file,
-                                      .publisher = d->files.me.name,
-                                      .keep_ms = (uint64_t)d->cfg.webhook_keep_ms,
-                                      .leads = daemon_leads,
-                                      .arg = d};
-    return options.url[0] != '\0' ? webhook_new(&options, &d->webhook) : 0;
+    struct webhook_options options;
+    settings_webhook(d, &d->cfg, &options);
+    return webhook_new(&options, &d->webhook);
 }
 
 static int open_services(struct daemon *d, struct err *err)

@@ -80,7 +80,7 @@ struct host_addresses {
     char name[256], advertise[256]; /* @name: as the settings or the machine say */
     char called[64];                /* the name that the cluster knows; "": not known yet */
     char api_url[320], peer_address[320], raft_address[320];
-    char virtual_url[64]; /* of the virtual IP; "": there is none */
+    char virtual_url[64]; /* of the virtual IP at the start; "": there was none */
 };
 int host_addresses_of(const struct config *cfg, struct host_addresses *out, struct err *err);
 /* If the interfaces decide, keeps the address under which the others know this host while the host
@@ -153,6 +153,7 @@ struct worker {
     struct image_ctx image;
     struct image_importer *importer;
     struct api *api;
+    struct config_list virtual_ips; /* those at which it listens; borrowed */
     struct bufpool *upload, *relay, *repair;
     struct task close_task, nudge_task;
     atomic_bool nudged;
@@ -263,6 +264,7 @@ void settings_pins(const struct config *cfg, struct replica_pin_limits *out);
 void settings_cluster(const struct config *cfg, struct cluster_options *out);
 void settings_keystone(const struct config *cfg, struct keystone_options *out);
 void settings_import(const struct config *cfg, struct import_rules *out);
+void settings_webhook(struct daemon *d, const struct config *cfg, struct webhook_options *out);
 void settings_api(const struct config *cfg, struct api_options *out);
 void settings_log(const struct config *cfg);
 int settings_api_tls(struct daemon *d, const struct config *cfg, struct tls **out, struct err *err);
@@ -272,15 +274,20 @@ int settings_join_pin(const struct daemon *d, const struct config *cfg, uint8_t 
 bool daemon_leads(void *daemon);
 /* keystone.c: an external Keystone, if the settings name one. */
 int keystone_open(struct daemon *d, struct err *err);
-void keystone_reconfigure(struct daemon *d, const struct config *cfg);
+void keystone_reconfigure(struct daemon *d, const struct config *cfg, const char *virtual_url);
 /* Warnings for the cluster's status. Control loop. */
 void keystone_warn(void *daemon, json_t *warnings);
 /* virtual_ip.c: by what clients find the host that is the admin endpoint. */
 void virtual_ip_clear(const struct config *cfg); /* what an earlier process left */
 int virtual_ip_open(struct daemon *d, struct err *err);
 void virtual_ip_save_clients(const struct daemon *d); /* for the next virtual_ip_open */
-/* The virtual IP gets a listener of its own where none on all addresses has its port. */
-int virtual_ip_listen(struct worker *w, struct err *err);
+/* @cfg and @url are borrowed. */
+void virtual_ip_reconfigure(struct daemon *d, const struct config *cfg, const char *url);
+/* The virtual IP gets a listener of its own where none on all addresses has its port. It closes
+ * those of former addresses. After an error it has still done the rest. */
+int virtual_ip_listen(struct worker *w, const struct config *cfg, struct tls *tls, struct err *err);
+/* Whether this host could do its part if @cfg had the cluster's virtual IP. */
+int virtual_ip_usable(const struct daemon *d, const struct config *cfg, struct err *err);
 void virtual_ip_url(const struct config *cfg, char *out, size_t size);
 /* For --check-config: calls @tell with each thing that is wrong on this machine. */
 void virtual_ip_check(const struct config *cfg,

@@ -54,13 +54,17 @@ int keystone_open(struct daemon *d, struct err *err)
     return keystone_keeper_new(&keeper, &d->keeper);
 }
 
-void keystone_reconfigure(struct daemon *d, const struct config *cfg)
+void keystone_reconfigure(struct daemon *d, const struct config *cfg, const char *virtual_url)
 {
+    if (d->keystone != NULL) {
+        keystone_set_allow_expired(d->keystone, (uint64_t)cfg->token_expired_window_ms);
+    }
     if (d->keystone_limits != NULL) {
         keystone_limits_set_region(d->keystone_limits, cfg->region);
     }
     if (d->keeper != NULL) {
         keystone_keeper_set_region(d->keeper, cfg->region);
+        keystone_keeper_set_virtual_url(d->keeper, virtual_url);
     }
 }
 

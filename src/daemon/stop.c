@@ -75,11 +75,7 @@ static void limits_closed(void *arg)
 {
     struct daemon *d = arg;
     d->keystone_limits = NULL;
-    if (d->webhook != NULL) {
-        webhook_close(d->webhook, webhook_closed, d);
-    } else {
-        webhook_closed(d);
-    }
+    webhook_close(d->webhook, webhook_closed, d);
 }
 
 static void keeper_closed(void *arg)

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "daemon/daemon.h"
+#include "daemon/config/stored.h"
 #include "daemon/storage/reset.h"
 #include "daemon/memory.h"
 #include "tessera/base/assert.h"
@@ -202,9 +203,10 @@ static int listen_all(struct worker *w, struct err *err)
             return rv;
         }
     }
-    int rv = virtual_ip_listen(w, err);
-    if (rv != 0) {
-        return rv;
+    struct err why = {0};
+    int rv = virtual_ip_listen(w, cfg, d->api_tls, &why);
+    if (rv != 0 && !stored_has(d, "virtual_ip")) { /* a stored value must not stop a host */
+        return err_set(err, rv, "%s", why.msg);
     }
     for (size_t i = 0; i < cfg->api_listen_plain.count; i++) {
         rv = http_server_listen(w->http, cfg->api_listen_plain.items[i], NULL, NULL, err);

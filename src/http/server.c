@@ -17,6 +17,7 @@ struct server_listener {
     struct list link;
     struct listener *listener;
     bool tls;
+    char address[];
 };
 
 static void server_task(struct task *task)
@@ -118,7 +119,7 @@ static void handshake_failed(void *arg, const char *peer, const char *cause)
 int http_server_listen(struct http_server *s, const char *address, struct tls *tls,
                        unsigned *port_out, struct err *err)
 {
-    struct server_listener *l = calloc(1, sizeof *l);
+    struct server_listener *l = calloc(1, sizeof *l + strlen(address) + 1);
     if (l == NULL) {
         return err_set(err, TSR_ENOMEM, "out of memory");
     }
@@ -133,11 +134,26 @@ int http_server_listen(struct http_server *s, const char *address, struct tls *t
     listener_set_plain_answer(l->listener, plain_answer);
     listener_on_failed_handshake(l->listener, handshake_failed);
     l->tls = tls != NULL;
+    memcpy(l->address, address, strlen(address) + 1);
     list_push(&s->listeners, &l->link);
     if (port_out != NULL) {
         *port_out = listener_port(l->listener);
     }
     return 0;
+}
+
+void http_server_unlisten(struct http_server *s, const char *address)
+{
+    list_each(node, &s->listeners)
+    {
+        struct server_listener *l = container_of(node, struct server_listener, link);
+        if (strcmp(l->address, address) == 0) {
+            list_remove(node);
+            listener_close(l->listener);
+            free(l);
+            return;
+        }
+    }
 }
 
 void http_server_set_tls(struct http_server *s, struct tls *tls)

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "identity/internal.h"
+#include "tessera/base/config.h"
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
 #include "tessera/meta/directory.h"
@@ -19,6 +20,12 @@ struct sweep {
     struct meta_submit req;
     struct identity *identity;
 };
+
+/* The greatest value that a setting can have had, or can get. */
+static int64_t longest_us(const char *setting)
+{
+    return config_find(setting)->max * 1000;
+}
 
 static void add_put(json_t *commands, enum dir_kind kind, const char *id, json_t *value)
 {
@@ -53,7 +60,8 @@ static void sweep_keys(struct identity *id, struct meta_view *view, struct loop 
     json_auto_t *keys = NULL;
     json_t *key, *value = NULL;
     int64_t now = loop_wall_us(loop), newest = INT64_MIN;
-    int64_t keep = id->token_life_us + id->expired_window_us + GRACE_S * second_us;
+    /* A token keeps its end when token_life_ms shrinks. */
+    int64_t keep = longest_us("token_life_ms") + id->expired_window_us + GRACE_S * second_us;
     char name[9];
     size_t i;
     if (meta_dir_list(view, DIR_TOKEN_KEY, "", "", SWEEP_MAX, &keys) != 0) {
@@ -142,8 +150,9 @@ json_t *housekeeping_commands(struct identity *id, struct loop *loop)
         if (expiry == DIR_EXPIRES_AT_ONCE || expiry == DIR_EXPIRES_WITH_IMAGE) {
             sweep_expired(view, kind, now, id->swept_to[kind], commands);
         } else if (expiry == DIR_EXPIRES_AFTER_TOKENS) {
-            sweep_expired(view, kind, now - id->expired_window_us - GRACE_S * second_us,
-                          id->swept_to[kind], commands);
+            /* A window that grows must not bring a revoked token back. */
+            int64_t keep = longest_us("token_expired_window_ms") + GRACE_S * second_us;
+            sweep_expired(view, kind, now - keep, id->swept_to[kind], commands);
         }
     }
     return commands;

@@ -18,8 +18,7 @@ int identity_new(const struct identity_options *options, struct identity **out)
     id->meta = options->meta;
     id->auth_pool = options->auth_pool;
     memcpy(id->cluster_key, options->cluster_key, sizeof(id->cluster_key));
-    id->token_life_us = options->token_life_us;
-    id->expired_window_us = options->expired_window_us;
+    identity_set_lives(id, options->token_life_us, options->expired_window_us);
     pthread_mutex_init(&id->key_lock, NULL);
     pthread_mutex_init(&id->failure_lock, NULL);
     pthread_mutex_init(&id->checked_lock, NULL);
@@ -29,6 +28,12 @@ int identity_new(const struct identity_options *options, struct identity **out)
     list_init(&id->hashing_clients);
     *out = id;
     return 0;
+}
+
+void identity_set_lives(struct identity *id, int64_t token_life_us, int64_t expired_window_us)
+{
+    id->token_life_us = token_life_us;
+    id->expired_window_us = expired_window_us;
 }
 
 void identity_free(struct identity *id)

@@ -43,7 +43,7 @@ struct identity {
     struct meta *meta;
     struct pool *auth_pool;
     uint8_t cluster_key[32];
-    int64_t token_life_us, expired_window_us;
+    _Atomic int64_t token_life_us, expired_window_us;
     /* Opened token keys, counts of failed logins, checked tokens and secrets, which all workers
      * use. They have locks and no atomic pointer, because old values contain secrets and must be
      * wiped and freed at once, while readers without a lock might still use them. The locks are

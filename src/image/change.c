@@ -18,6 +18,7 @@ struct change {
     struct meta_submit submit;
     struct task task;
     enum change_result kind;
+    const char *quota; /* the setting whose limit the command carries; or NULL */
     image_cb cb;
     void *arg;
     int status;
@@ -77,8 +78,18 @@ static void submit_cb(struct meta_submit *req, int status, json_t *result, const
             status = err_set(&refusal, TSR_ENOMEM, "out of memory");
         }
     }
+    refusal.setting = status == TSR_ETOOBIG ? c->quota : NULL;
     c->cb(c->arg, status, shown, &refusal);
     free(c);
+}
+
+static const char *quota_of(const json_t *command)
+{
+    const char *op = json_str_or(command, "op", "");
+    if (strcmp(op, "member.add") == 0) {
+        return "image_member_quota";
+    }
+    return strcmp(op, "image.tag") == 0 ? "image_tag_quota" : NULL;
 }
 
 void change_submit(struct image_ctx *ctx, json_t *command, const uint8_t *id,
@@ -90,6 +101,7 @@ void change_submit(struct image_ctx *ctx, json_t *command, const uint8_t *id,
     }
     struct change *c = change_new(cb, arg);
     c->kind = result;
+    c->quota = quota_of(command);
     c->submit =
         (struct meta_submit){.loop = ctx->loop, .command = command, .cb = submit_cb, .arg = c};
     if (id != NULL) {

@@ -133,15 +133,19 @@ static int check_limits(const json_t *body, const json_t *props, const struct im
 {
     size_t tags = json_array_size(json_object_get(body, "tags"));
     if (limits->tag_quota >= 0 && tags > (size_t)limits->tag_quota) {
-        return err_set(err, TSR_ETOOBIG, "The limit of %d tags on an image is exceeded.",
-                       limits->tag_quota);
+        return err_blame(err, "image_tag_quota",
+                         err_set(err, TSR_ETOOBIG, "The limit of %d tags on an image is exceeded.",
+                                 limits->tag_quota));
     }
     if (!limits->gpt_allowed && strcmp(json_str_or(body, "disk_format", ""), "gpt") == 0) {
-        return err_set(err, TSR_EINVAL, "The disk_format gpt is not enabled here.");
+        return err_blame(err, "disk_format_gpt",
+                         err_set(err, TSR_EINVAL, "The disk_format gpt is not enabled here."));
     }
     if (limits->property_quota >= 0 && json_object_size(props) > (size_t)limits->property_quota) {
-        return err_set(err, TSR_ETOOBIG, "The limit of %d properties of an image is exceeded.",
-                       limits->property_quota);
+        return err_blame(err, "image_property_quota",
+                         err_set(err, TSR_ETOOBIG,
+                                 "The limit of %d properties of an image is exceeded.",
+                                 limits->property_quota));
     }
     return 0;
 }

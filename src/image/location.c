@@ -171,8 +171,10 @@ static int check_further(const struct image_limits *limits, const json_t *image,
         return invalid(err, "the image has it already.");
     }
     if (json_array_size(list) >= (size_t)limits->location_quota) {
-        return err_set(err, TSR_ETOOBIG, "The limit of %d locations of an image is exceeded.",
-                       limits->location_quota);
+        return err_blame(err, "image_location_quota",
+                         err_set(err, TSR_ETOOBIG,
+                                 "The limit of %d locations of an image is exceeded.",
+                                 limits->location_quota));
     }
     if (is(url, own) || is_listed_source(list, url)) {
         return 0;

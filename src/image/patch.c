@@ -84,7 +84,9 @@ static int tag_add(struct patch *p, json_t *tags, const char *place, json_t *tag
         return no_tag(p, place);
     }
     if (quota >= 0 && count > 2 * (size_t)quota) {
-        return err_set(p->err, TSR_ETOOBIG, "The limit of %d tags on an image is exceeded.", quota);
+        return err_blame(
+            p->err, "image_tag_quota",
+            err_set(p->err, TSR_ETOOBIG, "The limit of %d tags on an image is exceeded.", quota));
     }
     return json_array_insert(tags, at, tag) == 0 ? 0 : TSR_ENOMEM;
 }
@@ -152,7 +154,8 @@ static int set_format(struct patch *p, const char *name, const json_t *value)
     }
     const char *format = json_string_value(value);
     if (format != NULL && is(format, "gpt") && !p->limits->gpt_allowed) {
-        return err_set(p->err, TSR_EINVAL, "The disk_format gpt is not enabled here.");
+        return err_blame(p->err, "disk_format_gpt",
+                         err_set(p->err, TSR_EINVAL, "The disk_format gpt is not enabled here."));
     }
     return put(p->fields, name, field_value(name, value));
 }
@@ -218,8 +221,10 @@ static int change_locations(struct patch *p, const json_t *op)
     const char *verb = json_str_or(op, "op", "");
     json_t *list = NULL;
     if (!p->limits->shown.locations) {
-        return err_set(p->err, TSR_EFORBIDDEN,
-                       "It's not allowed to %s locations if locations are invisible.", verb);
+        return err_blame(p->err, "show_multiple_locations",
+                         err_set(p->err, TSR_EFORBIDDEN,
+                                 "It's not allowed to %s locations if locations are invisible.",
+                                 verb));
     }
     int rv = policy_image(p->caller, is(verb, "remove") ? ACT_STORE_DELETE : ACT_LOCATIONS_PATCH,
                           p->record, false, p->err);
@@ -319,12 +324,15 @@ static int check_limits(const struct patch *p)
     size_t after = own_properties(p->props);
     int quota = p->limits->property_quota;
     if (quota >= 0 && after > (size_t)quota && after > before) {
-        return err_set(p->err, TSR_ETOOBIG, "The limit of %d properties of an image is exceeded.",
-                       quota);
+        return err_blame(p->err, "image_property_quota",
+                         err_set(p->err, TSR_ETOOBIG,
+                                 "The limit of %d properties of an image is exceeded.", quota));
     }
     quota = p->limits->tag_quota;
     if (quota >= 0 && p->tags_most > (size_t)quota) {
-        return err_set(p->err, TSR_ETOOBIG, "The limit of %d tags on an image is exceeded.", quota);
+        return err_blame(
+            p->err, "image_tag_quota",
+            err_set(p->err, TSR_ETOOBIG, "The limit of %d tags on an image is exceeded.", quota));
     }
     return 0;
 }

@@ -238,7 +238,8 @@ static int check_declared(struct inspect *i, bool all, struct err *err)
     bool same = strcmp(format_names[found], i->declared) == 0;
     bool other = inspect_found_other(i) != NULL;
     if (declared_is(i, "raw") && i->raw_strict && (!raw_holds(found) || other)) {
-        return mismatch(i, REASON_WRONG_FORMAT, format_names[found], err);
+        return err_blame(err, "raw_strict",
+                         mismatch(i, REASON_WRONG_FORMAT, format_names[found], err));
     }
     if (same || declared_is(i, "raw") || i->declared[0] == 0) {
         return 0;
@@ -547,11 +548,12 @@ static int finish_verdict(struct inspect *i, uint64_t size, struct err *err)
     if (!v->cut_off || !i->refuse_cut_off) {
         return 0;
     }
-    return reason_set(
-        err, TSR_EMEDIA, REASON_INCOMPLETE,
-        "The %s image is cut off: at least %llu bytes are missing at its end, as after "
-        "an interrupted download",
-        inspect_found_name(i), (unsigned long long)v->missing_bytes);
+    return err_blame(
+        err, "allow_cut_off",
+        reason_set(err, TSR_EMEDIA, REASON_INCOMPLETE,
+                   "The %s image is cut off: at least %llu bytes are missing at its end, as after "
+                   "an interrupted download",
+                   inspect_found_name(i), (unsigned long long)v->missing_bytes));
 }
 
 int inspect_finish(struct inspect *i, uint64_t size, int64_t *virtual_size_out, struct err *err)

@@ -77,9 +77,9 @@ struct err;
       "Base URL shown to clients as the public endpoint. Empty: the virtual IP, else the answering host.") \
     X(internal_endpoint, STRING, "", 0, 1024, "", OUTSIDE, LIVE, \
       "Base URL shown to clients as the internal endpoint. Empty: the answering host.") \
-    X(virtual_ip, LIST, "", 0, 4, "virtual IPs", OUTSIDE, RESTART, \
+    X(virtual_ip, LIST, "", 0, 4, "virtual IPs", OUTSIDE, LIVE, \
       "Address by which clients always reach the host that is the admin endpoint, with the prefix length of its network, like 10.0.0.10/24. It moves with the role (docs/endpoint.md). Several addresses move together, such as an IPv4 and an IPv6 address. Empty: none.") \
-    X(virtual_ip_interface, STRING, "", 0, 15, "", HOST, RESTART, \
+    X(virtual_ip_interface, STRING, "", 0, 15, "", HOST, LIVE, \
       "Network interface for virtual_ip. Empty: the one that has another address of the same network. none: this host never takes the address, for example as a witness outside that network.") \
     X(virtual_ip_redirect, CHOICE, "auto", 0, 16, "auto|yes|no", HOST, LIVE, \
       "Whether this host redirects new downloads to other hosts' own addresses while it waits to give up the virtual IP (docs/endpoint.md). auto: only clients that surely reach and trust those addresses.") \
@@ -163,22 +163,22 @@ struct err;
       "Offer the disk_format gpt: raw disks with a partition table, which is then checked.") \
     X(signature_certificates_dir, STRING, "", 0, 1024, "", HOST, LIVE, \
       "Directory with the certificates of signed images, each in a file named UUID.pem. Empty: signatures are stored and not verified.") \
-    X(webhook_url, STRING, "", 0, 1024, "", OUTSIDE, RESTART, \
+    X(webhook_url, STRING, "", 0, 1024, "", OUTSIDE, LIVE, \
       "Tessera reports changes of images to this URL, for billing and audit (docs/webhooks.md). " \
       "Empty: no reports.") \
-    X(webhook_secret_file, STRING, "", 0, 1024, "", HOST, RESTART, \
+    X(webhook_secret_file, STRING, "", 0, 1024, "", HOST, LIVE, \
       "File with the secret, in its first line, that signs these messages. Empty: they are not signed.") \
-    X(webhook_token_file, STRING, "", 0, 1024, "", HOST, RESTART, \
+    X(webhook_token_file, STRING, "", 0, 1024, "", HOST, LIVE, \
       "File with the bearer token, in its first line, that webhook_url asks for. Empty: none is sent.") \
-    X(webhook_downloads, BOOL, "yes", 0, 0, "", HOST, RESTART, \
+    X(webhook_downloads, BOOL, "yes", 0, 0, "", HOST, LIVE, \
       "Also report each download from this host to webhook_url, as image.send.") \
-    X(webhook_ca_file, STRING, "", 0, 1024, "", HOST, RESTART, \
+    X(webhook_ca_file, STRING, "", 0, 1024, "", HOST, LIVE, \
       "Certificate authorities (PEM) that may sign the certificate of webhook_url. Empty: the system's.") \
-    X(webhook_keep_ms, DURATION, "7d", CONFIG_MINUTE, 365 * CONFIG_DAY, "time", CLUSTER, RESTART, \
+    X(webhook_keep_ms, DURATION, "7d", CONFIG_MINUTE, 365 * CONFIG_DAY, "time", CLUSTER, LIVE, \
       "How long messages stay queued while webhook_url does not accept them. After that they are dropped.") \
-    X(import_methods, LIST, "glance-direct, web-download, copy-image", 0, 8, "methods", CLUSTER, RESTART, \
+    X(import_methods, LIST, "glance-direct, web-download, copy-image", 0, 8, "methods", CLUSTER, LIVE, \
       "Enabled import methods: glance-direct (data uploaded to .../stage first), web-download (from a URL), copy-image (lets Nova wait for ceph_pool, and otherwise does nothing), glance-download (from glance_regions). Empty: none.") \
-    X(glance_regions, LIST, "", 0, 64, "name=url", NETWORK, RESTART, \
+    X(glance_regions, LIST, "", 0, 64, "name=url", NETWORK, LIVE, \
       "Image services of other regions for glance-download, like West=https://images.west.example.org:9292. They see the user's token.") \
     X(locations_by_owners, BOOL, "no", 0, 0, "", CLUSTER, LIVE, \
       "Owners may post http and https locations of their images, whose data is then fetched as by web-download. Services and administrators always may.") \
@@ -186,44 +186,44 @@ struct err;
       "Images show locations, and a patch of /locations may add one: its data is fetched and kept (docs/compatibility.md).") \
     X(show_image_direct_url, BOOL, "no", 0, 0, "", ACCESS, LIVE, \
       "Images show direct_url, the URL of their first location.") \
-    X(ceph_pool, STRING, "", 0, 160, "", OUTSIDE, RESTART, \
+    X(ceph_pool, STRING, "", 0, 160, "", OUTSIDE, LIVE, \
       "The Ceph pool, as FSID/POOL, that `tessera ceph sync` fills with raw images, so that Nova and Cinder clone them (docs/ceph.md). Empty: none.") \
-    X(import_schemes, LIST, "http, https", 0, 2, "schemes", NETWORK, RESTART, \
+    X(import_schemes, LIST, "http, https", 0, 2, "schemes", NETWORK, LIVE, \
       "URL schemes for web-download.") \
-    X(import_ports, LIST, "80, 443", 0, 64, "ports", NETWORK, RESTART, \
+    X(import_ports, LIST, "80, 443", 0, 64, "ports", NETWORK, LIVE, \
       "Ports for web-download.") \
-    X(import_hosts_allowed, LIST, "", 0, 256, "names", NETWORK, RESTART, \
+    X(import_hosts_allowed, LIST, "", 0, 256, "names", NETWORK, LIVE, \
       "Hosts for web-download: names, *.name for its subdomains, addresses, networks. Empty: all that are not denied.") \
-    X(import_hosts_denied, LIST, "", 0, 256, "names", NETWORK, RESTART, \
+    X(import_hosts_denied, LIST, "", 0, 256, "names", NETWORK, LIVE, \
       "Hosts that web-download never uses; overrides import_hosts_allowed and import_addresses_allowed.") \
-    X(import_addresses_allowed, LIST, "", 0, 64, "networks", NETWORK, RESTART, \
+    X(import_addresses_allowed, LIST, "", 0, 64, "networks", NETWORK, LIVE, \
       "Networks that web-download may use besides public addresses, like 10.20.0.0/16. Loopback, link-local, private and the cluster's own addresses are refused otherwise.") \
-    X(import_ca_file, STRING, "", 0, 1024, "", HOST, RESTART, \
+    X(import_ca_file, STRING, "", 0, 1024, "", HOST, LIVE, \
       "Certificate authorities (PEM) that web-download trusts. Empty: the system's.") \
-    X(import_proxy, STRING, "", 0, 1024, "", HOST, RESTART, \
+    X(import_proxy, STRING, "", 0, 1024, "", HOST, LIVE, \
       "Proxy for web-download, like http://proxy.example.org:3128. It has to refuse addresses of your own networks itself. Empty: none.") \
-    X(import_proxy_except, LIST, "", 0, 256, "names", HOST, RESTART, \
+    X(import_proxy_except, LIST, "", 0, 256, "names", HOST, LIVE, \
       "Hosts that web-download reaches without the proxy: names, *.name for its subdomains, addresses, networks.") \
-    X(import_connect_ms, DURATION, "15s", 100, CONFIG_HOUR, "time", CLUSTER, RESTART, \
+    X(import_connect_ms, DURATION, "15s", 100, CONFIG_HOUR, "time", CLUSTER, LIVE, \
       "How long web-download waits for a connection.") \
-    X(import_idle_ms, DURATION, "1min", CONFIG_SECOND, CONFIG_DAY, "time", CLUSTER, RESTART, \
+    X(import_idle_ms, DURATION, "1min", CONFIG_SECOND, CONFIG_DAY, "time", CLUSTER, LIVE, \
       "How long a web-download may receive nothing before it fails.") \
-    X(import_time_max, DURATION, "12h", CONFIG_SECOND, 30 * CONFIG_DAY, "time", CLUSTER, RESTART, \
+    X(import_time_max, DURATION, "12h", CONFIG_SECOND, 30 * CONFIG_DAY, "time", CLUSTER, LIVE, \
       "Longest time that one web-download may take.") \
     X(import_threads, INT, "32", 1, 256, "threads", HOST, RESTART, \
       "How many downloads a host runs at a time. Others wait. One project gets three quarters " \
       "of them at most.") \
-    X(import_decompress, BOOL, "no", 0, 0, "", CLUSTER, RESTART, \
+    X(import_decompress, BOOL, "no", 0, 0, "", CLUSTER, LIVE, \
       "Unpack imported data of bare images that is compressed with gzip, xz, zstd or bzip2, or is a tar, zip or OVA with one disk. A request can override this.") \
-    X(import_decompress_max, INT, "200", 2, 1000000, "times", CLUSTER, RESTART, \
+    X(import_decompress_max, INT, "200", 2, 1000000, "times", CLUSTER, LIVE, \
       "Refuse compressed data that expands to more than this many times its size (beyond 64 MiB). Zeros do not count, because they are not stored.") \
-    X(import_convert, CHOICE, "none", 0, 16, "none|raw|qcow2", CLUSTER, RESTART, \
+    X(import_convert, CHOICE, "none", 0, 16, "none|raw|qcow2", CLUSTER, LIVE, \
       "Convert imported disks of bare images (raw, qcow2, vmdk, vhd, vhdx, vdi) to this format. Each host then needs qemu-img.") \
-    X(import_convert_ms, DURATION, "2h", CONFIG_SECOND, 30 * CONFIG_DAY, "time", CLUSTER, RESTART, \
+    X(import_convert_ms, DURATION, "2h", CONFIG_SECOND, 30 * CONFIG_DAY, "time", CLUSTER, LIVE, \
       "Longest time that one conversion may take.") \
     X(import_convert_threads, INT, "1", 1, 16, "threads", HOST, RESTART, \
       "How many conversions a host runs at a time. Others wait.") \
-    X(stage_life_ms, DURATION, "1d", 0, 365 * CONFIG_DAY, "time", CLUSTER, RESTART, \
+    X(stage_life_ms, DURATION, "1d", 0, 365 * CONFIG_DAY, "time", CLUSTER, LIVE, \
       "How long staged data waits for its import before it is deleted. 0: no limit.") \
     X(reservation_life_ms, DURATION, "1d", CONFIG_MINUTE, 365 * CONFIG_DAY, "time", HOST, RESTART, \
       "How long a host keeps the chunks of a stalled upload while there is no quorum to decide whether it has ended.") \
@@ -291,9 +291,9 @@ struct err;
       "How long a host may be silent before it is recorded as down.") \
     X(repair_after_ms, DURATION, "15min", 0, 365 * CONFIG_DAY, "time", CLUSTER, LIVE, \
       "How long a host may be down before its replicas are rebuilt on other hosts.") \
-    X(token_life_ms, DURATION, "4h", CONFIG_MINUTE, 30 * CONFIG_DAY, "time", ACCESS, RESTART, \
+    X(token_life_ms, DURATION, "4h", CONFIG_MINUTE, 30 * CONFIG_DAY, "time", ACCESS, LIVE, \
       "How long a token is valid.") \
-    X(token_expired_window_ms, DURATION, "2d", 0, 30 * CONFIG_DAY, "time", ACCESS, RESTART, \
+    X(token_expired_window_ms, DURATION, "2d", 0, 30 * CONFIG_DAY, "time", ACCESS, LIVE, \
       "How long after it expires a user's token is still accepted from a service that sends its own token along. 0: not at all.") \
     X(join_token_life_ms, DURATION, "1h", CONFIG_MINUTE, 30 * CONFIG_DAY, "time", CLUSTER, LIVE, \
       "How long a join token is valid.") \

@@ -59,6 +59,7 @@ struct err {
     char msg[ERR_MSG_SIZE];
     unsigned reason;      /* an enum reason, or 0 */
     char id[ERR_ID_SIZE]; /* what the reason refers to, or "" */
+    const char *setting;  /* the name of the setting that causes it, for administrators; or NULL */
 };
 
 /* "TSR_EINVAL" and "invalid request"; never NULL. */
@@ -80,6 +81,13 @@ int err_from_errno(int errnum);
 
 /* Fill @err (may be NULL) and return @code. It has no reason afterwards. */
 int err_set(struct err *err, int code, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
+
+/* Notes that @setting, a static text, causes the error that was just put into @err (may be NULL).
+ * Returns @code. */
+int err_blame(struct err *err, const char *setting, int code);
+/* The message for an administrator, which names the setting if there is one. Returns @out. */
+enum { ERR_BLAME_SIZE = ERR_MSG_SIZE + 80 };
+const char *err_with_setting(const struct err *err, char out[ERR_BLAME_SIZE]);
 
 /* Puts "prefix: " in front of the message. Returns err->code, or @code if @err is NULL. */
 int err_wrap(struct err *err, int code, const char *prefix);

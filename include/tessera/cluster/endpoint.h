@@ -41,6 +41,9 @@ struct endpoint_options {
 };
 /* All texts are borrowed. Returns TSR_ENOMEM if there is no memory. */
 int endpoint_new(const struct endpoint_options *options, struct endpoint **out);
+/* Takes ips, interface, never and url from @options. If they differ, a holder gives the old
+ * addresses up, and then takes the new ones. */
+void endpoint_reconfigure(struct endpoint *e, const struct endpoint_options *options);
 /* Removes the address, and lets the program end, which takes some seconds at most. Accepts NULL. */
 void endpoint_close(struct endpoint *e, void (*cb)(void *arg), void *arg);
 

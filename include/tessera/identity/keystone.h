@@ -30,6 +30,7 @@ struct keystone_options {
 /* TSR_EINVAL (the URL is wrong, or a secret's file cannot be read or is open to everybody),
  * TSR_ENOMEM. */
 int keystone_new(const struct keystone_options *options, struct keystone **out, struct err *err);
+void keystone_set_allow_expired(struct keystone *k, uint64_t allow_expired_ms);
 /* Refuses new checks, and ends those under way within about a second. Their loops must run until
  * the pool has ended. */
 void keystone_stop(struct keystone *k);
@@ -114,6 +115,8 @@ int keystone_keeper_new(const struct keystone_keeper_options *options,
                         struct keystone_keeper **out);
 /* @region is borrowed for the life of the keeper, as that of the options. */
 void keystone_keeper_set_region(struct keystone_keeper *keeper, const char *region);
+/* The same for the URL of the virtual IP. The entry follows it from the former one. */
+void keystone_keeper_set_virtual_url(struct keystone_keeper *keeper, const char *url);
 /* @cb runs at the end, and the keeper is gone then. */
 void keystone_keeper_close(struct keystone_keeper *keeper, void (*cb)(void *arg), void *arg);
 /* Why Keystone's admin endpoint is not up to date. False if it is, or if another host leads. */

@@ -27,6 +27,7 @@ struct import_rules {
     const struct config_list *hosts_denied;  /* names, "*.name", addresses */
     /* networks in addition to the public ones: "10.0.0.0/8" */
     const struct config_list *addresses_allowed;
+    const struct config_list *virtual_ips;  /* "10.0.0.10/24"; may be NULL */
     const char *ca_file;                    /* "": the system's */
     const char *proxy;                      /* "": none */
     const struct config_list *proxy_except; /* hosts that are reached without it */
@@ -36,6 +37,8 @@ struct import_rules {
     const char *convert_to;  /* "raw", "qcow2": what `bare` disks are converted to; "none" */
     uint64_t convert_ms;     /* the longest time that a conversion may take */
 };
+/* The settings that can have made the guard refuse an address. */
+const char *import_guard_setting(const struct import_rules *rules);
 bool import_rules_method(const struct import_rules *rules, const char *name);
 const char *import_rules_proxy(const struct import_rules *rules, const char *host); /* or NULL */
 /* The URL of the image service of region @name, without a slash at its end; NULL: unknown. */

@@ -33,9 +33,9 @@ struct piece_delay {
 
 /* What all loops of a host share. */
 struct pieces_host {
-    uint32_t piece_bytes;  /* the size of pieces in new uploads: IMAGE_PIECE_BYTES */
-    int64_t life_ms;       /* an upload expires this long after its last piece; 0 = never */
-    struct chunks *chunks; /* set by image_pieces_serve */
+    uint32_t piece_bytes;    /* the size of pieces in new uploads: IMAGE_PIECE_BYTES */
+    _Atomic int64_t life_ms; /* an upload expires this long after its last piece; 0 = never */
+    struct chunks *chunks;   /* set by image_pieces_serve */
     struct check_slot slots[IMAGE_CHECKS_MAX];
     struct piece_delay delays[CLUSTER_HOSTS_MAX]; /* by host id, modulo their number */
 };

@@ -14,7 +14,7 @@ struct webhook;
 struct webhook_options {
     struct loop *loop;
     struct meta *meta;
-    const char *url;
+    const char *url;         /* "": no notices are made, and stored ones wait for keep_ms */
     const char *secret_file; /* signs each body; "": none does */
     const char *token_file;  /* has a bearer token; "": none is sent */
     const char *ca_file;     /* "": the system's */
@@ -26,6 +26,8 @@ struct webhook_options {
 /* From now on the changes that this host proposes get notices. Texts are borrowed for its life.
  * TSR_ENOMEM. */
 int webhook_new(const struct webhook_options *options, struct webhook **out);
+/* Messages that wait go to the new URL. One that is being posted may reach both. On the loop. */
+void webhook_reconfigure(struct webhook *w, const struct webhook_options *options);
 /* What counts downloads for it. NULL if @w is NULL. */
 struct download_meter *webhook_meter(const struct webhook *w);
 /* Whether the receiver has taken nothing for a minute; @text says why, and how many wait. On the

@@ -21,7 +21,7 @@
 enum {
     VIRTUAL_IP_TEXT = 46,
     VIRTUAL_IP_SOCKET_TEXT = 64,
-    VIRTUAL_IPS_MAX = 4,        /* different addresses that one process sets */
+    VIRTUAL_IPS_MAX = 4,        /* addresses that one process uses at a time */
     VIRTUAL_IP_LIFE_MAX_S = 30, /* an address that lasts longer was not set by these calls */
     /* Requests get so long before a planned move. Clients repeat a SYN after a second, and that is
      * also how long a leader of version 0.2.0 waits for the holder. */
@@ -83,6 +83,9 @@ struct virtual_ip_ops {
      * The kernel answers with a reset. Clients of other addresses are skipped. */
     void (*remind)(struct virtual_ip_net *net, const struct network *ip,
                    const struct virtual_ip_client *clients, size_t count);
+    /* @ip was dropped and is no virtual IP any more, so connections to it are ordinary ones from
+     * now on. It does not block, and may be NULL. */
+    void (*forget)(struct virtual_ip_net *net, const struct network *ip);
 };
 struct virtual_ip_net {
     const struct virtual_ip_ops *ops;

@@ -205,8 +205,8 @@ static void put_stage(struct api_req *r)
     static const struct image_step step = {stage_run};
     http_body_hear_out(r->http);
     if (!import_rules_method(r->o->image->import, "glance-direct")) {
-        api_errorf(r, TSR_ENOENT,
-                   "Staging is not enabled: glance-direct is not an import method here.");
+        api_error_setting(r, TSR_ENOENT, "import_methods",
+                          "Staging is not enabled: glance-direct is not an import method here.");
         return;
     }
     if (head_ok(r)) {

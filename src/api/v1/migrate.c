@@ -39,12 +39,16 @@ static int check_item(struct api_req *r, struct meta_view *view, const json_t *i
                        "An image with this id was deleted here, and ids are not used again.");
     }
     if (size > limits->image_size_cap) {
-        return err_set(err, TSR_ETOOBIG, "The image is larger than the limit of %lld bytes.",
-                       (long long)limits->image_size_cap);
+        return err_blame(err, "image_size_cap",
+                         err_set(err, TSR_ETOOBIG,
+                                 "The image is larger than the limit of %lld bytes.",
+                                 (long long)limits->image_size_cap));
     }
     if (limits->member_quota >= 0 && members > limits->member_quota) {
-        return err_set(err, TSR_ETOOBIG, "The limit of %d members of an image is exceeded.",
-                       limits->member_quota);
+        return err_blame(err, "image_member_quota",
+                         err_set(err, TSR_ETOOBIG,
+                                 "The limit of %d members of an image is exceeded.",
+                                 limits->member_quota));
     }
     return 0;
 }

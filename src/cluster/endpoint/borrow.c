@@ -30,7 +30,7 @@ static bool lingers(struct cluster *c, const struct endpoint_record *r)
 void endpoint_borrow(struct cluster *c)
 {
     struct endpoint *e = c->o.endpoint;
-    if (e == NULL) {
+    if (!endpoint_in_use(e)) {
         return;
     }
     struct endpoint_record *r = endpoint_record(e);
@@ -56,6 +56,6 @@ void endpoint_borrow(struct cluster *c)
 /* It does not ask for the setting, which a host that has just started may not know yet. */
 bool endpoint_may_be_lent(struct cluster *c)
 {
-    return c->o.endpoint != NULL && pair_look(c)->now.other != 0 &&
+    return endpoint_in_use(c->o.endpoint) && pair_look(c)->now.other != 0 &&
            cluster_now(c) - endpoint_record(c->o.endpoint)->apart_ms < LINGER_MS + LEASE_EXPIRY_MS;
 }

@@ -22,6 +22,7 @@
 _Static_assert((int)ENDPOINT_IPS <= (int)VIRTUAL_IPS_MAX, "the network follows each address");
 
 enum {
+    NEW_MS = 3000,        /* all hosts have reported on a new address by then */
     CONTESTED_MS = 10000, /* a borrower has noticed the holder and yielded by then */
     TAKEN_REPORTED = 3 /* after so many times in a row, it is certainly not the previous holder */
 };
@@ -33,7 +34,10 @@ struct waiter {
 };
 
 struct endpoint {
-    struct endpoint_options o;
+    struct endpoint_options o;      /* it changes only while no job runs and no address is set */
+    struct endpoint_options wanted; /* the newest */
+    uint64_t new_until_ms;
+    atomic_bool a_has_ips; /* of @wanted */
     struct holding h;
     struct timer timer;
     struct hook hook;
@@ -168,7 +172,7 @@ static void note_loan(struct endpoint *e)
 static void note_change(struct endpoint *e)
 {
     bool on = e->h.on && !e->h.loan;
-    atomic_store(&e->a_kept_ms, on ? e->h.kept_ms : 0);
+    atomic_store(&e->a_kept_ms, on && !e->h.outdated ? e->h.kept_ms : 0);
     note_run_out(e);
     note_loan(e);
     if (on != e->was_on) {
@@ -231,10 +235,33 @@ static void close_finish(struct endpoint *e)
     cb(arg);
 }
 
+static void take_addresses(struct endpoint_options *o, const struct endpoint_options *from)
+{
+    memcpy(o->ips, from->ips, sizeof(o->ips));
+    o->ip_count = from->ip_count;
+    o->interface = from->interface;
+    o->never = from->never;
+    o->url = from->url;
+}
+
+static void use_wanted(struct endpoint *e)
+{
+    for (size_t i = 0; i < e->o.ip_count && e->o.net->ops->forget != NULL; i++) {
+        e->o.net->ops->forget(e->o.net, &e->o.ips[i]);
+    }
+    take_addresses(&e->o, &e->wanted);
+    holding_start_over(&e->h);
+    hook_outdate(&e->hook);
+    e->trouble[0] = '\0';
+}
+
 static void endpoint_step(struct endpoint *e)
 {
     uint64_t wait = UINT64_MAX;
-    bool rests = e->closing && !e->h.set;
+    if (e->h.outdated && !e->h.set && e->h.job == HOLDING_IDLE) {
+        use_wanted(e);
+    }
+    bool rests = (e->closing || !endpoint_in_use(e)) && !e->h.set;
     enum holding_job job =
         rests ? HOLDING_IDLE : holding_next(&e->h, loop_now_ms(e->o.loop), &wait);
     timer_stop(&e->timer);
@@ -272,12 +299,50 @@ int endpoint_new(const struct endpoint_options *options, struct endpoint **out)
     if (e == NULL) {
         return TSR_ENOMEM;
     }
-    e->o = *options;
+    e->o = e->wanted = *options;
+    atomic_store(&e->a_has_ips, options->ip_count > 0);
     e->finish.timeout_ms = options->drain_timeout_ms;
     timer_init(&e->timer, e->o.loop, on_timer);
     hook_init(&e->hook, &e->o, hook_ended, e);
     *out = e;
     return 0;
+}
+
+static bool same_addresses(const struct endpoint_options *a, const struct endpoint_options *b)
+{
+    if (a->ip_count != b->ip_count) {
+        return false;
+    }
+    for (size_t i = 0; i < a->ip_count; i++) {
+        if (a->ips[i].bits != b->ips[i].bits ||
+            memcmp(a->ips[i].bytes, b->ips[i].bytes, NETWORK_ADDRESS) != 0) {
+            return false;
+        }
+    }
+    return a->ip_count == 0 || (a->never == b->never && strcmp(a->interface, b->interface) == 0);
+}
+
+void endpoint_reconfigure(struct endpoint *e, const struct endpoint_options *options)
+{
+    if (e->closing || same_addresses(&e->wanted, options)) {
+        return;
+    }
+    take_addresses(&e->wanted, options);
+    atomic_store(&e->a_kept_ms, 0);
+    atomic_store(&e->a_has_ips, options->ip_count > 0);
+    e->h.outdated = true;
+    e->new_until_ms = loop_now_ms(e->o.loop) + NEW_MS;
+    endpoint_step(e);
+}
+
+bool endpoint_in_use(const struct endpoint *e)
+{
+    return e != NULL && (e->wanted.ip_count > 0 || e->o.hook[0] != '\0');
+}
+
+bool endpoint_is_new(const struct endpoint *e)
+{
+    return e != NULL && loop_now_ms(e->o.loop) < e->new_until_ms;
 }
 
 void endpoint_start(struct endpoint *e, void (*changed)(void *arg), void *arg)
@@ -357,7 +422,7 @@ void endpoint_release(struct endpoint *e, uint64_t epoch, void (*cb)(void *arg),
 
 struct probe {
     struct work work;
-    const struct endpoint_options *o;
+    struct endpoint_options o; /* a copy, because the settings may change meanwhile */
     bool taken;
     void (*cb)(void *arg, int status);
     void *arg;
@@ -366,12 +431,12 @@ struct probe {
 static void probe_run(struct work *work)
 {
     struct probe *p = container_of(work, struct probe, work);
-    struct virtual_ip_net *net = p->o->net;
-    for (size_t i = 0; i < p->o->ip_count && !p->taken; i++) {
+    struct virtual_ip_net *net = p->o.net;
+    for (size_t i = 0; i < p->o.ip_count && !p->taken; i++) {
         struct virtual_ip_place at;
         struct err err = {0};
-        const struct network *ip = &p->o->ips[i];
-        p->taken = net->ops->find(net, ip, p->o->never ? "" : p->o->interface, &at, &err) == 0 &&
+        const struct network *ip = &p->o.ips[i];
+        p->taken = net->ops->find(net, ip, p->o.never ? "" : p->o.interface, &at, &err) == 0 &&
                    net->ops->probe(net, ip, &at, HOLDING_QUESTIONS, &err) == TSR_EEXIST;
     }
 }
@@ -385,13 +450,13 @@ static void probe_done(struct work *work)
 
 void endpoint_probe(struct endpoint *e, void (*cb)(void *arg, int status), void *arg)
 {
-    if (e == NULL) {
+    if (!endpoint_in_use(e)) {
         cb(arg, 0);
         return;
     }
     struct probe *p = tsr_need(malloc(sizeof(*p)));
     *p = (struct probe){.work = {.loop = e->o.loop, .run = probe_run, .done = probe_done},
-                        .o = &e->o,
+                        .o = e->o,
                         .cb = cb,
                         .arg = arg};
     pool_submit(e->o.pool, &p->work);
@@ -446,17 +511,18 @@ void endpoint_inherit_clients(struct endpoint *e, json_t *heard)
 
 const char *endpoint_url(const struct endpoint *e)
 {
-    return e != NULL ? e->o.url : "";
+    return e != NULL ? e->wanted.url : "";
 }
 
 bool endpoint_on(const struct endpoint *e)
 {
-    return e == NULL || e->o.ip_count == 0 || loop_now_ms(e->o.loop) < atomic_load(&e->a_kept_ms);
+    return e == NULL || !atomic_load(&e->a_has_ips) ||
+           loop_now_ms(e->o.loop) < atomic_load(&e->a_kept_ms);
 }
 
 json_t *endpoint_trouble(const struct endpoint *e)
 {
-    if (e == NULL) {
+    if (!endpoint_in_use(e)) {
         return NULL;
     }
     bool unfit = e->h.trouble != 0;

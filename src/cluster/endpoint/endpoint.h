@@ -1,5 +1,5 @@
-/* What lease.c needs of the virtual IP. All functions accept NULL, which means that there is
- * none. */
+/* What lease.c needs of the virtual IP. All functions accept NULL, which is like an endpoint that
+ * has neither an address nor a hook. */
 #ifndef CLUSTER_ENDPOINT_ENDPOINT_H
 #define CLUSTER_ENDPOINT_ENDPOINT_H
 
@@ -9,6 +9,7 @@
 
 struct cluster;
 struct cluster_op;
+struct host;
 struct hosts;
 
 /* lease.c: the host that a move with the arguments of @op would choose. 0: @op has failed. */
@@ -45,6 +46,10 @@ struct endpoint_record {
 };
 struct endpoint_record *endpoint_record(struct endpoint *e);
 
+/* Whether there is an address or a hook. */
+bool endpoint_in_use(const struct endpoint *e);
+/* The address has only just changed, so other hosts' reports may not know of it. */
+bool endpoint_is_new(const struct endpoint *e);
 /* From now on @changed is called whenever this host becomes able or unable to take the address. */
 void endpoint_start(struct endpoint *e, void (*changed)(void *arg), void *arg);
 /* The lease was renewed by a call that was sent at @sent_ms. @handed_over: the previous holder gave
@@ -75,6 +80,9 @@ json_t *endpoint_trouble(const struct endpoint *e); /* NULL without a virtual IP
 void endpoint_report(struct cluster *c, json_t *report);
 /* Like endpoint_seen, but with a quorum it also uses the holder's report. */
 enum address_state endpoint_address(struct cluster *c);
+/* Corrects the address in the endpoint's @record, which is that of the time of the grant. @holder
+ * may be NULL. */
+void endpoint_put_address(struct cluster *c, json_t *record, const struct host *holder);
 /* It still has the borrowed address for its transfers, and waits for the role. */
 bool endpoint_borrowed_by(struct cluster *c, uint64_t host);
 /* For the leader: clients would not find @host at the virtual IP. */

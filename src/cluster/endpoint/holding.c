@@ -44,12 +44,24 @@ void holding_end_loan(struct holding *h)
     }
 }
 
-/* Only a host that gives the role or a loan back may wait, and not beyond the lease in which it
- * last set the address. No other host gets the role before that has ended or this host has
- * answered. */
+void holding_start_over(struct holding *h)
+{
+    tsr_assert(!h->set && h->job == HOLDING_IDLE);
+    *h = (struct holding){
+        .epoch = h->epoch,
+        .sent_ms = h->loan ? 0 : h->sent_ms,
+        .released = h->released,
+        .set_epoch =
+            h->epoch, /* no previous holder vouches for it, so neighbours are asked first */
+    };
+}
+
+/* Only a host that gives the role, a loan or an outdated address back may wait, and not beyond the
+ * lease in which it last set the address. No other host gets the role before that has ended or this
+ * host has answered. */
 uint64_t holding_grace_end(const struct holding *h, uint64_t now_ms)
 {
-    bool gives_back = h->loan || (h->released == h->set_epoch && h->sent_ms != 0);
+    bool gives_back = h->loan || h->outdated || (h->released == h->set_epoch && h->sent_ms != 0);
     if (!gives_back || h->trouble != 0 || h->taken != 0 || h->drop_ms != 0) {
         return 0;
     }
@@ -67,7 +79,7 @@ static bool is_free(const struct holding *h)
 /* Chooses the next job, and when it is due. */
 static enum holding_job choose(const struct holding *h, uint64_t now_ms, uint64_t *at_out)
 {
-    bool may = holding_held(h, now_ms) && h->trouble == 0;
+    bool may = holding_held(h, now_ms) && h->trouble == 0 && !h->outdated;
     if (h->set && (!may || h->taken > 0)) {
         *at_out = h->drop_ms;
         return HOLDING_DROP;

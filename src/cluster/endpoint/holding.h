@@ -49,6 +49,7 @@ struct holding {
     uint64_t announce_ms;          /* the earliest time to tell them again */
     bool announces;                /* the job that runs now tells them */
     /* the address */
+    bool outdated;                       /* the settings name another one, so it must go */
     enum holding_job job;                /* the job that runs now */
     bool set;                            /* the address may be on the interface */
     bool on;                             /* it was set, and not dropped since */
@@ -68,6 +69,8 @@ void holding_renew(struct holding *h, uint64_t epoch, uint64_t sent_ms, bool han
 /* Begins or renews a loan, unless this host has the lease. */
 void holding_borrow(struct holding *h, uint64_t now_ms);
 void holding_end_loan(struct holding *h);
+/* The settings name another address, of which nothing is known. The old one must be gone. */
+void holding_start_over(struct holding *h);
 /* Whether a lease or a loan is valid. */
 bool holding_held(const struct holding *h, uint64_t now_ms);
 /* Until when a drop that begins now may wait for running requests; 0: not at all. */

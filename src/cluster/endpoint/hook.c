@@ -88,13 +88,14 @@ static void describe_call(struct hook *h)
 
 static void hook_next(struct hook *h)
 {
-    bool same =
-        h->wanted_on == h->applied_on && (!h->wanted_on || h->wanted_epoch == h->applied_epoch);
+    bool current = h->wanted_epoch == h->applied_epoch && !h->outdated;
+    bool same = h->wanted_on == h->applied_on && (!h->wanted_on || current);
     if (h->busy || same || h->o->hook[0] == '\0') {
         return;
     }
     timer_stop(&h->again);
     h->busy = true;
+    h->outdated = false;
     h->calling_on = h->wanted_on;
     h->calling_epoch = h->wanted_epoch;
     describe_call(h);
@@ -124,6 +125,11 @@ void hook_tell(struct hook *h, bool on, uint64_t epoch)
         h->wanted_epoch = epoch;
         hook_next(h);
     }
+}
+
+void hook_outdate(struct hook *h)
+{
+    h->outdated = true;
 }
 
 bool hook_close(struct hook *h)

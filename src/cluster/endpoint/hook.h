@@ -19,6 +19,7 @@ struct hook {
     struct work work;
     struct timer again;
     bool busy, closing;
+    bool outdated; /* the address has changed since the last call began */
     bool wanted_on, applied_on, calling_on;
     uint64_t wanted_epoch, applied_epoch, calling_epoch;
     atomic_uint_fast64_t end_ms; /* when the program will be ended */
@@ -35,6 +36,8 @@ void hook_init(struct hook *h, const struct endpoint_options *o, void (*ended)(v
                void *arg);
 /* This host has the role under @epoch, or has lost it. */
 void hook_tell(struct hook *h, bool on, uint64_t epoch);
+/* The address has changed, so a `take` for the old one does not count. */
+void hook_outdate(struct hook *h);
 /* After this, only a call that is already due begins. Returns true if none runs. */
 bool hook_close(struct hook *h);
 

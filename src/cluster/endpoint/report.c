@@ -19,7 +19,10 @@ void endpoint_report(struct cluster *c, json_t *report)
 bool endpoint_unfit(struct cluster *c, uint64_t host)
 {
     const struct host_report *report = health_report(c, host);
-    return c->o.endpoint != NULL && report->json != NULL && report->endpoint_unfit;
+    if (report->endpoint == NULL && endpoint_is_new(c->o.endpoint)) {
+        return false;
+    }
+    return endpoint_in_use(c->o.endpoint) && report->json != NULL && report->endpoint_unfit;
 }
 
 bool endpoint_borrowed_by(struct cluster *c, uint64_t host)
@@ -51,6 +54,16 @@ enum address_state endpoint_address(struct cluster *c)
     }
     bool contact = cluster_now(c) - atomic_load(&c->a_contact_ms) < CONTACT_LOST_MS;
     return contact ? reported_by_holder(c) : seen;
+}
+
+void endpoint_put_address(struct cluster *c, json_t *record, const struct host *holder)
+{
+    const char *url = endpoint_url(c->o.endpoint);
+    if (url[0] != '\0') {
+        json_set_str(record, "address", url);
+    } else if (holder != NULL) {
+        json_set_str(record, "address", holder->api_url);
+    }
 }
 
 bool endpoint_stops_soon(struct cluster *c, uint64_t host)

@@ -9,6 +9,7 @@
 
 #include "cluster/abilities.h"
 #include "cluster/leading.h"
+#include "cluster/endpoint/endpoint.h"
 #include "cluster/members/hosts.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
@@ -321,7 +322,7 @@ bool pair_awaits_handover(struct cluster *c)
 
 bool pair_keeps_endpoint(struct cluster *c, uint64_t renewed_ms)
 {
-    return c->o.endpoint != NULL && pair_in_step(c) && c->pair->in_step_ms != 0 &&
+    return endpoint_in_use(c->o.endpoint) && pair_in_step(c) && c->pair->in_step_ms != 0 &&
            renewed_ms >= c->pair->in_step_ms;
 }
 

@@ -6,6 +6,7 @@
 
 #include "cluster/certificates/certificates.h"
 #include "cluster/disks/disks.h"
+#include "cluster/endpoint/endpoint.h"
 #include "cluster/members/hosts.h"
 #include "cluster/members/pair.h"
 #include "cluster/orphans/orphans.h"
@@ -239,6 +240,7 @@ void status_op(struct cluster_op *op)
             uint64_t holder = (uint64_t)json_int(endpoint, "host", 0);
             json_set_int(endpoint, "host_id", (int64_t)holder);
             json_set_str(endpoint, "host", name_of(records, holder));
+            endpoint_put_address(c, endpoint, hosts_by_id(records, holder));
         }
         json_object_set_new(out, "notes", render_notes(c, view, records));
         json_object_set_new(out, "deleted_images", render_deleted(view));

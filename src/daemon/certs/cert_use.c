@@ -76,7 +76,8 @@ static void load_trusted(struct cert_uses *out, const char *setting, const char 
     if (path[0] == '\0') {
         return;
     }
-    struct cert_use *u = use_add(out, setting, path, restart_it);
+    struct cert_use *u = use_add(
+        out, setting, path, config_find(setting)->reload == CONFIG_LIVE ? reload_it : restart_it);
     if (read_pem(path, &text, &why) != 0 || cert_trusted_facts(text, &u->facts, &why) != 0) {
         (void)str_copy(u->facts.trouble, sizeof(u->facts.trouble), why.msg);
     }

@@ -20,6 +20,8 @@
 struct config_use {
     struct config cfg;
     struct image_limits limits;
+    struct import_rules import;
+    char virtual_url[64];
     struct rules rules;
     bool borrows_rules; /* from an older one */
     struct config_use *older;
@@ -40,9 +42,13 @@ static void worker_apply(struct task *task)
         settings_api(&r->use->cfg, &api);
         api.rules = r->use->rules.policy;
         api.properties = r->use->rules.properties;
+        api.virtual_url = r->use->virtual_url;
         api_reconfigure(r->w->api, &api);
         r->w->image.limits = &r->use->limits;
+        r->w->image.import = &r->use->import;
+        r->w->replica.write_replicas = &r->use->limits.write_replicas;
         settings_pins(&r->use->cfg, &r->w->replica.pin_limits);
+        (void)virtual_ip_listen(r->w, &r->use->cfg, r->tls, &(struct err){0}); /* it logs */
     }
     http_server_set_tls(r->w->http, r->tls);
     tls_unref(r->tls);
@@ -156,13 +162,21 @@ static void reload_links(struct daemon *d)
 static void put_in_use(struct daemon *d, struct config_use *use, struct cluster_options *cluster,
                        struct tls *tls)
 {
+    struct webhook_options webhook;
     settings_limits(d, &use->cfg, &use->limits);
+    settings_import(&use->cfg, &use->import);
+    virtual_ip_url(&use->cfg, use->virtual_url, sizeof(use->virtual_url));
     use->older = d->live;
     d->live = use;
     d->cfg.drain_timeout_ms = use->cfg.drain_timeout_ms; /* read when the process stops */
     settings_cluster(&use->cfg, cluster);
     cluster_reconfigure(d->cluster, cluster);
-    keystone_reconfigure(d, &use->cfg);
+    keystone_reconfigure(d, &use->cfg, use->virtual_url);
+    identity_set_lives(d->identity, use->cfg.token_life_ms * 1000,
+                       use->cfg.token_expired_window_ms * 1000);
+    d->pieces.life_ms = use->cfg.stage_life_ms;
+    settings_webhook(d, &use->cfg, &webhook);
+    webhook_reconfigure(d->webhook, &webhook);
     tell_workers(d, use, tls);
 }
 
@@ -181,6 +195,7 @@ void reload_use(struct daemon *d, struct config *cfg)
         d->tls_due = true; /* an operator's certificate is judged against the new names too */
         reload_certificate(d);
     }
+    virtual_ip_reconfigure(d, &use->cfg, use->virtual_url); /* now that the certificate names it */
 }
 
 void reload_run(struct daemon *d)
@@ -205,6 +220,7 @@ void reload_run(struct daemon *d)
     d->certs = certs;
     put_in_use(d, use, &cluster, tls);
     reload_links(d);
+    virtual_ip_reconfigure(d, &use->cfg, use->virtual_url);
     log_info("daemon", "settings reloaded");
 }
 

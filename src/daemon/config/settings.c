@@ -29,7 +29,8 @@ void settings_limits(const struct daemon *d, const struct config *cfg, struct im
         .gpt_allowed = cfg->disk_format_gpt,
         .signature_dir = cfg->signature_certificates_dir,
         .locations_by_owners = cfg->locations_by_owners,
-        .meter = cfg->webhook_downloads ? webhook_meter(d->webhook) : NULL,
+        .meter = cfg->webhook_downloads && cfg->webhook_url[0] != '\0' ? webhook_meter(d->webhook)
+                                                                       : NULL,
         .upload_idle_ms = cfg->upload_idle_ms,
         .shown = {.store_id = cfg->store_id,
                   .cluster_id = d->files.me.cluster_id,
@@ -91,6 +92,7 @@ void settings_cluster(const struct config *cfg, struct cluster_options *out)
     out->write_replicas = (unsigned)cfg->write_replicas;
     out->strict_write_replicas = cfg->strict_write_replicas;
     out->stage_life_ms = (uint64_t)cfg->stage_life_ms;
+    out->ceph_pool = cfg->ceph_pool[0] != '\0' ? cfg->ceph_pool : NULL;
 }
 
 void settings_pins(const struct config *cfg, struct replica_pin_limits *out)
@@ -125,6 +127,7 @@ void settings_import(const struct config *cfg, struct import_rules *out)
         .hosts_allowed = &cfg->import_hosts_allowed,
         .hosts_denied = &cfg->import_hosts_denied,
         .addresses_allowed = &cfg->import_addresses_allowed,
+        .virtual_ips = &cfg->virtual_ip,
         .ca_file = cfg->import_ca_file,
         .proxy = cfg->import_proxy,
         .proxy_except = &cfg->import_proxy_except,
@@ -135,6 +138,22 @@ void settings_import(const struct config *cfg, struct import_rules *out)
         .convert_to = cfg->import_convert,
         .convert_ms = (uint64_t)cfg->import_convert_ms,
         .decompress_max = (uint64_t)cfg->import_decompress_max,
+    };
+}
+
+void settings_webhook(struct daemon *d, const struct config *cfg, struct webhook_options *out)
+{
+    *out = (struct webhook_options){
+        .loop = d->control,
+        .meta = d->meta,
+        .url = cfg->webhook_url,
+        .secret_file = cfg->webhook_secret_file,
+        .token_file = cfg->webhook_token_file,
+        .ca_file = cfg->webhook_ca_file,
+        .publisher = d->files.me.name,
+        .keep_ms = (uint64_t)cfg->webhook_keep_ms,
+        .leads = daemon_leads,
+        .arg = d,
     };
 }
 

@@ -124,6 +124,11 @@ void stored_take_file(struct daemon *d, struct config *file)
     update_wanted(d);
 }
 
+bool stored_has(const struct daemon *d, const char *name)
+{
+    return json_str(d->stored->values, name) != NULL && json_str(d->stored->unused, name) == NULL;
+}
+
 /* --- life ----------------------------------------------------------------------------------- */
 
 void stored_open(struct daemon *d)
@@ -221,8 +226,7 @@ static int check_machine(struct daemon *d, const struct config *cfg, const json_
     if (json_str(changes, "import_convert") != NULL && lacks_converter(cfg)) {
         return err_set(err, TSR_EINVAL, "import_convert needs qemu-img, which is not installed");
     }
-    (void)d;
-    return 0;
+    return json_str(changes, "virtual_ip") != NULL ? virtual_ip_usable(d, cfg, err) : 0;
 }
 
 static int check(void *arg, json_t *changes, struct err *err)

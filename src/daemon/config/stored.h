@@ -20,6 +20,7 @@ int stored_merge(const struct daemon *d, const struct config *file, struct confi
                  struct err *err);
 /* A reload has accepted @file, which this takes over. */
 void stored_take_file(struct daemon *d, struct config *file);
+bool stored_has(const struct daemon *d, const char *name);
 void stored_warn(const struct daemon *d, json_t *warnings);
 /* For --check-config: prints the lines of the file that have no effect, and unusable values. */
 void stored_print_notes(const struct daemon *d);

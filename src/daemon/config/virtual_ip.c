@@ -12,6 +12,7 @@
 #include "tessera/base/log.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
+#include "tessera/cluster/host.h"
 #include "tessera/sys/fs.h"
 
 /* the value of virtual_ip_interface on a host that never takes the address */
@@ -80,25 +81,34 @@ static void load_clients(struct daemon *d)
     (void)fs_unlink(fs_real(), path);
 }
 
+static void read_addresses(const struct config *cfg, struct endpoint_options *o)
+{
+    o->interface = cfg->virtual_ip_interface;
+    o->never = strcmp(cfg->virtual_ip_interface, never) == 0;
+    for (size_t i = 0; i < cfg->virtual_ip.count && i < ENDPOINT_IPS; i++) {
+        o->ip_count += network_parse(cfg->virtual_ip.items[i], &o->ips[o->ip_count]);
+    }
+}
+
+void virtual_ip_reconfigure(struct daemon *d, const struct config *cfg, const char *url)
+{
+    struct endpoint_options o = {.url = url};
+    read_addresses(cfg, &o);
+    endpoint_reconfigure(d->endpoint, &o);
+}
+
 int virtual_ip_open(struct daemon *d, struct err *err)
 {
     const struct config *cfg = &d->cfg;
     struct endpoint_options o = {.loop = d->control,
                                  .net = virtual_ip_system(),
-                                 .interface = cfg->virtual_ip_interface,
-                                 .never = strcmp(cfg->virtual_ip_interface, never) == 0,
                                  .url = d->addresses.virtual_url,
                                  .drain_timeout_ms = &cfg->drain_timeout_ms,
                                  .hook = cfg->endpoint_hook,
                                  .host_name = d->files.me.name,
                                  .host_url = d->addresses.api_url,
                                  .cluster_id = d->files.me.cluster_id};
-    if (cfg->virtual_ip.count == 0 && cfg->endpoint_hook[0] == '\0') {
-        return 0;
-    }
-    for (size_t i = 0; i < cfg->virtual_ip.count && i < ENDPOINT_IPS; i++) {
-        o.ip_count += network_parse(cfg->virtual_ip.items[i], &o.ips[o.ip_count]);
-    }
+    read_addresses(cfg, &o);
     int rv = thread_pool_new("endpoint", 1, &d->endpoint_pool);
     if (rv == 0 && o.hook[0] != '\0') {
         rv = thread_pool_new("hook", 1, &d->hook_pool);
@@ -161,24 +171,116 @@ static bool is_covered(const struct config *cfg, const struct network *ip, unsig
     return false;
 }
 
-int virtual_ip_listen(struct worker *w, struct err *err)
+enum { LISTEN_TEXT = VIRTUAL_IP_TEXT + 16 };
+
+/* False: @item needs no listener of its own. */
+static bool listen_text(const struct config *cfg, const char *item, char out[LISTEN_TEXT])
 {
-    const struct config *cfg = &w->d->cfg;
-    unsigned port = api_port(cfg);
-    int rv = 0;
-    for (size_t i = 0; rv == 0 && i < cfg->virtual_ip.count; i++) {
-        char address[VIRTUAL_IP_TEXT + 16] = "later:";
-        struct network ip;
-        if (network_parse(cfg->virtual_ip.items[i], &ip) && !is_covered(cfg, &ip, port)) {
-            size_t used = strlen(address);
-            address_with_port(&ip, port, address + used, sizeof(address) - used);
-            rv = http_server_listen(w->http, address, w->d->api_tls, NULL, err);
+    char address[VIRTUAL_IP_TEXT + 8];
+    struct network ip;
+    if (!network_parse(item, &ip) || is_covered(cfg, &ip, api_port(cfg))) {
+        return false;
+    }
+    address_with_port(&ip, api_port(cfg), address, sizeof(address));
+    (void)snprintf(out, LISTEN_TEXT, "later:%s", address);
+    return true;
+}
+
+static bool has_item(const struct config_list *list, const char *item)
+{
+    for (size_t i = 0; i < list->count; i++) {
+        if (strcmp(list->items[i], item) == 0) {
+            return true;
         }
     }
-    return rv;
+    return false;
+}
+
+int virtual_ip_listen(struct worker *w, const struct config *cfg, struct tls *tls, struct err *err)
+{
+    char address[LISTEN_TEXT];
+    int first_error = 0;
+    for (size_t i = 0; i < w->virtual_ips.count; i++) {
+        const char *item = w->virtual_ips.items[i];
+        if (!has_item(&cfg->virtual_ip, item) && listen_text(cfg, item, address)) {
+            http_server_unlisten(w->http, address);
+        }
+    }
+    for (size_t i = 0; i < cfg->virtual_ip.count; i++) {
+        const char *item = cfg->virtual_ip.items[i];
+        if (has_item(&w->virtual_ips, item) || !listen_text(cfg, item, address)) {
+            continue;
+        }
+        int rv = http_server_listen(w->http, address, tls, NULL, err);
+        if (rv != 0 && first_error == 0) {
+            log_warn("daemon", "this host does not serve at the virtual IP: %s", err->msg);
+            first_error = rv;
+        }
+    }
+    w->virtual_ips = cfg->virtual_ip;
+    return first_error;
 }
 
 /* --- checking ------------------------------------------------------------------------------- */
+
+/* @text is "host:port" or a URL. */
+static bool is_at(const char *text, const struct network *ip)
+{
+    uint8_t bytes[NETWORK_ADDRESS];
+    const char *slashes = strstr(text, "://");
+    return network_address(slashes != NULL ? slashes + 3 : text, bytes) &&
+           memcmp(bytes, ip->bytes, NETWORK_ADDRESS) == 0;
+}
+
+/* A host that is down cannot object, but its record has its addresses. */
+static const struct host *owner_of(const struct hosts *hosts, const struct network *ip)
+{
+    hosts_each(host, hosts) {
+        if (is_at(host->api_url, ip) || is_at(json_str_or(host->json, "peer_address", ""), ip) ||
+            is_at(json_str_or(host->json, "raft_address", ""), ip)) {
+            return host;
+        }
+    }
+    return NULL;
+}
+
+static int check_one(const struct config *cfg, const struct network *ip, bool takes,
+                     struct err *err)
+{
+    struct virtual_ip_net *net = virtual_ip_system();
+    struct virtual_ip_place place;
+    int rv = net->ops->find(net, ip, takes ? cfg->virtual_ip_interface : "", &place, err);
+    if (rv == TSR_ECONFLICT) {
+        return rv;
+    }
+    /* A link that is down may return, and the status tells of it until then. */
+    return takes && rv != TSR_EUNAVAILABLE ? rv : 0;
+}
+
+int virtual_ip_usable(const struct daemon *d, const struct config *cfg, struct err *err)
+{
+    struct endpoint_options o = {0};
+    hosts_auto_t *hosts = NULL;
+    if (hosts_load(d->meta, &hosts) != 0) {
+        return err_set(err, TSR_EUNAVAILABLE, "it cannot read the hosts' records");
+    }
+    read_addresses(cfg, &o);
+    const struct host *self = hosts_by_id(hosts, d->files.me.host_id);
+    bool takes = !o.never && self != NULL && self->role == HOST_IMAGE;
+    for (size_t i = 0; i < o.ip_count; i++) {
+        const struct host *owner = owner_of(hosts, &o.ips[i]);
+        struct err why = {0};
+        if (owner != NULL) {
+            return err_set(err, TSR_ECONFLICT, "%s is host %s's own address: choose a free one",
+                           cfg->virtual_ip.items[i], owner->name);
+        }
+        int rv = check_one(cfg, &o.ips[i], takes, &why);
+        if (rv != 0) {
+            return err_set(err, rv, "%s: %s", cfg->virtual_ip.items[i], why.msg);
+        }
+    }
+    return 0;
+}
 
 void virtual_ip_check(const struct config *cfg, void (*tell)(const char *setting, const char *text))
 {

@@ -272,7 +272,7 @@ void meet_warn(const struct daemon *d, json_t *warnings)
         const struct stranger *s = &d->meet->strangers[i];
         if (s->last_ms - s->first_ms >= WARN_AFTER_MS && now - s->last_ms < FORGET_MS) {
             const char *address =
-                d->cfg.virtual_ip.count > 0 ? "; both may have the virtual IP" : "";
+                reload_current(d)->virtual_ip.count > 0 ? "; both may have the virtual IP" : "";
             struct warning w = {.code = "GENERATION_SPLIT", .host = d->files.me.name};
             (void)json_set_str(warning_add(warnings, w, "%s%s", s->text, address), "separate_host",
                                s->name);

@@ -238,6 +238,10 @@ static void hold_settings(struct restore *r, json_t *commands)
     json_t *values = json_obj(r->settings, "values"), *value;
     buf_auto_t names = {0};
     const char *name;
+    json_object_foreach(json_obj(r->settings, "held"), name, value) /* since an earlier restore */
+    {
+        (void)buf_printf(&names, "%s%s", names.size > 0 ? ", " : "", name);
+    }
     json_object_foreach(values, name, value)
     {
         const struct config_setting *s = config_find(name);
@@ -265,7 +269,16 @@ static void drop_hidden_settings(struct restore *r, json_t *commands)
     const char *name;
     json_object_foreach(hidden, name, value)
     {
-        (void)json_array_append_new(commands, settings_command(name, NULL));
+        /* A file's value was without effect in the old cluster, and must not begin to act now. */
+        const struct config_setting *s = config_find(name);
+        bool outside = s != NULL && s->scope == CONFIG_OUTSIDE;
+        (void)json_array_append_new(commands, settings_command(name, outside ? "" : NULL));
+        if (outside) {
+            if (json_obj(r->settings, "values") == NULL) {
+                (void)json_object_set_new(r->settings, "values", json_object());
+            }
+            json_set_str(json_obj(r->settings, "values"), name, ""); /* as the command does */
+        }
         (void)json_array_append_new(
             r->notes,
             json_sprintf("The setting %s was \"%s\". The backup lacks its secret, so set it again.",

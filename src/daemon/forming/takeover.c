@@ -64,11 +64,13 @@ static void take_over(void *arg, const struct generation *fork)
 /* An interface may lose its addresses with its carrier, so we find it while the hosts meet. */
 static void find_links(struct takeover *t)
 {
-    const struct config *cfg = &t->d->cfg;
+    const struct config *cfg = reload_current(t->d);
     const struct host_addresses *a = &t->d->addresses;
-    bool virtual = a->virtual_url[0] != '\0' && strcmp(cfg->virtual_ip_interface, "none") != 0;
+    char virtual_url[sizeof(a->virtual_url)];
+    virtual_ip_url(cfg, virtual_url, sizeof(virtual_url));
+    bool virtual = virtual_url[0] != '\0' && strcmp(cfg->virtual_ip_interface, "none") != 0;
     interface_of(a->raft_address, t->peer_link);
-    interface_of((virtual ? a->virtual_url : a->api_url) + strlen("https://"), t->client_link);
+    interface_of((virtual ? virtual_url : a->api_url) + strlen("https://"), t->client_link);
     if (virtual && cfg->virtual_ip_interface[0] != '\0') {
         (void)str_copy(t->client_link, sizeof(t->client_link), cfg->virtual_ip_interface);
     }

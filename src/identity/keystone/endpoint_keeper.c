@@ -36,6 +36,7 @@ struct keystone_keeper {
     uint64_t job_epoch;
     char url[512];
     json_t *hosts;
+    json_t *former; /* URLs of virtual IPs that the cluster had; may be NULL */
     char trouble[ERR_MSG_SIZE];
     void (*close_cb)(void *arg);
     void *close_arg;
@@ -63,6 +64,7 @@ static void take_hosts(struct keystone_keeper *k, const json_t *list, uint64_t h
             (void)str_copy(k->url, sizeof(k->url), url);
         }
     }
+    (void)json_array_extend(k->hosts, k->former);
     if (k->o.virtual_url != NULL && k->o.virtual_url[0] != '\0') {
         (void)json_array_append_new(k->hosts, json_string(k->o.virtual_url));
         (void)str_copy(k->url, sizeof(k->url), k->o.virtual_url);
@@ -94,6 +96,7 @@ static void finish(struct keystone_keeper *k)
         void (*cb)(void *) = k->close_cb;
         void *arg = k->close_arg;
         json_decref(k->hosts);
+        json_decref(k->former);
         free(k);
         cb(arg);
     }
@@ -207,6 +210,20 @@ int keystone_keeper_new(const struct keystone_keeper_options *options, struct ke
 void keystone_keeper_set_region(struct keystone_keeper *keeper, const char *region)
 {
     keeper->o.region = region;
+}
+
+void keystone_keeper_set_virtual_url(struct keystone_keeper *keeper, const char *url)
+{
+    const char *old = keeper->o.virtual_url != NULL ? keeper->o.virtual_url : "";
+    keeper->o.virtual_url = url;
+    if (strcmp(old, url) == 0) {
+        return;
+    }
+    if (old[0] != '\0') {
+        keeper->former = keeper->former != NULL ? keeper->former : json_array();
+        (void)json_array_append_new(keeper->former, json_string(old));
+    }
+    keeper->led = false; /* it looks at once, as after an election */
 }
 
 void keystone_keeper_close(struct keystone_keeper *keeper, void (*cb)(void *arg), void *arg)

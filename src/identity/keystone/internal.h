@@ -67,7 +67,8 @@ struct keystone {
     struct keystone_options o;
     char base[KEYSTONE_URL_MAX]; /* ends in "/v3" */
     atomic_bool stopping;
-    atomic_int relays; /* how many are under way (relay.c) */
+    atomic_uint_fast64_t allow_expired_ms; /* replaces that of @o */
+    atomic_int relays;                     /* how many are under way (relay.c) */
 
     /* Known tokens and look-ups under way, which all workers and the pool share. The lock is held
      * for memory accesses only, as in struct identity. */

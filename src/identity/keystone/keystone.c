@@ -66,6 +66,7 @@ int keystone_new(const struct keystone_options *options, struct keystone **out, 
         return err_set(err, TSR_ENOMEM, "out of memory");
     }
     k->o = *options;
+    keystone_set_allow_expired(k, options->allow_expired_ms);
     k->works = true;
     atomic_init(&k->stopping, false);
     int rv = set_base(k, err);
@@ -82,6 +83,11 @@ int keystone_new(const struct keystone_options *options, struct keystone **out, 
     map_init(&k->flights);
     *out = k;
     return 0;
+}
+
+void keystone_set_allow_expired(struct keystone *k, uint64_t allow_expired_ms)
+{
+    atomic_store(&k->allow_expired_ms, allow_expired_ms);
 }
 
 void keystone_stop(struct keystone *k)
@@ -224,7 +230,7 @@ static uint64_t good_for_ms(struct keystone *k, const struct flight *f, int64_t 
 {
     int64_t left_ms = (expires_us - loop_wall_us(k->o.loop)) / 1000;
     if (f->expired) {
-        left_ms += (int64_t)k->o.allow_expired_ms;
+        left_ms += (int64_t)atomic_load(&k->allow_expired_ms);
     }
     return left_ms <= 0 ? 0 : (uint64_t)left_ms < k->o.cache_ms ? (uint64_t)left_ms : k->o.cache_ms;
 }

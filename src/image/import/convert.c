@@ -59,7 +59,7 @@ static const char *qemu_name(const char *format)
 int import_convert_open(struct import_job *job, struct declared *declared)
 {
     const struct image_ctx *ctx = job->ctx;
-    const char *target = ctx->import->convert_to, *from = qemu_name(declared->disk_format);
+    const char *target = job->rules->convert_to, *from = qemu_name(declared->disk_format);
     if (ctx->convert_pool == NULL || target == NULL || strcmp(target, "none") == 0 ||
         (from == NULL && !declared->guessed) || strcmp(declared->container_format, "bare") != 0 ||
         job->image.signature.size > 0) {
@@ -243,7 +243,7 @@ static int run_qemu(struct import_job *job, struct err *err)
                                 .memory_max = MEMORY_BYTES,
                                 .resident_max = (uint64_t)CONVERT_MIB << 20,
                                 .file_max = c->size_max,
-                                .timeout_ms = job->ctx->import->convert_ms,
+                                .timeout_ms = job->rules->convert_ms,
                                 .stop = must_stop,
                                 .arg = c};
     fs_close(fs_real(), c->file);
@@ -284,15 +284,17 @@ int import_convert_begin(struct import_job *job, struct err *err)
     struct import_convert *c = job->convert;
     struct declared *d = &job->image.declared;
     if (input->virtual_size > job->ctx->limits->image_size_cap) {
-        return err_set(err, TSR_ETOOBIG, "The virtual size of the image is larger than the limit.");
+        return err_blame(
+            err, "image_size_cap",
+            err_set(err, TSR_ETOOBIG, "The virtual size of the image is larger than the limit."));
     }
     job->source = &source;
     c->offset = 0;
     /* An ISO image can begin a disk, and then boots from any format. */
     const char *not_raw = inspect_wrong_raw(input->inspect);
     bool as_found =
-        input->declared.guessed && (qemu_name(d->disk_format) == NULL ||
-                                    strcmp(d->disk_format, job->ctx->import->convert_to) == 0);
+        input->declared.guessed &&
+        (qemu_name(d->disk_format) == NULL || strcmp(d->disk_format, job->rules->convert_to) == 0);
     if (c->file == NULL || as_found || (not_raw != NULL && strcmp(not_raw, "iso") != 0)) {
         return import_data_open_converted(job, err); /* the input is the result */
     }
@@ -303,7 +305,7 @@ int import_convert_begin(struct import_job *job, struct err *err)
     }
     c->from = c->from != NULL ? c->from : qemu_name(inspect_found_name(input->inspect));
     c->from = c->from != NULL ? c->from : "raw";
-    (void)str_copy(d->disk_format, sizeof(d->disk_format), job->ctx->import->convert_to);
+    (void)str_copy(d->disk_format, sizeof(d->disk_format), job->rules->convert_to);
     log_info("image", "import of image=%s task=%s is converted from %s to %s", job->id, job->task,
              c->from, d->disk_format);
     return import_turn_convert(job, convert, err);

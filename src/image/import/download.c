@@ -67,7 +67,7 @@ static void on_done(void *arg, int status, const struct http_fetch_result *reply
  * of other regions are the operator's own, so neither the rules nor the proxy apply to them. */
 static int request(struct import_job *job, struct err *err)
 {
-    const struct import_rules *rules = job->ctx->import;
+    const struct import_rules *rules = job->rules;
     struct import_download *d = &job->download;
     struct http_client_url url;
     bool web = job->kind == IMPORT_WEB;
@@ -167,8 +167,9 @@ static int retry_or_fail(struct import_job *job, int status, const char *error,
     const char *host = http_client_url_parse(d->url, &url) == 0 ? url.host : "the server";
     if (status == TSR_EFORBIDDEN) {
         job->owner_message = "The address of the server is not allowed for web-download.";
-        return err_set(err, TSR_EINVAL, "The address of %.100s is not allowed for web-download.",
-                       host);
+        return err_blame(err, import_guard_setting(job->rules),
+                         err_set(err, TSR_EINVAL,
+                                 "The address of %.100s is not allowed for web-download.", host));
     }
     if (status != 0) {
         job->owner_message = "The download from the server failed.";
@@ -255,7 +256,7 @@ int import_download_begin(struct import_job *job, struct err *err)
 {
     static const struct import_source source = {
         .resume = resume, .stop = abandon, .again = request_data};
-    if (job->ctx->import == NULL || job->ctx->fetch_pool == NULL) {
+    if (job->rules == NULL || job->ctx->fetch_pool == NULL) {
         return err_set(err, TSR_EUNAVAILABLE, "Downloads are not available on this host.");
     }
     job->source = &source;
@@ -265,7 +266,7 @@ int import_download_begin(struct import_job *job, struct err *err)
     if (job->url == NULL) {
         return err_set(err, TSR_EINVAL, "The import has no URL.");
     }
-    import_guard_init(&job->download.guard, job->ctx->import, job->ctx->meta);
+    import_guard_init(&job->download.guard, job->rules, job->ctx->meta);
     return job->checksum_url != NULL
                ? import_download(job, job->checksum_url, true, checksums_reply, err)
                : import_download_data(job, err);

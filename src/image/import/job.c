@@ -141,12 +141,14 @@ void import_job_check(struct import_job *job, int status, const struct err *err)
     }
     bool has_text = err->msg[0] != 0 && utf8_valid(err->msg, strlen(err->msg));
     (void)err_set(&job->failure, status, "%s", has_text ? err->msg : err_text(status));
+    char blamed[ERR_BLAME_SIZE];
+    job->failure.setting = err->setting;
     log_info("image", "import of image=%s task=%s failed: %s", job->id, job->task,
-             job->failure.msg);
+             err_with_setting(&job->failure, blamed));
     stop(job, JOB_FAILING);
-    json_t *command =
-        meta_mark_routine(json_pack("{s:s, s:s, s:s, s:s}", "op", "import.fail", "id", job->id,
-                                    "session", job->session_hex, "message", job->failure.msg));
+    json_t *command = meta_mark_routine(json_pack("{s:s, s:s, s:s, s:s}", "op", "import.fail", "id",
+                                                  job->id, "session", job->session_hex, "message",
+                                                  job->by_admin ? blamed : job->failure.msg));
     job->refs++;
     command = import_job_tell_owner(job->ctx, command, job->owner_message);
     resend_start(job->ctx, NULL, command, on_failed, job, &job->command);
@@ -371,7 +373,8 @@ struct import_job *import_job_new(struct image_ctx *ctx, const char *image_id)
     if (job == NULL) {
         return NULL;
     }
-    *job = (struct import_job){.ctx = ctx, .refs = 1, .total = -1, .free_task.run = job_free};
+    *job = (struct import_job){
+        .ctx = ctx, .rules = ctx->import, .refs = 1, .total = -1, .free_task.run = job_free};
     (void)str_copy(job->id, sizeof(job->id), image_id);
     pipeline_session_id(ctx, job->session);
     hex_encode(job->session, SESSION_ID_SIZE, job->session_hex);

@@ -141,6 +141,7 @@ enum job_state { JOB_STARTING, JOB_RUNNING, JOB_FINISHING, JOB_FAILING, JOB_ENDE
 struct import_job {
     struct list node; /* in the importer's list of jobs */
     struct image_ctx *ctx;
+    const struct import_rules *rules; /* as at its start, because a reload replaces ctx->import */
     enum job_state state;
     unsigned refs; /* one until it ends, and one for each operation in flight */
     struct task free_task;
@@ -159,7 +160,8 @@ struct import_job {
     /* What the image's owner may know of the failure, without the source. NULL: nothing. It is
      * `failure.msg` for failures whose own text does not name the source. */
     const char *owner_message;
-    char *token; /* IMPORT_REMOTE: a header with the caller's token, which is never in the log */
+    bool by_admin; /* its task may name the setting that made it fail */
+    char *token;   /* IMPORT_REMOTE: a header with the caller's token, which is never in the log */
     char request[80], project[IDENTITY_ID_MAX + 1]; /* the request's id, and its caller's project */
     char host[256];                                 /* of `url` */
     image_cb cb;                                    /* NULL: no caller waits */

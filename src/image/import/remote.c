@@ -66,7 +66,9 @@ static int copy_record(struct import_job *job, const json_t *image, struct err *
     json_t *props = props_of(image);
     int64_t quota = job->ctx->limits->property_quota;
     bool too_many = quota >= 0 && json_object_size(props) > (size_t)quota;
-    int rv = too_many ? refuse(err, "it has too many properties") : expect_data(job, image, err);
+    int rv = too_many
+                 ? err_blame(err, "image_property_quota", refuse(err, "it has too many properties"))
+                 : expect_data(job, image, err);
     if (rv != 0) {
         json_decref(props);
         return rv;

@@ -115,6 +115,9 @@ void import_guard_init(struct import_guard *g, const struct import_rules *rules,
     size_t i;
     g->rules = rules;
     g->count = 0;
+    for (i = 0; rules != NULL && rules->virtual_ips != NULL && i < rules->virtual_ips->count; i++) {
+        own_add(g, rules->virtual_ips->items[i]);
+    }
     if (meta_view_open(meta, &view) != 0) {
         return;
     }
@@ -154,6 +157,12 @@ bool import_guard_allows(void *guard, const struct sockaddr *address)
         }
     }
     return bytes_public(bytes);
+}
+
+const char *import_guard_setting(const struct import_rules *rules)
+{
+    bool denies = rules->hosts_denied != NULL && rules->hosts_denied->count > 0;
+    return denies ? "import_addresses_allowed or import_hosts_denied" : "import_addresses_allowed";
 }
 
 /* --- URLs ----------------------------------------------------------------------------------- */
@@ -203,25 +212,32 @@ const char *import_rules_proxy(const struct import_rules *rules, const char *hos
     return none || list_has(rules->proxy_except, host, host_matches) ? NULL : rules->proxy;
 }
 
-/* Why the URL is refused; NULL: it is allowed. */
-static const char *url_refusal(const struct import_rules *rules, const struct http_client_url *u)
+struct refusal {
+    const char *why; /* NULL: the URL is allowed */
+    const char *setting;
+};
+
+static struct refusal url_refusal(const struct import_rules *rules, const struct http_client_url *u)
 {
     char port[16];
     (void)snprintf(port, sizeof(port), "%u", u->port);
     if (u->has_user) {
-        return "it has a user name or password";
+        return (struct refusal){"it has a user name or password", NULL};
     }
     if (!list_has(rules->schemes, u->scheme, str_ieq)) {
-        return "its scheme is not allowed";
+        return (struct refusal){"its scheme is not allowed", "import_schemes"};
     }
     if (!list_has(rules->ports, port, str_ieq)) {
-        return "its port is not allowed";
+        return (struct refusal){"its port is not allowed", "import_ports"};
+    }
+    if (list_has(rules->hosts_denied, u->host, host_matches)) {
+        return (struct refusal){"its server is not allowed", "import_hosts_denied"};
     }
     bool some = rules->hosts_allowed != NULL && rules->hosts_allowed->count > 0;
-    return list_has(rules->hosts_denied, u->host, host_matches) ||
-                   (some && !list_has(rules->hosts_allowed, u->host, host_matches))
-               ? "its server is not allowed"
-               : NULL;
+    if (some && !list_has(rules->hosts_allowed, u->host, host_matches)) {
+        return (struct refusal){"its server is not allowed", "import_hosts_allowed"};
+    }
+    return (struct refusal){0};
 }
 
 /* The part of it that a message may show. */
@@ -237,20 +253,22 @@ int import_rules_url(const struct import_rules *rules, const char *url, struct h
                      struct err *err)
 {
     char text[128];
-    const char *why = "it is not a complete URL, or a character must be escaped";
+    struct refusal refusal = {.why = "it is not a complete URL, or a character must be escaped"};
     int rv = http_client_url_parse(url, out);
     if (rv == 0) {
         size_t size = strlen(out->host);
         if (size > 1 && out->host[size - 1] == '.') {
             out->host[size - 1] = 0; /* a dot at the end does not change the name */
         }
-        why = url_refusal(rules, out);
-        rv = why == NULL ? 0 : TSR_EINVAL;
+        refusal = url_refusal(rules, out);
+        rv = refusal.why == NULL ? 0 : TSR_EINVAL;
     }
     if (rv == TSR_EINVAL) {
         shown(url, text);
-        return err_set(err, TSR_EINVAL, "URI for web-download does not pass filtering: %s (%s)",
-                       text, why);
+        return err_blame(err, refusal.setting,
+                         err_set(err, TSR_EINVAL,
+                                 "URI for web-download does not pass filtering: %s (%s)", text,
+                                 refusal.why));
     }
     return rv;
 }

@@ -19,10 +19,12 @@ static int resolve(struct import_job *job, struct err *err)
     if (rv != TSR_EFORBIDDEN) {
         return 0;
     }
-    return err_set(err, TSR_EINVAL,
-                   "URI for web-download does not pass filtering: the address of %.100s is not "
-                   "allowed",
-                   job->host);
+    return err_blame(
+        err, import_guard_setting(job->rules),
+        err_set(err, TSR_EINVAL,
+                "URI for web-download does not pass filtering: the address of %.100s is not "
+                "allowed",
+                job->host));
 }
 
 /* A name that no server answers for keeps its thread for 10 s and more. */
@@ -30,7 +32,7 @@ static int resolve_begin(struct import_job *job, struct err *err)
 {
     (void)err;
     if (import_share_take(job->ctx->lookups, job->project)) {
-        import_guard_init(&job->download.guard, job->ctx->import, job->ctx->meta);
+        import_guard_init(&job->download.guard, job->rules, job->ctx->meta);
         import_job_work(job, job->ctx->resolve_pool, resolve, import_job_start);
     } else {
         import_job_delay(job, SHARE_MS, resolve_begin);
@@ -73,9 +75,11 @@ static int remote_prepare(struct import_job *job, const char *token, const struc
     struct buf url = {0}, header = {0};
     if (q->remote_error != NULL) {
         (void)err_set(&job->invalid, TSR_EINVAL, "%s", q->remote_error);
+        bool known = import_rules_region(job->rules, q->region) != NULL;
+        job->invalid.setting = known ? NULL : "glance_regions";
         return 0;
     }
-    const char *service = import_rules_region(job->ctx->import, q->region);
+    const char *service = import_rules_region(job->rules, q->region);
     (void)buf_printf(&url, "%s/v2/images/%s", service, q->remote_id);
     (void)buf_printf(&header, "X-Auth-Token: %s", token != NULL ? token : "");
     job->url = url.data;
@@ -91,6 +95,7 @@ static int job_prepare(struct import_job *job, const struct image_import_options
     uuid_format(random, job->task);
     (void)str_copy(job->request, sizeof(job->request), o->request_id);
     (void)str_copy(job->project, sizeof(job->project), o->caller->project_id);
+    job->by_admin = caller_is_admin(o->caller);
     job->kind = q->kind;
     json_t *input = o->task_input != NULL ? json_deep_copy(o->task_input) : task_input(o, q);
     bool own_input = o->task_input == NULL || o->location; /* that of POST tasks is free-form */

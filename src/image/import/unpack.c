@@ -27,7 +27,7 @@ int import_unpack_detect(struct import_job *job, struct err *err)
     enum unpack_kind kind = unpack_detect(u->in.data, u->in.size);
     bool is_signed = image->signature.size > 0;
     bool possible = !is_signed && strcmp(image->declared.container_format, "bare") == 0;
-    bool wanted = u->required || (possible && !u->forbidden && job->ctx->import->decompress);
+    bool wanted = u->required || (possible && !u->forbidden && job->rules->decompress);
     u->detected = true;
     free(u->plain);
     u->plain = NULL;
@@ -103,11 +103,13 @@ static int unpack_some(struct import_job *job, struct err *err)
 static int store_output(struct import_job *job, struct err *err)
 {
     struct import_unpack *u = &job->unpack;
-    unsigned long long ratio_max = job->ctx->import->decompress_max;
+    unsigned long long ratio_max = job->rules->decompress_max;
     u->announced = unpack_size(u->stream);
     if (u->nonzero > FREE_BYTES && u->nonzero / ratio_max > job->received) {
-        return err_set(err, TSR_ETOOBIG,
-                       "The compressed data unpacks to more than %llu times its size.", ratio_max);
+        return err_blame(err, "import_decompress_max",
+                         err_set(err, TSR_ETOOBIG,
+                                 "The compressed data unpacks to more than %llu times its size.",
+                                 ratio_max));
     }
     if (u->stalled && u->last) {
         struct inspect_hardware found = unpack_hardware(u->stream);

@@ -131,8 +131,10 @@ int upload_hosts_choose(struct image_ctx *ctx, const char *image_id, int64_t siz
         return err_set(err, TSR_EUNAVAILABLE, "No host can take image data at present.");
     }
     if (ctx->limits->strict_write_replicas && up < seals) {
-        return err_set(err, TSR_EUNAVAILABLE,
-                       "Only %zu of the %zu hosts that must store an image are up.", up, seals);
+        return err_blame(err, "strict_write_replicas",
+                         err_set(err, TSR_EUNAVAILABLE,
+                                 "Only %zu of the %zu hosts that must store an image are up.", up,
+                                 seals));
     }
     out->count = choose(ctx, hosts, count, image_id, size, seals, out->ids);
     struct meta_view *view = NULL;

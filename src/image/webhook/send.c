@@ -36,6 +36,7 @@ enum {
 
 struct webhook {
     struct webhook_options o;
+    struct webhook_options posting; /* a copy for the thread */
     struct pool *pool;
     struct download_meter *meter;
     struct timer timer;
@@ -63,11 +64,11 @@ static char *body_of(const struct webhook *w, const json_t *notice, size_t *size
 {
     char at[TIME_TEXT];
     time_format_micros(json_int(notice, "at", 0), at);
-    json_auto_t *body =
-        json_pack("{s:s, s:s, s:s, s:s, s:O, s:s}", "message_id", json_str_or(notice, "id", ""),
-                  "publisher_id", w->o.publisher, "event_type", json_str_or(notice, "type", ""),
-                  "priority", json_str_or(notice, "priority", "INFO"), "payload",
-                  json_obj(notice, "payload"), "timestamp", at);
+    json_auto_t *body = json_pack(
+        "{s:s, s:s, s:s, s:s, s:O, s:s}", "message_id", json_str_or(notice, "id", ""),
+        "publisher_id", w->posting.publisher, "event_type", json_str_or(notice, "type", ""),
+        "priority", json_str_or(notice, "priority", "INFO"), "payload", json_obj(notice, "payload"),
+        "timestamp", at);
     return body != NULL ? json_text(body, size) : NULL;
 }
 
@@ -86,21 +87,21 @@ static int post(struct webhook *w, const json_t *notice, struct err *err)
     struct webhook_message message = {.id = json_str_or(notice, "id", ""),
                                       .type = json_str_or(notice, "type", ""),
                                       .body = body,
-                                      .sent_s = loop_wall_us(w->o.loop) / 1000000};
-    int rv = body != NULL ? webhook_headers_make(&w->o, &message, &headers, err) : TSR_ENOMEM;
+                                      .sent_s = loop_wall_us(w->posting.loop) / 1000000};
+    int rv = body != NULL ? webhook_headers_make(&w->posting, &message, &headers, err) : TSR_ENOMEM;
     if (rv == 0) {
-        struct http_client_request request = {.method = "POST",
-                                              .url = w->o.url,
-                                              .headers = (const char *const *)headers.lines,
-                                              .header_count = headers.count,
-                                              .content_type = "application/json",
-                                              .body = body,
-                                              .body_size = size,
-                                              .ca_file =
-                                                  w->o.ca_file[0] != '\0' ? w->o.ca_file : NULL,
-                                              .timeout_ms = CALL_MS,
-                                              .stop = quits,
-                                              .arg = w};
+        struct http_client_request request = {
+            .method = "POST",
+            .url = w->posting.url,
+            .headers = (const char *const *)headers.lines,
+            .header_count = headers.count,
+            .content_type = "application/json",
+            .body = body,
+            .body_size = size,
+            .ca_file = w->posting.ca_file[0] != '\0' ? w->posting.ca_file : NULL,
+            .timeout_ms = CALL_MS,
+            .stop = quits,
+            .arg = w};
         rv = http_client_call(&request, &reply, err);
     }
     if (rv == 0) {
@@ -134,6 +135,11 @@ static void work_run(struct work *work)
 }
 
 /* --- what is stored: on the loop -------------------------------------------------------------- */
+
+static bool has_url(const struct webhook *w)
+{
+    return w->o.url[0] != '\0';
+}
 
 static void meter_closed(void *webhook)
 {
@@ -287,9 +293,8 @@ static void rest(struct webhook *w)
 static void tell_lost(struct webhook *w)
 {
     if (w->lost > 0) {
-        log_warn("webhook",
-                 "%zu notifications were dropped, because the receiver did not accept them",
-                 w->lost);
+        log_warn("webhook", "%zu notifications were dropped, because %s", w->lost,
+                 has_url(w) ? "the receiver did not accept them" : "webhook_url is not set");
     }
     w->lost = 0;
 }
@@ -324,13 +329,19 @@ static void tick(struct timer *timer)
     }
     tell_lost(w);
     atomic_store(&w->quits, false);
+    if (!has_url(w)) {
+        failed(w, "webhook_url is not set");
+        return;
+    }
+    w->posting = w->o;
     w->work = (struct work){.loop = w->o.loop, .run = work_run, .done = work_done};
     pool_submit(w->pool, &w->work);
 }
 
 bool webhook_trouble(const struct webhook *w, char *text, size_t size)
 {
-    if (w->trouble[0] == '\0' || loop_now_ms(w->o.loop) - w->trouble_ms < TROUBLE_TOLD_MS) {
+    if (!has_url(w) || w->trouble[0] == '\0' ||
+        loop_now_ms(w->o.loop) - w->trouble_ms < TROUBLE_TOLD_MS) {
         return false;
     }
     (void)snprintf(text, size, "webhook_url accepts no messages: %s. Waiting: %zu", w->trouble,
@@ -355,11 +366,26 @@ int webhook_new(const struct webhook_options *options, struct webhook **out)
         return TSR_ENOMEM;
     }
     w->o = *options;
-    meta_amend_with(options->meta, notice_with);
+    meta_amend_with(options->meta, has_url(w) ? notice_with : NULL);
     timer_init(&w->timer, options->loop, tick);
     timer_start(&w->timer, TICK_MS);
     *out = w;
     return 0;
+}
+
+void webhook_reconfigure(struct webhook *w, const struct webhook_options *options)
+{
+    bool moves = strcmp(w->o.url, options->url) != 0;
+    w->o = *options;
+    w->next_ms = w->again_ms = 0; /* the change may mend what the receiver refused */
+    if (!moves) {
+        return;
+    }
+    tell_lost(w);
+    rest(w);
+    meta_amend_with(w->o.meta, has_url(w) ? notice_with : NULL);
+    log_info("webhook", "webhook_url has changed waiting=%zu",
+             notice_count(w->o.meta, COUNTED_MAX));
 }
 
 struct download_meter *webhook_meter(const struct webhook *w)

@@ -5,6 +5,7 @@
 #include <poll.h>
 #include <pthread.h>
 #include <stdatomic.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
 #include <time.h>
@@ -13,6 +14,7 @@
 #include "sys/net/conn.h"
 #include "sys/net/neighbours.h"
 #include "sys/net/syn_filter.h"
+#include "tessera/base/need.h"
 #include "tessera/sys/net.h"
 
 _Static_assert((int)VIRTUAL_IP_SOCKET_TEXT == (int)NET_ADDRESS_TEXT, "net_address_text fills it");
@@ -32,8 +34,9 @@ enum {
 enum presence { ADDRESS_FOREIGN, ADDRESS_HERE, ADDRESS_GONE };
 
 struct moving_address {
+    struct moving_address *next;
     uint8_t bytes[NETWORK_ADDRESS];
-    unsigned bits;
+    atomic_uint bits;
     enum presence presence;
     atomic_bool a_leaving; /* from the start of a planned move until the address returns */
 };
@@ -42,14 +45,14 @@ struct moving_address {
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static struct list sockets = {&sockets, &sockets};
 static struct list listeners = {&listeners, &listeners};
-static struct moving_address addresses[VIRTUAL_IPS_MAX];
-static atomic_size_t address_count;
+/* All that this process has ever set. They are never freed, because sockets point to them. */
+static _Atomic(struct moving_address *) addresses;
 
 static struct moving_address *address_find(const uint8_t bytes[NETWORK_ADDRESS])
 {
-    for (size_t i = 0; i < address_count; i++) {
-        if (memcmp(addresses[i].bytes, bytes, NETWORK_ADDRESS) == 0) {
-            return &addresses[i];
+    for (struct moving_address *a = addresses; a != NULL; a = a->next) {
+        if (memcmp(a->bytes, bytes, NETWORK_ADDRESS) == 0) {
+            return a;
         }
     }
     return NULL;
@@ -100,9 +103,10 @@ static void leaving_set(struct moving_address *a, bool leaving)
     if (a == NULL || atomic_exchange(&a->a_leaving, leaving) == leaving) {
         return;
     }
-    for (size_t i = 0; i < address_count; i++) {
-        if (atomic_load(&addresses[i].a_leaving)) {
-            memcpy(ips[count++].bytes, addresses[i].bytes, NETWORK_ADDRESS);
+    for (struct moving_address *each = addresses; each != NULL; each = each->next) {
+        if (atomic_load(&each->a_leaving)) {
+            tsr_assert(count < VIRTUAL_IPS_MAX);
+            memcpy(ips[count++].bytes, each->bytes, NETWORK_ADDRESS);
         }
     }
     list_each(node, &listeners)
@@ -114,8 +118,8 @@ static void leaving_set(struct moving_address *a, bool leaving)
 void moving_shut_out(bool shut)
 {
     pthread_mutex_lock(&lock);
-    for (size_t i = 0; i < address_count; i++) {
-        leaving_set(addresses[i].presence == ADDRESS_HERE ? &addresses[i] : NULL, shut);
+    for (struct moving_address *a = addresses; a != NULL; a = a->next) {
+        leaving_set(a->presence == ADDRESS_HERE ? a : NULL, shut);
     }
     pthread_mutex_unlock(&lock);
 }
@@ -152,7 +156,7 @@ void moving_accepted(struct moving_socket *s, int fd)
     union conn_address local = {0};
     socklen_t size = sizeof(local);
     uint8_t bytes[NETWORK_ADDRESS];
-    if (address_count == 0 || getsockname(fd, &local.any, &size) != 0 || !bytes_of(&local, bytes)) {
+    if (addresses == NULL || getsockname(fd, &local.any, &size) != 0 || !bytes_of(&local, bytes)) {
         return;
     }
     pthread_mutex_lock(&lock);
@@ -211,9 +215,12 @@ static const struct moving_address *presence_set(const struct network *ip, enum 
     pthread_mutex_lock(&lock);
     struct moving_address *a = address_find(ip->bytes);
     if (a == NULL && presence == ADDRESS_HERE) {
-        tsr_assert(address_count < VIRTUAL_IPS_MAX);
-        a = &addresses[address_count++];
+        a = tsr_need(calloc(1, sizeof(*a)));
         memcpy(a->bytes, ip->bytes, NETWORK_ADDRESS);
+        a->next = addresses;
+        addresses = a;
+    }
+    if (presence == ADDRESS_HERE) {
         a->bits = ip->bits;
     }
     if (a != NULL) {

@@ -112,8 +112,8 @@ static int check_right(struct err *err)
         return 0;
     }
     return err_set(err, TSR_EFORBIDDEN,
-                   "this process may not set addresses: it lacks CAP_NET_ADMIN or CAP_NET_RAW "
-                   "(with systemd: systemctl daemon-reload, then restart tesserad)");
+                   "tesserad may not set addresses, because it lacks CAP_NET_ADMIN or CAP_NET_RAW: "
+                   "run `tessera host allow-virtual-ip` as root on that host");
 }
 
 static int read_interface(struct virtual_ip_place *place, struct err *err)
@@ -302,6 +302,12 @@ static void system_remind(struct virtual_ip_net *net, const struct network *ip,
     moving_remind(ip, clients, count);
 }
 
+static void system_forget(struct virtual_ip_net *net, const struct network *ip)
+{
+    (void)net;
+    moving_stays(ip);
+}
+
 struct virtual_ip_net *virtual_ip_system(void)
 {
     static const struct virtual_ip_ops ops = {.find = system_find,
@@ -311,7 +317,8 @@ struct virtual_ip_net *virtual_ip_system(void)
                                               .drop = system_drop,
                                               .finish = system_finish,
                                               .clients = system_clients,
-                                              .remind = system_remind};
+                                              .remind = system_remind,
+                                              .forget = system_forget};
     static struct virtual_ip_net net = {.ops = &ops};
     return &net;
 }

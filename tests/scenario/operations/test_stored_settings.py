@@ -13,6 +13,7 @@ VALUES = {**OUTSIDE, "trusted_proxies": "192.0.2.1", "cors_origins": "https://cl
           "glance_regions": "West=https://west.example.org", "import_schemes": "https", "import_ports": "443, 8443",
           "import_hosts_allowed": "a.example.org", "import_hosts_denied": "b.example.org", "import_addresses_allowed": "192.0.2.0/24",
           "image_tag_quota": "1", "write_replicas": "1", "suspect_ms": "3s", "down_ms": "6s", "delete_delay": "60"}
+OLDER = ("replicas", "repair_mib_per_second", "scrub_days", "delete_delay", "survivor_serves")  # they have records of their own
 SECRET = "s3cret-0123456789abcdef"
 
 
@@ -58,7 +59,7 @@ def every_setting(site, results):
         two.must("config", "set", name, value)
     results.equal("every setting is stored", stored(one), wanted)
     results.equal("the other host acts on it at once", limits_tags(two), True)
-    results.equal("only some need a restart", lagging(one), [name for name, row in rows.items() if not row["live"]])
+    results.equal("only some need a restart", lagging(one), ["store_id", "upload_idle_ms", "verify_reads"])
     results.check("the status says so", "needs a restart" in one.warns("SETTING_NOT_USED"))
     one.process.send_signal(signal.SIGHUP)
     results.check("a reload works meanwhile", lib.wait_until(lambda: "settings reloaded" in one.log(), 20))
@@ -71,8 +72,7 @@ def every_setting(site, results):
     results.check("the status names them", "webhook_url" in one.warns("SETTINGS_HELD"))
     remedy.follow(site, results, "and are held back", said[said.index("These settings"):].splitlines()[0], "host1")
     results.equal("after the confirmation all are back", stored(one), wanted)
-    results.equal("some of them need a restart", {name for name, row in listed(one).items() if row["restart"]},
-                  {name for name in OUTSIDE if not rows[name]["live"]})
+    results.equal("and in use without a restart", [name for name, row in listed(one).items() if row["restart"]], [])
     machines.settle(one.stop().start())
     two.start().join(one)
     machines.settle(one, two)
@@ -113,9 +113,10 @@ def secrets_and_files(site, results):
     texts = {"list": str(listed(host)), "events": host.must("event", "list"), "log": host.log(),
              "plain": pathlib.Path(plain).read_text("latin-1"), "whole": pathlib.Path(whole).read_text("latin-1")}
     results.equal("only a backup with secrets has them", [name for name, text in texts.items() if SECRET[:6] in text], ["whole"])
-    host.reset().configure(public_scope="cluster")
+    host.reset().configure(public_scope="cluster", webhook_url=f"http://127.0.0.1:{host.ports[0] + 5}/overridden")
     said = host.start().must("restore", plain)
     results.check("a restore asks for the secret", "lacks its secret" in said, said)
+    results.equal("the URL that it overrode does not act instead", listed(host)["webhook_url"]["value"], "")
     results.check("it tells what the file had", 'public_scope was "domain"' in said, said)
     host.reset().start().must("restore", whole)
     blame.only(site, results, "a restore with a webhook", ["host1"], "SETTINGS_HELD", besides={"FEW_IMAGE_HOSTS": "it has one host"})
@@ -130,7 +131,9 @@ def older_release(site, results):
     two = site.machine().start(old)
     two.join(one)
     machines.settle(one, two)
-    results.check("nothing is stored beside an older host", *refused(one, "older version", "config", "set", "raw_strict", "yes"))
+    rows = [row for name, row in listed(one).items() if row["settable"] and name not in OLDER]
+    results.equal("nothing is stored beside an older host", [row["name"] for row in rows if not refused(
+        one, "older version", "config", "set", row["name"], another_value(row).replace("PORT", str(one.ports[0] + 5)))[0]], [])
     machines.settle(one, two.stop().start())
     results.check("but after its upgrade", lib.wait_until(lambda: one.command("config", "set", "raw_strict", "yes")[0] == 0, 20))
     three = site.machine().start(old)

@@ -122,6 +122,39 @@ static void the_addresses_are_there_while_the_lease_is(void **state)
     end();
 }
 
+static void a_changed_address_is_given_up_and_the_new_one_is_asked_for(void **state)
+{
+    (void)state;
+    begin("");
+    struct endpoint_options both = options;
+    options.ip_count = 0;
+    options.url = "";
+    start();
+    renew(1, true);
+    sim_run_for(sim, 10);
+    check(endpoint_on(e) && endpoint_trouble(e) == NULL);
+    check_int(kernel.finds, 0);
+    endpoint_reconfigure(e, &both);
+    check(!endpoint_on(e));
+    check_int(kernel.sets, 0);
+    holds(1, 1000);
+    check_int(there(), IPS);
+    check_str(endpoint_url(e), "https://vip:9292");
+    endpoint_reconfigure(e, &both);
+    holds(1, 1000);
+    check_int(kernel.drops, 0);
+    both.ip_count = 1;
+    endpoint_reconfigure(e, &both);
+    holds(1, 1000);
+    check_int(there(), 1);
+    check_int(kernel.probes, IPS + 1);
+    endpoint_reconfigure(e, &options);
+    holds(1, 1000);
+    check_int(there(), 0);
+    check(endpoint_on(e) && endpoint_seen(e) == ADDRESS_NONE);
+    end();
+}
+
 static size_t connected, reminded;
 
 static size_t kernel_clients(struct virtual_ip_net *net, struct virtual_ip_client *out, size_t room)
@@ -649,6 +682,7 @@ TEST_MAIN(cmocka_unit_test(a_loan_gives_the_addresses_and_not_the_role),
           cmocka_unit_test(a_conflict_about_one_address_ends_the_loan_of_both),
           cmocka_unit_test(a_host_that_may_not_borrow_still_sees_where_the_address_is),
           cmocka_unit_test(the_addresses_are_there_while_the_lease_is),
+          cmocka_unit_test(a_changed_address_is_given_up_and_the_new_one_is_asked_for),
           cmocka_unit_test(a_host_that_gets_the_address_back_reminds_its_own_clients),
           cmocka_unit_test(the_clients_of_other_hosts_are_remembered_through_a_restart),
           cmocka_unit_test(requests_get_a_grace_only_within_the_lease),

@@ -20,6 +20,9 @@ static int teardown(void **state)
     return 0;
 }
 
+#define DAY (24 * 3600 * SECOND)
+#define LONGEST (30 * DAY) /* of token_life_ms, and of token_expired_window_ms */
+
 /* One round; how many commands it had. */
 static size_t round_of_duties(void)
 {
@@ -60,14 +63,31 @@ static void a_key_is_made_daily_and_kept_as_long_as_its_tokens_live(void **state
     advance(&w, 4 * 3600 * SECOND - 1);
     check_int(round_of_duties(), 0);
     check_ok(check_token(&w, text, &c));
-    advance(&w, 5 * 60 * SECOND + 1);
-    check_int(round_of_duties(), 0);
+    advance(&w, LONGEST - 4 * 3600 * SECOND + 5 * 60 * SECOND + 1);
+    check_int(round_of_duties(), 1); /* a third key */
+    check_int(count_of("token_key"), 3);
     advance(&w, 1);
     check_int(round_of_duties(), 1);
-    check_int(count_of("token_key"), 1);
+    check_int(count_of("token_key"), 2);
     make_caller(&w, w.admin, SCOPE_PROJECT, w.admin_project, &c);
     check_ok(issue(&w, &c, text));
     check_ok(check_token(&w, text, &c));
+}
+
+static void a_token_outlives_a_shorter_life_of_tokens(void **state)
+{
+    (void)state;
+    char text[512];
+    struct caller c;
+    make_caller(&w, w.admin, SCOPE_PROJECT, w.admin_project, &c);
+    c.expires_us = w.loop.wall_us + LONGEST;
+    check_ok(issue(&w, &c, text));
+    identity_set_lives(w.identity, 60 * SECOND, 0);
+    for (int day = 1; day < 30; day++) {
+        advance(&w, DAY + 1);
+        (void)round_of_duties();
+        check_ok(check_token(&w, text, &c));
+    }
 }
 
 /* Two keys of one name would be one key, and the second one would never be stored. */
@@ -119,8 +139,9 @@ static void revocations_and_join_tokens_go_when_they_have_ended(void **state)
     advance(&w, 1);
     check_int(round_of_duties(), 1);
     check_int(count_of("join_token"), 0);
-    advance(&w, 5 * 60 * SECOND - 1);
-    check_int(round_of_duties(), 0);
+    advance(&w, LONGEST + 5 * 60 * SECOND - 1); /* the window for ended tokens may still grow */
+    (void)round_of_duties();
+    check_int(count_of("revocation"), 1);
     advance(&w, 1);
     check_int(round_of_duties(), 1);
     check_int(count_of("revocation"), 0);
@@ -172,17 +193,12 @@ static void what_judges_ended_tokens_is_kept_for_their_window(void **state)
     make_caller(&w, w.admin, SCOPE_PROJECT, w.admin_project, &c);
     check_ok(issue(&w, &c, text));
     check_int(round_of_duties(), 1); /* a second key */
-    check_ok(
-        put(&w, "revocation", "r1",
-            json_pack("{s:I}", "expires_at", (json_int_t)(w.loop.wall_us + 4 * 3600 * SECOND))));
-    advance(&w, 4 * 3600 * SECOND + window + 5 * 60 * SECOND);
-    check_int(round_of_duties(), 0);
-    check_int(count_of("revocation"), 1);
-    check_int(count_of("token_key"), 2);
+    advance(&w, LONGEST + window + 5 * 60 * SECOND);
+    check_int(round_of_duties(), 1); /* a third one */
+    check_int(count_of("token_key"), 3);
     advance(&w, 1);
-    check_int(round_of_duties(), 2);
-    check_int(count_of("revocation"), 0);
-    check_int(count_of("token_key"), 1);
+    check_int(round_of_duties(), 1);
+    check_int(count_of("token_key"), 2);
 }
 
 static void a_merge_base_goes_with_its_image(void **state)
@@ -200,7 +216,7 @@ static void a_merge_base_goes_with_its_image(void **state)
 #define with(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
 TEST_MAIN(with(each_key_has_its_own_name_and_secret),
           with(a_key_is_made_daily_and_kept_as_long_as_its_tokens_live),
-          with(a_cluster_without_key_gets_one),
+          with(a_token_outlives_a_shorter_life_of_tokens), with(a_cluster_without_key_gets_one),
           with(revocations_and_join_tokens_go_when_they_have_ended),
           with(a_merge_base_goes_with_its_image),
           with(many_revocations_are_looked_through_in_parts),

@@ -10,7 +10,7 @@
   when: tessera_member
 
 - name: Change a host that is at work
-  ansible.builtin.include_tasks: restart.yml
+  ansible.builtin.include_tasks: "{{ 'reload.yml' if tessera_at_work and not tessera_upgrades else 'restart.yml' }}"
   when: tessera_member and (tessera_current.rc != 0 or (tessera_at_work and tessera_upgrades))
 
 - name: Take the host into the cluster

@@ -58,7 +58,8 @@ struct cli_global {
 extern const struct cli_global cli_globals[];
 
 /* call.c: calls. Both print the reason on failure and return an exit code. */
-int cli_connect(struct cli *cli); /* login where a token is needed */
+int cli_connect(struct cli *cli);         /* login where a token is needed */
+int cli_connect_locally(struct cli *cli); /* the same, but it refuses all but the local socket */
 /* JSON in (may be NULL, reference kept), JSON out (may be NULL; new reference). @path begins with
  * '/'. */
 int cli_call(struct cli *cli, const char *method, const char *path, const json_t *body,

@@ -30,6 +30,7 @@ bool backup_prune_options(struct cli *cli, struct backup_prune *prune)
             return false;
         }
         prune->retention.keep[rule] = (size_t)count;
+        prune->given[rule] = text != NULL;
     }
     return true;
 }

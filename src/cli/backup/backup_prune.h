@@ -8,6 +8,7 @@
 
 struct backup_prune {
     struct retention retention;
+    bool given[KEEP_RULES]; /* which options were there */
     bool dry_run;
     json_t *deleted; /* NULL, or the caller's array, which gets the names */
     /* The results: the images for which backups were kept beyond the rules, and what to do. */

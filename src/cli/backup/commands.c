@@ -36,6 +36,26 @@ const struct cli_command cli_backup_commands[] = {
         .run = cmd_backup_create,
     },
     {
+        .name = "backup schedule",
+        .args = "[DIRECTORY] [--at HH:MM] [--keep N] [--keep-daily N] [--keep-weekly N] "
+                "[--keep-monthly N] [--off]",
+        .group = CLI_GROUP_BACKUP,
+        .help = "Set up or show the nightly backup with image data",
+        .details = "Run this as root on one host. It prepares the directory, starts the timers of "
+                   "the backup and of its weekly verification, and makes the first backup. What "
+                   "you do not name stays as it is. Without arguments it shows the schedule.",
+        .options = CLI_OPTIONS(
+            {"--at HH:MM", "Begin within half an hour of this local time (default: 03:00)"},
+            {"--keep N", "Keep the newest N backups (default: 14)"},
+            {"--keep-daily N", "Keep the last backup of N further days"},
+            {"--keep-weekly N", "Keep the last backup of N further weeks"},
+            {"--keep-monthly N", "Keep the last backup of N further months"},
+            {"--off", "Stop the timers, and keep the backups"}),
+        .examples = CLI_EXAMPLES("tessera backup schedule /srv/backups",
+                                 "tessera backup schedule --at 22:00 --keep-monthly 12"),
+        .run = cmd_backup_schedule,
+    },
+    {
         .name = "backup show",
         .args = "FILE|DIRECTORY",
         .group = CLI_GROUP_BACKUP,

@@ -8,6 +8,7 @@
 extern const struct cli_command cli_backup_commands[];
 
 int cmd_backup_create(struct cli *cli);
+int cmd_backup_schedule(struct cli *cli);
 int cmd_backup_show(struct cli *cli);
 int cmd_backup_show_directory(struct cli *cli);
 int cmd_backup_images(struct cli *cli);

@@ -8,10 +8,13 @@
 #include "cli/cluster/commands.h"
 #include "cli/cli.h"
 #include "cli/health/checklist.h"
+#include "cli/host/sandbox.h"
+#include "tessera/base/reason.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
+#include "tessera/client/clouds.h"
 
-enum { READY_WAIT_MS = 60000, GONE_MS = 15000, POLL_MS = 100 };
+enum { READY_WAIT_MS = 60000, GONE_MS = 15000, ADDRESS_WAIT_MS = 15000, POLL_MS = 100 };
 
 static void pause_ms(unsigned ms)
 {
@@ -54,14 +57,12 @@ void cli_print_notes(const json_t *answer)
     }
 }
 
-static void print_next_steps(struct cli *cli, const json_t *answer)
+static void print_next_steps(struct cli *cli, const json_t *answer, const json_t *status)
 {
     const char *url = json_str(answer, "api_url");
     if (url != NULL && cli_try(cli, "GET", "/ui/", NULL, NULL) == 200) { /* it can be turned off */
         (void)printf("web UI: %s/ui/\n", url);
     }
-    json_auto_t *status = NULL;
-    (void)cli_try(cli, "GET", "/v1/status", NULL, &status);
     checklist_print(status);
     (void)fputs("\nNext steps:\n"
                 "  Upload an image with `tessera image upload FILE`.\n"
@@ -71,55 +72,165 @@ static void print_next_steps(struct cli *cli, const json_t *answer)
                 stdout);
 }
 
-static int form(struct cli *cli, const char *path, json_t *body)
+/* --- the virtual IP ------------------------------------------------------------------------- */
+
+static bool is_virtual_ip(const char *text)
+{
+    struct config cfg;
+    struct err err = {0};
+    if (config_init_defaults(&cfg) != 0) {
+        return false;
+    }
+    bool good = config_set(&cfg, "virtual_ip", text, &err) == 0 && cfg.virtual_ip.count > 0;
+    config_free(&cfg);
+    if (!good) {
+        (void)fputs("tessera: --virtual-ip needs an address with the prefix length of its network, "
+                    "such as 10.0.0.10/24\n",
+                    stderr);
+    }
+    return good;
+}
+
+/* Grants the capabilities while the host is in no cluster, so that the restart disturbs nobody.
+ * Without a virtual IP, which makes them @needed, the host can do without. */
+static int prepare_service(struct cli *cli, bool needed)
 {
     json_auto_t *answer = NULL;
-    int rv = cli_connect(cli);
-    if (rv == CLI_OK && cli->socket == NULL) {
-        (void)fprintf(
-            stderr, "tessera: this works only on the host itself; name its socket with --socket\n");
-        rv = CLI_USAGE;
+    int http = cli_try(cli, "GET", "/v1/status", NULL, &answer);
+    enum reason reason = reason_of_reply(http, answer);
+    if ((reason != REASON_NEW_HOST && reason != REASON_NO_CLUSTER) ||
+        (!needed && clouds_getenv("TESSERA_KEEP_SANDBOX") != NULL)) {
+        return CLI_OK;
     }
-    if (rv == CLI_OK && (rv = cli_call(cli, "POST", path, body, &answer)) == CLI_OK) {
-        rv = cli_wait_ready(cli);
-        if (cli->json) {
-            print_json(answer);
-        } else {
-            (void)printf("%s is part of cluster %s\n", json_str_or(answer, "host", "this host"),
-                         json_str_or(answer, "cluster_id", "?"));
-            if (json_str(answer, "admin_password") != NULL) {
-                (void)printf("password of user admin: %s\n", json_str(answer, "admin_password"));
-            }
-            cli_print_notes(answer);
-            if (rv == CLI_OK && !cli->quiet && strcmp(path, "/v1/init") == 0) {
-                print_next_steps(cli, answer);
-            }
+    enum sandbox_state state = sandbox_look(cli);
+    if (state == SANDBOX_OPEN || state == SANDBOX_UNKNOWN) {
+        return CLI_OK;
+    }
+    if (state == SANDBOX_CLOSED) {
+        return sandbox_open(cli) || !needed ? CLI_OK : CLI_FAILED;
+    }
+    if (needed || (state == SANDBOX_NEEDS_ROOT && !cli->quiet)) {
+        sandbox_advise(state);
+    }
+    return needed ? CLI_REFUSED : CLI_OK;
+}
+
+static bool has_address(struct cli *cli)
+{
+    json_auto_t *status = NULL;
+    return cli_try(cli, "GET", "/v1/status", NULL, &status) == 200 &&
+           checklist_is_done(status, "address");
+}
+
+static int set_virtual_ip(struct cli *cli, const char *address)
+{
+    json_auto_t *body = json_pack("{s:s}", "value", address);
+    int rv = cli_call(cli, "PUT", "/v1/settings/virtual_ip", body, NULL);
+    if (rv != CLI_OK) {
+        (void)fputs("tessera: the cluster was formed, but it has no virtual IP\n", stderr);
+        return rv;
+    }
+    for (unsigned waited = 0; waited < ADDRESS_WAIT_MS; waited += POLL_MS) {
+        if (has_address(cli)) {
+            return CLI_OK;
+        }
+        pause_ms(POLL_MS);
+    }
+    (void)fputs("tessera: the cluster was formed, but this host has not taken the virtual IP. "
+                "`tessera doctor` says why\n",
+                stderr);
+    return CLI_FAILED;
+}
+
+/* Only the join shows whether the cluster has a virtual IP. A cache has no checklist. */
+static void advise_joined(struct cli *cli)
+{
+    json_auto_t *status = NULL, *answer = NULL;
+    enum sandbox_state state = sandbox_look(cli);
+    if ((state != SANDBOX_NO_UNIT && state != SANDBOX_CONTAINER) ||
+        cli_try(cli, "GET", "/v1/status", NULL, &status) != 200 ||
+        json_arr(status, "setup") == NULL ||
+        cli_try(cli, "GET", "/v1/settings", NULL, &answer) != 200) {
+        return;
+    }
+    const json_t *settings = json_arr(answer, "settings");
+    for (size_t i = 0; i < json_array_size(settings); i++) {
+        const json_t *setting = json_array_get(settings, i);
+        if (strcmp(json_str_or(setting, "name", ""), "virtual_ip") == 0 &&
+            json_str_or(setting, "value", "")[0] != '\0') {
+            sandbox_advise(state);
         }
     }
-    json_decref(body);
+}
+
+/* --- the commands --------------------------------------------------------------------------- */
+
+static void print_formed(const json_t *answer)
+{
+    (void)printf("%s is part of cluster %s\n", json_str_or(answer, "host", "this host"),
+                 json_str_or(answer, "cluster_id", "?"));
+    if (json_str(answer, "admin_password") != NULL) {
+        (void)printf("password of user admin: %s\n", json_str(answer, "admin_password"));
+    }
+    cli_print_notes(answer);
+    (void)fflush(stdout);
+}
+
+/* *answer_out is set if the host was formed, even if it has not become ready. */
+static int form(struct cli *cli, const char *path, const json_t *body, bool has_virtual_ip,
+                json_t **answer_out)
+{
+    int rv = cli_connect_locally(cli);
+    if (rv != CLI_OK) {
+        return rv;
+    }
+    rv = prepare_service(cli, has_virtual_ip);
+    if (rv != CLI_OK) {
+        return rv;
+    }
+    rv = cli_call(cli, "POST", path, body, answer_out);
+    if (rv != CLI_OK) {
+        return rv;
+    }
+    rv = cli_wait_ready(cli);
+    if (!cli->json) {
+        print_formed(*answer_out);
+    }
     return rv;
 }
 
 int cmd_cluster_init(struct cli *cli)
 {
-    const char *name = cli_option(cli, "--name");
+    const char *name = cli_option(cli, "--name"), *address = cli_option(cli, "--virtual-ip");
     const char *file = cli_option(cli, "--admin-password-file");
-    if (cli->argc != 0) {
+    if (cli->argc != 0 || (address != NULL && !is_virtual_ip(address))) {
         return CLI_USAGE;
     }
-    json_t *body = json_object();
+    json_auto_t *body = json_object(), *answer = NULL, *status = NULL;
     if (name != NULL) {
         (void)json_set_str(body, "name", name);
     }
     if (file != NULL) {
         char_auto_t *password = cli_first_line(file);
         if (password == NULL) {
-            json_decref(body);
             return CLI_FAILED;
         }
         (void)json_set_str(body, "admin_password", password);
     }
-    return form(cli, "/v1/init", body);
+    int rv = form(cli, "/v1/init", body, address != NULL, &answer);
+    bool ready = rv == CLI_OK;
+    if (ready && address != NULL) {
+        rv = set_virtual_ip(cli, address);
+    }
+    if (ready && cli_try(cli, "GET", "/v1/status", NULL, &status) == 200) {
+        (void)json_object_set(answer, "setup", json_arr(status, "setup"));
+    }
+    if (answer != NULL && cli->json) {
+        print_json(answer);
+    } else if (ready && !cli->quiet) {
+        print_next_steps(cli, answer, status);
+    }
+    return rv;
 }
 
 /* A token that was broken into lines arrives as several words. */
@@ -139,7 +250,15 @@ int cmd_cluster_join(struct cli *cli)
         size += word;
     }
     token[size] = '\0';
-    return form(cli, "/v1/join-cluster", json_pack("{s:s}", "token", token));
+    json_auto_t *body = json_pack("{s:s}", "token", token), *answer = NULL;
+    int rv = form(cli, "/v1/join-cluster", body, false, &answer);
+    if (rv == CLI_OK && !cli->quiet) {
+        advise_joined(cli);
+    }
+    if (answer != NULL && cli->json) {
+        print_json(answer);
+    }
+    return rv;
 }
 
 int cmd_cluster_token(struct cli *cli)

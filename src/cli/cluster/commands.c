@@ -1,18 +1,25 @@
 #include "cli/cluster/commands.h"
 
+#define GRANTS                                                                        \
+    "As root under systemd, it first does what `host allow-virtual-ip` does, unless " \
+    "TESSERA_KEEP_SANDBOX is set."
+
 const struct cli_command cli_cluster_commands[] = {
     {
         .name = "cluster init",
-        .args = "[--name NAME] [--admin-password-file FILE]",
+        .args = "[--name NAME] [--admin-password-file FILE] [--virtual-ip ADDRESS/PREFIX]",
         .group = CLI_GROUP_CLUSTER,
         .help = "Form a new cluster with this host",
-        .details = "Run this once, on the first host. It prints the password of the user admin and "
-                   "the address of the web UI.",
-        .options = CLI_OPTIONS(
-            {"--name NAME", "Name the cluster (default: tessera)"},
-            {"--admin-password-file FILE",
-             "Read the password from the first line of FILE instead of generating one"}),
-        .examples = CLI_EXAMPLES("tessera cluster init --name production"),
+        .details = "Run this once, on the first host. It prints the password of the user admin, "
+                   "the address of the web UI, and what a safe setup still lacks. " GRANTS,
+        .options =
+            CLI_OPTIONS({"--name NAME", "Name the cluster (default: tessera)"},
+                        {"--admin-password-file FILE",
+                         "Read the password from the first line of FILE instead of generating one"},
+                        {"--virtual-ip ADDRESS/PREFIX",
+                         "Give clients this address, which moves between the hosts"}),
+        .examples = CLI_EXAMPLES("tessera cluster init --name production",
+                                 "tessera cluster init --virtual-ip 10.0.0.10/24"),
         .run = cmd_cluster_init,
     },
     {
@@ -35,7 +42,7 @@ const struct cli_command cli_cluster_commands[] = {
         .group = CLI_GROUP_CLUSTER,
         .help = "Join this host to a cluster",
         .details = "Run this on the new host. The token comes from `tessera cluster token create` "
-                   "on a host of the cluster.",
+                   "on a host of the cluster. " GRANTS,
         .examples =
             CLI_EXAMPLES("tessera cluster join \"$(ssh host1 tessera cluster token create)\""),
         .run = cmd_cluster_join,

@@ -84,6 +84,17 @@ const struct cli_command cli_host_commands[] = {
         .run = cmd_host_rename,
     },
     {
+        .name = "host allow-virtual-ip",
+        .args = "",
+        .group = CLI_GROUP_HOSTS,
+        .help = "Let this host's service set a virtual IP",
+        .details = "Run this as root, on one host after the other. It grants CAP_NET_ADMIN and "
+                   "CAP_NET_RAW to the unit, and restarts the service if that lacks them. "
+                   "`cluster init` and `cluster join` do the same.",
+        .examples = CLI_EXAMPLES("tessera host allow-virtual-ip"),
+        .run = sandbox_allow_virtual_ip,
+    },
+    {
         .name = "host reset",
         .args = "[--config FILE] [--yes]",
         .group = CLI_GROUP_HOSTS,

@@ -14,6 +14,7 @@ int cmd_drain(struct cli *cli);
 int cmd_host_remove(struct cli *cli);
 int cmd_host_role(struct cli *cli);
 int cmd_host_rename(struct cli *cli);
+int sandbox_allow_virtual_ip(struct cli *cli);
 int cmd_host_reset(struct cli *cli);
 
 #endif

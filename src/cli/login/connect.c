@@ -254,6 +254,17 @@ int cli_connect(struct cli *cli)
     return rv == CLI_OK ? choose_endpoint(cli) : rv;
 }
 
+int cli_connect_locally(struct cli *cli)
+{
+    int rv = cli_connect(cli);
+    if (rv == CLI_OK && cli->socket == NULL) {
+        (void)fputs("tessera: this works only on the host itself; name its socket with --socket\n",
+                    stderr);
+        return CLI_USAGE;
+    }
+    return rv;
+}
+
 void connect_image_base(const struct cli *cli, char *out)
 {
     (void)str_copy(out, sizeof(cli->base), cli->image_url);

@@ -1,5 +1,5 @@
 """The recipes of docs/backup.md and docs/offsite.md and the commands of the units, as typed, with and without their disk. restic and rclone
-are real, but write to a folder: test_restore_site.py has S3, and test_backup_service.py a running systemd."""
+are real, but write to a folder: test_restore_site.py has S3, and test_backup_service.py and test_safe_setup.py a running systemd."""
 import contextlib
 import json
 import os
@@ -23,7 +23,7 @@ class Operator:
         self.values = {"/srv/images": self.folder, "IMAGE": self.host.upload(1)[0], "s3:https://s3.example.org": self.home,
                        "bucket s3": "bucket local", "/usr/share/tessera": f"{lib.ROOT}/conf", "/etc/tessera": self.home}
         self.folder.mkdir()
-        self.succeeds(*(line for line in code("backup.md", "Making backups") if not line.startswith("systemctl")))
+        self.succeeds("tessera backup create /srv/images --data --init", "cp /usr/share/tessera/backup.conf /etc/tessera")
 
     def types(self, line):
         script = "\n".join([*self.exports, line])
@@ -73,7 +73,7 @@ def unit_command(name):
 
 def backups(site, results):
     operator = Operator(site, results)
-    lines = [*code("backup.md", "Other times", "Retention", "Verifying", "Getting one image back", "What is in a backup"),
+    lines = [*code("backup.md", "With cron", "Retention", "Verifying", "Getting one image back", "What is in a backup"),
              unit_command("tessera-backup"), unit_command("tessera-backup-verify")]
     operator.succeeds(*lines)
     results.equal("the status knows both schedules", {run["kind"]: run["every_seconds"] for run in operator.host.status()["runs"]}, {"backup": 86400, "verify": 7 * 86400})
@@ -103,13 +103,10 @@ def timers(site, results):
     for unit in UNITS.glob("tessera-backup*.in"):
         filled = unit.read_text(encoding="utf-8").replace("@CMAKE_INSTALL_FULL_BINDIR@", lib.BIN).replace("@CMAKE_INSTALL_FULL_SYSCONFDIR@", site.dir)
         pathlib.Path(site.dir, unit.stem).write_text(filled, encoding="utf-8")
-    for timer in ("tessera-backup.timer", "tessera-backup-verify.timer"):
-        drop_in = pathlib.Path(site.dir, f"{timer}.d", "override.conf")
-        drop_in.parent.mkdir()
-        drop_in.write_text(re.search(r"```ini\n(.*?)```", text("backup.md", "Other times"), re.S)[1], encoding="utf-8")
+    for timer, when in (("tessera-backup.timer", "*-*-* 03:00:00"), ("tessera-backup-verify.timer", "Sat *-*-* 05:00:00")):
         loaded = subprocess.run(["systemd-analyze", "verify", "--man=no", f"{site.dir}/{timer}"], env={**os.environ, "SYSTEMD_LOG_LEVEL": "debug"},
                                 capture_output=True, text=True, timeout=120, check=True).stdout
-        results.equal(f"the page's lines move the run of {timer}", re.findall(r"OnCalendar: (.*)", loaded), ["*-*-* 22:00:00"])
+        results.equal(f"{timer} runs when the page says", re.findall(r"OnCalendar: (.*)", loaded), [when])
 
 
 def copies(operator):

@@ -9,6 +9,8 @@ from lib import remedy
 # These commands change nothing, so the state does not matter. test_remedies_typed.py types each of them once.
 LOOKING = re.compile(r"tessera (help|--help|status|doctor|host list|disk list|cert list|job list|scrub status|replica list|image show|ok-to-stop|openrc)\b.*"
                      r"|tessera orphans|tesserad --check-config")
+# test_help.py types the examples. test_checklist.py and test_safe_setup.py take the checklist's commands from the status.
+TYPED_ELSEWHERE = ("/commands.c", "/status/setup.c")
 
 
 def texts():
@@ -27,7 +29,7 @@ def messages():
     for path, text in texts():
         if path.endswith("warning_codes.h"):
             found += [f"<{code}> {advice}" for code, advice in re.findall(r'X\((\w+), \w+,[\s\\]*"[^"]*",[\s\\]*"([^"]*)"\)', text)]
-        elif path.startswith("src/") and path.endswith((".c", ".h")) and not path.endswith("/commands.c"):  # test_help.py has those
+        elif path.startswith("src/") and path.endswith((".c", ".h")) and not path.endswith(TYPED_ELSEWHERE):
             tokens = re.findall(r'''/\*.*?\*/|'(?:\\.|[^'\\])'|"((?:\\.|[^"\\])*)"''', text, re.S)
             found += [string.replace("\\n", "\n") for string in tokens]
     return sorted({text for text in found if remedy.commands(text)})

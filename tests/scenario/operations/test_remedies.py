@@ -15,11 +15,11 @@ MENTIONS = ("It does not change Keystone's catalog", "which `openstack --debug` 
             "usage: tessera COMMAND", "| `tessera restore` says", "| a host's name and weight", "an external Keystone manages the users")
 # Words of remedies that no test types, because a user of systemd sees or types them.
 NEED_SYSTEMD = ("3. Read the log", "Correct what follows, then `", "Correct what follows, then start it", "In no cluster yet: tessera",
-                "renews this file", "(PrivateTmp)")
+                "renews this file", "(PrivateTmp)", "become root, and run", "tesserad may not set addresses")
 
 
 def fault(line, usages, common):
-    command = re.split(r" && (?!tessera)", line)[0]  # the rest has another program's options
+    command = re.split(r" && (?!tessera)| -- ", line)[0]  # the rest has another program's options
     words = [word for word in command.split()[1:] if word != "..." and not word.startswith("-")]
     options = set(re.findall(r"(?<!\S)--[a-z][a-z-]*", command)) - common
     if not words or not re.match(r"tessera [a-z]", command):

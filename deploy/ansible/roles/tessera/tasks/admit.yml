@@ -10,6 +10,7 @@
 - name: Join
   ansible.builtin.command:
     argv: [tessera, cluster, join, "{{ tessera_token.stdout }}"]
+  environment: {TESSERA_KEEP_SANDBOX: "1"} # the unit gets capabilities only if tessera_settings has virtual_ip
   register: tessera_joined
   changed_when: true
   no_log: true

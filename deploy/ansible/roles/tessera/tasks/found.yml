@@ -16,6 +16,7 @@
     argv: "{{ ['tessera', 'cluster', 'init'] + (['--admin-password-file', '/dev/stdin'] if tessera_has_password else []) }}"
     stdin: "{{ tessera_admin_password | string }}"
   delegate_to: "{{ tessera_sponsor }}"
+  environment: {TESSERA_KEEP_SANDBOX: "1"} # the unit gets capabilities only if tessera_settings has virtual_ip
   register: tessera_made
   changed_when: true
   failed_when: false

@@ -255,7 +255,8 @@ static int run_qemu(struct import_job *job, struct err *err)
         (void)fs_unlink(fs_real(), c->out); /* now, and not when the job is done */
     }
     if (rv != 0) {
-        return err_wrap(err, rv, "The data could not be converted");
+        return err_blame(err, rv == TSR_ETIMEOUT ? "import_convert_ms" : NULL,
+                         err_wrap(err, rv, "The data could not be converted"));
     }
     rv = fs_open(fs_real(), c->out, FS_READ, &c->file);
     if (rv != 0) {

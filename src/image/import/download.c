@@ -158,6 +158,14 @@ static const char *advice(int code)
     return code == 408 || code == 429 || code >= 500 ? " Start the import again later." : "";
 }
 
+static const char *setting_behind(int status)
+{
+    if (status == TSR_ETIMEOUT) {
+        return "import_connect_ms, import_idle_ms or import_time_max";
+    }
+    return status == TSR_EUNAUTHORIZED ? "import_ca_file" : NULL; /* the server's certificate */
+}
+
 /* Errors are TSR_EINVAL, because it was the request that named the server. */
 static int retry_or_fail(struct import_job *job, int status, const char *error,
                          const struct http_fetch_result *reply, struct err *err)
@@ -173,7 +181,8 @@ static int retry_or_fail(struct import_job *job, int status, const char *error,
     }
     if (status != 0) {
         job->owner_message = "The download from the server failed.";
-        return err_set(err, TSR_EINVAL, "The download from %.80s failed: %.140s.", host, error);
+        int rv = err_set(err, TSR_EINVAL, "The download from %.80s failed: %.140s.", host, error);
+        return err_blame(err, setting_behind(status), rv);
     }
     int code = reply->status;
     bool moved = code == 301 || code == 302 || code == 303 || code == 307 || code == 308;

@@ -148,7 +148,8 @@ int upload_hosts_choose(struct image_ctx *ctx, const char *image_id, int64_t siz
     }
     meta_view_close(view);
     if (out->count == 0 || (out->count < seals && ctx->limits->strict_write_replicas)) {
-        return too_few_have_room(out->count, up, seals < up ? seals : up, err);
+        int rv = too_few_have_room(out->count, up, seals < up ? seals : up, err);
+        return err_blame(err, out->count > 0 ? "strict_write_replicas" : NULL, rv);
     }
     out->spare_count = 0;
     upload_hosts_add_spares(out, hosts, count, image_id, size);

@@ -206,6 +206,7 @@ static bool check_size(struct extract *x, enum contents_use use, uint64_t size)
         (void)err_set(&x->err, TSR_ETOOBIG,
                       "The disk in the archive is larger than the limit of %llu bytes.",
                       (unsigned long long)x->size_max);
+        x->err.setting = "image_size_cap";
         return false;
     }
     const struct member *m = &x->contents.members[x->contents.count - 1];

@@ -64,6 +64,12 @@ def changes(results, hosts):
     plays(results, hosts, "a run adds a virtual IP, and moves the local socket")
     results.equal("one host has the address", sum(f"{VIRTUAL_IP}/" in system.run("ip", "address").stdout for system in hosts.systems), 1)
     results.equal("and changes nothing", plays(results, hosts, "another run succeeds"), 0)
+    before = processes(hosts)
+    hosts.variables["tessera_settings"].update(import_methods=["glance-direct"])
+    plays(results, hosts, "a run changes an everyday setting")
+    results.equal("without a restart", processes(hosts), before)
+    rows = json.loads(hosts.systems[1].run("tessera", "config", "list", "-o", "json").stdout)
+    results.equal("and all hosts use it", [(row["value"], row["differing"]) for row in rows if row["name"] == "import_methods"], [("glance-direct", [])])
 
 
 def refusals(results, hosts):

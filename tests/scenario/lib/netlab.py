@@ -141,7 +141,8 @@ class NetHost:
     def inside(self, *words, check=True):
         return run("nsenter", "-t", str(self.holder.pid), "-n", *words, check=check)
 
-    def start(self):
+    def start(self, *through):
+        """`through` is a command that runs tesserad."""
         values = {"data_dir": os.path.join(self.folder, "data"), "host_name": self.name,
                   "api_listen": f"{self.client_ip}:9292", "peer_listen": f"{self.peer_ip}:9293",
                   "raft_listen": f"{self.peer_ip}:9294", "log_file": self.log_file, "admin_socket": self.socket,
@@ -153,7 +154,7 @@ class NetHost:
             os.unlink(self.socket)
         with open(os.path.join(self.folder, "stderr.log"), "ab") as err:
             self.process = subprocess.Popen(  # pylint: disable=consider-using-with,subprocess-popen-preexec-fn
-                ["nsenter", "-t", str(self.holder.pid), "-n", os.path.join(lib.BIN, "tesserad"), "--config", config],
+                ["nsenter", "-t", str(self.holder.pid), "-n", *through, os.path.join(lib.BIN, "tesserad"), "--config", config],
                 stdin=subprocess.DEVNULL, stdout=err, stderr=err, preexec_fn=end_with_parent)
         if not lib.wait_until(lambda: os.path.exists(self.socket), 20):
             raise lib.ClusterFailure(f"{self.name} did not start")

@@ -47,9 +47,11 @@ def served(lab, address):
 
 
 def admin_urls(lab):
-    """What the status and the endpoint's own call say."""
+    """What the catalog, the status and the endpoint's own call say."""
+    image, = (service for service in lab.authenticate("host2")[1]["catalog"] if service["type"] == "image")
+    listed, = (endpoint["url"] for endpoint in image["endpoints"] if endpoint["interface"] == "admin")
     shown = lab.must("host2", "admin-endpoint", "show")
-    return {shown["url"], shown["address"], lab.status("host2")["admin_endpoint"]["address"]}
+    return {listed, shown["url"], shown["address"], lab.status("host2")["admin_endpoint"]["address"]}
 
 
 def refusals(lab, results):
@@ -86,6 +88,23 @@ def taken_address(lab, results):
     lab.must("host1", "config", "unset", "virtual_ip")
 
 
+def without_capabilities(lab, results):
+    def warnings():
+        return json.dumps(lab.status("host1")["warnings"])
+
+    lab.must("host1", "config", "set", "virtual_ip", f"{FIRST}/24")
+    lab.kill("host2")
+    lab.member("host2").start("setpriv", "--bounding-set", "-net_admin")
+    results.check("a host that returns without capabilities runs, and warns", lib.wait_until(lambda: "host allow-virtual-ip" in warnings(), 30))
+    results.check("the other host serves the address", served(lab, FIRST))
+    code, said = config(lab, "set", "virtual_ip", f"{OTHERS[0]}/24")
+    results.check("it refuses a new one, and names the command", code == 3 and "host2" in said and "tessera host allow-virtual-ip" in said, said)
+    lab.must("host1", "config", "unset", "virtual_ip")
+    lab.kill("host2")
+    lab.start("host2")
+    lib.wait_for(lambda: lab.await_ready(30) is not None, 60)
+
+
 def from_files(lab, results):
     for member in lab.members:
         with open(os.path.join(member.folder, "tesserad.conf"), "a", encoding="utf-8") as f:
@@ -115,7 +134,7 @@ def main():
         return lib.skip_all(name, why)
     results = lib.Results(name)
     with Lab(3) as lab:
-        for story in (refusals, changes, taken_address, from_files, borrowed):
+        for story in (refusals, changes, taken_address, without_capabilities, from_files, borrowed):
             story(lab, results)
         if results.failed:
             lab.keep_logs()

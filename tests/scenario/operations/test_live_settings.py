@@ -43,6 +43,9 @@ def imports(cluster, admin, results):
         results.check(f"the refusal names {name}", name in importing.imported(admin, f"{url}/data/1000")[1])
         config(cluster, "set", name, value)
     results.equal("the import works at once", importing.imported(admin, f"{url}/data/1000")[0], "active")
+    config(cluster, "set", "import_time_max", "1s")
+    results.check("a task that times out names the settings", "import_time_max" in importing.imported(admin, f"{url}/slow/1000")[1])
+    config(cluster, "unset", "import_time_max")
     image = admin.create("running").json()["id"]
     importing.start(admin, image, importing.web(f"{url}/half/200000"))
     lib.wait_for(lambda: any("half" in path for path, _ in importing.Source.seen), 20)

@@ -4,11 +4,13 @@ import { attempt, bytes, copyButton, decoded, fail, html, labelled, nothing, ope
 import { inspect } from './file.js';
 import { nameOf, refresh } from './list.js';
 import { mayBe } from './rights.js';
-import { startUpload } from './upload.js';
+import { asOva, importReport, isDescriptor, otherDisks } from './unpack.js';
+import { showReport, startUpload } from './upload.js';
 
 export const FORMATS = ['qcow2', 'raw', 'vmdk', 'vhd', 'vhdx', 'vdi', 'iso'];
 
-const plainName = (file) => file.replace(/^.*\//, '').replace(/\.(qcow2|img|raw|vmdk|vhdx?|vdi|iso)$/i, '');
+const PACKED = /\.(tar\.)?(gz|xz|bz2|zst)$|\.(tar|tgz|txz|zip|ova|ovf)$/i;
+const plainName = (file) => file.replace(/^.*\//, '').replace(PACKED, '').replace(/\.(qcow2|img|raw|vmdk|vhdx?|vdi|iso)$/i, '');
 
 // ---- what may be stored -----------------------------------------------------------------------
 
@@ -21,17 +23,45 @@ async function roomLeft() {
 
 // ---- the form ---------------------------------------------------------------------------------
 
-const common = (form) => html`${labelled('Name', html`<input name="name" required pattern=".{0,255}" title="Up to 255 characters" .value=${form.name} @input=${(e) => (form.name = e.target.value)} />`)}
-  <div class="row">
-    ${labelled('Format', html`<select name="format" @change=${(e) => ((form.format = e.target.value), update())}>${FORMATS.map((f) => html`<option ?selected=${f === form.format}>${f}</option>`)}</select>`, form.hint?.(form))}
-    ${labelled('Visibility', html`<select name="visibility" @change=${(e) => (form.visibility = e.target.value)}>
-      ${[['private', 'Private: this project'], ['shared', 'Shared: projects that you choose'], ['community', 'Community: all, if they ask'], ['public', 'Public: all projects']]
-        .filter(([v]) => mayBe(v))
-        .map(([v, word]) => html`<option value=${v} ?selected=${v === form.visibility}>${word}</option>`)}
-    </select>`)}
-  </div>`;
+/** Each dialog begins with these, so that nothing is left of the one before. Without a format, the hosts detect it. */
+const blank = () => ({ name: '', format: '', visibility: 'private', firmware: '', system: '', disks: 'all', disk: '', error: null });
 
-const fieldsOf = (form) => ({ name: form.name.trim(), disk_format: form.format, container_format: 'bare', visibility: form.visibility });
+const select = (form, key, pairs) => html`<select name=${key} @change=${(e) => ((form[key] = e.target.value), update())}>${options(pairs, form[key])}</select>`;
+
+const DETECT = ['', 'Detect automatically'];
+const FORMAT_CHOICES = FORMATS.map((f) => [f, f]);
+const VISIBILITIES = [['private', 'Private: this project'], ['shared', 'Shared: projects that you choose'], ['community', 'Community: all, if they ask'], ['public', 'Public: all projects']];
+/** By the values of os_distro; `linux` is only an os_type. */
+const SYSTEMS = { debian: 'Debian', fedora: 'Fedora', rhel: 'Red Hat Enterprise Linux', rocky: 'Rocky Linux', ubuntu: 'Ubuntu', linux: 'Other Linux', windows: 'Windows' };
+
+function common(form, formats) {
+  const unset = ['', form.unpack ? 'As the OVA says, if any' : 'Not specified'];
+  return html`${labelled('Name', html`<input name="name" required pattern=".{0,255}" title="Up to 255 characters" .value=${form.name} @input=${(e) => ((form.name = e.target.value), (form.named = true))} />`)}
+    <div class="row">
+      ${labelled('Format', select(form, 'format', formats), form.hint?.(form))}
+      ${labelled('Visibility', select(form, 'visibility', VISIBILITIES.filter(([v]) => mayBe(v))))}
+    </div>
+    <div class="row">
+      ${labelled('Firmware', select(form, 'firmware', [unset, ['bios', 'BIOS'], ['uefi', 'UEFI']]))}
+      ${labelled('Operating system', select(form, 'system', [unset, ...Object.entries(SYSTEMS)]))}
+    </div>`;
+}
+
+const DISKS = [['all', 'One image for each disk'], ['boot', 'Only the disk that boots'], ['named', 'Only the disk that I name']];
+const diskField = (form) => labelled('Disk', html`<input name="disk" required pattern=".*\\S.*" .value=${form.disk} @input=${(e) => (form.disk = e.target.value)} />`, 'Its file name or its number; 1 boots');
+const diskChoice = (form, hint) =>
+  form.unpack ? html`<div class="row">${labelled('If there are several disks', select(form, 'disks', DISKS), form.disks === 'all' && hint)}${form.disks === 'named' ? diskField(form) : nothing}</div>` : nothing;
+const diskOf = (form) => (form.disks === 'named' ? form.disk.trim() : '1');
+
+/** The properties that the user has chosen. They win over those of an OVA. */
+const guestOf = ({ firmware, system }) => ({
+  ...(firmware && { hw_firmware_type: firmware }),
+  ...(system && { os_type: system === 'windows' ? 'windows' : 'linux' }),
+  ...(system && system !== 'linux' && { os_distro: system }),
+});
+
+/** An image needs a format before the hosts have detected the right one. */
+const fieldsOf = (form) => ({ name: form.name.trim(), disk_format: form.format || 'raw', container_format: 'bare', visibility: form.visibility, ...guestOf(form) });
 
 const foot = (close, yes, ready) => html`<footer><span class="sp"></span><button type="button" class="btn" @click=${close}>Cancel</button><button class="btn pri" ?disabled=${!ready}>${yes}</button></footer>`;
 
@@ -59,44 +89,65 @@ function openForm(title, form, fields, yes, run) {
 
 // ---- a file -----------------------------------------------------------------------------------
 
-/** Why that file cannot be uploaded, or null. */
-async function refusal(form, file) {
-  if (!file.size) {
-    return new Failure('This file is empty.', { help: 'Choose another one.' });
+/** What inspect() calls the files that the hosts can unpack. */
+const UNPACKED = /^(compressed with (gzip|xz|zstd|bzip2)|an? (OVA|tar|zip) archive)$/;
+const WHOLE_FOLDER = 'Of an exported folder, choose all files together: one .ovf, its .mf and the disks.';
+
+/** The one file that is sent. */
+function fileOf(files) {
+  const descriptors = files.filter(isDescriptor).length;
+  if (descriptors === 1 && files.length > 1) {
+    return asOva(files);
   }
-  let found;
-  try {
-    found = await inspect(file);
-  } catch {
-    return new Failure('The file cannot be read.', { help: 'Check who may read it, or choose another one.' });
+  if (descriptors || files.length > 1) {
+    throw new Failure(files.length > 1 ? 'These files are not those of one virtual machine.' : 'This file only describes a virtual machine.', { help: WHOLE_FOLDER });
   }
-  if (found.other) {
-    return new Failure(`This file is ${found.other}, and a VM cannot start from it.`, { help: /compressed|archive/.test(found.other) ? 'Decompress or extract it first, and choose the disk that comes out.' : 'Choose the image of a disk.' });
-  }
-  form.found = form.format = found.format;
-  form.sure = found.sure;
-  const room = await Promise.race([form.room, pause(2000).then(() => null)]);
-  return room !== null && file.size > room
-    ? new Failure(`The project may store ${bytes(room)} more, and this file has ${bytes(file.size)}.`, { help: 'Delete images that nobody needs, or ask for a higher quota.' })
-    : null;
+  return files[0];
 }
 
-async function take(form, file) {
-  Object.assign(form, { file: null, error: null, name: plainName(file.name) });
-  form.error = await refusal(form, file);
-  form.file = form.error ? null : file;
+/** What the form takes over from the file. Throws why it cannot be uploaded. */
+async function examine(form, file) {
+  if (!file.size) {
+    throw new Failure('This file is empty.', { help: 'Choose another one.' });
+  }
+  const found = await inspect(file).catch(() => Promise.reject(new Failure('The file cannot be read.', { help: 'Check who may read it, or choose another one.' })));
+  const unpack = isDescriptor(file) || UNPACKED.test(found.other);
+  if (found.other && !unpack) {
+    throw new Failure(`This file is ${found.other}, and a VM cannot start from it.`, { help: /compressed|archive/.test(found.other) ? 'Decompress or extract it first, and choose the disk that comes out.' : 'Choose the image of a disk.' });
+  }
+  if (unpack && !(await call('GET', '/v2/info/import'))['import-methods'].value.includes('glance-direct')) {
+    throw new Failure('The hosts cannot unpack this file, because the setting import_methods lacks glance-direct.', { help: 'Use “tessera image upload --unpack”.' });
+  }
+  const room = await Promise.race([form.room, pause(2000).then(() => null)]);
+  if (room !== null && file.size > room && !unpack) {
+    throw new Failure(`The project may store ${bytes(room)} more, and this file has ${bytes(file.size)}.`, { help: 'Delete images that nobody needs, or ask for a higher quota.' });
+  }
+  return { file, unpack, name: plainName(file.name), format: unpack ? '' : found.format, found: found.format, sure: found.sure };
+}
+
+/** Another file starts the form anew, except for the visibility. */
+async function take(form, files) {
+  Object.assign(form, blank(), { file: null, files, visibility: form.visibility });
   update();
+  const taken = await Promise.resolve(files).then((all) => examine(form, fileOf(all))).catch((error) => ({ error }));
+  if (form.files === files) {
+    Object.assign(form, taken);
+    update();
+  }
 }
 
 function hint(form) {
+  if (form.unpack) {
+    return 'The hosts unpack the file';
+  }
   if (form.format !== form.found) {
     return `The file itself is ${form.found === 'raw' ? 'in no such format' : form.found}`;
   }
   return form.sure ? 'Read from the file' : 'Nothing in the file shows that it is a disk';
 }
 
-export function openUpload(file) {
-  const form = { name: '', format: 'qcow2', visibility: 'private', file: null, hint, ready: () => !!form.file };
+export function openUpload(files = []) {
+  const form = { ...blank(), file: null, hint, ready: () => !!form.file };
   // Before a file is chosen, the dialog says whether the library takes images at all.
   form.room = roomLeft().catch((error) => ((form.error ??= error), update(), null));
   const over = (event, on) => {
@@ -107,7 +158,7 @@ export function openUpload(file) {
     event.stopPropagation();
     over(event, false);
     if (event.dataTransfer.files[0]) {
-      take(form, event.dataTransfer.files[0]);
+      take(form, [...event.dataTransfer.files]);
     }
   };
   openForm(
@@ -115,64 +166,70 @@ export function openUpload(file) {
     form,
     () => html`${health.service?.upload.answer !== 'no' && !lost ? nothing : html`<div class="note"><p>The library takes no images now, as ${lost ? 'no host answers' : health.service.upload.reason}. Try again when that is over.</p></div>`}
       <div class="drop" @dragover=${(e) => over(e, true)} @dragleave=${(e) => over(e, false)} @drop=${drop}>
-        ${form.file ? html`<b>${form.file.name}</b><span class="mut">${bytes(form.file.size)}</span>` : html`<span>Drop an image file here, or</span>`}
-        <input type="file" aria-label="Image file" @change=${(e) => e.target.files[0] && take(form, e.target.files[0])} />
+        ${form.file ? html`<b>${form.files.map((f) => f.name).join(', ')}</b><span class="mut">${bytes(form.file.size)}</span>` : html`<span>Drop an image file here, or choose one. An OVA works too, and so do the files of an exported folder.</span>`}
+        <input type="file" multiple aria-label="Image file" @change=${(e) => e.target.files[0] && take(form, [...e.target.files])} />
       </div>
-      ${form.file ? common(form) : nothing}`,
+      ${form.file ? html`${common(form, form.unpack ? [DETECT] : FORMAT_CHOICES)}${diskChoice(form, 'The file is sent once for each disk')}` : nothing}`,
     'Upload',
-    async () => startUpload(form.file, fieldsOf(form)),
+    async () => startUpload(form.file, fieldsOf(form), form.unpack ? { disk: diskOf(form), allDisks: form.disks === 'all' } : {}),
   );
-  if (file) {
-    take(form, file);
+  if (files.length) {
+    take(form, files);
   }
 }
 
 // ---- a URL ------------------------------------------------------------------------------------
 
-const url = { address: '', name: '', format: 'qcow2', visibility: 'private', named: false, checksum: '', unpack: false };
-
-const PACKED = /\.(tar\.)?(gz|xz|bz2|zst)$|\.(tar|tgz|txz|zip|ova)$/i;
-
 /** The request's `method`. The checksum is digits, perhaps with their algorithm or as a line of a list, or the URL of such a list. */
 function methodOf(form) {
   const typed = form.checksum.trim();
   const check = /^https?:\/\//i.test(typed) ? { checksum_url: typed } : typed && { checksum: /\b(\w+:)?[\da-f]{32,}\b/i.exec(typed)?.[0] ?? typed };
-  return { name: 'web-download', uri: form.address.trim(), ...check, ...((form.unpack || form.decided) && { unpack: form.unpack }) };
+  const unpack = form.unpack ? { unpack: true, disk: diskOf(form) } : form.decided && { unpack: false };
+  return { name: 'web-download', uri: form.address.trim(), ...check, ...unpack, ...(!form.format && { detect_format: true }) };
 }
 
 const checks = (form) => html`${labelled('Checksum', html`<input name="checksum" spellcheck="false" autocomplete="off" placeholder="Optional" .value=${form.checksum} @input=${(e) => (form.checksum = e.target.value)} />`, 'The SHA-256 or SHA-512 of the published file, or the URL of a list such as SHA256SUMS')}
   <label class="tick"><input name="unpack" type="checkbox" .checked=${form.unpack} @change=${(e) => ((form.unpack = e.target.checked), (form.decided = true), update())} /> Unpack a compressed file or an archive</label>`;
 
-function typed(event) {
-  url.address = event.target.value;
-  const whole = url.address.trim().split(/[?#]/)[0];
-  const file = whole.replace(PACKED, '');
-  const ending = /\.ova$/i.test(whole) ? 'vmdk' : file.split('.').pop().toLowerCase();
-  url.unpack = url.decided ? url.unpack : file !== whole;
-  if (!url.named) {
-    url.name = plainName(decoded(file));
-  }
-  url.format = FORMATS.includes(ending) ? ending : url.format;
+/** The name and the unpacking follow the URL until the user has chosen them. */
+function typed(form, address) {
+  const file = address.trim().split(/[?#]/)[0];
+  form.address = address;
+  form.unpack = form.decided ? form.unpack : PACKED.test(file);
+  form.name = form.named ? form.name : plainName(decoded(file));
   update();
 }
 
-async function importUrl(form) {
-  const fields = fieldsOf(form);
-  const failed = form.image; // it waits for its data, and all that was typed may have been corrected
-  form.image ??= (await call('POST', '/v2/images', { body: fields })).id;
+/** Creates an image, and starts its import. If that is refused, no image is left. */
+async function startImport(fields, method) {
+  const { id } = await call('POST', '/v2/images', { body: fields });
   try {
-    if (failed) {
-      await patch(failed, Object.entries(fields).map(([key, value]) => ({ op: 'replace', path: `/${key}`, value })));
-    }
-    await call('POST', `/v2/images/${form.image}/import`, { body: { method: methodOf(form) } });
+    await call('POST', `/v2/images/${id}/import`, { body: { method } });
   } catch (error) {
-    await call('DELETE', `/v2/images/${form.image}`).catch(() => {});
-    form.image = null;
+    await call('DELETE', `/v2/images/${id}`).catch(() => {});
     throw error;
   }
+  return id;
+}
+
+/** The image of a failed try gives way to a new one, because all that was typed may have been corrected. */
+async function importUrl(form) {
+  const failed = form.image && (await call('GET', `/v2/images/${form.image}`).catch(() => null));
+  if (failed?.status === 'queued') {
+    await call('DELETE', `/v2/images/${failed.id}`).catch(() => {}); // otherwise the list shows it as failed
+  }
+  form.image = await startImport(fieldsOf(form), methodOf(form));
   watch({ ...form });
-  Object.assign(form, { address: '', name: '', named: false, checksum: '', unpack: false, decided: false, image: null, failed: '' });
   refresh();
+}
+
+async function imported(form) {
+  const image = await call('GET', `/v2/images/${form.image}`);
+  showReport(form.name, importReport(image));
+  say(`${form.name} is ready`);
+  for (const { disk, fields } of form.unpack && form.disks === 'all' ? otherDisks(image) : []) {
+    await importUrl({ ...form, ...blank(), name: fields.name, named: true, visibility: fields.visibility, disks: 'named', disk, image: null });
+  }
 }
 
 /** Follows the import to its end, or to a logout; when it fails, the form comes back as it was, with the reason. */
@@ -184,13 +241,13 @@ async function watch(form) {
       return undefined;
     }
     if (task?.status === 'success') {
-      say(`${form.name} is ready`);
+      await attempt(() => imported(form));
       return refresh();
     }
-    if (task?.status === 'failure' && task.id !== form.failed && !document.querySelector('dialog')) {
+    if (task?.status === 'failure' && !document.querySelector('dialog')) {
       const error = new Failure(task.message || 'The import failed.', { help: 'Correct it, and try again.' });
       refresh();
-      return openUrl({ ...form, error, failed: task.id });
+      return openUrl({ ...form, error, busy: false });
     }
     if (!task && !(await call('GET', `/v2/images/${form.image}`).catch((e) => e.status !== 404))) {
       return undefined; // the image was deleted meanwhile
@@ -198,15 +255,13 @@ async function watch(form) {
   }
 }
 
-/** Without @form it makes a new image, whatever has failed before. */
-export function openUrl(form = { image: null, error: null }) {
-  Object.assign(url, form, { busy: false });
+export function openUrl(form = { ...blank(), address: '', checksum: '', unpack: false }) {
   openForm(
     'Import from URL',
-    url,
+    form,
     () => html`<p>The library downloads the image by itself; this page may be closed meanwhile.</p>
-      ${labelled('URL', html`<input name="url" type="url" required placeholder="https://" .value=${url.address} @input=${typed} />`)}
-      <div @input=${(e) => (url.named ||= e.target.name === 'name')}>${common(url)}</div>${checks(url)}`,
+      ${labelled('URL', html`<input name="url" type="url" required placeholder="https://" .value=${form.address} @input=${(e) => typed(form, e.target.value)} />`)}
+      ${common(form, [DETECT, ...FORMAT_CHOICES])}${checks(form)}${diskChoice(form, 'Keep this page open until the first one is ready')}`,
     'Import',
     importUrl,
   );
@@ -217,12 +272,12 @@ export const retryImport = (image) =>
   attempt(async () => {
     const task = await lastTask(image.id);
     const before = task?.input?.import_req?.method;
-    const form = { address: before?.uri ?? '', format: image.disk_format ?? 'qcow2', checksum: before?.checksum ?? before?.checksum_url ?? '', unpack: !!before?.unpack, decided: before?.unpack !== undefined };
+    const form = { address: before?.uri ?? '', format: before?.detect_format ? '' : (image.disk_format ?? ''), disks: 'named', disk: before?.disk ?? '1', checksum: before?.checksum ?? before?.checksum_url ?? '', unpack: !!before?.unpack, decided: before?.unpack !== undefined };
     const fields = () => html`${task?.message ? html`<p>The last import failed: ${task.message}</p>` : nothing}
       ${labelled('URL', html`<input name="url" type="url" required .value=${form.address} @input=${(e) => (form.address = e.target.value)} />`, 'If the URL had a password or a signature, enter that again.')}
-      ${labelled('Format', html`<select @change=${(e) => (form.format = e.target.value)}>${options([...new Set([...FORMATS, form.format])].map((f) => [f, f]), form.format)}</select>`)}${checks(form)}`;
+      ${labelled('Format', select(form, 'format', [DETECT, ...[...new Set([...FORMATS, image.disk_format ?? 'raw'])].map((f) => [f, f])]))}${checks(form)}${form.unpack ? diskField(form) : nothing}`;
     openForm(`Retry the import of ${nameOf(image)}`, form, fields, 'Import', async () => {
-      await patch(image.id, [{ op: 'replace', path: '/disk_format', value: form.format }]);
+      await patch(image.id, [{ op: 'replace', path: '/disk_format', value: form.format || 'raw' }]);
       await call('POST', `/v2/images/${image.id}/import`, { body: { method: methodOf(form) } });
       say('The import has started');
       refresh();

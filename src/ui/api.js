@@ -21,7 +21,7 @@ const read = (store, key) => {
   }
 };
 
-/** {token, expires, user, project, domain, roles}; null before the first login. */
+/** {token, expires, user, project, domain, roles, restricted}; null before the first login. */
 export let session = read(sessionStorage, KEY);
 /** The login ended: it is asked for over the page, which keeps what it shows. */
 export let ended = false;
@@ -220,7 +220,7 @@ export async function call(method, path, { body, headers = {}, raw = false, toke
     }
     const reply = await (only ? askHost(only, path, init, ms).catch(() => {}) : send(path, init, ms));
     if (!reply) {
-      if (!lost) {
+      if (!lost && !only) {
         lost = heard;
         tell();
       }
@@ -323,6 +323,7 @@ function keep(token, t) {
     project: t.project ?? null,
     auth: publicUrl(t, 'identity')?.url ?? `${HOME}/identity/v3`,
     region: publicUrl(t, 'image')?.region ?? 'RegionOne',
+    restricted: !!t.application_credential?.restricted,
     roles: t.project || t.system ? (t.roles ?? []).map((r) => r.name) : [],
   });
   if (t.project) {

@@ -11,6 +11,7 @@ const screens = {
   activity: { title: 'Activity', load: () => import('./activity.js') },
   projects: { title: 'Projects', load: () => import('./projects.js') },
   users: { title: 'Users', load: () => import('./users.js'), hidden: () => !isAdmin() || directory.embedded === false },
+  settings: { title: 'Settings', load: () => import('./settings.js'), hidden: () => !isAdmin() },
 };
 let shown = { name: '', module: null, error: null };
 let rest = ''; // what follows the screen's name: the id of an image
@@ -133,12 +134,14 @@ async function listProjects(event) {
   }
 }
 
-function ownPassword(event) {
+const fromMenu = (run) => (event) => {
   const box = event.target.closest('details');
   box.open = false;
   box.querySelector('summary').focus();
-  import('./users.js').then((m) => m.changePassword());
-}
+  run();
+};
+const ownPassword = fromMenu(() => import('./users.js').then((m) => m.changePassword()));
+const ownCredentials = fromMenu(() => import('./credentials.js').then((m) => m.credentials()));
 
 const userMenu = () => html`<details
   class="menu who"
@@ -158,6 +161,7 @@ const userMenu = () => html`<details
     </div>
     <hr />
     ${directory.embedded ? html`<button @click=${ownPassword}>Change password…</button>` : nothing}
+    ${directory.embedded === null ? nothing : html`<button @click=${ownCredentials}>Application credentials…</button>`}
     <button @click=${logOut}>Log out</button>
   </div>
 </details>`;
@@ -243,7 +247,7 @@ addEventListener('hashchange', () => {
 });
 
 /** What is not shown first is loaded a little later, as the host that this page comes from may die. */
-const loadOthers = () => Promise.allSettled([import('./add.js'), import('./image.js'), import('./health.js'), import('./projects.js'), import('./pieces.js'), import('./activity.js'), import('./users.js')]);
+const loadOthers = () => Promise.allSettled([import('./add.js'), import('./image.js'), import('./health.js'), import('./projects.js'), import('./pieces.js'), import('./activity.js'), import('./credentials.js'), isAdmin() && import('./settings.js')]);
 setTimeout(loadOthers, 1500);
 
 const NEAR = 30; // ms in which a near host has sent the images: to draw the page without them first would take longer

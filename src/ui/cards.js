@@ -1,8 +1,8 @@
 // What to do: a card for each warning, with what helps as a button, or as a command to copy.
 import { takesChanges } from './api.js';
 import { rebalance } from './care.js';
-import { endMaintenance, joinToken, removeHost, runsSeparately, takeOver } from './hosts.js';
-import { cap, copyButton, html, moment, nothing, span } from './ui.js';
+import { endMaintenance, joinToken, removeHost, runsSeparately, takeOver, witnessToken } from './hosts.js';
+import { cap, copyButton, html, moment, nothing, span, withCode } from './ui.js';
 
 export const start = 'systemctl start tesserad';
 const restart = 'systemctl restart tesserad';
@@ -27,7 +27,7 @@ const table = {
   NO_QUORUM: ['Restore the quorum', (w) => (w.reason ? '' : start)],
   NO_ROOM: ['Free space on most hosts', room],
   QUORUM_AT_RISK: ['Bring back the host that is down', start],
-  EVEN_VOTERS: ['Add a host or a witness, or set up fencing', '', () => invite],
+  EVEN_VOTERS: ['Add a host or a witness, or set up fencing', '', () => ['Add a witness…', witnessToken]],
   ZONE_HAS_MAJORITY: ['Add a host or a witness in another zone', '', () => invite],
   FSYNC_SLOW: [(h) => `Check the disk of ${h}`, kernel],
   HOST_SLOW: [(h) => `Find out what slows ${h} down`, doctor],
@@ -88,9 +88,6 @@ const table = {
   CHUNK_BAD: [(h) => `Check the disk of ${h}`, kernel],
 };
 export const codes = Object.keys(table);
-
-/** Not for texts that may have a user's words, such as an image's name. */
-const withCode = (text) => text.split('`').map((part, n) => (n % 2 ? html`<code>${part}</code>` : part));
 
 export function card(w, s) {
   const host = s.hosts.find((h) => h.name === w.host); // hosts of older versions name none

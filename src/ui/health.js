@@ -7,8 +7,9 @@ import { charts, readHistory } from './charts.js';
 import { care } from './care.js';
 import { diskTable } from './disks.js';
 import { newest, readEvents, row } from './events.js';
-import { actions, drainButton, joinToken } from './hosts.js';
-import { bones, bytes, cap, copyButton, count, html, menu, moment, nothing, of, problem, span, trust } from './ui.js';
+import { actions, drainButton, joinToken, witnessToken } from './hosts.js';
+import { checklist, unfinished } from './setup.js';
+import { bones, bytes, cap, command, count, html, menu, moment, nothing, of, problem, span, trust, withCode } from './ui.js';
 
 const COLUMNS = 150; // of the map; more images share them
 let stops = [];
@@ -64,7 +65,7 @@ const answers = () =>
     return [title, [LEVELS[answer] ?? 'wa', cap(answer), reason]];
   });
 
-const notes = (s) => (s.notes ?? []).map((n) => html`<p class="mut">${cap(n.text).split('`').map((part, i) => (i % 2 ? html`<code>${part}</code>` : part))}.</p>`);
+const notes = (s) => (s.notes ?? []).map((n) => html`<p class="mut">${withCode(cap(n.text))}.</p>`);
 
 const deleted = (kept) => (kept?.count ? html`<p class="mut">${count(kept.count, 'deleted image')} with ${bytes(kept.bytes)} can still be undeleted.</p>` : nothing);
 
@@ -136,7 +137,7 @@ function hostRow(h, s) {
   </tr>`;
 }
 
-const hostTable = (s) => html`<section class="sec"><h2>Hosts ${takesChanges() ? html`<button class="link" @click=${joinToken}>Add a host</button>` : nothing}</h2>
+const hostTable = (s) => html`<section class="sec"><h2>Hosts ${takesChanges() ? html`<button class="link" @click=${joinToken}>Add a host</button><button class="link" @click=${witnessToken}>Add a witness</button>` : nothing}</h2>
   <div class="wrap"><table class="stack">
     <thead><tr><th>Host</th><th>State</th><th>Role</th><th>Disk used</th><th class="num">Sync latency</th><th class="num">Version</th><td></td></tr></thead>
     <tbody>${s ? s.hosts.map((h) => hostRow(h, s)) : bones(3, ['w2', 'w1', 'w2', 'w3', 'w1', 'w1', 'w1'])}</tbody>
@@ -184,7 +185,7 @@ export function view() {
     return html`<div class="lead"><h1>No host answers.</h1>
         <p>Since ${moment(lost)}. Tried: ${hosts.map((h) => new URL(h).host).join(', ')}.</p></div>
       <article class="card iss er sec"><h3>Start the hosts</h3><p>If they run, check the network between them and this computer. The page goes on by itself.</p>
-        <div class="do"><code class="cmd">${startHosts}</code>${copyButton(startHosts, 'command')}</div></article>
+        ${command(startHosts)}</article>
       ${s ? html`<p class="mut">What was seen last, at ${moment(health.at)}:</p>${hostTable(s)}${map(s)}` : nothing}`;
   }
   if (!isAdmin()) {
@@ -195,6 +196,6 @@ export function view() {
   }
   return html`<div class="lead"><h1 role="status">${sentence(s)}</h1>${heard(s)}</div>
     ${answerList([...answers(), ['Lose one more host', canLose(s)]])}
-    <div class="two"><section><h2>To do</h2>${s.warnings.length || !unreached.length ? cards(s) : nothing}${strangers()}${notes(s)}${deleted(s.deleted_images)}${s.ceph ? ceph(s.ceph) : nothing}${charts()}</section><section><h2>Events ${newest ? html`<a class="link" href="#/activity">See all</a>` : nothing}</h2>${events(s)}</section></div>
+    <div class="two"><section><h2>To do</h2>${s.warnings.length || !(unreached.length || unfinished(s)) ? cards(s) : nothing}${strangers()}${notes(s)}${deleted(s.deleted_images)}${s.ceph ? ceph(s.ceph) : nothing}${checklist(s)}${charts()}</section><section><h2>Events ${newest ? html`<a class="link" href="#/activity">See all</a>` : nothing}</h2>${events(s)}</section></div>
     ${hostTable(s)}${diskTable(s)}${cacheTable()}${map(s)}${newest ? care(s) : nothing}`;
 }

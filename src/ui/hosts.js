@@ -41,21 +41,23 @@ export function removeHost(name, running = false) {
   });
 }
 
-export async function joinToken() {
+async function invite(title, purpose, role) {
   const made = { token: '', error: null };
   open(
-    (close) => html`<header><h1>Add a host</h1></header>
+    (close) => html`<header><h1>${title}</h1></header>
       <div class="in">${problem(made.error)}
-        <p>Start tesserad on the new host, then run this there. The token works once, for an hour.</p>
-        <div class="lab">Command<span class="sp"></span>${copyButton(() => `tessera cluster join ${made.token}`, 'command')}</div>
-        <pre>tessera cluster join ${made.token}</pre>
+        <p>${purpose} Install Tessera and start tesserad on the new machine, then run this there as root. The token works once, for an hour.</p>
+        ${made.token ? html`<div class="lab">Command<span class="sp"></span>${copyButton(`tessera cluster join ${made.token}`, 'command')}</div><pre class="whole">tessera cluster join ${made.token}</pre>` : nothing}
       </div>
       <footer><span class="sp"></span><button class="btn pri" @click=${close}>Done</button></footer>`,
     { wide: true },
   );
-  await call('POST', '/v1/join-tokens').then((t) => (made.token = t.token), (error) => (made.error = error));
+  await call('POST', '/v1/join-tokens', { body: { role } }).then((t) => (made.token = t.token), (error) => (made.error = error));
   update();
 }
+
+export const joinToken = () => invite('Add a host', '', 'image');
+export const witnessToken = () => invite('Add a witness', 'A witness votes, but stores no images, so a small machine is enough.', 'witness');
 
 // ---- one of two hosts goes on alone -----------------------------------------------------------
 

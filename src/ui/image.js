@@ -1,11 +1,12 @@
 // One image: the panel beside the list, and what can be done to images.
-import { Failure, call, each, lastTask, patch, projectName, session, site } from './api.js';
+import { Failure, call, directory, each, isAdmin, lastTask, patch, projectName, session, site } from './api.js';
 import { ask, attempt, bytes, copyButton, count, day, fail, html, labelled, menu, nothing, open, problem, say, span, update } from './ui.js';
 import { actions, copiesOf, mayRetry, states, tiles } from './images.js';
 import { conditionOf, filter, find, forget, nameOf, now, ownerOf, readAbout, refresh } from './list.js';
 import { may, mayBe, mayNow } from './rights.js';
 import { FORMATS, retryImport } from './add.js';
-import { links, share } from './share.js';
+import { links, projectId, share } from './share.js';
+import { importReport } from './unpack.js';
 
 export { links, share };
 
@@ -94,6 +95,21 @@ export function visibility(images, then = () => {}) {
   });
 }
 
+function changeOwner(image) {
+  const known = [...directory.projects.values()];
+  ask({
+    title: `Change the owner of ${nameOf(image)}`,
+    text: html`<p>The new owner can change and delete the image, and it counts toward that project’s quota.${image.owner ? ` The project ${ownerOf(image)} loses these rights.` : ''}</p>
+      ${labelled('Project', html`<input name="owner" list="owners" required autofocus autocomplete="off" placeholder=${known.length ? 'Name or ID' : 'ID of the project'} />`)}
+      <datalist id="owners">${known.map((p) => html`<option value=${p.name}></option>`)}</datalist>`,
+    yes: 'Change owner',
+    run: ({ owner }) => set(image.id, 'owner', projectId(owner.trim(), [...directory.projects.values()])).then(() => changed('The owner is changed')),
+  });
+}
+
+const owner = (i) => html`${i.owner ? ownerOf(i) : 'No project'}
+  ${isAdmin() && mayNow('change_owner', i) ? html`<button class="link" aria-label="Change the owner" @click=${() => changeOwner(i)}>Change…</button>` : nothing}`;
+
 export const unhide = (image) => simply(() => set(image.id, 'os_hidden', false).then(() => filter.list === 'hidden' && forget([image.id])), `${nameOf(image)} is no longer hidden`);
 
 export async function download(image) {
@@ -109,7 +125,7 @@ export async function download(image) {
 // ---- editing ----------------------------------------------------------------------------------
 
 const OWN = new Set(
-  'id name status visibility protected os_hidden checksum os_hash_algo os_hash_value owner size virtual_size container_format disk_format created_at updated_at tags min_disk min_ram self file schema stores locations direct_url'.split(' '),
+  'id name status visibility protected os_hidden checksum os_hash_algo os_hash_value owner size virtual_size container_format disk_format created_at updated_at tags min_disk min_ram self file schema stores locations direct_url tessera_disks tessera_import_notes'.split(' '),
 );
 const propertiesOf = (image) => Object.entries(image).filter(([key]) => !OWN.has(key) && !key.startsWith('os_glance_'));
 const asText = (value) => (typeof value === 'string' ? value : JSON.stringify(value));
@@ -228,7 +244,7 @@ const inCeph = (c) => `${['ready', 'posted'].includes(c.state) ? 'In the pool.' 
 
 const facts = (i) => html`<dl class="facts">
   ${fact('Status', states[conditionOf(i)]?.[0] ?? i.status)}${fact('Visible to', audiences[i.visibility])} ${fact('ID', code(i.id, 'ID'))}
-  ${fact('Owner', ownerOf(i))}
+  ${fact('Owner', owner(i))}
   ${fact('Format', [i.disk_format, i.container_format !== 'bare' && i.container_format].filter(Boolean).join(' in '))} ${fact('Size', i.size !== null && bytes(i.size))}
   ${fact('Virtual size', i.virtual_size && bytes(i.virtual_size))}${fact('Minimum disk', i.min_disk ? `${i.min_disk} GiB` : '')}${fact('Minimum RAM', i.min_ram ? `${i.min_ram} MiB` : '')}
   ${fact('Replicas', copiesOf(i.id) && html`${tiles(i.id)} ${Object.keys(copiesOf(i.id)).join(', ')}`)} ${fact('VM', i.instance_uuid && html`<span class="mono">${i.instance_uuid}</span>`)}
@@ -255,6 +271,7 @@ const more = (i) => [...(mayNow('modify_image', i) ? [['Visibility…', () => vi
 
 function details(i) {
   const properties = propertiesOf(i);
+  const report = importReport(i);
   return html`<h1 dir="auto">${nameOf(i)}</h1>
     <div class="do">
       ${i.status === 'active' && may('download_image', i) ? html`<button class="btn pri" @click=${() => download(i)}>Download</button>` : nothing}
@@ -265,6 +282,7 @@ function details(i) {
       ${more(i).length ? menu('More actions', () => more(i)) : nothing}
     </div>
     ${i.status === 'queued' && shown.failure ? failedImport(shown.failure) : nothing}${flaws(i)}${facts(i)}
+    ${report ? html`<section><h2>Import</h2>${report}</section>` : nothing}
     ${i.tags.length ? html`<section><h2>Tags</h2>${i.tags.map((t) => html`<span class="tag">${t}</span>`)}</section>` : nothing}
     ${properties.length ? html`<section><h2>Properties</h2><dl class="facts props">${properties.map(([k, v]) => html`<dt>${k}</dt><dd>${asText(v)}</dd>`)}</dl></section>` : nothing}
     ${shown.members.length ? html`<section><h2>Shared with</h2>${shown.members.map((m) => html`<span class="tag">${projectName(m.member_id)}: ${m.status}</span>`)}</section>` : nothing}`;

@@ -382,7 +382,7 @@ addEventListener('dragover', (event) => event.preventDefault());
 addEventListener('drop', (event) => {
   event.preventDefault();
   if (session && mayAdd() && !frozen() && event.dataTransfer?.files[0] && !document.querySelector('dialog')) {
-    add('openUpload', event.dataTransfer.files[0]);
+    add('openUpload', [...event.dataTransfer.files]);
   }
 });
 

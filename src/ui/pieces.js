@@ -160,7 +160,7 @@ async function sendMissing(job) {
 }
 
 /** Calls that wait for hosts to come back, as long as it takes. */
-async function patiently(job, method, path, options) {
+export async function patiently(job, method, path, options) {
   for (;;) {
     try {
       return await call(method, path, options);

@@ -1,13 +1,13 @@
 // Giving an image to others: to a project as a member, or to any tool as a link.
 import { Failure, call, directory, myProjects, patch, readDirectory } from './api.js';
-import { copyButton, fail, html, labelled, moment, nothing, open, options, problem, update } from './ui.js';
+import { command, copyButton, fail, html, labelled, moment, nothing, open, options, problem, update } from './ui.js';
 import { nameOf, refresh } from './list.js';
 import { mayNow } from './rights.js';
 
 // ---- members ----------------------------------------------------------------------------------
 
-/** The Image API takes any text as a member, but only a project's ID has an effect. */
-function projectId(typed, known) {
+/** The Image API takes any text as a member or owner, but only a project's ID has an effect. */
+export function projectId(typed, known) {
   const found = known.filter((p) => p.id === typed || p.name.toLowerCase() === typed.toLowerCase());
   if (found.length > 1) {
     throw new Failure(`Several projects are named “${typed}”.`, { help: 'Enter the ID of the one that you mean.' });
@@ -74,7 +74,7 @@ export async function share(image) {
             ${mayNow('delete_member', image) ? html`<button class="btn sm" @click=${run(() => call('DELETE', `/v2/images/${image.id}/members/${encodeURIComponent(m.member_id)}`))}>Stop sharing</button>` : nothing}</div>`,
         )}
         ${form.members.length
-          ? html`<p>The other side accepts it on its page Images, or with this command:</p><div class="do"><code class="cmd">openstack image set --accept ${image.id}</code>${copyButton(`openstack image set --accept ${image.id}`, 'command')}</div>`
+          ? html`<p>The other side accepts it on its page Images, or with this command:</p>${command(`openstack image set --accept ${image.id}`)}`
           : nothing}
       </div>
       <footer><span class="sp"></span><button class="btn" @click=${close}>Done</button></footer>`,

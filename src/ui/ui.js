@@ -170,6 +170,12 @@ export async function copy(text) {
 export const copyButton = (text, what = '', look = 'btn sm') =>
   html`<button type="button" class=${look} aria-label=${`Copy ${what}`.trim()} @click=${() => copy(typeof text === 'function' ? text() : text)}>Copy</button>`;
 
+/** A command to run in a shell. */
+export const command = (line) => html`<div class="do"><code class="cmd">${line}</code>${copyButton(line, 'command')}</div>`;
+
+/** Not for texts that may have a user's words, such as an image's name. */
+export const withCode = (text) => text.split('`').map((part, n) => (n % 2 ? html`<code>${part}</code>` : part));
+
 /** What helps when the browser knows the certificate of one host only. */
 export const trust = () => html`It may not trust their certificates: <a class="link" href="ca.pem" download="tessera-ca.pem">download the authority</a>, and install it in the browser.`;
 

@@ -5,7 +5,7 @@ import { ask, bytes, html, nothing, of, problem, say, span, trust, update } from
 const TILES = 120;
 const KEPT = 'tessera.uploads'; // what this browser began and did not end: {upload id: {name, user}}
 
-/** {file, size, fields, image, state, sent, error, ...}; state: broken (no file), waiting, sending, paused, comparing, checking, failed. */
+/** {file, size, fields, image, state, sent, error, ...}; state: broken (no file), waiting, sending, paused, comparing, checking, unpacking, failed, done (with a report). */
 export const jobs = [];
 const done = new Set();
 /** Calls f after each upload; the answer takes that back. */
@@ -80,7 +80,6 @@ async function chooseAgain(job, file) {
 async function sendPieces(job) {
   const { send } = await import('./pieces.js');
   let free = (_) => {};
-  job.measure = (sent) => measure(job, sent);
   job.started = () => {
     remember(job.upload, { name: job.fields.name, user: session.user.id });
     navigator.locks?.request(job.upload, () => new Promise((resolve) => (free = resolve)));
@@ -95,10 +94,24 @@ async function sendPieces(job) {
   }
 }
 
+/** A packed file, of which the job imports one disk. */
+async function sendPacked(job) {
+  const { importReport, otherDisks, send } = await import('./unpack.js');
+  const image = await send(job);
+  if (!job.over) {
+    showReport(image.name, importReport(image));
+    (job.allDisks ? otherDisks(image) : []).forEach(({ disk, fields }) => startUpload(job.file, fields, { disk }));
+  }
+}
+
+/** What an import has set and dropped stays above the list until the user closes it. */
+export const showReport = (name, report) => report && jobs.push({ fields: { name }, state: 'done', report });
+
 async function run(job) {
+  job.measure = (sent) => measure(job, sent);
   try {
     job.image ??= (await call('POST', '/v2/images', { body: job.fields })).id;
-    await sendPieces(job);
+    await (job.disk ? sendPacked(job) : sendPieces(job));
     if (job.over) {
       return; // paused, or given up
     }
@@ -131,7 +144,7 @@ async function untilActive(job) {
 }
 
 function next() {
-  if (!jobs.some((j) => ['sending', 'comparing', 'checking'].includes(j.state))) {
+  if (!jobs.some((j) => ['sending', 'comparing', 'checking', 'unpacking'].includes(j.state))) {
     const job = jobs.find((j) => j.state === 'waiting');
     if (job) {
       job.state = 'sending';
@@ -140,8 +153,9 @@ function next() {
   }
 }
 
-export function startUpload(file, fields) {
-  jobs.push({ file, size: file.size, fields, state: 'waiting', sent: 0 });
+/** With @unpacking, {disk, allDisks}, the hosts unpack the file. */
+export function startUpload(file, fields, unpacking = {}) {
+  jobs.push({ ...unpacking, file, size: file.size, fields, state: 'waiting', sent: 0 });
   next();
   update();
 }
@@ -226,11 +240,14 @@ function rateOf(job) {
   if (job.state === 'checking') {
     return `Checking${job.checked ? `: ${of(job.checked, job.size)}` : ' and copying to other hosts'}`;
   }
+  if (job.state === 'unpacking') {
+    return 'The hosts are unpacking it';
+  }
   if (job.full) {
     return 'Waits for room; it goes on by itself';
   }
   if (job.still) {
-    return 'Waits for the hosts or the network; it goes on by itself';
+    return `Waits for the hosts or the network${job.disk ? '' : '; it goes on by itself'}`;
   }
   return job.state === 'sending' && job.rate ? `${bytes(job.rate)}/s, ${span((job.size - job.sent) / job.rate)} left` : '';
 }
@@ -279,9 +296,12 @@ const broken = (job) => html`${problem(job.error)}
 const failed = (job) => html`${problem(job.error)}
   ${job.error.changed ? html`<input type="file" aria-label=${`File of ${job.fields.name}`} @change=${(e) => e.target.files[0] && startOver(job, e.target.files[0])} />` : nothing}`;
 
+const finished = (job) => html`<section class="card done" aria-label=${`Import of ${job.fields.name}`}>
+  <div class="marked"><b dir="auto">${job.fields.name}</b> is ready<span class="sp"></span><button class="btn sm" @click=${() => drop(job)}>Close</button></div>${job.report}</section>`;
+
 export const uploads = () =>
   jobs.map(
-    (job) => html`<section class="card up" aria-label=${`Upload of ${job.fields.name}`}>
+    (job) => job.report ? finished(job) : html`<section class="card up" aria-label=${`Upload of ${job.fields.name}`}>
       <div class="t">
         <b dir="auto">${job.fields.name}</b><span>${job.state === 'broken' ? bytes(job.size) : of(job.sent, job.size)}</span><span class="sp"></span><span class="mut">${rateOf(job)}</span>
         ${job.state === 'failed' && !job.error.changed ? html`<button class="btn sm" @click=${() => again(job)}>Try again</button>` : nothing}

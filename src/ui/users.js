@@ -139,8 +139,10 @@ const remove = (user) =>
 
 const toggle = (user) => attempt(() => change('PATCH', `/users/${user.id}`, { user: { enabled: !user.enabled } }).then(refresh));
 
-const actions = (user) =>
-  isMe(user) ? [['Change password…', changePassword]] : [['Set password…', () => setPassword(user)], [user.enabled ? 'Disable' : 'Enable', () => toggle(user)], ['Delete…', () => remove(user)]];
+const actions = (user) => [
+  ...(isMe(user) ? [['Change password…', changePassword]] : [['Set password…', () => setPassword(user)], [user.enabled ? 'Disable' : 'Enable', () => toggle(user)], ['Delete…', () => remove(user)]]),
+  ['Application credentials…', () => import('./credentials.js').then((m) => m.credentials(user))],
+];
 
 const row = (user) => html`<tr>
   <th scope="row"><b title=${user.name}>${fullName(user)}</b></th>

@@ -274,12 +274,12 @@ class Page:
             self.key("ArrowDown")
         raise BrowserFailure(f"{label} has no option {option!r}")
 
-    def choose_file(self, selector: str, path: str) -> None:
+    def choose_file(self, selector: str, *paths: str) -> None:
         found = self.js(f"!!document.querySelector({json.dumps(selector)})")
         if not found:
             raise BrowserFailure(f"no {selector}")
         node = self.call("Runtime.evaluate", expression=f"document.querySelector({json.dumps(selector)})")["result"]["objectId"]
-        self.call("DOM.setFileInputFiles", files=[path], objectId=node)
+        self.call("DOM.setFileInputFiles", files=list(paths), objectId=node)
 
     def picture(self, path: str) -> None:
         os.makedirs(os.path.dirname(path), exist_ok=True)

@@ -1,8 +1,10 @@
 """Uploads a file through the web UI."""
 import hashlib
+import json
 import os
 
 import lib
+from lib import browser
 
 SENT = "document.querySelectorAll('.strip i:is(.h0, .h1, .h2, .h3)').length"
 
@@ -26,3 +28,43 @@ def upload(page, path, name):
     page.wait(f"document.querySelector('dialog [name=name]')?.value === '{name}'")
     page.tab_to("Upload")
     page.key("Enter")
+
+
+def choose_files(page, *paths):
+    """Opens the dialog, and waits until it has taken or refused the files."""
+    page.js("document.activeElement.blur()")
+    page.key("u")
+    page.wait("!!document.querySelector('dialog input[type=file]')")
+    page.choose_file("dialog input[type=file]", *paths)
+    page.wait("!!document.querySelector('dialog [name=name], dialog .note.er')")
+
+
+def finish_ova(page, name, seconds=120):
+    """Sends what the dialog has. Returns what the page then says of the import, and raises if that has failed."""
+    page.fill("Name", name)
+    page.press("Upload")
+    done, failed = (json.dumps(f'[aria-label="{kind} of {name}"] {part}') for kind, part in (("Import", ".report"), ("Upload", ".note.er")))
+    page.wait(f"!!document.querySelector({done} + ',' + {failed})", seconds)
+    report = page.js(f"document.querySelector({done})?.innerText")
+    if not report:
+        raise browser.BrowserFailure(f"the page has not imported {name}: {page.text()[:1000]}")
+    return report
+
+
+def upload_ova(url, user, password, path, name, project=None, seconds=300):
+    """Uploads an OVA through the page at @url, in a Chromium of its own. A user with several projects names one.
+    Returns the page's report of what was set and dropped, when the image of the boot disk is active."""
+    with browser.Browser() as b:
+        page = b.page(url.rstrip("/") + "/ui/")
+        page.wait("!!document.querySelector('input[name=user]')", 60)
+        page.fill("User", user)
+        page.fill("Password", password)
+        page.key("Enter")
+        page.wait("/Choose a project|Upload image/.test(document.body.innerText)", 60)
+        if "Choose a project" in page.text():
+            page.press(project)
+        page.sees("Upload image", 60)
+        choose_files(page, path)
+        report = finish_ova(page, name, seconds)
+        page.wait("!document.querySelector('.up')", seconds)  # the other disks
+        return report

@@ -161,7 +161,7 @@ def flow_upload(me, folder, name, data):
 
 def flow_refused(me, folder):
     """Files that cannot become an image here are told before or while they are sent."""
-    for name, data, text in (("packed.img.gz", b"\x1f\x8b\x08" + bytes(99), "compressed with gzip"), ("empty.img", b"", "This file is empty"),
+    for name, data, text in (("packed.img.lz4", b"\x04\x22\x4d\x18" + bytes(99), "compressed with lz4"), ("empty.img", b"", "This file is empty"),
                              ("manual.qcow2", b"%PDF-1.7" + bytes(99), "This file is a PDF document"),
                              ("large.img", bytes(3 * lib.MIB), "The project may store 2.0 MiB more")):
         path = os.path.join(folder, name)

@@ -19,6 +19,12 @@ def check_operator(me, keystone, projects):
     me.page.press("Projects")
     me.sees("Default quota")
     me.check("no users or new projects are offered", "Users" not in me.page.text() and "New project" not in me.page.text())
+    me.page.press("Settings")
+    me.sees("keystone_url")
+    me.page.js("document.querySelector('.who summary').focus()")
+    me.page.key("Enter")
+    me.page.press("Application credentials")
+    me.sees("openstack application credential create")
     me.page.close()
 
 

@@ -1,0 +1,88 @@
+// Application credentials, with which programs log in without a user's password.
+import { IDENTITY, call, directory, frozen, projectName, session } from './api.js';
+import { sh } from './add.js';
+import { ask, command, copyButton, day, fail, html, labelled, nothing, open, options, problem, update } from './ui.js';
+import { change } from './users.js';
+
+const DAY = 86400000;
+const LIVES = [['30', '30 days'], ['90', '90 days'], ['365', '1 year'], ['', 'No limit']];
+
+/** Keystone leaves the Z out of this time. */
+const endOf = (c) => Date.parse(c.expires_at.replace(/Z?$/, 'Z'));
+
+function about(c) {
+  const end = c.expires_at ? `${endOf(c) < Date.now() ? 'expired' : 'expires'} ${day(endOf(c))}` : 'does not expire';
+  return `${c.roles.map((r) => r.name).join(', ')} on ${projectName(c.project_id)}; ${end}`;
+}
+
+const variables = (c) =>
+  Object.entries({ AUTH_TYPE: 'v3applicationcredential', AUTH_URL: session.auth, APPLICATION_CREDENTIAL_ID: c.id, APPLICATION_CREDENTIAL_SECRET: c.secret })
+    .map(([name, value]) => `export OS_${name}=${sh(value)}\n`)
+    .join('');
+
+const secret = (c) => html`<div class="lab">Login for ${c.name}<span class="sp"></span>${copyButton(variables(c), 'login')}</div>
+  <pre id="credential" class="whole">${variables(c)}</pre>
+  <p role="status">Copy it now, because the secret is not shown again.</p>`;
+
+const dialog = (title, body) => (close) => html`<header><h1>${title}</h1></header><div class="in">${body()}</div><footer><span class="sp"></span><button class="btn" @click=${close}>Done</button></footer>`;
+
+const inKeystone = () => html`<p>Keystone keeps your application credentials. Manage them there:</p>
+  ${command('openstack application credential list')}${command('openstack application credential create NAME')}`;
+
+/** Administrators can list and delete those of other users, but everybody creates only their own. */
+export function credentials(user = session.user) {
+  if (!directory.embedded) {
+    open(dialog('Application credentials', inKeystone));
+    return;
+  }
+  const path = `/users/${user.id}/application_credentials`;
+  const form = { list: null, made: null, error: null, busy: false };
+  const mayChange = () => !frozen() && !session.restricted;
+  const read = () => call('GET', IDENTITY + path).then((reply) => ((form.list = reply.application_credentials), update()), (error) => fail(form, error));
+
+  async function create(event) {
+    event.preventDefault();
+    const element = event.target;
+    const { name, role, days } = /** @type {Record<string, string>} */ (Object.fromEntries(new FormData(element)));
+    const wanted = { name: name.trim(), ...(role && { roles: [{ name: role }] }), ...(days && { expires_at: new Date(Date.now() + Number(days) * DAY).toISOString() }) };
+    Object.assign(form, { busy: true, error: null });
+    update();
+    try {
+      form.made = (await change('POST', path, { application_credential: wanted })).application_credential;
+      element.elements.name.value = '';
+    } catch (error) {
+      fail(form, error);
+    }
+    form.busy = false;
+    await read();
+  }
+
+  const remove = (c) =>
+    ask({
+      title: `Delete ${c.name}?`,
+      text: html`<p>Programs that use this credential can no longer log in, and their logins end.</p>`,
+      yes: 'Delete',
+      bad: true,
+      run: async () => {
+        await change('DELETE', `${path}/${c.id}`);
+        form.made = form.made?.id === c.id ? null : form.made;
+        await read();
+      },
+    });
+
+  // Made once, so that a refresh leaves the choices alone.
+  const fields = html`${labelled('Name', html`<input name="name" required maxlength="255" autocomplete="off" />`)}
+    ${labelled('Role', html`<select name="role">${options([['', 'All of mine'], ...session.roles.map((r) => [r, r])], '')}</select>`)}
+    ${labelled('Valid for', html`<select name="days">${options(LIVES, '365')}</select>`)}`;
+  const creation = () => html`<p>A program logs in to the project ${session.project.name} with a credential, and needs no password.</p>
+    <form class="inline" @submit=${create}>${fields}<button class="btn pri" ?disabled=${form.busy}>Create</button></form>`;
+  const row = (c) => html`<div class="item"><span><b>${c.name}</b> <span class="mut">${about(c)}</span><br /><span class="mono mut">${c.id}</span></span>
+    ${mayChange() ? html`<button class="btn sm" aria-label=${`Delete ${c.name}`} @click=${() => remove(c)}>Delete…</button>` : nothing}</div>`;
+  const body = () => html`${problem(form.error)}
+    ${frozen() ? html`<div class="note"><p>Credentials cannot be created or deleted now, because the hosts accept no changes.</p></div>` : nothing}
+    ${session.restricted ? html`<p>To create or delete credentials, log in with your password.</p>` : nothing}
+    ${user.id === session.user.id && session.project && mayChange() ? creation() : nothing}
+    ${form.made ? secret(form.made) : nothing}${form.list?.length === 0 ? html`<p class="mut">There are none.</p>` : form.list?.map(row)}`;
+  read();
+  open(dialog(`Application credentials of ${user.name}`, body), { wide: true, form });
+}

@@ -1,0 +1,148 @@
+// The page Settings, for administrators: the cluster's settings, its addresses and fencing, and its certificates.
+import { call, every, health, takesChanges } from './api.js';
+import { sh } from './add.js';
+import { certificates, readCertificates } from './certificates.js';
+import { network } from './network.js';
+import { ask, bones, command, count, html, labelled, nothing, options, problem, say, update, withCode } from './ui.js';
+
+const PATIENCE = 20000; // ms; all hosts are asked, and one of them may be silent
+
+const now = { settings: null, unanswered: [], error: null, search: '', changedOnly: false };
+let stops = [];
+
+async function refresh() {
+  try {
+    const { settings, unanswered = [] } = await call('GET', '/v1/settings', { ms: PATIENCE });
+    Object.assign(now, { settings: settings.sort((a, b) => (a.name < b.name ? -1 : 1)), unanswered, error: null });
+  } catch (error) {
+    now.error = error;
+  }
+  update();
+}
+
+export function start() {
+  stops = [every(10000, refresh), every(10000, readCertificates)];
+}
+export const stop = () => stops.forEach((f) => f());
+
+// ---- values -----------------------------------------------------------------------------------
+
+const UNITS = { d: 86400, h: 3600, m: 60, s: 1 };
+
+/** As it is typed. The hosts give some durations as a number of seconds. */
+function textOf(s, value = s.value) {
+  const unit = s.type === 'duration' && typeof value === 'number' && value > 0 && Object.keys(UNITS).find((u) => value % UNITS[u] === 0);
+  return unit ? `${value / UNITS[unit]}${unit}` : `${value}`;
+}
+
+const shown = (text) => (text === '' ? html`<span class="mut">empty</span>` : html`<span class="mono">${text}</span>`);
+const helpOf = (s) => withCode(s.help ?? '');
+const hasSecret = (s) => textOf(s).includes('***');
+/** What an edit begins with. The stars that stand for a secret are no value. */
+const draftOf = (s) => (hasSecret(s) ? '' : textOf(s));
+
+// ---- changes ----------------------------------------------------------------------------------
+
+async function put(s, value) {
+  await call('PUT', `/v1/settings/${s.name}`, { body: { value }, ms: PATIENCE });
+  await refresh();
+  const restart = now.settings.find((x) => x.name === s.name).restart ?? [];
+  say(`${s.name} is ${value === null ? 'unset' : 'set'}.${restart.length ? ` Restart ${restart.join(', ')} to use it.` : ''}`);
+}
+
+function control(s) {
+  const choices = s.type === 'bool' ? ['yes', 'no'] : s.choices;
+  if (choices) {
+    return html`<select name="value" autofocus>${options(choices.map((c) => [c, c]), textOf(s))}</select>`;
+  }
+  return html`<input name="value" autofocus autocomplete="off" spellcheck="false" ?required=${hasSecret(s)} .value=${draftOf(s)} />`;
+}
+
+const HINTS = { duration: 'A time with its unit, such as 30s, 12h or 7d.', size: 'A size with its unit, such as 512MiB or 2GiB.', list: 'Separated by commas.' };
+const hint = (s) => (hasSecret(s) ? 'The value has a secret, so enter all of it again.' : `${HINTS[s.type] ?? ''} Default: ${textOf(s, s.default ?? s.file_value) || 'empty'}`);
+const restartNote = (s) => (s.live === false ? html`<p>The hosts use a new value after their next restart.</p>` : nothing);
+
+const change = (s) =>
+  ask({
+    title: `Change ${s.name}`,
+    text: html`<p>${helpOf(s)}</p>${labelled('Value', control(s), hint(s))}${restartNote(s)}`,
+    yes: 'Set for all hosts',
+    run: ({ value }) => put(s, typeof s.value === 'number' && /^\s*\d+\s*$/.test(value) ? Number(value) : value.trim()),
+  });
+
+const unset = (s) =>
+  ask({
+    title: `Unset ${s.name}?`,
+    text: html`<p>Each host then uses its own file or the default again: ${shown(textOf(s, s.file_value))}.</p>${restartNote(s)}`,
+    yes: 'Unset',
+    run: () => put(s, null),
+  });
+
+// ---- the list ---------------------------------------------------------------------------------
+
+const ORIGINS = { cluster: 'Cluster', file: 'Host’s file', default: 'Default' };
+/** Hosts of older versions only say whether it is set. */
+const originOf = (s) => s.source ?? (s.set ? 'cluster' : 'default');
+
+const remarks = (s) =>
+  [
+    s.held !== undefined && `The restore holds back “${s.held}”. Run “tessera config confirm” on a host to use it.`,
+    ...(s.differing ?? []).map((d) => `${d.host} uses “${d.value}”${d.reason ? `: ${d.reason}` : ''}`),
+    s.restart?.length > 0 && `Needs a restart of ${s.restart.join(', ')}`,
+  ].filter(Boolean);
+
+/** How to change a setting that the page may not change. */
+function elsewhere(s) {
+  if (s.where === 'file') {
+    return html`<details><summary>Only in the hosts’ files</summary>
+      <p>It is in /etc/tessera/tesserad.conf on each host. After an edit, run:</p>${command(`systemctl ${s.live ? 'reload' : 'restart'} tesserad`)}</details>`;
+  }
+  return html`<details><summary>Only on a host</summary>
+    <p>It decides what the hosts trust or reach. Run this on one of them:</p>
+    ${command(`tessera config set ${s.name} ${draftOf(s) ? sh(draftOf(s)) : 'VALUE'}`)}${s.set ? command(`tessera config unset ${s.name}`) : nothing}</details>`;
+}
+
+const buttons = (s) => html`<span class="acts">
+  ${s.set ? html`<button class="btn sm" aria-label=${`Unset ${s.name}`} @click=${() => unset(s)}>Unset…</button>` : nothing}
+  <button class="btn sm" aria-label=${`Change ${s.name}`} @click=${() => change(s)}>Change…</button></span>`;
+
+const row = (s) => html`<tr>
+  <th scope="row" class="text"><b>${s.name}</b><small>${helpOf(s)}</small>${s.settable === false ? elsewhere(s) : nothing}</th>
+  <td class="text" data-label="Value">${shown(textOf(s))}${remarks(s).map((text) => html`<small class="warn">${text}</small>`)}</td>
+  <td data-label="From" class=${originOf(s) === 'default' ? 'mut' : ''}>${ORIGINS[originOf(s)]}</td>
+  <td class="act">${s.settable !== false && takesChanges() ? buttons(s) : nothing}</td>
+</tr>`;
+
+function matches(s) {
+  const text = `${s.name} ${s.help}`.toLowerCase();
+  return now.search.toLowerCase().split(/\s+/).every((word) => text.includes(word)) && (!now.changedOnly || originOf(s) !== 'default' || remarks(s).length > 0);
+}
+
+function list() {
+  const found = now.settings?.filter(matches);
+  const unused = now.settings?.filter((s) => remarks(s).length).map((s) => s.name) ?? [];
+  return html`${problem(now.error, refresh)}
+    ${now.unanswered.length ? html`<div class="note"><p>The settings of these hosts are unknown, because they do not answer: ${now.unanswered.join(', ')}.</p></div>` : nothing}
+    ${unused.length ? html`<div class="note"><p>Not all hosts use these settings yet: ${unused.join(', ')}.</p></div>` : nothing}
+    <div class="flt"><label class="find"><input type="search" aria-label="Search settings" placeholder="Name or description" .value=${now.search} @input=${(e) => ((now.search = e.target.value), update())} /></label>
+      <label class="tick"><input type="checkbox" .checked=${now.changedOnly} @change=${(e) => ((now.changedOnly = e.target.checked), update())} /> Hide the defaults</label></div>
+    <div class="wrap" ?hidden=${!found && now.error}><table class="stack settings">
+      <thead><tr><th>Setting</th><th>Value</th><th class="c2">From</th><td class="c4"></td></tr></thead>
+      <tbody>${found?.map(row) ?? bones(6, ['w3', 'w2', 'w2', 'w1'])}</tbody>
+    </table></div>
+    <div class="foot" role="status">${found ? count(found.length, 'setting') : ''}</div>`;
+}
+
+const PARTS = {
+  '': ['All settings', list],
+  network: ['Network', () => network(health.status, now.settings)],
+  certificates: ['Certificates', certificates],
+};
+
+export function view(rest) {
+  const part = Object.hasOwn(PARTS, rest) ? rest : '';
+  const tab = ([name, [title]]) => html`<button aria-pressed=${name === part} @click=${() => (location.hash = `#/settings/${name}`)}>${title}</button>`;
+  return html`<div class="hd"><h1>Settings</h1><span class="sp"></span><div class="seg" role="group" aria-label="Part">${Object.entries(PARTS).map(tab)}</div></div>
+    ${health.status && !takesChanges() ? html`<p class="mut">Nothing can be changed now. The page <a class="link" href="#/health">Health</a> says why.</p>` : nothing}
+    ${PARTS[part][1]()}`;
+}

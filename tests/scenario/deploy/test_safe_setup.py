@@ -160,6 +160,14 @@ def existing_host(results, host):
     results.equal("a purge removes what the commands wrote", host.shell("find /etc/systemd /etc/tessera -path '*tessera*' 2>/dev/null || :"), "")
 
 
+def wrong_network(results, host):
+    done = host.system.run("tessera", "cluster", "init", "--virtual-ip", "10.99.0.9/24", check=False)
+    host.check("with an address of another network, init fails but prints the password",
+                  done.returncode != 0 and "the cluster was formed, but" in done.stdout and "password of user admin" in done.stdout, done.stdout)
+    host.shell("tessera config set virtual_ip 10.77.0.8/24")
+    results.check("one command corrects it", lib.wait_until(lambda: host.setup()["address"]["done"], 30))
+
+
 def story(results, hosts, packages):
     machines = {name: install(results, hosts, packages) for name in ("host1", "host2", "witness")}
     it_is_safe(results, machines, readme(results, machines))
@@ -167,6 +175,7 @@ def story(results, hosts, packages):
     for machine in machines.values():
         machine.system.shut_down()
     existing_host(results, install(results, hosts, packages))
+    wrong_network(results, install(results, hosts, packages))
 
 
 if __name__ == "__main__":

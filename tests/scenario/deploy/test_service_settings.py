@@ -96,7 +96,7 @@ def disks(service):
 
 def without_namespaces(service):
     """As on Ubuntu 24.04. A script in front of qemu-img fails if it reaches the service's own port."""
-    service.system.run("sh", "-ec", """mkdir /etc/systemd/system/tesserad.service.d
+    service.system.run("sh", "-ec", """mkdir -p /etc/systemd/system/tesserad.service.d
         printf '[Service]\\nRestrictNamespaces=yes\\n' >/etc/systemd/system/tesserad.service.d/test.conf
         printf '#!/bin/bash\\n(: </dev/tcp/127.0.0.1/9292) && exit 1\\nexec /usr/bin/qemu-img "$@"\\n' >/usr/local/bin/qemu-img
         chmod 755 /usr/local/bin/qemu-img""")

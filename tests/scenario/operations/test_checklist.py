@@ -2,16 +2,32 @@
 need systemd."""
 import json
 import os
+import pathlib
 import shutil
 import sys
+import tempfile
 
 import lib
 from lib import manual, remedy
 from lib.operator_site import Site
 
 
-def main():
-    results = lib.Results("checklist")
+def fencing(results):
+    with tempfile.TemporaryDirectory() as folder:
+        hook = pathlib.Path(folder, "fence")
+        hook.write_text('#!/bin/sh\n[ "$TESSERA_EVENT" = status ] && [ ! -e "$0.broken" ]\n', encoding="utf-8")
+        hook.chmod(0o755)
+        with lib.Cluster(hosts=2, settings={"fence_hook": str(hook)}) as cluster:
+            def shows(health, done):
+                status = cluster.status("host1")
+                return status["health"] == health and status["setup"][1]["done"] == done
+            results.check("two hosts that can fence are OK", lib.wait_until(lambda: shows("OK", True), 30))
+            hook.with_suffix(".broken").touch()
+            hook.touch()
+            results.check("a hook that fails opens the line", lib.wait_until(lambda: shows("WARNING", False), 90))
+
+
+def witness(results):
     with Site(results) as site:
         def types(line, name="host1", **values):
             return site.type(name, manual.Step(line, ""), values)
@@ -29,7 +45,7 @@ def main():
         said = types("tessera cluster init")
         results.equal("a new cluster has four open lines", [(name, item["done"]) for name, item in items().items()],
                       [("address", False), ("failover", False), ("backup", False), ("undelete", False)])
-        results.check("init prints them with their commands", all(i["text"] in said and i["command"] in said for i in items().values()), said)
+        results.check("init prints them with their commands", all(i["text"] in said and i["command"] in said for i in items().values()))
 
         types("tessera cluster join TOKEN", "host2", TOKEN=types(items()["failover"]["command"]))
         becomes("two hosts lack a witness", "failover", False, "witness")
@@ -38,7 +54,7 @@ def main():
         becomes("the witness closes the line", "failover", True)
         site.healthy("host1")
         doctor = types("tessera doctor")
-        results.check("doctor prints the open lines, and exits with 0", "[x] Failover" in doctor and items()["backup"]["command"] in doctor, doctor)
+        results.check("doctor prints the open lines, and exits with 0", "[x] Failover" in doctor and items()["backup"]["command"] in doctor)
         results.equal("also as JSON", json.loads(types("tessera doctor --json"))["setup"], list(items().values()))
         types("tessera config set replicas 3")
         results.check("three replicas that were asked for are missed", remedy.of(site, "host1", "FEW_IMAGE_HOSTS"))
@@ -60,6 +76,12 @@ def main():
         shutil.rmtree(folder)
         remedy.on(site, "host1", "backup", "create", folder, "--data", "--every", "24h")
         becomes("a failed run opens the line again", "backup", False, "failed")
+
+
+def main():
+    results = lib.Results("checklist")
+    witness(results)
+    fencing(results)
     return results.close()
 
 

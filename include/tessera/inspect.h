@@ -85,9 +85,4 @@ struct inspect_verdict {
 /* After inspect_finish, also if that refused the data for its missing end. */
 const struct inspect_verdict *inspect_verdict(const struct inspect *i);
 
-/* The values for hw_firmware_type and hw_disk_bus: static texts, or NULL if unknown. */
-struct inspect_hardware {
-    const char *firmware, *disk_bus;
-};
-
 #endif

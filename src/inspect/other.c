@@ -52,6 +52,7 @@ static const struct start documents[] = {
     {"%PDF-", 5, "a PDF document"},
     {"<?xml", 5, "an XML document"},
     {"version https://git-lfs", 23, "a pointer of Git LFS"},
+    {"\xbe\xba\xfe\xca\0\0\0\0", 8, INSPECT_SNAPSHOT},
 };
 
 static const char *find_start(const struct start *starts, size_t count, const uint8_t *head,
@@ -159,6 +160,21 @@ const char *inspect_packing(const uint8_t *head, size_t size)
 {
     const char *name = usual_packing(head, size);
     return name != NULL ? name : find_start(rare_packings, array_len(rare_packings), head, size);
+}
+
+const char *inspect_other_by_ending(const char *path)
+{
+    static const char *const endings[][2] = {{"-sesparse.vmdk", INSPECT_SNAPSHOT},
+                                             {"-delta.vmdk", INSPECT_SNAPSHOT},
+                                             {"-ctk.vmdk", "VMware's record of changed blocks"},
+                                             {"-digest.vmdk", "an index of VMware's read cache"}};
+    for (size_t n = 0; n < array_len(endings); n++) {
+        size_t size = strlen(path), ending = strlen(endings[n][0]);
+        if (size >= ending && str_ieq(path + size - ending, endings[n][0])) {
+            return endings[n][1];
+        }
+    }
+    return NULL;
 }
 
 const char *inspect_other_name(const uint8_t *head, size_t size)

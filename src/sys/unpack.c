@@ -10,6 +10,8 @@
 #include "sys/archive/extract.h"
 #include "sys/decompress.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/need.h"
+#include "tessera/base/str.h"
 #include "tessera/inspect/other.h"
 #include "tessera/sys/plain.h"
 
@@ -22,6 +24,7 @@ struct unpack {
     bool drained; /* this layer has produced everything */
     struct unpack *inner;
     uint64_t size_max;
+    char disk[UNPACK_DISK_NAME]; /* "": none was chosen */
     /* of the outermost layer */
     bool must_be_plain;
     bool judged; /* the output has ended, and was found good */
@@ -120,6 +123,22 @@ void unpack_limit(struct unpack *u, uint64_t size_max)
     }
 }
 
+void unpack_choose(struct unpack *u, const char *disk)
+{
+    (void)str_copy(u->disk, sizeof(u->disk), disk);
+    if (u->extract != NULL && disk[0] != 0) {
+        extract_choose(u->extract, u->disk);
+    }
+}
+
+int unpack_check_sole(const char *disk, struct err *err)
+{
+    if (disk[0] == 0 || strcmp(disk, "1") == 0) {
+        return 0;
+    }
+    return err_set(err, TSR_EMEDIA, "The data is no archive, so it has no disks to choose from.");
+}
+
 /* NULL: no layer is an archive. */
 static struct extract *archive_of(const struct unpack *u)
 {
@@ -139,9 +158,15 @@ int64_t unpack_size(const struct unpack *u)
     return archive_of(u) != NULL ? extract_size(archive_of(u)) : -1;
 }
 
-struct inspect_hardware unpack_hardware(const struct unpack *u)
+json_t *unpack_properties(const struct unpack *u, const json_t *given)
 {
-    return archive_of(u) != NULL ? extract_hardware(archive_of(u)) : (struct inspect_hardware){0};
+    return archive_of(u) != NULL ? extract_properties(archive_of(u), given)
+                                 : tsr_need(json_object());
+}
+
+char *unpack_disks(const struct unpack *u)
+{
+    return archive_of(u) != NULL ? extract_disks(archive_of(u)) : NULL;
 }
 
 /* A step of this layer alone. */
@@ -181,6 +206,7 @@ static int decide(struct unpack *u)
     if (rv == 0) {
         u->inner->decided = u->extract != NULL;
         unpack_limit(u->inner, u->size_max);
+        unpack_choose(u->inner, u->disk);
     }
     return rv;
 }
@@ -248,7 +274,7 @@ static int judge(struct unpack *u, struct err *err)
 {
     struct extract *archive = archive_of(u);
     tsr_assert(archive == NULL || extract_ended(archive));
-    int rv = archive != NULL ? extract_verdict(archive, err) : 0;
+    int rv = archive != NULL ? extract_verdict(archive, err) : unpack_check_sole(u->disk, err);
     return rv == 0 && u->must_be_plain ? plain_end(&u->plain, err) : rv;
 }
 

@@ -28,6 +28,7 @@ nav:
           - Upload: uploads.md
           - Download: downloads.md
           - Import: imports.md
+          - Come from VMware: vmware.md
           - Follow vendors' images: vendor-images.md
           - Share a link: links.md
       - Set up:

@@ -6,6 +6,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#define INSPECT_SNAPSHOT "a part of a VMware snapshot"
+
 /* Is this the beginning of a text, such as the error message of a server? */
 bool inspect_is_text(const uint8_t *head, size_t size);
 /* Is this a header of any kind of tar, with the right checksum? */
@@ -14,5 +16,7 @@ bool inspect_is_tar(const uint8_t *head, size_t size);
 const char *inspect_packing(const uint8_t *head, size_t size);
 /* What data is that users often take for a disk: "packed with gzip", "an HTML page". Or NULL. */
 const char *inspect_other_name(const uint8_t *head, size_t size);
+/* The same for data that shows no format, if the name of its file says that it is no disk. */
+const char *inspect_other_by_ending(const char *path);
 
 #endif

@@ -1,5 +1,5 @@
 /* Unpacks a disk while it streams by. The data is compressed (gzip, xz, zstd, bzip2), or it is a
- * tar or zip archive with one disk, such as an OVA. The archive may be compressed, and so may the
+ * tar or zip archive with a disk, such as an OVA. The archive may be compressed, and so may the
  * disk in it. Each decompression uses at most some 128 MiB of memory, whatever the data asks for.
  * Thread: one owner at a time; calls only block for computing. */
 #ifndef TESSERA_SYS_UNPACK_H
@@ -9,6 +9,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "tessera/base/json.h"
 #include "tessera/inspect.h"
 
 struct unpack;
@@ -23,6 +24,11 @@ enum unpack_kind {
     UNPACK_ZIP
 };
 enum { UNPACK_HEAD = 512 }; /* the bytes that reveal the kind */
+enum { UNPACK_DISK_NAME = 256 };
+
+/* Properties of an image that came from an OVA (docs/vmware.md). */
+#define UNPACK_NOTES "tessera_import_notes"
+#define UNPACK_DISKS "tessera_disks"
 
 /* Of data that begins with @head. */
 enum unpack_kind unpack_detect(const void *head, size_t size);
@@ -35,6 +41,11 @@ void unpack_free(struct unpack *u); /* NULL is fine */
 void unpack_demand_plain(struct unpack *u);
 /* Before the first step: an archive that announces a larger disk is refused with TSR_ETOOBIG. */
 void unpack_limit(struct unpack *u, uint64_t size_max);
+/* Before the first step: takes @disk from an archive that may have several. It is the name of a
+ * file or a number, and "1" is the disk that boots. */
+void unpack_choose(struct unpack *u, const char *disk);
+/* Refuses @disk, which may be empty, for data that is no archive, unless it means the only disk. */
+int unpack_check_sole(const char *disk, struct err *err);
 /* One step. *@in and *@in_size move past the bytes that were used, and *@out_size becomes the
  * number of bytes written to @out. @last: no input follows this. If nothing was used and nothing
  * written, and it has not paused, more input is needed; with @last, all data has then been unpacked
@@ -48,7 +59,10 @@ size_t unpack_memory(const struct unpack *u);
 bool unpack_paused(const struct unpack *u);
 /* The size of all output, if a header that was read has announced it, or -1. */
 int64_t unpack_size(const struct unpack *u);
-/* What the descriptor of an OVA says, as far as it has been read. */
-struct inspect_hardware unpack_hardware(const struct unpack *u);
+/* A new object with the properties that follow from the descriptor of an OVA, as far as the archive
+ * has been read. It has none of those that the image was @given, and fits the others to them. */
+json_t *unpack_properties(const struct unpack *u, const json_t *given);
+/* After a refusal: the value for UNPACK_DISKS, which the caller frees, or NULL. */
+char *unpack_disks(const struct unpack *u);
 
 #endif

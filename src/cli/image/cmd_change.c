@@ -7,6 +7,7 @@
 #include "cli/image/fields.h"
 #include "cli/image/image_patch.h"
 #include "cli/image/images.h"
+#include "cli/image/nova_values.h"
 #include "cli/login/connect.h"
 #include "cli/terminal/confirm.h"
 #include "tessera/base/buf.h"
@@ -68,6 +69,7 @@ int cmd_image_set(struct cli *cli)
     if (rv != CLI_OK || (rv = fields_resolve(cli, fields)) != CLI_OK) {
         return rv;
     }
+    nova_values_warn(fields);
     json_object_foreach(fields, key, value)
     {
         if (strcmp(key, "tags") != 0) {

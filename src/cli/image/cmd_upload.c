@@ -9,9 +9,11 @@
 #include <unistd.h>
 
 #include "cli/login/connect.h"
+#include "cli/image/appliance.h"
 #include "cli/image/fields.h"
 #include "cli/image/file_format.h"
 #include "cli/image/from_url.h"
+#include "cli/image/nova_values.h"
 #include "cli/terminal/interrupt.h"
 #include "cli/terminal/meter.h"
 #include "cli/transfer/pieces.h"
@@ -26,13 +28,16 @@
 #include "tessera/base/id.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
+#include "tessera/inspect/other.h"
+#include "tessera/sys/ovf_folder.h"
 
 #define GOES_ON "\ntessera: interrupted. Run the same command again within a day to continue\n"
 
 enum { IMAGES_MAX = 3 }; /* how many a run begins, if other clients write to them */
 
 struct source {
-    int fd;
+    int fd; /* -1: it is a folder */
+    struct ovf_folder *folder;
     const char *path;
     int64_t size; /* -1: not known */
     bool strict, warned;
@@ -121,6 +126,11 @@ static int verdict_of_file(struct source *s, const char *format, bool found)
     bool inspected = found && strcmp(format, "raw") == 0;
     int rv = file_format_inspect(s->fd, (uint64_t)s->size, s->inspect, &err);
     bool good = verdict_take(s, rv, &err, s->size);
+    const char *named = inspected && rv == 0 ? inspect_other_by_ending(s->path) : NULL;
+    if (named != NULL && s->verdict.data_is[0] == 0 && !file_format_begins_as_disk(s->fd)) {
+        (void)str_copy(s->verdict.data_is, sizeof(s->verdict.data_is), named);
+        good = good && !s->strict;
+    }
     if (found || !good) {
         verdict_print(s, NULL);
     }
@@ -422,21 +432,18 @@ static void warn_unseen(const json_t *image)
     }
 }
 
-static int print_image(struct cli *cli, const char *id)
+static void print_images(const struct cli *cli, json_t *images)
 {
-    char path[128];
-    json_auto_t *image = NULL;
-    (void)snprintf(path, sizeof(path), "/v2/images/%.64s", id);
-    int rv = cli_call(cli, "GET", path, NULL, &image);
-    if (rv == CLI_OK) {
-        warn_unseen(image);
+    for (size_t n = 0; n < json_array_size(images); n++) {
+        warn_unseen(json_array_get(images, n));
     }
-    if (rv == CLI_OK && cli->json) {
-        print_json(image);
-    } else if (rv == CLI_OK) {
-        (void)printf("%s\n", json_str_or(image, "id", ""));
+    if (cli->json) {
+        print_json(json_array_size(images) == 1 ? json_array_get(images, 0) : images);
+        return;
     }
-    return rv;
+    for (size_t n = 0; n < json_array_size(images); n++) {
+        (void)printf("%s\n", json_str_or(json_array_get(images, n), "id", ""));
+    }
 }
 
 /* --- the command ---------------------------------------------------------------------------- */
@@ -461,6 +468,17 @@ static bool source_open(struct source *s, const char *path)
     bool is_file = s->fd >= 0 && (S_ISREG(s->was.st_mode) || S_ISBLK(s->was.st_mode));
     s->begin = is_file ? lseek(s->fd, 0, SEEK_CUR) : -1;
     return s->fd >= 0;
+}
+
+static bool folder_open(struct source *s, const char *path)
+{
+    s->path = path;
+    s->size = s->begin = -1;
+    if (ovf_folder_open(path, &s->folder, &s->err) != 0) {
+        (void)fprintf(stderr, "tessera: %s: %s\n", path, s->err.msg);
+        return false;
+    }
+    return true;
 }
 
 /* The disk_format of a pipe. An error of reading it comes again when the data is sent. */
@@ -493,11 +511,8 @@ static int describe(struct source *s, const char *name, const char *format, cons
     if (s->err.code != 0) {
         return source_failed(s);
     }
-    struct inspect_hardware hardware =
-        s->unpacked != NULL ? unpacked_hardware(s->unpacked) : (struct inspect_hardware){0};
-    *body_out = json_pack("{s:s, s:s, s:s, s:s*, s:s*}", "name", name, "disk_format", format,
-                          "container_format", container, "hw_firmware_type", hardware.firmware,
-                          "hw_disk_bus", hardware.disk_bus);
+    *body_out = json_pack("{s:s, s:s, s:s}", "name", name, "disk_format", format,
+                          "container_format", container);
     /* Formats such as ami say nothing about the data in their containers. */
     bool binding = s->bare || wrong_format_is_known(format) || strcmp(format, "raw") == 0;
     s->inspect = tsr_need(inspect_new(binding ? format : "", "bare"));
@@ -508,11 +523,12 @@ static int describe(struct source *s, const char *name, const char *format, cons
 }
 
 /* A file that is not packed keeps the advantages of a file. */
-static void unpack_begin(struct source *s)
+static void unpack_begin(struct source *s, const char *disk)
 {
-    if (s->size < 0 || !unpacked_is_plain_file(s->fd, s->size)) {
+    bool sole = disk == NULL || unpack_check_sole(disk, &(struct err){0}) == 0;
+    if (s->size < 0 || !sole || !unpacked_is_plain_file(s->fd, s->size)) {
         vendor_sum_begin(&s->sum);
-        s->unpacked = unpacked_new(s->fd, s->sum.digest);
+        s->unpacked = unpacked_new(s->fd, s->folder, s->sum.digest, disk);
         s->size = s->begin = -1;
     }
 }
@@ -549,6 +565,8 @@ static int upload_source(struct cli *cli, const struct upload_options *o, struct
     if (rv != CLI_OK) {
         return rv;
     }
+    json_auto_t *described = s->unpacked != NULL ? unpacked_properties(s->unpacked, fields) : NULL;
+    (void)json_object_update(body, described);
     (void)json_object_update(body, fields);
     rv = upload(cli, body, s, id, CLI_IMAGE_ID);
     if (rv != CLI_OK) {
@@ -556,7 +574,7 @@ static int upload_source(struct cli *cli, const struct upload_options *o, struct
     }
     rv = correct_format(cli, id, s);
     if (rv == CLI_OK && s->unpacked != NULL) {
-        rv = unpacked_add_hardware(cli, s->unpacked, body, id);
+        rv = unpacked_settle(cli, s->unpacked, fields, described, id);
     }
     if (rv == CLI_OK && !s->warned) {
         verdict_print(s, id); /* before the id, as scripts take the last line for it */
@@ -564,51 +582,94 @@ static int upload_source(struct cli *cli, const struct upload_options *o, struct
     return rv;
 }
 
-static int upload_file(struct cli *cli, const struct upload_options *o, struct source *s,
-                       json_t *fields, char id[CLI_IMAGE_ID])
+static int upload_opened(struct cli *cli, const struct upload_options *o, struct source *s,
+                         json_t *fields, char id[CLI_IMAGE_ID])
 {
-    bool nameless = user_file_is_standard(o->source) && o->name != NULL;
-    if (vendor_sum_look_up(&s->sum, nameless ? o->name : o->source) != CLI_OK ||
-        !source_open(s, o->source)) {
-        return CLI_FAILED;
-    }
-    const char *name = o->name != NULL ? o->name : base_name(s->path);
+    const char *file = s->folder != NULL ? ovf_folder_descriptor(s->folder) : base_name(s->path);
+    const char *name = o->name != NULL ? o->name : file;
     if (!utf8_valid(name, strlen(name))) { /* file names may have any bytes */
         (void)fprintf(stderr, "tessera: %s is not UTF-8 text: name the image with --name\n", name);
-        (void)close(s->fd);
         return CLI_REFUSED;
     }
     if (o->unpack) {
-        unpack_begin(s);
+        unpack_begin(s, o->disk);
     }
-    int rv = upload_source(cli, o, s, name, fields, id);
-    inspect_free(s->inspect);
-    inspect_free(s->probe);
-    unpacked_free(s->unpacked);
-    digest_free(s->sum.digest);
-    (void)close(s->fd);
+    return upload_source(cli, o, s, name, fields, id);
+}
+
+static int upload_file(struct cli *cli, const struct upload_options *o, json_t *fields,
+                       char id[CLI_IMAGE_ID])
+{
+    struct source s = {.fd = -1, .sum = *o->sum, .stall = o->stall, .strict = o->strict};
+    bool nameless = user_file_is_standard(o->source) && o->name != NULL;
+    if (vendor_sum_look_up(&s.sum, nameless ? o->name : o->source) != CLI_OK ||
+        !(o->folder ? folder_open(&s, o->source) : source_open(&s, o->source))) {
+        return CLI_FAILED;
+    }
+    int rv = upload_opened(cli, o, &s, fields, id);
+    inspect_free(s.inspect);
+    inspect_free(s.probe);
+    unpacked_free(s.unpacked);
+    ovf_folder_close(s.folder);
+    digest_free(s.sum.digest);
+    if (s.fd >= 0) {
+        (void)close(s.fd);
+    }
     return rv;
+}
+
+/* A descriptor stands for its folder, unless the user declares a format to store the text itself.
+ * False: the options do not fit the source, as it says. */
+static bool classify_source(struct upload_options *o)
+{
+    struct stat st = {0};
+    bool web = from_url_is_web(o->source);
+    if (!web && !user_file_is_standard(o->source)) {
+        (void)stat(o->source, &st); /* a failure is reported when it is opened */
+    }
+    bool as_it_is = !o->unpack && (o->format != NULL || o->container != NULL);
+    o->folder = S_ISDIR(st.st_mode) ||
+                (S_ISREG(st.st_mode) && ovf_folder_is_descriptor(o->source) && !as_it_is);
+    o->repeatable = web || o->folder || S_ISREG(st.st_mode);
+    o->unpack = o->unpack || o->folder;
+    if (o->folder && o->sum->option != NULL) {
+        (void)fprintf(stderr, "tessera: %s is for one file. A folder is verified by its .mf\n",
+                      o->sum->option);
+        return false;
+    }
+    if (o->disk != NULL && (o->disk[0] == 0 || strlen(o->disk) >= UNPACK_DISK_NAME ||
+                            !utf8_valid(o->disk, strlen(o->disk)))) {
+        (void)fputs("tessera: --disk takes the name or the number of a disk\n", stderr);
+        return false;
+    }
+    return true;
 }
 
 int cmd_image_upload(struct cli *cli)
 {
-    struct upload_options o = {.name = cli_option(cli, "--name")};
-    char id[CLI_IMAGE_ID] = "";
-    json_auto_t *fields = json_object();
+    struct vendor_sum sum = {0};
+    struct upload_options o = {.name = cli_option(cli, "--name"), .sum = &sum};
+    json_auto_t *fields = json_object(), *images = json_array();
     o.format = cli_option(cli, "--disk-format");
     o.container = cli_option(cli, "--container-format");
-    struct source s = {.fd = -1};
-    o.sum = &s.sum;
+    o.disk = cli_option(cli, "--disk");
     bool good = vendor_sum_take(cli, o.sum);
     const char *minutes = cli_option(cli, "--wait");
     good = good && fields_take(cli, fields);
-    o.unpack = cli_flag(cli, "--unpack");
-    s.strict = o.strict = cli_flag(cli, "--strict");
-    int rv = CLI_USAGE;
-    if (good && cli->argc == 1 && stall_begin(&s.stall, minutes, cli->quiet)) {
-        o.source = cli->argv[0];
-        rv = from_url_is_web(o.source) ? from_url_import(cli, &o, fields, id)
-                                       : upload_file(cli, &o, &s, fields, id);
+    o.unpack = cli_flag(cli, "--unpack") || o.disk != NULL;
+    o.strict = cli_flag(cli, "--strict");
+    if (!good || cli->argc != 1 || !stall_begin(&o.stall, minutes, cli->quiet)) {
+        return CLI_USAGE;
     }
-    return rv == CLI_OK ? print_image(cli, id) : rv;
+    o.source = cli->argv[0];
+    if (!classify_source(&o)) {
+        return CLI_USAGE;
+    }
+    nova_values_warn(fields);
+    appliance_step *step = from_url_is_web(o.source) ? from_url_import : upload_file;
+    int rv = appliance_upload(cli, &o, fields, step, images);
+    if (rv == CLI_OK) {
+        print_images(cli, images);
+    }
+    return rv;
 }

@@ -46,16 +46,19 @@ const struct cli_command cli_image_commands[] = {
     },
     {
         .name = "image upload",
-        .args = "FILE|URL|- [--name NAME] [--disk-format F] [--container-format F] [--property "
-                "KEY=VALUE] [--tag TAG] [--min-disk SIZE] [--min-ram SIZE] [--public] "
-                "[--community] [--shared] [--private] [--owner PROJECT] [--sha256 SUM] [--sha512 "
-                "SUM] [--checksum SUM] [--checksum-url URL] [--unpack] "
-                "[--strict] [--wait MINUTES]",
+        .args =
+            "FILE|FOLDER|URL|- [--name NAME] [--disk-format F] [--container-format F] [--property "
+            "KEY=VALUE] [--tag TAG] [--min-disk SIZE] [--min-ram SIZE] [--public] "
+            "[--community] [--shared] [--private] [--owner PROJECT] [--sha256 SUM] [--sha512 "
+            "SUM] [--checksum SUM] [--checksum-url URL] [--unpack] [--disk DISK] "
+            "[--strict] [--wait MINUTES]",
         .group = CLI_GROUP_IMAGES,
         .help = "Create an image from a file, a URL or a pipe",
-        .details = "The command detects the disk format, and prints the new ID. Run it again to "
-                   "continue the interrupted upload of a file. The cluster downloads a URL itself, "
-                   "while the command waits.",
+        .details =
+            "The command detects the disk format, and prints the new ID. Run it again to "
+            "continue the interrupted upload of a file. The cluster downloads a URL itself, "
+            "while the command waits. An OVA with --unpack, or a folder that VMware has exported, "
+            "gives one image for each disk, and the first ID is that of the disk that boots.",
         .options = CLI_OPTIONS(
             {"--name NAME", "Name the image (default: the file name)"},
             {"--disk-format F", "Declare the format, such as qcow2, raw or iso"},
@@ -74,6 +77,7 @@ const struct cli_command cli_image_commands[] = {
             {"--checksum SUM", "The same with either of them, an MD5 or a SHA-1"},
             {"--checksum-url URL", "Take the checksum from a list such as SHA512SUMS; also a file"},
             {"--unpack", "Store the disk inside a compressed file or archive"},
+            {"--disk DISK", "Unpack only this disk, by its file name or number (1 boots)"},
             {"--strict", "Fail if the data is not a complete disk"},
             {"--wait MINUTES", "Wait this long for hosts and for free space, when sending a file"}),
         .examples =

@@ -24,8 +24,7 @@ int file_format_inspect(int fd, uint64_t size, struct inspect *i, struct err *er
     return rv;
 }
 
-/* Whether there is a partition table, a boot sector or a file system, as raw disks begin with. */
-static bool begins_as_disk(int fd)
+bool file_format_begins_as_disk(int fd)
 {
     static const struct {
         size_t at, size;
@@ -50,7 +49,7 @@ void file_format_doubt(int fd, uint64_t size, const char *other, char out[DOUBT_
         wrong_format_advice(other, "", advice);
         (void)snprintf(out, DOUBT_TEXT, "it is %.*s: no guest can boot it. To fix it: %s",
                        (int)strcspn(other, ":"), other, advice);
-    } else if (!begins_as_disk(fd)) {
+    } else if (!file_format_begins_as_disk(fd)) {
         (void)str_copy(out, DOUBT_TEXT, "nothing in it shows that it is a disk");
     }
 }

@@ -8,6 +8,8 @@
 
 /* Passes the parts of the file that @i wants; then call inspect_finish. TSR_EMEDIA, TSR_EIO. */
 int file_format_inspect(int fd, uint64_t size, struct inspect *i, struct err *err);
+/* Whether there is a partition table, a boot sector or a file system, as raw disks begin with. */
+bool file_format_begins_as_disk(int fd);
 /* Why the data of a raw disk is probably none, as the end of a sentence, or "". @other: what
  * inspect_found_other says of it. */
 enum { DOUBT_TEXT = 320 };

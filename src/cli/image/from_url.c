@@ -16,6 +16,7 @@
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
+#include "tessera/sys/unpack.h"
 
 #define GOES_ON "tessera: the import may continue in the cluster, as image %s\n"
 
@@ -97,9 +98,9 @@ static int begin(struct cli *cli, const struct upload_options *import, const cha
     const struct vendor_sum *sum = import->sum;
     char path[PATH_TEXT];
     json_auto_t *body =
-        json_pack("{s:{s:s,s:s,s:s*,s:o*,s:o*}}", "method", "name", "web-download", "uri",
-                  import->source, "checksum", sum->algo != NULL ? sum->hex : NULL, "unpack",
-                  import->unpack ? json_true() : NULL, "detect_format",
+        json_pack("{s:{s:s,s:s,s:s*,s:s*,s:o*,s:o*}}", "method", "name", "web-download", "uri",
+                  import->source, "checksum", sum->algo != NULL ? sum->hex : NULL, "disk",
+                  import->disk, "unpack", import->unpack ? json_true() : NULL, "detect_format",
                   import->format == NULL ? json_true() : NULL);
     if (sum->list != NULL &&
         json_set_str(json_obj(body, "method"), "checksum_url", sum->list) != 0) {
@@ -175,6 +176,19 @@ static int await(struct cli *cli, const char *id)
     return rv;
 }
 
+/* A host before 0.5 ignores "disk", and takes the only one that it finds. */
+static int check_disk(struct cli *cli, const struct upload_options *import, const json_t *image)
+{
+    bool other = import->disk != NULL && str_to_i64(import->disk, 2, INT64_MAX, &(int64_t){0}) == 0;
+    if (!other || json_str(image, UNPACK_DISKS) != NULL) {
+        return CLI_OK;
+    }
+    (void)fputs("tessera: the service has ignored --disk, which needs Tessera 0.5 or later\n",
+                stderr);
+    cli_discard_image(cli, json_str_or(image, "id", ""));
+    return CLI_REFUSED;
+}
+
 /* Corrects a format that was only guessed, and reports data that no guest can boot. */
 static int settle_format(struct cli *cli, const struct upload_options *import, const json_t *image)
 {
@@ -240,5 +254,6 @@ int from_url_import(struct cli *cli, const struct upload_options *import, json_t
     if ((rv = await(cli, id_out)) != CLI_OK || (rv = images_read(cli, id_out, &image)) != CLI_OK) {
         return rv;
     }
-    return settle_format(cli, import, image);
+    rv = check_disk(cli, import, image);
+    return rv == CLI_OK ? settle_format(cli, import, image) : rv;
 }

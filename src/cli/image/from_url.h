@@ -4,12 +4,17 @@
 
 #include "cli/cli.h"
 #include "cli/image/vendor_sum.h"
+#include "cli/transfer/stall.h"
 
 struct upload_options {
     const char *source;                    /* a file or a URL */
     const char *name, *format, *container; /* NULL: not given */
+    const char *disk;                      /* see unpack_choose; NULL: the only one */
     struct vendor_sum *sum;
+    struct stall stall;
     bool unpack, strict;
+    bool folder;     /* the source is an exported folder, or its descriptor */
+    bool repeatable; /* the source can be read more than once */
 };
 
 bool from_url_is_web(const char *word);

@@ -6,14 +6,16 @@
 #include <unistd.h>
 
 #include "cli/image/image_patch.h"
-#include "tessera/base/assert.h"
 #include "tessera/base/digest.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
+#include "tessera/sys/ovf_folder.h"
 #include "tessera/sys/plain.h"
 
 struct unpacked {
     int fd;
+    struct ovf_folder *folder;
+    const char *disk;
     struct digest *digest;
     bool begun, ended;
     struct unpack *unpack; /* NULL: the data is not packed */
@@ -23,10 +25,13 @@ struct unpacked {
     char input[1 << 18];
 };
 
-struct unpacked *unpacked_new(int fd, struct digest *digest)
+struct unpacked *unpacked_new(int fd, struct ovf_folder *folder, struct digest *digest,
+                              const char *disk)
 {
     struct unpacked *u = tsr_need(calloc(1, sizeof(*u)));
     u->fd = fd;
+    u->folder = folder;
+    u->disk = disk != NULL ? disk : "";
     u->digest = digest;
     return u;
 }
@@ -39,9 +44,9 @@ void unpacked_free(struct unpacked *u)
     }
 }
 
-struct inspect_hardware unpacked_hardware(const struct unpacked *u)
+json_t *unpacked_properties(const struct unpacked *u, const json_t *given)
 {
-    return unpack_hardware(u->unpack);
+    return unpack_properties(u->unpack, given);
 }
 
 int64_t unpacked_size(const struct unpacked *u)
@@ -49,17 +54,22 @@ int64_t unpacked_size(const struct unpacked *u)
     return unpack_size(u->unpack);
 }
 
-int unpacked_add_hardware(struct cli *cli, const struct unpacked *u, const json_t *created,
-                          const char *id)
+int unpacked_settle(struct cli *cli, const struct unpacked *u, const json_t *given, json_t *early,
+                    const char *id)
 {
-    struct inspect_hardware found = unpacked_hardware(u);
-    const char *const properties[][2] = {{"hw_firmware_type", found.firmware},
-                                         {"hw_disk_bus", found.disk_bus}};
-    json_auto_t *changes = tsr_need(json_array());
-    for (size_t n = 0; n < array_len(properties); n++) {
-        if (properties[n][1] != NULL && json_object_get(created, properties[n][0]) == NULL) {
-            json_auto_t *value = tsr_need(json_string(properties[n][1]));
-            image_patch_add(changes, "add", properties[n][0], value);
+    json_auto_t *final = unpacked_properties(u, given), *changes = tsr_need(json_array());
+    const char *key;
+    json_t *value;
+    json_object_foreach(final, key, value)
+    {
+        if (!json_equal(value, json_object_get(early, key))) {
+            image_patch_add(changes, "add", key, value);
+        }
+    }
+    json_object_foreach(early, key, value)
+    {
+        if (json_object_get(final, key) == NULL) {
+            image_patch_add(changes, "remove", key, NULL);
         }
     }
     int rv = image_patch_call(cli, id, changes);
@@ -99,22 +109,34 @@ static int begin(struct unpacked *u, struct err *err)
     enum unpack_kind kind = unpack_detect(u->input, u->left);
     u->begun = true;
     if (kind == UNPACK_NONE) {
-        return 0;
+        return unpack_check_sole(u->disk, err);
     }
     if (unpack_new(kind, &u->unpack) != 0) {
         return err_set(err, TSR_ENOMEM, "%s", err_text(TSR_ENOMEM));
     }
     unpack_demand_plain(u->unpack);
+    unpack_choose(u->unpack, u->disk);
     return 0;
+}
+
+static long read_input(struct unpacked *u, struct err *err)
+{
+    char *to = u->input + u->left;
+    size_t room = sizeof(u->input) - u->left;
+    if (u->folder != NULL) {
+        return ovf_folder_read(u->folder, to, room, err);
+    }
+    ssize_t n = read(u->fd, to, room);
+    return n >= 0 ? n : err_set(err, err_from_errno(errno), "%s", strerror(errno));
 }
 
 static int fill(struct unpacked *u, struct err *err)
 {
     u->next = u->input;
     while (!u->ended && u->left < (u->begun ? 1 : UNPACK_HEAD)) {
-        ssize_t n = read(u->fd, u->input + u->left, sizeof(u->input) - u->left);
+        long n = read_input(u, err);
         if (n < 0) {
-            return err_set(err, err_from_errno(errno), "%s", strerror(errno));
+            return (int)n;
         }
         if (u->digest != NULL) {
             digest_update(u->digest, u->input + u->left, (size_t)n);

@@ -5,6 +5,7 @@
 #include "cli/image/commands.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/str.h"
+#include "tessera/inspect/other.h"
 #include "tessera/sys/unpack.h"
 
 bool wrong_format_is_known(const char *is)
@@ -52,6 +53,11 @@ void wrong_format_advice(const char *is, const char *id, char out[160])
 {
     if (wrong_format_is_known(is)) {
         (void)snprintf(out, 160, "tessera image set-format %.40s %s", id, is);
+        return;
+    }
+    if (strcmp(is, INSPECT_SNAPSHOT) == 0) {
+        (void)str_copy(out, 160,
+                       "export the machine as an OVF template, which joins its snapshots");
         return;
     }
     const char *advice =

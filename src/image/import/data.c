@@ -53,7 +53,7 @@ static void on_active(void *arg)
 static int activate(struct import_job *job, struct err *err)
 {
     struct activation a = {
-        .op = "import.finish", .hardware = job->unpack.hardware, .patient = true};
+        .op = "import.finish", .properties = job->unpack.properties, .patient = true};
     (void)err;
     job->state = JOB_FINISHING;
     pipeline_activate(job->pipeline, &a);

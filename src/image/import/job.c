@@ -41,6 +41,8 @@ static void job_free(struct task *task)
     import_convert_free(job);
     import_replay_free(&job->replay);
     free(job->unpack.plain);
+    free(job->unpack.disks);
+    json_decref(job->unpack.properties);
     buf_free(&job->unpack.in);
     buf_free(&job->unpack.out);
     buf_free(&job->download.body);
@@ -129,6 +131,36 @@ json_t *import_job_tell_owner(struct image_ctx *ctx, json_t *command, const char
     return command;
 }
 
+static void send_failure(struct import_job *job)
+{
+    char blamed[ERR_BLAME_SIZE];
+    const char *message =
+        job->by_admin ? err_with_setting(&job->failure, blamed) : job->failure.msg;
+    json_t *command =
+        meta_mark_routine(json_pack("{s:s, s:s, s:s, s:s}", "op", "import.fail", "id", job->id,
+                                    "session", job->session_hex, "message", message));
+    job->refs++;
+    command = import_job_tell_owner(job->ctx, command, job->owner_message);
+    resend_start(job->ctx, NULL, command, on_failed, job, &job->command);
+}
+
+static bool on_disks_listed(void *arg, const struct attempt *attempt)
+{
+    (void)attempt; /* the failure must be recorded even if the list cannot be */
+    send_failure(arg);
+    return false;
+}
+
+/* Lets the user choose a disk of an OVA for the next import. */
+static void list_disks(struct import_job *job)
+{
+    json_t *command =
+        json_pack("{s:s, s:s, s:{}, s:{s:s}, s:[]}", "op", "image.update", "id", job->id, "set",
+                  "props_set", UNPACK_DISKS, job->unpack.disks, "props_unset");
+    resend_cancel(&job->update);
+    resend_start(job->ctx, NULL, command, on_disks_listed, job, &job->update);
+}
+
 void import_job_check(struct import_job *job, int status, const struct err *err)
 {
     if (status == 0 || job->state >= JOB_FAILING) {
@@ -146,12 +178,11 @@ void import_job_check(struct import_job *job, int status, const struct err *err)
     log_info("image", "import of image=%s task=%s failed: %s", job->id, job->task,
              err_with_setting(&job->failure, blamed));
     stop(job, JOB_FAILING);
-    json_t *command = meta_mark_routine(json_pack("{s:s, s:s, s:s, s:s}", "op", "import.fail", "id",
-                                                  job->id, "session", job->session_hex, "message",
-                                                  job->by_admin ? blamed : job->failure.msg));
-    job->refs++;
-    command = import_job_tell_owner(job->ctx, command, job->owner_message);
-    resend_start(job->ctx, NULL, command, on_failed, job, &job->command);
+    if (job->blocking == NULL && job->unpack.disks != NULL) { /* the pool writes that list */
+        list_disks(job);
+    } else {
+        send_failure(job);
+    }
 }
 
 void import_job_check_data(struct import_job *job, int status, const struct err *err)
@@ -287,13 +318,10 @@ static void on_wait(struct timer *timer)
 
 static int source_begin(struct import_job *job, const json_t *record, struct err *err)
 {
-    const json_t *props = json_obj(record, "props");
     if (job->invalid.code != 0) {
         *err = job->invalid;
         return err->code;
     }
-    job->has_firmware = json_str(props, "hw_firmware_type") != NULL;
-    job->has_disk_bus = json_str(props, "hw_disk_bus") != NULL;
     int rv = pipeline_image_of(job->ctx, record, &job->image, err);
     if (rv != 0) {
         return rv;
@@ -356,7 +384,8 @@ int import_job_configure(struct import_job *job, const char *url, const json_t *
 {
     const char *list = json_str(method, "checksum_url");
     job->detect_format = json_bool(method, "detect_format", false);
-    job->unpack.required = json_bool(method, "unpack", false);
+    (void)str_copy(job->unpack.disk, sizeof(job->unpack.disk), json_str_or(method, "disk", ""));
+    job->unpack.required = json_bool(method, "unpack", job->unpack.disk[0] != 0);
     job->unpack.forbidden = !json_bool(method, "unpack", true);
     job->url = url != NULL ? strdup(url) : NULL;
     job->checksum_url = list != NULL ? strdup(list) : NULL;

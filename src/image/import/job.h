@@ -105,8 +105,9 @@ struct import_download {
 };
 
 struct import_unpack {
-    bool required, forbidden; /* by the request; otherwise the operator's setting decides */
-    bool detected;            /* it is known whether the data is packed */
+    bool required, forbidden;    /* by the request; otherwise the operator's setting decides */
+    char disk[UNPACK_DISK_NAME]; /* see unpack_choose */
+    bool detected;               /* it is known whether the data is packed */
     enum unpack_kind kind;
     struct unpack *stream; /* NULL: there is nothing to unpack, or nothing more */
     struct plain *plain;   /* of data that was to be unpacked, but is not packed; or NULL */
@@ -115,7 +116,8 @@ struct import_unpack {
     size_t consumed;    /* of `in` */
     bool last, stalled; /* the step has the end of the input; it has used and produced nothing */
     uint64_t nonzero;   /* bytes of all output that take room */
-    struct inspect_hardware hardware;
+    json_t *properties; /* that follow from an OVA, at its end; or NULL */
+    char *disks;        /* unpack_disks of an OVA that was refused, or NULL */
 };
 
 struct import_turn_of_job {
@@ -186,9 +188,8 @@ struct import_job {
     struct err work_err;
 
     /* the data */
-    struct pipeline_image image;     /* as when the import began, but with its present formats */
-    bool detect_format;              /* its disk_format is only a guess */
-    bool has_firmware, has_disk_bus; /* properties that an OVA must not replace */
+    struct pipeline_image image; /* as when the import began, but with its present formats */
+    bool detect_format;          /* its disk_format is only a guess */
     const struct import_source *source;
     struct pipeline *pipeline;
     uint64_t received;

@@ -96,7 +96,23 @@ static int remote_parse(const struct import_rules *rules, const json_t *method,
     return 0;
 }
 
-/* Our own members of "method": checksum, checksum_url, unpack and detect_format. */
+static int disk_check(const json_t *method, struct err *err)
+{
+    if (json_object_get(method, "disk") == NULL) {
+        return 0;
+    }
+    size_t size = strlen(json_str_or(method, "disk", ""));
+    if (size == 0 || size >= UNPACK_DISK_NAME) {
+        return err_set(err, TSR_EINVAL,
+                       "'disk' must be a string with the name or the number of a disk, as in "
+                       "\"vm-2.vmdk\" or \"2\".");
+    }
+    return json_bool(method, "unpack", true)
+               ? 0
+               : err_set(err, TSR_EINVAL, "'disk' needs the data to be unpacked.");
+}
+
+/* Our own members of "method": checksum, checksum_url, unpack, disk and detect_format. */
 static int options_parse(const json_t *method, struct import_request *out, struct err *err)
 {
     const json_t *value = json_object_get(method, "checksum");
@@ -114,7 +130,11 @@ static int options_parse(const json_t *method, struct import_request *out, struc
                        "'checksum' must be an md5, sha1, sha256 or sha512 in hexadecimal digits, "
                        "as in 'sha256:9f86...'.");
     }
-    int rv = flag_check(method, "unpack", err);
+    int rv = disk_check(method, err);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = flag_check(method, "unpack", err);
     return rv != 0 ? rv : flag_check(method, "detect_format", err);
 }
 

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "image/change.h"
 #include "image/import/job.h"
 #include "tessera/base/log.h"
 #include "tessera/chunk.h"
@@ -31,6 +32,9 @@ int import_unpack_detect(struct import_job *job, struct err *err)
     u->detected = true;
     free(u->plain);
     u->plain = NULL;
+    if (kind == UNPACK_NONE && unpack_check_sole(u->disk, err) != 0) {
+        return err->code;
+    }
     if (kind == UNPACK_NONE && u->required && (u->plain = calloc(1, sizeof(*u->plain))) == NULL) {
         return TSR_ENOMEM;
     }
@@ -65,6 +69,7 @@ int import_unpack_open(struct import_job *job, struct unpack **out)
         return rv;
     }
     unpack_limit(*out, (uint64_t)job->ctx->limits->image_size_cap);
+    unpack_choose(*out, job->unpack.disk);
     if (job->unpack.required) {
         unpack_demand_plain(*out);
     }
@@ -94,10 +99,30 @@ static int unpack_some(struct import_job *job, struct err *err)
     }
     u->out.size = STEP_BYTES;
     rv = unpack_step(u->stream, &in, &left, u->last, u->out.data, &u->out.size, err);
+    if (rv != 0 && u->disks == NULL) {
+        u->disks = unpack_disks(u->stream);
+    }
     u->consumed += size - left;
     u->stalled = left == size && u->out.size == 0 && !unpack_paused(u->stream);
     u->nonzero += rv == 0 ? stored_size(u->out.data, u->out.size) : 0;
     return rv;
+}
+
+/* The record is read now, because the user may have set properties while the import ran. */
+static int take_properties(struct import_job *job)
+{
+    struct import_unpack *u = &job->unpack;
+    json_auto_t *record = NULL;
+    int rv = change_read(job->ctx, job->id, &record);
+    if (rv != 0) {
+        return rv;
+    }
+    const json_t *given = json_obj(record, "props");
+    json_decref(u->properties);
+    u->properties = unpack_properties(u->stream, given);
+    bool stale = json_str(given, UNPACK_DISKS) != NULL && /* of an import that has failed */
+                 json_str(u->properties, UNPACK_DISKS) == NULL;
+    return stale ? json_set_str(u->properties, UNPACK_DISKS, "") : 0;
 }
 
 static int store_output(struct import_job *job, struct err *err)
@@ -112,9 +137,10 @@ static int store_output(struct import_job *job, struct err *err)
                                  ratio_max));
     }
     if (u->stalled && u->last) {
-        struct inspect_hardware found = unpack_hardware(u->stream);
-        u->hardware.firmware = job->has_firmware ? NULL : found.firmware;
-        u->hardware.disk_bus = job->has_disk_bus ? NULL : found.disk_bus;
+        int rv = take_properties(job);
+        if (rv != 0) {
+            return rv;
+        }
         unpack_free(u->stream);
         u->stream = NULL;
     } else if (u->stalled) { /* it needs more input */

@@ -28,7 +28,7 @@ static const struct property hardware[] = {
     {"hw_disk_bus", "string", "Disk bus",
      "How the guest reaches its disks. Windows needs a driver "
      "for virtio.",
-     "virtio,scsi,sata,ide,usb,fdc,nvme", 0},
+     "virtio,scsi,sata,ide,usb,fdc", 0},
     {"hw_cdrom_bus", "string", "CD bus", "How the guest reaches CD drives.",
      "virtio,scsi,sata,ide,usb", 0},
     {"hw_scsi_model", "string", "SCSI controller",

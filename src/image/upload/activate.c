@@ -117,7 +117,7 @@ static json_t *command_new(struct pipeline *p)
     json_t *stored = p->in_place ? NULL
                                  : cluster_stored_command(p->ctx->load, &sealed->manifest,
                                                           sealed->size, sealed->stored);
-    command = inspection_apply(v, a->hardware, command);
+    command = inspection_apply(v, a->properties, command);
     command = stored != NULL ? change_batch(command, SIZE_MAX, stored) : command;
     command = p->in_place ? with_added(p, command) : command;
     if (p->o.data == PIPELINE_IMAGE && p->reservation.waiting) {

@@ -81,14 +81,18 @@ static void mark(json_t *update, const char *name, const char *value)
                : json_array_append_new(json_arr(update, "props_unset"), json_string(name)));
 }
 
-/* The command that sets the image's marks and hardware. */
-static json_t *mark_command(const char *id, const struct inspect_verdict *v,
-                            struct inspect_hardware hardware)
+/* The command that sets the image's marks and @properties. */
+static json_t *mark_command(const char *id, const struct inspect_verdict *v, json_t *properties)
 {
     char missing[24] = "";
-    json_t *update = json_pack("{s:s, s:s, s:{}, s:{s:s*, s:s*}, s:[]}", "op", "image.update", "id",
-                               id, "set", "props_set", "hw_firmware_type", hardware.firmware,
-                               "hw_disk_bus", hardware.disk_bus, "props_unset");
+    json_t *update = json_pack("{s:s, s:s, s:{}, s:{}, s:[]}", "op", "image.update", "id", id,
+                               "set", "props_set", "props_unset");
+    const char *key;
+    json_t *value;
+    json_object_foreach(properties, key, value)
+    {
+        mark(update, key, json_string_value(value));
+    }
     if (v->missing_bytes > 0) {
         (void)snprintf(missing, sizeof(missing), "%llu", (unsigned long long)v->missing_bytes);
     }
@@ -97,8 +101,7 @@ static json_t *mark_command(const char *id, const struct inspect_verdict *v,
     return update;
 }
 
-json_t *inspection_apply(const struct inspection *s, struct inspect_hardware hardware,
-                         json_t *command)
+json_t *inspection_apply(const struct inspection *s, json_t *properties, json_t *command)
 {
     if (command == NULL || s->inspect == NULL) {
         return command;
@@ -111,10 +114,10 @@ json_t *inspection_apply(const struct inspection *s, struct inspect_hardware har
     }
     const char *unbootable = s->declared.copied ? inspect_nova(s->inspect) : NULL;
     if (v->data_is[0] == 0 && v->missing_bytes == 0 && unbootable == NULL && !s->declared.marked &&
-        hardware.firmware == NULL && hardware.disk_bus == NULL) {
+        json_object_size(properties) == 0) {
         return command;
     }
-    json_t *marks = mark_command(json_str(command, "id"), v, hardware);
+    json_t *marks = mark_command(json_str(command, "id"), v, properties);
     if (unbootable != NULL) {
         mark(marks, IMAGE_UNBOOTABLE, unbootable);
     }

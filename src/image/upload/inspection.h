@@ -34,10 +34,9 @@ int inspection_finish(struct inspection *s, uint64_t size, struct err *err);
 /* Would the inspection recognize the rest of a body as such, if a client sent only that? */
 bool inspection_knows_rest(const struct inspection *s);
 /* Takes @command, which activates the image, and returns the one to send. That one names the
- * formats that were inspected, and sets the marks and @hardware in the same step. NULL: out of
+ * formats that were inspected, and sets the marks and @properties in the same step. NULL: out of
  * memory. */
-json_t *inspection_apply(const struct inspection *s, struct inspect_hardware hardware,
-                         json_t *command);
+json_t *inspection_apply(const struct inspection *s, json_t *properties, json_t *command);
 /* Logs the mark, once the image @id is active. */
 void inspection_log(const struct inspection *s, const char *id);
 void inspection_end(struct inspection *s);

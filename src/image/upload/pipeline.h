@@ -104,8 +104,9 @@ struct activation {
     json_t *asker;      /* for events; may be NULL. The pipeline takes a reference. */
     const uint8_t *key; /* an Idempotency-Key, from which the command ids are derived, or NULL */
     unsigned attempt;   /* how many of these ids are used up */
-    struct inspect_hardware hardware; /* what an OVA says, as properties to set */
-    bool patient; /* no client waits, so the command is repeated until its outcome is known */
+    json_t
+        *properties; /* to set, or to remove if empty; may be NULL. It must outlive the pipeline. */
+    bool patient;    /* no client waits, so the command is repeated until its outcome is known */
 };
 void pipeline_activate(struct pipeline *p, const struct activation *activation);
 

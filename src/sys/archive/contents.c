@@ -6,6 +6,8 @@
 #include <string.h>
 
 #include "sys/archive/verdict.h"
+#include "tessera/base/scoped.h"
+#include "tessera/base/str.h"
 
 enum { MEMBERS_MAX = 10000, DESCRIPTORS_MAX = 16, TEXTS_MAX = 16 << 20 };
 /* For a large disk that no manifest has listed before: the sums of its joined and unpacked form. */
@@ -43,19 +45,103 @@ bool contents_is_referenced(const struct contents *c, const struct member *m)
     return false;
 }
 
+void contents_want(struct contents *c, const char *disk)
+{
+    int64_t number = 0;
+    (void)str_to_i64(disk, 1, OVF_FILES_MAX, &number);
+    c->wanted = (struct wanted_disk){(size_t)number, name_of("", disk, strlen(disk))};
+}
+
+static bool wants_any(const struct contents *c)
+{
+    return c->wanted.name.path != 0;
+}
+
+static int refuse_choice(const struct contents *c, struct err *err)
+{
+    enum { LIST_MAX = 110 }; /* of a message, which must keep room for its advice */
+    buf_auto_t list = {0};
+    for (size_t n = 0; n < c->ovf.disk_count; n++) {
+        const struct ovf_disk *disk = &c->ovf.disks[n];
+        if (list.size + strlen(disk->file->href.shown) > LIST_MAX) {
+            (void)buf_append_str(&list, ", ...");
+            break;
+        }
+        (void)buf_printf(&list, "%s%zu is %s%s", n > 0 ? ", " : "", n + 1, disk->file->href.shown,
+                         disk->boots ? " (boots)" : "");
+    }
+    if (list.failed) {
+        return no_memory(err);
+    }
+    return contents_refuse(err,
+                           "it has %s: %s. Name one with --disk, or with \"disk\" in an import",
+                           wants_any(c) ? "no such disk" : "more than one disk", list.data);
+}
+
+/* After a descriptor. */
+static int find_described(struct contents *c, struct err *err)
+{
+    const struct ovf *o = &c->ovf;
+    if (o->disk_count == 0) {
+        return 0;
+    }
+    if (!wants_any(c)) {
+        c->described = o->disk_count == 1 ? &o->disks[0] : NULL;
+    } else if (c->wanted.number == 0) {
+        c->described = ovf_disk_named(o, &c->wanted.name);
+    } else if (c->wanted.number <= o->disk_count) {
+        c->described = &o->disks[c->wanted.number - 1];
+    }
+    return c->described != NULL ? 0 : refuse_choice(c, err);
+}
+
+const struct ovf_disk *contents_disk_of(const struct contents *c, const struct member *m)
+{
+    const struct ovf_disk *disk = ovf_disk_named(&c->ovf, &m->name);
+    return disk != NULL ? disk : ovf_disk_named(&c->ovf, &m->whole);
+}
+
 bool contents_is_disk(const struct contents *c, const struct member *m)
 {
     if (m->chunk > 0) {
         return false;
     }
-    if (c->ovf.disk != NULL) {
+    if (c->described != NULL) {
         return (m->role == MEMBER_DISK || (m->role == MEMBER_OTHER && m->is == NULL)) &&
-               names(c->ovf.disk, m);
+               contents_disk_of(c, m) == c->described;
     }
     if (m->role != MEMBER_DISK || (m->iso && c->ovf.descriptors > 0)) {
         return false;
     }
+    if (wants_any(c) && c->wanted.number == 0) {
+        return name_likeness(&c->wanted.name, &m->name) >= LIKE_BASE ||
+               name_likeness(&c->wanted.name, &m->whole) >= LIKE_BASE;
+    }
     return c->ovf.file_count == 0 || contents_is_referenced(c, m);
+}
+
+/* Until a descriptor comes, the guess is that the disks are in the order of their numbers. */
+static bool comes_too_early(const struct contents *c)
+{
+    size_t disks = 0;
+    for (size_t n = 0; n < c->count && c->described == NULL && c->wanted.number > 1; n++) {
+        disks += contents_is_disk(c, &c->members[n]);
+    }
+    return disks > 0 && disks < c->wanted.number;
+}
+
+/* Of the newest member, which is not passed on. */
+static bool is_sibling(const struct contents *c)
+{
+    const struct member *m = &c->members[c->count - 1];
+    if (c->described != NULL) {
+        const struct ovf_disk *disk = contents_disk_of(c, m);
+        return disk != NULL && disk != c->described;
+    }
+    if (m->chunk > 0 && c->count > 1) {
+        return m[-1].sibling && m[-1].whole.path == m->whole.path;
+    }
+    return wants_any(c) && m->role == MEMBER_DISK && !m->iso;
 }
 
 /* Hashing with every algorithm is slow, so the manifest of an OVA decides for large files if it
@@ -100,7 +186,7 @@ static int decide_use(struct contents *c, const struct name *unpacked_name, size
         }
         return 0;
     }
-    if (head_size == 0 || !contents_is_disk(c, m)) {
+    if (head_size == 0 || !contents_is_disk(c, m) || comes_too_early(c)) {
         return 0;
     }
     d->unpacked_name = *unpacked_name;
@@ -207,9 +293,11 @@ int contents_begin(struct contents *c, const char *path, const char *link, const
         return rv;
     }
     c->in_disk = *use_out == CONTENTS_PASS_ON;
+    m->sibling = *use_out == CONTENTS_SKIP && is_sibling(c);
     /* Looking into a compressed file may have cost as much as unpacking a whole head. */
     c->other_bytes += !c->in_disk && m->compression != UNPACK_NONE ? MEMBER_HEAD : 0;
     unsigned lasting = size == MEMBER_HEAD ? lasting_sums(c, m, &m->name, SUMS_COMMON) : SUMS_ALL;
+    lasting = m->sibling ? 0 : lasting; /* a large one is verified when it is taken itself */
     return sums_begin(&c->summing, lasting) == 0 ? 0 : no_memory(err);
 }
 
@@ -226,8 +314,12 @@ int contents_write(struct contents *c, const void *data, size_t size, struct err
                    ? contents_refuse(err, "it has too much besides a disk")
                    : 0;
     }
-    c->other_bytes += size;
     count_changes(m, data, size);
+    if (m->sibling) {
+        c->sibling_bytes += size;
+        return 0;
+    }
+    c->other_bytes += size;
     if (m->role == MEMBER_OVF) {
         c->text_bytes += size;
         ovf_write(&c->ovf, data, size);
@@ -253,7 +345,10 @@ int contents_end(struct contents *c, struct err *err)
     const char *trouble = c->ovf.trouble != NULL        ? c->ovf.trouble
                           : c->manifest.trouble != NULL ? c->manifest.trouble
                                                         : c->extents.trouble;
-    return trouble != NULL ? contents_refuse(err, "%s", trouble) : 0;
+    if (trouble != NULL) {
+        return contents_refuse(err, "%s", trouble);
+    }
+    return m->role == MEMBER_OVF ? find_described(c, err) : 0;
 }
 
 void contents_write_unpacked(struct contents *c, const void *data, size_t size)

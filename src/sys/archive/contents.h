@@ -19,8 +19,16 @@ struct chosen_disk {
     struct inspect *inspect; /* of the unpacked bytes; NULL: it has refused them */
 };
 
+/* Which of several disks was asked for. With zeros, the archive must have only one. */
+struct wanted_disk {
+    size_t number; /* from 1; 0: it has a name */
+    struct name name;
+};
+
 /* It begins as zeros. */
 struct contents {
+    struct wanted_disk wanted;
+    const struct ovf_disk *described; /* NULL: no descriptor says which file is the disk */
     struct member *members;
     size_t count, capacity;
     struct ovf ovf;
@@ -29,6 +37,8 @@ struct contents {
     bool has_extents;
     struct chosen_disk disk;
     uint64_t other_bytes, text_bytes; /* beside the disk; of descriptors and manifests */
+    uint64_t sibling_bytes;           /* they do not count among other_bytes */
+    const struct name *wrong_size, *missing_nvram; /* files of which the verdict warns, or NULL */
 
     bool in_disk; /* the newest member belongs to the disk */
     struct summing summing;
@@ -44,6 +54,8 @@ enum contents_use {
     CONTENTS_HOLD_BACK,
 };
 
+/* Before the first file. @disk: see unpack_choose. */
+void contents_want(struct contents *c, const char *disk);
 /* Begins a file. The arguments are as for member_identify, and @path must last until its end. */
 int contents_begin(struct contents *c, const char *path, const char *link, const void *head,
                    size_t size, enum contents_use *use_out, struct err *err);
@@ -60,6 +72,8 @@ void contents_free(struct contents *c);
 
 /* Whether @m is the disk or its first chunk, by all that is known now. */
 bool contents_is_disk(const struct contents *c, const struct member *m);
+/* The disk of a descriptor that @m is, or is a chunk of; or NULL. */
+const struct ovf_disk *contents_disk_of(const struct contents *c, const struct member *m);
 /* Whether a descriptor names @m. */
 bool contents_is_referenced(const struct contents *c, const struct member *m);
 int contents_refuse(struct err *err, const char *format, ...) __attribute__((format(printf, 2, 3)));

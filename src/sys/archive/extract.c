@@ -13,6 +13,7 @@
 #include <archive.h>
 #include <archive_entry.h>
 
+#include "sys/archive/report.h"
 #include "sys/archive/trailer.h"
 #include "sys/archive/verdict.h"
 #include "tessera/base/buf.h"
@@ -111,7 +112,7 @@ static void count_header(struct extract *x, size_t size)
 /* Deflate makes data that it cannot compress a little longer. */
 static bool has_too_much(const struct extract *x)
 {
-    uint64_t disk = x->contents.disk.stored;
+    uint64_t disk = x->contents.disk.stored + x->contents.sibling_bytes;
     return x->header_bytes > HEADER_MAX || x->header_numbers > HEADER_NUMBERS_MAX ||
            x->trailer.size > disk + disk / 8 + CONTENTS_OTHERS_MAX + FRAMING_MAX;
 }
@@ -196,9 +197,21 @@ static bool skip_data(struct extract *x)
     return true;
 }
 
+/* The disks that are skipped may together take as much work as the one that is passed on. */
+static bool check_siblings(struct extract *x, uint64_t more)
+{
+    return (more <= x->size_max && x->contents.sibling_bytes <= x->size_max - more) ||
+           refuse(x, "its other disks are larger than the limit for an image. Unpack it, and "
+                     "upload each disk");
+}
+
 /* What the header announces is refused at once, because holes cost no input. */
 static bool check_size(struct extract *x, enum contents_use use, uint64_t size)
 {
+    const struct member *m = &x->contents.members[x->contents.count - 1];
+    if (m->sibling) {
+        return check_siblings(x, size);
+    }
     if (use != CONTENTS_PASS_ON) {
         return contents_check_room(&x->contents, size, &x->err) == 0;
     }
@@ -209,7 +222,6 @@ static bool check_size(struct extract *x, enum contents_use use, uint64_t size)
         x->err.setting = "image_size_cap";
         return false;
     }
-    const struct member *m = &x->contents.members[x->contents.count - 1];
     if (x->size_known && size <= INT64_MAX && m->chunk < 0 && m->compression == UNPACK_NONE) {
         x->disk_size = (int64_t)size;
     }
@@ -241,7 +253,7 @@ static bool take_file(struct extract *x, const char *path, const char *link)
     }
     count_work(x, c->other_bytes - other_bytes);
     while (size > 0) {
-        if (contents_write(c, x->data, size, &x->err) != 0) {
+        if (contents_write(c, x->data, size, &x->err) != 0 || !check_siblings(x, 0)) {
             return false;
         }
         if (use == CONTENTS_PASS_ON) {
@@ -420,6 +432,11 @@ void extract_limit(struct extract *x, uint64_t size_max)
     x->size_max = size_max;
 }
 
+void extract_choose(struct extract *x, const char *disk)
+{
+    contents_want(&x->contents, disk);
+}
+
 int extract_step(struct extract *x, const void **in, size_t *in_size, bool last, void *out,
                  size_t *out_size, struct err *err)
 {
@@ -471,7 +488,12 @@ int64_t extract_size(const struct extract *x)
     return x->disk_size;
 }
 
-struct inspect_hardware extract_hardware(const struct extract *x)
+json_t *extract_properties(const struct extract *x, const json_t *given)
 {
-    return x->contents.ovf.hardware;
+    return report_properties(&x->contents, given);
+}
+
+char *extract_disks(const struct extract *x)
+{
+    return report_disks(&x->contents, NULL);
 }

@@ -10,6 +10,7 @@ struct extract;
 int extract_new(enum unpack_kind kind, struct extract **out);
 void extract_free(struct extract *x);
 void extract_limit(struct extract *x, uint64_t size_max);
+void extract_choose(struct extract *x, const char *disk);
 /* @last: no input follows this. */
 int extract_step(struct extract *x, const void **in, size_t *in_size, bool last, void *out,
                  size_t *out_size, struct err *err);
@@ -22,6 +23,7 @@ void extract_unpacked(struct extract *x, const void *data, size_t size);
 int extract_verdict(struct extract *x, struct err *err);
 size_t extract_memory(const struct extract *x);
 int64_t extract_size(const struct extract *x);
-struct inspect_hardware extract_hardware(const struct extract *x);
+json_t *extract_properties(const struct extract *x, const json_t *given);
+char *extract_disks(const struct extract *x);
 
 #endif

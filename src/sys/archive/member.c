@@ -283,6 +283,10 @@ static int look_at(struct member *m, const char *base, const uint8_t *head, size
         m->role = MEMBER_DISK;
     } else if (is_boot_file(base, head, size)) {
         m->is = "a kernel, an initramfs or a program";
+    } else if (inspect_other_by_ending(base) != NULL) {
+        /* Beside a snapshot, the disk is out of date. */
+        m->is = inspect_other_by_ending(base);
+        m->role = strcmp(m->is, INSPECT_SNAPSHOT) == 0 ? MEMBER_NO_DISK : MEMBER_OTHER;
     } else if (m->disk_name) {
         m->is = m->is == NULL && m->text && size < SECTOR ? "a text" : m->is;
         m->role = m->is != NULL ? MEMBER_NO_DISK : MEMBER_DISK;

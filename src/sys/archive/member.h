@@ -37,6 +37,7 @@ struct member {
     bool iso, text;
     bool note;        /* a small text that may have checksums, although its name does not say so */
     bool nondescript; /* its name does not say what it is, as disk1 and data.bin do not */
+    bool sibling;     /* it is another disk than the one that was asked for, or a chunk of one */
     bool xva;         /* it belongs to an export of XenServer */
     uint64_t explained; /* up to this size, its name or its text says that it is no disk */
     uint64_t size;

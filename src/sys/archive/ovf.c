@@ -7,10 +7,7 @@
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 
-enum { TYPE_IDE = 5, TYPE_SCSI = 6, TYPE_DISK = 17, TYPE_OTHER_STORAGE = 20 };
-
-static const char several_disks[] = "it has more than one disk, as its descriptor says",
-                  too_many[] = "its descriptor has too many files or devices";
+static const char too_many[] = "its descriptor has too many files or devices";
 
 static void refuse(struct ovf *o, const char *why)
 {
@@ -31,6 +28,20 @@ enum likeness ovf_likeness(const struct ovf_file *file, const struct name *name)
 {
     enum likeness a = name_likeness(&file->href, name), b = name_likeness(&file->decoded, name);
     return a > b ? a : b;
+}
+
+const struct ovf_disk *ovf_disk_named(const struct ovf *o, const struct name *name)
+{
+    const struct ovf_disk *best = NULL;
+    enum likeness most = LIKE_NOT;
+    for (size_t n = 0; n < o->disk_count; n++) {
+        enum likeness like = ovf_likeness(o->disks[n].file, name);
+        if (like > most) {
+            most = like;
+            best = &o->disks[n];
+        }
+    }
+    return best;
 }
 
 /* --- files and disks ------------------------------------------------------------------------ */
@@ -106,87 +117,140 @@ static void take_disk(struct ovf *o, struct xml *x)
     if (file.path == 0) {
         return;
     }
-    if (o->disk_file.path != 0 && o->disk_file.path != file.path) {
-        refuse(o, several_disks);
-    } else if (xml_attribute(x, "parentRef")[0] != 0) {
-        refuse(o, "its disk has only the changes to another disk");
+    if (o->element_count == OVF_FILES_MAX) {
+        refuse(o, too_many);
+        return;
     }
-    uint64_t capacity = least_capacity(x);
-    o->least_capacity = capacity > o->least_capacity ? capacity : o->least_capacity;
-    o->format = o->format != NULL ? o->format : format_of(xml_attribute(x, "format"));
-    o->disk_file = file;
-    o->disk_id = name_from("", xml_attribute(x, "diskId"));
+    if (xml_attribute(x, "parentRef")[0] != 0) {
+        refuse(o, "its disk has only the changes to another disk. Export a full clone");
+    }
+    struct ovf_disk_element *e = &o->elements[o->element_count++];
+    *e = (struct ovf_disk_element){.file_id = file};
+    e->id = name_from("", xml_attribute(x, "diskId"));
+    e->disk.least_capacity = least_capacity(x);
+    e->disk.format = format_of(xml_attribute(x, "format"));
 }
 
 /* The reference is the file's id. oVirt puts a folder before it. */
-static void resolve_disk(struct ovf *o)
+static const struct ovf_file *file_of(const struct ovf *o, const struct ovf_disk_element *e)
 {
     const struct ovf_file *best = NULL;
     enum likeness most = LIKE_ASCII;
     for (size_t n = o->first_file; n < o->file_count; n++) {
-        enum likeness like = name_likeness(&o->files[n].id, &o->disk_file);
+        enum likeness like = name_likeness(&o->files[n].id, &e->file_id);
         if (like > most) {
             most = like;
             best = &o->files[n];
         }
     }
-    if (best == NULL) {
-        refuse(o, "its descriptor has no file for its disk");
-    } else if (o->disk != NULL && ovf_likeness(o->disk, &best->href) < LIKE_BASE) {
-        refuse(o, several_disks);
-    } else {
-        o->disk = best;
-    }
+    return best;
 }
 
-/* --- the machine ---------------------------------------------------------------------------- */
+/* --- which disks boot ----------------------------------------------------------------------- */
 
-static void take_firmware(struct ovf *o, const char *value)
+static struct ovf_disk *disk_in(struct ovf *o, const struct ovf_item *drive)
 {
-    const char *firmware = strcasestr(value, "efi") != NULL    ? "uefi"
-                           : strcasestr(value, "bios") != NULL ? "bios"
-                                                               : NULL;
-    o->firmware = o->firmware != NULL ? o->firmware : firmware;
-}
-
-static void keep_item(struct ovf *o)
-{
-    long type = o->item.type;
-    if (type != TYPE_IDE && type != TYPE_SCSI && type != TYPE_DISK && type != TYPE_OTHER_STORAGE) {
-        return;
-    }
-    if (o->item_count == OVF_ITEMS_MAX) {
-        refuse(o, too_many);
-        return;
-    }
-    o->items[o->item_count++] = o->item;
-}
-
-static const char *find_bus(const struct ovf *o)
-{
-    const struct ovf_item *drive = NULL, *end = o->items + o->item_count;
-    for (const struct ovf_item *i = o->items; i < end; i++) {
-        if (i->type == TYPE_DISK && (drive == NULL || (i->has_the_disk && !drive->has_the_disk))) {
-            drive = i;
-        }
-    }
-    for (const struct ovf_item *i = o->items; drive != NULL && i < end; i++) {
-        if (i->type != TYPE_DISK && i->id[0] != 0 && is(i->id, drive->parent)) {
-            return i->type == TYPE_IDE    ? "ide"
-                   : i->type == TYPE_SCSI ? "scsi"
-                   : i->ahci              ? "sata"
-                                          : NULL;
+    for (size_t n = 0; n < o->element_count; n++) {
+        if (name_likeness(&drive->disk, &o->elements[n].id) >= LIKE_BASE) {
+            return &o->elements[n].disk;
         }
     }
     return NULL;
 }
 
-/* --- the document --------------------------------------------------------------------------- */
-
-static bool is_item(const char *element)
+/* Returns the disk from which the machine @index boots, or NULL if none has a file. */
+static struct ovf_disk *find_boot_disk(struct ovf *o, size_t index)
 {
-    return is(element, "Item") || is(element, "StorageItem");
+    struct ovf_hardware *h = &o->hardware;
+    const struct ovf_item *boot = NULL, *any = NULL;
+    bool has_empty = false;
+    for (const struct ovf_item *i = h->items; i < h->items + h->item_count; i++) {
+        if (i->machine != index || !ovf_hardware_is_drive(i)) {
+            continue;
+        }
+        any = any != NULL ? any : i;
+        if (disk_in(o, i) == NULL) {
+            has_empty = true;
+        } else if (boot == NULL || ovf_hardware_boots_before(h, i, boot)) {
+            boot = i;
+        }
+    }
+    if (any != NULL) {
+        h->machines[index].bus = ovf_hardware_bus(h, boot != NULL ? boot : any);
+    }
+    h->machines[index].extras |= boot != NULL && has_empty ? EXTRA_EMPTY_DISK : 0;
+    return boot != NULL ? disk_in(o, boot) : NULL;
 }
+
+/* Returns the first disk that boots. If no drive names its disk, that is the first of all. */
+static struct ovf_disk *mark_boot_disks(struct ovf *o)
+{
+    struct ovf_disk *first = NULL;
+    for (size_t n = 0; n <= o->hardware.machine; n++) {
+        struct ovf_disk *disk = find_boot_disk(o, n);
+        if (disk != NULL && !disk->boots) {
+            disk->boots = true;
+            disk->machine = o->hardware.machines[n];
+            first = first != NULL ? first : disk;
+        }
+    }
+    if (first == NULL) {
+        first = &o->elements[0].disk;
+        first->boots = true;
+        first->machine = o->hardware.machines[0];
+    }
+    return first;
+}
+
+static void merge_disk(struct ovf *o, struct ovf_disk *known, const struct ovf_disk *more)
+{
+    const char *firmware = known->machine.firmware, *other = more->machine.firmware;
+    if (firmware != NULL && other != NULL && !is(firmware, other)) {
+        refuse(o, "its descriptors name different firmware");
+    }
+    if (more->boots && (!known->boots || known->machine.bus == BUS_UNKNOWN)) {
+        known->boots = true;
+        known->machine = more->machine;
+    }
+    known->machine.firmware = firmware != NULL ? firmware : other;
+    known->format = known->format != NULL ? known->format : more->format;
+    if (more->least_capacity > known->least_capacity) {
+        known->least_capacity = more->least_capacity;
+    }
+}
+
+/* Only the first descriptor with disks may add some, because their numbers must not change. */
+static void add_disk(struct ovf *o, const struct ovf_disk *disk, bool may_add)
+{
+    enum likeness same = may_add ? LIKE_PATH : LIKE_BASE;
+    const struct ovf_disk *known = ovf_disk_named(o, &disk->file->href);
+    if (known != NULL && ovf_likeness(known->file, &disk->file->href) >= same) {
+        merge_disk(o, &o->disks[known - o->disks], disk);
+    } else if (may_add) {
+        o->disks[o->disk_count++] = *disk;
+    } else {
+        refuse(o, "it has more than one disk, each with a descriptor of its own. Unpack it, and "
+                  "upload each .ovf");
+    }
+}
+
+static void add_disks(struct ovf *o)
+{
+    bool may_add = o->disk_count == 0;
+    for (size_t n = 0; n < o->element_count; n++) {
+        o->elements[n].disk.file = file_of(o, &o->elements[n]);
+        if (o->elements[n].disk.file == NULL) {
+            refuse(o, "its descriptor has no file for its disk");
+            return;
+        }
+    }
+    add_disk(o, mark_boot_disks(o), may_add);
+    for (size_t n = 0; n < o->element_count; n++) {
+        add_disk(o, &o->elements[n].disk, may_add);
+    }
+}
+
+/* --- the document --------------------------------------------------------------------------- */
 
 static void on_open(void *arg, const char *element, struct xml *x)
 {
@@ -197,35 +261,18 @@ static void on_open(void *arg, const char *element, struct xml *x)
         take_file(o, x);
     } else if (is(element, "Disk")) {
         take_disk(o, x);
-    } else if (is_item(element)) {
-        o->item = (struct ovf_item){0};
-    } else if (is(element, "Firmware")) { /* VirtualBox */
-        take_firmware(o, xml_attribute(x, "type"));
-    } else if ((is(element, "Config") || is(element, "ExtraConfig")) && !x->tag_cut &&
-               is(xml_attribute(x, "key"), "firmware")) { /* VMware */
-        take_firmware(o, xml_attribute(x, "value"));
+    } else {
+        ovf_hardware_open(&o->hardware, element, x);
     }
 }
 
 static void on_close(void *arg, const char *element, const char *text)
 {
     struct ovf *o = arg;
-    struct ovf_item *item = &o->item;
     if (is(element, "References")) {
         o->in_references = false;
-    } else if (is_item(element)) {
-        keep_item(o);
-    } else if (str_ieq(element, "InstanceID")) {
-        (void)str_copy(item->id, sizeof(item->id), text);
-    } else if (is(element, "Parent")) {
-        (void)str_copy(item->parent, sizeof(item->parent), text);
-    } else if (is(element, "ResourceType")) {
-        item->type = strtol(text, NULL, 10);
-    } else if (is(element, "ResourceSubType")) {
-        item->ahci = strcasestr(text, "ahci") != NULL;
-    } else if (is(element, "HostResource")) { /* ovf:/disk/ID */
-        struct name resource = name_from("", text);
-        item->has_the_disk = name_likeness(&resource, &o->disk_id) >= LIKE_BASE;
+    } else {
+        ovf_hardware_close(&o->hardware, element, text);
     }
 }
 
@@ -234,10 +281,9 @@ void ovf_begin(struct ovf *o, const char *path)
     o->descriptors++;
     o->path = path;
     o->first_file = o->file_count;
-    o->item_count = 0;
+    o->element_count = 0;
     o->in_references = false;
-    o->disk_file = o->disk_id = (struct name){0};
-    o->firmware = NULL;
+    memset(&o->hardware, 0, sizeof(o->hardware));
     xml_begin(&o->xml, (struct xml_events){on_open, on_close, o});
 }
 
@@ -248,16 +294,17 @@ void ovf_write(struct ovf *o, const void *data, size_t size)
 
 void ovf_end(struct ovf *o)
 {
-    struct inspect_hardware *h = &o->hardware;
     if (!xml_end(&o->xml)) {
         refuse(o, "its descriptor is not a whole XML document");
     }
-    if (o->disk_file.path != 0) {
-        resolve_disk(o);
+    if (o->hardware.overflowed) {
+        refuse(o, too_many);
     }
-    if (h->firmware != NULL && o->firmware != NULL && !is(h->firmware, o->firmware)) {
-        refuse(o, "its descriptors name different firmware");
+    if (o->element_count > 0) {
+        add_disks(o);
+        return;
     }
-    h->firmware = h->firmware != NULL ? h->firmware : o->firmware;
-    h->disk_bus = h->disk_bus != NULL ? h->disk_bus : find_bus(o);
+    (void)find_boot_disk(o, 0);
+    merge_disk(o, &o->unnamed,
+               &(struct ovf_disk){.boots = true, .machine = o->hardware.machines[0]});
 }

@@ -1,14 +1,13 @@
-/* What the descriptors of an appliance say (OVF, DMTF DSP0243): its files, which of them is the
- * disk, and the machine's firmware and disk bus. Some vendors add a descriptor for each hypervisor,
- * so several add up, and all must hold. Pure. */
+/* What the descriptors of an appliance say (OVF, DMTF DSP0243): its files, which of them are disks,
+ * and the machines that boot from them. Some vendors add a descriptor for each hypervisor, so
+ * several add up, and all must hold. Pure. */
 #ifndef SYS_ARCHIVE_OVF_H
 #define SYS_ARCHIVE_OVF_H
 
 #include "sys/archive/name.h"
-#include "sys/archive/xml.h"
-#include "tessera/inspect.h"
+#include "sys/archive/ovf_hardware.h"
 
-enum { OVF_FILES_MAX = 256, OVF_ITEMS_MAX = 256, OVF_WORD = 48 };
+enum { OVF_FILES_MAX = 256 };
 
 struct ovf_file {
     struct name href, decoded; /* as it is written, and without the escapes of a URL */
@@ -17,31 +16,35 @@ struct ovf_file {
     char compression[16];     /* "": none */
 };
 
-/* A controller or a disk drive. */
-struct ovf_item {
-    char id[OVF_WORD], parent[OVF_WORD];
-    long type;
-    bool ahci, has_the_disk;
+struct ovf_disk {
+    const struct ovf_file *file;
+    const char *format;      /* if it is said to be one with tables, or NULL */
+    uint64_t least_capacity; /* in bytes, as the capacity may be rounded up; 0: not given */
+    bool boots;
+    struct machine machine; /* that boots from it */
+};
+
+/* An element Disk that has a file. */
+struct ovf_disk_element {
+    struct name id, file_id;
+    struct ovf_disk disk;
 };
 
 /* It begins as zeros. */
 struct ovf {
-    size_t descriptors, file_count;
+    size_t descriptors, file_count, disk_count;
     struct ovf_file files[OVF_FILES_MAX];
-    const struct ovf_file *disk; /* NULL: no descriptor says which file is the disk */
-    const char *format;          /* of the disk, if it is said to be one with tables, or NULL */
-    uint64_t least_capacity;     /* in bytes, as the capacity may be rounded up; 0: not given */
-    struct inspect_hardware hardware;
-    const char *trouble; /* why the archive must be refused, or NULL */
+    struct ovf_disk disks[OVF_FILES_MAX]; /* the first one boots */
+    struct ovf_disk unnamed; /* without a file: what descriptors say that list no disk */
+    const char *trouble;     /* why the archive must be refused, or NULL */
 
     /* of the descriptor that is being read */
     const char *path;
     struct xml xml;
     bool in_references;
-    size_t first_file, item_count;
-    struct name disk_file, disk_id;
-    struct ovf_item item, items[OVF_ITEMS_MAX];
-    const char *firmware;
+    size_t first_file, element_count;
+    struct ovf_disk_element elements[OVF_FILES_MAX];
+    struct ovf_hardware hardware;
 };
 
 /* @path must last until ovf_end. */
@@ -49,5 +52,7 @@ void ovf_begin(struct ovf *o, const char *path);
 void ovf_write(struct ovf *o, const void *data, size_t size);
 void ovf_end(struct ovf *o);
 enum likeness ovf_likeness(const struct ovf_file *file, const struct name *name);
+/* The disk whose file is most like @name, or NULL. */
+const struct ovf_disk *ovf_disk_named(const struct ovf *o, const struct name *name);
 
 #endif

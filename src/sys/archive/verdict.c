@@ -66,10 +66,17 @@ static int refuse_split(const struct member *m, struct err *err)
                            m->name.shown);
 }
 
-static int refuse_second(const struct member *disk, const struct member *m, struct err *err)
+static int refuse_second(const struct contents *c, const struct member *disk,
+                         const struct member *m, struct err *err)
 {
-    return contents_refuse(err, "it has more than one disk: %s and %s", disk->name.shown,
-                           m->name.shown);
+    if (m->is != NULL) {
+        return contents_refuse(err, "it has more than one disk: %s and %s, which is %s",
+                               disk->name.shown, m->name.shown, m->is);
+    }
+    return contents_refuse(
+        err, "it has more than one disk: %s and %s. %s", disk->name.shown, m->name.shown,
+        c->described != NULL ? "Unpack it, and upload its .ovf"
+                             : "Name one with --disk, or with \"disk\" in an import");
 }
 
 /* --- one disk ------------------------------------------------------------------------------- */
@@ -84,7 +91,7 @@ static bool is_root_file_system(const struct contents *c)
         folders |= m->system;
         disk_apart = disk_apart || (m->role == MEMBER_DISK && m->disk_head && m->system == 0);
     }
-    return c->ovf.disk == NULL && __builtin_popcount(folders) >= (disk_apart ? 5 : 2);
+    return c->described == NULL && __builtin_popcount(folders) >= (disk_apart ? 5 : 2);
 }
 
 /* The one extent of a VMDK may be named like the first of several. */
@@ -96,7 +103,7 @@ static bool is_loose_slice(const struct contents *c, const struct member *m)
     if (m->chunk >= 0) {
         return !contents_is_referenced(c, m);
     }
-    return c->ovf.disk == NULL || ovf_likeness(c->ovf.disk, &m->name) == LIKE_NOT;
+    return ovf_disk_named(&c->ovf, &m->name) == NULL;
 }
 
 int verdict_so_far(const struct contents *c, struct err *err)
@@ -107,7 +114,7 @@ int verdict_so_far(const struct contents *c, struct err *err)
     }
     for (size_t n = 0; n < c->count; n++) {
         const struct member *m = &c->members[n];
-        bool ignored = c->ovf.disk != NULL && !contents_is_referenced(c, m);
+        bool ignored = c->described != NULL && !contents_is_referenced(c, m);
         if (is_loose_slice(c, m) && (m->disk_name || m->disk_head) && !ignored) {
             return refuse_split(m, err);
         }
@@ -118,7 +125,7 @@ int verdict_so_far(const struct contents *c, struct err *err)
             continue;
         }
         if (disk != NULL) {
-            return refuse_second(disk, m, err);
+            return refuse_second(c, disk, m, err);
         }
         disk = m;
     }
@@ -128,6 +135,9 @@ int verdict_so_far(const struct contents *c, struct err *err)
 static int refuse_no_disk(const struct contents *c, struct err *err)
 {
     const struct member *clue = NULL;
+    if (c->described == NULL && c->wanted.name.path != 0 && c->wanted.number != 1) {
+        return contents_refuse(err, "it has no disk %s", c->wanted.name.shown);
+    }
     for (size_t n = 0; n < c->count; n++) {
         const struct member *m = &c->members[n];
         if (contents_is_disk(c, m) && m->size > 0) {
@@ -136,8 +146,8 @@ static int refuse_no_disk(const struct contents *c, struct err *err)
                                    "descriptor comes too late. Put it first",
                                    m->name.shown);
         }
-        if (m->role == MEMBER_LINK && c->ovf.disk != NULL &&
-            ovf_likeness(c->ovf.disk, &m->name) != LIKE_NOT) {
+        if (m->role == MEMBER_LINK && c->described != NULL &&
+            ovf_likeness(c->described->file, &m->name) != LIKE_NOT) {
             return contents_refuse(err, "its disk %s is only a link to %s. Pack the file itself",
                                    m->name.shown, m->target.shown);
         }
@@ -184,8 +194,18 @@ static bool may_be_raw_disk(const struct member *disk, const struct member *m)
  * known. */
 static bool is_large_stranger(const struct contents *c, const struct member *m)
 {
-    return c->ovf.disk == NULL && m->size >= LARGE && m->size > m->explained && !is_floppy(m) &&
+    return c->described == NULL && m->size >= LARGE && m->size > m->explained && !is_floppy(m) &&
            m->changes >= MEMBER_CHANGES && (m->compression != UNPACK_NONE || m->size % SECTOR == 0);
+}
+
+/* Another disk does no harm if the descriptor has it, or if the user has named the one to take. */
+static bool is_left_out(const struct contents *c, const struct member *m)
+{
+    if (c->described == NULL) {
+        return m->sibling && c->wanted.number == 0;
+    }
+    const struct ovf_disk *disk = contents_disk_of(c, m);
+    return disk != NULL && disk != c->described;
 }
 
 /* Another file may be a second disk, a newer version of the disk, or the rest of it. */
@@ -197,11 +217,11 @@ static int check_neighbor(const struct contents *c, const struct outcome *o, con
     if (m->name.path == disk->name.path && !(is_link && m->role == MEMBER_LINK)) {
         return refuse_twice(&m->name, err);
     }
-    if (is_link || m->size == 0) {
+    if (is_link || m->size == 0 || is_left_out(c, m)) {
         return 0;
     }
     if (is_second_disk(c, disk, m)) {
-        return refuse_second(disk, m, err);
+        return refuse_second(c, disk, m, err);
     }
     if (m->role != MEMBER_OTHER || m->is != NULL || contents_is_referenced(c, m)) {
         return 0;
@@ -270,8 +290,57 @@ static int check_chunks(const struct contents *c, const struct outcome *o,
                                  last->name.shown);
 }
 
-static int check_file(const struct contents *c, const struct outcome *o,
-                      const struct ovf_file *file, struct err *err)
+/* VMware keeps the firmware's variables in such a file, which QEMU cannot read. */
+static bool is_nvram(const struct name *name)
+{
+    const char *ending = strrchr(name->shown, '.');
+    return ending != NULL && str_ieq(ending, ".nvram");
+}
+
+static bool has_value(const struct sums *sums, enum sum_algo algo, const uint8_t *value)
+{
+    return (sums->known & 1u << algo) != 0 && memcmp(sums->values[algo], value, DIGEST_MAX) == 0;
+}
+
+/* The digits of b2sum look like a SHA-512. */
+static bool matches(const struct sums *sums, const struct ova_manifest_line *line)
+{
+    return has_value(sums, line->algo, line->value) ||
+           (line->algo == SUM_SHA512 && has_value(sums, SUM_BLAKE2B, line->value));
+}
+
+static bool is_verified(const struct contents *c, const struct sums *sums)
+{
+    for (size_t n = 0; n < c->manifest.count; n++) {
+        if (matches(sums, &c->manifest.lines[n])) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* @m: the file or its first chunk. Some tools write the disk's capacity for its size. */
+static int check_size(struct contents *c, const struct outcome *o, const struct ovf_file *file,
+                      const struct member *m, uint64_t size, struct err *err)
+{
+    /* The standard means the compressed size, but some tools write the other one. */
+    bool as_unpacked =
+        m == o->first && m->compression != UNPACK_NONE && (uint64_t)file->size == c->disk.unpacked;
+    if (file->size < 0 || (uint64_t)file->size == size || as_unpacked || is_left_out(c, m)) {
+        return 0;
+    }
+    if (m->chunk < 0 ? is_verified(c, &m->sums) : m == o->first && is_verified(c, &o->joined)) {
+        c->wrong_size = &file->href;
+        return 0;
+    }
+    return contents_refuse(err,
+                           "%s has %llu bytes, but its descriptor says %lld. If you trust the "
+                           "file, extract it and upload it alone",
+                           file->href.shown, (unsigned long long)size, (long long)file->size);
+}
+
+static int check_file(struct contents *c, const struct outcome *o, const struct ovf_file *file,
+                      struct err *err)
 {
     const struct member *m = NULL;
     uint64_t size = 0;
@@ -284,6 +353,10 @@ static int check_file(const struct contents *c, const struct outcome *o,
     if (twice || (m != NULL && single != NULL)) {
         return refuse_twice(&file->href, err);
     }
+    if (m == NULL && single == NULL && is_nvram(&file->href)) {
+        c->missing_nvram = &file->href;
+        return 0;
+    }
     if (m == NULL && single == NULL) {
         return contents_refuse(err, "its descriptor names %s, which is missing", file->href.shown);
     }
@@ -292,14 +365,7 @@ static int check_file(const struct contents *c, const struct outcome *o,
     if (file->compression[0] != 0 && !str_ieq(file->compression, unpack_name(m->compression))) {
         return contents_refuse(err, "%s is not compressed as its descriptor says", m->name.shown);
     }
-    /* The standard means the compressed size, but some tools write the other one. */
-    bool as_unpacked =
-        m == o->first && m->compression != UNPACK_NONE && (uint64_t)file->size == c->disk.unpacked;
-    if (file->size >= 0 && (uint64_t)file->size != size && !as_unpacked) {
-        return contents_refuse(err, "%s has %llu bytes, but its descriptor says %lld",
-                               file->href.shown, (unsigned long long)size, (long long)file->size);
-    }
-    return 0;
+    return check_size(c, o, file, m, size, err);
 }
 
 /* Any bytes pass for a raw disk, so only the descriptor can show that they are not the disk. Data
@@ -307,17 +373,16 @@ static int check_file(const struct contents *c, const struct outcome *o,
  * disk has, but then a size or a checksum must show that the file is meant to be so short. */
 static int check_raw_disk(const struct contents *c, const struct outcome *o, struct err *err)
 {
-    const struct ovf_file *file = c->ovf.disk;
     const struct member *m = o->first;
-    if (file == NULL || o->has_tables || c->disk.inspect == NULL) {
+    if (c->described == NULL || o->has_tables || c->disk.inspect == NULL) {
         return 0;
     }
-    if (c->ovf.format != NULL) {
+    if (c->described->format != NULL) {
         return contents_refuse(err, "%s is no %s, although its descriptor says so", m->name.shown,
-                               c->ovf.format);
+                               c->described->format);
     }
-    bool meant = file->size >= 0 || ova_manifest_lists(&c->manifest, &m->name);
-    if (c->disk.unpacked < c->ovf.least_capacity && (!meant || o->cut_short)) {
+    bool meant = c->described->file->size >= 0 || ova_manifest_lists(&c->manifest, &m->name);
+    if (c->disk.unpacked < c->described->least_capacity && (!meant || o->cut_short)) {
         return contents_refuse(
             err, "%s has %llu bytes, which is less than the capacity in its descriptor",
             m->name.shown, (unsigned long long)c->disk.unpacked);
@@ -360,7 +425,7 @@ static bool has_listed_chunks(const struct contents *c, const struct name *name)
     for (size_t n = 0; n < c->count; n++) {
         const struct member *m = &c->members[n];
         if (m->chunk == 0 && name_likeness(name, &m->whole) != LIKE_NOT) {
-            return ova_manifest_algos(&c->manifest, &m->name) != 0;
+            return is_left_out(c, m) || ova_manifest_algos(&c->manifest, &m->name) != 0;
         }
     }
     return false;
@@ -385,6 +450,7 @@ struct subject {
     const struct name *name;
     bool twice;
     bool guessed; /* the line does not name it */
+    bool left_out;
 };
 
 static struct subject subject_named(const struct contents *c, const struct outcome *o,
@@ -397,6 +463,7 @@ static struct subject subject_named(const struct contents *c, const struct outco
     } else if (kind != MANIFEST_NOTE || m->whole.path == o->first->whole.path ||
                name_likeness(name, &m->name) == LIKE_PATH) { /* and not any README of the guest */
         s.sums = &m->sums;
+        s.left_out = is_left_out(c, m);
     }
     return s;
 }
@@ -422,18 +489,6 @@ static struct subject subject_of(const struct contents *c, const struct outcome 
     return s;
 }
 
-static bool has_value(const struct sums *sums, enum sum_algo algo, const uint8_t *value)
-{
-    return (sums->known & 1u << algo) != 0 && memcmp(sums->values[algo], value, DIGEST_MAX) == 0;
-}
-
-/* The digits of b2sum look like a SHA-512. */
-static bool matches(const struct sums *sums, const struct ova_manifest_line *line)
-{
-    return has_value(sums, line->algo, line->value) ||
-           (line->algo == SUM_SHA512 && has_value(sums, SUM_BLAKE2B, line->value));
-}
-
 static bool matches_any(const struct contents *c, const struct outcome *o,
                         const struct ova_manifest_line *line)
 {
@@ -445,23 +500,15 @@ static bool matches_any(const struct contents *c, const struct outcome *o,
     return matches(&o->joined, line) || matches(&o->unpacked, line);
 }
 
-/* Vendors put B3SUMS beside SHA256SUMS, and the latter shows that the file is theirs. */
-static bool is_verified_otherwise(const struct contents *c, const struct subject *s,
-                                  const struct ova_manifest_line *line)
-{
-    for (size_t n = 0; n < c->manifest.count && line->kind != MANIFEST_OF_OVA; n++) {
-        if (matches(s->sums, &c->manifest.lines[n])) {
-            return true;
-        }
-    }
-    return false;
-}
-
-static int check_line(const struct contents *c, const struct outcome *o,
+static int check_line(struct contents *c, const struct outcome *o,
                       const struct ova_manifest_line *line, struct err *err)
 {
     struct subject s = subject_of(c, o, line);
     const char *name = s.name->shown;
+    if (s.sums == NULL && line->kind == MANIFEST_OF_OVA && is_nvram(&line->name)) {
+        c->missing_nvram = &line->name;
+        return 0;
+    }
     if (s.sums == NULL) {
         return line->kind == MANIFEST_OF_OVA && !has_listed_chunks(c, &line->name) &&
                        !is_of_renamed_descriptor(c, line)
@@ -478,7 +525,8 @@ static int check_line(const struct contents *c, const struct outcome *o,
     if (!unknown && (s.sums->known & 1u << line->algo) != 0) {
         return contents_refuse(err, "%s is damaged, as the checksum in its manifest shows", name);
     }
-    if (is_verified_otherwise(c, &s, line)) {
+    /* Vendors put B3SUMS beside SHA256SUMS, and the latter shows that the file is theirs. */
+    if (s.left_out || (line->kind != MANIFEST_OF_OVA && is_verified(c, s.sums))) {
         return 0;
     }
     if (unknown) {
@@ -531,10 +579,10 @@ static struct outcome finish_disk(struct contents *c)
 }
 
 /* A file that a descriptor misses explains best why there is no disk. */
-static int check_without_disk(const struct contents *c, struct err *err)
+static int check_without_disk(struct contents *c, struct err *err)
 {
     const struct outcome none = {0};
-    int rv = c->ovf.disk != NULL ? check_file(c, &none, c->ovf.disk, err) : 0;
+    int rv = c->described != NULL ? check_file(c, &none, c->described->file, err) : 0;
     return rv != 0 ? rv : refuse_no_disk(c, err);
 }
 

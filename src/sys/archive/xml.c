@@ -134,6 +134,7 @@ static void take_text(struct xml *x, char c)
 static void take(void *arg, char c)
 {
     struct xml *x = arg;
+    bool was_in_tag = x->state == XML_TAG;
     if (x->state == XML_TAG) {
         take_in_tag(x, c);
     } else if (x->state == XML_TEXT && c == '<') {
@@ -153,6 +154,9 @@ static void take(void *arg, char c)
     }
     x->recent[0] = x->recent[1];
     x->recent[1] = c;
+    if (x->state == XML_COMMENT && was_in_tag) { /* the dashes that open it cannot also close it */
+        x->recent[1] = 0;
+    }
 }
 
 void xml_begin(struct xml *x, struct xml_events events)

@@ -21,7 +21,8 @@ Disk = collections.namedtuple("Disk", "data format")
 Link = collections.namedtuple("Link", "target kind")
 # disk: the only image that may result, or None. words: of the refusal, or None if there must be none.
 Case = collections.namedtuple("Case", "data disk words hardware", defaults=(None, (None, None)))
-UEFI = ("uefi", "scsi")
+UEFI = ("uefi", "sata")
+SESPARSE = struct.pack("<QQ", 0xcafebabe, 0x200000001).ljust(1 << 17, b"\0")
 ANY = ""  # every refusal has these words
 
 
@@ -80,6 +81,28 @@ def ovf(*files, disks=1, text="", disk_has="", firmware="efi"):
 <vmw:Config vmw:key="firmware" vmw:value="{firmware}"/></VirtualSystem></Envelope>""".encode()
 
 
+def vsphere(disks, system="ubuntu64Guest", firmware="efi", controller=(6, "VirtualSCSI"), card="VmxNet3", secure=False, tpm=False, boots=None):
+    """A descriptor as vSphere writes it. @disks: names, or (name, attributes). @boots: the index of the first in the boot order."""
+    def item(number, kind, subtype, more=""):
+        return (f"<Item><rasd:InstanceID>{number}</rasd:InstanceID>{more}<rasd:ResourceSubType>{subtype}</rasd:ResourceSubType>"
+                f"<rasd:ResourceType>{kind}</rasd:ResourceType></Item>\n")
+
+    head = ovf(*disks, disks=len(disks)).decode().partition("<VirtualSystem>")[0]
+    items = item(1, 3, "") + item(3, *controller) + item(4, 10, card) + item(5, 15, "vmware.cdrom.remotepassthrough") + item(6, 1, "vmware.vtpm") * tpm
+    for n in range(len(disks)):
+        items += item(10 + n, 17, "", f"<rasd:AddressOnParent>{n}</rasd:AddressOnParent><rasd:HostResource>ovf:/disk/disk{n}</rasd:HostResource>"
+                                      "<rasd:Parent>3</rasd:Parent>")
+    order = "" if boots is None else f'<vmw:BootOrderSection vmw:instanceId="{10 + boots}" vmw:type="disk"/>'
+    return f"""{head}<VirtualSystem ovf:id="vm"><OperatingSystemSection ovf:id="1" vmw:osType="{system}"/><VirtualHardwareSection>{items}
+<vmw:Config vmw:key="firmware" vmw:value="{firmware}"/><vmw:Config vmw:key="bootOptions.efiSecureBootEnabled" vmw:value="{str(secure).lower()}"/>
+</VirtualHardwareSection>{order}</VirtualSystem></Envelope>""".encode()
+
+
+def export(files, descriptor):
+    """The files of an exported folder, in the order of an OVA."""
+    return [("vm.ovf", descriptor), ("vm.mf", manifest(("vm.ovf", descriptor), *files)), *files]
+
+
 def manifest(*files, algo="sha256"):
     return "".join(f"{algo.upper()}({name})= {hashlib.new(algo, data).hexdigest()}\n" for name, data in files).encode()
 
@@ -136,7 +159,16 @@ def appliances(d):
         "a large CD, the disk, its descriptor": Case(tar(large_cd, disk, with_cd), None, "Put it first"),
         "chunks that may lack the last": Case(tar(chunked, *parts), None, "is the last chunk"),
         "chunks without a descriptor": Case(tar(*parts), None, "is split"),
-        "two disks": Case(tar(("vm.ovf", ovf("d.vmdk", "e.vmdk", disks=2)), disk), None, "more than one disk"),
+        "one of two disks": Case(tar(("vm.ovf", ovf("d.vmdk", "e.vmdk", disks=2)), disk), None, "e.vmdk"),
+        "no .nvram": Case(tar(("vm.ovf", ovf("d.vmdk", "vm.nvram")), ("vm.mf", manifest(disk, ("vm.nvram", b""))), disk), vmdk, None, UEFI),
+        "a wrong size": Case(tar(("vm.ovf", ovf(("d.vmdk", {"size": 9}))), disk), None, "its descriptor says 9"),
+        "a wrong size and a manifest": Case(tar(("vm.ovf", ovf(("d.vmdk", {"size": 9}))), ("vm.mf", manifest(disk)), disk), vmdk, None, UEFI),
+        "a wrong size and a manifest of other files": Case(tar(("vm.ovf", ovf(("d.vmdk", {"size": 9}))), ("vm.mf", manifest(cd)), cd, disk), None, "says 9"),
+        "only a descriptor": Case(vm[1], None, "only a descriptor"),
+        "a snapshot": Case(SESPARSE, None, "VMware snapshot"),
+        "a disk and its snapshot": Case(tar(("d-flat.vmdk", raw), ("d-000001-sesparse.vmdk", SESPARSE)), None, "VMware snapshot"),
+        "a disk and its changed blocks": Case(tar(("d-ctk.vmdk", raw[512:70_144]), ("d-flat.vmdk", raw)), d["raw"]),
+        "only changed blocks": Case(tar(("d-ctk.vmdk", raw[512:70_144])), None, "changed blocks"),
         "a delta": Case(tar(("vm.ovf", ovf("d.vmdk", disk_has='ovf:parentRef="base"')), disk), None, "only the changes"),
         "another disk than described": Case(tar(vm, ("e.vmdk", vmdk.data)), None, "d.vmdk, which is missing"),
         "not compressed as described": Case(tar(("vm.ovf", ovf(("d.vmdk", {"compression": "gzip"}))), disk), None, "not compressed"),
@@ -332,9 +364,8 @@ class Appliance:
         self.others[0], self.manifests = ("vm.ovf", self.descriptor()), []
         return True
 
-    def fault_second_disk(self):
+    def fault_lost_second_disk(self):
         self.others[0], self.manifests = ("vm.ovf", self.descriptor("second")), []
-        self.others += [("second", self.disk.data)] * self.random.randrange(2)
         return True
 
     def fault_wrong_last_manifest(self):

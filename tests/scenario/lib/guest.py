@@ -46,6 +46,40 @@ def write_disk(path, mebibytes=1, disk_format="raw"):
     raw.unlink()
 
 
+UEFI_CODE = bytes.fromhex(
+    "488d3510000000"           # 00  lea rsi, [rip + 16]   the text
+    "66baf803 b908000000 f36e"  # 07  print its 8 bytes
+    "faf4 ebfc 90") + b"boot 01\n"  # 12  halt
+
+
+def uefi_program():
+    """A PE32+ application with one section, which is the same in the file and in memory."""
+    optional = struct.pack("<HHIIIIIQII12xIIIIHH32xII", 0x20b, 0, SECTOR, 0, 0, SECTOR, SECTOR, 0, SECTOR, SECTOR, 0, 2 * SECTOR, SECTOR, 0, 10, 0, 0, 16)
+    optional += bytes(16 * 8)
+    section = struct.pack("<8sIIII12xI", b".text", SECTOR, SECTOR, SECTOR, SECTOR, 0x60000020)
+    header = b"MZ".ljust(60, b"\0") + struct.pack("<I4sHH12xHH", 64, b"PE", 0x8664, 1, len(optional), 0x22) + optional + section
+    return header.ljust(SECTOR, b"\0") + UEFI_CODE.ljust(SECTOR, b"\0")
+
+
+def write_uefi_disk(path):
+    """A raw disk that prints "boot 01" only under UEFI: its FAT12 has EFI/BOOT/BOOTX64.EFI, and its boot sector only halts."""
+    start, sectors, cluster, program = 64, 1984, 2 * SECTOR, uefi_program()
+
+    def entry(name, attributes, first, size=0):
+        return struct.pack("<11sB14xHI", name.ljust(11), attributes, first, size)
+
+    def folder(own, parent, child):
+        return (entry(b".", 0x10, own) + entry(b"..", 0x10, parent) + child).ljust(cluster, b"\0")
+
+    parameters = struct.pack("<3s8sHBHBHHBHHHI", b"\xeb\xfe\x90", b"TESSERA ", SECTOR, 2, 1, 1, 16, sectors, 0xf8, 3, 32, 2, start)
+    table = bytes.fromhex("f8ffff ffffff ff0f").ljust(3 * SECTOR, b"\0")  # the clusters 2, 3 and 4 each end a file
+    volume = (parameters.ljust(510, b"\0") + b"\x55\xaa" + table + entry(b"EFI", 0x10, 2).ljust(SECTOR, b"\0") +
+              folder(2, 0, entry(b"BOOT", 0x10, 3)) + folder(3, 2, entry(b"BOOTX64 EFI", 0x20, 4, len(program))) + program)
+    partition = struct.pack("<8BII", 0, 0, 2, 0, 0xef, 0, 3, 0, start, sectors)
+    first = (b"\xf4\xeb\xfd".ljust(446, b"\0") + partition).ljust(510, b"\0") + b"\x55\xaa"
+    path.write_bytes(first.ljust(start * SECTOR, b"\0") + volume.ljust(sectors * SECTOR, b"\0"))
+
+
 def boots(console):
     """The numbers that the guest has printed."""
     return [int(number) for number in re.findall(r"boot (\d\d)\s", console)]

@@ -238,11 +238,11 @@ class RealNova:
     def act(self, server, action, body=None):
         return self.call("POST", f"/servers/{server}/action", {action: body})
 
-    def create(self, image=None, volume=None):
+    def create(self, image=None, volume=None, flavor=FLAVOR):
         """Begins a boot, and returns the server's id."""
         source = {"imageRef": image} if image else {"block_device_mapping_v2": [
             {"boot_index": 0, "uuid": volume, "source_type": "volume", "destination_type": "volume"}]}
-        return self.call("POST", "/servers", {"server": {"name": "guest", "flavorRef": FLAVOR, "networks": "none", **source}})["server"]["id"]
+        return self.call("POST", "/servers", {"server": {"name": "guest", "flavorRef": flavor, "networks": "none", **source}})["server"]["id"]
 
     def wait(self, what, check):
         found = lib.wait_until(check, WAIT_SECONDS, 1)

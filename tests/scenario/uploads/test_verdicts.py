@@ -145,7 +145,7 @@ def check_unpacking(results, routes, folder):
         got = [routes.file(data, None, "--unpack"), routes.pipe(data, None, "--unpack"), routes.url(data, "raw", unpack=True),
                routes.staged(data, "raw", unpack=True)]
         results.equal(f"unpacked: {name}", [(i["checksum"], i.get("hw_firmware_type"), i.get("hw_disk_bus")) if i else said for i, said in got],
-                      [(hashlib.md5(raw).hexdigest(), *(("uefi", "scsi") if name == "OVA" else (None, None)))] * len(got))
+                      [(hashlib.md5(raw).hexdigest(), *(("uefi", "sata") if name == "OVA" else (None, None)))] * len(got))
     results.equal("the user's own properties stay", routes.url(good["OVA"], "raw", {"hw_disk_bus": "virtio"}, unpack=True)[0]["hw_disk_bus"], "virtio")
     one = tar(("a.raw", raw))
     bad = (("more than one disk", tar(("a.raw", raw), ("b", raw))), ("no disk", zipped(readme)), ("is truncated", one[:500_000]),

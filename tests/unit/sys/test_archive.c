@@ -197,7 +197,8 @@ static void a_descriptor_of_virtualbox_is_read(void **state)
 {
     (void)state;
     struct ovf *o = read_ovf(
-        "<Envelope><References><File ovf:id = 'f' ovf:href=\"a&#x20;&amp;>.vmdk\"></File>"
+        "<Envelope><!--> <a> --><References><File ovf:id = 'f' "
+        "ovf:href=\"a&#x20;&amp;>.vmdk\"></File>"
         "</References><Disk ovf:fileRef='f' ovf:parentRef=''/>"
         "<Item><rasd:InstanceID> 3 </rasd:InstanceID><rasd:ResourceSubType>AHCI"
         "</rasd:ResourceSubType><rasd:ResourceType>20</rasd:ResourceType></Item>"
@@ -206,10 +207,70 @@ static void a_descriptor_of_virtualbox_is_read(void **state)
         "</Envelope>");
     check_str(o->trouble, NULL);
     check_int(o->file_count, 1);
-    check_str(o->disk->href.shown, "a &>.vmdk");
-    check_str(o->hardware.firmware, "uefi");
-    check_str(o->hardware.disk_bus, "sata");
+    check_str(o->disks[0].file->href.shown, "a &>.vmdk");
+    check_str(o->disks[0].machine.firmware, "uefi");
+    check_int(o->disks[0].machine.bus, BUS_SATA);
     free(o);
+}
+
+/* Machines number their devices alike, and list their disks in any order. */
+static void add_machine(struct buf *text, unsigned *seed, size_t first, size_t count, size_t boots)
+{
+    bool ordered = rand_r(seed) % 2 == 0;
+    size_t turn = (size_t)rand_r(seed);
+    (void)buf_printf(text,
+                     "<VirtualSystem><OperatingSystemSection osType='m%zu'/><Item><InstanceID>c"
+                     "</InstanceID><ResourceType>%d</ResourceType></Item>",
+                     boots, boots % 2 == 0 ? 5 : 6);
+    for (size_t n = 0; n < count; n++) {
+        size_t disk = first + (n + turn) % count;
+        (void)buf_printf(text,
+                         "<Item><AddressOnParent>%zu</AddressOnParent><HostResource>ovf:/disk/d%zu"
+                         "</HostResource><InstanceID>%zu</InstanceID><Parent>c</Parent>"
+                         "<ResourceType>17</ResourceType></Item>",
+                         disk == boots && !ordered ? 0 : disk + 1, disk, disk - first);
+    }
+    if (ordered) {
+        (void)buf_printf(text, "<BootOrderSection type='disk' instanceId='%zu'/>", boots - first);
+    }
+    (void)buf_append_str(text, "</VirtualSystem>");
+}
+
+static void each_machine_boots_from_its_own_disk(void **state)
+{
+    (void)state;
+    for (unsigned round = 0; round < 200; round++) {
+        unsigned seed = round;
+        size_t machines = 1 + (size_t)rand_r(&seed) % 4, each = 1 + (size_t)rand_r(&seed) % 5;
+        size_t boots[4];
+        struct buf text = {0};
+        (void)buf_append_str(&text, "<Envelope>");
+        for (size_t n = machines * each; n-- > 0;) {
+            (void)buf_printf(&text,
+                             "<References><File id='f%zu' href='%zu'/></References>"
+                             "<Disk diskId='d%zu' fileRef='f%zu'/>",
+                             n, n, n, n);
+        }
+        for (size_t n = 0; n < machines; n++) {
+            boots[n] = n * each + (size_t)rand_r(&seed) % each;
+            add_machine(&text, &seed, n * each, each, boots[n]);
+        }
+        (void)buf_append_str(&text, "</Envelope>");
+        struct ovf *o = read_ovf(text.data);
+        check_str(o->trouble, NULL);
+        check_int(o->disk_count, machines * each);
+        check_int(strtoul(o->disks[0].file->href.shown, NULL, 10), boots[0]);
+        for (const struct ovf_disk *d = o->disks; d < o->disks + o->disk_count; d++) {
+            size_t number = strtoul(d->file->href.shown, NULL, 10);
+            check_int(d->boots, number == boots[number / each]);
+            if (d->boots) {
+                check_str(d->machine.system + 1, d->file->href.shown);
+                check_int(d->machine.bus, number % 2 == 0 ? BUS_IDE : BUS_SCSI);
+            }
+        }
+        free(o);
+        buf_free(&text);
+    }
 }
 
 static void a_descriptor_that_cannot_be_honored_is_refused(void **state)
@@ -238,4 +299,5 @@ TEST_MAIN(cmocka_unit_test(steps_stay_short_while_a_file_is_skipped),
           cmocka_unit_test(a_checksum_that_was_not_computed_is_not_passed_over),
           cmocka_unit_test(names_are_alike_in_any_encoding),
           cmocka_unit_test(a_descriptor_of_virtualbox_is_read),
+          cmocka_unit_test(each_machine_boots_from_its_own_disk),
           cmocka_unit_test(a_descriptor_that_cannot_be_honored_is_refused))

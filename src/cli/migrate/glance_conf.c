@@ -1,5 +1,6 @@
 #include "cli/migrate/glance_conf.h"
 
+#include <ctype.h>
 #include <fnmatch.h>
 #include <stdio.h>
 #include <string.h>
@@ -40,6 +41,15 @@ static int take_option(const char *section, char *line, char key[KEY_BYTES], jso
     return json_set_str(options, key, value);
 }
 
+/* The case of a section's name does not matter. */
+static void take_section(char *name, char section[NAME_BYTES])
+{
+    for (char *at = name; *at != '\0'; at++) {
+        *at = (char)tolower((unsigned char)*at);
+    }
+    (void)str_copy(section, NAME_BYTES, strcmp(name, "default") == 0 ? "DEFAULT" : name);
+}
+
 int glance_conf_parse(char *text, size_t size, json_t *options, struct err *err)
 {
     char section[NAME_BYTES] = "", key[KEY_BYTES] = "";
@@ -55,8 +65,7 @@ int glance_conf_parse(char *text, size_t size, json_t *options, struct err *err)
             json_object_set_new(options, key, json_sprintf("%s %s", json_str(options, key), line));
         } else if (line[0] == '[' && line[end] == ']' && end < NAME_BYTES) {
             line[end] = '\0';
-            (void)str_copy(section, sizeof(section),
-                           str_ieq(line + 1, "default") ? "DEFAULT" : line + 1);
+            take_section(line + 1, section);
             key[0] = '\0';
         } else if (take_option(section, line, key, options) == 0) {
             option_indented = lines.indented;
@@ -163,11 +172,17 @@ static void append_list(struct buf *out, const char *value)
 }
 
 /* Returns NULL, or why the setting cannot take the value. */
-static json_t *add_setting(json_t *settings, const struct match *match, const char *value)
+static json_t *add_setting(json_t *settings, const struct match *match, const char *text)
 {
     buf_auto_t list = {0};
     struct config trial;
     struct err err = {0};
+    char_auto_t *plain = tsr_need(strdup(text));
+    const char *value = text_value(plain, "#;", NULL) == 0 ? plain : text;
+    if (strchr(value, '$') != NULL) {
+        return json_sprintf("%s: it refers to another option, so set %s by hand", match->option,
+                            match->setting);
+    }
     if (match->form == LIST) {
         append_list(&list, value);
         value = list.data != NULL ? list.data : "";

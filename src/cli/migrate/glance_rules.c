@@ -1,5 +1,6 @@
 #include "cli/migrate/glance_rules.h"
 
+#include <glob.h>
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
@@ -7,6 +8,7 @@
 
 #include "cli/migrate/glance_conf.h"
 #include "cli/terminal/table.h"
+#include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/sys/fs.h"
@@ -47,21 +49,39 @@ static void locate(json_t *options, const char *path, const char *option, const 
     }
 }
 
+/* Glance also reads these files without being told, in this order. */
+static int read_folder(const char *path, const char *pattern, json_t *options, struct err *err)
+{
+    char files[PATH_MAX];
+    glob_t found = {0};
+    int rv = 0;
+    (void)glob(beside(path, pattern, files), 0, NULL, &found); /* NOLINT(concurrency-mt-unsafe) */
+    for (size_t i = 0; rv == 0 && i < found.gl_pathc; i++) {
+        rv = read_options(found.gl_pathv[i], options, err);
+    }
+    globfree(&found);
+    return rv;
+}
+
 static int read_files(const char *path, json_t *options, struct err *err)
 {
-    char imports[PATH_MAX];
+    static const char *const more[] = {"glance-image-import.conf", "glance.conf.d/*.conf",
+                                       "glance-api.conf.d/*.conf"};
     int rv = read_options(path, options, err);
+    for (size_t i = 0; rv == 0 && i < array_len(more); i++) {
+        rv = read_folder(path, more[i], options, err);
+    }
     if (rv != 0) {
         return rv;
+    }
+    if (json_object_size(options) == 0) {
+        return err_set(err, TSR_EINVAL, "%.160s sets no option, so it is not Glance's file", path);
     }
     locate(options, path, POLICY_FILE, "policy.yaml");
     locate(options, path, POLICY_FILE, "policy.json");
     locate(options, path, "[oslo_policy] policy_dirs", "policy.d");
     locate(options, path, "[DEFAULT] property_protection_file", NULL);
-    if (access(beside(path, "glance-image-import.conf", imports), F_OK) != 0) {
-        return 0;
-    }
-    return read_options(imports, options, err);
+    return 0;
 }
 
 int glance_rules_read(const char *path, json_t **out, struct err *err)
@@ -88,7 +108,7 @@ int glance_rules_read(const char *path, json_t **out, struct err *err)
         unchecked,
         json_string(
             "Glance hides the members of images that are not shared at present, so these members "
-            "are not copied. To keep them, make such an image shared before the last run."));
+            "are not copied. They arrive with the first run after the image is shared again."));
     *out = glance_conf_match(options);
     json_object_set_new(*out, "unchecked", unchecked);
     return 0;

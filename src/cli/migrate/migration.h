@@ -16,6 +16,7 @@ struct item {
     enum step step;
     enum merge_conflict conflict;
     bool shared;     /* it may have members, which the list does not contain */
+    bool is_private; /* it may have members, which Glance does not tell */
     bool data_seen;  /* Glance has sent some of its data */
     bool old_origin; /* Tessera has it with an origin that this run must replace */
     int64_t size;    /* the size of its data; 0: it has none, or Glance does not know it */

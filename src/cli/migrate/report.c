@@ -18,7 +18,7 @@ static const char *const step_names[] = {
     [STEP_CHANGED] = "changed", [STEP_KEPT] = "kept", [STEP_CLASH] = "clash",
     [STEP_BUSY] = "busy",       [STEP_DEAD] = "dead"};
 
-enum { OWNERS_SHOWN = 10 };
+enum { OWNERS_SHOWN = 10, PRIVATE_SHOWN = 20 };
 enum { IMAGES_A_SECOND = 20 }; /* no more are copied, however small they are */
 
 /* --- counting ------------------------------------------------------------------------------- */
@@ -148,6 +148,17 @@ static json_t *item_json(const struct item *i)
     return item;
 }
 
+static json_t *private_ids(const struct migration *m)
+{
+    json_t *ids = tsr_need(json_array());
+    for (size_t n = 0; n < m->count; n++) {
+        if (m->items[n].is_private) {
+            (void)json_array_append_new(ids, json_string(m->items[n].id));
+        }
+    }
+    return ids;
+}
+
 static void print_all(const struct migration *m, int64_t rate, int64_t room)
 {
     char url[SITE_URL];
@@ -175,6 +186,7 @@ static void print_all(const struct migration *m, int64_t rate, int64_t room)
     (void)json_object_set_new(out, "warnings", warnings_of(m));
     if (m->glance_rules != NULL) {
         (void)json_object_set_new(out, "rules", json_deep_copy(m->glance_rules));
+        (void)json_object_set_new(out, "members_unknown", private_ids(m));
     }
     (void)json_set_int(out, "removed", (int64_t)m->removed);
     if (rate > 0) {
@@ -286,6 +298,23 @@ static void print_unknown(const struct migration *m)
     (void)printf("%s\n", projects > OWNERS_SHOWN ? " ..." : "");
 }
 
+static void print_private(const struct migration *m)
+{
+    char name[80];
+    size_t count = 0;
+    for (size_t n = 0; n < m->count; n++) {
+        const struct item *i = &m->items[n];
+        if (i->is_private && count++ < PRIVATE_SHOWN) {
+            (void)printf("%s    %s (%s)\n",
+                         count == 1 ? "  These private images may have such members:\n" : "", i->id,
+                         clean(i->name, name));
+        }
+    }
+    if (count > PRIVATE_SHOWN) {
+        (void)printf("    and %zu more, which -o json lists\n", count - PRIVATE_SHOWN);
+    }
+}
+
 void report_begin(const struct migration *m)
 {
     if (!m->cli->json && !m->cli->quiet) {
@@ -337,6 +366,9 @@ void report_plan(const struct migration *m, int64_t rate, int64_t room)
     }
     print_warnings(m);
     glance_rules_print(m->glance_rules);
+    if (m->plan) {
+        print_private(m);
+    }
 }
 
 void report_end(const struct migration *m, bool look)

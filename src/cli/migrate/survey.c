@@ -143,6 +143,7 @@ static int note_here(void *arg, const json_t *image)
     (void)str_copy(i->owner, sizeof(i->owner), json_str_or(image, "owner", ""));
     i->size = metadata_has_data(image) ? json_int(image, "size", 0) : 0;
     i->shared = strcmp(json_str_or(image, "visibility", ""), "shared") == 0;
+    i->is_private = strcmp(json_str_or(image, "visibility", ""), "private") == 0;
     i->step = compare(s, image, id);
     if (step_refuse(i->step, &why) != 0) {
         i->why = strdup(why.msg);

@@ -93,12 +93,23 @@ def test(keystone, glance, cluster, results):
     old.must("admin", "PATCH", f"/{billed}", [{"op": "add", "path": "/billing_code", "value": "7"}])
     for image in (revoked_here, revoked_there):
         old.must("ann", "POST", f"/{image}/members", {"member": bob})
+    paused = old.add()
+    old.must("ann", "POST", f"/{paused}/members", {"member": bob})
+    old.must("ann", "PATCH", f"/{paused}", [{"op": "replace", "path": "/visibility", "value": "private"}])
+    results.equal("Glance hides a private image's members even from an administrator",
+                  [old.call("admin", "GET", f"/{paused}/members{one}").status in (403, 404) for one in ("", f"/{bob}")], [True, True])
     odd = odd_images(glance, old)
     rules_hold(results, "Glance", old, billed)
 
+    more = pathlib.Path(glance.config).with_name("glance-api.conf.d")
+    more.mkdir()
+    (more / "site.conf").write_text("[DEFAULT]\nimage_tag_quota = 77\n", encoding="utf-8")
     plan, *switch, last = recipe()
     results.check("without Glance's file, the plan says what it could not check", "protected properties" in types(plan[:plan.index("--glance-config")]))
-    settings = dict(line.strip().split(" = ") for line in types(plan).splitlines() if " = " in line)
+    planned = types(plan)
+    results.equal("the plan names the image whose members it cannot see", [image in planned for image in (paused, revoked_here)], [True, False])
+    settings = dict(line.strip().split(" = ") for line in planned.splitlines() if " = " in line)
+    results.equal("it reads Glance's folder of further options", settings.get("image_tag_quota"), "77")
     results.equal("the plan names Glance's store", settings.pop("store_id", None), "here")
     cluster.configure("host1", **settings)
     for words in switch:
@@ -106,12 +117,15 @@ def test(keystone, glance, cluster, results):
     for users, revoked, shared in ((new, revoked_here, shared_here), (old, revoked_there, shared_there)):
         users.must("ann", "DELETE", f"/{revoked}/members/{bob}")
         users.must("ann", "POST", f"/{shared}/members", {"member": bob})
+    results.equal("a private image is closed to its former member", new.call("bob", "GET", f"/{paused}/file").status, 404)
+    old.must("ann", "PATCH", f"/{paused}", [{"op": "replace", "path": "/visibility", "value": "shared"}])
     late = old.add()
     types(last)
 
     rules_hold(results, "Tessera", new, billed)
     for what, image, status in (("a revocation in Tessera", revoked_here, 404), ("one in Glance", revoked_there, 404),
-                                ("a share in Tessera", shared_here, 200), ("one in Glance", shared_there, 200)):
+                                ("a share in Tessera", shared_here, 200), ("one in Glance", shared_there, 200),
+                                ("the share of an image that was private at first", paused, 200)):
         results.equal(f"{what} holds", new.call("bob", "GET", f"/{image}/file").status, status)
     for image, (data, fields) in {**odd, late: (DISK, {"status": "active"})}.items():
         shown = new.must("ann", "GET", f"/{image}").json()

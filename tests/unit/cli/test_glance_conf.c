@@ -22,6 +22,16 @@ static const char *either(const char *a, const char *b)
     return rand_r(&seed) % 2 == 0 ? a : b;
 }
 
+static void comments_and_references_are_no_values(void **state)
+{
+    (void)state;
+    json_auto_t *found = match("[CORS]\nallowed_origin = https://a.example # the dashboard\n"
+                               "[Oslo_Policy]\npolicy_file = $state_path/policy.yaml\n");
+    check_str(json_str_or(json_obj(found, "settings"), "cors_origins", ""), "https://a.example");
+    check(json_str(json_obj(found, "settings"), "policy_file") == NULL);
+    check_int(json_array_size(json_arr(found, "unmatched")), 1);
+}
+
 static void the_layout_does_not_matter(void **state)
 {
     (void)state;
@@ -70,5 +80,6 @@ static void another_kind_of_file_is_refused(void **state)
 }
 
 TEST_MAIN(cmocka_unit_test(the_layout_does_not_matter),
+          cmocka_unit_test(comments_and_references_are_no_values),
           cmocka_unit_test(what_has_no_match_is_named_without_its_value),
           cmocka_unit_test(another_kind_of_file_is_refused))

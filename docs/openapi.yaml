@@ -3941,6 +3941,9 @@ components:
         version: {type: integer}
         state: {type: string, enum: [posted, writing, ready, failed]}
         pool: {type: string}
+        former_pools: {type: object, additionalProperties: {type: boolean}, description: The keys are the pools that the entry had before.}
+        setting: {type: [string, 'null'], description: 'In a request, the ceph_pool for which the work was done. Another one gets 409.'}
+        moved: {type: boolean, description: 'In a request, the posted snapshot is now in the pool of the setting.'}
         sha512: {type: string, description: The SHA-512 that the command has computed of the copy.}
         rbd_id: {type: string, description: Ceph's id of the RBD image. A name with another id is not the copy.}
         temp: {type: string, description: The temporary name that is being filled.}

@@ -4,6 +4,7 @@
 
 #include "api/request.h"
 #include "tessera/base/str.h"
+#include "tessera/identity/rules.h"
 #include "tessera/meta.h"
 
 void api_caller_policy(const struct api_options *o, struct caller *caller)
@@ -77,8 +78,12 @@ int api_credentials_check(const struct api_options *o, const struct api_credenti
 
 bool api_asks_service(const struct api_req *r)
 {
-    return r->route != NULL && (r->route->flags & API_SERVICE) != 0 &&
-           r->o->image->limits->shown.ceph_pool != NULL;
+    if (r->route == NULL || http_header(r->http, "X-Service-Token") == NULL) {
+        return false;
+    }
+    bool about_ceph =
+        (r->route->flags & API_SERVICE) != 0 && r->o->image->limits->shown.ceph_pool != NULL;
+    return about_ceph || policy_rules_name_services(r->o->rules);
 }
 
 int api_token_check(struct api_req *r)

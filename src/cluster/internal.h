@@ -8,6 +8,7 @@
 #include "cluster/members/voters.h"
 #include "cluster/purger.h"
 #include "cluster/members/missed.h"
+#include "cluster/status/service_tokens.h"
 #include "tessera/cluster.h"
 #include "tessera/cluster/host.h"
 
@@ -145,6 +146,7 @@ struct cluster {
     struct census *census;   /* status/census.c */
     struct history *history; /* status/history.h */
     struct service_watch *service_watch;
+    struct token_lapse token_lapses[TOKEN_SERVICES];
     struct list guards; /* placement/guard.c: checks of what the hosts really hold */
     uint64_t departing; /* host_ops.c: this host has passed its guard and is leaving now; 0: none */
     bool plan_wanted, plan_running;

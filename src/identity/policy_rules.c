@@ -124,6 +124,20 @@ bool policy_rules_strange(const struct policy_rules *rules, char role_out[256])
     return false;
 }
 
+bool policy_rules_name_services(const struct policy_rules *rules)
+{
+    for (size_t i = 0; rules != NULL && i < rules->count; i++) {
+        const struct rule_tree *tree = &rules->items[i].tree;
+        for (int n = 0; n < tree->count; n++) {
+            if (tree->nodes[n].kind == RULE_CHECK &&
+                strcmp(tree->nodes[n].key, RULE_SERVICE_KEY) == 0) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
 int policy_rules_ask(const struct policy_rules *rules, const char *name,
                      const struct caller *caller, const json_t *image)
 {

@@ -283,6 +283,7 @@ static const char *caller_text(const struct caller *c, const char *key)
         {"domain_id", c->domain_id},
         {"user_domain_id", c->user_domain_id},
         {"project_domain_id", c->project_domain_id},
+        {RULE_SERVICE_KEY, c->with_service ? "service" : ""},
         {"system_scope", c->scope == SCOPE_SYSTEM ? "all" : ""},
         {"is_admin", c->local_admin || caller_is_admin(c) ? "True" : "False"},
     };

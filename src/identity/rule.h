@@ -16,6 +16,9 @@ enum rule_kind {
 };
 enum { RULE_NODES_MAX = 256, RULE_DEPTH_MAX = 64, RULE_TEXT_MAX = 8192, RULE_DOUBT_SIZE = 512 };
 
+/* The key of the check for a service's token beside the user's. */
+#define RULE_SERVICE_KEY "service_roles"
+
 struct rule_node {
     enum rule_kind kind;
     int left, right;   /* nodes of not, and, or */

@@ -84,6 +84,7 @@ const table = {
   CEPH_SNAPSHOT_MISSING: ['Find the snapshot that has left the Ceph pool', 'tessera ceph list'],
   CEPH_ONLY_COPY: ['Find out why the snapshot was not read back from Ceph', 'tessera ceph list'],
   CEPH_COPY_FAILED: ['Find out why the image is not in the Ceph pool', 'tessera ceph list'],
+  CEPH_NO_SERVICE_TOKEN: ['Give Nova and Cinder their service tokens', doctor],
   CEPH_STRAYS: ['Adopt the images that the Ceph pool already has', () => takesChanges() && 'tessera ceph sync --adopt'],
   CHUNK_BAD: [(h) => `Check the disk of ${h}`, kernel],
 };

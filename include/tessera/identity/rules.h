@@ -67,6 +67,8 @@ void property_rules_doubts(const struct property_rules *rules, rules_doubt_cb te
  * matches.
  * @rules may be NULL. */
 bool policy_rules_strange(const struct policy_rules *rules, char role_out[256]);
+/* Whether a rule depends on a service's token beside the user's. @rules may be NULL. */
+bool policy_rules_name_services(const struct policy_rules *rules);
 bool property_rules_strange(const struct property_rules *rules, char role_out[256]);
 
 /* --- names that are misspelt */

@@ -40,9 +40,10 @@ const json_t *ceph_posted_location(const struct image_shown *shown, const json_t
 int ceph_post_command(const struct image_shown *shown, struct meta_view *view,
                       const struct caller *caller, const json_t *image, const json_t *location,
                       json_t **out, struct err *err);
-/* TSR_ECONFLICT if the image waits for its direct snapshot, and @caller brings other data. */
-int ceph_check_upload(struct meta_view *view, const struct caller *caller, const char *id,
-                      struct err *err);
+/* TSR_ECONFLICT if the image waits for its direct snapshot, and @caller brings other data. An image
+ * whose snapshot is missing takes any. */
+int ceph_check_upload(const struct image_shown *shown, struct meta_view *view,
+                      const struct caller *caller, const char *id, struct err *err);
 /* Answers copy-image to the store `ceph`. The command fills the pool without being asked, so 0
  * only says that waiting makes sense. TSR_ENOENT, TSR_ECONFLICT. */
 int ceph_check_copy(struct meta_view *view, const struct caller *caller, const char *id,
@@ -53,13 +54,18 @@ int ceph_check_copy(struct meta_view *view, const struct caller *caller, const c
 /* *out is a new reference, or NULL if the image has no entry. */
 int ceph_entry_get(struct meta_view *view, const char *id, json_t **out);
 bool ceph_entry_is(const json_t *entry, const char *state);
+/* Whether the snapshot of a posted @entry is in the Ceph of the @setting, and was not missed there.
+ */
+bool ceph_entry_is_within_reach(const json_t *entry, const char *setting);
+/* Whether an entry shows that @pool, which is FSID/POOL, was the setting at some time. */
+int ceph_entries_know_pool(struct meta_view *view, const char *pool, bool *out);
 /* Whether the cluster has generated the id of @record. Nobody knew such an id before the record
  * existed, so an RBD image of that name was made for it. */
 bool ceph_id_is_generated(const json_t *record);
 /* Whether a client's @id could pass for a generated one. Its record needs the mark `id_chosen`. */
 bool ceph_id_looks_generated(const char *id, int64_t now_us);
-/* The command that replaces @old (may be NULL) with @entry, to which it adds id, version, pool and
- * the time of the last restore. */
+/* The command that replaces @old (may be NULL) with @entry, to which it adds id, version, the
+ * pools and the time of the last restore. A `pool` that @entry has already stays. */
 int ceph_entry_put_command(const struct image_shown *shown, struct meta_view *view, const char *id,
                            const json_t *old, json_t *entry, json_t **out);
 /* Adds `image`, `inherited` and `proven` to a stored @entry. They say whether its copy may be

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "api/image/face.h"
+#include "api/v1/ceph.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
@@ -49,6 +50,13 @@ static void accepted_cb(void *arg, int status, json_t *result, const struct err 
     api_empty(r, 202);
 }
 
+static bool is_copy_to_ceph(const json_t *body)
+{
+    const char *store = json_string_value(json_array_get(json_arr(body, "stores"), 0));
+    return store != NULL && strcmp(store, CEPH_STORE) == 0 &&
+           strcmp(json_str_or(json_obj(body, "method"), "name", ""), "copy-image") == 0;
+}
+
 static void import_run(struct api_req *r)
 {
     struct image_import_options options = {
@@ -63,6 +71,9 @@ static void import_run(struct api_req *r)
         .cb = accepted_cb,
         .arg = r,
     };
+    if (is_copy_to_ceph(r->body)) {
+        api_ceph_note_service(r, TOKEN_OF_NOVA);
+    }
     api_hold(r);
     image_import_start(r->o->image, &options);
 }
@@ -78,6 +89,7 @@ static void post_snapshot(struct api_req *r)
 {
     json_auto_t *operations =
         tsr_need(json_pack("[{s:s,s:s,s:O}]", "op", "add", "path", "locations", "value", r->body));
+    api_ceph_note_service(r, TOKEN_OF_NOVA);
     api_hold(r);
     image_patch(r->o->image, &r->caller, r->args[0], operations, false, http_request_id(r->http),
                 accepted_cb, r);

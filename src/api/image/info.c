@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "api/image/face.h"
+#include "api/v1/ceph.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/image_status.h"
 #include "tessera/image/ceph.h"
@@ -183,7 +184,10 @@ void image_locations_list(struct api_req *r)
     }
     int rv = image_read(r, view, r->args[0], ACT_LOCATIONS_READ, &image, &err);
     json_auto_t *list = rv == 0 && shown->locations ? image_locations(shown, image) : json_array();
-    if (rv == TSR_EFORBIDDEN && r->caller.with_service) {
+    if (rv == TSR_EFORBIDDEN || r->caller.with_service) {
+        api_ceph_note_service(r, TOKEN_OF_CINDER);
+    }
+    if (rv == TSR_EFORBIDDEN && r->caller.with_service && has_pool(r)) {
         rv = image_read(r, view, r->args[0], ACT_SHOW, &image, &err);
     }
     if (rv == 0) {

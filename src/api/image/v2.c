@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "api/image/face.h"
+#include "api/v1/ceph.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
 #include "tessera/base/id.h"
@@ -176,6 +177,9 @@ static void get_image(struct api_req *r)
     if (view == NULL) {
         return;
     }
+    if (r->caller.with_service) {
+        api_ceph_note_service(r, TOKEN_OF_NOVA);
+    }
     char_auto_t *store = image_store_text(r);
     int rv = store != NULL ? image_read(r, view, r->args[0], ACT_SHOW, &record, &err) : TSR_ENOMEM;
     if (rv == 0 && image_pieces_show_saving(view, record)) {
@@ -260,6 +264,9 @@ static void patch_body(struct api_req *r, const char *data, size_t size)
         return;
     }
     r->body = operations;
+    if (ceph_posted_location(&r->o->image->limits->shown, operations) != NULL) {
+        api_ceph_note_service(r, TOKEN_OF_NOVA);
+    }
     if (api_key_set(r)) { /* compute the key again, with the operations */
         image_change(r, &step);
     }
@@ -364,7 +371,7 @@ const struct api_route api_image_routes[] = {
     {HTTP_METHOD_POST, "/v2/images/{}/actions/deactivate", post_deactivate, API_NO_BODY},
     {HTTP_METHOD_POST, "/v2/images/{}/actions/reactivate", post_reactivate, API_NO_BODY},
     {HTTP_METHOD_GET, "/v2/images/{}/tasks", image_tasks_list, API_READ | API_NO_BODY},
-    {HTTP_METHOD_POST, "/v2/images/{}/import", image_import_post, API_JSON},
+    {HTTP_METHOD_POST, "/v2/images/{}/import", image_import_post, API_JSON | API_SERVICE},
     {HTTP_METHOD_GET, "/v2/tasks", image_task_index, API_READ},
     {HTTP_METHOD_POST, "/v2/tasks", image_task_post, API_JSON},
     {HTTP_METHOD_GET, "/v2/tasks/{}", image_task_show, API_READ | API_NO_BODY},

@@ -2,6 +2,7 @@
 #include "api/v1/ceph.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #include "api/identity/face.h"
 #include "api/image/face.h"
@@ -33,6 +34,21 @@ static bool is_holder(const struct api_req *r)
     struct cluster_health health = {.endpoint = false};
     cluster_health(r->o->cluster, &health);
     return health.endpoint;
+}
+
+void api_ceph_note_service(const struct api_req *r, enum token_service service)
+{
+    char client[API_CLIENT_TEXT];
+    if (shown_of(r)->ceph_pool == NULL || r->local) {
+        return;
+    }
+    api_client(r, client);
+    char *port = strrchr(client, ':');
+    if (port != NULL && (client[0] == '[' || port == strchr(client, ':'))) {
+        *port = '\0';
+    }
+    service_tokens_note(r->o->cluster, service, client,
+                        r->caller.with_service || (r->caller.roles & ROLE_SERVICE) != 0);
 }
 
 /* Takes @reply. */

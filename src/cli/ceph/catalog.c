@@ -89,6 +89,21 @@ int ceph_catalog_read(struct cli *cli, struct ceph_catalog *c, struct err *err)
     return rv;
 }
 
+bool ceph_catalog_has_used(const struct ceph_catalog *c, const char *fsid, const char *pool)
+{
+    json_auto_t *setting = tsr_need(json_sprintf("%s/%s", fsid, pool));
+    const char *id;
+    json_t *entry;
+    json_object_foreach(c->entries, id, entry)
+    {
+        if (json_equal(json_object_get(entry, "pool"), setting) ||
+            json_bool(json_obj(entry, "former_pools"), json_string_value(setting), false)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void ceph_catalog_free(struct ceph_catalog *c)
 {
     json_decref(c->service);

@@ -18,6 +18,8 @@ int ceph_catalog_ask(struct cli *cli, struct ceph_catalog *c, struct err *err);
 /* Whether c->service shows that images and entries are still as they were read. */
 bool ceph_catalog_is_current(const struct ceph_catalog *c);
 int ceph_catalog_read(struct cli *cli, struct ceph_catalog *c, struct err *err);
+/* Whether an entry names the pool, as its own or as a former one. */
+bool ceph_catalog_has_used(const struct ceph_catalog *c, const char *fsid, const char *pool);
 void ceph_catalog_free(struct ceph_catalog *c);
 
 /* Replaces *entry (NULL: there is none) by one with @fields, here and in the cluster. Takes

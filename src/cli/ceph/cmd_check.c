@@ -5,7 +5,7 @@
 
 #include "cli/ceph/catalog.h"
 #include "cli/ceph/commands.h"
-#include "cli/ceph/rbd.h"
+#include "cli/ceph/copy.h"
 #include "cli/health/doctor.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
@@ -14,25 +14,85 @@
 #include "tessera/client/clouds.h"
 #include "tessera/sys/fs.h"
 
-enum { DOCTOR_MS = 15000, OPTIONS_MAX = 32, FILE_MAX = 64 * 1024 };
+enum { DOCTOR_MS = 15000, OPTIONS_MAX = 32, FILE_MAX = 64 * 1024, PROBES = 3 };
 static const char options_file[] = "/etc/default/tessera-ceph";
 static const char options_name[] = "TESSERA_CEPH_OPTIONS";
 
-/* The service may sweep the name away first. It also sweeps what a killed check leaves. */
-static int check_writing(const struct ceph_rbd *r, const struct ceph_catalog *c, struct err *err)
+struct findings {
+    char data_pool[CEPH_NAME]; /* of new copies; "": none */
+    struct buf open;           /* the other pools that the key can read, without data pools */
+};
+
+/* The probe's name is also its data. */
+static int write_and_read(const struct ceph_rbd *r, const char *name, struct err *err)
 {
-    char name[CEPH_NAME];
-    ceph_catalog_temporary(c, name, sizeof(name));
-    int rv = ceph_rbd_create(r, name, err);
+    char hash[CEPH_HASH], expected[CEPH_HASH];
+    uint8_t sum[DIGEST_MAX];
+    int rv = ceph_rbd_create(r, name, name, err);
+    if (rv == 0) {
+        rv = ceph_rbd_snapshot(r, name, err);
+    }
     if (rv != 0) {
         return err_wrap(err, rv, "the pool cannot be written");
     }
-    rv = ceph_rbd_remove(r, name, &(struct ceph_info){.size = 0}, err);
-    return rv == TSR_ENOENT || rv == TSR_EBUSY ? 0 : rv;
+    rv = ceph_copy_hash(r, name, (int64_t)strlen(name), hash, err);
+    if (rv != 0) {
+        return err_wrap(err, rv, "the pool's data cannot be read");
+    }
+    digest_of(DIGEST_SHA512, name, strlen(name), sum);
+    hex_encode(sum, digest_size(DIGEST_SHA512), expected);
+    return strcmp(hash, expected) == 0
+               ? 0
+               : err_set(err, TSR_EIO, "the pool does not return the data that was written");
+}
+
+/* The service sweeps what a killed check leaves, or one without the right to the data pool. */
+static int probe(const struct ceph_rbd *r, const struct ceph_catalog *c, struct err *err)
+{
+    char name[CEPH_NAME];
+    struct ceph_info info;
+    struct err why = {0};
+    ceph_catalog_temporary(c, name, sizeof(name));
+    int rv = write_and_read(r, name, err);
+    if (rv == TSR_ETIMEOUT) {
+        return rv;
+    }
+    int removed = ceph_rbd_info(r, name, false, &info, &why);
+    if (removed == 0) {
+        removed = ceph_rbd_remove(r, name, &info, &why);
+    }
+    if (rv != 0 || removed == 0 || removed == TSR_ENOENT || removed == TSR_EBUSY) {
+        return rv;
+    }
+    return err_set(err, removed, "an RBD image cannot be removed: %s", why.msg);
+}
+
+/* The service may also sweep the probe while it is in use, so that gets more tries. */
+static int check_data(const struct ceph_rbd *r, const struct ceph_catalog *c, struct err *err)
+{
+    int rv = probe(r, c, err);
+    for (int i = 1; i < PROBES && rv != 0 && rv != TSR_EFORBIDDEN && rv != TSR_ETIMEOUT; i++) {
+        rv = probe(r, c, err);
+    }
+    return rv;
+}
+
+/* Nova's snapshots may have their data in any data pool, so no right to one counts as too much. */
+static int is_excess(const struct ceph_rbd *other, bool *out, struct err *err)
+{
+    json_auto_t *names = NULL;
+    bool holds_data = false;
+    int rv = ceph_rbd_list(other, &names, err);
+    if (rv == 0) {
+        rv = ceph_rbd_is_data_pool(other, &holds_data, err);
+    }
+    *out = rv == 0 && !holds_data;
+    return rv == TSR_EFORBIDDEN || rv == TSR_ENOENT ? 0 : rv;
 }
 
 /* A pool that does not answer is unknown, and not closed. */
-static int find_open_pools(const struct ceph_rbd *r, struct buf *open, struct err *err)
+static int find_open_pools(const struct ceph_rbd *r, const struct ceph_catalog *c,
+                           struct findings *f, struct err *err)
 {
     json_auto_t *pools = NULL;
     const char *name;
@@ -41,22 +101,25 @@ static int find_open_pools(const struct ceph_rbd *r, struct buf *open, struct er
     json_object_foreach(pools, name, value)
     {
         struct ceph_rbd other = *r;
-        json_auto_t *names = NULL;
-        if (strcmp(name, r->pool) == 0 || !str_copy(other.pool, sizeof(other.pool), name)) {
+        bool excess = false;
+        if (strcmp(name, r->pool) == 0 || strcmp(name, f->data_pool) == 0 ||
+            ceph_catalog_has_used(c, r->fsid, name) ||
+            !str_copy(other.pool, sizeof(other.pool), name)) {
             continue;
         }
-        int answer = ceph_rbd_list(&other, &names, err);
-        if (answer == 0) {
-            (void)buf_printf(open, "%s%s", open->size > 0 ? ", " : "", name);
-        } else if (answer != TSR_EFORBIDDEN && answer != TSR_ENOENT) {
-            return err_wrap(err, answer, "the key's rights to other pools are unknown");
+        rv = is_excess(&other, &excess, err);
+        if (rv != 0) {
+            return err_wrap(err, rv, "the key's rights to other pools are unknown");
+        }
+        if (excess) {
+            (void)buf_printf(&f->open, "%s%s", f->open.size > 0 ? ", " : "", name);
         }
     }
     return rv;
 }
 
-/* @open gets the names of the other pools that the key can read. A drill writes nothing. */
-static int check(struct ceph_rbd *r, const struct ceph_catalog *c, struct buf *open,
+/* A drill writes nothing. */
+static int check(struct cli *cli, struct ceph_rbd *r, struct ceph_catalog *c, struct findings *f,
                  struct err *err)
 {
     json_auto_t *names = NULL;
@@ -69,33 +132,45 @@ static int check(struct ceph_rbd *r, const struct ceph_catalog *c, struct buf *o
         return rv;
     }
     rv = ceph_rbd_list(r, &names, err);
+    if (rv == 0) {
+        rv = ceph_rbd_data_pool(r, f->data_pool, err);
+    }
     if (rv != 0) {
         return err_wrap(err, rv, "the pool cannot be read");
     }
-    rv = json_bool(c->service, "drill", true) ? 0 : check_writing(r, c, err);
-    return rv != 0 ? rv : find_open_pools(r, open, err);
+    rv = json_bool(c->service, "drill", true) ? 0 : check_data(r, c, err);
+    /* Without the entries, a right to a former pool would look needless. */
+    if (rv != 0 || ceph_catalog_read(cli, c, NULL) != 0) {
+        return rv;
+    }
+    return find_open_pools(r, c, f, err);
 }
 
 static void print_outcome(const struct cli *cli, const struct ceph_catalog *c,
-                          const struct ceph_rbd *r, const char *open, const char *error)
+                          const struct ceph_rbd *r, const struct findings *f, const char *error)
 {
+    const char *open = f->open.data, *data_pool = f->data_pool[0] != '\0' ? f->data_pool : NULL;
     const char *pool = json_str(c->service, "pool");
     if (error != NULL) {
         (void)fprintf(stderr, "tessera: %s\n", error);
     }
     if (open != NULL) {
         (void)fprintf(stderr,
-                      "tessera: warning: the key of client.%s also opens other pools (%s); it "
-                      "needs only `profile rbd pool=%s`\n",
-                      r->user, open, r->pool);
+                      "tessera: warning: the key of client.%s also opens other pools (%s), "
+                      "which it needs only if Nova puts snapshots or their data there\n",
+                      r->user, open);
     }
     if (cli->json) {
-        json_auto_t *all = json_pack("{s:s,s:b,s:s?,s:s?}", "pool", pool, "good", error == NULL,
-                                     "error", error, "other_pools", open);
+        json_auto_t *all =
+            json_pack("{s:s,s:b,s:s?,s:s?,s:s?}", "pool", pool, "good", error == NULL, "error",
+                      error, "other_pools", open, "data_pool", data_pool);
         print_json(all);
     } else if (error == NULL && !cli->quiet) {
         (void)printf("client.%s can %s the pool %s\n", r->user,
                      json_bool(c->service, "drill", true) ? "read" : "read and write", pool);
+        if (data_pool != NULL) {
+            (void)printf("The data of new copies goes to the pool %s\n", data_pool);
+        }
     }
 }
 
@@ -104,15 +179,16 @@ int cmd_ceph_check(struct cli *cli)
     struct ceph_catalog catalog = {0};
     struct ceph_rbd r;
     struct err err = {0};
-    buf_auto_t open = {0};
+    struct findings f = {0};
     if (!ceph_rbd_options(cli, &r) || cli->argc != 0) {
         return CLI_USAGE;
     }
     int rv = ceph_catalog_open(cli, &catalog);
     if (rv == CLI_OK) {
-        rv = check(&r, &catalog, &open, &err) == 0 ? CLI_OK : CLI_FAILED;
-        print_outcome(cli, &catalog, &r, open.data, rv == CLI_OK ? NULL : err.msg);
+        rv = check(cli, &r, &catalog, &f, &err) == 0 ? CLI_OK : CLI_FAILED;
+        print_outcome(cli, &catalog, &r, &f, rv == CLI_OK ? NULL : err.msg);
     }
+    buf_free(&f.open);
     ceph_catalog_free(&catalog);
     return rv;
 }
@@ -142,19 +218,22 @@ static void diagnose(struct doctor *d, struct ceph_rbd *r)
 {
     struct ceph_catalog catalog = {0};
     struct err err = {0};
-    buf_auto_t open = {0};
-    if (ceph_catalog_ask(d->cli, &catalog, NULL) == 0 && check(r, &catalog, &open, &err) != 0) {
+    struct findings f = {0};
+    if (ceph_catalog_ask(d->cli, &catalog, NULL) == 0 &&
+        check(d->cli, r, &catalog, &f, &err) != 0) {
         doctor_find(d, "CEPH_UNUSABLE",
                     "Check ceph_pool, Ceph's health, and the files and the user in "
                     "/etc/default/tessera-ceph. `tessera ceph check` repeats this test.",
                     "%s", err.msg);
     }
-    if (open.size > 0) {
-        doctor_find(d, "CEPH_KEY_TOO_WIDE",
-                    "Limit the key to `profile rbd pool=POOL` with `ceph auth caps`, so that this "
-                    "host cannot read the disks of servers.",
-                    "the key of client.%s also opens other pools: %s", r->user, open.data);
+    if (f.open.size > 0) {
+        doctor_find(
+            d, "CEPH_KEY_TOO_WIDE",
+            "Unless Nova puts snapshots or their data into these pools, take them from the "
+            "key with `ceph auth caps`, so that this host cannot read the disks of servers.",
+            "the key of client.%s also opens other pools: %s", r->user, f.open.data);
     }
+    buf_free(&f.open);
     ceph_catalog_free(&catalog);
 }
 

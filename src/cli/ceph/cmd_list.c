@@ -13,8 +13,9 @@ static const char *reason_of_state(const struct ceph_case *c, enum ceph_state st
         return json_int(c->image, "size", 0) == 0 ? "it has no data"
                                                   : "only active raw images are copied";
     case CEPH_MISSING:
-        return ceph_plan_entry(c) != NULL ? json_str(c->entry, "error")
-                                          : "it was made in another pool";
+        return ceph_plan_entry(c) != NULL || ceph_plan_is_in_former_pool(c)
+                   ? json_str(c->entry, "error")
+                   : "it was made in another Ceph cluster";
     case CEPH_KEPT:
         return "its image may come back";
     case CEPH_REMOVING:

@@ -19,11 +19,11 @@ const struct cli_command cli_ceph_commands[] = {
                    "on the host that holds the admin endpoint. The unit tessera-ceph runs it with "
                    "--watch on every host. It is safe to interrupt, to repeat, and to run beside "
                    "the unit. Without --watch, it exits with 1 if something has failed.",
-        .options = CLI_OPTIONS(
-            {"--watch", "Keep running, and look for work every few seconds"},
-            {"--adopt", "Take over each RBD image that has the id and the data of an image"},
-            {"--ceph-conf FILE", conf_help}, {"--ceph-user NAME", user_help},
-            {"--keyring FILE", keyring_help}, {"--timeout TIME", timeout_help}),
+        .options = CLI_OPTIONS({"--watch", "Keep running, and look for work every few seconds"},
+                               {"--adopt", "Take over each RBD image that has the id and the data "
+                                           "of an image, or the id of a missing snapshot"},
+                               {"--ceph-conf FILE", conf_help}, {"--ceph-user NAME", user_help},
+                               {"--keyring FILE", keyring_help}, {"--timeout TIME", timeout_help}),
         .examples = CLI_EXAMPLES("tessera ceph sync", "tessera ceph sync --adopt"),
         .run = cmd_ceph_sync,
     },
@@ -41,8 +41,9 @@ const struct cli_command cli_ceph_commands[] = {
         .args = ACCESS_ARGS,
         .group = CLI_GROUP_STORAGE,
         .help = "Check this host's access to the Ceph pool",
-        .details = "The command compares Ceph's FSID with ceph_pool, and creates and removes an "
-                   "empty RBD image. It warns if the key also opens other pools.",
+        .details = "The command compares Ceph's FSID with ceph_pool, and writes, reads and removes "
+                   "a small RBD image. It warns if the key also opens other pools than data pools "
+                   "and former pools.",
         .options = CLI_OPTIONS({"--ceph-conf FILE", conf_help}, {"--ceph-user NAME", user_help},
                                {"--keyring FILE", keyring_help}, {"--timeout TIME", timeout_help}),
         .examples = CLI_EXAMPLES("tessera ceph check"),

@@ -17,12 +17,16 @@ static bool is_posted(const struct ceph_job *j)
     return strcmp(json_str_or(j->entry, "state", ""), "posted") == 0;
 }
 
+static json_t *pool_of(const struct ceph_job *j)
+{
+    return json_sprintf("%s/%s", j->rbd.fsid, j->rbd.pool);
+}
+
 /* Whether the entry is about the pool of this job. */
 static bool is_here(const struct ceph_job *j)
 {
-    char pool[UUID_TEXT + CEPH_NAME + 2];
-    (void)snprintf(pool, sizeof(pool), "%s/%s", j->rbd.fsid, j->rbd.pool);
-    return strcmp(json_str_or(j->entry, "pool", ""), pool) == 0;
+    json_auto_t *pool = pool_of(j);
+    return json_equal(json_object_get(j->entry, "pool"), pool);
 }
 
 static bool is_own(const struct ceph_job *j, const struct ceph_info *info)
@@ -30,9 +34,17 @@ static bool is_own(const struct ceph_job *j, const struct ceph_info *info)
     return field(j, "rbd_id") != NULL ? strcmp(field(j, "rbd_id"), info->id) == 0 : is_posted(j);
 }
 
+/* The setting may change during a job, and the daemon then refuses what was done in the old pool.
+ */
+static json_t *for_this_setting(const struct ceph_job *j, json_t *fields)
+{
+    (void)json_object_set_new(fields, "setting", j->former ? json_null() : pool_of(j));
+    return fields;
+}
+
 static int put(struct ceph_job *j, json_t *fields)
 {
-    return ceph_catalog_put(&j->cli, j->name, &j->entry, fields, &j->err);
+    return ceph_catalog_put(&j->cli, j->name, &j->entry, for_this_setting(j, fields), &j->err);
 }
 
 static int put_ready(struct ceph_job *j, const char *rbd_id, const char *hash)
@@ -212,6 +224,20 @@ static int accept_copy(struct ceph_job *j, const struct ceph_info *before, const
     return rv != 0 ? rv : put_ready(j, now.id, hash);
 }
 
+static int put_back(struct ceph_job *j)
+{
+    struct ceph_info info;
+    int rv = find_snapshot(j, &info);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = info.is_protected ? 0 : ceph_rbd_protect(&j->rbd, j->name, &j->err);
+    if (rv != 0) {
+        return rv;
+    }
+    return put(j, json_pack("{s:s,s:s,s:b}", "state", "posted", "rbd_id", info.id, "moved", true));
+}
+
 static int adopt(struct ceph_job *j)
 {
     struct ceph_info info;
@@ -232,7 +258,9 @@ static int check_posted(struct ceph_job *j, struct ceph_info *info)
         return rv;
     }
     if (!is_own(j, info)) {
-        return fail_as_missing(j, TSR_EEXIST, "the RBD image that was posted has been replaced");
+        return fail_as_missing(j, TSR_EEXIST,
+                               "the RBD image that was posted has been replaced; if you have put "
+                               "it back, sync with --adopt");
     }
     return info->is_protected ? 0 : ceph_rbd_protect(&j->rbd, j->name, &j->err);
 }
@@ -245,11 +273,36 @@ static int check(struct ceph_job *j)
     return rv != 0 ? rv : put(j, json_deep_copy(j->entry));
 }
 
+/* Today's pool gets a copy next. A snapshot that has clones stays where it is, like all other
+ * copies in a former pool. */
+static int leave_former_pool(struct ceph_job *j, const struct ceph_info *info)
+{
+    if (info != NULL && ceph_catalog_check_not_split(&j->cli, NULL) == 0) {
+        (void)ceph_rbd_remove(&j->rbd, j->name, info, NULL);
+    }
+    return put(j, json_pack("{s:s}", "state", "writing"));
+}
+
+static int explain_refusal(struct ceph_job *j, const char *pool, const char *what)
+{
+    j->lasting = true;
+    return err_set(&j->err, TSR_EFORBIDDEN,
+                   "the snapshot %s, so the key of client.%.32s needs `profile rbd pool=%.80s`",
+                   what, j->rbd.user, pool);
+}
+
 static int read_back(struct ceph_job *j)
 {
     struct ceph_info info;
     char hash[CEPH_HASH];
+    if (j->former && json_str(j->image, "sha512") != NULL) {
+        bool same = check_posted(j, &info) == 0 && compare(j, &info, hash) == 0;
+        return leave_former_pool(j, same ? &info : NULL);
+    }
     int rv = check_posted(j, &info);
+    if (rv == TSR_EFORBIDDEN && j->former) {
+        return explain_refusal(j, j->rbd.pool, "is in a former pool");
+    }
     if (rv != 0) {
         return rv;
     }
@@ -265,7 +318,13 @@ static int read_back(struct ceph_job *j)
         rv = ceph_copy_back(&j->cli, &j->rbd, j->name, info.size, hash, &j->err);
         j->lasting = rv == TSR_EUNPROCESSABLE;
     }
-    return rv != 0 ? rv : accept_copy(j, &info, hash);
+    if (rv == TSR_EFORBIDDEN && info.data_pool[0] != '\0') {
+        return explain_refusal(j, info.data_pool, "has its data in a data pool");
+    }
+    if (rv != 0) {
+        return rv;
+    }
+    return j->former ? leave_former_pool(j, &info) : accept_copy(j, &info, hash);
 }
 
 /* --- out of the pool ------------------------------------------------------------------------ */
@@ -342,6 +401,8 @@ static int act(struct ceph_job *j)
         return fail_as_missing(j, TSR_ENOENT, "the RBD image that was posted is not in the pool");
     case CEPH_CHECK:
         return check(j);
+    case CEPH_PUT_BACK:
+        return put_back(j);
     case CEPH_READ_BACK:
         return read_back(j);
     case CEPH_FINISH:
@@ -397,7 +458,8 @@ static void record_failure(struct ceph_job *j, int rv)
     bool known = json_equal(json_object_get(entry, "error"), json_object_get(j->entry, "error")) &&
                  json_equal(json_object_get(entry, "state"), json_object_get(j->entry, "state"));
     if (!known || !is_here(j)) {
-        (void)ceph_catalog_put(&j->cli, j->name, &j->entry, json_incref(entry), NULL);
+        (void)ceph_catalog_put(&j->cli, j->name, &j->entry, for_this_setting(j, json_incref(entry)),
+                               NULL);
     }
 }
 
@@ -411,7 +473,7 @@ int ceph_job_run(struct ceph_job *j)
     bool about_copy = (j->missing && is_posted(j)) ||
                       (j->action != CEPH_WITHDRAW && j->action != CEPH_REFRESH &&
                        (json_bool(j->image, "wanted", false) || is_posted(j)) && j->image != NULL);
-    if (about_copy && rv != TSR_ECONFLICT && rv != TSR_ECANCELED &&
+    if (about_copy && j->action != CEPH_PUT_BACK && rv != TSR_ECONFLICT && rv != TSR_ECANCELED &&
         (j->lasting || j->last_try || field(j, "error") != NULL)) {
         record_failure(j, rv);
     }

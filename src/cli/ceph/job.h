@@ -4,8 +4,8 @@
  * - A copy is filled under a temporary name. Its entry gets `rbd_id` only once it is verified and
  *   protected, and only then is it renamed. Whoever finds such an entry finishes that copy.
  * - Each change of an entry names the version that it replaces.
- * - Nothing is removed but the copy of an image that is deleted for good, and temporary names that
- *   no entry has. Neither can ever be needed again. */
+ * - Nothing is removed but the copy of an image that is deleted for good, temporary names that no
+ *   entry has, and a snapshot in a former pool once the hosts have its data. */
 #ifndef CLI_CEPH_JOB_H
 #define CLI_CEPH_JOB_H
 
@@ -18,6 +18,7 @@ struct ceph_job {
     char temp[CEPH_NAME];  /* a new temporary name */
     json_t *image, *entry; /* references; either may be NULL */
     bool listed, temp_listed;
+    bool former;   /* `rbd` has a former pool, in which the snapshot was posted */
     bool last_try; /* the entry gets to tell even a failure that may pass */
     struct cli cli;
     struct ceph_rbd rbd;

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "tessera/base/id.h"
 #include "tessera/base/str.h"
 
 static bool has(const json_t *object, const char *key, const char *value)
@@ -17,6 +18,12 @@ const json_t *ceph_plan_entry(const struct ceph_case *c)
 bool ceph_plan_is_unproven(const json_t *entry)
 {
     return !json_bool(entry, "proven", true);
+}
+
+bool ceph_plan_is_in_former_pool(const struct ceph_case *c)
+{
+    return has(c->entry, "state", "posted") && ceph_plan_entry(c) == NULL &&
+           strncmp(json_str_or(c->entry, "pool", ""), c->pool, UUID_TEXT + 1) == 0;
 }
 
 static bool claims_name(const json_t *entry)
@@ -68,6 +75,10 @@ static enum ceph_action for_lacking(const struct ceph_case *c, const json_t *ent
 static enum ceph_action for_posted(const struct ceph_case *c, const json_t *entry)
 {
     bool missing = json_bool(entry, "missing", false);
+    /* An upload has taken the place of a missing snapshot. */
+    if (missing && has_data(c)) {
+        return CEPH_WITHDRAW;
+    }
     if (!c->listed || ceph_plan_is_unproven(entry)) {
         if (has_data(c)) {
             return CEPH_WITHDRAW;
@@ -78,6 +89,14 @@ static enum ceph_action for_posted(const struct ceph_case *c, const json_t *entr
         return CEPH_CHECK;
     }
     return is_present(c) ? CEPH_READ_BACK : CEPH_NOTHING;
+}
+
+/* No hash is known that could prove the data, so this takes the operator's word. */
+static bool is_put_back(const struct ceph_case *c)
+{
+    bool lost = ceph_plan_entry(c) == NULL || json_bool(c->entry, "missing", false);
+    return c->adopt && c->listed && !c->former && lost && has(c->entry, "state", "posted") &&
+           !ceph_plan_is_unproven(c->entry) && is_present(c) && !has_data(c);
 }
 
 enum ceph_action ceph_plan_decide(const struct ceph_case *c)
@@ -98,6 +117,9 @@ enum ceph_action ceph_plan_decide(const struct ceph_case *c)
     }
     if (json_bool(entry, "inherited", false)) {
         return CEPH_REFRESH;
+    }
+    if (is_put_back(c)) {
+        return CEPH_PUT_BACK;
     }
     if (has(entry, "state", "posted")) {
         return for_posted(c, entry);
@@ -120,7 +142,8 @@ enum ceph_state ceph_plan_state(const struct ceph_case *c)
         return CEPH_READY;
     }
     if (has(c->entry, "state", "posted") && !has_data(c)) {
-        return entry != NULL && !json_bool(entry, "missing", false) ? CEPH_POSTED : CEPH_MISSING;
+        bool within_reach = entry != NULL || ceph_plan_is_in_former_pool(c);
+        return within_reach && !json_bool(c->entry, "missing", false) ? CEPH_POSTED : CEPH_MISSING;
     }
     if (!json_bool(c->image, "wanted", false)) {
         return CEPH_UNSUITABLE;

@@ -9,7 +9,8 @@
 
 struct ceph_case {
     const json_t *image, *entry; /* either may be NULL */
-    const char *pool;            /* today's FSID/POOL */
+    const char *pool;            /* FSID/POOL: today's, or with `former` the entry's */
+    bool former;
     /* Whether the pool has the image's id, and the entry's temporary name. The listing must be
      * newer than the entry. */
     bool listed, temp_listed;
@@ -26,7 +27,8 @@ enum ceph_action {
     CEPH_TAKEN,    /* the pool has something else under the image's id */
     CEPH_MISS,     /* the snapshot that was posted has left the pool, or is unproven */
     /* These run rbd. */
-    CEPH_CHECK, /* the snapshot that was posted may have been changed */
+    CEPH_CHECK,    /* the snapshot that was posted may have been changed */
+    CEPH_PUT_BACK, /* an operator has put an only copy into the pool again */
     CEPH_READ_BACK,
     CEPH_FINISH, /* a copy was verified once, but is not offered */
     CEPH_FILL,
@@ -40,7 +42,7 @@ enum ceph_state {
     CEPH_WAITING,
     CEPH_WRITING,
     CEPH_POSTED,
-    CEPH_MISSING, /* it was posted and never read back, and today's pool lacks it */
+    CEPH_MISSING, /* it was posted and never read back, and is not where it was posted */
     CEPH_FAILED,
     CEPH_UNSUITABLE,
     CEPH_KEPT,     /* the image is deleted, but its copy stays */
@@ -52,6 +54,9 @@ enum ceph_action ceph_plan_decide(const struct ceph_case *c);
 enum ceph_state ceph_plan_state(const struct ceph_case *c);
 /* The entry if it is about today's pool, or else NULL. */
 const json_t *ceph_plan_entry(const struct ceph_case *c);
+/* Whether the entry is that of a snapshot in another pool of today's Ceph. Nova puts a snapshot
+ * into the pool of the disk's parent, whatever the setting is by then. */
+bool ceph_plan_is_in_former_pool(const struct ceph_case *c);
 /* Whether an older host has accepted the snapshot of @entry under an id that a tenant chose. */
 bool ceph_plan_is_unproven(const json_t *entry);
 /* Whether this cluster has a reason to expect the image's id in the pool. */

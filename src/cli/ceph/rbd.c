@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <unistd.h>
 
 #include "cli/health/run_report.h"
@@ -18,6 +19,8 @@ enum {
     TIMEOUT_MAX_MS = 24 * 3600 * 1000,
     OUTPUT_MAX = 256 << 20,
     OPENED_IN_A_TIMEOUT = 1000,
+    SAMPLE_BYTES = 64 << 10,
+    POOL_ERASURE_CODED = 3,
     WORDS_MAX = 24,
     SPEC = 2 * CEPH_NAME + 8,
 };
@@ -138,14 +141,17 @@ static int command(const struct ceph_rbd *r, const char *const *words, struct er
 }
 
 /* Other people name images too, and a name that is not UTF-8 must not spoil the whole answer.
- * @gaps: the answer counts even if rbd ends with ENOENT, because it could not open some image. */
+ * @gaps: the answer counts even if rbd ends with the error of an image that it could not open.
+ * While Nova flattens a snapshot, for example, its parent is in a pool that is closed to this key.
+ */
 static int ask_allowing_gaps(const struct ceph_rbd *r, const char *const *words, bool gaps,
                              json_t **out, struct err *err)
 {
     buf_auto_t text = {0};
     int rv = run(r, words,
                  (struct process_options){.output = &text, .output_despite_failure = gaps}, err);
-    if (rv != 0 && (rv != TSR_ENOENT || text.size == 0)) {
+    bool has_gaps = text.size > 0 && (rv == TSR_ENOENT || rv == TSR_EFORBIDDEN || rv == TSR_EIO);
+    if (rv != 0 && !has_gaps) {
         return rv;
     }
     if (!utf8_valid(text.data, text.size)) {
@@ -154,7 +160,10 @@ static int ask_allowing_gaps(const struct ceph_rbd *r, const char *const *words,
         }
     }
     *out = text.size > 0 ? json_parse(text.data, text.size) : NULL;
-    return *out != NULL ? 0 : err_set(err, TSR_EIO, "`%s %s` printed no JSON", words[0], words[1]);
+    if (*out != NULL) {
+        return 0;
+    }
+    return rv != 0 ? rv : err_set(err, TSR_EIO, "`%s %s` printed no JSON", words[0], words[1]);
 }
 
 static int ask(const struct ceph_rbd *r, const char *const *words, json_t **out, struct err *err)
@@ -189,11 +198,10 @@ int ceph_rbd_verify(const struct ceph_rbd *r, struct err *err)
     return rv;
 }
 
-static int ask_names(const struct ceph_rbd *r, const char *const *words, json_t **out,
-                     struct err *err)
+int ceph_rbd_list(const struct ceph_rbd *r, json_t **out, struct err *err)
 {
     json_auto_t *list = NULL, *names = tsr_need(json_object());
-    int rv = ask(r, words, &list, err);
+    int rv = ask(r, WORDS("rbd", "ls", "--pool", r->pool, "--format", "json"), &list, err);
     if (rv != 0) {
         return rv;
     }
@@ -202,15 +210,10 @@ static int ask_names(const struct ceph_rbd *r, const char *const *words, json_t 
         good = json_object_set(names, json_string_value(json_array_get(list, i)), json_true()) == 0;
     }
     if (!good) {
-        return err_set(err, TSR_EIO, "`%s %s` printed no list of names", words[0], words[1]);
+        return err_set(err, TSR_EIO, "`rbd ls` printed no list of names");
     }
     *out = json_incref(names);
     return 0;
-}
-
-int ceph_rbd_list(const struct ceph_rbd *r, json_t **out, struct err *err)
-{
-    return ask_names(r, WORDS("rbd", "ls", "--pool", r->pool, "--format", "json"), out, err);
 }
 
 static bool is_protected(const json_t *snapshot)
@@ -245,7 +248,78 @@ int ceph_rbd_list_protected(const struct ceph_rbd *r, size_t count, json_t **out
 
 int ceph_rbd_pools(const struct ceph_rbd *r, json_t **out, struct err *err)
 {
-    return ask_names(r, WORDS("ceph", "osd", "pool", "ls", "--format", "json"), out, err);
+    json_auto_t *pools = NULL;
+    int rv = ask(r, WORDS("ceph", "osd", "pool", "ls", "detail", "--format", "json"), &pools, err);
+    if (rv != 0) {
+        return rv;
+    }
+    if (!json_is_array(pools)) {
+        return err_set(err, TSR_EIO, "`ceph osd pool ls` printed no list");
+    }
+    *out = tsr_need(json_object());
+    for (size_t i = 0; i < json_array_size(pools); i++) {
+        const json_t *pool = json_array_get(pools, i);
+        if (json_int(pool, "type", 0) != POOL_ERASURE_CODED) {
+            (void)json_object_set(*out, json_str(pool, "pool_name"), json_true());
+        }
+    }
+    return 0;
+}
+
+/* The answer includes ceph.conf, the monitors' settings, and the pool's own. */
+int ceph_rbd_data_pool(const struct ceph_rbd *r, char out[CEPH_NAME], struct err *err)
+{
+    json_auto_t *options = NULL;
+    out[0] = '\0';
+    int rv =
+        ask(r, WORDS("rbd", "config", "pool", "list", r->pool, "--format", "json"), &options, err);
+    for (size_t i = 0; i < json_array_size(options); i++) {
+        const json_t *option = json_array_get(options, i);
+        const char *value = json_str_or(option, "value", "");
+        if (strcmp(json_str_or(option, "name", ""), "rbd_default_data_pool") == 0 &&
+            strcmp(value, r->pool) != 0) {
+            (void)str_copy(out, CEPH_NAME, value);
+        }
+    }
+    return rv;
+}
+
+static bool has_sample(void *fd)
+{
+    return lseek(*(int *)fd, 0, SEEK_CUR) >= SAMPLE_BYTES;
+}
+
+/* Such objects are named rbd_data.POOL.IMAGE.NUMBER, and the others lack the part POOL. */
+static bool names_foreign_data(char *listing)
+{
+    for (const char *name; (name = strtok_r(listing, "\n", &listing)) != NULL;) {
+        size_t dots = 0;
+        for (const char *at = name; *at != '\0'; at++) {
+            dots += *at == '.';
+        }
+        if (str_starts(name, "rbd_data.") && dots == 3) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A pool may have millions of objects, so the listing is ended early. */
+int ceph_rbd_is_data_pool(const struct ceph_rbd *r, bool *out, struct err *err)
+{
+    char_auto_t *sample = tsr_need(calloc(1, SAMPLE_BYTES + 1));
+    struct ceph_rbd brief = *r;
+    int fd = memfd_create("objects", MFD_CLOEXEC);
+    if (fd < 0) {
+        return err_set(err, TSR_EIO, "there is no file for rados: %s", strerror(errno));
+    }
+    brief.stop = has_sample;
+    brief.arg = &fd;
+    int rv = run(&brief, WORDS("rados", "ls", "--pool", r->pool),
+                 (struct process_options){.output_fd = fd}, err);
+    *out = pread(fd, sample, SAMPLE_BYTES, 0) > 0 && names_foreign_data(sample);
+    (void)close(fd);
+    return rv == TSR_ECANCELED ? 0 : rv;
 }
 
 int ceph_rbd_info(const struct ceph_rbd *r, const char *name, bool snapshot, struct ceph_info *out,
@@ -261,6 +335,7 @@ int ceph_rbd_info(const struct ceph_rbd *r, const char *name, bool snapshot, str
     *out = (struct ceph_info){.size = json_int(info, "size", -1),
                               .has_snapshots = json_int(info, "snapshot_count", 1) > 0,
                               .is_protected = is_protected(info)};
+    (void)str_copy(out->data_pool, sizeof(out->data_pool), json_str_or(info, "data_pool", ""));
     if (!str_copy(out->id, sizeof(out->id), json_str_or(info, "id", "")) || out->id[0] == '\0' ||
         out->size < 0) {
         return err_set(err, TSR_EIO, "`rbd info` tells no id or size, as for RBD's old format 1");
@@ -270,10 +345,25 @@ int ceph_rbd_info(const struct ceph_rbd *r, const char *name, bool snapshot, str
 
 /* --- changing ------------------------------------------------------------------------------- */
 
-int ceph_rbd_create(const struct ceph_rbd *r, const char *name, struct err *err)
+static int import(const struct ceph_rbd *r, const char *name, struct process_options o,
+                  struct err *err)
 {
-    char spec[SPEC];
-    return command(r, WORDS("rbd", "create", spec_of(r, name, false, spec), "--size", "1"), err);
+    char spec[SPEC], data_pool[CEPH_NAME];
+    int rv =
+        run(r, WORDS("rbd", "import", "-", spec_of(r, name, false, spec), "--no-progress"), o, err);
+    if (rv != TSR_EFORBIDDEN || ceph_rbd_data_pool(r, data_pool, NULL) != 0 ||
+        data_pool[0] == '\0') {
+        return rv;
+    }
+    return err_set(err, rv,
+                   "Ceph does not permit it: the key of client.%.32s needs `profile rbd "
+                   "pool=%.64s`, and `profile rbd pool=%.64s` for the data pool",
+                   r->user, r->pool, data_pool);
+}
+
+int ceph_rbd_create(const struct ceph_rbd *r, const char *name, const char *text, struct err *err)
+{
+    return import(r, name, (struct process_options){.input = text}, err);
 }
 
 int ceph_rbd_snapshot(const struct ceph_rbd *r, const char *name, struct err *err)
@@ -336,9 +426,8 @@ int ceph_rbd_remove(const struct ceph_rbd *r, const char *name, const struct cep
 
 int ceph_rbd_import(const struct ceph_rbd *r, const char *name, int fd, struct err *err)
 {
-    char spec[SPEC];
-    return run(r, WORDS("rbd", "import", "-", spec_of(r, name, false, spec), "--no-progress"),
-               (struct process_options){.input_fd = fd, .timeout_ms = no_deadline_ms}, err);
+    return import(r, name, (struct process_options){.input_fd = fd, .timeout_ms = no_deadline_ms},
+                  err);
 }
 
 int ceph_rbd_export(const struct ceph_rbd *r, const char *name, int fd, struct err *err)

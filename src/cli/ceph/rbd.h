@@ -23,6 +23,7 @@ struct ceph_rbd {
 
 struct ceph_info {
     char id[CEPH_RBD_ID];
+    char data_pool[CEPH_NAME]; /* "": its data is in the same pool */
     int64_t size;
     bool has_snapshots;
     bool is_protected; /* the snapshot that was asked for */
@@ -35,9 +36,14 @@ bool ceph_rbd_options(struct cli *cli, struct ceph_rbd *out);
 int ceph_rbd_choose(struct ceph_rbd *r, const char *setting, struct err *err);
 /* TSR_ECONFLICT: the Ceph that answers has another FSID. rbd itself ignores the FSID. */
 int ceph_rbd_verify(const struct ceph_rbd *r, struct err *err);
-/* The names of the images, or of the pools, as the keys of a new object. */
+/* The names of the images, as the keys of a new object. */
 int ceph_rbd_list(const struct ceph_rbd *r, json_t **out, struct err *err);
+/* The same for the pools that can have images. An erasure-coded one has only their data. */
 int ceph_rbd_pools(const struct ceph_rbd *r, json_t **out, struct err *err);
+/* The pool that gets the data of this user's new images, or "" if that is r->pool. */
+int ceph_rbd_data_pool(const struct ceph_rbd *r, char out[CEPH_NAME], struct err *err);
+/* Whether the first objects of the pool include data of images that are in another pool. */
+int ceph_rbd_is_data_pool(const struct ceph_rbd *r, bool *out, struct err *err);
 /* The images whose snapshot `snap` is protected, as name: {id, size}. This opens each image, so the
  * deadline grows with their @count. */
 int ceph_rbd_list_protected(const struct ceph_rbd *r, size_t count, json_t **out, struct err *err);
@@ -45,8 +51,8 @@ int ceph_rbd_list_protected(const struct ceph_rbd *r, size_t count, json_t **out
 int ceph_rbd_info(const struct ceph_rbd *r, const char *name, bool snapshot, struct ceph_info *out,
                   struct err *err);
 
-/* Makes an empty image of the smallest size. */
-int ceph_rbd_create(const struct ceph_rbd *r, const char *name, struct err *err);
+/* Makes an image whose data is the short @text. */
+int ceph_rbd_create(const struct ceph_rbd *r, const char *name, const char *text, struct err *err);
 int ceph_rbd_snapshot(const struct ceph_rbd *r, const char *name, struct err *err);
 /* A snapshot that is protected already is no error. */
 int ceph_rbd_protect(const struct ceph_rbd *r, const char *name, struct err *err);

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "tessera/base/need.h"
+#include "tessera/base/str.h"
 
 static void count(struct ceph_survey *s, const char *fact)
 {
@@ -25,13 +26,41 @@ static struct ceph_case case_of(const struct ceph_survey *s, const char *id)
     return c;
 }
 
+/* A pool that does not answer may still have the name, and the job then tells the cause. */
+static struct ceph_case case_where_it_is(const struct ceph_survey *s, const char *id)
+{
+    struct ceph_case c = case_of(s, id);
+    if (!ceph_plan_is_in_former_pool(&c) || ceph_plan_decide(&c) == CEPH_PUT_BACK) {
+        return c;
+    }
+    c.pool = json_str(c.entry, "pool");
+    const json_t *names = json_object_get(s->former_names, c.pool);
+    c.listed = !json_is_object(names) || json_object_get(names, id) != NULL;
+    c.former = true;
+    c.damaged = false;
+    return c;
+}
+
+static enum ceph_lane lane_of(const struct ceph_survey *s, const struct ceph_task *t)
+{
+    if (t->action == CEPH_READ_BACK) {
+        return CEPH_LANE_SNAPSHOTS;
+    }
+    if (t->action == CEPH_FILL) {
+        bool refill = t->c.entry != NULL && json_str(t->c.entry, "temp") == NULL;
+        return refill || json_object_get(s->backlog, t->name) != NULL ? CEPH_LANE_REST
+                                                                      : CEPH_LANE_NEW;
+    }
+    return t->action < CEPH_ADOPT ? CEPH_LANE_NEW : CEPH_LANE_REST;
+}
+
 static void consider_image(struct ceph_survey *s, const char *id)
 {
     static const char *const facts[] = {
         [CEPH_READY] = "ready",           [CEPH_WAITING] = "waiting",   [CEPH_WRITING] = "waiting",
         [CEPH_POSTED] = "posted",         [CEPH_MISSING] = "failed",    [CEPH_FAILED] = "failed",
         [CEPH_UNSUITABLE] = "unsuitable", [CEPH_REMOVING] = "removing", [CEPH_KEPT] = NULL};
-    struct ceph_task task = {.name = id, .c = case_of(s, id)};
+    struct ceph_task task = {.name = id, .c = case_where_it_is(s, id)};
     enum ceph_state state = ceph_plan_state(&task.c);
     if (state == CEPH_POSTED && json_str(task.c.entry, "error") != NULL) {
         count(s, "failed");
@@ -39,9 +68,7 @@ static void consider_image(struct ceph_survey *s, const char *id)
         count(s, facts[state]);
     }
     task.action = ceph_plan_decide(&task.c);
-    bool refill = task.c.entry != NULL && json_str(task.c.entry, "temp") == NULL;
-    task.urgent = task.action == CEPH_FILL ? !refill && json_object_get(s->backlog, id) == NULL
-                                           : task.action != CEPH_ADOPT && task.action < CEPH_REMOVE;
+    task.lane = lane_of(s, &task);
     if (task.action != CEPH_NOTHING) {
         s->tasks[s->count++] = task;
     }
@@ -56,7 +83,8 @@ static void consider_name(struct ceph_survey *s, const char *name, const json_t 
     if (json_object_get(s->names_before, name) == NULL) {
         s->unsure = true;
     } else if (ceph_plan_is_temporary(name, json_str_or(s->catalog.service, "temp_prefix", ""))) {
-        s->tasks[s->count++] = (struct ceph_task){.action = CEPH_SWEEP, .name = name};
+        s->tasks[s->count++] =
+            (struct ceph_task){.action = CEPH_SWEEP, .name = name, .lane = CEPH_LANE_REST};
         count(s, "removing");
     } else {
         (void)json_array_append_new(s->strays, json_string(name));
@@ -67,8 +95,9 @@ static void consider_name(struct ceph_survey *s, const char *name, const json_t 
 /* Removals make room. Images that never had a copy come before refills, and small ones first. */
 static int64_t rank_of(const struct ceph_task *t, int level)
 {
-    const int64_t ranks[] = {t->urgent ? (int64_t)t->action : CEPH_SWEEP, t->action < CEPH_REMOVE,
-                             t->c.entry != NULL, json_int(t->c.image, "size", 0)};
+    const int64_t ranks[] = {t->lane != CEPH_LANE_REST ? (int64_t)t->action : CEPH_SWEEP,
+                             t->action < CEPH_REMOVE, t->c.entry != NULL,
+                             json_int(t->c.image, "size", 0)};
     return ranks[level];
 }
 
@@ -168,6 +197,30 @@ static bool has_a_copy(const struct ceph_survey *s)
     return false;
 }
 
+static void list_former_pools(struct ceph_survey *s, const struct ceph_rbd *r)
+{
+    const char *id;
+    json_t *entry;
+    json_decref(s->former_names);
+    s->former_names = tsr_need(json_object());
+    json_object_foreach(s->catalog.entries, id, entry)
+    {
+        const struct ceph_case c = case_of(s, id);
+        const char *pool = json_str(entry, "pool");
+        if (!ceph_plan_is_in_former_pool(&c) || json_object_get(s->former_names, pool) != NULL) {
+            continue;
+        }
+        struct ceph_rbd former = *r;
+        json_t *names = NULL;
+        (void)str_copy(former.pool, sizeof(former.pool), pool + UUID_TEXT + 1);
+        int rv = ceph_rbd_list(&former, &names, NULL);
+        if (rv != 0) {
+            names = rv == TSR_ENOENT ? json_object() : json_null();
+        }
+        (void)json_object_set_new(s->former_names, pool, names);
+    }
+}
+
 int ceph_survey_take(struct ceph_survey *s, struct cli *cli, const struct ceph_rbd *r,
                      struct err *err)
 {
@@ -185,6 +238,7 @@ int ceph_survey_take(struct ceph_survey *s, struct cli *cli, const struct ceph_r
         rv = has_a_copy(s) ? audit(s, r, err) : 0;
     }
     if (rv == 0) {
+        list_former_pools(s, r);
         consider_all(s);
     }
     return rv;
@@ -198,6 +252,7 @@ void ceph_survey_free(struct ceph_survey *s)
     json_decref(s->strays);
     json_decref(s->names);
     json_decref(s->names_before);
+    json_decref(s->former_names);
     json_decref(s->damaged);
     json_decref(s->backlog);
 }

@@ -6,11 +6,19 @@
 #include "cli/ceph/plan.h"
 #include "cli/ceph/rbd.h"
 
+/* Each lane has workers of its own, so that slow tasks of one kind hold up no other kind. */
+enum ceph_lane {
+    CEPH_LANE_NEW,       /* Nova may be waiting for it */
+    CEPH_LANE_SNAPSHOTS, /* reading back */
+    CEPH_LANE_REST,      /* filling a whole pool, adopting and removing */
+    CEPH_LANES
+};
+
 struct ceph_task {
     enum ceph_action action;
     const char *name; /* the image's id, or the name to sweep */
     struct ceph_case c;
-    bool urgent; /* somebody may wait for it: it is no part of filling a whole pool */
+    enum ceph_lane lane;
 };
 
 /* Zero-initialise it. Tasks point into it, and last until the next ceph_survey_take. */
@@ -26,6 +34,7 @@ struct ceph_survey {
     bool unsure;    /* a new name is unexplained, and the next survey tells what it is */
     /* private */
     json_t *names, *names_before;
+    json_t *former_names; /* by FSID/POOL, the names there, or null if the pool does not answer */
     json_t *damaged; /* by id, the version of the entry whose copy the last audit has not found */
     json_t *backlog; /* the ids of the images that the first survey found with data */
 };

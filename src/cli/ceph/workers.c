@@ -22,7 +22,8 @@
 #include "tessera/sys/loop.h"
 
 enum {
-    WORKERS = 4,
+    WORKERS_IN_LANE = 4,
+    WORKERS = CEPH_LANES * WORKERS_IN_LANE,
     TRIES = 3, /* of a failure that may pass, before the entry tells it */
     PAUSE_FIRST_MS = 2000,
     PAUSE_MAX_MS = 15 * 60 * 1000,
@@ -43,7 +44,6 @@ struct worker {
     struct ceph_workers *workers;
     struct ceph_job job;
     struct memo *memo; /* NULL: it is free */
-    bool urgent;
     int claim, rv;
     atomic_bool canceled, ended;
 };
@@ -109,15 +109,18 @@ static bool begin(struct ceph_workers *workers, struct worker *w, const struct c
     }
     m->stage = RUNNING;
     *w = (struct worker){.work.run = work, .workers = workers, .memo = m, .claim = fd};
-    w->urgent = t->urgent;
     w->job = (struct ceph_job){.action = t->action,
                                .image = json_deep_copy(t->c.image),
                                .entry = json_deep_copy(t->c.entry),
                                .listed = t->c.listed,
                                .temp_listed = t->c.temp_listed,
+                               .former = t->c.former,
                                .last_try = m->tries + 1 >= TRIES,
                                .cli = *workers->cli,
                                .rbd = *r};
+    if (t->c.former) {
+        (void)ceph_rbd_choose(&w->job.rbd, t->c.pool, NULL); /* it was the setting once */
+    }
     w->job.cli.look = w->job.rbd.stop = is_canceled;
     w->job.cli.look_arg = w->job.rbd.arg = w;
     (void)str_copy(w->job.name, sizeof(w->job.name), t->name);
@@ -137,6 +140,7 @@ static void tell(const struct ceph_workers *workers, const struct ceph_job *job,
 static void judge(struct ceph_workers *workers, const struct ceph_job *job, int rv, struct memo *m)
 {
     static const char *const done[] = {[CEPH_WITHDRAW] = "the pool has no whole copy of it",
+                                       [CEPH_PUT_BACK] = "its snapshot is in the pool again",
                                        [CEPH_READ_BACK] = "read back from the pool",
                                        [CEPH_FINISH] = "its copy in the pool is ready",
                                        [CEPH_FILL] = "copied into the pool",
@@ -256,17 +260,15 @@ void ceph_workers_plan(struct ceph_workers *workers, const struct ceph_survey *s
     }
 }
 
-/* A service keeps one worker from the work that nobody waits for. */
 static struct worker *free_worker(struct ceph_workers *workers, const struct ceph_task *t)
 {
-    struct worker *found = NULL;
-    size_t patient = 0;
-    for (size_t i = 0; i < WORKERS; i++) {
-        struct worker *w = &workers->all[i];
-        found = w->memo == NULL ? w : found;
-        patient += w->memo != NULL && !w->urgent;
+    struct worker *lane = &workers->all[(size_t)t->lane * WORKERS_IN_LANE];
+    for (size_t i = 0; i < WORKERS_IN_LANE; i++) {
+        if (lane[i].memo == NULL) {
+            return &lane[i];
+        }
     }
-    return t->urgent || !workers->for_ever || patient < WORKERS - 1 ? found : NULL;
+    return NULL;
 }
 
 bool ceph_workers_start(struct ceph_workers *workers, const struct ceph_survey *s,

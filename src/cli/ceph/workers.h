@@ -1,5 +1,5 @@
-/* Runs the tasks of a survey on four workers, prints their outcomes, and remembers failures so that
- * they are tried again after growing pauses. Thread: the main one. */
+/* Runs the tasks of a survey on the workers of their lanes, prints their outcomes, and remembers
+ * failures so that they are tried again after growing pauses. Thread: the main one. */
 #ifndef CLI_CEPH_WORKERS_H
 #define CLI_CEPH_WORKERS_H
 

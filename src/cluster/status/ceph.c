@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "cluster/status/image_name.h"
+#include "tessera/base/id.h"
 #include "tessera/base/image_status.h"
 #include "tessera/base/need.h"
 #include "tessera/base/warning.h"
@@ -53,6 +54,7 @@ static void note_entry(struct meta_view *view, const json_t *entry, struct troub
     static const char *const status[] = {"status", NULL};
     const char *id = json_str_or(entry, "id", "");
     bool is_here = strcmp(json_str_or(entry, "pool", ""), t->pool) == 0;
+    bool in_this_ceph = strncmp(json_str_or(entry, "pool", ""), t->pool, UUID_TEXT + 1) == 0;
     bool has_error = json_str(entry, "error") != NULL;
     struct meta_text record;
     if (meta_image_text(view, id, &record) != 0) {
@@ -63,7 +65,7 @@ static void note_entry(struct meta_view *view, const json_t *entry, struct troub
         if (is_here && has_error) {
             note(&t->failed, id, &record);
         }
-    } else if (!is_here || json_bool(entry, "missing", false)) {
+    } else if (!in_this_ceph || json_bool(entry, "missing", false)) {
         note(&t->missing, id, &record);
     } else if (has_error) {
         note(&t->only_copy, id, &record);

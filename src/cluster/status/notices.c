@@ -16,6 +16,7 @@ static json_t *own_notices(struct cluster *c)
     if (c->o.warn != NULL) {
         c->o.warn(c->o.arg, list);
     }
+    service_tokens_warn(c, list);
     return list;
 }
 
@@ -63,6 +64,7 @@ static void add_notice(json_t *list, const json_t *notice, const char *reporter)
 
 void notices_warnings(struct cluster *c, json_t *list, const struct hosts *hosts)
 {
+    service_tokens_warn(c, list);
     hosts_each(host, hosts) {
         const json_t *reported = host->report.notices;
         if (host->id == c->o.self || host->state != HOST_UP) {

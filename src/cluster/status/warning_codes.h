@@ -292,6 +292,11 @@
       "An image could not be copied into the Ceph pool, so servers and volumes get a full copy "   \
       "of it.",                                                                                    \
       "`tessera ceph list` shows the cause. The copy is tried again by itself.")                   \
+    X(CEPH_NO_SERVICE_TOKEN, WARNING,                                                              \
+      "Nova or Cinder sends no service token, so it copies images instead of cloning them, and "   \
+      "Nova's snapshots fail.",                                                                    \
+      "Set up [service_user] in nova.conf and cinder.conf: see docs/ceph.md. The warning ends "    \
+      "an hour after the last such request.")                                                      \
     X(CEPH_STRAYS, WARNING,                                                                        \
       "The Ceph pool has RBD images that this cluster does not manage, as after a migration or a " \
       "restore. They are left alone.",                                                             \

@@ -19,7 +19,7 @@
 #include "tessera/meta/directory.h"
 #include "tessera/meta/soft_delete.h"
 
-enum { TEXT_MAX = 255 };
+enum { TEXT_MAX = 255, FORMER_POOLS_MAX = 8 };
 /* How far the time in a generated id may be from that of its record, and a wide margin around it.
  */
 enum { CREATION_MS = 5 * 60 * 1000, LOOKS_NEW_MS = 12 * CREATION_MS };
@@ -34,6 +34,42 @@ int ceph_entry_get(struct meta_view *view, const char *id, json_t **out)
 bool ceph_entry_is(const json_t *entry, const char *state)
 {
     return strcmp(json_str_or(entry, "state", ""), state) == 0;
+}
+
+bool ceph_entry_is_within_reach(const json_t *entry, const char *setting)
+{
+    return strncmp(json_str_or(entry, "pool", ""), setting, UUID_TEXT + 1) == 0 &&
+           !json_bool(entry, "missing", false);
+}
+
+int ceph_entries_know_pool(struct meta_view *view, const char *pool, bool *out)
+{
+    json_auto_t *entries = NULL;
+    int rv = meta_dir_with(view, DIR_CEPH, pool, &entries);
+    *out = false;
+    for (size_t i = 0; i < json_array_size(entries) && !*out; i++) {
+        const json_t *entry = json_array_get(entries, i);
+        *out = strcmp(json_str_or(entry, "pool", ""), pool) == 0 ||
+               json_bool(json_obj(entry, "former_pools"), pool, false);
+    }
+    return rv;
+}
+
+/* Clones keep their parents in the former pools, and Nova puts their snapshots there. */
+static void remember_pools(const json_t *old, json_t *entry)
+{
+    json_auto_t *pools = tsr_need(json_object());
+    (void)json_object_update(pools, json_obj(old, "former_pools"));
+    if (json_str(old, "pool") != NULL) {
+        json_set_bool(pools, json_str(old, "pool"), true);
+    }
+    (void)json_object_del(pools, json_str_or(entry, "pool", ""));
+    if (json_object_size(pools) > FORMER_POOLS_MAX) {
+        (void)json_object_del(pools, json_object_iter_key(json_object_iter(pools)));
+    }
+    if (json_object_size(pools) > 0) {
+        json_object_set(entry, "former_pools", pools);
+    }
 }
 
 /* A generated id begins with the time of its generation (id_place). */
@@ -89,7 +125,10 @@ int ceph_entry_put_command(const struct image_shown *shown, struct meta_view *vi
     }
     json_set_str(entry, "id", id);
     json_set_int(entry, "version", json_int(old, "version", 0) + 1);
-    json_set_str(entry, "pool", stays ? json_str(old, "pool") : shown->ceph_pool);
+    if (json_str(entry, "pool") == NULL) {
+        json_set_str(entry, "pool", stays ? json_str(old, "pool") : shown->ceph_pool);
+    }
+    remember_pools(old, entry);
     json_set_int(entry, "restored_at", restored_at);
     *out = entry_command("dir.put", id, old);
     json_object_set(*out, "value", entry);
@@ -234,6 +273,12 @@ int ceph_entry_change(const struct image_shown *shown, struct meta_view *view, c
     rv = check_version(old, json_int(body, "version", 0), err);
     if (rv != 0) {
         return rv;
+    }
+    if (strcmp(json_str_or(body, "setting", shown->ceph_pool), shown->ceph_pool) != 0) {
+        return err_set(err, TSR_ECONFLICT, "The setting ceph_pool was changed meanwhile.");
+    }
+    if (json_bool(body, "moved", false)) {
+        json_set_str(entry, "pool", shown->ceph_pool);
     }
     rv = check_transition(image, old, entry, err);
     return rv != 0 ? rv : ceph_entry_put_command(shown, view, id, old, entry, command_out);

@@ -5,10 +5,10 @@
 #include "tessera/base/need.h"
 #include "tessera/image/ceph.h"
 
-/* The URL of the RBD image @name, as JSON. A new reference. */
-static inline json_t *location_in_pool(const struct image_shown *shown, const char *name)
+/* The URL of the RBD image @name in FSID/POOL, as JSON. A new reference. */
+static inline json_t *location_in_pool(const char *pool, const char *name)
 {
-    return tsr_need(json_sprintf("rbd://%s/%s/snap", shown->ceph_pool, name));
+    return tsr_need(json_sprintf("rbd://%s/%s/snap", pool, name));
 }
 
 /* Whether a service makes the request, for a user or for itself. */

@@ -4,7 +4,9 @@
 
 #include "image/ceph/location.h"
 #include "image/change.h"
+#include "tessera/base/id.h"
 #include "tessera/base/image_status.h"
+#include "tessera/base/scoped.h"
 #include "tessera/image/pieces.h"
 
 bool ceph_is_location(const struct image_shown *shown, const char *url)
@@ -24,13 +26,32 @@ const json_t *ceph_posted_location(const struct image_shown *shown, const json_t
     return posts ? value : NULL;
 }
 
+/* Returns FSID/POOL of @url, if that is the setting or a former one in the same Ceph. Any other URL
+ * gives the setting. The caller frees it. */
+static int find_pool(const struct image_shown *shown, struct meta_view *view, const char *url,
+                     char **out)
+{
+    const char *fsid = url + strlen("rbd://");
+    bool known = false;
+    int rv = 0;
+    char_auto_t *pool = NULL;
+    if (strncmp(fsid, shown->ceph_pool, UUID_TEXT + 1) == 0) {
+        pool = tsr_need(strndup(fsid, UUID_TEXT + 1 + strcspn(fsid + UUID_TEXT + 1, "/\"\\")));
+    }
+    if (pool != NULL && strcmp(pool, shown->ceph_pool) != 0) {
+        rv = ceph_entries_know_pool(view, pool, &known);
+    }
+    *out = tsr_need(strdup(known ? pool : shown->ceph_pool));
+    return rv;
+}
+
 /* A service's token does not prove who chose the name, because Nova passes on a snapshot's
  * properties `id` and `location`. It also shows these messages to its user, so none names the pool.
  */
-static int check_location(const struct image_shown *shown, const struct caller *caller,
-                          const json_t *image, const json_t *location, struct err *err)
+static int check_location(const struct image_shown *shown, struct meta_view *view,
+                          const struct caller *caller, const json_t *image, const json_t *location,
+                          char **pool_out, struct err *err)
 {
-    json_auto_t *own = location_in_pool(shown, json_str_or(image, "id", ""));
     if (!location_for_service(caller)) {
         return err_set(err, TSR_EFORBIDDEN,
                        "A location in Ceph needs a service's token in X-Service-Token.");
@@ -40,10 +61,15 @@ static int check_location(const struct image_shown *shown, const struct caller *
                        "An image whose id was chosen by the client cannot get a location in Ceph. "
                        "Create the snapshot without the property 'id'.");
     }
+    int rv = find_pool(shown, view, json_str(location, "url"), pool_out);
+    if (rv != 0) {
+        return rv;
+    }
+    json_auto_t *own = location_in_pool(*pool_out, json_str_or(image, "id", ""));
     if (!json_equal(json_object_get(location, "url"), own)) {
         return err_set(err, TSR_EINVAL,
                        "Invalid location: in Ceph, an image can only be in the pool of the setting "
-                       "ceph_pool, under its own id.");
+                       "ceph_pool or in a former one, under its own id.");
     }
     if (json_object_size(json_object_get(location, "validation_data")) > 0) {
         return err_set(err, TSR_EINVAL,
@@ -70,11 +96,13 @@ int ceph_post_command(const struct image_shown *shown, struct meta_view *view,
     json_auto_t *old = NULL,
                 *entry = tsr_need(json_pack("{s:s,s:b}", "state", "posted", "proven", true));
     json_t *put = NULL;
+    char_auto_t *pool = NULL;
     *out = NULL;
-    int rv = check_location(shown, caller, image, location, err);
+    int rv = check_location(shown, view, caller, image, location, &pool, err);
     if (rv != 0) {
         return rv;
     }
+    json_set_str(entry, "pool", pool);
     rv = ceph_entry_get(view, id, &old);
     if (rv != 0 || ceph_entry_is(old, "posted")) {
         return rv;
@@ -96,13 +124,16 @@ int ceph_post_command(const struct image_shown *shown, struct meta_view *view,
     return *out != NULL ? 0 : TSR_ENOMEM;
 }
 
-int ceph_check_upload(struct meta_view *view, const struct caller *caller, const char *id,
-                      struct err *err)
+int ceph_check_upload(const struct image_shown *shown, struct meta_view *view,
+                      const struct caller *caller, const char *id, struct err *err)
 {
     json_auto_t *entry = NULL;
     int rv = ceph_entry_get(view, id, &entry);
     if (rv != 0 || !ceph_entry_is(entry, "posted") || (caller != NULL && caller->reads_back)) {
         return rv;
+    }
+    if (shown->ceph_pool != NULL && !ceph_entry_is_within_reach(entry, shown->ceph_pool)) {
+        return 0;
     }
     return err_set(err, TSR_ECONFLICT,
                    "The image's data is a snapshot in Ceph, which is read back from there.");

@@ -36,8 +36,8 @@ static enum state state_of(const struct image_shown *shown, const json_t *image,
 {
     /* Once the image has data, only the hash proves that the snapshot has the same. */
     if (ceph_entry_is(entry, "posted") && !image_status_in(image, IMAGE_COMPLETE)) {
-        bool usable = json_bool(entry, "proven", false) && !json_bool(entry, "missing", false);
-        return is_of_pool(shown, entry) && usable ? POSTED : MISSING;
+        bool proven = json_bool(entry, "proven", false);
+        return proven && ceph_entry_is_within_reach(entry, shown->ceph_pool) ? POSTED : MISSING;
     }
     if (is_compressed(image)) {
         return UNSUITABLE; /* even if 0.4.0 has made a copy */
@@ -64,21 +64,14 @@ static int read_entry(struct meta_view *view, const json_t *image, json_t **out)
     return rv == 0 && ceph_entry_is(*out, "posted") ? ceph_entry_render(view, *out) : rv;
 }
 
-static int read_state(const struct image_shown *shown, struct meta_view *view, const json_t *image,
-                      enum state *out)
-{
-    json_auto_t *entry = NULL;
-    int rv = read_entry(view, image, &entry);
-    *out = state_of(shown, image, entry);
-    return rv;
-}
-
 /* An active image without a copy gets the location of an RBD image that does not exist. That tells
  * Nova the pool for the direct snapshots of its servers. */
 static int add_location(const struct image_shown *shown, struct meta_view *view,
-                        const struct caller *caller, const json_t *image, enum state state,
+                        const struct caller *caller, const json_t *image, const json_t *entry,
                         json_t **list)
 {
+    enum state state = state_of(shown, image, entry);
+    const char *pool = state == POSTED ? json_str(entry, "pool") : shown->ceph_pool;
     const char *id = json_str_or(image, "id", "");
     bool has_copy = state == READY || state == POSTED;
     json_auto_t *record = NULL;
@@ -89,9 +82,9 @@ static int add_location(const struct image_shown *shown, struct meta_view *view,
     if (rv != 0) {
         return rv == TSR_EFORBIDDEN || rv == TSR_ENOENT ? 0 : rv;
     }
-    json_t *longer = tsr_need(json_pack("[{s:o,s:{s:s}}]", "url",
-                                        location_in_pool(shown, has_copy ? id : "none"), "metadata",
-                                        "store", CEPH_STORE));
+    json_t *longer =
+        tsr_need(json_pack("[{s:o,s:{s:s}}]", "url", location_in_pool(pool, has_copy ? id : "none"),
+                           "metadata", "store", CEPH_STORE));
     (void)json_array_extend(longer, *list);
     json_decref(*list);
     *list = longer;
@@ -101,12 +94,12 @@ static int add_location(const struct image_shown *shown, struct meta_view *view,
 int ceph_locations(const struct image_shown *shown, struct meta_view *view,
                    const struct caller *caller, const json_t *image, json_t **list)
 {
-    enum state state = UNSUITABLE;
+    json_auto_t *entry = NULL;
     if (shown->ceph_pool == NULL) {
         return 0;
     }
-    int rv = read_state(shown, view, image, &state);
-    return rv != 0 ? rv : add_location(shown, view, caller, image, state, list);
+    int rv = read_entry(view, image, &entry);
+    return rv != 0 ? rv : add_location(shown, view, caller, image, entry, list);
 }
 
 static json_t *both_stores(const struct image_shown *shown)
@@ -123,14 +116,15 @@ bool ceph_is_both_stores(const struct image_shown *shown, const char *text)
 int ceph_show(const struct image_shown *shown, struct meta_view *view, const struct caller *caller,
               json_t *rendered)
 {
-    enum state state = UNSUITABLE;
+    json_auto_t *entry = NULL;
     if (shown->ceph_pool == NULL) {
         return 0;
     }
-    int rv = read_state(shown, view, rendered, &state);
+    int rv = read_entry(view, rendered, &entry);
     if (rv != 0) {
         return rv;
     }
+    enum state state = state_of(shown, rendered, entry);
     if (state == READY) {
         json_object_set_new(rendered, "stores", both_stores(shown));
     }
@@ -140,7 +134,7 @@ int ceph_show(const struct image_shown *shown, struct meta_view *view, const str
     }
     json_t *before = json_arr(rendered, "locations");
     json_auto_t *list = json_incref(before);
-    rv = add_location(shown, view, caller, rendered, state, &list);
+    rv = add_location(shown, view, caller, rendered, entry, &list);
     if (list != before) {
         json_object_set(rendered, "direct_url", json_object_get(json_array_get(list, 0), "url"));
         json_object_set(rendered, "locations", list);
@@ -208,8 +202,9 @@ static json_t *why_missing(const json_t *entry, const char *error, bool admin)
         return json_sprintf("The snapshot was never read back, and the pool no longer has it: %s",
                             error);
     }
-    return json_sprintf("The snapshot was never read back, and was made in another pool%s%s.",
-                        admin ? ", " : "", admin ? json_str_or(entry, "pool", "?") : "");
+    return json_sprintf(
+        "The snapshot was never read back, and was made in another Ceph cluster%s%s.",
+        admin ? ", " : "", admin ? json_str_or(entry, "pool", "?") : "");
 }
 
 /* What Ceph has said is for administrators, because it may name what else the pool has. */

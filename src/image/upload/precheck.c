@@ -37,7 +37,7 @@ int upload_check_free(struct image_ctx *ctx, const struct caller *caller, const 
     if (rv != 0) {
         return rv;
     }
-    rv = ceph_check_upload(view, caller, id, err);
+    rv = ceph_check_upload(&ctx->limits->shown, view, caller, id, err);
     return rv != 0 ? rv : image_pieces_free(view, id, err);
 }
 

@@ -1,11 +1,12 @@
 """docs/ceph.md, the daemon's part: who sees and posts locations in Ceph, and how entries may change. It needs no Ceph, because the daemon
 never talks to one. The test writes the entries as `tessera ceph sync` does."""
+import pathlib
 import subprocess
 import uuid
 
 import lib
 from lib import blame, caches, machines, remedy
-from lib.ceph_story import OCTETS, PATCH, Cloud, Entries
+from lib.ceph_story import COPY, OCTETS, PATCH, Cloud, Entries
 from lib.link_calls import DATA
 
 POOL = f"{uuid.uuid4()}/images"
@@ -96,6 +97,42 @@ def chosen_ids(cloud, results):
     results.check("without naming the right one", POOL[:36].encode() not in refusal.data, refusal.data)
 
 
+def forgotten_tokens(cloud, results, image):
+    def warned():
+        return [w["text"] for w in cloud.cluster.status("host1")["warnings"] if w["code"] == "CEPH_NO_SERVICE_TOKEN"]
+
+    queued = cloud.queued()
+    for what, service, send in (("copy-image", "Nova", lambda: cloud.copy(image)),
+                                ("a snapshot", "Nova", lambda: cloud.patch(queued, url(queued), {})),
+                                ("a snapshot with a bad token", "Nova", lambda: cloud.post(queued, url(queued), {"X-Service-Token": "none"})),
+                                ("a question for locations", "Cinder", lambda: cloud.call(cloud.owner, "GET", f"/v2/images/{image}/locations"))):
+        cloud.seen(image)
+        cloud.show(image)
+        results.equal("requests with the token end the warning, and a user's raise none", warned(), [])
+        send()
+        results.equal(f"{what} without a service's token is a warning", [f"127.0.0.1, probably {service}" in text for text in warned()], [True])
+    blame.only(cloud.cluster, results, "a forgotten service token", ["host1"], "CEPH_NO_SERVICE_TOKEN", besides=ALONE)
+    cloud.seen(image)
+
+
+def licensed(cloud, results, image):
+    """Users may boot the image, but not take it away."""
+    rules = pathlib.Path(cloud.cluster.dir, "licensed.yaml")
+    rules.write_text('"download_image": "role:admin or project_id:%(owner)s or service_roles:service"\n', encoding="utf-8")
+    cloud.cluster.configure("host1", policy_file=str(rules))
+    sent = ({}, {"X-Service-Token": cloud.guest}, {"X-Service-Token": cloud.admin}, cloud.nova)
+    results.equal("only a service downloads a licensed image for a user",
+                  [cloud.call(cloud.guest, "GET", f"/v2/images/{image}/file", headers=headers).status for headers in sent], [403, 403, 403, 200])
+    results.equal("it clones", cloud.seen(image, cloud.guest), url(image))
+    results.equal("and Nova waits for its copy", cloud.call(cloud.guest, "POST", f"/v2/images/{image}/import", COPY, headers=cloud.nova).status, 202)
+    with caches.Cache(cloud.cluster, "hv2") as cache, cache.client("demo") as client:
+        rules.write_text('"download_image": "service_roles:service"\n', encoding="utf-8")
+        cloud.cluster.configure("host1", policy_file=str(rules))
+        results.equal("a cache gives it to the service, and not to the user afterwards",
+                      [client.call("GET", f"/v2/images/{image}/file", headers=headers).status for headers in (cloud.nova, {})], [200, 403])
+    cloud.cluster.configure("host1", policy_file="")
+
+
 def changes(cloud, results):
     image, entries = cloud.image(cloud.owner), cloud.entries
     path = f"/v1/ceph/entries/{image}"
@@ -103,6 +140,7 @@ def changes(cloud, results):
            *({"version": 0, "state": "failed", "error": error} for error in ("two\nlines", "x" * 256, "", 5))]
     results.equal("bad entries", {entries.call("PUT", path, body).status for body in bad}, {400})
     results.equal("of no image", [entries.put(name, "writing") for name in (uuid.uuid4(), "x" * 500)], [404, 404])
+    results.equal("for a pool that is no longer the setting", entries.put(image, "writing", setting=POOL + "2"), 409)
     results.equal("of two commands, one wins", [entries.call("PUT", path, {"version": 0, "state": "writing"}).status for _ in range(2)], [200, 409])
     subprocess.run([f"{lib.BIN}/tessera", "--socket", entries.path, "config", "set", "delete_delay", "1h"], capture_output=True, timeout=60, check=True)
     cloud.ok(cloud.owner, "DELETE", f"/v2/images/{image}")
@@ -135,7 +173,9 @@ def clients(cluster, results):
     snapshots(cloud, results, image, cloud.patch, 200)
     snapshots(cloud, results, image, cloud.post, 202)
     chosen_ids(cloud, results)
+    forgotten_tokens(cloud, results, image)
     changes(cloud, results)
+    licensed(cloud, results, image)
     through_a_cache(cloud, results, image)
 
 

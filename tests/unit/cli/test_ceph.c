@@ -652,6 +652,23 @@ static void an_entry_of_another_pool_proves_nothing(void **state)
     check_int(ceph_plan_state(&c), CEPH_MISSING);
 }
 
+static void only_the_operator_puts_a_snapshot_back(void **state)
+{
+    (void)state;
+    json_auto_t *queued = json_object();
+    json_auto_t *entry = json_pack("{s:s,s:s,s:s,s:b}", "state", "posted", "image", "present",
+                                   "pool", POOL, "missing", true);
+    struct ceph_case c = {.image = queued, .entry = entry, .pool = POOL, .listed = true};
+    check_int(ceph_plan_decide(&c), CEPH_READ_BACK); /* which accepts only the same RBD image */
+    c.adopt = true;
+    check_int(ceph_plan_decide(&c), CEPH_PUT_BACK);
+    json_set_bool(entry, "proven", false);
+    check_int(ceph_plan_decide(&c), CEPH_NOTHING);
+    json_set_bool(entry, "proven", true);
+    json_set_str(queued, "sha512", "h");
+    check_int(ceph_plan_decide(&c), CEPH_WITHDRAW);
+}
+
 static void temporary_names_are_no_other_words_for_rbd(void **state)
 {
     (void)state;
@@ -666,4 +683,5 @@ TEST_MAIN(cmocka_unit_test(crashes_and_two_commands_harm_nothing),
           cmocka_unit_test(only_a_deletion_of_this_cluster_removes),
           cmocka_unit_test(only_a_current_status_rules_out_a_split),
           cmocka_unit_test(an_entry_of_another_pool_proves_nothing),
+          cmocka_unit_test(only_the_operator_puts_a_snapshot_back),
           cmocka_unit_test(temporary_names_are_no_other_words_for_rbd))

@@ -1,0 +1,57 @@
+#include "cluster/status/service_tokens.h"
+
+#include <string.h>
+
+#include "cluster/internal.h"
+#include "tessera/base/str.h"
+#include "tessera/base/warning.h"
+
+enum { WARNED_MS = 3600 * 1000 };
+
+static void lock(struct token_lapse *lapse)
+{
+    while (atomic_exchange(&lapse->locked, true)) {
+    }
+}
+
+static void unlock(struct token_lapse *lapse)
+{
+    atomic_store(&lapse->locked, false);
+}
+
+void service_tokens_note(struct cluster *c, enum token_service service, const char *address,
+                         bool has_token)
+{
+    struct token_lapse *lapse = &c->token_lapses[service];
+    uint64_t now_ms = cluster_now(c);
+    if (has_token && atomic_load(&lapse->until_ms) <= now_ms) {
+        return;
+    }
+    lock(lapse);
+    if (!has_token) {
+        (void)str_copy(lapse->address, sizeof(lapse->address), address);
+        atomic_store(&lapse->until_ms, now_ms + WARNED_MS);
+    } else if (strcmp(lapse->address, address) == 0) {
+        atomic_store(&lapse->until_ms, 0);
+    }
+    unlock(lapse);
+}
+
+void service_tokens_warn(struct cluster *c, json_t *list)
+{
+    static const char *const names[] = {[TOKEN_OF_NOVA] = "Nova", [TOKEN_OF_CINDER] = "Cinder"};
+    for (size_t i = 0; i < TOKEN_SERVICES; i++) {
+        struct token_lapse *lapse = &c->token_lapses[i];
+        char address[sizeof(lapse->address)];
+        if (atomic_load(&lapse->until_ms) <= cluster_now(c)) {
+            continue;
+        }
+        lock(lapse);
+        memcpy(address, lapse->address, sizeof(address));
+        unlock(lapse);
+        warning_add(list, (struct warning){.code = "CEPH_NO_SERVICE_TOKEN"},
+                    "a client at %s, probably %s, has asked for an image in Ceph without a valid "
+                    "service token",
+                    address, names[i]);
+    }
+}

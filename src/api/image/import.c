@@ -220,7 +220,7 @@ void image_task_post(struct api_req *r)
     }
     const struct import_rules *rules = r->o->image->import;
     if (!import_rules_method(rules, "web-download")) {
-        api_errorf(r, TSR_EINVAL, "Imports from a URL are not enabled.");
+        api_error_setting(r, TSR_EINVAL, "import_methods", "Imports from a URL are not enabled.");
         return;
     }
     int rv = import_rules_url(rules, from, &url, &err);

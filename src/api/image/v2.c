@@ -279,7 +279,7 @@ static void patch_body_cb(struct http_req *http, int status, const char *data, s
         return; /* the abort callback follows */
     }
     if (status == TSR_ETOOBIG) {
-        api_errorf(r, status, "Request body is too large.");
+        api_error_setting(r, status, "json_body_max", "Request body is too large.");
     } else if (status != 0) {
         api_errorf(r, TSR_EINVAL, "The request body could not be read.");
     } else {

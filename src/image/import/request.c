@@ -63,14 +63,18 @@ static int method_parse(const struct import_rules *rules, const json_t *method,
     if (out->method == NULL) {
         return err_set(err, TSR_EINVAL, "Input does not contain 'method' with a 'name'.");
     }
-    for (size_t n = 0; n < array_len(methods) && import_rules_method(rules, out->method); n++) {
-        if (strcmp(methods[n].name, out->method) == 0) {
-            out->kind = (enum import_kind)n;
-            return 0;
-        }
+    size_t n = 0;
+    while (n < array_len(methods) && strcmp(methods[n].name, out->method) != 0) {
+        n++;
     }
-    return err_set(err, TSR_EINVAL, "Unknown import method name '%.60s'.",
-                   utf8_valid(out->method, strnlen(out->method, 60)) ? out->method : "");
+    bool exists = n < array_len(methods);
+    if (exists && import_rules_method(rules, out->method)) {
+        out->kind = (enum import_kind)n;
+        return 0;
+    }
+    int rv = err_set(err, TSR_EINVAL, "Unknown import method name '%.60s'.",
+                     utf8_valid(out->method, strnlen(out->method, 60)) ? out->method : "");
+    return err_blame(err, exists ? "import_methods" : NULL, rv);
 }
 
 static int remote_parse(const struct import_rules *rules, const json_t *method,

@@ -44,10 +44,12 @@ int upload_check_free(struct image_ctx *ctx, const struct caller *caller, const 
 int upload_check_cap(const struct image_ctx *ctx, uint64_t size, struct err *err)
 {
     int64_t cap = ctx->limits->image_size_cap;
-    return size <= (uint64_t)cap
-               ? 0
-               : err_set(err, TSR_ETOOBIG, "The image is larger than the limit of %lld bytes.",
-                         (long long)cap);
+    if (size <= (uint64_t)cap) {
+        return 0;
+    }
+    int rv = err_set(err, TSR_ETOOBIG, "The image is larger than the limit of %lld bytes.",
+                     (long long)cap);
+    return err_blame(err, "image_size_cap", rv);
 }
 
 int upload_check_size(const struct image_ctx *ctx, const struct image_upload_options *o,

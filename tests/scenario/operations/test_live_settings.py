@@ -111,7 +111,9 @@ def refusals(cluster, admin, results):
     cases = [
         ("import_schemes", "https", web),
         ("import_ports", "443", web),
+        ("import_methods", "copy-image", web),
         ("import_methods", "copy-image", lambda c: importing.stage(c, new(c), b"data")),
+        ("image_size_cap", "100", lambda c: c.call("PUT", f"/v2/images/{new(c)}/file", bytes(101), DATA)),
         ("raw_strict", "yes", lambda c: c.call("PUT", f"/v2/images/{new(c)}/file", b"QFI\xfb\0\0\0\3" + bytes(70000), DATA)),
         ("image_tag_quota", "0", lambda c: c.create("refused", tags=["a"])),
         ("image_tag_quota", "0", lambda c: c.call("PUT", f"/v2/images/{new(c)}/tags/a")),
@@ -120,6 +122,7 @@ def refusals(cluster, admin, results):
         ("disk_format_gpt", "no", lambda c: c.create("refused", disk_format="gpt")),
         ("show_multiple_locations", "no", lambda c: c.patch(new(c), [{"op": "replace", "path": "/locations", "value": []}])),
         ("json_body_max", "1KiB", lambda c: c.create("refused", text="a" * 2000)),
+        ("json_body_max", "1KiB", lambda c: c.patch(new(c), [{"op": "add", "path": "/a", "value": "a" * 2000}])),
     ]
     with lib.Client(cluster, "host2", "demo") as tenant:
         for name, value, attempt in cases:

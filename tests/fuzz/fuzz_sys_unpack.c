@@ -1,6 +1,6 @@
-/* Unpacking. Input: kind, then the packed bytes. In one piece and in pieces of pseudo-random sizes:
- * the same code, the same bytes; each step moves something or is the last; what comes out of one
- * step never exceeds the room for it. */
+/* Unpacking. Input: kind and chosen disk, then the packed bytes. In one piece and in pieces of
+ * pseudo-random sizes: the same code, the same bytes; each step moves something or is the last;
+ * what comes out of one step never exceeds the room for it. */
 #include "fuzz.h"
 #include "tessera/base/err.h"
 #include "tessera/sys/unpack.h"
@@ -14,12 +14,13 @@ struct result {
     uint64_t hash;
 };
 
-static struct result run(struct fuzz_in in, enum unpack_kind kind, uint32_t seed)
+static struct result run(struct fuzz_in in, enum unpack_kind kind, const char *disk, uint32_t seed)
 {
     struct result r = {.hash = 14695981039346656037u};
     struct unpack *u = NULL;
     uint8_t *out = malloc(OUT_MAX);
     fuzz_check(out != NULL && unpack_new(kind, &u) == 0);
+    unpack_choose(u, disk);
     while (r.rv == 0 && r.made < ALL_MAX) {
         size_t left = in.size - r.used, room = OUT_MAX;
         if (seed != 0) {
@@ -43,6 +44,8 @@ static struct result run(struct fuzz_in in, enum unpack_kind kind, uint32_t seed
             r.hash = (r.hash ^ out[i]) * 1099511628211u;
         }
     }
+    json_decref(unpack_properties(u, NULL));
+    free(unpack_disks(u));
     unpack_free(u);
     free(out);
     return r;
@@ -51,8 +54,12 @@ static struct result run(struct fuzz_in in, enum unpack_kind kind, uint32_t seed
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct fuzz_in in = {data, size};
-    enum unpack_kind kind = (enum unpack_kind)(1 + fuzz_u8(&in) % UNPACK_ZIP);
-    struct result whole = run(in, kind, 0), cut = run(in, kind, (uint32_t)size * 31 + 1);
+    static const char *const disks[] = {"", "1", "2", "d.vmdk"};
+    unsigned first = fuzz_u8(&in);
+    enum unpack_kind kind = (enum unpack_kind)(1 + first % UNPACK_ZIP);
+    const char *disk = disks[first / UNPACK_ZIP % 4];
+    struct result whole = run(in, kind, disk, 0),
+                  cut = run(in, kind, disk, (uint32_t)size * 31 + 1);
     if (whole.rv == 0 && whole.made < ALL_MAX && whole.ended && whole.used == in.size) {
         fuzz_check(cut.rv == 0 && cut.ended && cut.hash == whole.hash && cut.made == whole.made);
     }

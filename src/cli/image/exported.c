@@ -47,6 +47,11 @@ bool exported_open(struct exported *e, const char *dir)
     (void)snprintf(path, sizeof(path), "%.4000s/image.json", dir);
     (void)snprintf(e->path, sizeof(e->path), "%.4000s/data", dir);
     e->record = user_file_json(path, RECORD_MAX, &err);
+    if (e->record == NULL && access(path, F_OK) != 0 && (errno == ENOENT || errno == ENOTDIR)) {
+        (void)refuse(path, err.msg);
+        return refuse(dir, "this command takes what `tessera image export` has written. For a "
+                           "disk, an OVA or VMware's folder, use `tessera image upload`");
+    }
     if (json_str(e->record, "id") == NULL) {
         return refuse(path, e->record == NULL ? err.msg
                                               : "this was not written by `tessera image export`");

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "sys/archive/contents.h"
+#include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
@@ -178,6 +179,7 @@ static int find_files(struct ovf_folder *f, const char *path, struct err *err)
     if (rv != 0) {
         return rv;
     }
+    tsr_assert(f->files[0] != NULL);
     add_manifests(f);
     struct contents *c = tsr_need(calloc(1, sizeof(*c)));
     rv = add_named_files(f, c, err);

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "tessera/base/assert.h"
 #include "tessera/base/str.h"
 
 enum { SECTOR = 512, DISK_MIN = 64 << 10, LARGE = 2 << 20 };
@@ -582,6 +583,7 @@ static struct outcome finish_disk(struct contents *c)
 static int check_without_disk(struct contents *c, struct err *err)
 {
     const struct outcome none = {0};
+    tsr_assert(c->described == NULL || c->described->file != NULL);
     int rv = c->described != NULL ? check_file(c, &none, c->described->file, err) : 0;
     return rv != 0 ? rv : refuse_no_disk(c, err);
 }

@@ -3,6 +3,7 @@ Nova's own parser judges the properties that Tessera sets, offers and warns of."
 import json
 import os
 import pathlib
+import re
 import subprocess
 import sys
 
@@ -49,9 +50,9 @@ def write_ova(stack, write_disk, disks=1, **machine):
 def check_boots(stack, results):
     nova = stack.nova
     nova.call("POST", "/flavors", {"flavor": {"id": "uefi", "name": "uefi", "ram": 256, "vcpus": 1, "disk": 1}}, stack.keystone.admin_token())
-    servers = {}
-    for name, machine in (("SATA", {"system": "windows9_64Guest", "controller": (6, "lsilogicsas"), "disks": 2}),
-                          ("IDE", {"system": "winXPProGuest", "controller": (6, "buslogic")})):
+    servers = {}  # none is Windows, for which Nova turns on features of Hyper-V that need KVM
+    for name, machine in (("SATA", {"system": "rhel9_64Guest", "controller": (6, "lsilogicsas"), "disks": 2}),
+                          ("IDE", {"system": "dosGuest", "controller": (6, "buslogic")})):
         ova = write_ova(stack, guest.write_disk, firmware="bios", **machine)
         servers[f"a BIOS guest from the command boots on {name}"] = nova.create(tessera(stack, "upload", ova, "--unpack").stdout.split()[0])
     report = ui_uploads.upload_ova(stack.url, cloud.USER, cloud.PASSWORD, write_ova(stack, guest.write_uefi_disk), "from-page", cloud.PROJECT)
@@ -60,6 +61,12 @@ def check_boots(stack, results):
     servers["a UEFI guest from the page boots"] = nova.create(image["id"], flavor="uefi")
     for name, server in servers.items():
         results.equal(name, nova.boots(server), 1)
+        nova.delete(server)
+    server = nova.create(tessera(stack, "upload", write_ova(stack, guest.write_uefi_disk, secure=True), "--unpack").stdout.strip(), flavor="uefi")
+    nova.settle(server)
+    said = nova.wait("the firmware decides", lambda: re.search(r"Access Denied|boot 01", nova.act(server, "os-getConsoleOutput", {})["output"]))
+    results.equal("with Secure Boot, the firmware finds the unsigned guest and refuses it", said[0], "Access Denied")
+    nova.delete(server)
 
 
 def check_properties(stack, results):

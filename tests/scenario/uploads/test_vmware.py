@@ -142,6 +142,8 @@ def check_warnings(results, routes):
         path.write_bytes(data)
         code, _, said = upload(routes, path, "--strict")
         results.check(f"{words}: no raw disk", code == 3 and words in said, said)
+    code, _, said = routes.tessera("image", "import", routes.path)
+    results.check("image import names the command for an OVA", code == 1 and "tessera image upload" in said, said)
     image, said = routes.file(DISKS[0][1], None, "--property", "hw_firmware_type=efi", "--property", "os_type=Linux")
     results.check("upload warns of a value that Nova rejects", image and said.count("Nova rejects") == 1 and "bios, uefi" in said, said)
     code, _, said = routes.tessera("image", "set", image["id"], "--property", "hw_disk_bus=nvme")

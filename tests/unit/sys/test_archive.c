@@ -17,6 +17,7 @@
 struct packer {
     struct archive *writer;
     struct buf bytes;
+    const char *disk; /* to choose, or NULL */
 };
 
 static la_ssize_t collect(struct archive *writer, void *arg, const void *data, size_t size)
@@ -69,6 +70,7 @@ static struct run unpack_packed(struct packer *p, uint64_t size_max)
     size_t left = p->bytes.size;
     check_ok(unpack_new(unpack_detect(in, left), &u));
     unpack_limit(u, size_max);
+    unpack_choose(u, p->disk != NULL ? p->disk : "");
     for (bool moved = true; r.rv == 0 && moved;) {
         size_t had = left, made = sizeof(out);
         r.rv = unpack_step(u, &in, &left, true, out, &made, &r.err);
@@ -118,6 +120,32 @@ static void sizes_are_refused_at_the_header(void **state)
     pack(&p, "more", "\1", 1023 * MIB);
     r = unpack_packed(&p, UINT64_MAX);
     check_refused(r, "too much besides a disk");
+    check_int(r.pauses, 0);
+}
+
+static struct run unpack_small_of_two(uint64_t size_max)
+{
+    struct packer p;
+    pack_begin(&p, ARCHIVE_FORMAT_TAR_PAX_INTERCHANGE);
+    pack_text(&p, "vm.ovf",
+              "<Envelope><References><File id='a' href='a.raw'/><File id='b' href='b.raw'/>"
+              "</References><Disk fileRef='a'/><Disk fileRef='b'/></Envelope>");
+    pack_text(&p, "vm.mf", "MD5(a.raw)= 00000000000000000000000000000000");
+    pack(&p, "a.raw", "\1", CONTENTS_OTHERS_MAX + MIB);
+    pack(&p, "b.raw", "\1", MIB);
+    p.disk = "2";
+    return unpack_packed(&p, size_max);
+}
+
+/* The large disk is not hashed either, or its checksum would be found wrong. */
+static void disks_that_are_left_out_have_the_limit_of_an_image(void **state)
+{
+    (void)state;
+    struct run r = unpack_small_of_two(2048 * MIB);
+    check_ok(r.rv);
+    check_int(r.made, MIB);
+    r = unpack_small_of_two(1024 * MIB);
+    check_refused(r, "its other disks are larger");
     check_int(r.pauses, 0);
 }
 
@@ -295,6 +323,7 @@ static void a_descriptor_that_cannot_be_honored_is_refused(void **state)
 
 TEST_MAIN(cmocka_unit_test(steps_stay_short_while_a_file_is_skipped),
           cmocka_unit_test(sizes_are_refused_at_the_header),
+          cmocka_unit_test(disks_that_are_left_out_have_the_limit_of_an_image),
           cmocka_unit_test(many_files_take_little_memory),
           cmocka_unit_test(a_checksum_that_was_not_computed_is_not_passed_over),
           cmocka_unit_test(names_are_alike_in_any_encoding),

@@ -72,8 +72,7 @@ def check_settings(me):
     page.key("Enter")
     closed(me)
     me.results.equal("and unset", setting(me, "image_member_quota")["set"], False)
-    slow = next(s for s in me.cluster.tessera("host1", "config", "list") if s["where"] == "api" and not s["live"] and s["type"] == "int")
-    change(me, slow["name"], str(int(slow["value"]) + 1))
+    change(me, "upload_idle_ms", "6min")
     me.sees("Needs a restart of host1, host2")
     page.fill("Search settings", " ")
 

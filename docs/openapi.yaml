@@ -3690,6 +3690,8 @@ components:
         replicas_missing: {type: integer}
         replicas_no_room: {type: integer}
         data_lost: {type: integer}
+        fences: {type: boolean, description: It has a fence_hook.}
+        fence_error: {type: string, description: Why it cannot fence now.}
         sync_ms: {type: integer}
         map_used: {type: integer}
         map_bytes: {type: integer}

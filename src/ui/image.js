@@ -2,7 +2,7 @@
 import { Failure, call, directory, each, isAdmin, lastTask, patch, projectName, session, site } from './api.js';
 import { ask, attempt, bytes, copyButton, count, day, fail, html, labelled, menu, nothing, open, problem, say, span, update } from './ui.js';
 import { actions, copiesOf, mayRetry, states, tiles } from './images.js';
-import { conditionOf, filter, find, forget, nameOf, now, ownerOf, readAbout, refresh } from './list.js';
+import { conditionOf, filter, find, forget, isSnapshot, nameOf, now, ownerOf, readAbout, refresh } from './list.js';
 import { may, mayBe, mayNow } from './rights.js';
 import { FORMATS, retryImport } from './add.js';
 import { links, projectId, share } from './share.js';
@@ -271,7 +271,7 @@ const more = (i) => [...(mayNow('modify_image', i) ? [['Visibility…', () => vi
 
 function details(i) {
   const properties = propertiesOf(i);
-  const report = importReport(i);
+  const report = !isSnapshot(i) && importReport(i); // Nova copies the properties of the VM's image
   return html`<h1 dir="auto">${nameOf(i)}</h1>
     <div class="do">
       ${i.status === 'active' && may('download_image', i) ? html`<button class="btn pri" @click=${() => download(i)}>Download</button>` : nothing}

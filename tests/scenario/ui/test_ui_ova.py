@@ -38,7 +38,7 @@ def write_files(folder):
 
 
 def has_disk(me, sums, name, disk_format):
-    lib.wait_until(lambda: (image_named(me.cluster, name) or {}).get("status") == "active", 60, 0.3)
+    lib.wait_at_most(lambda: (image_named(me.cluster, name) or {}).get("status") == "active", 60, 0.3)
     image = image_named(me.cluster, name) or {}
     me.results.equal(f"{name} has the {disk_format}", (image.get("disk_format"), image.get("checksum")), (disk_format, sums[disk_format]))
     return image

@@ -86,7 +86,7 @@ static bool takes_value(const char *word)
     }
     const struct cli_command *c;
     for (size_t n = 0; (c = cli_command_at(n)) != NULL; n++) {
-        if (strncmp(word, "--", 2) == 0 && option_words(c->args, word) == 1) {
+        if (strncmp(word, "--", 2) == 0 && word[2] != 0 && option_words(c->args, word) == 1) {
             return true;
         }
     }

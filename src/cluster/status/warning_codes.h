@@ -193,7 +193,8 @@
       "upload it as a new image, which heals the damaged one. Delete and purge the image only"     \
       " if no copy is left.")                                                                      \
     X(FEW_IMAGE_HOSTS, WARNING,                                                                    \
-      "There are fewer image hosts than `replicas` asks for. Drained hosts do not count.",         \
+      "There are fewer image hosts than `replicas` asks for. Drained hosts do not count. "         \
+      "Two hosts with a witness or fencing get it only if you have set `replicas`.",               \
       "Add hosts. If this number of hosts is intended, say so with `tessera config set replicas "  \
       "N`, where N is that number.")                                                               \
     X(ONE_REPLICA, WARNING,                                                                        \

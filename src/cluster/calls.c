@@ -30,8 +30,10 @@
 /* HEARD: the call depends on which hosts answer. A new leader knows that when they have reported.
  * REMOVED: it also answers hosts that were removed.
  * OWN: other hosts may not call it.
- * ROLL_CALL: its answer may let a host go, so the others are pinged first. */
-enum { ON_LEADER = 1, HEARD = 2, REMOVED = 4, ROLL_CALL = 8, OWN = 16, HEARD_PAUSE_MS = 100 };
+ * ROLL_CALL: its answer may let a host go, so the others are pinged first.
+ * OR_HERE: it only reads, so this host answers from what it knows while there is no leader. */
+enum { ON_LEADER = 1, HEARD = 2, REMOVED = 4, ROLL_CALL = 8, OWN = 16, OR_HERE = 32 };
+enum { HEARD_PAUSE_MS = 100 };
 static const char removed_host[] = "the host that asks was removed from the cluster";
 
 static const struct method {
@@ -88,7 +90,7 @@ static const struct method {
     {"job.note", job_op_note, 0},
     {"job.stop", job_op_stop, 0},
     {"job.change", job_op_change, ON_LEADER | HEARD},
-    {"setting.list", settings_op_list, ON_LEADER},
+    {"setting.list", settings_op_list, ON_LEADER | OR_HERE},
     {"setting.put", settings_op_put, ON_LEADER},
     {"setting.adopt", settings_op_adopt, ON_LEADER | HEARD},
     {"setting.confirm", settings_op_confirm, ON_LEADER},
@@ -229,7 +231,12 @@ void calls_start(struct cluster_op *op, const char *name, bool may_pass)
         op_fail(op, TSR_ENOQUORUM, "%s", removed_host);
         return;
     }
-    if (!may_pass || leader == 0 || leader == c->o.self) {
+    bool passes = may_pass && leader != 0 && leader != c->o.self;
+    if (!passes && (m->flags & OR_HERE) != 0) {
+        m->fn(op);
+        return;
+    }
+    if (!passes) {
         refusal_answer(op, leader == 0 ? TSR_ENOQUORUM : TSR_ENOTLEADER, REASON_NO_LEADER,
                        leader != 0 ? "there is no leader at the moment"
                                    : "there is no leader at the moment: if that lasts, follow the "

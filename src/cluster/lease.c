@@ -523,8 +523,9 @@ static void released_self(void *arg)
 /* move_away would undo the move at once, and running transfers would be cut for nothing. */
 static bool would_return(struct cluster *c, const struct host *to, uint64_t holder)
 {
-    return to != NULL && to->resting && holder != 0 && health_fresh(c, holder) &&
-           !health_stops(c, holder) && known_flaw(c, holder) == FLAW_NONE;
+    return to != NULL && (to->resting || endpoint_unfit(c, to->id)) && holder != 0 &&
+           health_fresh(c, holder) && !health_stops(c, holder) &&
+           known_flaw(c, holder) == FLAW_NONE;
 }
 
 uint64_t lease_move_target(struct cluster_op *op, uint64_t holder)
@@ -560,10 +561,10 @@ uint64_t lease_move_target(struct cluster_op *op, uint64_t holder)
         op_fail(op, TSR_EUNAVAILABLE, "that host is about to stop");
         return 0;
     }
-    if (op->done != moved_away && would_return(c, hosts_by_id(hosts, to), holder)) {
-        op_fail(op, TSR_ECONFLICT,
-                "host %s is in maintenance, so the admin endpoint would come back",
-                hosts_by_id(hosts, to)->name);
+    const struct host *target = hosts_by_id(hosts, to);
+    if (op->done != moved_away && would_return(c, target, holder)) {
+        op_fail(op, TSR_ECONFLICT, "host %s %s, so the admin endpoint would come back",
+                target->name, target->resting ? "is in maintenance" : "cannot take the virtual IP");
         return 0;
     }
     return to;

@@ -13,6 +13,7 @@
 #include "cli/backup/backup_folder.h"
 #include "cli/backup/backup_scan.h"
 #include "cli/backup/backup_survey.h"
+#include "cli/backup/schedule_place.h"
 #include "cli/login/connect.h"
 #include "cli/terminal/interrupt.h"
 #include "tessera/base/need.h"
@@ -281,11 +282,14 @@ static void report_end(const struct data_run *r, struct run_report *run, int cod
     if (r->committed) {
         count_unprotected(r, run);
     }
-    run_report_end(r->file->cli, run, cause_of(r, code),
-                   json_pack("{s:I,s:I,s:I,s:I}", "images", (json_int_t)r->images, "lacking_images",
-                             (json_int_t)json_array_size(r->lacking), "read_bytes",
-                             (json_int_t)r->copy.read_bytes, "written_bytes",
-                             (json_int_t)r->copy.written_bytes));
+    json_t *facts = json_pack("{s:I,s:I,s:I,s:I}", "images", (json_int_t)r->images,
+                              "lacking_images", (json_int_t)json_array_size(r->lacking),
+                              "read_bytes", (json_int_t)r->copy.read_bytes, "written_bytes",
+                              (json_int_t)r->copy.written_bytes);
+    if (r->committed && schedule_place_is_beside_data(r->file->cli, r->dir.path)) {
+        json_set_int(facts, "beside_data", 1);
+    }
+    run_report_end(r->file->cli, run, cause_of(r, code), facts);
 }
 
 int backup_data_create(struct backup_fetch *file, const char *path, bool init,

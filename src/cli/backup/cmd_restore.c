@@ -13,6 +13,7 @@
 #include "cli/backup/fill.h"
 #include "cli/backup/restore_choice.h"
 #include "cli/health/run_report.h"
+#include "cli/host/sandbox.h"
 #include "cli/transfer/transfer.h"
 #include "cli/user_file.h"
 #include "tessera/base/reason.h"
@@ -59,7 +60,12 @@ static int send_backup(const struct restore *r, int fd, int64_t size, json_t **a
     char url[700];
     json_auto_t *answer = NULL;
     (void)snprintf(url, sizeof(url), "%s/v1/restore%s", r->cli->base, r->drill ? "/drill" : "");
-    int rv = cli_send(r->cli, "POST", url, fd, r->file, size, "", &answer);
+    /* The backup may hold back a virtual IP, which a drill never takes. */
+    int rv = r->drill ? CLI_OK : sandbox_prepare(r->cli, false);
+    if (rv != CLI_OK) {
+        return rv;
+    }
+    rv = cli_send(r->cli, "POST", url, fd, r->file, size, "", &answer);
     if (rv != CLI_OK) {
         return rv;
     }
@@ -159,10 +165,48 @@ static void report_backup(const struct restore *r)
 
 /* --- all of it ------------------------------------------------------------------------------ */
 
+static bool stores_images(const json_t *host)
+{
+    const json_t *roles = json_arr(host, "roles");
+    for (size_t i = 0; i < json_array_size(roles); i++) {
+        const char *role = json_string_value(json_array_get(roles, i));
+        if (role != NULL && strcmp(role, "image") == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* That is so after a restore on a witness, until another host has joined. */
+static bool all_image_hosts_are_down(struct cli *cli)
+{
+    json_auto_t *status = ask_status(cli);
+    const json_t *hosts = json_arr(status, "hosts");
+    for (size_t i = 0; i < json_array_size(hosts); i++) {
+        const json_t *host = json_array_get(hosts, i);
+        if (stores_images(host) && strcmp(json_str_or(host, "state", ""), "down") != 0) {
+            return false;
+        }
+    }
+    return json_array_size(hosts) > 0;
+}
+
+static int fill(const struct restore *r, json_t **data_out)
+{
+    if (!all_image_hosts_are_down(r->cli)) {
+        return fill_run(r->cli, r->dir, false, data_out);
+    }
+    (void)fprintf(stderr,
+                  "tessera: the image data was not restored, because no host that stores images is "
+                  "up. Let an image host join, and then run `tessera backup fill %s`\n",
+                  r->dir->path);
+    return CLI_FAILED;
+}
+
 static int restore_data(const struct restore *r, json_t *answer)
 {
     json_t *data = NULL;
-    int rv = r->no_data ? CLI_OK : fill_run(r->cli, r->dir, false, &data);
+    int rv = r->no_data ? CLI_OK : fill(r, &data);
     json_object_set_new(answer, "data", data != NULL ? data : json_null());
     if (utf8_valid(r->file, strlen(r->file))) {
         json_set_str(answer, "file", r->file);
@@ -204,17 +248,6 @@ static int restore_from(const struct restore *r, const json_t *status, int fd, i
     return rv;
 }
 
-static int connect_locally(struct cli *cli)
-{
-    int rv = cli_connect(cli);
-    if (rv == CLI_OK && cli->socket == NULL) {
-        (void)fprintf(
-            stderr, "tessera: this works only on the host itself; name its socket with --socket\n");
-        return CLI_USAGE;
-    }
-    return rv;
-}
-
 static int restore_file(const struct restore *r, const json_t *status)
 {
     int64_t size = 0;
@@ -226,7 +259,7 @@ static int restore_file(const struct restore *r, const json_t *status)
         (void)fprintf(stderr, "tessera: %s is not a regular file: save the backup in one first\n",
                       r->file);
     }
-    int rv = size < 0 ? CLI_FAILED : r->dir == NULL ? connect_locally(r->cli) : CLI_OK;
+    int rv = size < 0 ? CLI_FAILED : r->dir == NULL ? cli_connect_locally(r->cli) : CLI_OK;
     if (rv == CLI_OK) {
         rv = restore_from(r, status, fd, size);
     }
@@ -236,7 +269,7 @@ static int restore_file(const struct restore *r, const json_t *status)
 
 static int restore_directory(struct restore *r, bool chooses)
 {
-    int rv = connect_locally(r->cli);
+    int rv = cli_connect_locally(r->cli);
     if (rv != CLI_OK) {
         return rv;
     }

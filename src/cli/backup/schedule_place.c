@@ -100,6 +100,17 @@ static int check_apart(const json_t *status, const char *real, bool *shares_disk
     return rv;
 }
 
+bool schedule_place_is_beside_data(struct cli *cli, const char *dir)
+{
+    json_auto_t *status = NULL;
+    bool shares_disk = false;
+    if (cli->socket == NULL || cli_try(cli, "GET", "/v1/status", NULL, &status) != 200) {
+        return false;
+    }
+    char_auto_t *real = resolve(dir);
+    return check_apart(status, real, &shares_disk, &(struct err){0}) == 0 && shares_disk;
+}
+
 /* Taking the lock proves that root, who also runs the unit, can write and lock there. */
 static int claim(const char *path, const char *cluster_id, struct err *err)
 {

@@ -12,7 +12,6 @@
 #include "tessera/base/reason.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
-#include "tessera/client/clouds.h"
 
 enum { READY_WAIT_MS = 60000, GONE_MS = 15000, ADDRESS_WAIT_MS = 15000, POLL_MS = 100 };
 
@@ -91,30 +90,6 @@ static bool is_virtual_ip(const char *text)
     return good;
 }
 
-/* Grants the capabilities while the host is in no cluster, so that the restart disturbs nobody.
- * Without a virtual IP, which makes them @needed, the host can do without. */
-static int prepare_service(struct cli *cli, bool needed)
-{
-    json_auto_t *answer = NULL;
-    int http = cli_try(cli, "GET", "/v1/status", NULL, &answer);
-    enum reason reason = reason_of_reply(http, answer);
-    if ((reason != REASON_NEW_HOST && reason != REASON_NO_CLUSTER) ||
-        (!needed && clouds_getenv("TESSERA_KEEP_SANDBOX") != NULL)) {
-        return CLI_OK;
-    }
-    enum sandbox_state state = sandbox_look(cli);
-    if (state == SANDBOX_OPEN || state == SANDBOX_UNKNOWN) {
-        return CLI_OK;
-    }
-    if (state == SANDBOX_CLOSED) {
-        return sandbox_open(cli) || !needed ? CLI_OK : CLI_FAILED;
-    }
-    if (needed || (state == SANDBOX_NEEDS_ROOT && !cli->quiet)) {
-        sandbox_advise(state);
-    }
-    return needed ? CLI_REFUSED : CLI_OK;
-}
-
 static bool has_address(struct cli *cli)
 {
     json_auto_t *status = NULL;
@@ -127,7 +102,9 @@ static int set_virtual_ip(struct cli *cli, const char *address)
     json_auto_t *body = json_pack("{s:s}", "value", address);
     int rv = cli_call(cli, "PUT", "/v1/settings/virtual_ip", body, NULL);
     if (rv != CLI_OK) {
-        (void)fputs("tessera: the cluster was formed, but it has no virtual IP\n", stderr);
+        (void)fputs("tessera: the cluster was formed, but it has no virtual IP. Give it one with "
+                    "`tessera config set virtual_ip ADDRESS/PREFIX`\n",
+                    stderr);
         return rv;
     }
     for (unsigned waited = 0; waited < ADDRESS_WAIT_MS; waited += POLL_MS) {
@@ -184,7 +161,7 @@ static int form(struct cli *cli, const char *path, const json_t *body, bool has_
     if (rv != CLI_OK) {
         return rv;
     }
-    rv = prepare_service(cli, has_virtual_ip);
+    rv = sandbox_prepare(cli, has_virtual_ip);
     if (rv != CLI_OK) {
         return rv;
     }

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "cli/cluster/commands.h"
+#include "cli/help/suggest.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/config.h"
 #include "tessera/base/need.h"
@@ -95,6 +96,15 @@ int cmd_config_list(struct cli *cli)
     return rv;
 }
 
+/* @answer: the list of the settings. It prints nothing if @typed is one of them. */
+static void print_nearest(const json_t *answer, const char *typed)
+{
+    char nearest[SUGGESTION];
+    if (suggest_name(json_arr(answer, "settings"), typed, nearest)) {
+        (void)fprintf(stderr, "tessera: did you mean %s?\n", nearest);
+    }
+}
+
 int cmd_config_get(struct cli *cli)
 {
     json_auto_t *answer = NULL;
@@ -117,6 +127,7 @@ int cmd_config_get(struct cli *cli)
     }
     if (found == NULL) {
         (void)fprintf(stderr, "tessera: the cluster has no setting %s\n", cli->argv[0]);
+        print_nearest(answer, cli->argv[0]);
         rv = CLI_REFUSED;
     } else if (cli->json) {
         print_json(found);
@@ -127,13 +138,19 @@ int cmd_config_get(struct cli *cli)
     return rv;
 }
 
+/* @s: NULL if no file has the setting. */
+static void explain_refusal(struct cli *cli, const struct config_setting *s)
+{
+    json_auto_t *answer = NULL;
+    if (s == NULL && cli_try(cli, "GET", "/v1/settings", NULL, &answer) == 200) {
+        print_nearest(answer, cli->argv[0]);
+    }
+}
+
 /* Without a value, what the hosts' files say counts again. */
-int cmd_config_set(struct cli *cli)
+static int put(struct cli *cli)
 {
     int64_t number = 0;
-    if (cli->argc != 1 && cli->argc != 2) {
-        return CLI_USAGE;
-    }
     const struct config_setting *s = config_find(cli->argv[0]);
     bool whole = cli->argc == 2 && (s == NULL || s->type == CONFIG_INT) &&
                  str_to_i64(cli->argv[1], INT64_MIN, INT64_MAX, &number) == 0;
@@ -153,15 +170,41 @@ int cmd_config_set(struct cli *cli)
         return rv;
     }
     rv = cli_call(cli, "PUT", path, body, NULL);
+    if (rv == CLI_REFUSED) {
+        explain_refusal(cli, s);
+    }
+    if (rv == CLI_OK && whole && number > 0 && number < 60 && strcmp(name, "delete_delay") == 0) {
+        (void)fprintf(stderr,
+                      "tessera: warning: delete_delay counts seconds. For days, write %sd\n",
+                      cli->argv[1]);
+    }
     if (rv == CLI_OK && s != NULL && s->reload == CONFIG_RESTART && !cli->json) {
         (void)printf("A change of %s takes effect when each host restarts.\n", s->name);
     }
     return rv;
 }
 
+/* Older releases cleared their settings by a `set` without a value. For the newer ones a forgotten
+ * value must not do that, because it could take the virtual IP from all clients. */
+int cmd_config_set(struct cli *cli)
+{
+    if (cli->argc != 1 && cli->argc != 2) {
+        return CLI_USAGE;
+    }
+    const struct config_setting *s = config_find(cli->argv[0]);
+    if (cli->argc == 1 && s != NULL && config_is_storable(s) && strcmp(s->name, "replicas") != 0) {
+        (void)fprintf(stderr,
+                      "tessera: the value is missing. To clear the setting, run `tessera config "
+                      "unset %s`\n",
+                      s->name);
+        return CLI_REFUSED;
+    }
+    return put(cli);
+}
+
 int cmd_config_unset(struct cli *cli)
 {
-    return cli->argc == 1 ? cmd_config_set(cli) : CLI_USAGE;
+    return cli->argc == 1 ? put(cli) : CLI_USAGE;
 }
 
 static int store_several(struct cli *cli, const char *path, const char *nothing)
@@ -170,7 +213,7 @@ static int store_several(struct cli *cli, const char *path, const char *nothing)
     if (cli->argc != 0) {
         return CLI_USAGE;
     }
-    int rv = cli_connect(cli);
+    int rv = cli_connect_locally(cli);
     if (rv != CLI_OK) {
         return rv;
     }

@@ -81,9 +81,9 @@ const struct cli_command cli_cluster_commands[] = {
         .args = "NAME [VALUE]",
         .group = CLI_GROUP_CLUSTER,
         .help = "Change or clear a cluster-wide setting",
-        .details =
-            "Without a value, the setting is cleared, and the hosts' settings files apply again.",
-        .examples = CLI_EXAMPLES("tessera config set replicas 2", "tessera config set replicas"),
+        .details = "`config unset` clears a setting. For those that 0.4.0 stored, so does a "
+                   "missing value.",
+        .examples = CLI_EXAMPLES("tessera config set replicas 2"),
         .run = cmd_config_set,
     },
     {

@@ -116,3 +116,12 @@ bool suggest_option(const struct cli_command *command, const char *word, char ou
     }
     return best < FAR && strcmp(word, out) != 0;
 }
+
+bool suggest_name(const json_t *rows, const char *word, char out[SUGGESTION])
+{
+    size_t best = FAR;
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        consider_option(word, json_str_or(json_array_get(rows, i), "name", ""), &best, out);
+    }
+    return best < FAR && strcmp(word, out) != 0;
+}

@@ -10,5 +10,7 @@ enum { SUGGESTION = 64 };
 bool suggest_command(int count, char *const *words, char out[SUGGESTION]);
 /* The same among the options of @command and the global ones. */
 bool suggest_option(const struct cli_command *command, const char *word, char out[SUGGESTION]);
+/* The same among the `name`s of the objects in @rows. False also if @word is one of them. */
+bool suggest_name(const json_t *rows, const char *word, char out[SUGGESTION]);
 
 #endif

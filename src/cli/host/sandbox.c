@@ -8,8 +8,10 @@
 
 #include "cli/host/commands.h"
 #include "cli/host/systemd.h"
+#include "tessera/base/reason.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
+#include "tessera/client/clouds.h"
 
 static const char unit[] = "tesserad.service";
 /* It sorts before the operator's override.conf, which therefore wins. */
@@ -114,6 +116,28 @@ void sandbox_advise(enum sandbox_state state)
         advice = "give this container CAP_NET_ADMIN and CAP_NET_RAW";
     }
     (void)fprintf(stderr, "tessera: before tesserad can set a virtual IP, %s\n", advice);
+}
+
+int sandbox_prepare(struct cli *cli, bool needed)
+{
+    json_auto_t *answer = NULL;
+    int http = cli_try(cli, "GET", "/v1/status", NULL, &answer);
+    enum reason reason = reason_of_reply(http, answer);
+    if ((reason != REASON_NEW_HOST && reason != REASON_NO_CLUSTER) ||
+        (!needed && clouds_getenv("TESSERA_KEEP_SANDBOX") != NULL)) {
+        return CLI_OK;
+    }
+    enum sandbox_state state = sandbox_look(cli);
+    if (state == SANDBOX_OPEN || state == SANDBOX_UNKNOWN) {
+        return CLI_OK;
+    }
+    if (state == SANDBOX_CLOSED) {
+        return sandbox_open(cli) || !needed ? CLI_OK : CLI_FAILED;
+    }
+    if (needed || (state == SANDBOX_NEEDS_ROOT && !cli->quiet)) {
+        sandbox_advise(state);
+    }
+    return needed ? CLI_REFUSED : CLI_OK;
 }
 
 /* --- tessera host allow-virtual-ip ---------------------------------------------------------- */

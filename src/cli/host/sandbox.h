@@ -21,5 +21,8 @@ enum sandbox_state sandbox_look(const struct cli *cli);
 bool sandbox_open(const struct cli *cli);
 /* Prints in one line what the operator must do, in a state from which sandbox_open cannot help. */
 void sandbox_advise(enum sandbox_state state);
+/* Grants the capabilities while the host is in no cluster, so that the restart disturbs nobody.
+ * Without a virtual IP, which makes them @needed, the host can do without. */
+int sandbox_prepare(struct cli *cli, bool needed);
 
 #endif

@@ -258,8 +258,11 @@ int cli_connect_locally(struct cli *cli)
 {
     int rv = cli_connect(cli);
     if (rv == CLI_OK && cli->socket == NULL) {
-        (void)fputs("tessera: this works only on the host itself; name its socket with --socket\n",
-                    stderr);
+        local_socket_find(cli->found_socket);
+        (void)fprintf(stderr,
+                      "tessera: this works only on the host itself, and not with a login such as "
+                      "that of an RC file; name its socket with --socket %s\n",
+                      cli->found_socket);
         return CLI_USAGE;
     }
     return rv;

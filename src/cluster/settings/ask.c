@@ -1,4 +1,4 @@
-/* The leader asks all hosts at once about their settings. The answers contain secrets. */
+/* One host asks all hosts at once about their settings. The answers contain secrets. */
 #include <stdlib.h>
 
 #include "cluster/members/hosts.h"
@@ -59,7 +59,7 @@ void settings_op_answer(struct cluster_op *op)
     answer_when_applied(&w->timer);
 }
 
-/* --- the leader ----------------------------------------------------------------------------- */
+/* --- the host that asks --------------------------------------------------------------------- */
 
 struct round {
     struct cluster_op *op;

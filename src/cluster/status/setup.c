@@ -6,6 +6,7 @@
 #include "tessera/base/duration.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
+#include "tessera/meta/settings.h"
 
 /* Takes the reference to @text. An item that is done has no command. */
 static json_t *item(const char *name, json_t *text, const char *command)
@@ -20,7 +21,26 @@ static json_t *settings_in_use(struct cluster *c)
     return c->o.settings_user != NULL ? c->o.settings_user->describe(c->o.arg) : NULL;
 }
 
-static json_t *address_item(struct cluster *c)
+/* Returns the first warning with this @code, or NULL. */
+static const json_t *warning_of(const json_t *status, const char *code)
+{
+    const json_t *warnings = json_arr(status, "warnings");
+    for (size_t i = 0; i < json_array_size(warnings); i++) {
+        if (strcmp(json_str_or(json_array_get(warnings, i), "code", ""), code) == 0) {
+            return json_array_get(warnings, i);
+        }
+    }
+    return NULL;
+}
+
+static bool is_held_back(struct cluster *c, const char *name)
+{
+    json_auto_t *record = NULL;
+    return settings_read(c->o.meta, &record) == 0 &&
+           json_str_or(json_obj(record, "held"), name, "")[0] != '\0';
+}
+
+static json_t *address_item(struct cluster *c, const json_t *status)
 {
     json_auto_t *settings = settings_in_use(c);
     const char *ip = json_str_or(json_obj(settings, "virtual_ip"), "value", "");
@@ -29,12 +49,20 @@ static json_t *address_item(struct cluster *c)
     if (state == ADDRESS_NONE && url[0] != '\0') {
         return item("address", json_sprintf("Clients are given the address %s.", url), NULL);
     }
+    if (ip[0] == '\0' && (is_held_back(c, "virtual_ip") || is_held_back(c, "public_endpoint"))) {
+        return item("address", json_string("The restore holds back the address for clients."),
+                    "tessera config confirm");
+    }
     if (ip[0] == '\0') {
         return item("address", json_string("Clients have no address that outlives a host."),
                     "tessera config set virtual_ip ADDRESS/PREFIX");
     }
     if (state == ADDRESS_NONE || state == ADDRESS_GONE || state == ADDRESS_UNKNOWN) {
         return item("address", json_sprintf("No host is known to have the virtual IP %s.", ip),
+                    "tessera doctor");
+    }
+    if (warning_of(status, "VIRTUAL_IP_FAILS") != NULL) {
+        return item("address", json_sprintf("Not every image host can take the virtual IP %s.", ip),
                     "tessera doctor");
     }
     return item("address", json_sprintf("Clients can use the virtual IP %s.", ip), NULL);
@@ -58,6 +86,12 @@ static json_t *failover_item(const struct tolerance *t)
     if (host_set_size(t->image_hosts & ~t->leaving) < 2) {
         return item("failover", json_string("Failover needs a second host for the images."),
                     "tessera cluster token create");
+    }
+    uint64_t answering = t->voters & t->up;
+    bool spares_a_vote = host_set_size(answering) > host_set_size(t->voters) / 2 + 1;
+    if (answering != t->voters && !spares_a_vote) {
+        return item("failover", json_string("Failover waits until more hosts with a vote are up."),
+                    "tessera status");
     }
     if (has_third_vote(t)) {
         return item("failover",
@@ -131,16 +165,23 @@ static json_t *backup_item(const json_t *runs)
     static const char schedule[] = "tessera backup schedule DIRECTORY";
     enum backup_state best = BACKUP_NONE;
     const char *place = "";
+    bool beside_data = false;
     for (size_t i = 0; i < json_array_size(runs); i++) {
         const json_t *run = json_array_get(runs, i);
         if (backup_state_of(run) > best) {
             best = backup_state_of(run);
             place = json_str_or(run, "subject", "");
+            beside_data = json_int(json_obj(run, "facts"), "beside_data", 0) > 0;
         }
     }
     switch (best) {
     case BACKUP_CURRENT:
-        return item("backup", json_sprintf("Scheduled backups with data go to %s.", place), NULL);
+        return item("backup",
+                    json_sprintf("Scheduled backups with data go to %s.%s", place,
+                                 beside_data ? " That is on the file system of the host's own "
+                                               "data, and would be lost with it."
+                                             : ""),
+                    NULL);
     case BACKUP_FAILING:
         return item("backup", json_sprintf("The backup to %s has failed or is overdue.", place),
                     "tessera doctor");
@@ -159,10 +200,16 @@ static json_t *backup_item(const json_t *runs)
 
 static json_t *undelete_item(int64_t delay_s)
 {
+    enum { NOTICED_S = 3600 }; /* nobody notices a wrong deletion much sooner */
+    static const char command[] = "tessera config set delete_delay 7d";
     buf_auto_t delay = {0};
     if (delay_s <= 0 || duration_print(&delay, delay_s * 1000) != 0) {
-        return item("undelete", json_string("Deleted images cannot be undeleted."),
-                    "tessera config set delete_delay 7d");
+        return item("undelete", json_string("Deleted images cannot be undeleted."), command);
+    }
+    if (delay_s < NOTICED_S) {
+        return item("undelete",
+                    json_sprintf("Deleted images can be undeleted for only %s.", delay.data),
+                    command);
     }
     return item("undelete", json_sprintf("Deleted images can be undeleted for %s.", delay.data),
                 NULL);
@@ -174,6 +221,6 @@ json_t *setup_render(struct cluster *c, const struct tolerance *t, const json_t 
     if (t->count == 0 || runs == NULL || deleted == NULL) { /* this host cannot know */
         return json_array();
     }
-    return json_pack("[o,o,o,o]", address_item(c), failover_item(t), backup_item(runs),
+    return json_pack("[o,o,o,o]", address_item(c, status), failover_item(t), backup_item(runs),
                      undelete_item(json_int(deleted, "delete_delay", 0)));
 }

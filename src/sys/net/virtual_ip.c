@@ -145,8 +145,8 @@ static int no_interface(const struct network *ip, struct err *err)
     char text[VIRTUAL_IP_TEXT];
     virtual_ip_text(ip, text);
     return err_set(err, TSR_ENOENT,
-                   "no network interface has another address in the network of %s/%u: set "
-                   "virtual_ip_interface, on a witness to none",
+                   "no network interface has another address in the network of %s/%u: correct "
+                   "the address or its prefix, or set virtual_ip_interface, on a witness to none",
                    text, ip->bits - (virtual_ip_v4(ip) ? ALL_BITS - 32u : 0));
 }
 

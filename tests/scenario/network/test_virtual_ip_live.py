@@ -7,7 +7,7 @@ import signal
 import subprocess
 
 import lib
-from lib import netlab
+from lib import cache_steps, caches, netlab
 
 FIRST, *OTHERS = [f"10.77.2.{number}" for number in range(100, 106)]  # more than a host can have at a time
 
@@ -79,6 +79,22 @@ def changes(lab, results):
     results.equal("the answers name the holder again", admin_urls(lab), {lab.must("host1", "admin-endpoint", "show")["host_url"]})
 
 
+def cached(lab, results):
+    """A cache that joined while the cluster had another address."""
+    lab.must("host1", "config", "set", "virtual_ip", f"{FIRST}/24")
+    lib.wait_for(lambda: served(lab, FIRST), 30)
+    with caches.Cache(lab, "cache1") as cache, lib.Client(lab, "host1") as admin:
+        for seed, change in enumerate((("set", "virtual_ip", f"{OTHERS[0]}/24"), ("unset", "virtual_ip"))):
+            lab.must("host1", "config", *change)
+            lib.wait_for(lambda: not holders(lab, FIRST), 30)
+            body = lib.Body(seed, 100_000)
+            image = cache_steps.upload(admin, body)
+            with cache.client() as client:
+                results.check(f"a cache serves a new image after `config {change[0]}`",
+                              client.call("GET", f"/v2/images/{image}/file").data == bytes(body))
+        results.equal("and has no warning", cache.codes(), [])
+
+
 def taken_address(lab, results):
     netlab.run("ip", "addr", "add", "10.77.2.60/32", "dev", "clients")
     lab.must("host1", "config", "set", "virtual_ip", "10.77.2.60/24")
@@ -97,6 +113,8 @@ def without_capabilities(lab, results):
     lab.member("host2").start("setpriv", "--bounding-set", "-net_admin")
     results.check("a host that returns without capabilities runs, and warns", lib.wait_until(lambda: "host allow-virtual-ip" in warnings(), 30))
     results.check("the other host serves the address", served(lab, FIRST))
+    results.equal("the checklist does not count on it", lab.status("host1")["setup"][0]["done"], False)
+    results.equal("the endpoint is not moved to it", lab.tessera("host1", "admin-endpoint", "move", "host2"), None)
     code, said = config(lab, "set", "virtual_ip", f"{OTHERS[0]}/24")
     results.check("it refuses a new one, and names the command", code == 3 and "host2" in said and "tessera host allow-virtual-ip" in said, said)
     lab.must("host1", "config", "unset", "virtual_ip")
@@ -134,7 +152,7 @@ def main():
         return lib.skip_all(name, why)
     results = lib.Results(name)
     with Lab(3) as lab:
-        for story in (refusals, changes, taken_address, without_capabilities, from_files, borrowed):
+        for story in (refusals, changes, cached, taken_address, without_capabilities, from_files, borrowed):
             story(lab, results)
         if results.failed:
             lab.keep_logs()

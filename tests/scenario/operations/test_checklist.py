@@ -72,16 +72,27 @@ def witness(results):
         becomes("nor does one without a schedule", "backup", False, "no schedule")
         types(f"tessera backup create {folder} --data --every 24h")
         becomes("a scheduled one with data does", "backup", True, folder)
+        results.check("it notes the shared file system", "lost with it" in items()["backup"]["text"], items()["backup"]["text"])
         results.check("the witness has the same list", lib.wait_until(lambda: items("host3") == items(), 30))
         shutil.rmtree(folder)
         remedy.on(site, "host1", "backup", "create", folder, "--data", "--every", "24h")
         becomes("a failed run opens the line again", "backup", False, "failed")
 
 
+def lost_vote(results):
+    with lib.Cluster(hosts=3) as cluster:
+        def done():
+            return cluster.status("host1")["setup"][1]["done"]
+        results.check("three votes fail over", lib.wait_until(done, 30))
+        cluster.kill("host3")
+        results.check("two of three do not", lib.wait_until(lambda: not done(), 30))
+
+
 def main():
     results = lib.Results("checklist")
     witness(results)
     fencing(results)
+    lost_vote(results)
     return results.close()
 
 

@@ -4,6 +4,7 @@ import http.server
 import json
 import os
 import signal
+import subprocess
 import threading
 
 import lib
@@ -133,10 +134,17 @@ def refusals(cluster, admin, results):
             config(cluster, "unset", name)
 
 
+def needs_socket(cluster, _, results):
+    for verb in ("adopt", "confirm"):
+        done = subprocess.run([os.path.join(lib.BIN, "tessera"), "config", verb], env=cluster.environment("host1"),
+                              stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=60, check=False)
+        results.check(f"{verb} with a login names the socket", done.returncode == 2 and "--socket /" in done.stderr, done.stderr)
+
+
 def main():
     results = lib.Results("live_settings")
     with lib.Cluster(2) as cluster, lib.Client(cluster, "host2") as admin:
-        for story in (imports, webhooks, ceph_pool, refusals, tokens):
+        for story in (imports, webhooks, ceph_pool, refusals, needs_socket, tokens):
             story(cluster, admin, results)
     return results.close()
 

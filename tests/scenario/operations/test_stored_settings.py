@@ -2,6 +2,7 @@
 import json
 import pathlib
 import signal
+import time
 
 import lib
 from lib import blame, machines, remedy
@@ -70,6 +71,7 @@ def every_setting(site, results):
     results.check("the restore names what it holds back", all(name in said for name in OUTSIDE), said)
     results.equal("the others survive it", stored(one), {**wanted, **dict.fromkeys(OUTSIDE, "")})
     results.check("the status names them", "webhook_url" in one.warns("SETTINGS_HELD"))
+    results.equal("the checklist leads to them", one.status()["setup"][0]["command"], "tessera config confirm")
     remedy.follow(site, results, "and are held back", said[said.index("These settings"):].splitlines()[0], "host1")
     results.equal("after the confirmation all are back", stored(one), wanted)
     results.equal("and in use without a restart", [name for name, row in listed(one).items() if row["restart"]], [])
@@ -125,6 +127,52 @@ def secrets_and_files(site, results):
     results.check("a drill confirms nothing", *refused(host, "drill", "config", "confirm"))
 
 
+def slips_and_outage(site, results):
+    one, two = site.cluster(2)
+    for typed, meant in (("delete-delay", "delete_delay"), ("token_life", "token_life_ms"), ("delete_delay=7d", "delete_delay")):
+        for verb in ("set", "get"):
+            results.check(f"{verb} {typed} gets the nearest name", *refused(one, f"mean {meant}?", "config", verb, typed))
+    results.check("a wrong value gets none", "mean" not in one.command("config", "set", "scrub_days", "0")[1])
+    results.check("a forgotten unit is pointed out", "7d" in one.must("config", "set", "delete_delay", "7"))
+    results.equal("and closes no line of the checklist", one.status()["setup"][3]["done"], False)
+    one.must("config", "set", "image_tag_quota", "5")
+    results.check("a forgotten value clears nothing", *refused(one, "config unset", "config", "set", "image_tag_quota"))
+    one.must("config", "set", "delete_delay")
+    results.equal("except where it always did", listed(one)["delete_delay"]["set"], False)
+    machines.settle(one, two)
+    two.kill()
+    lib.wait_for(lambda: not one.status()["leader"], 30)
+    results.check("the survivor tells its settings", lib.wait_until(lambda: one.command("config", "get", "image_tag_quota") == (0, "5"), 30))
+    results.check("and who is silent", "did not tell their settings: host2" in one.must("config", "list"))
+    results.check("but stores none", one.command("config", "set", "image_tag_quota", "6")[0] != 0)
+
+
+def fewer_write_replicas(site, results):
+    """The writer waits 2 s for a hanging host, but 10 s or more if write_replicas needs it."""
+    one, _, three = site.cluster(3, write_replicas=3, suspect_ms="30s", down_ms="60s")
+    one.must("config", "set", "write_replicas", "2")
+    one.upload(1)
+    lib.pause(three.process.pid)
+    began = time.monotonic()
+    one.upload(2)
+    took = time.monotonic() - began
+    results.timely("an upload no longer waits for the third host", took < 7, f"{took:.1f} s")
+
+
+def restore_on_witness(site, results):
+    one, = site.cluster(1)
+    image = one.upload(1)
+    witness = site.machine().start()
+    witness.join(one, "--role", "witness")
+    folder = one.backup("backups", "--data", "--init")
+    one.reset()
+    code, said = witness.reset().start().command("restore", folder, "--yes")
+    results.check("a restore on a witness says how the data gets back", code == 1 and "Let an image host join" in said, said)
+    one.start().join(witness)
+    witness.must("backup", "fill", folder)
+    results.check("and that works", one.serves(image))
+
+
 def older_release(site, results):
     old = release("0.4.0")
     one, = site.cluster(1)
@@ -143,4 +191,5 @@ def older_release(site, results):
 
 
 if __name__ == "__main__":
-    raise SystemExit(machines.run("stored_settings", every_setting, wrong_values, secrets_and_files, older_release))
+    raise SystemExit(machines.run("stored_settings", every_setting, wrong_values, secrets_and_files, slips_and_outage, fewer_write_replicas,
+                                  restore_on_witness, older_release))

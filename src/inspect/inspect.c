@@ -310,7 +310,7 @@ static int check_sector(struct inspect *i, struct err *err)
     }
     if (inspect_found(i, INSPECT_VMDK_COWD)) {
         return inspect_unsafe(err, "vmdk subformats other than monolithicSparse and "
-                                   "streamOptimized are not accepted");
+                                   "streamOptimized are not accepted: this is " INSPECT_SNAPSHOT);
     }
     if (inspect_found(i, INSPECT_QCOW2)) {
         return inspect_qcow2(i->head, &i->virtual_size, err);

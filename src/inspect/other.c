@@ -177,6 +177,11 @@ const char *inspect_other_by_ending(const char *path)
     return NULL;
 }
 
+bool inspect_found_delta(const struct inspect *i)
+{
+    return inspect_found(i, INSPECT_VMDK_COWD);
+}
+
 const char *inspect_other_name(const uint8_t *head, size_t size)
 {
     const char *name = usual_packing(head, size);

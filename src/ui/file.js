@@ -2,6 +2,8 @@
 
 const START = 40960; // has the volume descriptor of an ISO
 const END = 512; // a fixed VHD has its mark at the end
+const SNAPSHOT = 'a part of a VMware snapshot';
+const BESIDE_DISK = /-(sesparse|delta|ctk|digest)\.vmdk$/i;
 
 const text = (data, from, size) => String.fromCharCode(...data.subarray(from, from + size));
 
@@ -11,6 +13,7 @@ function other(data) {
     '\x1f\x8b\x08': 'compressed with gzip', '\xfd7zXZ': 'compressed with xz', '\x28\xb5\x2f\xfd': 'compressed with zstd', BZh: 'compressed with bzip2', '\x04\x22\x4d\x18': 'compressed with lz4',
     '\x5d\0\0\x80\0': 'compressed with lzma', LZIP: 'compressed with lzip', '\x89LZO': 'compressed with lzop', '\x1f\x9d\x90': 'compressed with compress', 'VMA\0': 'a backup of Proxmox VE', '<?xml': 'an XML document', 'version https://git-lfs': 'a pointer of Git LFS',
     '7z\xbc\xaf': 'a 7z archive', 'PK\x03\x04': 'a zip archive', 'Rar!': 'a rar archive', '%PDF-': 'a PDF document', '\x89PNG': 'a picture', '\xff\xd8\xff': 'a picture',
+    '\xbe\xba\xfe\xca\0\0\0\0': SNAPSHOT, COWD: SNAPSHOT,
   };
   const found = Object.keys(starts).find((s) => text(data, 0, s.length) === s);
   if (found) return starts[found];
@@ -39,5 +42,6 @@ export async function inspect(file) {
   const data = await bytesOf(file.slice(0, START));
   const end = await bytesOf(file.slice(Math.max(0, file.size - END)));
   const format = formatOf(data, end);
-  return { format, other: format === 'raw' ? other(data) : '', sure: format !== 'raw' || isDisk(data) };
+  const named = BESIDE_DISK.test(file.name) && !isDisk(data) ? 'a file that VMware keeps beside a disk' : '';
+  return { format, other: format === 'raw' ? other(data) || named : '', sure: format !== 'raw' || isDisk(data) };
 }

@@ -265,6 +265,7 @@ function formatButton(i) {
 const flaws = (i) => [
   i.tessera_data_is && html`<div class="note er"><p>The data is ${i.tessera_data_is}, and not a raw disk. No guest can boot it.</p>${formatButton(i)}</div>`,
   i.tessera_missing_bytes > 0 && html`<div class="note er"><p>The data is shorter than its own tables say: at least ${bytes(Number(i.tessera_missing_bytes))} are missing at its end.</p></div>`,
+  i.tessera_unbootable && html`<div class="note er"><p>The image was copied as it was, but may not boot: ${i.tessera_unbootable}.</p></div>`,
 ].filter(Boolean);
 
 const more = (i) => [...(mayNow('modify_image', i) ? [['Visibility…', () => visibility([i])]] : []), ...actions(i).filter(([text]) => !/Download|Share|Link|Retry/.test(String(text)))];

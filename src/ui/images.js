@@ -26,6 +26,7 @@ export const states = {
   deactivated: ['Deactivated', 'off'],
   killed: ['Failed', 'bad'],
   mislabelled: ['Wrong format', 'wa'],
+  unbootable: ['May not boot', 'wa'],
   truncated: ['Truncated', 'wa'],
   pending_delete: ['Being deleted', 'off'],
 };

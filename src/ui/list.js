@@ -26,7 +26,10 @@ export function conditionOf(image) {
   if (image.status === 'queued' && image.os_glance_failed_import) {
     return 'killed';
   }
-  return image.status === 'active' && image.tessera_data_is ? 'mislabelled' : image.status === 'active' && image.tessera_missing_bytes > 0 ? 'truncated' : image.status;
+  if (image.status !== 'active') return image.status;
+  if (image.tessera_data_is) return 'mislabelled';
+  if (image.tessera_missing_bytes > 0) return 'truncated';
+  return image.tessera_unbootable ? 'unbootable' : 'active';
 }
 
 export const isSnapshot = (image) => image.image_type === 'snapshot';
@@ -229,7 +232,7 @@ export function about(image) {
     return image.instance_name || image.instance_uuid ? `Snapshot of ${image.instance_name ?? `VM ${image.instance_uuid}`}` : 'Snapshot';
   }
   const flaw = image.tessera_missing_bytes > 0 ? 'Its end is missing' : image.tessera_data_is && `Not a raw disk: the data is ${image.tessera_data_is}`;
-  return flaw || image.description || system(image) || (image.disk_format === 'iso' ? 'Installer' : '');
+  return flaw || (image.tessera_unbootable && `May not boot: ${image.tessera_unbootable}`) || image.description || system(image) || (image.disk_format === 'iso' ? 'Installer' : '');
 }
 
 const texts = new WeakMap(); // what is searched of an image

@@ -8,6 +8,11 @@
 
 #define INSPECT_SNAPSHOT "a part of a VMware snapshot"
 
+struct inspect;
+
+/* Whether the data is the delta of such a snapshot, which inspect_write refuses as a VMDK. */
+bool inspect_found_delta(const struct inspect *i);
+
 /* Is this the beginning of a text, such as the error message of a server? */
 bool inspect_is_text(const uint8_t *head, size_t size);
 /* Is this a header of any kind of tar, with the right checksum? */

@@ -1,5 +1,6 @@
 /* Reads a machine that was exported to a folder as if it were an OVA: a tar with the descriptor,
- * its manifest, and the files of that folder which these two name. So unpack.h judges both alike.
+ * its manifest, lists of checksums, and the other files. So unpack.h judges both alike. If the path
+ * is a descriptor, the other files are only those that it or its manifest names.
  * Lifetime: open, read, close. All calls block. */
 #ifndef TESSERA_SYS_OVF_FOLDER_H
 #define TESSERA_SYS_OVF_FOLDER_H

@@ -71,7 +71,10 @@ static int add_other_disk(struct cli *cli, struct upload_options o, const json_t
     (void)snprintf(name, sizeof(name), "%.*s-disk%s", (int)stem, first, number);
     o.disk = number;
     o.name = name;
-    return add_image(cli, o, fields, upload, images);
+    json_auto_t *own = tsr_need(json_deep_copy(fields));
+    (void)json_object_del(own, "min_disk"); /* these two are about the server that boots */
+    (void)json_object_del(own, "min_ram");
+    return add_image(cli, o, own, upload, images);
 }
 
 int appliance_upload(struct cli *cli, const struct upload_options *o, const json_t *fields,

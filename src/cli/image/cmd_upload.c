@@ -27,6 +27,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/id.h"
 #include "tessera/base/need.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/inspect/other.h"
 #include "tessera/sys/ovf_folder.h"
@@ -41,6 +42,8 @@ struct source {
     const char *path;
     int64_t size; /* -1: not known */
     bool strict, warned;
+    bool guessed;            /* its format was not given */
+    bool fragment;           /* it is guessed, and one of VMware's files that are no whole disk */
     struct inspect *inspect; /* of the data in its declared format; NULL: it has ended */
     struct inspect_verdict verdict;
     bool bare;                 /* services inspect only such images */
@@ -68,13 +71,23 @@ static bool is_container(const char *is)
            (str_starts(is, "packed") || strstr(is, "archive") != NULL || strstr(is, "OVA") != NULL);
 }
 
+static bool is_refused(const struct source *s)
+{
+    bool flawed =
+        s->verdict.data_is[0] != 0 || s->verdict.missing_bytes > 0 || s->finding.code != 0;
+    return s->fragment || (s->strict && flawed);
+}
+
 /* Prints what is wrong with the data. @id: of the image, or NULL if there is none. */
 static void verdict_print(struct source *s, const char *id)
 {
     const char *is = s->verdict.data_is, *level = s->strict ? "" : "warning: ";
     char text[160] = "leave --disk-format out";
     s->warned = true;
-    if (strcmp(is, "empty") == 0) {
+    if (s->fragment) {
+        wrong_format_advice(is, id, text);
+        (void)fprintf(stderr, "tessera: %s is no disk, but %s. To fix it: %s\n", s->path, is, text);
+    } else if (strcmp(is, "empty") == 0) {
         (void)fprintf(stderr, "tessera: %s%s %s empty: no guest can boot it\n", level, s->path,
                       s->size == 0 ? "is" : "was");
     } else if (is[0] != 0) {
@@ -109,29 +122,32 @@ static bool verdict_take(struct source *s, int rv, struct err *err, int64_t size
     bool wrapped = !s->bare && is_container(inspect_found_other(s->inspect)); /* as declared */
     if (rv == 0 && !wrapped) {
         s->verdict = *inspect_verdict(s->inspect);
+    } else if (rv == TSR_EMEDIA && s->guessed && inspect_found_delta(s->inspect)) {
+        (void)str_copy(s->verdict.data_is, sizeof(s->verdict.data_is), INSPECT_SNAPSHOT);
     } else if (rv == TSR_EMEDIA && !s->bare && !wrapped) {
         s->finding = *err;
     }
     inspect_free(s->inspect);
     s->inspect = NULL;
-    return !s->strict ||
-           (s->verdict.data_is[0] == 0 && s->verdict.missing_bytes == 0 && s->finding.code == 0);
+    s->fragment = s->guessed && strcmp(s->verdict.data_is, INSPECT_SNAPSHOT) == 0;
+    return !is_refused(s);
 }
 
-/* A file is inspected before anything is sent. @found: its format was not given. */
-static int verdict_of_file(struct source *s, const char *format, bool found)
+/* A file is inspected before anything is sent. */
+static int verdict_of_file(struct source *s, const char *format)
 {
     struct err err = {0};
     char doubt[DOUBT_TEXT] = "";
-    bool inspected = found && strcmp(format, "raw") == 0;
+    bool inspected = s->guessed && strcmp(format, "raw") == 0;
     int rv = file_format_inspect(s->fd, (uint64_t)s->size, s->inspect, &err);
     bool good = verdict_take(s, rv, &err, s->size);
     const char *named = inspected && rv == 0 ? inspect_other_by_ending(s->path) : NULL;
     if (named != NULL && s->verdict.data_is[0] == 0 && !file_format_begins_as_disk(s->fd)) {
         (void)str_copy(s->verdict.data_is, sizeof(s->verdict.data_is), named);
-        good = good && !s->strict;
+        s->fragment = true;
+        good = false;
     }
-    if (found || !good) {
+    if (s->guessed || !good) {
         verdict_print(s, NULL);
     }
     if (inspected && rv == 0 && s->verdict.data_is[0] == 0) {
@@ -189,7 +205,8 @@ static long read_source(void *arg, void *data, size_t size)
     }
     int rv = s->inspect != NULL ? inspect_write(s->inspect, data, (size_t)n, &err) : 0;
     if (s->inspect != NULL && (rv != 0 || n == 0) && !verdict_take(s, rv, &err, s->sent)) {
-        return err_set(&s->err, TSR_EMEDIA, "nothing was stored, because of --strict");
+        return err_set(&s->err, TSR_EMEDIA, "nothing was stored%s",
+                       s->fragment ? "" : ", because of --strict");
     }
     return n;
 }
@@ -497,6 +514,7 @@ static int describe(struct source *s, const char *name, const char *format, cons
                     json_t **body_out)
 {
     bool find = format == NULL;
+    s->guessed = find;
     if (s->size < 0 && (find || s->unpacked != NULL)) {
         const char *found = look_at_head(s);
         format = find ? found : format;
@@ -519,7 +537,7 @@ static int describe(struct source *s, const char *name, const char *format, cons
     if (find && s->size < 0 && strcmp(format, "raw") == 0) {
         s->probe = tsr_need(inspect_new("", "bare"));
     }
-    return *body_out == NULL ? CLI_USAGE : s->size >= 0 ? verdict_of_file(s, format, find) : CLI_OK;
+    return *body_out == NULL ? CLI_USAGE : s->size >= 0 ? verdict_of_file(s, format) : CLI_OK;
 }
 
 /* A file that is not packed keeps the advantages of a file. */
@@ -586,7 +604,9 @@ static int upload_opened(struct cli *cli, const struct upload_options *o, struct
                          json_t *fields, char id[CLI_IMAGE_ID])
 {
     const char *file = s->folder != NULL ? ovf_folder_descriptor(s->folder) : base_name(s->path);
-    const char *name = o->name != NULL ? o->name : file;
+    size_t ending = s->folder != NULL ? strlen(".ovf") : 0;
+    char_auto_t *stem = tsr_need(strndup(file, strlen(file) - ending));
+    const char *name = o->name != NULL ? o->name : stem;
     if (!utf8_valid(name, strlen(name))) { /* file names may have any bytes */
         (void)fprintf(stderr, "tessera: %s is not UTF-8 text: name the image with --name\n", name);
         return CLI_REFUSED;

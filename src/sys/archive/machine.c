@@ -178,7 +178,6 @@ static void name_extras(struct choice *c)
     } lines[] = {
         {EXTRA_SIZING, "Dropped: the number of CPUs and the memory, which a flavor gives."},
         {EXTRA_REMOVABLE, "Dropped: the drives for CDs and floppies."},
-        {EXTRA_EMPTY_DISK, "Dropped: disks without data. Attach empty volumes in their place."},
         {EXTRA_PORTS, "Dropped: serial, parallel and USB ports, or a sound card."},
         {EXTRA_HOST_DEVICE, "Dropped: devices of the host, such as a GPU or an NVDIMM."},
         {EXTRA_SETTINGS, "Dropped: the OVF properties. Nova gives the guest no OVF environment."},
@@ -188,6 +187,11 @@ static void name_extras(struct choice *c)
         if ((c->machine->extras & lines[n].extra) != 0) {
             remark(c, lines[n].line);
         }
+    }
+    if (c->machine->empty_disks[0] != 0) {
+        (void)buf_printf(&c->remarks,
+                         "Dropped: disks without data (%s). Attach empty volumes in their place.\n",
+                         c->machine->empty_disks);
     }
 }
 
@@ -204,6 +208,8 @@ void machine_describe(const struct machine *m, const json_t *given, json_t *prop
         propose(&c, "hw_video_model", plain_video ? "vga" : NULL);
         choose_security(&c);
     } else {
+        bool told = json_object_get(given, "architecture") != NULL;
+        propose(&c, "hw_architecture", str_starts(m->system, "arm") && !told ? "aarch64" : NULL);
         remark(&c, "Dropped: the devices, because the machine is no PC.");
     }
     name_extras(&c);

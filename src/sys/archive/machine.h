@@ -13,11 +13,10 @@ enum machine_bus { BUS_UNKNOWN, BUS_IDE, BUS_SATA, BUS_SCSI, BUS_NVME, BUS_VIRTI
 enum machine_extra {
     EXTRA_SIZING = 1 << 0,
     EXTRA_REMOVABLE = 1 << 1,
-    EXTRA_EMPTY_DISK = 1 << 2,
-    EXTRA_PORTS = 1 << 3,
-    EXTRA_HOST_DEVICE = 1 << 4,
-    EXTRA_SETTINGS = 1 << 5,
-    EXTRA_VBS = 1 << 6,
+    EXTRA_PORTS = 1 << 2,
+    EXTRA_HOST_DEVICE = 1 << 3,
+    EXTRA_SETTINGS = 1 << 4,
+    EXTRA_VBS = 1 << 5,
 };
 
 /* Zeros stand for what the descriptor does not say. */
@@ -29,6 +28,7 @@ struct machine {
     enum machine_bus bus; /* of the disk that boots */
     bool secure_boot, tpm;
     unsigned extras;
+    char empty_disks[96]; /* their sizes, such as "100 GiB, 2 GiB" */
 };
 
 /* Adds to @properties what the image needs beside those that it was @given, and appends to @notes a

@@ -1,5 +1,6 @@
 #include "sys/archive/ovf.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -114,6 +115,10 @@ static const char *format_of(const char *url)
 static void take_disk(struct ovf *o, struct xml *x)
 {
     struct name file = name_from("", xml_attribute(x, "fileRef"));
+    if (file.path == 0 && o->empty_count < OVF_FILES_MAX) {
+        struct name id = name_from("", xml_attribute(x, "diskId"));
+        o->empties[o->empty_count++] = (struct ovf_empty_disk){id, least_capacity(x)};
+    }
     if (file.path == 0) {
         return;
     }
@@ -158,19 +163,36 @@ static struct ovf_disk *disk_in(struct ovf *o, const struct ovf_item *drive)
     return NULL;
 }
 
+/* Volumes have whole GiB. */
+static void note_empty_disk(const struct ovf *o, const struct ovf_item *drive, struct machine *m)
+{
+    char size[32] = "unknown size";
+    for (const struct ovf_empty_disk *e = o->empties; e < o->empties + o->empty_count; e++) {
+        if (name_likeness(&drive->disk, &e->id) >= LIKE_BASE && e->least_capacity > 0) {
+            unsigned long long gib = ((e->least_capacity - 1) >> 30) + 1;
+            (void)snprintf(size, sizeof(size), "%llu GiB", gib);
+        }
+    }
+    size_t used = strlen(m->empty_disks), room = sizeof(m->empty_disks) - used;
+    if (room > strlen(size) + sizeof(", , ...")) {
+        (void)snprintf(m->empty_disks + used, room, "%s%s", used > 0 ? ", " : "", size);
+    } else if (strstr(m->empty_disks, "...") == NULL) {
+        (void)snprintf(m->empty_disks + used, room, ", ...");
+    }
+}
+
 /* Returns the disk from which the machine @index boots, or NULL if none has a file. */
 static struct ovf_disk *find_boot_disk(struct ovf *o, size_t index)
 {
     struct ovf_hardware *h = &o->hardware;
     const struct ovf_item *boot = NULL, *any = NULL;
-    bool has_empty = false;
     for (const struct ovf_item *i = h->items; i < h->items + h->item_count; i++) {
         if (i->machine != index || !ovf_hardware_is_drive(i)) {
             continue;
         }
         any = any != NULL ? any : i;
         if (disk_in(o, i) == NULL) {
-            has_empty = true;
+            note_empty_disk(o, i, &h->machines[index]);
         } else if (boot == NULL || ovf_hardware_boots_before(h, i, boot)) {
             boot = i;
         }
@@ -178,7 +200,9 @@ static struct ovf_disk *find_boot_disk(struct ovf *o, size_t index)
     if (any != NULL) {
         h->machines[index].bus = ovf_hardware_bus(h, boot != NULL ? boot : any);
     }
-    h->machines[index].extras |= boot != NULL && has_empty ? EXTRA_EMPTY_DISK : 0;
+    if (boot == NULL) { /* its drives name their disks in a way that is not known here */
+        h->machines[index].empty_disks[0] = 0;
+    }
     return boot != NULL ? disk_in(o, boot) : NULL;
 }
 
@@ -281,7 +305,7 @@ void ovf_begin(struct ovf *o, const char *path)
     o->descriptors++;
     o->path = path;
     o->first_file = o->file_count;
-    o->element_count = 0;
+    o->element_count = o->empty_count = 0;
     o->in_references = false;
     memset(&o->hardware, 0, sizeof(o->hardware));
     xml_begin(&o->xml, (struct xml_events){on_open, on_close, o});

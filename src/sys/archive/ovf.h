@@ -30,6 +30,12 @@ struct ovf_disk_element {
     struct ovf_disk disk;
 };
 
+/* An element Disk that has none. */
+struct ovf_empty_disk {
+    struct name id;
+    uint64_t least_capacity;
+};
+
 /* It begins as zeros. */
 struct ovf {
     size_t descriptors, file_count, disk_count;
@@ -42,8 +48,9 @@ struct ovf {
     const char *path;
     struct xml xml;
     bool in_references;
-    size_t first_file, element_count;
+    size_t first_file, element_count, empty_count;
     struct ovf_disk_element elements[OVF_FILES_MAX];
+    struct ovf_empty_disk empties[OVF_FILES_MAX];
     struct ovf_hardware hardware;
 };
 

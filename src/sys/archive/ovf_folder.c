@@ -1,5 +1,5 @@
-/* The names in a descriptor are only compared with the folder's entries, and never opened. So a
- * descriptor cannot lead to a file elsewhere. */
+/* The names in a descriptor are only compared with the folder's entries, and never opened, and
+ * no link is followed. So an export cannot lead to a file elsewhere. */
 #include "tessera/sys/ovf_folder.h"
 
 #include <dirent.h>
@@ -51,6 +51,17 @@ static int file_error(const char *name, struct err *err)
     return err_set(err, err_from_errno(errno), "%s: %s", name, strerror(errno));
 }
 
+/* Returns the open file, or an error. */
+static int open_file(const struct ovf_folder *f, const char *name, struct err *err)
+{
+    int fd = openat(f->folder, name, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOFOLLOW);
+    if (fd < 0 && errno == ELOOP) {
+        return err_set(err, TSR_EMEDIA, "%s is only a link. Put the file itself into the folder",
+                       name);
+    }
+    return fd >= 0 ? fd : file_error(name, err);
+}
+
 /* --- which files belong to the machine ------------------------------------------------------ */
 
 static int is_visible(const struct dirent *entry)
@@ -84,6 +95,12 @@ static int add_descriptor(struct ovf_folder *f, const char *wanted, struct err *
     if (wanted != NULL) {
         return err_set(err, TSR_ENOENT, "%s", strerror(ENOENT));
     }
+    for (size_t n = 0; n < f->entry_count && count == 0; n++) {
+        if (has_ending(f->entries[n]->d_name, ".vmx")) {
+            return err_set(err, TSR_EMEDIA, "%s with a .vmx: export the machine with ovftool",
+                           strerror(EISDIR));
+        }
+    }
     if (count != 1) {
         return err_set(err, TSR_EMEDIA, "%s with %s: name the file to upload", strerror(EISDIR),
                        count == 0 ? "no .ovf" : "several .ovf files");
@@ -111,9 +128,9 @@ static int read_names(const struct ovf_folder *f, const char *name, struct conte
                       struct err *err)
 {
     char_auto_t *text = tsr_need(malloc(TEXT_MAX));
-    int fd = openat(f->folder, name, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    int fd = open_file(f, name, err);
     if (fd < 0) {
-        return file_error(name, err);
+        return fd;
     }
     ssize_t n = read(fd, text, TEXT_MAX);
     int rv = n < 0 ? file_error(name, err) : 0;
@@ -140,7 +157,34 @@ static bool is_added(const struct ovf_folder *f, const char *name)
     return false;
 }
 
-static int add_named_files(struct ovf_folder *f, struct contents *c, struct err *err)
+/* What the file is by its name, if it has a text. */
+static struct member member_named(const char *name)
+{
+    struct member m;
+    if (member_identify(&m, name, NULL, "\n", 1, &(struct name){0}) != 0) {
+        tsr_out_of_memory();
+    }
+    return m;
+}
+
+/* They come before the files whose checksums they have, so that any algorithm will do. */
+static void add_lists(struct ovf_folder *f)
+{
+    for (size_t n = 0; n < f->entry_count; n++) {
+        if (member_named(f->entries[n]->d_name).role == MEMBER_LIST) {
+            f->files[f->file_count++] = f->entries[n]->d_name;
+        }
+    }
+}
+
+static bool is_regular(const struct ovf_folder *f, const char *name)
+{
+    struct stat st;
+    return fstatat(f->folder, name, &st, AT_SYMLINK_NOFOLLOW) == 0 && S_ISREG(st.st_mode);
+}
+
+/* @all: also those that nothing names, as one of them may be a forgotten disk. */
+static int add_files(struct ovf_folder *f, struct contents *c, bool all, struct err *err)
 {
     for (size_t n = 0; n < f->file_count; n++) {
         int rv = read_names(f, f->files[n], c, err);
@@ -148,14 +192,12 @@ static int add_named_files(struct ovf_folder *f, struct contents *c, struct err 
             return rv;
         }
     }
+    add_lists(f);
     for (size_t n = 0; n < f->entry_count; n++) {
         const char *name = f->entries[n]->d_name;
-        struct member m;
-        if (member_identify(&m, name, NULL, "", 0, &(struct name){0}) != 0) {
-            tsr_out_of_memory();
-        }
+        struct member m = member_named(name);
         bool named = contents_is_referenced(c, &m) || ova_manifest_lists(&c->manifest, &m.name);
-        if (named && !is_added(f, name)) {
+        if ((named || (all && is_regular(f, name))) && !is_added(f, name)) {
             f->files[f->file_count++] = name;
         }
     }
@@ -182,7 +224,7 @@ static int find_files(struct ovf_folder *f, const char *path, struct err *err)
     tsr_assert(f->files[0] != NULL);
     add_manifests(f);
     struct contents *c = tsr_need(calloc(1, sizeof(*c)));
-    rv = add_named_files(f, c, err);
+    rv = add_files(f, c, is_folder, err);
     contents_free(c);
     free(c);
     return rv;
@@ -257,8 +299,12 @@ static void add_header(struct buf *out, char type, uint64_t size)
 static int begin_file(struct ovf_folder *f, struct err *err)
 {
     const char *name = f->files[f->next++];
-    f->fd = openat(f->folder, name, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
-    if (f->fd < 0 || fstat(f->fd, &f->was) != 0) {
+    int fd = open_file(f, name, err);
+    if (fd < 0) {
+        return fd;
+    }
+    f->fd = fd;
+    if (fstat(f->fd, &f->was) != 0) {
         return file_error(name, err);
     }
     if (!S_ISREG(f->was.st_mode)) {

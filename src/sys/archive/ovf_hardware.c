@@ -1,5 +1,6 @@
 #include "sys/archive/ovf_hardware.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -56,8 +57,9 @@ static bool is_on(struct xml *x)
 }
 
 /* vSphere writes the keys of its API, and Workstation those of a .vmx file. */
-static void take_setting(struct machine *m, struct xml *x)
+static void take_setting(struct ovf_hardware *h, struct xml *x)
 {
+    struct machine *m = &h->machines[h->machine];
     char key[OVF_WORD];
     (void)str_copy(key, sizeof(key), xml_attribute(x, "key"));
     if (is(key, "firmware")) {
@@ -65,11 +67,20 @@ static void take_setting(struct machine *m, struct xml *x)
     } else if (str_ieq(key, "bootOptions.efiSecureBootEnabled") ||
                str_ieq(key, "uefi.secureBoot.enabled")) {
         m->secure_boot = m->secure_boot || is_on(x);
+    } else if (str_ieq(key, "bios.hddOrder")) {
+        (void)str_copy(h->disk_orders[h->machine], OVF_WORD, xml_attribute(x, "value"));
     } else if (str_ieq(key, "vtpm.present")) {
         m->tpm = m->tpm || is_on(x);
     } else if (str_ieq(key, "flags.vbsEnabled") && is_on(x)) {
         m->extras |= EXTRA_VBS;
     }
+}
+
+/* OVF 0.9 gives the kind of a section in an attribute. */
+static bool is_system_section(const char *element, struct xml *x)
+{
+    const char *kind = is(element, "Section") ? xml_attribute(x, "type") : element;
+    return strstr(kind, "OperatingSystemSection") != NULL;
 }
 
 static void begin_machine(struct ovf_hardware *h)
@@ -94,14 +105,14 @@ void ovf_hardware_open(struct ovf_hardware *h, const char *element, struct xml *
         m->extras |= EXTRA_SETTINGS;
     } else if (x->tag_cut) {
         return;
-    } else if (is(element, "OperatingSystemSection")) {
+    } else if (is_system_section(element, x)) {
         m->cim_system = strtol(xml_attribute(x, "id"), NULL, 10);
         (void)str_copy(m->system, sizeof(m->system), xml_attribute(x, "osType"));
     } else if (is(element, "BootOrderSection") && boot_drive[0] == 0 &&
                is(xml_attribute(x, "type"), "disk")) {
         (void)str_copy(boot_drive, OVF_WORD, xml_attribute(x, "instanceId"));
     } else if (is(element, "Config") || is(element, "ExtraConfig")) {
-        take_setting(m, x);
+        take_setting(h, x);
     } else if (is(element, "Firmware")) { /* VirtualBox */
         take_firmware(m, xml_attribute(x, "type"));
     } else if (is(element, "TrustedPlatformModule")) { /* VirtualBox */
@@ -170,6 +181,8 @@ void ovf_hardware_close(struct ovf_hardware *h, const char *element, const char 
         (void)str_copy(item->parent, sizeof(item->parent), text);
     } else if (is(element, "AddressOnParent")) {
         item->address = strtol(text, NULL, 10);
+    } else if (is(element, "Address")) {
+        item->number = strtol(text, NULL, 10);
     } else if (is(element, "ResourceType")) {
         item->type = strtol(text, NULL, 10);
     } else if (is(element, "ResourceSubType")) {
@@ -187,16 +200,6 @@ bool ovf_hardware_is_drive(const struct ovf_item *item)
     return item->type == TYPE_DISK;
 }
 
-bool ovf_hardware_boots_before(const struct ovf_hardware *h, const struct ovf_item *drive,
-                               const struct ovf_item *other)
-{
-    const char *first = h->boot_drives[drive->machine];
-    if (first[0] != 0 && (is(drive->id, first) || is(other->id, first))) {
-        return !is(other->id, first);
-    }
-    return is(drive->parent, other->parent) && drive->address < other->address;
-}
-
 static enum machine_bus bus_of(const struct ovf_item *controller)
 {
     if (mentions(controller->subtype, "virtio")) {
@@ -211,13 +214,62 @@ static enum machine_bus bus_of(const struct ovf_item *controller)
     return mentions(controller->subtype, "sas") ? BUS_SCSI : BUS_SATA;
 }
 
-enum machine_bus ovf_hardware_bus(const struct ovf_hardware *h, const struct ovf_item *drive)
+static const struct ovf_item *controller_of(const struct ovf_hardware *h,
+                                            const struct ovf_item *drive)
 {
     for (const struct ovf_item *i = h->items; i < h->items + h->item_count; i++) {
         if (i->machine == drive->machine && i->type != TYPE_DISK && i->id[0] != 0 &&
             is(i->id, drive->parent)) {
-            return bus_of(i);
+            return i;
         }
     }
-    return BUS_UNKNOWN;
+    return NULL;
+}
+
+enum machine_bus ovf_hardware_bus(const struct ovf_hardware *h, const struct ovf_item *drive)
+{
+    const struct ovf_item *controller = controller_of(h, drive);
+    return controller != NULL ? bus_of(controller) : BUS_UNKNOWN;
+}
+
+/* Where bios.hddOrder names @drive, or SIZE_MAX. */
+static size_t place_in_order(const struct ovf_hardware *h, const struct ovf_item *drive)
+{
+    static const char *const buses[] = {[BUS_IDE] = "ide",
+                                        [BUS_SATA] = "sata",
+                                        [BUS_SCSI] = "scsi",
+                                        [BUS_NVME] = "nvme",
+                                        [BUS_VIRTIO_SCSI] = "scsi"};
+    const struct ovf_item *controller = controller_of(h, drive);
+    const char *order = h->disk_orders[drive->machine];
+    char name[64];
+    if (controller == NULL) {
+        return SIZE_MAX;
+    }
+    (void)snprintf(name, sizeof(name), "%s%ld:%ld", buses[bus_of(controller)], controller->number,
+                   drive->address);
+    for (const char *at = order; (at = strcasestr(at, name)) != NULL; at++) {
+        if (strchr(", ", at[strlen(name)]) != NULL) {
+            return (size_t)(at - order);
+        }
+    }
+    return SIZE_MAX;
+}
+
+bool ovf_hardware_boots_before(const struct ovf_hardware *h, const struct ovf_item *drive,
+                               const struct ovf_item *other)
+{
+    const char *first = h->boot_drives[drive->machine];
+    if (first[0] != 0 && (is(drive->id, first) || is(other->id, first))) {
+        return !is(other->id, first);
+    }
+    size_t place = place_in_order(h, drive), other_place = place_in_order(h, other);
+    if (place != other_place) {
+        return place < other_place;
+    }
+    if (is(drive->parent, other->parent)) {
+        return drive->address < other->address;
+    }
+    const struct ovf_item *a = controller_of(h, drive), *b = controller_of(h, other);
+    return a != NULL && b != NULL && bus_of(a) == bus_of(b) && a->number < b->number;
 }

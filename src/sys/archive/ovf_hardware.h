@@ -12,8 +12,9 @@ enum { OVF_ITEMS_MAX = 512, OVF_MACHINES_MAX = 64, OVF_WORD = 48 };
 /* A device. Only controllers and disk drives are kept. */
 struct ovf_item {
     char id[OVF_WORD], parent[OVF_WORD], subtype[OVF_WORD];
-    struct name disk; /* in a drive: ovf:/disk/ID */
-    long type, address;
+    struct name disk;   /* in a drive: ovf:/disk/ID */
+    long type, address; /* on its controller */
+    long number;        /* of a controller, among those of its kind */
     size_t machine;
 };
 
@@ -24,6 +25,7 @@ struct ovf_hardware {
     struct ovf_item item, items[OVF_ITEMS_MAX];
     struct machine machines[OVF_MACHINES_MAX];
     char boot_drives[OVF_MACHINES_MAX][OVF_WORD]; /* ids; "": the descriptor has no boot order */
+    char disk_orders[OVF_MACHINES_MAX][OVF_WORD]; /* bios.hddOrder, such as scsi0:1,sata0:0 */
 };
 
 void ovf_hardware_open(struct ovf_hardware *h, const char *element, struct xml *x);

@@ -2,9 +2,11 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
+#include "tessera/base/str.h"
 
 char *report_disks(const struct contents *c, const struct ovf_disk *taken)
 {
@@ -34,6 +36,16 @@ static void note_doubts(const struct contents *c, struct buf *notes)
     if (c->missing_nvram != NULL) {
         (void)buf_printf(notes, "Warning: %s is missing. Nova would not use it anyway.\n",
                          c->missing_nvram->shown);
+    }
+    for (size_t n = 0; n < c->count && c->ovf.descriptors == 0; n++) {
+        const char *name = c->members[n].name.shown, *ending = strrchr(name, '.');
+        if (ending != NULL && str_ieq(ending, ".vmx")) {
+            (void)buf_printf(notes,
+                             "Warning: %s is not read, so the image lacks the machine's firmware "
+                             "and devices. An export by ovftool has them.\n",
+                             name);
+            return;
+        }
     }
 }
 

@@ -137,6 +137,6 @@ static struct system find(const char *name)
 
 struct system system_named(const char *name, long cim)
 {
-    struct system s = find(name);
+    struct system s = find(begins(name, "arm-") ? name + strlen("arm-") : name);
     return s.type != NULL || s.distro != NULL || s.before_sata ? s : find(name_of_cim(cim));
 }

@@ -30,6 +30,7 @@ def write_files(folder):
     one = (("vm.ovf", archives.ovf(ODD_DISK)), (ODD_DISK, vmdk))
     files = {**dict(one), "vm.mf": archives.manifest(*one), "wrong.mf": archives.manifest((ODD_DISK, b"other")),
              "one.ova": archives.tar(*one), "cloud.img": qcow2, "cloud.img.gz": gzip.compress(qcow2),
+             "renamed.vmdk": archives.SESPARSE, "vm-ctk.vmdk": bytes(4096),
              "two.ova": archives.tar(("vm.ovf", archives.ovf("a.vmdk", "b.qcow2", disks=2)), ("a.vmdk", vmdk), ("b.qcow2", qcow2))}
     for name, data in files.items():
         with open(os.path.join(folder, name), "wb") as f:
@@ -88,7 +89,8 @@ def check_ova(me, folder, sums):
 
 
 def check_folder(me, folder, sums):
-    for names, text in ((["vm.ovf"], "only describes a virtual machine"), (["cloud.img", "one.ova"], "not those of one virtual machine")):
+    for names, text in ((["vm.ovf"], "only describes a virtual machine"), (["cloud.img", "one.ova"], "not those of one virtual machine"),
+                        (["renamed.vmdk"], "a part of a VMware snapshot"), (["vm-ctk.vmdk"], "keeps beside a disk")):
         choose_files(me.page, *(f"{folder}/{name}" for name in names))
         me.sees(text)
         me.page.press("Cancel")

@@ -31,6 +31,7 @@ MACHINES = (
      "hw_firmware_type=bios hw_disk_bus=scsi hw_scsi_model=virtio-scsi hw_vif_model=vmxnet3"),
     ({"system": "otherGuest", "firmware": "bios", "controller": (5, "")}, "hw_machine_type=pc-q35-7.2", "hw_firmware_type=bios hw_disk_bus=sata hw_vif_model=vmxnet3"),
     ({"system": "rhel9_64Guest", "secure": True}, "hw_firmware_type=bios os_distro=rocky", "os_type=linux hw_disk_bus=sata hw_vif_model=virtio"),
+    ({"system": "arm-ubuntu64Guest"}, "", "os_type=linux os_distro=ubuntu hw_firmware_type=uefi hw_architecture=aarch64"),
     ({}, "hw_disk_bus=scsi os_type=windows", "hw_firmware_type=uefi hw_machine_type=q35 hw_scsi_model=virtio-scsi hw_vif_model=e1000 hw_video_model=vga"))
 
 
@@ -57,7 +58,7 @@ def sources(routes, files):
     folder.mkdir(exist_ok=True)
     for old in folder.iterdir():
         old.unlink()
-    for name, data in (*files, ("stray.vmdk", raw_disk())):
+    for name, data in files:
         (folder / name).write_bytes(data)
     Vendor.files["vm.ova"] = tar(*files)
     pathlib.Path(routes.path).write_bytes(tar(*files))
@@ -77,12 +78,25 @@ def check_devices(results, routes):
             routes.client.delete(image["id"])
 
 
+def check_old_descriptor(results, routes):
+    descriptor = vsphere(NAMES[:1]).replace(b"<OperatingSystemSection", b'<Section xsi:type="ovf:OperatingSystemSection_Type"')
+    images = upload(routes, "-", "--unpack", data=tar(*export(DISKS[:1], descriptor)))[1]
+    results.equal("OVF 0.9 names the system too", [i.get("os_distro") for i in images], ["ubuntu"])
+
+
+def check_empty_disk(results, routes):
+    descriptor = archives.ovf(NAMES[0]).replace(b'diskId="blank"', b'diskId="blank" ovf:capacity="100" ovf:capacityAllocationUnits="byte * 2^30"')
+    code, _, said = upload(routes, "-", "--unpack", data=tar(*export(DISKS[:1], descriptor)))
+    results.check("an empty disk is dropped with its size", code == 0 and "disks without data (100 GiB)" in said, said)
+
+
 def check_all_disks(results, routes):
     packed = gzip.compress(DISKS[0][1], 1)
     files = [("vm-1.vmdk.gz", packed), *archives.chunks(*DISKS[1], 400_000), DISKS[2]]
     descriptor = vsphere([("vm-1.vmdk.gz", {"compression": "gzip", "size": len(packed)}), (NAMES[1], {"chunkSize": 400_000}), NAMES[2]], boots=2)
     for source in sources(routes, export(files, descriptor)):
-        _, images, said = upload(routes, *source, "--name", "vm")
+        _, images, said = upload(routes, *source, "--name", "vm", "--min-disk", "40")
+        results.equal("only the server needs the minimum", [i["min_disk"] for i in images], [40, 0, 0])
         results.equal(f"{os.path.basename(source[0])}: the disk that boots comes first", [(i["name"], i["checksum"]) for i in images],
                       [("vm", SUMS[2]), ("vm-disk2", SUMS[0]), ("vm-disk3", SUMS[1])])
         results.equal("only that has devices", [bool(devices(i)) for i in images], [True, False, False])
@@ -132,16 +146,54 @@ def check_failures(results, routes):
     results.equal("nothing is left behind", routes.client.list("limit=1000"), [])
 
 
+def check_folders(results, routes):
+    bare = [("vm.ovf", vsphere(NAMES[:1])), DISKS[0]]
+    wrong = f"{hashlib.sha256(DISKS[1][1]).hexdigest()}  {NAMES[0]}\n".encode()
+    # Another file, the refusal, and whether the descriptor alone is taken.
+    for more, words, taken in ((("SHA256SUMS", wrong), "is damaged", False), ((NAMES[0] + ".sha256", wrong), "is damaged", False),
+                               (("README", wrong), "is damaged", True), (DISKS[1], "more than one disk", True),
+                               (("vm-1-000001-sesparse.vmdk", archives.SESPARSE), "VMware snapshot", True)):
+        ova, _, folder, descriptor = sources(routes, [*bare, more])
+        for source in (ova, folder):
+            code, _, said = upload(routes, *source)
+            results.check(f"{more[0]} in {os.path.basename(source[0])}", code == 3 and words in said, said)
+        results.equal(f"{more[0]} beside a descriptor", [(i["name"], i["checksum"]) for i in upload(routes, *descriptor)[1]], [("vm", SUMS[0])] * taken)
+    for name in ("vm.ovf", "vm.mf", NAMES[0]):
+        folder, elsewhere = sources(routes, export(DISKS[:1], bare[0][1]))[2][0], routes.path + ".elsewhere"
+        (folder / name).rename(elsewhere)
+        (folder / name).symlink_to(elsewhere)
+        code, _, said = upload(routes, folder)
+        results.check(f"{name} as a link", code and f"{name} is only a link" in said, said)
+    ova, _, folder, _ = sources(routes, [("vm.vmx", b'firmware = "efi"\n'), DISKS[0]])
+    for source, wanted in ((ova, 0), (folder, 1)):
+        code, _, said = upload(routes, *source)
+        results.check("a .vmx leads to ovftool", code == wanted and "ovftool" in said, said)
+
+
+def check_boot_order(results, routes):
+    second = b"<Item><rasd:Address>1</rasd:Address><rasd:InstanceID>7</rasd:InstanceID><rasd:ResourceType>6</rasd:ResourceType></Item>"
+    moved = vsphere(NAMES).replace(b"Parent>3</rasd:Parent", b"Parent>7</rasd:Parent", 1)  # the disks are scsi1:0, scsi0:1 and scsi0:2
+    for order, boots in (("", 1), ("scsi0:2", 2), ("sata0:0,SCSI1:0,scsi0:2", 0), ("scsi0:21", 1)):
+        setting = f'<vmw:ExtraConfig vmw:key="bios.hddOrder" vmw:value="{order}"/>'.encode()
+        ova = tar(*export(DISKS, moved.replace(b"<VirtualHardwareSection>", b"<VirtualHardwareSection>" + second + setting)))
+        results.equal(f"two controllers, hddOrder={order}", [i["checksum"] for i in upload(routes, "-", "--disk", "1", data=ova)[1]], [SUMS[boots]])
+
+
 def check_warnings(results, routes):
     descriptor = vsphere([(NAMES[0], {"size": 40 << 30})]).replace(b"</References>", b'<File ovf:href="vm.nvram" ovf:id="n"/></References>')
     for source in sources(routes, export(DISKS[:1], descriptor)):
         code, _, said = upload(routes, *source)
         results.check("a wrong size and no .nvram", code == 0 and "wrong size for vm-1.vmdk" in said and "warning: vm.nvram is missing" in said, said)
-    for name, data, words in (("a.vmdk", archives.SESPARSE, "VMware snapshot"), ("a-ctk.vmdk", bytes(4096), "changed blocks")):
+    for name, data, words in (("a.vmdk", archives.SESPARSE, "VMware snapshot"), ("a-ctk.vmdk", bytes(4096), "changed blocks"),
+                              ("a-delta.vmdk", bytes(4096), "VMware snapshot"), ("a-digest.vmdk", bytes(4096), "read cache")):
         path = pathlib.Path(routes.path).with_name(name)
         path.write_bytes(data)
-        code, _, said = upload(routes, path, "--strict")
+        code, _, said = upload(routes, path)
         results.check(f"{words}: no raw disk", code == 3 and words in said, said)
+        results.equal("unless the user says so", upload(routes, path, "--disk-format", "raw")[0], 0)
+    for data in (archives.SESPARSE, b"COWD".ljust(4096, b"\0")):
+        code, _, said = upload(routes, "-", "--name", "piped", data=data)
+        results.check("a snapshot in a pipe", code == 3 and "VMware snapshot" in said and "OVF template" in said, said)
     code, _, said = routes.tessera("image", "import", routes.path)
     results.check("image import names the command for an OVA", code == 1 and "tessera image upload" in said, said)
     image, said = routes.file(DISKS[0][1], None, "--property", "hw_firmware_type=efi", "--property", "os_type=Linux")
@@ -152,7 +204,8 @@ def check_warnings(results, routes):
 
 def body(cluster, results):
     with lib.Client(cluster, cluster.names()[0]) as client:
-        for check in (check_devices, check_all_disks, check_one_disk, check_import, check_failures, check_warnings):
+        for check in (check_devices, check_old_descriptor, check_empty_disk, check_all_disks, check_one_disk, check_import,
+                      check_failures, check_folders, check_boot_order, check_warnings):
             check(results, Routes(cluster, client))
 
 

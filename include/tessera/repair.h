@@ -13,6 +13,8 @@ struct replicator_stats {
     uint64_t partial_bytes; /* of the images that are being fetched, how much is here */
     uint64_t no_room;       /* how many of the missing ones do not fit on the disk */
     uint64_t orphans;       /* manifests that the log does not explain */
+    /* The drops of surplus replicas count as making progress until then, on the loops' clock. */
+    uint64_t dropping_until_ms;
 };
 /* Runs on ctx->loop and watches the store. It fetches every image whose placement names this host
  * and that is not `present` here. It fetches only missing chunks, from several hosts, within

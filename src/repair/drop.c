@@ -7,6 +7,16 @@
 #include "tessera/base/log.h"
 #include "tessera/chunk/pieces.h"
 
+enum { STALLED_MS = 3000 }; /* a keeper answers after a slice of a second */
+
+void replicator_note_dropping(struct replicator *r, uint64_t rest_ms)
+{
+    uint64_t until_ms = replicator_now(r) + rest_ms + STALLED_MS;
+    if (until_ms > atomic_load(&r->published.dropping_until_ms)) {
+        atomic_store(&r->published.dropping_until_ms, until_ms);
+    }
+}
+
 /* This host is being drained. Its pinned data stays, too, but the record must not call it a replica
  * any more, because the drain waits for that. */
 static bool is_leaving(struct replicator *r, struct meta_view *view)
@@ -100,6 +110,9 @@ static void dropped_cb(struct chunk_manifest_drop *req, int status)
         hex_encode(req->id.bytes, 32, hex);
         log_info("replica", "replica dropped manifest=%s reason=%s", hex, r->drop_reason);
         replicator_keeper_forget(r, &req->id);
+        if (req->reason == DROP_SURPLUS) {
+            replicator_note_dropping(r, 0);
+        }
         r->checks_dropped = true;
     }
     drop_over(r, status != 0 && status != TSR_ENOENT);

@@ -5,13 +5,13 @@
  * wait for the repair. The replica here may then be the only source. So only a reading counts that
  * began after this host found its replica to be surplus.
  *
- * A keeper reads in slices of a second (tessera/replica/verify.h), one keeper and one manifest at a
- * time. So each host that gives replicas up makes the others read one chunk at a time, and no
- * faster than repairs may copy. If chunks are bad, the keeper fetches them again, from this host if
- * need be. It first reads to the end, so that it repairs all of them together. Then it reads again
- * from the first bad one, and waits at each that is still bad. If a chunk is bad here, too, then
- * the replica here is no reason to wait. A host of the first release cannot answer the question, so
- * the replica stays until that host is upgraded. */
+ * A keeper reads in slices of a second (tessera/replica/verify.h). The two readings of a manifest
+ * run in two lanes, side by side, and a lane takes one manifest after the other. Together they are
+ * no faster than repairs may copy. If chunks are bad, the keeper fetches them again, from this host
+ * if need be. It first reads to the end, so that it repairs all of them together. Then it reads
+ * again from the first bad one, and waits at each that is still bad. If a chunk is bad here, too,
+ * then the replica here is no reason to wait. A host of the first release cannot answer the
+ * question, so the replica stays until that host is upgraded. */
 #include "repair/private.h"
 
 #include <stdlib.h>
@@ -25,217 +25,249 @@
 
 enum {
     READ_TIMEOUT_MS = 60 * 1000,
-    KEEPERS_READ = 2,
     READ_COUNTS_MS = 60 * 1000, /* after that, a drop that was delayed needs another reading */
 };
 
-/* The reading of one manifest by the hosts that keep it. */
-struct keeper {
-    uint64_t done[KEEPERS_READ]; /* hosts that have read everything, the last one at read_ms */
-    size_t done_count;
-    uint64_t read_ms;
-
-    uint64_t host; /* the one that reads now; 0: none */
+/* The reading of one manifest by one host that keeps it. */
+struct reading {
+    uint64_t host; /* 0: none is chosen */
+    bool done;
     uint32_t next; /* the chunk at which it continues */
-    bool asked;    /* the present call or request is about this host */
-    uint32_t hurt; /* the first chunk that it lacks and this host has, if any_hurt */
+    bool asked;    /* the lane's present call or request is about this reading */
+    uint32_t hurt; /* the first chunk that the host lacks and this one has, if any_hurt */
     bool any_hurt;
     bool seen;   /* it has reached the end once, so it now waits at each chunk that it lacks */
     bool logged; /* that it lacks something */
 };
 
-static void read_next(struct replicator *r);
+/* The evidence for one surplus replica. */
+struct evidence {
+    struct reading readings[KEEPERS_READ]; /* one for each lane, by different hosts */
+    uint64_t read_ms;                      /* when the last one ended */
+};
 
-static struct keeper *keeper_get(struct replicator *r, const struct chunk_id *id)
+static void read_next(struct keeper_lane *lane);
+
+static struct evidence *evidence_of(struct replicator *r, const struct chunk_id *id)
 {
     return map_get(&r->keepers.by_id, id->bytes, sizeof(id->bytes));
+}
+
+static bool is_running(const struct reading *reading)
+{
+    return reading->host != 0 && !reading->done;
+}
+
+/* The lane's reading of its present manifest, or NULL if that is not needed any more. */
+static struct reading *reading_of(struct keeper_lane *lane)
+{
+    struct evidence *evidence = evidence_of(lane->r, &lane->id);
+    if (evidence == NULL) {
+        return NULL;
+    }
+    struct reading *reading = &evidence->readings[lane - lane->r->keepers.lanes];
+    return is_running(reading) ? reading : NULL;
 }
 
 /* --- the answer ----------------------------------------------------------------------------- */
 
 /* NULL: the replicator closes, or the question was withdrawn meanwhile. */
-static struct keeper *answer_begin(struct replicator *r)
+static struct reading *answer_begin(struct keeper_lane *lane)
 {
-    struct keepers *k = &r->keepers;
-    k->busy = false;
+    struct replicator *r = lane->r;
+    lane->busy = false;
     r->busy--;
     if (r->closing) {
         replicator_maybe_free(r);
         return NULL;
     }
-    struct keeper *keeper = keeper_get(r, &k->id);
-    if (keeper == NULL || !keeper->asked) {
-        read_next(r);
+    struct reading *reading = reading_of(lane);
+    if (reading == NULL || !reading->asked) {
+        read_next(lane);
         return NULL;
     }
-    keeper->asked = false;
-    return keeper;
+    reading->asked = false;
+    return reading;
 }
 
-static void read_later(struct replicator *r)
+static void read_later(struct keeper_lane *lane)
 {
-    struct keepers *k = &r->keepers;
-    uint64_t due_ms = replicator_now(r) + AGAIN_AFTER_MS;
-    if (check_set_add_later(&k->order, &k->id, due_ms) != 0) {
-        r->dirty = true;
+    uint64_t due_ms = replicator_now(lane->r) + AGAIN_AFTER_MS;
+    if (check_set_add_later(&lane->order, &lane->id, due_ms) != 0) {
+        lane->r->dirty = true;
     }
-    read_next(r);
+    read_next(lane);
 }
 
-static void read_to_end(struct replicator *r, struct keeper *keeper)
+static void read_to_end(struct keeper_lane *lane, struct reading *reading)
 {
-    if (keeper->any_hurt) {
-        keeper->next = keeper->hurt;
-        keeper->any_hurt = false;
-        keeper->seen = true;
-        read_later(r);
+    struct replicator *r = lane->r;
+    if (reading->any_hurt) {
+        reading->next = reading->hurt;
+        reading->any_hurt = false;
+        reading->seen = true;
+        read_later(lane);
         return;
     }
-    keeper->done[keeper->done_count++] = keeper->host;
-    keeper->host = 0;
-    keeper->read_ms = replicator_now(r);
-    replicator_check(r, &r->keepers.id, 1);
+    reading->done = true;
+    evidence_of(r, &lane->id)->read_ms = replicator_now(r);
+    replicator_note_dropping(r, 0);
+    replicator_check(r, &lane->id, 1);
     replicator_step_soon(r);
-    read_next(r);
+    read_next(lane);
+}
+
+/* The lanes that are at work share the rate of repairs. */
+static uint64_t least_ms_for(const struct keeper_lane *lane, uint64_t bytes)
+{
+    uint64_t rate = lane->r->rate, sharers = 0;
+    for (size_t i = 0; i < KEEPERS_READ; i++) {
+        const struct keeper_lane *other = &lane->r->keepers.lanes[i];
+        sharers += other == lane || other->busy || other->resting;
+    }
+    return rate > 0 ? bytes * sharers * 1000 / rate : 0;
 }
 
 /* The same manifest first. */
-static void read_on(struct replicator *r, uint64_t bytes)
+static void read_on(struct keeper_lane *lane, uint64_t bytes)
 {
-    struct keepers *k = &r->keepers;
-    uint64_t took_ms = replicator_now(r) - k->began_ms;
-    uint64_t least_ms = r->rate > 0 ? bytes * 1000 / r->rate : 0;
-    k->resting = true;
-    timer_start(&k->timer, least_ms > took_ms ? least_ms - took_ms : 0);
+    uint64_t took_ms = replicator_now(lane->r) - lane->began_ms;
+    uint64_t least_ms = least_ms_for(lane, bytes);
+    uint64_t rest_ms = least_ms > took_ms ? least_ms - took_ms : 0;
+    replicator_note_dropping(lane->r, rest_ms);
+    lane->resting = true;
+    timer_start(&lane->timer, rest_ms);
 }
 
 /* The keeper lacks a chunk. Whether this host has it decides if it must wait. What this host does
  * not find may be on a failed disk. */
 static void here_cb(struct chunk_check *req, int status)
 {
-    struct replicator *r = req->arg;
-    struct keeper *keeper = answer_begin(r);
-    if (keeper == NULL) {
+    struct keeper_lane *lane = req->arg;
+    struct reading *reading = answer_begin(lane);
+    if (reading == NULL) {
         return;
     }
     bool here = status == 0;
-    bool nowhere =
-        (status == TSR_ECORRUPT || status == TSR_ENOENT) && !chunks_partly_hidden(r->ctx->chunks);
-    if (here && !keeper->seen && !keeper->any_hurt) {
-        keeper->hurt = keeper->next;
-        keeper->any_hurt = true;
+    bool nowhere = (status == TSR_ECORRUPT || status == TSR_ENOENT) &&
+                   !chunks_partly_hidden(lane->r->ctx->chunks);
+    if (here && !reading->seen && !reading->any_hurt) {
+        reading->hurt = reading->next;
+        reading->any_hurt = true;
     }
-    if (nowhere || (here && !keeper->seen)) {
-        keeper->next++;
-        read_on(r, 0);
+    if (nowhere || (here && !reading->seen)) {
+        reading->next++;
+        read_on(lane, 0);
     } else {
-        read_later(r);
+        read_later(lane);
     }
 }
 
-static void look_here(struct replicator *r, struct keeper *keeper, const struct chunk_id *chunk)
+static void look_here(struct keeper_lane *lane, struct reading *reading,
+                      const struct chunk_id *chunk)
 {
-    struct keepers *k = &r->keepers;
-    if (!keeper->logged) {
+    struct replicator *r = lane->r;
+    if (!reading->logged) {
         char hex[65];
-        hex_encode(k->id.bytes, sizeof(k->id.bytes), hex);
+        hex_encode(lane->id.bytes, sizeof(lane->id.bytes), hex);
         log_warn("replica",
                  "replica stays until another host has repaired its own host=%llu manifest=%s",
-                 (unsigned long long)keeper->host, hex);
-        keeper->logged = true;
+                 (unsigned long long)reading->host, hex);
+        reading->logged = true;
     }
-    keeper->asked = k->busy = true;
+    reading->asked = lane->busy = true;
     r->busy++;
-    k->req = (struct chunk_check){
-        .loop = r->ctx->loop, .cb = here_cb, .arg = r, .id = *chunk, .verify = true};
-    chunk_check(r->ctx->chunks, &k->req);
+    lane->req = (struct chunk_check){
+        .loop = r->ctx->loop, .cb = here_cb, .arg = lane, .id = *chunk, .verify = true};
+    chunk_check(r->ctx->chunks, &lane->req);
 }
 
 static void read_cb(struct peer_call *call, int status, struct peer_bytes head,
                     struct peer_bytes body)
 {
-    struct replicator *r = call->arg;
+    struct keeper_lane *lane = call->arg;
     struct reader in = reader_of(head.data, head.size);
-    struct keeper *keeper = answer_begin(r);
+    struct reading *reading = answer_begin(lane);
     (void)body;
-    if (keeper == NULL) {
+    if (reading == NULL) {
         return;
     }
     if (status != 0 || head.size != WIRE_CHECKED) {
-        read_later(r);
+        read_later(lane);
         return;
     }
     struct chunk_id hurt;
     uint32_t count = read_u32(&in), next = read_u32(&in);
     uint64_t bytes = read_u64(&in);
     memcpy(hurt.bytes, read_bytes(&in, sizeof(hurt.bytes)), sizeof(hurt.bytes));
-    bool moved = next > keeper->next;
-    keeper->next = next;
+    bool moved = next > reading->next;
+    reading->next = next;
     if (!chunk_id_is_zero(&hurt)) {
-        look_here(r, keeper, &hurt);
+        look_here(lane, reading, &hurt);
     } else if (next >= count) {
-        read_to_end(r, keeper);
+        read_to_end(lane, reading);
     } else if (moved) {
-        read_on(r, bytes);
+        read_on(lane, bytes);
     } else {
-        read_later(r);
+        read_later(lane);
     }
 }
 
 /* --- the question --------------------------------------------------------------------------- */
 
-static void ask(struct replicator *r, struct keeper *keeper)
+static void ask(struct keeper_lane *lane, struct reading *reading)
 {
-    struct keepers *k = &r->keepers;
-    memcpy(k->head, k->id.bytes, sizeof(k->id.bytes));
+    struct replicator *r = lane->r;
+    memcpy(lane->head, lane->id.bytes, sizeof(lane->id.bytes));
     for (unsigned i = 0; i < 4; i++) {
-        k->head[sizeof(k->id.bytes) + i] = (uint8_t)(keeper->next >> (8 * i));
+        lane->head[sizeof(lane->id.bytes) + i] = (uint8_t)(reading->next >> (8 * i));
     }
-    k->call = (struct peer_call){.host_id = keeper->host,
-                                 .type = PEER_CHECK,
-                                 .head = {k->head, sizeof(k->head)},
-                                 .timeout_ms = READ_TIMEOUT_MS,
-                                 .cb = read_cb,
-                                 .arg = r};
-    keeper->asked = k->busy = true;
-    k->began_ms = replicator_now(r);
+    lane->call = (struct peer_call){.host_id = reading->host,
+                                    .type = PEER_CHECK,
+                                    .head = {lane->head, sizeof(lane->head)},
+                                    .timeout_ms = READ_TIMEOUT_MS,
+                                    .cb = read_cb,
+                                    .arg = lane};
+    reading->asked = lane->busy = true;
+    lane->began_ms = replicator_now(r);
     r->busy++;
-    peer_call_start(r->ctx->peers, &k->call);
+    peer_call_start(r->ctx->peers, &lane->call);
 }
 
-static void read_next(struct replicator *r)
+static void read_next(struct keeper_lane *lane)
 {
-    struct keepers *k = &r->keepers;
-    while (!k->busy && !k->resting && check_set_next(&k->order, replicator_now(r), &k->id)) {
-        struct keeper *keeper = keeper_get(r, &k->id);
-        if (keeper != NULL && keeper->host != 0) {
-            ask(r, keeper);
+    while (!lane->busy && !lane->resting &&
+           check_set_next(&lane->order, replicator_now(lane->r), &lane->id)) {
+        struct reading *reading = reading_of(lane);
+        if (reading != NULL) {
+            ask(lane, reading);
         }
     }
 }
 
 static void rested(struct timer *timer)
 {
-    struct replicator *r = container_of(timer, struct replicator, keepers.timer);
-    struct keeper *keeper = keeper_get(r, &r->keepers.id);
-    r->keepers.resting = false;
-    if (keeper != NULL && keeper->host != 0) {
-        ask(r, keeper);
+    struct keeper_lane *lane = container_of(timer, struct keeper_lane, timer);
+    struct reading *reading = reading_of(lane);
+    lane->resting = false;
+    if (reading != NULL) {
+        ask(lane, reading);
     } else {
-        read_next(r);
+        read_next(lane);
     }
 }
 
 /* --- which there are ------------------------------------------------------------------------ */
 
-static struct keeper *keeper_add(struct replicator *r, const struct chunk_id *id)
+static struct evidence *evidence_add(struct replicator *r, const struct chunk_id *id)
 {
-    struct keeper *keeper = calloc(1, sizeof(*keeper));
-    if (keeper == NULL || map_put(&r->keepers.by_id, id->bytes, sizeof(id->bytes), keeper) != 0) {
-        free(keeper);
+    struct evidence *evidence = calloc(1, sizeof(*evidence));
+    if (evidence == NULL ||
+        map_put(&r->keepers.by_id, id->bytes, sizeof(id->bytes), evidence) != 0) {
+        free(evidence);
         return NULL;
     }
-    return keeper;
+    return evidence;
 }
 
 static bool is_among(const uint64_t *hosts, size_t count, uint64_t host)
@@ -248,38 +280,57 @@ static bool is_among(const uint64_t *hosts, size_t count, uint64_t host)
     return false;
 }
 
-/* What a host has read counts only while it is to keep the data. */
-static void forget_others(struct keeper *keeper, const uint64_t *hosts, size_t count)
+static bool is_reader(const struct evidence *evidence, uint64_t host)
 {
-    size_t kept = 0;
-    for (size_t i = 0; i < keeper->done_count; i++) {
-        if (is_among(hosts, count, keeper->done[i])) {
-            keeper->done[kept++] = keeper->done[i];
+    for (size_t i = 0; i < KEEPERS_READ; i++) {
+        if (evidence->readings[i].host == host) {
+            return true;
         }
     }
-    keeper->done_count = kept;
-    if (!is_among(hosts, count, keeper->host)) {
-        keeper->host = 0;
-        keeper->asked = false;
-    }
+    return false;
 }
 
-/* The search begins at a host that the manifest chooses, so that all hosts share the work. */
-static void begin_reading(struct replicator *r, struct keeper *keeper, const struct chunk_id *id,
-                          const uint64_t *hosts, size_t count)
+/* The search begins at a host that the manifest chooses, so that all hosts share the work. One of
+ * @hosts does not read yet. */
+static void begin_reading(struct replicator *r, struct evidence *evidence, size_t lane,
+                          const struct chunk_id *id, const uint64_t *hosts, size_t count)
 {
     size_t at = id->bytes[0];
-    while (is_among(keeper->done, keeper->done_count, hosts[at % count])) {
+    while (is_reader(evidence, hosts[at % count])) {
         at++;
     }
-    keeper->host = hosts[at % count];
-    keeper->next = 0;
-    keeper->any_hurt = keeper->seen = keeper->logged = false;
-    if (check_set_add(&r->keepers.order, id) != 0) {
-        keeper->host = 0;
+    if (check_set_add(&r->keepers.lanes[lane].order, id) != 0) {
         r->dirty = true;
+        return;
     }
-    read_next(r);
+    evidence->readings[lane].host = hosts[at % count];
+    replicator_note_dropping(r, 0);
+    read_next(&r->keepers.lanes[lane]);
+}
+
+/* Begins the readings that are missing, and returns whether all have ended. What a host has read
+ * counts only while it is to keep the data. */
+static bool gather(struct replicator *r, struct evidence *evidence, const struct chunk_id *id,
+                   const uint64_t *hosts, size_t count)
+{
+    size_t needed = count < KEEPERS_READ ? count : KEEPERS_READ, begun = 0, done = 0;
+    for (size_t i = 0; i < KEEPERS_READ; i++) {
+        struct reading *reading = &evidence->readings[i];
+        if (!is_among(hosts, count, reading->host)) {
+            *reading = (struct reading){0};
+        }
+        begun += reading->host != 0;
+        done += reading->done;
+    }
+    for (size_t i = 0; i < KEEPERS_READ && begun < needed; i++) {
+        size_t lane = (id->bytes[1] + i) % KEEPERS_READ; /* single readings use both lanes */
+        if (evidence->readings[lane].host == 0) {
+            begin_reading(r, evidence, lane, id, hosts, count);
+            begun++;
+        }
+    }
+    tsr_assert(done <= begun && begun == needed);
+    return done == needed;
 }
 
 bool replicator_keeper_reads(struct replicator *r, struct meta_view *view,
@@ -300,31 +351,29 @@ bool replicator_keeper_reads(struct replicator *r, struct meta_view *view,
         replicator_keeper_forget(r, id);
         return false;
     }
-    struct keeper *keeper = rv == 0 ? keeper_get(r, id) : NULL;
-    if (keeper == NULL && rv == 0) {
-        keeper = keeper_add(r, id);
+    struct evidence *evidence = rv == 0 ? evidence_of(r, id) : NULL;
+    if (evidence == NULL && rv == 0) {
+        evidence = evidence_add(r, id);
     }
-    if (keeper == NULL) {
+    if (evidence == NULL) {
         r->dirty = true;
         return true;
     }
-    forget_others(keeper, hosts, count);
-    if (keeper->done_count == (count < KEEPERS_READ ? count : KEEPERS_READ)) {
-        return false;
-    }
-    if (keeper->host == 0) {
-        begin_reading(r, keeper, id, hosts, count);
-    }
-    return true;
+    return !gather(r, evidence, id, hosts, count);
 }
 
 void replicator_keeper_expire(struct replicator *r, const struct chunk_id *id)
 {
-    const struct keeper *keeper = keeper_get(r, id);
-    if (keeper != NULL && keeper->host == 0 &&
-        replicator_now(r) - keeper->read_ms > READ_COUNTS_MS) {
-        replicator_keeper_forget(r, id);
+    const struct evidence *evidence = evidence_of(r, id);
+    if (evidence == NULL || replicator_now(r) - evidence->read_ms <= READ_COUNTS_MS) {
+        return;
     }
+    for (size_t i = 0; i < KEEPERS_READ; i++) {
+        if (is_running(&evidence->readings[i])) {
+            return;
+        }
+    }
+    replicator_keeper_forget(r, id);
 }
 
 void replicator_keeper_forget(struct replicator *r, const struct chunk_id *id)
@@ -337,20 +386,29 @@ void replicator_keeper_forget(struct replicator *r, const struct chunk_id *id)
 void replicator_keepers_init(struct replicator *r)
 {
     map_init(&r->keepers.by_id);
-    check_set_init(&r->keepers.order);
-    timer_init(&r->keepers.timer, r->ctx->loop, rested);
+    for (size_t i = 0; i < KEEPERS_READ; i++) {
+        struct keeper_lane *lane = &r->keepers.lanes[i];
+        lane->r = r;
+        check_set_init(&lane->order);
+        timer_init(&lane->timer, r->ctx->loop, rested);
+    }
 }
 
 void replicator_keepers_tick(struct replicator *r)
 {
-    read_next(r);
+    for (size_t i = 0; i < KEEPERS_READ; i++) {
+        read_next(&r->keepers.lanes[i]);
+    }
 }
 
 void replicator_keepers_close(struct replicator *r)
 {
-    timer_stop(&r->keepers.timer);
-    if (r->keepers.busy) {
-        peer_call_cancel(r->ctx->peers, &r->keepers.call);
+    for (size_t i = 0; i < KEEPERS_READ; i++) {
+        struct keeper_lane *lane = &r->keepers.lanes[i];
+        timer_stop(&lane->timer);
+        if (lane->busy) {
+            peer_call_cancel(r->ctx->peers, &lane->call);
+        }
     }
 }
 
@@ -363,5 +421,7 @@ void replicator_keepers_free(struct replicator *r)
         free(value);
     }
     map_free(&r->keepers.by_id);
-    check_set_free(&r->keepers.order);
+    for (size_t i = 0; i < KEEPERS_READ; i++) {
+        check_set_free(&r->keepers.lanes[i].order);
+    }
 }

@@ -168,6 +168,7 @@ void replicator_stats(const struct replicator *r, struct replicator_stats *out)
                                      .no_room = atomic_load(&r->published.no_room),
                                      .orphans = atomic_load(&r->published.orphans),
                                      .present = chunks.manifest_count};
+    out->dropping_until_ms = atomic_load(&r->published.dropping_until_ms);
     out->wanted = out->present + out->missing;
 }
 

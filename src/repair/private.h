@@ -88,10 +88,10 @@ struct replicator_confirm {
     void (*cb)(struct replicator *r, bool confirmed);
 };
 
-/* Surplus replicas here, while the hosts that keep the data read it (keeper.c). */
-struct keepers {
-    struct map by_id;       /* manifest -> keeper */
-    struct check_set order; /* those whose replicas still have to be read */
+/* Asks for one reading of a manifest after the other (keeper.c). */
+struct keeper_lane {
+    struct replicator *r;
+    struct check_set order; /* the manifests that still have to be read */
     struct chunk_id id;     /* the one that is being read */
     bool busy, resting;     /* a call or a request is under way; the timer runs */
     struct timer timer;
@@ -99,6 +99,13 @@ struct keepers {
     uint8_t head[WIRE_CHECK];
     struct chunk_check req;
     uint64_t began_ms;
+};
+
+/* Surplus replicas here, while the hosts that keep the data read it. */
+enum { KEEPERS_READ = 2 };
+struct keepers {
+    struct map by_id; /* manifest -> evidence */
+    struct keeper_lane lanes[KEEPERS_READ];
 };
 
 /* Recorded replicas that may not be here (audit.c). */
@@ -176,7 +183,7 @@ struct replicator {
     uint64_t claimed; /* by repairs */
     struct {
         _Atomic uint64_t missing, fetching, fetched_bytes, partial_bytes, failed, lost, no_room,
-            orphans;
+            orphans, dropping_until_ms;
         /* Names as words. A name that is read while it changes is wrong, until the next look. */
         _Atomic uint64_t lost_names[REPLICATOR_LOST_MAX][4];
         _Atomic uint64_t incomplete, incomplete_names[REPLICATOR_INCOMPLETE_MAX][4];
@@ -233,6 +240,8 @@ enum verdict replicator_verdict(struct replicator *r, struct meta_view *view,
                                 const struct chunk_id *id);
 void replicator_drop(struct replicator *r, const struct chunk_id *id);
 void replicator_collect(struct replicator *r);
+/* Surplus replicas have come closer to their drop, and the next step follows after @rest_ms. */
+void replicator_note_dropping(struct replicator *r, uint64_t rest_ms);
 
 /* claims.c. Finds the state of a manifest, and brings its claims up to date. An error counts as
  * MANIFEST_PENDING. */

@@ -81,6 +81,7 @@ struct host_report {
     int64_t disk_bad_ms, chunks, manifests, bad_chunks, orphans, data_lost;
     int64_t replicas_present, replicas_missing, replicas_no_room, replicas_since;
     int64_t replicas_partial_bytes, replicas_fetched, replicas_fetch_rate;
+    bool replicas_dropping; /* surplus ones, and that makes progress */
     bool bad_chunks_old, scrub_orders;
     json_t *disks, *volume_warnings, *scrub, *data_lost_names, *incomplete_names;
 

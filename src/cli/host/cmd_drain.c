@@ -181,6 +181,17 @@ static int look_for(struct cli *cli, const char *host, int64_t id, char **path)
     return renamed ? CLI_OK : CLI_REFUSED;
 }
 
+/* How long the leader has worked for an answer. While the hosts check their replicas, it also holds
+ * the request for a while, which costs it nothing. */
+static uint64_t work_ms(const json_t *answer, uint64_t took_ms)
+{
+    enum { HELD_MS = 2000 };
+    if (!json_bool(answer, "checking", false)) {
+        return took_ms;
+    }
+    return took_ms > HELD_MS ? took_ms - HELD_MS : 0;
+}
+
 /* Waits until the host is empty, or somebody has cancelled its drain. */
 static int follow(struct cli *cli, const char *host, json_t **last)
 {
@@ -218,7 +229,7 @@ static int follow(struct cli *cli, const char *host, json_t **last)
         tell_obstacles(cli, &progress, *last, &told);
         progress_show(cli, &progress, json_int(*last, "images_left", 0),
                       progress_bytes_left(cli, "drain", host, json_int(*last, "bytes_left", 0)));
-        progress_wait(clock_now_ms() - began);
+        progress_wait(work_ms(*last, clock_now_ms() - began));
     }
     progress_end(cli, &progress);
     told_free(&told);

@@ -107,6 +107,7 @@ static void decode_images(struct host_report *r, const json_t *json)
     r->replicas_partial_bytes = json_int(json, "replicas_partial_bytes", 0);
     r->replicas_fetched = json_int(json, "replicas_fetched", 0);
     r->replicas_fetch_rate = json_int(json, "replicas_fetch_rate", 0);
+    r->replicas_dropping = json_bool(json, "replicas_dropping", false);
     r->bad_chunks_old = json_bool(json, "bad_chunks_old", false);
     r->scrub_orders = json_bool(json, "scrub_orders", false);
     r->scrub = json_obj(json, "scrub");

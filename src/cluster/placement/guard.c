@@ -19,6 +19,7 @@
 
 enum {
     HOSTS_WAIT_MS = 100,
+    DROPS_BEGIN_MS = 1200, /* for the planner's walk, and for the host's next report */
     DISKS_TEXT = 64,
     REUSE_MIN_MS = 10 * 1000,
     KEEP_MS = 10 * 60 * 1000, /* a result that is this old, or a check that nobody asks for, ends */
@@ -28,8 +29,10 @@ struct guard {
     struct list link, waiters;
     struct timer timer;
     uint64_t began_ms, asked_ms, ended_ms; /* ended_ms 0: it runs */
-    bool overdue;                          /* a request had to leave without the result */
-    char disks[DISKS_TEXT];                /* see guard_ask_disk */
+    uint64_t first_asked_ms;
+    bool yielding;          /* see awaits_drops */
+    bool overdue;           /* a request had to leave without the result */
+    char disks[DISKS_TEXT]; /* see guard_ask_disk */
     struct guard_check check;
 };
 
@@ -75,7 +78,7 @@ static void on_waiter_timer(struct timer *timer)
         answer(w, w->c->closing ? TSR_ECANCELED : TSR_ENOTLEADER);
         return;
     }
-    w->guard->overdue = w->guard->check.host_count > 0;
+    w->guard->overdue = w->guard->yielding || w->guard->check.host_count > 0;
     answer(w, w->guard->overdue ? TSR_EAGAIN : TSR_ETIMEOUT);
 }
 
@@ -159,12 +162,32 @@ static void fail(struct guard *g, int status)
     guard_free(g);
 }
 
+/* A host that is drained drops a replica after two others have read it (repair/keeper.c). That is
+ * the evidence that this check asks for, so it begins when the drops end or stall, and has only
+ * what is left read again. */
+static bool awaits_drops(const struct guard *g)
+{
+    const struct guard_check *k = &g->check;
+    if (k->kind != GUARD_DRAIN || k->host_count > 0 || !health_fresh(k->c, k->subjects.ids[0])) {
+        return false;
+    }
+    const struct host_report *report = health_report(k->c, k->subjects.ids[0]);
+    return report->replicas_present > 0 &&
+           (report->replicas_dropping || cluster_now(k->c) - g->first_asked_ms < DROPS_BEGIN_MS);
+}
+
 static void on_guard_timer(struct timer *timer)
 {
     struct guard *g = container_of(timer, struct guard, timer);
     uint64_t now = cluster_now(g->check.c);
     if (g->ended_ms != 0 || (list_empty(&g->waiters) && now - g->asked_ms >= KEEP_MS)) {
         deliver(g);
+        return;
+    }
+    g->yielding = awaits_drops(g);
+    if (g->yielding) {
+        g->began_ms = now;
+        timer_start(timer, HOSTS_WAIT_MS);
         return;
     }
     int rv = guard_check_step(&g->check);
@@ -207,7 +230,11 @@ static struct guard *guard_for(struct cluster *c, enum guard_kind kind,
     g->check.subjects = *hosts;
     map_init(&g->check.confirmed);
     (void)str_copy(g->disks, sizeof(g->disks), disks);
-    g->asked_ms = cluster_now(c);
+    g->asked_ms = g->first_asked_ms = cluster_now(c);
+    if (kind == GUARD_DRAIN) { /* the drops begin when the placements no longer name the host */
+        planner_want(c);
+        cluster_kick(c);
+    }
     list_init(&g->waiters);
     list_push(&c->guards, &g->link);
     timer_init(&g->timer, c->o.loop, on_guard_timer);

@@ -86,6 +86,9 @@ void lost_report(struct cluster *c, json_t *report)
     json_set_int(report, "replicas_missing", (int64_t)stats.missing);
     json_set_int(report, "replicas_present", (int64_t)stats.present);
     json_set_int(report, "replicas_no_room", (int64_t)stats.no_room);
+    if (cluster_now(c) < stats.dropping_until_ms) {
+        json_set_bool(report, "replicas_dropping", true);
+    }
     if (stats.missing > 0) {
         json_set_int(report, "replicas_partial_bytes", (int64_t)stats.partial_bytes);
         json_set_int(report, "replicas_fetch_rate", (int64_t)fetch_rate(c, stats.fetched_bytes));

@@ -249,6 +249,34 @@ static void a_drain_ends_when_two_hosts_have_read_the_image(void **state)
     service_close();
 }
 
+/* While the host drops its replicas, the others read them for that. */
+static void a_drain_has_only_what_is_not_dropped_read_again(void **state)
+{
+    (void)state;
+    for (unsigned dropped = 0; dropped < 2; dropped++) {
+        begin();
+        check_ok(run(&w.s, "{'op':'image.place','id':'%s','placement':[3,4,2]}", uuid(1)));
+        mark(1, 4, "present");
+        w.hosts[4].rotten = 1;
+        w.hosts[2].told = json_pack("{s:i,s:b}", "replicas_present", 1, "replicas_dropping", 1);
+        drain_begins();
+        for (unsigned i = 0; i < 5; i++) {
+            ask("host.drain.show", "{'host':'host2'}");
+            check_ok(waited());
+            check(json_bool(last.result, "checking", false));
+            check(!json_bool(last.result, "may_stop", true));
+        }
+        check_int(w.hosts[3].checks + w.hosts[4].checks, 0);
+        if (dropped) {
+            mark(1, 2, "missing");
+        }
+        json_set_bool(w.hosts[2].told, "replicas_dropping", false);
+        check_int(drained(), dropped);
+        check_int(w.hosts[4].checks > 0, !dropped);
+        service_close();
+    }
+}
+
 /* Every chunk in turn is the one that only the drained host has. */
 static void a_drain_waits_for_what_is_left_of_an_incomplete_image(void **state)
 {
@@ -494,5 +522,6 @@ TEST_MAIN(cmocka_unit_test(a_missing_replica_on_a_failed_disk_may_be_the_last),
           cmocka_unit_test(a_long_check_goes_on_between_requests),
           cmocka_unit_test(a_check_ends_with_leadership),
           cmocka_unit_test(two_hosts_cannot_leave_on_each_other_s_word),
+          cmocka_unit_test(a_drain_has_only_what_is_not_dropped_read_again),
           cmocka_unit_test(a_drain_ends_when_two_hosts_have_read_the_image),
           cmocka_unit_test(a_drain_waits_for_what_is_left_of_an_incomplete_image))

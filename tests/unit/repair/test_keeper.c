@@ -162,6 +162,27 @@ static void two_that_stay_both_read_and_a_third_need_not(void **state)
     check_int(readers, 2);
 }
 
+static void a_slow_keeper_does_not_delay_the_other(void **state)
+{
+    (void)state;
+    for (unsigned slow = 1; slow <= 2; slow++) {
+        id = stored(1, all, 3, "[1,2]");
+        spies_on(slow);
+        spy.holds = true;
+        damages(3 - slow, 5);
+        starts(3 - slow);
+        starts(3);
+        virtual_sleep(&w.c.v, 20 * 1000);
+        check_int(spy.calls, 1);
+        check(is_whole(3 - slow, &id, 1)); /* only its reading can have found the damage */
+        check(!is_dropped(3));
+        stops(3);
+        peer_reply(spy.held, 0, (struct peer_bytes){0}, (struct peer_bytes){0});
+        teardown(NULL);
+        setup(NULL);
+    }
+}
+
 /* Host 3 has the last good copy. Whether or not the others know of their damage, and whichever of
  * them is repaired first, it stays until both are whole. */
 static void the_last_good_copy_stays_until_both_others_are_whole(void **state)
@@ -482,6 +503,7 @@ TEST_MAIN(with(what_is_bad_on_the_last_host_is_repaired_before_the_drop),
           with(many_bad_chunks_are_repaired_together),
           with(a_replica_stays_until_the_last_host_has_repaired_its_own),
           with(a_replica_goes_that_cannot_help), with(two_that_stay_both_read_and_a_third_need_not),
+          with(a_slow_keeper_does_not_delay_the_other),
           with(the_last_good_copy_stays_until_both_others_are_whole),
           with(a_host_that_is_silent_but_recorded_as_up_is_no_evidence),
           with(a_drop_that_a_download_delayed_needs_another_reading),

@@ -10,8 +10,9 @@ static const char *reason_of_state(const struct ceph_case *c, enum ceph_state st
 {
     switch (state) {
     case CEPH_UNSUITABLE:
-        return json_int(c->image, "size", 0) == 0 ? "it has no data"
-                                                  : "only active raw images are copied";
+        return json_int(c->image, "size", 0) == 0
+                   ? "it has no data"
+                   : "only active raw images that are not compressed are copied";
     case CEPH_MISSING:
         return ceph_plan_entry(c) != NULL || ceph_plan_is_in_former_pool(c)
                    ? json_str(c->entry, "error")

@@ -175,7 +175,8 @@ static void count_catalog(const struct ceph_catalog *catalog, struct run_report 
         [CEPH_FAILED] = {.reason = "failed",
                          .why =
                              "their copies have failed, and the warning CEPH_COPY_FAILED says why"},
-        [CEPH_UNSUITABLE] = {.reason = "unsuitable", .why = "only active raw images are copied"},
+        [CEPH_UNSUITABLE] = {.reason = "unsuitable",
+                             .why = "only active raw images that are not compressed are copied"},
     };
     const char *id;
     json_t *image;

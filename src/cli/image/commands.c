@@ -56,7 +56,7 @@ const struct cli_command cli_image_commands[] = {
         .help = "Create an image from a file, a URL or a pipe",
         .details =
             "The command detects the disk format, and prints the new ID. Run it again to "
-            "continue the interrupted upload of a file. The cluster downloads a URL itself, "
+            "continue the interrupted upload of a plain file. The cluster downloads a URL itself, "
             "while the command waits. An OVA with --unpack, or a folder that VMware has exported, "
             "gives one image for each disk, and the first ID is that of the disk that boots.",
         .options = CLI_OPTIONS(

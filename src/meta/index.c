@@ -20,6 +20,11 @@ static const char *const sort_fields[SORT_COUNT] = {
     [SORT_DISK_FORMAT] = "disk_format",
 };
 
+const char *index_field(enum meta_sort sort)
+{
+    return sort_fields[sort];
+}
+
 void index_bucket(struct key *k, bool hidden, char letter, const char *arg, const char *arg2)
 {
     key_init(k);

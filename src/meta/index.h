@@ -27,6 +27,8 @@ enum { TAIL_TIE_SIZE = 8 + META_IMAGE_ID_SIZE };
 void index_bucket(struct key *k, bool hidden, char letter, const char *arg, const char *arg2);
 /* The images that can be undeleted, in the index by id. @owner NULL: those of all projects. */
 void index_deleted_bucket(struct key *k, const char *owner);
+/* The name of the record's field that @sort orders by. */
+const char *index_field(enum meta_sort sort);
 /* Appends the value of one sort key of @image, without ties. */
 void index_value(struct key *k, const json_t *image, enum meta_sort sort);
 /* The same for a text that a filter names. */

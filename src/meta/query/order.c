@@ -50,6 +50,29 @@ void order_of(const struct meta_image_query *q, struct order *out)
     out->plain = order_plain(out);
 }
 
+void order_of_ties(const struct order *o, struct order *out)
+{
+    *out = (struct order){0};
+    for (size_t i = 1; i < o->count; i++) {
+        order_add(out, o->keys[i].key, o->keys[i].descending);
+    }
+    out->plain = order_plain(out);
+}
+
+json_t *order_fields(const struct order *o, const struct meta_text *text)
+{
+    const char *names[SORT_COUNT + 1] = {NULL}; /* in the order of the record; each once */
+    size_t count = 0;
+    for (const char *const *name = record_order_names; *name != NULL; name++) {
+        for (size_t i = 0; i < o->count; i++) {
+            if (strcmp(*name, index_field(o->keys[i].key)) == 0) {
+                names[count++] = *name;
+            }
+        }
+    }
+    return json_parse_members(text->text, text->size, names);
+}
+
 int place_of(const struct order *o, const json_t *image, struct place *out)
 {
     struct key values[SORT_COUNT + 2];

@@ -50,7 +50,7 @@ int picks_offer(struct picks *p, const struct order *o, const struct place *afte
                 const struct meta_text *text, size_t most)
 {
     struct place place = {0};
-    json_t *image = record_order_fields(text);
+    json_t *image = order_fields(o, text);
     int rv = image == NULL ? TSR_ECORRUPT : place_of(o, image, &place);
     json_decref(image);
     if (rv != 0) {

@@ -5,12 +5,16 @@
  * There are four ways:
  *
  *   page  The index has the requested order: read until the page is full.
- *   runs  There are several sort keys, and the index has the order of the first. Images with
- *         equal
- *         first values are sorted together, holding no more than a page of them.
+ *   runs  There are several sort keys, and the index has the order of the first. Images with equal
+ *         first values are a run, and are sorted together, holding no more than a page of them.
  *   pick  A filter names few images (name, tag): read them all and keep the first page. After
  *         PICK_MAX candidates, one of the ways above takes over.
  *   ids   The filter names the images themselves.
+ *
+ * A run may be the whole library, as with `status`. So a long run gets an inner listing, which
+ * looks for the same images in the index of the next key, and may have long runs itself. That is
+ * quick if the run has many of the images there, and slow if it has few. Nothing tells which is the
+ * case, so both take turns, and the one that ends first supplies the run's part of the page.
  *
  * The merge returns each image once, so buckets may overlap.
  *
@@ -22,8 +26,13 @@
 
 #include "meta/index.h"
 #include "meta/query/query.h"
+#include "tessera/base/scoped.h"
 
-enum { PICK_MAX = 4096 };
+enum {
+    PICK_MAX = 4096,
+    LONG_RUN = 32,  /* images that match */
+    INNER_TURN = 4, /* the inner listing gets every fourth step */
+};
 
 enum way { WAY_DONE, WAY_PAGE, WAY_PICK, WAY_RUNS, WAY_IDS };
 
@@ -43,6 +52,10 @@ struct meta_list {
     enum way way;
     unsigned tried;    /* the number of candidates of WAY_PICK */
     struct kv_val run; /* for WAY_RUNS: the present value of the first key, in the store's memory */
+    size_t run_matches;            /* so far, also before the marker */
+    unsigned turn;                 /* counts the steps in long runs */
+    struct meta_list *inner;       /* of that run, or NULL */
+    const struct meta_list *outer; /* of an inner listing: only its present run is listed */
     const struct meta_filter *ids; /* for WAY_IDS ... */
     size_t id_next;                /* ... which of them comes next */
     size_t read;                   /* total size of the records so far */
@@ -54,6 +67,49 @@ static bool is(const char *a, const char *b)
 }
 
 /* --- candidates ----------------------------------------------------------------------------- */
+
+/* The part of a tail that comes from the first sort key. */
+static struct kv_val run_of(const struct meta_list *r, struct kv_val tail)
+{
+    if (r->order.keys[0].key == SORT_CREATED_AT) {
+        return kv_val_of(tail.data, 8);
+    }
+    return kv_val_of(tail.data, tail.size < TAIL_TIE_SIZE ? 0 : tail.size - TAIL_TIE_SIZE);
+}
+
+static void run_of_image(const struct meta_list *r, const json_t *image, struct key *out)
+{
+    key_init(out);
+    index_tail(out, image, r->order.keys[0].key);
+    out->size = run_of(r, key_val(out)).size;
+}
+
+static bool is_present_run(const struct meta_list *r, struct kv_val run)
+{
+    return r->run.data != NULL && bytes_compare(r->run.data, r->run.size, run.data, run.size) == 0;
+}
+
+static bool in_present_run(const struct meta_list *r, const json_t *image)
+{
+    struct key run;
+    run_of_image(r, image, &run);
+    return is_present_run(r, key_val(&run));
+}
+
+/* 1 or 0, or an error. */
+static int in_outer_runs(const struct meta_list *r, const struct meta_text *text)
+{
+    for (const struct meta_list *outer = r->outer; outer != NULL; outer = outer->outer) {
+        json_auto_t *image = order_fields(&outer->order, text);
+        if (image == NULL) {
+            return meta_report_damage(r->v->meta, DB_IMAGE);
+        }
+        if (!in_present_run(outer, image)) {
+            return 0;
+        }
+    }
+    return 1;
+}
 
 /* 1 and *out if the record of @id belongs to the listing, 0 if not, or an error. */
 static int candidate(struct meta_list *r, const struct key *id, struct meta_text *out)
@@ -73,6 +129,7 @@ static int candidate(struct meta_list *r, const struct key *id, struct meta_text
         return meta_report_damage(v->meta, DB_IMAGE);
     }
     rv = rv == 1 ? record_listed(v, &r->scope, r->q->hidden, out) : rv;
+    rv = rv == 1 ? in_outer_runs(r, out) : rv;
     return rv == 1 && r->q->also != NULL ? r->q->also(r->q->also_arg, v, out) : rv;
 }
 
@@ -157,6 +214,22 @@ static int open_tag_streams(struct meta_list *r, const struct meta_filter *f)
         streams_close(&r->streams);
     }
     return rv;
+}
+
+/* Streams over the present run of the outer listing, in which the index orders by created_at. */
+static int open_run_streams(struct meta_list *r)
+{
+    const struct streams *outer = &r->outer->streams;
+    streams_init(&r->streams, r->v, outer->db, r->order.keys[0].descending);
+    for (size_t i = 0; i < outer->count; i++) {
+        struct key prefix = outer->items[i].prefix;
+        key_bytes(&prefix, r->outer->run.data, r->outer->run.size);
+        int rv = streams_add(&r->streams, &prefix);
+        if (rv != 0) {
+            return rv;
+        }
+    }
+    return 0;
 }
 
 /* --- the three ways: each starts on open streams, then steps. A step is 0, or 1 at the end --- */
@@ -249,14 +322,9 @@ static int ids_step(struct meta_list *r)
     return rv == 1 ? pick_offer(r, &text, r->want) : rv == TSR_ENOENT ? 0 : rv;
 }
 
-/* The part of a tail that comes from the first sort key. */
-static struct kv_val run_of(const struct meta_list *r, struct kv_val tail)
-{
-    size_t size = r->order.keys[0].key == SORT_CREATED_AT ? 8
-                  : tail.size < TAIL_TIE_SIZE             ? 0
-                                                          : tail.size - TAIL_TIE_SIZE;
-    return kv_val_of(tail.data, size);
-}
+/* --- runs ----------------------------------------------------------------------------------- */
+
+static int step(struct meta_list *r);
 
 static int runs_start(struct meta_list *r)
 {
@@ -265,17 +333,88 @@ static int runs_start(struct meta_list *r)
     if (r->marker == NULL) {
         return streams_seek(&r->streams, NULL);
     }
-    struct key tail;
-    key_init(&tail);
-    index_tail(&tail, r->marker, r->order.keys[0].key);
-    tail.size = run_of(r, key_val(&tail)).size;
-    return streams_seek_run(&r->streams, &tail);
+    struct key run;
+    run_of_image(r, r->marker, &run);
+    return streams_seek_run(&r->streams, &run);
+}
+
+/* After a failure, too, r->inner is closed with @r. */
+static int inner_open(struct meta_list *r)
+{
+    struct meta_list *inner = calloc(1, sizeof(*inner));
+    if (inner == NULL) {
+        return TSR_ENOMEM;
+    }
+    r->inner = inner;
+    inner->outer = r;
+    inner->v = r->v;
+    inner->q = r->q;
+    inner->scope = r->scope;
+    inner->want = r->want - r->count;
+    order_of_ties(&r->order, &inner->order);
+    if (r->marker != NULL && in_present_run(r, r->marker)) {
+        inner->marker = json_incref(r->marker);
+        int rv = place_of(&inner->order, inner->marker, &inner->marker_place);
+        if (rv != 0) {
+            return rv;
+        }
+    }
+    int rv = conditions_init(&inner->conditions, r->q->filters, r->q->filter_count);
+    return rv == 0 ? go_by_order(inner) : rv;
+}
+
+static void inner_close(struct meta_list *r)
+{
+    meta_list_close(r->inner);
+    r->inner = NULL;
+}
+
+static int skip_run(struct meta_list *r)
+{
+    struct key last;
+    key_init(&last);
+    key_bytes(&last, r->run.data, r->run.size);
+    for (size_t i = 0; !r->streams.descending && i < TAIL_TIE_SIZE; i++) {
+        key_byte(&last, 0xff);
+    }
+    return streams_seek(&r->streams, &last);
+}
+
+/* The inner listing has ended first, so its images replace those that were picked so far. */
+static int inner_take(struct meta_list *r)
+{
+    picks_clear(&r->picks);
+    for (size_t i = 0; i < r->inner->count; i++) {
+        int rv = page_add(r, &r->inner->page[i]);
+        if (rv != 0) {
+            return rv;
+        }
+    }
+    inner_close(r);
+    r->run_matches = 0;
+    return r->count >= r->want ? 1 : skip_run(r);
+}
+
+static int inner_step(struct meta_list *r)
+{
+    if (r->inner == NULL) {
+        return inner_open(r);
+    }
+    size_t before = r->inner->read;
+    int rv = step(r->inner);
+    r->read += r->inner->read - before;
+    return rv == 1 ? inner_take(r) : rv;
 }
 
 static int runs_step(struct meta_list *r)
 {
     struct kv_val tail;
     struct meta_text text = {0};
+    /* Unless the run fills the page, an inner listing would have to read its whole index. */
+    bool is_long = r->run_matches > LONG_RUN && r->run_matches > r->want - r->count;
+    if (is_long && ++r->turn % INNER_TURN == 0) {
+        return inner_step(r);
+    }
     int rv = streams_next(&r->streams, &tail);
     if (rv == TSR_ENOENT) {
         rv = picks_flush(r);
@@ -285,14 +424,17 @@ static int runs_step(struct meta_list *r)
         return rv;
     }
     struct kv_val next = run_of(r, tail);
-    if (r->run.data == NULL || bytes_compare(r->run.data, r->run.size, next.data, next.size) != 0) {
+    if (!is_present_run(r, next)) {
+        inner_close(r);
         rv = picks_flush(r);
         if (rv != 0 || r->count >= r->want) {
             return rv != 0 ? rv : 1;
         }
         r->run = next;
+        r->run_matches = 0;
     }
     rv = tail_candidate(r, tail, &text);
+    r->run_matches += rv == 1;
     return rv == 1 ? pick_offer(r, &text, r->want - r->count) : rv;
 }
 
@@ -322,7 +464,9 @@ static int go_by_created(struct meta_list *r)
 
 static int go_by_order(struct meta_list *r)
 {
-    int rv = open_streams(r, r->order.keys[0].key, NULL);
+    enum meta_sort first = r->order.keys[0].key;
+    bool within_run = r->outer != NULL && first == SORT_CREATED_AT;
+    int rv = within_run ? open_run_streams(r) : open_streams(r, first, NULL);
     if (rv != 0) {
         return rv;
     }
@@ -463,6 +607,7 @@ void meta_list_close(struct meta_list *r)
     if (r == NULL) {
         return;
     }
+    meta_list_close(r->inner);
     streams_close(&r->streams);
     picks_free(&r->picks);
     free(r->page);

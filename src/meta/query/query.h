@@ -93,6 +93,10 @@ struct order {
     bool plain; /* the index of the first key, read in one direction, has this order */
 };
 void order_of(const struct meta_image_query *q, struct order *out);
+/* The order among images whose first keys are equal. @o must have more than one key. */
+void order_of_ties(const struct order *o, struct order *out);
+/* Parses only the fields that @o compares. NULL: the record is damaged. */
+json_t *order_fields(const struct order *o, const struct meta_text *text);
 
 /* An image's place in an order: the values of all keys, for comparison. */
 struct place {

@@ -419,6 +419,105 @@ static void listings_equal_the_model_in_lmdb(void **state)
     store_close(&s);
 }
 
+/* --- long runs of equal first keys ---------------------------------------------------------- */
+
+/* The page behind any image, which need not be listed itself. */
+static void check_page_behind(struct meta_view *v, struct meta_image_query *q, json_t *all,
+                              json_t *marker)
+{
+    json_t *want[IMAGES], *page;
+    size_t count = model_list(v, q, all, want), at = 0;
+    bool more;
+    while (marker != NULL && at < count && compare_images(&want[at], &marker) <= 0) {
+        at++;
+    }
+    q->marker = json_str(marker, "id");
+    check_ok(meta_image_list(v, q, &page, &more));
+    check(more == (count - at > q->limit));
+    check_int(json_array_size(page), more ? q->limit : count - at);
+    for (size_t i = 0; i < json_array_size(page); i++) {
+        check_str(json_str(json_array_get(page, i), "id"), json_str(want[at + i], "id"));
+    }
+    json_decref(page);
+}
+
+static void long_runs_equal_the_full_sort(void **state)
+{
+    (void)state;
+    struct store s;
+    struct question x;
+    char after[64] = "";
+    json_t *all;
+    store_open(&s);
+    fill(&s, 64);
+    struct meta_view *v = view(&s);
+    check_ok(meta_image_walk(v, after, IMAGES, &all));
+    for (unsigned n = 0; n < 6 * SORT_COUNT * SORT_COUNT * 4; n++) {
+        ask(&x, &s);
+        x.q.admin = true; /* so that every marker is known */
+        x.q.hidden = false;
+        x.q.visibility = below(4) == 0 ? x.q.visibility : "all";
+        x.q.filter_count = below(3) == 0 ? x.q.filter_count : 0;
+        x.q.limit = 1 + below(12);
+        x.q.sort_count = 2 + below(3);
+        for (unsigned i = 0, digits = n; i < x.q.sort_count; i++, digits /= 2 * SORT_COUNT) {
+            unsigned pick = i < 2 ? digits : below(2 * SORT_COUNT); /* all pairs, in turn */
+            x.q.sort[i].key = (enum meta_sort)(pick / 2 % SORT_COUNT);
+            x.q.sort[i].descending = pick % 2 != 0;
+        }
+        json_t *marker = json_array_get(all, below((unsigned)json_array_size(all)));
+        check_page_behind(v, &x.q, all, below(6) == 0 ? NULL : marker);
+    }
+    json_decref(all);
+    meta_view_close(v);
+    store_close(&s);
+}
+
+/* How many bytes of records a listing reads. */
+static size_t read_for(struct meta_view *v, const struct meta_image_query *q)
+{
+    struct meta_list *list;
+    check_ok(meta_list_open(v, q, &list));
+    check_ok(meta_list_step(list, SIZE_MAX, SIZE_MAX));
+    size_t read = meta_list_read(list);
+    meta_list_close(list);
+    return read;
+}
+
+/* All images are queued, and none has a size or a format. */
+static void a_long_run_is_not_read_to_its_end(void **state)
+{
+    (void)state;
+    struct store s;
+    store_open(&s);
+    for (unsigned i = 0; i < 3 * IMAGES; i++) {
+        s.now += 1000;
+        check_ok(run(&s, "{'op':'image.create','image':{'id':'%s','name':'n%u'}}", uuid(i), i));
+    }
+    struct meta_view *v = view(&s);
+    size_t whole = read_for(v, &(struct meta_image_query){.admin = true, .limit = SIZE_MAX});
+    for (unsigned n = 0; n < 4 * SORT_COUNT; n++) {
+        struct meta_image_query q = {
+            .admin = true,
+            .sort = {{SORT_STATUS, (n & 1) != 0}, {(enum meta_sort)(n / 4), (n & 2) != 0}},
+            .sort_count = 2,
+            .marker = uuid(IMAGES),
+            .limit = 3};
+        check(read_for(v, &q) < whole / 4);
+    }
+    const char *none = "none";
+    struct meta_filter filter = {.field = "prop:k", .values = &none, .value_count = 1};
+    struct meta_image_query in_vain = {.admin = true,
+                                       .filters = &filter,
+                                       .filter_count = 1,
+                                       .sort = {{SORT_STATUS, false}, {SORT_NAME, true}},
+                                       .sort_count = 2,
+                                       .limit = 3};
+    check_int(read_for(v, &in_vain), whole); /* each image once */
+    meta_view_close(v);
+    store_close(&s);
+}
+
 /* One stream an index range, until there would be too many. */
 static void a_filter_may_name_many_values(void **state)
 {
@@ -843,6 +942,8 @@ static void images_are_walked_in_order_of_id(void **state)
 
 TEST_MAIN(cmocka_unit_test(listings_equal_the_model_in_memory),
           cmocka_unit_test(listings_equal_the_model_in_lmdb),
+          cmocka_unit_test(long_runs_equal_the_full_sort),
+          cmocka_unit_test(a_long_run_is_not_read_to_its_end),
           cmocka_unit_test(a_filter_may_name_many_values),
           cmocka_unit_test(a_marker_must_be_visible_and_need_not_be_listed),
           cmocka_unit_test(a_step_is_bounded_by_bytes),

@@ -48,14 +48,15 @@ struct chunks {
 
     /* index thread only */
     struct chunk_req *parked;
-    struct map sessions; /* session -> last used (ms + 1, as a pointer) */
-    atomic_uint ends;    /* how many sessions have ended so far */
-    struct map ended;    /* ended session -> when it ended, in the same form, for ENDED_MS */
-    struct map marks;    /* manifest id: chunk_manifest_mark */
-    struct map deleting; /* chunk id: being unlinked */
-    struct map dropping; /* manifest id: being dropped */
-    bool sync_wanted;    /* this transaction must be durable before its requests go on */
-    bool committed;      /* this transaction, whether or not it is durable */
+    struct map sessions;    /* session -> last used (ms + 1, as a pointer) */
+    atomic_uint ends;       /* how many sessions have ended so far */
+    struct map ended;       /* ended session -> when it ended, in the same form, for ENDED_MS */
+    uint64_t ended_next_ms; /* the next look for those that are older */
+    struct map marks;       /* manifest id: chunk_manifest_mark */
+    struct map deleting;    /* chunk id: being unlinked */
+    struct map dropping;    /* manifest id: being dropped */
+    bool sync_wanted;       /* this transaction must be durable before its requests go on */
+    bool committed;         /* this transaction, whether or not it is durable */
 
     /* Downloads under way, counted by a byte and a half of the manifest's id. Two manifests that
      * share a counter only wait for each other. */

@@ -18,6 +18,7 @@
 enum {
     SLICE = 64,
     EXPIRE_MAX = 64,
+    FORGET_EVERY_MS = 10 * 1000,
     /* The other hosts drop a deleted image meanwhile. Asked earlier, they would hash all of it. */
     ERASE_AFTER_S = 2,
 };
@@ -38,12 +39,17 @@ static struct collect *run_of(struct chunk_req *req)
     return container_of(req, struct collect, req);
 }
 
-/* Forgets ended sessions once no message of theirs can still be under way. */
+/* Forgets ended sessions once no message of theirs can still be under way. Each drop is followed by
+ * a collection, so most collections must not look at all of them. */
 static void forget_ended(struct chunks *c, uint64_t now)
 {
     size_t at = 0, size;
     const void *key;
     void *value;
+    if (now < c->ended_next_ms) {
+        return;
+    }
+    c->ended_next_ms = now + FORGET_EVERY_MS;
     while (map_next(&c->ended, &at, &key, &size, &value)) {
         if (now - (uint64_t)(uintptr_t)value >= ENDED_MS) {
             uint8_t session[SESSION_ID_SIZE];

@@ -142,7 +142,33 @@ static void no_upload_ends_while_the_records_cannot_be_read(void **state)
     upload_abort(&u);
 }
 
+/* Each call in vain would cost each image of that host a wait. */
+static void a_source_that_is_down_is_asked_last(void **state)
+{
+    (void)state;
+    struct sim_peers_stats calls;
+    saving(1);
+    saving(2);
+    struct chunk_id first = cluster_store(&c, 1, 1, image_size, two, 2);
+    struct chunk_id second = cluster_store(&c, 1, 2, image_size, two, 2);
+    command("{'op':'host.state','id':1,'state':'down'}");
+    sim_peers_down(c.peers, 1, true);
+    start(3);
+    activate(1, &first, "[1,2]", "[1,2,3]");
+    virtual_sleep(&c.v, 5000);
+    check(whole(3, &first, 1));
+    sim_peers_stats(c.peers, &calls);
+    check_int(calls.refused + calls.lost, 0);
+
+    sim_peers_down(c.peers, 1, false); /* the records do not know that yet */
+    sim_peers_down(c.peers, 2, true);
+    activate(2, &second, "[1,2]", "[1,2,3]");
+    virtual_sleep(&c.v, 60000);
+    check(whole(3, &second, 2));
+}
+
 #define CASE(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 TEST_MAIN(CASE(the_waits_get_longer_up_to_a_minute), CASE(what_comes_is_kept_whatever_it_is_for),
           CASE(an_upload_that_nobody_names_goes_when_it_is_idle),
+          CASE(a_source_that_is_down_is_asked_last),
           CASE(no_upload_ends_while_the_records_cannot_be_read))

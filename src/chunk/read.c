@@ -28,6 +28,7 @@ enum {
     WARM_MIB = 32 * 1024, /* a chunk counts as in use until this much else has been read */
     READ_PAUSE_MS = 100,  /* before the second attempt, and four times that before the third */
     SCRATCH = 64 * 1024,  /* on the stack of the disk thread */
+    DIRECT_SCRATCH = 1024 * 1024, /* likewise; direct I/O has no readahead, so it reads more */
 };
 
 /* A path to the disk may be down for a moment. Nobody waits for a disk that is known to be gone. */
@@ -291,12 +292,10 @@ void chunk_get(struct chunks *c, struct chunk_get *req)
 
 /* --- open: for sendfile --------------------------------------------------------------------- */
 
-/* Reads the whole file, so that its pages are in memory when a loop sends them, and hashes it on
- * the way. */
-static int pass_over(struct chunks *c, const struct chunk_id *id, const struct chunk_place *place,
-                     bool hash)
+static int read_through(struct chunks *c, const struct chunk_id *id,
+                        const struct chunk_place *place, bool hash, uint8_t *scratch,
+                        size_t scratch_size)
 {
-    uint8_t scratch[SCRATCH];
     struct digest *d = hash ? digest_new(DIGEST_SHA256) : NULL;
     if (hash && d == NULL) {
         return TSR_ENOMEM;
@@ -304,7 +303,7 @@ static int pass_over(struct chunks *c, const struct chunk_id *id, const struct c
     int rv = 0;
     size_t at = 0;
     while (rv == 0 && at < place->size) {
-        size_t want = place->size - at < sizeof scratch ? place->size - at : sizeof scratch;
+        size_t want = place->size - at < scratch_size ? place->size - at : scratch_size;
         long n = read_range(c, place, scratch, want, at);
         if (n < 0) {
             rv = (int)n;
@@ -324,6 +323,24 @@ static int pass_over(struct chunks *c, const struct chunk_id *id, const struct c
     return hash || rv != 0 ? verified_or_not(c, id, place, rv) : 0;
 }
 
+/* Reads the whole file, so that its pages are in memory when a loop sends them, and hashes it on
+ * the way. */
+static int pass_over(struct chunks *c, const struct chunk_id *id, const struct chunk_place *place,
+                     bool hash)
+{
+    uint8_t scratch[SCRATCH];
+    return read_through(c, id, place, hash, scratch, sizeof(scratch));
+}
+
+/* Hashes a file that nobody is about to send. The page cache would nearly double the cost. */
+__attribute__((noinline)) static int hash_directly(struct chunks *c, const struct chunk_id *id,
+                                                   struct chunk_place *place)
+{
+    _Alignas(FILE_CACHE_ALIGN) uint8_t scratch[DIRECT_SCRATCH];
+    place->uncached = true;
+    return read_through(c, id, place, true, scratch, sizeof(scratch));
+}
+
 int chunk_look(struct chunks *c, const struct chunk_id *id, bool verify)
 {
     struct chunk_place place;
@@ -334,7 +351,8 @@ int chunk_look(struct chunks *c, const struct chunk_id *id, bool verify)
     if (place.doubtful) {
         rv = TSR_ENOENT;
     } else if (verify || !verified_is(c, id, &place)) {
-        rv = pass_over(c, id, &place, true);
+        bool direct = place.size >= DIRECT_SCRATCH && !warm_is(c, id, &place) && !is_cached(&place);
+        rv = direct ? hash_directly(c, id, &place) : pass_over(c, id, &place, true);
         rv = rv == TSR_EIO && disk_reads(c) ? TSR_ECORRUPT : rv; /* a bad sector */
     }
     c->store->ops->close(c->store, &place);

@@ -208,6 +208,16 @@ void endpoint_borrow(struct cluster *cluster)
     (void)cluster;
 }
 
+bool endpoint_in_use(const struct endpoint *endpoint)
+{
+    return endpoint != NULL;
+}
+
+void endpoint_put_address(struct cluster *cluster, json_t *record, const struct host *holder)
+{
+    (void)cluster, (void)record, (void)holder;
+}
+
 bool endpoint_may_be_lent(struct cluster *cluster)
 {
     (void)cluster;

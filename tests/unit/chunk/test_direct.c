@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "fixture.h"
+#include "tessera/chunk/verify.h"
 #include "tessera/sys/file_cache.h"
 
 enum { SIZE = 2 * 1024 * 1024 };
@@ -162,6 +163,33 @@ static void only_a_second_read_or_a_download_fills_the_cache(void **state)
     end();
 }
 
-TEST_MAIN(cmocka_unit_test(chunks_of_any_shape_come_back_whether_or_not_direct_writes_work),
+static void a_check_sees_damage_anywhere_in_a_chunk_of_any_size(void **state)
+{
+    (void)state;
+    (void)begin();
+    for (unsigned round = 1; round <= 12; round++) {
+        struct chunk_place place;
+        char path[64];
+        size_t size = SIZE / 2 + virtual_random(&v) % (SIZE / 2);
+        struct chunk_check req = {.verify = true};
+        memset(data, (int)round, sizeof(data));
+        check_ok(put(data, size, &req.id));
+        check_ok(call(chunk_check, &req));
+        check_int(req.size_out, size);
+
+        check_ok(store->ops->open(store, CHUNK_DATA, &req.id, &place));
+        (void)snprintf(path, sizeof(path), "/proc/self/fd/%d", place.fd);
+        int fd = open(path, O_WRONLY | O_CLOEXEC);
+        size_t at = round % 2 == 0 ? size - 1 : virtual_random(&v) % size;
+        check(pwrite(fd, "x", 1, place.offset + (off_t)at) == 1 && fsync(fd) == 0);
+        check_ok(close(fd));
+        store->ops->close(store, &place);
+        check_code(call(chunk_check, &req), TSR_ECORRUPT);
+    }
+    end();
+}
+
+TEST_MAIN(cmocka_unit_test(a_check_sees_damage_anywhere_in_a_chunk_of_any_size),
+          cmocka_unit_test(chunks_of_any_shape_come_back_whether_or_not_direct_writes_work),
           cmocka_unit_test(a_direct_write_that_fails_is_no_success),
           cmocka_unit_test(only_a_second_read_or_a_download_fills_the_cache))

@@ -208,11 +208,6 @@ void endpoint_borrow(struct cluster *cluster)
     (void)cluster;
 }
 
-bool endpoint_in_use(const struct endpoint *endpoint)
-{
-    return endpoint != NULL;
-}
-
 void endpoint_put_address(struct cluster *cluster, json_t *record, const struct host *holder)
 {
     (void)cluster, (void)record, (void)holder;

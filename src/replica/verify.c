@@ -1,5 +1,7 @@
 #include "tessera/replica/verify.h"
 
+#include "tessera/base/assert.h"
+
 enum { SLICE_MS = 1000 };
 
 static void verify_end(struct replica_verify *v, int status)
@@ -9,48 +11,84 @@ static void verify_end(struct replica_verify *v, int status)
     v->cb(v, status);
 }
 
-static void verify_more(struct replica_verify *v);
-
-static void checked_cb(struct chunk_check *req, int status)
+/* Counts the result for one chunk. False: the slice ends with it. */
+static bool take_result(struct replica_verify *v, const struct replica_verify_slot *slot)
 {
-    struct replica_verify *v = req->arg;
+    int status = slot->status;
     bool damaged = status == TSR_ECORRUPT || status == TSR_ENOENT;
+    v->next = slot->at;
     if (status == TSR_ENOENT && !chunk_manifest_here(v->chunks, &v->manifest)) {
         v->gone++; /* the whole replica was dropped meanwhile */
         v->next = v->image.count;
-        verify_end(v, 0);
-        return;
+        return false;
     }
     v->bad += status == TSR_ECORRUPT;
     v->gone += status == TSR_ENOENT;
-    v->bytes += req->size_out;
+    v->bytes += slot->req.size_out;
     if (status != 0 && !damaged) {
-        verify_end(v, status);
-        return;
+        v->status = status;
+        return false;
     }
     if (damaged && v->strict) {
-        v->damaged = req->id;
-        verify_end(v, 0);
-        return;
+        v->damaged = slot->req.id;
+        return false;
     }
-    v->next++;
+    return true;
+}
+
+static void verify_more(struct replica_verify *v);
+
+/* Results count in the order of the chunks, so that `next` never passes one that is unchecked. */
+static void checked_cb(struct chunk_check *req, int status)
+{
+    struct replica_verify *v = req->arg;
+    struct replica_verify_slot *slot = container_of(req, struct replica_verify_slot, req);
+    slot->status = status;
+    slot->done = true;
+    while (v->taken < v->begun && (slot = &v->slots[v->taken % REPLICA_VERIFY_SLOTS])->done) {
+        v->stopped = v->stopped || !take_result(v, slot);
+        v->taken++;
+    }
     verify_more(v);
 }
 
-static void verify_more(struct replica_verify *v)
+/* Skips chunks of zeros. Returns whether another chunk is to be checked in this slice. */
+static bool has_more(struct replica_verify *v)
 {
     const struct manifest *m = &v->image;
-    while (v->next < m->count && chunk_id_is_zero(&m->chunks[v->next])) {
-        v->next++;
+    while (v->ahead < m->count && chunk_id_is_zero(&m->chunks[v->ahead])) {
+        v->ahead++;
     }
-    if (v->next == m->count || loop_now_ms(v->loop) >= v->until_ms) {
-        verify_end(v, 0);
+    return !v->stopped && v->ahead < m->count && loop_now_ms(v->loop) < v->until_ms;
+}
+
+static void begin_check(struct replica_verify *v)
+{
+    struct replica_verify_slot *slot = &v->slots[v->begun++ % REPLICA_VERIFY_SLOTS];
+    *slot = (struct replica_verify_slot){.at = v->ahead++};
+    slot->req = (struct chunk_check){.loop = v->loop,
+                                     .cb = checked_cb,
+                                     .arg = v,
+                                     .id = v->image.chunks[slot->at],
+                                     .verify = !v->quick};
+    slot->req.size = manifest_chunk_size(&v->image, slot->at);
+    chunk_check(v->chunks, &slot->req);
+}
+
+/* A deletion waits for a strict check, so the disk reads one chunk while another is hashed. */
+static void verify_more(struct replica_verify *v)
+{
+    uint32_t at_once = v->strict ? REPLICA_VERIFY_SLOTS : 1;
+    while (has_more(v) && v->begun - v->taken < at_once) {
+        begin_check(v);
+    }
+    if (v->taken < v->begun) {
         return;
     }
-    v->req = (struct chunk_check){
-        .loop = v->loop, .cb = checked_cb, .arg = v, .id = m->chunks[v->next], .verify = !v->quick};
-    v->req.size = manifest_chunk_size(m, v->next);
-    chunk_check(v->chunks, &v->req);
+    if (!v->stopped) {
+        v->next = v->ahead;
+    }
+    verify_end(v, v->status);
 }
 
 static void manifest_cb(struct chunk_manifest_get *req, int status)
@@ -63,7 +101,7 @@ static void manifest_cb(struct chunk_manifest_get *req, int status)
     if (status == 0) {
         v->until_ms = loop_now_ms(v->loop) + SLICE_MS; /* at least one chunk, however slow */
         v->image = req->manifest;
-        v->next = v->next < v->image.count ? v->next : v->image.count;
+        v->ahead = v->next < v->image.count ? v->next : v->image.count;
         verify_more(v);
         return;
     }
@@ -76,6 +114,9 @@ static void manifest_cb(struct chunk_manifest_get *req, int status)
 void replica_verify_start(struct replica_verify *v)
 {
     v->bytes = v->bad = v->gone = 0;
+    v->begun = v->taken = 0;
+    v->stopped = false;
+    v->status = 0;
     v->damaged = (struct chunk_id){0};
     v->image = (struct manifest){0};
     v->get = (struct chunk_manifest_get){

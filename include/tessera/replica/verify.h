@@ -7,6 +7,14 @@
 
 #include "tessera/chunk/verify.h"
 
+enum { REPLICA_VERIFY_SLOTS = 2 };
+struct replica_verify_slot { /* private */
+    struct chunk_check req;
+    uint32_t at;
+    int status;
+    bool done;
+};
+
 struct replica_verify;
 /* @status 0: what was checked is counted. Otherwise the disk refuses to read, which says nothing
  * about the replica. */
@@ -28,7 +36,11 @@ struct replica_verify {
     struct chunk_id damaged; /* strict: the chunk that ended it */
     /* private */
     struct chunk_manifest_get get;
-    struct chunk_check req;
+    struct replica_verify_slot slots[REPLICA_VERIFY_SLOTS];
+    uint32_t ahead;        /* the first chunk whose check has not begun */
+    uint32_t begun, taken; /* how many checks have begun, and how many of them are counted */
+    bool stopped;
+    int status;
     struct manifest image;
     uint64_t until_ms;
 };

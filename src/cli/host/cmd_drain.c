@@ -181,15 +181,16 @@ static int look_for(struct cli *cli, const char *host, int64_t id, char **path)
     return renamed ? CLI_OK : CLI_REFUSED;
 }
 
-/* How long the leader has worked for an answer. While the hosts check their replicas, it also holds
- * the request for a while, which costs it nothing. */
-static uint64_t work_ms(const json_t *answer, uint64_t took_ms)
+/* While the hosts check their replicas, the leader holds a request for a while. That costs it
+ * nothing, and replaces the pause unless the answer also took much work. */
+static void pause_after(const json_t *answer, uint64_t took_ms)
 {
-    enum { HELD_MS = 2000 };
-    if (!json_bool(answer, "checking", false)) {
-        return took_ms;
+    enum { HELD_MS = 1900, LITTLE_WORK_MS = 300 }; /* it holds it for about two seconds */
+    if (!json_bool(answer, "checking", false) || took_ms < HELD_MS) {
+        progress_wait(took_ms);
+    } else if (took_ms - HELD_MS > LITTLE_WORK_MS) {
+        progress_wait(took_ms - HELD_MS);
     }
-    return took_ms > HELD_MS ? took_ms - HELD_MS : 0;
 }
 
 /* Waits until the host is empty, or somebody has cancelled its drain. */
@@ -229,7 +230,7 @@ static int follow(struct cli *cli, const char *host, json_t **last)
         tell_obstacles(cli, &progress, *last, &told);
         progress_show(cli, &progress, json_int(*last, "images_left", 0),
                       progress_bytes_left(cli, "drain", host, json_int(*last, "bytes_left", 0)));
-        progress_wait(work_ms(*last, clock_now_ms() - began));
+        pause_after(*last, clock_now_ms() - began);
     }
     progress_end(cli, &progress);
     told_free(&told);

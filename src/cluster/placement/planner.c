@@ -15,7 +15,7 @@ enum {
     SLICE = 1024, /* takes much less than a millisecond, if no replica must move */
     INFLIGHT_MAX = 32,
     EVERY_MS = 30000,
-    SOON_MS = 1000,
+    SOON_MS = 250,
     SHARE = 20, /* a walk may take a twentieth of the loop's time */
 };
 

@@ -23,7 +23,7 @@ void service_tokens_note(struct cluster *c, enum token_service service, const ch
                          bool has_token)
 {
     struct token_lapse *lapse = &c->token_lapses[service];
-    uint64_t now_ms = cluster_now(c);
+    uint64_t now_ms = loop_now_ms(c->o.loop);
     if (has_token && atomic_load(&lapse->until_ms) <= now_ms) {
         return;
     }
@@ -43,7 +43,7 @@ void service_tokens_warn(struct cluster *c, json_t *list)
     for (size_t i = 0; i < TOKEN_SERVICES; i++) {
         struct token_lapse *lapse = &c->token_lapses[i];
         char address[sizeof(lapse->address)];
-        if (atomic_load(&lapse->until_ms) <= cluster_now(c)) {
+        if (atomic_load(&lapse->until_ms) <= loop_now_ms(c->o.loop)) {
             continue;
         }
         lock(lapse);

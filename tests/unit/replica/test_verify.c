@@ -142,10 +142,29 @@ static void what_is_damaged_is_counted_or_ends_the_check(void **state)
         if (strict && !quick) {
             k = checks(3, quick, strict);
             check_int(k.next, 4);
-            check_int(k.bad, 1);
-            check_int(k.gone, 0);
+            check_int(k.bad, 0); /* the first check has read ahead, and quarantined it */
+            check_int(k.gone, 1);
             check(chunk_id_equal(&k.damaged, &fourth));
         }
+    }
+}
+
+/* Two chunks are read at a time, and the result of the later one must not count first. */
+static void a_strict_check_ends_at_the_first_of_two_bad_chunks(void **state)
+{
+    static const unsigned pairs[][2] = {{0, 1}, {1, 2}, {2, 4}, {4, 5}, {6, 8}, {8, 9}};
+    (void)state;
+    for (size_t i = 0; i < array_len(pairs); i++) {
+        next_image();
+        struct chunk_id first = chunk_id_of(pairs[i][0]), second = chunk_id_of(pairs[i][1]);
+        damage("chunks", &first);
+        lose("chunks", &second);
+        struct replica_verify k = checks(0, false, true);
+        check_ok(result);
+        check_int(k.next, pairs[i][0]);
+        check_int(k.bad, 1);
+        check_int(k.gone, 0);
+        check(chunk_id_equal(&k.damaged, &first));
     }
 }
 
@@ -208,5 +227,6 @@ static void a_slice_ends_after_a_second(void **state)
 
 #define CASE(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 TEST_MAIN(CASE(each_chunk_is_counted_once), CASE(what_is_damaged_is_counted_or_ends_the_check),
+          CASE(a_strict_check_ends_at_the_first_of_two_bad_chunks),
           CASE(without_a_manifest_one_object_is_damaged),
           CASE(a_disk_that_reads_nothing_says_nothing), CASE(a_slice_ends_after_a_second))

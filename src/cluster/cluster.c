@@ -67,6 +67,7 @@ static void on_report_timer(struct timer *t)
     backfill_tick(c);
     orphans_tick(c);
     history_tick(c);
+    client_load_tick(c);
     service_watch_tick(c);
     caches_tick(c);
     timer_start(&c->report_timer, REPORT_EVERY_MS);

@@ -46,6 +46,7 @@ struct host_seen {
     uint64_t reported_ms;      /* when the host's record was last corrected with what it reports */
     struct host_report report; /* the last one; it holds a reference (host_report_keep) */
     int64_t clock_us;          /* its clock, relative to the start of loop_now_ns */
+    int64_t bytes_out_before;  /* of the report that client_load.c saw last */
     bool clock_known;
     bool diverged; /* its store differed from the leader's at the last comparison */
     bool cut;      /* clients cannot reach it (reach.c) */
@@ -153,6 +154,7 @@ struct cluster {
     bool plan_soon; /* replicas were moved or are on their way, so check again soon */
     size_t plan_pending;
     unsigned replicas_logged; /* the number that setting_note last logged */
+    uint64_t yield_until_ms;  /* see client_load.c */
     uint64_t repair_rate;     /* bytes a second; 0: no limit */
     struct {
         uint64_t ms, bytes; /* the start of the present measurement, and what had come by then */
@@ -324,6 +326,9 @@ void handover_duty(struct cluster *c, const struct consensus_status *st,
 void host_op_transfer(struct cluster_op *op);
 void host_op_remove(struct cluster_op *op);
 void host_op_role(struct cluster_op *op);
+
+/* placement/client_load.c */
+void client_load_tick(struct cluster *c); /* every host, after each round of reports */
 
 /* planner.c */
 void planner_want(struct cluster *c);

@@ -7,7 +7,8 @@
 #include "tessera/base/log.h"
 #include "tessera/chunk/pieces.h"
 
-enum { STALLED_MS = 3000 }; /* a keeper answers after a slice of a second */
+/* A keeper answers after a slice of a second, which may follow a pause (yield.c). */
+enum { STALLED_MS = 3000 };
 
 void replicator_note_dropping(struct replicator *r, uint64_t rest_ms)
 {

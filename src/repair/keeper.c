@@ -128,6 +128,12 @@ static uint64_t least_ms_for(const struct keeper_lane *lane, uint64_t bytes)
     return rate > 0 ? bytes * sharers * 1000 / rate : 0;
 }
 
+static void rest(struct keeper_lane *lane, uint64_t ms)
+{
+    lane->resting = true;
+    timer_start(&lane->timer, ms);
+}
+
 /* The same manifest first. */
 static void read_on(struct keeper_lane *lane, uint64_t bytes)
 {
@@ -135,8 +141,7 @@ static void read_on(struct keeper_lane *lane, uint64_t bytes)
     uint64_t least_ms = least_ms_for(lane, bytes);
     uint64_t rest_ms = least_ms > took_ms ? least_ms - took_ms : 0;
     replicator_note_dropping(lane->r, rest_ms);
-    lane->resting = true;
-    timer_start(&lane->timer, rest_ms);
+    rest(lane, rest_ms);
 }
 
 /* The keeper lacks a chunk. Whether this host has it decides if it must wait. What this host does
@@ -218,6 +223,11 @@ static void read_cb(struct peer_call *call, int status, struct peer_bytes head,
 static void ask(struct keeper_lane *lane, struct reading *reading)
 {
     struct replicator *r = lane->r;
+    uint64_t pause_ms = replicator_pause_ms(r);
+    if (pause_ms > 0) {
+        rest(lane, pause_ms);
+        return;
+    }
     memcpy(lane->head, lane->id.bytes, sizeof(lane->id.bytes));
     for (unsigned i = 0; i < 4; i++) {
         lane->head[sizeof(lane->id.bytes) + i] = (uint8_t)(reading->next >> (8 * i));

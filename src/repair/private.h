@@ -58,6 +58,7 @@ struct job {
     uint64_t hosts[REPLICA_HOSTS_MAX];
     size_t host_count, others; /* others: how many of the last hosts the placement does not name */
     bool recorded, pinned, lost;
+    bool urgent;      /* it does more than move a replica */
     uint64_t lacking; /* how much room was missing */
     struct repair_kept kept;
     struct repair *repair;
@@ -142,6 +143,8 @@ struct replicator {
     unsigned crowd_at;
     bool checks_dropped; /* something was dropped, so collect when the checks are done */
     _Atomic uint64_t rate;
+    atomic_bool yielding;
+    size_t urgent_jobs;
 
     enum pass pass;
     uint64_t pass_work_ns, earliest_ms, next_full_ms, retry_ms;
@@ -242,6 +245,9 @@ void replicator_drop(struct replicator *r, const struct chunk_id *id);
 void replicator_collect(struct replicator *r);
 /* Surplus replicas have come closer to their drop, and the next step follows after @rest_ms. */
 void replicator_note_dropping(struct replicator *r, uint64_t rest_ms);
+
+/* yield.c. How long the next step of a drain or a rebalance should wait. */
+uint64_t replicator_pause_ms(struct replicator *r);
 
 /* claims.c. Finds the state of a manifest, and brings its claims up to date. An error counts as
  * MANIFEST_PENDING. */

@@ -379,6 +379,8 @@ static void lane_next(struct lane *lane)
         uint64_t start = *r->o.next_ns > now ? *r->o.next_ns : now;
         *r->o.next_ns = start + pace_ns(lane);
         wait_ms = (start - now) / 1000000;
+    } else {
+        wait_ms = r->o.pause_ms(r->o.arg);
     }
     if (wait_ms > 0) {
         timer_start(&lane->timer, wait_ms);

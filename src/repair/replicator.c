@@ -50,6 +50,7 @@ static void forget_job(struct job *job)
 {
     map_del(&job->r->jobs, job->manifest.bytes, 32);
     list_remove(&job->node);
+    job->r->urgent_jobs -= job->urgent;
     free(job);
 }
 
@@ -244,6 +245,12 @@ static struct pace *pace_take(struct replicator *r)
     return p;
 }
 
+static uint64_t pause_of_job(void *arg)
+{
+    struct job *job = arg;
+    return replicator_pause_ms(job->r);
+}
+
 void replicator_start_jobs(struct replicator *r)
 {
     while (r->running_count < RUNNING_MAX && !list_empty(&r->queue) && disk_is_fine(r)) {
@@ -261,6 +268,7 @@ void replicator_start_jobs(struct replicator *r)
             .pinned = job->pinned,
             .bytes_per_second = r->rate / RUNNING_MAX,
             .next_ns = &job->pace->next_ns,
+            .pause_ms = pause_of_job,
             .stats = &r->stats,
             .claimed = &r->claimed,
             .lacking = &job->lacking,
@@ -328,6 +336,8 @@ static void add_job(struct replicator *r, const struct chunk_id *id, const json_
     job->claim = reason_claim_of(image, index);
     job->recorded = recorded;
     job->pinned = pinned;
+    job->urgent = recorded || pinned || !wanted_enough_recorded(image);
+    r->urgent_jobs += job->urgent;
     job->host_count = wanted_sources(image, job->hosts, REPLICA_HOSTS_MAX);
     if (before != NULL) {
         replicator_other_hosts(r, job);

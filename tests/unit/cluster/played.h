@@ -77,6 +77,7 @@ static struct service {
     struct manifest (*manifest_of)(const struct chunk_id *id); /* NULL: all are empty */
     struct replicator_stats replicas;
     uint64_t repair_rate;
+    bool yielding;
     struct chunk_id lost[REPLICATOR_LOST_MAX];
     uint64_t lost_count;
     size_t orphans_removed; /* so far, and for which time at last */
@@ -385,6 +386,12 @@ void replicator_set_rate(struct replicator *r, uint64_t bytes_per_second)
 {
     (void)r;
     w.repair_rate = bytes_per_second;
+}
+
+void replicator_set_yielding(struct replicator *r, bool yielding)
+{
+    (void)r;
+    w.yielding = yielding;
 }
 
 void replicator_stats(const struct replicator *r, struct replicator_stats *out)

@@ -328,6 +328,30 @@ static void it_reads_in_slices_at_the_pace_of_repairs(void **state)
     }
 }
 
+static void readings_yield_to_downloads(void **state)
+{
+    (void)state;
+    unsigned delayed = 0;
+    for (unsigned phase_ms = 0; phase_ms < 2500; phase_ms += 500) {
+        id = stored(1, both, 2, "[1]");
+        spies_on(1);
+        virtual_sleep(&w.c.v, phase_ms);
+        starts(3);
+        replicator_set_yielding(w.replicators[3], true);
+        while (spy.calls == 0) {
+            virtual_sleep(&w.c.v, 10);
+        }
+        int64_t asked_ms = loop_wall_us(&w.c.v.loop) / 1000 % 2500;
+        check(asked_ms < 1050);
+        delayed += asked_ms < 50;
+        virtual_sleep(&w.c.v, MINUTE);
+        check(is_dropped(3));
+        teardown(NULL);
+        setup(NULL);
+    }
+    check(delayed >= 3 && delayed < 5);
+}
+
 static unsigned stands_still(struct peer_request *req, uint32_t next, struct buf *out)
 {
     (void)req;
@@ -509,7 +533,7 @@ TEST_MAIN(with(what_is_bad_on_the_last_host_is_repaired_before_the_drop),
           with(a_drop_that_a_download_delayed_needs_another_reading),
           with(a_replica_that_no_image_has_goes_at_once),
           with(a_host_of_the_first_release_is_no_evidence), with(a_drained_host_keeps_only_its_pin),
-          with(it_reads_in_slices_at_the_pace_of_repairs),
+          with(it_reads_in_slices_at_the_pace_of_repairs), with(readings_yield_to_downloads),
           with(an_answer_that_says_nothing_is_asked_for_again),
           with(what_was_read_before_it_was_wanted_again_does_not_count),
           with(another_host_that_keeps_it_begins_anew), with(it_ends_in_the_middle_of_a_question),

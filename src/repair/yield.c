@@ -1,0 +1,21 @@
+/* Drains and rebalances yield to downloads: they work during a part of each period, and pause for
+ * the rest. Unlike a limit in bytes, that share suits any disk and any network. The periods follow
+ * the wall clock, so that the hosts which copy and those which verify pause together. */
+#include "repair/private.h"
+
+enum { PERIOD_MS = 2500, WORK_MS = 1000 };
+
+void replicator_set_yielding(struct replicator *r, bool yielding)
+{
+    r->yielding = yielding;
+}
+
+uint64_t replicator_pause_ms(struct replicator *r)
+{
+    /* An urgent job may wait for a move's place, or for the room of a surplus replica. */
+    if (!r->yielding || r->rate > 0 || r->urgent_jobs > 0) {
+        return 0;
+    }
+    uint64_t phase_ms = (uint64_t)loop_wall_us(r->ctx->loop) / 1000 % PERIOD_MS;
+    return phase_ms < WORK_MS ? 0 : PERIOD_MS - phase_ms;
+}

@@ -351,7 +351,7 @@ int chunk_look(struct chunks *c, const struct chunk_id *id, bool verify)
     if (place.doubtful) {
         rv = TSR_ENOENT;
     } else if (verify || !verified_is(c, id, &place)) {
-        bool direct = place.size >= DIRECT_SCRATCH && !warm_is(c, id, &place) && !is_cached(&place);
+        bool direct = place.size >= DIRECT_SCRATCH && !is_cached(&place);
         rv = direct ? hash_directly(c, id, &place) : pass_over(c, id, &place, true);
         rv = rv == TSR_EIO && disk_reads(c) ? TSR_ECORRUPT : rv; /* a bad sector */
     }

@@ -3,7 +3,7 @@
  * the wall clock, so that the hosts which copy and those which verify pause together. */
 #include "repair/private.h"
 
-enum { PERIOD_MS = 2500, WORK_MS = 1000 };
+enum { PERIOD_MS = 2500, WORK_MS = 600 };
 
 void replicator_set_yielding(struct replicator *r, bool yielding)
 {

@@ -342,7 +342,7 @@ static void readings_yield_to_downloads(void **state)
             virtual_sleep(&w.c.v, 10);
         }
         int64_t asked_ms = loop_wall_us(&w.c.v.loop) / 1000 % 2500;
-        check(asked_ms < 1050);
+        check(asked_ms < 650);
         delayed += asked_ms < 50;
         virtual_sleep(&w.c.v, MINUTE);
         check(is_dropped(3));

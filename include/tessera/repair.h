@@ -30,8 +30,8 @@ int replicator_new(struct replica_ctx *ctx, struct meta *meta, struct replicator
  * to repairs that begin later. Any thread. */
 void replicator_set_rate(struct replicator *r, uint64_t bytes_per_second);
 /* While @yielding, drains and rebalances work only part of the time, unless a rate is set. Images
- * that lack a replica never wait. Any thread. */
-void replicator_set_yielding(struct replicator *r, bool yielding);
+ * with fewer than @replicas replicas, or than their own number, never wait. Any thread. */
+void replicator_set_yielding(struct replicator *r, bool yielding, unsigned replicas);
 /* The state at most a second ago. Any thread, until the replicator is closed. */
 void replicator_stats(const struct replicator *r, struct replicator_stats *out);
 void replicator_close(struct replicator *r, void (*cb)(void *arg), void *arg);

@@ -144,6 +144,7 @@ struct replicator {
     bool checks_dropped; /* something was dropped, so collect when the checks are done */
     _Atomic uint64_t rate;
     atomic_bool yielding;
+    atomic_uint replicas; /* the cluster's number; 0: not known yet */
     size_t urgent_jobs;
 
     enum pass pass;

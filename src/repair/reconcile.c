@@ -56,7 +56,8 @@ struct image_scan {
  * records did not place the replica here yet. One job serves all images with the same data. */
 static bool check_image(void *arg, const struct meta_text *record)
 {
-    static const char *const members[] = {"id", "placement", "replicas", "status", NULL};
+    static const char *const members[] = {"id",     "placement", "replicas", "replicas_wanted",
+                                          "status", NULL};
     struct image_scan *scan = arg;
     struct want want;
     scan->count++;

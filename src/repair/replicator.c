@@ -336,7 +336,7 @@ static void add_job(struct replicator *r, const struct chunk_id *id, const json_
     job->claim = reason_claim_of(image, index);
     job->recorded = recorded;
     job->pinned = pinned;
-    job->urgent = recorded || pinned || !wanted_enough_recorded(image);
+    job->urgent = recorded || pinned || !wanted_enough_recorded(image, r->replicas);
     r->urgent_jobs += job->urgent;
     job->host_count = wanted_sources(image, job->hosts, REPLICA_HOSTS_MAX);
     if (before != NULL) {

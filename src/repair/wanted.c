@@ -35,16 +35,16 @@ bool wanted_recorded(const json_t *image, uint64_t host)
     return state != NULL && strcmp(state, "present") == 0;
 }
 
-bool wanted_enough_recorded(const json_t *image)
+bool wanted_enough_recorded(const json_t *image, unsigned usual)
 {
     json_t *replicas = json_obj(image, "replicas"), *state;
     const char *key;
-    size_t present = 0;
+    int64_t present = 0, wanted = json_int(image, "replicas_wanted", usual);
     json_object_foreach(replicas, key, state)
     {
         present += json_is_string(state) && strcmp(json_string_value(state), "present") == 0;
     }
-    return present >= json_array_size(json_arr(image, "placement"));
+    return wanted > 0 && present >= wanted;
 }
 
 size_t wanted_sources(const json_t *image, uint64_t *out, size_t max)

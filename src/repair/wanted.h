@@ -10,8 +10,9 @@ bool wanted_manifest(const json_t *image, struct chunk_id *out);
 /* Whether the placement names @host, and whether its replica is recorded. */
 bool wanted_placed(const json_t *image, uint64_t host);
 bool wanted_recorded(const json_t *image, uint64_t host);
-/* Whether as many replicas are recorded as the placement names hosts, here or elsewhere. */
-bool wanted_enough_recorded(const json_t *image);
+/* Whether the image has its own number of replicas, or else @usual, on whichever hosts. During a
+ * move its placement names more hosts than that. */
+bool wanted_enough_recorded(const json_t *image, unsigned usual);
 /* Hosts that may have the data: first those with a recorded replica, and then the rest of the
  * placement, which may have it without having reported it. */
 size_t wanted_sources(const json_t *image, uint64_t *out, size_t max);

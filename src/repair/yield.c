@@ -5,8 +5,9 @@
 
 enum { PERIOD_MS = 2500, WORK_MS = 600 };
 
-void replicator_set_yielding(struct replicator *r, bool yielding)
+void replicator_set_yielding(struct replicator *r, bool yielding, unsigned replicas)
 {
+    r->replicas = replicas;
     r->yielding = yielding;
 }
 

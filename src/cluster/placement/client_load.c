@@ -31,6 +31,7 @@ void client_load_tick(struct cluster *c)
         c->yield_until_ms = cluster_now(c) + YIELD_MS;
     }
     if (c->o.replicator != NULL && *c->o.replicator != NULL) {
-        replicator_set_yielding(*c->o.replicator, !degraded && cluster_now(c) < c->yield_until_ms);
+        replicator_set_yielding(*c->o.replicator, !degraded && cluster_now(c) < c->yield_until_ms,
+                                cluster_replicas(c->o.meta, c->o.replicas));
     }
 }

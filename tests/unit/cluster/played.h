@@ -388,8 +388,9 @@ void replicator_set_rate(struct replicator *r, uint64_t bytes_per_second)
     w.repair_rate = bytes_per_second;
 }
 
-void replicator_set_yielding(struct replicator *r, bool yielding)
+void replicator_set_yielding(struct replicator *r, bool yielding, unsigned replicas)
 {
+    check(replicas > 0);
     (void)r;
     w.yielding = yielding;
 }

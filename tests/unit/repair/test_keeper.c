@@ -337,7 +337,7 @@ static void readings_yield_to_downloads(void **state)
         spies_on(1);
         virtual_sleep(&w.c.v, phase_ms);
         starts(3);
-        replicator_set_yielding(w.replicators[3], true);
+        replicator_set_yielding(w.replicators[3], true, 1);
         while (spy.calls == 0) {
             virtual_sleep(&w.c.v, 10);
         }

@@ -1,7 +1,8 @@
 /* Moves of replicas pause for downloads, but nothing else does. */
 #include "replicators.h"
 
-static const char moves[] = "[1,3]", lacks[] = "[1,2,3]"; /* placements of what 1 and 2 have */
+/* Images need two replicas. A placement names the old host until the new one has its replica. */
+static const char moves[] = "[1,2,3]";
 
 static struct chunk_id uploaded(unsigned n)
 {
@@ -12,7 +13,7 @@ static struct chunk_id uploaded(unsigned n)
 static void await_a_pause(void)
 {
     start(3);
-    replicator_set_yielding(replicators[3], true);
+    replicator_set_yielding(replicators[3], true, 2);
     virtual_sleep(&c.v, 5000);
     virtual_sleep(&c.v, 3500 - (uint64_t)loop_wall_us(&c.v.loop) / 1000 % 2500);
 }
@@ -39,7 +40,7 @@ static void a_move_does_not_wait_without_downloads(void **state)
     (void)state;
     struct chunk_id id = uploaded(1);
     await_a_pause();
-    replicator_set_yielding(replicators[3], false);
+    replicator_set_yielding(replicators[3], false, 2);
     activate(1, &id, "[1,2]", moves);
     check(arrives_within(&id, 1400));
 }
@@ -59,7 +60,7 @@ static void a_missing_replica_does_not_wait_and_later_moves_do(void **state)
     (void)state;
     struct chunk_id missing = uploaded(1), moved = uploaded(2);
     await_a_pause();
-    activate(1, &missing, "[1,2]", lacks);
+    activate(1, &missing, "[1]", "[1,3]");
     check(arrives_within(&missing, 1400));
     virtual_sleep(&c.v, 1100);
     activate(2, &moved, "[1,2]", moves);

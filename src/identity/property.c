@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "identity/rule.h"
+#include "tessera/base/expression.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/text_file.h"
 

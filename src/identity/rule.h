@@ -56,10 +56,6 @@ bool policy_rules_certain(const struct policy_rules *rules, const char *name, bo
 /* Whether rule:@name means something. */
 bool policy_rules_know(const struct policy_rules *rules, const char *name);
 bool property_rules_refer(const struct property_rules *rules, const char *name);
-/* expression.c: @text as regcomp reads it. TSR_EINVAL: regcomp has nothing like it. */
-int expression_posix(const char *text, char *out, size_t size, struct err *err);
-/* Whether a search, as Glance makes it, can find @text in names that do not begin with it. */
-bool expression_floats(const char *text);
 /* policy.c: whether the image service uses a rule with this name. */
 bool policy_asks(const char *name);
 

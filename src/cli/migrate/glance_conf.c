@@ -79,7 +79,7 @@ int glance_conf_parse(char *text, size_t size, json_t *options, struct err *err)
 
 /* --- matching ------------------------------------------------------------------------------- */
 
-enum form { AS_IT_IS, LIST, QUOTA };
+enum form { AS_IT_IS, LIST, ALLOWED, QUOTA, STORE }; /* ALLOWED: a list; if it is empty, all */
 
 static const struct match {
     const char *option, *setting;
@@ -90,7 +90,7 @@ static const struct match {
     {"[DEFAULT] property_protection_rule_format", "property_protection_rule_format", AS_IT_IS},
     {"[DEFAULT] use_keystone_limits", "keystone_limits", AS_IT_IS},
     {"[cors] allowed_origin", "cors_origins", LIST},
-    {"[glance_store] default_backend", "store_id", AS_IT_IS},
+    {"[glance_store] default_backend", "store_id", STORE},
     {"[DEFAULT] image_size_cap", "image_size_cap", AS_IT_IS},
     {"[DEFAULT] image_property_quota", "image_property_quota", QUOTA},
     {"[DEFAULT] image_tag_quota", "image_tag_quota", QUOTA},
@@ -101,23 +101,27 @@ static const struct match {
     {"[DEFAULT] show_image_direct_url", "show_image_direct_url", AS_IT_IS},
     {"[DEFAULT] show_multiple_locations", "show_multiple_locations", AS_IT_IS},
     {"[DEFAULT] enabled_import_methods", "import_methods", LIST},
-    {"[import_filtering_opts] allowed_schemes", "import_schemes", LIST},
-    {"[import_filtering_opts] allowed_ports", "import_ports", LIST},
+    {"[import_filtering_opts] allowed_schemes", "import_schemes", ALLOWED},
+    {"[import_filtering_opts] allowed_ports", "import_ports", ALLOWED},
     {"[import_filtering_opts] allowed_hosts", "import_hosts_allowed", LIST},
     {"[import_filtering_opts] disallowed_hosts", "import_hosts_denied", LIST},
 };
 
+/* In these patterns, the ? stands for the bracket. */
 static const struct {
     const char *option, *advice;
 } hints[] = {
-    {"[DEFAULT] user_storage_quota", "use the default quota image_size_total"},
-    {"[DEFAULT] delayed_delete", "delete_delay keeps deleted images"},
-    {"[oslo_messaging_notifications] driver", "webhook_url sends the same notifications"},
-    {"[oslo_policy] policy_dirs", "put the rules of its files into policy_file"},
-    {"[image_import_opts] image_import_plugins", "see import_convert and import_decompress"},
+    {"?DEFAULT] user_storage_quota", "use the default quota image_size_total"},
+    {"?DEFAULT] delayed_delete", "delete_delay keeps deleted images"},
+    {"?oslo_messaging_notifications] driver", "webhook_url sends the same notifications"},
+    {"?oslo_policy] policy_dirs", "put the rules of its files into policy_file"},
+    {"?image_import_opts] image_import_plugins", "see import_convert and import_decompress"},
+    {"?image_conversion] output_format", "if that plugin is on, set import_convert"},
+    {"?DEFAULT] public_endpoint", "set public_endpoint if Tessera takes this URL over"},
+    {"*] rbd_store_pool", "set ceph_pool, so that Nova and Cinder keep cloning (ceph.md)"},
 };
 
-/* What concerns only Glance's own process, database and stores. The ? stands for the bracket. */
+/* What concerns only Glance's own process, database and stores. */
 static const char *const own_options[] = {
     "?database] *",
     "?keystone_authtoken] *",
@@ -183,9 +187,18 @@ static json_t *add_setting(json_t *settings, const struct match *match, const ch
         return json_sprintf("%s: it refers to another option, so set %s by hand", match->option,
                             match->setting);
     }
-    if (match->form == LIST) {
+    if (match->form == LIST || match->form == ALLOWED) {
         append_list(&list, value);
         value = list.data != NULL ? list.data : "";
+    }
+    if (match->form == ALLOWED && value[0] == '\0') {
+        return json_sprintf("%s: an empty list allows all, so name those that you need in %s",
+                            match->option, match->setting);
+    }
+    if (match->form == STORE && strcmp(value, "ceph") == 0) {
+        return json_sprintf(
+            "%s: ceph_pool adds a store of that name; without a pool, set store_id to ceph",
+            match->option);
     }
     if (match->form == QUOTA && value[0] == '-') {
         value = "10000"; /* Glance's "unlimited" becomes the most that Tessera allows */
@@ -215,7 +228,7 @@ static json_t *describe_unmatched(const char *option, const char *value)
                                   option, value);
     }
     for (size_t i = 0; i < array_len(hints); i++) {
-        if (strcmp(hints[i].option, option) == 0) {
+        if (fnmatch(hints[i].option, option, 0) == 0) {
             return json_sprintf("%s: %s", option, hints[i].advice);
         }
     }

@@ -4,13 +4,16 @@
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "cli/migrate/glance_conf.h"
+#include "cli/migrate/glance_files.h"
 #include "cli/terminal/table.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
+#include "tessera/base/str.h"
 #include "tessera/sys/fs.h"
 
 enum { FILE_MAX = 4 << 20 };
@@ -63,11 +66,34 @@ static int read_folder(const char *path, const char *pattern, json_t *options, s
     return rv;
 }
 
+static bool has_pipeline(json_t *options)
+{
+    const char *option;
+    json_t *value;
+    json_object_foreach(options, option, value)
+    {
+        if (str_starts(option, "[pipeline:") || str_starts(option, "[composite:")) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static int read_files(const char *path, json_t *options, struct err *err)
 {
     static const char *const more[] = {"glance-image-import.conf", "glance.conf.d/*.conf",
                                        "glance-api.conf.d/*.conf"};
-    int rv = read_options(path, options, err);
+    char inside[PATH_MAX];
+    struct stat st;
+    if (stat(path, &st) == 0 && S_ISDIR(st.st_mode)) {
+        (void)snprintf(inside, sizeof(inside), "%s/glance-api.conf", path);
+        path = inside;
+    }
+    int rv = read_folder(path, "glance.conf", options, err);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = read_options(path, options, err);
     for (size_t i = 0; rv == 0 && i < array_len(more); i++) {
         rv = read_folder(path, more[i], options, err);
     }
@@ -76,6 +102,10 @@ static int read_files(const char *path, json_t *options, struct err *err)
     }
     if (json_object_size(options) == 0) {
         return err_set(err, TSR_EINVAL, "%.160s sets no option, so it is not Glance's file", path);
+    }
+    if (has_pipeline(options)) {
+        return err_set(err, TSR_EINVAL, "%.160s has Glance's pipelines; name glance-api.conf",
+                       path);
     }
     locate(options, path, POLICY_FILE, "policy.yaml");
     locate(options, path, POLICY_FILE, "policy.json");
@@ -110,6 +140,9 @@ int glance_rules_read(const char *path, json_t **out, struct err *err)
             "Glance hides the members of images that are not shared at present, so these members "
             "are not copied. They arrive with the first run after the image is shared again."));
     *out = glance_conf_match(options);
+    json_t *changes = json_array();
+    glance_files_check(json_obj(*out, "settings"), changes, unchecked);
+    json_object_set_new(*out, "changes", changes);
     json_object_set_new(*out, "unchecked", unchecked);
     return 0;
 }
@@ -133,6 +166,8 @@ void glance_rules_print(const json_t *rules)
     }
     print_list("\nGive each host these settings, and the files that they name, before you copy:\n",
                lines);
+    print_list("\nChange these lines in the hosts' copies of the files:\n",
+               json_arr(rules, "changes"));
     print_list("\nThese options of Glance have no matching setting:\n",
                json_arr(rules, "unmatched"));
     print_list("\nThe plan could not check this:\n", json_arr(rules, "unchecked"));

@@ -3,11 +3,12 @@
  * regcomp takes \d for the letter d, and a backslash within brackets for a backslash. A rule would
  * then silently protect other properties than the operator meant. What regcomp cannot do is refused
  * here, with its name. */
+#include "tessera/base/expression.h"
+
 #include <ctype.h>
 #include <stdio.h>
 #include <string.h>
 
-#include "identity/rule.h"
 #include "tessera/base/str.h"
 
 struct writer {

@@ -65,12 +65,12 @@ static int run_program(const struct cli *cli, char *const *argv, int lock, struc
     return 0;
 }
 
-static int copy(const struct cli *cli, char *const *argv, struct err *err)
+static int copy(const struct cli *cli, char *const *argv, int64_t *lacking_out, struct err *err)
 {
     backup_dir_auto_t dir = {.lock = -1};
     int rv;
     if ((rv = backup_dir_open(&dir, cli->argv[0], BACKUP_DIR_READ, err)) != 0 ||
-        (rv = cmd_backup_verify_quickly(cli, &dir, err)) != 0) {
+        (rv = cmd_backup_verify_for_copy(cli, &dir, lacking_out, err)) != 0) {
         return rv;
     }
     rv = run_program(cli, argv, dir.lock, err);
@@ -98,10 +98,15 @@ int cmd_backup_offsite(struct cli *cli)
     char **argv = tsr_need(calloc((size_t)cli->plain + 1, sizeof(*argv)));
     memcpy(argv, cli->argv + 1, (size_t)cli->plain * sizeof(*argv));
     dir_report_begin(&report, cli->argv[0], name != NULL ? name : program_name(argv[0]));
-    int rv = copy(cli, argv, &err);
+    struct unprotected partial = {
+        .reason = "partial",
+        .why = "the newest backup was partial. Copy again after a complete one"};
+    int rv = copy(cli, argv, &partial.images, &err);
     free(argv);
     if (rv != 0) {
         (void)fprintf(stderr, "tessera: %s was not copied: %s\n", cli->argv[0], err.msg);
+    } else {
+        run_report_count(&report.run, partial);
     }
     dir_report_end(&report, rv != 0 ? err.msg : NULL, NULL);
     return rv == 0 ? CLI_OK : CLI_FAILED;

@@ -14,6 +14,7 @@
 struct verification {
     const struct cli *cli;
     bool quick;
+    bool for_copy; /* only faults that would harm a copy count */
     /* results */
     struct err failure;     /* it names no image */
     int64_t lacking_images; /* of the newest backup; -1: unknown */
@@ -49,12 +50,32 @@ static void print_lacking(const char *file, const json_t *lacking, json_t *told)
     }
 }
 
+/* Whether the newest backup lacks data that the directory once had. Another site may then have the
+ * only copy. A backup that is not partial had all of its data. */
+static bool newest_has_lost_data(const json_t *backups)
+{
+    json_auto_t *ids = tsr_need(json_object());
+    for (size_t i = 0; i < json_array_size(backups); i++) {
+        const json_t *backup = json_array_get(backups, i), *lacking = json_arr(backup, "lacking");
+        for (size_t k = 0; k < json_array_size(lacking); k++) {
+            const char *id = json_str_or(json_array_get(lacking, k), "id", "");
+            if (i == 0) {
+                (void)json_set_bool(ids, id, true);
+            }
+            if (json_bool(ids, id, false) && !json_bool(backup, "partial", false)) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
 /* A backup that was partial from the start is no fault once a newer one is complete. */
-static bool judge_all(struct backup_survey *survey, json_t *backups)
+static bool judge_all(struct backup_survey *survey, json_t *backups, bool for_copy)
 {
     char file[600];
     json_auto_t *told = tsr_need(json_object());
-    bool good = true, has_complete = false;
+    bool good = true, has_complete = false, lacks_data = false;
     for (size_t i = 0; i < json_array_size(backups); i++) {
         json_t *backup = json_array_get(backups, i);
         bool complete = backup_survey_judge(survey, backup),
@@ -70,14 +91,15 @@ static bool judge_all(struct backup_survey *survey, json_t *backups)
             good = false;
         } else if (!complete && !(has_complete && json_bool(backup, "partial", false))) {
             print_lacking(file, json_arr(backup, "lacking"), told);
-            good = false;
+            lacks_data = true;
         }
         has_complete = has_complete || complete;
     }
     if (json_array_size(backups) == 0) {
         (void)fprintf(stderr, "tessera: %s holds no backup\n", survey->dir->path);
+        return false;
     }
-    return good && has_complete;
+    return good && (for_copy ? !newest_has_lost_data(backups) : !lacks_data);
 }
 
 static const char *state_of(const json_t *backup)
@@ -126,6 +148,22 @@ static void print_backups(const json_t *backups)
     table_print(t);
 }
 
+/* A backup run fetches all that the cluster can send, so another one helps only with later damage.
+ */
+static const char *remedy_for(const json_t *newest)
+{
+    if (json_bool(newest, "complete", false)) {
+        return "The newest is complete. Copy the missing files back from another site "
+               "(docs/offsite.md), or remove the damaged backups";
+    }
+    if (json_bool(newest, "partial", false)) {
+        return "The cluster could not send some images. Repair them, perhaps from another site "
+               "(docs/offsite.md), or delete and purge them. Then make a backup";
+    }
+    return "Make a backup, which fetches the data that the cluster still has, or copy the missing "
+           "files back from another site (docs/offsite.md)";
+}
+
 static void note_result(struct verification *v, const json_t *backups, bool good)
 {
     const json_t *lacking = json_arr(json_array_get(backups, 0), "lacking");
@@ -145,11 +183,10 @@ static void note_result(struct verification *v, const json_t *backups, bool good
             &v->failure, TSR_ECORRUPT,
             "%s cannot be read. Replace it from another copy, or move it out of the directory",
             quote_log(unreadable, file, sizeof(file)));
-    } else if (!good && incomplete > 0) {
+    } else if (!good && (v->for_copy ? newest_has_lost_data(backups) : incomplete > 0)) {
         (void)err_set(&v->failure, TSR_ECORRUPT,
-                      "%zu of %zu backups cannot be restored in full. The next backup fetches the "
-                      "data that the cluster still has",
-                      incomplete, json_array_size(backups));
+                      "%zu of %zu backups cannot be restored in full. %s", incomplete,
+                      json_array_size(backups), remedy_for(json_array_get(backups, 0)));
     } else if (!good) {
         (void)err_set(&v->failure, TSR_ECORRUPT, "the directory is damaged, or holds no backup");
     }
@@ -164,7 +201,8 @@ static int conclude(struct verification *v, const struct backup_scan *scan)
     if (backup_dir_list(dir, &backups, &v->failure) != 0) {
         return complain(v);
     }
-    bool good = judge_all(&survey, backups) && !scan->unlisted && dir->cluster_id[0] != '\0';
+    bool good =
+        judge_all(&survey, backups, v->for_copy) && !scan->unlisted && dir->cluster_id[0] != '\0';
     note_result(v, backups, good);
     if (scan->unlisted) {
         (void)fprintf(stderr,
@@ -246,14 +284,40 @@ int cmd_backup_verify(struct cli *cli)
     return rv;
 }
 
-int cmd_backup_verify_quickly(const struct cli *cli, const struct backup_dir *dir, struct err *err)
+/* A backup run begins by hashing the files that have changed, so only later changes are unchecked.
+ */
+static int64_t last_run_began_us(const struct backup_dir *dir)
+{
+    struct err err = {0};
+    json_auto_t *backups = NULL;
+    if (backup_dir_list(dir, &backups, &err) != 0) {
+        return 0;
+    }
+    int64_t made_us = json_int(json_array_get(backups, 0), "made_at_us", 0);
+    int64_t ended_us = backup_dir_last_run_us(dir);
+    return made_us < ended_us ? made_us : ended_us; /* they come from different clocks */
+}
+
+int cmd_backup_verify_for_copy(const struct cli *cli, const struct backup_dir *dir,
+                               int64_t *lacking_out, struct err *err)
 {
     struct cli silent = *cli;
     silent.json = false;
     silent.quiet = true;
-    struct verification v = {.cli = &silent, .quick = true};
-    int rv = conclude(&v, &(struct backup_scan){.dir = dir});
-    return rv == CLI_OK ? 0 : err_set(err, TSR_ECORRUPT, "%s", v.failure.msg);
+    struct verification v = {.cli = &silent, .for_copy = true};
+    struct backup_scan scan = {.dir = dir, .since_us = last_run_began_us(dir)};
+    backup_scan_run(&scan, cli->quiet);
+    int rv = conclude(&v, &scan);
+    map_free(&scan.bad);
+    if (scan.left_bad > 0) {
+        return err_set(err, TSR_ECORRUPT,
+                       "it has files that are damaged or cannot be read. Repair or delete them");
+    }
+    if (rv != CLI_OK) {
+        return err_set(err, TSR_ECORRUPT, "%s", v.failure.msg);
+    }
+    *lacking_out = v.lacking_images;
+    return 0;
 }
 
 int cmd_backup_show_directory(struct cli *cli)

@@ -95,9 +95,11 @@ const struct cli_command cli_backup_commands[] = {
         .args = "DIRECTORY [--every TIME] [--name NAME] -- COMMAND...",
         .group = CLI_GROUP_BACKUP,
         .help = "Run a program that copies the backups to another site",
-        .details = "This runs the command only if the directory passes `backup verify --quick`, "
-                   "and makes backups wait until it has ended. The status shows the result. It "
-                   "exits with 0 only if the command does.",
+        .details =
+            "This hashes the files that have changed, and runs the command unless a backup's file "
+            "is damaged or the newest backup has lost data. The command must keep files that the "
+            "directory no longer has (docs/offsite.md). Backups wait until it has ended, and the "
+            "status shows the result. It exits with 0 only if the command does.",
         .options = CLI_OPTIONS(
             {"--every TIME",
              "A timer runs this so often, such as 24h; the status warns if it stops"},

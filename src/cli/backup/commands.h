@@ -13,8 +13,10 @@ int cmd_backup_show(struct cli *cli);
 int cmd_backup_show_directory(struct cli *cli);
 int cmd_backup_images(struct cli *cli);
 int cmd_backup_verify(struct cli *cli);
-/* As `backup verify --quick`, for a directory that is open. It prints only the faults. */
-int cmd_backup_verify_quickly(const struct cli *cli, const struct backup_dir *dir, struct err *err);
+/* Fails if a copy of the open directory could replace a good file with a bad one, or drop data of
+ * the newest backup. It prints all faults. *lacking_out: the images that this backup never had. */
+int cmd_backup_verify_for_copy(const struct cli *cli, const struct backup_dir *dir,
+                               int64_t *lacking_out, struct err *err);
 int cmd_backup_offsite(struct cli *cli);
 int cmd_backup_extract(struct cli *cli);
 int cmd_backup_prune(struct cli *cli);

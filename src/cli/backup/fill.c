@@ -28,6 +28,7 @@ struct fill {
     bool sent;         /* this round has sent something, so another one must follow */
     bool busy;         /* the cluster has refused something for now */
     bool no_room;      /* an image did not fit */
+    bool lacks_data;   /* the directory lacks data of an image */
     int64_t too_large; /* images that need as much room as that one are not tried */
     json_t *images;    /* of this round, by id: {name, size, deleted} */
     json_t *hashed;    /* its keys are manifests whose data a host has hashed during this run */
@@ -126,6 +127,7 @@ static int send_image(struct fill *f, const char *id, const char *manifest, int6
     }
     f->sent = f->sent || outcome == FILL_STORED || outcome == FILL_NOT_NOW;
     f->busy = f->busy || outcome == FILL_NOT_NOW;
+    f->lacks_data = f->lacks_data || outcome == FILL_NOT_IN_BACKUP;
     if (outcome == FILL_STORED) {
         json_set_bool(f->hashed, manifest, true);
         json_set_int(f->filled, manifest, size);
@@ -324,6 +326,17 @@ static void print_result(const struct fill *f, const json_t *result)
                       json_str(image, "id"),
                       quote_log(json_str_or(image, "name", ""), name, sizeof(name)),
                       json_str(image, "cause"));
+    }
+    if (unserved > 0 && f->lacks_data) {
+        (void)fprintf(stderr,
+                      "tessera: no other backup in this directory has that data, because they "
+                      "share their files. "
+                      "`tessera backup verify %s` moves damaged files aside, and shows which "
+                      "backups are complete without those images. "
+                      "Then copy the missing files back from another site (docs/offsite.md), and "
+                      "run this command again. "
+                      "To go back to an older backup instead, see docs/restore.md\n",
+                      f->dir->path);
     }
     if (unserved > 0 && f->no_room) {
         (void)fputs("tessera: add a disk or let more hosts join, and run this command again\n",

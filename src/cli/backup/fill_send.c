@@ -43,7 +43,7 @@ static long read_body(void *arg, void *out, size_t room)
 static enum fill_sent blame_backup(struct fill_send *s)
 {
     (void)err_wrap(&s->err, s->err.code, "in the backup");
-    return FILL_FAILED;
+    return FILL_NOT_IN_BACKUP;
 }
 
 static enum fill_sent judge_reply(struct fill_send *s, const struct http_client_reply *reply)

@@ -8,7 +8,8 @@
 
 enum fill_sent {
     FILL_STORED,
-    FILL_FAILED, /* the backup lacks the data, or the cluster has refused it */
+    FILL_FAILED, /* the cluster has refused it */
+    FILL_NOT_IN_BACKUP,
     FILL_NO_ROOM,
     FILL_NOT_NOW,   /* another attempt may succeed */
     FILL_NO_ANSWER, /* the host is gone */

@@ -1,6 +1,7 @@
 """The recipes of docs/backup.md and docs/offsite.md and the commands of the units, as typed, with and without their disk. restic and rclone
 are real, but write to a folder: test_restore_site.py has S3, and test_backup_service.py and test_safe_setup.py a running systemd."""
 import contextlib
+import hashlib
 import json
 import os
 import pathlib
@@ -128,9 +129,34 @@ def offsite(site, results):
     results.equal("a good copy hides no other's failure", sum(warning["code"] == "RUN_FAILED" for warning in operator.host.status()["warnings"]), 4)
     operator.succeeds("tessera backup offsite /srv/images -- sh -c '! flock --nonblock /srv/images/lock true'")
     results.equal("a command is needed", operator.types("tessera backup offsite /srv/images true").returncode, 2)
+    for every, kinds in (("", []), ("--every 1h", ["offsite", "verify"])):
+        operator.types(f"tessera backup verify mistyped {every}; tessera backup offsite mistyped {every} -- true")
+        results.equal(f"an unknown path is reported only under a timer: {every or 'by hand'}",
+                      sorted(run["kind"] for run in operator.host.status()["runs"] if "mistyped" in run["subject"] and run["error"]), kinds)
     next(path for path in (operator.folder / "chunks").rglob("*") if path.is_file()).unlink()
     results.equal("a directory that lacks a chunk fails", operator.types("tessera backup offsite /srv/images -- touch copied").returncode, 1)
     results.check("and is not copied", not (operator.home / "copied").exists())
+
+
+def partial(site, results):
+    operator = Operator(site, results)
+    copy = "tessera backup offsite /srv/images --every 1h -- true"
+
+    def lose(image, folder):
+        next(folder.rglob(hashlib.sha256(image[1]).hexdigest() + "*")).unlink()
+    saved = operator.host.upload(2)
+    operator.succeeds("tessera backup create /srv/images --data")
+    unsaved = operator.host.upload(3)
+    for image in (saved, unsaved):
+        lose(image, operator.host.data / "blobs")
+    results.check("a lost image makes the backup partial", "is partial" in operator.types("tessera backup create /srv/images --data").stderr)
+    operator.succeeds(copy)
+    results.equal("the status counts what the copy lacks", copies(operator)["true"]["unprotected_images"], 1)
+    lose(saved, operator.folder)
+    results.equal("data that only the other site may have stops the copy", operator.types(copy).returncode, 1)
+    results.check("the status has the whole remedy", copies(operator)["true"]["error"].endswith("Then make a backup"))
+    operator.succeeds(f"tessera image delete {saved[0]} --yes", f"tessera image delete {unsaved[0]} --yes", "tessera backup create /srv/images --data", copy)
+    results.equal("a complete backup ends the count", copies(operator)["true"]["unprotected_images"], 0)
 
 
 def there_and_back(operator, results, tool):
@@ -153,7 +179,16 @@ def there_and_back(operator, results, tool):
 def rclone(site, results):
     operator = Operator(site, results)
     copy = there_and_back(operator, results, "rclone")
+    chunk, = (operator.folder / "chunks").rglob("*.zst")
+    there = contents(operator.home / "tessera-rclone")
+    chunk.write_bytes(chunk.read_bytes()[:-4] + b"harm")
+    results.equal("an overwritten chunk stops the copy", operator.types(copy).returncode, 1)
+    results.check("the other site keeps the good one", contents(operator.home / "tessera-rclone") == there)
     operator.host.call("DELETE", f"/v2/images/{operator.values['IMAGE']}")
+    operator.succeeds("tessera backup create /srv/images --data", copy)
+    operator.types("tessera backup verify /srv/images")
+    results.check("no new backup is advised for an old one's damage", "remove the damaged backups" in json.dumps(operator.host.status()["runs"]))
+    operator.succeeds(*code("offsite.md", "Repairing the directory"), copy)
     with operator.empty_mount_point():
         operator.succeeds("sleep 1; tessera backup create /srv/images --data --init", copy,
                           re.search(r"`(rclone copy .*?)`", text("offsite.md", "Back from rclone"))[1])
@@ -173,4 +208,4 @@ def restic(site, results):
 
 if __name__ == "__main__":
     missing = [program for program in ("rclone", "restic", "systemd-analyze") if not shutil.which(program)]
-    raise SystemExit(lib.skip_all("backup_recipes", f"{missing[0]} is not installed") if missing else machines.run("backup_recipes", backups, timers, offsite, rclone, restic))
+    raise SystemExit(lib.skip_all("backup_recipes", f"{missing[0]} is not installed") if missing else machines.run("backup_recipes", backups, timers, offsite, partial, rclone, restic))

@@ -309,11 +309,14 @@ def damage(site, results):
         code, result, said = restore(host, partial)
         results.equal(f"a named backup with a {what} chunk: the one image is named, and the other served",
                       (code, [image["id"] for image in result["data"]["unserved"]], second[0] in said, wrong(host, [first])), (1, [second[0]], True, []))
+        results.check("it says what the other backups offer", "no other backup in this directory" in said, said)
     results.check("such a backup is not reported as good", host.status()["runs"][0]["facts"]["images"] == 1, str(host.status()["runs"]))
     code, result, said = restore(host, folder)
     results.equal("a restore continues with its backup, although an older one is complete", (code, result.get("file")), (1, str(partial)))
     chunk.write_bytes(good)
     results.equal("when the chunk is back, so is the image", (restore(host, partial)[0], wrong(host, [second])), (0, []))
+    broken.unlink()
+    remedy.follow(site, results, "no other backup in this directory", said, host.name)
 
 
 def wrong_cluster(site, results):

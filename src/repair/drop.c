@@ -10,12 +10,9 @@
 /* A keeper answers after a slice of a second, which may follow a pause (yield.c). */
 enum { STALLED_MS = 3000 };
 
-void replicator_note_dropping(struct replicator *r, uint64_t rest_ms)
+void replicator_note_dropping(struct replicator *r)
 {
-    uint64_t until_ms = replicator_now(r) + rest_ms + STALLED_MS;
-    if (until_ms > atomic_load(&r->published.dropping_until_ms)) {
-        atomic_store(&r->published.dropping_until_ms, until_ms);
-    }
+    atomic_store(&r->published.dropping_until_ms, replicator_now(r) + STALLED_MS);
 }
 
 /* This host is being drained. Its pinned data stays, too, but the record must not call it a replica
@@ -112,7 +109,7 @@ static void dropped_cb(struct chunk_manifest_drop *req, int status)
         log_info("replica", "replica dropped manifest=%s reason=%s", hex, r->drop_reason);
         replicator_keeper_forget(r, &req->id);
         if (req->reason == DROP_SURPLUS) {
-            replicator_note_dropping(r, 0);
+            replicator_note_dropping(r);
         }
         r->checks_dropped = true;
     }

@@ -99,24 +99,6 @@ static void read_later(struct keeper_lane *lane)
     read_next(lane);
 }
 
-static void read_to_end(struct keeper_lane *lane, struct reading *reading)
-{
-    struct replicator *r = lane->r;
-    if (reading->any_hurt) {
-        reading->next = reading->hurt;
-        reading->any_hurt = false;
-        reading->seen = true;
-        read_later(lane);
-        return;
-    }
-    reading->done = true;
-    evidence_of(r, &lane->id)->read_ms = replicator_now(r);
-    replicator_note_dropping(r, 0);
-    replicator_check(r, &lane->id, 1);
-    replicator_step_soon(r);
-    read_next(lane);
-}
-
 /* The lanes that are at work share the rate of repairs. */
 static uint64_t least_ms_for(const struct keeper_lane *lane, uint64_t bytes)
 {
@@ -131,17 +113,34 @@ static uint64_t least_ms_for(const struct keeper_lane *lane, uint64_t bytes)
 static void rest(struct keeper_lane *lane, uint64_t ms)
 {
     lane->resting = true;
+    lane->rest_rate = lane->r->rate;
     timer_start(&lane->timer, ms);
 }
 
-/* The same manifest first. */
+/* Rests as long as the rate demands for @bytes. The same manifest then comes first. */
 static void read_on(struct keeper_lane *lane, uint64_t bytes)
 {
     uint64_t took_ms = replicator_now(lane->r) - lane->began_ms;
     uint64_t least_ms = least_ms_for(lane, bytes);
-    uint64_t rest_ms = least_ms > took_ms ? least_ms - took_ms : 0;
-    replicator_note_dropping(lane->r, rest_ms);
-    rest(lane, rest_ms);
+    replicator_note_dropping(lane->r);
+    rest(lane, least_ms > took_ms ? least_ms - took_ms : 0);
+}
+
+static void read_to_end(struct keeper_lane *lane, struct reading *reading, uint64_t bytes)
+{
+    struct replicator *r = lane->r;
+    if (reading->any_hurt) {
+        reading->next = reading->hurt;
+        reading->any_hurt = false;
+        reading->seen = true;
+        read_later(lane);
+        return;
+    }
+    reading->done = true;
+    evidence_of(r, &lane->id)->read_ms = replicator_now(r);
+    replicator_check(r, &lane->id, 1);
+    replicator_step_soon(r);
+    read_on(lane, bytes);
 }
 
 /* The keeper lacks a chunk. Whether this host has it decides if it must wait. What this host does
@@ -210,7 +209,7 @@ static void read_cb(struct peer_call *call, int status, struct peer_bytes head,
     if (!chunk_id_is_zero(&hurt)) {
         look_here(lane, reading, &hurt);
     } else if (next >= count) {
-        read_to_end(lane, reading);
+        read_to_end(lane, reading, bytes);
     } else if (moved) {
         read_on(lane, bytes);
     } else {
@@ -314,7 +313,7 @@ static void begin_reading(struct replicator *r, struct evidence *evidence, size_
         return;
     }
     evidence->readings[lane].host = hosts[at % count];
-    replicator_note_dropping(r, 0);
+    replicator_note_dropping(r);
     read_next(&r->keepers.lanes[lane]);
 }
 
@@ -407,7 +406,13 @@ void replicator_keepers_init(struct replicator *r)
 void replicator_keepers_tick(struct replicator *r)
 {
     for (size_t i = 0; i < KEEPERS_READ; i++) {
-        read_next(&r->keepers.lanes[i]);
+        struct keeper_lane *lane = &r->keepers.lanes[i];
+        if (lane->resting && lane->rest_rate != r->rate) { /* a low rate makes rests of minutes */
+            rest(lane, 0);
+        } else if (lane->resting && r->rate > 0 && r->keepers.by_id.count > 0) {
+            replicator_note_dropping(r);
+        }
+        read_next(lane);
     }
 }
 

@@ -99,7 +99,7 @@ struct keeper_lane {
     struct peer_call call;
     uint8_t head[WIRE_CHECK];
     struct chunk_check req;
-    uint64_t began_ms;
+    uint64_t began_ms, rest_rate;
 };
 
 /* Surplus replicas here, while the hosts that keep the data read it. */
@@ -244,8 +244,8 @@ enum verdict replicator_verdict(struct replicator *r, struct meta_view *view,
                                 const struct chunk_id *id);
 void replicator_drop(struct replicator *r, const struct chunk_id *id);
 void replicator_collect(struct replicator *r);
-/* Surplus replicas have come closer to their drop, and the next step follows after @rest_ms. */
-void replicator_note_dropping(struct replicator *r, uint64_t rest_ms);
+/* Surplus replicas have come closer to their drop, or only wait for the rate. */
+void replicator_note_dropping(struct replicator *r);
 
 /* yield.c. How long the next step of a drain or a rebalance should wait. */
 uint64_t replicator_pause_ms(struct replicator *r);

@@ -328,6 +328,26 @@ static void it_reads_in_slices_at_the_pace_of_repairs(void **state)
     }
 }
 
+static void the_rate_holds_from_image_to_image_until_it_is_lifted(void **state)
+{
+    (void)state;
+    struct chunk_id ids[5];
+    for (unsigned n = 0; n < array_len(ids); n++) {
+        ids[n] = stored(n + 1, all, 3, "[1,2]");
+    }
+    starts(3);
+    for (unsigned lifted = 0; lifted < 2; lifted++) {
+        replicator_set_rate(w.replicators[3], !lifted);
+        virtual_sleep(&w.c.v, MINUTE);
+        unsigned dropped = 0;
+        for (unsigned n = 0; n < array_len(ids); n++) {
+            id = ids[n];
+            dropped += is_dropped(3);
+        }
+        check_int(dropped, lifted ? array_len(ids) : 1);
+    }
+}
+
 static void readings_yield_to_downloads(void **state)
 {
     (void)state;
@@ -534,6 +554,7 @@ TEST_MAIN(with(what_is_bad_on_the_last_host_is_repaired_before_the_drop),
           with(a_replica_that_no_image_has_goes_at_once),
           with(a_host_of_the_first_release_is_no_evidence), with(a_drained_host_keeps_only_its_pin),
           with(it_reads_in_slices_at_the_pace_of_repairs), with(readings_yield_to_downloads),
+          with(the_rate_holds_from_image_to_image_until_it_is_lifted),
           with(an_answer_that_says_nothing_is_asked_for_again),
           with(what_was_read_before_it_was_wanted_again_does_not_count),
           with(another_host_that_keeps_it_begins_anew), with(it_ends_in_the_middle_of_a_question),

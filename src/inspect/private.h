@@ -110,8 +110,6 @@ bool inspect_capture_start(struct inspect *i, uint64_t offset, size_t size);
 int inspect_unsafe(struct err *err, const char *why);
 /* The same with a more precise reason than REASON_UNSAFE. */
 int inspect_unsafe_as(struct err *err, enum reason reason, const char *why);
-/* Whether the data is an OVA. @head is its start. */
-bool inspect_is_ova(const uint8_t *head, size_t size);
 
 /* --- little- and big-endian numbers of kept bytes ------------------------------------------- */
 static inline uint64_t inspect_le(const uint8_t *p, size_t size)

@@ -23,5 +23,7 @@ const char *inspect_packing(const uint8_t *head, size_t size);
 const char *inspect_other_name(const uint8_t *head, size_t size);
 /* The same for data that shows no format, if the name of its file says that it is no disk. */
 const char *inspect_other_by_ending(const char *path);
+/* Whether the data is a tar whose first file is a descriptor. */
+bool inspect_is_ova(const uint8_t *head, size_t size);
 
 #endif

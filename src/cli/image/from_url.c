@@ -19,6 +19,9 @@
 #include "tessera/sys/unpack.h"
 
 #define GOES_ON "tessera: the import may continue in the cluster, as image %s\n"
+#define ONLY_DESCRIPTOR                                                                       \
+    "tessera: an .ovf only describes a machine. Download it with its disks and its .mf, and " \
+    "upload that folder\n"
 
 enum { PATH_TEXT = 128, FIRST_PAUSE_MS = 50, LONGEST_PAUSE_MS = 1600 };
 
@@ -137,7 +140,27 @@ static bool has_status(const json_t *task, const char *status)
     return strcmp(json_str_or(task, "status", ""), status) == 0;
 }
 
-static int await(struct cli *cli, const char *id)
+static bool has_ending(const char *url, const char *ending)
+{
+    char_auto_t *file = file_name(url);
+    const char *dot = strrchr(file, '.');
+    return dot != NULL && str_ieq(dot, ending);
+}
+
+/* The host's message does not know this command's options. */
+static void print_failure(const struct upload_options *import, const char *message)
+{
+    static const char *const packed[] = {".ova", ".tar", ".zip", ".gz", ".xz", ".zst", ".bz2"};
+    (void)fprintf(stderr, "tessera: the import failed: %s\n", message);
+    for (size_t n = 0; n < array_len(packed) && !import->unpack; n++) {
+        if (has_ending(import->source, packed[n])) {
+            (void)fprintf(stderr, "tessera: to take the disk out of the %s file, add --unpack\n",
+                          packed[n]);
+        }
+    }
+}
+
+static int await(struct cli *cli, const struct upload_options *import, const char *id)
 {
     struct meter meter;
     json_auto_t *task = NULL;
@@ -167,7 +190,7 @@ static int await(struct cli *cli, const char *id)
         (void)fputs("tessera: interrupted, so the import is canceled\n", stderr);
         cli_discard_image(cli, id);
     } else if (has_status(task, "failure")) {
-        (void)fprintf(stderr, "tessera: the import failed: %s\n", json_str_or(task, "message", ""));
+        print_failure(import, json_str_or(task, "message", ""));
         cli_discard_image(cli, id);
         rv = CLI_FAILED;
     } else if (rv != CLI_OK) {
@@ -195,6 +218,12 @@ static int settle_format(struct cli *cli, const struct upload_options *import, c
     const char *id = json_str_or(image, "id", ""), *is = wrong_format(image);
     const char *level = import->strict ? "" : "warning: ";
     char text[160];
+    if (is != NULL && import->format == NULL && import->container == NULL &&
+        !wrong_format_is_known(is) && has_ending(import->source, ".ovf")) {
+        (void)fputs(ONLY_DESCRIPTOR, stderr);
+        cli_discard_image(cli, id);
+        return CLI_REFUSED;
+    }
     if (is != NULL && import->format == NULL && wrong_format_is_known(is)) {
         json_auto_t *body = json_pack("{s:s}", "disk_format", is);
         (void)snprintf(text, sizeof(text), "/v1/images/%.64s/format", id);
@@ -251,7 +280,8 @@ int from_url_import(struct cli *cli, const struct upload_options *import, json_t
         cli_discard_image(cli, id_out);
         return rv;
     }
-    if ((rv = await(cli, id_out)) != CLI_OK || (rv = images_read(cli, id_out, &image)) != CLI_OK) {
+    if ((rv = await(cli, import, id_out)) != CLI_OK ||
+        (rv = images_read(cli, id_out, &image)) != CLI_OK) {
         return rv;
     }
     rv = check_disk(cli, import, image);

@@ -76,7 +76,7 @@ int import_convert_open(struct import_job *job, struct declared *declared)
         declared->disk_format[0] = 0;
         from = NULL;
     }
-    struct import_convert *c = calloc(1, sizeof(*c));
+    struct import_convert *c = job->convert != NULL ? job->convert : calloc(1, sizeof(*c));
     if (c == NULL) {
         return TSR_ENOMEM;
     }

@@ -6,6 +6,7 @@
 #include "image/import/job.h"
 #include "image/upload/ledger.h"
 #include "tessera/base/log.h"
+#include "tessera/inspect/other.h"
 
 /* --- what the pipeline reports -------------------------------------------------------------- */
 
@@ -68,10 +69,31 @@ static int record_format(struct import_job *job, struct err *err)
     return import_job_update(job, fields, json_object(), activate);
 }
 
+/* Only an OVA shows by its first bytes that it is a machine. A zip with the same files shows it
+ * when its disk has been inspected as raw, so the format cannot be corrected any more. */
+static int check_machine(const struct import_job *job, struct err *err)
+{
+    const struct inspect *i = pipeline_result(job->pipeline)->inspection.inspect;
+    const char *is = inspect_verdict(i)->data_is;
+    if (json_object_size(job->unpack.properties) == 0 || strcmp(is, inspect_disk_format(i)) != 0 ||
+        strcmp(is, "iso") == 0) {
+        return 0;
+    }
+    return err_set(
+        err, TSR_EMEDIA,
+        "The machine's disk is %s, and cannot boot as raw. Import it again with --disk-format %s.",
+        is, is);
+}
+
 static void on_sealed(void *arg)
 {
     struct import_job *job = arg;
+    struct err err = {0};
     import_turn_end(job);
+    if (check_machine(job, &err) != 0) {
+        import_job_check_data(job, err.code, &err);
+        return;
+    }
     const struct declared *found = &pipeline_result(job->pipeline)->inspection.declared;
     struct declared *d = &job->image.declared;
     bool corrected = found->guessed && strcmp(found->disk_format, d->disk_format) != 0;
@@ -96,6 +118,12 @@ void import_data_close(struct import_job *job)
     }
 }
 
+static int place(struct import_job *job, struct err *err)
+{
+    bool needs_hosts = !job->in_place && !job->spooling && !job->doubts_raw;
+    return needs_hosts ? pipeline_place(job->pipeline, &job->image, -1, err) : 0;
+}
+
 static int replace_pipeline(struct import_job *job, const struct pipeline_image *image,
                             const struct expected_digests *digests, struct err *err)
 {
@@ -112,22 +140,48 @@ static int replace_pipeline(struct import_job *job, const struct pipeline_image 
     job->eof = false;
     job->pipeline = pipeline_new(job->ctx, &o);
     int rv = job->pipeline != NULL ? pipeline_open(job->pipeline, image, digests) : TSR_ENOMEM;
-    bool needs_hosts = !job->in_place && !job->spooling;
-    return rv == 0 && needs_hosts ? pipeline_place(job->pipeline, image, -1, err) : rv;
+    return rv == 0 ? place(job, err) : rv;
+}
+
+static int open_input(struct import_job *job, bool guessed, struct err *err)
+{
+    struct pipeline_image image = job->image;
+    image.declared.guessed = guessed;
+    int rv = import_convert_open(job, &image.declared);
+    job->spooling = job->convert != NULL;
+    job->in_place = job->kind == IMPORT_DIRECT && !job->spooling;
+    return rv != 0 ? rv : replace_pipeline(job, &image, &job->digests, err);
 }
 
 int import_data_open(struct import_job *job, struct err *err)
 {
-    struct pipeline_image image = job->image;
-    image.declared.guessed =
-        job->detect_format && strcmp(image.declared.container_format, "bare") == 0;
-    int rv = import_convert_open(job, &image.declared);
-    job->spooling = job->convert != NULL;
-    job->in_place = job->kind == IMPORT_DIRECT && !job->spooling;
+    const struct declared *d = &job->image.declared;
+    bool bare = strcmp(d->container_format, "bare") == 0;
+    bool unpacks = job->unpack.required || (job->rules->decompress && !job->unpack.forbidden);
+    job->doubts_raw = bare && unpacks && job->image.signature.size == 0 && !job->detect_format &&
+                      strcmp(d->disk_format, "raw") == 0 && !job->ctx->limits->raw_strict;
     job->received = job->replay.verified = job->replay.made = job->replay.stored = 0;
     job->unpack.detected = false;
     buf_clear(&job->unpack.in);
-    return rv != 0 ? rv : replace_pipeline(job, &image, &job->digests, err);
+    return open_input(job, bare && job->detect_format, err);
+}
+
+/* The stock clients declare everything as raw, which says nothing about the disk in an OVA. */
+int import_data_settle(struct import_job *job, struct err *err)
+{
+    const struct buf *head = &job->unpack.in;
+    if (!job->doubts_raw) {
+        return 0;
+    }
+    job->doubts_raw = false;
+    if (!inspect_is_ova((const uint8_t *)head->data, head->size)) {
+        return place(job, err);
+    }
+    int rv = open_input(job, true, err);
+    if (rv == 0) {
+        (void)pipeline_receive(job->pipeline, head->data, head->size);
+    }
+    return rv;
 }
 
 int import_data_open_converted(struct import_job *job, struct err *err)

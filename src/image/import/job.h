@@ -189,7 +189,8 @@ struct import_job {
 
     /* the data */
     struct pipeline_image image; /* as when the import began, but with its present formats */
-    bool detect_format;          /* its disk_format is only a guess */
+    bool doubts_raw;    /* it is a guess if the data is an OVA, so the pipeline has no hosts yet */
+    bool detect_format; /* its disk_format is only a guess */
     const struct import_source *source;
     struct pipeline *pipeline;
     uint64_t received;
@@ -252,6 +253,8 @@ void import_convert_sweep(const char *dir);
 /* --- the way into the pipeline: data.c and unpack.c ----------------------------------------- */
 /* Each opens a new pipeline: for the data as it arrives, or for the result of its conversion. */
 import_step import_data_open, import_data_open_converted;
+/* Once the first bytes are in unpack.in, and before any is stored. */
+import_step import_data_settle;
 /* Takes bytes as they arrive. False: the source must pause. */
 bool import_data_write(struct import_job *job, const void *data, size_t size);
 /* Takes bytes that need no unpacking. TSR_ENOMEM. */

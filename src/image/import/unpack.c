@@ -29,6 +29,10 @@ int import_unpack_detect(struct import_job *job, struct err *err)
     bool is_signed = image->signature.size > 0;
     bool possible = !is_signed && strcmp(image->declared.container_format, "bare") == 0;
     bool wanted = u->required || (possible && !u->forbidden && job->rules->decompress);
+    int rv = import_data_settle(job, err);
+    if (rv != 0) {
+        return rv;
+    }
     u->detected = true;
     free(u->plain);
     u->plain = NULL;
@@ -39,7 +43,7 @@ int import_unpack_detect(struct import_job *job, struct err *err)
         return TSR_ENOMEM;
     }
     if (kind == UNPACK_NONE || !wanted) {
-        int rv = import_unpack_pass(job, u->in.data, u->in.size, err);
+        rv = import_unpack_pass(job, u->in.data, u->in.size, err);
         buf_free(&u->in);
         return rv;
     }
@@ -49,7 +53,7 @@ int import_unpack_detect(struct import_job *job, struct err *err)
     }
     log_info("image", "import of image=%s task=%s unpacks %s", job->id, job->task,
              unpack_name(kind));
-    int rv = job->in_place ? pipeline_place(job->pipeline, image, -1, err) : 0;
+    rv = job->in_place ? pipeline_place(job->pipeline, image, -1, err) : 0;
     job->in_place = false;
     if (rv != 0) {
         return rv;

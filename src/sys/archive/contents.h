@@ -39,6 +39,7 @@ struct contents {
     uint64_t other_bytes, text_bytes; /* beside the disk; of descriptors and manifests */
     uint64_t sibling_bytes;           /* they do not count among other_bytes */
     const struct name *wrong_size, *missing_nvram; /* files of which the verdict warns, or NULL */
+    const struct name *idle_manifest;              /* the same: it does not verify the disk */
 
     bool in_disk; /* the newest member belongs to the disk */
     struct summing summing;

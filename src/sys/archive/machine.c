@@ -4,20 +4,25 @@
 
 #include "sys/archive/system.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/need.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
+#include "tessera/inspect/property.h"
 
 struct choice {
     const struct machine *machine;
     struct system system;
-    const json_t *given;
+    json_t *given;    /* without those that Nova rejects */
+    json_t *rejected; /* their keys, each with the value that was proposed for it, or null */
     json_t *properties;
     struct buf set, kept, remarks;
 };
 
-/* What the image will have, or "". */
+/* What the image will have once its rejected values are corrected, or "". */
 static const char *value_of(const struct choice *c, const char *key)
 {
-    return json_str_or(c->given, key, json_str_or(c->properties, key, ""));
+    return json_str_or(c->given, key,
+                       json_str_or(c->properties, key, json_str_or(c->rejected, key, "")));
 }
 
 static bool has(const struct choice *c, const char *key, const char *value)
@@ -31,7 +36,13 @@ static void propose(struct choice *c, const char *key, const char *value)
     if (value == NULL || value[0] == 0) {
         return;
     }
-    if (json_object_get(c->given, key) == NULL) {
+    if (json_object_get(c->rejected, key) != NULL) {
+        (void)json_set_str(c->rejected, key, value);
+        (void)buf_printf(
+            &c->kept,
+            "Warning: your %s is invalid. Set it to %s, which the other properties fit.\n", key,
+            value);
+    } else if (json_object_get(c->given, key) == NULL) {
         (void)json_set_str(c->properties, key, value);
         (void)buf_printf(&c->set, "%s%s=%s", c->set.size > 0 ? ", " : "", key, value);
     } else if (!has(c, key, value)) {
@@ -89,6 +100,9 @@ static void choose_security(struct choice *c)
     bool uefi = has(c, "hw_firmware_type", "uefi");
     if (c->machine->secure_boot && uefi && is_q35(c)) {
         propose(c, "os_secure_boot", "required");
+    } else if (has(c, "os_secure_boot", "required") && !(uefi && is_q35(c))) {
+        remark(c, "Warning: os_secure_boot=required needs UEFI and the machine type q35, so the "
+                  "guest starts without Secure Boot or not at all.");
     } else if (c->machine->secure_boot) {
         remark(c, "Dropped: Secure Boot, which needs UEFI and the machine type q35.");
     }
@@ -195,10 +209,27 @@ static void name_extras(struct choice *c)
     }
 }
 
+static void sort_given(struct choice *c, const json_t *given)
+{
+    const char *key;
+    json_t *value;
+    json_object_foreach((json_t *)(uintptr_t)given, key, value)
+    {
+        if (json_is_string(value) && property_expected(key, json_string_value(value)) != NULL) {
+            (void)json_object_set_new(c->rejected, key, json_null());
+        } else {
+            (void)json_object_set(c->given, key, value);
+        }
+    }
+}
+
 void machine_describe(const struct machine *m, const json_t *given, json_t *properties,
                       struct buf *notes)
 {
-    struct choice c = {.machine = m, .given = given, .properties = properties};
+    json_auto_t *valid = tsr_need(json_object()), *rejected = tsr_need(json_object());
+    struct choice c = {
+        .machine = m, .given = valid, .rejected = rejected, .properties = properties};
+    sort_given(&c, given);
     choose_system(&c);
     propose(&c, "hw_firmware_type", m->firmware);
     if (is_x86(&c)) {
@@ -208,7 +239,7 @@ void machine_describe(const struct machine *m, const json_t *given, json_t *prop
         propose(&c, "hw_video_model", plain_video ? "vga" : NULL);
         choose_security(&c);
     } else {
-        bool told = json_object_get(given, "architecture") != NULL;
+        bool told = json_object_get(valid, "architecture") != NULL;
         propose(&c, "hw_architecture", str_starts(m->system, "arm") && !told ? "aarch64" : NULL);
         remark(&c, "Dropped: the devices, because the machine is no PC.");
     }

@@ -183,9 +183,9 @@ static unsigned system_of(const char *path)
 static bool is_list_name(const char *base)
 {
     static const char *const texts[] = {".txt", ".asc", NULL};
-    static const char *const lists[] = {"md5sum",  "sha1sum",  "sha256sum", "sha512sum",
-                                        "shasum",  "checksum", ".sum",      "digest",
-                                        "digests", ".hash",    "hashes",    NULL};
+    static const char *const lists[] = {"md5sum",   "sha1sum", "sha256sum", "sha512sum", "shasum",
+                                        "checksum", ".sum",    "digest",    "digests",   ".hash",
+                                        "hashes",   ".mf",     NULL};
     size_t size = without(base, strlen(base), texts);
     size -= ends(base, size, "sums");
     return without(base, size, lists) < size || checksums_algorithm_of_list(base) != NULL;

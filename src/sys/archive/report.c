@@ -27,6 +27,16 @@ char *report_disks(const struct contents *c, const struct ovf_disk *taken)
 
 static void note_doubts(const struct contents *c, struct buf *notes)
 {
+    if (c->ovf.hardware.machine > 0) {
+        (void)buf_printf(notes,
+                         "Warning: the export is a vApp with %zu machines. Each disk that boots "
+                         "needs a server of its own.\n",
+                         c->ovf.hardware.machine + 1);
+    }
+    if (c->idle_manifest != NULL) {
+        (void)buf_printf(notes, "Warning: %s is not verified, because %s does not cover it.\n",
+                         c->members[c->disk.first].whole.shown, c->idle_manifest->shown);
+    }
     if (c->wrong_size != NULL) {
         (void)buf_printf(notes,
                          "Warning: the descriptor gives a wrong size for %s, but the file has the "

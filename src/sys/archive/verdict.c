@@ -4,6 +4,9 @@
 
 #include "tessera/base/assert.h"
 #include "tessera/base/str.h"
+#include "tessera/inspect/other.h"
+
+#define ONLY_THE_OVF "To leave that out, upload only the .ovf of the exported folder"
 
 enum { SECTOR = 512, DISK_MIN = 64 << 10, LARGE = 2 << 20 };
 
@@ -71,12 +74,15 @@ static int refuse_second(const struct contents *c, const struct member *disk,
                          const struct member *m, struct err *err)
 {
     if (m->is != NULL) {
-        return contents_refuse(err, "it has more than one disk: %s and %s, which is %s",
-                               disk->name.shown, m->name.shown, m->is);
+        /* Without its snapshot, the disk is out of date. */
+        bool stray = c->described != NULL && strcmp(m->is, INSPECT_SNAPSHOT) != 0;
+        return contents_refuse(err, "it has more than one disk: %s and %s, which is %.*s%s",
+                               disk->name.shown, m->name.shown, (int)strcspn(m->is, ":"), m->is,
+                               stray ? ". " ONLY_THE_OVF : "");
     }
     return contents_refuse(
         err, "it has more than one disk: %s and %s. %s", disk->name.shown, m->name.shown,
-        c->described != NULL ? "Unpack it, and upload its .ovf"
+        c->described != NULL ? ONLY_THE_OVF
                              : "Name one with --disk, or with \"disk\" in an import");
 }
 
@@ -146,6 +152,9 @@ static int refuse_no_disk(const struct contents *c, struct err *err)
                                    "only its descriptor shows that %s is the disk, and the "
                                    "descriptor comes too late. Put it first",
                                    m->name.shown);
+        }
+        if (contents_is_disk(c, m)) {
+            return contents_refuse(err, "it has no disk in %s, which is empty", m->name.shown);
         }
         if (m->role == MEMBER_LINK && c->described != NULL &&
             ovf_likeness(c->described->file, &m->name) != LIKE_NOT) {
@@ -232,8 +241,8 @@ static int check_neighbor(const struct contents *c, const struct outcome *o, con
     }
     return may_be_raw_disk(disk, m) || is_large_stranger(c, m)
                ? contents_refuse(
-                     err, "%s may be a second disk beside %s. Unpack it, and upload the disk",
-                     m->name.shown, disk->name.shown)
+                     err, "%s may be a second disk beside %s. %s", m->name.shown, disk->name.shown,
+                     c->described != NULL ? ONLY_THE_OVF : "Unpack it, and upload the disk")
                : 0;
 }
 
@@ -540,6 +549,29 @@ static int check_line(struct contents *c, const struct outcome *o,
         err, "a manifest comes too late to verify its checksum for %s. Put it first", name);
 }
 
+static bool is_disk_verified(const struct contents *c, const struct outcome *o)
+{
+    bool all_parts = is_verified(c, &o->first->sums);
+    for (size_t n = 0; n < c->count && all_parts; n++) {
+        const struct member *m = &c->members[n];
+        bool is_part = m->chunk > 0 && m->whole.path == o->first->whole.path;
+        all_parts = !is_part || is_verified(c, &m->sums);
+    }
+    return all_parts || is_verified(c, &o->joined) || is_verified(c, &o->unpacked);
+}
+
+/* An export with a manifest looks verified, even if that is empty or cut off. */
+static const struct name *find_idle_manifest(const struct contents *c, const struct outcome *o)
+{
+    for (size_t n = 0; n < c->count && c->ovf.descriptors > 0; n++) {
+        const struct member *m = &c->members[n];
+        if (m->role == MEMBER_MANIFEST || m->role == MEMBER_LIST) {
+            return is_disk_verified(c, o) ? NULL : &m->name;
+        }
+    }
+    return NULL;
+}
+
 bool verdict_all_listed(const struct contents *c)
 {
     bool twice, required = false;
@@ -610,5 +642,6 @@ int verdict_final(struct contents *c, struct err *err)
     if (rv != 0) {
         return rv;
     }
+    c->idle_manifest = find_idle_manifest(c, &o);
     return c->has_extents ? check_extents(c, &o, err) : check_raw_disk(c, &o, err);
 }

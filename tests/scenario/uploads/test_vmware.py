@@ -11,7 +11,7 @@ import threading
 import lib
 from lib import archives
 from lib.archives import export, tar, vsphere
-from lib.samples import raw_disk
+from lib.samples import converted, raw_disk
 from lib.upload_routes import Routes, Vendor
 
 DISKS = [(f"vm-{n}.vmdk", raw_disk()[:-1] + bytes([n])) for n in (1, 2, 3)]
@@ -31,6 +31,7 @@ MACHINES = (
      "hw_firmware_type=bios hw_disk_bus=scsi hw_scsi_model=virtio-scsi hw_vif_model=vmxnet3"),
     ({"system": "otherGuest", "firmware": "bios", "controller": (5, "")}, "hw_machine_type=pc-q35-7.2", "hw_firmware_type=bios hw_disk_bus=sata hw_vif_model=vmxnet3"),
     ({"system": "rhel9_64Guest", "secure": True}, "hw_firmware_type=bios os_distro=rocky", "os_type=linux hw_disk_bus=sata hw_vif_model=virtio"),
+    ({"secure": True}, "hw_firmware_type=efi", "os_type=linux os_distro=ubuntu hw_machine_type=q35 hw_disk_bus=sata hw_vif_model=virtio os_secure_boot=required"),
     ({"system": "arm-ubuntu64Guest"}, "", "os_type=linux os_distro=ubuntu hw_firmware_type=uefi hw_architecture=aarch64"),
     ({}, "hw_disk_bus=scsi os_type=windows", "hw_firmware_type=uefi hw_machine_type=q35 hw_scsi_model=virtio-scsi hw_vif_model=e1000 hw_video_model=vga"))
 
@@ -99,6 +100,7 @@ def check_all_disks(results, routes):
         results.equal("only the server needs the minimum", [i["min_disk"] for i in images], [40, 0, 0])
         results.equal(f"{os.path.basename(source[0])}: the disk that boots comes first", [(i["name"], i["checksum"]) for i in images],
                       [("vm", SUMS[2]), ("vm-disk2", SUMS[0]), ("vm-disk3", SUMS[1])])
+        results.check("the manifest covers them", "not verified" not in said, said)
         results.equal("only that has devices", [bool(devices(i)) for i in images], [True, False, False])
         results.check("the command says which boots", images and f"vm-3.vmdk is the image vm ({images[0]['id']}), which boots" in said, said)
 
@@ -140,7 +142,8 @@ def check_failures(results, routes):
         code, _, said = upload(routes, *source)
         results.check("a bad second disk fails the whole", code and "disk 2 has failed" in said, said)
     files = export(DISKS[:1], vsphere(NAMES[:1]))
-    for words, spoiled in (("is damaged", [*files[:2], (NAMES[0], DISKS[1][1])]), ("missing", files[:2])):
+    for words, spoiled in (("is damaged", [*files[:2], (NAMES[0], DISKS[1][1])]), ("missing", files[:2]),
+                           ("vm-1.vmdk, which is empty", [files[0], (NAMES[0], b"")])):
         code, _, said = upload(routes, *sources(routes, spoiled)[2])
         results.check(f"a folder's disk {words}", code == 3 and words in said, said)
     results.equal("nothing is left behind", routes.client.list("limit=1000"), [])
@@ -151,7 +154,8 @@ def check_folders(results, routes):
     wrong = f"{hashlib.sha256(DISKS[1][1]).hexdigest()}  {NAMES[0]}\n".encode()
     # Another file, the refusal, and whether the descriptor alone is taken.
     for more, words, taken in ((("SHA256SUMS", wrong), "is damaged", False), ((NAMES[0] + ".sha256", wrong), "is damaged", False),
-                               (("README", wrong), "is damaged", True), (DISKS[1], "more than one disk", True),
+                               (("vm.mf.txt", wrong), "is damaged", False), (("vm.ova", tar(*bare)), "upload only the .ovf", True),
+                               (("README", wrong), "is damaged", True), (DISKS[1], "upload only the .ovf", True),
                                (("vm-1-000001-sesparse.vmdk", archives.SESPARSE), "VMware snapshot", True)):
         ova, _, folder, descriptor = sources(routes, [*bare, more])
         for source in (ova, folder):
@@ -198,15 +202,50 @@ def check_warnings(results, routes):
     results.check("image import names the command for an OVA", code == 1 and "tessera image upload" in said, said)
     image, said = routes.file(DISKS[0][1], None, "--property", "hw_firmware_type=efi", "--property", "os_type=Linux")
     results.check("upload warns of a value that Nova rejects", image and said.count("Nova rejects") == 1 and "bios, uefi" in said, said)
-    code, _, said = routes.tessera("image", "set", image["id"], "--property", "hw_disk_bus=nvme")
-    results.check("and so does set", code == 0 and "Nova rejects hw_disk_bus=nvme" in said, said)
+    code, _, said = routes.tessera("image", "set", image["id"], "--property", "hw_disk_bus=nvme", "--property", "hypervisor_type=esxi",
+                                   "--property", "img_config_drive=yes", "--property", "img_hv_type=QEMU")
+    results.check("and so does set", code == 0 and "Nova rejects hw_disk_bus=nvme" in said and said.count("Nova rejects") == 3, said)
+
+
+def check_doubts(results, routes):
+    one, two = vsphere(NAMES[:1], firmware="bios"), vsphere(NAMES[:2])
+    machine = one[one.index(b"<VirtualSystem "):]
+    vapp = two[:two.index(b"<VirtualSystem ")] + machine.replace(b"</Envelope>", machine.replace(b"/disk0", b"/disk1"))
+    for files, options, words in (([("vm.ovf", one), ("vm.mf", b""), DISKS[0]], (), "vm-1.vmdk is not verified"),
+                                  ([*export(DISKS[:1], two), DISKS[1]], (), "vm-2.vmdk is not verified"),
+                                  (export(DISKS[:1], one), ("--property", "os_secure_boot=required"), "os_secure_boot=required needs UEFI"),
+                                  (export(DISKS[:2], vapp), (), "the export is a vApp with 2 machines")):
+        code, _, said = upload(routes, *sources(routes, files)[2], *options)
+        results.check(words, code == 0 and f"warning: {words}" in said, said)
+    Vendor.files["vm.ovf"] = one
+    for name, options, words in (("vm.ova", (), "add --unpack"), ("vm.ovf", (), "upload that folder"), ("vm.ovf", ("--unpack",), "their folder")):
+        code, _, said = upload(routes, f"{routes.web}/{name}", *options)
+        results.check(f"the URL of {name} {options}", code and words in said, said)
+
+
+def check_declared_raw(cluster, results, routes):
+    """As by `openstack image create --import`."""
+    vmdk = converted(cluster.dir, "vmdk", "-o", "subformat=streamOptimized")
+    files, unsafe = (export([(NAMES[0], data)], vsphere(NAMES[:1])) for data in (vmdk, vmdk.replace(b"streamOptimized", b"vmfsPassthrough")))
+    cluster.tessera("host1", "config", "set", "import_decompress", "yes")
+    for target, wanted in (("none", {"disk_format": "vmdk", "size": len(vmdk)}), ("qcow2", {"disk_format": "qcow2"}),
+                           ("raw", {"disk_format": "raw", "checksum": hashlib.md5(raw_disk()).hexdigest()})):
+        cluster.tessera("host1", "config", "set", "import_convert", target)
+        wanted.update(virtual_size=lib.MIB, hw_firmware_type="uefi", tessera_data_is=None)
+        for route in (routes.staged, routes.url):
+            image, said = route(tar(*files), "raw", checksum=hashlib.sha256(tar(*files)).hexdigest())
+            results.equal(f"{route.__name__}, import_convert = {target}", {key: image.get(key) for key in wanted} if image else said, wanted)
+        for data, words in ((archives.zipped(*files), "--disk-format vmdk"), (tar(*unsafe), "failed safety checks")):
+            image, said = routes.staged(data, "raw")
+            results.check(f"a refusal names {words}", image is None and words in said, said)
 
 
 def body(cluster, results):
     with lib.Client(cluster, cluster.names()[0]) as client:
         for check in (check_devices, check_old_descriptor, check_empty_disk, check_all_disks, check_one_disk, check_import,
-                      check_failures, check_folders, check_boot_order, check_warnings):
+                      check_failures, check_folders, check_boot_order, check_warnings, check_doubts):
             check(results, Routes(cluster, client))
+        check_declared_raw(cluster, results, Routes(cluster, client))
 
 
 if __name__ == "__main__":

@@ -14,6 +14,7 @@
 #include "tessera/sys/clock.h"
 
 enum { TRY_AGAIN_MS = 1000, SENDING_MS = 20000, LOOK_MS = 250, LISTED_MS = 600000 };
+enum { CLOCK_SKEW_US = 300 * 1000 * 1000 };
 enum { RESERVE_BYTES = 64 << 20 /* each host keeps them free */ };
 
 int migration_code(int status)
@@ -92,6 +93,7 @@ static int create(struct worker *w, const json_t *glance, json_t **out, struct e
     json_auto_t *made = merge_state(*out, NULL);
     json_object_update_existing(made, copied);
     json_set_str(made, "created_at", json_str(glance, "created_at"));
+    json_set_str(made, STATE_GENERATION, json_str(w->m->history, "generation"));
     json_auto_t *record = json_pack("{s:s,s:O}", "source", w->m->source, "image", made);
     return state_store_base(&w->tessera, json_str_or(glance, "id", ""), record, err);
 }
@@ -109,6 +111,62 @@ static int set_origin(struct worker *w, const json_t *made, const json_t *change
 
 /* --- merging -------------------------------------------------------------------------------- */
 
+static bool has_new_member(const json_t *base, const json_t *state)
+{
+    json_auto_t *all = json_copy(json_obj(base, STATE_MEMBERS));
+    json_object_update(all, json_obj(state, STATE_MEMBERS));
+    return merge_is_shared(base) &&
+           json_object_size(all) > json_object_size(json_obj(base, STATE_MEMBERS));
+}
+
+/* Members change no time of their image. But one that is older than the @record that lacks it was
+ * removed, and has come back with a database. */
+static int find_returned_member(struct worker *w, const char *id, const json_t *record, bool *out,
+                                struct err *err)
+{
+    const json_t *copied = json_obj(json_obj(record, "image"), STATE_MEMBERS);
+    json_auto_t *times = NULL;
+    const char *project;
+    json_t *changed;
+    int status = state_read_member_field(&w->glance, id, "updated_at", "", &times, err);
+    json_object_foreach(times, project, changed)
+    {
+        int64_t us;
+        if (json_str(copied, project) == NULL && time_parse(json_string_value(changed), &us) == 0 &&
+            us + CLOCK_SKEW_US < json_int(record, "at", 0)) {
+            *out = true;
+        }
+    }
+    return migration_code(status);
+}
+
+/* A Glance does not say that it was restored, but one image proves it for all. The survey compares
+ * the changed images before the run merges any. */
+static int plan_with_record(struct worker *w, const json_t *glance, const json_t *tessera,
+                            const json_t *record, struct state_merge *out, struct err *err)
+{
+    const json_t *base = json_obj(record, "image");
+    bool merged_before = json_str(base, "updated_at") != NULL;
+    struct rewind rewind = state_rewind(base, w->m->history, glance);
+    if (rewind.older) {
+        atomic_store(&w->m->rolled_back, true);
+    } else if (merged_before && atomic_load(&w->m->rolled_back)) {
+        rewind.restored = true;
+    }
+    int rv = state_merge_plan(w, glance, tessera, base, rewind, out, err);
+    if (rv != 0 || !merged_before || rewind.restored || rewind.older ||
+        !has_new_member(base, out->copied)) {
+        return rv;
+    }
+    rv = find_returned_member(w, json_str_or(glance, "id", ""), record, &rewind.restored, err);
+    if (rv != 0 || !rewind.restored) {
+        return rv;
+    }
+    state_merge_free(out);
+    *out = (struct state_merge){0};
+    return state_merge_plan(w, glance, tessera, base, rewind, out, err);
+}
+
 /* *base_out stays NULL unless an earlier run has copied this very image. */
 static int plan_merge(struct worker *w, const json_t *glance, const json_t *tessera,
                       json_t **base_out, struct state_merge *out, struct err *err)
@@ -122,7 +180,7 @@ static int plan_merge(struct worker *w, const json_t *glance, const json_t *tess
     if (!json_bool(record, "promoted", false) && step_same_text(base, glance, "created_at")) {
         *base_out = json_incref(base);
     }
-    return state_merge_plan(w, glance, tessera, *base_out, out, err);
+    return plan_with_record(w, glance, tessera, *base_out != NULL ? record : NULL, out, err);
 }
 
 static void note_merge(struct item *i, const json_t *glance, const json_t *tessera,
@@ -134,6 +192,7 @@ static void note_merge(struct item *i, const json_t *glance, const json_t *tesse
     if (i->step == STEP_NEW || i->step == STEP_DATA) {
         return;
     }
+    i->widened = merge_widens(merge->have, merge->want);
     bool later = step_is_later(tessera, glance);
     bool same_age = step_same_text(glance, tessera, "created_at") &&
                     step_same_text(glance, tessera, "updated_at");

@@ -100,7 +100,8 @@ static json_t *tag_set(const json_t *state)
 static json_t *merge_tags(const struct merge *m)
 {
     json_auto_t *base = tag_set(m->base), *ours = tag_set(m->ours), *theirs = tag_set(m->theirs);
-    json_auto_t *set = merge_keys(&(struct merge){base, ours, theirs, m->ours_later});
+    json_auto_t *set = merge_keys(
+        &(struct merge){.base = base, .ours = ours, .theirs = theirs, .ours_later = m->ours_later});
     json_t *tags = tsr_need(json_array()), *tag;
     const char *key;
     json_object_foreach(set, key, tag)
@@ -215,19 +216,68 @@ static void merge_answers(const struct merge *m, json_t *result)
 
 /* --- an image ------------------------------------------------------------------------------- */
 
-json_t *merge_states(const struct merge *m, enum merge_conflict *conflict_out)
+static json_t *leave_owner(const struct merge *m, enum merge_conflict *conflict_out)
+{
+    json_t *left = merge_state(m->ours, NULL);
+    intersect(left, m->ours, m->theirs);
+    *conflict_out = MERGE_OWNER;
+    return left;
+}
+
+static json_t *merge_changes(const struct merge *m, enum merge_conflict *conflict_out)
 {
     if (side_of(m, "owner") == NULL) {
-        json_t *left = merge_state(m->ours, NULL);
-        intersect(left, m->ours, m->theirs);
-        *conflict_out = MERGE_OWNER;
-        return left;
+        return leave_owner(m, conflict_out);
     }
     json_auto_t *result = merge_keys(m);
     json_object_set_new(result, "tags", merge_tags(m));
     *conflict_out = merge_access(m, result);
     merge_answers(m, result);
     return merge_state(result, NULL); /* which sorts the tags */
+}
+
+/* Returns @side without the differences from the base that are known to be stale. A time alone
+ * opens no image, and none says whether a member was removed after the restore. */
+static json_t *without_stale(const struct merge *m, const json_t *side)
+{
+    json_t *state = merge_state(m->rewind.older ? m->base : side, NULL);
+    if (!m->rewind.older || !m->rewind.restored) {
+        intersect(state, side, side);
+    } else if (merge_is_shared(side) && merge_is_shared(m->base)) {
+        intersect(state, m->base, side);
+        take(state, m->base, "status");
+    }
+    return state;
+}
+
+/* Each remaining difference of @side may be stale or new, so it can only take access away. */
+static json_t *merge_rewound(const struct merge *m, const json_t *side,
+                             enum merge_conflict *conflict_out)
+{
+    json_auto_t *doubtful = without_stale(m, side);
+    struct merge rest = *m;
+    rest.ours = m->rewind.ours ? doubtful : m->ours;
+    rest.theirs = m->rewind.ours ? m->theirs : doubtful;
+    if (!same(doubtful, m->base, "owner") && !same(m->ours, m->theirs, "owner")) {
+        return leave_owner(m, conflict_out);
+    }
+    json_t *result = merge_changes(&rest, conflict_out);
+    if (!same_access(doubtful, m->base)) {
+        intersect(result, rest.ours, rest.theirs);
+        merge_answers(&rest, result);
+    }
+    *conflict_out = MERGE_REWOUND;
+    return result;
+}
+
+json_t *merge_states(const struct merge *m, enum merge_conflict *conflict_out)
+{
+    const json_t *side = m->rewind.ours ? m->ours : m->theirs;
+    bool rewound = m->base != NULL && (m->rewind.restored || m->rewind.older);
+    if (rewound && !json_equal(side, m->base) && !json_equal(m->ours, m->theirs)) {
+        return merge_rewound(m, side, conflict_out);
+    }
+    return merge_changes(m, conflict_out);
 }
 
 const char *merge_conflict_text(enum merge_conflict conflict)
@@ -238,6 +288,9 @@ const char *merge_conflict_text(enum merge_conflict conflict)
                          "may read it whom both allow",
         [MERGE_NO_BASE] = "its visibility, members or status differ, and no record says which "
                           "side changed them, so only those may read it whom both allow",
+        [MERGE_REWOUND] =
+            "one side was restored or rolled back, and differs from what was last copied. "
+            "That side adds no readers, so check whether a share or another change is missing",
         [MERGE_OWNER] = "the two sides have different owners for it, so it keeps its owner here. "
                         "Give it the same owner on both, and run this again",
     };

@@ -16,13 +16,22 @@ enum merge_conflict {
     MERGE_MEMBERS, /* both sides changed members, and all these changes apply */
     MERGE_ACCESS,  /* both changed the access: only those may read whom both allow */
     MERGE_NO_BASE, /* the access differs, and nothing says who changed it: the same */
-    MERGE_OWNER,   /* the same, and everything else stays as it is here */
+    MERGE_REWOUND, /* a side has lost changes, so its differences grant nothing */
+    MERGE_OWNER,   /* as MERGE_ACCESS, and everything else stays as it is here */
+};
+
+/* The evidence that a side has lost changes which the base has. */
+struct rewind {
+    bool ours;     /* it is about our side, and not theirs */
+    bool restored; /* the site has lost changes since it showed the base */
+    bool older;    /* its image was last changed before the base was */
 };
 
 struct merge {
     const json_t *base; /* what was last copied; NULL: there is no record */
     const json_t *ours, *theirs;
     bool ours_later; /* our side was changed later than theirs */
+    struct rewind rewind;
 };
 
 /* Returns the state of @image, which has `members` or is a state itself. @projects translates the

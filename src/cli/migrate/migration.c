@@ -47,6 +47,7 @@ void migration_free(struct migration *m)
     }
     free(m->items);
     map_free(&m->here);
+    json_decref(m->history);
     json_decref(m->projects);
     json_decref(m->former_ids);
     json_decref(m->pair_notes);

@@ -15,6 +15,7 @@ struct item {
     char *name;
     enum step step;
     enum merge_conflict conflict;
+    bool widened;    /* a change in Glance lets more projects read it */
     bool shared;     /* it may have members, which the list does not contain */
     bool is_private; /* it may have members, which Glance does not tell */
     bool data_seen;  /* Glance has sent some of its data */
@@ -45,6 +46,8 @@ struct migration {
     json_t *former_ids; /* the same by the ids that copies got before their project was paired */
     json_t *unknown;    /* projects that have no partner in Tessera: {id: name} */
     json_t *pair_notes; /* as in struct pairing */
+    json_t *history;    /* the source's {generation, continues}; NULL for a Glance */
+    atomic_bool rolled_back; /* the source has an image that is older than its merge base */
     struct rules rules;
     const json_t *glance_rules; /* of a plan: see glance_rules.h */
     int64_t replicas;           /* how many replicas Tessera makes */

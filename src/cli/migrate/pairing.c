@@ -318,6 +318,40 @@ static void note_name(json_t *pair, const char *key, const char *name)
     json_set_str(pair, key, name);
 }
 
+/* Returns an inherited pair by which @theirs had another name, or its name meant another project.
+ */
+static const json_t *other_meaning(const struct pairing *p, const char *theirs,
+                                   const json_t *project)
+{
+    const json_t *found = NULL;
+    for (size_t i = 0; i < json_array_size(p->inherited); i++) {
+        const json_t *old = json_array_get(p->inherited, i);
+        bool is_partner = same_id(json_str(old, "project"), theirs);
+        bool has_name = same_id(json_str(old, "source_name"), json_str(project, "name")) &&
+                        same_id(json_str(old, "source_domain"), json_str(project, "domain"));
+        if (is_partner && !has_name) {
+            return old;
+        }
+        if (has_name && !is_partner && !has_reason(old, "missing")) {
+            found = old;
+        }
+    }
+    return found;
+}
+
+/* Nothing says whether a rebuilt site has the names of the lost one, or those of the source. */
+static void dispute_name(const struct pairing *p, const char *theirs, const json_t *old)
+{
+    json_set_str(pairing_entry(p, theirs), "reason", "disputed");
+    json_array_append_new(
+        p->notes,
+        json_sprintf("The source's project %s is not paired by name, because the source has "
+                     "promoted images of a site whose project %s it had paired with %s. "
+                     "Choose one with `tessera project pair %s OURS`.",
+                     name_in(p->theirs, theirs), json_str_or(old, "source_name", "?"),
+                     name_in(p->theirs, json_str_or(old, "project", "none")), theirs));
+}
+
 static void pair_by_name(const struct search *s, const char *theirs, const json_t *project)
 {
     json_t *pair = pairing_entry(s->p, theirs);
@@ -332,7 +366,10 @@ static void pair_by_name(const struct search *s, const char *theirs, const json_
         back != NULL && !(has_reason(back, "missing") &&
                           same_id(json_str(back, "source_name"), json_str(project, "name")));
     const json_t *claims = json_obj(s->claims, ours);
-    if (refused_there || (claims != NULL && json_object_get(claims, theirs) == NULL)) {
+    const json_t *old = other_meaning(s->p, theirs, project);
+    if (old != NULL) {
+        dispute_name(s->p, theirs, old);
+    } else if (refused_there || (claims != NULL && json_object_get(claims, theirs) == NULL)) {
         dispute(s, theirs);
     } else {
         (void)try_pair(s, pair, ours, "name");

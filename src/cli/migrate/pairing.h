@@ -10,6 +10,9 @@ struct pairing {
     json_t *pairs;         /* {their id: pair} */
     json_t *theirs, *ours; /* the projects: {id: {name, domain}}, with the domain's name */
     json_t *reverse;       /* the source's pairs with this cluster, by our ids; may be NULL */
+    /* The source's pairs with other clusters whose images it has promoted. This cluster may replace
+     * one of those. An array, or NULL. */
+    json_t *inherited;
     /* Who owns the copies from before there were pairs: {their id: {our id: whether such a copy is
      * unchanged on both sides}}. May be NULL. */
     json_t *owners;

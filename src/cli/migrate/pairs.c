@@ -268,6 +268,7 @@ static int prepare_once(struct migration *m, const struct pairs_source *source, 
                               .theirs = theirs,
                               .ours = ours,
                               .reverse = source->reverse,
+                              .inherited = source->inherited,
                               .owners = owners,
                               .shares = shares,
                               .notes = m->pair_notes};

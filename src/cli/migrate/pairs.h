@@ -8,6 +8,7 @@
 struct pairs_source {
     const char *cluster; /* its id; NULL for a Glance, which is recognized by its projects */
     json_t *reverse;     /* as in struct pairing */
+    json_t *inherited;   /* the same */
     bool returning;      /* as for pairing_translation */
     /* The images that either has mirrored from the other: {id: whether ours follows the source}. */
     json_t *mirrored;

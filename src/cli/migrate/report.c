@@ -145,6 +145,7 @@ static json_t *item_json(const struct item *i)
         json_pack("{s:s,s:s,s:s,s:I,s:o}", "id", i->id, "name", i->name, "step",
                   step_names[i->step], "size", (json_int_t)i->size, "why", report_reason(i->why));
     (void)json_set_str(item, "conflict", merge_conflict_text(i->conflict));
+    (void)json_set_bool(item, "widened", i->widened);
     return item;
 }
 
@@ -238,6 +239,8 @@ static void print_conflicts(const struct migration *m)
         if (i->why == NULL && i->conflict != MERGE_CLEAN) {
             (void)printf("Check %s (%s): %s\n", i->id, clean(i->name, name),
                          merge_conflict_text(i->conflict));
+        } else if (i->why == NULL && i->widened) {
+            (void)printf("%s (%s) gains readers, as in Glance.\n", i->id, clean(i->name, name));
         }
     }
 }

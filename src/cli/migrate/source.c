@@ -123,6 +123,18 @@ static int note_earlier(void *arg, const json_t *image)
     return 0;
 }
 
+/* Glance has no such route. */
+static int read_history(struct migration *m, struct err *err)
+{
+    site_link_auto_t link = site_link_new(&m->glance.site);
+    json_auto_t *page = NULL;
+    int status = site_call(&link, "GET", "/v1/mirror?marker=~", NULL, &page, err);
+    if (status == 200 && json_str(page, "generation") != NULL) {
+        m->history = json_incref(page);
+    }
+    return is_unreachable(status) ? err->code : 0;
+}
+
 int migration_source(struct migration *m, const json_t *status, struct err *err)
 {
     struct glance *g = &m->glance;
@@ -160,5 +172,5 @@ int migration_source(struct migration *m, const json_t *status, struct err *err)
                        "for envvars",
                        redact_url(g->site.servers[0].url, url, sizeof(url)));
     }
-    return 0;
+    return read_history(m, err);
 }

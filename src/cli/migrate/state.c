@@ -184,6 +184,28 @@ int state_store_base(struct site_link *link, const char *id, const json_t *recor
     return migration_code(site_call(link, "PUT", path, record, NULL, err));
 }
 
+bool state_restored_since(const json_t *history, const char *generation)
+{
+    return strcmp(generation, json_str_or(history, "generation", "")) != 0 &&
+           json_object_get(json_obj(history, "continues"), generation) == NULL;
+}
+
+struct rewind state_rewind(const json_t *base, const json_t *history, const json_t *image)
+{
+    return (struct rewind){
+        .restored = state_restored_since(history, json_str_or(base, STATE_GENERATION, "")),
+        .older = step_is_later(base, image)};
+}
+
+json_t *state_translate_base(const json_t *base, const json_t *projects)
+{
+    json_t *translated = merge_state(base, projects);
+    json_set_str(translated, "created_at", json_str(base, "created_at"));
+    json_set_str(translated, "updated_at", json_str(base, "updated_at"));
+    json_set_str(translated, STATE_GENERATION, json_str(base, STATE_GENERATION));
+    return translated;
+}
+
 json_t *state_to_copy(const json_t *state, const json_t *source, const json_t *local)
 {
     json_t *copied = merge_state(state, NULL);
@@ -280,7 +302,8 @@ static int merge_hidden_members(struct worker *w, const char *id, const json_t *
 }
 
 int state_merge_plan(struct worker *w, const json_t *source, const json_t *local,
-                     const json_t *base, struct state_merge *out, struct err *err)
+                     const json_t *base, struct rewind rewind, struct state_merge *out,
+                     struct err *err)
 {
     json_auto_t *state = NULL;
     int rv;
@@ -289,13 +312,16 @@ int state_merge_plan(struct worker *w, const json_t *source, const json_t *local
         return rv;
     }
     out->copied = state_to_copy(state, source, local);
+    json_set_str(out->copied, "updated_at", json_str(source, "updated_at"));
+    json_set_str(out->copied, STATE_GENERATION, json_str(w->m->history, "generation"));
     out->theirs = merge_state(out->copied, w->m->projects);
     json_auto_t *ours = merge_state(out->have, w->m->former_ids);
     json_auto_t *before = base != NULL ? merge_state(base, w->m->projects) : NULL;
     struct merge merge = {.base = before,
                           .ours = ours,
                           .theirs = out->theirs,
-                          .ours_later = step_is_later(local, source)};
+                          .ours_later = step_is_later(local, source),
+                          .rewind = base != NULL ? rewind : (struct rewind){0}};
     bool known_copy = base != NULL || step_same_text(source, local, "created_at");
     if (!known_copy && !step_same_text(ours, out->theirs, "owner")) {
         out->conflict = MERGE_OWNER; /* somebody else's image may have the same id */

@@ -5,6 +5,9 @@
 #include "cli/migrate/merge.h"
 #include "cli/migrate/migration.h"
 
+/* In a merge base: the generation of the cluster that showed it. Without it, the first one. */
+#define STATE_GENERATION "os_glance_generation"
+
 /* Returns {project: answer} of a shared image. */
 int state_read_members(struct site_link *link, const char *id, json_t **out, struct err *err);
 /* The same with another @field of the members. Returns as site_call. */
@@ -26,6 +29,14 @@ int state_read_all_members(struct site_link *link, const char *id, const json_t 
 int state_read_base(struct site_link *link, const char *id, json_t **out, struct err *err);
 int state_store_base(struct site_link *link, const char *id, const json_t *record, struct err *err);
 
+/* Whether the cluster with @history, as in struct migration, has lost changes of @generation. */
+bool state_restored_since(const json_t *history, const char *generation);
+/* Compares @base with the site that it was copied from, and with the @image there. The site that
+ * stores a base needs no such check, because a restore rewinds both together. */
+struct rewind state_rewind(const json_t *base, const json_t *history, const json_t *image);
+/* As merge_state, but keeps what state_rewind needs. */
+json_t *state_translate_base(const json_t *base, const json_t *projects);
+
 /* The merge of one image. */
 struct state_merge {
     json_t *copied;               /* the next merge base: the source's state, with its ids */
@@ -38,7 +49,8 @@ json_t *state_to_copy(const json_t *state, const json_t *source, const json_t *l
 /* Reads the members on both sides, and merges. @base has the source's ids, and may be NULL.
  * Changes nothing. Call state_merge_free in either case. */
 int state_merge_plan(struct worker *w, const json_t *source, const json_t *local,
-                     const json_t *base, struct state_merge *out, struct err *err);
+                     const json_t *base, struct rewind rewind, struct state_merge *out,
+                     struct err *err);
 /* Changes the image, and then stores the new merge base if it differs from @base. TSR_ECONFLICT:
  * the owners conflict. */
 int state_merge_apply(struct worker *w, const char *id, const struct state_merge *merge,

@@ -130,8 +130,8 @@ static int meet(struct mirror *mi, struct worker *w, struct err *err)
 {
     char url[SITE_URL];
     int rv;
-    if ((rv = mirror_history(&w->tessera, &mi->own, NULL, err)) != 0 ||
-        (rv = mirror_history(&w->glance, &mi->source, &mi->continues, err)) != 0) {
+    if ((rv = mirror_history(&w->tessera, &mi->own, &mi->own_history, err)) != 0 ||
+        (rv = mirror_history(&w->glance, &mi->source, &mi->m.history, err)) != 0) {
         return rv;
     }
     (void)str_copy(mi->from, sizeof(mi->from),
@@ -183,6 +183,13 @@ static int run(struct mirror *mi, json_t **facts_out, struct err *err)
     if (mi->tag_count > 0 && m->count == 0) {
         (void)fputs("tessera: warning: no image of the source has a tag that --tag names\n",
                     stderr);
+    }
+    if (mi->adopt && mi->followed > 0) {
+        (void)fprintf(stderr,
+                      "tessera: warning: the source still mirrors %s from this cluster, which "
+                      "--adopt leaves out. "
+                      "To go back to the source, first run `tessera mirror promote --all` there\n",
+                      str_count(images, mi->followed, "promoted image"));
     }
     interrupt_say("\ntessera: interrupted. The next run continues\n");
     migration_each(m, mirror_follow, false);
@@ -307,9 +314,10 @@ int cmd_mirror(struct cli *cli)
     int rv = connect_and_run(&mi, &report, &pins);
     for (size_t n = 0; n < mi.m.count; n++) {
         json_decref(mi.outcomes[n].strangers);
+        json_decref(mi.outcomes[n].dropped);
     }
     migration_free(&mi.m);
-    json_decref(mi.continues);
+    json_decref(mi.own_history);
     free(mi.outcomes);
     return rv;
 }

@@ -67,7 +67,7 @@ static const char *reason_of(const json_t *pair)
         {"operator", "set by an operator"},
         {"missing", "no free project has its name"},
         {"renamed", "renamed before it was paired"},
-        {"disputed", "the existing copies disagree"},
+        {"disputed", "the existing copies or pairs disagree"},
         {"deleted", "its partner was deleted"},
     };
     for (size_t i = 0; i < array_len(texts); i++) {
@@ -175,7 +175,8 @@ static int move_state(struct move *m, const char *id, const json_t *have, json_t
         return 0;
     }
     /* The base of a promoted image has the ids of this cluster. */
-    json_object_set_new(record, "image", merge_state(json_obj(record, "image"), m->former));
+    json_object_set_new(record, "image",
+                        state_translate_base(json_obj(record, "image"), m->former));
     return state_store_base(&s->link, id, record, &s->err);
 }
 

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "cli/login/connect.h"
+#include "cli/migrate/state.h"
 #include "cli/mirror/commands.h"
 #include "cli/mirror/mirror.h"
 #include "cli/terminal/confirm.h"
@@ -109,6 +110,23 @@ static int read_named(struct cli *cli, json_t *marks)
     return CLI_OK;
 }
 
+/* The way back asks whether the source was restored since. If this fails, it assumes so. */
+static void record_generation(struct cli *cli, const json_t *mark)
+{
+    const char *generation = json_str_or(mark, "generation", "");
+    char path[128];
+    json_auto_t *answer = NULL;
+    (void)snprintf(path, sizeof(path), "/v1/merge-bases/%.64s", json_str_or(mark, "id", ""));
+    if (generation[0] != '\0') {
+        (void)cli_try(cli, "GET", path, NULL, &answer);
+    }
+    json_t *record = json_obj(answer, "merge_base");
+    if (json_bool(record, "promoted", false)) {
+        json_set_str(json_obj(record, "image"), STATE_GENERATION, generation);
+        (void)cli_call(cli, "PUT", path, record, NULL);
+    }
+}
+
 /* Adds the ids to @result, and to its lists of those that users cannot download yet. */
 static int promote_each(struct cli *cli, const json_t *marks, json_t *result)
 {
@@ -122,6 +140,7 @@ static int promote_each(struct cli *cli, const json_t *marks, json_t *result)
             return rv;
         }
         (void)json_array_append(json_arr(result, "promoted"), id);
+        record_generation(cli, mark);
         /* A full quota must not hold up a failover. */
         if (json_str(mark, "gone") != NULL &&
             mirror_restore_owner(cli, json_string_value(id)) != CLI_OK) {

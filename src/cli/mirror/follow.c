@@ -112,7 +112,8 @@ static int look_at(struct worker *w, const char *id, bool rescued, struct look *
     if (l->local == NULL) {
         return ask_for_own_deletion(w, id, &l->facts.gone_here, err);
     }
-    return rescued ? mirror_was_merged(w, id, &l->facts.merged, err) : 0;
+    bool failed_over = rescued || l->facts.here == HERE_PROMOTED;
+    return failed_over ? mirror_was_merged(w, id, &l->facts.merged, err) : 0;
 }
 
 /* --- the steps ------------------------------------------------------------------------------ */

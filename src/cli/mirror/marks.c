@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "cli/migrate/state.h"
 #include "cli/mirror/mirror.h"
 #include "tessera/base/reason.h"
 #include "tessera/base/scoped.h"
@@ -35,13 +36,13 @@ static int read_page(struct site_link *link, const char *marker, json_t **page_o
     return 0;
 }
 
-int mirror_history(struct site_link *link, struct history *out, json_t **continues_out,
+int mirror_history(struct site_link *link, struct history *out, json_t **history_out,
                    struct err *err)
 {
     json_auto_t *page = NULL;
     int rv = read_page(link, "~", &page, out, err); /* no id comes after that */
-    if (rv == 0 && continues_out != NULL) {
-        *continues_out = json_incref(json_obj(page, "continues"));
+    if (rv == 0 && history_out != NULL) {
+        *history_out = json_incref(page);
     }
     return rv;
 }
@@ -105,9 +106,7 @@ enum here mirror_here(const struct mirror *mi, const json_t *mark)
 
 bool mirror_source_restored(const struct mirror *mi, const json_t *mark)
 {
-    const char *generation = json_str_or(mark, "generation", "");
-    return strcmp(generation, mi->source.generation) != 0 &&
-           json_object_get(mi->continues, generation) == NULL;
+    return state_restored_since(mi->m.history, json_str_or(mark, "generation", ""));
 }
 
 bool mirror_mark_is_current(const struct mirror *mi, const json_t *mark)

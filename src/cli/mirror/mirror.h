@@ -27,6 +27,7 @@ struct outcome {
     bool lost;    /* this cluster has lost its data */
     bool widened; /* its adoption lets more projects read it */
     enum merge_conflict conflict;
+    json_t *dropped;   /* the members that it loses because the source hides its own, or NULL */
     json_t *strangers; /* its members without a partner: {id: name}, or NULL */
 };
 
@@ -39,7 +40,7 @@ struct mirror {
     const char *spool;
 
     struct history source, own;
-    json_t *continues;      /* the generations of which the source has lost no change, as keys */
+    json_t *own_history;    /* as `history` in struct migration */
     struct site own_images; /* this cluster without `header`; only with `adopt` */
     char from[ORIGIN_TEXT]; /* the source's URL */
     char header[MIRROR_ID + 32];
@@ -47,6 +48,7 @@ struct mirror {
     bool no_source;        /* --from names no cloud, or this cluster */
     bool new_generation;   /* the source has had copies in another one */
     struct chunks *chunks; /* NULL: no data is copied yet */
+    int64_t followed;      /* promoted images whose copies at the source follow this cluster */
     atomic_llong deactivated;
     int64_t link_bytes, reused_bytes;
     struct progress progress;
@@ -61,8 +63,8 @@ static inline struct mirror *mirror_of(const struct worker *w)
 /* marks.c: calls @fn for each image that the site mirrors or has promoted. */
 int mirror_each_mark(struct site_link *link, void (*fn)(void *arg, const json_t *mark), void *arg,
                      struct err *err);
-/* Asks a site who it is. @continues_out is as in struct mirror, and may be NULL. */
-int mirror_history(struct site_link *link, struct history *out, json_t **continues_out,
+/* Asks a site who it is. @history_out is as in struct migration, and may be NULL. */
+int mirror_history(struct site_link *link, struct history *out, json_t **history_out,
                    struct err *err);
 /* *out is NULL if this cluster has no mark of the image. */
 int mirror_read_mark(struct site_link *here, const char *id, json_t **out, struct err *err);

@@ -94,8 +94,28 @@ static void add_change(json_t *notes, const struct item *i, const struct outcome
     }
 }
 
+static void add_dropped(json_t *notes, const struct item *i, json_t *members)
+{
+    buf_auto_t text = {0};
+    const char *project;
+    json_t *answer;
+    (void)buf_append_str(&text,
+                         "it is not shared at the source, which hides who is still a member. If "
+                         "you share it again, add those who should be. Its members here were:");
+    json_object_foreach(members, project, answer)
+    {
+        (void)buf_append_str(&text, " ");
+        (void)buf_append_str(&text, project);
+    }
+    char_auto_t *why = buf_detach(&text, NULL);
+    add_remark(notes, i, "members_dropped", why);
+}
+
 static void add_adoption(json_t *notes, const struct item *i, const struct outcome *o)
 {
+    if (o->dropped != NULL) {
+        add_dropped(notes, i, o->dropped);
+    }
     if (o->widened) {
         add_remark(notes, i, "widened",
                    "the source's owner, visibility, members or status let projects read it that "
@@ -115,6 +135,9 @@ static const char *planned(const struct outcome *o)
                                                     [ACTION_DELETE] = "delete"};
     if (o->lost) {
         return "copy";
+    }
+    if (o->action == ACTION_LEAVE_MERGED && o->updated) {
+        return "merge";
     }
     return o->action == ACTION_ALIGN && o->updated ? "update" : verbs[o->action];
 }
@@ -184,8 +207,9 @@ static void add_item(const struct mirror *mi, size_t n, json_t *facts, json_t *r
 /* Whether the next run will not say it again. */
 static bool is_said_once(const json_t *remark)
 {
-    static const char *const codes[] = {"reactivated",   "reverted", "deleted_at_source",
-                                        "fetched_again", "widened",  "conflict"};
+    static const char *const codes[] = {"reactivated",    "reverted", "deleted_at_source",
+                                        "fetched_again",  "widened",  "conflict",
+                                        "members_dropped"};
     for (size_t n = 0; n < array_len(codes); n++) {
         if (strcmp(json_str(remark, "code"), codes[n]) == 0) {
             return true;
@@ -219,7 +243,8 @@ static void print_access_notes(const json_t *notes)
     for (size_t n = 0; n < json_array_size(notes); n++) {
         json_t *note = json_array_get(notes, n);
         const char *code = json_str(note, "code");
-        if (strcmp(code, "widened") == 0 || strcmp(code, "conflict") == 0) {
+        if (strcmp(code, "widened") == 0 || strcmp(code, "conflict") == 0 ||
+            strcmp(code, "members_dropped") == 0) {
             json_array_append(chosen, note);
         }
     }
@@ -307,6 +332,7 @@ enum gap {
     GAP_FAILED,
     GAP_LOST,
     GAP_PROMOTED,
+    GAP_MERGED,
     GAP_DELETED_HERE,
     GAP_ID_TAKEN,
     GAP_UPLOADING,
@@ -324,8 +350,9 @@ static enum gap gap_of(const struct item *i, const struct outcome *o)
     case ACTION_FILL:
         return GAP_FAILED;
     case ACTION_LEAVE_PROMOTED:
-    case ACTION_LEAVE_MERGED:
         return GAP_PROMOTED;
+    case ACTION_LEAVE_MERGED:
+        return GAP_MERGED;
     case ACTION_LEAVE_UNDELETABLE:
     case ACTION_LEAVE_DELETED:
         return GAP_DELETED_HERE;
@@ -354,10 +381,15 @@ void mirror_count_unprotected(const struct mirror *mi, struct run_report *report
                       .why = "their data is lost here, and could not be fetched again"},
         [GAP_PROMOTED] =
             {.reason = "promoted",
-             .why = "they were promoted or changed here, and follow the source no "
+             .why = "they were promoted here, and follow the source no "
                     "more. After a failover, go back as docs/mirror.md says. Otherwise --adopt "
                     "makes them copies again, but discards their changes here, even revocations: "
                     "try it with --dry-run"},
+        [GAP_MERGED] = {.reason = "merged",
+                        .why =
+                            "they have changes here that the source lacks. If you are going back "
+                            "to this site, continue as docs/mirror.md says. Otherwise repeat the "
+                            "changes at the source or undo them here, and then pass --adopt"},
         [GAP_DELETED_HERE] =
             {.reason = "deleted_here",
              .why = "their ids were deleted here. The run's output says how to get a copy"},

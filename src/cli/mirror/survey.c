@@ -24,6 +24,7 @@ struct survey {
     struct mirror *mi;
     struct map known;
     struct pairs_source pairs;
+    json_t *failed_over; /* the other clusters whose images the source has promoted, as keys */
     struct err *err;
 };
 
@@ -78,8 +79,11 @@ static void note_their_mark(void *arg, const json_t *mark)
         struct known *k = known_of(s, mark);
         k->rescued = json_bool(mark, "promoted", false);
         k->done = !k->rescued;
+        s->mi->followed += k->done && k->here == HERE_PROMOTED;
         s->pairs.returning = s->pairs.returning || k->rescued;
         json_set_bool(s->pairs.mirrored, json_str_or(mark, "id", ""), k->here == HERE_COPY);
+    } else if (json_bool(mark, "promoted", false)) {
+        json_set_bool(s->failed_over, json_str_or(mark, "cluster", ""), true);
     }
 }
 
@@ -169,7 +173,15 @@ static int pair_projects(struct survey *s, struct site_link *source)
         return rv;
     }
     json_auto_t *reverse = pairs_of_source(all, s->mi->own.cluster);
+    json_auto_t *inherited = json_array();
+    for (size_t i = 0; i < json_array_size(all); i++) {
+        json_t *pair = json_array_get(all, i);
+        if (json_bool(s->failed_over, json_str_or(pair, "source", ""), false)) {
+            json_array_append(inherited, pair);
+        }
+    }
     struct pairs_source known = s->pairs;
+    known.inherited = inherited;
     known.reverse = reverse;
     return pairs_prepare(&s->mi->m, &known, s->err);
 }
@@ -198,9 +210,11 @@ static int list_both(struct survey *s)
 
 int mirror_survey(struct mirror *mi, struct err *err)
 {
-    json_auto_t *mirrored = json_object();
-    struct survey s = {
-        .mi = mi, .err = err, .pairs = {.cluster = mi->source.cluster, .mirrored = mirrored}};
+    json_auto_t *mirrored = json_object(), *failed_over = json_object();
+    struct survey s = {.mi = mi,
+                       .err = err,
+                       .failed_over = failed_over,
+                       .pairs = {.cluster = mi->source.cluster, .mirrored = mirrored}};
     map_init(&s.known);
     int rv = list_both(&s);
     add_unlisted(&s);

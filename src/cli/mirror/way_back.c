@@ -22,7 +22,12 @@ static json_t *with_their_ids(const struct migration *m, const json_t *state)
     {
         json_set_str(inverse, json_string_value(ours), theirs);
     }
-    return merge_state(state, inverse);
+    return state_translate_base(state, inverse);
+}
+
+static bool is_later(const json_t *record, const json_t *other)
+{
+    return record != NULL && json_int(record, "at", 0) >= json_int(other, "at", 0);
 }
 
 /* Each site has a record of its last promotion or merge, and the later one is the base. Returns
@@ -30,7 +35,7 @@ static json_t *with_their_ids(const struct migration *m, const json_t *state)
 static bool choose_base(const struct mirror *mi, const json_t *ours, const json_t *theirs,
                         bool rescued, json_t **base_out)
 {
-    if (theirs != NULL && json_int(theirs, "at", 0) >= json_int(ours, "at", 0)) {
+    if (is_later(theirs, ours)) {
         json_t *image = json_obj(theirs, "image");
         *base_out = json_bool(theirs, "promoted", false) ? json_incref(image)
                                                          : with_their_ids(&mi->m, image);
@@ -70,6 +75,15 @@ static int apply(struct worker *w, const json_t *source, const json_t *local,
     return mi->chunks != NULL ? mirror_fill(mi, &link, source, err) : 0;
 }
 
+/* The source may have removed any of the members that it hides, so none of them can stay. */
+static void note_dropped(const struct state_merge *merge, struct outcome *o)
+{
+    json_t *members = json_obj(merge->have, STATE_MEMBERS);
+    if (o->dropped == NULL && json_object_size(members) > 0 && !merge_is_shared(merge->want)) {
+        o->dropped = json_incref(members);
+    }
+}
+
 int mirror_merge(struct worker *w, const json_t *source, const json_t *local, struct outcome *o,
                  struct err *err)
 {
@@ -87,7 +101,11 @@ int mirror_merge(struct worker *w, const json_t *source, const json_t *local, st
     }
     const json_t *theirs = if_with(json_obj(answer, "merge_base"), &mi->own);
     bool way_back = choose_base(mi, if_with(ours, &mi->source), theirs, o->rescued, &base);
-    rv = state_merge_plan(w, source, local, base, &merge, err);
+    bool from_here = is_later(theirs, if_with(ours, &mi->source));
+    struct rewind rewind = from_here ? state_rewind(base, mi->own_history, local)
+                                     : state_rewind(base, mi->m.history, source);
+    rewind.ours = from_here;
+    rv = state_merge_plan(w, source, local, base, rewind, &merge, err);
     if (rv != 0) {
         return rv;
     }
@@ -98,9 +116,14 @@ int mirror_merge(struct worker *w, const json_t *source, const json_t *local, st
     if (merge.conflict != MERGE_CLEAN) {
         o->conflict = merge.conflict;
     }
+    note_dropped(&merge, o);
     if (json_equal(merge.want, merge.theirs)) {
         return 0;
     }
     o->action = ACTION_LEAVE_MERGED;
+    o->updated = true;
+    if (mi->m.look && merge.conflict == MERGE_OWNER) {
+        return err_set(err, TSR_ECONFLICT, "%s", merge_conflict_text(MERGE_OWNER));
+    }
     return mi->m.look ? 0 : apply(w, source, local, &merge, o, err);
 }

@@ -2,9 +2,11 @@
 Also the hints of the commands, and the status of several sources."""
 import json
 import os
+import time
 
 import lib
 from lib import remedy
+from lib.migration import clouds, migrate
 from lib.mirrors import Mirror, Site, codes, empty, upload
 
 
@@ -154,9 +156,115 @@ def status(first, second, results):
     results.equal("but a timer's does", (run(itself, "source", "--every", "1h"), runs(first)["source"][0]), (1, True))
 
 
+def close_after_backup(a, backup, **fields):
+    """Returns images that were more open in the backup, or had another owner."""
+    public, touched, off = (upload(a, "open", b"o", visibility="public", **fields) for _ in range(3))
+    shared, given = (upload(a, "shared", b"s", **fields) for _ in range(2))
+    a.share(shared, "guest")
+    must(a.cluster, "backup", "create", "--with-secrets", backup)
+    time.sleep(1)  # updated_at has whole seconds
+    a.set(public, visibility="private")
+    a.set(touched, visibility="private")
+    a.set(given, owner="heir")
+    a.must("POST", f"/v2/images/{off}/actions/deactivate")
+    a.must("DELETE", f"/v2/images/{shared}/members/guest")
+    return [touched, public, off, shared, given]
+
+
+def access(site, images):
+    return [(i["visibility"], i["status"], i["members"], i["owner"] == "heir") for i in map(site.image, images)]
+
+
+def back_to_a_backup(first, second, results):
+    forth, back, backup = mirror_of(first, second), mirror_of(second, first), os.path.join(first.dir, "older")
+    only = ("--adopt", "--tag", "old")
+    with Site(first) as a:
+        images = close_after_backup(a, backup, tags=["old"])
+        closed = access(a, images)
+    forth.run()
+    must(second, "mirror", "promote", *images)
+    restore(first, backup)
+    with Site(first) as a, Site(second) as b:
+        a.set(images[0], name="touched")
+        results.equal("the way back names stale images", {n["id"] for n in back.run(*only)[1]["notes"] if n["code"] == "conflict"}, set(images))
+        results.check("a skipped promotion is a warning", "the source still mirrors 4 promoted" in forth.run(*only, "--dry-run")[2])
+        must(first, "mirror", "promote", "--all", "--yes")
+        forth.run(*only)
+        results.equal("the backup opens nothing at either site", [access(a, images), access(b, images)], [closed] * 2)
+
+        _, opened, _, hidden, disputed = images
+        a.share(hidden, "friend")
+        forth.run()
+        must(second, "mirror", "promote", *images)
+        a.set(opened, visibility="public")
+        b.set(hidden, visibility="private")
+        a.set(disputed, owner="one")
+        b.set(disputed, owner="other")
+        code, result, _ = back.run(*only, "--dry-run")
+        results.equal("a dry run fails for a conflict of owners", (code, codes(result, "problems")), (1, {disputed: "failed"}))
+        results.equal("it lists merges", [step["id"] for step in result["plan"] if step["action"] == "merge"], [opened])
+        b.set(disputed, owner="one")
+        results.check("members that the source hides are named", why(back.run(*only)[1], hidden).endswith("were: friend"))
+        results.equal("an earlier restore does not count", a.image(opened)["visibility"], "public")
+        must(first, "mirror", "promote", "--all", "--yes")
+        b.set(opened, name="late")
+        forth.run(*only)
+        forth.run()
+        run = next(run for run in second.status("host1")["runs"] if run["subject"] == "source")
+        results.equal("the status counts merged images apart", [c["images"] for c in run["unprotected"] if c["reason"] == "merged"], [1])
+        a.set(opened, name="late")
+        results.check("its advice makes them follow", opened not in remarks(forth, *only)[1])
+
+
+def rebuilt_site(first, second, results):
+    with lib.Cluster(hosts=1) as third, Site(first) as a, Site(second) as b, Site(third) as c:
+        forth, back, project = mirror_of(first, second), mirror_of(second, third), a.project("reused")
+        b.project("reused")
+        image = upload(a, "secret", b"s", owner=project, visibility="private", tags=["rebuilt"])
+        forth.run()
+        a.rename(project, "former")
+        forth.run()
+        must(second, "mirror", "promote", image)
+        right, wrong = c.project("former"), c.project("reused")
+        note, = back.run("--adopt", "--tag", "rebuilt")[1]["pair_notes"]
+        results.check("a rebuilt site does not pair a name that meant another project", c.image(image)["owner"] != wrong)
+        remedy.follow(third, results, "is not paired by name", note, "host1", OURS="former")
+        results.equal("the operator's pair gives it its owner", c.image(image)["owner"], right)
+        migration_from_a_backup(third, second, results)
+
+
+def migration_from_a_backup(source, target, results):
+    config, backup = clouds(target.dir, old=source.rc("admin")), os.path.join(source.dir, "backup")
+
+    def named(key):
+        return {image["id"] for image in json.loads(migrate(target, config, "-o", "json")[1])["images"] if image[key]} & set(images)
+
+    with Site(source) as a:
+        touched, public, _, shared, _ = images = close_after_backup(a, backup)
+        closed = access(a, images)
+    migrate(target, config)
+    restore(source, backup)
+    with Site(source) as a, Site(target) as b:
+        def age_source(image, at=0, **fields):
+            """Lets the source look like a Glance that was rolled back, which has no generations."""
+            base = b.must("GET", f"/v1/merge-bases/{image}")["merge_base"]
+            b.must("PUT", f"/v1/merge-bases/{image}", {**base, "at": base["at"] + at, "image": {**base["image"], **fields}})
+
+        a.set(touched, name="touched")
+        results.equal("a migration names stale images once", [named("conflict"), named("conflict")], [set(images), set()])
+        age_source(public, visibility="private", updated_at="2999-01-01T00:00:00Z")
+        age_source(touched, visibility="private")
+        results.equal("one older image proves a rollback for all", named("conflict"), {public, touched})
+        age_source(shared, at=3600 * 10**6, os_glance_members={})
+        results.equal("an old member is no new share", named("conflict"), {shared})
+        results.equal("nothing was opened", access(b, images), closed)
+        a.share(shared, "friend")
+        results.equal("a later share arrives, and is named", (named("widened"), b.image(shared)["members"]), ({shared}, {"friend"}))
+
+
 def body(first, results):
     with lib.Cluster(hosts=1) as second:
-        for part in (way_back, late_data, restored_source, hints, status):
+        for part in (way_back, late_data, restored_source, hints, status, back_to_a_backup, rebuilt_site):
             results.note(part.__name__)
             part(first, second, results)
 

@@ -98,7 +98,30 @@ static void no_merge_undoes_a_revocation_or_silently_drops_a_share(void **state)
         seen[conflict]++;
     }
     for (int conflict = 0; conflict <= MERGE_OWNER; conflict++) {
-        check(seen[conflict] > 50);
+        check(conflict == MERGE_REWOUND ? seen[conflict] == 0 : seen[conflict] > 50);
+    }
+}
+
+static void a_restored_side_adds_no_reader_and_gives_no_image_away(void **state)
+{
+    (void)state;
+    json_auto_t *empty = json_pack("{s:s,s:{}}", "visibility", "shared", STATE_MEMBERS);
+    seed = 3;
+    for (int n = 0; n < 5000; n++) {
+        json_auto_t *backup = changed(empty, 6), *base = changed(backup, dice(4));
+        json_auto_t *restored = changed(backup, dice(2)), *other = changed(base, dice(3));
+        bool ours = dice(2), older = dice(2);
+        struct merge m = {.base = base,
+                          .ours = ours ? restored : other,
+                          .theirs = ours ? other : restored,
+                          .rewind = {.ours = ours, .older = older, .restored = !older || dice(2)}};
+        enum merge_conflict conflict;
+        json_auto_t *result = merge_states(&m, &conflict);
+        check_int(readers(result) & ~readers(other), 0);
+        check(agree(result, conflict == MERGE_OWNER ? m.ours : other, "owner"));
+        check(conflict != MERGE_CLEAN || json_equal(result, other));
+        /* It may have revoked these since. */
+        check(older || (readers(result) & readers(base) & ~readers(restored)) == 0);
     }
 }
 
@@ -280,6 +303,7 @@ static void a_pair_follows_the_source_unless_an_operator_chose_it_here(void **st
 }
 
 TEST_MAIN(cmocka_unit_test(no_merge_undoes_a_revocation_or_silently_drops_a_share),
+          cmocka_unit_test(a_restored_side_adds_no_reader_and_gives_no_image_away),
           cmocka_unit_test(only_its_first_name_pairs_a_project_and_only_once),
           cmocka_unit_test(an_upgrade_believes_unchanged_copies_and_no_names),
           cmocka_unit_test(the_members_of_a_following_copy_outrank_names),

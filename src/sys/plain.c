@@ -28,8 +28,8 @@ static int check_head(const uint8_t *head, size_t size, struct err *err)
         return refuse_packed(is, err);
     }
     if (memmem(head, size, "Envelope", strlen("Envelope")) != NULL && inspect_is_text(head, size)) {
-        return refuse("only a descriptor. Pack it with its disks into a tar, or give their folder "
-                      "to `tessera image upload`",
+        return refuse("only a descriptor. Pack it with its disks into a tar, or upload their "
+                      "folder with `tessera image upload FOLDER`",
                       err);
     }
     is = size == 0 ? "empty" : inspect_other_name(head, size);

@@ -49,8 +49,8 @@ bool exported_open(struct exported *e, const char *dir)
     e->record = user_file_json(path, RECORD_MAX, &err);
     if (e->record == NULL && access(path, F_OK) != 0 && (errno == ENOENT || errno == ENOTDIR)) {
         (void)refuse(path, err.msg);
-        return refuse(dir, "this command takes what `tessera image export` has written. For a "
-                           "disk, an OVA or VMware's folder, use `tessera image upload`");
+        return refuse(dir, "this command takes only Tessera's own exports. For a disk, an OVA or "
+                           "VMware's folder, run `tessera image upload PATH --unpack`");
     }
     if (json_str(e->record, "id") == NULL) {
         return refuse(path, e->record == NULL ? err.msg

@@ -9,7 +9,7 @@ import pathlib
 import threading
 
 import lib
-from lib import archives
+from lib import archives, remedy
 from lib.archives import export, tar, vsphere
 from lib.samples import converted, raw_disk
 from lib.upload_routes import Routes, Vendor
@@ -198,8 +198,6 @@ def check_warnings(results, routes):
     for data in (archives.SESPARSE, b"COWD".ljust(4096, b"\0")):
         code, _, said = upload(routes, "-", "--name", "piped", data=data)
         results.check("a snapshot in a pipe", code == 3 and "VMware snapshot" in said and "OVF template" in said, said)
-    code, _, said = routes.tessera("image", "import", routes.path)
-    results.check("image import names the command for an OVA", code == 1 and "tessera image upload" in said, said)
     image, said = routes.file(DISKS[0][1], None, "--property", "hw_firmware_type=efi", "--property", "os_type=Linux")
     results.check("upload warns of a value that Nova rejects", image and said.count("Nova rejects") == 1 and "bios, uefi" in said, said)
     code, _, said = routes.tessera("image", "set", image["id"], "--property", "hw_disk_bus=nvme", "--property", "hypervisor_type=esxi",
@@ -240,11 +238,23 @@ def check_declared_raw(cluster, results, routes):
             results.check(f"a refusal names {words}", image is None and words in said, said)
 
 
+def check_remedies(cluster, results, routes):
+    descriptor = vsphere(NAMES[:1])
+    ova, _, folder, _ = sources(routes, export(DISKS[:1], descriptor))
+    for path in (ova[0], folder[0], folder[0] / NAMES[0]):
+        code, _, said = routes.tessera("image", "import", str(path))
+        results.equal("image import takes no export of VMware", code, 1)
+        remedy.follow(cluster, results, "only Tessera's own exports", said, "host1", PATH=str(path))
+    said = routes.url(descriptor, "vmdk")[1]
+    remedy.follow(cluster, results, "only a descriptor. Pack it", said, "host1", FOLDER=str(folder[0]))
+
+
 def body(cluster, results):
     with lib.Client(cluster, cluster.names()[0]) as client:
         for check in (check_devices, check_old_descriptor, check_empty_disk, check_all_disks, check_one_disk, check_import,
                       check_failures, check_folders, check_boot_order, check_warnings, check_doubts):
             check(results, Routes(cluster, client))
+        check_remedies(cluster, results, Routes(cluster, client))
         check_declared_raw(cluster, results, Routes(cluster, client))
 
 

@@ -206,6 +206,7 @@ paths:
                         where: {type: string, enum: [api, socket, file], description: Where it can be changed.}
                         settable: {type: boolean, description: This caller can change it.}
                         held: {type: string, description: The value that a restore holds back.}
+                        lost: {type: string, description: The value whose secret the restored backup lacked.}
                         restart: {type: array, items: {type: string}, description: The hosts that need a restart.}
                         differing:
                           type: array

@@ -34,14 +34,19 @@ static bool network_ok(const char *item)
     return network_parse(item, &n);
 }
 
-/* An address that one machine can have, with the length of its prefix. */
+static bool prefixed_ok(const char *item)
+{
+    return strchr(item, '/') != NULL && network_ok(item);
+}
+
+/* An address that one machine can have. */
 static bool virtual_ip_ok(const char *item)
 {
     enum { V4_BEFORE = 96 };
     static const char *const never[] = {"0.0.0.0/8", "127.0.0.0/8", "224.0.0.0/3",
                                         "::/127",    "fe80::/10",   "ff00::/8"};
     struct network n, other;
-    if (strchr(item, '/') == NULL || !network_parse(item, &n)) {
+    if (!network_parse(item, &n)) {
         return false;
     }
     for (size_t i = 0; i < array_len(never); i++) {
@@ -120,7 +125,9 @@ static const struct {
 } kinds[] = {
     {"addresses", address_ok, "an address such as [::]:9292"},
     {"networks", network_ok, "a network such as 10.20.0.0/16, or an address"},
-    {"virtual IPs", virtual_ip_ok, "an address with its prefix length, such as 10.0.0.10/24"},
+    {"virtual IPs", prefixed_ok, "an address with its prefix length, such as 10.0.0.10/24"},
+    {"virtual IPs", virtual_ip_ok,
+     "usable: it is a network, broadcast, multicast, loopback or link-local address"},
     {"ports", port_ok, "a port from 1 to 65535"},
     {"schemes", scheme_ok, "http or https"},
     {"methods", method_ok, "glance-direct, web-download, copy-image or glance-download"},
@@ -136,8 +143,8 @@ const char *config_item_wanted(const char *unit, const char *item)
         return "UTF-8 text";
     }
     for (size_t i = 0; i < array_len(kinds); i++) {
-        if (strcmp(kinds[i].unit, unit) == 0) {
-            return kinds[i].ok(item) ? NULL : kinds[i].wanted;
+        if (strcmp(kinds[i].unit, unit) == 0 && !kinds[i].ok(item)) {
+            return kinds[i].wanted;
         }
     }
     return NULL;

@@ -60,7 +60,12 @@ const struct cli_command *cli_command_find(int count, char *const *words, int *u
         }
     }
     int used = 0;
-    const char *meaning = synonym_find(SYNONYM_COMMAND, count, words, &used);
+    const char *meaning = synonym_find(SYNONYM_NAMED, count, words, &used);
+    if (used > *used_out && used < count && words[used][0] != '-') {
+        *used_out = used;
+        return command_named(meaning);
+    }
+    meaning = synonym_find(SYNONYM_COMMAND, count, words, &used);
     bool is_subject = used == 1 && count > 1 && words[1][0] != '-'; /* as in "hosts add" */
     if (used <= *used_out || (is_subject && strchr(meaning, ' ') != NULL)) {
         return found;

@@ -8,6 +8,7 @@
 enum synonym_kind {
     SYNONYM_WORD,    /* stands for one word in the name of any command */
     SYNONYM_COMMAND, /* stands for a command that takes the same arguments */
+    SYNONYM_NAMED,   /* the same, but only if a name follows */
     SYNONYM_HINT, /* is only answered with that command, which does something slightly different */
 };
 struct synonym {

@@ -143,6 +143,19 @@ static void passed_on(struct cluster *c, void *arg, int status, json_t *result)
     op_done(op, err.code, json_incref(result), &err);
 }
 
+static void setting_passed_on(struct cluster *c, void *arg, int status, json_t *result)
+{
+    struct cluster_op *op = arg;
+    if (status == TSR_ENOENT && json_str(result, "error") != NULL &&
+        settings_can_store(json_str_or(op->args, "name", ""))) {
+        op_fail(op, TSR_ECONFLICT,
+                "the leader runs an older version, which cannot store this setting: finish the "
+                "upgrade first");
+        return;
+    }
+    passed_on(c, op, status, result);
+}
+
 /* --- a new leader --------------------------------------------------------------------------- */
 
 struct waiting {
@@ -244,7 +257,7 @@ void calls_start(struct cluster_op *op, const char *name, bool may_pass)
         return;
     }
     cluster_peer(c, leader, PEER_CONTROL, json_pack("{s:s,s:O}", "method", name, "args", op->args),
-                 8000, passed_on, op);
+                 8000, m->fn == settings_op_put ? setting_passed_on : passed_on, op);
 }
 
 /* --- from this host's other threads --------------------------------------------------------- */

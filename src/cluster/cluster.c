@@ -11,6 +11,7 @@
 #include "cluster/members/hosts.h"
 #include "cluster/members/pair.h"
 #include "cluster/orphans/orphans.h"
+#include "cluster/events.h"
 #include "cluster/internal.h"
 #include "cluster/leading.h"
 #include "cluster/placement/guard.h"
@@ -266,5 +267,6 @@ void cluster_close(struct cluster *c, void (*cb)(void *arg), void *arg)
     c->close_cb = cb;
     c->close_arg = arg;
     c->pending++;
+    events_flush(c);
     cluster_unpend(c);
 }

@@ -4,13 +4,17 @@
  * The leader stores what it reported last together with the events, so that the next leader reports
  * only what is new. A warning counts only when it has lasted for a while, and it ends only when it
  * has been away for longer. So a warning that comes and goes is reported once. */
+#include "cluster/events.h"
+
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "cluster/internal.h"
 #include "cluster/leading.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
+#include "tessera/base/need.h"
 #include "tessera/base/warning.h"
 #include "tessera/meta/events.h"
 
@@ -188,6 +192,9 @@ static void stored(struct cluster *c, void *arg, int status, json_t *result, con
     if (status != 0 && status != TSR_EVERSION && c->leader) { /* the next round tries it again */
         log_debug("cluster", "events not stored: %s", err->msg);
     }
+    if (status == 0 && c->closing) { /* this command was in the way of the last ones */
+        events_flush(c);
+    }
 }
 
 void events_forget(struct cluster *c)
@@ -196,25 +203,55 @@ void events_forget(struct cluster *c)
     c->warned = NULL;
 }
 
-void events_duty(struct cluster *c)
+static void store(struct cluster *c, bool last)
 {
     struct meta_view *view = NULL;
-    uint64_t now = cluster_now(c);
-    if (c->events_pending || now < c->events_next_ms || meta_view_open(c->o.meta, &view) != 0) {
+    if (c->events_pending || meta_view_open(c->o.meta, &view) != 0) {
         return;
     }
-    c->events_next_ms = now + STORE_EVERY_MS;
+    c->events_next_ms = cluster_now(c) + STORE_EVERY_MS;
     json_auto_t *before = meta_events_memory(view), *own = json_array();
     json_t *command = NULL;
     json_auto_t *memory = json_deep_copy(before);
-    if (memory != NULL) {
+    if (memory != NULL && !last) {
         note_leader(c, view, memory, own);
         note_warnings(c, memory, own);
+    }
+    if (memory != NULL) {
         (void)meta_events_command(c->o.meta, view, own, memory, loop_wall_us(c->o.loop), &command);
     }
     meta_view_close(view);
-    if (command != NULL) {
-        c->events_pending = true;
+    c->events_pending = command != NULL;
+    if (command != NULL && last) { /* it waits for no later leader, which has the notes itself */
+        cluster_submit_verdict(c, command, stored, NULL);
+    } else if (command != NULL) {
         cluster_submit(c, command, stored, NULL);
+    }
+}
+
+void events_duty(struct cluster *c)
+{
+    if (cluster_now(c) >= c->events_next_ms) {
+        store(c, false);
+    }
+}
+
+static bool leads_alone(struct cluster *c)
+{
+    struct consensus_status *st = tsr_need(malloc(sizeof(*st)));
+    consensus_status(c->o.consensus, st);
+    unsigned voters = 0;
+    for (size_t i = 0; i < st->member_count; i++) {
+        voters += st->members[i].role == CONSENSUS_VOTER;
+    }
+    free(st);
+    return voters == 1 && cluster_leader_host(c) == c->o.self;
+}
+
+void events_flush(struct cluster *c)
+{
+    /* At the very end, it must not wait for hosts that may have stopped as well. */
+    if (c->stopping && (c->closing ? leads_alone(c) : c->leader)) {
+        store(c, true);
     }
 }

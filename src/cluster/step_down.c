@@ -4,6 +4,7 @@
  * its vote away, after the other one has got its own back (members/pair.c). */
 #include <stdlib.h>
 
+#include "cluster/events.h"
 #include "cluster/internal.h"
 #include "cluster/members/pair.h"
 #include "tessera/base/assert.h"
@@ -104,6 +105,7 @@ void cluster_step_down(struct cluster *c, void (*cb)(void *arg), void *arg)
     struct step_down *d = tsr_need(calloc(1, sizeof(*d)));
     c->stopping = true;
     report_send(c); /* the others shall not count on this host for another moment */
+    events_flush(c);
     c->pending++;
     d->c = c;
     d->cb = cb;

@@ -122,6 +122,9 @@ int apply_setting_store(struct apply *a, const json_t *cmd)
     } else if (text != NULL) {
         remember(a, record, "values", name, text);
     }
+    if (json_str(cmd, "hidden") != NULL) {
+        remember(a, record, "hidden", name, json_str(cmd, "hidden"));
+    }
     if (json_object_size(record) > 0) {
         writeset_put_json(&a->w, DB_SETTING, &key, record);
     } else {

@@ -87,6 +87,7 @@ const originOf = (s) => s.source ?? (s.set ? 'cluster' : 'default');
 const remarks = (s) =>
   [
     s.held !== undefined && `The restore holds back “${s.held}”. Run “tessera config confirm” on a host to use it.`,
+    s.lost !== undefined && `The backup lacked the secret of “${s.lost}”. Set it again, or unset it.`,
     ...(s.differing ?? []).map((d) => `${d.host} uses “${d.value}”${d.reason ? `: ${d.reason}` : ''}`),
     s.restart?.length > 0 && `Needs a restart of ${s.restart.join(', ')}`,
   ].filter(Boolean);

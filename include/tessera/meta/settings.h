@@ -3,7 +3,7 @@
  *
  *   values   override the hosts' files
  *   held     came from a backup, and wait until the operator confirms them
- *   hidden   only in a backup without secrets: values whose secrets were replaced by stars
+ *   hidden   have stars for the secrets that a backup left out, until they are set or unset
  *
  * The five settings that older releases know have records of their own (meta_setting_get).
  * Thread: any. */

@@ -82,7 +82,9 @@ static bool is_virtual_ip(const char *text)
     }
     bool good = config_set(&cfg, "virtual_ip", text, &err) == 0 && cfg.virtual_ip.count > 0;
     config_free(&cfg);
-    if (!good) {
+    if (err.code != 0) {
+        (void)fprintf(stderr, "tessera: %s\n", err.msg);
+    } else if (!good) {
         (void)fputs("tessera: --virtual-ip needs an address with the prefix length of its network, "
                     "such as 10.0.0.10/24\n",
                     stderr);
@@ -93,8 +95,11 @@ static bool is_virtual_ip(const char *text)
 static bool has_address(struct cli *cli)
 {
     json_auto_t *status = NULL;
-    return cli_try(cli, "GET", "/v1/status", NULL, &status) == 200 &&
-           checklist_is_done(status, "address");
+    if (cli_try(cli, "GET", "/v1/status", NULL, &status) != 200) {
+        return false;
+    }
+    const json_t *address = json_obj(json_obj(status, "service"), "address");
+    return strcmp(json_str_or(address, "answer", ""), "yes") == 0;
 }
 
 static int set_virtual_ip(struct cli *cli, const char *address)

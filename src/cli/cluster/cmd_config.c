@@ -49,6 +49,9 @@ static void append_notes(struct buf *note, const json_t *setting)
     if (json_str(setting, "held") != NULL) {
         (void)buf_printf(note, "; held back: %s", json_str(setting, "held"));
     }
+    if (json_str(setting, "lost") != NULL) {
+        (void)buf_printf(note, "; the backup lacked the secret of %s", json_str(setting, "lost"));
+    }
     json_array_foreach(json_arr(setting, "differing"), i, other)
     {
         (void)buf_printf(note, "; %s has \"%s\"", json_str_or(other, "host", "?"),

@@ -1,7 +1,6 @@
 #include "cli/health/checklist.h"
 
 #include <stdio.h>
-#include <string.h>
 
 void checklist_print(const json_t *status)
 {
@@ -17,15 +16,4 @@ void checklist_print(const json_t *status)
             (void)printf("      %s\n", json_str_or(item, "command", ""));
         }
     }
-}
-
-bool checklist_is_done(const json_t *status, const char *item)
-{
-    const json_t *items = json_arr(status, "setup");
-    for (size_t i = 0; i < json_array_size(items); i++) {
-        if (strcmp(json_str_or(json_array_get(items, i), "item", ""), item) == 0) {
-            return json_bool(json_array_get(items, i), "done", false);
-        }
-    }
-    return false;
 }

@@ -6,6 +6,5 @@
 
 /* Prints nothing for a cache or an older host, which have no such list. */
 void checklist_print(const json_t *status);
-bool checklist_is_done(const json_t *status, const char *item);
 
 #endif

@@ -188,8 +188,10 @@ void help_unknown(int count, char *const *words)
     for (size_t n = 0; count > 1 && (c = cli_command_at(n)) != NULL; n++) {
         subject = begins_alike(c->name, 1, words) ? c->name : subject;
     }
+    int hinted = 0;
+    (void)synonym_find(SYNONYM_HINT, count, words, &hinted);
     (void)fprintf(stderr, "tessera: there is no command %s", words[0]);
-    for (int i = 1; subject != NULL && i < count && words[i][0] != '-'; i++) {
+    for (int i = 1; (subject != NULL || i < hinted) && i < count && words[i][0] != '-'; i++) {
         (void)fprintf(stderr, " %s", words[i]);
     }
     if (suggest_command(count, words, guess)) {

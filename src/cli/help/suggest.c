@@ -67,6 +67,18 @@ static size_t reversed_distance(int count, char *const *words, const char *name,
     return count < 2 ? FAR : name_distance(2, (char *const[]){words[1], words[0]}, name, end_out);
 }
 
+/* Whether commands begin with @word, as with "image". */
+static bool is_subject(const char *word)
+{
+    const struct cli_command *c;
+    for (size_t n = 0; (c = cli_command_at(n)) != NULL; n++) {
+        if (synonym_is_word(word, c->name, strcspn(c->name, " "))) {
+            return true;
+        }
+    }
+    return false;
+}
+
 bool suggest_command(int count, char *const *words, char out[SUGGESTION])
 {
     int used = 0;
@@ -76,6 +88,7 @@ bool suggest_command(int count, char *const *words, char out[SUGGESTION])
         return true;
     }
     size_t best = FAR;
+    bool may_be_verb = count > 0 && !is_subject(words[0]);
     const struct cli_command *c;
     for (size_t n = 0; (c = cli_command_at(n)) != NULL; n++) {
         const char *end, *verb = strchr(c->name, ' ');
@@ -83,7 +96,7 @@ bool suggest_command(int count, char *const *words, char out[SUGGESTION])
         if (distance >= FAR) { /* "list hosts", or "cluster doctor" for "doctor" */
             distance = 1 + reversed_distance(count, words, c->name, &end);
         }
-        if (distance >= FAR && verb != NULL) { /* "init" for "cluster init" */
+        if (distance >= FAR && verb != NULL && may_be_verb) { /* "init" for "cluster init" */
             distance = 2 + name_distance(count, words, verb, &end);
         }
         if (distance < best) {

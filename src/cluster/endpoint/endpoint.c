@@ -15,6 +15,7 @@
 #include "cluster/endpoint/hook.h"
 #include "cluster/internal.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/config.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
@@ -423,8 +424,10 @@ void endpoint_release(struct endpoint *e, uint64_t epoch, void (*cb)(void *arg),
 struct probe {
     struct work work;
     struct endpoint_options o; /* a copy, because the settings may change meanwhile */
-    bool taken;
-    void (*cb)(void *arg, int status);
+    int status;
+    struct err err;
+    void (*cb)(void *arg, int status); /* one of these two is set */
+    endpoint_probe_cb new_cb;
     void *arg;
 };
 
@@ -432,20 +435,42 @@ static void probe_run(struct work *work)
 {
     struct probe *p = container_of(work, struct probe, work);
     struct virtual_ip_net *net = p->o.net;
-    for (size_t i = 0; i < p->o.ip_count && !p->taken; i++) {
+    for (size_t i = 0; i < p->o.ip_count && p->status != TSR_EEXIST; i++) {
         struct virtual_ip_place at;
         struct err err = {0};
         const struct network *ip = &p->o.ips[i];
-        p->taken = net->ops->find(net, ip, p->o.never ? "" : p->o.interface, &at, &err) == 0 &&
-                   net->ops->probe(net, ip, &at, HOLDING_QUESTIONS, &err) == TSR_EEXIST;
+        int rv = net->ops->find(net, ip, p->o.never ? "" : p->o.interface, &at, &err);
+        if (rv == 0) {
+            rv = net->ops->probe(net, ip, &at, HOLDING_QUESTIONS, &err);
+        }
+        if (rv == 0 && !at.ethernet) {
+            rv = err_set(&err, TSR_ENOTSUP, "its interface has no neighbours to ask");
+        }
+        if (rv != 0) {
+            char text[VIRTUAL_IP_TEXT];
+            virtual_ip_text(ip, text);
+            p->status = err_set(&p->err, rv, "%s: %s", text, err.msg);
+        }
     }
 }
 
 static void probe_done(struct work *work)
 {
     struct probe *p = container_of(work, struct probe, work);
-    p->cb(p->arg, p->taken ? TSR_EEXIST : 0);
+    if (p->new_cb != NULL) {
+        p->new_cb(p->arg, p->status, &p->err);
+    } else {
+        p->cb(p->arg, p->status == TSR_EEXIST ? TSR_EEXIST : 0);
+    }
     free(p);
+}
+
+static struct probe *probe_create(const struct endpoint *e, void *arg)
+{
+    struct probe *p = tsr_need(malloc(sizeof(*p)));
+    *p = (struct probe){
+        .work = {.loop = e->o.loop, .run = probe_run, .done = probe_done}, .o = e->o, .arg = arg};
+    return p;
 }
 
 void endpoint_probe(struct endpoint *e, void (*cb)(void *arg, int status), void *arg)
@@ -454,11 +479,37 @@ void endpoint_probe(struct endpoint *e, void (*cb)(void *arg, int status), void 
         cb(arg, 0);
         return;
     }
-    struct probe *p = tsr_need(malloc(sizeof(*p)));
-    *p = (struct probe){.work = {.loop = e->o.loop, .run = probe_run, .done = probe_done},
-                        .o = e->o,
-                        .cb = cb,
-                        .arg = arg};
+    struct probe *p = probe_create(e, arg);
+    p->cb = cb;
+    pool_submit(e->o.pool, &p->work);
+}
+
+static bool is_configured(const struct endpoint *e, const struct network *ip)
+{
+    for (size_t i = 0; i < e->o.ip_count; i++) {
+        if (memcmp(e->o.ips[i].bytes, ip->bytes, NETWORK_ADDRESS) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void endpoint_probe_new(struct endpoint *e, const struct config_list *ips, endpoint_probe_cb cb,
+                        void *arg)
+{
+    if (e == NULL || e->o.never) {
+        cb(arg, TSR_ENOENT, NULL);
+        return;
+    }
+    struct probe *p = probe_create(e, arg);
+    p->new_cb = cb;
+    p->o.ip_count = 0;
+    for (size_t i = 0; i < ips->count && i < ENDPOINT_IPS; i++) {
+        struct network ip;
+        if (network_parse(ips->items[i], &ip) && !is_configured(e, &ip)) {
+            p->o.ips[p->o.ip_count++] = ip;
+        }
+    }
     pool_submit(e->o.pool, &p->work);
 }
 

@@ -1,9 +1,11 @@
 /* One host asks all hosts at once about their settings. The answers contain secrets. */
 #include <stdlib.h>
 
+#include "cluster/endpoint/endpoint.h"
 #include "cluster/members/hosts.h"
 #include "cluster/settings/settings.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/config.h"
 #include "tessera/base/need.h"
 
 enum { ANSWER_MS = 2500, APPLY_MS = 2000, APPLY_PAUSE_MS = 10 };
@@ -29,6 +31,50 @@ static json_t *own_answer(struct cluster *c, const json_t *question)
     return answer;
 }
 
+struct probing {
+    struct cluster *c;
+    json_t *answer;
+    cluster_peer_cb cb;
+    void *arg;
+};
+
+static void probed(void *arg, int status, const struct err *err)
+{
+    struct probing *p = arg;
+    if (status == TSR_EEXIST) {
+        json_set_str(p->answer, "address_taken", err->msg);
+    }
+    json_set_bool(p->answer, "address_free", status == 0);
+    p->cb(p->c, p->arg, 0, p->answer);
+    json_decref(p->answer);
+    free(p);
+}
+
+/* The neighbours are asked for a new virtual IP first. @cb may run inside this call. */
+static void answer_here(struct cluster *c, const json_t *question, cluster_peer_cb cb, void *arg)
+{
+    json_auto_t *answer = own_answer(c, question);
+    const char *ips = json_str(json_obj(question, "changes"), "virtual_ip");
+    if (ips == NULL || json_str(answer, "refusal") != NULL) {
+        cb(c, arg, 0, answer);
+        return;
+    }
+    struct probing *p = tsr_need(malloc(sizeof(*p)));
+    *p = (struct probing){c, json_incref(answer), cb, arg};
+    struct config cfg;
+    struct err err = {0};
+    tsr_assert(config_init_defaults(&cfg) == 0);
+    (void)config_set(&cfg, "virtual_ip", ips, &err); /* otherwise the list stays empty */
+    endpoint_probe_new(c->o.endpoint, &cfg.virtual_ip, probed, p);
+    config_free(&cfg);
+}
+
+static void send_answer(struct cluster *c, void *arg, int status, json_t *answer)
+{
+    (void)c;
+    op_done(arg, status, json_incref(answer), NULL);
+}
+
 struct catching_up {
     struct timer timer;
     struct cluster_op *op;
@@ -42,7 +88,7 @@ static void answer_when_applied(struct timer *timer)
     if (c->closing || cluster_now(c) > w->until_ms) {
         op_fail(w->op, TSR_ETIMEOUT, "this host has not applied the change yet");
     } else if ((int64_t)consensus_applied(c->o.consensus) >= json_int(w->op->args, "index", 0)) {
-        op_done(w->op, 0, own_answer(c, w->op->args), NULL);
+        answer_here(c, w->op->args, send_answer, w->op);
     } else {
         timer_start(timer, APPLY_PAUSE_MS);
         return;
@@ -103,17 +149,19 @@ static void answered(struct cluster *c, void *arg, int status, json_t *result)
 static void ask(struct round *r, const struct host *host, json_t *question)
 {
     struct cluster *c = r->op->c;
-    if (host->id == c->o.self) {
-        json_object_set_new(r->answers, host->name, own_answer(c, question));
-        return;
-    }
+    bool here = host->id == c->o.self;
     json_object_set_new(r->answers, host->name, json_null());
-    if (c->o.settings_user == NULL || (host->state != HOST_UP && !health_fresh(c, host->id))) {
+    if (!here &&
+        (c->o.settings_user == NULL || (host->state != HOST_UP && !health_fresh(c, host->id)))) {
         return;
     }
     struct asked *asked = tsr_need(malloc(sizeof(*asked)));
     *asked = (struct asked){r, host->name};
     r->awaited++;
+    if (here) {
+        answer_here(c, question, answered, asked);
+        return;
+    }
     cluster_peer(c, host->id, PEER_CONTROL,
                  json_pack("{s:s,s:O}", "method", "setting.ask", "args", question), ANSWER_MS,
                  answered, asked);

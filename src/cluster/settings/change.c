@@ -47,6 +47,22 @@ static json_t *command_for(const char *name, const char *text)
     return command;
 }
 
+/* NULL unless all hosts that could ask have heard another machine. If one has not, it may be that
+ * machine itself, as when only its file has the virtual IP. */
+static const char *address_taken(json_t *answers)
+{
+    const char *host, *taken = NULL;
+    json_t *answer;
+    json_object_foreach(answers, host, answer)
+    {
+        if (json_bool(answer, "address_free", false)) {
+            return NULL;
+        }
+        taken = json_str_or(answer, "address_taken", taken);
+    }
+    return taken;
+}
+
 static void checked(struct cluster_op *op, json_t *answers)
 {
     const char *host, *name;
@@ -57,6 +73,11 @@ static void checked(struct cluster_op *op, json_t *answers)
             op_fail(op, TSR_EINVAL, "host %s refuses it: %s", host, json_str(answer, "refusal"));
             return;
         }
+    }
+    const char *taken = address_taken(answers);
+    if (taken != NULL) {
+        op_fail(op, TSR_EINVAL, "virtual_ip %s", taken);
+        return;
     }
     json_t *commands = json_array();
     json_object_foreach(json_obj(op->args, "changes"), name, value)
@@ -172,6 +193,12 @@ static bool may_store(struct cluster_op *op, const char *name)
         return false;
     }
     return true;
+}
+
+bool settings_can_store(const char *name)
+{
+    const struct config_setting *s = config_find(name);
+    return settings_is_number(name) || (s != NULL && config_is_storable(s));
 }
 
 static void put_text(struct cluster_op *op, const char *name, const json_t *value)

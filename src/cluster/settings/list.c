@@ -61,6 +61,7 @@ static json_t *describe(const struct config_setting *s, const json_t *record, co
     put_shown(row, "value", s->name, stored != NULL ? stored : in_file);
     put_shown(row, "file_value", s->name, in_file);
     put_shown(row, "held", s->name, json_str(json_obj(record, "held"), s->name));
+    put_shown(row, "lost", s->name, json_str(json_obj(record, "hidden"), s->name));
     json_set_bool(row, "set", stored != NULL);
     json_set_str(row, "default", s->fallback);
     json_set_str(row, "help", s->help);

@@ -195,6 +195,13 @@ static void refuse_value(struct cluster_op *op, const struct cluster_setting *se
     }
 }
 
+static bool too_few_replicas(struct cluster *c, const struct hosts *hosts, const char *name,
+                             int64_t number)
+{
+    return strcmp(name, "replicas") == 0 && number < planner_least(c) &&
+           number < hosts_with_role(hosts, HOST_IMAGE);
+}
+
 /* False: @op was refused. */
 static bool check_value(struct cluster_op *op, const struct hosts *hosts,
                         const struct cluster_setting *setting, int64_t number)
@@ -203,9 +210,9 @@ static bool check_value(struct cluster_op *op, const struct hosts *hosts,
         refuse_value(op, setting);
         return false;
     }
-    unsigned least = planner_least(op->c), image_hosts = hosts_with_role(hosts, HOST_IMAGE);
-    if (strcmp(setting->name, "replicas") == 0 && number < least && number < image_hosts) {
-        op_fail(op, TSR_EINVAL, "replicas cannot be less than write_replicas, which is %u", least);
+    if (too_few_replicas(op->c, hosts, setting->name, number)) {
+        op_fail(op, TSR_EINVAL, "replicas cannot be less than write_replicas, which is %u",
+                planner_least(op->c));
         return false;
     }
     return setting->lacking == NULL || number == 0 ||
@@ -222,6 +229,12 @@ json_t *settings_number_command(struct cluster_op *op, const char *name, const j
     }
     bool reset = value == NULL || json_is_null(value);
     int64_t number = number_of(setting, value);
+    if (reset && too_few_replicas(op->c, hosts, name, op->c->o.replicas)) {
+        op_fail(op, TSR_EINVAL,
+                "replicas would be %u again, but cannot be less than write_replicas, which is %u",
+                op->c->o.replicas, planner_least(op->c));
+        return NULL;
+    }
     if (!reset && !check_value(op, hosts, setting, number)) {
         return NULL;
     }

@@ -14,9 +14,11 @@ json_t *settings_read_for(struct cluster_op *op);
 void settings_op_put(struct cluster_op *op);
 void settings_op_adopt(struct cluster_op *op);   /* stores the values on which all files agree */
 void settings_op_confirm(struct cluster_op *op); /* stores the values that a restore held back */
+bool settings_can_store(const char *name);       /* in this version */
 
 /* ask.c */
-/* @answers is {host name: {settings, refusal}}, with null for a host that did not answer. */
+/* @answers is {host name: {settings, refusal, address_taken, address_free}}, with null for a host
+ * that did not answer. */
 typedef void (*settings_answers_cb)(struct cluster_op *op, json_t *answers);
 /* Asks all hosts which settings they use. @question, whose reference it takes, may have `changes`
  * for them to check, or an `index` up to which they first apply the log. */

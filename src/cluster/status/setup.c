@@ -3,10 +3,14 @@
 #include <string.h>
 
 #include "cluster/endpoint/endpoint.h"
+#include "cluster/members/hosts.h"
 #include "tessera/base/duration.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
+#include "tessera/base/str.h"
+#include "tessera/cluster/generation.h"
 #include "tessera/meta/settings.h"
+#include "tessera/sys/http_client.h"
 
 /* Takes the reference to @text. An item that is done has no command. */
 static json_t *item(const char *name, json_t *text, const char *command)
@@ -40,30 +44,63 @@ static bool is_held_back(struct cluster *c, const char *name)
            json_str_or(json_obj(record, "held"), name, "")[0] != '\0';
 }
 
+/* A text if @url names the machine of a host, or NULL. */
+static json_t *tied_to_host(struct cluster *c, const char *url)
+{
+    struct http_client_url given, own;
+    hosts_auto_t *hosts = NULL;
+    if (http_client_url_parse(url, &given) != 0 || hosts_read(c, &hosts) != 0) {
+        return NULL;
+    }
+    hosts_each(host, hosts) {
+        if (str_ieq(given.host, host->name) ||
+            (http_client_url_parse(host->api_url, &own) == 0 && str_ieq(given.host, own.host))) {
+            return json_sprintf("Clients are given the address %s, which fails with host %s.", url,
+                                host->name);
+        }
+    }
+    return NULL;
+}
+
+static const char set_virtual_ip[] = "tessera config set virtual_ip ADDRESS/PREFIX";
+
 static json_t *address_item(struct cluster *c, const json_t *status)
 {
+    if (cluster_lineage(c)->drill) {
+        return item("address", json_string("A drill needs no address for clients."), NULL);
+    }
     json_auto_t *settings = settings_in_use(c);
     const char *ip = json_str_or(json_obj(settings, "virtual_ip"), "value", "");
     const char *url = json_str_or(json_obj(settings, "public_endpoint"), "value", "");
+    json_auto_t *tied = tied_to_host(c, url);
     enum address_state state = endpoint_address(c);
-    if (state == ADDRESS_NONE && url[0] != '\0') {
+    if (state == ADDRESS_NONE && url[0] != '\0' && tied == NULL) {
         return item("address", json_sprintf("Clients are given the address %s.", url), NULL);
     }
     if (ip[0] == '\0' && (is_held_back(c, "virtual_ip") || is_held_back(c, "public_endpoint"))) {
         return item("address", json_string("The restore holds back the address for clients."),
                     "tessera config confirm");
     }
+    if (ip[0] == '\0' && tied != NULL) {
+        return item("address", json_incref(tied), set_virtual_ip);
+    }
     if (ip[0] == '\0') {
         return item("address", json_string("Clients have no address that outlives a host."),
-                    "tessera config set virtual_ip ADDRESS/PREFIX");
+                    set_virtual_ip);
+    }
+    const json_t *fails = warning_of(status, "VIRTUAL_IP_FAILS");
+    if (fails != NULL) {
+        return item("address",
+                    json_sprintf("Not every image host can take the virtual IP %s (%s).", ip,
+                                 json_str_or(fails, "text", "")),
+                    "ip address show");
     }
     if (state == ADDRESS_NONE || state == ADDRESS_GONE || state == ADDRESS_UNKNOWN) {
         return item("address", json_sprintf("No host is known to have the virtual IP %s.", ip),
-                    "tessera doctor");
+                    "tessera admin-endpoint show");
     }
-    if (warning_of(status, "VIRTUAL_IP_FAILS") != NULL) {
-        return item("address", json_sprintf("Not every image host can take the virtual IP %s.", ip),
-                    "tessera doctor");
+    if (tied != NULL) {
+        return item("address", json_incref(tied), "tessera config set public_endpoint ''");
     }
     return item("address", json_sprintf("Clients can use the virtual IP %s.", ip), NULL);
 }

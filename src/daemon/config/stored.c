@@ -14,17 +14,18 @@
 #include "tessera/base/str.h"
 #include "tessera/base/warning.h"
 #include "tessera/meta/settings.h"
+#include "tessera/sys/http_client.h"
 
 struct stored {
     struct config file; /* as last accepted, so that a half-edited file is never read by chance */
-    json_t *values, *held; /* as in meta/settings.h; may be NULL */
-    struct config wanted;  /* what a restart would run with */
-    json_t *unused;        /* {name: why @wanted lacks the stored value} */
+    json_t *values, *held, *hidden; /* as in meta/settings.h; may be NULL */
+    struct config wanted;           /* what a restart would run with */
+    json_t *unused;                 /* {name: why @wanted lacks the stored value} */
 };
 
 /* --- merging -------------------------------------------------------------------------------- */
 
-static bool is_ignored(const struct config *file, const char *name)
+bool stored_is_ignored(const struct config *file, const char *name)
 {
     for (size_t i = 0; i < file->ignore_stored.count; i++) {
         if (strcmp(file->ignore_stored.items[i], name) == 0) {
@@ -48,7 +49,7 @@ static int put_value(struct config *cfg, const char *name, const char *text, str
     if (s == NULL || !config_is_storable(s) || text == NULL) {
         return err_set(err, TSR_ENOENT, "this version cannot take it from the cluster");
     }
-    if (is_ignored(cfg, name)) {
+    if (stored_is_ignored(cfg, name)) {
         return err_set(err, TSR_ECONFLICT, "ignore_stored in its file names it");
     }
     return config_set(cfg, name, text, err);
@@ -153,6 +154,7 @@ void stored_free(struct daemon *d)
     config_free(&d->stored->wanted);
     json_decref(d->stored->values);
     json_decref(d->stored->held);
+    json_decref(d->stored->hidden);
     json_decref(d->stored->unused);
     free(d->stored);
     d->stored = NULL;
@@ -181,6 +183,8 @@ static void follow(void *arg)
     }
     json_decref(st->held);
     st->held = json_incref(json_obj(record, "held"));
+    json_decref(st->hidden);
+    st->hidden = json_incref(json_obj(record, "hidden"));
     json_t *values = json_obj(record, "values");
     if (values == st->values || json_equal(values, st->values)) {
         return;
@@ -215,14 +219,68 @@ static bool lacks_converter(const struct config *cfg)
     return true;
 }
 
+static int check_url(const char *name, const char *url, struct err *err)
+{
+    struct http_client_url parts;
+    if (url[0] == '\0') {
+        return 0;
+    }
+    if (!str_starts(url, "https://") && !str_starts(url, "http://")) {
+        return err_set(err, TSR_EINVAL, "%s must begin with https:// or http://", name);
+    }
+    if (http_client_url_parse(url, &parts) != 0) {
+        return err_set(err, TSR_EINVAL,
+                       "%s must be a URL with a host, no spaces, and no port outside 1 to 65535",
+                       name);
+    }
+    return 0;
+}
+
+static bool ends_with_api_version(const char *url)
+{
+    const char *host = strstr(url, "://");
+    for (const char *at = host != NULL ? host + 3 : url; (at = strstr(at, "/v2")) != NULL; at++) {
+        const char *rest = at + strlen("/v2");
+        if (rest[strspn(rest, "/")] == '\0') {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* This is stricter than config_check, which must accept the files of earlier releases. */
+static int check_urls(const struct config *cfg, const json_t *changes, struct err *err)
+{
+    static const struct {
+        const char *name;
+        bool for_clients;
+    } urls[] = {{"public_endpoint", true},
+                {"internal_endpoint", true},
+                {"webhook_url", false},
+                {"import_proxy", false}};
+    for (size_t i = 0; i < array_len(urls); i++) {
+        const char *name = urls[i].name, *url = json_str_or(changes, name, "");
+        if (check_url(name, url, err) != 0) {
+            return TSR_EINVAL;
+        }
+        if (urls[i].for_clients && ends_with_api_version(url)) {
+            return err_set(err, TSR_EINVAL, "%s must not end with /v2, which clients add", name);
+        }
+    }
+    size_t regions = json_str(changes, "glance_regions") != NULL ? cfg->glance_regions.count : 0;
+    for (size_t i = 0; i < regions; i++) {
+        const char *url = strchr(cfg->glance_regions.items[i], '=');
+        if (url != NULL && check_url("each address in glance_regions", url + 1, err) != 0) {
+            return TSR_EINVAL;
+        }
+    }
+    return 0;
+}
+
 /* What the new values need of this machine. Unsetting needs nothing, so that it always works. */
 static int check_machine(struct daemon *d, const struct config *cfg, const json_t *changes,
                          struct err *err)
 {
-    const char *url = json_str_or(changes, "webhook_url", "");
-    if (url[0] != '\0' && !str_starts(url, "https://") && !str_starts(url, "http://")) {
-        return err_set(err, TSR_EINVAL, "webhook_url must begin with https:// or http://");
-    }
     if (json_str(changes, "import_convert") != NULL && lacks_converter(cfg)) {
         return err_set(err, TSR_EINVAL, "import_convert needs qemu-img, which is not installed");
     }
@@ -242,15 +300,15 @@ static int check(void *arg, json_t *changes, struct err *err)
     {
         if (json_is_null(value) && config_find(name) != NULL) {
             config_take(&cfg, &st->file, config_find(name));
-        } else if (!json_is_null(value) && !is_ignored(&cfg, name)) {
+        } else if (!json_is_null(value) && !stored_is_ignored(&cfg, name)) {
             rv = put_value(&cfg, name, json_string_value(value), err);
         }
         if (rv != 0) {
             break;
         }
     }
-    bool usable =
-        rv == 0 && check_rules(&cfg, err) == 0 && check_machine(d, &cfg, changes, err) == 0;
+    bool usable = rv == 0 && check_rules(&cfg, err) == 0 && check_urls(&cfg, changes, err) == 0 &&
+                  check_machine(d, &cfg, changes, err) == 0;
     config_free(&cfg);
     return usable ? 0 : TSR_EINVAL;
 }
@@ -316,6 +374,10 @@ void stored_warn(const struct daemon *d, json_t *warnings)
     for (const struct config_setting *s = table; s < table + count; s++) {
         if (awaits_restart(d, s)) {
             warn_unused(d, warnings, s->name, "the change needs a restart");
+        }
+        if (json_str(d->stored->hidden, s->name) != NULL && !d->files.lineage.drill) {
+            warn_unused(d, warnings, s->name,
+                        "the restored backup lacked its secret, so set it again or unset it");
         }
         if (json_str(d->stored->held, s->name) != NULL) {
             (void)buf_printf(&held, "%s%s", held.size > 0 ? ", " : "", s->name);

@@ -21,6 +21,8 @@ int stored_merge(const struct daemon *d, const struct config *file, struct confi
 /* A reload has accepted @file, which this takes over. */
 void stored_take_file(struct daemon *d, struct config *file);
 bool stored_has(const struct daemon *d, const char *name);
+/* Whether ignore_stored in @file names the setting. */
+bool stored_is_ignored(const struct config *file, const char *name);
 void stored_warn(const struct daemon *d, json_t *warnings);
 /* For --check-config: prints the lines of the file that have no effect, and unusable values. */
 void stored_print_notes(const struct daemon *d);

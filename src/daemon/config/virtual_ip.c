@@ -253,6 +253,12 @@ static int check_one(const struct config *cfg, const struct network *ip, bool ta
     if (rv == TSR_ECONFLICT) {
         return rv;
     }
+    /* Only the address itself led to the interface, and a change gives that address up. */
+    if (rv == 0 && takes && place.alone && cfg->virtual_ip_interface[0] == '\0') {
+        return err_set(err, TSR_ENOENT,
+                       "no network interface has another address in that network: correct the "
+                       "prefix, or set virtual_ip_interface");
+    }
     /* A link that is down may return, and the status tells of it until then. */
     return takes && rv != TSR_EUNAVAILABLE ? rv : 0;
 }

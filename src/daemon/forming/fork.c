@@ -21,6 +21,7 @@
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/meta/directory.h"
+#include "tessera/meta/events.h"
 
 /* --- beginning ------------------------------------------------------------------------------ */
 
@@ -115,23 +116,43 @@ static int make_commands(const struct daemon *d, struct meta_view *view, json_t 
     return rv == 0 && own->list[0].restored ? add_restore(d, view, commands) : rv;
 }
 
+static int submit(struct daemon *d, json_t *command)
+{
+    size_t size = 0;
+    int code = 0;
+    json_set_int(command, "born", (int64_t)consensus_applied(d->consensus)); /* as meta_submit */
+    char_auto_t *text = json_text(command, &size);
+    int rv = text != NULL ? consensus_recover_submit(d->consensus, text, size, &code) : TSR_ENOMEM;
+    return rv != 0 ? rv : code != 0 ? TSR_ECORRUPT : 0;
+}
+
 static int apply_batch(struct daemon *d)
 {
     struct meta_view *view = NULL;
     json_t *commands = json_array();
     json_auto_t *batch = json_pack("{s:s,s:o}", "op", "batch", "commands", commands);
-    int code = 0, rv = batch != NULL ? meta_view_open(d->meta, &view) : TSR_ENOMEM;
+    int rv = batch != NULL ? meta_view_open(d->meta, &view) : TSR_ENOMEM;
     if (rv == 0) {
         rv = make_commands(d, view, commands);
         meta_view_close(view);
     }
-    if (rv == 0 && json_array_size(commands) > 0) {
-        size_t size = 0;
-        json_set_int(batch, "born", (int64_t)consensus_applied(d->consensus)); /* as meta_submit */
-        char_auto_t *text = json_text(batch, &size);
-        rv = text != NULL ? consensus_recover_submit(d->consensus, text, size, &code) : TSR_ENOMEM;
+    return rv == 0 && json_array_size(commands) > 0 ? submit(d, batch) : rv;
+}
+
+/* The batch's events are only in memory, and this process ends before it leads. */
+static int store_events(struct daemon *d)
+{
+    struct meta_view *view = NULL;
+    int rv = meta_view_open(d->meta, &view);
+    if (rv != 0) {
+        return rv;
     }
-    return rv != 0 ? rv : code != 0 ? TSR_ECORRUPT : 0;
+    json_auto_t *memory = meta_events_memory(view), *command = NULL;
+    rv = memory != NULL
+             ? meta_events_command(d->meta, view, NULL, memory, loop_wall_us(d->control), &command)
+             : TSR_EIO;
+    meta_view_close(view);
+    return command != NULL ? submit(d, command) : rv;
 }
 
 int fork_finish(struct daemon *d, struct err *err)
@@ -144,6 +165,9 @@ int fork_finish(struct daemon *d, struct err *err)
         return rv;
     }
     if ((rv = consensus_recover(d->consensus)) == 0 && (rv = apply_batch(d)) == 0) {
+        if (g->restored && store_events(d) != 0) {
+            log_warn("daemon", "the events of the restore cannot be stored");
+        }
         d->files.forking = false;
         rv = host_files_store(d->cfg.data_dir, &d->files);
     }

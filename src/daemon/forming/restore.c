@@ -272,7 +272,9 @@ static void drop_hidden_settings(struct restore *r, json_t *commands)
         /* A file's value was without effect in the old cluster, and must not begin to act now. */
         const struct config_setting *s = config_find(name);
         bool outside = s != NULL && s->scope == CONFIG_OUTSIDE;
-        (void)json_array_append_new(commands, settings_command(name, outside ? "" : NULL));
+        json_t *command = settings_command(name, outside ? "" : NULL);
+        json_object_set(command, "hidden", value);
+        (void)json_array_append_new(commands, command);
         if (outside) {
             if (json_obj(r->settings, "values") == NULL) {
                 (void)json_object_set_new(r->settings, "values", json_object());
@@ -283,6 +285,32 @@ static void drop_hidden_settings(struct restore *r, json_t *commands)
             r->notes,
             json_sprintf("The setting %s was \"%s\". The backup lacks its secret, so set it again.",
                          name, json_str_or(hidden, name, "")));
+    }
+}
+
+/* Sites that keep their settings in files expect them to act, so these are not held back. */
+static void note_acting_settings(const struct restore *r)
+{
+    buf_auto_t names = {0};
+    size_t count;
+    const struct config_setting *table = config_settings(&count);
+    for (const struct config_setting *s = table; s < table + count; s++) {
+        if (s->scope != CONFIG_OUTSIDE) {
+            continue;
+        }
+        char_auto_t *text = config_text(&r->d->cfg, s);
+        bool overridden = json_str(json_obj(r->settings, "values"), s->name) != NULL &&
+                          !stored_is_ignored(&r->d->cfg, s->name);
+        if (text[0] != '\0' && !overridden) {
+            (void)buf_printf(&names, "%s%s", names.size > 0 ? ", " : "", s->name);
+        }
+    }
+    if (names.size > 0 && !r->drill) {
+        (void)json_array_append_new(
+            r->notes,
+            json_sprintf("This host's file has settings that act outside the cluster at once: %s. "
+                         "If the old cluster still runs, remove them from the file and reload it.",
+                         names.data));
     }
 }
 
@@ -336,6 +364,7 @@ static int make_batch(struct restore *r, const char *password, json_t **out)
     end_orders(r, commands);
     hold_settings(r, commands);
     drop_hidden_settings(r, commands);
+    note_acting_settings(r);
     (void)json_array_append_new(
         commands, json_pack("{s:s,s:I,s:I,s:s,s:s}", "op", "endpoint.grant", "host",
                             (json_int_t)r->files.me.host_id, "epoch",
@@ -393,6 +422,14 @@ static void note_authority(const struct restore *r)
 
 static void note_file_settings(const struct restore *r)
 {
+    if (json_obj(r->backup.header, "file_settings") == NULL) {
+        (void)json_array_append_new(
+            r->notes,
+            json_string("This backup does not record the settings of the hosts' files, as none "
+                        "before version 0.5.0 does. Compare this host's file with the old ones: "
+                        "settings such as public_scope and policy_file decide who sees images."));
+        return;
+    }
     json_auto_t *own = settings_summary(&r->d->cfg);
     const char *name;
     json_t *value;

@@ -144,7 +144,8 @@ static void hide_settings(json_t *settings, json_t *hidden)
 
 int plain_settings(json_t *record)
 {
-    json_auto_t *hidden = json_object();
+    json_t *earlier = json_obj(record, "hidden");
+    json_auto_t *hidden = earlier != NULL ? json_incref(earlier) : json_object();
     if (hidden == NULL) {
         return TSR_ENOMEM;
     }

@@ -11,6 +11,7 @@ WITH_JSON = """whoami; openrc; version; help; status; event list; job list; conf
     config set delete_delay 1d; cert list; cert renew host2; admin-endpoint show; host list; host show host1; cluster token create;
     project create p; project list; project show p; project pairs; user create u --project p; user list; user disable u; user enable u;
     user grant u --project p --role reader; user revoke u --project p --role reader; password u --password-file secret; quota set p image_count_total=5;
+    user passwd u;
     quota show p; image upload disk --name i --shared; image list; image show i; image set i --tag t; image unset i --tag t; image share i p;
     image accept i --project p; image reject i --project p; image unshare i p; image link i; image links i; image unlink i --all; image deactivate i;
     image reactivate i; image inspect disk; image download i --file copy; image export i exported; image locate i; image set-replicas i 2; image verify i;
@@ -27,8 +28,10 @@ def synonyms(results):
     for kind, meaning, alternatives in rows:
         for typed in alternatives.split("|"):
             done = remedy.tessera("help", *typed.split())
+            if kind == "HINT" and "usage: tessera COMMAND" in done.stdout:  # a subject alone lists its commands
+                done = remedy.tessera("help", typed, "VALUE")
             good = f"usage: tessera {meaning}" in done.stdout if kind == "COMMAND" else f"did you mean `{meaning}`" in done.stderr
-            results.check(f"`{typed}` leads to `{meaning}`", good and remedy.tessera("help", *meaning.split()).returncode == 0)
+            results.check(f"`{typed}` leads to `{meaning}`", good and remedy.tessera("help", *meaning.split(" --")[0].split()).returncode == 0)
 
 
 def as_with_openstack(results, shell):
@@ -40,6 +43,10 @@ def as_with_openstack(results, shell):
     shell("tessera images rm two")
     results.equal("only `rm` has deleted", shell.names(), ["one"])
     results.check("`node ls` lists the hosts", "host2" in shell("tessera node ls"))
+    for typed, words in (("user passwd", "`password USER`"), ("passwd --yes", "`password USER`"), ("config rm region", "`config unset`"),
+                         ("image frobnicate i", "`help image`"), ("token list", "no command token list;")):
+        shell.refused(f"tessera {typed}", 2, words)
+    results.equal("`config show` takes a name", shell("tessera config show region"), shell("tessera config get region"))
 
 
 def test(cluster, results):

@@ -97,10 +97,18 @@ def cached(lab, results):
 
 def taken_address(lab, results):
     netlab.run("ip", "addr", "add", "10.77.2.60/32", "dev", "clients")
-    lab.must("host1", "config", "set", "virtual_ip", "10.77.2.60/24")
-    results.check("another machine's address is reported",
-                  lib.wait_until(lambda: "VIRTUAL_IP_FAILS" in json.dumps(lab.status("host1")["warnings"]), 20))
+    lab.must("host1", "config", "set", "virtual_ip", f"{FIRST}/24")
+    lib.wait_for(lambda: served(lab, FIRST), 30)
+    code, said = config(lab, "set", "virtual_ip", "10.77.2.60/24")
+    results.check("another machine's address is refused", code == 3 and "another machine" in said, said)
     results.equal("and not taken", holders(lab, "10.77.2.60"), [])
+    results.check("the former one stays", served(lab, FIRST))
+    results.equal("the cluster's own one counts as free", config(lab, "set", "virtual_ip", f"{FIRST}/24")[0], 0)
+    if holders(lab, FIRST) != ["host1"]:  # its refusal is the first
+        lab.must("host1", "admin-endpoint", "move", "host1")
+        lib.wait_for(lambda: holders(lab, FIRST) == ["host1"], 30)
+    code, said = config(lab, "set", "virtual_ip", f"{FIRST}/32")
+    results.check("the holder refuses a wrong prefix", code == 3 and "host host1" in said and "prefix" in said, said)
     lab.must("host1", "config", "unset", "virtual_ip")
 
 
@@ -114,6 +122,7 @@ def without_capabilities(lab, results):
     results.check("a host that returns without capabilities runs, and warns", lib.wait_until(lambda: "host allow-virtual-ip" in warnings(), 30))
     results.check("the other host serves the address", served(lab, FIRST))
     results.equal("the checklist does not count on it", lab.status("host1")["setup"][0]["done"], False)
+    results.check("and has the remedy", "tessera host allow-virtual-ip" in lab.status("host1")["setup"][0]["text"])
     results.equal("the endpoint is not moved to it", lab.tessera("host1", "admin-endpoint", "move", "host2"), None)
     code, said = config(lab, "set", "virtual_ip", f"{OTHERS[0]}/24")
     results.check("it refuses a new one, and names the command", code == 3 and "host2" in said and "tessera host allow-virtual-ip" in said, said)

@@ -88,6 +88,11 @@ def every_setting(site, results):
 def wrong_values(site, results):
     one, two, three = site.cluster(3, raw_strict="yes")
     results.check("the file's parser judges", *refused(one, "a port from", "config", "set", "import_ports", "0"))
+    for name, url in (("webhook_url", "http://"), ("webhook_url", "http://127.0.0.1:69000/"), ("webhook_url", "http://127.0.0.1:PORT/a b"),
+                      ("public_endpoint", "https://localhost:50000000"), ("internal_endpoint", "https://localhost:PORT/v2/"),
+                      ("import_proxy", "http://127.0.0.1:69000"), ("glance_regions", "West=http://127.0.0.1:69000")):
+        results.check(f"{name} cannot be {url}", *refused(one, name, "config", "set", name, url.replace("PORT", str(one.ports[0] + 5))))
+    results.check("a broadcast address is called so", *refused(one, "broadcast", "config", "set", "virtual_ip", "192.0.2.255/24"))
     results.check("Raft's timing stays in the files", *refused(one, "files", "config", "set", "election_ms", "1s"))
     three.stop().configure(api_limit_max=30)
     machines.settle(one, two, three.start())
@@ -115,16 +120,28 @@ def secrets_and_files(site, results):
     texts = {"list": str(listed(host)), "events": host.must("event", "list"), "log": host.log(),
              "plain": pathlib.Path(plain).read_text("latin-1"), "whole": pathlib.Path(whole).read_text("latin-1")}
     results.equal("only a backup with secrets has them", [name for name, text in texts.items() if SECRET[:6] in text], ["whole"])
-    host.reset().configure(public_scope="cluster", webhook_url=f"http://127.0.0.1:{host.ports[0] + 5}/overridden")
+    host.reset().configure(public_scope="cluster", webhook_url=f"http://127.0.0.1:{host.ports[0] + 5}/overridden",
+                           public_endpoint=f"https://127.0.0.1:{host.ports[0]}")
     said = host.start().must("restore", plain)
     results.check("a restore asks for the secret", "lacks its secret" in said, said)
     results.equal("the URL that it overrode does not act instead", listed(host)["webhook_url"]["value"], "")
     results.check("it tells what the file had", 'public_scope was "domain"' in said, said)
+    results.check("and what acts from this file", "at once: public_endpoint." in said, said)
+    results.equal("a host's own URL is no address for clients", host.status()["setup"][0]["done"], False)
+    results.check("an event tells the restore", "restored from a backup." in host.must("event", "list", "-o", "json"))
+    results.check("the status misses the secret", "webhook_url" in host.warns("SETTING_NOT_USED"))
+    results.check("and so does the list", "lacked the secret" in host.must("config", "list"))
+    host.must("config", "unset", "webhook_url")
+    results.check("until the operator decides", "lost" not in listed(host)["webhook_url"])
+    host.must("config", "set", "region", "QUICK")
+    machines.settle(host.stop().start())
+    results.check("a clean stop keeps the last event", "QUICK" in host.must("event", "list"))
     host.reset().start().must("restore", whole)
     blame.only(site, results, "a restore with a webhook", ["host1"], "SETTINGS_HELD", besides={"FEW_IMAGE_HOSTS": "it has one host"})
     remedy.mend(site, results, "SETTINGS_HELD", "host1")
     host.reset().start().must("restore", "--drill", whole)
     results.check("a drill confirms nothing", *refused(host, "drill", "config", "confirm"))
+    results.equal("and is advised no address", host.status()["setup"][0]["command"], "")
 
 
 def slips_and_outage(site, results):
@@ -157,6 +174,19 @@ def fewer_write_replicas(site, results):
     one.upload(2)
     took = time.monotonic() - began
     results.timely("an upload no longer waits for the third host", took < 7, f"{took:.1f} s")
+
+
+def older_leader(site, results):
+    one, = site.cluster(1, release("0.4.0"))
+    two = site.machine().start()
+    two.join(one)
+    machines.settle(one, two)
+    for name in ("survivor_serves", "raw_strict"):
+        results.check(f"{name} waits for the upgrade", *refused(two, "finish the upgrade", "config", "set", name, "yes"))
+    backup = one.backup("backup")
+    one.stop()
+    said = two.reset().start().must("restore", backup)
+    results.check("its backup is said to lack the settings", "Compare this host's file" in said, said)
 
 
 def restore_on_witness(site, results):
@@ -192,4 +222,4 @@ def older_release(site, results):
 
 if __name__ == "__main__":
     raise SystemExit(machines.run("stored_settings", every_setting, wrong_values, secrets_and_files, slips_and_outage, fewer_write_replicas,
-                                  restore_on_witness, older_release))
+                                  restore_on_witness, older_release, older_leader))

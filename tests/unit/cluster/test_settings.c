@@ -1,4 +1,5 @@
 /* Settings of the whole cluster: their bounds, what counts without them, and what the log says. */
+#include "cluster/internal.h"
 #include "service.h"
 #include "tessera/base/log.h"
 
@@ -57,6 +58,17 @@ static void each_has_its_bounds(void **state)
     check_code(put("replicas", 1), TSR_EINVAL);
     check_str(last.why, "replicas cannot be less than write_replicas, which is 2");
     check_code(put("api_port", 1), TSR_ENOENT);
+    service_close();
+}
+
+static void unsetting_replicas_respects_write_replicas(void **state)
+{
+    (void)state;
+    service_open(3, 3);
+    check_ok(put("replicas", 3));
+    w.c->o.replicas = 1;
+    ask("setting.put", "{'name':'replicas','value':null}");
+    check_code(answered(100), TSR_EINVAL);
     service_close();
 }
 
@@ -145,5 +157,6 @@ static void a_token_cannot_open_a_network(void **state)
 TEST_MAIN(cmocka_unit_test(a_token_cannot_open_a_network),
           cmocka_unit_test(the_survivor_is_switched_on_only_when_all_hosts_are_able),
           cmocka_unit_test(each_has_its_bounds),
+          cmocka_unit_test(unsetting_replicas_respects_write_replicas),
           cmocka_unit_test(the_rate_of_repairs_counts_at_once),
           cmocka_unit_test(a_value_that_does_not_count_is_logged_once))

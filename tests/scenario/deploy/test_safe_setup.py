@@ -8,7 +8,7 @@ import shlex
 import sys
 
 import lib
-from lib import ansible_role, manual, packaged
+from lib import ansible_role, manual, packaged, remedy
 
 LONG_ONLY = True
 ADDRESS = "10.77.0.10"
@@ -164,7 +164,8 @@ def wrong_network(results, host):
     done = host.system.run("tessera", "cluster", "init", "--virtual-ip", "10.99.0.9/24", check=False)
     host.check("with an address of another network, init fails but prints the password",
                   done.returncode != 0 and "the cluster was formed, but" in done.stdout and "password of user admin" in done.stdout, done.stdout)
-    host.shell("tessera config set virtual_ip 10.77.0.8/24")
+    advice = done.stdout[done.stdout.index("but it has no virtual IP"):]
+    host.shell(remedy.commands(advice)[0].replace("ADDRESS/PREFIX", "10.77.0.8/24"))
     results.check("one command corrects it", lib.wait_until(lambda: host.setup()["address"]["done"], 30))
 
 

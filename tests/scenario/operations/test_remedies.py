@@ -15,7 +15,8 @@ MENTIONS = ("It does not change Keystone's catalog", "which `openstack --debug` 
             "usage: tessera COMMAND", "| `tessera restore` says", "| a host's name and weight", "an external Keystone manages the users")
 # Words of remedies that no test types, because a user of systemd sees or types them.
 NEED_SYSTEMD = ("3. Read the log", "Correct what follows, then `", "Correct what follows, then start it", "In no cluster yet: tessera",
-                "renews this file", "(PrivateTmp)", "become root, and run", "tesserad may not set addresses")
+                "renews this file", "(PrivateTmp)", "become root, and run", "tesserad may not set addresses",
+                "but it has no virtual IP")
 
 
 def fault(line, usages, common):

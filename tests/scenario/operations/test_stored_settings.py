@@ -153,7 +153,11 @@ def slips_and_outage(site, results):
     results.check("a forgotten unit is pointed out", "7d" in one.must("config", "set", "delete_delay", "7"))
     results.equal("and closes no line of the checklist", one.status()["setup"][3]["done"], False)
     one.must("config", "set", "image_tag_quota", "5")
-    results.check("a forgotten value clears nothing", *refused(one, "config unset", "config", "set", "image_tag_quota"))
+    code, said = one.command("config", "set", "image_tag_quota")
+    results.equal("a forgotten value clears nothing", (code, stored(one).get("image_tag_quota")), (3, "5"))
+    remedy.follow(site, results, "the value is missing. To clear", said, "host1")
+    results.equal("but the advised command does", stored(one).get("image_tag_quota"), None)
+    one.must("config", "set", "image_tag_quota", "5")
     one.must("config", "set", "delete_delay")
     results.equal("except where it always did", listed(one)["delete_delay"]["set"], False)
     machines.settle(one, two)
@@ -199,7 +203,7 @@ def restore_on_witness(site, results):
     code, said = witness.reset().start().command("restore", folder, "--yes")
     results.check("a restore on a witness says how the data gets back", code == 1 and "Let an image host join" in said, said)
     one.start().join(witness)
-    witness.must("backup", "fill", folder)
+    remedy.follow(site, results, "Let an image host join", said, witness.name, only="tessera backup fill")
     results.check("and that works", one.serves(image))
 
 

@@ -245,7 +245,8 @@ def check_remedies(cluster, results, routes):
         code, _, said = routes.tessera("image", "import", str(path))
         results.equal("image import takes no export of VMware", code, 1)
         remedy.follow(cluster, results, "only Tessera's own exports", said, "host1", PATH=str(path))
-    said = routes.url(descriptor, "vmdk")[1]
+    Vendor.files["vm.ovf"] = descriptor
+    said = upload(routes, f"{routes.web}/vm.ovf", "--unpack")[2]
     remedy.follow(cluster, results, "only a descriptor. Pack it", said, "host1", FOLDER=str(folder[0]))
 
 

@@ -187,8 +187,9 @@ def back_to_a_backup(first, second, results):
     with Site(first) as a, Site(second) as b:
         a.set(images[0], name="touched")
         results.equal("the way back names stale images", {n["id"] for n in back.run(*only)[1]["notes"] if n["code"] == "conflict"}, set(images))
-        results.check("a skipped promotion is a warning", "the source still mirrors 4 promoted" in forth.run(*only, "--dry-run")[2])
-        must(first, "mirror", "promote", "--all", "--yes")
+        said = forth.run(*only, "--dry-run")[2]
+        results.check("a skipped promotion is a warning", "the source still mirrors 4 promoted" in said)
+        remedy.follow(first, results, "the source still mirrors", said, "host1", only="tessera mirror promote")
         forth.run(*only)
         results.equal("the backup opens nothing at either site", [access(a, images), access(b, images)], [closed] * 2)
 

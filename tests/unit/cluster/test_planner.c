@@ -230,7 +230,7 @@ static void a_walk_is_repeated_in_time(void **state)
         check_int(submits, 0);
         check(!c.plan_running);
         for (unsigned n = 1; n <= 3; n++) {
-            sleep_ms((moving == 1 ? 1000 : 30000) - 1);
+            sleep_ms((moving == 1 ? 250 : 30000) - 1);
             planner_duty(&c);
             check_int(slices, n);
             sleep_ms(1);

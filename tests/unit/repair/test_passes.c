@@ -130,6 +130,8 @@ static void a_pass_takes_a_twentieth_of_the_time(void **state)
         (void)next_pass(rest);
         check(pass_ms() >= ended + rest);
         check(pass_ms() <= ended + rest + TICK_MS);
+        /* The repair ends, because its own reads would count as slices of the next round. */
+        virtual_sleep(&c.v, LOST_EVERY_MS);
         stop(3);
     }
     fake.meta->kv->ops = real;

@@ -61,7 +61,7 @@ void endpoint_put_address(struct cluster *c, json_t *record, const struct host *
     const char *url = endpoint_url(c->o.endpoint);
     if (url[0] != '\0') {
         json_set_str(record, "address", url);
-    } else if (holder != NULL) {
+    } else if (holder != NULL && json_str_or(record, "address", "")[0] != '\0') {
         json_set_str(record, "address", holder->api_url);
     }
 }

@@ -240,7 +240,8 @@ void status_op(struct cluster_op *op)
             uint64_t holder = (uint64_t)json_int(endpoint, "host", 0);
             json_set_int(endpoint, "host_id", (int64_t)holder);
             json_set_str(endpoint, "host", name_of(records, holder));
-            endpoint_put_address(c, endpoint, hosts_by_id(records, holder));
+            endpoint_put_address(c, endpoint,
+                                 records != NULL ? hosts_by_id(records, holder) : NULL);
         }
         json_object_set_new(out, "notes", render_notes(c, view, records));
         json_object_set_new(out, "deleted_images", render_deleted(view));

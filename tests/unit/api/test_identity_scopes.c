@@ -276,6 +276,7 @@ static void the_catalog_follows_the_settings(void **state)
     services_are_at("https://virtual:9292", "http://inside:9292", "https://virtual:9292");
     const struct api_options options = {.public_endpoint = "https://outside/",
                                         .internal_endpoint = "",
+                                        .virtual_url = "https://virtual:9292",
                                         .region = "RegionOne",
                                         .json_body_max = 1 << 20,
                                         .limit_default = 25,

@@ -138,7 +138,8 @@ static void tasks_need_imports_from_the_web(void **state)
                             "{'type':'import','input':{'import_from':'http://192.0.2.10/a',"
                             "'import_from_format':'raw','image_properties':{}}}");
     check_int(a->status, 400);
-    check_str(message(a), "Imports from a URL are not enabled.");
+    check_str(message(a),
+              "Imports from a URL are not enabled. The setting import_methods decides this.");
 }
 
 /* --- pieces -------------------------------------------------------------------------------------

@@ -109,7 +109,8 @@ static json_t *fill(const char *text, unsigned number, const struct account_loss
     buf_auto_t out = {0};
     for (const char *p = text; *p != '\0'; p++) {
         if (*p == '$') {
-            (void)buf_printf(&out, "%s", values[(size_t) * ++p]);
+            p++;
+            (void)buf_printf(&out, "%s", values[(size_t)p[0]]);
         } else {
             (void)buf_printf(&out, "%c", *p == '\'' ? '"' : *p);
         }

@@ -8,7 +8,7 @@ enum { HEAL_MS = 150000, REST_MS = 4000 };
 
 bool blind_spots_inflict(struct sim_host *h, enum sim_fault fault)
 {
-    static bool (*const inflict[FAULT_COUNT])(struct sim_host * h) = {
+    static bool (*const inflict[FAULT_COUNT])(struct sim_host *) = {
         [FAULT_late_disk] = fault_late_disk,
         [FAULT_moved_disk] = fault_moved_disk,
         [FAULT_old_host] = fault_old_host,

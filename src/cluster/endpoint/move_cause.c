@@ -2,23 +2,20 @@
 
 #include <string.h>
 
-#define REASONS(text)                         \
-    {                                         \
-        text, text ", without the virtual IP" \
-    }
+#define REASONS(text) text, text ", without the virtual IP"
 
 static const struct {
     const char *handed_over, *otherwise;
 } reasons[MOVE_CAUSE_COUNT] = {
-    [MOVE_OPERATOR] = REASONS("moved by operator"),
-    [MOVE_STOP] = REASONS("moved because the holder stops"),
-    [MOVE_DEPARTURE] = REASONS("moved because the holder is removed or becomes a witness"),
-    [MOVE_REST] = REASONS("moved because the holder is drained or in maintenance"),
-    [MOVE_OUT_OF_REACH] = REASONS("moved because the holder's API cannot be reached"),
-    [MOVE_NO_ADDRESS] = REASONS("moved because the holder cannot set the address"),
-    [MOVE_NO_RENEWAL] = REASONS("moved because the holder did not renew its lease"),
-    [MOVE_NO_COMMIT] = REASONS("moved because the holder cannot write changes"),
-    [MOVE_BORROWED] = REASONS("moved to the host that has borrowed the address"),
+    [MOVE_OPERATOR] = {REASONS("moved by operator")},
+    [MOVE_STOP] = {REASONS("moved because the holder stops")},
+    [MOVE_DEPARTURE] = {REASONS("moved because the holder is removed or becomes a witness")},
+    [MOVE_REST] = {REASONS("moved because the holder is drained or in maintenance")},
+    [MOVE_OUT_OF_REACH] = {REASONS("moved because the holder's API cannot be reached")},
+    [MOVE_NO_ADDRESS] = {REASONS("moved because the holder cannot set the address")},
+    [MOVE_NO_RENEWAL] = {REASONS("moved because the holder did not renew its lease")},
+    [MOVE_NO_COMMIT] = {REASONS("moved because the holder cannot write changes")},
+    [MOVE_BORROWED] = {REASONS("moved to the host that has borrowed the address")},
 };
 
 const char *move_cause_reason(enum move_cause cause, bool handed_over)

@@ -341,7 +341,7 @@ static int route_change(const struct network *ip, int index, struct err *err)
                                              .rtm_scope = v4 ? RT_SCOPE_LINK : RT_SCOPE_UNIVERSE,
                                              .rtm_type = RTN_UNICAST}};
     for (unsigned bit = net.bits; bit < NETWORK_ADDRESS * 8; bit++) {
-        net.bytes[bit / 8] &= (uint8_t) ~(0x80u >> bit % 8);
+        net.bytes[bit / 8] &= (uint8_t)(~(0x80u >> bit % 8));
     }
     address_add(&m, RTA_DST, &net);
     number_add(&m, RTA_TABLE, RTNL_MARK);

@@ -239,9 +239,10 @@ static bool add_ids(struct batch *b, const json_t *list, size_t max)
     for (size_t i = 0; i < json_array_size(list); i++) {
         const char *hex = json_string_value(json_array_get(list, i));
         if (b->count == max || hex == NULL ||
-            hex_decode(hex, strlen(hex), b->ids[b->count++].bytes, sizeof(b->ids[0])) != 0) {
+            hex_decode(hex, strlen(hex), b->ids[b->count].bytes, sizeof(b->ids[0])) != 0) {
             return false;
         }
+        b->count++;
     }
     return true;
 }

@@ -256,6 +256,8 @@ static void expire(const char *id)
     check_ok(meta_dir_get(view, DIR_UPLOAD, id, &entry));
     meta_view_close(view);
     check_ok(json_set_int(entry, "expires_at", 1));
+    /* The supervisor reads a record again only if its version is new. */
+    check_ok(json_set_int(entry, "version", json_int(entry, "version", 0) + 1));
     store_command(NULL, json_pack("{s:s,s:s,s:s,s:s,s:o}", "op", "dir.put", "kind", "upload", "id",
                                   id, "if", "present", "value", entry));
     do {

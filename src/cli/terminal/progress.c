@@ -136,9 +136,16 @@ void progress_awaits(struct cli *cli, const struct progress *p, const char *sent
     (void)fflush(stdout);
 }
 
+uint64_t progress_pause_ms(uint64_t look_ms)
+{
+    enum { PAUSE_MAX_MS = 10000 }; /* a long look has mostly waited for an election */
+    uint64_t ms = WAIT_MS + SHARE * look_ms;
+    return ms < PAUSE_MAX_MS ? ms : PAUSE_MAX_MS;
+}
+
 void progress_wait(uint64_t look_ms)
 {
-    uint64_t ms = WAIT_MS + SHARE * look_ms;
+    uint64_t ms = progress_pause_ms(look_ms);
     struct timespec pause = {.tv_sec = (time_t)(ms / 1000), .tv_nsec = (long)(ms % 1000) * 1000000};
     (void)nanosleep(&pause, NULL);
 }

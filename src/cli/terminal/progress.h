@@ -35,6 +35,7 @@ void progress_paused(struct cli *cli, struct progress *p);
 void progress_awaits(struct cli *cli, const struct progress *p, const char *sentence, json_t *names,
                      json_t **told);
 /* A pause that grows with the duration of the last check. */
+uint64_t progress_pause_ms(uint64_t look_ms);
 void progress_wait(uint64_t look_ms);
 
 #endif

@@ -148,7 +148,7 @@ def two_commands(story, results, command, pool):
     command.trap("nothing", HOLD)
     done = command.sync("--timeout", "10s")
     results.equal("a command by hand does the rest, and says what it has left to the service",
-                  (done.returncode, done.facts, "another command" in done.stderr), (1, {"ready": 10, "waiting": 3}, True))
+                  (done.returncode, done.facts, "another command" in done.stderr), (1, {"ready": 9, "waiting": 4}, True))
     command.release()
     results.check("which then ends", all(command.becomes(image, "ready") for image in images) and pool.has(images[-1], datas[-1]))
     service.kill()

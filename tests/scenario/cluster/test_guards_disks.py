@@ -84,6 +84,17 @@ def struck(asked, host, image):
     until("the replica stops counting", lambda: records(asked, image).get(host.name) != "present")
 
 
+def reported(asked, host):
+    """The log may have the missing replica before the host's next report names the disk. The answer must be no all along."""
+    def names_the_disk():
+        answers.append(json.loads(asked.command("ok-to-stop", host.name, "-o", "json")[1]))
+        return answers[-1]["failed_disks"]
+    answers = []
+    until("the leader knows of the failed disk", names_the_disk)
+    if any(answer["ok"] for answer in answers):
+        raise lib.ClusterFailure(f"ok-to-stop said yes: {answers}")
+
+
 def drain_state(asked, host):
     """It is not known during an election."""
     def known():
@@ -104,6 +115,7 @@ def refused(results, what, host, words, *said):
 def guarded(results, asked, disk, image):
     """Each command names the image whose only copy is on the failed disk."""
     name = disk.host.name
+    reported(asked, disk.host)
     code, said = asked.command("ok-to-stop", name)
     results.check("ok-to-stop says no, and names the image and the disk", code == 1 and image[0] in said and disk.path in said, said)
     said = asked.must("host", "maintenance", name, "on")
@@ -130,6 +142,7 @@ def read_only_disk(site, results):
     disk.read_only()
     struck(one, three, image)
     struck(one, three, staged)
+    reported(one, three)
     unseen = json.loads(one.command("ok-to-stop", "host3", "-o", "json")[1]).get("unseen_images", [])
     results.equal("staged data counts like an image", sorted(unseen), sorted([image[0], staged[0]]))
     code, said = one.command("host", "remove", "host3", "--force", "--yes")

@@ -337,7 +337,7 @@ def settings(results):
             ("a witness without that network", ["virtual_ip = 192.0.2.10/24", "virtual_ip_interface = none"], 0, "good"),
             ("the host's own address", ["virtual_ip = 10.77.2.254/24"], 78, "own address, on interface clients"),
             ("no prefix", ["virtual_ip = 10.77.2.100"], 78, "10.0.0.10/24"),
-            ("a network", ["virtual_ip = 10.77.2.0/24"], 78, "10.0.0.10/24"),
+            ("a network", ["virtual_ip = 10.77.2.0/24"], 78, "it is a network"),
             ("api_listen on it", ["virtual_ip = 10.77.2.100/24", "api_listen = 10.77.2.100:9292"], 78, "api_listen"),
             ("no such program", ["endpoint_hook = /no/such"], 78, "endpoint_hook")):
         got, said, wrong = check(*lines)

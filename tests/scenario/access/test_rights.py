@@ -131,6 +131,7 @@ def check_alone(results, world):
     shared = next(i for i in world.images if (i.visibility, i.status, i.owner) == ("shared", "active", "alpha"))
     private = next(i for i in world.images if (i.visibility, i.status) == ("private", "active"))
     alone, lost = cut_off(world, shared)
+    lib.wait_for(lambda: world.cluster.status(alone)["stale_seconds"] > 10, 60)  # logins go on for as long as an election may take
     words = {**world.words, "login": json.dumps(world.directory.login_body(lost[1].name, "alpha"))}
     callers, count = world.everybody() + lost, 0
     # Each of these waits for a majority that does not come, so many are asked at once.
@@ -142,7 +143,6 @@ def check_alone(results, world):
             results.equal(f"the local socket serves {path.replace(private.id, 'ID')}", over_the_socket(world.cluster, alone, path), 200)
         if table is rights_stale.KEPT:
             world.cluster.configure(alone, stale_rights_max="0")
-            lib.wait_for(lambda: world.cluster.status(alone)["stale_seconds"] > 10, 60)  # this is no election
     return count
 
 

@@ -138,12 +138,15 @@ def evens(cluster, results):
     results.equal("host4 is drained", tessera(cluster, "host1", "drain", "host4", "--yes")[0], 0)
     results.check("its own replicas go when others have them", lib.wait_until(lambda: held_by(cluster, "host1", "host4") == 0, 20))
     results.equal("it stays", tessera(cluster, "host1", "drain", "host4", "--cancel")[0], 0)
+    total = sum(held_by(cluster, "host1", n) for n in cluster.names())
     plan = cluster.tessera("host1", "rebalance", "--dry-run")
     before = {h["host"]: h["bytes_before"] for h in plan["hosts"]}
     results.equal("the plan says which hosts have data", {name: size > 0 for name, size in before.items()},
                   {"host1": True, "host2": True, "host3": True, "host4": False})
     code, out, error = tessera(cluster, "host1", "rebalance", "--yes", timeout=180)
     results.check("hosts are evened out", code == 0, f"{code} {out} {error}")
+    # The surplus replicas go after the others have been read.
+    lib.wait_for(lambda: sum(held_by(cluster, "host1", n) for n in cluster.names()) == total, 60, 0.2)
     counts = [held_by(cluster, "host1", n) for n in cluster.names()]
     results.check("each has about its share", max(counts) - min(counts) <= 2, str(counts))
     code, _, error = tessera(cluster, "host1", "rebalance", "--plan", plan["version"], "--yes")

@@ -49,6 +49,12 @@ def refusals(cluster, results):
                       (code == 2 or len(error.splitlines()) == 1), f"{got} {error}")
 
 
+def not_moved(cluster, host):
+    """The images of the host that have no fourth replica yet. It may drop the others even during a pause."""
+    present = {row["id"]: [r["host"] for r in row["replicas"] if r["state"] == "present"] for row in cluster.tessera(host, "replica", "list")}
+    return {image for image, hosts in present.items() if host in hosts and len(hosts) <= 3}
+
+
 def drains(cluster, results, images):
     """host4 is emptied; meanwhile the leader is killed, and another host after that."""
     code, out, _ = tessera(cluster, "host1", "ok-to-stop", "host4")
@@ -66,12 +72,12 @@ def drains(cluster, results, images):
         time.sleep(1)
         cluster.start(leader)
     cluster.await_ready()
-    before = held_by(cluster, "host4", "host4")
+    before = not_moved(cluster, "host4")
     shown = cluster.tessera("host4", "job", "show", job)
     results.check("another leader knows it, and who began it", shown["state"] == "paused" and shown["subject"] == "host4" and
                   shown["by"] == "host4" and shown["bytes_total"] > 0, str(shown))
     time.sleep(2)
-    results.equal("it moves nothing", held_by(cluster, "host4", "host4"), before)
+    results.equal("it moves nothing", (bool(before), before - not_moved(cluster, "host4")), (True, set()))
     results.equal("it goes on", tessera(cluster, "host4", "job", "resume", job)[0], 0)
     drain.join()
     if answer[0] != 0:  # its leader died in the middle of a look: the command goes on where it was

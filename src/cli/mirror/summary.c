@@ -100,8 +100,8 @@ static void add_dropped(json_t *notes, const struct item *i, json_t *members)
     const char *project;
     json_t *answer;
     (void)buf_append_str(&text,
-                         "it is not shared at the source, which hides who is still a member. If "
-                         "you share it again, add those who should be. Its members here were:");
+                         "the source no longer shares it, and so does not list its members. If "
+                         "you share it later, add the members again. Its members here were:");
     json_object_foreach(members, project, answer)
     {
         (void)buf_append_str(&text, " ");

@@ -1,4 +1,5 @@
-"""docs/settings.md: the cluster stores its settings, all hosts follow them, and a restore brings them back."""
+"""docs/settings.md: the cluster stores its settings, all hosts follow them, and a restore brings them back.
+LONG=1 adds hosts of release 0.4.0."""
 import json
 import pathlib
 import signal
@@ -226,4 +227,4 @@ def older_release(site, results):
 
 if __name__ == "__main__":
     raise SystemExit(machines.run("stored_settings", every_setting, wrong_values, secrets_and_files, slips_and_outage, fewer_write_replicas,
-                                  restore_on_witness, older_release, older_leader))
+                                  restore_on_witness, *([older_release, older_leader] if lib.LONG else [])))

@@ -9,7 +9,7 @@
 
 struct settling {
     struct chunk_claims_change change;
-    struct reason reason;
+    struct manifest_reason reason;
 };
 
 static void settled(struct chunk_claims_change *req, int status)
@@ -33,7 +33,7 @@ static void settled(struct chunk_claims_change *req, int status)
 }
 
 /* Takes over @reason. */
-static void settle(struct replicator *r, const struct chunk_id *id, struct reason *reason)
+static void settle(struct replicator *r, const struct chunk_id *id, struct manifest_reason *reason)
 {
     bool changes = reason->added.size + reason->removed.size > 0;
     struct settling *settling = changes ? calloc(1, sizeof(*settling)) : NULL;
@@ -61,7 +61,7 @@ static void settle(struct replicator *r, const struct chunk_id *id, struct reaso
 enum manifest_state claims_judge(struct replicator *r, struct meta_view *view,
                                  const struct chunk_id *id)
 {
-    struct reason reason;
+    struct manifest_reason reason;
     if (reason_find(r->ctx->chunks, view, id, &reason) != 0) {
         r->dirty = true; /* only a pass will ask again */
         return MANIFEST_PENDING;

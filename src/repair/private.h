@@ -130,7 +130,7 @@ struct replicator {
     struct chunk_id id; /* of that drop */
     const char *drop_reason;
     enum manifest_state manifest_state; /* behind the latest verdict */
-    bool forgotten;                     /* likewise: struct reason */
+    bool forgotten;                     /* likewise: struct manifest_reason */
     unsigned settling;                  /* changes of claims that are under way */
     struct map orphans;                 /* manifests */
     struct purge *purge;                /* the present round through the trash */

@@ -27,7 +27,7 @@ struct inquiry {
     int status;
 };
 
-void reason_free(struct reason *reason)
+void reason_free(struct manifest_reason *reason)
 {
     buf_free(&reason->removed);
     buf_free(&reason->added);
@@ -272,7 +272,7 @@ static bool was_recovered(struct inquiry *q)
 }
 
 static int plan_change(struct inquiry *q, const struct chunk_claim *claims,
-                       const enum manifest_state *states, size_t count, struct reason *out)
+                       const enum manifest_state *states, size_t count, struct manifest_reason *out)
 {
     for (size_t i = 0; i < count; i++) {
         bool unexplained = manifest_state_is_orphan(states[i]) && !was_recovered(q);
@@ -301,7 +301,7 @@ static int plan_change(struct inquiry *q, const struct chunk_claim *claims,
 }
 
 static int judge_all(struct inquiry *q, const struct chunk_claim *claims,
-                     enum manifest_state *states, size_t count, struct reason *out)
+                     enum manifest_state *states, size_t count, struct manifest_reason *out)
 {
     out->state = count == 0 ? MANIFEST_ORPHAN : MANIFEST_ENDED;
     for (size_t i = 0; i < count; i++) {
@@ -326,13 +326,13 @@ static int judge_all(struct inquiry *q, const struct chunk_claim *claims,
 }
 
 int reason_find(struct chunks *chunks, struct meta_view *view, const struct chunk_id *manifest,
-                struct reason *out)
+                struct manifest_reason *out)
 {
     struct inquiry q = {.view = view, .manifest = manifest};
     struct chunk_claim *claims = NULL;
     size_t count = 0;
     bool in_piece = false;
-    *out = (struct reason){0};
+    *out = (struct manifest_reason){0};
     hex_encode(manifest->bytes, sizeof(manifest->bytes), q.hex);
     int rv = chunk_manifest_in_piece(chunks, manifest, &in_piece);
     if (rv != 0 || (rv = claims_read(chunks, manifest, &claims, &count)) != 0) {

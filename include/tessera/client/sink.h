@@ -15,7 +15,7 @@ struct sink;
 /* @offset: where the data goes in a file that ends there. Zeros then stay holes, so the file may
  * end before the data does. With SINK_STREAM every byte is written at the position of @fd. Do not
  * use the digest of @sum until the sink is closed. NULL: out of memory. */
-struct sink *sink_open(int fd, int64_t offset, struct checksum *sum);
+struct sink *sink_open(int fd, int64_t offset, struct checksum_state *sum);
 /* Copies the data. Returns 0, or the errno of an earlier write. */
 int sink_add(struct sink *s, const void *data, size_t size);
 /* Passes data on that has waited for a while, because the source is slow or silent. */

@@ -31,7 +31,7 @@ static inline bool manifest_state_is_reason_to_delete(enum manifest_state state)
     return state >= MANIFEST_DELETED;
 }
 
-struct reason {
+struct manifest_reason {
     enum manifest_state state;
     /* Arrays of struct chunk_claim: the change after which the claims name the present images. */
     struct buf removed, added;
@@ -39,8 +39,8 @@ struct reason {
 };
 /* After 0 the caller frees @out. */
 int reason_find(struct chunks *chunks, struct meta_view *view, const struct chunk_id *manifest,
-                struct reason *out);
-void reason_free(struct reason *reason);
+                struct manifest_reason *out);
+void reason_free(struct manifest_reason *reason);
 
 /* The claim of @image, of which `id` and `status` are read, as it is at @index of the log. */
 struct chunk_claim reason_claim_of(const json_t *image, uint64_t index);

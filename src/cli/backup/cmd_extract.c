@@ -178,7 +178,7 @@ static json_t *shown_of(const json_t *record)
 /* --- the data ------------------------------------------------------------------------------- */
 
 static int copy_chunks(const struct extraction *x, const struct manifest *m, int fd,
-                       struct checksum *sum, const char *out, struct err *err)
+                       struct checksum_state *sum, const char *out, struct err *err)
 {
     char_auto_t *chunk = tsr_need(malloc(m->chunk_bytes));
     struct sink *sink = tsr_need(sink_open(fd, 0, sum));
@@ -213,7 +213,7 @@ static int write_data(const struct extraction *x, const json_t *image, const cha
     struct output to;
     struct err err = {0};
     struct manifest m = {0};
-    struct checksum sum;
+    struct checksum_state sum;
     (void)snprintf(path, sizeof(path), "%.4000s/data", out);
     int fd = output_find(&to, path) ? output_open(&to, 0600) : -1;
     if (fd < 0) {

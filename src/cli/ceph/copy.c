@@ -156,7 +156,7 @@ static int give(void *arg, const void *data, size_t size)
 }
 
 /* rbd is not killed after a failed download, because Ceph would then keep its image busy. */
-static int import(struct cli *cli, struct pipe *p, const char *id, struct checksum *sum,
+static int import(struct cli *cli, struct pipe *p, const char *id, struct checksum_state *sum,
                   struct err *err)
 {
     struct http_client_request req = {0};
@@ -182,7 +182,7 @@ int ceph_copy_in(struct cli *cli, const struct ceph_rbd *r, const json_t *image,
                  struct err *err)
 {
     struct pipe p = {.rbd = r, .name = name, .imports = true};
-    struct checksum sum;
+    struct checksum_state sum;
     json_auto_t *record =
         tsr_need(json_pack("{s:I,s:s}", "size", (json_int_t)json_int(image, "size", 0),
                            "os_hash_value", json_str_or(image, "sha512", "none")));

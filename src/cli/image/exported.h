@@ -13,7 +13,7 @@ struct exported {
     int fd;                    /* of the data; -1: the image has none */
     char path[USER_FILE_ROOM]; /* of the data */
     struct stat was;           /* the data file when it was opened */
-    struct checksum sum;       /* what the record says of the data */
+    struct checksum_state sum; /* what the record says of the data */
 };
 
 /* Checks that the record is complete, and that the data has its length. Call exported_close in

@@ -30,7 +30,7 @@ struct flow {
     char path[128];
     int in, out;         /* the pipe: the sender reads @in, and the receiver writes @out */
     int64_t size, taken; /* size -1: Glance does not know it */
-    struct checksum sum;
+    struct checksum_state sum;
     struct http_resume body;
     atomic_bool checked; /* all data has arrived, and is right */
     char last;
@@ -184,7 +184,7 @@ static int take_piece(void *arg, const void *data, size_t size)
     return write_all(f->out, parts, 2);
 }
 
-int data_check(struct checksum *sum, bool framed, struct err *err)
+int data_check(struct checksum_state *sum, bool framed, struct err *err)
 {
     int rv = checksum_finish(sum);
     if (rv == TSR_EEOF) {

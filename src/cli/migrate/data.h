@@ -21,7 +21,7 @@ int data_copy(struct site_link *glance, struct site_link *tessera, const json_t 
 int data_get(struct site_link *glance, const char *id, struct http_client_request *request,
              struct err *err);
 /* Checks that the data in @sum is the whole image. @framed: the reply said where it ends. */
-int data_check(struct checksum *sum, bool framed, struct err *err);
+int data_check(struct checksum_state *sum, bool framed, struct err *err);
 
 /* Measures for a moment how many bytes a second Glance sends of @image. 0: it sends none. */
 int64_t data_rate(struct site_link *glance, const char *image);

@@ -20,12 +20,12 @@ struct reading {
     struct site_link *glance;
     const char *id;
     struct inspect *inspect;
-    struct checksum sum; /* of a reply that has all data */
-    uint64_t size;       /* UINT64_MAX: unknown */
-    uint64_t inspected;  /* the offset up to which data was inspected or skipped */
-    uint64_t at;         /* the offset of the reply's next byte */
-    int64_t budget;      /* how many more bytes may be read */
-    bool all, framed;    /* the reply has all data; its head says how it ends */
+    struct checksum_state sum; /* of a reply that has all data */
+    uint64_t size;             /* UINT64_MAX: unknown */
+    uint64_t inspected;        /* the offset up to which data was inspected or skipped */
+    uint64_t at;               /* the offset of the reply's next byte */
+    int64_t budget;            /* how many more bytes may be read */
+    bool all, framed;          /* the reply has all data; its head says how it ends */
     struct err refusal;
 };
 

@@ -25,7 +25,7 @@ struct download {
     const char *id, *name;
     int fd;
     bool leaves_holes; /* in a file that ends here, instead of writing zeros */
-    struct checksum sum;
+    struct checksum_state sum;
     struct sink *sink; /* during an attempt */
     struct http_resume body;
     struct sources sources;

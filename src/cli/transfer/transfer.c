@@ -16,8 +16,8 @@ enum { LOOKED_THROUGH_MS = 3600 * 1000 /* what was sent, before the answer comes
 struct file_transfer {
     int fd, error; /* error: errno of the file */
     const char *name;
-    const char *interrupted; /* what a signal that ends the transfer leaves, for the user */
-    struct checksum *sum;    /* of the data that is sent; may be NULL */
+    const char *interrupted;    /* what a signal that ends the transfer leaves, for the user */
+    struct checksum_state *sum; /* of the data that is sent; may be NULL */
     int64_t received;
     bool changed; /* the file does not have that checksum */
     struct meter meter;
@@ -35,7 +35,7 @@ static int put_piece(void *arg, const void *data, size_t size)
 static long take_piece(void *arg, void *out, size_t size)
 {
     struct file_transfer *t = arg;
-    struct checksum *sum = t->sum;
+    struct checksum_state *sum = t->sum;
     if (sum != NULL && (int64_t)size > sum->size - sum->got) {
         size = (size_t)(sum->size - sum->got);
     }
@@ -134,7 +134,7 @@ int cli_send(struct cli *cli, const char *method, const char *url, int fd, const
 }
 
 int cli_send_checked(struct cli *cli, const char *url, int fd, const char *name,
-                     struct checksum *sum, const char *interrupted)
+                     struct checksum_state *sum, const char *interrupted)
 {
     struct file_transfer t = {.fd = fd, .name = name, .interrupted = interrupted, .sum = sum};
     json_t *answer = NULL;

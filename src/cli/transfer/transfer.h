@@ -15,8 +15,8 @@ int cli_send(struct cli *cli, const char *method, const char *url, int fd, const
              int64_t size, const char *interrupted, json_t **answer_out);
 /* The same as a PUT of an image's data. If the data does not match @sum, the request stays
  * incomplete. */
-struct checksum;
+struct checksum_state;
 int cli_send_checked(struct cli *cli, const char *url, int fd, const char *name,
-                     struct checksum *sum, const char *interrupted);
+                     struct checksum_state *sum, const char *interrupted);
 
 #endif

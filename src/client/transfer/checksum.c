@@ -29,12 +29,12 @@ static bool kind_of(const char *algo, enum digest_kind *out)
     return false;
 }
 
-int checksum_init(struct checksum *c, const json_t *image, struct err *err)
+int checksum_init(struct checksum_state *c, const json_t *image, struct err *err)
 {
     const char *hash = text_of(image, "os_hash_value"), *md5 = text_of(image, "checksum");
     enum digest_kind kind = DIGEST_MD5;
     bool by_hash = hash != NULL && kind_of(json_str_or(image, "os_hash_algo", "sha512"), &kind);
-    *c = (struct checksum){.size = json_int(image, "size", -1), .want = by_hash ? hash : md5};
+    *c = (struct checksum_state){.size = json_int(image, "size", -1), .want = by_hash ? hash : md5};
     if (c->want == NULL) {
         return hash == NULL ? 0 : err_set(err, TSR_EINVAL, "its os_hash_algo is unknown");
     }
@@ -47,13 +47,13 @@ int checksum_init(struct checksum *c, const json_t *image, struct err *err)
     return c->digest != NULL ? 0 : err_set(err, TSR_ENOMEM, "%s", err_text(TSR_ENOMEM));
 }
 
-void checksum_free(struct checksum *c)
+void checksum_free(struct checksum_state *c)
 {
     digest_free(c->digest);
     c->digest = NULL;
 }
 
-void checksum_add(struct checksum *c, const void *data, size_t size)
+void checksum_add(struct checksum_state *c, const void *data, size_t size)
 {
     if (c->digest != NULL) {
         digest_update(c->digest, data, size);
@@ -61,7 +61,7 @@ void checksum_add(struct checksum *c, const void *data, size_t size)
     c->got += (int64_t)size;
 }
 
-void checksum_reset(struct checksum *c)
+void checksum_reset(struct checksum_state *c)
 {
     if (c->digest != NULL) {
         digest_reset(c->digest);
@@ -69,7 +69,7 @@ void checksum_reset(struct checksum *c)
     c->got = 0;
 }
 
-int checksum_finish(struct checksum *c)
+int checksum_finish(struct checksum_state *c)
 {
     uint8_t sum[DIGEST_MAX];
     char hex[2 * DIGEST_MAX + 1];

@@ -33,7 +33,7 @@ struct batch {
 struct sink {
     int fd;
     bool stream;
-    struct checksum *sum;
+    struct checksum_state *sum;
     struct pool *hasher, *writer;
     atomic_int error;
     uint8_t *memory;
@@ -145,7 +145,7 @@ void sink_flush_old(struct sink *s)
     }
 }
 
-struct sink *sink_open(int fd, int64_t offset, struct checksum *sum)
+struct sink *sink_open(int fd, int64_t offset, struct checksum_state *sum)
 {
     struct sink *s = calloc(1, sizeof(*s));
     if (s == NULL) {

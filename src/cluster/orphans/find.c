@@ -46,7 +46,7 @@ static int find_state(struct chunks *chunks, struct meta_view *view, const struc
 {
     char hex[65];
     bool has_image = false;
-    struct reason reason = {.state = MANIFEST_IN_USE};
+    struct manifest_reason reason = {.state = MANIFEST_IN_USE};
     hex_encode(id->bytes, sizeof(id->bytes), hex);
     int rv = meta_manifest_scan(view, hex, note_image, &has_image);
     if (rv == 0 && !has_image) {

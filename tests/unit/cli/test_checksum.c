@@ -41,7 +41,7 @@ static void data_must_have_the_size_and_the_checksum(void **state)
     };
     (void)state;
     for (size_t i = 0; i < array_len(rows); i++) {
-        struct checksum c;
+        struct checksum_state c;
         json_t *image = record(rows[i].fields);
         int rv = checksum_init(&c, image, NULL);
         checksum_add(&c, "earlier", 7);

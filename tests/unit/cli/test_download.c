@@ -158,7 +158,7 @@ static void a_file_that_has_changed_is_never_sent_whole(void **state)
     json_t *image = json_pack("{s:i,s:s}", "size", 10, "checksum", MD5);
     (void)state;
     for (size_t i = 0; i < array_len(contents); i++) {
-        struct checksum sum;
+        struct checksum_state sum;
         check_ok(checksum_init(&sum, image, NULL));
         host_start((const char *[]){"", NULL}, contents[i]);
         int fd = open(host.file, O_RDONLY | O_CLOEXEC);

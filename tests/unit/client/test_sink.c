@@ -17,7 +17,7 @@ static size_t below(unsigned *seed, size_t limit)
     return (size_t)rand_r(seed) % limit;
 }
 
-static void check_digest(struct checksum *sum, size_t from)
+static void check_digest(struct checksum_state *sum, size_t from)
 {
     uint8_t got[DIGEST_MAX], want[DIGEST_MAX];
     digest_final(sum->digest, got);
@@ -31,7 +31,7 @@ static void data_arrives_whole_from_any_offset_and_zeros_stay_holes(void **state
 {
     (void)state;
     for (unsigned round = 0, seed = 1; round < 4; round++) {
-        struct checksum sum = {.digest = digest_new(DIGEST_SHA256)};
+        struct checksum_state sum = {.digest = digest_new(DIGEST_SHA256)};
         struct stat st;
         bool stream = round == 3;
         size_t from = round == 0 ? 0 : below(&seed, SIZE / 4);
@@ -59,7 +59,7 @@ static void data_arrives_whole_from_any_offset_and_zeros_stay_holes(void **state
 
 static void a_reader_gets_the_bytes_of_a_source_that_falls_silent(void **state)
 {
-    struct checksum sum = {0};
+    struct checksum_state sum = {0};
     char got[8] = "";
     int ends[2];
     (void)state;
@@ -77,7 +77,7 @@ static void a_reader_gets_the_bytes_of_a_source_that_falls_silent(void **state)
 
 static void a_failed_write_is_reported_also_if_it_is_the_last(void **state)
 {
-    struct checksum sum = {0};
+    struct checksum_state sum = {0};
     int fd = open(test_path(test_dir(), "part"), O_RDONLY | O_CREAT, 0600);
     (void)state;
     memset(data, 1, SIZE);

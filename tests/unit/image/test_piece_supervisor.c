@@ -133,7 +133,7 @@ static void entries_that_nobody_can_go_on_with_end(void **state)
 static enum manifest_state manifest_state_of(const struct chunk_id *manifest)
 {
     struct meta_view *view;
-    struct reason reason;
+    struct manifest_reason reason;
     check_ok(meta_view_open(s.w.meta, &view));
     check_ok(reason_find(s.w.c.envs[1].chunks, view, manifest, &reason));
     meta_view_close(view);

@@ -126,12 +126,6 @@ static int find_upload(struct filling *f, struct err *err)
         json_pack("{s:s,s:I}", "image", f->gather.image, "size", (json_int_t)f->size);
     (void)snprintf(path, sizeof(path), "/v1/uploads?fingerprint=%s", f->fingerprint);
     int status = site_call(f->here, "POST", path, body, &answer, err);
-    if (status == 409 && reason_of_reply(status, answer) != REASON_UPLOAD_EXISTS) {
-        /* If another run has begun one in the same moment, only the next answer names it. */
-        json_decref(answer);
-        answer = NULL;
-        status = site_call(f->here, "POST", path, body, &answer, err);
-    }
     bool exists = reason_of_reply(status, answer) == REASON_UPLOAD_EXISTS;
     const char *id = json_str_or(exists ? json_obj(answer, "error") : answer, "id", "");
     (void)snprintf(f->path, sizeof(f->path), "/v1/uploads/%.64s", id);

@@ -240,12 +240,23 @@ int pieces_check_count(struct image_ctx *ctx, const char *project, struct err *e
     return rv;
 }
 
+/* The loser of a race gets the answer of a later request, which names the upload to continue. */
+static int refuse_second_upload(struct call *c)
+{
+    meta_view_auto_t *view = NULL;
+    if (meta_view_open(c->ctx->meta, &view) == 0 &&
+        image_pieces_free(view, c->upload.image, &c->err) == TSR_ECONFLICT) {
+        return TSR_ECONFLICT;
+    }
+    return err_set(&c->err, TSR_ECONFLICT, "Another upload in pieces has the image.");
+}
+
 static void on_created(struct meta_submit *req, int status, json_t *result, const struct err *err)
 {
     struct call *c = req->arg;
     c->err = *err;
     if (status == TSR_EEXIST) {
-        status = err_set(&c->err, TSR_ECONFLICT, "Another upload in pieces has the image.");
+        status = refuse_second_upload(c);
     }
     json_t *body = status == 0 ? json_obj(image_result_answer(result), "body") : NULL;
     call_end(c, status, json_incref(body));

@@ -2,6 +2,7 @@
  * can go on with, checks without a place, and room that others give up. */
 #include "json_text.h"
 #include "site.h"
+#include "tessera/base/reason.h"
 #include "tessera/meta/usage.h"
 #include "tessera/repair/reason.h"
 #include "tessera/meta/directory.h"
@@ -263,7 +264,8 @@ static void of_two_uploads_that_begin_at_once_one_gets_the_image(void **state)
     int loser = first == 0 ? 1 : 0;
     check_ok(a[1 - loser].status);
     check_code(a[loser].status, TSR_ECONFLICT);
-    check_str(a[loser].err.msg, "Another upload in pieces has the image.");
+    check_int(a[loser].err.reason, REASON_UPLOAD_EXISTS);
+    check_str(a[loser].err.id, json_str(a[1 - loser].result, "id"));
     json_decref(a[1 - loser].result);
 }
 

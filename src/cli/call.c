@@ -114,7 +114,8 @@ int cli_try_with(struct cli *cli, enum retry_policy retry, const char *method, c
 
 int cli_try(struct cli *cli, const char *method, const char *path, const json_t *body, json_t **out)
 {
-    return cli_try_with(cli, RETRY_NEVER, method, path, body, out);
+    enum retry_policy retry = strcmp(method, "GET") == 0 ? RETRY_NEVER : RETRY_ELECTION;
+    return cli_try_with(cli, retry, method, path, body, out);
 }
 
 /* Why nobody answers on the local socket. */
@@ -163,7 +164,6 @@ int cli_try_checked(struct cli *cli, const char *method, const char *path, const
 int cli_call(struct cli *cli, const char *method, const char *path, const json_t *body,
              json_t **out)
 {
-
     json_t *answer = NULL;
     int status = cli_try_checked(cli, method, path, body, &answer);
     int rv = CLI_OK;

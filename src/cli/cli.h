@@ -64,7 +64,8 @@ int cli_connect_locally(struct cli *cli); /* the same, but it refuses all but th
  * '/'. */
 int cli_call(struct cli *cli, const char *method, const char *path, const json_t *body,
              json_t **out);
-/* Same without a word printed: returns the HTTP status, or a negative code. */
+/* Same without a word printed: returns the HTTP status, or a negative code. A change waits for an
+ * election, but a GET does not. */
 int cli_try(struct cli *cli, const char *method, const char *path, const json_t *body,
             json_t **out);
 /* The same, and it repeats the request as @retry says. */

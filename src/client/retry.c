@@ -35,10 +35,13 @@ static const struct rule {
     {RETRY_BUSY,           BUSY,         6,         UNLIMITED, 250,  8000},
     {RETRY_BUSY,           BROKEN,       2,         UNLIMITED, 250,  250},
     {RETRY_ELECTION,       NO_LEADER,    20,        UNLIMITED, 200,  200},
+    {RETRY_UPLOAD_START,   UNAVAILABLE,  20,        UNLIMITED, 200,  200},
+    {RETRY_FAILOVER,       ANY_CODE,     20,        UNLIMITED, 1000, 1000},
     {RETRY_PROGRESS,       DOWN,         UNLIMITED, 60000,     500,  500},
     {RETRY_ORPHAN,         UNAVAILABLE,  UNLIMITED, 15000,     500,  500},
     {RETRY_BROKEN_DATA,    BROKEN,       3,         UNLIMITED, 250,  750},
     {RETRY_WHOLE_IMAGE,    ANY_CODE,     2,         UNLIMITED, 1000, 2000},
+    {RETRY_CEPH_PROBE,     ANY_CODE,     2,         UNLIMITED, 100,  100},
     {RETRY_CINDER_READ,    DOWN_AT_ONCE, 2,         UNLIMITED, 400,  800},
     {RETRY_CINDER_RESERVE, INVALID,      5,         UNLIMITED, 1000, 10000},
     /* clang-format on */

@@ -8,10 +8,13 @@ enum retry_policy {
     RETRY_BUSY, /* unattended work waits for a busy service */
     RETRY_NEVER,
     RETRY_ELECTION,       /* a user's command waits until the hosts have a leader */
+    RETRY_UPLOAD_START,   /* an upload also waits for hosts that are not ready for its data */
+    RETRY_FAILOVER,       /* a migration waits until the cluster accepts changes again */
     RETRY_PROGRESS,       /* watching long work outlasts the restart of a host */
     RETRY_ORPHAN,         /* recovery waits until the leader aborts a dead host's upload */
     RETRY_BROKEN_DATA,    /* reading chunks continues after a broken connection */
     RETRY_WHOLE_IMAGE,    /* the copy of an image begins again */
+    RETRY_CEPH_PROBE,     /* the service may sweep a probe while it is in use */
     RETRY_CINDER_READ,    /* this is brief, because a timer starts the next run */
     RETRY_CINDER_RESERVE, /* Cinder refuses while it works on an earlier request */
 };

@@ -14,7 +14,7 @@
 #include "tessera/client/clouds.h"
 #include "tessera/sys/fs.h"
 
-enum { DOCTOR_MS = 15000, OPTIONS_MAX = 32, FILE_MAX = 64 * 1024, PROBES = 3 };
+enum { DOCTOR_MS = 15000, OPTIONS_MAX = 32, FILE_MAX = 64 * 1024 };
 static const char options_file[] = "/etc/default/tessera-ceph";
 static const char options_name[] = "TESSERA_CEPH_OPTIONS";
 
@@ -67,13 +67,13 @@ static int probe(const struct ceph_rbd *r, const struct ceph_catalog *c, struct 
     return err_set(err, removed, "an RBD image cannot be removed: %s", why.msg);
 }
 
-/* The service may also sweep the probe while it is in use, so that gets more tries. */
 static int check_data(const struct ceph_rbd *r, const struct ceph_catalog *c, struct err *err)
 {
-    int rv = probe(r, c, err);
-    for (int i = 1; i < PROBES && rv != 0 && rv != TSR_EFORBIDDEN && rv != TSR_ETIMEOUT; i++) {
+    struct retry retry = retry_begin(RETRY_CEPH_PROBE);
+    int rv;
+    do {
         rv = probe(r, c, err);
-    }
+    } while (rv != TSR_EFORBIDDEN && rv != TSR_ETIMEOUT && retry_again(&retry, rv));
     return rv;
 }
 

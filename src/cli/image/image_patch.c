@@ -28,7 +28,7 @@ static int try_patch(struct cli *cli, const char *id, const json_t *changes, jso
         return 200;
     }
     (void)snprintf(path, sizeof(path), "/v2/images/%.255s", id);
-    return cli_try_with(cli, RETRY_ELECTION, "PATCH", path, changes, answer_out);
+    return cli_try(cli, "PATCH", path, changes, answer_out);
 }
 
 int image_patch_call(struct cli *cli, const char *id, const json_t *changes)

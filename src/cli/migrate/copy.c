@@ -13,7 +13,7 @@
 #include "tessera/client/retry.h"
 #include "tessera/sys/clock.h"
 
-enum { TRY_AGAIN_MS = 1000, SENDING_MS = 20000, LOOK_MS = 250, LISTED_MS = 600000 };
+enum { SENDING_MS = 20000, LOOK_MS = 250, LISTED_MS = 600000 };
 enum { CLOCK_SKEW_US = 300 * 1000 * 1000 };
 enum { RESERVE_BYTES = 64 << 20 /* each host keeps them free */ };
 
@@ -462,8 +462,8 @@ static bool tessera_is_gone(const struct worker *w, struct err *err)
 /* Tessera takes no changes for a moment when its leader dies. */
 static bool comes_back(struct worker *w, struct err *err)
 {
-    for (unsigned ms = 0; ms < SENDING_MS; ms += TRY_AGAIN_MS) {
-        retry_pause(TRY_AGAIN_MS);
+    struct retry retry = retry_begin(RETRY_FAILOVER);
+    while (retry_again(&retry, TSR_EUNAVAILABLE)) {
         if (!tessera_is_gone(w, err)) {
             return true;
         }

@@ -20,7 +20,6 @@
 
 enum { ASK_MS = 20000, LOOK_MS = 200, SOON = 50, PAUSE_MS = 1000 };
 enum { FULL_PAUSE_MS = 8000 /* a refused piece was sent for nothing */, FULL_SOON_MS = 2000 };
-enum { LEADER_TRIES = 20 };
 
 /* The login has ended. Returns 201, or as cli_try with the reason in *why_out. */
 static int log_in_again(struct pieces *p, json_t **why_out)
@@ -355,17 +354,15 @@ int pieces_begin(struct pieces *p)
     p->upload = NULL;
     p->cli->look = look;
     p->cli->look_arg = p;
-    for (unsigned left = LEADER_TRIES; rv == CLI_OK && p->upload == NULL; left--) {
+    while (rv == CLI_OK && p->upload == NULL) {
         json_decref(answer);
         answer = NULL;
-        status = cli_try(p->cli, "POST", path, body, &answer);
+        status = cli_try_with(p->cli, RETRY_UPLOAD_START, "POST", path, body, &answer);
         if (status == 201) {
             rv = take_upload(p, answer);
         } else if (upload_lacks_room(status, answer)) {
             stall_fails(&p->stall, STALL_FULL, json_str(json_obj(answer, "error"), "message"));
             rv = wait_for_hosts(p);
-        } else if (status == 503 && left > 0) { /* the hosts choose a leader */
-            retry_pause(LOOK_MS);
         } else {
             rv = interrupt_came() ? CLI_FAILED : pieces_refused(p, status, answer);
         }

@@ -173,9 +173,22 @@ static void a_file_that_has_changed_is_never_sent_whole(void **state)
     json_decref(image);
 }
 
+static const char no_leader[] = REFUSAL("503") "{\"error\":{\"reason\":\"no_leader\"}}";
+
+static void every_change_waits_for_an_election(void **state)
+{
+    static const char *const methods[] = {"POST", "PUT", "PATCH", "DELETE"};
+    (void)state;
+    for (size_t i = 0; i < array_len(methods); i++) {
+        host_start((const char *[]){no_leader, "HTTP/1.1 200 OK\r\n\r\n{}", NULL}, "");
+        check_int(cli_connect(&host.cli), CLI_OK);
+        check_int(cli_try(&host.cli, methods[i], "/v1/any", NULL, NULL), 200);
+        host_stop();
+    }
+}
+
 static void a_patch_waits_for_an_election(void **state)
 {
-    static const char no_leader[] = REFUSAL("503") "{\"error\":{\"reason\":\"no_leader\"}}";
     json_auto_t *changes = json_array();
     (void)state;
     image_patch_add(changes, "remove", "color", NULL);
@@ -186,7 +199,8 @@ static void a_patch_waits_for_an_election(void **state)
     check(strstr(host.asked[1], "application/openstack-images-v2.1-json-patch") != NULL);
 }
 
-TEST_MAIN(cmocka_unit_test(a_patch_waits_for_an_election),
+TEST_MAIN(cmocka_unit_test(every_change_waits_for_an_election),
+          cmocka_unit_test(a_patch_waits_for_an_election),
           cmocka_unit_test(the_part_ends_as_the_image_or_is_not_called_whole),
           cmocka_unit_test(a_stream_gets_every_byte_once),
           cmocka_unit_test(a_file_that_has_changed_is_never_sent_whole))

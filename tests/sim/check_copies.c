@@ -144,12 +144,26 @@ void check_upload(struct sim_host *h, const char *id, uint64_t began_ms)
     json_decref(image);
 }
 
-/* An import copies nothing, so any damage since the data was staged is excused. */
-void check_import(struct sim_host *h, const char *id)
+static bool names_bad_replica(struct world *w, const json_t *image)
 {
+    for (unsigned n = 1; n <= w->host_count; n++) {
+        for (struct blob *const *b = content_blobs(record_content(image)); *b != NULL; b++) {
+            if (record_present(image, n) && !w->hosts[n].gone && !copy_is_good(&w->hosts[n], *b)) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+/* An import copies nothing, so any damage since the data was staged is excused. */
+void check_import(struct sim_host *h, const char *id, uint64_t staged_ms)
+{
+    tsr_assert(staged_ms > 0);
     json_t *image = acknowledged(h, id);
     if (image != NULL) {
-        (void)count_replicas(h->w, image, 1, true);
+        (void)count_replicas(h->w, image, staged_ms, true);
+        (void)world_excuse(h->w, EXCUSE_staged_damage, names_bad_replica(h->w, image));
     }
     json_decref(image);
 }

@@ -128,6 +128,10 @@ void client_upload(struct run *r)
         .arg = r,
     };
     r->began_ms = world_ms(r->c->w);
+    struct sim_image *image = &r->c->w->images[r->c->image];
+    if (options.stage && image->staged_ms == 0) {
+        image->staged_ms = r->began_ms;
+    }
     copies_offered(r->c->w, r->c->content);
     image_upload_start(&r->h->image, &options, &r->upload);
 }

@@ -80,7 +80,7 @@ void client_import_look(struct run *r, struct meta_view *view)
     }
     status_of(view, c, status);
     if (strcmp(status, "success") == 0) {
-        check_import(r->h, client_image(c));
+        check_import(r->h, client_image(c), c->w->images[c->image].staged_ms);
         client_decided(c, OUTCOME_OK);
     } else if (strcmp(status, "failure") == 0) {
         client_decided(c, OUTCOME_DROPPED);

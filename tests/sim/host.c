@@ -110,7 +110,8 @@ static void on_fatal(void *arg, int code, const char *reason)
 {
     struct sim_host *h = arg;
     world_note(h->w, "host %u stops: %s (%s)", h->n, reason, err_name(code));
-    if (!h->failing && !h->rotten && !(h->w->rolled_back && code == TSR_ECORRUPT)) {
+    if (!h->failing && !h->rotten &&
+        !world_excuse(h->w, EXCUSE_rollback_stop, h->w->rolled_back && code == TSR_ECORRUPT)) {
         world_fail(h->w, "host %u stops, though its disk never failed: %s (%s)", h->n, reason,
                    err_name(code));
     }

@@ -176,16 +176,18 @@ enum sim_pair_event {
 extern const char *const sim_pair_names[PAIR_COUNT];
 
 /* Why a check may accept what it otherwise forbids. docs/simulation.md has the reasons. */
-#define SIM_EXCUSES(X)                                                               \
-    X(late_damage)   /* a copy was destroyed after it was read for another's drop */ \
-    X(trusted_copy)  /* a verified chunk that has rotted since counted as a copy */  \
-    X(trusted_rot)   /* and then no good copy was left */                            \
-    X(stray_copy)    /* a host could not know that its copy had become the last */   \
-    X(erased_upload) /* the same, after a rollback to before the upload */           \
-    X(no_manifest)   /* a shared chunk went, because its manifest was destroyed */   \
-    X(unseen_orphan) /* the operator gave up a disk that nobody could list */        \
-    X(old_record)    /* an import took over a record that a rollback brought back */ \
-    X(two_histories) /* the cluster did not form again */                            \
+#define SIM_EXCUSES(X)                                                                  \
+    X(late_damage)   /* a copy was destroyed after it was read for another's drop */    \
+    X(trusted_copy)  /* a verified chunk that has rotted since counted as a copy */     \
+    X(trusted_rot)   /* and then no good copy was left */                               \
+    X(stray_copy)    /* a host could not know that its copy had become the last */      \
+    X(erased_upload) /* the same, after a rollback to before the upload */              \
+    X(no_manifest)   /* a shared chunk went, because its manifest was destroyed */      \
+    X(unseen_orphan) /* the operator gave up a disk that nobody could list */           \
+    X(old_record)    /* an import took over a record that a rollback brought back */    \
+    X(staged_damage) /* an import took over a replica that was damaged after staging */ \
+    X(rollback_stop) /* a host stopped over a log that a rollback had changed */        \
+    X(two_histories) /* the cluster did not form again */                               \
     X(kept_orphans)  /* files went only when the operator removed them */
 enum sim_excuse {
 #define X(name) EXCUSE_##name,
@@ -349,6 +351,7 @@ struct sim_image {
     bool retired;                   /* clients leave it alone from now on */
     uint32_t content;               /* the last that was stored for it */
     uint32_t saving;                /* the last whose upload began */
+    uint64_t staged_ms;             /* when its first staging began; 0: never */
     int deletions, imports;         /* requests that were not refused */
 };
 

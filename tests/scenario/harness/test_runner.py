@@ -23,6 +23,7 @@ FINAL = {
     "a wrong result": WRONG,
     "a wrong result beside a late one": f"{LATE}; {WRONG}",
     "a result that is late and wrong": 'results.timely("time", False, right=False)',
+    "a download with wrong bytes that the test ignores": f'{LATE}; lib.Reply(200, {{"Content-MD5": "0" * 32}}, b"data")',
     "an exception after the total": f"{LATE}; results.close(); 1 / 0",
     "a signal after the total": f"{LATE}; results.close(); os.kill(os.getpid(), 9)",
     "a failure before a skip": f'{WRONG}; lib.skip_rest("no")',

@@ -43,8 +43,10 @@ def seed_from_environment():
 
 class Results:
     """Counts named checks. One line each; the last line of a test program is the total."""
+    newest = None  # it gets the failures that the client finds by itself
 
     def __init__(self, name):
+        Results.newest = self
         self.name = name
         self.passed = 0
         self.failed = 0
@@ -532,9 +534,17 @@ class LocalConnection(http.client.HTTPConnection):
         self.sock.connect(self.path)
 
 
+def judge_download(status, headers, md5):
+    """A whole download with wrong bytes fails the test, even if its caller only waits for a good one."""
+    if status == 200 and headers.get("Content-MD5", md5.hexdigest()) != md5.hexdigest():
+        (Results.newest or Results("download")).check("no download has wrong bytes", False, f"MD5 {md5.hexdigest()} instead of {headers['Content-MD5']}")
+
+
 class Reply:
     def __init__(self, status, headers, data):
         self.status, self.headers, self.data = status, headers, data
+        if data and "Content-MD5" in headers:
+            judge_download(status, headers, hashlib.md5(data))
 
     def json(self):
         return json.loads(self.data)
@@ -631,13 +641,14 @@ class Client:
     def download(self, image_id, timeout=60, headers=None, sink=None):
         """(status, sha256 of the body, its length, headers); raises when the body ends early."""
         response = self.send("GET", f"/v2/images/{image_id}/file", headers=headers, timeout=timeout)
-        digest, size = hashlib.sha256(), 0
+        digest, md5, size = hashlib.sha256(), hashlib.md5(), 0
         try:
             while True:
                 piece = response.read(256 * 1024)
                 if not piece:
                     break
                 digest.update(piece)
+                md5.update(piece)
                 size += len(piece)
                 if sink:
                     sink(piece)
@@ -650,6 +661,7 @@ class Client:
             raise http.client.IncompleteRead(b"", int(expected) - size)
         if response.will_close:
             self.close()
+        judge_download(response.status, response.headers, md5)
         return response.status, digest.hexdigest(), size, response.headers
 
     def show(self, image_id, timeout=30):

@@ -135,3 +135,13 @@ void test_run_until(struct loop *loop, const bool *done, uint64_t deadline_ms)
 {
     test_run_while(loop, not_done, &done, deadline_ms);
 }
+
+void test_require_other_users(void)
+{
+    enum { NOBODY = 65534 };
+    const char *dir = test_dir();
+    if (chown(dir, NOBODY, NOBODY) != 0 || chown(dir, 0, 0) != 0 || seteuid(NOBODY) != 0) {
+        skip();
+    }
+    check_int(seteuid(0), 0);
+}

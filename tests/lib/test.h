@@ -53,6 +53,10 @@ const char *test_dir(void);
 /* "<dir>/<name>" of such a directory; valid until the 16th next call. */
 const char *test_path(const char *dir, const char *name);
 
+/* Skips the test unless it can give a file to another user, and become that user. Root in a
+ * container may lack either right. */
+void test_require_other_users(void);
+
 /* Runs @loop (made with uv_loop_create, and not running elsewhere) on this thread until *done,
  * which only its callbacks set. Fails the test after @deadline_ms. */
 void test_run_until(struct loop *loop, const bool *done, uint64_t deadline_ms);

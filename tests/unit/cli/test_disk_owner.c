@@ -23,9 +23,7 @@ static void only_the_disk_changes_its_owner(void **state)
         {"disk", SERVICE},          {"other/file", 0},        {"other", 0},
     };
     char top[] = "/tmp/tessera-owner-XXXXXX";
-    if (geteuid() != 0) {
-        skip();
-    }
+    test_require_other_users();
     check(mkdtemp(top) != NULL && chdir(top) == 0);
     check(!disk_owner_is_blank("disk"));
     check(mkdir("disk", 0700) == 0 && mkdir("disk/lost+found", 0700) == 0);

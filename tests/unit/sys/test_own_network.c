@@ -449,7 +449,8 @@ static void a_host_without_the_right_or_the_cable_is_told_so(void **state)
     struct network address = network_of(lent_networks[0]);
     struct virtual_ip_place place, none;
     struct err err[3] = {{0}};
-    if (!ready || geteuid() != 0) {
+    test_require_other_users();
+    if (!ready) {
         skip();
     }
     check_ok(net->ops->find(net, &address, "a", &place, &err[0]));

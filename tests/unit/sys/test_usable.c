@@ -81,9 +81,7 @@ static void what_is_no_directory_is_told(void **state)
 static void somebody_elses_file_is_named(void **state)
 {
     (void)state;
-    if (geteuid() != 0) {
-        skip();
-    }
+    test_require_other_users();
     static const char *const names[] = {"host.json", "raft", "raft/vote1"};
     char *all[] = {"", "host.json", "raft", "raft/vote1"};
     for (size_t i = 0; i < 3; i++) {
@@ -113,6 +111,7 @@ static void somebody_elses_file_is_named(void **state)
 static void leave_root(const char *const *names, size_t count)
 {
     if (geteuid() == 0) {
+        test_require_other_users();
         check_int(chown(top, NOBODY, NOBODY), 0);
         for (size_t i = 0; i < count; i++) {
             check_int(chown(test_path(top, names[i]), NOBODY, NOBODY), 0);
@@ -194,8 +193,7 @@ static void each_part_of_a_data_directory_has_what_the_host_needs(void **state)
 static void a_read_only_file_system_is_told(void **state)
 {
     (void)state;
-    if (geteuid() != 0 || unshare(CLONE_NEWNS) != 0 ||
-        mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) != 0) {
+    if (unshare(CLONE_NEWNS) != 0 || mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) != 0) {
         skip();
     }
     check_int(mount(top, top, NULL, MS_BIND, NULL), 0);

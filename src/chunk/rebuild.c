@@ -438,10 +438,14 @@ int chunks_rebuild(struct chunks *c, struct err *err)
     }
     struct index ix = index_of(c, txn);
     rv = check_store(c, &ix, err);
-    int same = rv == 0 ? agrees(c, &ix) : 0;
+    if (rv != 0) {
+        kv_abort(c->index, txn);
+        return rv;
+    }
+    int same = agrees(c, &ix);
     kv_abort(c->index, txn);
-    if (rv != 0 || same < 0) {
-        return rv != 0 ? rv : same;
+    if (same < 0) {
+        return same;
     }
     return same ? 0 : rebuild(c);
 }

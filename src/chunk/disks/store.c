@@ -375,6 +375,7 @@ static int set_has(struct chunk_store *s, enum chunk_kind kind, const struct chu
 int disk_remove(struct disks *set, struct disk *disk, enum chunk_kind kind,
                 const struct chunk_id *id)
 {
+    tsr_assert(disks_name_is_locked(set, id)); /* or a put could count on this copy meanwhile */
     int rv = disk->health == DISK_OK ? disk->store->ops->remove(disk->store, kind, id) : 0;
     if (rv == 0 || rv == TSR_ENOENT || disk_is_to_blame(set, disk, rv)) {
         disk_forget(set, disk, kind, id);

@@ -84,23 +84,45 @@ static void spread_claims(struct disks *set, const struct chunk_id *manifest,
     }
 }
 
-static int tidy_object(struct disks *set, enum phase phase, const struct chunk_id *id,
+/* @keeper has a copy that was read and synced. A manifest also stays on each disk that takes it. */
+static int remove_other_copies(struct disks *set, enum chunk_kind kind, const struct chunk_id *id,
+                               const struct disk_group *holders, const struct disk *keeper)
+{
+    tsr_assert(keeper != NULL);
+    for (size_t i = 0; i < holders->count; i++) {
+        struct disk *disk = holders->at[i];
+        if (disk == keeper || (kind != CHUNK_DATA && disk_takes(set, disk, kind))) {
+            continue;
+        }
+        int rv = disk_remove(set, disk, kind, id);
+        if (rv != 0) {
+            return rv;
+        }
+    }
+    return 0;
+}
+
+static int tidy_locked(struct disks *set, enum phase phase, const struct chunk_id *id,
                        const struct disk_group *holders)
 {
     enum chunk_kind kind = kind_of(phase);
     struct disk *keeper = NULL;
-    struct name_lock lock;
-    disks_lock_name(set, &lock, id);
     int rv = secure(set, phase, id, &keeper);
-    if (rv == 0 && kind == CHUNK_MANIFEST) {
+    if (rv != 0) {
+        return rv;
+    }
+    if (kind == CHUNK_MANIFEST) {
         spread_claims(set, id, holders);
     }
-    for (size_t i = 0; rv == 0 && phase != SPREAD_MANIFESTS && i < holders->count; i++) {
-        struct disk *disk = holders->at[i];
-        if (disk != keeper && (kind == CHUNK_DATA || !disk_takes(set, disk, kind))) {
-            rv = disk_remove(set, disk, kind, id);
-        }
-    }
+    return phase == SPREAD_MANIFESTS ? 0 : remove_other_copies(set, kind, id, holders, keeper);
+}
+
+static int tidy_object(struct disks *set, enum phase phase, const struct chunk_id *id,
+                       const struct disk_group *holders)
+{
+    struct name_lock lock;
+    disks_lock_name(set, &lock, id);
+    int rv = tidy_locked(set, phase, id, holders);
     disks_unlock_name(set, &lock);
     return rv == TSR_ENOENT ? 0 : rv;
 }

@@ -1,4 +1,4 @@
-/* Makes an image of orphaned data (cluster/orphans.c). Thread: the loop of the image_ctx. */
+/* Makes an image of orphaned data (cluster/orphans). Thread: the loop of the image_ctx. */
 #ifndef TESSERA_IMAGE_RECOVER_H
 #define TESSERA_IMAGE_RECOVER_H
 

@@ -300,9 +300,8 @@ int backup_data_create(struct backup_fetch *file, const char *path, bool init,
     struct data_run r = {.file = file, .prune = prune};
     r.copy = (struct backup_copy){
         .dir = &r.dir, .site = &r.site, .quiet = file->cli->quiet, .reasons = reasons};
-    int rv = backup_dir_open(&r.dir, path, init ? BACKUP_DIR_INIT : BACKUP_DIR_WRITE, &err) == 0
-                 ? run_locked(&r)
-                 : complain(&r, &err);
+    int opened = backup_dir_open(&r.dir, path, init ? BACKUP_DIR_INIT : BACKUP_DIR_WRITE, &err);
+    int rv = opened == 0 ? run_locked(&r) : complain(&r, &err);
     backup_dir_close(&r.dir);
     report_end(&r, run, rv);
     json_decref(r.lacking);

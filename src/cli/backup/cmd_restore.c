@@ -258,8 +258,10 @@ static int restore_file(const struct restore *r, const json_t *status)
     if (size < 0) {
         (void)fprintf(stderr, "tessera: %s is not a regular file: save the backup in one first\n",
                       r->file);
+        (void)close(fd);
+        return CLI_FAILED;
     }
-    int rv = size < 0 ? CLI_FAILED : r->dir == NULL ? cli_connect_locally(r->cli) : CLI_OK;
+    int rv = r->dir == NULL ? cli_connect_locally(r->cli) : CLI_OK;
     if (rv == CLI_OK) {
         rv = restore_from(r, status, fd, size);
     }

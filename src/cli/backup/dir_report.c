@@ -61,8 +61,11 @@ static bool concerns_cluster(const struct dir_report *r, bool failed)
 void dir_report_begin(struct dir_report *r, const char *dir, const char *name)
 {
     (void)run_report_path(dir, r->dir);
-    (void)snprintf(r->subject, sizeof(r->subject), "%s%s%.64s", r->dir,
-                   name != NULL ? " with " : "", name != NULL ? name : "");
+    if (name != NULL) {
+        (void)snprintf(r->subject, sizeof(r->subject), "%s with %.64s", r->dir, name);
+    } else {
+        (void)snprintf(r->subject, sizeof(r->subject), "%s", r->dir);
+    }
     r->run.subject = r->subject;
     r->run.own_line = true;
     r->connected = find_cluster(r->cli, r->run.every_ms > 0);

@@ -22,7 +22,8 @@ static void append_names(struct buf *text, const json_t *names)
 {
     for (size_t i = 0; i < json_array_size(names); i++) {
         const char *name = json_string_value(json_array_get(names, i));
-        (void)buf_printf(text, "%s%s", i > 0 ? ", " : "", name != NULL ? name : "?");
+        const char *comma = i > 0 ? ", " : "";
+        (void)buf_printf(text, "%s%s", comma, name != NULL ? name : "?");
     }
 }
 
@@ -87,9 +88,9 @@ int cmd_config_list(struct cli *cli)
             char_auto_t *file = value_text(json_object_get(s, "file_value"));
             buf_auto_t note = {0};
             append_notes(&note, s);
-            const char *cells[] = {json_str(s, "name"), value,
-                                   json_bool(s, "set", false) ? "for the cluster" : "by the hosts",
-                                   file, note.size > 0 ? note.data + strlen("; ") : ""};
+            const char *set = json_bool(s, "set", false) ? "for the cluster" : "by the hosts";
+            const char *cells[] = {json_str(s, "name"), value, set, file,
+                                   note.size > 0 ? note.data + strlen("; ") : ""};
             table_row(t, cells);
         }
         table_print(t);

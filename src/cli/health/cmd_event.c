@@ -246,6 +246,9 @@ int cmd_event_list(struct cli *cli)
         put_events(cli, list);
         (void)fflush(stdout);
     }
+    if (!follows) {
+        return rv;
+    }
     int64_t last = json_int(json_array_get(list, json_array_size(list) - 1), "id", 0);
-    return follows ? follow(&l, last > after ? last : after) : rv;
+    return follow(&l, last > after ? last : after);
 }

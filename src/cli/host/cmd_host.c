@@ -5,7 +5,7 @@
 
 #include "cli/host/commands.h"
 #include "cli/host/hosts.h"
-#include "cli/replica/orphans.h"
+#include "cli/replica/commands.h"
 #include "cli/terminal/confirm.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/scoped.h"

@@ -537,7 +537,10 @@ static int describe(struct source *s, const char *name, const char *format, cons
     if (find && s->size < 0 && strcmp(format, "raw") == 0) {
         s->probe = tsr_need(inspect_new("", "bare"));
     }
-    return *body_out == NULL ? CLI_USAGE : s->size >= 0 ? verdict_of_file(s, format) : CLI_OK;
+    if (*body_out == NULL) {
+        return CLI_USAGE;
+    }
+    return s->size >= 0 ? verdict_of_file(s, format) : CLI_OK;
 }
 
 /* A file that is not packed keeps the advantages of a file. */
@@ -622,7 +625,8 @@ static int upload_file(struct cli *cli, const struct upload_options *o, json_t *
 {
     struct source s = {.fd = -1, .sum = *o->sum, .stall = o->stall, .strict = o->strict};
     bool nameless = user_file_is_standard(o->source) && o->name != NULL;
-    if (vendor_sum_look_up(&s.sum, nameless ? o->name : o->source) != CLI_OK ||
+    const char *listed_as = nameless ? o->name : o->source;
+    if (vendor_sum_look_up(&s.sum, listed_as) != CLI_OK ||
         !(o->folder ? folder_open(&s, o->source) : source_open(&s, o->source))) {
         return CLI_FAILED;
     }

@@ -100,16 +100,17 @@ static int begin(struct cli *cli, const struct upload_options *import, const cha
 {
     const struct vendor_sum *sum = import->sum;
     char path[PATH_TEXT];
-    json_auto_t *body =
-        json_pack("{s:{s:s,s:s,s:s*,s:s*,s:o*,s:o*}}", "method", "name", "web-download", "uri",
-                  import->source, "checksum", sum->algo != NULL ? sum->hex : NULL, "disk",
-                  import->disk, "unpack", import->unpack ? json_true() : NULL, "detect_format",
-                  import->format == NULL ? json_true() : NULL);
+    const char *checksum = sum->algo != NULL ? sum->hex : NULL;
+    json_t *unpack = import->unpack ? json_true() : NULL;
+    json_t *detect = import->format == NULL ? json_true() : NULL;
+    json_auto_t *body = json_pack("{s:{s:s,s:s,s:s*,s:s*,s:o*,s:o*}}", "method", "name",
+                                  "web-download", "uri", import->source, "checksum", checksum,
+                                  "disk", import->disk, "unpack", unpack, "detect_format", detect);
     if (sum->list != NULL &&
         json_set_str(json_obj(body, "method"), "checksum_url", sum->list) != 0) {
         tsr_out_of_memory();
     }
-    const char *option = sum->option != NULL ? sum->option : import->unpack ? "--unpack" : NULL;
+    const char *option = sum->option == NULL && import->unpack ? "--unpack" : sum->option;
     int rv = option != NULL ? check_service(cli, id, option) : CLI_OK;
     (void)snprintf(path, sizeof(path), "/v2/images/%s/import", id);
     return rv == CLI_OK ? cli_call(cli, "POST", path, body, NULL) : rv;

@@ -118,7 +118,8 @@ int glance_rules_read(const char *path, json_t **out, struct err *err)
 {
     json_auto_t *options = tsr_need(json_object());
     char_auto_t *absolute = path != NULL ? realpath(path, NULL) : NULL;
-    int rv = path != NULL ? read_files(absolute != NULL ? absolute : path, options, err) : 0;
+    const char *file = absolute != NULL ? absolute : path;
+    int rv = file != NULL ? read_files(file, options, err) : 0;
     if (rv != 0) {
         return rv;
     }

@@ -8,7 +8,6 @@
 
 #include "cli/cli.h"
 #include "cli/terminal/confirm.h"
-#include "cli/replica/orphans.h"
 #include "cli/replica/commands.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
@@ -344,6 +343,35 @@ static int take_named(struct survey *s)
     return cli_connect(s->cli);
 }
 
+static int find_orphans(struct survey *s)
+{
+    if (s->cli->argc > 0) {
+        return take_named(s);
+    }
+    int rv = cli_connect(s->cli);
+    return rv == CLI_OK ? ask_hosts(s) : rv;
+}
+
+static int handle_orphans(struct survey *s, bool removes, bool force, bool yes)
+{
+    int rv = find_orphans(s);
+    if (rv != CLI_OK) {
+        return rv;
+    }
+    if (s->recovers) {
+        return recover_all(s);
+    }
+    if (removes) {
+        return remove_all(s, force, yes);
+    }
+    if (s->cli->json) {
+        print_json(s->rows);
+    } else {
+        print_rows(s->rows);
+    }
+    return CLI_OK;
+}
+
 int cmd_orphans(struct cli *cli)
 {
     bool recovers = cli_flag(cli, "--recover"), removes = cli_flag(cli, "--remove");
@@ -357,19 +385,7 @@ int cmd_orphans(struct cli *cli)
                        .orphans = recovers || removes ? json_object() : NULL,
                        .listings = json_object(),
                        .recovers = recovers};
-    int rv = cli->argc > 0 ? take_named(&s) : cli_connect(cli);
-    if (rv == CLI_OK && cli->argc == 0) {
-        rv = ask_hosts(&s);
-    }
-    if (rv == CLI_OK && recovers) {
-        rv = recover_all(&s);
-    } else if (rv == CLI_OK && removes) {
-        rv = remove_all(&s, force, yes);
-    } else if (rv == CLI_OK && cli->json) {
-        print_json(s.rows);
-    } else if (rv == CLI_OK) {
-        print_rows(s.rows);
-    }
+    int rv = handle_orphans(&s, removes, force, yes);
     json_decref(s.rows);
     json_decref(s.unknown);
     json_decref(s.orphans);

@@ -5,7 +5,6 @@
 
 #include "cli/cli.h"
 #include "cli/disk/commands.h"
-#include "cli/replica/orphans.h"
 #include "cli/replica/commands.h"
 #include "tessera/base/assert.h"
 

@@ -17,5 +17,10 @@ int cmd_orphans(struct cli *cli);
 
 /* What to call the state of a replica in GET /v1/images/ID/replicas. */
 const char *cmd_replica_state(const json_t *replica);
+/* Whether this entry of GET /v1/hosts is an image host. */
+bool cmd_scrub_host_has_images(const json_t *host);
+/* Prints what an answer of ok-to-stop or of a drain says about orphans that no other host has.
+ * Returns whether there are any. */
+bool cmd_orphans_print_sole(const json_t *answer);
 
 #endif

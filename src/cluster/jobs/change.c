@@ -56,7 +56,7 @@ static void ordered(struct cluster *c, void *arg, int status, json_t *result, co
     op_done(arg, status, status == 0 ? json_object() : NULL, err);
 }
 
-/* The host's scrubber reads this entry of the directory (replica/scrubber.h), so a host that is
+/* The host's scrubber reads this entry of the directory (repair/scrubber.h), so a host that is
  * down follows it when it is back. */
 static void change_scrub(struct cluster_op *op, const struct host *host, enum action action)
 {

@@ -2,9 +2,9 @@
  *
  * To add a warning, write a row here, call warning_add where the cause is found, and run
  * `tools/warning-codes`, which updates the docs. Add a scenario that produces the real cause and
- * checks that no other warning is shown (tests/scenario/blame.py). A code never changes its name,
- * because programs look for it. An ERROR means that requests fail or data is lost now. After a
- * WARNING the service still works, and the remedy says what to do before more goes wrong. */
+ * checks that no other warning is shown (tests/scenario/lib/blame.py). A code never changes its
+ * name, because programs look for it. An ERROR means that requests fail or data is lost now. After
+ * a WARNING the service still works, and the remedy says what to do before more goes wrong. */
 #ifndef CLUSTER_STATUS_WARNING_CODES_H
 #define CLUSTER_STATUS_WARNING_CODES_H
 

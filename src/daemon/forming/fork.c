@@ -123,7 +123,7 @@ static int submit(struct daemon *d, json_t *command)
     json_set_int(command, "born", (int64_t)consensus_applied(d->consensus)); /* as meta_submit */
     char_auto_t *text = json_text(command, &size);
     int rv = text != NULL ? consensus_recover_submit(d->consensus, text, size, &code) : TSR_ENOMEM;
-    return rv != 0 ? rv : code != 0 ? TSR_ECORRUPT : 0;
+    return rv == 0 && code != 0 ? TSR_ECORRUPT : rv;
 }
 
 static int apply_batch(struct daemon *d)

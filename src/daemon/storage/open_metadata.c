@@ -141,7 +141,10 @@ static void on_fatal(void *arg, int code, const char *reason)
         return;
     }
     log_error("daemon", "this host stops: %s (%s)", reason, err_name(code));
-    log_exit(code == TSR_ECORRUPT ? EXIT_DAMAGED : code == TSR_ENOTSUP ? EXIT_VERSION : EXIT_DISK);
+    if (code == TSR_ECORRUPT) {
+        log_exit(EXIT_DAMAGED);
+    }
+    log_exit(code == TSR_ENOTSUP ? EXIT_VERSION : EXIT_DISK);
 }
 
 /* After the first start of an incarnation, an empty raft/ means damage, because the host may have

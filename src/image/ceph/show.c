@@ -202,9 +202,9 @@ static json_t *why_missing(const json_t *entry, const char *error, bool admin)
         return json_sprintf("The snapshot was never read back, and the pool no longer has it: %s",
                             error);
     }
-    return json_sprintf(
-        "The snapshot was never read back, and was made in another Ceph cluster%s%s.",
-        admin ? ", " : "", admin ? json_str_or(entry, "pool", "?") : "");
+    const char *why = "The snapshot was never read back, and was made in another Ceph cluster";
+    return admin ? json_sprintf("%s, %s.", why, json_str_or(entry, "pool", "?"))
+                 : json_sprintf("%s.", why);
 }
 
 /* What Ceph has said is for administrators, because it may name what else the pool has. */

@@ -5,7 +5,7 @@
 
 #include "meta/view.h"
 
-/* --- visibility (query/see.c) --------------------------------------------------------------- */
+/* --- visibility (query/visibility.c) -------------------------------------------------------- */
 
 enum {
     VISIBLE_PUBLIC = 1,

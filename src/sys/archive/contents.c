@@ -67,7 +67,8 @@ static int refuse_choice(const struct contents *c, struct err *err)
             (void)buf_append_str(&list, ", ...");
             break;
         }
-        (void)buf_printf(&list, "%s%zu is %s%s", n > 0 ? ", " : "", n + 1, disk->file->href.shown,
+        const char *comma = n > 0 ? ", " : "";
+        (void)buf_printf(&list, "%s%zu is %s%s", comma, n + 1, disk->file->href.shown,
                          disk->boots ? " (boots)" : "");
     }
     if (list.failed) {

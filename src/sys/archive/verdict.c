@@ -239,11 +239,12 @@ static int check_neighbor(const struct contents *c, const struct outcome *o, con
     if (m->family == disk->family || (o->cut_short && !m->text)) {
         return refuse_split(m, err);
     }
-    return may_be_raw_disk(disk, m) || is_large_stranger(c, m)
-               ? contents_refuse(
-                     err, "%s may be a second disk beside %s. %s", m->name.shown, disk->name.shown,
-                     c->described != NULL ? ONLY_THE_OVF : "Unpack it, and upload the disk")
-               : 0;
+    if (!may_be_raw_disk(disk, m) && !is_large_stranger(c, m)) {
+        return 0;
+    }
+    return contents_refuse(err, "%s may be a second disk beside %s. %s", m->name.shown,
+                           disk->name.shown,
+                           c->described != NULL ? ONLY_THE_OVF : "Unpack it, and upload the disk");
 }
 
 /* --- descriptors ---------------------------------------------------------------------------- */

@@ -140,8 +140,10 @@ static int op_commit(struct kv *kv, struct kv_txn *t)
     int rv = s->synced_late && t->write ? lmdb_late_commit(&s->late, t->txn, t->bytes)
                                         : lmdb_code(mdb_txn_commit(t->txn));
     free(t);
-    /* LMDB reports a short write as an I/O error. */
-    return rv == TSR_EIO && !has_free(s, bytes > 0 ? bytes : COMMIT_ROOM) ? TSR_ENOSPC : rv;
+    if (rv == TSR_EIO && !has_free(s, bytes > 0 ? bytes : COMMIT_ROOM)) {
+        return TSR_ENOSPC; /* LMDB reports a short write as an I/O error */
+    }
+    return rv;
 }
 
 static int op_get(struct kv *kv, struct kv_txn *t, unsigned db, struct kv_val key,

@@ -139,6 +139,10 @@ static void passed_on(struct cluster *c, void *arg, int status, json_t *result)
                       "the leader runs an older version, which cannot do that: upgrade it first");
     } else if (message != NULL) {
         (void)reason_set(&err, status, reason_of_peer(status, result), "%s", message);
+    } else if (status == TSR_ECONNECT || status == TSR_ETIMEOUT) {
+        (void)err_set(&err, status,
+                      "the leader did not answer: try again, but if you asked for a change, check "
+                      "first whether it was made");
     }
     op_done(op, err.code, json_incref(result), &err);
 }

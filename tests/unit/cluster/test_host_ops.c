@@ -349,6 +349,11 @@ static void what_the_leader_decides_is_passed_to_it(void **state)
     ask("image.replicas", "{}");
     check_code(answered(1000), TSR_ENOTSUP);
     check_str(last.why, "the leader runs an older version, which cannot do that: upgrade it first");
+    w.call_code = TSR_ECONNECT;
+    w.call_answer = "{}";
+    ask("image.replicas", "{}");
+    check_code(answered(1000), TSR_ECONNECT);
+    check(strstr(last.why, "check first whether it was made") != NULL);
     ask("endpoint.show", "{}"); /* any host knows that */
     check_ok(answered(1000));
     check_str(json_str(last.result, "host"), "host1");

@@ -1,5 +1,7 @@
 #include "cluster/abilities.h"
 
+#include <string.h>
+
 #include "cluster/members/hosts.h"
 #include "tessera/base/reason.h"
 
@@ -41,6 +43,19 @@ static void refuse_older(struct cluster_op *op, const struct host *host, const c
             host->name, lacking);
 }
 
+/* A host that is down has not told a new leader its abilities, but its record has the version that
+ * it last reported. Returns a host of which neither says enough, or NULL. */
+static const struct host *find_unknown(struct cluster *c, const struct hosts *hosts)
+{
+    hosts_each(host, hosts) {
+        if (host->id != c->o.self && abilities_report(c, host->id) == NULL &&
+            strcmp(json_str_or(host->json, "version", ""), c->o.version) != 0) {
+            return host;
+        }
+    }
+    return NULL;
+}
+
 bool abilities_check(struct cluster_op *op, enum ability ability, const char *lacking)
 {
     hosts_auto_t *hosts = hosts_read_for(op);
@@ -51,12 +66,15 @@ bool abilities_check(struct cluster_op *op, enum ability ability, const char *la
     const struct host *unaware = find_unaware(op->c, hosts, ability, &heard);
     if (unaware != NULL && heard) {
         refuse_older(op, unaware, lacking);
-    } else if (unaware != NULL) {
+        return false;
+    }
+    const struct host *unknown = find_unknown(op->c, hosts);
+    if (unknown != NULL) {
         op_fail(op, TSR_EUNAVAILABLE,
                 "Host %s must be running for this, because its version is not known yet.",
-                unaware->name);
+                unknown->name);
     }
-    return unaware == NULL;
+    return unknown == NULL;
 }
 
 enum hosts_know abilities_known(struct cluster *c, enum ability ability)

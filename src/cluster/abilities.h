@@ -11,10 +11,11 @@ const struct host_report *abilities_report(struct cluster *c, uint64_t host);
 /* Whether a host has answered that it does not know the method of a call. */
 bool abilities_method_unknown(int status, const json_t *result);
 
-/* Answers @op with a refusal, and returns false, unless all hosts have reported @ability.
+/* Answers @op with a refusal, and returns false, unless each host has reported @ability, or has
+ * not reported yet and is recorded with this host's version.
  * @lacking: what an older host does or does not, as "does not know where images come from". */
 bool abilities_check(struct cluster_op *op, enum ability ability, const char *lacking);
-/* The same as a fact, for what is decided on any host. */
+/* What the reports alone say, for what is decided on any host. */
 enum hosts_know abilities_known(struct cluster *c, enum ability ability);
 /* Succeeds unless a host is known not to serve links. Their entries do an older host no harm, so a
  * host that is down does not keep users from making them. */

@@ -6,7 +6,6 @@
 #include <string.h>
 
 #include "cluster/abilities.h"
-#include "cluster/members/hosts.h"
 #include "cluster/placement/planner.h"
 #include "cluster/settings/settings.h"
 #include "tessera/base/assert.h"
@@ -87,29 +86,10 @@ static void checked(struct cluster_op *op, json_t *answers)
     cluster_submit_for(op, json_pack("{s:s,s:o}", "op", "batch", "commands", commands), stored, op);
 }
 
-/* A host that is down has not told a new leader its abilities, but its record has its version. */
-static bool all_recorded_as_this_version(struct cluster *c)
-{
-    hosts_auto_t *hosts = NULL;
-    if (hosts_read(c, &hosts) != 0) {
-        return false;
-    }
-    hosts_each(host, hosts) {
-        if (strcmp(json_str_or(host->json, "version", ""), c->o.version) != 0) {
-            return false;
-        }
-    }
-    return true;
-}
-
 /* False: @op was refused. */
 static bool hosts_are_able(struct cluster_op *op, const json_t *record)
 {
     if (json_object_size(record) > 0) { /* no older release can be running */
-        return true;
-    }
-    if (abilities_known(op->c, ABILITY_SETTINGS) == HOSTS_UNHEARD &&
-        all_recorded_as_this_version(op->c)) {
         return true;
     }
     return abilities_check(op, ABILITY_SETTINGS, "would ignore this setting");

@@ -169,6 +169,18 @@ def slips_and_outage(site, results):
     results.check("but stores none", one.command("config", "set", "image_tag_quota", "6")[0] != 0)
 
 
+def dead_leader(site, results):
+    hosts = site.cluster(3)
+    image, _ = hosts[0].upload(1)
+    name = hosts[0].status()["leader"]
+    next(host for host in hosts if host.name == name).kill()
+    other = next(host for host in hosts if host.name != name)
+    lib.wait_for(lambda: other.status()["leader"] not in (None, "", name), 30)
+    for words in (("config", "set", "delete_delay", "7d"), ("config", "set", "raw_strict", "yes"), ("image", "set-replicas", image, "2")):
+        code, said = other.command(*words)
+        results.check(f"{' '.join(words[:3])} needs no report from the dead leader", code == 0, said)
+
+
 def fewer_write_replicas(site, results):
     """The writer waits 2 s for a hanging host, but 10 s or more if write_replicas needs it."""
     one, _, three = site.cluster(3, write_replicas=3, suspect_ms="30s", down_ms="60s")
@@ -227,4 +239,4 @@ def older_release(site, results):
 
 if __name__ == "__main__":
     raise SystemExit(machines.run("stored_settings", every_setting, wrong_values, secrets_and_files, slips_and_outage, fewer_write_replicas,
-                                  restore_on_witness, *([older_release, older_leader] if lib.LONG else [])))
+                                  dead_leader, restore_on_witness, *([older_release, older_leader] if lib.LONG else [])))

@@ -37,10 +37,27 @@ static void a_host_that_was_never_heard_may_be_an_older_one(void **state)
     create(&w.s, uuid(1));
     passes(2000);
     check_ok(run(&w.s, "{'op':'host.add','name':'late','roles':['image'],'zone':'','api_url':'u',"
-                       "'peer_address':'p','raft_address':'r','version':'1'}"));
+                       "'peer_address':'p','raft_address':'r','version':'0'}"));
     say_origin();
     check_code(answered(9000), TSR_EUNAVAILABLE);
     check(command("image.origin") == NULL);
+    service_close();
+}
+
+static void a_dead_host_of_this_version_holds_up_no_new_leader(void **state)
+{
+    (void)state;
+    service_open(3, 3);
+    create(&w.s, uuid(1));
+    w.hosts[3].silent = true;
+    leads(true); /* which forgets the reports before */
+    passes(1000);
+    say_origin();
+    check_code(answered(9000), TSR_ECONFLICT); /* host2's report outweighs its record */
+    w.hosts[2].told = json_pack("{s:b}", "origins", 1);
+    passes(2000);
+    say_origin();
+    check_ok(answered(9000));
     service_close();
 }
 
@@ -75,6 +92,7 @@ static void a_mirror_needs_all_hosts_only_for_its_first_image(void **state)
     check_code(mirror_creates(1), TSR_ECONFLICT);
     check(strstr(last.why, "host3 runs an older version") != NULL);
     w.hosts[3].told = json_pack("{s:b}", "mirrors", 1);
+    check_ok(run(&w.s, "{'op':'host.update','id':3,'set':{'version':'0'}}"));
     for (int first = 1; first >= 0; first--) {
         w.hosts[3].silent = true;
         leads(true); /* which forgets the reports before */
@@ -120,7 +138,8 @@ static void what_all_hosts_know_is_told_to_the_workers(void **state)
     }
 }
 
-TEST_MAIN(cmocka_unit_test(a_mirror_needs_all_hosts_only_for_its_first_image),
+TEST_MAIN(cmocka_unit_test(a_dead_host_of_this_version_holds_up_no_new_leader),
+          cmocka_unit_test(a_mirror_needs_all_hosts_only_for_its_first_image),
           cmocka_unit_test(no_image_is_queued_again_while_a_host_is_older),
           cmocka_unit_test(older_hosts_are_never_sent_an_origin),
           cmocka_unit_test(what_all_hosts_know_is_told_to_the_workers),

@@ -21,10 +21,10 @@ class Operator:
         self.host, = site.cluster(1)
         self.folder = self.home / "images"
         self.exports = [f"DIRECTORY={self.folder}"]
-        self.values = {"/srv/images": self.folder, "IMAGE": self.host.upload(1)[0], "s3:https://s3.example.org": self.home,
+        self.values = {"/srv/backups": self.folder, "IMAGE": self.host.upload(1)[0], "s3:https://s3.example.org": self.home,
                        "bucket s3": "bucket local", "/usr/share/tessera": f"{lib.ROOT}/conf", "/etc/tessera": self.home}
         self.folder.mkdir()
-        self.succeeds("tessera backup create /srv/images --data --init", "cp /usr/share/tessera/backup.conf /etc/tessera")
+        self.succeeds("tessera backup create /srv/backups --data --init", "cp /usr/share/tessera/backup.conf /etc/tessera")
 
     def types(self, line):
         script = "\n".join([*self.exports, line])
@@ -69,7 +69,7 @@ def contents(folder):
 
 def unit_command(name):
     keys = dict(re.findall(r"^(\w+)=(.*)", (UNITS / f"{name}.service.in").read_text(encoding="utf-8"), re.M))
-    return f"{keys['Environment']}; . /etc/tessera/backup.conf; DIRECTORY=/srv/images; {keys['ExecStart'].split('@/')[1]}"
+    return f"{keys['Environment']}; . /etc/tessera/backup.conf; DIRECTORY=/srv/backups; {keys['ExecStart'].split('@/')[1]}"
 
 
 def backups(site, results):
@@ -79,20 +79,20 @@ def backups(site, results):
     operator.succeeds(*lines)
     results.equal("the status knows both schedules", {run["kind"]: run["every_seconds"] for run in operator.host.status()["runs"]}, {"backup": 86400, "verify": 7 * 86400})
     for line in lines:
-        if "/srv/images" in line:
+        if "/srv/backups" in line:
             operator.fails_without_disk(line)
     results.equal("and why they have failed", ["mounted" in run["error"] for run in operator.host.status()["runs"]], [True, True])
     results.check("the status does not advise a new directory", "--init" not in json.dumps(operator.host.status()))
     with operator.empty_mount_point():
-        results.check("nor does the command", "--init" not in operator.types("tessera backup create /srv/images --data").stderr)
-        results.check("--init says that the backups are gone", "had backups" in operator.types("tessera backup create /srv/images --data --init").stderr)
+        results.check("nor does the command", "--init" not in operator.types("tessera backup create /srv/backups --data").stderr)
+        results.check("--init says that the backups are gone", "had backups" in operator.types("tessera backup create /srv/backups --data --init").stderr)
     results.check("a new path gets that advice", "add --init" in operator.types("tessera backup create new --data").stderr)
     lib.wait_for(lambda: operator.types("tessera config set delete_delay 1h").returncode == 0, 30)
-    operator.succeeds("tessera image delete IMAGE --yes", "tessera backup create /srv/images --data")
-    results.check("the list of backups counts deleted images", "+ 1 deleted" in operator.types("tessera backup show /srv/images").stdout)
+    operator.succeeds("tessera image delete IMAGE --yes", "tessera backup create /srv/backups --data")
+    results.check("the list of backups counts deleted images", "+ 1 deleted" in operator.types("tessera backup show /srv/backups").stdout)
     damaged = min(operator.folder.glob("*.backup"))
     damaged.write_bytes(damaged.read_bytes()[:-4])
-    operator.types("tessera backup verify /srv/images --quick")
+    operator.types("tessera backup verify /srv/backups --quick")
     error, = (run["error"] for run in operator.host.status()["runs"] if run["kind"] == "verify")
     results.check("the status names a damaged backup", damaged.name in error)
     results.check("it says which run ends the warning", "without --quick" in error)
@@ -118,51 +118,51 @@ def copies(operator):
 def offsite(site, results):
     operator = Operator(site, results)
     for name, command, cause in (("code", "sh -c 'exit 3' SECRET", "exited with 3"), ("signal", "sh -c 'kill -PIPE $$'", "signal 13"),
-                                 ("missing", "no-such-program", "cannot be started"), ("unmounted", "rm /srv/images/lock", "still mounted")):
-        done = operator.types(f"tessera backup offsite /srv/images --name {name} -- {command}")
+                                 ("missing", "no-such-program", "cannot be started"), ("unmounted", "rm /srv/backups/lock", "still mounted")):
+        done = operator.types(f"tessera backup offsite /srv/backups --name {name} -- {command}")
         results.equal(f"`{command}` is a failed copy", done.returncode, 1)
         results.check("the status has its cause", cause in copies(operator)[name]["error"])
     results.check("it has no argument of the program", "SECRET" not in json.dumps(operator.host.status()))
-    done = operator.types("WORD=kept tessera backup offsite /srv/images --every 1h --json -- sh -c 'echo $WORD $*' sh --every -o --help")
+    done = operator.types("WORD=kept tessera backup offsite /srv/backups --every 1h --json -- sh -c 'echo $WORD $*' sh --every -o --help")
     results.equal("the program gets its words and variables", done.stderr, "kept --every -o --help\n")
     results.equal("its output is not in the JSON", json.loads(done.stdout), {})
     results.equal("a good copy hides no other's failure", sum(warning["code"] == "RUN_FAILED" for warning in operator.host.status()["warnings"]), 4)
-    operator.succeeds("tessera backup offsite /srv/images -- sh -c '! flock --nonblock /srv/images/lock true'")
-    results.equal("a command is needed", operator.types("tessera backup offsite /srv/images true").returncode, 2)
+    operator.succeeds("tessera backup offsite /srv/backups -- sh -c '! flock --nonblock /srv/backups/lock true'")
+    results.equal("a command is needed", operator.types("tessera backup offsite /srv/backups true").returncode, 2)
     for every, kinds in (("", []), ("--every 1h", ["offsite", "verify"])):
         operator.types(f"tessera backup verify mistyped {every}; tessera backup offsite mistyped {every} -- true")
         results.equal(f"an unknown path is reported only under a timer: {every or 'by hand'}",
                       sorted(run["kind"] for run in operator.host.status()["runs"] if "mistyped" in run["subject"] and run["error"]), kinds)
     next(path for path in (operator.folder / "chunks").rglob("*") if path.is_file()).unlink()
-    results.equal("a directory that lacks a chunk fails", operator.types("tessera backup offsite /srv/images -- touch copied").returncode, 1)
+    results.equal("a directory that lacks a chunk fails", operator.types("tessera backup offsite /srv/backups -- touch copied").returncode, 1)
     results.check("and is not copied", not (operator.home / "copied").exists())
 
 
 def partial(site, results):
     operator = Operator(site, results)
-    copy = "tessera backup offsite /srv/images --every 1h -- true"
+    copy = "tessera backup offsite /srv/backups --every 1h -- true"
 
     def lose(image, folder):
         next(folder.rglob(hashlib.sha256(image[1]).hexdigest() + "*")).unlink()
     saved = operator.host.upload(2)
-    operator.succeeds("tessera backup create /srv/images --data")
+    operator.succeeds("tessera backup create /srv/backups --data")
     unsaved = operator.host.upload(3)
     for image in (saved, unsaved):
         lose(image, operator.host.data / "blobs")
-    results.check("a lost image makes the backup partial", "is partial" in operator.types("tessera backup create /srv/images --data").stderr)
+    results.check("a lost image makes the backup partial", "is partial" in operator.types("tessera backup create /srv/backups --data").stderr)
     operator.succeeds(copy)
     results.equal("the status counts what the copy lacks", copies(operator)["true"]["unprotected_images"], 1)
     lose(saved, operator.folder)
     results.equal("data that only the other site may have stops the copy", operator.types(copy).returncode, 1)
     results.check("the status has the whole remedy", copies(operator)["true"]["error"].endswith("Then make a backup"))
-    operator.succeeds(f"tessera image delete {saved[0]} --yes", f"tessera image delete {unsaved[0]} --yes", "tessera backup create /srv/images --data", copy)
+    operator.succeeds(f"tessera image delete {saved[0]} --yes", f"tessera image delete {unsaved[0]} --yes", "tessera backup create /srv/backups --data", copy)
     results.equal("a complete backup ends the count", copies(operator)["true"]["unprotected_images"], 0)
 
 
 def there_and_back(operator, results, tool):
     """Returns the line that copies."""
     lines, remote = code("offsite.md", f"With {tool}"), operator.home / f"tessera-{tool}"
-    copy, = (line for line in lines if "/srv/images" in line)
+    copy, = (line for line in lines if "/srv/backups" in line)
     operator.succeeds(*lines)
     here, there = contents(operator.folder), contents(remote)
     operator.fails_without_disk(copy)
@@ -185,14 +185,14 @@ def rclone(site, results):
     results.equal("an overwritten chunk stops the copy", operator.types(copy).returncode, 1)
     results.check("the other site keeps the good one", contents(operator.home / "tessera-rclone") == there)
     operator.host.call("DELETE", f"/v2/images/{operator.values['IMAGE']}")
-    operator.succeeds("tessera backup create /srv/images --data", copy)
-    operator.types("tessera backup verify /srv/images")
+    operator.succeeds("tessera backup create /srv/backups --data", copy)
+    operator.types("tessera backup verify /srv/backups")
     results.check("no new backup is advised for an old one's damage", "remove the damaged backups" in json.dumps(operator.host.status()["runs"]))
     operator.succeeds(*code("offsite.md", "Repairing the directory"), copy)
     with operator.empty_mount_point():
-        operator.succeeds("sleep 1; tessera backup create /srv/images --data --init", copy,
+        operator.succeeds("sleep 1; tessera backup create /srv/backups --data --init", copy,
                           re.search(r"`(rclone copy .*?)`", text("offsite.md", "Back from rclone"))[1])
-        results.equal("the copy of a new disk has not erased the old backups", operator.types("tessera backup extract /srv/images IMAGE out").returncode, 0)
+        results.equal("the copy of a new disk has not erased the old backups", operator.types("tessera backup extract /srv/backups IMAGE out").returncode, 0)
     operator.succeeds(re.search(r"`(rclone purge .*?)`", text("offsite.md", "With rclone"))[1])
 
 

@@ -17,7 +17,7 @@ def type_sections(lab, s3, results, *headings):
     """Types the code of these sections of the page into one shell."""
     lines = [line.strip() for heading in headings for line in manual.sections("offsite.md")[heading] if line.startswith("    ")]
     script = "\n".join(lines)
-    for word, value in (("/srv/images", f"{lab.dir}/backups"), ("https://s3.example.org", s3.url), ("=ACCESS", f"={s3.access_key}"),
+    for word, value in (("/srv/backups", f"{lab.dir}/backups"), ("https://s3.example.org", s3.url), ("=ACCESS", f"={s3.access_key}"),
                         ("=SECRET", f"={s3.secret_key}"), ("=PASSWORD", "=a-long-password")):
         script = script.replace(word, value)
     environment = {"PATH": f"{lib.BIN}:{os.environ['PATH']}", "HOME": lab.dir, "TESSERA_SOCKET": f"{lab.dir}/none.sock"}

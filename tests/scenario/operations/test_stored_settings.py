@@ -6,7 +6,7 @@ import signal
 import time
 
 import lib
-from lib import blame, machines, remedy
+from lib import blame, machines, manual, remedy
 from lib.releases import release
 
 OUTSIDE = {"virtual_ip": "192.0.2.200/24", "public_endpoint": "https://localhost:PORT", "internal_endpoint": "https://127.0.0.1:PORT",
@@ -220,6 +220,11 @@ def restore_on_witness(site, results):
     results.check("and that works", one.serves(image))
 
 
+def reference(site, results):
+    one, = site.cluster(1)
+    results.equal("every setting has a heading in the reference", sorted(listed(one).keys() - manual.sections("reference/settings.md")), [])
+
+
 def older_release(site, results):
     old = release("0.4.0")
     one, = site.cluster(1)
@@ -239,4 +244,4 @@ def older_release(site, results):
 
 if __name__ == "__main__":
     raise SystemExit(machines.run("stored_settings", every_setting, wrong_values, secrets_and_files, slips_and_outage, fewer_write_replicas,
-                                  dead_leader, restore_on_witness, *([older_release, older_leader] if lib.LONG else [])))
+                                  dead_leader, restore_on_witness, reference, *([older_release, older_leader] if lib.LONG else [])))

@@ -8,7 +8,7 @@ import subprocess
 import time
 
 import lib
-from lib import browser, caches, machines, releases, remedy
+from lib import browser, caches, machines, manual, releases, remedy
 from lib.bent import preloaded
 from lib.link_calls import DATA, V3, Links, account
 from lib.migration import clouds, migrate
@@ -16,6 +16,7 @@ from lib.tenant_shell import Shell
 from lib.ui_person import Person
 
 DELETED = "/v1/deleted-images"
+TURN_ON, *BRING_BACK = (step.command for step in manual.section("undelete.md", "Undeleting images"))
 
 
 def kept(api, token):
@@ -29,7 +30,7 @@ def the_setting(results, api, owner, operator, ann):
     results.check("and the command says why", "delete_delay is off" in ann.run("tessera image list --deleted").stderr)
     for wrong in ("soon", "400d", "1500ms"):
         operator.refused(f"tessera config set delete_delay {wrong}", 3, "such as 12h or 7d")
-    operator.types("Turn it on", "undelete.md")
+    operator(TURN_ON)
     results.equal("it counts in seconds", operator("tessera config get delete_delay").strip(), str(7 * 86400))
 
 
@@ -61,7 +62,7 @@ def gone_and_back(cluster, results, api, admin, owner, ann):
         api.ok(admin, "PUT", "/v1/quotas/demo", {"limits": {"user_storage_quota": 10}})
         ann.refused("tessera image undelete debian-12", 3, "user_storage_quota")
         api.ok(admin, "DELETE", "/v1/quotas/demo")
-        results.check("the page's commands bring it back", "was undeleted" in ann.types("Bring an image back", "undelete.md"))
+        results.check("the page's commands bring it back", "was undeleted" in ann("\n".join(BRING_BACK)))
         results.equal("the cache serves it again", nova.download(image)[0], 200)
     after = api.ok(owner, "GET", path), api.ok(owner, "GET", path + "/members")
     results.equal("it is as it was", ({**after[0], "updated_at": 0}, after[1]), ({**before[0], "updated_at": 0}, before[1]))

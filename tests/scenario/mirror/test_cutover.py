@@ -51,7 +51,7 @@ class Users:
 
 def recipe():
     page = pathlib.Path(lib.ROOT, "docs", "migration.md").read_text(encoding="utf-8").split("\n## ")[0]
-    return [line.split("#")[0].split()[1:] for line in page.splitlines() if line.startswith("    tessera ")]
+    return [line.split()[1:] for line in page.splitlines() if line.lstrip().startswith("tessera ")]
 
 
 def rules_hold(results, where, users, image):

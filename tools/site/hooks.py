@@ -1,6 +1,8 @@
 """Lets MkDocs build the pages of docs/ as they are written, into a site that works without a web server."""
 from __future__ import annotations
 
+import html
+import json
 import logging
 import pathlib
 import re
@@ -9,6 +11,10 @@ from typing import Any
 
 ITEM = re.compile(r" *(?:[*-]|\d+\.) +")
 LINK_TO_SOURCE = re.compile(r"\[([^\]]*)\]\(\.\./((?:tests/|README)[^)#]*)[^)]*\)")
+LINK_BY_FILE_NAME = re.compile(r"\[`?[\w/-]+\.md`?\](\(([\w./-]+\.md)[^)]*\))")
+HEADING = re.compile(r'<h\d id="([^"]*)">(.*?)<a class="headerlink".*?</h\d>')
+FIRST_CELL = re.compile(r"<tr>\s*<td[^>]*>(.*?)</td>")
+sections: dict[str, list[dict[str, object]]] = {}  # what the search knows, by the URL of the page
 log = logging.getLogger("mkdocs.hooks")
 
 
@@ -33,8 +39,31 @@ def four_spaces(lines: list[str]) -> Iterator[str]:
             yield pad + text
 
 
-def on_page_markdown(markdown: str, **_: Any) -> str:
-    return "\n".join(four_spaces(LINK_TO_SOURCE.sub(r"\1 (`\2` in the source)", markdown).splitlines()))
+def title_of(path: pathlib.Path) -> str:
+    return path.read_text(encoding="utf-8").partition("\n")[0].removeprefix("# ")
+
+
+def on_page_markdown(markdown: str, page: Any, **_: Any) -> str:
+    def with_title(link: re.Match[str]) -> str:
+        target = pathlib.Path(page.file.abs_src_path).parent / link[2]
+        return f"[{title_of(target)}]{link[1]}" if target.exists() else link[0]  # MkDocs reports a broken link
+
+    markdown = LINK_TO_SOURCE.sub(r"\1 (`\2` in the source)", markdown)
+    return "\n".join(four_spaces(LINK_BY_FILE_NAME.sub(with_title, markdown).splitlines()))
+
+
+def plain(markup: str) -> str:
+    return " ".join(html.unescape(re.sub(r"<[^>]*>", "", markup)).split())
+
+
+def on_page_content(content: str, page: Any, **_: Any) -> None:
+    """MkDocs' own index knows neither a page's part of the manual, nor the terms that its tables explain."""
+    parts = HEADING.split(content)
+    background = not page.ancestors or page.ancestors[-1].title == "Design" or page.title == "Changelog"
+    sections[page.url] = [
+        {"url": f"{page.url}#{anchor}", "page": plain(page.title), "title": plain(title), "text": plain(text),
+         "terms": [plain(cell) for cell in FIRST_CELL.findall(text)], "first": anchor == parts[1], "background": background}
+        for anchor, title, text in zip(parts[1::3], parts[2::3], parts[3::3])]
 
 
 def on_nav(nav: Any, files: Any, **_: Any) -> None:
@@ -45,9 +74,10 @@ def on_nav(nav: Any, files: Any, **_: Any) -> None:
 
 
 def on_post_build(config: Any) -> None:
-    """A page that is opened from the disk may load scripts, but no data."""
+    """A page that is opened from the disk may load scripts, but no data and no worker. So of MkDocs' search only lunr.js stays."""
     folder = pathlib.Path(config["site_dir"], "search")
-    index = (folder / "search_index.json").read_text(encoding="utf-8")
     for path in folder.iterdir():
-        path.unlink()
-    (folder / "index.js").write_text(f"const SEARCH_INDEX = {index};\n", encoding="utf-8")
+        if path.stem != "lunr":
+            path.unlink()
+    index = json.dumps([section for url in sorted(sections) for section in sections[url]])
+    (folder / "index.js").write_text(f"const SECTIONS = {index};\n", encoding="utf-8")

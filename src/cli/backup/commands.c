@@ -31,8 +31,8 @@ const struct cli_command cli_backup_commands[] = {
             {"--every TIME",
              "A timer runs this so often, such as 24h; the status warns if it stops"}),
         .examples = CLI_EXAMPLES("tessera backup create tessera.backup",
-                                 "tessera backup create /srv/images --data --init",
-                                 "tessera backup create /srv/images --data --keep 14"),
+                                 "tessera backup create /srv/backups --data --init",
+                                 "tessera backup create /srv/backups --data --keep 14"),
         .run = cmd_backup_create,
     },
     {
@@ -72,7 +72,7 @@ const struct cli_command cli_backup_commands[] = {
         .help = "List the images of a backup with their owners",
         .details = "This needs no cluster. Of a directory with image data, it takes the newest "
                    "backup that can be read. DATA says whether the image's files are there.",
-        .examples = CLI_EXAMPLES("tessera backup images /srv/images"),
+        .examples = CLI_EXAMPLES("tessera backup images /srv/backups"),
         .run = cmd_backup_images,
     },
     {
@@ -87,7 +87,7 @@ const struct cli_command cli_backup_commands[] = {
             CLI_OPTIONS({"--quick", "Only check that the chunks exist"},
                         {"--every TIME",
                          "A timer runs this so often, such as 7d; the status shows the result"}),
-        .examples = CLI_EXAMPLES("tessera backup verify /srv/images"),
+        .examples = CLI_EXAMPLES("tessera backup verify /srv/backups"),
         .run = cmd_backup_verify,
     },
     {
@@ -104,7 +104,8 @@ const struct cli_command cli_backup_commands[] = {
             {"--every TIME",
              "A timer runs this so often, such as 24h; the status warns if it stops"},
             {"--name NAME", "Tell several copies apart in the status; the default is the program"}),
-        .examples = CLI_EXAMPLES("tessera backup offsite /srv/images -- restic backup /srv/images"),
+        .examples =
+            CLI_EXAMPLES("tessera backup offsite /srv/backups -- restic backup /srv/backups"),
         .run = cmd_backup_offsite,
     },
     {
@@ -115,7 +116,7 @@ const struct cli_command cli_backup_commands[] = {
         .details = "This needs no cluster. It takes the image with this id or name from the newest "
                    "backup that has it, and writes the directory OUT for `image import`.",
         .options = CLI_OPTIONS({"--backup FILE", "Use this backup of the directory"}),
-        .examples = CLI_EXAMPLES("tessera backup extract /srv/images debian-12 debian-12.export"),
+        .examples = CLI_EXAMPLES("tessera backup extract /srv/backups debian-12 debian-12.export"),
         .run = cmd_backup_extract,
     },
     {
@@ -128,7 +129,7 @@ const struct cli_command cli_backup_commands[] = {
         .options =
             CLI_OPTIONS(KEEP_OPTIONS, {"--dry-run", "Only show which backups would be deleted"},
                         {"--force", "Delete all image data if the directory holds no backup"}),
-        .examples = CLI_EXAMPLES("tessera backup prune /srv/images"),
+        .examples = CLI_EXAMPLES("tessera backup prune /srv/backups"),
         .run = cmd_backup_prune,
     },
     {

@@ -43,7 +43,7 @@ struct image_piece {
     uint64_t delay_ms;  /* the sum of these waits */
     struct err err;     /* code 0: nothing has failed */
     struct room_wait room;
-    uint64_t full_ms;    /* when the disk of a chosen host filled up; 0: none did */
+    uint64_t full_ms;    /* when the room ran out; 0: it did not */
     bool fits_elsewhere; /* sent again, the piece goes to other hosts */
     struct timer timer;  /* to choose hosts again, or to write more zeros */
     image_cb finish_cb;  /* not NULL: the whole body has arrived */
@@ -299,9 +299,23 @@ void image_piece_abort(struct image_piece *p)
 
 /* --- opening -------------------------------------------------------------------------------- */
 
+/* Whether the hosts' reports may be older than this shortage. */
+static bool reports_may_lag(struct image_piece *p)
+{
+    uint64_t now = loop_now_ms(p->ctx->loop);
+    p->full_ms = p->full_ms != 0 ? p->full_ms : now;
+    return now - p->full_ms < REPORT_MS;
+}
+
+/* Whether to wait for room. A refusal ends a stream for good, so a stream also waits for the next
+ * reports: a host that was nearly full may be full by now, and is then excused. */
 static bool disks_full(struct image_piece *p)
 {
-    return !p->aborted && room_wait_more(&p->room, p->ctx, p->upload.image);
+    if (p->aborted) {
+        return false;
+    }
+    bool awaits_report = p->upload.streamed && reports_may_lag(p);
+    return room_wait_more(&p->room, p->ctx, p->upload.image) || awaits_report;
 }
 
 /* The disk of a chosen host filled up. If others have room, the client sends the piece again, and
@@ -310,7 +324,6 @@ static bool disks_full(struct image_piece *p)
 static bool host_full(void *arg)
 {
     struct image_piece *p = arg;
-    uint64_t now = loop_now_ms(p->ctx->loop);
     size_t with_room = upload_hosts_beside(p->ctx, p->piece.size, NULL, 0);
     size_t others = upload_hosts_beside(p->ctx, p->piece.size, p->hosts.ids, p->hosts.count);
     bool heard = with_room != others + p->hosts.count; /* a chosen host is known to be full */
@@ -320,8 +333,7 @@ static bool host_full(void *arg)
     if (p->aborted || fit == 0) {
         return disks_full(p);
     }
-    p->full_ms = p->full_ms != 0 ? p->full_ms : now;
-    bool awaits_report = !heard && now - p->full_ms < REPORT_MS;
+    bool awaits_report = reports_may_lag(p) && !heard;
     if (fit < needed) { /* the report may still excuse the host */
         return disks_full(p) || awaits_report;
     }
@@ -352,6 +364,7 @@ static void on_chosen(void *arg, int status, const struct upload_hosts *hosts,
     }
     p->err = *err;
     p->hosts = *hosts;
+    p->full_ms = 0;
     pipeline_place_on(p->pipeline, hosts);
     if (status == 0) {
         status = p->aborted ? TSR_EEOF : open_pipeline(p);

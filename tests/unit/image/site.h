@@ -79,6 +79,7 @@ struct upload_ids {
     char image[40], id[40];
     int64_t size;
     bool image_too; /* expires with the upload */
+    bool granted;   /* it is a cache's stream */
 };
 
 static inline int start_as(const struct caller *caller, struct upload_ids *u, struct err *err)
@@ -158,6 +159,7 @@ static inline int put_parts(unsigned host, const struct upload_ids *u, uint32_t 
     struct put put = {0};
     struct image_piece_options o = {.caller = &s.w.owner,
                                     .id = u->id,
+                                    .granted = u->granted,
                                     .number = number,
                                     .data = parts,
                                     .content_length = -1,

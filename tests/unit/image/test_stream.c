@@ -1,7 +1,8 @@
-/* What others see of an image while a cache sends its data as a stream. */
+/* An image whose data a cache sends as a stream. */
 #include "site.h"
 
 #include "tessera/cluster.h"
+#include "tessera/cluster/host_report.h"
 #include "tessera/image/stream.h"
 
 struct sender {
@@ -76,6 +77,84 @@ static void lists_show_and_filter_it_as_saving(void **state)
     check_str(listed("saving", NULL), "");
 }
 
+/* --- the disk of one of two hosts fills up --------------------------------------------------- */
+
+enum { AMPLE = 1 << 30, NEARLY_FULL = HOST_RESERVE_BYTES + 1 };
+static struct timer next_report;
+
+static void first_host_reports(int64_t available)
+{
+    struct placement_host hosts[2];
+    for (unsigned i = 0; i < array_len(hosts); i++) {
+        hosts[i] = (struct placement_host){.id = i + 1,
+                                           .up = true,
+                                           .image_role = true,
+                                           .available_bytes = AMPLE,
+                                           .total_bytes = AMPLE,
+                                           .weight = 100};
+    }
+    hosts[0].available_bytes = available;
+    hosts[0].cannot.store = available < HOST_RESERVE_BYTES;
+    cluster_load_set(s.w.load, hosts, array_len(hosts));
+}
+
+static void report_full(struct timer *timer)
+{
+    (void)timer;
+    first_host_reports(0);
+}
+
+/* The host reports in the middle of it, when it is not full, but has no room for a piece. */
+static void fill_disk(void)
+{
+    while_sending = NULL;
+    sim_fs_limit(s.w.c.envs[1].fs, (int64_t)sim_fs_used(s.w.c.envs[1].fs) + 1);
+    first_host_reports(NEARLY_FULL);
+    timer_init(&next_report, s.ctx[2].loop, report_full);
+    timer_start(&next_report, 2000);
+}
+
+static struct upload_ids stream_of_one_piece(void)
+{
+    struct sender sender;
+    struct upload_ids u = {.size = PIECE, .granted = true};
+    struct answer a = {0};
+    first_host_reports(AMPLE);
+    begin(&sender);
+    image_stream_extend(&s.ctx[2], &sender.stream, 0, PIECE, answer_cb, &a);
+    check_ok(outcome(&a));
+    (void)snprintf(u.id, sizeof(u.id), "%s", sender.stream.id);
+    return u;
+}
+
+static void it_survives_a_disk_that_fills_before_a_piece(void **state)
+{
+    (void)state;
+    struct upload_ids u = stream_of_one_piece();
+    fill_disk();
+    check_ok(put(2, &u, 0, 1));
+}
+
+static void it_survives_a_disk_that_fills_during_a_piece(void **state)
+{
+    (void)state;
+    struct upload_ids u = stream_of_one_piece();
+    while_sending = fill_disk;
+    check_code(put(2, &u, 0, 1), TSR_EUNAVAILABLE); /* the cache sends it again */
+    check_ok(put(2, &u, 0, 1));
+}
+
+static void it_is_refused_if_newer_reports_say_the_same(void **state)
+{
+    (void)state;
+    struct upload_ids u = stream_of_one_piece();
+    first_host_reports(NEARLY_FULL);
+    check_code(put(2, &u, 0, 1), TSR_ENOSPC);
+}
+
 #define CASE(f) cmocka_unit_test_setup_teardown(f, site_open, site_close)
 
-TEST_MAIN(CASE(lists_show_and_filter_it_as_saving))
+TEST_MAIN(CASE(lists_show_and_filter_it_as_saving),
+          CASE(it_survives_a_disk_that_fills_before_a_piece),
+          CASE(it_survives_a_disk_that_fills_during_a_piece),
+          CASE(it_is_refused_if_newer_reports_say_the_same))

@@ -84,7 +84,7 @@ def removal_is_undone(site, results):
     image = remedy.follow(site, results, "While such data is in the trash", said, "host1", DIGEST=digest).stdout.split()[0]
     results.check("a removed orphan comes back from the trash", host.serves((image, newer[1])))
     host.call("DELETE", f"/v2/images/{image}")
-    results.check("and goes with its new image", lib.wait_until(lambda: not on_disk(host.data, newer[1]), 60, 0.2) and not noted(host))
+    results.check("and goes with its new image", lib.wait_until(lambda: not on_disk(host.data, newer[1]) and not noted(host), 60, 0.2))
 
 
 def disk_comes_later(site, results):
@@ -212,7 +212,7 @@ def ordinary_life(site, results):
     results.check("after deletions, aborted uploads and crashes all space comes back",
                   lib.wait_until(lambda: not any(on_disk(site.dir, data) for data in gone), 120, 0.5))
     results.equal("and there are no orphans", {row[key] for row in orphans(two) for key in ("count", "pieces", "chunks")}, {0})
-    results.check("the other image is whole", three.serves(kept) and not noted(one))
+    results.check("the other image is whole", three.serves(kept) and lib.wait_until(lambda: not noted(one), 30, 0.2))
 
 
 if __name__ == "__main__":

@@ -3,7 +3,9 @@
 RELEASES="trixie" takes only those, and PARTS=--fast or PARTS=unit only that of the tests. TESSERA_CCACHE=FOLDER lets the compilers of all systems share a cache."""
 import glob
 import os
+import pathlib
 import re
+import shutil
 import subprocess
 import sys
 
@@ -38,6 +40,15 @@ def mount_as_a_machine(system):
         subprocess.run(["mount", "--rbind", source, system.path(folder)], check=True)
 
 
+def keep_logs(system, output):
+    """The system is deleted when the test ends."""
+    kept = pathlib.Path(lib.ROOT, "build", "scenario-logs", f"fresh-{system.release}")
+    kept.mkdir(parents=True, exist_ok=True)
+    (kept / "test.log").write_text(output, encoding="utf-8")
+    if os.path.isdir(logs := system.path("/source/build/scenario-logs")):
+        shutil.copytree(logs, kept, dirs_exist_ok=True)
+
+
 def story(results, release):
     with debian.System(release) as system:
         cache = os.environ.get("TESSERA_CCACHE")
@@ -55,6 +66,7 @@ def story(results, release):
         parts = os.environ.get("PARTS", "").split()
         system.run("/source/tools/install-deps", "--fast" if parts in (["--fast"], ["unit"]) else "--test", network=True)
         done = system.run(*WITH_SYSCTL, *variables, "/source/tools/test", *parts, network=True, check=False)
+        keep_logs(system, done.stdout)
         total = re.search(r"^\d+ passed, \d+ failed, \d+ skipped$", done.stdout, re.MULTILINE)
         results.check(f"{release}: tools/test", done.returncode == 0, done.stdout[-6000:] if done.returncode else total and total.group(0))
         results.equal(f"{release}: no service was enabled", boot_links(system) - enabled, set())

@@ -262,7 +262,7 @@ void more_replicas_begin(struct pipeline *p, void (*on_more)(struct pipeline *p)
         read_staged(p);
     }
     find_others(p, &others);
-#ifdef TSR_BREAK_PAUSED_JUDGE
+#if defined(TSR_BREAK_PAUSED_JUDGE) || defined(TSR_BREAK_ACTIVATE)
     others.target_count = 0;
 #endif
     if (too_few(p) && others.target_count > 0) {

@@ -102,6 +102,7 @@ static void a_host_that_rejoins_is_not_called_older(void **state)
                       3 << 16 | 1));
     passes(100);
     check(strstr(warning("LOG_DAMAGED"), "host3") != NULL);
+    check_ok(run(&w.s, "{'op':'host.update','id':3,'set':{'version':'2'}}"));
     for (size_t i = 0; i < array_len(calls); i++) {
         ask(calls[i][0], calls[i][1], uuid(1));
         check(answered(9000) != 0);

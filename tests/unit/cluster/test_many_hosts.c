@@ -54,6 +54,7 @@ static void all_questions_about_them_have_answers(void **state)
     };
     service_open(3, 3);
     image_on(1, 10, "[1,2]");
+    check_ok(run(&w.s, "{'op':'host.update','id':2,'set':{'version':'0'}}"));
     no_room_is_left();
     for (size_t i = 0; i < array_len(rows); i++) {
         ask(rows[i].method, "%s", rows[i].args);

@@ -63,7 +63,7 @@ static void an_upload_behind_very_many_others_is_checked(void **state)
 static void what_is_no_piece_is_refused_with_a_sentence(void **state)
 {
     (void)state;
-    struct upload_ids u, none = {.id = "01234567-89ab-4def-8123-456789abcdef"};
+    struct upload_ids u = {0}, none = {.id = "01234567-89ab-4def-8123-456789abcdef"};
     struct err err;
     start(&u, PIECE + 10);
     check_code(put_bytes(1, &u, 2, 1, 10, &err), TSR_EINVAL);
@@ -465,7 +465,7 @@ static bool image_exists(const char *id)
 static void an_abandoned_upload_takes_only_the_image_with_it_that_was_made_for_it(void **state)
 {
     (void)state;
-    struct upload_ids own, other, locked, whole;
+    struct upload_ids own = {0}, other = {0}, locked = {0}, whole = {0};
     start_own(&own, 2 * PIECE, raw_body);
     start(&other, 2 * PIECE);
     start_own(&locked, 2 * PIECE,
@@ -744,7 +744,7 @@ static void the_data_is_whole_whatever_happens_on_the_way(void **state)
     enum { SEEDS = 25, STEPS = 2000 };
     while_sending = disturb_sometimes;
     for (unsigned seed = 1; seed <= SEEDS; seed++) {
-        struct upload_ids u;
+        struct upload_ids u = {0};
         s.w.c.v.rng = seed * 0x9e3779b97f4a7c15ULL;
         sim_peers_delay(s.w.c.peers, 1, 1 + draw(400)); /* so that checks are met, too */
         start(&u, 1 + draw(9 * PIECE));

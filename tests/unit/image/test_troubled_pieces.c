@@ -13,7 +13,7 @@ static void pieces_and_their_seal_succeed_soon(void **state)
 {
     while_sending = pace;
     for (unsigned seed = 1; seed <= troubles_seeds(); seed++) {
-        struct upload_ids u;
+        struct upload_ids u = {0};
         struct err err;
         char error[ERR_MSG_SIZE];
         (void)site_open(state);
@@ -54,7 +54,7 @@ static void a_host_that_dies_after_its_seal_is_replaced(void **state)
 {
     while_sending = NULL;
     for (unsigned count = 2; count <= HOSTS; count++) {
-        struct upload_ids u;
+        struct upload_ids u = {0};
         (void)site_open(state);
         start(&u, PIECE);
         troubles_init(&s.w, 1, count);

@@ -125,6 +125,15 @@ static unsigned count_replicas(struct world *w, const json_t *image, uint64_t be
     return good;
 }
 
+/* Whether it has just started, is still recorded as down, and may take longer to answer than
+ * host_probe.c waits for such a host. */
+static bool returns_slowly(const struct sim_host *h, uint64_t began_ms)
+{
+    enum { BRIEF_US = 100000, JUST_MS = 1500 };
+    return h->started_ms + JUST_MS > began_ms && h->out_ms >= began_ms &&
+           2 * h->w->delay_max_us > BRIEF_US;
+}
+
 void check_upload(struct sim_host *h, const char *id, uint64_t began_ms)
 {
     struct world *w = h->w;
@@ -132,11 +141,15 @@ void check_upload(struct sim_host *h, const char *id, uint64_t began_ms)
     if (image == NULL) {
         return;
     }
-    unsigned good = count_replicas(w, image, began_ms, false), reached = 0;
+    unsigned good = count_replicas(w, image, began_ms, false), reached = 0, prompt = 0;
     for (unsigned n = 1; n <= w->host_count; n++) {
-        reached += reach_since(h, &w->hosts[n], began_ms);
+        if (reach_since(h, &w->hosts[n], began_ms)) {
+            reached++;
+            prompt += n == h->n || !returns_slowly(&w->hosts[n], began_ms);
+        }
     }
-    if (good < (unsigned)w->limits.write_replicas && good < reached && w->kind != RUN_BLIND_SPOTS) {
+    if (good < (unsigned)w->limits.write_replicas && good < reached && w->kind != RUN_BLIND_SPOTS &&
+        !world_excuse(w, EXCUSE_slow_return, good >= prompt)) {
         world_fail(w,
                    "too few copies: image %s was acknowledged with %u, and %u hosts could store it",
                    id, good, reached);

@@ -187,6 +187,7 @@ extern const char *const sim_pair_names[PAIR_COUNT];
     X(old_record)    /* an import took over a record that a rollback brought back */    \
     X(staged_damage) /* an import took over a replica that was damaged after staging */ \
     X(rollback_stop) /* a host stopped over a log that a rollback had changed */        \
+    X(slow_return)   /* an upload waited only briefly for a host that had been down */  \
     X(two_histories) /* the cluster did not form again */                               \
     X(kept_orphans)  /* files went only when the operator removed them */
 enum sim_excuse {

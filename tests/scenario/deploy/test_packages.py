@@ -51,6 +51,9 @@ def build(results, folder):
         results.check("two builds give the same bytes", len(first) == 9 and first == second, "" if first == second else f"{first}, {second}")
         said = system.run("sh", "-c", "lintian --allow-root --fail-on error,warning /first/*.deb", check=False)
         results.check("lintian finds nothing", said.returncode == 0, said.stdout if said.returncode else "")
+        files = [line for line in system.run("sh", "-c", "dpkg --contents /first/tessera-doc_*.deb").stdout.splitlines() if line.startswith("-")]
+        results.equal("tessera-doc has the site with its search", [name for name in ("index.html", "search/index.js", "search/lunr.js")
+                                                                   if not any(line.endswith(f"/html/{name}") for line in files)], [])
         return shutil.copytree(system.path("/first"), folder)
 
 

@@ -3,6 +3,7 @@
 #include "repair/private.h"
 
 #include "tessera/base/assert.h"
+#include "tessera/base/hosts.h"
 #include "tessera/base/id.h"
 #include "tessera/base/log.h"
 #include "tessera/chunk/pieces.h"
@@ -25,6 +26,15 @@ static bool is_leaving(struct replicator *r, struct meta_view *view)
     json_decref(host);
     r->doubted = r->doubted || !leaving; /* a drain may begin */
     return leaving;
+}
+
+/* No placement names a host that was removed, but it keeps its data. Unknown counts as removed. */
+static bool was_removed(struct replicator *r, struct meta_view *view)
+{
+    json_auto_t *host = NULL;
+    int rv = meta_host_get(view, r->ctx->self, &host);
+    r->dirty = r->dirty || rv != 0;
+    return rv != 0 || hosts_left(host);
 }
 
 /* Whether the images that have the data can do without the replica here. */
@@ -54,7 +64,7 @@ static enum verdict surplus_verdict(struct replicator *r, struct meta_view *view
     if (verdict != VERDICT_KEEP && wanted_in_doubt(view, id, &doubt) != 0) {
         r->dirty = true;
     }
-    if (doubt) {
+    if (doubt || (verdict != VERDICT_KEEP && was_removed(r, view))) {
         r->doubted = true;
         verdict = VERDICT_KEEP;
     }

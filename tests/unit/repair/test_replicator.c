@@ -463,6 +463,21 @@ static void nothing_is_dropped_without_a_quorum(void **state)
     check_code(env_manifest_has(&c.envs[2], &id), TSR_ENOENT);
 }
 
+/* For a moment, it has applied its removal and still reaches the leader. */
+static void a_removed_host_keeps_its_replicas(void **state)
+{
+    (void)state;
+    saving(1);
+    struct chunk_id id = cluster_store(&c, 1, 1, image_size, two, 2);
+    activate(1, &id, "[1,2]", "[1,2]");
+    command("{'op':'host.remove','id':2}");
+    command("{'op':'image.place','id':'%s','placement':[1]}", image_id(1));
+    start(1);
+    start(2);
+    virtual_sleep(&c.v, 20 * 60 * 1000);
+    check(whole(2, &id, 1));
+}
+
 static void the_rate_is_kept(void **state)
 {
     (void)state;
@@ -878,8 +893,9 @@ TEST_MAIN(CASE(a_host_that_missed_an_upload_is_filled),
           CASE(a_sealed_upload_that_comes_to_nothing_is_dropped_soon),
           CASE(a_moved_replica_is_dropped_only_after_its_successor_is_present),
           CASE(every_image_with_the_data_has_a_say), CASE(nothing_is_dropped_without_a_quorum),
-          CASE(the_rate_is_kept), CASE(the_rate_is_kept_from_image_to_image),
-          CASE(closing_at_any_moment_ends), CASE(many_images_are_filled_a_few_at_a_time),
+          CASE(a_removed_host_keeps_its_replicas), CASE(the_rate_is_kept),
+          CASE(the_rate_is_kept_from_image_to_image), CASE(closing_at_any_moment_ends),
+          CASE(many_images_are_filled_a_few_at_a_time),
           CASE(what_there_is_no_room_for_is_not_begun_again_and_again),
           CASE(a_chunk_that_an_image_has_often_needs_room_once),
           CASE(a_disk_that_fills_up_all_the_same_is_not_filled_again_and_again),

@@ -18,9 +18,11 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
+#include "tessera/base/raft_id.h"
 #include "tessera/base/reason.h"
 #include "tessera/base/str.h"
 #include "tessera/cluster/host.h"
+#include "tessera/consensus/pair.h"
 #include "tessera/meta.h"
 
 enum {
@@ -107,6 +109,7 @@ struct departure {
     bool looking;        /* for images that would be lost: `sole` */
     bool passed;         /* nothing would be lost, and cluster.departing is its host */
     struct sole sole;
+    json_t *result; /* of a removal that is recorded */
 };
 
 static void step(struct departure *d);
@@ -120,6 +123,7 @@ static void depart_end(struct departure *d, int status, json_t *result, const st
         c->departing = 0;
     }
     op_done(d->op, status, result, err);
+    json_decref(d->result);
     free(d);
     planner_want(c);
     cluster_kick(c);
@@ -154,11 +158,39 @@ static void on_depart_timer(struct timer *t)
     step(container_of(t, struct departure, timer));
 }
 
+static bool votes_in_pair(struct cluster *c, uint64_t host)
+{
+    struct consensus_pair pair;
+    consensus_pair(c->o.consensus, &pair);
+    return pair.other_votes && raft_id_host(pair.other) == host;
+}
+
+/* The operator may switch a removed host off at once, and one of two is needed for the quorum until
+ * it has lost its vote. */
+static void await_vote_gone(struct timer *t)
+{
+    struct departure *d = container_of(t, struct departure, timer);
+    struct cluster *c = d->op->c;
+    if (!votes_in_pair(c, d->host)) {
+        depart_end(d, 0, json_incref(d->result), NULL);
+        return;
+    }
+    cluster_kick(c);
+    again(d, TSR_EUNAVAILABLE,
+          "the host was removed, but still has one of two votes: leave it running for now");
+}
+
 static void recorded(struct cluster *c, void *arg, int status, json_t *result,
                      const struct err *err)
 {
-    (void)c;
-    depart_end(arg, status, json_incref(result), err);
+    struct departure *d = arg;
+    if (status != 0 || d->role != HOST_NO_ROLE) {
+        depart_end(d, status, json_incref(result), err);
+        return;
+    }
+    d->result = json_incref(result);
+    timer_init(&d->timer, c->o.loop, await_vote_gone);
+    await_vote_gone(&d->timer);
 }
 
 /* If a host comes back under its name, it takes over the record. So its order to leave is

@@ -116,6 +116,13 @@ def removal(site, results):
     results.check("that advice works", code == 0 and one.serves(image) and one.serves(one.upload(2)), said)
 
 
+def off_after_removal(site, results):
+    one, two = site.cluster(2)
+    one.must("host", "remove", two.name, "--force", "--yes")
+    two.kill()
+    results.check("a removed host may be switched off at once", one.serves(one.upload(1)))
+
+
 def takeover(site, results):
     one, two = site.cluster(2, replicas=1, write_replicas=1)
     in_step(one, two)
@@ -301,6 +308,6 @@ def older_host_joins(site, results):
 
 
 if __name__ == "__main__":
-    raise SystemExit(machines.run("two_hosts", planned_stops, removal, takeover, fencing,
+    raise SystemExit(machines.run("two_hosts", planned_stops, removal, off_after_removal, takeover, fencing,
                                   *([all_in_maintenance, only_voter_crashes, bad_hooks, both_sides, older_release, upgraded_cluster,
                                      older_host_joins] if lib.LONG else [])))

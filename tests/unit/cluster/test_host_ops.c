@@ -72,6 +72,7 @@ static void of_two_hosts_one_is_removed_while_it_runs(void **state)
     passes(1000);
     ask("host.remove", "{'host':'host2','force':true}");
     check_ok(answered(9000));
+    check_int(w.group.member_count, 1); /* so it may be switched off now */
     service_close();
 }
 

@@ -54,7 +54,7 @@ def traced(cluster, results, third, others, image):
 
     def lines(name):
         with open(cluster.host(name)["log_file"], encoding="utf-8") as f:
-            return [line for line in f if request in line]
+            return [line for line in f if request in line and " INFO access " not in line]
     found = {name: lines(name) for name in (third, *others)}
     results.check("a download is found in the logs of both hosts", len(found[third]) in (1, 2) and "comes from" in found[third][0] and
                   sum(len(found[n]) for n in others) == len(found[third]) and image in found[third][0], str(found))

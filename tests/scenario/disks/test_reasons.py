@@ -212,7 +212,7 @@ def ordinary_life(site, results):
     results.check("after deletions, aborted uploads and crashes all space comes back",
                   lib.wait_until(lambda: not any(on_disk(site.dir, data) for data in gone), 120, 0.5))
     results.equal("and there are no orphans", {row[key] for row in orphans(two) for key in ("count", "pieces", "chunks")}, {0})
-    results.check("the other image is whole", three.serves(kept) and lib.wait_until(lambda: not noted(one), 30, 0.2))
+    results.check("the other image is whole", three.serves(kept) and not noted(one))
 
 
 if __name__ == "__main__":

@@ -10,17 +10,17 @@ import time
 
 import lib
 from lib import busy
-from lib.small_disks import SmallDisks, empty
+from lib.small_disks import SmallDisks, empty, leave
 
 
-def fill(folder, leave=0):
-    """Another program's file takes all but `leave` bytes."""
+def fill(folder, spare=0):
+    """Another program's file takes all but `spare` bytes."""
     with open(os.path.join(folder, "filler"), "ab") as f:
         step, size = lib.MIB, f.tell()
         while step >= 4096:
             free = os.statvfs(folder)
             try:
-                if free.f_bavail * free.f_frsize - leave < step:
+                if free.f_bavail * free.f_frsize - spare < step:
                     raise OSError
                 os.posix_fallocate(f.fileno(), size, step)
                 size += step
@@ -35,6 +35,11 @@ def fill_for_good(cluster, name, folder):
         return cluster.chunk_bytes(name, "trash") == 0
     lib.wait_for(trash_is_gone, 30, 0.5)
     fill(folder)
+
+
+def await_no_data(cluster):
+    """The data of deleted images and refused uploads goes a little later. It would free space on a disk that the test has filled by then."""
+    lib.wait_for(lambda: not any(cluster.chunk_bytes(name) for name in cluster.names()), 120, 0.5)
 
 
 def codes(cluster, name):
@@ -83,7 +88,7 @@ def nearly_full(cluster, results, disks):
     """Two of three hosts have room for small images only; the third has plenty."""
     short = cluster.names()[1:]
     for name in short:
-        fill(disks.mounted[name], leave=84 * lib.MIB)
+        leave(cluster, name, disks.mounted[name], 84)
     results.check("two hosts are nearly full: the status says which uploads will be refused", lib.wait_until(
         lambda: all(codes(cluster, n) == ["DISK_NEARFULL"] and "images of more than" in cluster.status(n)["warnings"][0]["text"]
                     for n in cluster.names()), 15),
@@ -97,16 +102,17 @@ def nearly_full(cluster, results, disks):
                       in reply.data, repr(reply))
         results.equal("a small one is stored", client.upload(image_id, lib.Body(1, 2 * lib.MIB)).status, 204)
         client.delete(image_id)
-    for leave, names, text in ((50, short, "no image can be uploaded"), (22, short[:1], f"host {short[0]} has 2")):
-        def one_warning(leave=leave, names=names, text=text):
-            """Data of a deleted image may go only now, which leaves more than we meant: then we fill the disks again."""
-            for name in short:
-                empty(disks.mounted[name])
-            for name in names:
-                fill(disks.mounted[name], leave * lib.MIB)
-            return lib.wait_until(lambda: [w["text"].startswith(text) for w in cluster.status("host1")["warnings"]] == [True], 8)
-        results.check(f"{leave} MiB left on {len(names)}: one warning", lib.wait_until(one_warning, 40), str(cluster.status("host1")["warnings"]))
-    empty(disks.mounted[short[0]])
+    await_no_data(cluster)
+    for name in short:
+        empty(disks.mounted[name])
+    for mib, names, text in ((50, short, "no image can be uploaded"), (22, short[:1], f"host {short[0]} has 2")):
+        for name in names:
+            leave(cluster, name, disks.mounted[name], mib)
+        results.check(f"{mib} MiB left on {len(names)}: one warning", lib.wait_until(
+            lambda text=text: [w["text"].startswith(text) for w in cluster.status("host1")["warnings"]] == [True], 30),
+            str(cluster.status("host1")["warnings"]))
+        for name in names:
+            empty(disks.mounted[name])
     results.check("with room all is well", lib.wait_until(lambda: codes(cluster, "host1") == [], 15), str(codes(cluster, "host1")))
 
 
@@ -123,7 +129,7 @@ def no_room_for_a_replica(cluster, results, disks):
         empty(disks.mounted["host3"])
         results.check("until there is room", lib.wait_until(lambda: codes(cluster, "host1") == [], 30), str(codes(cluster, "host1")))
         client.delete(image_id)
-    lib.wait_for(lambda: not any(cluster.chunk_bytes(name) for name in cluster.names()), 60, 0.5)
+    await_no_data(cluster)
 
 
 def all_full(cluster, results, disks, first):

@@ -177,7 +177,8 @@ static void await_vote_gone(struct timer *t)
     }
     cluster_kick(c);
     again(d, TSR_EUNAVAILABLE,
-          "the host was removed, but still has one of two votes: leave it running for now");
+          "the host was removed, but the quorum still needs its vote: leave it running until the "
+          "other host logs `member removed` with `status=done`");
 }
 
 static void recorded(struct cluster *c, void *arg, int status, json_t *result,

@@ -76,6 +76,23 @@ static void of_two_hosts_one_is_removed_while_it_runs(void **state)
     service_close();
 }
 
+static void a_removal_is_no_success_while_the_quorum_needs_the_host(void **state)
+{
+    (void)state;
+    service_open(2, 2);
+    passes(1000);
+    w.change_refused = TSR_EBUSY;
+    ask("host.remove", "{'host':'host2','force':true}");
+    check_code(answered(9000), TSR_EUNAVAILABLE);
+    check(strstr(last.why, "leave it running until") != NULL);
+    check_int(applied("host.remove"), 1);
+    check_int(w.group.member_count, 2);
+    w.change_refused = 0;
+    passes(2000);
+    check_int(w.group.member_count, 1); /* without another command */
+    service_close();
+}
+
 static void a_host_that_was_stopped_a_moment_ago_is_removed(void **state)
 {
     (void)state;
@@ -477,6 +494,7 @@ static void a_host_without_the_admin_endpoint_ends_sooner(void **state)
 TEST_MAIN(cmocka_unit_test(a_host_without_the_admin_endpoint_ends_sooner),
           cmocka_unit_test(only_a_host_that_is_down_is_removed_without_force),
           cmocka_unit_test(of_two_hosts_one_is_removed_while_it_runs),
+          cmocka_unit_test(a_removal_is_no_success_while_the_quorum_needs_the_host),
           cmocka_unit_test(a_host_that_was_stopped_a_moment_ago_is_removed),
           cmocka_unit_test(a_new_leader_waits_until_it_knows_who_is_down),
           cmocka_unit_test(nobody_counts_on_a_host_that_stops),

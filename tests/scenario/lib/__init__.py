@@ -20,6 +20,7 @@ import sys
 import tempfile
 import threading
 import time
+import traceback
 import urllib.parse
 import uuid
 
@@ -113,7 +114,6 @@ def run_test(name, body, kind=None, **cluster_options):
             except Skipped:
                 results.skipped += 1
             except Exception as error:  # pylint: disable=broad-except
-                import traceback
                 traceback.print_exc(file=sys.stdout)
                 results.check("no exception", False, repr(error))
             for host in cluster.hosts():
@@ -147,15 +147,31 @@ def crashed_while_stopping(said):
     return " ERROR assert " in said or bool(began and not ended)
 
 
+def waiting_place():
+    """The file and line that called one of the functions below."""
+    frame = next(f for f in reversed(traceback.extract_stack()) if f.filename != __file__ or not f.name.startswith("wait"))
+    return f"{os.path.basename(frame.filename)}:{frame.lineno}"
+
+
 def wait_until(check, seconds, pause=0.05):
-    """Polls check(); returns its first true value, or None after `seconds`. Network errors count as false."""
-    end = time.monotonic() + seconds
+    """Polls check(); returns its first true value, or None after `seconds`. Network errors count as false.
+
+    The output names a wait that needed more than half of its time, and the error of a check that still raised one at the end."""
+    began = time.monotonic()
     while True:
-        with contextlib.suppress(*NETWORK_ERRORS, KeyError, ValueError):
+        value = error = None
+        try:
             value = check()
-            if value:
-                return value
-        if time.monotonic() > end:
+        except (*NETWORK_ERRORS, KeyError, ValueError) as raised:
+            error = repr(raised)
+        took = time.monotonic() - began
+        if value:
+            if took > seconds / 2:
+                print(f"     slow wait: {waiting_place()} needed {took:.1f} of {seconds:g} s", flush=True)
+            return value
+        if took > seconds:
+            if error:
+                print(f"     the wait at {waiting_place()} ended with {error}", flush=True)
             return None
         time.sleep(pause)
 
@@ -163,8 +179,7 @@ def wait_until(check, seconds, pause=0.05):
 def wait_for(check, seconds, pause=0.05):
     """As wait_until, for something without which the test cannot go on."""
     if not wait_until(check, seconds, pause):
-        caller = sys._getframe(1)  # pylint: disable=protected-access
-        raise ClusterFailure(f"{os.path.basename(caller.f_code.co_filename)}:{caller.f_lineno} has waited {seconds} s in vain")
+        raise ClusterFailure(f"{waiting_place()} has waited {seconds} s in vain")
 
 
 def wait_at_most(check, seconds, pause=0.05):
@@ -413,11 +428,15 @@ class Cluster:
                 tail += "\n".join(f.read().splitlines()[-12:]) + "\n"
         return "its process has ended:\n" + tail
 
-    def tessera(self, name, *words, timeout=30):
-        """The operator's command against one host; its JSON output, or None when it fails."""
-        done = subprocess.run([os.path.join(BIN, "tessera"), "--socket", self.host(name)["admin_socket"], *words,
+    def run_tessera(self, name, *words, timeout=30):
+        """The operator's command against one host, as a finished process."""
+        return subprocess.run([os.path.join(BIN, "tessera"), "--socket", self.host(name)["admin_socket"], *words,
                                "-o", "json"], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
                               text=True, timeout=timeout, check=False)
+
+    def tessera(self, name, *words, timeout=30):
+        """The JSON output of that command, or None when it fails."""
+        done = self.run_tessera(name, *words, timeout=timeout)
         if done.returncode != 0:
             return None
         with contextlib.suppress(ValueError):

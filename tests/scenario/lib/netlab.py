@@ -218,10 +218,10 @@ class NetCluster(lib.Cluster):
             raise lib.ClusterFailure("the hosts did not become ready")
 
     def must(self, name, *words):
-        answer = self.tessera(name, *words, timeout=60)
-        if answer is None:
-            raise lib.ClusterFailure(f"{name}: tessera {' '.join(words[:2])} failed")
-        return answer
+        done = self.run_tessera(name, *words, timeout=60)
+        if done.returncode != 0:
+            raise lib.ClusterFailure(f"{name}: tessera {' '.join(words[:2])} failed: {done.stderr.strip()}")
+        return json.loads(done.stdout)
 
     def close(self):
         for member in self.members:

@@ -9,7 +9,9 @@
 #include "cluster/members/addresses.h"
 #include "cluster/disks/disks.h"
 #include "cluster/formats.h"
+#include "cluster/endpoint/endpoint.h"
 #include "cluster/endpoint/finish.h"
+#include "cluster/endpoint/holding.h"
 #include "cluster/internal.h"
 #include "cluster/refusal.h"
 #include "cluster/jobs/jobs.h"
@@ -31,9 +33,11 @@
  * REMOVED: it also answers hosts that were removed.
  * OWN: other hosts may not call it.
  * ROLL_CALL: its answer may let a host go, so the others are pinged first.
- * OR_HERE: it only reads, so this host answers from what it knows while there is no leader. */
-enum { ON_LEADER = 1, HEARD = 2, REMOVED = 4, ROLL_CALL = 8, OWN = 16, OR_HERE = 32 };
-enum { HEARD_PAUSE_MS = 100 };
+ * OR_HERE: it only reads, so this host answers from what it knows while there is no leader.
+ * MOVE: with HEARD, a target that cannot take the virtual IP gets time to look at its link again.
+ */
+enum { ON_LEADER = 1, HEARD = 2, REMOVED = 4, ROLL_CALL = 8, OWN = 16, OR_HERE = 32, MOVE = 64 };
+enum { HEARD_PAUSE_MS = 100, MOVE_WAIT_MS = 3 * HOLDING_LOOK_MS };
 static const char removed_host[] = "the host that asks was removed from the cluster";
 
 static const struct method {
@@ -47,9 +51,9 @@ static const struct method {
     {"host.remove", host_op_remove, ON_LEADER | HEARD | ROLL_CALL},
     {"host.role", host_op_role, ON_LEADER | HEARD},
     {"endpoint.show", lease_op_show, 0},
-    {"endpoint.move", lease_op_move, ON_LEADER | HEARD},
+    {"endpoint.move", lease_op_move, ON_LEADER | HEARD | MOVE},
     {"endpoint.release", lease_on_release, 0},
-    {"endpoint.move_waiting", finish_op_move, ON_LEADER | HEARD},
+    {"endpoint.move_waiting", finish_op_move, ON_LEADER | HEARD | MOVE},
     {"endpoint.finish", finish_op_wait, 0},
     {"host.transfers", finish_op_list, 0},
     {"leader.transfer", host_op_transfer, ON_LEADER | HEARD},
@@ -160,12 +164,13 @@ static void setting_passed_on(struct cluster *c, void *arg, int status, json_t *
     passed_on(c, op, status, result);
 }
 
-/* --- a new leader --------------------------------------------------------------------------- */
+/* --- waiting for reports -------------------------------------------------------------------- */
 
 struct waiting {
     struct timer timer;
     struct cluster_op *op;
     const struct method *method;
+    uint64_t since_ms;
 };
 
 /* Ends soon, because a host that is silent for long does not count. */
@@ -189,33 +194,36 @@ static void run(struct cluster_op *op, const struct method *m)
     }
 }
 
-static void run_on_leader(struct cluster_op *op, const struct method *m);
+static void run_on_leader(struct cluster_op *op, const struct method *m, uint64_t since_ms);
 
 static void waited(struct timer *timer)
 {
     struct waiting *w = container_of(timer, struct waiting, timer);
     if (w->op->c->leader) {
-        run_on_leader(w->op, w->method);
+        run_on_leader(w->op, w->method, w->since_ms);
     } else {
         op_fail(w->op, TSR_ENOTLEADER, "leadership changed meanwhile");
     }
     free(w);
 }
 
-static void run_on_leader(struct cluster_op *op, const struct method *m)
+static void run_on_leader(struct cluster_op *op, const struct method *m, uint64_t since_ms)
 {
     hosts_auto_t *hosts = NULL;
     if ((m->flags & HEARD) != 0 && hosts_read(op->c, &hosts) != 0) {
         hosts_fail(op);
         return;
     }
-    if ((m->flags & HEARD) == 0 || !awaits_reports(op->c, hosts)) {
+    bool awaits_target = (m->flags & MOVE) != 0 && cluster_now(op->c) - since_ms < MOVE_WAIT_MS &&
+                         lease_target_unfit(op, hosts);
+    if ((m->flags & HEARD) == 0 || !(awaits_reports(op->c, hosts) || awaits_target)) {
         run(op, m);
         return;
     }
     struct waiting *w = tsr_need(calloc(1, sizeof(*w)));
     w->op = op;
     w->method = m;
+    w->since_ms = since_ms;
     timer_init(&w->timer, op->c->o.loop, waited);
     timer_start(&w->timer, HEARD_PAUSE_MS);
 }
@@ -240,7 +248,7 @@ void calls_start(struct cluster_op *op, const char *name, bool may_pass)
         return;
     }
     if (c->leader) {
-        run_on_leader(op, m);
+        run_on_leader(op, m, cluster_now(c));
         return;
     }
     uint64_t leader = cluster_leader_host(c);

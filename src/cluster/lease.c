@@ -528,6 +528,24 @@ static bool would_return(struct cluster *c, const struct host *to, uint64_t hold
            known_flaw(c, holder) == FLAW_NONE;
 }
 
+/* The host that @op names, or else the best one. 0: there is none. */
+static uint64_t target_of(const struct cluster_op *op, const struct hosts *hosts, uint64_t holder)
+{
+    const char *name = json_str(op->args, "host");
+    if (name == NULL) {
+        return pick(op->c, holder);
+    }
+    const struct host *named = hosts_by_name(hosts, name);
+    return named != NULL ? named->id : 0;
+}
+
+bool lease_target_unfit(const struct cluster_op *op, const struct hosts *hosts)
+{
+    json_auto_t *endpoint = read_endpoint(op->c);
+    uint64_t to = target_of(op, hosts, (uint64_t)json_int(endpoint, "host", 0));
+    return !json_bool(op->args, "stops", false) && to != 0 && endpoint_unfit(op->c, to);
+}
+
 uint64_t lease_move_target(struct cluster_op *op, uint64_t holder)
 {
     struct cluster *c = op->c;
@@ -536,8 +554,8 @@ uint64_t lease_move_target(struct cluster_op *op, uint64_t holder)
     if (hosts == NULL) {
         return 0;
     }
-    const struct host *named = name != NULL ? hosts_by_name(hosts, name) : NULL;
-    uint64_t to = name == NULL ? pick(c, holder) : named != NULL ? named->id : 0;
+    uint64_t to = target_of(op, hosts, holder);
+    const struct host *target = hosts_by_id(hosts, to);
     if (to == 0) {
         op_fail(op, name != NULL ? TSR_ENOENT : TSR_EUNAVAILABLE,
                 name != NULL ? "there is no host named %s"
@@ -545,7 +563,7 @@ uint64_t lease_move_target(struct cluster_op *op, uint64_t holder)
                 name != NULL ? name : "");
         return 0;
     }
-    if (named != NULL && named->role != HOST_IMAGE) {
+    if (name != NULL && target->role != HOST_IMAGE) {
         op_fail(op, TSR_ECONFLICT, "host %s is a witness", name);
         return 0;
     }
@@ -561,7 +579,6 @@ uint64_t lease_move_target(struct cluster_op *op, uint64_t holder)
         op_fail(op, TSR_EUNAVAILABLE, "that host is about to stop");
         return 0;
     }
-    const struct host *target = hosts_by_id(hosts, to);
     if (op->done != moved_away && would_return(c, target, holder)) {
         op_fail(op, TSR_ECONFLICT, "host %s %s, so the admin endpoint would come back",
                 target->name, target->resting ? "is in maintenance" : "cannot take the virtual IP");

@@ -15,6 +15,8 @@ struct hosts;
 
 /* lease.c: the host that a move with the arguments of @op would choose. 0: @op has failed. */
 uint64_t lease_move_target(struct cluster_op *op, uint64_t holder);
+/* lease.c: whether an operator's move is to a host that last said it cannot take the virtual IP. */
+bool lease_target_unfit(const struct cluster_op *op, const struct hosts *hosts);
 
 /* follow.c: from @c's first renewal on, the virtual IP follows the host's lease and its record. */
 void endpoint_follow(struct cluster *c);

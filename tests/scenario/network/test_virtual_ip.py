@@ -257,6 +257,23 @@ def agree(lab, results, holder):
     results.equal("the internal interface stays the answering host", urls["internal"], lab.host("host3")["api_url"])
 
 
+def sent_by_clients():
+    return json.loads(netlab.run("ip", "-json", "-stats", "link", "show", "dev", "clients"))[0]["stats64"]["tx"]["bytes"]
+
+
+def let_send(process, size):
+    """Runs a client in short turns until it has sent so much, and leaves it paused. So it cannot finish while the test prepares a fault."""
+    goal = sent_by_clients() + size
+
+    def turn():
+        process.send_signal(signal.SIGCONT)
+        time.sleep(0.03)
+        process.send_signal(signal.SIGSTOP)
+        return sent_by_clients() >= goal
+
+    lib.wait_for(turn, 120, 0)
+
+
 def upload(lab, results, watch):
     """By a client that knows the address alone: in the middle it moves, then its host is killed."""
     data = lib.Body(5, 130 * lib.MIB)
@@ -266,19 +283,18 @@ def upload(lab, results, watch):
     clean = {k: v for k, v in os.environ.items() if not k.startswith("OS_") and "proxy" not in k.lower()}
     environment = {**clean, **lab.rc("admin"), "OS_AUTH_URL": URL + "/identity/v3", "OS_CACERT": os.path.join(lab.dir, "ca.pem")}
 
-    def arrived():
-        with lib.Client(lab, "host1") as client:
-            uploads = client.call("GET", "/v1/uploads").json()["uploads"]
-            return uploads and client.call("GET", f"/v1/uploads/{uploads[0]['id']}").json()["pieces"]
-
     with subprocess.Popen([os.path.join(lib.BIN, "tessera"), "image", "upload", path], env=environment, text=True,
                           stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE) as process:
-        lib.wait_for(arrived, 30, 0.02)
-        first = watch.holder()
-        lab.must("host1", "admin-endpoint", "move", next(n for n in lab.names() if n != first))
-        second = watch.holder()
-        running = process.poll() is None
-        killed(lab, second)
+        try:
+            let_send(process, 40 * lib.MIB)
+            first = watch.holder()
+            lab.must("host1", "admin-endpoint", "move", next(n for n in lab.names() if n != first))
+            second = watch.holder()
+            let_send(process, 20 * lib.MIB)
+            running = process.poll() is None
+            killed(lab, second)
+        finally:
+            process.send_signal(signal.SIGCONT)
         out, err = process.communicate(timeout=120)
     results.check("an upload by way of the address alone goes through a move and a kill -9", running and process.returncode == 0,
                   f"{first}, {second}: {err[-300:]}")
@@ -382,6 +398,17 @@ def first(lab, results):
     return watch
 
 
+def link_returns(lab, results, watch, trials):
+    holder = trials.ready()
+    other = next(name for name in lab.names() if name != holder)
+    lab.client_port(other, False)
+    lib.wait_for(lambda: any(w["code"] == "VIRTUAL_IP_FAILS" and other in w["text"] for w in lab.status(holder)["warnings"]), 30)
+    lab.client_port(other, True)
+    done = lab.run_tessera(holder, "admin-endpoint", "move", other)
+    results.check("the address can be moved to a host as soon as its link is back",
+                  done.returncode == 0 and lib.wait_until(lambda: watch.now == (other,), 15), done.stderr.strip())
+
+
 def second(lab, results):
     netlab.run("ip", "addr", "del", f"{IP4}/32", "dev", "clients")
     watch = Watch(lab)
@@ -390,6 +417,7 @@ def second(lab, results):
     trials.run("kill -9 of leader and holder in one", trials.both, 6)
     trials.run("client network of the holder lost", trials.cut, 4)
     trials.run("partition of the holder", trials.partition, 4, TRIALS_SLOW)
+    link_returns(lab, results, watch, trials)
     left_over(lab, results, watch, trials)
     return watch
 

@@ -103,6 +103,7 @@ def nearly_full(cluster, results, disks):
         results.equal("a small one is stored", client.upload(image_id, lib.Body(1, 2 * lib.MIB)).status, 204)
         client.delete(image_id)
     await_no_data(cluster)
+    lib.wait_for(lambda: not any(cluster.chunk_bytes(name, "trash") for name in short), 60, 0.2)  # they purge it, as they lack room
     for name in short:
         empty(disks.mounted[name])
     for mib, names, text in ((50, short, "no image can be uploaded"), (22, short[:1], f"host {short[0]} has 2")):

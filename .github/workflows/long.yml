@@ -46,5 +46,7 @@ jobs:
         uses: actions/upload-artifact@v4
         with:
           name: logs-${{ strategy.job-index }}
-          path: build/scenario-logs
+          path: |
+            build/test.log
+            build/scenario-logs
           if-no-files-found: ignore

@@ -34,4 +34,4 @@ jobs:
       - name: Run the tests
         run: |
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
-          tools/test
+          tools/test --ci

@@ -14,11 +14,14 @@ elseif(sim_jobs GREATER 16)
     set(sim_jobs 16)
 endif()
 
-# sim/short: 300 seeds; each must count (operations, faults). Sanitized builds run a few.
-add_test(NAME sim/short COMMAND sim --seeds 1..300 --jobs ${sim_jobs} --all-count)
+# Each seed must count, that is, have enough operations and faults. The default tier runs the tests with the label first-seeds, CI runs
+# all 300 seeds, and sanitized builds run a few.
+add_test(NAME sim/first COMMAND sim --seeds 1..40 --jobs ${sim_jobs} --all-count)
+set_tests_properties(sim/first PROPERTIES TIMEOUT ${sim_seconds} PROCESSORS ${sim_jobs} LABELS "sim;first-seeds;release-only")
+add_test(NAME sim/short COMMAND sim --seeds 41..300 --jobs ${sim_jobs} --all-count)
 set_tests_properties(sim/short PROPERTIES TIMEOUT ${sim_seconds} PROCESSORS ${sim_jobs} LABELS "sim;release-only")
 add_test(NAME sim/pair COMMAND sim --pair --seeds 1..20)
-set_tests_properties(sim/pair PROPERTIES TIMEOUT ${sim_seconds} LABELS "sim;release-only")
+set_tests_properties(sim/pair PROPERTIES TIMEOUT ${sim_seconds} LABELS "sim;first-seeds;release-only")
 add_test(NAME sim/few_pair COMMAND sim --pair --seeds 2..2 --ms 3000)
 set_tests_properties(sim/few_pair PROPERTIES TIMEOUT ${sim_seconds} LABELS sim)
 add_test(NAME sim/same_seed_same_run COMMAND sim --seeds 1..20 --twice --ms 2000)

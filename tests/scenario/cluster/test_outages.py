@@ -21,7 +21,6 @@ import lib
 from lib import caches, debian, loop_disk, netlab, pair_lab, small_disks
 from lib.vip_watch import IP4, Watch
 
-LONG_ALONE = True
 SLOW = True
 ROWS_AT_ONCE = int(os.environ.get("TESSERA_JOBS", "4"))
 WATCH_SECONDS = 15  # by then the cluster has reacted to a fault, unless it waits for a turn to fence
@@ -286,7 +285,9 @@ def run_row(lab, results):
 
 def run_table(rows):
     def in_process(row):
-        return subprocess.run([sys.executable, __file__, *row], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
+        """The row reports each late cell as such, and the table decides whether that counts."""
+        return subprocess.run([sys.executable, __file__, *row], env={**os.environ, "TESSERA_BESIDE": ""}, stdout=subprocess.PIPE,
+                              stderr=subprocess.STDOUT, text=True, check=False)
 
     results = lib.Results("outages")
     print(" " * 40, *(f"{column.__name__:>9}" for column in COLUMNS))

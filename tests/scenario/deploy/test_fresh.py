@@ -1,6 +1,7 @@
 """The commands of the README's first screen on fresh systems of each Debian release: tools/quickstart and tools/test from a clone.
 
-RELEASES="trixie" takes only those, and PARTS=--fast or PARTS=unit only that of the tests. TESSERA_CCACHE=FOLDER lets the compilers of all systems share a cache."""
+RELEASES="trixie" takes only those, and PARTS gives tools/test its arguments, such as --ci.
+TESSERA_CCACHE=FOLDER lets the compilers of all systems share a cache."""
 import glob
 import os
 import pathlib
@@ -18,6 +19,7 @@ LONG_ONLY = True
 ALONE = True  # it runs tests that hold the hosts to times
 # Packages get a read-only /proc/sys, but tests change the settings of their own network namespaces.
 WITH_SYSCTL = ("sh", "-c", 'umount /proc/sys && exec "$@"', "sh")
+NEEDS = {"": "--main", "unit": "--main", "--fast": "--fast"}  # what tools/test would install for PARTS
 
 
 def clone(system):
@@ -64,7 +66,7 @@ def story(results, release):
         results.check(f"{release}: quickstart", done.returncode == 0 and "host1 serves the image that it missed" in done.stdout, done.stdout[-3000:]
                       if done.returncode else "")
         parts = os.environ.get("PARTS", "").split()
-        system.run("/source/tools/install-deps", "--fast" if parts in (["--fast"], ["unit"]) else "--test", network=True)
+        system.run("/source/tools/install-deps", NEEDS.get(" ".join(parts), "--test"), network=True)
         done = system.run(*WITH_SYSCTL, *variables, "/source/tools/test", *parts, network=True, check=False)
         keep_logs(system, done.stdout)
         total = re.search(r"^\d+ passed, \d+ failed, \d+ skipped$", done.stdout, re.MULTILINE)

@@ -1,4 +1,4 @@
-"""tests/scenario/run gives a second try only to a test that was merely late, and never counts a skip as a pass."""
+"""tests/scenario/run gives no test a second try, judges a duration only in a test that runs alone, and never counts a skip as a pass."""
 import os
 import pathlib
 import shutil
@@ -32,25 +32,29 @@ FINAL = {
 }
 
 
-def run(first_time, long=""):
-    """Runs a copy of the runner, in a tree with one test and no git history."""
+def run(first_time, long="", beside=False):
+    """Runs a copy of the runner, in a tree without a git history. It has one test, or a second one to run @beside it."""
     with tempfile.TemporaryDirectory() as root:
         folder = pathlib.Path(root, "tests", "scenario")
         (folder / "subject").mkdir(parents=True)
         (folder / "subject" / "test_sample.py").write_text(TEST.format(first_time), encoding="utf-8")
+        if beside:
+            (folder / "subject" / "test_other.py").write_text('print("other: 1 passed, 0 failed")', encoding="utf-8")
         (folder / "lib").symlink_to(os.path.join(lib.SCENARIOS, "lib"))
         runner = shutil.copy(os.path.join(lib.SCENARIOS, "run"), folder)
-        return subprocess.run([sys.executable, runner], cwd=root, env={**os.environ, "LONG": long}, capture_output=True, text=True, check=False)
+        environment = {**os.environ, "LONG": long, "TESSERA_BESIDE": "", "TESSERA_JOBS": ""}
+        return subprocess.run([sys.executable, runner], cwd=root, env=environment, capture_output=True, text=True, check=False)
 
 
 def main():
     results = lib.Results("runner")
-    done = run(LATE)
-    results.equal("a late test passes at its second try", done.returncode, 0)
-    results.check("the summary calls it unsteady", "unsteady: test_sample.py: FAIL (late) time" in done.stdout)
-    results.equal("LONG=1 allows no second try", run(LATE, long="1").returncode, 1)
+    results.equal("a test that runs alone fails if it is late", run(LATE).returncode, 1)
+    done = run(LATE, beside=True)
+    results.equal("beside another test, the late check is skipped", done.stdout.splitlines()[-1], "scenarios: 2 passed, 0 failed, 1 skipped")
+    results.check("the summary names it", "skipped: test_sample.py: time: late beside other tests" in done.stdout)
+    results.equal("with LONG=1 that test runs alone, and fails", run(LATE, long="1", beside=True).returncode, 1)
     for what, statement in FINAL.items():
-        results.check(f"{what} is final", "\nfailed: test_sample.py\n" in run(statement).stdout)
+        results.check(f"{what} is final", "\nfailed: test_sample.py\n" in run(statement, beside=True).stdout)
     done = run('from lib import releases; releases.release("0.3.0")')
     results.equal("an earlier release is skipped without the history", done.stdout.splitlines()[-1], "scenarios: 0 passed, 0 failed, 1 skipped")
     return results.close()

@@ -65,7 +65,13 @@ class Results:
         return bool(good)
 
     def timely(self, what, in_time, detail="", right=True):
-        """Checks a duration, and that the outcome was @right. tests/scenario/run tries again if it was only late."""
+        """Checks a duration, and that the outcome was @right.
+
+        Beside other tests, a late result may be their doing, and so proves nothing. It is then skipped. tests/scenario/run lets a test that
+        calls this run alone with LONG=1."""
+        if right and not in_time and os.environ.get("TESSERA_BESIDE"):
+            self.skip(f"{what}: late beside other tests, so run this scenario alone to judge it" + (f" ({detail})" if detail else ""))
+            return True
         return self.check(f"(late) {what}" if right and not in_time else what, right and in_time, detail)
 
     def skip(self, what):

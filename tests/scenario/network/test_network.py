@@ -16,7 +16,6 @@ import lib
 from lib import LONG, NETWORK_ERRORS, blame, busy, history, netlab
 from lib.workload import Traffic
 
-LONG_ALONE = True
 SLOW = True
 CHANGE_LIMIT_S = 3.0
 HOLD_S = 10 if LONG else 3  # how long a fault stays once it has been survived

@@ -21,7 +21,6 @@ import lib
 from lib import blame, busy, netlab
 from lib.vip_watch import IP4, IP6, URL, Watch
 
-LONG_ALONE = True
 SLOW = True
 TRIALS = int(os.environ.get("TRIALS", "10" if lib.LONG else "3"))
 TRIALS_SLOW = int(os.environ.get("TRIALS", "10" if lib.LONG else "1"))

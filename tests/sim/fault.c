@@ -489,11 +489,10 @@ static enum sim_fault pick(struct world *w)
     return FAULT_kill;
 }
 
-#define KIND(name) (UINT64_C(1) << FAULT_##name)
-
 /* These need a moment in which all hosts are level or no upload is in the way. They wait for it. */
-static const uint64_t patient = KIND(replace) | KIND(retire) | KIND(wipe_surplus) | KIND(rot_trim) |
-                                KIND(comeback) | KIND(disk_dead) | KIND(moved_disk);
+static const fault_set patient = KIND(replace) | KIND(retire) | KIND(wipe_surplus) |
+                                 KIND(rot_trim) | KIND(comeback) | KIND(disk_dead) |
+                                 KIND(moved_disk);
 
 static void next_fault(void *arg)
 {
@@ -516,7 +515,7 @@ static void next_fault(void *arg)
 }
 
 /* Kinds that are worst together. */
-static const uint64_t themes[] = {
+static const fault_set themes[] = {
     KIND(topple) | KIND(handover_cut) | KIND(transfer) | KIND(endpoint_move) | KIND(isolate) |
         KIND(pause) | KIND(pause_leader) | KIND(slow_disk) | KIND(slow_links) | KIND(one_way) |
         KIND(kill),
@@ -536,13 +535,13 @@ static const uint64_t themes[] = {
         KIND(kill),
 };
 
-static const uint64_t crashes = KIND(kill) | KIND(power_drop) | KIND(power_keep) |
-                                KIND(power_random) | KIND(power_all) | KIND(crash_start);
+static const fault_set crashes = KIND(kill) | KIND(power_drop) | KIND(power_keep) |
+                                 KIND(power_random) | KIND(power_all) | KIND(crash_start);
 
 /* These come along with blind spots. */
-static const uint64_t companions = KIND(kill) | KIND(power_random) | KIND(isolate) | KIND(scrub) |
-                                   KIND(disk_stuck) | KIND(own_replicas) | KIND(fewer) |
-                                   KIND(slow_repair);
+static const fault_set companions = KIND(kill) | KIND(power_random) | KIND(isolate) | KIND(scrub) |
+                                    KIND(disk_stuck) | KIND(own_replicas) | KIND(fewer) |
+                                    KIND(slow_repair);
 
 static bool belongs(const struct world *w, unsigned fault)
 {
@@ -558,7 +557,7 @@ void faults_start(struct world *w)
 {
     bool mild = world_below(w, 4) == 0;
     bool themed = w->kind == RUN_ORDINARY && world_below(w, 3) == 0;
-    uint64_t theme = themed ? themes[world_below(w, array_len(themes))] : 0;
+    fault_set theme = themed ? themes[world_below(w, array_len(themes))] : 0;
     for (unsigned i = 0; i < FAULT_COUNT; i++) {
         static const unsigned taste[] = {0, 0, 1, 1, 2, 6};
         if (!belongs(w, i)) {

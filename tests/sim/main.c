@@ -17,7 +17,7 @@ struct options {
     uint64_t first, last;
     unsigned jobs, seconds;
     uint64_t chaos_ms;
-    uint64_t only;
+    fault_set only;
     const char *file;
     enum sim_run kind;
     bool pair, trace, twice, single, keep_going, all_count, all_kinds;
@@ -341,7 +341,7 @@ static int usage(void)
 }
 
 /* "kill,pause" */
-static bool parse_only(const char *text, uint64_t *out)
+static bool parse_only(const char *text, fault_set *out)
 {
     while (*text != '\0') {
         size_t n = strcspn(text, ","), i = 0;
@@ -352,7 +352,7 @@ static bool parse_only(const char *text, uint64_t *out)
         if (i == FAULT_COUNT) {
             return false;
         }
-        *out |= UINT64_C(1) << i;
+        *out |= (fault_set)1 << i;
         text += n + (text[n] == ',');
     }
     return *out != 0;

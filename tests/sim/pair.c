@@ -318,8 +318,6 @@ static void next_fault(void *arg)
     fault_later(w, 500, 4000, next_fault, w);
 }
 
-#define KIND(name) (UINT64_C(1) << FAULT_##name)
-
 void pair_faults_start(struct world *w)
 {
     if (w->only == 0) { /* two hosts do not survive the loss of a disk without an operator */

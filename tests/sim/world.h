@@ -139,7 +139,11 @@ enum sim_fault {
         FAULT_COUNT
 };
 extern const char *const sim_fault_names[FAULT_COUNT];
-_Static_assert(FAULT_COUNT <= 64, "a set of kinds is a uint64_t");
+
+/* A set of kinds, with one bit for each. */
+__extension__ typedef unsigned __int128 fault_set;
+_Static_assert(FAULT_COUNT <= 128, "a fault_set has a bit for each kind");
+#define KIND(name) ((fault_set)1 << FAULT_##name)
 
 static inline bool fault_is_blind_spot(unsigned fault)
 {
@@ -432,7 +436,7 @@ struct world {
     /* faults */
     uint64_t faults[FAULT_COUNT];
     unsigned weights[FAULT_COUNT];
-    uint64_t only;        /* kinds of fault that may happen; 0 = all */
+    fault_set only;       /* kinds of fault that may happen; 0 = all */
     unsigned damaged;     /* the host whose disk was hurt and is not whole again; 0 = none */
     enum sim_fault fault; /* the present one, and how often it could not happen */
     unsigned fault_tries;

@@ -40,6 +40,25 @@ paths:
         '403': {$ref: '#/components/responses/Forbidden'}
         default: {$ref: '#/components/responses/Failure'}
 
+  /v1/backlog:
+    get:
+      operationId: getBacklog
+      tags: [Cluster]
+      summary: Ask all hosts whether they are at rest
+      description: >-
+        `tessera status --wait` repeats this call until `at_rest` is true. Every host has then applied the same index, has reported since,
+        and has no repair, drop or collection pending. A host that does not answer is not at rest. The call takes up to seven seconds.
+      x-access: admin
+      security:
+      - {token: [admin]}
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {$ref: '#/components/schemas/Backlog'}}}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        default: {$ref: '#/components/responses/Failure'}
+
   /v1/history:
     get:
       operationId: getHistory
@@ -3585,6 +3604,26 @@ components:
         total_bytes: {type: integer, description: -1 means unknown.}
         disks: {type: array, items: {$ref: '#/components/schemas/Disk'}}
         report: {$ref: '#/components/schemas/Report'}
+    Backlog:
+      type: object
+      required: [at_rest, applied, backlog]
+      properties:
+        at_rest: {type: boolean}
+        applied: {type: integer, description: The highest index of the log that a host has applied.}
+        backlog:
+          type: array
+          description: What is pending. It is empty exactly if the cluster is at rest.
+          items:
+            type: object
+            required: [host, work, text]
+            properties:
+              host: {type: string}
+              work:
+                type: string
+                description: >-
+                  One of answer, version, quorum, log, report, state, members, placement, disk, repair, retry, check, drop, upload, collection
+                  and disks. Later releases may add others.
+              text: {type: string, description: The rest of a sentence that begins with the host's name.}
     Job:
       type: object
       required: [id, kind, state, subject, host, by, message, bytes_done, bytes_total, bytes_per_second, seconds_left, images_left, began_at,
@@ -3680,6 +3719,7 @@ components:
             store: {type: boolean, description: Its disks do not keep it from taking new image data.}
             serve: {type: boolean, description: It can read its replicas.}
         version: {type: string}
+        made_ms: {type: integer, description: 'When the report was made, on a clock of that host that only orders its reports.'}
         total_bytes: {type: integer}
         available_bytes: {type: integer}
         chunks: {type: integer}

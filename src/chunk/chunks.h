@@ -84,13 +84,13 @@ struct chunks {
     atomic_llong total, available;
     atomic_ullong space_at_ms; /* when the numbers were asked for; 0 = never */
     atomic_ullong chunk_count, manifest_count, bad_count, deleting_count, reserved_count,
-        lost_count, orphan_count, losses;
+        lost_count, orphan_count, loose_count, losses;
     atomic_ullong bad_ms; /* when a damaged copy was last found */
 
     struct timer timer;
     uint64_t collect_ms;        /* when the next collection begins */
     unsigned collected_ends;    /* `ends` when the last one began */
-    atomic_bool collect_wanted; /* the operator has removed orphans */
+    atomic_bool collect_wanted; /* the operator has removed orphans, or waits for the room */
     atomic_ullong no_room_ms;   /* when a put last found no room */
     atomic_bool closing;
     /* A collection or drop stopped halfway, so the next open rebuilds the index. */

@@ -271,3 +271,9 @@ void file_list_due(struct file_list *s, const struct chunk_trash_entry *after, i
         pthread_mutex_unlock(&s->lock);
     }
 }
+
+bool file_list_has_unneeded(struct file_list *s, int64_t now_s)
+{
+    struct file_list_item first;
+    return file_list_first(s, &first) && !first.needed && first.number <= now_s;
+}

@@ -62,5 +62,7 @@ int file_list_entry_order(const struct chunk_trash_entry *a, const struct chunk_
 /* Appends up to @max entries that follow @after and are due at @now_s, each once. */
 void file_list_due(struct file_list *s, const struct chunk_trash_entry *after, int64_t now_s,
                    size_t max, struct buf *out);
+/* Whether an item that no other host needs is due at @now_s. */
+bool file_list_has_unneeded(struct file_list *s, int64_t now_s);
 
 #endif

@@ -104,6 +104,7 @@ void index_count_rows(struct chunks *c, struct kv_txn *txn)
     (void)count_rows(c, txn, DB_RESERVATION, &c->reserved_count);
     (void)count_rows(c, txn, DB_LOST, &c->lost_count);
     (void)count_rows(c, txn, DB_ORPHAN, &c->orphan_count);
+    (void)count_rows(c, txn, DB_LOOSE, &c->loose_count);
 }
 
 /* Runs the steps of the first @n requests of @list in one transaction. A step that must wait leaves

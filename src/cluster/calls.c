@@ -22,6 +22,7 @@
 #include "cluster/placement/orders.h"
 #include "cluster/scrub.h"
 #include "cluster/settings/settings.h"
+#include "cluster/status/backlog.h"
 #include "cluster/status/removal_check.h"
 #include "cluster/status/roll_call.h"
 #include "cluster/status/history.h"
@@ -46,6 +47,8 @@ static const struct method {
     unsigned flags;
 } methods[] = {
     {"status", status_op, 0},
+    {"backlog", backlog_op_cluster, OWN},
+    {"host.backlog", backlog_op_host, 0},
     {"service", service_watch_op, OWN},
     {"host.list", status_op_hosts, 0},
     {"host.remove", host_op_remove, ON_LEADER | HEARD | ROLL_CALL},

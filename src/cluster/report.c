@@ -47,6 +47,7 @@ static json_t *make_report(struct cluster *c)
         json_set_bool(r, "bad_chunks_old", true);
     }
     json_set_int(r, "applied", (int64_t)consensus_applied(c->o.consensus));
+    json_set_int(r, "made_ms", (int64_t)cluster_now(c)); /* status/backlog.c */
     json_set_int(r, "damaged_records", (int64_t)meta_damaged(c->o.meta));
     json_set_str(r, "version", c->o.version);
     json_set_bool(r, "draining", c->stopping);

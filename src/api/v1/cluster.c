@@ -17,6 +17,11 @@ static void status(struct api_req *r)
     api_cluster_call_seen(r, "status", NULL, 200);
 }
 
+static void backlog(struct api_req *r)
+{
+    api_cluster_call(r, "backlog", NULL, 200);
+}
+
 static void hosts(struct api_req *r)
 {
     api_cluster_call(r, "host.list", NULL, 200);
@@ -313,6 +318,7 @@ static void inspect(struct api_req *r)
 
 const struct api_route api_cluster_routes[] = {
     {HTTP_METHOD_GET, "/v1/status", status, API_ADMIN | API_NO_BODY},
+    {HTTP_METHOD_GET, "/v1/backlog", backlog, API_ADMIN | API_NO_BODY},
     {HTTP_METHOD_GET, "/v1/hosts", hosts, API_ADMIN | API_NO_BODY},
     {HTTP_METHOD_PATCH, "/v1/hosts/{}", host_update, API_ADMIN | API_READ | API_JSON},
     {HTTP_METHOD_DELETE, "/v1/hosts/{}", host_remove, API_ADMIN | API_READ | API_NO_BODY},

@@ -7,6 +7,7 @@
 #include "cli/disk/commands.h"
 #include "cli/host/hosts.h"
 #include "cli/health/commands.h"
+#include "cli/health/rest.h"
 #include "cli/terminal/meter.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/reason.h"
@@ -389,14 +390,15 @@ static void print_cache(const json_t *s)
 int cmd_status(struct cli *cli)
 {
     json_auto_t *s = NULL;
-    bool checks = cli_flag(cli, "--check");
-    if (cli->argc != 0) {
+    const char *timeout = cli_option(cli, "--timeout");
+    bool checks = cli_flag(cli, "--check"), waits = cli_flag(cli, "--wait");
+    if (cli->argc != 0 || (checks && waits) || (timeout != NULL && !waits)) {
         return CLI_USAGE;
     }
     if (checks) {
         return check(cli);
     }
-    int rv = cli_connect(cli);
+    int rv = waits ? rest_await(cli, timeout) : cli_connect(cli);
     if (rv != CLI_OK || (rv = cli_call(cli, "GET", "/v1/status", NULL, &s)) != CLI_OK) {
         if (rv == CLI_UNAVAILABLE && cli->socket != NULL && !cli->json) {
             advise_new_host(cli);

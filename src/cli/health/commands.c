@@ -3,15 +3,20 @@
 const struct cli_command cli_health_commands[] = {
     {
         .name = "status",
-        .args = "[--check]",
+        .args = "[--check | --wait [--timeout TIME]]",
         .group = CLI_GROUP_HEALTH,
         .help = "Show the health of the cluster and its hosts",
         .details = "The output names the leader, the admin endpoint, the failures that the cluster "
                    "can survive, and every warning with its remedy.",
-        .options =
-            CLI_OPTIONS({"--check", "Print one line for a monitoring system, and exit with 0 (OK), "
-                                    "1 (warning), 2 (error) or 3 (no host answers)"}),
-        .examples = CLI_EXAMPLES("tessera status", "tessera status --check"),
+        .options = CLI_OPTIONS(
+            {"--check", "Print one line for a monitoring system, and exit with 0 (OK), "
+                        "1 (warning), 2 (error) or 3 (no host answers)"},
+            {"--wait", "First wait until the cluster is at rest: every host has applied the latest "
+                       "change, and has nothing left to repair, drop or collect"},
+            {"--timeout TIME", "Stop waiting after this time, name what is pending, and exit with "
+                               "1 (default: 10min)"}),
+        .examples = CLI_EXAMPLES("tessera status", "tessera status --check",
+                                 "tessera status --wait --timeout 1h"),
         .run = cmd_status,
     },
     {

@@ -29,6 +29,11 @@ void planner_want(struct cluster *c)
     c->plan_wanted = true;
 }
 
+bool planner_is_busy(const struct cluster *c)
+{
+    return c->plan_wanted || c->plan_running || c->plan_pending > 0 || c->plan_soon;
+}
+
 void planner_end(struct cluster *c)
 {
     free(c->planner);

@@ -19,6 +19,10 @@ unsigned planner_replicas(struct cluster *c);
 /* How many hosts must be left after a drain. */
 unsigned planner_least(struct cluster *c);
 
+/* Whether the leader has to walk over the placements, or its last walk found replicas on their way.
+ */
+bool planner_is_busy(const struct cluster *c);
+
 /* An operator's order to rebalance, from the store: {state, plan, version, at, begun_at?, by?,
  * bytes?}; NULL: there was none. */
 json_t *planner_order(struct cluster *c);

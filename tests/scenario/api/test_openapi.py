@@ -206,6 +206,7 @@ def administration(api):
         for name in ("listCaches", "listCacheOrders", "getCacheOrder", "deleteCacheOrder", "removeCache"):
             api(name)
     api("reportRun", {"kind": "backup", "subject": "/b", "outcome": "good", "facts": {"images": 1}})
+    api("getBacklog")
     api.words["run"] = api("getStatus")["runs"][0]["id"]
     api("forgetRun")
     api("checkFence")

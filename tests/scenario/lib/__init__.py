@@ -155,7 +155,8 @@ def crashed_while_stopping(said):
 
 def waiting_place():
     """The file and line that called one of the functions below."""
-    frame = next(f for f in reversed(traceback.extract_stack()) if f.filename != __file__ or not f.name.startswith("wait"))
+    frame = next(f for f in reversed(traceback.extract_stack()) if f.name != "settle" and
+                 (f.filename != __file__ or not f.name.startswith("wait")))
     return f"{os.path.basename(frame.filename)}:{frame.lineno}"
 
 
@@ -191,6 +192,28 @@ def wait_for(check, seconds, pause=0.05):
 def wait_at_most(check, seconds, pause=0.05):
     """As wait_until, for something that need not happen, or that a check judges afterwards."""
     _ = wait_until(check, seconds, pause)
+
+
+def settle(admin_socket, without=(), seconds=120):
+    """Waits until the hosts say that they are at rest, as `tessera status --wait` does, and ends the test if they never do.
+
+    Afterwards a test can look at replicas, files, free space and the status at once. @without names the hosts that the test has stopped.
+    Such a cluster is never at rest, so the others must then have had nothing to do, at one index, for as long as a report takes."""
+    answer, quiet = None, None  # quiet: (index, since when)
+
+    def at_rest():
+        nonlocal answer, quiet
+        with contextlib.closing(LocalConnection(admin_socket, 30)) as connection:
+            connection.request("GET", "/v1/backlog")
+            answer = json.loads(connection.getresponse().read())
+        if any(entry["host"] not in without for entry in answer["backlog"]):
+            quiet = None
+        elif not quiet or quiet[0] != answer["applied"]:
+            quiet = (answer["applied"], time.monotonic())
+        return answer["at_rest"] or (quiet and time.monotonic() - quiet[1] > 1.5)
+
+    if not wait_until(at_rest, seconds, 0.25):
+        raise ClusterFailure(f"{waiting_place()}: the hosts are not at rest after {seconds} s: {answer}")
 
 
 def trusting(authorities):
@@ -467,6 +490,11 @@ class Cluster:
             if status and status.get("leader"):
                 return status["leader"]
         return None
+
+    def settle(self, seconds=120):
+        """Until the hosts that should be running are at rest: see settle above."""
+        running = next(host for host in self.hosts() if host["name"] not in self.expected_down)
+        settle(running["admin_socket"], self.expected_down, seconds)
 
     def await_ready(self, seconds=60):
         """Until every host takes changes and sees every host up; the seconds it took, or None."""

@@ -123,6 +123,10 @@ class Machine:
     def ready(self):
         return lib.wait_until(lambda: self.status().get("ready"), 40, 0.1)
 
+    def settle(self, *without):
+        """Until this host's cluster is at rest, apart from the machines that the test has stopped (lib.settle)."""
+        lib.settle(self.socket, [machine.name for machine in without])
+
     def log(self):
         return (self.dir / "tesserad.log").read_text(encoding="utf-8")
 

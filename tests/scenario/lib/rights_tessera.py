@@ -48,6 +48,7 @@ GET    /v1/admin-endpoint            | token          | 200
 
 # the cluster
 GET    /v1/status                    | cluster        | 200
+GET    /v1/backlog                   | cluster        | 200
 GET    /v1/hosts                     | cluster        | 200
 PATCH  /v1/hosts/host1 <empty>       | cluster        | 400
 DELETE /v1/hosts/host1               | cluster        | -

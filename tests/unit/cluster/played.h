@@ -16,6 +16,7 @@
 #include "tessera/chunk/pieces.h"
 #include "tessera/repair/scrubber.h"
 #include "tessera/repair.h"
+#include "tessera/repair/backlog.h"
 
 enum {
     SELF = 1,
@@ -399,6 +400,13 @@ void replicator_stats(const struct replicator *r, struct replicator_stats *out)
 {
     (void)r;
     *out = w.replicas;
+}
+
+void replicator_backlog(struct replicator *r, struct replicator_backlog *req)
+{
+    (void)r;
+    req->repairs = w.replicas.missing > 0;
+    req->cb(req);
 }
 
 uint64_t replicator_lost(const struct replicator *r, struct chunk_id names[REPLICATOR_LOST_MAX])

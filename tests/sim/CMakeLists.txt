@@ -22,6 +22,8 @@ add_test(NAME sim/short COMMAND sim --seeds 41..300 --jobs ${sim_jobs} --all-cou
 set_tests_properties(sim/short PROPERTIES TIMEOUT ${sim_seconds} PROCESSORS ${sim_jobs} LABELS "sim;release-only")
 add_test(NAME sim/pair COMMAND sim --pair --seeds 1..20)
 set_tests_properties(sim/pair PROPERTIES TIMEOUT ${sim_seconds} LABELS "sim;first-seeds;release-only")
+add_test(NAME sim/stories COMMAND sim --story all --seeds 1..80)
+set_tests_properties(sim/stories PROPERTIES TIMEOUT ${sim_seconds} LABELS "sim;first-seeds;release-only")
 add_test(NAME sim/few_pair COMMAND sim --pair --seeds 2..2 --ms 3000)
 set_tests_properties(sim/few_pair PROPERTIES TIMEOUT ${sim_seconds} LABELS sim)
 add_test(NAME sim/same_seed_same_run COMMAND sim --seeds 1..20 --twice --ms 2000)

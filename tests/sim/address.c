@@ -1,7 +1,7 @@
 /* The kernels of the machines, as far as they have the virtual IP. It outlives the process that set
  * it, until its time is up; the kernel may notice that late. Clients' network is never cut here:
  * whoever asks for the address hears of it. */
-#include "world.h"
+#include "story.h"
 
 enum { LATE_MS = 1000 };
 
@@ -13,12 +13,11 @@ static struct sim_host *host_of(struct virtual_ip_net *net)
 static int address_find(struct virtual_ip_net *net, const struct network *ip, const char *interface,
                         struct virtual_ip_place *out, struct err *err)
 {
-    (void)net;
     (void)ip;
     (void)interface;
-    (void)err;
     *out = (struct virtual_ip_place){.index = 1};
-    return 0;
+    return host_of(net)->link_down ? err_set(err, TSR_EUNAVAILABLE, "the interface has no link")
+                                   : 0;
 }
 
 static int address_probe(struct virtual_ip_net *net, const struct network *ip,
@@ -71,6 +70,14 @@ bool address_here(const struct sim_host *h)
     return world_ms(h->w) < h->ip_until_ms;
 }
 
+static bool has_virtual_ip(const struct world *w)
+{
+    if (w->story != NULL) {
+        return w->story->virtual_ip;
+    }
+    return w->pair ? w->seed % 4 != 3 : w->seed % 4 == 2;
+}
+
 void address_make(struct sim_host *h)
 {
     static const struct virtual_ip_ops ops = {.find = address_find,
@@ -79,8 +86,7 @@ void address_make(struct sim_host *h)
                                               .announce = address_announce,
                                               .drop = address_drop};
     h->ip_net.ops = &ops;
-    if (h->w->pair ? h->w->seed % 4 != 3
-                   : h->w->seed % 4 == 2) { /* the others run as before there was one */
+    if (has_virtual_ip(h->w)) {
         h->ip_pool = sim_pool_new(h->w->sim, h->n, 1, 20, 3000);
     }
 }

@@ -9,7 +9,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "world.h"
+#include "story.h"
 
 enum { CHAOS_MS = 12000, JOBS_MAX = 64, OPS_COUNT = 500, FAULTS_COUNT = 3, SEED_CPU_S = 120 };
 
@@ -18,7 +18,7 @@ struct options {
     unsigned jobs, seconds;
     uint64_t chaos_ms;
     fault_set only;
-    const char *file;
+    const char *file, *story;
     enum sim_run kind;
     bool pair, trace, twice, single, keep_going, all_count, all_kinds;
 };
@@ -64,7 +64,11 @@ static void run(uint64_t seed, const struct options *o, bool other_memory, struc
     w->pair = o->pair;
     w->traced_file = o->file;
     w->kind = o->kind;
-    world_run(w, o->chaos_ms);
+    if (o->story != NULL) {
+        world_tell(w, story_find(o->story, seed));
+    } else {
+        world_run(w, o->chaos_ms);
+    }
     *out = (struct result){.seed = seed,
                            .kind = w->kind,
                            .hash = w->hash,
@@ -253,6 +257,11 @@ static void on_stop(int sig)
 
 static const char *flag_of(const struct options *o)
 {
+    static char story[100];
+    if (o->story != NULL) {
+        (void)snprintf(story, sizeof(story), " --story %s", o->story);
+        return story;
+    }
     return o->pair                      ? " --pair"
            : o->kind == RUN_BLIND_SPOTS ? " --blind-spots"
            : o->kind == RUN_CRASHES     ? " --crashes"
@@ -303,8 +312,10 @@ static int hunt(const struct options *o)
         }
         add(&r);
     }
-    show_totals(now_s() - begin);
-    show_excuses();
+    if (o->story == NULL) {
+        show_totals(now_s() - begin);
+        show_excuses();
+    }
     bool good = totals.failed == 0 && totals.runs > 0;
     if (o->all_count && totals.counted < totals.runs) {
         fprintf(stderr, "%llu seeds do not count\n",
@@ -331,6 +342,7 @@ static int usage(void)
             "  --pair        two hosts, with orderly stops, fencing and takeovers\n"
             "  --blind-spots every run has rollbacks, disks that are away, and lost copies\n"
             "  --crashes     every run has only crashes and power cuts, and must leave nothing\n"
+            "  --story NAME  that story of stories.c instead of random faults; all: each in turn\n"
             "  --twice       run each seed twice: both runs must be the same\n"
             "  --all-count   fail unless every seed counts: 500 operations, 3 faults\n"
             "  --all-kinds   fail unless each kind of fault happens in one of 20 seeds\n"
@@ -398,6 +410,8 @@ static bool parse(int argc, char **argv, struct options *o)
             }
         } else if (v != NULL && strcmp(a, "--file") == 0) {
             o->file = argv[++i];
+        } else if (v != NULL && strcmp(a, "--story") == 0 && story_find(v, 0) != NULL) {
+            o->story = argv[++i];
         } else if (v != NULL && strcmp(a, "--ms") == 0) {
             o->chaos_ms = strtoull(argv[++i], NULL, 10);
         } else {

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "story.h"
 #include "tessera/base/log.h"
 
 enum {
@@ -302,6 +303,18 @@ static unsigned count_clients(struct world *w)
     }
     return w->kind == RUN_BLIND_SPOTS ? 2 + (unsigned)world_below(w, 2)
                                       : 3 + (unsigned)world_below(w, 5);
+}
+
+void world_tell(struct world *w, const struct story *story)
+{
+    w->story = story;
+    w->kind = RUN_ORDINARY;
+    w->host_count = story->hosts;
+    world_note(w, "story %s", story->name);
+    form(w);
+    story_settle(w);
+    story->tell(w);
+    world_note(w, "end");
 }
 
 void world_run(struct world *w, uint64_t chaos_ms)

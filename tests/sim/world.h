@@ -22,6 +22,7 @@
  * check_copies.c what must hold of image data, judged by the disks
  * check.c        other invariants while it runs, and the state of rest
  * check_end.c    what must hold at the end
+ * stor*.c        runs that follow a written story instead of random faults
  * main.c         the command line
  *
  * A crashed host's memory is left behind: nothing of it runs any more, and a run is one process. */
@@ -231,6 +232,7 @@ struct sim_host {
     struct virtual_ip_net ip_net;
     struct pool *ip_pool;
     uint64_t ip_until_ms; /* the kernel has the virtual IP until then */
+    bool link_down;       /* its interface to the clients has no link */
     bool formed;          /* it has an id and may be started */
     bool up;              /* the process runs */
     bool fatal;           /* it said that it cannot go on */
@@ -371,6 +373,7 @@ struct world {
     struct sim_peers *peers;
     uint64_t seed;
     enum sim_run kind;
+    const struct story *story; /* NULL: clients and faults are random */
     bool trace, pair;
     const char *traced_file; /* a part of its path, or NULL */
     bool promising;          /* pair_promises decides when hosts start */
@@ -451,6 +454,8 @@ struct world {
 struct world *world_new(uint64_t seed, bool trace);
 /* Form the cluster, run clients and faults, heal, check. Exits the process on a violation. */
 void world_run(struct world *w, uint64_t chaos_ms);
+/* The same for a written story (story.h). */
+void world_tell(struct world *w, const struct story *story);
 void world_step(struct world *w);
 /* Run until @cond, asked every @every_ms, or @ms passed; whether it came. */
 bool world_wait(struct world *w, bool (*cond)(struct world *w), uint64_t every_ms, uint64_t ms);

@@ -1,0 +1,110 @@
+/* The written stories. story.h says what a story is, and which steps there are. */
+#include <string.h>
+
+#include "story.h"
+
+static json_t *naming(const struct sim_host *h)
+{
+    return json_pack("{s:s,s:b}", "host", h->name, "force", 1);
+}
+
+static bool has_leader(struct world *w)
+{
+    return host_leader(w) != NULL;
+}
+
+/* A host looks at its link once a second, and reports twice a second. An operator who plugs the
+ * cable back in and moves the virtual IP there at once must not be refused by the old report. */
+static void move_to_a_link_that_has_returned(struct world *w)
+{
+    struct sim_host *leader = host_leader(w), *target = story_follower(w);
+    target->link_down = true;
+    world_for(w, 3000 + world_below(w, 1000));
+    story_expect(w, story_ask(leader, "endpoint.move", naming(target)) != 0);
+
+    target->link_down = false;
+    story_order(leader, "endpoint.move", naming(target));
+    world_for(w, 2000);
+    story_expect(w, address_here(target));
+}
+
+/* One of two voters is needed for the quorum until its vote has gone, and an operator switches it
+ * off as soon as `host remove` returns. */
+static void switch_off_a_removed_voter(struct world *w)
+{
+    struct sim_host *leader = host_leader(w), *removed = story_follower(w);
+    story_order(leader, "host.remove", naming(removed));
+    host_crash(removed, SIM_FS_KILL);
+    removed->gone = true;
+
+    world_for(w, 10000);
+    story_expect(w, has_leader(w));
+    story_order(leader, "scrub.start", NULL); /* any change would do */
+}
+
+static void promotion_ended(void *arg, int status)
+{
+    world_note(arg, "the promotion has ended: %s", err_name(status));
+}
+
+/* The members change one at a time. A standby whose log is slow to catch up holds up all changes
+ * that come after its promotion. */
+static void hold_up_changes_of_members(struct sim_host *leader, struct sim_host *standby)
+{
+    struct world *w = leader->w;
+    sim_pool_delay(standby->log_pool, 4000000, 4000000);
+    story_order(leader, "scrub.start", NULL); /* an entry that the standby lacks */
+    story_expect(w, consensus_member_role(leader->consensus, standby->raft_id, CONSENSUS_VOTER,
+                                          promotion_ended, w) == 0);
+}
+
+/* For a moment, a host has applied its own removal and still reaches the leader. No placement names
+ * it any more, but it must not drop its replicas, because it may join again with the only ones. */
+static void removed_host_keeps_its_replicas(struct world *w)
+{
+    enum { IMAGES = 6 };
+    struct sim_host *leader = host_leader(w), *removed = story_follower(w);
+    story_upload(removed, IMAGES);
+    story_settle(w);
+    unsigned before = story_images_on(removed);
+    story_expect(w, before > 0);
+
+    hold_up_changes_of_members(leader, story_standby(w));
+    story_order(leader, "host.remove", naming(removed));
+    world_for(w, 20000);
+    story_expect(w, story_images_on(removed) == before);
+}
+
+/* story_settle compares the hosts' word with their disks. */
+static void rest_after_a_restart(struct world *w)
+{
+    struct sim_host *leader = host_leader(w), *restarted = story_follower(w);
+    story_upload(leader, 3);
+    host_crash(restarted, SIM_FS_KILL);
+    world_for(w, world_below(w, 2 * SIM_DOWN_MS));
+    story_upload(leader, 3);
+    host_start(restarted);
+    story_settle(w);
+}
+
+#define STORY(function, ...)                             \
+    {                                                    \
+        .name = #function, .tell = function, __VA_ARGS__ \
+    }
+
+static const struct story stories[] = {
+    STORY(move_to_a_link_that_has_returned, .hosts = 3, .virtual_ip = true),
+    STORY(switch_off_a_removed_voter, .hosts = 2),
+    STORY(removed_host_keeps_its_replicas, .hosts = 4),
+    STORY(rest_after_a_restart, .hosts = 3),
+};
+
+const struct story *story_find(const char *name, uint64_t seed)
+{
+    for (size_t i = 0; i < array_len(stories); i++) {
+        if (strcmp(name, stories[i].name) == 0) {
+            return &stories[i];
+        }
+    }
+    return strcmp(name, "all") == 0 ? &stories[seed % array_len(stories)] : NULL;
+}

@@ -1,0 +1,43 @@
+/* A story is a short sequence of events that somebody has written down, for a race that random
+ * faults hardly ever hit. It runs on the same hosts and the same virtual clock as any other run,
+ * and the invariants of check.c hold throughout. The seed only chooses the delays, so one story
+ * tries many timings of the same events.
+ *
+ * stories.c has the stories, and story.c the steps from which they are written. A step returns when
+ * it is complete, and fails the run if that does not happen within a minute. */
+#ifndef TESSERA_TESTS_SIM_STORY_H
+#define TESSERA_TESTS_SIM_STORY_H
+
+#include "world.h"
+
+struct story {
+    const char *name;
+    unsigned hosts;
+    bool virtual_ip;
+    void (*tell)(struct world *w); /* begins when the cluster has formed */
+};
+
+/* stories.c. The story of that name, or for "all" the one whose turn @seed is. NULL: there is none.
+ */
+const struct story *story_find(const char *name, uint64_t seed);
+
+#define story_expect(w, condition) \
+    ((condition) ? (void)0 : world_fail(w, "%s:%d: %s", __FILE__, __LINE__, #condition))
+
+/* Asks the cluster service of @via, as an operator's command does, and returns the status of its
+ * answer in the very moment in which that arrives. Takes the reference to @args. */
+int story_ask(struct sim_host *via, const char *method, json_t *args);
+/* The same, and the run fails with the host's message unless it succeeds. */
+void story_order(struct sim_host *via, const char *method, json_t *args);
+/* Uploads @count images through @via. */
+void story_upload(struct sim_host *via, unsigned count);
+/* Waits until `tessera status --wait` would return. */
+void story_settle(struct world *w);
+/* A voter that does not lead, and a host without a vote. If there is a choice, it is not the one
+ * that holds the admin endpoint. */
+struct sim_host *story_follower(struct world *w);
+struct sim_host *story_standby(struct world *w);
+/* How many of the images that the leader knows have all their files on the disks of @h. */
+unsigned story_images_on(struct sim_host *h);
+
+#endif

@@ -96,7 +96,7 @@ json_t *host_endpoint_names(const struct config *cfg, const struct host_addresse
 
 /* certificate.c: true if this host's certificate or the authorities that it trusts had to be
  * replaced for @cfg, and were. Control thread. */
-enum { HOST_CERT_DAYS = 3650, CERT_NAMES_MAX = 32 };
+enum { CERT_NAMES_MAX = 32 };
 bool certificate_renew(struct daemon *d, const struct config *cfg);
 /* At the start, with the store open: replaces what is missing or damaged in certs/. */
 int certificate_mend(struct daemon *d, struct err *err);

@@ -19,7 +19,7 @@
 #include "tessera/sys/built.h"
 #include "tessera/sys/clock.h"
 
-enum { CERT_BACKDATE_DAYS = 30, CERT_SERIAL_BYTES = 16 };
+enum { CERT_BACKDATE_DAYS = 30, CERT_SERIAL_BYTES = 16, DAY_S = 86400 };
 
 static X509 *cert_parse(const char *pem)
 {
@@ -99,17 +99,36 @@ static bool extension_add(X509 *cert, X509 *issuer, int nid, const char *value)
     return ok;
 }
 
-/* Sets version, serial, validity, subject and key.
- *
- * The clock may be hours ahead or years behind now, and be corrected later. So the certificate is
+struct validity {
+    time_t from, until;
+};
+
+/* The clock may be hours ahead or years behind now, and be corrected later. So a certificate is
  * valid from a month before this program was built, and for at least @days from now. */
-static bool cert_fill(X509 *cert, const char *common_name, int days, EVP_PKEY *key)
+static struct validity validity_for(int days)
 {
     time_t now = clock_wall_us() / 1000000, built = built_s() != 0 ? built_s() : now;
     time_t first = now < built ? now : built, last = now > built ? now : built;
+    return (struct validity){.from = first - (time_t)CERT_BACKDATE_DAYS * DAY_S,
+                             .until = last + (time_t)days * DAY_S};
+}
+
+/* Clients limit the whole span of a server's certificate, including the part that is in the past.
+ * So it begins later if the program is old, or the clock far off. */
+static struct validity leaf_validity_for(int days)
+{
+    struct validity v = validity_for(days);
+    time_t earliest = v.until - (time_t)CERT_SPAN_MAX_DAYS * DAY_S;
+    v.from = v.from > earliest ? v.from : earliest;
+    return v;
+}
+
+/* Sets version, serial, validity, subject and key. */
+static bool cert_fill(X509 *cert, const char *common_name, struct validity valid, EVP_PKEY *key)
+{
     return X509_set_version(cert, X509_VERSION_3) == 1 && serial_set(cert) &&
-           X509_time_adj_ex(X509_getm_notBefore(cert), -CERT_BACKDATE_DAYS, 0, &first) != NULL &&
-           X509_time_adj_ex(X509_getm_notAfter(cert), days, 0, &last) != NULL &&
+           ASN1_TIME_set(X509_getm_notBefore(cert), valid.from) != NULL &&
+           ASN1_TIME_set(X509_getm_notAfter(cert), valid.until) != NULL &&
            name_set(X509_get_subject_name(cert), common_name) && X509_set_pubkey(cert, key) == 1;
 }
 
@@ -117,7 +136,7 @@ static bool cert_fill(X509 *cert, const char *common_name, int days, EVP_PKEY *k
 static bool authority_fill(X509 *cert, const char *common_name, int days, EVP_PKEY *key,
                            X509 *signer, EVP_PKEY *signer_key)
 {
-    return cert_fill(cert, common_name, days, key) &&
+    return cert_fill(cert, common_name, validity_for(days), key) &&
            X509_set_issuer_name(cert, X509_get_subject_name(signer)) == 1 &&
            extension_add(cert, signer, NID_basic_constraints, "critical,CA:TRUE,pathlen:0") &&
            extension_add(cert, signer, NID_key_usage, "critical,keyCertSign,cRLSign") &&
@@ -272,7 +291,8 @@ static int alt_names_add(X509 *cert, const char *const *alt_names, size_t alt_co
 
 static bool leaf_fill(X509 *cert, const char *common_name, int days, EVP_PKEY *public_key, X509 *ca)
 {
-    return cert_fill(cert, common_name, days, public_key) &&
+    return days < CERT_SPAN_MAX_DAYS &&
+           cert_fill(cert, common_name, leaf_validity_for(days), public_key) &&
            X509_set_issuer_name(cert, X509_get_subject_name(ca)) == 1 &&
            extension_add(cert, ca, NID_basic_constraints, "critical,CA:FALSE") &&
            extension_add(cert, ca, NID_key_usage, "critical,digitalSignature,keyAgreement") &&
@@ -354,7 +374,7 @@ int cert_not_after(const char *cert_pem, int64_t *seconds_out)
     if (status != 0) {
         return status;
     }
-    *seconds_out = (int64_t)days * 86400 + seconds;
+    *seconds_out = (int64_t)days * DAY_S + seconds;
     return 0;
 }
 
@@ -367,13 +387,21 @@ static bool cert_names(X509 *cert, const char *alt_name)
                                      NULL) == 1;
 }
 
+static bool span_is_accepted(const X509 *cert)
+{
+    int days = 0, seconds = 0;
+    return ASN1_TIME_diff(&days, &seconds, X509_get0_notBefore(cert), X509_get0_notAfter(cert)) ==
+               1 &&
+           days <= CERT_SPAN_MAX_DAYS;
+}
+
 bool cert_serves(const char *cert_pem, const char *const *alt_names, size_t alt_count,
                  int64_t from_s, int64_t until_s)
 {
     X509 *cert = cert_parse(cert_pem);
     time_t from = from_s, until = until_s;
     bool ok = cert != NULL && (from == 0 || X509_cmp_time(X509_get0_notBefore(cert), &from) < 0) &&
-              X509_cmp_time(X509_get0_notAfter(cert), &until) > 0;
+              X509_cmp_time(X509_get0_notAfter(cert), &until) > 0 && span_is_accepted(cert);
     for (size_t i = 0; ok && i < alt_count; i++) {
         ok = cert_names(cert, alt_names[i]);
     }

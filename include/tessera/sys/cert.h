@@ -10,6 +10,15 @@
 
 #include "tessera/base/err.h"
 
+enum {
+    /* macOS and iOS refuse a server's certificate that spans more than 825 days, even if the user
+     * has installed its authority. They count the first and the last second. */
+    CERT_SPAN_MAX_DAYS = 824,
+    /* How long a host's certificate lasts from its issue. The rest of the span can lie in the past,
+     * so clients also accept the certificate of a host whose clock is a year ahead. */
+    CERT_HOST_DAYS = 397,
+};
+
 /* New key pair as PKCS#8 PEM. */
 int cert_key_new(char **key_pem_out);
 /* Self-signed authority, @days valid. */
@@ -24,7 +33,7 @@ int cert_key_of(const char *cert_pem, const char *keys_pem, char **key_pem_out);
 int cert_request_new(const char *key_pem, const char *common_name, char **csr_pem_out);
 /* Signs a request. Only the public key is taken from the request, and the caller provides the
  * names. @alt_names: "DNS:host1", "IP:127.0.0.1", ... The certificate is for servers and
- * clients. */
+ * clients. It ends in @days, which must be less than CERT_SPAN_MAX_DAYS. */
 int cert_sign(const char *csr_pem, const char *common_name, const char *const *alt_names,
               size_t alt_count, int days, const char *ca_cert_pem, const char *ca_key_pem,
               char **cert_pem_out, struct err *err);
@@ -33,7 +42,8 @@ int cert_fingerprint(const char *cert_pem, uint8_t out[32]);
 /* Seconds since the epoch at which it ends. */
 int cert_not_after(const char *cert_pem, int64_t *seconds_out);
 /* Whether the certificate is valid from @from_s (0: whenever it begins) until @until_s, in seconds
- * since the epoch, and for all these names (as for cert_sign). */
+ * since the epoch, and for all these names (as for cert_sign), and spans at most
+ * CERT_SPAN_MAX_DAYS. */
 bool cert_serves(const char *cert_pem, const char *const *alt_names, size_t alt_count,
                  int64_t from_s, int64_t until_s);
 /* AES-256-GCM with a random nonce in front; @key has 32 bytes. Output freed by the caller. */

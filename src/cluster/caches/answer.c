@@ -10,6 +10,7 @@
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/cache/protocol.h"
+#include "tessera/sys/built.h"
 #include "tessera/sys/cert.h"
 #include "tessera/sys/cert_about.h"
 #include "tessera/meta/directory.h"
@@ -154,6 +155,13 @@ static int add_removed(struct meta_view *view, json_t *ids)
     return rv;
 }
 
+/* A host whose clock was far ahead may have issued a certificate that has not begun yet. But while
+ * this host's clock is certainly behind, every certificate looks like that. */
+static bool dates_are_good(const char *cert, int64_t now_s)
+{
+    return cert_serves(cert, NULL, 0, now_s >= built_s() ? now_s : 0, now_s + RENEW_BEFORE_S);
+}
+
 static int judge_certificate(struct meta_view *view, int64_t now_us, const json_t *report,
                              json_t *answer, json_t *summary)
 {
@@ -169,7 +177,7 @@ static int judge_certificate(struct meta_view *view, int64_t now_us, const json_
     if (ours && json_int(report, "authority", -1) == version) {
         json_set_int(summary, "followed", version);
     }
-    json_set_bool(answer, "renew", !ours || until_s - now_us / 1000000 < RENEW_BEFORE_S);
+    json_set_bool(answer, "renew", !ours || !dates_are_good(cert, now_us / 1000000));
     return rv;
 }
 

@@ -35,7 +35,6 @@
 
 enum {
     SECRET_BYTES = 24,
-    HOST_CERT_DAYS = 3650,
     ALT_NAMES_MAX = 32,
     TOKEN_MAX = 2048,     /* bytes of a token; older versions accept no more, either */
     OTHERS_MAX = 1000,    /* bytes of the other hosts' addresses in it */
@@ -273,7 +272,7 @@ static int sign(struct cluster *c, json_t *args, uint64_t host_id, char **cert_o
     if (rv != 0) {
         return err_set(err, rv, "the cluster's authority cannot be read on this host");
     }
-    rv = cert_sign(json_str_or(args, "csr", ""), common_name, names, count, HOST_CERT_DAYS, a.cert,
+    rv = cert_sign(json_str_or(args, "csr", ""), common_name, names, count, CERT_HOST_DAYS, a.cert,
                    a.key, cert_out, err);
     *ca_out = tsr_need(strdup(a.trusted));
     authority_free(&a);

@@ -3,7 +3,8 @@
  * The host replaces a certificate that ends soon, or that lacks one of its present addresses. The
  * cluster's authority signs the new one. Every host has the authority's key, sealed in the store
  * and opened with the cluster key. The host also replaces a certificate that only becomes valid
- * later, which a host with a wrong clock may have made, once the right time is known. When the
+ * later, which a host with a wrong clock may have made, once the right time is known. And it
+ * replaces one that lasts longer than clients accept, as those of releases up to 0.5.0 do. When the
  * authority is replaced (tessera/cluster/authority.h), the host does what the present step asks
  * for: it trusts other authorities, or gets a new key and a certificate of the new authority.
  *
@@ -76,7 +77,7 @@ static int sign(struct daemon *d, const struct config *cfg, const struct authori
     peer_cert_name(d->files.me.host_id, d->files.me.cluster_id, name);
     int rv = cert_request_new(key, name, &csr);
     if (rv == 0) {
-        rv = cert_sign(csr, name, names.at, names.count, HOST_CERT_DAYS, a->cert, a->key, cert_out,
+        rv = cert_sign(csr, name, names.at, names.count, CERT_HOST_DAYS, a->cert, a->key, cert_out,
                        err);
     }
     if (rv == 0) {
@@ -145,8 +146,8 @@ static int take(struct daemon *d, const struct config *cfg, const struct authori
     return 0;
 }
 
-/* Whether the certificate ends soon, or lacks a name. */
-static bool is_short(struct daemon *d, const struct config *cfg, int64_t now_s)
+/* Whether the certificate ends soon, has not begun, lasts too long, or lacks a name. */
+static bool is_unfit(struct daemon *d, const struct config *cfg, int64_t now_s)
 {
     struct names names = names_needed(d, cfg);
     bool good = cert_serves(d->files.cert_pem, names.at, names.count, d->clock_known ? now_s : 0,
@@ -161,7 +162,7 @@ bool certificate_renew(struct daemon *d, const struct config *cfg)
     struct err err = {0};
     struct authority a;
     d->certificate_due = !clock_plausible(d, now_s);
-    bool is_due = !d->certificate_due && is_short(d, cfg, now_s);
+    bool is_due = !d->certificate_due && is_unfit(d, cfg, now_s);
     int rv = authority_read(d->meta, d->files.cluster_key, &a);
     if (rv == TSR_ENOENT && !is_due) { /* the host has joined, and has no store yet */
         return false;
@@ -179,8 +180,8 @@ bool certificate_renew(struct daemon *d, const struct config *cfg)
         d->certificate_next_ms = loop_now_ms(d->control) + (changed ? SOON_MS : AGAIN_MS);
         log_warn("daemon", "%s: %s",
                  other    ? "this host cannot get a certificate of the new authority"
-                 : is_due ? "this host's certificate expires soon, or lacks one of its names, and "
-                            "cannot be renewed"
+                 : is_due ? "this host's certificate expires soon, lasts too long, or lacks one of "
+                            "its names, and cannot be renewed"
                           : "this host cannot store its trusted authorities",
                  err.msg[0] != '\0' ? err.msg : err_text(rv));
     }

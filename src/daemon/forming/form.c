@@ -100,7 +100,7 @@ int form_certificates(struct daemon *d, struct host_files *f, char **ca_key, str
                  : cert_authority_new(authority, AUTHORITY_DAYS, &f->ca_pem, ca_key);
     if (rv == 0 && (rv = cert_key_new(&f->key_pem)) == 0 &&
         (rv = cert_request_new(f->key_pem, name, &csr)) == 0) {
-        rv = cert_sign(csr, name, names, count, HOST_CERT_DAYS, f->ca_pem, *ca_key, &f->cert_pem,
+        rv = cert_sign(csr, name, names, count, CERT_HOST_DAYS, f->ca_pem, *ca_key, &f->cert_pem,
                        err);
     }
     return rv;

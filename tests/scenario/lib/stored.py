@@ -23,8 +23,8 @@ all archives with the present programs and asks again. To add the archive of a v
 
   TESSERA_BIN=FOLDER PYTHONPATH=tests/scenario python3 -m lib.stored VERSION
 
-The hosts that make it live two years in the past, so that the certificates have begun on any machine's clock. They end
-late enough: those of hosts after ten years, and a host renews its own at the start; the authority's after twenty."""
+The hosts that make it live two years in the past, so that the certificates have begun on any machine's clock. A host
+renews its own at the start if it has to, and the authority's lasts twenty years."""
 import glob
 import hashlib
 import json

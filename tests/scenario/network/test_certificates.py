@@ -3,17 +3,20 @@ clients notice where that is possible, and certificates are renewed without a re
 
 The hosts' wall clock is bent by a preloaded library (bent.c)."""
 import os
+import ssl
+import subprocess
 import tempfile
 import time
 
 import lib
-from lib import pki
+from lib import machines, pki, releases
 from lib.bent import DAY_S, bend, preloaded
 from lib.lone_host import Host
 from lib.membership import Extra, does, token
 from lib.served_certificates import content, reload, served
 
 NAMES = ["DNS:localhost", "IP:127.0.0.1"]
+APPLE_DAYS = 825
 FINE = {"SETTINGS_DIFFER"}  # public_endpoint and the like are set on one host only
 
 
@@ -97,6 +100,12 @@ def certificate(cluster, name):
         return f.read()
 
 
+def span_days(pem):
+    dates = subprocess.run(["openssl", "x509", "-noout", "-dates"], input=pem, stdout=subprocess.PIPE, text=True, check=True).stdout
+    first, last = (ssl.cert_time_to_seconds(line.partition("=")[2]) for line in dates.splitlines())
+    return (last - first) / DAY_S
+
+
 def years_off(cluster, results):
     """All machines start in the year 2000, and are set right later."""
     names = cluster.names()
@@ -122,10 +131,29 @@ def years_off(cluster, results):
         bend(cluster, name, "clock", 3640 * DAY_S)
     results.check("certificates that end are renewed without a restart, on each host", lib.wait_until(
         lambda: all(certificate(cluster, name) != old for name, old in zip(names, before)), 40))
+    results.check("they span no more than Apple's systems accept", all(span_days(certificate(cluster, name)) < APPLE_DAYS for name in names))
     for name in names:
         bend(cluster, name, "clock", 0)
     well(cluster, results, "back in our time")
-    results.check("and are good now, too", all(served(cluster, name, os.path.join(cluster.dir, "ca.pem")) for name in names))
+    results.check("certificates that have not begun are renewed, too", lib.wait_until(
+        lambda: all(served(cluster, name, os.path.join(cluster.dir, "ca.pem")) for name in names), 40))
+
+
+def upgraded(site, results):
+    """The certificates of 0.5.0 last ten years. A host replaces its own when it is upgraded, or when such a host has admitted it."""
+    def span(host):
+        return span_days((host.data / "certs" / "host.pem").read_text(encoding="utf-8"))
+
+    old, first = site.cluster(2, releases.release("0.5.0"))
+    image = old.upload(1)
+    results.check("the old certificates are too long", min(span(old), span(first)) > APPLE_DAYS)
+    first.stop().start()
+    results.check("an upgraded host gets a shorter one", lib.wait_until(lambda: span(first) < APPLE_DAYS, 30))
+    machines.settle(old, first)
+    new = site.machine().start()
+    new.join(old)
+    results.check("so does a host that joins", lib.wait_until(lambda: span(new) < APPLE_DAYS, 30))
+    results.check("the hosts of both releases work together", machines.settle(old, first, new) and new.serves(image) and old.serves(new.upload(2)))
 
 
 def fast_clock(results, folder):
@@ -152,6 +180,8 @@ def body(cluster, results):
 
 
 def main():
+    if lib.LONG and machines.run("upgraded certificates", upgraded):
+        return 1
     with tempfile.TemporaryDirectory(prefix="tessera-bent-") as folder:
         os.environ["LD_PRELOAD"] = preloaded(folder)
         try:

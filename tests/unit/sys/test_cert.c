@@ -9,7 +9,10 @@
 #include <cmocka.h>
 
 #include "heap.h"
+#include "tessera/sys/built.h"
 #include "tessera/sys/cert.h"
+#include "tessera/sys/cert_about.h"
+#include "tessera/sys/clock.h"
 #include "tessera/sys/net.h"
 
 static int sign(const char *csr, const char *const *names, size_t count, const char *ca,
@@ -64,6 +67,38 @@ static void an_authority_signs_a_request(void **state)
     assert_int_equal(sign(csr, odd, 1, ca, ca_key, &none), TSR_EINVAL);
     assert_null(none);
     free(ca), free(ca_key), free(key), free(csr), free(cert), free(other), free(other_key);
+}
+
+/* Whatever the clock shows, and however old the program is. */
+static void no_certificate_spans_more_than_apple_accepts(void **state)
+{
+    (void)state;
+    const int64_t day = 86400, now = time(NULL);
+    const int64_t days_ahead[] = {-20000, -800, -1, 0, 365, 800, 5000};
+    char *ca, *ca_key, *key, *csr, *cert = NULL;
+    assert_int_equal(cert_authority_new("Test authority", 7300, &ca, &ca_key), 0);
+    assert_int_equal(cert_key_new(&key), 0);
+    assert_int_equal(cert_request_new(key, "host", &csr), 0);
+    for (size_t i = 0; i < sizeof(days_ahead) / sizeof(days_ahead[0]); i++) {
+        int64_t shown = now + days_ahead[i] * day;
+        clock_correct(days_ahead[i] * day * 1000000);
+        int rv = cert_sign(csr, "host", NULL, 0, CERT_HOST_DAYS, ca, ca_key, &cert, NULL);
+        clock_correct(0);
+        assert_int_equal(rv, 0);
+        json_t *about = cert_about(cert);
+        assert_true(json_int(about, "until_s", 0) - json_int(about, "from_s", 0) < 825 * day);
+        /* It is good at the time that the clock shows, unless that time cannot be right. */
+        int64_t believed = shown > built_s() ? shown : built_s();
+        assert_true(cert_serves(cert, NULL, 0, believed, believed + 396 * day));
+        if (days_ahead[i] == 365) {
+            assert_true(cert_serves(cert, NULL, 0, now, now));
+        }
+        json_decref(about);
+        free(cert);
+    }
+    assert_false(cert_serves(ca, NULL, 0, now, now)); /* twenty years are too long for a server */
+    assert_int_equal(cert_sign(csr, "host", NULL, 0, 3650, ca, ca_key, &cert, NULL), TSR_EINVAL);
+    free(ca), free(ca_key), free(key), free(csr);
 }
 
 static void a_damaged_request_is_refused(void **state)
@@ -189,6 +224,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_authority_signs_a_request),
+        cmocka_unit_test(no_certificate_spans_more_than_apple_accepts),
         cmocka_unit_test(a_damaged_request_is_refused),
         cmocka_unit_test(short_memory_is_no_mistake_of_the_caller),
         cmocka_unit_test(sealed_data_opens_with_its_key_only),

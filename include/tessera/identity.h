@@ -45,7 +45,8 @@ struct caller {
     char project_domain_id[IDENTITY_ID_MAX + 1], project_domain_name[IDENTITY_NAME_BYTES + 1];
     char domain_id[IDENTITY_ID_MAX + 1]; /* scope domain */
     char audit_id[24];
-    char methods[64]; /* "password,token" */
+    char methods[64];                   /* "password,token" */
+    char trust_id[IDENTITY_ID_MAX + 1]; /* only an external Keystone has trusts */
     char appcred_id[IDENTITY_ID_MAX + 1];
     bool ruled; /* the access rules of its application credential limit it */
     int64_t issued_us, expires_us;

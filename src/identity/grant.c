@@ -37,10 +37,11 @@ json_t *grant_of(const struct caller *caller)
     if (caller->local_admin) {
         return json_pack("{s:b}", "local", true);
     }
-    return json_pack("{s:s,s:s,s:s*,s:s*,s:s*,s:o,s:I}", "user", caller->user_id, "user_name",
+    return json_pack("{s:s,s:s,s:s*,s:s*,s:s*,s:s*,s:o,s:I}", "user", caller->user_id, "user_name",
                      caller->user_name, "project", or_null(caller->project_id), "domain",
-                     or_null(caller->domain_id), "appcred", or_null(caller->appcred_id), "roles",
-                     role_names(caller), "issued_at", (json_int_t)caller->issued_us);
+                     or_null(caller->domain_id), "appcred", or_null(caller->appcred_id), "trust",
+                     or_null(caller->trust_id), "roles", role_names(caller), "issued_at",
+                     (json_int_t)caller->issued_us);
 }
 
 bool grant_is_local(const json_t *grant)

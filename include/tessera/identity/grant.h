@@ -1,7 +1,8 @@
 /* A grant records who a caller was, so that something can act for that user after the login has
  * ended. It is no credential: each use finds out which rights the user has now.
  *
- *   {user, user_name, project?, domain?, appcred?, roles[], issued_at, token?} or {local: true}
+ *   {user, user_name, project?, domain?, appcred?, trust?, roles[], issued_at, token?}
+ *   or {local: true}
  *
  * Thread: any. */
 #ifndef TESSERA_IDENTITY_GRANT_H

@@ -90,14 +90,41 @@ static bool had_role(const json_t *grant, const char *name)
     return false;
 }
 
+static int check_user_enabled(struct inquiry *q, const char *id)
+{
+    struct buf path = {0};
+    json_auto_t *unused = tsr_need(json_object());
+    path_add(&path, "/users/", id);
+    return fetch(q, &path, "user", unused);
+}
+
+/* A trust lets one user, the trustee, act with the roles of another one, the trustor. It needs both
+ * of them, and the grant names only one. Keystone answers 404 for a trust that has ended. */
+static int fetch_trust(struct inquiry *q)
+{
+    struct buf path = {0};
+    path_add(&path, "/OS-TRUST/trusts/", json_str(q->grant, "trust"));
+    int rv = fetch(q, &path, "trust", q->token);
+    if (rv != 0) {
+        return rv;
+    }
+    const json_t *trust = json_obj(q->token, "trust");
+    const char *other = json_str(
+        trust, json_bool(trust, "impersonation", false) ? "trustee_user_id" : "trustor_user_id");
+    rv = other != NULL ? check_user_enabled(q, other) : TSR_EUNAVAILABLE;
+    const char *end = json_str(trust, "expires_at");
+    return rv == 0 && end != NULL ? json_set_str(q->token, "expires_at", end) : rv;
+}
+
 /* The login may have had fewer roles than its user, and the grant never has more than the login. */
 static int fetch_roles(struct inquiry *q)
 {
+    const char *user =
+        json_str_or(json_obj(q->token, "trust"), "trustor_user_id", json_str(q->grant, "user"));
     struct buf path = {0};
     json_t *roles = json_arr(q->token, "roles"), *assignment;
     size_t i;
-    path_add(&path,
-             "/role_assignments?effective&include_names=true&user.id=", json_str(q->grant, "user"));
+    path_add(&path, "/role_assignments?effective&include_names=true&user.id=", user);
     path_add(&path, "&scope.project.id=", json_str(q->grant, "project"));
     int rv = fetch(q, &path, "role_assignments", q->token);
     json_array_foreach(json_arr(q->token, "role_assignments"), i, assignment)
@@ -128,6 +155,10 @@ static int fetch_all(struct inquiry *q)
         return rv;
     }
     rv = fetch_party(q, "/users/", "user");
+    if (rv != 0) {
+        return rv;
+    }
+    rv = json_str(q->grant, "trust") != NULL ? fetch_trust(q) : 0;
     if (rv != 0) {
         return rv;
     }

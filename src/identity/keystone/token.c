@@ -103,7 +103,8 @@ static bool take_all(const json_t *token, struct caller *out, struct buf *others
     const char *audit = json_string_value(json_array_get(audits, 0));
     if (!take_id(user, out->user_id) || out->user_id[0] == '\0' ||
         !take_id(json_obj(user, "domain"), out->user_domain_id) || !take_scope(token, out) ||
-        !take_id(json_obj(token, "application_credential"), out->appcred_id)) {
+        !take_id(json_obj(token, "application_credential"), out->appcred_id) ||
+        !take_id(json_obj(token, "OS-TRUST:trust"), out->trust_id)) {
         return false;
     }
     take_name(user, out->user_name);

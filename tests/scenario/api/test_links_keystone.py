@@ -1,11 +1,35 @@
 """With a real Keystone, a link outlives its maker's token, and ends with its maker's rights."""
 import lib
+from lib import fake_keystone
 from lib.link_calls import DATA, Links
 from lib.real_keystone import RealKeystone
 from lib.tenant_shell import Shell
 
 LONG_ONLY = True
 WEEK = 7 * 86400
+
+
+def trusts(keystone, links, token, image, trustor, project):
+    """Heat and Magnum act for a user with a trust."""
+    trustee = keystone.user("heat", "secret")
+
+    def link_by_trust(impersonation=True, **fields):
+        trust = {"trustor_user_id": trustor, "trustee_user_id": trustee, "project_id": project, "impersonation": impersonation,
+                 "roles": [{"id": keystone.role("member")}], **fields}
+        made = keystone.call("POST", "/v3/OS-TRUST/trusts", {"trust": trust}, token)[2]["trust"]["id"]
+        link = links.make(keystone.login("heat", "secret", scope={"OS-TRUST:trust": {"id": made}})[0], image, seconds=WEEK)
+        links.works("while its trust lasts", link)
+        return f"/v3/OS-TRUST/trusts/{made}", link
+
+    end = fake_keystone.at(86400)
+    links.results.equal("a link expires with its trust", link_by_trust(expires_at=end)[1]["expires_at"][:19], end[:19])
+    for impersonation in (True, False):
+        trust, link = link_by_trust(impersonation)
+        keystone.call("DELETE", trust, token=token)
+        links.dead("its trust was deleted", link, 30)
+    link = link_by_trust()[1]
+    keystone.call("PATCH", f"/v3/users/{trustee}", {"user": {"enabled": False}})
+    links.dead("the trustee is disabled", link, 30)
 
 
 def body(keystone, service, cluster, results):
@@ -37,6 +61,8 @@ def body(keystone, service, cluster, results):
     results.equal("a credential's link needs no token", robots["ends_with_login"], False)
     keystone.call("DELETE", f"{credentials}/{made['id']}")
     links.dead("its application credential was deleted", robots, 30)
+
+    trusts(keystone, links, token, image, user, project)
 
     beta = keystone.project("beta")
     keystone.grant(user, beta, "reader")

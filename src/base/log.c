@@ -317,7 +317,7 @@ static void write_message(enum log_level level, const char *module, bool redact,
     } else if ((size_t)need >= sizeof(message)) {
         memcpy(message + sizeof(message) - 4, "...", 4);
     }
-    if (redact && redact_text(message)) {
+    if (redact && redact_access(message)) {
         record.fmt = ""; /* the journal's fields are no longer where the format puts them */
     }
     write_record(&record);

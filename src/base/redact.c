@@ -81,6 +81,14 @@ static bool redact_links(char *text)
     return changed;
 }
 
+/* An "@" behind "?name=" ends an odd password, or it is part of a query. Nobody can tell which side
+ * of it is secret then. */
+static bool may_be_in_query(const char *rest, const char *at)
+{
+    const char *query = memchr(rest, '?', (size_t)(at - rest));
+    return query != NULL && memchr(query, '=', (size_t)(at - query)) != NULL;
+}
+
 const char *redact_url(const char *url, char *out, size_t size)
 {
     size_t scheme = strspn(url, LETTERS DIGITS "+.-");
@@ -89,11 +97,16 @@ const char *redact_url(const char *url, char *out, size_t size)
     const char *from = at != NULL    ? rest
                        : rest != url ? bad_port(rest, (size_t)(path - rest))
                                      : NULL;
-    if (from == NULL) {
-        (void)snprintf(out, size, "%s", url);
-    } else {
-        (void)snprintf(out, size, "%.*s***%s", (int)(from - url), url, at != NULL ? at : path);
+    const char *tail = url; /* what follows the login */
+    if (at != NULL) {
+        tail = may_be_in_query(rest, at) ? "" : at;
+    } else if (from != NULL) {
+        tail = path;
     }
+    size_t query = strcspn(tail, "?");
+    bool has_query = tail[query] != '\0' && tail[query + 1] != '\0';
+    (void)snprintf(out, size, "%.*s%s%.*s%s", from != NULL ? (int)(from - url) : 0, url,
+                   from != NULL ? "***" : "", (int)query, tail, has_query ? "?***" : tail + query);
     if (size > 0) {
         (void)redact_links(out);
     }

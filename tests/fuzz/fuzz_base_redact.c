@@ -12,7 +12,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     fuzz_check(text != NULL);
     memcpy(text, size > 0 ? (const char *)data : "", size);
     fuzz_check(asprintf(&url, "http://ci:%s@host/x", text) > 0);
-    fuzz_check(strcmp(redact_url(url, out, sizeof(out)), "http://***@host/x") == 0);
+    const char *query = strchr(text, '?');
+    bool doubtful = query != NULL && strchr(query, '=') != NULL;
+    fuzz_check(strcmp(redact_url(url, out, sizeof(out)),
+                      doubtful ? "http://***" : "http://***@host/x") == 0);
     (void)redact_url(text, out, sizeof(out));
     size_t length = strlen(text);
     bool changed = redact_text(text);

@@ -9,8 +9,9 @@
 
 #include "tessera/base/json.h"
 
-/* For a value that was given as a URL, however malformed it is. In doubt it hides too much, so the
- * result is only for messages. It is cut to fit @size bytes, and returned. */
+/* For a value that was given as a URL, however malformed it is. It also hides the query, which has
+ * the signature of a signed URL. In doubt it hides too much, so the result is only for messages. It
+ * is cut to fit @size bytes, and returned. */
 const char *redact_url(const char *url, char *out, size_t size);
 
 /* For all URLs in a text, in place. The text never grows. A text that is only a valid URL without a
@@ -25,8 +26,8 @@ void redact_secret(char *text, const char *secret, size_t size);
  * stay as they are. NULL: @value was NULL, or there is no memory. */
 json_t *redact_json(json_t *value);
 
-/* As redact_text and redact_json, for what leaves the cluster. They also hide what else may grant
- * access: the query, which has the signature of a signed URL, and the fragment. */
+/* As redact_text and redact_json, for logs and for what leaves the cluster. They also hide what
+ * else may grant access: the query and the fragment. */
 bool redact_access(char *text);
 json_t *redact_json_access(json_t *value);
 

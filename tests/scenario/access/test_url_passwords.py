@@ -1,4 +1,5 @@
-"""No reply, message or log line repeats a password or a download ticket from a URL. Passwords go into every request and setting that takes a URL, and then
+"""No reply, message or log line repeats a password, a download ticket or the query of a refused URL.
+Passwords go into every request and setting that takes a URL, and then
 every GET route of the source, the commands, the webhook's messages and the logs are searched for them."""
 import glob
 import http.server
@@ -42,7 +43,8 @@ def text_of(reply):
 def requests(client, place, seen):
     """Sends passwords in all places. Returns the images and their tasks."""
     images = [client.create("refused").json()["id"]]
-    for url in [f"http://{login}@{place}/0" for login in LOGINS] + [f"{scheme}ci:sesame@{place}" for scheme in ("", "http:/", "ftp://", " http://")]:
+    signed = [f"{scheme}{place}/{path}" for scheme in ("", "//", "http:/", "ftp://") for path in ("0?sig=sesame", "a b?by=ci@corp&sig=se sesame")]
+    for url in [f"http://{login}@{place}/0" for login in LOGINS] + [f"{scheme}ci:sesame@{place}" for scheme in ("", "http:/", "ftp://", " http://")] + signed:
         task = {"type": "import", "input": {"import_from": url, "import_from_format": "raw", "image_properties": {}}}
         for reply in (start(client, images[0], web(url)), client.call("POST", f"/v2/images/{images[0]}/locations", {"url": url}),
                       client.call("POST", "/v2/tasks", task),

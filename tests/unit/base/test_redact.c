@@ -17,7 +17,13 @@ static void a_url_loses_its_login_however_malformed_it_is(void **state)
         {"http://ci:sesame%40host/x", "http://ci:***/x"},
         {"http:/ci:sesame@host", "***@host"},
         {"ci:se://same@host", "***@host"},
-        {"https://[::1]:9292/v2?a=b:c", "https://[::1]:9292/v2?a=b:c"},
+        {"https://[::1]:9292/v2?a=b:c", "https://[::1]:9292/v2?***"},
+        {"host/x.img?sig=sesame#sesame", "host/x.img?***"},
+        {"http:/host/my disk.img?sig=se same", "http:/host/my disk.img?***"},
+        {"http://ci:sesame@host/x?sig=sesame", "http://***@host/x?***"},
+        {"http://ci:sesame?sig=sesame", "http://ci:***?***"},
+        {"http://host/x?user=ci@corp&sig=sesame", "http://***"},
+        {"http://host/x?", "http://host/x?"},
         {"0.0.0.0:port", "0.0.0.0:port"},
         {"", ""},
     };
@@ -96,8 +102,10 @@ static void errors_and_log_lines_are_redacted(void **state)
     check_str(err.msg, "bad proxy 'http://***@host'");
     log_set_sink(keep_line, line);
     log_error("test", "url=%s", "http://ci:sesame@host");
-    log_set_sink(NULL, NULL);
     check(strstr(line, "url=http://***@host") != NULL);
+    log_error("test", "url=%s next=1", "http://host/x?sig=sesame");
+    log_set_sink(NULL, NULL);
+    check(strstr(line, "url=http://host/x?*** next=1") != NULL);
 }
 
 static void settings_repeat_no_password(void **state)

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cli/identity/directory.h"
 #include "cli/terminal/table.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/id.h"
@@ -103,6 +104,14 @@ static bool is_id(struct cli *cli, const char *word)
     return uuid_valid(word) && cli_try(cli, "GET", path, NULL, NULL) != 404;
 }
 
+/* The lists in which a name is looked up, as parameters. Every member of every project may make a
+ * community image with any name. So a name usually means an image of the caller's default list,
+ * which has only the caller's own community images. */
+#define LISTED "member_status=accepted"
+#define OFFERED "visibility=shared&member_status=all"
+#define COMMUNITY "visibility=community"
+#define VISIBLE "visibility=all&member_status=all"
+
 /* Adds the first images of the list @scope with that name. Hidden ones count if there is no other.
  */
 static int find_by_name(struct cli *cli, const char *scope, const char *word, json_t *found)
@@ -177,29 +186,73 @@ static int visit_by_part(struct cli *cli, json_t *image, void *arg)
     return passed || json_array_size(s->found) > MATCHES_SHOWN ? IMAGES_ENOUGH : CLI_OK;
 }
 
+static void print_candidates(const json_t *images)
+{
+    for (size_t i = 0; i < json_array_size(images) && i < MATCHES_SHOWN; i++) {
+        const json_t *image = json_array_get(images, i);
+        /* As JSON, a name cannot move the cursor. */
+        char_auto_t *name = json_dumps(json_object_get(image, "name"), JSON_ENCODE_ANY);
+        char_auto_t *owner = print_safe(json_str(image, "owner"));
+        (void)fprintf(stderr, "  %s  %s, created %s, owner %s  %s\n", json_str_or(image, "id", ""),
+                      json_str_or(image, "visibility", ""), json_str_or(image, "created_at", ""),
+                      owner, name != NULL ? name : "");
+    }
+    if (json_array_size(images) > MATCHES_SHOWN) {
+        (void)fputs("  and more\n", stderr);
+    }
+}
+
 /* @word matches no image, or several. @named of them have it as their name. */
 static void explain_mismatch(const char *word, const json_t *found, size_t named)
 {
     size_t count = json_array_size(found);
     char_auto_t *shown = tsr_need(strdup(word));
-    (void)redact_text(shown);
+    (void)redact_access(shown);
     (void)fprintf(stderr,
                   count == 0       ? "tessera: No image found with ID or name \"%s\"\n"
                   : named == count ? "tessera: several images have the name \"%s\". Use an ID:\n"
                   : named == 0     ? "tessera: the IDs of several images begin or end with %s:\n"
                                : "tessera: several images have %s as their name or in their ID:\n",
                   shown);
-    for (size_t i = 0; i < count && i < MATCHES_SHOWN; i++) {
-        const json_t *image = json_array_get(found, i);
-        /* As JSON, a name cannot move the cursor. */
-        char_auto_t *name = json_dumps(json_object_get(image, "name"), JSON_ENCODE_ANY);
-        (void)fprintf(stderr, "  %s  %s, created %s  %s\n", json_str_or(image, "id", ""),
-                      json_str_or(image, "visibility", ""), json_str_or(image, "created_at", ""),
-                      name != NULL ? name : "");
+    print_candidates(found);
+}
+
+/* No listed image has the name, but community images may. The local socket has no project to which
+ * they could be foreign, and only an administrator can make one without an owner: those are added
+ * to @found. The others are added to @foreign. */
+static int find_unlisted(struct cli *cli, const char *word, json_t *found, json_t *foreign)
+{
+    json_auto_t *all = json_array();
+    int rv = find_by_name(cli, COMMUNITY, word, all);
+    for (size_t i = 0; i < json_array_size(all); i++) {
+        json_t *image = json_array_get(all, i);
+        bool counts = cli->socket != NULL || json_str(image, "owner") == NULL;
+        (void)json_array_append(counts ? found : foreign, image);
     }
-    if (count > MATCHES_SHOWN) {
-        (void)fputs("  and more\n", stderr);
+    return rv;
+}
+
+/* Its owner chooses an image's id too, so even a part of an id may find a stranger's image. */
+static void tell_if_foreign(const struct cli *cli, const json_t *image)
+{
+    const char *owner = json_str(image, "owner");
+    const char *own = json_str_or(json_obj(cli->login, "project"), "id", "");
+    if (owner != NULL && strcmp(owner, own) != 0 &&
+        strcmp(json_str_or(image, "visibility", ""), "community") == 0) {
+        char_auto_t *shown = print_safe(owner);
+        (void)fprintf(stderr, "tessera: note that this is the community image %s of project %s\n",
+                      json_str_or(image, "id", ""), shown);
     }
+}
+
+/* Adds the images whose id begins or ends with @word to @found, which has those of that name. A
+ * stranger's image must not make such a name ambiguous, unless the caller could delete that image.
+ */
+static int find_by_part(struct cli *cli, const char *word, json_t *found)
+{
+    bool only_listed = json_array_size(found) > 0 && !directory_has_role(cli, "admin");
+    return walk_both(cli, only_listed ? LISTED "&sort=id:desc" : VISIBLE "&sort=id:desc",
+                     visit_by_part, &(struct search){word, found});
 }
 
 /* An image may be called like the id of another one, say of the one that it was copied from. So an
@@ -213,12 +266,14 @@ static int find_image(struct cli *cli, const char *scope, const char *word, bool
         (void)str_copy(id_out, CLI_IMAGE_ID, word);
         return CLI_OK;
     }
-    json_auto_t *found = json_array();
+    json_auto_t *found = json_array(), *foreign = json_array();
     int rv = find_by_name(cli, scope, word, found);
+    if (rv == CLI_OK && json_array_size(found) == 0 && strcmp(scope, LISTED) == 0) {
+        rv = find_unlisted(cli, word, found, foreign);
+    }
     size_t named = json_array_size(found);
     if (rv == CLI_OK && (named == 0 || only) && images_may_be_id_part(word)) {
-        rv = walk_both(cli, "visibility=all&member_status=all&sort=id:desc", visit_by_part,
-                       &(struct search){word, found});
+        rv = find_by_part(cli, word, found);
     }
     if (rv != CLI_OK) {
         return rv;
@@ -226,8 +281,15 @@ static int find_image(struct cli *cli, const char *scope, const char *word, bool
     size_t count = json_array_size(found);
     if (count > 1 || (count == 0 && !uuid_valid(word))) {
         explain_mismatch(word, found, named);
+        if (count == 0 && json_array_size(foreign) > 0) {
+            (void)fputs("Other projects have community images of that name. If you trust the "
+                        "owner of one, use its ID:\n",
+                        stderr);
+            print_candidates(foreign);
+        }
         return CLI_REFUSED;
     }
+    tell_if_foreign(cli, json_array_get(found, 0));
     /* For an unknown id, the caller's next call says what is wrong. */
     (void)str_copy(id_out, CLI_IMAGE_ID, json_str_or(json_array_get(found, 0), "id", word));
     return CLI_OK;
@@ -235,18 +297,18 @@ static int find_image(struct cli *cli, const char *scope, const char *word, bool
 
 int cli_find_image(struct cli *cli, const char *word, char id_out[CLI_IMAGE_ID])
 {
-    return find_image(cli, "visibility=all", word, false, id_out);
+    return find_image(cli, LISTED, word, false, id_out);
 }
 
 int images_find_offered(struct cli *cli, const char *word, char id_out[CLI_IMAGE_ID])
 {
-    return find_image(cli, "visibility=shared&member_status=all", word, false, id_out);
+    return find_image(cli, OFFERED, word, false, id_out);
 }
 
 static int find_and_read(struct cli *cli, const char *word, bool only, json_t **image_out)
 {
     char id[CLI_IMAGE_ID], path[64];
-    int rv = find_image(cli, "visibility=all", word, only, id);
+    int rv = find_image(cli, LISTED, word, only, id);
     if (rv != CLI_OK) {
         return rv;
     }

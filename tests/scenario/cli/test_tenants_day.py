@@ -136,6 +136,37 @@ def advice(cluster, results, admin, ann, bob):
     admin.refused("tessera user revoke bob --project demo", 3, "not granted the role member on project demo")
 
 
+def strangers(cluster, results, admin, ann, bob):
+    """Bob, of another project, gives community images the names that Ann uses."""
+    def plant(name, image=None):
+        fields = {"name": name, "visibility": "community", **({"id": image} if image else {})}
+        return client.call("POST", "/v2/images", fields, None, token).json()["id"]
+
+    login = {"identity": {"methods": ["password"], "password": {"user": {"name": "bob", "domain": {"id": "default"}, "password": "bobs-secret"}}},
+             "scope": {"project": {"id": ann.environment["PROJECT"]}}}
+    with lib.Client(cluster, "host1", "demo") as client:
+        token = {k.lower(): v for k, v in client.call("POST", "/identity/v3/auth/tokens", {"auth": login}, None, False).headers.items()}["x-subject-token"]
+        own = {name: client.create(name, **fields).json()["id"] for name, fields in
+               (("plain", {}), ("hidden", {"os_hidden": True}), ("common", {"visibility": "community"}), ("20240101", {}))}
+        planted = plant("planted", "20240101-0000-4000-8000-00000000c0de")
+        for name in (*own, *["plain"] * 7):
+            plant(name)
+    results.equal("a name means the caller's own image", {name: ann.fields(name, "id")[0] for name in own}, own)
+    results.equal("and never a stranger's for an administrator", admin.fields("plain", "id"), [own["plain"]])
+    ann("tessera image delete 20240101")
+    commands = [c for c in json.loads(ann("tessera help --json"))["commands"] if c["args"].lstrip("[").startswith(("IMAGE", "ID|NAME"))]
+    results.check("the commands that take an image are found", len(commands) > 18, str(len(commands)))
+    more = {"image set": "--tag t", "image unset": "--tag t", "image export": "out", "image share": "demo", "image unshare": "demo",
+            "image unlink": "--all", "image set-replicas": "1", "cache warm": "--all"}
+    for name in (c["name"] for c in commands):
+        of_another_list = name in ("image accept", "image reject", "image undelete", "image purge")
+        admin.refused(f"tessera {name} planted {more.get(name, '')}", 3, "ID or name" if of_another_list else planted)
+    ann.refused("tessera image download planted", 3, ann.environment["PROJECT"])
+    results.equal("its ID finds it, and its owner uses the name", ann.fields(planted, "name") + bob.fields("planted", "id"), ["planted", planted])
+    for how, done in (("a part of its ID", ann.run("tessera image show 0000c0de")), ("the socket", remedy.on(cluster, "host1", "image", "show", "planted"))):
+        results.check(f"{how} finds it, and names the owner", done.returncode == 0 and ann.environment["PROJECT"] in done.stderr, done.stderr)
+
+
 def domain_administrator(cluster, results, admin):
     with lib.Client(cluster, "host1", "admin") as client:
         domain = client.call("POST", "/identity/v3/domains", {"domain": {"name": "acme"}}).json()["domain"]["id"]
@@ -164,6 +195,7 @@ def body(folder, port, cluster, results):
     targets(results, ann)
     lists(cluster, results, ann)
     advice(cluster, results, admin, ann, bob)
+    strangers(cluster, results, admin, ann, bob)
     domain_administrator(cluster, results, admin)
 
 
